@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -8,7 +9,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/client-go/util/cert"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -130,18 +130,8 @@ func CheckMemberSecrets(ctx context.Context, reader client.Reader, cluster *etcd
 }
 
 func checkMemberSecret(ctx context.Context, reader client.Reader, namespace, field, name string, now time.Time) error {
-	secret, err := secretOf(ctx, reader, namespace, name)
-	if err != nil && !apierrors.IsNotFound(err) {
-		return err
-	}
-	if err == nil {
-		err = checkChain(secret.Data, now)
-	}
-	if err == nil {
-		return nil
-	}
-	return fault.Terminalf(backupsv1alpha1.ReasonMemberSecretInvalid,
-		"%s: no new member could start or be trusted with Secret %q: %w; reissue its certificate", field, name, err)
+	return checkSecret(ctx, reader, namespace, name, nil, now,
+		fmt.Sprintf("%s: no new member could start or be trusted with Secret %q", field, name))
 }
 
 // checkOperatorSecret checks that a member that starts now accepts the operator, which otherwise could never reach the cluster. Such a
@@ -154,32 +144,36 @@ func checkOperatorSecret(ctx context.Context, reader client.Reader, namespace st
 	if err != nil {
 		return err
 	}
-	own, err := secretOf(ctx, reader, namespace, spec.OperatorClientSecretRef.Name)
-	if err != nil && !apierrors.IsNotFound(err) {
+	name := spec.OperatorClientSecretRef.Name
+	return checkSecret(ctx, reader, namespace, name, server, now, fmt.Sprintf("spec.tls.client.operatorClientSecretRef: "+
+		"new members would refuse the etcd operator with Secret %q, because they trust the CA in Secret %q", name, server.Name))
+}
+
+// checkSecret returns a terminal fault that starts with effect if a Secret is missing or invalid. Its CA is in issuer, or else in itself.
+func checkSecret(
+	ctx context.Context, reader client.Reader, namespace, name string, issuer *corev1.Secret, now time.Time, effect string,
+) error {
+	secret, err := secretOf(ctx, reader, namespace, name)
+	if client.IgnoreNotFound(err) != nil {
 		return err
 	}
 	if err == nil {
-		err = checkChain(map[string][]byte{
-			caKey: server.Data[caKey], corev1.TLSCertKey: own.Data[corev1.TLSCertKey], corev1.TLSPrivateKeyKey: own.Data[corev1.TLSPrivateKeyKey],
-		}, now)
+		err = checkChain(secret.Data, cmp.Or(issuer, secret).Data[caKey], now)
 	}
 	if err == nil {
 		return nil
 	}
-	return fault.Terminalf(backupsv1alpha1.ReasonMemberSecretInvalid,
-		"spec.tls.client.operatorClientSecretRef: new members would refuse the etcd operator with Secret %q, "+
-			"because they trust the CA in Secret %q: %w; reissue its certificate",
-		spec.OperatorClientSecretRef.Name, server.Name, err)
+	return fault.Terminalf(backupsv1alpha1.ReasonMemberSecretInvalid, "%s: %w; reissue its certificate", effect, err)
 }
 
-// checkChain verifies the certificate in a Secret's data against the key and the CA in the same data.
-func checkChain(data map[string][]byte, now time.Time) error {
+// checkChain verifies the certificate in a Secret's data against its key and a CA.
+func checkChain(data map[string][]byte, ca []byte, now time.Time) error {
 	pair, err := tls.X509KeyPair(data[corev1.TLSCertKey], data[corev1.TLSPrivateKeyKey])
 	if err != nil {
 		return fmt.Errorf("%s and %s are not a valid key pair: %w", corev1.TLSCertKey, corev1.TLSPrivateKeyKey, err)
 	}
 	roots, chain := x509.NewCertPool(), x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(data[caKey]) {
+	if !roots.AppendCertsFromPEM(ca) {
 		return fmt.Errorf("%s contains no certificate", caKey)
 	}
 	for _, raw := range pair.Certificate[1:] {

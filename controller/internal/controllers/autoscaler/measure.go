@@ -19,18 +19,19 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // measure reads the members' metrics. That and their TLS Secrets is all that the check of an etcd without pressure costs: the details
 // are read again only if a Pod or a claim has changed, and before anything is done.
 func (rc *reconcileContext) measure(ctx context.Context) error {
 	key, s := client.ObjectKeyFromObject(rc.autoscaler), &rc.state
-	w := rc.watches.get(key)
+	w := rc.watchOf(key)
 	if w.cluster != rc.cluster.UID {
 		w = watch{cluster: rc.cluster.UID}
 	}
 	w.checkedAt = rc.Now()
-	defer func() { rc.watches.put(key, w) }()
+	defer func() { rc.watches.Store(key, w) }()
 	running, version, err := rc.cachedMembers(ctx)
 	if err != nil {
 		return err
@@ -79,14 +80,13 @@ func (rc *reconcileContext) cachedMembers(ctx context.Context) (running []etcdv1
 		client.UnsafeDisableDeepCopy, // they are only read
 	}
 	version = uint32(rc.autoscaler.Generation)
-	for _, kind := range []string{"PodList", "PersistentVolumeClaimList"} {
-		list := &metav1.PartialObjectMetadataList{}
-		list.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind(kind))
-		if err := rc.Client.List(ctx, list, of...); err != nil {
-			return nil, 0, fmt.Errorf("read the %s of EtcdCluster %q: %w", kind, rc.cluster.Name, err)
+	for _, kind := range []string{"Pod", "PersistentVolumeClaim"} {
+		objects, err := apis.CachedMetadata(ctx, rc.Client, corev1.SchemeGroupVersion.WithKind(kind), of...)
+		if err != nil {
+			return nil, 0, err
 		}
-		for i := range list.Items {
-			version += crc32.ChecksumIEEE([]byte(list.Items[i].Name + list.Items[i].ResourceVersion))
+		for i := range objects {
+			version += crc32.ChecksumIEEE([]byte(objects[i].Name + objects[i].ResourceVersion))
 		}
 	}
 	list := &etcdv1alpha2.EtcdMemberList{}

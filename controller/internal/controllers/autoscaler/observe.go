@@ -47,8 +47,7 @@ func (r *Reconciler) observe(ctx context.Context, a *autoscalingv1alpha1.EtcdAut
 	if err := rc.observeTarget(ctx); err != nil || s.Refused != "" || s.EtcdMissing || s.Suspended != "" {
 		return *s, rc, err
 	}
-	ready := meta.FindStatusCondition(a.Status.Conditions, status.Ready)
-	s.WasUnavailable = ready != nil && ready.Reason == autoscalingv1alpha1.ReasonMembersUnavailable
+	s.WasUnavailable = status.ReadyReason(a.Status.Conditions) == autoscalingv1alpha1.ReasonMembersUnavailable
 	rc.observeValues()
 	rc.observeObstacles()
 	err := rc.observeRequests(ctx)

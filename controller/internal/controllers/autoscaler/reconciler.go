@@ -54,7 +54,7 @@ type Reconciler struct {
 
 	once      sync.Once
 	operation statemachine.Operation[*autoscalingv1alpha1.EtcdAutoscaler, Observed, *reconcileContext, effects]
-	watches   watches
+	watches   sync.Map // of watch, by autoscaler
 	busy      sync.Map // the namespaces that have a worker
 }
 
@@ -66,22 +66,17 @@ type watch struct {
 	details   details
 }
 
-// watches holds a watch for each autoscaler.
-type watches struct{ all sync.Map }
-
-func (w *watches) get(key client.ObjectKey) watch {
-	stored, _ := w.all.Load(key)
+func (r *Reconciler) watchOf(autoscaler client.ObjectKey) watch {
+	stored, _ := r.watches.Load(autoscaler)
 	found, _ := stored.(watch)
 	return found
 }
-
-func (w *watches) put(key client.ObjectKey, value watch) { w.all.Store(key, value) }
 
 // Reconcile implements reconcile.Reconciler. A namespace gets one worker at a time, so that members which do not respond delay no other
 // tenant.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	r.once.Do(r.initOperation)
-	if pause := minPause - r.Now().Sub(r.watches.get(req.NamespacedName).checkedAt); pause > 0 {
+	if pause := minPause - r.Now().Sub(r.watchOf(req.NamespacedName).checkedAt); pause > 0 {
 		return ctrl.Result{RequeueAfter: pause}, nil
 	}
 	if _, busy := r.busy.LoadOrStore(req.Namespace, true); busy {
@@ -100,7 +95,7 @@ func (r *Reconciler) initOperation() {
 		},
 		Hooks: statemachine.Hooks[*autoscalingv1alpha1.EtcdAutoscaler, Observed, *reconcileContext, effects]{
 			UpdateStatus: updateStatus, AfterStatusPatch: r.emitEvent,
-			OnDeleted: func(_ context.Context, key types.NamespacedName) { r.watches.all.Delete(key) },
+			OnDeleted: func(_ context.Context, key types.NamespacedName) { r.watches.Delete(key) },
 		},
 	}
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupjobs;backupclasses;restorejobs,verbs=get;list;watch
@@ -148,8 +149,7 @@ func (r *Reconciler) observeChildren(ctx context.Context, job *backupsv1alpha1.B
 
 // backup reads a job's Backup. It checks the metadata cache first, so that a missing Backup costs no API call.
 func (r *Reconciler) backup(ctx context.Context, key client.ObjectKey) (*backupsv1alpha1.Backup, error) {
-	known, backup := &metav1.PartialObjectMetadata{}, &backupsv1alpha1.Backup{}
-	known.SetGroupVersionKind(backupsv1alpha1.GroupVersion.WithKind("Backup"))
+	known, backup := apis.Metadata(backupsv1alpha1.GroupVersion.WithKind("Backup")), &backupsv1alpha1.Backup{}
 	if err := r.Backups.Get(ctx, key, known); err != nil {
 		return nil, err
 	}

@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -25,21 +25,13 @@ import (
 
 // observeApplication reads the application and the EtcdCluster of the same name, and renders the destination.
 func (r *Reconciler) observeApplication(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
-	raw := etcdv1alpha2.WholeCluster()
 	key := client.ObjectKey{Namespace: job.Namespace, Name: job.Spec.ApplicationRef.Name}
 	if !backupsv1alpha1.PossibleName(key.Name) {
 		o.state.Application.Gone = true
 		return nil
 	}
-	switch err := r.Get(ctx, key, raw); {
-	case err == nil:
-		o.rawCluster = raw
-		if o.cluster, err = etcdv1alpha2.ClusterOf(raw); err != nil {
-			return err
-		}
-		o.state.Cluster = clusterFacts(o.cluster)
-	case !apierrors.IsNotFound(err):
-		return fmt.Errorf("read EtcdCluster %s: %w", key, err)
+	if err := r.observeCluster(ctx, key, o); err != nil {
+		return err
 	}
 	application, err := r.application(ctx, job, key, o)
 	if err != nil {
@@ -59,6 +51,16 @@ func (r *Reconciler) observeApplication(ctx context.Context, job *backupsv1alpha
 	return nil
 }
 
+func (r *Reconciler) observeCluster(ctx context.Context, key client.ObjectKey, o *observation) (err error) {
+	if o.rawCluster, err = lineage.RunningCluster(ctx, r.Client, key.Namespace, key.Name); o.rawCluster == nil {
+		return err
+	}
+	if o.cluster, err = etcdv1alpha2.ClusterOf(o.rawCluster); err == nil {
+		o.state.Cluster = clusterFacts(o.cluster)
+	}
+	return err
+}
+
 // application returns the object that templates see. It is nil if there is none, or if the cluster exists and they need only names.
 func (r *Reconciler) application(
 	ctx context.Context, job *backupsv1alpha1.BackupJob, key client.ObjectKey, o *observation,
@@ -75,10 +77,7 @@ var lostReasons = map[string]bool{
 }
 
 func clusterFacts(c *etcdv1alpha2.EtcdCluster) ClusterFacts {
-	f := ClusterFacts{Found: true, Deleting: !c.DeletionTimestamp.IsZero(), Replicas: 3}
-	if c.Spec.Replicas != nil {
-		f.Replicas = *c.Spec.Replicas
-	}
+	f := ClusterFacts{Found: true, Deleting: !c.DeletionTimestamp.IsZero(), Replicas: ptr.Deref(c.Spec.Replicas, etcdv1alpha2.DefaultReplicas)}
 	available := meta.FindStatusCondition(c.Status.Conditions, etcdv1alpha2.ConditionAvailable)
 	if available != nil && available.Status == metav1.ConditionFalse && lostReasons[available.Reason] {
 		f.Lost, f.LostSince = available.Reason, available.LastTransitionTime.Time
@@ -130,14 +129,10 @@ func (r *Reconciler) observeOutage(ctx context.Context, o *observation) error {
 
 // observeSnapshotSource checks whether the cluster of a slow snapshot can still serve it.
 func (r *Reconciler) observeSnapshotSource(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
-	raw, err := lineage.RunningCluster(ctx, r.Client, job.Namespace, o.snapshot.Spec.ClusterRef.Name)
-	if raw == nil {
+	key := client.ObjectKey{Namespace: job.Namespace, Name: o.snapshot.Spec.ClusterRef.Name}
+	if err := r.observeCluster(ctx, key, o); err != nil || o.cluster == nil {
 		return err
 	}
-	if o.cluster, err = etcdv1alpha2.ClusterOf(raw); err != nil {
-		return err
-	}
-	o.state.Cluster = clusterFacts(o.cluster)
 	return r.observeMembers(ctx, job, o)
 }
 

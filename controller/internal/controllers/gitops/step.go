@@ -196,7 +196,7 @@ const denialTTL = 10 * time.Minute
 // The request itself was deleted when its value was rolled back. A denial also ends once the Etcd has moved on, as it does when an
 // autoscaler withdraws the value: that changes no generation.
 func (p *reconcileContext) recentDenial(name string) *Request {
-	if c := meta.FindStatusCondition(p.etcd.Status.Conditions, status.Ready); c == nil || c.Reason != gitopsv1alpha1.ReasonRequestFailed {
+	if status.ReadyReason(p.etcd.Status.Conditions) != gitopsv1alpha1.ReasonRequestFailed {
 		return nil
 	}
 	var since *metav1.Time

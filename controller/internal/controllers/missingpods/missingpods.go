@@ -20,6 +20,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
@@ -45,12 +46,11 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 
 // Reconcile updates the annotation of one member.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
-	m, pod := &etcdv1alpha2.EtcdMember{}, &metav1.PartialObjectMetadata{}
+	m, pod := &etcdv1alpha2.EtcdMember{}, apis.Metadata(corev1.SchemeGroupVersion.WithKind("Pod"))
 	if err := r.Client.Get(ctx, req.NamespacedName, m); err != nil {
 		r.since.Delete(req)
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
-	pod.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("Pod"))
 	err := r.Client.Get(ctx, req.NamespacedName, pod)
 	if err != nil && !apierrors.IsNotFound(err) {
 		return ctrl.Result{}, err

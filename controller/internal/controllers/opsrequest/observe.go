@@ -18,10 +18,12 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // reconcileContext holds the objects that one reconcile has read, for use by its action.
@@ -122,19 +124,17 @@ func (rc *reconcileContext) observeAdmission() (err error) {
 }
 
 func (rc *reconcileContext) observeCluster() error {
-	key := types.NamespacedName{Namespace: rc.Request.Namespace, Name: rc.Request.Spec.ClusterRef.Name}
-	raw := etcdv1alpha2.WholeCluster()
-	err := rc.Reader.Get(rc.ctx, key, raw)
-	if apierrors.IsNotFound(err) {
-		rc.state.ClusterGone = fmt.Sprintf("spec.clusterRef.name: there is no EtcdCluster %q in this namespace", key.Name)
+	name := rc.Request.Spec.ClusterRef.Name
+	raw, err := lineage.RunningCluster(rc.ctx, rc.Reader, rc.Request.Namespace, name)
+	if err != nil {
+		return err
+	}
+	if raw == nil {
+		rc.state.ClusterGone = fmt.Sprintf("spec.clusterRef.name: there is no EtcdCluster %q in this namespace", name)
 		rc.state.Refused = &Refusal{Reason: opsv1alpha1.ReasonClusterNotFound, Message: rc.state.ClusterGone}
 		return nil
 	}
-	if err != nil {
-		return fmt.Errorf("read EtcdCluster %q: %w", key.Name, err)
-	}
-	rc.Cluster, err = etcdv1alpha2.ClusterOf(raw)
-	if err != nil {
+	if rc.Cluster, err = etcdv1alpha2.ClusterOf(raw); err != nil {
 		return err
 	}
 	rc.RawCluster = raw
@@ -142,7 +142,7 @@ func (rc *reconcileContext) observeCluster() error {
 	rc.Replicas = specdiff.Replicas(rc.Cluster.Spec)
 	rc.state.Replicas = rc.Replicas
 	if !rc.Cluster.DeletionTimestamp.IsZero() {
-		rc.state.ClusterGone = fmt.Sprintf("EtcdCluster %q is being deleted", key.Name)
+		rc.state.ClusterGone = fmt.Sprintf("EtcdCluster %q is being deleted", name)
 		rc.state.Refused = &Refusal{Reason: opsv1alpha1.ReasonClusterNotFound, Message: rc.state.ClusterGone}
 	}
 	return nil
@@ -165,10 +165,9 @@ func (rc *reconcileContext) observeRestore() error {
 		return fmt.Errorf("read RestoreJob %q: %w", backupstrategy.SnapshotName(rc.Request), err)
 	}
 	ended, err := rc.locks.Ended(rc.ctx, job.Namespace, lock.RestoreClaim(job))
-	ready := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionReady)
 	// The cluster has its new spec and its data even if an API server did not return. The request's message repeats that of the job.
 	recreated := job.Status.Phase == backupsv1alpha1.RestoreJobSucceeded ||
-		ready != nil && ready.Reason == backupsv1alpha1.ReasonControlPlaneNotReady
+		status.ReadyReason(job.Status.Conditions) == backupsv1alpha1.ReasonControlPlaneNotReady
 	rc.state.Restore = &Restore{Name: job.Name, Ended: ended, Succeeded: recreated, Message: job.Status.Message}
 	return err
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=plans;backupclasses;backupjobs;restorejobs,verbs=get;list;watch
@@ -50,8 +51,7 @@ func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (O
 	if lost := supersededRun(plan, ticks, s.Now); lost.After(handledUpTo(plan, s.Now)) {
 		s.Due, s.Missed = time.Time{}, lost
 	}
-	ready := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionReady)
-	if ready != nil && ready.Reason == backupsv1alpha1.ReasonRetrying {
+	if ready := status.Find(plan.Status.Conditions, status.Ready); ready.Reason == backupsv1alpha1.ReasonRetrying {
 		s.LastError = ready.Message
 	}
 	if !s.Due.IsZero() {
@@ -71,16 +71,14 @@ func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (O
 
 // maxDelay returns how late a run may start, taking schedule.catchUp into account.
 func (r *Reconciler) maxDelay(ctx context.Context, plan *backupsv1alpha1.Plan) (time.Duration, error) {
-	class, parameters := &backupsv1alpha1.BackupClass{}, map[string]string{}
+	class := &backupsv1alpha1.BackupClass{}
 	if backupsv1alpha1.PossibleName(plan.Spec.BackupClassName) {
 		if err := r.Get(ctx, client.ObjectKey{Name: plan.Spec.BackupClassName}, class); client.IgnoreNotFound(err) != nil {
 			return 0, fmt.Errorf("read BackupClass %q: %w", plan.Spec.BackupClassName, err)
 		}
 	}
-	if entry, err := backupstrategy.Resolve(class, plan.Spec.ApplicationRef); err == nil {
-		parameters = entry.Parameters
-	}
-	schedule, err := backupstrategy.ParseSchedule(parameters, plan.Annotations)
+	entry, _ := backupstrategy.Resolve(class, plan.Spec.ApplicationRef) // without an entry, the defaults apply
+	schedule, err := backupstrategy.ParseSchedule(entry.Parameters, plan.Annotations)
 	if err != nil {
 		log.FromContext(ctx).Error(err, "invalid schedule parameters; missed runs are not caught up")
 	}
@@ -89,15 +87,8 @@ func (r *Reconciler) maxDelay(ctx context.Context, plan *backupsv1alpha1.Plan) (
 
 // handledUpTo returns the time up to which ticks need no run: the last handled tick, or the Plan's creation.
 func handledUpTo(plan *backupsv1alpha1.Plan, now time.Time) time.Time {
-	created := clampFuture(plan.CreationTimestamp.Time, now)
-	c := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionLastRun)
-	if c == nil {
-		return created
-	}
-	if last := clampFuture(c.LastTransitionTime.Time, now); last.After(created) {
-		return last
-	}
-	return created
+	last := status.Find(plan.Status.Conditions, backupsv1alpha1.ConditionLastRun).LastTransitionTime.Time
+	return later(clampFuture(plan.CreationTimestamp.Time, now), clampFuture(last, now))
 }
 
 // announcedRun returns the time of the next run that the status announces, or zero.
@@ -136,10 +127,7 @@ func skipUnannounced(plan *backupsv1alpha1.Plan, ticks schedule, handled, now ti
 	case ready.ObservedGeneration != plan.Generation || next.Equal(ticks.After(now)):
 		from = now // unless edited, a future time other than the next tick was announced with a wrong clock
 	}
-	if from.After(handled) {
-		return from
-	}
-	return handled
+	return later(handled, from)
 }
 
 // supersededRun returns a run that was announced but not started before the schedule was edited, or zero. Earlier ticks of the new

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -32,16 +33,15 @@ func parse(s backupsv1alpha1.PlanSchedule) (schedule, error) {
 
 // due returns the latest tick up to now that is after handled and not yet missed, or zero.
 func (s schedule) due(handled, now time.Time) time.Time {
-	from := now.Add(-s.maxDelay - time.Nanosecond)
-	if handled.After(from) {
-		from = handled
-	}
+	from := later(now.Add(-s.maxDelay-time.Nanosecond), handled)
 	var latest time.Time
 	for t := s.After(from); !t.IsZero() && !t.After(now); t = s.After(t) {
 		latest = t
 	}
 	return latest
 }
+
+func later(a, b time.Time) time.Time { return slices.MaxFunc([]time.Time{a, b}, time.Time.Compare) }
 
 // missed returns the first tick after handled if it is too old to run, or zero.
 func (s schedule) missed(handled, now time.Time) time.Time {
@@ -52,7 +52,7 @@ func (s schedule) missed(handled, now time.Time) time.Time {
 	return t
 }
 
-// jitter returns a fixed per-Plan delay of at limit a minute, and at limit a tenth of the time to the next tick.
+// jitter returns a fixed per-Plan delay of at most a minute, and at most a tenth of the time to the next tick.
 func (s schedule) jitter(uid types.UID, tick time.Time) time.Duration {
 	bound := min(maxJitter, s.After(tick).Sub(tick)/10)
 	return cron.Jitter(uid, bound)

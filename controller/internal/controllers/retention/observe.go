@@ -5,8 +5,6 @@ import (
 	"fmt"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -15,6 +13,8 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=plans;backupclasses;restorejobs;backups,verbs=get;list;watch
@@ -56,9 +56,7 @@ func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (O
 	if s.Deleting || !s.Supported {
 		return s, p, nil
 	}
-	if c := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionRetention); c != nil {
-		s.Reported = c.Message
-	}
+	s.Reported = status.Find(plan.Status.Conditions, backupsv1alpha1.ConditionRetention).Message
 	policy, err := r.policy(ctx, plan, &s)
 	if err != nil || s.Invalid == "" && !policy.On() && s.Reported == "" {
 		return s, p, err
@@ -168,8 +166,7 @@ func (p *reconcileContext) observeSnapshots(ctx context.Context, s *Observed, ba
 	for _, b := range backups {
 		recorded[b.snapshot] = true
 	}
-	list := &metav1.PartialObjectMetadataList{}
-	list.SetGroupVersionKind(etcdv1alpha2.GroupVersion.WithKind("EtcdSnapshotList"))
+	list := apis.MetadataList(etcdv1alpha2.GroupVersion.WithKind("EtcdSnapshot"))
 	err := p.Reader.List(ctx, list, client.InNamespace(p.plan.Namespace), client.HasLabels{backupsv1alpha1.LabelFinished})
 	if err != nil && !apierrors.IsNotFound(err) {
 		return fmt.Errorf("list EtcdSnapshots: %w", err)

@@ -48,9 +48,8 @@ func (s *Store) Get(ctx context.Context, namespace, application string) (*Lock, 
 	lease := &coordinationv1.Lease{}
 	err := s.Leases.Get(ctx, types.NamespacedName{Namespace: namespace, Name: Name(application)}, lease)
 	if apierrors.IsNotFound(err) {
-		return decode(namespace, application, nil), nil
-	}
-	if err != nil {
+		lease = nil
+	} else if err != nil {
 		return nil, fmt.Errorf("read the lock of %s/%s: %w", namespace, application, err)
 	}
 	return decode(namespace, application, lease), nil

@@ -16,6 +16,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/backoff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // LabelHandBack is set on the chart's hook Job, which runs before an uninstall or before etcd jobs return to the built-in driver. No
@@ -117,8 +118,7 @@ func migrating(r *opsv1alpha1.EtcdOpsRequest) bool {
 	if r.Spec.Type != opsv1alpha1.StorageMigration && r.Spec.Type != opsv1alpha1.ReconfigureTLS {
 		return false
 	}
-	ready := meta.FindStatusCondition(r.Status.Conditions, backupsv1alpha1.ConditionReady)
-	paused := ready != nil && ready.Reason == opsv1alpha1.ReasonControllerLeaves
+	paused := status.ReadyReason(r.Status.Conditions) == opsv1alpha1.ReasonControllerLeaves
 	return r.Status.StartedAt != nil && slices.Contains(r.Finalizers, opsv1alpha1.Finalizer) && !paused
 }
 

@@ -13,8 +13,7 @@ import (
 
 // WholeControlPlane returns an empty unstructured TenantControlPlane. The Go type has only some of the fields.
 func WholeControlPlane() *unstructured.Unstructured {
-	u := apis.Unstructured(kamajiv1alpha1.GroupVersion.WithKind("TenantControlPlane"))
-	return u
+	return apis.Unstructured(kamajiv1alpha1.GroupVersion.WithKind("TenantControlPlane"))
 }
 
 // MakeRecreatable changes a control plane so that a copy of it would run on the same data. It names the DataStore, schema and user

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -12,6 +11,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdmembers,verbs=delete
@@ -59,8 +59,7 @@ func admitReplacement(_ context.Context, h *handler.Context) (*handler.Refusal, 
 	case h.Corruption() != nil && (h.Unrepairable() || h.Problem(m) == ""):
 		return h.Corruption(), nil
 	}
-	if c := meta.FindStatusCondition(h.Cluster.Status.Conditions, etcdv1alpha2.ConditionProgressing); c != nil &&
-		c.Reason == etcdv1alpha2.ReasonDeadlineExceeded {
+	if status.Find(h.Cluster.Status.Conditions, etcdv1alpha2.ConditionProgressing).Reason == etcdv1alpha2.ReasonDeadlineExceeded {
 		return handler.Refuse(opsv1alpha1.ReasonOperatorStalled, "the etcd-operator has exceeded its progress deadline and would not "+
 			"add a replacement. Change spec.replicas or spec.resources of the EtcdCluster so that it retries, then create another request"), nil
 	}
