@@ -1,6 +1,7 @@
 package defrag
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
@@ -41,10 +42,7 @@ func policyOf(annotations map[string]string) (*policy, error) {
 		return nil, errors.New(strings.ReplaceAll(err.Error(), "spec.schedule.cron", "annotation "+gitopsv1alpha1.AnnotationDefragment))
 	}
 	given := func(name, fallback string) string {
-		if value := strings.Join(strings.Fields(annotations[name]), ""); value != "" {
-			return value
-		}
-		return fallback
+		return cmp.Or(strings.Join(strings.Fields(annotations[name]), ""), fallback)
 	}
 	free, err := resource.ParseQuantity(strings.Replace(given(gitopsv1alpha1.AnnotationDefragmentFree, defaultFree), "iB", "i", 1))
 	if err != nil || free.Sign() <= 0 {

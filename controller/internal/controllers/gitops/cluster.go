@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	k8slabels "k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -94,14 +95,8 @@ var mirrored = []string{
 // setMetadata annotates a cluster as managed by the Etcd and protects it from pruning. It also copies the Etcd's labels, through which a
 // restore finds the HelmRelease.
 func (p *reconcileContext) setMetadata(u *unstructured.Unstructured) {
-	labels, annotations := u.GetLabels(), u.GetAnnotations()
-	if annotations == nil {
-		annotations = map[string]string{}
-	}
-	if labels == nil {
-		labels = map[string]string{}
-	}
-	maps.Copy(labels, p.etcd.Labels)
+	labels, annotations := k8slabels.Merge(u.GetLabels(), p.etcd.Labels), map[string]string{}
+	maps.Copy(annotations, u.GetAnnotations())
 	maps.DeleteFunc(labels, func(name, _ string) bool { return strings.HasPrefix(name, argoPrefix) })
 	policy := opsv1alpha1.ChangesPolicy(p.etcd.Setting(opsv1alpha1.AnnotationChanges))
 	annotations[gitopsv1alpha1.AnnotationWrapper] = policy

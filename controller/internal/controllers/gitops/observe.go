@@ -50,20 +50,15 @@ func (r *Reconciler) observe(ctx context.Context, e *gitopsv1alpha1.Etcd) (Obser
 	s.Name, s.Deleting, s.HasFinalizer = e.Name, !e.DeletionTimestamp.IsZero(), controllerutil.ContainsFinalizer(e, gitopsv1alpha1.Finalizer)
 	s.Unreadable, s.HadData = readable.Problem(e), e.Status.ClusterID != ""
 	p.observeDeletionPolicy()
-	err := p.observeRestore(ctx)
-	if err == nil {
-		err = p.observeCluster(ctx)
+	for _, observe := range []func(context.Context) error{p.observeRestore, p.observeCluster, p.observeRequests, p.observeUsers} {
+		if err := observe(ctx); err != nil {
+			return *s, p, err
+		}
 	}
-	if err == nil {
-		err = p.observeRequests(ctx)
+	if s.Deleting || s.Unreadable != "" || s.Restore != "" || s.Recreating != "" {
+		return *s, p, nil
 	}
-	if err == nil {
-		err = p.observeUsers(ctx)
-	}
-	if err != nil || s.Deleting || s.Unreadable != "" || s.Restore != "" || s.Recreating != "" {
-		return *s, p, err
-	}
-	err = p.observeDesired(ctx)
+	err := p.observeDesired(ctx)
 	return *s, p, err
 }
 

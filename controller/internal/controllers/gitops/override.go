@@ -143,12 +143,3 @@ func (p *reconcileContext) annotateOverrides(annotations map[string]string) {
 		annotations[gitopsv1alpha1.AnnotationOverridden] = string(raw)
 	}
 }
-
-// currentWithOverrides adds to the Ready condition what differs from the committed spec.
-func currentWithOverrides(s Observed) Decision {
-	d := current(s)
-	for _, message := range s.Overrides {
-		d.Message += ". " + message
-	}
-	return d
-}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -154,5 +155,6 @@ func current(s Observed) Decision {
 		d.RequeueAfter = slowPollInterval // Secrets are not watched
 		d.Message += fmt.Sprintf(". Keep Secret %q: the operator reads the password there", name)
 	}
+	d.Message = strings.Join(append([]string{d.Message}, s.Overrides...), ". ")
 	return d.With(effects{summary: gitopsv1alpha1.Current})
 }

@@ -66,7 +66,7 @@ var Table = statemachine.Table[Observed, *reconcileContext, effects]{
 		statemachine.On("AwaitConfirmation", Observed.awaitsConfirmation, awaitConfirmation),
 		statemachine.On("WritePart", func(s Observed) bool { return s.next() != nil && !s.next().Written && !s.next().NeedsRequest }, writePart),
 		statemachine.On("AwaitRequest", func(s Observed) bool { return s.next() != nil }, awaitRequest),
-		statemachine.On("Current", always, currentWithOverrides),
+		statemachine.On("Current", always, current),
 	}},
 }
 

@@ -90,12 +90,9 @@ func historyStart(all []gitopsv1alpha1.Generation, e *gitopsv1alpha1.Etcd, reque
 }
 
 func summarize(r *opsv1alpha1.EtcdOpsRequest) gitopsv1alpha1.ChangeRequest {
-	now := gitopsv1alpha1.ChangeRequest{Name: r.Name, Type: r.Spec.Type, Phase: r.Status.Phase}
+	now := gitopsv1alpha1.ChangeRequest{Name: r.Name, Type: r.Spec.Type, Phase: cmp.Or(r.Status.Phase, opsv1alpha1.Pending)}
 	if now.Phase == opsv1alpha1.Failed || now.Phase == opsv1alpha1.Denied {
 		now.Reason, now.Message = status.ReadyReason(r.Status.Conditions), status.Brief(r.Status.Message)
-	}
-	if now.Phase == "" {
-		now.Phase = opsv1alpha1.Pending
 	}
 	return now
 }

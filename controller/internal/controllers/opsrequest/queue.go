@@ -70,12 +70,12 @@ const approvalGrace = 3 * time.Second
 
 // awaitsApprovals reports whether the request could start, but that time has not passed.
 func (s Observed) awaitsApprovals() bool {
-	return s.EarlierProposal && s.Lock == LockState{} && s.Uninstalling == "" && s.current() < s.total() &&
+	return s.EarlierProposal && s.Lock == lock.Verdict{} && s.Uninstalling == "" && s.current() < s.total() &&
 		(s.WaitingSince.IsZero() || s.Now.Before(s.WaitingSince.Add(approvalGrace)))
 }
 
 func awaitLock(s Observed) Decision {
-	return decide.Wait(recheckLock, opsv1alpha1.ReasonWaitingForLock, "%s", s.Lock.Ahead)
+	return decide.Wait(recheckLock, opsv1alpha1.ReasonWaitingForLock, "%s", s.Lock.BlockedBy)
 }
 
 func acquireLock(Observed) Decision {
@@ -131,8 +131,7 @@ func (rc *reconcileContext) observeLock() error {
 			return nil
 		}
 	}
-	verdict, err := rc.locks.Evaluate(rc.ctx, l, claim(rc.Request), rc.contenders)
-	rc.state.Lock = LockState{Held: verdict.Held, Ahead: verdict.BlockedBy}
+	rc.state.Lock, err = rc.locks.Evaluate(rc.ctx, l, claim(rc.Request), rc.contenders)
 	return err
 }
 

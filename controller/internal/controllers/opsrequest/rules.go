@@ -109,7 +109,7 @@ var pendingRules = []Rule{
 		return deny(s.Refused.Reason, "%s", s.Refused.Message)
 	}),
 	on("Queue", Observed.queued, awaitLock),
-	on("ClearAlarmFirst", func(s Observed) bool { return s.ResolvedAlarm != "" && s.Lock.Ahead == "" }, clearAlarm),
+	on("ClearAlarmFirst", func(s Observed) bool { return s.ResolvedAlarm != "" && s.Lock.BlockedBy == "" }, clearAlarm),
 	on("NeverReady", func(s Observed) bool { return s.deadlineExceeded() && (s.incomplete() || s.unready()) }, func(s Observed) Decision {
 		return deny(opsv1alpha1.ReasonOthersNotHealthy, "after %s, %d of %s are healthy%s. Nothing was changed%s",
 			s.Timeout, s.healthy(), text.Count(s.Replicas, "member"), s.problems(""), s.remedy())

@@ -32,7 +32,7 @@ var progressRules = []Rule{
 	}),
 	on("DeferRest", func(s Observed) bool { return s.Uninstalling != "" && s.IfInterrupted == "" && !s.ScaledDown }, awaitNextController),
 	on("AddFinalizerLate", func(s Observed) bool { return !s.HasFinalizer && !s.Deleting }, addFinalizer),
-	on("LockAgain", func(s Observed) bool { return !s.Lock.Held && s.Lock.Ahead == "" }, acquireLock),
+	on("LockAgain", func(s Observed) bool { return !s.Lock.Held && s.Lock.BlockedBy == "" }, acquireLock),
 	on("AwaitLock", func(s Observed) bool { return !s.Lock.Held }, awaitLock),
 	on("Carry", func(s Observed) bool { return len(s.Joining) > 0 }, carry),
 	on("ClusterStep", func(s Observed) bool { return s.ClusterStep != "" && s.Blocked == nil }, func(s Observed) Decision {

@@ -10,6 +10,7 @@ import (
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine/tabletest"
@@ -21,7 +22,7 @@ var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 func started() Observed {
 	return Observed{
 		Now: noon.Add(time.Minute), Desired: "spec.version 3.6.16", CanRollBack: true, HasFinalizer: true, Started: noon,
-		Timeout: 10 * time.Minute, Lock: LockState{Held: true}, Replicas: 3,
+		Timeout: 10 * time.Minute, Lock: lock.Verdict{Held: true}, Replicas: 3,
 		Members: []Member{
 			{Name: "a", Current: true, Healthy: true, Pod: "1"}, {Name: "b", Healthy: true, Leader: true, Pod: "2"},
 			{Name: "c", Healthy: true, Pod: "3"},
@@ -130,7 +131,7 @@ var examples = []struct {
 		s.Replicas, s.WaitingSince = 4, s.Now.Add(-10*time.Minute)
 	})},
 	{"another request waits for the missing member", "Queue", statemachine.Wait, with(pending(), func(s *Observed) {
-		s.Replicas, s.WaitingSince, s.Lock.Ahead = 4, s.Now.Add(-10*time.Minute), "EtcdOpsRequest"
+		s.Replicas, s.WaitingSince, s.Lock.BlockedBy = 4, s.Now.Add(-10*time.Minute), "EtcdOpsRequest"
 	})},
 	{"scaling in drops missing members", "AddFinalizer", statemachine.Do, with(pending(), scaled(3), func(s *Observed) {
 		s.Replicas, s.ClusterStep = 5, "scaling from 5 to 3 members"
@@ -145,9 +146,9 @@ var examples = []struct {
 	{"a member crashes before the start, which the change may fix", "AddFinalizer", statemachine.Do, with(pending(), func(s *Observed) {
 		s.IfReady, s.Members[2].Healthy, s.Members[2].Crashing = true, false, true
 	})},
-	{"a backup runs", "Queue", statemachine.Wait, with(pending(), func(s *Observed) { s.Lock.Ahead = "BackupJob" })},
+	{"a backup runs", "Queue", statemachine.Wait, with(pending(), func(s *Observed) { s.Lock.BlockedBy = "BackupJob" })},
 	{"a restore has deleted the cluster for now", "Queue", statemachine.Wait, with(pending(), func(s *Observed) {
-		s.Lock.Ahead, s.ClusterGone, s.Refused, s.Members, s.Replicas = "RestoreJob", "gone", &Refusal{}, nil, 0
+		s.Lock.BlockedBy, s.ClusterGone, s.Refused, s.Members, s.Replicas = "RestoreJob", "gone", &Refusal{}, nil, 0
 	})},
 	{"an alarm has outlived its cause", "ClearAlarmFirst", statemachine.Do, with(pending(), func(s *Observed) {
 		s.ResolvedAlarm = "NOSPACE"
@@ -264,7 +265,7 @@ var examples = []struct {
 	})},
 	{"the Lease was deleted", "LockAgain", statemachine.Do, with(started(), func(s *Observed) { s.Lock.Held = false })},
 	{"another job holds the Lease", "AwaitLock", statemachine.Wait, with(started(), func(s *Observed) {
-		s.Lock = LockState{Ahead: "RestoreJob"}
+		s.Lock = lock.Verdict{BlockedBy: "RestoreJob"}
 	})},
 	{"another member stays unhealthy", "OthersNotHealthy", statemachine.Fail, with(started(), func(s *Observed) {
 		s.Members[0].Healthy, s.WaitingSince = false, s.Now.Add(-10*time.Minute)
@@ -291,7 +292,7 @@ var examples = []struct {
 		s.ClusterStep = "scaling from 3 to 5 members"
 	})},
 	{"the number of members is not changed without the lock", "AwaitLock", statemachine.Wait, with(started(), scaled(5), func(s *Observed) {
-		s.ClusterStep, s.Lock = "scaling", LockState{Ahead: "RestoreJob"}
+		s.ClusterStep, s.Lock = "scaling", lock.Verdict{BlockedBy: "RestoreJob"}
 	})},
 	{"new members do not exist yet", "AwaitInPlace", statemachine.Wait, with(started(), scaled(5))},
 	{"new members never appear", "NotInTime", statemachine.Fail, with(started(), scaled(5), func(s *Observed) {
@@ -361,7 +362,7 @@ func TestDecideKeepsTheQuorum(t *testing.T) {
 		n := 1 + rng.Intn(7)
 		s := Observed{
 			Now: noon.Add(time.Duration(rng.Intn(1500)) * time.Second), HasFinalizer: true, Started: noon, Timeout: 10 * time.Minute,
-			Lock: LockState{Held: true}, Replicas: n, CanRollBack: coin(), InPlace: rng.Intn(4) == 0,
+			Lock: lock.Verdict{Held: true}, Replicas: n, CanRollBack: coin(), InPlace: rng.Intn(4) == 0,
 		}
 		restarting := rng.Intn(2 * n)
 		for j := range n {

@@ -8,6 +8,7 @@ import (
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -27,7 +28,7 @@ type Observed struct {
 	EarlierProposal bool              // such a request is waiting for approval
 	Proposal        *handler.Proposal // what the request would do; nil unless it awaits approval
 	Uninstalling    string            // why the controller starts no further restart
-	Lock            LockState
+	Lock            lock.Verdict
 	Restore         *Restore
 	Readers         ReaderState
 
@@ -64,12 +65,6 @@ type Observed struct {
 type Restore struct {
 	Name, Message    string
 	Ended, Succeeded bool
-}
-
-// LockState is the state of the application's lock.
-type LockState struct {
-	Held  bool   // by this request
-	Ahead string // describes the holder, or the job that is ahead in the queue
 }
 
 // Member is the observed state of one member.
@@ -206,7 +201,7 @@ func (s Observed) needsDowntime() bool { return s.total()-1 < quorum.Of(s.total(
 
 // queued reports whether another job runs first and there may be work left afterwards. That job may be recreating a missing cluster.
 func (s Observed) queued() bool {
-	return s.Lock.Ahead != "" && (s.ClusterGone != "" || s.current() < s.total())
+	return s.Lock.BlockedBy != "" && (s.ClusterGone != "" || s.current() < s.total())
 }
 
 // repairs reports whether the request replaces a member that is already unhealthy.

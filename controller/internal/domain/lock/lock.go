@@ -7,7 +7,6 @@
 package lock
 
 import (
-	"maps"
 	"strconv"
 	"strings"
 	"time"
@@ -15,6 +14,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
 )
 
 // Labels and annotations of the Lease. The admission policy in charts/etcd-controller reads those of the fence.
@@ -139,8 +139,7 @@ func (l *Lock) encode(now time.Time) *coordinationv1.Lease {
 		lease.Labels[LabelFence] = LabelFenceValue
 		set(&lease.Annotations, map[string]string{AnnotationFenceJob: f.Job, AnnotationFenceSource: f.Source, AnnotationFenceRelease: f.Release})
 		if before.Fence == nil || *before.Fence != *f {
-			renewed := metav1.NewMicroTime(now)
-			lease.Spec.RenewTime = &renewed
+			lease.Spec.RenewTime = new(metav1.NewMicroTime(now))
 		}
 	}
 	l.encodeHolder(lease, before.Holder, now)
@@ -155,11 +154,8 @@ func (l *Lock) encodeHolder(lease *coordinationv1.Lease, before *Claim, now time
 	if before != nil && before.UID == l.Holder.UID {
 		return
 	}
-	identity, acquired, transitions := l.Holder.identity(), metav1.NewMicroTime(now), int32(1)
-	if lease.Spec.LeaseTransitions != nil {
-		transitions += *lease.Spec.LeaseTransitions
-	}
-	lease.Spec.HolderIdentity, lease.Spec.AcquireTime, lease.Spec.LeaseTransitions = &identity, &acquired, &transitions
+	lease.Spec.HolderIdentity, lease.Spec.AcquireTime = new(l.Holder.identity()), new(metav1.NewMicroTime(now))
+	lease.Spec.LeaseTransitions = new(ptr.Deref(lease.Spec.LeaseTransitions, 0) + 1)
 }
 
 // set copies entries into a map, and deletes those with an empty value.
@@ -167,11 +163,11 @@ func set(to *map[string]string, entries map[string]string) {
 	if *to == nil {
 		*to = map[string]string{}
 	}
-	maps.Copy(*to, entries)
-	maps.DeleteFunc(*to, func(k, v string) bool {
-		_, ours := entries[k]
-		return ours && v == ""
-	})
+	for key, value := range entries {
+		if (*to)[key] = value; value == "" {
+			delete(*to, key)
+		}
+	}
 }
 
 // ReleaseRef formats Fence.Release.

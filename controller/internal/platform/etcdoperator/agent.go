@@ -26,13 +26,8 @@ var (
 // Like the operator's Pods, it meets the restricted Pod Security level.
 func (a Agent) Pod(namespace, endpoint string) *corev1.Pod {
 	resources := corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("50m"), corev1.ResourceMemory: resource.MustParse("64Mi")}
-	plain := corev1.Container{
-		Name: "etcd", Image: "ghcr.io/cozystack/etcd-operator:v" + OldestSupported.String(),
-		Resources: corev1.ResourceRequirements{Requests: resources, Limits: resources},
-		SecurityContext: &corev1.SecurityContext{
-			AllowPrivilegeEscalation: new(false), Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
-		},
-	}
+	plain := restricted(EtcdContainer, "ghcr.io/cozystack/etcd-operator:v"+OldestSupported.String())
+	plain.Resources, plain.VolumeMounts = corev1.ResourceRequirements{Requests: resources, Limits: resources}, nil
 	agent := *plain.DeepCopy()
 	agent.Name, agent.Command = a.container, []string{"/manager", a.command}
 	agent.Env = []corev1.EnvVar{{Name: "S3_ENDPOINT", Value: endpoint}}

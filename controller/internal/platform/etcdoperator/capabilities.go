@@ -21,6 +21,9 @@ import (
 
 // +kubebuilder:rbac:groups=apps,resources=deployments,verbs=get
 
+// OldestSupported is the first release of the operator that this project works with.
+var OldestSupported = version.MustParseSemantic("0.5.4")
+
 // lastCompiledIn is the last release with etcdutl 3.6 compiled in. It refuses every other minor version, and only after the previous
 // cluster has been deleted.
 var lastCompiledIn = version.MustParseSemantic("0.5.4")
@@ -55,7 +58,7 @@ func (c Capabilities) RestorableMinors(ctx context.Context) ([]string, error) {
 	if d == nil {
 		return c.DefaultMinors, nil
 	}
-	v, err := version.ParseSemantic(operatorTag(d.Spec.Template.Spec.Containers))
+	v, err := version.ParseSemantic(ImageTag(d))
 	switch {
 	case err != nil:
 		return c.DefaultMinors, nil //nolint:nilerr // the image has no version tag
@@ -98,9 +101,9 @@ func (c Capabilities) CheckAvailable(ctx context.Context) error {
 		"recreate the cluster, so nothing is deleted. Deployment %s has no available replica", c.Deployment)
 }
 
-// operatorTag returns the image tag of the operator's container.
-func operatorTag(containers []corev1.Container) string {
-	_, tag := splitImage(operatorContainer(containers).Image)
+// ImageTag returns the tag of the operator's image in its Deployment, or "".
+func ImageTag(d *appsv1.Deployment) string {
+	_, tag := splitImage(operatorContainer(d.Spec.Template.Spec.Containers).Image)
 	return tag
 }
 

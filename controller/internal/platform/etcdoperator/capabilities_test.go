@@ -67,8 +67,10 @@ func TestRestorableMinorsFollowImageTagAndServedKinds(t *testing.T) {
 }
 
 func TestSidecarImagesAreIgnored(t *testing.T) {
-	require.Equal(t, "v0.5.4", operatorTag([]corev1.Container{{Image: "proxy:v9.0.0"}, {Image: "r/etcd-operator:v0.5.4"}}))
-	require.Empty(t, operatorTag(nil))
+	d := &appsv1.Deployment{}
+	require.Empty(t, ImageTag(d))
+	d.Spec.Template.Spec.Containers = []corev1.Container{{Image: "proxy:v9.0.0"}, {Image: "r/etcd-operator:v0.5.4"}}
+	require.Equal(t, "v0.5.4", ImageTag(d))
 }
 
 func TestDefaultMinorsApplyWithoutADeployment(t *testing.T) {

@@ -20,7 +20,8 @@ type quiet struct{}
 // ApplyToDelete implements client.DeleteOption.
 func (quiet) ApplyToDelete(*client.DeleteOptions) {}
 
-// NewClient is a client.NewClientFunc. Its client logs each successful deletion and eviction, except for dry runs.
+// NewClient is a client.NewClientFunc. Its client logs each successful deletion and eviction, except for dry runs. It does not log
+// DeleteAllOf, for which the controller has no RBAC permission.
 func NewClient(config *rest.Config, options client.Options) (client.Client, error) {
 	c, err := client.New(config, options)
 	if err != nil {
@@ -43,20 +44,6 @@ func (c loggingClient) Delete(ctx context.Context, o client.Object, opts ...clie
 		Log(ctx, Delete, target, "deleted "+target)
 	}
 	return nil
-}
-
-// DeleteAllOf implements client.Writer.
-func (c loggingClient) DeleteAllOf(ctx context.Context, o client.Object, opts ...client.DeleteAllOfOption) error {
-	options := new(client.DeleteAllOfOptions).ApplyOptions(opts)
-	target := fmt.Sprintf("all of kind %s in namespace %q", c.kindOf(o), options.Namespace)
-	if options.LabelSelector != nil {
-		target += " with labels " + options.LabelSelector.String()
-	}
-	err := c.Client.DeleteAllOf(ctx, o, opts...)
-	if err == nil && len(options.DryRun) == 0 {
-		Log(ctx, Delete, target, "deleted "+target)
-	}
-	return err
 }
 
 // SubResource implements client.SubResourceClientConstructor.

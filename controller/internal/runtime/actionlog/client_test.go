@@ -46,9 +46,6 @@ func TestClientLogsWhatItHasDeleted(t *testing.T) {
 		"a dry run in the Eviction":   {do: eviction("p", dryRun)},
 		"a deletion that has failed":  {do: deletion(&corev1.Pod{ObjectMeta: named("other")}), missing: true},
 		"an eviction that has failed": {do: eviction("other", &policyv1.Eviction{}), missing: true},
-		"a collection": {want: `Delete all of kind Pod in namespace "a"`, do: func(ctx context.Context, c client.Client) error {
-			return c.DeleteAllOf(ctx, &corev1.Pod{}, client.InNamespace("a"))
-		}},
 		"another subresource": {do: func(ctx context.Context, c client.Client) error {
 			return c.SubResource("token").Create(ctx, &corev1.ServiceAccount{ObjectMeta: named("s")}, &authenticationv1.TokenRequest{})
 		}},

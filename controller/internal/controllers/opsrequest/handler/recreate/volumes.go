@@ -43,7 +43,7 @@ func planVolumes(h *handler.Context) handler.VolumePlan {
 	return plan
 }
 
-func responds(m *handler.Member) bool { return m.Answer.Queried && m.Answer.Error == "" }
+func responds(m *handler.Member) bool { return m.Answer.Responded() }
 
 func namedResponds(h *handler.Context) bool {
 	named := h.Member(h.Request.Spec.Member)
