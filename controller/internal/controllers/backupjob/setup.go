@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -21,6 +20,7 @@ import (
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
@@ -28,8 +28,8 @@ import (
 // SetupWithManager watches BackupJobs, their snapshots, and everything they may wait for except Secrets. It checks only once whether
 // HelmReleases and Cozystack's application API are served: the process restarts if either is installed later.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	r.flux = served(mgr.GetRESTMapper(), fluxv2.GroupVersion.WithKind("HelmRelease"))
-	r.apps = served(mgr.GetRESTMapper(), location.ApplicationKind)
+	r.flux = !apis.Missing(mgr.GetRESTMapper(), fluxv2.GroupVersion.WithKind("HelmRelease"))
+	r.apps = !apis.Missing(mgr.GetRESTMapper(), location.ApplicationKind)
 	inNamespace := handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, o client.Object) []reconcile.Request {
 		return r.waitingJobs(ctx, client.InNamespace(o.GetNamespace()))
 	})
@@ -39,7 +39,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	b := ctrl.NewControllerManagedBy(mgr).Named("backupjob").
 		For(&backupsv1alpha1.BackupJob{}, builder.WithPredicates(isEtcdJob())).
 		Owns(&etcdv1alpha2.EtcdSnapshot{}).
-		Watches(&backupsv1alpha1.BackupJob{}, inNamespace, builder.WithPredicates(leftQueue())).
+		Watches(&backupsv1alpha1.BackupJob{}, inNamespace, builder.WithPredicates(enqueue.OnUpdateOrDelete(lock.BackupLeftQueue))).
 		Watches(&etcdv1alpha2.EtcdSnapshot{}, handler.EnqueueRequestsFromMapFunc(r.nextForSlot), builder.WithPredicates(slotFreed())).
 		Watches(etcdv1alpha2.WholeCluster(), inNamespace).
 		Watches(&etcdv1alpha2.EtcdMember{}, inNamespace).
@@ -66,30 +66,16 @@ func isEtcdJob() predicate.Predicate {
 	})
 }
 
-// leftQueue accepts the updates after which a job no longer blocks others.
-func leftQueue() predicate.Predicate {
-	return predicate.Funcs{
-		CreateFunc:  func(event.CreateEvent) bool { return false },
-		UpdateFunc:  lock.BackupLeftQueue,
-		GenericFunc: func(event.GenericEvent) bool { return false },
-	}
-}
-
 // slotFreed accepts one event per snapshot: the one that ends it. A finished snapshot that leaves the cache frees no slot.
 func slotFreed() predicate.Predicate {
-	return predicate.Funcs{
-		CreateFunc: func(event.CreateEvent) bool { return false },
-		UpdateFunc: func(e event.UpdateEvent) bool {
-			was, ok := e.ObjectOld.(*etcdv1alpha2.EtcdSnapshot)
-			is, ok2 := e.ObjectNew.(*etcdv1alpha2.EtcdSnapshot)
-			return ok && ok2 && inProgress(was) && !inProgress(is)
-		},
-		DeleteFunc: func(e event.DeleteEvent) bool {
-			s, ok := e.Object.(*etcdv1alpha2.EtcdSnapshot)
-			return ok && !finished(s)
-		},
-		GenericFunc: func(event.GenericEvent) bool { return false },
+	freed := enqueue.OnUpdateOrDelete(enqueue.Update(func(was, is *etcdv1alpha2.EtcdSnapshot) bool {
+		return inProgress(was) && !inProgress(is)
+	}))
+	freed.DeleteFunc = func(e event.DeleteEvent) bool {
+		s, ok := e.Object.(*etcdv1alpha2.EtcdSnapshot)
+		return ok && !finished(s)
 	}
+	return freed
 }
 
 // waitingJobs returns the cached jobs that have no snapshot yet.
@@ -98,10 +84,4 @@ func (r *Reconciler) waitingJobs(ctx context.Context, options ...client.ListOpti
 		return backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef) && !job.Status.Phase.Terminal() &&
 			meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionSnapshotStored) == nil
 	}, options...)
-}
-
-// served reports whether the API server serves the kind. A discovery error counts as yes, so that no watch is skipped by mistake.
-func served(mapper meta.RESTMapper, gvk schema.GroupVersionKind) bool {
-	_, err := mapper.RESTMapping(gvk.GroupKind(), gvk.Version)
-	return !meta.IsNoMatchError(err)
 }

@@ -4,7 +4,6 @@ package gitops
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -16,13 +15,13 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
-	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	autoscalingv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/autoscaling/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -42,22 +41,14 @@ type Reconciler struct {
 	Now    func() time.Time
 	// Autoscalers reports whether EtcdAutoscalers are served.
 	Autoscalers bool
-
-	once      sync.Once
-	operation statemachine.Operation[*gitopsv1alpha1.Etcd, Observed, *reconcileContext, effects]
 }
 
 // Reconcile implements reconcile.Reconciler.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
-	r.once.Do(r.initOperation)
 	if err := r.Client.Get(ctx, req.NamespacedName, &gitopsv1alpha1.Etcd{}); apierrors.IsNotFound(err) {
 		return ctrl.Result{}, r.releaseCluster(ctx, req.NamespacedName)
 	}
-	return r.operation.Reconcile(ctx, req)
-}
-
-func (r *Reconciler) initOperation() {
-	r.operation = statemachine.Operation[*gitopsv1alpha1.Etcd, Observed, *reconcileContext, effects]{
+	operation := statemachine.Operation[*gitopsv1alpha1.Etcd, Observed, *reconcileContext, effects]{
 		Client: r.Client, Now: r.Now, Table: Table, Observe: r.observe,
 		New: func() *gitopsv1alpha1.Etcd { return &gitopsv1alpha1.Etcd{} },
 		Status: func(e *gitopsv1alpha1.Etcd) statemachine.Status {
@@ -67,6 +58,7 @@ func (r *Reconciler) initOperation() {
 			APIReader: r.Reader, UpdateStatus: updateStatus, AfterStatusPatch: r.emitEvent,
 		},
 	}
+	return operation.Reconcile(ctx, req)
 }
 
 // releaseCluster removes the wrapper annotation from a cluster whose Etcd was deleted. The annotations that prevent pruning stay: a Helm
@@ -111,24 +103,15 @@ const concurrency = 4
 
 // SetupWithManager watches Etcds and their clusters, members, requests and autoscalers.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	of := func(name func(client.Object) string) handler.EventHandler {
-		return handler.EnqueueRequestsFromMapFunc(func(_ context.Context, o client.Object) []reconcile.Request {
-			return []reconcile.Request{{NamespacedName: client.ObjectKey{Namespace: o.GetNamespace(), Name: name(o)}}}
-		})
-	}
 	edited := predicate.Or(predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}, predicate.LabelChangedPredicate{})
 	b := ctrl.NewControllerManagedBy(mgr).Named("gitops").
 		For(&gitopsv1alpha1.Etcd{}, builder.WithPredicates(edited)).
-		Watches(etcdv1alpha2.WholeCluster(), of(client.Object.GetName)).
-		Watches(&etcdv1alpha2.EtcdMember{}, of(func(o client.Object) string { return o.GetLabels()[etcdv1alpha2.LabelCluster] })).
-		Watches(&opsv1alpha1.EtcdOpsRequest{}, of(func(o client.Object) string { return o.GetLabels()[opsv1alpha1.LabelEdited] }))
+		Watches(etcdv1alpha2.WholeCluster(), &handler.EnqueueRequestForObject{}).
+		Watches(&etcdv1alpha2.EtcdMember{}, enqueue.Named(enqueue.Label(etcdv1alpha2.LabelCluster))).
+		Watches(&opsv1alpha1.EtcdOpsRequest{}, enqueue.Named(enqueue.Label(opsv1alpha1.LabelEdited)))
 	if r.Autoscalers {
-		b = b.Watches(&autoscalingv1alpha1.EtcdAutoscaler{}, of(func(o client.Object) string {
-			if a, ok := o.(*autoscalingv1alpha1.EtcdAutoscaler); ok {
-				return a.Spec.EtcdRef.Name
-			}
-			return ""
-		}))
+		target := func(a *autoscalingv1alpha1.EtcdAutoscaler) string { return a.Spec.EtcdRef.Name }
+		b = b.Watches(&autoscalingv1alpha1.EtcdAutoscaler{}, enqueue.Named(target))
 	}
 	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: concurrency}, r)
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -21,12 +22,8 @@ import (
 // writePart writes the next part and those that share its rolling restart at once, so that their requests are approved together.
 func writePart(s Observed) Decision {
 	return do("WritePart", func(p *reconcileContext, ctx context.Context) error {
-		later, err := p.laterParts()
-		if err != nil {
-			return err
-		}
 		return p.patchCluster(ctx, func(u *unstructured.Unstructured) error {
-			for _, pt := range append(later, *p.next) {
+			for _, pt := range append(p.later, *p.next) {
 				if err := pt.copy(p.desired, u); err != nil {
 					return err
 				}
@@ -158,5 +155,6 @@ func current(s Observed) Decision {
 		d.RequeueAfter = slowPollInterval // Secrets are not watched
 		d.Message += fmt.Sprintf(". Keep Secret %q: the operator reads the password there", name)
 	}
+	d.Message = strings.Join(append([]string{d.Message}, s.Overrides...), ". ")
 	return d.With(effects{summary: gitopsv1alpha1.Current})
 }

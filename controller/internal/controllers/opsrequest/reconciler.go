@@ -5,7 +5,6 @@ package opsrequest
 import (
 	"context"
 	"fmt"
-	"sync"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -17,7 +16,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
-	"sigs.k8s.io/controller-runtime/pkg/event"
 	ctrlhandler "sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -49,19 +47,11 @@ type Reconciler struct {
 	Now    func() time.Time
 	// Uninstalling returns why the controller must not start new work, or an empty string.
 	Uninstalling func(context.Context) string
-
-	once    sync.Once
-	machine statemachine.Operation[*opsv1alpha1.EtcdOpsRequest, Observed, *reconcileContext, effects]
 }
 
 // Reconcile takes the next step of one request.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
-	r.once.Do(r.initMachine)
-	return r.machine.Reconcile(ctx, req)
-}
-
-func (r *Reconciler) initMachine() {
-	r.machine = statemachine.Operation[*opsv1alpha1.EtcdOpsRequest, Observed, *reconcileContext, effects]{
+	operation := statemachine.Operation[*opsv1alpha1.EtcdOpsRequest, Observed, *reconcileContext, effects]{
 		Client: r.Client, Now: r.Now, Table: Table, Observe: r.observeWithReaders,
 		New:    func() *opsv1alpha1.EtcdOpsRequest { return &opsv1alpha1.EtcdOpsRequest{} },
 		Status: statusOf,
@@ -70,6 +60,7 @@ func (r *Reconciler) initMachine() {
 			UpdateStatus: updateStatus, AfterStatusPatch: r.recordEvent, Abandon: abandon, ObserveDeadline: observeDeadline, Cause: actionCause,
 		},
 	}
+	return operation.Reconcile(ctx, req)
 }
 
 // finished reports whether a request has ended and was cleaned up.
@@ -89,7 +80,7 @@ func actionCause(rc *reconcileContext, d Decision) string {
 // onActionError ends a request whose action has been failing for spec.timeout, because no backup runs while it holds the lock. Restarts,
 // RestoreJobs and scaled-down control planes have their own limits.
 func onActionError(s Observed, rc *reconcileContext, _ Decision, err error) (Decision, bool) {
-	expired := s.deadlineExceeded() && !s.Ended && s.restarting() == nil && s.Restore == nil && !rc.hooks.ScalesDown
+	expired := s.deadlineExceeded() && !s.Ended && s.restarting() == nil && s.Restore == nil && !rc.handler.ScalesDown
 	return noProgress(s, err.Error()), expired
 }
 
@@ -104,7 +95,7 @@ func observeDeadline(_ *opsv1alpha1.EtcdOpsRequest, s Observed) time.Time {
 func abandon(s Observed, rc *reconcileContext, u statemachine.Unreadable) (Decision, bool) {
 	const cause = "cannot read the state of the cluster for %s: %v. "
 	switch {
-	case rc.hooks.ScalesDown && !s.Started.IsZero(): // only the full state shows when control planes can be scaled back up
+	case rc.handler.ScalesDown && !s.Started.IsZero(): // only the full state shows when control planes can be scaled back up
 		return Decision{}, false
 	case u.Deleting && (u.Ended || s.Started.IsZero()):
 		return removeFinalizer(s), s.HasFinalizer
@@ -121,41 +112,28 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	waiting := ctrlhandler.EnqueueRequestsFromMapFunc(r.activeRequests)
 	b := ctrl.NewControllerManagedBy(mgr).Named("etcdopsrequest").
 		For(&opsv1alpha1.EtcdOpsRequest{}, builder.WithPredicates(predicate.Or[client.Object](
-			predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}, predicate.Funcs{UpdateFunc: approvalChanged}))).
-		Watches(&opsv1alpha1.EtcdOpsRequest{}, waiting, builder.WithPredicates(onUpdateOrDelete(affectsOthers))).
-		Watches(&backupsv1alpha1.BackupJob{}, waiting, builder.WithPredicates(onUpdateOrDelete(lock.BackupFinished))).
+			predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{},
+			predicate.Funcs{UpdateFunc: enqueue.Update(approvalChanged)}))).
+		Watches(&opsv1alpha1.EtcdOpsRequest{}, waiting, builder.WithPredicates(enqueue.OnUpdateOrDelete(enqueue.Update(affectsOthers)))).
+		// A job that ends may free the lock without a write to the Lease.
+		Watches(&backupsv1alpha1.BackupJob{}, waiting, builder.WithPredicates(enqueue.OnUpdateOrDelete(lock.BackupFinished))).
 		Watches(&etcdv1alpha2.EtcdMember{}, waiting).
 		WatchesMetadata(&corev1.Pod{}, waiting)
 	if r.Leases != nil {
-		b = b.WatchesRawSource(source.Kind(r.Leases, &coordinationv1.Lease{}, ctrlhandler.TypedEnqueueRequestsFromMapFunc(
-			func(ctx context.Context, lease *coordinationv1.Lease) []reconcile.Request {
-				return r.activeRequests(ctx, lease)
-			})))
+		b = b.WatchesRawSource(source.Kind[client.Object](r.Leases, &coordinationv1.Lease{}, waiting))
 	}
 	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: concurrency}, r)
 }
 
-// onUpdateOrDelete accepts deletions and some updates. A job that ends may free the lock without a write to the Lease.
-func onUpdateOrDelete(updated func(event.UpdateEvent) bool) predicate.Predicate {
-	return predicate.Funcs{UpdateFunc: updated, CreateFunc: func(event.CreateEvent) bool { return false }}
-}
-
 // affectsOthers reports whether a request has entered or left the queue, or has made progress for those that it carries.
-func affectsOthers(e event.UpdateEvent) bool {
-	before, okBefore := e.ObjectOld.(*opsv1alpha1.EtcdOpsRequest)
-	after, okAfter := e.ObjectNew.(*opsv1alpha1.EtcdOpsRequest)
-	if !okBefore || !okAfter {
-		return false
-	}
+func affectsOthers(before, after *opsv1alpha1.EtcdOpsRequest) bool {
 	was, is := &before.Status, &after.Status
 	return inQueue(before) != inQueue(after) || was.Phase.Terminal() != is.Phase.Terminal() ||
 		len(is.Carries) > 0 && (len(was.Carries) != len(is.Carries) || was.Done != is.Done)
 }
 
-func approvalChanged(e event.UpdateEvent) bool {
-	before, okBefore := e.ObjectOld.(*opsv1alpha1.EtcdOpsRequest)
-	after, okAfter := e.ObjectNew.(*opsv1alpha1.EtcdOpsRequest)
-	return okBefore && okAfter && !equality.Semantic.DeepEqual(before.ApprovalWithheld(), after.ApprovalWithheld())
+func approvalChanged(before, after *opsv1alpha1.EtcdOpsRequest) bool {
+	return !equality.Semantic.DeepEqual(before.ApprovalWithheld(), after.ApprovalWithheld())
 }
 
 // concurrency is the number of workers. They mostly wait for members to respond.
