@@ -125,10 +125,7 @@ func (b *Builder) Finish() error {
 	if err := b.commit(); err != nil {
 		return err
 	}
-	if err := errors.Join(b.Close(), b.out.Truncate(b.size)); err != nil {
-		return scratch.Failed(err)
-	}
-	return nil
+	return scratch.Failed(errors.Join(b.Close(), b.out.Truncate(b.size)))
 }
 
 // Close releases the Builder's resources. It is safe to call after Finish.
@@ -179,8 +176,5 @@ func (b *Builder) commit() error {
 	if err == nil {
 		err = b.db.View(func(tx *bbolt.Tx) error { b.size = tx.Size(); return nil })
 	}
-	if err != nil {
-		return scratch.Failed(err)
-	}
-	return nil
+	return scratch.Failed(err)
 }

@@ -26,10 +26,7 @@ func EndDowngrade(path string) error {
 		return fault.Terminalf(backupsv1alpha1.ReasonPrepareFailed, "open the output of etcdutl: %w", err)
 	}
 	err = db.Update(func(tx *bbolt.Tx) error { return tx.Bucket([]byte(bucketCluster)).Delete([]byte(keyDowngrade)) })
-	if err = errors.Join(err, db.Close()); err != nil {
-		return scratch.Failed(err)
-	}
-	return nil
+	return scratch.Failed(errors.Join(err, db.Close()))
 }
 
 // downgradeEnabled opens the database read-only, because opening a large one for writing is slow.

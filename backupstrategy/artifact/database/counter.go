@@ -159,10 +159,8 @@ func (t *keyCounter) spill(h keyHash, s keyState) error {
 	le.PutUint32(buf[24:], s.prefix)
 	buf[28] = s.flags
 	le.PutUint16(buf[29:], s.trait)
-	if _, err := t.partitions[h[0]%partitionCount].writer.Write(buf[:]); err != nil {
-		return scratch.Failed(err)
-	}
-	return nil
+	_, err := t.partitions[h[0]%partitionCount].writer.Write(buf[:])
+	return scratch.Failed(err)
 }
 
 // read returns the last state of each key in the partition.

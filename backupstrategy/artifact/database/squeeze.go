@@ -42,10 +42,7 @@ func Squeeze(ctx context.Context, path string, sum io.Writer) error {
 	if err := f.Truncate(int64(c.reachedCount) * m.pageSize); err != nil { //nolint:gosec // not above the file's size
 		return scratch.Failed(err)
 	}
-	if err := f.Close(); err != nil {
-		return scratch.Failed(err)
-	}
-	return nil
+	return scratch.Failed(f.Close())
 }
 
 // writeConcurrently passes what work writes to a writer in another goroutine, which is at most one buffer behind.
@@ -163,10 +160,7 @@ func (s *squeezer) write(ctx context.Context, target io.Writer) error {
 		}
 		id += uint64(len(p.data)) / uint64(s.meta.pageSize)
 	}
-	if err := out.Flush(); err != nil {
-		return scratch.Failed(err)
-	}
-	return nil
+	return scratch.Failed(out.Flush())
 }
 
 // writeMetas writes both meta pages. The first is the newer one, as in a snapshot.

@@ -161,17 +161,12 @@ func (w *rowWriter) write(r row) error {
 	}
 	w.buf = b
 	w.at += int64(len(b))
-	if _, err := w.out.Write(b); err != nil {
-		return scratch.Failed(err)
-	}
-	return nil
+	_, err := w.out.Write(b)
+	return scratch.Failed(err)
 }
 
 func (w *rowWriter) flush() error {
-	if err := w.out.Flush(); err != nil {
-		return scratch.Failed(err)
-	}
-	return nil
+	return scratch.Failed(w.out.Flush())
 }
 
 // readRows yields the rows from an offset on. Keys are not reused between rows.

@@ -167,7 +167,11 @@ func removeIfUnused(dir string) {
 }
 
 // Failed wraps a file system error, and recognizes a full volume. All such errors are terminal, because only this process uses the folder.
+// It returns nil for nil.
 func Failed(err error) error {
+	if err == nil {
+		return nil
+	}
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		return fault.Terminalf(backupsv1alpha1.ReasonScratchTooSmall, "scratch space ran out: %w", err)
 	}
