@@ -64,15 +64,7 @@ func (t *keyCounter) put(key []byte, s keyState) error {
 	return t.update(key, s)
 }
 
-func (t *keyCounter) remove(key []byte, prefix uint32) error {
-	return t.update(key, keyState{prefix: prefix})
-}
-
-// list records that the compared list contains the key. It must be called after all revisions.
-func (t *keyCounter) list(key []byte, prefix uint32) error {
-	return t.update(key, keyState{prefix: prefix, flags: stateListed})
-}
-
+// update records a state of a key. The keys of the compared list must follow all revisions.
 func (t *keyCounter) update(key []byte, s keyState) error {
 	h := keyHash{maphash.Bytes(t.seeds[0], key), maphash.Bytes(t.seeds[1], key)}
 	if t.partitions != nil {
@@ -86,7 +78,7 @@ func (t *keyCounter) update(key []byte, s keyState) error {
 		return err
 	}
 	for h, s := range t.state {
-		if err := t.spillState(h, s); err != nil {
+		if err := t.spill(h, s); err != nil {
 			return err
 		}
 	}
@@ -94,26 +86,13 @@ func (t *keyCounter) update(key []byte, s keyState) error {
 	return nil
 }
 
-// spillState writes a state as separate updates, because merge treats a "listed" update as nothing but that flag.
-func (t *keyCounter) spillState(h keyHash, s keyState) error {
-	if s.flags&stateListed == 0 {
-		return t.spill(h, s)
-	}
-	s.flags &^= stateListed
-	return errors.Join(t.spill(h, s), t.spill(h, keyState{prefix: s.prefix, flags: stateListed}))
-}
-
+// merge applies an update. One that has only the flag stateListed adds it to the key's state, and any other replaces the state.
 func merge(state map[keyHash]keyState, h keyHash, s keyState) {
-	if s.flags&stateListed == 0 {
-		state[h] = s
-		return
+	if s.flags == stateListed && state[h].flags != 0 {
+		s = state[h]
+		s.flags |= stateListed
 	}
-	before, known := state[h]
-	if !known {
-		before = keyState{prefix: s.prefix}
-	}
-	before.flags |= stateListed
-	state[h] = before
+	state[h] = s
 }
 
 // each calls count once for every key.

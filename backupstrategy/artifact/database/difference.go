@@ -38,7 +38,7 @@ func (r *report) compare(list iter.Seq2[[]byte, error]) error {
 			continue
 		}
 		r.nodes.listed(key)
-		if err := r.keys.list(key, r.prefixes.number(key)); err != nil {
+		if err := r.keys.update(key, keyState{prefix: r.prefixes.number(key), flags: stateListed}); err != nil {
 			return err
 		}
 	}

@@ -106,7 +106,7 @@ func (r *report) revision(key, value []byte, at int64) error {
 	prefix := r.prefixes.number(kv.key)
 	r.nodes.written(kv.key, deleted)
 	if deleted {
-		return r.keys.remove(kv.key, prefix)
+		return r.keys.update(kv.key, keyState{prefix: prefix})
 	}
 	s := keyState{bytes: int64(len(kv.key) + len(kv.value)), prefix: prefix, trait: r.traits.number(kv.key, kv.value)}
 	if kv.lease != 0 {
