@@ -31,9 +31,8 @@ func decodeUint64(b []byte) uint64 {
 	return binary.BigEndian.Uint64(b)
 }
 
-func (r *report) alarm(key []byte, at int64) error {
-	var a Alarm
-	err := forEachField(key, func(n protowire.Number, _ []byte, value uint64) {
+func parseAlarm(key []byte) (a Alarm, err error) {
+	err = forEachField(key, func(n protowire.Number, _ []byte, value uint64) {
 		switch n {
 		case 1:
 			a.MemberID = strconv.FormatUint(value, 16)
@@ -41,6 +40,11 @@ func (r *report) alarm(key []byte, at int64) error {
 			a.Type = alarmType(value)
 		}
 	})
+	return a, err
+}
+
+func (r *report) alarm(key []byte, at int64) error {
+	a, err := parseAlarm(key)
 	if err != nil {
 		return damagedAt(at, "an alarm cannot be read: %v", err)
 	}

@@ -6,7 +6,6 @@ import (
 	"os"
 
 	"go.etcd.io/bbolt"
-	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -66,8 +65,10 @@ func (b *Builder) Start(ctx context.Context, from *os.File) (leases int64, err e
 		case string(bucket) == bucketLease:
 			leases++
 			return nil
-		case string(bucket) == bucketAlarm && isNoSpace(key):
-			return nil
+		case string(bucket) == bucketAlarm:
+			if a, err := parseAlarm(key); err == nil && a.Type == alarmNoSpace {
+				return nil
+			}
 		}
 		return b.put(bucket, key, value)
 	})
@@ -88,13 +89,6 @@ func (b *Builder) Start(ctx context.Context, from *os.File) (leases int64, err e
 }
 
 var keyBucket = []byte(bucketKey)
-
-func isNoSpace(alarm []byte) (is bool) {
-	err := forEachField(alarm, func(n protowire.Number, _ []byte, value uint64) {
-		is = is || n == 2 && alarmType(value) == alarmNoSpace
-	})
-	return is && err == nil
-}
 
 // Add writes the only revision of a live key. Revisions must follow Start, in ascending order.
 func (b *Builder) Add(r Revision) error {

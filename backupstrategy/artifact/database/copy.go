@@ -17,7 +17,12 @@ const keyDowngrade = "downgrade"
 // EndDowngrade removes an enabled downgrade from a copy. Otherwise the first restored member would resume it, and permanently reject
 // further members of its own version as incompatible.
 func EndDowngrade(path string) error {
-	enabled, err := downgradeEnabled(path)
+	enabled := false
+	err := readCopy(path, func(tx *bbolt.Tx) error { // read-only first, because opening a large database for writing is slow
+		b := tx.Bucket([]byte(bucketCluster))
+		enabled = b != nil && bytes.Contains(b.Get([]byte(keyDowngrade)), []byte(`"enabled":true`))
+		return nil
+	})
 	if err != nil || !enabled {
 		return err
 	}
@@ -27,17 +32,6 @@ func EndDowngrade(path string) error {
 	}
 	err = db.Update(func(tx *bbolt.Tx) error { return tx.Bucket([]byte(bucketCluster)).Delete([]byte(keyDowngrade)) })
 	return scratch.Failed(errors.Join(err, db.Close()))
-}
-
-// downgradeEnabled opens the database read-only, because opening a large one for writing is slow.
-func downgradeEnabled(path string) (enabled bool, err error) {
-	err = readCopy(path, func(tx *bbolt.Tx) error {
-		if b := tx.Bucket([]byte(bucketCluster)); b != nil {
-			enabled = bytes.Contains(b.Get([]byte(keyDowngrade)), []byte(`"enabled":true`))
-		}
-		return nil
-	})
-	return enabled, err
 }
 
 // CopiedRevisions returns the revision of a copy's last entry and that of its scheduled compaction.

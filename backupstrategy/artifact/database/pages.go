@@ -77,15 +77,12 @@ func damagedAt(at int64, format string, args ...any) error {
 // readMeta returns the newer of the valid meta pages. The first is at offset 0. The second is at the page size, which only a meta page
 // records, so it is searched for if the first is invalid.
 func readMeta(f io.ReaderAt, size int64) (meta, error) {
-	var found []meta
-	first, firstErr := metaAt(f, 0)
-	if firstErr == nil {
-		found = append(found, first)
-	} else if fault.ClassOf(firstErr) == fault.Terminal {
+	m, firstErr := metaAt(f, 0)
+	if fault.ClassOf(firstErr) == fault.Terminal {
 		return meta{}, firstErr
 	}
 	for at := int64(defaultSearchSize); at <= maxPageSize; at *= 2 {
-		if firstErr == nil && at != first.pageSize {
+		if firstErr == nil && at != m.pageSize {
 			continue
 		}
 		second, err := metaAt(f, at)
@@ -93,21 +90,17 @@ func readMeta(f io.ReaderAt, size int64) (meta, error) {
 			err = damagedAt(at, "the second meta page has a page size of %d bytes", second.pageSize)
 		}
 		if err == nil {
-			found = append(found, second)
+			if firstErr != nil || second.txid > m.txid {
+				m, firstErr = second, nil
+			}
 			break
 		}
 		if fault.ClassOf(err) == fault.Terminal {
 			return meta{}, err
 		}
 	}
-	if len(found) == 0 {
+	if firstErr != nil {
 		return meta{}, damagedAt(0, "neither of its two meta pages is valid (the first: %v)", firstErr)
-	}
-	m := found[0]
-	for _, other := range found[1:] {
-		if other.txid > m.txid {
-			m = other
-		}
 	}
 	if limit := uint64(size / m.pageSize); m.pages > limit { //nolint:gosec // positive
 		return meta{}, fault.Terminalf(backupsv1alpha1.ReasonArtifactTruncated,
@@ -225,3 +218,10 @@ type bitmap []uint64
 func newBitmap(n uint64) bitmap    { return make(bitmap, n/64+1) }
 func (b bitmap) has(i uint64) bool { return b[i/64]&(1<<(i%64)) != 0 }
 func (b bitmap) set(i uint64)      { b[i/64] |= 1 << (i % 64) }
+
+// UsedSize returns the offset at which the last page ends, which is the size of a snapshot. The file in a data directory is longer,
+// because etcd extends it in advance.
+func UsedSize(file io.ReaderAt, size int64) (int64, error) {
+	m, err := readMeta(file, size)
+	return m.size(), err
+}

@@ -8,6 +8,7 @@ import (
 	"hash/fnv"
 	"io"
 	"math/bits"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -31,7 +32,6 @@ func Squeeze(ctx context.Context, path string, sum io.Writer) error {
 	defer func() { _ = f.Close() }()
 	ahead := &readAhead{file: f, size: m.size(), buffer: make([]byte, 0, squeezeBuffer)}
 	c := &squeezer{database: *newDatabase(ahead, m)}
-	c.reachedCount = 2
 	if err := c.findUsedPages(ctx); err != nil {
 		return err
 	}
@@ -68,8 +68,6 @@ const squeezeDepth = maxRootDepth
 
 // findUsedPages finds the pages of all trees, including nested buckets. All pages share one buffer, so references are copied first.
 func (s *squeezer) findUsedPages(ctx context.Context) error {
-	s.reached.set(0)
-	s.reached.set(1)
 	var below []uint64
 	for next := []uint64{s.meta.root}; len(next) > 0; {
 		if err := ctx.Err(); err != nil {
@@ -86,9 +84,8 @@ func (s *squeezer) findUsedPages(ctx context.Context) error {
 			return err
 		}
 		// Push in reverse, so that pages are read in key order, which is roughly their order in the file.
-		for i := len(below) - 1; i >= 0; i-- {
-			next = append(next, below[i])
-		}
+		slices.Reverse(below)
+		next = append(next, below...)
 	}
 	s.before = make([]uint64, len(s.reached))
 	for i := 1; i < len(s.reached); i++ {
@@ -103,18 +100,13 @@ func eachReference(p *page, each func(b []byte)) error {
 		return damagedAt(p.at, "page %d of a tree has flags %#x, which is neither branch nor leaf", p.id, p.flags)
 	}
 	for i := range p.count {
-		if p.flags == flagBranch {
-			if _, err := p.element(i); err != nil {
-				return err
-			}
-			buf := pageHeaderSize + i*elementSize
-			each(p.data[buf+8 : buf+elementSize])
-			continue
-		}
 		e, err := p.element(i)
 		switch {
 		case err != nil:
 			return err
+		case p.flags == flagBranch:
+			start := pageHeaderSize + i*elementSize
+			each(p.data[start+8 : start+elementSize])
 		case !e.bucket:
 		case len(e.value) < bucketHeaderSize:
 			return damagedAt(e.at, "bucket %s has a header of %d bytes", quoteKey(e.key), len(e.value))

@@ -24,8 +24,12 @@ type database struct {
 	limit         int      // depth that the current tree must not reach
 }
 
+// newDatabase counts the two meta pages as reached.
 func newDatabase(file io.ReaderAt, m meta) *database {
-	return &database{file: file, meta: m, reached: newBitmap(m.pages), free: newBitmap(m.pages), limit: maxRootDepth}
+	d := &database{file: file, meta: m, reached: newBitmap(m.pages), free: newBitmap(m.pages), reachedCount: 2, limit: maxRootDepth}
+	d.reached.set(0)
+	d.reached.set(1)
+	return d
 }
 
 // keyRange is the range that a page may contain: from ≤ key < to. A nil bound is open.
@@ -39,9 +43,6 @@ func walk(ctx context.Context, file io.ReaderAt, size int64, v visitor) (*databa
 		return nil, err
 	}
 	d := newDatabase(file, m)
-	d.reachedCount = 2
-	d.reached.set(0)
-	d.reached.set(1)
 	if m.freelist != noFreelist {
 		if err := d.readFreelist(); err != nil {
 			return nil, err
