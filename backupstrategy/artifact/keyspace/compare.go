@@ -57,7 +57,7 @@ func Compare(then, now iter.Seq2[Entry, error], same Same) iter.Seq2[Change, err
 }
 
 // next consumes the lowest key of the two sets.
-func next(then, now *cursor, same Same) (c Change, differs, more bool, err error) {
+func next(then, now *cursor[Entry], same Same) (c Change, differs, more bool, err error) {
 	a, err := then.head()
 	if err != nil {
 		return c, false, false, err
@@ -85,29 +85,28 @@ func next(then, now *cursor, same Same) (c Change, differs, more bool, err error
 	return Change{Verdict: Changes, Key: a.Key, Then: *a, Now: *b}, !equal, true, err
 }
 
-// cursor iterates over one set, with one entry of lookahead.
-type cursor struct {
-	pull  func() (Entry, error, bool) //nolint:revive // the signature of iter.Pull2
-	stop  func()
-	entry *Entry
+// cursor iterates over a sorted sequence, with one element of lookahead.
+type cursor[T any] struct {
+	pull    func() (T, error, bool) //nolint:revive // the signature of iter.Pull2
+	stop    func()
+	element T
+	pulled  bool
 }
 
-func newCursor(all iter.Seq2[Entry, error]) *cursor {
-	s := &cursor{}
-	s.pull, s.stop = iter.Pull2(all)
-	return s
+func newCursor[T any](all iter.Seq2[T, error]) *cursor[T] {
+	c := &cursor[T]{}
+	c.pull, c.stop = iter.Pull2(all)
+	return c
 }
 
-// head returns the next entry, or nil at the end.
-func (s *cursor) head() (*Entry, error) {
-	if s.entry == nil {
-		e, err, more := s.pull()
-		if !more || err != nil {
+// head returns the next element, or nil at the end. It is valid until head is called after take.
+func (c *cursor[T]) head() (_ *T, err error) {
+	if !c.pulled {
+		if c.element, err, c.pulled = c.pull(); !c.pulled || err != nil {
 			return nil, err
 		}
-		s.entry = &e
 	}
-	return s.entry, nil
+	return &c.element, nil
 }
 
-func (s *cursor) take() { s.entry = nil }
+func (c *cursor[T]) take() { c.pulled = false }

@@ -84,57 +84,39 @@ func (b *sorter) merged(each func(row) error) error {
 	if err := b.spill(); err != nil {
 		return err
 	}
-	heads := make([]*runCursor, 0, len(b.runs))
-	for _, f := range b.runs {
-		h := &runCursor{}
-		h.next, h.stop = iter.Pull2(readRows(f, 0))
-		defer h.stop()
-		if err := h.advance(); err != nil {
-			return err
-		}
-		heads = append(heads, h)
+	runs := make([]*cursor[row], len(b.runs))
+	for i, f := range b.runs {
+		runs[i] = newCursor(readRows(f, 0))
+		defer runs[i].stop()
 	}
 	for {
-		next := lowest(heads)
-		if next == nil {
-			return nil
+		r, err := takeLowest(runs)
+		if r == nil {
+			return err
 		}
-		r := next.row
-		for _, h := range heads {
-			if !h.done && bytes.Equal(h.row.key, r.key) {
-				if err := h.advance(); err != nil {
-					return err
-				}
-			}
-		}
-		if err := each(r); err != nil {
+		if err := each(*r); err != nil {
 			return err
 		}
 	}
 }
 
-// lowest returns the run with the lowest key, and the latest such run on a tie. It returns nil at the end.
-func lowest(heads []*runCursor) (l *runCursor) {
-	for _, h := range heads {
-		if !h.done && (l == nil || bytes.Compare(h.row.key, l.row.key) <= 0) {
-			l = h
+// takeLowest consumes the lowest key in all runs, and returns its row from the latest run that has it. It returns nil at the end.
+func takeLowest(runs []*cursor[row]) (lowest *row, _ error) {
+	for _, run := range runs {
+		r, err := run.head()
+		if err != nil {
+			return nil, err
+		}
+		if r != nil && (lowest == nil || bytes.Compare(r.key, lowest.key) <= 0) {
+			lowest = r
 		}
 	}
-	return l
-}
-
-// runCursor holds the next row of a sorted run.
-type runCursor struct {
-	next func() (row, error, bool) //nolint:revive // the signature of iter.Pull2
-	stop func()
-	row  row
-	done bool
-}
-
-func (h *runCursor) advance() error {
-	r, err, more := h.next()
-	h.row, h.done = r, !more
-	return err
+	for _, run := range runs {
+		if run.pulled && bytes.Equal(run.element.key, lowest.key) {
+			run.take()
+		}
+	}
+	return lowest, nil
 }
 
 // rowWriter appends rows and tracks the offset.
