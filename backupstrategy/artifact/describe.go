@@ -3,7 +3,6 @@ package artifact
 import (
 	"context"
 	"io"
-	"math"
 	"os"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
@@ -34,7 +33,7 @@ func Describe(ctx context.Context, f *os.File, r Record, spillDir string) (Descr
 // Verify computes the sums of a snapshot, and compares them with the record and with etcd's trailing sha256.
 func Verify(ctx context.Context, f io.ReaderAt, r Record) (Sums, error) {
 	s := newHasher()
-	if err := s.readFrom(ctx, io.NewSectionReader(f, 0, math.MaxInt64)); err != nil {
+	if err := s.readFrom(ctx, f); err != nil {
 		return Sums{}, err
 	}
 	sums := s.sums()

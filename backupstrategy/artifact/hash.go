@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"hash"
 	"io"
-	"math"
 	"os"
 	"strings"
 
@@ -96,52 +95,47 @@ func (s *hasher) sums() Sums {
 	return out
 }
 
-// sealed finishes the computation for a database, and returns the sums that it has once its sha256 is appended.
-func (s *hasher) sealed() Sums {
+// seal finishes the computation for a database, appends the sha256 to its file, and returns the sums of the result.
+func (s *hasher) seal(f io.WriterAt) (Sums, error) {
 	trailer := s.sums().Whole
+	if _, err := f.WriteAt(trailer[:], s.size); err != nil {
+		return Sums{}, scratch.Failed(err)
+	}
 	s.tail = s.tail[:0]
 	_, _ = s.Write(trailer[:])
-	return s.sums()
+	return s.sums(), nil
 }
 
 // Seal turns a database into a snapshot by appending its sha256, as etcd does.
 func Seal(ctx context.Context, f *os.File) (Sums, error) {
 	s := newHasher()
-	if err := s.readFrom(ctx, io.NewSectionReader(f, 0, math.MaxInt64)); err != nil {
+	if err := s.readFrom(ctx, f); err != nil {
 		return Sums{}, err
 	}
-	sums := s.sealed()
-	if _, err := f.WriteAt(sums.Trailer[:], sums.DatabaseSize()); err != nil {
-		return Sums{}, scratch.Failed(err)
-	}
-	return sums, nil
+	return s.seal(f)
 }
 
 // HashFile computes the sums of a file.
 func HashFile(ctx context.Context, path string) (Sums, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return Sums{}, err
+	}
+	defer func() { _ = f.Close() }()
 	s := newHasher()
-	if err := hashFile(ctx, path, s); err != nil {
+	if err := s.readFrom(ctx, f); err != nil {
 		return Sums{}, err
 	}
 	return s.sums(), nil
 }
 
-func hashFile(ctx context.Context, path string, s *hasher) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = f.Close() }()
-	return s.readFrom(ctx, f)
-}
-
-func (s *hasher) readFrom(ctx context.Context, f io.Reader) error {
+func (s *hasher) readFrom(ctx context.Context, f io.ReaderAt) error {
 	buffer := make([]byte, readBuffer)
 	for {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		n, err := f.Read(buffer)
+		n, err := f.ReadAt(buffer, s.size)
 		_, _ = s.Write(buffer[:n])
 		if errors.Is(err, io.EOF) {
 			return nil

@@ -1,6 +1,7 @@
 package artifact
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -59,43 +60,40 @@ func Prepare(ctx context.Context, f File, facts database.Facts, o PrepareOptions
 	if err := o.Workspace.Need(PrepareNeed(f.Sums.Size)); err != nil {
 		return Prepared{}, err
 	}
-	p := &preparer{PrepareOptions: o, file: f, facts: facts, tool: tool}
-	prepared, err := p.run(ctx)
+	prepared, err := o.prepare(ctx, tool, f, facts)
 	return prepared, errors.Join(err, os.RemoveAll(o.Workspace.Path(dataName)))
 }
 
-type preparer struct {
-	PrepareOptions
-	file  File
-	facts database.Facts
-	tool  string
-}
-
-func (p *preparer) run(ctx context.Context) (Prepared, error) {
-	data := p.Workspace.Path(dataName)
+func (o PrepareOptions) prepare(ctx context.Context, tool string, f File, facts database.Facts) (Prepared, error) {
+	data := o.Workspace.Path(dataName)
 	// The checksum was verified during the download. Checking it again would take a quarter of etcdutl's time.
 	args := []string{
-		"snapshot", "restore", p.file.Path, "--skip-hash-check", "--data-dir", data,
-		"--bump-revision", strconv.FormatInt(p.Bump, 10), "--mark-compacted",
+		"snapshot", "restore", f.Path, "--skip-hash-check", "--data-dir", data,
+		"--bump-revision", strconv.FormatInt(o.Bump, 10), "--mark-compacted",
 	}
-	if err := run(ctx, p.Workspace.Dir, p.tool, args...); err != nil {
+	if err := run(ctx, o.Workspace.Dir, tool, args...); err != nil {
 		return Prepared{}, err
 	}
-	path := p.Workspace.Path(preparedName)
+	path := o.Workspace.Path(preparedName)
 	if err := os.Rename(filepath.Join(data, "member", "snap", "db"), path); err != nil {
 		return Prepared{}, scratch.Failed(err)
 	}
 	if err := database.EndDowngrade(path); err != nil {
 		return Prepared{}, err
 	}
-	sum, err := p.compact(ctx, path)
+	sums, err := shrinkAndSeal(ctx, path, facts)
 	if err != nil {
 		return Prepared{}, err
 	}
-	if err := p.checkRevision(path); err != nil {
+	// etcdutl adds the bump to the last entry's revision, or to 0 if there are no entries.
+	revision := o.Bump
+	if facts.Revisions > 0 {
+		revision += facts.Revision
+	}
+	if err := checkRevision(path, revision); err != nil {
 		return Prepared{}, err
 	}
-	return p.appendChecksum(path, sum)
+	return Prepared{Path: path, SizeBytes: sums.Size, Checksum: sums.Checksum(), Revision: revision, Etcdutl: filepath.Base(tool)}, nil
 }
 
 // PreparedBytes estimates the size of the copy from the size of the database and of its used pages.
@@ -106,51 +104,35 @@ func PreparedBytes(database, inUse int64) int64 {
 	return database
 }
 
-// compact removes the free pages if there are enough, or else only the space after the last page, and hashes the result.
-func (p *preparer) compact(ctx context.Context, path string) (*hasher, error) {
+// shrinkAndSeal removes the free pages if there are enough, or else only the space after the last page. It then appends the sha256.
+func shrinkAndSeal(ctx context.Context, path string, facts database.Facts) (_ Sums, err error) {
+	f, err := os.OpenFile(path, os.O_RDWR, 0o600)
+	if err != nil {
+		return Sums{}, scratch.Failed(err)
+	}
+	defer func() { err = cmp.Or(err, scratch.Failed(f.Close())) }()
+	if PreparedBytes(facts.DatabaseBytes, facts.InUseBytes) >= facts.DatabaseBytes {
+		if err := database.CutTail(path); err != nil {
+			return Sums{}, err
+		}
+		return Seal(ctx, f)
+	}
 	sum := newHasher()
-	if PreparedBytes(p.facts.DatabaseBytes, p.facts.InUseBytes) < p.facts.DatabaseBytes {
-		return sum, database.Squeeze(ctx, path, sum)
+	if err := database.Squeeze(ctx, path, sum); err != nil {
+		return Sums{}, err
 	}
-	if err := database.CutTail(path); err != nil {
-		return nil, err
-	}
-	return sum, hashFile(ctx, path, sum)
+	return sum.seal(f)
 }
 
 // checkRevision verifies that etcdutl bumped and compacted the revision.
-func (p *preparer) checkRevision(path string) error {
+func checkRevision(path string, want int64) error {
 	last, compacted, err := database.CopiedRevisions(path)
 	if err != nil {
 		return err
 	}
-	if want := p.revision(); last != want || compacted != want {
+	if last != want || compacted != want {
 		return fault.Terminalf(backupsv1alpha1.ReasonPrepareFailed,
 			"etcdutl left revision %d and compaction at %d, but both should be %d", last, compacted, want)
 	}
 	return nil
-}
-
-// revision returns the copy's revision. etcdutl adds the bump to the last entry's revision, or to 0 if there are no entries.
-func (p *preparer) revision() int64 {
-	if p.facts.Revisions == 0 {
-		return p.Bump
-	}
-	return p.facts.Revision + p.Bump
-}
-
-// appendChecksum appends the sha256 of the pages.
-func (p *preparer) appendChecksum(path string, sum *hasher) (Prepared, error) {
-	sums := sum.sealed()
-	f, err := os.OpenFile(path, os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		return Prepared{}, scratch.Failed(err)
-	}
-	if _, err := f.Write(sums.Trailer[:]); err != nil {
-		return Prepared{}, errors.Join(scratch.Failed(err), f.Close())
-	}
-	if err := f.Close(); err != nil {
-		return Prepared{}, scratch.Failed(err)
-	}
-	return Prepared{Path: path, SizeBytes: sums.Size, Checksum: sums.Checksum(), Revision: p.revision(), Etcdutl: filepath.Base(p.tool)}, nil
 }
