@@ -44,73 +44,65 @@ func Fetch(ctx context.Context, from store.Reader, key string, r Record, w *scra
 }
 
 func fetch(ctx context.Context, from store.Reader, key string, r Record, w *scratch.Workspace) (File, error) {
-	info, err := from.Head(ctx, key)
+	d, err := newDownload(ctx, from, key, r)
 	if err != nil {
 		return File{}, err
-	}
-	if err := checkSize(info.Size, r); err != nil {
-		return File{}, fmt.Errorf("%s: %w", key, err)
 	}
 	path := w.Path(scratch.SnapshotName)
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return File{}, scratch.Failed(err)
 	}
-	if err := w.Need(info.Size); err != nil {
+	if err := w.Need(d.info.Size); err != nil {
 		return File{}, err
 	}
-	out, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
-	if err != nil {
+	if d.out, err = os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600); err != nil {
 		return File{}, scratch.Failed(err)
 	}
-	defer func() { _ = out.Close() }()
-	d := newDownload(from, key, info, out)
+	defer func() { _ = d.out.Close() }()
 	if err := w.InTurns(ctx, d.run); err != nil {
 		return File{}, err
 	}
-	if err := out.Close(); err != nil {
+	if err := d.out.Close(); err != nil {
 		return File{}, scratch.Failed(err)
 	}
-	sums := d.sum.sums()
-	if err := sums.Check(r); err != nil {
-		return File{}, fmt.Errorf("%s: %w", key, err)
-	}
-	return File{Path: path, Sums: sums}, nil
+	return File{Path: path, Sums: d.sums}, nil
 }
 
 // Download is Fetch for an empty file of the caller, which it leaves open. It fails if the object is replaced meanwhile.
 func Download(ctx context.Context, from store.Reader, key string, r Record, out *os.File) error {
-	info, err := from.Head(ctx, key)
+	d, err := newDownload(ctx, from, key, r)
 	if err != nil {
 		return err
 	}
-	if err := checkSize(info.Size, r); err != nil {
-		return fmt.Errorf("%s: %w", key, err)
-	}
-	d := newDownload(from, key, info, out)
-	if err := d.run(ctx, false); err != nil {
-		return err
-	}
-	if err := d.sum.sums().Check(r); err != nil {
-		return fmt.Errorf("%s: %w", key, err)
-	}
-	return nil
+	d.out = out
+	return d.run(ctx, false)
 }
 
 type download struct {
 	from   store.Reader
 	key    string
+	want   Record
 	info   store.Info
 	out    *os.File
 	sum    *hasher
+	sums   Sums // set when the download is complete
 	buffer []byte
 	idle   int // consecutive attempts without progress
 }
 
-func newDownload(from store.Reader, key string, info store.Info, out *os.File) *download {
-	return &download{from: from, key: key, info: info, out: out, sum: newHasher(), buffer: make([]byte, readBuffer)}
+// newDownload checks the object's size. The caller sets out.
+func newDownload(ctx context.Context, from store.Reader, key string, want Record) (*download, error) {
+	info, err := from.Head(ctx, key)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkSize(info.Size, want); err != nil {
+		return nil, fmt.Errorf("%s: %w", key, err)
+	}
+	return &download{from: from, key: key, want: want, info: info, sum: newHasher(), buffer: make([]byte, readBuffer)}, nil
 }
 
-// run downloads the rest of the object, or all of it if the partial file was lost.
+// run downloads the rest of the object, or all of it if the partial file was lost. It then checks the sums.
 func (d *download) run(ctx context.Context, lost bool) error {
 	if lost {
 		if _, err := d.out.Seek(0, io.SeekStart); err != nil {
@@ -134,6 +126,10 @@ func (d *download) run(ctx context.Context, lost bool) error {
 		case cancelled, fault.ClassOf(err) != fault.Transient, d.idle == maxIdle:
 			return err
 		}
+	}
+	d.sums = d.sum.sums()
+	if err := d.sums.Check(d.want); err != nil {
+		return fmt.Errorf("%s: %w", d.key, err)
 	}
 	return nil
 }
