@@ -12,6 +12,7 @@ import (
 	"sort"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
@@ -80,7 +81,7 @@ func run(ctx context.Context, dir, path string, args ...string) error {
 	// The kernel ties Pdeathsig to the thread that forked.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	out := &tailBuffer{}
+	out := &OutputTail{Limit: outputLimit}
 	cmd := exec.CommandContext(ctx, path, args...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = dir, out, out, childGrace
 	cmd.Env = []string{"HOME=" + dir, "PATH=", "GOMEMLIMIT=" + childMemory, "GOGC=50"}
@@ -97,20 +98,29 @@ func run(ctx context.Context, dir, path string, args ...string) error {
 	return fault.Terminalf(backupsv1alpha1.ReasonPrepareFailed, "%s cannot be run: %w", filepath.Base(path), err)
 }
 
-// tailBuffer keeps the end of what is written to it.
-type tailBuffer struct{ data []byte }
+// OutputTail keeps the end of a child's output. It can be read while the child runs.
+type OutputTail struct {
+	Limit int // in bytes
+
+	mu   sync.Mutex
+	data []byte
+}
 
 // Write implements io.Writer.
-func (t *tailBuffer) Write(b []byte) (int, error) {
+func (t *OutputTail) Write(b []byte) (int, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	t.data = append(t.data, b...)
-	if extra := len(t.data) - outputLimit; extra > 0 {
+	if extra := len(t.data) - t.Limit; extra > 0 {
 		t.data = append(t.data[:0], t.data[extra:]...)
 	}
 	return len(b), nil
 }
 
 // String returns the end of the output as one line of valid UTF-8.
-func (t *tailBuffer) String() string {
+func (t *OutputTail) String() string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	return strings.ToValidUTF8(string(bytes.ReplaceAll(bytes.TrimSpace(t.data), []byte("\n"), []byte(" | "))), "")
 }
 

@@ -93,7 +93,7 @@ func (d TestRestore) read(ctx context.Context, s *server) (TestRestoreResult, er
 		case <-s.ended:
 			return TestRestoreResult{}, s.failure()
 		case <-ctx.Done():
-			return TestRestoreResult{}, fmt.Errorf("the etcd of the test restore did not become ready: %w: %s", ctx.Err(), s.output.String())
+			return TestRestoreResult{}, fmt.Errorf("the etcd of the test restore did not become ready: %w: %q", ctx.Err(), s.output)
 		case <-tick.C:
 		}
 		statusCtx, cancel := context.WithTimeout(ctx, time.Second)

@@ -5,11 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
+	"net/netip"
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"sync"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -17,12 +16,16 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 )
 
-const loopback = "127.0.0.1"
+const (
+	loopback = "127.0.0.1"
+	// outputLimit is how many bytes of etcd's output an error quotes.
+	outputLimit = 1024
+)
 
 // server is a running etcd.
 type server struct {
 	target etcd.Target
-	output *tail
+	output *artifact.OutputTail
 	cancel context.CancelFunc
 	ended  chan struct{}
 	err    error // read after ended is closed
@@ -38,18 +41,20 @@ func startEtcd(ctx context.Context, binary, dir string, limit memoryLimit) (*ser
 	if err != nil {
 		return nil, err
 	}
-	config, files, err := certificates(dir)
+	cert, key := filepath.Join(dir, "etcd.crt"), filepath.Join(dir, "etcd.key")
+	config, err := writeCertificate(cert, key)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	s := &server{target: etcd.Target{Host: loopback, Port: client, TLS: config}, output: &tail{}, cancel: cancel, ended: make(chan struct{})}
+	s := &server{target: etcd.Target{Host: loopback, Port: client, TLS: config}, cancel: cancel, ended: make(chan struct{})}
+	s.output = &artifact.OutputTail{Limit: outputLimit}
 	address := fmt.Sprintf("https://%s:%d", loopback, client)
 	cmd := exec.CommandContext(ctx, binary,
 		"--name=default", "--data-dir="+filepath.Join(dir, dataName), "--listen-client-urls="+address, "--advertise-client-urls="+address,
 		fmt.Sprintf("--listen-peer-urls=http://%s:%d", loopback, peer),
 		"--initial-advertise-peer-urls=http://localhost:2380", "--initial-cluster=default=http://localhost:2380",
-		"--client-cert-auth", "--trusted-ca-file="+files.ca, "--cert-file="+files.cert, "--key-file="+files.key,
+		"--client-cert-auth", "--trusted-ca-file="+cert, "--cert-file="+cert, "--key-file="+key,
 		"--enable-grpc-gateway=false", "--quota-backend-bytes=17179869184", "--unsafe-no-fsync", "--log-level=error",
 	)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, s.output, s.output
@@ -77,11 +82,10 @@ func (s *server) stop() {
 
 // failure explains why etcd has exited. Its own exit points to damaged data, but a kill or a failure to execute does not.
 func (s *server) failure() error {
-	exit := (*exec.ExitError)(nil)
-	if errors.As(s.err, &exit) && exit.Exited() {
-		return fault.Terminalf(backupsv1alpha1.ReasonBootstrapFailed, "etcd does not start from the snapshot: %w: %s", s.err, s.output)
+	if exit, ok := errors.AsType[*exec.ExitError](s.err); ok && exit.Exited() {
+		return fault.Terminalf(backupsv1alpha1.ReasonBootstrapFailed, "etcd does not start from the snapshot: %w: %q", s.err, s.output)
 	}
-	return fmt.Errorf("the etcd of the test restore was terminated: %w: %s", s.err, s.output)
+	return fmt.Errorf("the etcd of the test restore was terminated: %w: %q", s.err, s.output)
 }
 
 func freePort(ctx context.Context) (int, error) {
@@ -90,35 +94,6 @@ func freePort(ctx context.Context) (int, error) {
 		return 0, err
 	}
 	defer func() { _ = l.Close() }()
-	address, ok := l.Addr().(*net.TCPAddr)
-	if !ok {
-		return 0, os.ErrInvalid
-	}
-	return address.Port, nil
-}
-
-// tail keeps the last bytes of etcd's output.
-type tail struct {
-	mu   sync.Mutex
-	data []byte
-}
-
-const tailSize = 1024
-
-// Write implements io.Writer.
-func (t *tail) Write(b []byte) (int, error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.data = append(t.data, b...)
-	if extra := len(t.data) - tailSize; extra > 0 {
-		t.data = append(t.data[:0], t.data[extra:]...)
-	}
-	return len(b), nil
-}
-
-// String returns the kept output, quoted.
-func (t *tail) String() string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return fmt.Sprintf("%q", t.data)
+	address, err := netip.ParseAddrPort(l.Addr().String())
+	return int(address.Port()), err
 }

@@ -8,21 +8,21 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"errors"
 	"math/big"
 	"net"
 	"os"
-	"path/filepath"
 	"time"
+
+	"k8s.io/client-go/util/keyutil"
 )
 
-type tlsFiles struct{ ca, cert, key string }
-
-// certificates creates a self-signed certificate for one test restore. It serves as the CA, the server certificate and the client
+// writeCertificate creates a self-signed certificate for one test restore. It serves as the CA, the server certificate and the client
 // certificate, and its common name is etcd's root user.
-func certificates(dir string) (*tls.Config, tlsFiles, error) {
+func writeCertificate(certFile, keyFile string) (*tls.Config, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, tlsFiles{}, err
+		return nil, err
 	}
 	now := time.Now()
 	template := &x509.Certificate{
@@ -33,25 +33,17 @@ func certificates(dir string) (*tls.Config, tlsFiles, error) {
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
 	if err != nil {
-		return nil, tlsFiles{}, err
+		return nil, err
 	}
-	private, err := x509.MarshalPKCS8PrivateKey(key)
+	private, err := keyutil.MarshalPrivateKeyToPEM(key)
 	if err != nil {
-		return nil, tlsFiles{}, err
+		return nil, err
 	}
-	cert, secret := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY",
-		Bytes: private})
-	f := tlsFiles{ca: filepath.Join(dir, "etcd.crt"), cert: filepath.Join(dir, "etcd.crt"), key: filepath.Join(dir, "etcd.key")}
-	for path, content := range map[string][]byte{f.cert: cert, f.key: secret} {
-		if err := os.WriteFile(path, content, 0o600); err != nil {
-			return nil, tlsFiles{}, err
-		}
+	cert, roots := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), x509.NewCertPool()
+	if err := errors.Join(os.WriteFile(certFile, cert, 0o600), os.WriteFile(keyFile, private, 0o600)); err != nil {
+		return nil, err
 	}
-	pair, err := tls.X509KeyPair(cert, secret)
-	if err != nil {
-		return nil, tlsFiles{}, err
-	}
-	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(cert)
-	return &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{pair}, RootCAs: roots}, f, nil
+	pair := tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
+	return &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{pair}, RootCAs: roots}, nil
 }
