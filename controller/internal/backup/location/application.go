@@ -6,6 +6,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -23,7 +24,7 @@ var ApplicationKind = schema.GroupVersionKind{
 }
 
 // Applications reads the application object for strategy templates. Cozystack serves only the applications that were created through its
-// API. For those installed with plain Flux the object is built from the HelmRelease, as it is for a restore.
+// API. For those installed with plain Flux the object is built from the HelmRelease.
 type Applications struct {
 	Cached client.Reader // for unstructured HelmReleases
 	Reader client.Reader // uncached
@@ -33,13 +34,19 @@ type Applications struct {
 
 // Get returns the application, or nil if neither it nor a HelmRelease exists.
 func (a Applications) Get(ctx context.Context, ref corev1.TypedLocalObjectReference, key client.ObjectKey) (map[string]any, error) {
+	return a.get(ctx, ApplicationKind, ref, key)
+}
+
+func (a Applications) get(
+	ctx context.Context, kind schema.GroupVersionKind, ref corev1.TypedLocalObjectReference, key client.ObjectKey,
+) (map[string]any, error) {
 	if a.Apps {
-		u := apis.Unstructured(ApplicationKind)
+		u := apis.Unstructured(kind)
 		err := a.Reader.Get(ctx, key, u)
 		if err == nil {
 			return u.Object, nil
 		}
-		if !apierrors.IsNotFound(err) {
+		if !apierrors.IsNotFound(err) && !meta.IsNoMatchError(err) {
 			return nil, fmt.Errorf("read application %s: %w", key, err)
 		}
 	}
@@ -47,7 +54,7 @@ func (a Applications) Get(ctx context.Context, ref corev1.TypedLocalObjectRefere
 		return nil, nil
 	}
 	release := fluxv2.WholeRelease()
-	if err := a.Cached.Get(ctx, key, release); apierrors.IsNotFound(err) {
+	if err := a.Cached.Get(ctx, key, release); apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
 		return nil, nil
 	} else if err != nil {
 		return nil, fmt.Errorf("read HelmRelease %s: %w", key, err)

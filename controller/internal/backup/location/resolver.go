@@ -8,7 +8,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
@@ -19,10 +18,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/restoring"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // Resolver derives locations from strategies and BackupClasses.
@@ -96,36 +93,15 @@ func (s Resolver) find(
 func (s Resolver) application(
 	ctx context.Context, strategy *strategyv1alpha1.Etcd, ref corev1.TypedLocalObjectReference, namespace string,
 ) (map[string]any, error) {
-	if NeedsOnlyNames(strategy) {
-		return backupstrategy.Application(ref, namespace, nil), nil
+	if !NeedsOnlyNames(strategy) {
+		group := cmp.Or(ptr.Deref(ref.APIGroup, ""), backupsv1alpha1.DefaultApplicationGroup)
+		kind := schema.GroupVersionKind{Group: group, Version: backupsv1alpha1.DefaultApplicationVersion, Kind: ref.Kind}
+		applications := Applications{Cached: s.Reader, Reader: s.Reader, Apps: true, Flux: true}
+		if found, err := applications.get(ctx, kind, ref, client.ObjectKey{Namespace: namespace, Name: ref.Name}); found != nil || err != nil {
+			return found, err
+		}
 	}
-	group := cmp.Or(ptr.Deref(ref.APIGroup, ""), backupsv1alpha1.DefaultApplicationGroup)
-	u := apis.Unstructured(schema.GroupVersionKind{Group: group, Version: backupsv1alpha1.DefaultApplicationVersion, Kind: ref.Kind})
-	err := s.Reader.Get(ctx, types.NamespacedName{Namespace: namespace, Name: ref.Name}, u)
-	switch {
-	case err == nil:
-		return u.Object, nil
-	case apierrors.IsNotFound(err), meta.IsNoMatchError(err):
-		values, err := s.releaseValues(ctx, types.NamespacedName{Namespace: namespace, Name: ref.Name})
-		return backupstrategy.Application(ref, namespace, values), err
-	}
-	return nil, fmt.Errorf("read application %q: %w", ref.Name, err)
-}
-
-func (s Resolver) releaseValues(ctx context.Context, name types.NamespacedName) (map[string]any, error) {
-	release := &fluxv2.HelmRelease{}
-	err := s.Reader.Get(ctx, name, release)
-	if apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read HelmRelease %s: %w", name, err)
-	}
-	values, err := backupstrategy.Values(release.Spec.Values)
-	if err != nil {
-		return nil, fmt.Errorf("HelmRelease %s: %w", name, err)
-	}
-	return values, nil
+	return backupstrategy.Application(ref, namespace, nil), nil
 }
 
 // Source is an object in S3, with what a restore may read instead of it or on top of it.
