@@ -13,51 +13,32 @@ import (
 // NeedsOnlyNames reports whether the current and previous destinations of a strategy use only the name and namespace of an application. The
 // application then does not have to be read.
 func NeedsOnlyNames(strategy *strategyv1alpha1.Etcd) bool {
-	template, err := json.Marshal(strategy.Spec.Template)
-	if err != nil {
-		return false
-	}
-	previous := strategy.Annotations[backupstrategy.AnnotationFormerDestinations]
-	for _, text := range []string{string(template), previous} {
-		var document any
-		if text != "" && json.Unmarshal([]byte(text), &document) != nil || !allUseOnlyNames(document) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(destinationsOf(strategy), func(s3 strategyv1alpha1.EtcdS3) bool {
+		return slices.ContainsFunc([]string{s3.Endpoint, s3.Bucket, s3.Key, s3.Region, s3.CredentialsSecretRef.Name}, needsMoreThanNames)
+	})
 }
 
 // HasFixedEndpoints reports whether the current and previous endpoints of a strategy are independent of an application's values, which
 // tenants can write.
 func HasFixedEndpoints(strategy *strategyv1alpha1.Etcd) bool {
-	var all []strategyv1alpha1.EtcdS3
-	if previous := strategy.Annotations[backupstrategy.AnnotationFormerDestinations]; previous != "" {
-		_ = json.Unmarshal([]byte(previous), &all) // no Backup is read from the destinations of an invalid annotation
-	}
+	return !slices.ContainsFunc(destinationsOf(strategy), func(s3 strategyv1alpha1.EtcdS3) bool { return needsMoreThanNames(s3.Endpoint) })
+}
+
+func destinationsOf(strategy *strategyv1alpha1.Etcd) (all []strategyv1alpha1.EtcdS3) {
+	// No Backup is read from the destinations of an invalid annotation.
+	_ = json.Unmarshal([]byte(strategy.Annotations[backupstrategy.AnnotationFormerDestinations]), &all)
 	if current := strategy.Spec.Template.Destination.S3; current != nil {
 		all = append(all, *current)
 	}
-	return !slices.ContainsFunc(all, func(s3 strategyv1alpha1.EtcdS3) bool { return !allUseOnlyNames(s3.Endpoint) })
+	return all
 }
 
-// allUseOnlyNames checks every string of a JSON document, because each may be a template.
-func allUseOnlyNames(document any) bool {
-	switch d := document.(type) {
-	case map[string]any:
-		for _, value := range d {
-			if !allUseOnlyNames(value) {
-				return false
-			}
-		}
-	case []any:
-		return !slices.ContainsFunc(d, func(value any) bool { return !allUseOnlyNames(value) })
-	case string:
-		tree := parse.New("")
-		tree.Mode = parse.SkipFuncCheck
-		_, err := tree.Parse(d, "", "", map[string]*parse.Tree{})
-		return err == nil && (tree.Root == nil || usesOnlyNames(tree.Root))
-	}
-	return true
+// needsMoreThanNames is also true for a template that does not parse.
+func needsMoreThanNames(template string) bool {
+	tree := parse.New("")
+	tree.Mode = parse.SkipFuncCheck
+	_, err := tree.Parse(template, "", "", map[string]*parse.Tree{})
+	return err != nil || tree.Root != nil && usesMoreThanNames(tree.Root)
 }
 
 // usesOnlyNames returns false for any unusual node, because a variable or a condition may hide what is read.
