@@ -63,9 +63,7 @@ func (b *Builder) Add(r Revision) error {
 	} else {
 		record = encodeRecord(r)
 	}
-	if err := b.body.add(record); err != nil {
-		return fmt.Errorf("compressing revision %d: %w", r.Number, err)
-	}
+	b.body.add(record)
 	b.next.Revision, b.next.Chain, b.clock = r.Number, b.next.Chain.next(record), r.Received
 	return nil
 }

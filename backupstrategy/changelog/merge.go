@@ -150,7 +150,10 @@ func Join(ctx context.Context, a Archive, s *Signer, keys Keys, id Identity, seg
 
 func join(ctx context.Context, a Archive, s *Signer, h Head, run []part) (Segment, error) {
 	body := &bodyWriter{frameBytes: maxFrameBytes}
-	joined, err := replay(ctx, a, h, run, func(_ Revision, record []byte, _ Chain) (bool, error) { return true, body.add(record) })
+	joined, err := replay(ctx, a, h, run, func(_ Revision, record []byte, _ Chain) (bool, error) {
+		body.add(record)
+		return true, nil
+	})
 	if err != nil {
 		return Segment{}, err
 	}

@@ -36,10 +36,14 @@ var errMalformed = errors.New("a revision is malformed")
 // The encoders serve all logs of a process, because one takes megabytes. Small frames are compressed again when they are merged.
 var smallEncoder, largeEncoder = sharedEncoder(zstd.SpeedFastest), sharedEncoder(zstd.SpeedDefault)
 
-func sharedEncoder(level zstd.EncoderLevel) func() (*zstd.Encoder, error) {
-	return sync.OnceValues(func() (*zstd.Encoder, error) {
-		return zstd.NewWriter(nil, zstd.WithEncoderLevel(level), zstd.WithEncoderConcurrency(2), zstd.WithWindowSize(maxFrameBytes),
+func sharedEncoder(level zstd.EncoderLevel) func() *zstd.Encoder {
+	return sync.OnceValue(func() *zstd.Encoder {
+		encoder, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(level), zstd.WithEncoderConcurrency(2), zstd.WithWindowSize(maxFrameBytes),
 			zstd.WithLowerEncoderMem(true), zstd.WithEncoderCRC(false))
+		if err != nil {
+			panic(err) // the options are constants
+		}
+		return encoder
 	})
 }
 
@@ -158,14 +162,12 @@ type bodyWriter struct {
 	pending    []byte
 }
 
-func (w *bodyWriter) add(record []byte) error {
-	if err := w.write(appendNumber(nil, int64(len(record)))); err != nil {
-		return err
-	}
-	return w.write(record)
+func (w *bodyWriter) add(record []byte) {
+	w.write(appendNumber(nil, int64(len(record))))
+	w.write(record)
 }
 
-func (w *bodyWriter) write(b []byte) error {
+func (w *bodyWriter) write(b []byte) {
 	for len(b) > 0 {
 		if w.pending == nil {
 			w.pending = make([]byte, 0, w.frameBytes)
@@ -174,38 +176,32 @@ func (w *bodyWriter) write(b []byte) error {
 		if w.pending, b = append(w.pending, b[:n]...), b[n:]; len(w.pending) < w.frameBytes {
 			break
 		}
-		frame, err := compress(w.pending)
-		if err != nil {
-			return err
-		}
+		frame := compress(w.pending)
 		w.frames, w.compressed, w.pending = append(w.frames, frame), w.compressed+len(frame), w.pending[:0]
 		// Larger frames compress better, and a large body can afford them.
 		if w.compressed >= 8*w.frameBytes && 2*w.frameBytes <= maxFrameBytes {
 			w.frameBytes, w.pending = 2*w.frameBytes, nil
 		}
 	}
-	return nil
 }
 
 // after returns a header followed by the body so far.
-func (w *bodyWriter) after(header []byte) ([]byte, error) {
-	last, err := compress(w.pending)
-	return slices.Concat(slices.Concat([][]byte{header}, w.frames, [][]byte{last})...), err
+func (w *bodyWriter) after(header []byte) []byte {
+	return slices.Concat(slices.Concat([][]byte{header}, w.frames, [][]byte{compress(w.pending)})...)
 }
 
-func compress(b []byte) ([]byte, error) {
-	shared := largeEncoder
-	if len(b) <= builderFrameBytes {
-		shared = smallEncoder
+func compress(b []byte) []byte {
+	if len(b) == 0 {
+		return nil
 	}
-	encoder, err := shared()
-	if err != nil || len(b) == 0 {
-		return nil, err
+	encoder := largeEncoder
+	if len(b) <= builderFrameBytes {
+		encoder = smallEncoder
 	}
 	scratch, _ := compressScratch.Get().(*[]byte)
 	defer compressScratch.Put(scratch)
-	*scratch = encoder.EncodeAll(b, (*scratch)[:0])
-	return bytes.Clone(*scratch), nil
+	*scratch = encoder().EncodeAll(b, (*scratch)[:0])
+	return bytes.Clone(*scratch)
 }
 
 // bodyReader decompresses one body after another, and reuses its memory.

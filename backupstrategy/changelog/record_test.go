@@ -12,7 +12,7 @@ func TestABodyHoldsLittleMoreThanItsCompressedSize(t *testing.T) {
 	for w.compressed < FullBytes {
 		record := make([]byte, 1800)
 		_, _ = rand.Read(record[:400])
-		require.NoError(t, w.add(record))
+		w.add(record)
 		require.LessOrEqual(t, cap(w.pending), max(builderFrameBytes, w.compressed/4))
 	}
 	held := 0

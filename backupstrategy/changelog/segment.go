@@ -49,10 +49,7 @@ func (h header) seal(s *Signer, body *bodyWriter) (Segment, error) {
 	if err != nil {
 		return Segment{}, fmt.Errorf("encoding the header of a segment: %w", err)
 	}
-	content, err := body.after(append(line, '\n'))
-	if err != nil {
-		return Segment{}, fmt.Errorf("compressing a segment: %w", err)
-	}
+	content := body.after(append(line, '\n'))
 	if len(content) > maxObjectBytes {
 		return Segment{}, fmt.Errorf("%w: revisions %d to %d take %d bytes", ErrTooLarge, h.From, h.To, len(content))
 	}
