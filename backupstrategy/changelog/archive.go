@@ -94,11 +94,10 @@ func (d directory) Put(ctx context.Context, name string, content []byte) error {
 
 // Delete implements Directory. A version that the bucket refuses to delete is left to its lifecycle rules.
 func (d directory) Delete(ctx context.Context, name string) error {
-	err := store.Purge(ctx, d.bucket, d.root+name)
-	if hidden := (*store.HiddenError)(nil); errors.As(err, &hidden) {
-		return nil
+	if err := store.Purge(ctx, d.bucket, d.root+name); !errors.As(err, new(*store.HiddenError)) {
+		return err
 	}
-	return err
+	return nil
 }
 
 // resumingReader needs no ETag, because the caller verifies the hash of what it has read.

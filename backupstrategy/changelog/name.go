@@ -102,11 +102,10 @@ func download(ctx context.Context, a Archive, n signedName, buffer []byte) ([]by
 	defer func() { _ = body.Close() }()
 	content := slices.Grow(buffer[:0], int(n.size)+1)[:n.size+1] // one more, to notice a longer object
 	size, err := io.ReadFull(body, content)
-	var classified *fault.Error
 	switch ended := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF); {
 	case err == nil:
 		return nil, damaged("%s is longer than the %d bytes that were signed", n, n.size)
-	case !ended || errors.As(err, &classified):
+	case !ended || errors.As(err, new(*fault.Error)):
 		return nil, err
 	case int64(size) != n.size:
 		return nil, damaged("%s is truncated: it has %d of %d bytes", n, size, n.size)

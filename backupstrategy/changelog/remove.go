@@ -77,11 +77,10 @@ func prune(ctx context.Context, d Directory, keys Keys, b baseName, prefix strin
 
 // RemoveLog deletes the segments of a log that has ended and will get no further base. It does nothing while a base record names the log.
 func RemoveLog(ctx context.Context, d Directory, keys Keys, logID string) error {
-	oldest, err := oldestBase(ctx, d, keys, logID, "")
-	if err != nil || oldest != math.MaxInt64 {
+	if needed, err := HasBase(ctx, d, keys, logID); err != nil || needed {
 		return err
 	}
-	return deleteSegments(ctx, d, keys, logID, oldest)
+	return deleteSegments(ctx, d, keys, logID, math.MaxInt64)
 }
 
 // oldestBase returns the lowest revision among a log's base records, or math.MaxInt64. It leaves out those that start with except, unless
@@ -116,4 +115,10 @@ func deleteSegments(ctx context.Context, d Directory, keys Keys, logID string, u
 		}
 	}
 	return nil
+}
+
+// HasBase reports whether a base record names a log, in which case RemoveLog keeps it.
+func HasBase(ctx context.Context, a Archive, keys Keys, logID string) (bool, error) {
+	oldest, err := oldestBase(ctx, a, keys, logID, "")
+	return err == nil && oldest != math.MaxInt64, err
 }
