@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/overlay"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -64,17 +63,6 @@ func (v *Verifier) ReadLog(ctx context.Context, namespace string, source locatio
 			return changelog.Read(ctx, l.archive, l.keys, namespace, l.base, nil, target, each)
 		})
 	})
-}
-
-// applyLog replaces the base in a workspace with the snapshot at the source's pinned point.
-func (v *Verifier) applyLog(
-	ctx context.Context, namespace string, source location.Source, base artifact.File, w *artifact.Workspace,
-) (file artifact.File, err error) {
-	err = v.ReadLog(ctx, namespace, source, func(log overlay.Log) (err error) {
-		file, _, err = overlay.Apply(ctx, base, log, w)
-		return err
-	})
-	return file, err
 }
 
 // storedLog is the change log of a base in one store.

@@ -2,7 +2,6 @@ package verifier
 
 import (
 	"context"
-	"errors"
 	"io"
 	"os"
 
@@ -27,31 +26,19 @@ func (v *Verifier) Store(
 		return Verified{}, err
 	}
 	defer func() { _ = w.Close() }()
-	file := artifact.File{Path: w.Path(streamedFile)}
-	if err := writeFile(ctx, file.Path, stream); err != nil {
+	f, err := os.OpenFile(w.Path(streamedFile), os.O_CREATE|os.O_RDWR|os.O_TRUNC, 0o600)
+	if err != nil {
 		return Verified{}, err
 	}
-	if file.Sums, err = artifact.HashFile(ctx, file.Path); err != nil {
+	defer func() { _ = f.Close() }()
+	if err := stream(ctx, f); err != nil {
 		return Verified{}, err
 	}
-	if err := file.Sums.Check(artifact.Record{}); err != nil {
-		return Verified{}, err
-	}
-	facts, err := artifact.Inspect(ctx, file.Path, artifact.Options{DatabaseBytes: file.Sums.DatabaseSize()})
+	d, err := artifact.Describe(ctx, f, artifact.Record{}, w.Dir)
 	if err != nil {
 		return Verified{}, err
 	}
 	w.Keep()
-	verified := verifiedOf(file, facts)
-	return verified, artifact.Upload(ctx, to, source.Key, owner, artifact.Prepared{
-		Path: file.Path, SizeBytes: verified.SizeBytes, Checksum: verified.Checksum,
-	})
-}
-
-func writeFile(ctx context.Context, path string, stream func(context.Context, io.Writer) error) error {
-	out, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	return errors.Join(stream(ctx, out), out.Close())
+	file := artifact.Prepared{Path: f.Name(), SizeBytes: d.SizeBytes, Checksum: d.Checksum}
+	return verifiedOf(d.SizeBytes, d.Checksum, d.Facts), artifact.Upload(ctx, to, source.Key, owner, file)
 }

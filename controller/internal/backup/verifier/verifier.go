@@ -3,7 +3,7 @@
 //
 //   - verify.go checks the hashes and pages of a snapshot before a restore, and background.go at other times.
 //   - copies.go reads a snapshot from a mirror if its primary object cannot be used.
-//   - changelog.go resolves a recovery target, and applies the change log to its base.
+//   - changelog.go resolves a recovery target, and reads the change log up to it.
 //   - audit.go compares a base and its change log with the next base.
 //   - testrestore.go starts a snapshot in a temporary etcd.
 //   - login.go checks that the operator can log in to the restored cluster.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/overlay"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 )
 
@@ -51,7 +52,7 @@ func (v *Verifier) Examine(
 	if err := w.Need(artifact.PrepareNeed(file.Sums.Size)); err != nil {
 		return Verified{}, artifact.Facts{}, err
 	}
-	facts, err := artifact.Inspect(ctx, file.Path, artifact.Options{DatabaseBytes: file.Sums.DatabaseSize(), Compare: live})
+	facts, err := file.Inspect(ctx, artifact.Options{Compare: live})
 	if err != nil {
 		return Verified{}, artifact.Facts{}, fmt.Errorf("%s: %w", source.Key, err)
 	}
@@ -61,7 +62,7 @@ func (v *Verifier) Examine(
 	if read != nil {
 		read(file, facts)
 	}
-	return verifiedOf(file, facts), facts, nil
+	return verifiedOf(file.Sums.Size, file.Sums.Checksum(), facts), facts, nil
 }
 
 // OpenSnapshot is a verified snapshot that stays in the scratch directory until it is closed.
@@ -85,21 +86,20 @@ func (v *Verifier) Open(ctx context.Context, namespace string, source location.S
 		return nil, err
 	}
 	o := &OpenSnapshot{Release: w.Close}
-	if o.Facts, err = artifact.Inspect(ctx, file.Path, artifact.Options{DatabaseBytes: file.Sums.DatabaseSize()}); err == nil {
+	if o.Facts, err = file.Inspect(ctx, artifact.Options{}); err == nil {
 		o.Keys, err = keyspace.Open(ctx, file.Path, keyspace.Options{DatabaseBytes: file.Sums.DatabaseSize(), Prefix: prefix})
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", source.Key, err), w.Close())
 	}
-	o.Verified = verifiedOf(file, o.Facts)
+	o.Verified = verifiedOf(file.Sums.Size, file.Sums.Checksum(), o.Facts)
 	w.Keep()
 	return o, nil
 }
 
-func verifiedOf(file artifact.File, facts artifact.Facts) Verified {
+func verifiedOf(size int64, checksum string, facts artifact.Facts) Verified {
 	return Verified{
-		SizeBytes: file.Sums.Size, Checksum: file.Sums.Checksum(), DatabaseBytes: facts.DatabaseBytes, InUseBytes: facts.InUseBytes,
-		Minor:    facts.Minor(),
+		SizeBytes: size, Checksum: checksum, DatabaseBytes: facts.DatabaseBytes, InUseBytes: facts.InUseBytes, Minor: facts.Minor(),
 		Revision: facts.Revision, Revisions: facts.Revisions, Keys: facts.Keys.Keys, AuthEnabled: facts.Auth.Enabled,
 		CorruptMember: corruptMember(facts.Alarms),
 	}
@@ -127,7 +127,11 @@ func (v *Verifier) fetch(ctx context.Context, namespace string, source location.
 	}
 	file, err := v.fetchAnywhere(ctx, namespace, source, w)
 	if err == nil && source.Log != nil {
-		file, err = v.applyLog(ctx, namespace, source, file, w)
+		base := file
+		err = v.ReadLog(ctx, namespace, source, func(log overlay.Log) (err error) {
+			file, _, err = overlay.Apply(ctx, base, log, w)
+			return err
+		})
 	}
 	if err != nil {
 		return artifact.File{}, nil, errors.Join(err, w.Close())
