@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/backoff"
 )
 
 const (
@@ -45,23 +46,23 @@ type lane struct {
 	generation int64
 	held       int              // downloads that are being copied, or wait for their turn
 	requested  client.ObjectKey // the Backup that verification was asked to download
-	probe      backoff
-	store      backoff // of failed writes
-	logs       backoff // of failed requests for change logs, which must not pause the copies of snapshots
-	backups    map[client.ObjectKey]backoff
+	probe      pause
+	store      pause // of failed writes
+	logs       pause // of failed requests for change logs, which must not pause the copies of snapshots
+	backups    map[client.ObjectKey]pause
 	limited    map[string]time.Time // until when each namespace counts as limited
 	changed    bool                 // a copy was written since the last listing
 }
 
-type backoff struct {
-	err   error
-	delay time.Duration
-	until time.Time
+// pause is the time until a retry, and its cause.
+type pause struct {
+	err      error
+	failures int
+	until    time.Time
 }
 
-func (b backoff) after(err error, now time.Time, limit time.Duration) backoff {
-	delay := min(max(2*b.delay, minRetry), limit)
-	return backoff{err, delay, now.Add(delay)}
+func (p pause) after(err error, now time.Time, limit time.Duration) pause {
+	return pause{err, p.failures + 1, now.Add(backoff.Delay(minRetry, limit, p.failures))}
 }
 
 // storeError is an error of the mirror's store, as opposed to one of a single Backup.
@@ -85,8 +86,8 @@ func (ls *lanes) of(m *mirrorv1alpha1.BackupMirror) *lane {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.uid != m.UID || l.generation < m.Generation {
-		l.uid, l.generation, l.probe, l.store, l.logs = m.UID, m.Generation, backoff{}, backoff{}, backoff{}
-		l.backups, l.limited = map[client.ObjectKey]backoff{}, map[string]time.Time{}
+		l.uid, l.generation, l.probe, l.store, l.logs = m.UID, m.Generation, pause{}, pause{}, pause{}
+		l.backups, l.limited = map[client.ObjectKey]pause{}, map[string]time.Time{}
 	}
 	return l
 }
@@ -117,11 +118,11 @@ func (l *lane) probed(err error, now time.Time) {
 		return
 	}
 	if l.probe.err != nil { // the outage is over, and it probably caused the other failures
-		l.store, l.logs, l.changed = backoff{}, backoff{}, true
+		l.store, l.logs, l.changed = pause{}, pause{}, true
 		clear(l.backups)
 	}
-	l.probe = backoff{until: now.Add(probeInterval)}
-	maps.DeleteFunc(l.backups, func(_ client.ObjectKey, b backoff) bool { return now.Sub(b.until) > 24*time.Hour })
+	l.probe = pause{until: now.Add(probeInterval)}
+	maps.DeleteFunc(l.backups, func(_ client.ObjectKey, b pause) bool { return now.Sub(b.until) > 24*time.Hour })
 	maps.DeleteFunc(l.limited, func(_ string, until time.Time) bool { return now.After(until) })
 }
 
@@ -130,7 +131,7 @@ func (l *lane) problem(waiting, logsWait bool) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !waiting {
-		l.store = backoff{}
+		l.store = pause{}
 	}
 	if !logsWait {
 		return cmp.Or(l.probe.err, l.store.err)
@@ -143,7 +144,7 @@ func (l *lane) nextAttempt(now time.Time) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	wait := min(refresh, max(l.probe.until.Sub(now), time.Second))
-	for _, b := range append([]backoff{l.store}, slices.Collect(maps.Values(l.backups))...) {
+	for _, b := range append([]pause{l.store}, slices.Collect(maps.Values(l.backups))...) {
 		if left := b.until.Sub(now); left > 0 {
 			wait = min(wait, left)
 		}
@@ -236,7 +237,7 @@ func (l *lane) copied(key client.ObjectKey) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.backups, key)
-	l.store, l.changed = backoff{}, true
+	l.store, l.changed = pause{}, true
 }
 
 // takeChange reports whether a copy was written since the last call.
@@ -260,7 +261,7 @@ func (l *lane) logsResult(err error, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err == nil {
-		l.logs = backoff{}
+		l.logs = pause{}
 		return
 	}
 	l.logs, l.probe.until = l.logs.after(err, now, maxProbeRetry), now

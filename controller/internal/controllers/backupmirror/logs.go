@@ -62,7 +62,7 @@ type baseState struct {
 	source   location.Source
 
 	due   time.Time
-	retry backoff
+	retry pause
 }
 
 // part is the stretch of a log that a base needs, beyond what the next base does.
@@ -236,7 +236,7 @@ func (c *logCopier) copyPart(ctx context.Context, id mirror.Log, b base, s *base
 func (c *logCopier) noteResult(ctx context.Context, b base, s *baseState, p part, err error) {
 	switch {
 	case err == nil:
-		s.retry = backoff{}
+		s.retry = pause{}
 	case errors.Is(err, errLogsPaused):
 		s.retry = s.retry.after(err, c.Now(), refresh)
 	default:

@@ -49,7 +49,7 @@ type listing struct {
 	// due is when the mirror is listed again, and earliest when a new copy may cause that.
 	due, earliest time.Time
 	// logs has the result of the last pruning of change logs, and when the next is due.
-	logs backoff
+	logs pause
 }
 
 // maintain lists a mirror, applies its retention, and continues its check. It reads the spec from the API server, because it deletes.
@@ -83,7 +83,7 @@ func (r *Reconciler) maintain(ctx context.Context, request reconcile.Request) (r
 func (r *Reconciler) currentListing(ctx context.Context, m *mirrorv1alpha1.BackupMirror, open *offsite.Mirror) (*listing, error) {
 	changed, began := r.lanes.of(m).takeChange(), r.Now()
 	previous, _ := r.listings.Load(m.Name)
-	var logs backoff
+	var logs pause
 	var earlier []mirror.Entry
 	if l, ok := previous.(*listing); ok && l.uid == m.UID && l.generation == m.Generation {
 		logs, earlier = l.logs, l.entries
@@ -174,8 +174,8 @@ func prune(ctx context.Context, open *offsite.Mirror, entries []mirror.Entry, da
 
 // pruneLogs deletes the segments and base records that only expired copies needed. Like prune, it skips what is locked, and stops at any
 // other refusal. If it stops for lack of time, the result is due now.
-func (r *Reconciler) pruneLogs(ctx context.Context, open *offsite.Mirror, copies []mirror.Entry, now time.Time) backoff {
-	result := backoff{until: now.Add(listInterval)}
+func (r *Reconciler) pruneLogs(ctx context.Context, open *offsite.Mirror, copies []mirror.Entry, now time.Time) pause {
+	result := pause{until: now.Add(listInterval)}
 	if open.Retention.MaxAge == 0 {
 		return result
 	}
@@ -185,7 +185,7 @@ func (r *Reconciler) pruneLogs(ctx context.Context, open *offsite.Mirror, copies
 	until := r.Now().Add(logPruningSlice)
 	for _, p := range mirror.ExpiredLogs(bases, copies, open.Retention, now) {
 		if r.Now().After(until) {
-			return backoff{err: result.err, until: now}
+			return pause{err: result.err, until: now}
 		}
 		done, err := open.Bucket.Prune(ctx, p)
 		if result.err = cmp.Or(err, result.err); done {
