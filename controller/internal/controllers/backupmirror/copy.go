@@ -111,17 +111,22 @@ func (r *Reconciler) copy(ctx context.Context, name string, l *lane, b *backupsv
 	if err != nil {
 		return err
 	}
-	request, err := a.request(b, download, keys, r.Now())
+	document, err := json.Marshal(keys.Document)
 	if err != nil {
-		return err
+		return fmt.Errorf("encode the recovery document of copy %s: %w", a.name, err)
 	}
 	file, err := os.Open(download.File.Path)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = file.Close() }()
-	request.Snapshot = file
-	stored, err := a.open.Bucket.Write(ctx, request)
+	sums, manifest := download.File.Sums, backupstrategy.NewManifest(b, download.Key, keys.ControlPlanes)
+	// A Backup of Cozystack's built-in driver may record neither.
+	manifest.Object.SizeBytes, manifest.Object.Checksum = sums.Size, sums.Checksum()
+	stored, err := a.open.Bucket.Write(ctx, mirror.Request{
+		Name: a.name, Snapshot: file, SizeBytes: sums.Size, Checksum: sums.Checksum(), Backup: manifest, Recovery: document,
+		Recipients: a.open.Recipients, Lock: a.open.Protection(r.Now()).Lock, Replace: a.replace,
+	})
 	if err != nil {
 		return storeError{fmt.Errorf("copy Backup %s/%s: %w", b.Namespace, b.Name, err)}
 	}
@@ -137,21 +142,4 @@ func (r *Reconciler) copy(ctx context.Context, name string, l *lane, b *backupsv
 		}
 	}
 	return r.setRecord(ctx, b, offsite.Record{Mirror: name, State: mirrorv1alpha1.StateCopied, Stored: stored, MissingKeys: len(keys.Missing)})
-}
-
-func (a *admission) request(
-	b *backupsv1alpha1.Backup, download *verifier.Download, found recovery.Result, now time.Time,
-) (mirror.Request, error) {
-	document, err := json.Marshal(found.Document)
-	if err != nil {
-		return mirror.Request{}, fmt.Errorf("encode the recovery document of copy %s: %w", a.name, err)
-	}
-	sums := download.File.Sums
-	request := mirror.Request{
-		Name: a.name, SizeBytes: sums.Size, Checksum: sums.Checksum(), Recipients: a.open.Recipients, Replace: a.replace,
-		Backup: backupstrategy.NewManifest(b, download.Key, found.ControlPlanes), Recovery: document, Lock: a.open.Protection(now).Lock,
-	}
-	// A Backup of Cozystack's built-in driver may record neither.
-	request.Backup.Object.SizeBytes, request.Backup.Object.Checksum = request.SizeBytes, request.Checksum
-	return request, nil
 }

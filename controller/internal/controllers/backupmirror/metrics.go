@@ -17,8 +17,7 @@ import (
 
 // gauges remembers which series exist, so that only outdated ones are deleted: a gap in a series would reset its alert.
 type gauges struct {
-	mu           sync.Mutex
-	applications map[string]map[client.ObjectKey]*offsite.Backlog // by mirror
+	applications sync.Map // queue.applications by the mirror's name
 }
 
 func (g *gauges) set(m *mirrorv1alpha1.BackupMirror, q *queue, now time.Time) {
@@ -35,9 +34,9 @@ func (g *gauges) set(m *mirrorv1alpha1.BackupMirror, q *queue, now time.Time) {
 		}
 	}
 	metrics.MirrorPending.WithLabelValues(m.Name).Set(float64(len(q.waiting)))
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for application := range g.applications[m.Name] {
+	previous, _ := g.applications.Swap(m.Name, q.applications)
+	exported, _ := previous.(map[client.ObjectKey]*offsite.Backlog)
+	for application := range exported {
 		if q.applications[application] == nil {
 			metrics.MirrorLag.DeleteLabelValues(m.Name, application.Namespace, application.Name)
 		}
@@ -49,16 +48,10 @@ func (g *gauges) set(m *mirrorv1alpha1.BackupMirror, q *queue, now time.Time) {
 		}
 		metrics.MirrorLag.WithLabelValues(m.Name, application.Namespace, application.Name).Set(lag.Seconds())
 	}
-	if g.applications == nil {
-		g.applications = map[string]map[client.ObjectKey]*offsite.Backlog{}
-	}
-	g.applications[m.Name] = q.applications
 }
 
 func (g *gauges) forget(name string) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	delete(g.applications, name)
+	g.applications.Delete(name)
 	for _, gauge := range []*prometheus.GaugeVec{metrics.MirrorCondition, metrics.MirrorPending, metrics.MirrorLag} {
 		gauge.DeletePartialMatch(prometheus.Labels{"mirror": name})
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -67,23 +68,18 @@ type workQueue = workqueue.TypedRateLimitingInterface[reconcile.Request]
 
 // trigger is a source of requests that never blocks. It drops those sent before its controller has started.
 type trigger struct {
-	mu    sync.Mutex
-	queue workQueue
+	queue atomic.Pointer[workQueue]
 }
 
 // Start implements source.Source.
 func (t *trigger) Start(_ context.Context, q workQueue) error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.queue = q
+	t.queue.Store(&q)
 	return nil
 }
 
 func (t *trigger) send(name string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.queue != nil {
-		t.queue.Add(reconcile.Request{NamespacedName: client.ObjectKey{Name: name}})
+	if q := t.queue.Load(); q != nil {
+		(*q).Add(reconcile.Request{NamespacedName: client.ObjectKey{Name: name}})
 	}
 }
 
