@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"sort"
 	"strconv"
 	"strings"
 	"sync"
@@ -42,7 +41,7 @@ func (t Tools) Etcdutl(minor string) (string, error) {
 
 // newest returns the binary with the highest patch version that is at least minPatch.
 func (t Tools) newest(prefix, minor string, minPatch int) (string, error) {
-	names, err := filepath.Glob(filepath.Join(t.Dir, prefix+"*"))
+	names, err := filepath.Glob(filepath.Join(t.Dir, prefix+"*")) // sorted
 	if err != nil {
 		return "", err
 	}
@@ -59,7 +58,6 @@ func (t Tools) newest(prefix, minor string, minPatch int) (string, error) {
 		}
 	}
 	if best == "" {
-		sort.Strings(have)
 		return "", fault.Terminalf(backupsv1alpha1.ReasonToolMissing,
 			"no suitable %s for etcd %q in %s; available versions: %s", strings.TrimSuffix(prefix, "-"), minor, t.Dir, strings.Join(have, ", "))
 	}

@@ -55,14 +55,9 @@ func (b *Builder) Add(r Revision) error {
 		}
 		r.Received = b.clock.Add(time.Nanosecond)
 	}
-	var record []byte
-	if encodedBound(r) <= builderFrameBytes {
-		space, _ := recordSpace.Get().(*[builderFrameBytes]byte)
-		defer recordSpace.Put(space)
-		record = appendRecord(space[:0], r)
-	} else {
-		record = encodeRecord(r)
-	}
+	space, _ := recordSpace.Get().(*[builderFrameBytes]byte)
+	defer recordSpace.Put(space)
+	record := appendRecord(slices.Grow(space[:0], encodedBound(r)), r)
 	b.body.add(record)
 	b.next.Revision, b.next.Chain, b.clock = r.Number, b.next.Chain.next(record), r.Received
 	return nil

@@ -54,13 +54,13 @@ func FuzzOnlyTheSignedNameIsAccepted(f *testing.F) {
 }
 
 func FuzzADecodedRecordSurvivesEncoding(f *testing.F) {
-	addMutations(f, encodeRecord(fuzzRevision))
+	addMutations(f, appendRecord(nil, fuzzRevision))
 	f.Fuzz(func(t *testing.T, record []byte) {
 		var first, second Revision
 		if decodeRecord(record, &first) != nil {
 			return
 		}
-		if err := decodeRecord(encodeRecord(first), &second); err != nil || !reflect.DeepEqual(first, second) {
+		if err := decodeRecord(appendRecord(nil, first), &second); err != nil || !reflect.DeepEqual(first, second) {
 			t.Errorf("%+v became %+v, %v", first, second, err)
 		}
 	})

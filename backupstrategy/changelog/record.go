@@ -79,8 +79,6 @@ func encodedBound(r Revision) int {
 	return size
 }
 
-func encodeRecord(r Revision) []byte { return appendRecord(make([]byte, 0, encodedBound(r)), r) }
-
 func appendRecord(record []byte, r Revision) []byte {
 	record = appendNumber(appendTime(appendTime(record, r.Received), r.NotBefore), r.Number)
 	for _, e := range r.Events {

@@ -1,6 +1,9 @@
 package database
 
-import "iter"
+import (
+	"cmp"
+	"iter"
+)
 
 // rootUser is the user that etcd's authentication requires.
 const rootUser = "root"
@@ -56,8 +59,7 @@ func (r *report) finish(list iter.Seq2[[]byte, error]) (Facts, error) {
 	counts := make([]Count, len(r.prefixes.names))
 	err := r.keys.each(func(s keyState) {
 		if s.flags&stateLive != 0 {
-			counts[s.prefix].Keys++
-			counts[s.prefix].Bytes += s.bytes
+			counts[s.prefix].add(Count{Keys: 1, Bytes: s.bytes})
 			r.traits.live[s.trait] = true
 		}
 		if s.flags&stateLeased != 0 {
@@ -71,12 +73,12 @@ func (r *report) finish(list iter.Seq2[[]byte, error]) (Facts, error) {
 		return Facts{}, err
 	}
 	for i, c := range counts {
-		r.facts.Keys.Keys += c.Keys
-		r.facts.Keys.Bytes += c.Bytes
+		r.facts.Keys.add(c)
 		switch {
 		case c.Keys == 0:
 		case r.prefixes.isOverflow(uint32(i)): //nolint:gosec // at most maxPrefixes and maxRoots
-			r.rest(c)
+			r.facts.Rest = cmp.Or(r.facts.Rest, &Count{})
+			r.facts.Rest.add(c)
 		default:
 			r.facts.Prefixes[r.prefixes.names[i]] = c
 		}
@@ -88,14 +90,6 @@ func (r *report) finish(list iter.Seq2[[]byte, error]) (Facts, error) {
 	r.facts.MoreRoots = counts[0].Keys > 0
 	r.facts.Kubernetes, r.facts.Encryption = r.traits.summary()
 	return r.facts, nil
-}
-
-func (r *report) rest(c Count) {
-	if r.facts.Rest == nil {
-		r.facts.Rest = &Count{}
-	}
-	r.facts.Rest.Keys += c.Keys
-	r.facts.Rest.Bytes += c.Bytes
 }
 
 func (d *Difference) count(s keyState, prefix string) {

@@ -60,6 +60,8 @@ type Count struct {
 	Bytes int64 `json:"bytes"`
 }
 
+func (c *Count) add(more Count) { c.Keys, c.Bytes = c.Keys+more.Keys, c.Bytes+more.Bytes }
+
 // Auth is the state of etcd's authentication in the snapshot.
 type Auth struct {
 	Enabled  bool     `json:"enabled"`
