@@ -98,10 +98,6 @@ func (b Bucket) entries(listing iter.Seq2[store.Listed, error]) ([]Entry, error)
 			}
 		}
 	}
-	return pair(data, manifests), nil
-}
-
-func pair(data, manifests map[Name]store.Listed) []Entry {
 	entries := make([]Entry, 0, len(data))
 	for n, d := range data {
 		m, complete := manifests[n]
@@ -115,7 +111,7 @@ func pair(data, manifests map[Name]store.Listed) []Entry {
 	for n, m := range manifests {
 		entries = append(entries, Entry{Name: n, Written: m.Modified})
 	}
-	return entries
+	return entries, nil
 }
 
 func newestFirst(a, b Entry) int {
@@ -132,7 +128,7 @@ func (b Bucket) Remove(ctx context.Context, n Name) error {
 	if err := b.checkUnlocked(ctx, keys...); err != nil {
 		return err
 	}
-	return b.purge(ctx, keys...)
+	return store.PurgeAll(ctx, b.Store, keys...)
 }
 
 func (b Bucket) checkUnlocked(ctx context.Context, keys ...string) error {
@@ -146,17 +142,4 @@ func (b Bucket) checkUnlocked(ctx context.Context, keys ...string) error {
 		}
 	}
 	return nil
-}
-
-// purge deletes objects in order, and continues after one that can only be hidden.
-func (b Bucket) purge(ctx context.Context, keys ...string) error {
-	var hidden error
-	for _, key := range keys {
-		if err := store.Purge(ctx, b.Store, key); errors.As(err, new(*store.HiddenError)) {
-			hidden = err
-		} else if err != nil {
-			return err
-		}
-	}
-	return hidden
 }

@@ -92,7 +92,7 @@ func (b Bucket) Prune(ctx context.Context, p Pruning) (done bool, err error) {
 	if err := b.purgeSegments(ctx, keys); err != nil {
 		return false, err
 	}
-	err = b.purge(ctx, p.Records...)
+	err = store.PurgeAll(ctx, b.Store, p.Records...)
 	return err == nil || errors.As(err, new(*store.HiddenError)), err
 }
 

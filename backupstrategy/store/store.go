@@ -3,6 +3,7 @@ package store
 
 import (
 	"context"
+	"errors"
 	"io"
 	"time"
 )
@@ -64,6 +65,18 @@ func Purge(ctx context.Context, s Store, key string) error {
 		return p.Purge(ctx, key)
 	}
 	return s.Delete(ctx, key)
+}
+
+// PurgeAll purges objects in order. It continues after one that can only be hidden, and then returns the HiddenErrors.
+func PurgeAll(ctx context.Context, s Store, keys ...string) (hidden error) {
+	for _, key := range keys {
+		if err := Purge(ctx, s, key); errors.As(err, new(*HiddenError)) {
+			hidden = errors.Join(hidden, err)
+		} else if err != nil {
+			return err
+		}
+	}
+	return hidden
 }
 
 // HiddenError reports that an object is hidden from readers, but a lock or a missing permission prevents deleting one of its versions.

@@ -69,14 +69,5 @@ func (v *Verifier) Remove(ctx context.Context, namespace string, source location
 	if err != nil {
 		return err
 	}
-	var hidden *store.HiddenError
-	var left error
-	for _, key := range append([]string{source.Key}, backupstrategy.Beside(source.Key)...) {
-		if err := store.Purge(ctx, from, key); errors.As(err, &hidden) {
-			left = errors.Join(left, err)
-		} else if err != nil {
-			return err
-		}
-	}
-	return left
+	return store.PurgeAll(ctx, from, append([]string{source.Key}, backupstrategy.Beside(source.Key)...)...)
 }
