@@ -76,15 +76,10 @@ func (s *Store) convertError(ctx context.Context, verb, key string, err error) e
 
 // hostAdvice explains a host name that does not resolve or is not in the certificate, usually because the bucket was prepended to it.
 func (s *Store) hostAdvice(err error) string {
-	var (
-		unknown     *net.DNSError
-		certificate x509.HostnameError
-		host        string
-	)
-	switch {
-	case errors.As(err, &unknown) && unknown.IsNotFound:
+	var host string
+	if unknown, ok := errors.AsType[*net.DNSError](err); ok && unknown.IsNotFound {
 		host = unknown.Name
-	case errors.As(err, &certificate):
+	} else if certificate, ok := errors.AsType[x509.HostnameError](err); ok {
 		host = certificate.Host
 	}
 	front := s.config.Bucket + "."
@@ -93,7 +88,7 @@ func (s *Store) hostAdvice(err error) string {
 		return ""
 	case !strings.Contains(host, "."):
 		return " (a name without a dot resolves differently in each namespace: write the Service with its namespace, as name.namespace.svc)"
-	case strings.HasPrefix(host, front+front), host == s.host() && strings.HasPrefix(host, front):
+	case strings.HasPrefix(host, front+front), host == s.endpoint.Hostname() && strings.HasPrefix(host, front):
 		return " (does the endpoint name the bucket? If so, remove it from the endpoint)"
 	case s.config.ForcePathStyle || !strings.HasPrefix(host, front):
 		return ""
@@ -101,21 +96,9 @@ func (s *Store) hostAdvice(err error) string {
 	return " (the bucket is part of this host name: set forcePathStyle to true, unless the store supports virtual-hosted addressing)"
 }
 
-func (s *Store) host() string {
-	endpoint, err := url.Parse(s.config.Endpoint)
-	if err != nil {
-		return ""
-	}
-	return endpoint.Hostname()
-}
-
 // proxyHint mentions a proxy from the environment, if there is one. Its responses cannot be distinguished from the store's.
 func (s *Store) proxyHint() string {
-	endpoint, err := url.Parse(s.config.Endpoint)
-	if err != nil {
-		return ""
-	}
-	proxy, err := http.ProxyFromEnvironment(&http.Request{URL: endpoint})
+	proxy, err := http.ProxyFromEnvironment(&http.Request{URL: &s.endpoint})
 	if err != nil || proxy == nil {
 		return ""
 	}
@@ -125,21 +108,23 @@ func (s *Store) proxyHint() string {
 
 // headerAdvice returns advice that is based on the response headers.
 func (s *Store) headerAdvice(err, sentinel error) string {
-	var response *smithyhttp.ResponseError
-	if !errors.As(err, &response) || response.Response == nil {
+	response, ok := errors.AsType[*smithyhttp.ResponseError](err)
+	if !ok || response.Response == nil {
 		return ""
 	}
 	header := response.Response.Header
-	region, location, refused := header.Get("X-Amz-Bucket-Region"), header.Get("Location"), errors.Is(sentinel, store.ErrRefused)
+	region, refused := header.Get("X-Amz-Bucket-Region"), errors.Is(sentinel, store.ErrRefused)
+	to, invalid := url.Parse(header.Get("Location"))
+	redirected := refused && invalid == nil && to.Hostname() != ""
 	switch {
 	case refused && region != "" && region != s.config.Region:
 		return fmt.Sprintf("the bucket is in region %q, and the request was signed for %q: correct the region, and the endpoint if it names one",
 			s.redact(region), s.config.Region)
-	case refused && s.redirectsToHTTPS(location):
+	case redirected && to.Hostname() == s.endpoint.Hostname() && s.endpoint.Scheme == "http" && to.Scheme == "https":
 		return "it redirects to https: write the endpoint with https://"
-	case refused && s.redirectHost(location) != "":
+	case redirected && to.Hostname() != s.endpoint.Hostname():
 		return fmt.Sprintf("it redirects the request to %q: if that is the same store, the bucket is in another region or was just created, "+
-			"so check region and endpoint; otherwise an intermediary is responding", s.redact(s.redirectHost(location)))
+			"so check region and endpoint; otherwise an intermediary is responding", s.redact(to.Hostname()))
 	case errors.Is(sentinel, store.ErrNotFound) && header.Get("X-Amz-Delete-Marker") == "true":
 		return "it was deleted, but the bucket keeps previous versions: remove the delete marker to recover it"
 	}
@@ -172,25 +157,6 @@ func isBase64Text(key string) bool {
 	return err == nil && text != "" && strings.IndexFunc(text, func(r rune) bool { return r < '!' || r > '~' }) < 0
 }
 
-// redirectsToHTTPS reports whether a redirect leads from http to https on the same host.
-func (s *Store) redirectsToHTTPS(location string) bool {
-	from, err := url.Parse(s.config.Endpoint)
-	if err != nil || from.Scheme != "http" {
-		return false
-	}
-	to, err := url.Parse(location)
-	return err == nil && to.Scheme == "https" && to.Hostname() == from.Hostname()
-}
-
-// redirectHost returns the host of a redirect, or "" if it is the endpoint's own.
-func (s *Store) redirectHost(location string) string {
-	to, err := url.Parse(location)
-	if err != nil || to.Hostname() == s.host() {
-		return ""
-	}
-	return to.Hostname()
-}
-
 // needsErrorBody reports whether a response to HEAD is a rejection or a redirect that only a response body would explain.
 func needsErrorBody(err error) bool {
 	status, _, _ := parseResponse(err)
@@ -219,12 +185,10 @@ type localError struct{ error }
 
 // parseResponse returns the status, S3 error code and message of a response. Status 0 means that there was no response.
 func parseResponse(err error) (status int, code, message string) {
-	var response *smithyhttp.ResponseError
-	if errors.As(err, &response) {
+	if response, ok := errors.AsType[*smithyhttp.ResponseError](err); ok {
 		status = response.HTTPStatusCode()
 	}
-	var api smithy.APIError
-	if errors.As(err, &api) {
+	if api, ok := errors.AsType[smithy.APIError](err); ok {
 		code, message = api.ErrorCode(), api.ErrorMessage()
 	}
 	return status, code, message

@@ -21,9 +21,8 @@ var _ store.Purger = (*Store)(nil)
 // Purge implements store.Purger. It deletes the current version of the key until none is left, including delete markers, which may hide
 // versions from an earlier Delete. If a version cannot be deleted, it hides the object and returns a HiddenError.
 func (s *Store) Purge(ctx context.Context, key string) error {
-	var hidden *store.HiddenError
 	err := s.purge(ctx, key)
-	if err == nil || errors.As(err, &hidden) {
+	if err == nil || errors.As(err, new(*store.HiddenError)) {
 		s.abortUploads(ctx, key)
 	}
 	return err

@@ -16,6 +16,7 @@ import (
 	"io"
 	"iter"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
@@ -64,6 +65,7 @@ type Config struct {
 type Store struct {
 	client      *awss3.Client
 	config      Config
+	endpoint    url.URL // empty if config.Endpoint is invalid
 	readRetryer aws.Retryer
 }
 
@@ -89,7 +91,7 @@ func NewPool(roots *x509.CertPool, stall time.Duration) *Pool {
 func (p *Pool) New(c Config) *Store {
 	c.Region, c.PartSize = cmp.Or(c.Region, DefaultRegion), cmp.Or(c.PartSize, defaultPart)
 	c.Roots, c.Stall, c.MaxAttempts = p.roots, p.stall, cmp.Or(c.MaxAttempts, defaultAttempts)
-	return &Store{config: c, readRetryer: retryer(c, retry.IsErrorRetryableFunc(noRetryOnHeaderTimeout)), client: awss3.New(awss3.Options{
+	s := &Store{config: c, readRetryer: retryer(c, retry.IsErrorRetryableFunc(noRetryOnHeaderTimeout)), client: awss3.New(awss3.Options{
 		BaseEndpoint:               aws.String(c.Endpoint),
 		Region:                     c.Region,
 		UsePathStyle:               c.ForcePathStyle,
@@ -101,6 +103,10 @@ func (p *Pool) New(c Config) *Store {
 		Retryer:                    retryer(c),
 		APIOptions:                 []func(*middleware.Stack) error{leaveEncodingUnsigned},
 	})}
+	if endpoint, err := url.Parse(c.Endpoint); err == nil {
+		s.endpoint = *endpoint
+	}
+	return s
 }
 
 func retryer(c Config, first ...retry.IsErrorRetryable) aws.Retryer {
@@ -182,19 +188,18 @@ func (s *Store) Get(ctx context.Context, key string, r store.Range) (io.ReadClos
 		cancel(nil)
 		return nil, s.convertError(ctx, http.MethodGet, key, err)
 	}
+	content := newBody(ctx, cancel, s, key, r.Offset, out.Body)
 	if r.Offset > 0 && !strings.HasPrefix(aws.ToString(out.ContentRange), fmt.Sprintf("bytes %d-", r.Offset)) {
-		cancel(nil)
-		_ = out.Body.Close()
+		_ = content.Close()
 		return nil, store.Failed(s.describeRequest(http.MethodGet, key), store.ErrRefused,
 			fmt.Sprintf("it ignores the range from byte %d", r.Offset))
 	}
 	if got := aws.ToString(out.ETag); etagsDiffer(r.ETag, got) {
-		cancel(nil)
-		_ = out.Body.Close()
+		_ = content.Close()
 		return nil, store.Failed(s.describeRequest(http.MethodGet, key), store.ErrChanged,
 			fmt.Sprintf("its ETag was %s and is %s", r.ETag, s.redact(got)))
 	}
-	return newBody(ctx, cancel, s, key, r.Offset, out.Body), nil
+	return content, nil
 }
 
 // etagsDiffer compares ETags on the client. If-Match is not used, because SeaweedFS 3.97 to 3.99 rejects its own ETag for objects that were
