@@ -66,9 +66,13 @@ type builder struct {
 // Build reads the document of a Backup from the cluster. Tenants can write Backups, so a control plane that the Backup lists is included
 // only if it uses the Backup's etcd. The reader must be uncached. An error means that the API server failed.
 func Build(ctx context.Context, reader client.Reader, b *backupsv1alpha1.Backup) (Result, error) {
-	x := &builder{reader: reader}
+	stores, err := (&kamaji.Finder{Reader: reader}).DataStores(ctx, b.Namespace, b.Spec.ApplicationRef.Name)
+	if err != nil {
+		return Result{}, err
+	}
+	x := &builder{reader: reader, dataStores: kamaji.DataStoreNames(stores)}
 	x.Document.Kind, x.Document.APIVersion = sealing.Kind, sealing.APIVersion
-	listed, err := x.controlPlanesOf(ctx, b)
+	listed, err := ControlPlanesOf(ctx, reader, b)
 	if err != nil {
 		return Result{}, err
 	}
@@ -91,22 +95,16 @@ func Build(ctx context.Context, reader client.Reader, b *backupsv1alpha1.Backup)
 	return x.Result, nil
 }
 
-// controlPlanesOf returns the control planes that a Backup lists, or else the etcd's users that are old enough to be in its snapshot.
-func (x *builder) controlPlanesOf(ctx context.Context, b *backupsv1alpha1.Backup) ([]backupstrategy.ManifestControlPlane, error) {
-	finder := kamaji.Finder{Reader: x.reader}
-	stores, err := finder.DataStores(ctx, b.Namespace, b.Spec.ApplicationRef.Name)
-	if err != nil {
-		return nil, err
-	}
-	x.dataStores = kamaji.DataStoreNames(stores)
+// ControlPlanesOf returns the control planes that a Backup lists, or else the etcd's users that are old enough to be in its snapshot.
+func ControlPlanesOf(ctx context.Context, reader client.Reader, b *backupsv1alpha1.Backup) ([]backupstrategy.ManifestControlPlane, error) {
 	listed, recorded := backupstrategy.ControlPlanesOf(b)
-	if recorded || len(stores) == 0 {
+	if recorded {
 		return listed, nil
 	}
-	all, err := finder.AllControlPlanes(ctx)
-	for _, p := range kamaji.UsersOf(all, x.dataStores) {
-		if !b.Spec.TakenAt.Before(&p.CreationTimestamp) {
-			listed = append(listed, backupstrategy.ManifestControlPlane{Namespace: p.Namespace, Name: p.Name})
+	_, users, err := (&kamaji.Finder{Reader: reader}).ControlPlanes(ctx, b.Namespace, b.Spec.ApplicationRef.Name)
+	for i := range users {
+		if !b.Spec.TakenAt.Before(&users[i].CreationTimestamp) {
+			listed = append(listed, Describe(&users[i]))
 		}
 	}
 	return listed, err

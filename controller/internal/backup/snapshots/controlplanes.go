@@ -17,6 +17,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/recovery"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
@@ -49,13 +50,10 @@ func (m Manager) controlPlanes(ctx context.Context, namespace, cluster string) (
 		if err != nil {
 			return nil, err
 		}
-		controlPlanes = append(controlPlanes, backupstrategy.ManifestControlPlane{
-			Namespace: p.Namespace, Name: p.Name, UID: string(p.UID), HalfRestored: half,
-			KubernetesVersion: cmp.Or(p.Status.Kubernetes.Version.Version, p.Spec.Kubernetes.Version),
-			DataStore:         cmp.Or(p.Status.Storage.DataStoreName, p.Spec.DataStore),
-			DataStoreSchema:   kamaji.SchemaOf(p),
-			DataStoreUsername: cmp.Or(p.Status.Storage.Setup.User, p.Spec.DataStoreUsername),
-		})
+		entry := recovery.Describe(p)
+		entry.UID, entry.HalfRestored = string(p.UID), half
+		entry.KubernetesVersion = cmp.Or(p.Status.Kubernetes.Version.Version, p.Spec.Kubernetes.Version)
+		controlPlanes = append(controlPlanes, entry)
 	}
 	return controlPlanes, nil
 }

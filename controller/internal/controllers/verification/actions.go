@@ -10,10 +10,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/recovery"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 )
@@ -124,16 +124,11 @@ type manifestError struct{ error }
 func (u *manifestError) Unwrap() error { return u.error }
 
 func (p *reconcileContext) writeManifest(ctx context.Context) error {
-	controlPlanes, err := p.controlPlanes.usersOf(ctx, p.Reader, p.Now(), p.backup.Namespace, p.backup.Spec.ApplicationRef.Name)
+	controlPlanes, err := recovery.ControlPlanesOf(ctx, p.Reader, p.backup)
 	if err != nil {
 		return err
 	}
-	// A control plane that is newer than the snapshot is not in it.
-	controlPlanes = slices.DeleteFunc(controlPlanes, func(c kamajiv1alpha1.TenantControlPlane) bool {
-		return p.backup.Spec.TakenAt.Before(&c.CreationTimestamp)
-	})
-	manifest := backupstrategy.NewManifest(p.backup, p.source.Key, manifestEntries(controlPlanes))
-	text, err := manifest.Encode()
+	text, err := backupstrategy.NewManifest(p.backup, p.source.Key, controlPlanes).Encode()
 	if err != nil {
 		return err
 	}

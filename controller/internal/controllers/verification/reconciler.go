@@ -78,10 +78,9 @@ type Reconciler struct {
 	// Wrap, if set, wraps each reconciler.
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 
-	controlPlanes controlPlaneCache
-	worker        worker
-	damaged       damagedGauge
-	backfill      backfill
+	worker   worker
+	damaged  damagedGauge
+	backfill backfill
 
 	once                     sync.Once
 	firstCheck, verification operation
