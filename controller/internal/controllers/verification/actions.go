@@ -32,32 +32,25 @@ type reconcileContext struct {
 	testRestoreDue time.Time
 	// interrupted counts the earlier attempts during which the controller was killed.
 	interrupted int
-	// abandoned resets that count together with the result.
-	abandoned bool
+	condition   string // the condition that is being checked
 
-	condition string // the condition that is being checked
-	updates   []conditionUpdate
-	level     string // the new value of LabelProof; empty leaves it unchanged
-	dataBytes string // the new value of AnnotationDataBytes; empty leaves it unchanged
-	// candidate is the new value of AnnotationChangeLog; nil leaves it unchanged.
-	candidate *logstate.Base
-	// scheduled means that next is set. A zero next means no further verification.
-	scheduled bool
-	next      time.Time
-}
-
-// conditionUpdate is a condition to write with the next status patch.
-type conditionUpdate struct {
-	condition       string
-	status          metav1.ConditionStatus
-	reason, message string
+	// These are written with the next status patch. An empty level stays unchanged, and an empty annotation is removed.
+	updates     []metav1.Condition
+	level       string // the value of LabelProof
+	annotations map[string]string
 }
 
 func (p *reconcileContext) setCondition(condition string, status metav1.ConditionStatus, reason, message string) {
-	p.updates = append(p.updates, conditionUpdate{condition, status, reason, message})
+	p.updates = append(p.updates, metav1.Condition{Type: condition, Status: status, Reason: reason, Message: message})
 }
 
-func (p *reconcileContext) schedule(at time.Time) { p.scheduled, p.next = true, at }
+// schedule sets the time of the next verification. Zero means that there is none.
+func (p *reconcileContext) schedule(at time.Time) {
+	p.annotations[backupsv1alpha1.AnnotationNextProof] = formatTime(at)
+	if at.IsZero() {
+		p.annotations[backupsv1alpha1.AnnotationNextProof] = ""
+	}
+}
 
 func (p *reconcileContext) reportLocation(context.Context) error {
 	p.setCondition(p.condition, metav1.ConditionUnknown, p.locationProblem.Reason, p.locationProblem.Message)
@@ -79,10 +72,12 @@ func (p *reconcileContext) checkStored(ctx context.Context) error {
 		return err
 	}
 	p.level = backupsv1alpha1.ProofStored
-	if _, recorded := logstate.BaseOf(p.backup); !recorded && p.MayBeBase != nil && p.MayBeBase(ctx, p.backup) {
-		p.candidate = &logstate.Base{}
+	_, recorded := logstate.BaseOf(p.backup)
+	candidate := !recorded && p.MayBeBase != nil && p.MayBeBase(ctx, p.backup)
+	if candidate {
+		p.annotations[backupsv1alpha1.AnnotationChangeLog] = logstate.Base{}.Annotation()
 	}
-	if p.policy.Wants(backupsv1alpha1.ProofVerified) || awaitsCopy(p.backup) || p.candidate != nil {
+	if p.policy.Wants(backupsv1alpha1.ProofVerified) || awaitsCopy(p.backup) || candidate {
 		p.schedule(p.Now())
 	}
 	return nil

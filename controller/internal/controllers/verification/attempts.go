@@ -55,7 +55,7 @@ func (p *reconcileContext) saveAttempts(ctx context.Context, after *backupsv1alp
 
 // abandon stops verifying a Backup that may be what kills the controller. A user can request a new verification.
 func (p *reconcileContext) abandon(context.Context) error {
-	p.abandoned = true
+	p.annotations[backupsv1alpha1.AnnotationVerificationAttempts] = "" // reset together with the result
 	if p.failed() {
 		p.schedule(p.Now().Add(longestRecheck))
 		return nil

@@ -75,7 +75,7 @@ func (r *Reconciler) observeNew(ctx context.Context, b *backupsv1alpha1.Backup) 
 func (r *Reconciler) observe(ctx context.Context, b *backupsv1alpha1.Backup, wanted bool) (Observed, *reconcileContext, error) {
 	// The status is not a subresource, so each write increments the generation. Reporting it would cause another write.
 	b.Generation = 0
-	p := &reconcileContext{Reconciler: r, backup: b, condition: backupsv1alpha1.ConditionStored}
+	p := &reconcileContext{Reconciler: r, backup: b, condition: backupsv1alpha1.ConditionStored, annotations: map[string]string{}}
 	s := Observed{
 		Now: r.Now(), CreatedAt: b.CreationTimestamp.Time, EtcdStrategy: backupstrategy.IsEtcdStrategy(b.Spec.StrategyRef),
 		Deleting: !b.DeletionTimestamp.IsZero() || backupsv1alpha1.ToRemove(b), Ready: b.Status.Phase == backupsv1alpha1.BackupReady,

@@ -78,29 +78,20 @@ func statusMessage(_ Observed, p *reconcileContext, d Decision) string {
 	return d.Message
 }
 
-// updateStatus writes the conditions, the label, the time of the next verification and the phase.
+// updateStatus writes the conditions, the label, the annotations and the phase.
 func updateStatus(b *backupsv1alpha1.Backup, _ Observed, p *reconcileContext, d Decision, c status.Conditions) {
 	for _, f := range p.updates {
-		c.Set(f.condition, f.status, f.reason, "%s", f.message)
+		c.Set(f.Type, f.Status, f.Reason, "%s", f.Message)
 	}
 	if p.level != "" {
 		metav1.SetMetaDataLabel(&b.ObjectMeta, backupsv1alpha1.LabelProof, p.level)
 	}
-	if p.dataBytes != "" {
-		metav1.SetMetaDataAnnotation(&b.ObjectMeta, backupsv1alpha1.AnnotationDataBytes, p.dataBytes)
-	}
-	if p.candidate != nil {
-		metav1.SetMetaDataAnnotation(&b.ObjectMeta, backupsv1alpha1.AnnotationChangeLog, p.candidate.Annotation())
-	}
-	if p.abandoned {
-		delete(b.Annotations, backupsv1alpha1.AnnotationVerificationAttempts)
-	}
-	switch {
-	case !p.scheduled:
-	case p.next.IsZero():
-		delete(b.Annotations, backupsv1alpha1.AnnotationNextProof)
-	default:
-		metav1.SetMetaDataAnnotation(&b.ObjectMeta, backupsv1alpha1.AnnotationNextProof, formatTime(p.next))
+	for name, value := range p.annotations {
+		if value == "" {
+			delete(b.Annotations, name)
+		} else {
+			metav1.SetMetaDataAnnotation(&b.ObjectMeta, name, value)
+		}
 	}
 	b.Status.Phase = backupsv1alpha1.BackupReady
 	if d.Verb == statemachine.Fail {

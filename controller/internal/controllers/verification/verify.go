@@ -30,7 +30,8 @@ func (p *reconcileContext) verifyForCopy(ctx context.Context) error {
 	err := p.verify(ctx)
 	level := p.backup.Labels[backupsv1alpha1.LabelProof]
 	if level == backupsv1alpha1.ProofVerified || level == backupsv1alpha1.ProofRestorable {
-		p.level, p.scheduled = "", false
+		p.level = ""
+		delete(p.annotations, backupsv1alpha1.AnnotationNextProof)
 	}
 	return err
 }
@@ -64,9 +65,9 @@ func (p *reconcileContext) runVerification(ctx context.Context, withTestRestore 
 		"verified at %s: the sha256, etcd's own hash and all pages are intact; etcd %s, revision %d, %s",
 		formatTime(began), facts.Minor(), facts.Revision, text.Count(facts.Keys.Keys, "key")))
 	metrics.BackupVerifications.WithLabelValues(backupsv1alpha1.ProofVerified).Inc()
-	p.level, p.dataBytes = backupsv1alpha1.ProofVerified, datasize.Annotation(facts)
+	p.level, p.annotations[backupsv1alpha1.AnnotationDataBytes] = backupsv1alpha1.ProofVerified, datasize.Annotation(facts)
 	if awaitsRevision(p.backup) { // a compaction can remove the deletions at the end of the history
-		p.candidate = &logstate.Base{Revision: max(facts.Revision, facts.CompactedRevision)}
+		p.annotations[backupsv1alpha1.AnnotationChangeLog] = logstate.Base{Revision: max(facts.Revision, facts.CompactedRevision)}.Annotation()
 	}
 	p.condition = backupsv1alpha1.ConditionRestorable
 	switch {
