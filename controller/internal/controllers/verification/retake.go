@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"sync"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -52,9 +51,8 @@ func (p *reconcileContext) retake(ctx context.Context) error {
 	return fmt.Errorf("retake Backup %q: %w", b.Name, err)
 }
 
-// damagedGauge maintains the metric of damaged Backups.
+// damagedGauge maintains the metric of damaged Backups. Only the worker uses it.
 type damagedGauge struct {
-	mu       sync.Mutex
 	exported map[types.NamespacedName]int
 }
 
@@ -65,8 +63,6 @@ func (d *damagedGauge) update(all []entry) {
 			now[all[i].application]++
 		}
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
 	for application := range d.exported {
 		if now[application] == 0 {
 			metrics.DamagedBackups.DeleteLabelValues(application.Namespace, application.Name)

@@ -3,7 +3,6 @@ package verification
 import (
 	"context"
 	"maps"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -31,11 +30,10 @@ const (
 
 // worker is the state of the single worker that downloads snapshots.
 type worker struct {
-	mu          sync.Mutex
-	notBefore   map[types.UID]time.Time
 	scratchBusy atomic.Bool // a restore needed the scratch directory during the last verification
 
-	// Only the worker's own goroutine uses these. They concern the Backup that it is verifying.
+	// Only the worker's own goroutine uses the other fields. The last three concern the Backup that it is verifying.
+	postponed     map[types.UID]time.Time
 	copyRequested bool
 	verified      *backupsv1alpha1.Backup
 	download      *verifier.Download
@@ -66,7 +64,8 @@ func (r *Reconciler) verifyNext(ctx context.Context, _ reconcile.Request) (recon
 	}
 	r.damaged.update(all)
 	now := r.Now()
-	k, wait := nextInQueue(all, r.worker.postponed(now), now)
+	maps.DeleteFunc(r.worker.postponed, func(_ types.UID, until time.Time) bool { return !until.After(now) })
+	k, wait := nextInQueue(all, r.worker.postponed, now)
 	if k == nil && r.Mirrors != nil {
 		if key, requested := r.Mirrors.Requested(); requested {
 			k = &entry{key: key}
@@ -81,7 +80,7 @@ func (r *Reconciler) verifyNext(ctx context.Context, _ reconcile.Request) (recon
 		log.FromContext(ctx).Error(err, "cannot verify a Backup yet", "backup", k.key)
 		result.RequeueAfter = max(result.RequeueAfter, time.Minute)
 	}
-	r.worker.postpone(k.uid, r.Now().Add(max(result.RequeueAfter, cacheLag)))
+	r.worker.postponed[k.uid] = r.Now().Add(max(result.RequeueAfter, cacheLag))
 	if r.worker.scratchBusy.Swap(false) {
 		return reconcile.Result{RequeueAfter: scratchRetry}, nil
 	}
@@ -100,21 +99,4 @@ func (r *Reconciler) verifyAndOffer(ctx context.Context, k *entry) (reconcile.Re
 		}
 	}()
 	return r.verification.Reconcile(ctx, reconcile.Request{NamespacedName: k.key})
-}
-
-// postponed returns the Backups that must not be verified yet.
-func (w *worker) postponed(now time.Time) map[types.UID]time.Time {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	maps.DeleteFunc(w.notBefore, func(_ types.UID, until time.Time) bool { return !until.After(now) })
-	return maps.Clone(w.notBefore)
-}
-
-func (w *worker) postpone(uid types.UID, until time.Time) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.notBefore == nil {
-		w.notBefore = map[types.UID]time.Time{}
-	}
-	w.notBefore[uid] = until
 }
