@@ -2,8 +2,8 @@ package artifact
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
@@ -74,16 +74,9 @@ func fitVersion(snapshot string, t Target) error {
 
 // isNextMinor reports whether to is the minor version after from.
 func isNextMinor(from, to string) bool {
-	fromMajor, fromMinor := splitMinor(from)
-	toMajor, toMinor := splitMinor(to)
-	return fromMajor == toMajor && fromMinor+1 == toMinor
-}
-
-func splitMinor(version string) (major, minor int) {
-	a, b, _ := strings.Cut(version, ".")
-	major, _ = strconv.Atoi(a)
-	minor, _ = strconv.Atoi(b)
-	return major, minor
+	var major, minor int
+	_, err := fmt.Sscanf(from, "%d.%d", &major, &minor)
+	return err == nil && to == fmt.Sprintf("%d.%d", major, minor+1)
 }
 
 // fitQuota compares the size of the entire file, including free pages, as etcd does.

@@ -4,6 +4,7 @@ package readable
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"reflect"
@@ -127,15 +128,11 @@ func fields(data []byte, into reflect.Value, path string) (first string) {
 	for i := range into.NumField() {
 		name, _, _ := strings.Cut(into.Type().Field(i).Tag.Get("json"), ",")
 		part, found := parts[name]
-		problem := ""
 		switch {
 		case name == "" && into.Type().Field(i).Anonymous:
-			problem = salvage(data, into.Field(i), path)
+			first = cmp.Or(first, salvage(data, into.Field(i), path))
 		case found:
-			problem = salvage(part, into.Field(i), path+"."+name)
-		}
-		if first == "" {
-			first = problem
+			first = cmp.Or(first, salvage(part, into.Field(i), path+"."+name))
 		}
 	}
 	return first

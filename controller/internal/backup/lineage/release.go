@@ -3,10 +3,10 @@ package lineage
 import (
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 )
 
 // shortLength is the number of characters that identify a lineage in tables and in user input.
@@ -25,9 +25,7 @@ func Matches(input, lineage string) bool {
 func Released(plans []backupsv1alpha1.Plan, application, lineage string) bool {
 	for i := range plans {
 		ref := plans[i].Spec.ApplicationRef
-		listed := strings.FieldsFunc(plans[i].Annotations[backupsv1alpha1.AnnotationReleaseLineages], func(r rune) bool {
-			return r == ',' || unicode.IsSpace(r)
-		})
+		listed := spelling.List(plans[i].Annotations[backupsv1alpha1.AnnotationReleaseLineages])
 		if backupstrategy.IsEtcdApplication(ref) && ref.Name == application &&
 			slices.ContainsFunc(listed, func(input string) bool { return Matches(input, lineage) }) {
 			return true

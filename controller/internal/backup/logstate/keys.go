@@ -108,9 +108,6 @@ func readKeys(ctx context.Context, reader client.Reader, namespace string) (*cor
 	if err := reader.Get(ctx, client.ObjectKeyFromObject(cm), cm); client.IgnoreNotFound(err) != nil {
 		return nil, nil, fmt.Errorf("read the public keys from ConfigMap %s/%s: %w", namespace, KeysConfigMap, err)
 	}
-	if cm.Data[keyPublic] == "" {
-		return cm, changelog.Keys{}, nil
-	}
 	keys, err := changelog.ParseKeys([]byte(cm.Data[keyPublic]))
 	if err != nil {
 		return nil, nil, fmt.Errorf("key %s of ConfigMap %s/%s: %w", keyPublic, namespace, KeysConfigMap, err)

@@ -39,15 +39,11 @@ type platform struct {
 	pool    *s3.Pool
 	buckets *lru.Cache
 
-	mu      sync.Mutex
-	uploads map[string]chan struct{}
+	uploads sync.Map // slots by endpoint
 }
 
 func newPlatform(w *Writer) *platform {
-	return &platform{
-		Writer: w, reads: make(chan struct{}, readSlots), pool: s3.NewPool(w.Roots, 0), buckets: lru.New(sharedBuckets),
-		uploads: map[string]chan struct{}{},
-	}
+	return &platform{Writer: w, reads: make(chan struct{}, readSlots), pool: s3.NewPool(w.Roots, 0), buckets: lru.New(sharedBuckets)}
 }
 
 // read calls the API server. It must not call etcd or the store, whose speed a tenant may control.
@@ -76,12 +72,9 @@ func (p *platform) bucket(config s3.Config) *s3.Store {
 
 // uploadsTo returns the slots of an endpoint. Each has its own, so that one that stalls delays no other.
 func (p *platform) uploadsTo(endpoint string) chan struct{} {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.uploads[endpoint] == nil {
-		p.uploads[endpoint] = make(chan struct{}, uploadSlots)
-	}
-	return p.uploads[endpoint]
+	stored, _ := p.uploads.LoadOrStore(endpoint, make(chan struct{}, uploadSlots))
+	slots, _ := stored.(chan struct{})
+	return slots
 }
 
 // tenant gives a capture the state, members and store of one etcd.

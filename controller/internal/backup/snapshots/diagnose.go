@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	batchv1 "k8s.io/api/batch/v1"
@@ -99,21 +100,16 @@ func (m Manager) diagnosePod(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, 
 	if err := m.Reader.List(ctx, list, client.InNamespace(s.Namespace), client.MatchingLabels{batchv1.JobNameLabel: job}); err != nil {
 		return fmt.Sprintf("; its Pods cannot be read: %v", err)
 	}
-	var latest *corev1.Pod
-	for i := range list.Items {
-		if pod := &list.Items[i]; latest == nil || latest.CreationTimestamp.Before(&pod.CreationTimestamp) {
-			latest = pod
-		}
-	}
 	switch {
-	case latest == nil && s.Status.Phase == etcdv1alpha2.SnapshotStarted:
+	case len(list.Items) == 0 && s.Status.Phase == etcdv1alpha2.SnapshotStarted:
 		return fmt.Sprintf("; Job %s has no Pod: a quota, a LimitRange or a policy may reject it, see kubectl -n %s describe job %s", job,
 			s.Namespace, job)
-	case latest == nil:
+	case len(list.Items) == 0:
 		return ""
 	}
-	problem := pods.Diagnose(latest, now)
-	if sidecar, since := pods.LingeringSidecar(latest, agentContainer); sidecar != "" && s.Status.Phase == etcdv1alpha2.SnapshotStarted &&
+	latest := slices.MaxFunc(list.Items, func(a, b corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) })
+	problem := pods.Diagnose(&latest, now)
+	if sidecar, since := pods.LingeringSidecar(&latest, agentContainer); sidecar != "" && s.Status.Phase == etcdv1alpha2.SnapshotStarted &&
 		now.Sub(since) > DiagnoseAfter {
 		problem = fmt.Sprintf("the snapshot was stored at %s, but container %s is still running, "+
 			"and the etcd operator waits for the Pod to exit. "+

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -139,10 +140,7 @@ func (t *Trust) Copy(ctx context.Context, namespace string, options ...client.Ap
 
 // ownedBy also compares the API version, because the garbage collector cannot follow one that is no longer served.
 func ownedBy(o *corev1.ConfigMap, policy *metav1.PartialObjectMetadata) bool {
-	for _, owner := range o.OwnerReferences {
-		if owner.UID == policy.UID && owner.APIVersion == policy.APIVersion {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(o.OwnerReferences, func(owner metav1.OwnerReference) bool {
+		return owner.UID == policy.UID && owner.APIVersion == policy.APIVersion
+	})
 }

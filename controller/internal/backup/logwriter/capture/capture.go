@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"strconv"
 	"time"
 
@@ -305,13 +306,9 @@ func nextStart(ended []logstate.Log, clusterUID string, delay time.Duration, now
 	return newest(ended).Head.Started.Add(backoff.Delay(delay, maxLogDelay*delay, recent-freeLogs-1))
 }
 
-func newest(logs []logstate.Log) (newest logstate.Log) {
-	for i := range logs {
-		if logs[i].Head.Started.After(newest.Head.Started) {
-			newest = logs[i]
-		}
-	}
-	return newest
+// newest needs at least one log.
+func newest(logs []logstate.Log) logstate.Log {
+	return slices.MaxFunc(logs, func(a, b logstate.Log) int { return a.Head.Started.Compare(b.Head.Started) })
 }
 
 // clusterID formats the ID as etcd does.
