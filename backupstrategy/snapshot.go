@@ -51,7 +51,7 @@ type Facts struct {
 	ControlPlanes string
 	// SafetyFor names the RestoreJob whose safety snapshot this is.
 	SafetyFor string
-	// Corrupt reports whether etcd's CORRUPT alarm was active. It is neither stored nor evaluated: a BackupJob checks the alarms itself.
+	// Corrupt is for etcd's CORRUPT alarm. The controller neither sets nor stores it: a BackupJob checks the alarms itself.
 	Corrupt bool
 }
 

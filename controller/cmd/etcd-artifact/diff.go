@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -80,13 +79,4 @@ func printable(s string) string {
 		return "-"
 	}
 	return strings.Trim(fmt.Sprintf("%+q", s), `"`)
-}
-
-var errPrefix = errors.New("--prefix must begin and end with a slash, such as /registry/: otherwise /a would also match /ab")
-
-func checkPrefix(prefix string) error {
-	if prefix != "" && (len(prefix) < 3 || prefix[0] != '/' || !strings.HasSuffix(prefix, "/")) {
-		return errPrefix
-	}
-	return nil
 }

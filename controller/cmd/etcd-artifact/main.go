@@ -36,7 +36,10 @@ that belong to running servers.
   --spill DIR            directory for temporary files (default: the system's temporary directory)
 `
 
-var errUsage = errors.New(strings.TrimSpace(usage))
+var (
+	errUsage  = errors.New(strings.TrimSpace(usage))
+	errPrefix = errors.New("--prefix must begin and end with a slash, such as /registry/: otherwise /a would also match /ab")
+)
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -71,8 +74,8 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 		if err := flags.Parse(args[1:]); err != nil || flags.NArg() != 2 {
 			return errUsage
 		}
-		if err := checkPrefix(*prefix); err != nil {
-			return err
+		if p := *prefix; p != "" && (len(p) < 3 || p[0] != '/' || !strings.HasSuffix(p, "/")) {
+			return errPrefix
 		}
 		return diff(ctx, out, flags.Arg(0), flags.Arg(1), keyspace.Options{SpillDir: *spill, Prefix: *prefix})
 	}

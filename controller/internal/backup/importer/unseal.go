@@ -54,15 +54,16 @@ func (v *Inventory) Unseal(ctx context.Context, items []*Item, with []age.Identi
 		if !item.Sealed || item.Outcome == Refused || !slices.ContainsFunc(item.ControlPlanes, unknown) {
 			continue
 		}
-		secrets, refused, err := v.unsealOne(ctx, item, with)
+		document, err := v.Document(ctx, item, with)
+		if fault.ClassOf(err) == fault.Terminal {
+			found = append(found, &ControlPlaneSecret{Namespace: item.Namespace, Backup: item.Backup, Outcome: Refused, Problem: err.Error()})
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}
-		if refused != nil {
-			found = append(found, refused)
-		}
 		for _, p := range item.ControlPlanes {
-			of := slices.DeleteFunc(slices.Clone(secrets), func(s sealing.Secret) bool {
+			of := slices.DeleteFunc(slices.Clone(document.Items), func(s sealing.Secret) bool {
 				return s.Namespace != p.Namespace || s.ControlPlane != p.Name
 			})
 			if len(of) == 0 || !unknown(p) {
@@ -105,17 +106,6 @@ func reconcileLineages(secrets []*ControlPlaneSecret) []*ControlPlaneSecret {
 		}
 	}
 	return kept
-}
-
-// unsealOne decrypts the Secrets of one snapshot. It returns an error only if the object store is unavailable.
-func (v *Inventory) unsealOne(ctx context.Context, item *Item, with []age.Identity) ([]sealing.Secret, *ControlPlaneSecret, error) {
-	document, err := v.Document(ctx, item, with)
-	if fault.ClassOf(err) != fault.Terminal {
-		return document.Items, nil, err
-	}
-	refused := &ControlPlaneSecret{Namespace: item.Namespace, Backup: item.Backup}
-	refused.refuse("%v", err)
-	return nil, refused, nil
 }
 
 // Document decrypts the recovery document of a sealed item. The error is terminal unless the object store is unavailable.

@@ -113,7 +113,6 @@ func (m Manager) Inspect(ctx context.Context, object *unstructured.Unstructured)
 		return facts, s, nil
 	}
 	facts.Version, facts.Revision = s.Version, strconv.FormatInt(s.Revision, 10)
-	facts.Corrupt = hasAlarm(s, "CORRUPT")
 	// The operator may write the ID with leading zeros. Keep its format if the value is the same.
 	if id, err := strconv.ParseUint(facts.ClusterID, 16, 64); err != nil || id != s.ClusterID {
 		facts.ClusterID = strconv.FormatUint(s.ClusterID, 16)
