@@ -99,7 +99,7 @@ type trustedDestination struct {
 // destinations renders every destination that the strategy may have used. It skips templates that fail, and returns the last error too.
 func (t Trust) destinations(b *backupsv1alpha1.Backup) (all []trustedDestination, problem error) {
 	previous, problem := t.previousTemplates()
-	entries := t.entryParameters(b)
+	entries := EntryParameters(t.Classes, b)
 	add := func(tmpl *strategyv1alpha1.EtcdS3, parameters map[string]string) {
 		d, err := render(tmpl, t.Application, parameters)
 		if err == nil {
@@ -126,12 +126,13 @@ func (t Trust) destinations(b *backupsv1alpha1.Backup) (all []trustedDestination
 	return all, problem
 }
 
-// entryParameters returns the parameters of each BackupClass entry that uses the strategy for the Backup's application.
-func (t Trust) entryParameters(b *backupsv1alpha1.Backup) []map[string]string {
+// EntryParameters returns the parameters of each BackupClass entry that uses a Backup's strategy for its kind of application.
+func EntryParameters(classes []backupsv1alpha1.BackupClass, b *backupsv1alpha1.Backup) []map[string]string {
 	var sets []map[string]string
-	for i := range t.Classes {
-		for _, entry := range t.Classes[i].Spec.Strategies {
-			if usesStrategy(entry, t.Strategy) && Selects(entry.Application, b.Spec.ApplicationRef) {
+	for i := range classes {
+		for _, entry := range classes[i].Spec.Strategies {
+			sameStrategy := IsEtcdStrategy(entry.StrategyRef) && entry.StrategyRef.Name == b.Spec.StrategyRef.Name
+			if sameStrategy && Selects(entry.Application, b.Spec.ApplicationRef) {
 				sets = append(sets, entry.Parameters)
 			}
 		}

@@ -44,16 +44,7 @@ func (s Resolver) RestoreMethod(ctx context.Context, backup *backupsv1alpha1.Bac
 	if err := s.Client.List(ctx, classes); err != nil {
 		return "", fmt.Errorf("list BackupClasses: %w", err)
 	}
-	var parameters []map[string]string
-	for i := range classes.Items {
-		for _, entry := range classes.Items[i].Spec.Strategies {
-			if backupstrategy.IsEtcdStrategy(entry.StrategyRef) && entry.StrategyRef.Name == backup.Spec.StrategyRef.Name &&
-				backupstrategy.Selects(entry.Application, backup.Spec.ApplicationRef) {
-				parameters = append(parameters, entry.Parameters)
-			}
-		}
-	}
-	return restoring.Method(parameters), nil
+	return restoring.Method(backupstrategy.EntryParameters(classes.Items, backup)), nil
 }
 
 func (s Resolver) find(
@@ -82,10 +73,7 @@ func (s Resolver) find(
 		return Source{}, err
 	}
 	object, err := of(backup, backupstrategy.Trust{Strategy: strategy, Classes: classes.Items, Application: application})
-	if err != nil {
-		return Source{}, err
-	}
-	return Source{S3Object: object}, nil
+	return Source{S3Object: object}, err
 }
 
 // application returns the object for the strategy's templates, and reads it only if they need more than its names. If Cozystack's API does
