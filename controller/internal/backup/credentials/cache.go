@@ -2,7 +2,6 @@ package credentials
 
 import (
 	"context"
-	"maps"
 	"sync"
 	"time"
 
@@ -15,8 +14,7 @@ const cacheTTL = time.Minute
 
 // SecretCache shares Secrets between jobs, so that many jobs that wait for one application cause one read. The zero value is ready.
 type SecretCache struct {
-	mu      sync.Mutex
-	secrets map[client.ObjectKey]cachedSecret
+	secrets sync.Map // cachedSecret by client.ObjectKey
 }
 
 type cachedSecret struct {
@@ -44,7 +42,8 @@ func (l *CachedReader) Get(ctx context.Context, key client.ObjectKey, o client.O
 	if !ok {
 		return l.Reader.Get(ctx, key, o, opts...)
 	}
-	if known := l.cache.get(key); known.secret != nil && l.isFresh(known) {
+	cached, _ := l.cache.secrets.Load(key)
+	if known, found := cached.(cachedSecret); found && l.isFresh(known) {
 		known.secret.DeepCopyInto(secret)
 		return nil
 	}
@@ -62,19 +61,14 @@ func (l *CachedReader) isFresh(by cachedSecret) bool {
 
 // Share adds the Secrets that were read to the cache. Call it only if they were valid.
 func (l *CachedReader) Share() {
-	l.cache.mu.Lock()
-	defer l.cache.mu.Unlock()
-	if l.cache.secrets == nil {
-		l.cache.secrets = map[client.ObjectKey]cachedSecret{}
+	for key, cached := range l.cache.secrets.Range {
+		if known, _ := cached.(cachedSecret); l.now.Sub(known.at) >= cacheTTL {
+			l.cache.secrets.CompareAndDelete(key, cached)
+		}
 	}
-	maps.DeleteFunc(l.cache.secrets, func(_ client.ObjectKey, f cachedSecret) bool { return l.now.Sub(f.at) >= cacheTTL })
-	maps.Copy(l.cache.secrets, l.read)
-}
-
-func (l *SecretCache) get(key client.ObjectKey) cachedSecret {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.secrets[key]
+	for key, secret := range l.read {
+		l.cache.secrets.Store(key, secret)
+	}
 }
 
 // RecentReader caches Secrets for a minute. Use it only for work that deletes nothing and is retried if a Secret was wrong.
