@@ -43,16 +43,12 @@ func (l *Backlog) Add(backup metav1.Object, mirrorName string) {
 				l.newestCopied, l.newestBase = map[string]time.Time{}, map[string]waiting{}
 			}
 			l.newestCopied[r.Mirror] = latest(l.newestCopied[r.Mirror], created)
-			l.addBase(r, created)
+			if r.Log.State != "" && !created.Before(l.newestBase[r.Mirror].created) {
+				l.newestBase[r.Mirror] = waiting{r.Mirror, created, r.Log.Since}
+			}
 		}
 	}
 	l.Selected, l.Pending = l.Selected+selected, l.Pending+pending
-}
-
-func (l *Backlog) addBase(r Record, created time.Time) {
-	if r.Log.State != "" && !created.Before(l.newestBase[r.Mirror].created) {
-		l.newestBase[r.Mirror] = waiting{r.Mirror, created, r.Log.Since}
-	}
 }
 
 // LaggingSince returns since when a Backup has waited that is newer than the newest copied one, or the change log of the newest copied base

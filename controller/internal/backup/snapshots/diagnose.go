@@ -111,9 +111,10 @@ func (m Manager) diagnosePod(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, 
 	problem := pods.Diagnose(&latest, now)
 	if sidecar, since := pods.LingeringSidecar(&latest, agentContainer); sidecar != "" && s.Status.Phase == etcdv1alpha2.SnapshotStarted &&
 		now.Sub(since) > DiagnoseAfter {
+		d, _ := backupstrategy.DestinationOf(s.Spec)
 		problem = fmt.Sprintf("the snapshot was stored at %s, but container %s is still running, "+
 			"and the etcd operator waits for the Pod to exit. "+
-			"Exclude this Pod from sidecar injection, or inject sidecars as init containers with restartPolicy Always", storedAt(s), sidecar)
+			"Exclude this Pod from sidecar injection, or inject sidecars as init containers with restartPolicy Always", d.URI(s.Name), sidecar)
 		if now.Sub(since) > sidecarTimeout {
 			s.Status.Phase = etcdv1alpha2.SnapshotFailed
 		}
@@ -126,9 +127,4 @@ func (m Manager) diagnosePod(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, 
 			latest.Name)
 	}
 	return fmt.Sprintf("; Pod %s: %s", latest.Name, problem)
-}
-
-func storedAt(s *etcdv1alpha2.EtcdSnapshot) string {
-	d, _ := backupstrategy.DestinationOf(s.Spec)
-	return d.URI(s.Name)
 }

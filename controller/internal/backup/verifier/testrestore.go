@@ -85,23 +85,18 @@ func (d TestRestore) read(ctx context.Context, s *server) (TestRestoreResult, er
 		return TestRestoreResult{}, err
 	}
 	defer func() { _ = reader.Close() }()
-	tick := time.NewTicker(100 * time.Millisecond)
-	defer tick.Stop()
 	var status etcd.Status
-	for status.Leader == 0 {
+	for err != nil || status.Leader == 0 {
 		select {
 		case <-s.ended:
 			return TestRestoreResult{}, s.failure()
 		case <-ctx.Done():
 			return TestRestoreResult{}, fmt.Errorf("the etcd of the test restore did not become ready: %w: %q", ctx.Err(), s.output)
-		case <-tick.C:
+		case <-time.After(100 * time.Millisecond):
 		}
 		statusCtx, cancel := context.WithTimeout(ctx, time.Second)
 		status, err = reader.Status(statusCtx)
 		cancel()
-		if err != nil {
-			status = etcd.Status{}
-		}
 	}
 	got := TestRestoreResult{Version: status.Version, Revision: status.Revision}
 	if got.Keys, err = reader.CountKeys(ctx, 0); err != nil {
