@@ -100,3 +100,12 @@ func remainingGrace(job *backupsv1alpha1.BackupJob, now time.Time) time.Duration
 	}
 	return min(job.Status.CompletedAt.Add(gracePeriod).Sub(now), gracePeriod)
 }
+
+// ClientOptions configures what the manager's client reads from the cache.
+//
+// Unstructured reads are cached, for EtcdClusters and trimmed HelmReleases; other unstructured kinds are deliberately read through an
+// uncached reader. Backups are kept for years, so only their metadata is cached and full reads go to the API server. With a second cache
+// of full Backups, a reconciler triggered by the first could read a stale one.
+func ClientOptions() client.Options {
+	return client.Options{Cache: &client.CacheOptions{Unstructured: true, DisableFor: []client.Object{&backupsv1alpha1.Backup{}}}}
+}

@@ -4,12 +4,19 @@ package lineage
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
+	"fmt"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 )
 
 // Unknown is the lineage of Backups that record neither a lineage nor a cluster UID, such as those of Cozystack's built-in driver.
@@ -82,4 +89,33 @@ func joins(b *backupsv1alpha1.Backup, running *unstructured.Unstructured) bool {
 func snapshotOf(cluster *unstructured.Unstructured) string {
 	key, _, _ := unstructured.NestedString(cluster.Object, "spec", "bootstrap", "restore", "source", "s3", "key")
 	return key
+}
+
+// RunningCluster reads the EtcdCluster of an application. It returns nil if there is none.
+func RunningCluster(ctx context.Context, reader client.Reader, namespace, application string) (*unstructured.Unstructured, error) {
+	if !backupsv1alpha1.PossibleName(application) {
+		return nil, nil
+	}
+	cluster := etcdv1alpha2.WholeCluster()
+	err := reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: application}, cluster)
+	if apierrors.IsNotFound(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read EtcdCluster %s/%s: %w", namespace, application, err)
+	}
+	return cluster, nil
+}
+
+// NewestGood judges the usable Backups of an application in one lineage. The Backups are those of its namespace, and running is its
+// EtcdCluster, or nil.
+func NewestGood(backups []backupsv1alpha1.Backup, application, id string, running *unstructured.Unstructured) goodstate.Choice {
+	var states []goodstate.State
+	for i := range backups {
+		b, ref := &backups[i], backups[i].Spec.ApplicationRef
+		if backupstrategy.IsEtcdApplication(ref) && ref.Name == application && deletionmark.IsUsable(b) && OfBackup(b, running) == id {
+			states = append(states, goodstate.OfBackup(b))
+		}
+	}
+	return goodstate.Choose(states)
 }
