@@ -74,7 +74,7 @@ func TestBackupShowsWhetherKeysAreSealed(t *testing.T) {
 	identity := w.withRecipient()
 	w.controlPlane("kube", "ca", "sa")
 
-	w.now, w.r.controlPlanes.at = w.now.Add(-time.Hour), time.Time{}
+	w.now = w.now.Add(-time.Hour)
 	w.requireKeys(w.stored("before-the-control-plane"), "False NoControlPlanes")
 	require.NotContains(t, w.companions, backupstrategy.SecretsSuffix)
 
