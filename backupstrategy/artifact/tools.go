@@ -9,9 +9,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"sort"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
@@ -41,7 +41,7 @@ func (t Tools) Etcdutl(minor string) (string, error) {
 
 // newest returns the binary with the highest patch version that is at least minPatch.
 func (t Tools) newest(prefix, minor string, minPatch int) (string, error) {
-	names, err := filepath.Glob(filepath.Join(t.Dir, prefix+"*"))
+	names, err := filepath.Glob(filepath.Join(t.Dir, prefix+"*")) // sorted
 	if err != nil {
 		return "", err
 	}
@@ -58,7 +58,6 @@ func (t Tools) newest(prefix, minor string, minPatch int) (string, error) {
 		}
 	}
 	if best == "" {
-		sort.Strings(have)
 		return "", fault.Terminalf(backupsv1alpha1.ReasonToolMissing,
 			"no suitable %s for etcd %q in %s; available versions: %s", strings.TrimSuffix(prefix, "-"), minor, t.Dir, strings.Join(have, ", "))
 	}
@@ -80,7 +79,7 @@ func run(ctx context.Context, dir, path string, args ...string) error {
 	// The kernel ties Pdeathsig to the thread that forked.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	out := &tailBuffer{}
+	out := &OutputTail{Limit: outputLimit}
 	cmd := exec.CommandContext(ctx, path, args...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = dir, out, out, childGrace
 	cmd.Env = []string{"HOME=" + dir, "PATH=", "GOMEMLIMIT=" + childMemory, "GOGC=50"}
@@ -97,20 +96,29 @@ func run(ctx context.Context, dir, path string, args ...string) error {
 	return fault.Terminalf(backupsv1alpha1.ReasonPrepareFailed, "%s cannot be run: %w", filepath.Base(path), err)
 }
 
-// tailBuffer keeps the end of what is written to it.
-type tailBuffer struct{ data []byte }
+// OutputTail keeps the end of a child's output. It can be read while the child runs.
+type OutputTail struct {
+	Limit int // in bytes
+
+	mu   sync.Mutex
+	data []byte
+}
 
 // Write implements io.Writer.
-func (t *tailBuffer) Write(b []byte) (int, error) {
+func (t *OutputTail) Write(b []byte) (int, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	t.data = append(t.data, b...)
-	if extra := len(t.data) - outputLimit; extra > 0 {
+	if extra := len(t.data) - t.Limit; extra > 0 {
 		t.data = append(t.data[:0], t.data[extra:]...)
 	}
 	return len(b), nil
 }
 
 // String returns the end of the output as one line of valid UTF-8.
-func (t *tailBuffer) String() string {
+func (t *OutputTail) String() string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	return strings.ToValidUTF8(string(bytes.ReplaceAll(bytes.TrimSpace(t.data), []byte("\n"), []byte(" | "))), "")
 }
 

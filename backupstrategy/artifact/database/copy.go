@@ -17,7 +17,12 @@ const keyDowngrade = "downgrade"
 // EndDowngrade removes an enabled downgrade from a copy. Otherwise the first restored member would resume it, and permanently reject
 // further members of its own version as incompatible.
 func EndDowngrade(path string) error {
-	enabled, err := downgradeEnabled(path)
+	enabled := false
+	err := readCopy(path, func(tx *bbolt.Tx) error { // read-only first, because opening a large database for writing is slow
+		b := tx.Bucket([]byte(bucketCluster))
+		enabled = b != nil && bytes.Contains(b.Get([]byte(keyDowngrade)), []byte(`"enabled":true`))
+		return nil
+	})
 	if err != nil || !enabled {
 		return err
 	}
@@ -26,21 +31,7 @@ func EndDowngrade(path string) error {
 		return fault.Terminalf(backupsv1alpha1.ReasonPrepareFailed, "open the output of etcdutl: %w", err)
 	}
 	err = db.Update(func(tx *bbolt.Tx) error { return tx.Bucket([]byte(bucketCluster)).Delete([]byte(keyDowngrade)) })
-	if err = errors.Join(err, db.Close()); err != nil {
-		return scratch.Failed(err)
-	}
-	return nil
-}
-
-// downgradeEnabled opens the database read-only, because opening a large one for writing is slow.
-func downgradeEnabled(path string) (enabled bool, err error) {
-	err = readCopy(path, func(tx *bbolt.Tx) error {
-		if b := tx.Bucket([]byte(bucketCluster)); b != nil {
-			enabled = bytes.Contains(b.Get([]byte(keyDowngrade)), []byte(`"enabled":true`))
-		}
-		return nil
-	})
-	return enabled, err
+	return scratch.Failed(errors.Join(err, db.Close()))
 }
 
 // CopiedRevisions returns the revision of a copy's last entry and that of its scheduled compaction.

@@ -8,7 +8,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
@@ -19,10 +18,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/restoring"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // Resolver derives locations from strategies and BackupClasses.
@@ -47,16 +44,7 @@ func (s Resolver) RestoreMethod(ctx context.Context, backup *backupsv1alpha1.Bac
 	if err := s.Client.List(ctx, classes); err != nil {
 		return "", fmt.Errorf("list BackupClasses: %w", err)
 	}
-	var parameters []map[string]string
-	for i := range classes.Items {
-		for _, entry := range classes.Items[i].Spec.Strategies {
-			if backupstrategy.IsEtcdStrategy(entry.StrategyRef) && entry.StrategyRef.Name == backup.Spec.StrategyRef.Name &&
-				backupstrategy.Selects(entry.Application, backup.Spec.ApplicationRef) {
-				parameters = append(parameters, entry.Parameters)
-			}
-		}
-	}
-	return restoring.Method(parameters), nil
+	return restoring.Method(backupstrategy.EntryParameters(classes.Items, backup)), nil
 }
 
 func (s Resolver) find(
@@ -85,10 +73,7 @@ func (s Resolver) find(
 		return Source{}, err
 	}
 	object, err := of(backup, backupstrategy.Trust{Strategy: strategy, Classes: classes.Items, Application: application})
-	if err != nil {
-		return Source{}, err
-	}
-	return Source{S3Object: object}, nil
+	return Source{S3Object: object}, err
 }
 
 // application returns the object for the strategy's templates, and reads it only if they need more than its names. If Cozystack's API does
@@ -96,36 +81,15 @@ func (s Resolver) find(
 func (s Resolver) application(
 	ctx context.Context, strategy *strategyv1alpha1.Etcd, ref corev1.TypedLocalObjectReference, namespace string,
 ) (map[string]any, error) {
-	if NeedsOnlyNames(strategy) {
-		return backupstrategy.Application(ref, namespace, nil), nil
+	if !NeedsOnlyNames(strategy) {
+		group := cmp.Or(ptr.Deref(ref.APIGroup, ""), backupsv1alpha1.DefaultApplicationGroup)
+		kind := schema.GroupVersionKind{Group: group, Version: backupsv1alpha1.DefaultApplicationVersion, Kind: ref.Kind}
+		applications := Applications{Cached: s.Reader, Reader: s.Reader, Apps: true, Flux: true}
+		if found, err := applications.get(ctx, kind, ref, client.ObjectKey{Namespace: namespace, Name: ref.Name}); found != nil || err != nil {
+			return found, err
+		}
 	}
-	group := cmp.Or(ptr.Deref(ref.APIGroup, ""), backupsv1alpha1.DefaultApplicationGroup)
-	u := apis.Unstructured(schema.GroupVersionKind{Group: group, Version: backupsv1alpha1.DefaultApplicationVersion, Kind: ref.Kind})
-	err := s.Reader.Get(ctx, types.NamespacedName{Namespace: namespace, Name: ref.Name}, u)
-	switch {
-	case err == nil:
-		return u.Object, nil
-	case apierrors.IsNotFound(err), meta.IsNoMatchError(err):
-		values, err := s.releaseValues(ctx, types.NamespacedName{Namespace: namespace, Name: ref.Name})
-		return backupstrategy.Application(ref, namespace, values), err
-	}
-	return nil, fmt.Errorf("read application %q: %w", ref.Name, err)
-}
-
-func (s Resolver) releaseValues(ctx context.Context, name types.NamespacedName) (map[string]any, error) {
-	release := &fluxv2.HelmRelease{}
-	err := s.Reader.Get(ctx, name, release)
-	if apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read HelmRelease %s: %w", name, err)
-	}
-	values, err := backupstrategy.Values(release.Spec.Values)
-	if err != nil {
-		return nil, fmt.Errorf("HelmRelease %s: %w", name, err)
-	}
-	return values, nil
+	return backupstrategy.Application(ref, namespace, nil), nil
 }
 
 // Source is an object in S3, with what a restore may read instead of it or on top of it.
