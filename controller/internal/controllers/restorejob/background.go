@@ -40,6 +40,18 @@ const (
 
 type backgroundWork = statemachine.Work[*checkpoint.Checkpoint]
 
+// backgroundRules returns the two rules of a long step: one waits while it runs, and the other starts it or saves its result.
+func backgroundRules(
+	await, start string, needed func(state.Observed) bool, run actionFunc, reason string, message func(state.Observed) string,
+) []rule {
+	return []rule{
+		{Name: await,
+			When: func(s state.Observed) bool { return needed(s) && s.Working },
+			Then: func(s state.Observed) decision { return decide.Wait(recheckBackground, reason, "%s", message(s)) }},
+		{Name: start, When: needed, Then: func(s state.Observed) decision { return withStatus(do(start, run, reason, "%s", message(s))) }},
+	}
+}
+
 // runUntilDeadline is runInBackground with the time that the restore has left.
 func (rc *reconcileContext) runUntilDeadline(ctx context.Context, step backgroundStep, work backgroundWork) error {
 	if rc.Checkpoint.Source.CredentialsSecretName == credentials.SecretName {

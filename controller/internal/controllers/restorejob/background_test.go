@@ -123,7 +123,7 @@ func TestWaitingForScratchSpaceDoesNotCountAgainstAStep(t *testing.T) {
 				return nil, ctx.Err()
 			}
 		}
-		b.Begin(t.Context(), job, actionVerifySnapshot.Name, time.Hour, step)
+		b.Begin(t.Context(), job, actionVerifySnapshot, time.Hour, step)
 		time.Sleep(5 * time.Hour)
 		waits, unsaved := b.Waiting(job.UID)
 		require.True(t, waits)
@@ -135,13 +135,13 @@ func TestWaitingForScratchSpaceDoesNotCountAgainstAStep(t *testing.T) {
 		require.False(t, waits)
 		require.Equal(t, time.Hour, unsaved)
 		time.Sleep(31 * time.Minute)
-		_, err, ended := b.Collect(job.UID, actionVerifySnapshot.Name)
+		_, err, ended := b.Collect(job.UID, actionVerifySnapshot)
 		require.True(t, ended)
 		require.NoError(t, err)
 
-		b.Begin(t.Context(), job, actionStage.Name, 10*time.Minute, step)
+		b.Begin(t.Context(), job, actionStage, 10*time.Minute, step)
 		time.Sleep(11 * time.Minute)
-		_, err, ended = b.Collect(job.UID, actionStage.Name)
+		_, err, ended = b.Collect(job.UID, actionStage)
 		require.True(t, ended)
 		require.Error(t, err, "the step's own run time still counts")
 	})
@@ -162,7 +162,7 @@ func TestWaitingTimeSurvivesAControllerRestart(t *testing.T) {
 		require.NoError(t, checkpoints.Save(t.Context(), cp))
 		for _, total := range []time.Duration{2 * time.Hour, 4 * time.Hour} {
 			r := &Reconciler{Tools: Tools{Checkpoints: checkpoints, Background: NewBackground()}}
-			r.Background.Begin(t.Context(), job, actionVerifySnapshot.Name, time.Hour,
+			r.Background.Begin(t.Context(), job, actionVerifySnapshot, time.Hour,
 				func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
 					w, err := scratch.Open(ctx, 0)
 					if err == nil {

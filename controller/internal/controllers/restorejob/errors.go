@@ -28,47 +28,32 @@ const (
 // lateRetryPeriod is how long after the deadline retryLate applies.
 const lateRetryPeriod = 10 * time.Minute
 
-// actionError is the classified error of an action.
-type actionError struct {
-	Terminal bool // retrying cannot help
-	Conflict bool // the state has changed
-	Reason   string
-	Message  string
-}
-
-func classifyActionError(err error) actionError {
-	return actionError{
-		Terminal: fault.ClassOf(err) == fault.Terminal,
-		Conflict: fault.ClassOf(err) == fault.Conflict,
-		Reason:   fault.ReasonOf(err, backupsv1alpha1.ReasonDeadlineExceeded),
-		Message:  err.Error(),
-	}
-}
-
 func onActionError(_ state.Observed, rc *reconcileContext, d decision, err error) (decision, bool) {
 	rc.Checkpoint = rc.Saved
-	return decideOnError(rc.State, d, classifyActionError(err))
+	return decideOnError(rc.State, d, err)
 }
 
 // decideOnError returns the decision that ends the restore after a failed action, or false to retry. Actions after the outcome is recorded
 // are retried forever, since giving up could leave the release suspended. Once a live restore has begun to write, only the deadline ends
 // it: the cause may still be fixed, and a half restored state is worse than the old or the new one.
-func decideOnError(s state.Observed, d decision, f actionError) (decision, bool) {
-	if f.Conflict || state.Decided(s) || state.Terminal(s) || state.Writing(s) || (!f.Terminal && !retriesExhausted(s, d.Detail.retry)) {
+func decideOnError(s state.Observed, d decision, err error) (decision, bool) {
+	class, reason := fault.ClassOf(err), fault.ReasonOf(err, backupsv1alpha1.ReasonDeadlineExceeded)
+	retried := class != fault.Terminal && !retriesExhausted(s, d.Detail.Retry)
+	if retried || class == fault.Conflict || state.Decided(s) || state.Terminal(s) || state.Writing(s) {
 		return decision{}, false
 	}
 	var end decision
 	switch {
 	case s.Checkpoint == nil:
-		end = decide.Fail(f.Reason, "%s", f.Message)
+		end = decide.Fail(reason, "%s", err)
 	case state.Reversible(s):
-		end = abortWith(f.Reason, "%s: %s", f.Message, unchangedNote(s))
+		end = abortWith(reason, "%s: %s", err, unchangedNote(s))
 	case s.RollingBack():
-		end = recordOutcome(rollbackFailedOutcome(s, f.Message))
+		end = recordOutcome(rollbackFailedOutcome(s, err.Error()))
 	default:
-		o := state.Outcome{Reason: f.Reason, Message: f.Message, Resume: s.Bootstrapped(), Keep: !s.Bootstrapped()}
+		o := state.Outcome{Reason: reason, Message: err.Error(), Resume: s.Bootstrapped(), KeepCheckpoint: !s.Bootstrapped()}
 		if !o.Resume {
-			o.Message = fmt.Sprintf("%s. %s", f.Message, remedy(s))
+			o.Message = fmt.Sprintf("%s. %s", err, remedy(s))
 		}
 		end = recordOutcome(o)
 	}

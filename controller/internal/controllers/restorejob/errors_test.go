@@ -21,20 +21,20 @@ import (
 )
 
 func TestDecideOnError(t *testing.T) {
-	lost := actionError{Reason: backupsv1alpha1.ReasonDeadlineExceeded, Message: "no route"}
-	terminal := actionError{Terminal: true, Reason: backupsv1alpha1.ReasonRecreateRefused, Message: "invalid"}
-	record := statemachine.Action[*reconcileContext]{Name: actionRecordOutcome.Name}
-	resume, keep := detail{Outcome: state.Outcome{Resume: true}}, detail{Outcome: state.Outcome{Keep: true}}
+	lost := errors.New("no route")
+	terminal := fault.Terminalf(backupsv1alpha1.ReasonRecreateRefused, "invalid")
+	record := statemachine.Action[*reconcileContext]{Name: actionRecordOutcome}
+	resume, keep := detail{Outcome: state.Outcome{Resume: true}}, detail{Outcome: state.Outcome{KeepCheckpoint: true}}
 	late := func(s *state.Observed) { s.Now = now.Add(2 * time.Hour) }
 	for _, c := range []struct {
 		name     string
 		observed state.Observed
-		failure  actionError
+		failure  error
 		ends     bool
 		want     decision
 	}{
 		{"a transient error is retried", captured(), lost, false, decision{}},
-		{"a conflict is not a failure", with(captured(), late), actionError{Conflict: true, Terminal: true}, false, decision{}},
+		{"a conflict is not a failure", with(captured(), late), fault.Conflictf("", "changed"), false, decision{}},
 		{"actions after the outcome are retried forever", with(withOutcome(goodOutcome), late), terminal, false, decision{}},
 		{"a started write continues until the deadline", writing(), terminal, false, decision{}},
 		{"nothing to undo", started(), terminal, true, decision{Verb: statemachine.Fail}},
@@ -49,10 +49,10 @@ func TestDecideOnError(t *testing.T) {
 			require.Equal(t, c.want.Verb, got.Verb)
 			require.Equal(t, c.want.Action.Name, got.Action.Name)
 			require.Equal(t, c.want.Detail.Resume, got.Detail.Resume)
-			require.Equal(t, c.want.Detail.Keep, got.Detail.Keep)
+			require.Equal(t, c.want.Detail.KeepCheckpoint, got.Detail.KeepCheckpoint)
 			if ends {
-				require.Equal(t, c.failure.Reason, got.Reason)
-				require.Contains(t, got.Message, c.failure.Message)
+				require.Equal(t, fault.ReasonOf(c.failure, backupsv1alpha1.ReasonDeadlineExceeded), got.Reason)
+				require.Contains(t, got.Message, c.failure.Error())
 			}
 		})
 	}
@@ -74,8 +74,8 @@ func TestDeadlineIsExtendedForALateCluster(t *testing.T) {
 
 // A single transient error at or after the deadline prevents neither a rollback nor a success.
 func TestDecideOnErrorAfterTheDeadline(t *testing.T) {
-	lost := actionError{Reason: backupsv1alpha1.ReasonDeadlineExceeded, Message: "no route"}
-	terminal := actionError{Terminal: true, Reason: backupsv1alpha1.ReasonRecreateRefused, Message: "invalid"}
+	lost := errors.New("no route")
+	terminal := fault.Terminalf(backupsv1alpha1.ReasonRecreateRefused, "invalid")
 	at := func(s state.Observed, after time.Duration) state.Observed {
 		return with(s, func(s *state.Observed) { s.Now = s.Deadline().Add(after) })
 	}
@@ -84,7 +84,7 @@ func TestDecideOnErrorAfterTheDeadline(t *testing.T) {
 		name     string
 		observed state.Observed
 		rule     string
-		failure  actionError
+		failure  error
 		ends     bool
 	}{
 		{"the intent to roll back", at(noQuorum, 0), "RollBack", lost, false},
@@ -110,7 +110,7 @@ func TestDecideOnErrorAfterTheDeadline(t *testing.T) {
 		{"the fence before the deletion", at(with(captured(), func(s *state.Observed) { s.Lock = state.Lock{Mine: true} }), 0), "", lost, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			d := do(actionFence, "", "")
+			d := decision{Detail: detail{Retry: retryLate}}
 			if c.rule != "" {
 				d = Decide(c.observed)
 				require.Equal(t, c.rule, d.Rule)

@@ -19,17 +19,12 @@ var recheckRules = []rule{
 	{Name: "Recheck",
 		When: func(s state.Observed) bool { return needsRecheck(s) && !s.Live.Rechecking },
 		Then: func(state.Observed) decision {
-			return do(actionRecheck, backupsv1alpha1.ReasonPreparing, recheckingMessage)
+			return do("Recheck", (*reconcileContext).startRecheck, backupsv1alpha1.ReasonPreparing, recheckingMessage)
 		}},
 	{Name: "AwaitRecheck", When: needsRecheck, Then: func(s state.Observed) decision {
 		return decide.Wait(recheckWrite, backupsv1alpha1.ReasonPreparing, recheckingMessage+"%s", retryNote(s))
 	}},
 }
-
-var actionRecheck = action{Name: "Recheck", Do: func(rc *reconcileContext, _ context.Context) error {
-	rc.KeySync.Recheck(rc.Job.UID)
-	return nil
-}}
 
 func needsRecheck(s state.Observed) bool {
 	return !s.Checkpoint.WriteIntended && !s.Live.Rechecked
@@ -60,4 +55,9 @@ func partWrittenOutcome(cp *state.Checkpoint, later string) state.Outcome {
 	}
 	return state.Outcome{Succeeded: true, Resume: true, Reason: backupsv1alpha1.ReasonSucceeded,
 		Message: fmt.Sprintf(format, cp.Objects(), cp.Subject(), cp.RestoredState(), cp.Written.Milliseconds, later)}
+}
+
+func (rc *reconcileContext) startRecheck(context.Context) error {
+	rc.KeySync.Recheck(rc.Job.UID)
+	return nil
 }

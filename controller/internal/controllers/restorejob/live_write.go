@@ -67,7 +67,8 @@ var loadRules = []rule{
 	{Name: "LoadKeys",
 		When: func(s state.Observed) bool { return !s.Live.Loaded },
 		Then: func(state.Observed) decision {
-			return do(actionLoadKeys, backupsv1alpha1.ReasonPreparing, "comparing the snapshot with the running etcd")
+			return do("LoadKeys", (*reconcileContext).syncKeys, backupsv1alpha1.ReasonPreparing,
+				"comparing the snapshot with the running etcd")
 		}},
 }
 
@@ -76,30 +77,20 @@ var writeRules = []rule{
 	{Name: "BeginWrite",
 		When: func(s state.Observed) bool { return !s.Checkpoint.WriteIntended },
 		Then: func(s state.Observed) decision {
-			return persist(actionBeginWrite, backupsv1alpha1.ReasonWriting, "writing what differs below %s", s.Checkpoint.Prefix)
+			return persist("BeginWrite", (*reconcileContext).beginWrite, backupsv1alpha1.ReasonWriting, "writing what differs below %s",
+				s.Checkpoint.Prefix)
 		}},
 	{Name: "Write",
 		When: func(s state.Observed) bool { return !s.Live.Writing },
 		Then: func(s state.Observed) decision {
-			return do(actionWrite, backupsv1alpha1.ReasonWriting, "writing what differs below %s", s.Checkpoint.Prefix)
+			return do("Write", (*reconcileContext).startWriting, backupsv1alpha1.ReasonWriting, "writing what differs below %s",
+				s.Checkpoint.Prefix)
 		}},
 	{Name: "AwaitWrite", When: always, Then: func(s state.Observed) decision {
 		return decide.Wait(recheckWrite, backupsv1alpha1.ReasonWriting, "writing what differs below %s%s%s",
 			s.Checkpoint.Prefix, retryNote(s), conflictNote(s))
 	}},
 }
-
-var (
-	actionLoadKeys   = action{Name: "LoadKeys", Do: (*reconcileContext).syncKeys}
-	actionBeginWrite = action{Name: "BeginWrite", Do: updateCheckpoint(func(rc *reconcileContext) {
-		rc.Checkpoint.SetIntent(checkpoint.StepWrite, rc.Now())
-		rc.setStoppedAt()
-	})}
-	actionWrite = action{Name: "Write", Do: func(rc *reconcileContext, _ context.Context) error {
-		rc.KeySync.StartWriting(rc.Job.UID)
-		return nil
-	}}
-)
 
 // syncKeys downloads and compares in the background, and writes there once the control planes have stopped. If the controller restarts, it
 // starts over: keys that were already written no longer differ.
@@ -184,13 +175,22 @@ func (rc *reconcileContext) verifySnapshotLive(ctx context.Context) error {
 		if err != nil {
 			return nil, err
 		}
-		if e.Verified.Minor == "" {
-			e.Verified.Minor = database.MinorOf(version)
-		}
+		e.Verified.Minor = cmp.Or(e.Verified.Minor, database.MinorOf(version))
 		found := report.NewFindings(e.Facts, report.Live{Member: e.Member, Revision: e.Revision})
 		found.Scope = &e.Scope
 		err = reviewer.review(ctx, e.Facts, found)
 		found.Warnings = append(found.Warnings, e.Warnings...)
 		return func(cp *checkpoint.Checkpoint) { cp.Verified, cp.Findings = &e.Verified, found }, err
 	})
+}
+
+func (rc *reconcileContext) beginWrite(ctx context.Context) error {
+	rc.Checkpoint.SetIntent(checkpoint.StepWrite, rc.Now())
+	rc.setStoppedAt()
+	return rc.saveCheckpoint(ctx)
+}
+
+func (rc *reconcileContext) startWriting(context.Context) error {
+	rc.KeySync.StartWriting(rc.Job.UID)
+	return nil
 }

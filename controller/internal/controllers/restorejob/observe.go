@@ -157,7 +157,7 @@ func (rc *reconcileContext) observeCheckpoint(ctx context.Context) error {
 		Timeout: seconds(cp.TimeoutSeconds), SHA256: cp.SHA256, Revision: cp.BootstrapRevision(), Backup: rc.Job.Spec.BackupRef.Name,
 		SuspendIntended: cp.HasIntent(checkpoint.StepSuspend), DeleteIntended: cp.HasIntent(checkpoint.StepDelete),
 		HasRelease: cp.Release != nil, WasSuspended: cp.Release.WasSuspended(),
-		Options: cp.Options, FromLive: cp.SpecFrom == checkpoint.FromLive,
+		Options: cp.Options, Outcome: cp.Outcome, FromLive: cp.SpecFrom == checkpoint.FromLive,
 	}
 	_, f.UnsavedWait = rc.Background.Waiting(rc.Job.UID)
 	f.Waited = seconds(cp.WaitedSeconds) + f.UnsavedWait
@@ -183,10 +183,6 @@ func (rc *reconcileContext) observeCheckpoint(ctx context.Context) error {
 	}
 	if cp.Staged.Pending() {
 		f.StagedKey = cp.Staged.Key
-	}
-	if o := cp.Outcome; o != nil {
-		f.DecidedAt = o.At.Time
-		f.Outcome = &state.Outcome{Succeeded: o.Succeeded, Resume: o.Resume, Keep: o.KeepCheckpoint, Reason: o.Reason, Message: o.Message}
 	}
 	rc.State.Checkpoint = f
 	if c := meta.FindStatusCondition(rc.Job.Status.Conditions, backupsv1alpha1.ConditionCaptured); c != nil && c.Message == rc.captured() {

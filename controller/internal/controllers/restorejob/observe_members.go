@@ -30,17 +30,13 @@ func (rc *reconcileContext) observeMembers(ctx context.Context) error {
 	if !rc.State.Ours() || rc.State.Checkpoint == nil || rc.State.Checkpoint.Outcome != nil {
 		return nil
 	}
-	list := &etcdv1alpha2.EtcdMemberList{}
-	err := rc.listOfCluster(ctx, list)
+	owned, err := members.Of(ctx, rc.Reader, rc.Cluster)
 	if err != nil {
-		return fmt.Errorf("list EtcdMembers: %w", err)
+		return err
 	}
 	podless := map[types.UID]*etcdv1alpha2.EtcdMember{}
-	for i := range list.Items {
-		m := &list.Items[i]
-		if c := metav1.GetControllerOf(m); c == nil || c.UID != rc.Cluster.GetUID() {
-			continue
-		}
+	for i := range owned {
+		m := &owned[i]
 		podless[m.UID] = m
 		rc.State.Members = append(rc.State.Members, observed.Member{
 			Name: m.Name, Host: m.Host(), Voter: m.Status.IsVoter, Credentials: rc.credentialsOf(m),
@@ -71,8 +67,7 @@ func (rc *reconcileContext) credentialsOf(m *etcdv1alpha2.EtcdMember) string {
 // observePods collects the problems of member Pods, and of members without a Pod.
 func (rc *reconcileContext) observePods(ctx context.Context, podless map[types.UID]*etcdv1alpha2.EtcdMember) error {
 	list := &corev1.PodList{}
-	err := rc.listOfCluster(ctx, list)
-	if err != nil {
+	if err := rc.listOfCluster(ctx, list); err != nil {
 		return fmt.Errorf("list member Pods: %w", err)
 	}
 	var problems []string

@@ -3,17 +3,15 @@ package restorejob
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"maps"
 	"strconv"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	k8slabels "k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
@@ -133,10 +131,7 @@ func (rc *reconcileContext) observeSpec(ctx context.Context) error {
 		return nil
 	}
 	object, from, older, err := rc.findSpec(ctx)
-	if errors.Is(err, errNoSpec) {
-		return nil
-	}
-	if err != nil {
+	if object == nil {
 		return err
 	}
 	rc.Request.Spec, rc.Request.Older = object, older
@@ -152,10 +147,9 @@ func (rc *reconcileContext) observeSpec(ctx context.Context) error {
 	return err
 }
 
-var errNoSpec = errors.New("no spec to recreate the cluster from")
-
 // findSpec takes the spec from the first of: the live cluster, the checkpoint of an earlier restore that ended without a cluster, the
 // Backup, the Helm manifest, a checkpoint that is older than the Backup. A spec from the Backup gets the manifest's metadata.
+// It returns nil if there is none.
 func (rc *reconcileContext) findSpec(ctx context.Context) (map[string]any, string, *checkpoint.Checkpoint, error) {
 	if rc.Cluster != nil {
 		return clusterspec.Capture(rc.Cluster), checkpoint.FromLive, nil, nil
@@ -185,7 +179,7 @@ func (rc *reconcileContext) findSpec(ctx context.Context) (map[string]any, strin
 	case older != nil:
 		return runtime.DeepCopyJSON(older.Cluster), checkpoint.FromCheckpoint, older, nil
 	}
-	return nil, "", nil, errNoSpec
+	return nil, "", nil, nil
 }
 
 // keepTLS gives a cluster the spec.tls of another description of it, if its own protects less.
@@ -209,12 +203,8 @@ func (rc *reconcileContext) buildCluster(manifest, spec map[string]any) map[stri
 	u.SetGroupVersionKind(clusterspec.Kind)
 	u.SetNamespace(rc.Job.Namespace)
 	u.SetName(rc.application())
-	labels, annotations := map[string]string{}, map[string]string{}
-	if manifest != nil {
-		m := &unstructured.Unstructured{Object: manifest}
-		maps.Copy(labels, m.GetLabels())
-		maps.Copy(annotations, m.GetAnnotations())
-	}
+	m := &unstructured.Unstructured{Object: manifest}
+	labels, annotations := k8slabels.Merge(m.GetLabels(), nil), k8slabels.Merge(m.GetAnnotations(), nil)
 	if release := rc.helmRelease(); release != nil {
 		labels["app.kubernetes.io/managed-by"] = "Helm"
 		annotations["meta.helm.sh/release-name"] = release.Name
@@ -246,29 +236,25 @@ func (rc *reconcileContext) helmRelease() *fluxv2.Snapshot {
 // comes from the HelmRelease.
 func (rc *reconcileContext) manifestOf(ctx context.Context) (map[string]any, error) {
 	release := rc.helmRelease()
-	if release == nil {
-		return nil, nil
-	}
-	namespace := cmp.Or(rc.Release.Typed.Status.StorageNamespace, rc.Job.Namespace)
-	if namespace != rc.Job.Namespace {
+	if release == nil || cmp.Or(rc.Release.Typed.Status.StorageNamespace, rc.Job.Namespace) != rc.Job.Namespace {
 		return nil, nil
 	}
 	secret := &corev1.Secret{}
 	name := helm.SecretName(release.Name, release.Version)
-	err := rc.Reader.Get(ctx, types.NamespacedName{Namespace: namespace, Name: name}, secret)
+	err := rc.Reader.Get(ctx, rc.key(name), secret)
 	if apierrors.IsNotFound(err) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read the Helm release Secret %s: %w", name, err)
 	}
-	manifest, err := clusterspec.HelmManifest(secret.Data["release"])
+	var cluster map[string]any
+	stored, err := helm.Decode(secret.Data["release"])
 	if err == nil {
-		var cluster map[string]any
-		if cluster, err = clusterspec.FromManifest(manifest, rc.application()); err == nil {
-			return cluster, nil
-		}
+		cluster, err = clusterspec.FromManifest(stored.Manifest, rc.application())
 	}
-	log.FromContext(ctx).Info("cannot take the cluster's spec from the Helm release Secret", "secret", name, "problem", err.Error())
-	return nil, nil
+	if err != nil {
+		log.FromContext(ctx).Info("cannot take the cluster's spec from the Helm release Secret", "secret", name, "problem", err.Error())
+	}
+	return cluster, nil
 }

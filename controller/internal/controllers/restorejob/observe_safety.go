@@ -15,6 +15,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -84,21 +85,18 @@ func (rc *reconcileContext) observeQuorum(ctx context.Context) error {
 		rc.State.Quorum = quorum.Count(nil)
 		return nil
 	}
-	list := &etcdv1alpha2.EtcdMemberList{}
-	if err := rc.listOfCluster(ctx, list); err != nil {
-		return fmt.Errorf("list EtcdMembers: %w", err)
-	}
-	members := make([]quorum.Member, 0, len(list.Items))
-	for i := range list.Items {
-		m := &list.Items[i]
+	owned, err := members.Of(ctx, rc.Reader, rc.Cluster)
+	all := make([]quorum.Member, len(owned))
+	for i := range owned {
+		m := &owned[i]
 		ready := status.Find(m.Status.Conditions, etcdv1alpha2.ConditionReady)
-		members = append(members, quorum.Member{
+		all[i] = quorum.Member{
 			Ready: ready.Status == metav1.ConditionTrue, Since: ready.LastTransitionTime.Time, Voter: m.Status.IsVoter,
-			Current: metav1.IsControlledBy(m, rc.Cluster) && m.DeletionTimestamp.IsZero(),
-		})
+			Current: m.DeletionTimestamp.IsZero(),
+		}
 	}
-	rc.State.Quorum = quorum.Count(members)
-	return nil
+	rc.State.Quorum = quorum.Count(all)
+	return err
 }
 
 func (rc *reconcileContext) observeSafetyObjects(ctx context.Context) error {

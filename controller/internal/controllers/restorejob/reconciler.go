@@ -70,7 +70,8 @@ func (r *Reconciler) buildOperation() {
 			OnDeleted: func(ctx context.Context, job types.NamespacedName) {
 				metrics.ForgetTenant(ctx, r.Reader, job.Namespace)
 			},
-			BeforeAction: r.refreshBeforePatch, OnActionError: onActionError, Cause: actionCause,
+			BeforeAction: r.refreshBeforePatch, OnActionError: onActionError,
+			Cause:        func(rc *reconcileContext, d decision) string { return rc.cause(d.Message) },
 			UpdateStatus: updateStatus, Message: r.statusMessage, AfterStatusPatch: r.emitEvents,
 			OnObserveError: onObserveError, ObserveDeadline: observeDeadline, Abandon: abandon,
 			Deadline: func(s state.Observed) time.Time {
@@ -97,7 +98,7 @@ func (r *Reconciler) observeOrPartial(ctx context.Context, job *backupsv1alpha1.
 // still applies. A reconcile may wait long for members, while the operator and Flux write these objects often, so a patch of the first
 // read could conflict every time.
 func (r *Reconciler) refreshBeforePatch(ctx context.Context, rc *reconcileContext, d decision) error {
-	if !d.Detail.refresh {
+	if !d.Detail.Refresh {
 		return nil
 	}
 	fresh := *rc
@@ -115,11 +116,7 @@ func (r *Reconciler) refreshBeforePatch(ctx context.Context, rc *reconcileContex
 	return nil
 }
 
-// actionCause adds the Backup that is being restored.
-func actionCause(rc *reconcileContext, d decision) string {
-	return rc.cause(d.Message)
-}
-
+// cause adds the restored Backup to the description of a step, for the log of disruptive actions.
 func (rc *reconcileContext) cause(step string) string {
 	what := "restore"
 	if rc.State.RollingBack() {

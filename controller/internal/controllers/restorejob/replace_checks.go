@@ -150,9 +150,6 @@ func (rc *reconcileContext) checkMembersCanStart(ctx context.Context) (*observed
 		err = rc.preflight().CheckStorageClass(ctx, cluster, rc.Checkpoint.KeepVolumesSeconds > 0)
 	}
 	if err == nil {
-		err = rc.preflight().CheckDefaultClass(ctx, cluster, rc.Checkpoint.KeepVolumesSeconds > 0)
-	}
-	if err == nil {
 		err = rc.preflight().CheckRecreation(ctx, cluster, rc.Cluster != nil, largestStagedSize(rc.Checkpoint))
 	}
 	// A Pod that would not terminate is reported first, and its node may still come back.

@@ -32,7 +32,7 @@ const deleteIntentTTL = time.Minute
 // beginDeleteRules save the intent to delete, after the last checks.
 var beginDeleteRules = []rule{
 	{Name: "BeginDelete", When: always, Then: func(state.Observed) decision {
-		return persist(actionBeginDelete, backupsv1alpha1.ReasonDeleting, "deleting the EtcdCluster")
+		return persist("BeginDelete", (*reconcileContext).beginDelete, backupsv1alpha1.ReasonDeleting, "deleting the EtcdCluster")
 	}},
 }
 
@@ -45,7 +45,7 @@ var deleteRules = []rule{
 			return decide.Wait(recheck, backupsv1alpha1.ReasonProgressing, "neither the request nor the checkpoint was read")
 		}},
 	{Name: "CancelDelete", When: deleteIntentExpired, Then: func(state.Observed) decision {
-		return persist(actionCancelDelete, backupsv1alpha1.ReasonDeleting,
+		return persist("CancelDelete", (*reconcileContext).cancelDelete, backupsv1alpha1.ReasonDeleting,
 			"the EtcdCluster still exists, and something may have changed since: checking everything again")
 	}},
 	{Name: "GiveUp",
@@ -70,7 +70,7 @@ var deleteRules = []rule{
 	{Name: "ShowRollback",
 		When: func(s state.Observed) bool { return s.RollingBack() && !s.Job.RollbackShown },
 		Then: func(s state.Observed) decision {
-			return withStatus(persist(actionShowRollback, backupsv1alpha1.ReasonRollingBack,
+			return withStatus(persist("ShowRollback", nil, backupsv1alpha1.ReasonRollingBack,
 				"%s: rolling back to Backup %q, the state before the restore", s.Checkpoint.Cause, s.Safety.Backup))
 		}},
 	{Name: "Delete",
@@ -78,12 +78,12 @@ var deleteRules = []rule{
 			return s.OtherClusterExists() && (s.Cluster.UID == s.Checkpoint.OldUID || s.Cluster.Failed) && !s.Cluster.Deleting
 		},
 		Then: func(state.Observed) decision {
-			return do(actionDelete, backupsv1alpha1.ReasonDeleting, "deleting the EtcdCluster")
+			return do("Delete", (*reconcileContext).deleteCluster, backupsv1alpha1.ReasonDeleting, "deleting the EtcdCluster")
 		}},
 	{Name: "Foreign",
 		When: func(s state.Observed) bool { return s.OtherClusterExists() && !s.Cluster.Deleting },
 		Then: func(s state.Observed) decision {
-			o := state.Outcome{Reason: backupsv1alpha1.ReasonForeignCluster, Resume: s.Bootstrapped(), Keep: true}
+			o := state.Outcome{Reason: backupsv1alpha1.ReasonForeignCluster, Resume: s.Bootstrapped(), KeepCheckpoint: true}
 			o.Message = "another client created an EtcdCluster after the previous one was deleted, " +
 				"and it does not hold the restored data: delete it and create a new RestoreJob"
 			if !o.Resume {
@@ -100,7 +100,7 @@ var deleteRules = []rule{
 	{Name: "ExpiredDeleting",
 		When: func(s state.Observed) bool { return s.HasLeftovers() && s.Expired() },
 		Then: func(s state.Observed) decision {
-			return recordOutcome(state.Outcome{Reason: backupsv1alpha1.ReasonDeadlineExceeded, Keep: true, Message: fmt.Sprintf(
+			return recordOutcome(state.Outcome{Reason: backupsv1alpha1.ReasonDeadlineExceeded, KeepCheckpoint: true, Message: fmt.Sprintf(
 				"the previous cluster is not gone after %s: %s. Remove what holds it and create a new RestoreJob for the same Backup%s",
 				s.Timeout(), s.DescribeLeftovers(), suspendedNote(s))})
 		}},
@@ -111,27 +111,15 @@ var deleteRules = []rule{
 	{Name: "ShowDeleted",
 		When: func(s state.Observed) bool { return s.Cluster == nil && !s.Job.Deleted },
 		Then: func(s state.Observed) decision {
-			return withStatus(persist(actionShowDeleted, backupsv1alpha1.ReasonRecreating, "nothing is left of the previous cluster %s",
+			return withStatus(persist("ShowDeleted", nil, backupsv1alpha1.ReasonRecreating, "nothing is left of the previous cluster %s",
 				s.Checkpoint.OldUID))
 		}},
 }
 
-var (
-	actionBeginDelete  = action{Name: "BeginDelete", Do: (*reconcileContext).beginDelete}
-	actionCancelDelete = action{Name: "CancelDelete", Do: updateCheckpoint(func(rc *reconcileContext) {
-		delete(rc.Checkpoint.Steps, checkpoint.StepDelete)
-	})}
-	actionExtendDeadline = action{Name: "ExtendDeadline", Retry: retryForever, Do: updateCheckpoint(func(rc *reconcileContext) {
-		rc.Checkpoint.GraceUntil = new(metav1.NewTime(rc.State.GraceUntil()))
-	})}
-	actionShowRollback = action{Name: "ShowRollback"}
-	actionDelete       = action{Name: "Delete", Do: (*reconcileContext).deleteCluster}
-	actionShowDeleted  = action{Name: "ShowDeleted"}
-)
-
 func decideExtendDeadline(s state.Observed) decision {
-	return persist(actionExtendDeadline, backupsv1alpha1.ReasonProgressing,
-		"the deadline passed while no controller was running: it is extended until %s", s.GraceUntil().UTC().Format(time.RFC3339))
+	return persist("ExtendDeadline", (*reconcileContext).extendDeadline, backupsv1alpha1.ReasonProgressing,
+		"the deadline passed while no controller was running: it is extended until %s",
+		s.GraceUntil().UTC().Format(time.RFC3339)).With(detail{Retry: retryForever})
 }
 
 // deleteIntentExpired reports whether the captured cluster still exists and the intent no longer holds: no controller was running, the
@@ -275,4 +263,14 @@ func (rc *reconcileContext) observeLeftovers(ctx context.Context) error {
 		rc.State.Leftovers = append(rc.State.Leftovers, text)
 	}
 	return err
+}
+
+func (rc *reconcileContext) cancelDelete(ctx context.Context) error {
+	delete(rc.Checkpoint.Steps, checkpoint.StepDelete)
+	return rc.saveCheckpoint(ctx)
+}
+
+func (rc *reconcileContext) extendDeadline(ctx context.Context) error {
+	rc.Checkpoint.GraceUntil = new(metav1.NewTime(rc.State.GraceUntil()))
+	return rc.saveCheckpoint(ctx)
 }

@@ -50,17 +50,13 @@ var removeFenceRules = []rule{
 	{Name: "RemoveFence",
 		When: func(s state.Observed) bool { return s.Lock.Mine && s.Lock.Fence && fenceUnneeded(s) },
 		Then: func(state.Observed) decision {
-			return do(actionRemoveFence, backupsv1alpha1.ReasonResuming, "removing the fence")
+			return do("RemoveFence", (*reconcileContext).removeFence, backupsv1alpha1.ReasonResuming, "removing the fence")
 		}},
 }
 
-var (
-	actionFence       = action{Name: "Fence", Retry: retryLate, Do: (*reconcileContext).setFence}
-	actionRemoveFence = action{Name: "RemoveFence", Do: (*reconcileContext).removeFence}
-)
-
 func decideFence(state.Observed) decision {
-	return do(actionFence, backupsv1alpha1.ReasonFencing, "blocking the creation of any EtcdCluster but the restored one")
+	return do("Fence", (*reconcileContext).setFence, backupsv1alpha1.ReasonFencing,
+		"blocking the creation of any EtcdCluster but the restored one").With(detail{Retry: retryLate})
 }
 
 // fenceUnneeded reports whether a bootstrapped cluster exists and its release resumes, or the application is being deleted. A restore that

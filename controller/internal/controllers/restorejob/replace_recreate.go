@@ -26,7 +26,8 @@ var recreateRules = []rule{
 	{Name: "Recreate",
 		When: func(s state.Observed) bool { return s.Cluster == nil },
 		Then: func(state.Observed) decision {
-			return do(actionRecreate, backupsv1alpha1.ReasonRecreating, "recreating the EtcdCluster from the snapshot")
+			return do("Recreate", (*reconcileContext).recreateCluster, backupsv1alpha1.ReasonRecreating,
+				"recreating the EtcdCluster from the snapshot").With(detail{Retry: retryLate})
 		}},
 	{Name: "ResetFieldOwners",
 		When: func(s state.Observed) bool { return !s.Cluster.FieldsOwned },
@@ -39,19 +40,19 @@ var healthRules = []rule{
 		When: func(s state.Observed) bool { return s.Cluster.BootstrapFailed != "" },
 		Then: func(s state.Observed) decision {
 			return recordOutcome(state.Outcome{Reason: backupsv1alpha1.ReasonBootstrapFailed, Resume: s.Bootstrapped(),
-				Keep: !s.Bootstrapped(), Message: fmt.Sprintf(
+				KeepCheckpoint: !s.Bootstrapped(), Message: fmt.Sprintf(
 					"the operator permanently gave up on the first member: %s%s. %s",
 					s.Cluster.BootstrapFailed, problemsNote(s), remedy(s))})
 		}},
 	{Name: "Disarm", When: hasStaleNoSpaceAlarm, Then: func(state.Observed) decision {
-		return do(actionDisarm, backupsv1alpha1.ReasonDisarming,
+		return do("Disarm", (*reconcileContext).disarm, backupsv1alpha1.ReasonDisarming,
 			"clearing the NOSPACE alarm that came with the snapshot: the database fits its quota")
 	}},
 	{Name: "Defragment",
 		When: func(s state.Observed) bool { return nextToDefragment(s) != "" },
 		Then: func(s state.Observed) decision {
-			return do(actionDefragment, backupsv1alpha1.ReasonDefragmenting, "defragmenting member %s: its database file is near its quota",
-				nextToDefragment(s))
+			return do("Defragment", (*reconcileContext).defragment, backupsv1alpha1.ReasonDefragmenting,
+				"defragmenting member %s: its database file is near its quota", nextToDefragment(s))
 		}},
 	{Name: "Healthy", When: state.Observed.Healthy, Then: func(s state.Observed) decision {
 		return recordOutcome(state.Outcome{Succeeded: true, Resume: true, Reason: backupsv1alpha1.ReasonSucceeded, Message: fmt.Sprintf(
@@ -61,7 +62,7 @@ var healthRules = []rule{
 	{Name: "ExpiredNoQuorum",
 		When: func(s state.Observed) bool { return s.Expired() && s.Cluster.ClusterID == "" },
 		Then: func(s state.Observed) decision {
-			return recordOutcome(state.Outcome{Reason: backupsv1alpha1.ReasonDeadlineExceeded, Keep: true, Message: fmt.Sprintf(
+			return recordOutcome(state.Outcome{Reason: backupsv1alpha1.ReasonDeadlineExceeded, KeepCheckpoint: true, Message: fmt.Sprintf(
 				"no quorum formed within %s%s. %s", s.Timeout(), problemsNote(s), remedy(s))})
 		}},
 	{Name: "ExpiredMismatch",
@@ -77,10 +78,7 @@ var healthRules = []rule{
 				"and the operator continues to reconcile it", s.Timeout(), s.Progress(), mismatchNote(s), problemsNote(s))})
 	}},
 	{Name: "CheckMembers", When: state.Observed.Complete, Then: func(s state.Observed) decision {
-		missing := s.Mismatch()
-		if missing == "" {
-			missing = "waiting for the members' answers"
-		}
+		missing := cmp.Or(s.Mismatch(), "waiting for the members' answers")
 		return decide.Wait(recheckEtcd, backupsv1alpha1.ReasonVerifying, "%s", missing)
 	}},
 	{Name: "WaitServing",
@@ -102,15 +100,9 @@ var healthRules = []rule{
 	}},
 }
 
-var (
-	actionRecreate         = action{Name: "Recreate", Retry: retryLate, Do: (*reconcileContext).recreateCluster}
-	actionResetFieldOwners = action{Name: "ResetFieldOwners", Refresh: true, Retry: retryLate, Do: (*reconcileContext).resetFieldOwners}
-	actionDisarm           = action{Name: "Disarm", Do: (*reconcileContext).disarm}
-	actionDefragment       = action{Name: "Defragment", Do: (*reconcileContext).defragment}
-)
-
 func decideResetFieldOwners(state.Observed) decision {
-	return do(actionResetFieldOwners, backupsv1alpha1.ReasonRecreating, "restoring the field managers of the EtcdCluster")
+	return do("ResetFieldOwners", (*reconcileContext).resetFieldOwners, backupsv1alpha1.ReasonRecreating,
+		"restoring the field managers of the EtcdCluster").With(detail{Refresh: true, Retry: retryLate})
 }
 
 func (rc *reconcileContext) recreateCluster(ctx context.Context) error {

@@ -19,7 +19,8 @@ var suspendRules = []rule{
 	{Name: "BeginSuspend",
 		When: func(s state.Observed) bool { return s.Release != nil && !s.Checkpoint.SuspendIntended },
 		Then: func(s state.Observed) decision {
-			return persist(actionBeginSuspend, backupsv1alpha1.ReasonSuspending, "suspending HelmRelease %q", s.Release.Name)
+			return persist("BeginSuspend", (*reconcileContext).beginSuspend, backupsv1alpha1.ReasonSuspending, "suspending HelmRelease %q",
+				s.Release.Name)
 		}},
 	{Name: "Suspend",
 		When: func(s state.Observed) bool { return s.Release != nil && !releaseHeld(s) },
@@ -37,8 +38,8 @@ var resumeRules = []rule{
 	{Name: "Uninstall",
 		When: func(s state.Observed) bool { return awaitsUninstall(s) && s.Release.UninstallSince.IsZero() },
 		Then: func(s state.Observed) decision {
-			return do(actionUninstall, backupsv1alpha1.ReasonUninstalling,
-				"HelmRelease %q is being deleted: resuming it so that Flux can uninstall it", s.Release.Name)
+			return do("Uninstall", (*reconcileContext).resumeForUninstall, backupsv1alpha1.ReasonUninstalling,
+				"HelmRelease %q is being deleted: resuming it so that Flux can uninstall it", s.Release.Name).With(detail{Refresh: true})
 		}},
 	{Name: "AwaitUninstall",
 		When: func(s state.Observed) bool { return awaitsUninstall(s) && s.Now.Before(s.Release.UninstallDeadline()) },
@@ -53,10 +54,13 @@ var resumeRules = []rule{
 			if parts := s.DescribeLeftovers(); parts != "" {
 				left = fmt.Sprintf(" (among them %s)", parts)
 			}
-			d := persist(actionUninstallLeft, backupsv1alpha1.ReasonUninstallLeft, "Flux did not uninstall Helm release %s within %s: "+
+			d := persist("UninstallLeft", nil, backupsv1alpha1.ReasonUninstallLeft, "Flux did not uninstall Helm release %s within %s: "+
 				"its objects%s and Helm records are left; remove them with helm uninstall",
 				s.Release.Helm, s.Release.UninstallTimeout, left)
-			d.Action.Do = updateCheckpoint(func(rc *reconcileContext) { rc.Checkpoint.UninstallLeftovers = d.Message })
+			d.Action.Do = func(rc *reconcileContext, ctx context.Context) error {
+				rc.Checkpoint.UninstallLeftovers = d.Message
+				return rc.saveCheckpoint(ctx)
+			}
 			return d
 		}},
 	{Name: "Resume",
@@ -69,27 +73,21 @@ var resumeRules = []rule{
 		Then: decideLeaveSuspended},
 }
 
-var (
-	actionBeginSuspend   = action{Name: "BeginSuspend", Do: (*reconcileContext).beginSuspend}
-	actionSuspend        = action{Name: "Suspend", Refresh: true, Retry: retryLate, Do: (*reconcileContext).suspendRelease}
-	actionUninstall      = action{Name: "Uninstall", Refresh: true, Do: (*reconcileContext).resumeForUninstall}
-	actionUninstallLeft  = action{Name: "UninstallLeft"}
-	actionResume         = action{Name: "Resume", Refresh: true, Do: (*reconcileContext).resumeRelease}
-	actionLeaveSuspended = action{Name: "LeaveSuspended", Refresh: true, Do: (*reconcileContext).leaveSuspended}
-)
-
 const recheckUninstall = 5 * time.Second
 
 func decideSuspend(s state.Observed) decision {
-	return do(actionSuspend, backupsv1alpha1.ReasonSuspending, "suspending HelmRelease %q", s.Release.Name)
+	return do("Suspend", (*reconcileContext).suspendRelease, backupsv1alpha1.ReasonSuspending, "suspending HelmRelease %q",
+		s.Release.Name).With(detail{Refresh: true, Retry: retryLate})
 }
 
 func decideResume(s state.Observed) decision {
-	return do(actionResume, backupsv1alpha1.ReasonResuming, "resuming HelmRelease %q", s.Release.Name)
+	return do("Resume", (*reconcileContext).resumeRelease, backupsv1alpha1.ReasonResuming, "resuming HelmRelease %q",
+		s.Release.Name).With(detail{Refresh: true})
 }
 
 func decideLeaveSuspended(s state.Observed) decision {
-	return do(actionLeaveSuspended, backupsv1alpha1.ReasonManualActionRequired, "HelmRelease %q stays suspended", s.Release.Name)
+	return do("LeaveSuspended", (*reconcileContext).leaveSuspended, backupsv1alpha1.ReasonManualActionRequired,
+		"HelmRelease %q stays suspended", s.Release.Name).With(detail{Refresh: true})
 }
 
 // releaseHeld reports whether the release is suspended, by this job or earlier by a user, and has our finalizer.
@@ -117,21 +115,14 @@ func (rc *reconcileContext) beginSuspend(ctx context.Context) error {
 	if err := rc.dryRunRecreate(ctx); err != nil {
 		return err
 	}
-	prior := priorSuspend(rc.Release.Object)
-	if flux.SuspendedByRestore(rc.Release.Object) {
-		prior = nil
+	release := &checkpoint.Release{Name: rc.Release.Typed.Name, UID: rc.Release.Typed.UID}
+	prior, set, _ := unstructured.NestedBool(rc.Release.Object.Object, "spec", "suspend")
+	if set && !flux.SuspendedByRestore(rc.Release.Object) {
+		release.Suspend = &prior
 	}
-	rc.Checkpoint.Release = &checkpoint.Release{Name: rc.Release.Typed.Name, UID: rc.Release.Typed.UID, Suspend: prior}
+	rc.Checkpoint.Release = release
 	rc.Checkpoint.SetIntent(checkpoint.StepSuspend, rc.Now())
 	return rc.saveCheckpoint(ctx)
-}
-
-func priorSuspend(release *unstructured.Unstructured) *bool {
-	value, found, err := unstructured.NestedBool(release.Object, "spec", "suspend")
-	if err != nil || !found {
-		return nil
-	}
-	return &value
 }
 
 // suspendRelease sets the finalizer, spec.suspend and the annotation suspended-by in one patch. A release that a user had suspended gets

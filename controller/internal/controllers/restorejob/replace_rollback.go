@@ -43,12 +43,11 @@ var rollbackRules = []rule{
 	{Name: "RollBack",
 		When: func(s state.Observed) bool { return canRollBack(s) && clusterFailure(s) != "" },
 		Then: func(s state.Observed) decision {
-			return persist(actionRollBack, backupsv1alpha1.ReasonRollingBack, "%s: rolling back to Backup %q, the state before the restore",
-				status.Brief(clusterFailure(s)), s.Safety.Backup)
+			return persist("RollBack", (*reconcileContext).beginRollback, backupsv1alpha1.ReasonRollingBack,
+				"%s: rolling back to Backup %q, the state before the restore", status.Brief(clusterFailure(s)),
+				s.Safety.Backup).With(detail{Retry: retryForever})
 		}},
 }
-
-var actionRollBack = action{Name: "RollBack", Retry: retryForever, Do: (*reconcileContext).beginRollback}
 
 func canRollBack(s state.Observed) bool { return !s.RollingBack() && s.Safety.Staged }
 
@@ -123,7 +122,7 @@ func dataMismatch(s state.Observed) string {
 
 // rollbackFailedOutcome leaves the release suspended, since no cluster has the wanted data.
 func rollbackFailedOutcome(s state.Observed, why string) state.Outcome {
-	return state.Outcome{Keep: true, Reason: backupsv1alpha1.ReasonRollbackFailed, Message: fmt.Sprintf(
+	return state.Outcome{KeepCheckpoint: true, Reason: backupsv1alpha1.ReasonRollbackFailed, Message: fmt.Sprintf(
 		"the restore of Backup %q failed (%s), and so did the rollback to Backup %q, the state before: %s. Remove the cause, "+
 			"delete the EtcdCluster if it exists, and "+
 			"create a new RestoreJob for either Backup; the captured spec is kept%s",

@@ -14,6 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
@@ -204,7 +205,7 @@ func TestFailedRollbackReportsWhatRemains(t *testing.T) {
 		s.Checkpoint.Backup, s.Cluster.BootstrapFailed, s.Cluster.ClusterID = "good", "late", ""
 	})
 	o := Decide(s).Detail
-	require.True(t, o.Keep)
+	require.True(t, o.KeepCheckpoint)
 	require.False(t, o.Resume)
 	for _, text := range []string{
 		`Backup "good"`, `Backup "again"`, "it failed", "late", "create a new RestoreJob", `HelmRelease "etcd" was left suspended`,
@@ -212,7 +213,7 @@ func TestFailedRollbackReportsWhatRemains(t *testing.T) {
 		require.Contains(t, o.Message, text)
 	}
 	d, ends := decideOnError(s, decision{Rule: "Recreate"},
-		actionError{Terminal: true, Reason: backupsv1alpha1.ReasonRecreateRefused, Message: "invalid"})
+		fault.Terminalf(backupsv1alpha1.ReasonRecreateRefused, "invalid"))
 	require.True(t, ends)
 	require.Equal(t, backupsv1alpha1.ReasonRollbackFailed, d.Reason)
 	require.Contains(t, d.Message, "invalid")

@@ -1,9 +1,9 @@
 package restorejob
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
@@ -17,47 +17,30 @@ import (
 )
 
 // stageRules store a copy of the snapshot with a revision above any that clients have seen. The new cluster starts from that copy.
-var stageRules = []rule{
+var stageRules = append([]rule{
 	{Name: "PlanStaging",
 		When: func(s state.Observed) bool { return replaces(s) && s.Checkpoint.StagedKey == "" },
 		Then: func(state.Observed) decision {
-			return persist(actionPlanStaging, backupsv1alpha1.ReasonPreparing, "asking the members for their revisions")
+			return persist("PlanStaging", (*reconcileContext).planStaging, backupsv1alpha1.ReasonPreparing,
+				"asking the members for their revisions")
 		}},
-	{Name: "AwaitStaging",
-		When: func(s state.Observed) bool { return !s.Gates.Staged && s.Working },
-		Then: func(state.Observed) decision {
-			return decide.Wait(recheckBackground, backupsv1alpha1.ReasonPreparing, stagingMessage)
-		}},
-	{Name: "Stage",
-		When: func(s state.Observed) bool { return !s.Gates.Staged },
-		Then: func(state.Observed) decision {
-			return withStatus(do(actionStage, backupsv1alpha1.ReasonPreparing, stagingMessage))
-		}},
-}
-
-var (
-	actionPlanStaging = action{Name: "PlanStaging", Do: (*reconcileContext).planStaging}
-	actionStage       = action{Name: "Stage", Do: (*reconcileContext).stageSnapshot}
-)
+}, backgroundRules("AwaitStaging", "Stage",
+	func(s state.Observed) bool { return !s.Gates.Staged },
+	(*reconcileContext).stageSnapshot, backupsv1alpha1.ReasonPreparing, func(state.Observed) string { return stagingMessage })...)
 
 // planStaging records the key and the revision bump. The bump depends on the live members, which cannot be asked after the deletion.
 func (rc *reconcileContext) planStaging(ctx context.Context) error {
-	live, quorum, err := rc.liveRevisions(ctx)
+	live, quorum, err := rc.liveAnswers(ctx)
 	if err != nil {
 		return err
 	}
 	cp := rc.Checkpoint
 	// The members of another lineage, such as an etcd that was installed again empty, know nothing of the lost cluster's last writes.
 	quorum = quorum && cp.PreviousLineage == cp.Lineage
-	cp.Staged = &verifier.StagedSnapshot{
-		Key: artifact.PreparedKey(cp.Source.Key, string(rc.Job.UID)),
-		Bump: artifact.Bump(artifact.Revisions{
-			Snapshot: cp.Verified.Revision, Live: live, HighWater: cp.HighWater, Quorum: quorum,
-		}),
-	}
-	for _, revision := range live {
-		cp.Staged.Live = max(cp.Staged.Live, revision)
-	}
+	cp.Staged = &verifier.StagedSnapshot{Key: artifact.PreparedKey(cp.Source.Key, string(rc.Job.UID)), Live: highestRevision(live)}
+	cp.Staged.Bump = artifact.Bump(artifact.Revisions{
+		Snapshot: cp.Verified.Revision, Live: []int64{cp.Staged.Live}, HighWater: cp.HighWater, Quorum: quorum,
+	})
 	return rc.Checkpoints.Save(ctx, cp)
 }
 
@@ -67,9 +50,7 @@ func (rc *reconcileContext) stageSnapshot(ctx context.Context) error {
 	}
 	namespace, owner, source, verified, plan := rc.Job.Namespace, string(rc.Job.UID), rc.Checkpoint.Source, *rc.Checkpoint.Verified,
 		*rc.Checkpoint.Staged
-	if verified.Minor == "" {
-		verified.Minor = database.MinorOf(rc.etcdVersion())
-	}
+	verified.Minor = cmp.Or(verified.Minor, database.MinorOf(rc.etcdVersion()))
 	return rc.runUntilDeadline(ctx, stepStage, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
 		staged, err := rc.Artifacts.Stage(ctx, namespace, owner, source, verified, plan)
 		return func(cp *checkpoint.Checkpoint) {
@@ -79,15 +60,15 @@ func (rc *reconcileContext) stageSnapshot(ctx context.Context) error {
 	})
 }
 
-// liveRevisions returns the revisions of the members that answer. If they form a quorum, no client has seen a higher revision.
-func (rc *reconcileContext) liveRevisions(ctx context.Context) (revisions []int64, quorum bool, err error) {
-	answers, quorum, err := rc.liveAnswers(ctx)
+// highestRevision returns the highest revision in the answers, or 0.
+func highestRevision(answers []observed.MemberStatus) (highest int64) {
 	for _, a := range answers {
-		revisions = append(revisions, a.Revision)
+		highest = max(highest, a.Revision)
 	}
-	return revisions, quorum, err
+	return highest
 }
 
+// liveAnswers returns the status of the members that answer. If they form a quorum, no client has seen a higher revision.
 func (rc *reconcileContext) liveAnswers(ctx context.Context) (live []observed.MemberStatus, quorum bool, err error) {
 	if rc.Cluster == nil {
 		return nil, false, nil
@@ -120,11 +101,11 @@ const (
 // replanIfOutdated runs just before the intent to delete, since the restore may have waited for Flux, the fence or the operator. If too
 // much was written meanwhile, it plans the staged snapshot or the safety snapshot again, and returns true.
 func (rc *reconcileContext) replanIfOutdated(ctx context.Context) (bool, error) {
-	live, quorum, err := rc.liveRevisions(ctx)
+	live, quorum, err := rc.liveAnswers(ctx)
 	if err != nil || len(live) == 0 {
 		return false, err
 	}
-	cp, highest := rc.Checkpoint, slices.Max(live)
+	cp, highest := rc.Checkpoint, highestRevision(live)
 	switch {
 	case highest > cp.Staged.Revision-safeRevisionDistance: // the cluster may pass the staged revision before it is deleted
 		cp.Staged = nil

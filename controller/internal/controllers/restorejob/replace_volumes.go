@@ -3,16 +3,16 @@ package restorejob
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumes"
@@ -25,28 +25,24 @@ var keepVolumesRules = []rule{
 	{Name: "ListVolumes",
 		When: func(s state.Observed) bool { return s.Volumes.Wanted && !s.Volumes.Intended },
 		Then: func(state.Observed) decision {
-			return persist(actionListVolumes, backupsv1alpha1.ReasonSuspending, "listing the volumes to retain")
+			return persist("ListVolumes", (*reconcileContext).listVolumes, backupsv1alpha1.ReasonSuspending,
+				"listing the volumes to retain")
 		}},
 	{Name: "KeepVolume",
 		When: func(s state.Observed) bool { return len(s.Volumes.Pending) > 0 },
 		Then: func(s state.Observed) decision {
-			return do(actionKeepVolume, backupsv1alpha1.ReasonSuspending, "retaining volume %s", s.Volumes.Pending[0])
+			return do("KeepVolume", (*reconcileContext).keepVolume, backupsv1alpha1.ReasonSuspending, "retaining volume %s",
+				s.Volumes.Pending[0])
 		}},
 }
 
 // releaseVolumesRules undo that if the cluster is not deleted after all.
 var releaseVolumesRules = []rule{
 	{Name: "ReleaseVolumes", When: volumesKeptNeedlessly, Then: func(s state.Observed) decision {
-		return do(actionReleaseVolumes, backupsv1alpha1.ReasonResuming, "resetting the reclaim policy of the volumes: %s",
-			strings.Join(s.Volumes.Kept, ", "))
+		return do("ReleaseVolumes", (*reconcileContext).releaseVolume, backupsv1alpha1.ReasonResuming,
+			"resetting the reclaim policy of the volumes: %s", strings.Join(s.Volumes.Kept, ", "))
 	}},
 }
-
-var (
-	actionListVolumes    = action{Name: "ListVolumes", Do: (*reconcileContext).listVolumes}
-	actionKeepVolume     = action{Name: "KeepVolume", Do: (*reconcileContext).keepVolume}
-	actionReleaseVolumes = action{Name: "ReleaseVolumes", Do: (*reconcileContext).releaseVolume}
-)
 
 func volumesKeptNeedlessly(s state.Observed) bool {
 	return state.Decided(s) && !s.Checkpoint.DeleteIntended && len(s.Volumes.Kept) > 0
@@ -60,18 +56,14 @@ func (rc *reconcileContext) observeVolumes(ctx context.Context) error {
 		return nil
 	}
 	for _, v := range cp.Volumes {
-		pv := corev1.PersistentVolume{}
-		err := rc.Reader.Get(ctx, types.NamespacedName{Name: v.Name}, &pv)
-		if apierrors.IsNotFound(err) {
+		pv, err := rc.boundVolume(ctx, v.Name, v.ClaimUID)
+		if err != nil {
+			return err
+		}
+		if pv == nil {
 			continue
 		}
-		if err != nil {
-			return fmt.Errorf("read PersistentVolume %q: %w", v.Name, err)
-		}
-		if claim := pv.Spec.ClaimRef; claim == nil || claim.UID != v.ClaimUID {
-			continue // it is bound to another claim now
-		}
-		rc.Volumes = append(rc.Volumes, pv)
+		rc.Volumes = append(rc.Volumes, *pv)
 		if pv.Labels[backupsv1alpha1.LabelKeptBy] == string(rc.Job.UID) {
 			f.Kept = append(f.Kept, v.Name)
 		}
@@ -81,6 +73,18 @@ func (rc *reconcileContext) observeVolumes(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// boundVolume returns a PersistentVolume, or nil if it is gone or no longer bound to the claim.
+func (rc *reconcileContext) boundVolume(ctx context.Context, name string, claim types.UID) (*corev1.PersistentVolume, error) {
+	pv := &corev1.PersistentVolume{}
+	if err := rc.Reader.Get(ctx, types.NamespacedName{Name: name}, pv); client.IgnoreNotFound(err) != nil {
+		return nil, fmt.Errorf("read PersistentVolume %q: %w", name, err)
+	}
+	if pv.Spec.ClaimRef == nil || pv.Spec.ClaimRef.UID != claim {
+		return nil, nil
+	}
+	return pv, nil
 }
 
 // listVolumes records the members' volumes, their reclaim policies and the expiry.
@@ -95,19 +99,14 @@ func (rc *reconcileContext) listVolumes(ctx context.Context) error {
 		if c := metav1.GetControllerOf(claim); c == nil || c.Kind != "EtcdMember" || claim.Spec.VolumeName == "" {
 			continue
 		}
-		pv := &corev1.PersistentVolume{}
-		err := rc.Reader.Get(ctx, types.NamespacedName{Name: claim.Spec.VolumeName}, pv)
-		if apierrors.IsNotFound(err) {
-			continue
-		}
+		pv, err := rc.boundVolume(ctx, claim.Spec.VolumeName, claim.UID)
 		if err != nil {
-			return fmt.Errorf("read PersistentVolume %q: %w", claim.Spec.VolumeName, err)
+			return err
 		}
-		if ref := pv.Spec.ClaimRef; ref == nil || ref.UID != claim.UID {
-			continue
+		if pv != nil {
+			rc.Checkpoint.Volumes = append(rc.Checkpoint.Volumes,
+				checkpoint.Volume{Name: pv.Name, ClaimUID: claim.UID, Policy: volumes.OriginalReclaimPolicy(pv)})
 		}
-		rc.Checkpoint.Volumes = append(rc.Checkpoint.Volumes,
-			checkpoint.Volume{Name: pv.Name, ClaimUID: claim.UID, Policy: volumes.OriginalReclaimPolicy(pv)})
 	}
 	until := metav1.NewTime(rc.Now().Add(seconds(rc.Checkpoint.KeepVolumesSeconds)))
 	rc.Checkpoint.RetainedUntil = &until
@@ -115,22 +114,11 @@ func (rc *reconcileContext) listVolumes(ctx context.Context) error {
 	return rc.saveCheckpoint(ctx)
 }
 
+// keepVolume sets the policy, the expiry and the previous policy in one patch, so that the volume can be released without a checkpoint.
 func (rc *reconcileContext) keepVolume(ctx context.Context) error {
-	for _, v := range rc.Checkpoint.Volumes {
-		if v.Name != rc.State.Volumes.Pending[0] {
-			continue
-		}
-		for i := range rc.Volumes {
-			if rc.Volumes[i].Name == v.Name {
-				return rc.retainVolume(ctx, &rc.Volumes[i], v)
-			}
-		}
-	}
-	return fault.Conflictf(backupsv1alpha1.ReasonRetrying, "PersistentVolume %q was deleted meanwhile", rc.State.Volumes.Pending[0])
-}
-
-// retainVolume sets the policy, the expiry and the previous policy in one patch, so that the volume can be released without a checkpoint.
-func (rc *reconcileContext) retainVolume(ctx context.Context, pv *corev1.PersistentVolume, v checkpoint.Volume) error {
+	name := rc.State.Volumes.Pending[0]
+	pv := &rc.Volumes[slices.IndexFunc(rc.Volumes, func(pv corev1.PersistentVolume) bool { return pv.Name == name })]
+	v := rc.Checkpoint.Volumes[slices.IndexFunc(rc.Checkpoint.Volumes, func(v checkpoint.Volume) bool { return v.Name == name })]
 	before := pv.DeepCopy()
 	metav1.SetMetaDataLabel(&pv.ObjectMeta, backupsv1alpha1.LabelKeptBy, string(rc.Job.UID))
 	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationKeptUntil, rc.Checkpoint.RetainedUntil.UTC().Format(time.RFC3339))

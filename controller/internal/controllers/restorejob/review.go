@@ -18,7 +18,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -180,15 +179,7 @@ func (l *liveValues) dial(ctx context.Context) (etcd.KeySpace, error) {
 	if i < 0 {
 		return nil, noMember
 	}
-	config, err := l.TLS(ctx, l.cluster)
-	if err != nil {
-		return nil, err
-	}
-	target, err := l.members().AsRoot(ctx, l.cluster, members.MemberTarget(hosts[i], config))
-	if err != nil {
-		return nil, err
-	}
-	return l.KeySync.DialKeySpace(target)
+	return l.KeySync.Dial(ctx, l.members(), l.cluster, hosts[i])
 }
 
 func (l *liveValues) close() {
@@ -205,7 +196,7 @@ func (rc *reconcileContext) checkReview(ctx context.Context) (*observed.Problem,
 	case found == nil:
 		return nil, nil
 	case found.Refusal != nil:
-		return &observed.Problem{Reason: found.Refusal.Reason, Message: found.Refusal.Message}, nil
+		return (*observed.Problem)(found.Refusal), nil
 	case !rc.Checkpoint.Live():
 		return nil, nil
 	}
@@ -214,7 +205,7 @@ func (rc *reconcileContext) checkReview(ctx context.Context) (*observed.Problem,
 		return nil, err
 	}
 	if r := survey.Refusal(); r != nil {
-		return &observed.Problem{Reason: r.Reason, Message: r.Message}, nil
+		return (*observed.Problem)(r), nil
 	}
 	uid := survey.NamedUID()
 	recreated := uid != "" && found.ControlPlaneUID != "" && uid != found.ControlPlaneUID

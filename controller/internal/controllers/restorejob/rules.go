@@ -21,7 +21,7 @@ var Table = statemachine.Table[state.Observed, *reconcileContext, detail]{
 	{Name: "no checkpoint yet", When: untouched, Rules: slices.Concat(validateRules, startRules)},
 	{Name: "before any data change", When: state.Reversible, Rules: slices.Concat(
 		downtimeLimitRules, abortRules, recaptureRules, recordWaitRules, resolveRules, verifyRules, reportRules, stageRules, safetyRules,
-		stageSafetyRules,
+		verifySafetyRules, stageSafetyRules,
 	)},
 	{Name: "method Live", When: isLive, Rules: slices.Concat(loadRules, scaleDownRules, finalSafetyRules, recheckRules, writeRules)},
 	{Name: "before the deletion", When: state.Reversible, Rules: slices.Concat(
@@ -45,20 +45,12 @@ type (
 	actionFunc = func(*reconcileContext, context.Context) error
 )
 
-// action is one change that a restore makes. Without Do, it only changes the status.
-type action struct {
-	Name string
-	Do   actionFunc
-	// Refresh is set if the action patches the EtcdCluster or the HelmRelease: see refreshBeforePatch.
-	Refresh bool
-	Retry   retryPolicy
-}
-
 // detail is what a restore adds to a decision: the outcome that it records, if any, and the properties of its action.
 type detail struct {
 	state.Outcome
-	refresh bool
-	retry   retryPolicy
+	// Refresh is set if the action patches the EtcdCluster or the HelmRelease, which are then read again just before.
+	Refresh bool
+	Retry   retryPolicy
 }
 
 // Requeue intervals.
@@ -71,14 +63,13 @@ const (
 var decide statemachine.Decider[*reconcileContext, detail]
 
 // do runs an action. It skips the status update, since the next reconcile follows immediately.
-func do(a action, reason, format string, args ...any) decision {
-	run := statemachine.Action[*reconcileContext]{Name: a.Name, Do: a.Do}
-	return decide.Do(run, reason, format, args...).With(detail{refresh: a.Refresh, retry: a.Retry}).WithoutStatus()
+func do(name string, run actionFunc, reason, format string, args ...any) decision {
+	return decide.Do(statemachine.Action[*reconcileContext]{Name: name, Do: run}, reason, format, args...).WithoutStatus()
 }
 
-// persist is like do, for an action that only saves an intent or a fact.
-func persist(a action, reason, format string, args ...any) decision {
-	d := do(a, reason, format, args...)
+// persist is like do, for an action that only saves an intent or a fact. Without run, it only changes the status.
+func persist(name string, run actionFunc, reason, format string, args ...any) decision {
+	d := do(name, run, reason, format, args...)
 	d.Verb = statemachine.Persist
 	return d
 }
@@ -87,14 +78,6 @@ func persist(a action, reason, format string, args ...any) decision {
 func withStatus(d decision) decision {
 	d.SkipStatus = false
 	return d
-}
-
-// updateCheckpoint returns an action that changes the checkpoint and saves it.
-func updateCheckpoint(change func(*reconcileContext)) actionFunc {
-	return func(rc *reconcileContext, ctx context.Context) error {
-		change(rc)
-		return rc.saveCheckpoint(ctx)
-	}
 }
 
 func always(state.Observed) bool { return true }

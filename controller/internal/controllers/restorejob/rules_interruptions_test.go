@@ -19,26 +19,26 @@ func expiredIntentCases() []decideCase {
 	failed := func(s *state.Observed) { s.Cluster = &observed.Cluster{UID: "failed", Failed: true, FieldsOwned: true} }
 	leftovers := func(s *state.Observed) { s.Now, s.Leftovers = late, []string{"PersistentVolumeClaim data-x"} }
 	return []decideCase{
-		at("CancelDelete", "the controller was down", statemachine.Persist, actionCancelDelete.Name, backupsv1alpha1.ReasonDeleting,
+		at("CancelDelete", "the controller was down", statemachine.Persist, actionCancelDelete, backupsv1alpha1.ReasonDeleting,
 			deleteIntended(), old),
-		at("CancelDelete", "the controller was down for hours", statemachine.Persist, actionCancelDelete.Name, "", deleteIntended(),
+		at("CancelDelete", "the controller was down for hours", statemachine.Persist, actionCancelDelete, "", deleteIntended(),
 			func(s *state.Observed) { s.Now, s.ActiveSince = late, late }),
-		at("CancelDelete", "edited just before", statemachine.Persist, actionCancelDelete.Name, "", deleteIntended(), func(s *state.Observed) {
+		at("CancelDelete", "edited just before", statemachine.Persist, actionCancelDelete, "", deleteIntended(), func(s *state.Observed) {
 			s.Cluster.Captured = false
 		}),
-		at("CancelDelete", "a short deadline", statemachine.Persist, actionCancelDelete.Name, "", deleteIntended(), func(s *state.Observed) {
+		at("CancelDelete", "a short deadline", statemachine.Persist, actionCancelDelete, "", deleteIntended(), func(s *state.Observed) {
 			s.Checkpoint.Timeout, s.Checkpoint.DeleteAt = 10*time.Second, now.Add(-11*time.Second)
 		}),
-		at("CancelDelete", "namespace terminating, nothing deleted yet", statemachine.Persist, actionCancelDelete.Name, "", deleteIntended(),
+		at("CancelDelete", "namespace terminating, nothing deleted yet", statemachine.Persist, actionCancelDelete, "", deleteIntended(),
 			func(s *state.Observed) { s.Namespace.Terminating = true }),
-		at("CancelDelete", "release being deleted, nothing deleted yet", statemachine.Persist, actionCancelDelete.Name, "", deleteIntended(),
+		at("CancelDelete", "release being deleted, nothing deleted yet", statemachine.Persist, actionCancelDelete, "", deleteIntended(),
 			func(s *state.Observed) { s.Release.Deleting = true }),
-		at("CancelDelete", "before anything is suspended or fenced again", statemachine.Persist, actionCancelDelete.Name, "", deleteIntended(),
+		at("CancelDelete", "before anything is suspended or fenced again", statemachine.Persist, actionCancelDelete, "", deleteIntended(),
 			func(s *state.Observed) {
 				old(s)
 				s.Lock, s.Release.Suspended = state.Lock{}, false
 			}),
-		at("Delete", "the intent is fresh, although the deadline has just passed", statemachine.Do, actionDelete.Name, "", deleteIntended(),
+		at("Delete", "the intent is fresh, although the deadline has just passed", statemachine.Do, actionDelete, "", deleteIntended(),
 			func(s *state.Observed) {
 				s.Job.StartedAt = now.Add(-time.Hour)
 			}),
@@ -46,7 +46,7 @@ func expiredIntentCases() []decideCase {
 			old(s)
 			s.Cluster.Deleting = true
 		}),
-		at("Foreign", "a foreign cluster, whatever the intent's age", statemachine.Persist, actionRecordOutcome.Name, "", deleteIntended(),
+		at("Foreign", "a foreign cluster, whatever the intent's age", statemachine.Persist, actionRecordOutcome, "", deleteIntended(),
 			func(s *state.Observed) {
 				old(s)
 				s.Cluster.UID = "x"
@@ -55,12 +55,12 @@ func expiredIntentCases() []decideCase {
 			leftovers(s)
 			s.Checkpoint.DeleteAt = late.Add(-state.GraceAfterRecreate + time.Second)
 		}),
-		at("ExpiredDeleting", "ten minutes later", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonDeadlineExceeded,
+		at("ExpiredDeleting", "ten minutes later", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonDeadlineExceeded,
 			clusterGone(), func(s *state.Observed) {
 				leftovers(s)
 				s.Checkpoint.DeleteAt = late.Add(-state.GraceAfterRecreate)
 			}),
-		at("ExtendDeadline", "a controller takes over late", statemachine.Persist, actionExtendDeadline.Name, "", clusterGone(),
+		at("ExtendDeadline", "a controller takes over late", statemachine.Persist, actionExtendDeadline, "", clusterGone(),
 			func(s *state.Observed) {
 				leftovers(s)
 				s.ActiveSince = late.Add(-time.Minute)
@@ -69,17 +69,17 @@ func expiredIntentCases() []decideCase {
 			leftovers(s)
 			s.Checkpoint.GraceUntil = late.Add(time.Minute)
 		}),
-		at("ExpiredDeleting", "the extension is granted only once", statemachine.Persist, actionRecordOutcome.Name, "", clusterGone(),
+		at("ExpiredDeleting", "the extension is granted only once", statemachine.Persist, actionRecordOutcome, "", clusterGone(),
 			func(s *state.Observed) {
 				leftovers(s)
 				s.ActiveSince, s.Checkpoint.GraceUntil = late, late
 			}),
-		at("ExpiredDeleting", "no extension if the controller was running", statemachine.Persist, actionRecordOutcome.Name, "", clusterGone(),
+		at("ExpiredDeleting", "no extension if the controller was running", statemachine.Persist, actionRecordOutcome, "", clusterGone(),
 			func(s *state.Observed) {
 				leftovers(s)
 				s.ActiveSince = late.Add(-state.GraceAfterRecreate)
 			}),
-		at("ExtendDeadline", "a rollback that no controller ran for hours", statemachine.Persist, actionExtendDeadline.Name, "", rollingBack(),
+		at("ExtendDeadline", "a rollback that no controller ran for hours", statemachine.Persist, actionExtendDeadline, "", rollingBack(),
 			func(s *state.Observed) {
 				failed(s)
 				s.Now, s.ActiveSince = late, late
@@ -88,7 +88,7 @@ func expiredIntentCases() []decideCase {
 			failed(s)
 			s.Now, s.Checkpoint.GraceUntil, s.Cluster.Deleting = late, late.Add(9*time.Minute), true
 		}),
-		at("ExpiredReversible", "no extension before the intent to delete", statemachine.Persist, actionRecordOutcome.Name, "", captured(),
+		at("ExpiredReversible", "no extension before the intent to delete", statemachine.Persist, actionRecordOutcome, "", captured(),
 			func(s *state.Observed) {
 				s.Now, s.ActiveSince = late, late
 			}),
@@ -104,20 +104,20 @@ func lateRefusalCases() []decideCase {
 	return []decideCase{
 		at("RefuseCopy", "it has run under another UID", statemachine.Fail, "", backupsv1alpha1.ReasonJobCopied, validRequest(),
 			func(s *state.Observed) { s.Job.CopyOf = "u" }),
-		at("AbortZeroReplicas", "scaled to zero meanwhile", statemachine.Persist, actionRecordOutcome.Name,
+		at("AbortZeroReplicas", "scaled to zero meanwhile", statemachine.Persist, actionRecordOutcome,
 			backupsv1alpha1.ReasonClusterParked, captured(), func(s *state.Observed) { s.Checkpoint.ZeroReplicas = true }),
-		at("Recapture", "just scaled to zero: captured first", statemachine.Persist, actionCapture.Name, "", captured(),
+		at("Recapture", "just scaled to zero: captured first", statemachine.Persist, actionCapture, "", captured(),
 			func(s *state.Observed) { s.Cluster.Replicas, s.Cluster.Captured = 0, false }),
-		at("CancelDelete", "scaled to zero just before the deletion", statemachine.Persist, actionCancelDelete.Name, "", deleteIntended(),
+		at("CancelDelete", "scaled to zero just before the deletion", statemachine.Persist, actionCancelDelete, "", deleteIntended(),
 			func(s *state.Observed) { s.Cluster.Replicas, s.Cluster.Captured = 0, false }),
-		at("AbortUnsafeRelease", "forced replace, meanwhile", statemachine.Persist, actionRecordOutcome.Name,
+		at("AbortUnsafeRelease", "forced replace, meanwhile", statemachine.Persist, actionRecordOutcome,
 			backupsv1alpha1.ReasonReleaseUnsafe, captured(), func(s *state.Observed) { s.Release.Unsafe = "force" }),
-		at("AbortForeignRelease", "moved to a release in another namespace", statemachine.Persist, actionRecordOutcome.Name,
+		at("AbortForeignRelease", "moved to a release in another namespace", statemachine.Persist, actionRecordOutcome,
 			backupsv1alpha1.ReasonReleaseUnsafe, captured(), func(s *state.Observed) {
 				s.Checkpoint.SuspendIntended, s.Checkpoint.HasRelease, s.Release = false, false,
 					&observed.Release{Name: "etcd", ForeignRelease: "flux/etcd"}
 			}),
-		at("Delete", "the release labels of a failed cluster are ignored", statemachine.Do, actionDelete.Name, "", rollingBack(),
+		at("Delete", "the release labels of a failed cluster are ignored", statemachine.Do, actionDelete, "", rollingBack(),
 			func(s *state.Observed) {
 				s.Cluster = &observed.Cluster{UID: "failed", Failed: true, FieldsOwned: true}
 				s.Checkpoint.HasRelease, s.Release = false, &observed.Release{Name: "etcd", ForeignRelease: "flux/etcd"}
@@ -138,17 +138,17 @@ func phaseOverwrittenCases() []decideCase {
 		at("PhaseOverwritten", "waiting for the lock", statemachine.Fail, "", backupsv1alpha1.ReasonAborted, validRequest(),
 			func(s *state.Observed) { s.Lock = state.Lock{Ahead: "another job"} }),
 		at("PhaseOverwritten", "about to start", statemachine.Fail, "", backupsv1alpha1.ReasonAborted, validRequest(), none),
-		at("AbortPhaseOverwritten", "nothing is deleted yet", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonAborted,
+		at("AbortPhaseOverwritten", "nothing is deleted yet", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonAborted,
 			captured(), none),
-		at("Delete", "the deletion is recorded", statemachine.Do, actionDelete.Name, "", deleteIntended(), none),
-		at("Recreate", "the cluster is gone", statemachine.Do, actionRecreate.Name, "", clusterGone(), none),
-		at("Healthy", "the cluster is back", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonSucceeded, healthyCluster(),
+		at("Delete", "the deletion is recorded", statemachine.Do, actionDelete, "", deleteIntended(), none),
+		at("Recreate", "the cluster is gone", statemachine.Do, actionRecreate, "", clusterGone(), none),
+		at("Healthy", "the cluster is back", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonSucceeded, healthyCluster(),
 			none),
-		at("Resume", "the outcome is not carried out yet", statemachine.Do, actionResume.Name, "", decidedOnly, none),
+		at("Resume", "the outcome is not carried out yet", statemachine.Do, actionResume, "", decidedOnly, none),
 		{"Resume", "conditions written by another client do not end it", with(decidedOnly, func(s *state.Observed) {
 			s.Job.Phase, s.Job.EndReason = phaseFailed, "RestoreFailed"
-		}), statemachine.Do, actionResume.Name, ""},
-		at("Capture", "the checkpoint was deleted after the cluster", statemachine.Persist, actionCapture.Name, "", started(),
+		}), statemachine.Do, actionResume, ""},
+		at("Capture", "the checkpoint was deleted after the cluster", statemachine.Persist, actionCapture, "", started(),
 			func(s *state.Observed) { s.Job.Deleted = true }),
 	}
 }
@@ -168,10 +168,10 @@ func lostCheckpointCases() []decideCase {
 		}), statemachine.Fail, "", backupsv1alpha1.ReasonClusterDeleting},
 		{"ResumeOrphaned", "onto a cluster with data", with(lost, func(s *state.Observed) {
 			s.Cluster = &observed.Cluster{UID: "old", ClusterID: "a1"}
-		}), statemachine.Do, actionResume.Name, ""},
+		}), statemachine.Do, actionResume, ""},
 		{"LeaveOrphaned", "no cluster", with(lost, func(s *state.Observed) {
 			s.Cluster = nil
-		}), statemachine.Do, actionLeaveSuspended.Name, ""},
+		}), statemachine.Do, actionLeaveSuspended, ""},
 	}
 }
 
@@ -196,10 +196,10 @@ func alreadyRunCases() []decideCase {
 func historyCases() []decideCase {
 	succeeded := with(withOutcome(goodOutcome), func(s *state.Observed) { s.Cluster.DeadlineRaised, s.Cluster.RestoreListed = false, false })
 	return []decideCase{
-		{"RecordHistory", "succeeded", succeeded, statemachine.Do, actionRecordHistory.Name, ""},
+		{"RecordHistory", "succeeded", succeeded, statemachine.Do, actionRecordHistory, ""},
 		{"Resume", "a failed restore is not recorded, so it can be repeated", with(succeeded, func(s *state.Observed) {
 			s.Checkpoint.Outcome = &state.Outcome{Resume: true, Reason: "Incomplete"}
-		}), statemachine.Do, actionResume.Name, ""},
+		}), statemachine.Do, actionResume, ""},
 		{"RefuseRestored", "the job was recreated", with(validRequest(), func(s *state.Observed) {
 			s.Request.RestoredAt = now
 		}), statemachine.Fail, "", backupsv1alpha1.ReasonAlreadyRestored},
@@ -228,50 +228,50 @@ func releaseCleanupCases() []decideCase {
 		s.Release.Suspended, s.Release.SuspendedByJob, s.Release.UninstallSince = false, false, now
 	}
 	kept := func(s *state.Observed) {
-		s.Checkpoint.Outcome = &state.Outcome{Resume: true, Keep: true, Reason: "x", Message: "y"}
+		s.Checkpoint.Outcome = &state.Outcome{Resume: true, KeepCheckpoint: true, Reason: "x", Message: "y"}
 	}
 	return []decideCase{
-		at("KeepCheckpoint", "the checkpoint has the only copy of the spec", statemachine.Persist, actionKeepCheckpoint.Name,
+		at("KeepCheckpoint", "the checkpoint has the only copy of the spec", statemachine.Persist, actionKeepCheckpoint,
 			func(*state.Observed) {}),
-		at("KeepCheckpoint", "the cluster is gone", statemachine.Persist, actionKeepCheckpoint.Name, func(s *state.Observed) {
+		at("KeepCheckpoint", "the cluster is gone", statemachine.Persist, actionKeepCheckpoint, func(s *state.Observed) {
 			s.Cluster = nil
 		}),
-		at("LeaveSuspended", "the checkpoint is kept", statemachine.Do, actionLeaveSuspended.Name, kept),
-		at("LeaveSuspended", "the spec still exists at its source", statemachine.Do, actionLeaveSuspended.Name, func(s *state.Observed) {
+		at("LeaveSuspended", "the checkpoint is kept", statemachine.Do, actionLeaveSuspended, kept),
+		at("LeaveSuspended", "the spec still exists at its source", statemachine.Do, actionLeaveSuspended, func(s *state.Observed) {
 			s.Checkpoint.FromLive = false
 		}),
-		at("Resume", "the application is being deleted", statemachine.Do, actionResume.Name, func(s *state.Observed) {
+		at("Resume", "the application is being deleted", statemachine.Do, actionResume, func(s *state.Observed) {
 			s.Release.Deleting = true
 		}),
-		at("Uninstall", "Flux has not uninstalled it yet", statemachine.Do, actionUninstall.Name, deleting),
-		at("Uninstall", "resumed by another client", statemachine.Do, actionUninstall.Name, func(s *state.Observed) {
+		at("Uninstall", "Flux has not uninstalled it yet", statemachine.Do, actionUninstall, deleting),
+		at("Uninstall", "resumed by another client", statemachine.Do, actionUninstall, func(s *state.Observed) {
 			deleting(s)
 			s.Release.Suspended, s.Release.SuspendedByJob = false, false
 		}),
-		at("Uninstall", "the outcome left it suspended", statemachine.Do, actionUninstall.Name, func(s *state.Observed) {
+		at("Uninstall", "the outcome left it suspended", statemachine.Do, actionUninstall, func(s *state.Observed) {
 			deleting(s)
 			s.Checkpoint.Outcome = &failedOutcome
 		}),
-		at("Resume", "the outcome left it suspended, and the namespace is terminating", statemachine.Do, actionResume.Name,
+		at("Resume", "the outcome left it suspended, and the namespace is terminating", statemachine.Do, actionResume,
 			func(s *state.Observed) { s.Checkpoint.Outcome, s.Namespace.Terminating = &failedOutcome, true }),
 		at("AwaitUninstall", "within the timeout", statemachine.Wait, "", func(s *state.Observed) {
 			resumed(s)
 			s.Release.UninstallSince = now.Add(-4 * time.Minute)
 		}),
-		at("UninstallLeft", "after the timeout", statemachine.Persist, actionUninstallLeft.Name, func(s *state.Observed) {
+		at("UninstallLeft", "after the timeout", statemachine.Persist, actionUninstallLeft, func(s *state.Observed) {
 			resumed(s)
 			s.Release.UninstallSince = now.Add(-5 * time.Minute)
 		}),
-		at("Resume", "the leftovers are recorded", statemachine.Do, actionResume.Name, func(s *state.Observed) {
+		at("Resume", "the leftovers are recorded", statemachine.Do, actionResume, func(s *state.Observed) {
 			resumed(s)
 			s.Release.UninstallSince, s.Checkpoint.UninstallNote = now.Add(-time.Hour), "x"
 		}),
-		at("Resume", "it is uninstalled", statemachine.Do, actionResume.Name, func(s *state.Observed) { resumed(s); s.Release.Helm = "" }),
-		at("Resume", "an administrator keeps it suspended", statemachine.Do, actionResume.Name, func(s *state.Observed) {
+		at("Resume", "it is uninstalled", statemachine.Do, actionResume, func(s *state.Observed) { resumed(s); s.Release.Helm = "" }),
+		at("Resume", "an administrator keeps it suspended", statemachine.Do, actionResume, func(s *state.Observed) {
 			deleting(s)
 			s.Release.SuspendedByJob = false
 		}),
-		at("Resume", "the cluster stays", statemachine.Do, actionResume.Name, func(s *state.Observed) { s.Cluster.Deleting = false }),
+		at("Resume", "the cluster stays", statemachine.Do, actionResume, func(s *state.Observed) { s.Cluster.Deleting = false }),
 		at("Failed", "our finalizer is removed", statemachine.Fail, "", func(s *state.Observed) { kept(s); s.Release.Finalizer = false }),
 	}
 }
@@ -281,7 +281,7 @@ func waitingCases() []decideCase {
 		s.Gates.Verified, s.Working, s.Checkpoint.UnsavedWait = false, true, minRecordedWait
 	})
 	return []decideCase{
-		{"RecordWait", "a long wait is recorded", waited, statemachine.Persist, actionRecordWait.Name, ""},
+		{"RecordWait", "a long wait is recorded", waited, statemachine.Persist, actionRecordWait, ""},
 		{"AwaitVerification", "a short wait is not recorded", with(waited, func(s *state.Observed) {
 			s.Checkpoint.UnsavedWait--
 		}), statemachine.Wait, "", ""},

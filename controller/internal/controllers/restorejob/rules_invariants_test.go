@@ -30,22 +30,22 @@ func violatedInvariant(s state.Observed, d decision) string {
 	held := s.Release == nil || (s.Release.ForeignRelease != "" && s.Checkpoint != nil && s.Checkpoint.DeleteIntended) ||
 		(s.Release.Suspended && s.Release.Finalizer)
 	switch d.Action.Name {
-	case actionLock.Name:
+	case actionLock:
 		if s.Lock.Mine || s.Lock.Ahead != "" || state.Terminal(s) || state.Decided(s) {
 			return "only the first job in the queue takes the lock, and only before its outcome"
 		}
-	case actionRemoveFence.Name:
+	case actionRemoveFence:
 		if !s.Bootstrapped() && !s.ReleaseDeleted() && !s.Namespace.Terminating {
 			return "the fence stays while a cluster would be empty"
 		}
 		if !s.Checkpoint.DeleteIntended && !s.Lock.FenceMine {
 			return "the fence of another restore stays"
 		}
-	case actionUnlock.Name:
+	case actionUnlock:
 		if !s.Lock.Mine || (!state.Terminal(s) && s.Checkpoint != nil) {
 			return "the lock is released only at the end"
 		}
-	case actionDelete.Name:
+	case actionDelete:
 		if !s.Lock.Fenced || (!s.RollingBack() && (deleteIntentExpired(s) || s.Expired() || !s.Cluster.Captured)) {
 			return "nothing is deleted without a fence, or on an expired intent"
 		}
@@ -53,11 +53,11 @@ func violatedInvariant(s state.Observed, d decision) string {
 		if !s.Checkpoint.DeleteIntended || !known || s.Cluster.CreatedByJob || !held {
 			return "only the captured cluster, or one that failed, is deleted, after the intent, under a held release"
 		}
-	case actionRollBack.Name:
+	case actionRollBack:
 		if !s.Safety.Staged || s.RollingBack() || !s.Ours() || s.Cluster.Deleting || (s.Bootstrapped() && dataMismatch(s) == "") {
 			return "a rollback needs a staged safety snapshot, and never replaces a cluster with a quorum and the right data"
 		}
-	case actionBeginDelete.Name:
+	case actionBeginDelete:
 		ready := len(s.Volumes.Pending) == 0 && (s.Volumes.Intended || !s.Volumes.Wanted) &&
 			s.Gates == state.Gates{Verified: true, Staged: true, SafetyCopied: true, Fenced: true} && s.Lock.Mine && s.Lock.Fenced &&
 			s.Job.CapturedDigest == s.Checkpoint.SHA256 && !captureIsStale(s)
@@ -66,23 +66,23 @@ func violatedInvariant(s state.Observed, d decision) string {
 			s.Job.Deleting || s.Expired() || !held || (s.Release != nil && s.Release.Busy) {
 			return "nothing is deleted before all preconditions hold"
 		}
-	case actionRecreate.Name:
+	case actionRecreate:
 		if s.Cluster != nil || !s.Lock.Fenced || !s.Checkpoint.DeleteIntended || len(s.Leftovers) > 0 || s.Namespace.Terminating {
 			return "nothing is recreated while leftovers exist"
 		}
-	case actionDeleteStaged.Name:
+	case actionDeleteStaged:
 		if bootstrapsFrom(s, s.Checkpoint.StagedKey) {
 			return "a staged snapshot stays while a seed may read it"
 		}
-	case actionDeleteStagedSafety.Name:
+	case actionDeleteStagedSafety:
 		if bootstrapsFrom(s, s.Safety.Key) {
 			return "a staged safety snapshot stays while a seed may read it"
 		}
-	case actionResume.Name:
+	case actionResume:
 		if !s.Release.Deleting && !s.Namespace.Terminating && ((s.Checkpoint != nil && !s.Checkpoint.Outcome.Resume) || !s.Bootstrapped()) {
 			return "a release that is not deleted resumes only if the outcome says so and the cluster has bootstrapped"
 		}
-	case actionRecordOutcome.Name:
+	case actionRecordOutcome:
 		if s.Checkpoint.DeleteIntended && d.Detail.Resume && d.Rule != "GiveUp" && !s.Bootstrapped() {
 			return "a release resumes only onto a cluster that formed a quorum"
 		}
@@ -120,7 +120,7 @@ func mutateControlPlane(rng *rand.Rand, s *state.Observed) {
 // violatedLiveInvariant returns the invariant of live restores that a decision violates, or "".
 func violatedLiveInvariant(s state.Observed, d decision) string {
 	switch d.Action.Name {
-	case actionBeginWrite.Name:
+	case actionBeginWrite:
 		if !allStopped(s) || (!s.Checkpoint.ScaleDownIntended && s.Checkpoint.ScalesDown()) || !s.Gates.Verified || !s.Gates.SafetyCopied ||
 			!s.Reported || s.Refusal != nil || s.Checkpoint.DryRun || s.Job.Deleting || s.Expired() || !s.Lock.Mine {
 			return "nothing is written before all preconditions hold"
@@ -128,11 +128,11 @@ func violatedLiveInvariant(s state.Observed, d decision) string {
 		if s.Checkpoint.ScalesDown() && !s.Safety.Off && !s.Live.FinalSafety {
 			return "nothing is written before the final safety snapshot"
 		}
-	case actionWrite.Name:
+	case actionWrite:
 		if !allStopped(s) || !s.Checkpoint.WriteIntended || !s.Bootstrapped() {
 			return "nothing is written while the control plane is running"
 		}
-	case actionScaleUp.Name, actionResumeOwner.Name:
+	case actionScaleUp, actionResumeOwner:
 		if endsHalfRestored(s) {
 			return "a half restored control plane stays scaled to zero"
 		}
@@ -148,12 +148,12 @@ func violatedLiveInvariant(s state.Observed, d decision) string {
 func violatedDryRunInvariant(s state.Observed, d decision) string {
 	if s.Checkpoint != nil && s.Checkpoint.DryRun && state.Reversible(s) &&
 		slices.Contains([]string{
-			actionPlanStaging.Name, actionStage.Name, actionPlanSafety.Name, actionRequestSafety.Name, actionListVolumes.Name,
-			actionBeginSuspend.Name, actionSuspend.Name, actionFence.Name,
+			actionPlanStaging, actionStage, actionPlanSafety, actionRequestSafety, actionListVolumes,
+			actionBeginSuspend, actionSuspend, actionFence,
 		}, d.Action.Name) {
 		return "a dry run changes nothing"
 	}
-	if slices.Contains([]string{actionEvict.Name, actionDisarm.Name, actionDefragment.Name}, d.Action.Name) &&
+	if slices.Contains([]string{actionEvict, actionDisarm, actionDefragment}, d.Action.Name) &&
 		(!s.Ours() || !s.Bootstrapped()) {
 		return "evictions, alarm clearing and defragmentation happen only on a restored cluster"
 	}

@@ -38,7 +38,8 @@ func writeFinished() state.Observed {
 	s := writing()
 	s.Working, s.Live.Loaded, s.Live.Writing = false, false, false
 	s.Checkpoint.Written = &checkpoint.WriteResult{Keys: 7}
-	s.Checkpoint.Outcome, s.Checkpoint.DecidedAt = &goodOutcome, now.Add(-time.Second)
+	s.Checkpoint.Outcome = clone(&goodOutcome)
+	s.Checkpoint.Outcome.At.Time = now.Add(-time.Second)
 	s.Cluster.RestoreListed = true
 	return s
 }
@@ -65,71 +66,71 @@ func liveCases() []decideCase {
 		at("Start", "an unsafe release does not matter", statemachine.Persist, "Start", "", validRequest(), func(s *state.Observed) {
 			s.Request.Live, s.Release.Unsafe, s.Request.Version = true, "force", "3.5.1"
 		}),
-		at("AbortNotRunning", "the cluster was deleted", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonNotRunning,
+		at("AbortNotRunning", "the cluster was deleted", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonNotRunning,
 			readyToWrite(), func(s *state.Observed) { s.Cluster = nil }),
-		at("Abort", "deleted before the first write", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonAborted,
+		at("Abort", "deleted before the first write", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonAborted,
 			readyToWrite(), func(s *state.Observed) { s.Job.Deleting = true }),
-		at("SkipSafety", "no quorum to write to", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonNotRunning,
+		at("SkipSafety", "no quorum to write to", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonNotRunning,
 			readyToWrite(), func(s *state.Observed) {
 				s.Gates.SafetyCopied, s.Quorum.Needed, s.Now = false, 2, now.Add(time.Minute)
 			}),
-		at("LoadKeys", "the keys are not loaded", statemachine.Do, actionLoadKeys.Name, "", readyToWrite(), func(s *state.Observed) {
+		at("LoadKeys", "the keys are not loaded", statemachine.Do, actionLoadKeys, "", readyToWrite(), func(s *state.Observed) {
 			s.Live.Loaded, s.Working = false, false
 		}),
-		at("LoadKeys", "the keys are not loaded after a crash", statemachine.Do, actionLoadKeys.Name, "", writing(), func(s *state.Observed) {
+		at("LoadKeys", "the keys are not loaded after a crash", statemachine.Do, actionLoadKeys, "", writing(), func(s *state.Observed) {
 			s.Live = state.Live{ControlPlanes: s.Live.ControlPlanes}
 			s.Working = false
 		}),
 		at("AwaitKeys", "the keys are loading", statemachine.Wait, "", "", readyToWrite(), func(s *state.Observed) { s.Live.Loaded = false }),
-		at("BeginScaleDown", "all slow steps are done", statemachine.Persist, actionBeginScaleDown.Name, backupsv1alpha1.ReasonSleeping,
+		at("BeginScaleDown", "all slow steps are done", statemachine.Persist, actionBeginScaleDown, backupsv1alpha1.ReasonSleeping,
 			readyToWrite(), func(s *state.Observed) { s.Checkpoint.ScaleDownIntended = false; running(s) }),
-		at("BeginWrite", "the control plane keeps running", statemachine.Persist, actionBeginWrite.Name, "", readyToWrite(),
+		at("BeginWrite", "the control plane keeps running", statemachine.Persist, actionBeginWrite, "", readyToWrite(),
 			func(s *state.Observed) {
 				s.Checkpoint.KeepRunning, s.Checkpoint.ScaleDownIntended, s.Live.ControlPlanes = true, false, nil
 			}),
-		at("ScaleDownTimedOut", "an API server does not stop", statemachine.Persist, actionRecordOutcome.Name,
+		at("ScaleDownTimedOut", "an API server does not stop", statemachine.Persist, actionRecordOutcome,
 			backupsv1alpha1.ReasonSleepRefused, readyToWrite(), func(s *state.Observed) {
 				s.Live.ControlPlanes[0].Servers, s.Now = 1, now.Add(scaleTimeout)
 			}),
 		at("AwaitScaleDown", "no timeout once the write has begun", statemachine.Wait, "", "", writing(), func(s *state.Observed) {
 			s.Live.ControlPlanes[0].Servers, s.Now = 1, now.Add(scaleTimeout)
 		}),
-		at("PauseOwner", "its owner would scale it back up", statemachine.Do, actionPauseOwner.Name, "", readyToWrite(),
+		at("PauseOwner", "its owner would scale it back up", statemachine.Do, actionPauseOwner, "", readyToWrite(),
 			func(s *state.Observed) { s.Live.ControlPlanes[0].OwnerSuspended = false }),
-		at("ScaleDown", "the control plane is running", statemachine.Do, actionScaleDown.Name, "", readyToWrite(), running),
-		at("ScaleDown", "scaled up by another client", statemachine.Do, actionScaleDown.Name, "", writing(), running),
+		at("ScaleDown", "the control plane is running", statemachine.Do, actionScaleDown, "", readyToWrite(), running),
+		at("ScaleDown", "scaled up by another client", statemachine.Do, actionScaleDown, "", writing(), running),
 		at("AwaitScaleDown", "an API server is still running", statemachine.Wait, "", "", readyToWrite(), func(s *state.Observed) {
 			s.Live.ControlPlanes[0].Servers, s.Live.FinalSafety = 1, false
 		}),
-		at("BeginWrite", "scaled to zero", statemachine.Persist, actionBeginWrite.Name, backupsv1alpha1.ReasonWriting, readyToWrite(),
+		at("BeginWrite", "scaled to zero", statemachine.Persist, actionBeginWrite, backupsv1alpha1.ReasonWriting, readyToWrite(),
 			func(*state.Observed) {}),
-		at("Recheck", "the control plane has stopped", statemachine.Do, actionRecheck.Name, "", readyToWrite(),
+		at("Recheck", "the control plane has stopped", statemachine.Do, actionRecheck, "", readyToWrite(),
 			func(s *state.Observed) { s.Live.Rechecked = false }),
 		at("AwaitRecheck", "the last check is running", statemachine.Wait, "", "", readyToWrite(),
 			func(s *state.Observed) { s.Live.Rechecked, s.Live.Rechecking = false, true }),
-		at("BeginWrite", "the last check has passed", statemachine.Persist, actionBeginWrite.Name, "", readyToWrite(),
+		at("BeginWrite", "the last check has passed", statemachine.Persist, actionBeginWrite, "", readyToWrite(),
 			func(s *state.Observed) { s.Checkpoint.AddOnly, s.Live.Rechecking, s.Live.Rechecked = true, true, true }),
 		at("AwaitWrite", "nothing is checked after the intent", statemachine.Wait, "", "", writing(),
 			func(s *state.Observed) { s.Live.Rechecked = false }),
-		at("Write", "the intent is recorded", statemachine.Do, actionWrite.Name, "", writing(), func(s *state.Observed) {
+		at("Write", "the intent is recorded", statemachine.Do, actionWrite, "", writing(), func(s *state.Observed) {
 			s.Live.Writing = false
 		}),
-		at("Write", "deleting the job no longer aborts", statemachine.Do, actionWrite.Name, "", writing(), func(s *state.Observed) {
+		at("Write", "deleting the job no longer aborts", statemachine.Do, actionWrite, "", writing(), func(s *state.Observed) {
 			s.Live.Writing, s.Job.Deleting = false, true
 		}),
 		at("AwaitWrite", "in progress", statemachine.Wait, "", "", writing(), func(*state.Observed) {}),
-		at("Written", "done", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonSucceeded, writing(),
+		at("Written", "done", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonSucceeded, writing(),
 			func(s *state.Observed) { s.Checkpoint.Written = &checkpoint.WriteResult{Keys: 7} }),
-		at("ExtendWriting", "no controller was running", statemachine.Persist, actionExtendDeadline.Name, "", writing(),
+		at("ExtendWriting", "no controller was running", statemachine.Persist, actionExtendDeadline, "", writing(),
 			func(s *state.Observed) { s.Now, s.ActiveSince = late, late }),
-		at("Unfinished", "deadline exceeded", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonWriteUnfinished, writing(),
+		at("Unfinished", "deadline exceeded", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonWriteUnfinished, writing(),
 			func(s *state.Observed) { s.Now = late }),
-		at("Unfinished", "the cluster is gone", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonWriteUnfinished,
+		at("Unfinished", "the cluster is gone", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonWriteUnfinished,
 			writing(), func(s *state.Observed) { s.Cluster = nil }),
-		at("ResumeOwner", "the owner is resumed first", statemachine.Do, actionResumeOwner.Name, backupsv1alpha1.ReasonWaking, writeFinished(),
+		at("ResumeOwner", "the owner is resumed first", statemachine.Do, actionResumeOwner, backupsv1alpha1.ReasonWaking, writeFinished(),
 			func(*state.Observed) {}),
-		at("ScaleUp", "after the write", statemachine.Do, actionScaleUp.Name, backupsv1alpha1.ReasonWaking, writeFinished(), released),
-		at("ScaleUp", "after a failure before the first write", statemachine.Do, actionScaleUp.Name, "", writeFinished(),
+		at("ScaleUp", "after the write", statemachine.Do, actionScaleUp, backupsv1alpha1.ReasonWaking, writeFinished(), released),
+		at("ScaleUp", "after a failure before the first write", statemachine.Do, actionScaleUp, "", writeFinished(),
 			func(s *state.Observed) {
 				released(s)
 				s.Checkpoint.Outcome, s.Checkpoint.WriteIntended, s.Checkpoint.Written = &failedOutcome, false, nil
@@ -137,19 +138,19 @@ func liveCases() []decideCase {
 		at("Failed", "a half restored control plane stays scaled to zero", statemachine.Fail, "", "", writeFinished(), func(s *state.Observed) {
 			s.Checkpoint.Outcome, s.Checkpoint.Written, s.Live.ControlPlanes[0].HalfRestored = &failedOutcome, nil, true
 		}),
-		at("MarkHalfRestored", "the write is unfinished", statemachine.Do, actionMarkHalfRestored.Name, "", writeFinished(),
+		at("MarkHalfRestored", "the write is unfinished", statemachine.Do, actionMarkHalfRestored, "", writeFinished(),
 			func(s *state.Observed) {
 				s.Checkpoint.Outcome, s.Checkpoint.Written = &failedOutcome, nil
 			}),
-		at("MarkHalfRestored", "the Backup was half restored", statemachine.Do, actionMarkHalfRestored.Name, "", writeFinished(), halfInBackup),
-		at("StopHalfRestored", "before a Replace", statemachine.Do, actionStopHalfRestored.Name, "", captured(), func(s *state.Observed) {
+		at("MarkHalfRestored", "the Backup was half restored", statemachine.Do, actionMarkHalfRestored, "", writeFinished(), halfInBackup),
+		at("StopHalfRestored", "before a Replace", statemachine.Do, actionStopHalfRestored, "", captured(), func(s *state.Observed) {
 			running(s)
 			halfInBackup(s)
 		}),
 		at("AwaitHalfRestored", "its Pod is terminating", statemachine.Wait, "", "", captured(), func(s *state.Observed) {
 			s.Live.ControlPlanes = []observed.ControlPlane{{Name: "a/kube", Paused: true, Servers: 1}}
 		}),
-		at("Pause", "the Deployment is at zero", statemachine.Do, actionPause.Name, "", readyToWrite(), func(s *state.Observed) {
+		at("Pause", "the Deployment is at zero", statemachine.Do, actionPause, "", readyToWrite(), func(s *state.Observed) {
 			s.Live.ControlPlanes[0].Paused, s.Live.ControlPlanes[0].OwnPause = false, false
 		}),
 		at("AwaitWrite", "replicas do not matter under the pause", statemachine.Wait, "", "", writing(), func(s *state.Observed) {
@@ -159,21 +160,21 @@ func liveCases() []decideCase {
 			func(s *state.Observed) {
 				s.Live.FinalSafety, s.Safety.Off = false, false
 			}),
-		at("StartedAgain", "after the final snapshot", statemachine.Persist, actionRecordOutcome.Name, "", readyToWrite(),
+		at("StartedAgain", "after the final snapshot", statemachine.Persist, actionRecordOutcome, "", readyToWrite(),
 			func(s *state.Observed) {
 				s.Live.ControlPlanes[0].Deployed = 1
 			}),
-		at("DowntimeExceeded", "the final snapshot hangs", statemachine.Persist, actionRecordOutcome.Name, "", readyToWrite(),
+		at("DowntimeExceeded", "the final snapshot hangs", statemachine.Persist, actionRecordOutcome, "", readyToWrite(),
 			func(s *state.Observed) {
 				s.Gates.SafetyCopied, s.Now = false, now.Add(maxDowntime)
 			}),
-		at("ScaleUp", "a Replace scales up what an unfinished restore left stopped", statemachine.Do, actionScaleUp.Name, "",
+		at("ScaleUp", "a Replace scales up what an unfinished restore left stopped", statemachine.Do, actionScaleUp, "",
 			withOutcome(goodOutcome), func(s *state.Observed) {
 				s.Live.ControlPlanes = []observed.ControlPlane{
 					{Name: "a/kube", WantsServers: true, Ready: 1}, {Name: "b/kube", ScaledDownByJob: true},
 				}
 			}),
-		at("RecordStoppedTime", "its API servers may start", statemachine.Persist, actionRecordStoppedTime.Name, backupsv1alpha1.ReasonWaking,
+		at("RecordStoppedTime", "its API servers may start", statemachine.Persist, actionRecordStoppedTime, backupsv1alpha1.ReasonWaking,
 			writeFinished(), func(s *state.Observed) {
 				running(s)
 				s.Live.ControlPlanes[0].Ready, s.Checkpoint.StoppedAt = 0, now.Add(-time.Second)
@@ -190,7 +191,7 @@ func liveCases() []decideCase {
 			running(s)
 			s.Live.ControlPlanes[0].Ready = 0
 		}),
-		at("RecordDowntime", "an API server is ready", statemachine.Persist, actionRecordDowntime.Name, "", writeFinished(), running),
+		at("RecordDowntime", "an API server is ready", statemachine.Persist, actionRecordDowntime, "", writeFinished(), running),
 		at("RecordHistory", "the restore is not in the history yet", statemachine.Do, "RecordHistory", "", writeFinished(),
 			func(s *state.Observed) { running(s); s.Checkpoint.DowntimeSeconds, s.Cluster.RestoreListed = 9, false }),
 		at("Succeeded", "everything is done", statemachine.Succeed, "", backupsv1alpha1.ReasonSucceeded, writeFinished(),

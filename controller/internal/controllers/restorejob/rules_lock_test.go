@@ -44,26 +44,26 @@ func lockCases() []decideCase {
 		}), statemachine.Wait, "", backupsv1alpha1.ReasonWaitingForLock},
 		{"QueueLimit", "queued for a day", pending(ahead, dayLater), statemachine.Fail, "", backupsv1alpha1.ReasonQueueLimitExceeded},
 		{
-			"AddFinalizer", "the limit applies only while queued", pending(dayLater, noFinalizer), statemachine.Do, actionAddFinalizer.Name,
+			"AddFinalizer", "the limit applies only while queued", pending(dayLater, noFinalizer), statemachine.Do, actionAddFinalizer,
 			backupsv1alpha1.ReasonCapturing,
 		},
 		{"AddFinalizer", "the finalizer was removed", with(started(), func(s *state.Observed) {
 			s.Job.Finalizer = false
-		}), statemachine.Do, actionAddFinalizer.Name, ""},
-		{"Lock", "first in the queue", pending(), statemachine.Do, actionLock.Name, backupsv1alpha1.ReasonWaitingForLock},
-		{"Lock", "lost after the start", with(started(), lost), statemachine.Do, actionLock.Name, ""},
+		}), statemachine.Do, actionAddFinalizer, ""},
+		{"Lock", "first in the queue", pending(), statemachine.Do, actionLock, backupsv1alpha1.ReasonWaitingForLock},
+		{"Lock", "lost after the start", with(started(), lost), statemachine.Do, actionLock, ""},
 		{"Unlock", "ended", with(finishedJob(phaseSucceeded, goodOutcome), func(s *state.Observed) {
 			s.Lock.Mine = true
-		}), statemachine.Do, actionUnlock.Name, ""},
-		{"Unlock", "refused", with(started(), func(s *state.Observed) { s.Job.Phase = phaseFailed }), statemachine.Do, actionUnlock.Name, ""},
+		}), statemachine.Do, actionUnlock, ""},
+		{"Unlock", "refused", with(started(), func(s *state.Observed) { s.Job.Phase = phaseFailed }), statemachine.Do, actionUnlock, ""},
 		{"UnlockUntouched", "deleted before any change", with(started(), func(s *state.Observed) {
 			s.Job.Deleting = true
-		}), statemachine.Do, actionUnlock.Name, ""},
-		{"LockAgain", "the Lease was deleted", with(captured(), lost), statemachine.Do, actionLock.Name, ""},
+		}), statemachine.Do, actionUnlock, ""},
+		{"LockAgain", "the Lease was deleted", with(captured(), lost), statemachine.Do, actionLock, ""},
 		{"AwaitLock", "another job took the lock", with(captured(), ahead), statemachine.Wait, "", backupsv1alpha1.ReasonWaitingForLock},
 		{
 			"ExpiredReversible", "the wait for the lock times out", with(with(captured(), ahead), late), statemachine.Persist,
-			actionRecordOutcome.Name, backupsv1alpha1.ReasonDeadlineExceeded,
+			actionRecordOutcome, backupsv1alpha1.ReasonDeadlineExceeded,
 		},
 		{"AwaitFence", "the API server has not noticed the fence yet", with(captured(), func(s *state.Observed) {
 			s.Gates.Fenced = false
@@ -74,26 +74,26 @@ func lockCases() []decideCase {
 		}), statemachine.Wait, "", backupsv1alpha1.ReasonFenceMissing},
 		{"Unfenced", "still missing at the deadline", with(with(captured(), late), func(s *state.Observed) {
 			s.Gates.Fenced = false
-		}), statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonFenceMissing},
+		}), statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonFenceMissing},
 		{"FenceAgain", "the Lease was deleted", with(clusterGone(), func(s *state.Observed) {
 			s.Lock = state.Lock{}
-		}), statemachine.Do, actionFence.Name, backupsv1alpha1.ReasonFencing},
+		}), statemachine.Do, actionFence, backupsv1alpha1.ReasonFencing},
 		{"FenceAgain", "the label was removed", with(deleteIntended(), func(s *state.Observed) {
 			s.Lock.Fence, s.Lock.Fenced = false, false
-		}), statemachine.Do, actionFence.Name, ""},
-		{"FenceAgain", "only the lock was lost", with(clusterGone(), lost), statemachine.Do, actionFence.Name, ""},
-		{"Recreate", "another job has the lock, but the fence is set", with(clusterGone(), ahead), statemachine.Do, actionRecreate.Name, ""},
-		{"RemoveFence", "a cluster exists", settled, statemachine.Do, actionRemoveFence.Name, backupsv1alpha1.ReasonResuming},
+		}), statemachine.Do, actionFence, ""},
+		{"FenceAgain", "only the lock was lost", with(clusterGone(), lost), statemachine.Do, actionFence, ""},
+		{"Recreate", "another job has the lock, but the fence is set", with(clusterGone(), ahead), statemachine.Do, actionRecreate, ""},
+		{"RemoveFence", "a cluster exists", settled, statemachine.Do, actionRemoveFence, backupsv1alpha1.ReasonResuming},
 		{"RemoveFence", "the release is being deleted", with(settled, func(s *state.Observed) {
 			s.Cluster, s.Release.Deleting = nil, true
-		}), statemachine.Do, actionRemoveFence.Name, ""},
+		}), statemachine.Do, actionRemoveFence, ""},
 		{"RemoveFence", "the namespace is terminating", with(settled, func(s *state.Observed) {
 			s.Cluster, s.Namespace.Terminating = nil, true
-		}), statemachine.Do, actionRemoveFence.Name, ""},
+		}), statemachine.Do, actionRemoveFence, ""},
 		{"RemoveFence", "a restore that deleted nothing removes its own fence", with(settled, func(s *state.Observed) {
 			s.Checkpoint.DeleteIntended, s.Lock.FenceMine, s.Checkpoint.Outcome = false, true,
 				&state.Outcome{Resume: true, Reason: "x", Message: "y"}
-		}), statemachine.Do, actionRemoveFence.Name, ""},
+		}), statemachine.Do, actionRemoveFence, ""},
 		{"Failed", "a restore that deleted nothing keeps another's fence", with(settled, func(s *state.Observed) {
 			s.Checkpoint.DeleteIntended, s.Checkpoint.Outcome = false, &state.Outcome{Resume: true, Reason: "x", Message: "y"}
 		}), statemachine.Fail, "", ""},
@@ -102,7 +102,7 @@ func lockCases() []decideCase {
 		}), statemachine.Fail, "", ""},
 		{"Unlock", "before superseded checkpoints are deleted", with(finishedJob(phaseSucceeded, goodOutcome), func(s *state.Observed) {
 			s.Lock.Mine, s.Checkpoint.Superseded = true, "restore-x"
-		}), statemachine.Do, actionUnlock.Name, ""},
+		}), statemachine.Do, actionUnlock, ""},
 		{"Failed", "no cluster: the fence stays", with(settled, func(s *state.Observed) {
 			s.Cluster, s.Checkpoint.Outcome = nil, &failedOutcome
 		}), statemachine.Fail, "", ""},

@@ -27,60 +27,60 @@ func finalCases() []decideCase {
 		},
 		{"DeleteStaged", "the staged snapshot is no longer needed", with(finishedJob(phaseSucceeded, goodOutcome), func(s *state.Observed) {
 			s.Checkpoint.StagedKey = "p/x.prepared-1.db"
-		}), statemachine.Do, actionDeleteStaged.Name, ""},
+		}), statemachine.Do, actionDeleteStaged, ""},
 		{"DeleteStaged", "the cluster starts from another object", with(finishedJob(phaseFailed, failedOutcome), func(s *state.Observed) {
 			s.Checkpoint.StagedKey, s.Cluster.SourceKey, s.Cluster.ClusterID = "p/x.prepared-1.db", "p/x.db", ""
-		}), statemachine.Do, actionDeleteStaged.Name, ""},
+		}), statemachine.Do, actionDeleteStaged, ""},
 		{"RemoveFinalizer", "a seed may still read the staged snapshot", with(finishedJob(phaseFailed, failedOutcome), func(s *state.Observed) {
 			s.Checkpoint.StagedKey, s.Cluster.SourceKey, s.Cluster.ClusterID = "p/x.prepared-1.db", "p/x.prepared-1.db", ""
-		}), statemachine.Do, actionRemoveFinalizer.Name, ""},
+		}), statemachine.Do, actionRemoveFinalizer, ""},
 		{"DeleteSuperseded", "succeeded from an older checkpoint", with(finishedJob(phaseSucceeded, goodOutcome), func(s *state.Observed) {
 			s.Checkpoint.Superseded = "restore-x"
-		}), statemachine.Do, actionDeleteSuperseded.Name, ""},
-		{"DeleteCheckpoint", "succeeded", finishedJob(phaseSucceeded, goodOutcome), statemachine.Do, actionDeleteCheckpoint.Name, ""},
+		}), statemachine.Do, actionDeleteSuperseded, ""},
+		{"DeleteCheckpoint", "succeeded", finishedJob(phaseSucceeded, goodOutcome), statemachine.Do, actionDeleteCheckpoint, ""},
 		{
 			"DeleteCheckpoint", "a failed restore keeps the older checkpoint",
 			with(finishedJob(phaseFailed, state.Outcome{Resume: true}), func(s *state.Observed) {
 				s.Checkpoint.Superseded = "restore-x"
-			}), statemachine.Do, actionDeleteCheckpoint.Name, "",
+			}), statemachine.Do, actionDeleteCheckpoint, "",
 		},
-		{"RemoveFinalizer", "the checkpoint is kept", finishedJob(phaseFailed, failedOutcome), statemachine.Do, actionRemoveFinalizer.Name, ""},
+		{"RemoveFinalizer", "the checkpoint is kept", finishedJob(phaseFailed, failedOutcome), statemachine.Do, actionRemoveFinalizer, ""},
 		{"RemoveFinalizer", "the checkpoint is gone", with(finishedJob(phaseSucceeded, goodOutcome), func(s *state.Observed) {
 			s.Checkpoint, s.Release = nil, nil
-		}), statemachine.Do, actionRemoveFinalizer.Name, ""},
+		}), statemachine.Do, actionRemoveFinalizer, ""},
 		{"RemoveFinalizer", "only the built-in driver's finalizer is left",
 			with(finishedJob(phaseSucceeded, goodOutcome), func(s *state.Observed) {
 				s.Checkpoint, s.Release, s.Job.Finalizer, s.Job.Deleting, s.Job.CozystackFinalizer = nil, nil, false, true, true
-			}), statemachine.Do, actionRemoveFinalizer.Name, ""},
+			}), statemachine.Do, actionRemoveFinalizer, ""},
 		{"Gone", "deleted, without finalizers", with(validRequest(), func(s *state.Observed) {
 			s.Job.Deleting, s.Job.Finalizer, s.Lock.Mine = true, false, false
 		}), statemachine.Idle, "", ""},
-		{"ResetProgressDeadline", "deadline first", withOutcome(goodOutcome), statemachine.Do, actionResetProgressDeadline.Name, ""},
+		{"ResetProgressDeadline", "deadline first", withOutcome(goodOutcome), statemachine.Do, actionResetProgressDeadline, ""},
 		{"ResetFieldOwnersAgain", "then ownership", with(settled, func(s *state.Observed) {
 			s.Cluster.FieldsOwned = false
-		}), statemachine.Do, actionResetFieldOwners.Name, ""},
-		{"Resume", "then the release", settled, statemachine.Do, actionResume.Name, backupsv1alpha1.ReasonResuming},
+		}), statemachine.Do, actionResetFieldOwners, ""},
+		{"Resume", "then the release", settled, statemachine.Do, actionResume, backupsv1alpha1.ReasonResuming},
 		{"Resume", "only our annotation is left", with(settled, func(s *state.Observed) {
 			s.Release.Finalizer = false
-		}), statemachine.Do, actionResume.Name, ""},
+		}), statemachine.Do, actionResume, ""},
 		{"Resume", "only our finalizer is left", with(settled, func(s *state.Observed) {
 			s.Release.SuspendedByJob = false
-		}), statemachine.Do, actionResume.Name, ""},
+		}), statemachine.Do, actionResume, ""},
 		{"LeaveSuspended", "the restored cluster is being deleted", with(withOutcome(goodOutcome), func(s *state.Observed) {
 			s.Cluster.Deleting = true
-		}), statemachine.Do, actionLeaveSuspended.Name, ""},
+		}), statemachine.Do, actionLeaveSuspended, ""},
 		{"LeaveSuspended", "no cluster: resuming would create an empty one", with(settled, func(s *state.Observed) {
 			s.Cluster = nil
-		}), statemachine.Do, actionLeaveSuspended.Name, ""},
+		}), statemachine.Do, actionLeaveSuspended, ""},
 		{"LeaveSuspended", "the live cluster never got an ID", with(settled, func(s *state.Observed) {
 			s.Cluster.ClusterID = ""
-		}), statemachine.Do, actionLeaveSuspended.Name, ""},
+		}), statemachine.Do, actionLeaveSuspended, ""},
 		{"Resume", "no cluster, but the release is being deleted", with(settled, func(s *state.Observed) {
 			s.Cluster, s.Release.Deleting = nil, true
-		}), statemachine.Do, actionResume.Name, ""},
+		}), statemachine.Do, actionResume, ""},
 		{"LeaveSuspended", "no cluster with a cluster ID", with(settled, func(s *state.Observed) {
 			s.Checkpoint.Outcome = &failedOutcome
-		}), statemachine.Do, actionLeaveSuspended.Name, ""},
+		}), statemachine.Do, actionLeaveSuspended, ""},
 		{"Succeeded", "everything is done", resumed, statemachine.Succeed, "", backupsv1alpha1.ReasonSucceeded},
 		{"Succeeded", "without a release", with(resumed, func(s *state.Observed) {
 			s.Release, s.Checkpoint.HasRelease = nil, false
@@ -102,7 +102,7 @@ func untouchedCases() []decideCase {
 	return []decideCase{
 		{"DeletedUntouched", "deleted with our finalizer", with(started(), func(s *state.Observed) {
 			s.Job.Deleting, s.Lock.Mine = true, false
-		}), statemachine.Do, actionRemoveFinalizer.Name, ""},
+		}), statemachine.Do, actionRemoveFinalizer, ""},
 		refuse("RefuseOptions", "bad option", "x", func(s *state.Observed) {
 			s.Request.Options = &observed.Problem{Reason: "x", Message: "y"}
 		}),
@@ -147,17 +147,17 @@ func untouchedCases() []decideCase {
 		refuse("RefuseVersion", "a minor with the same prefix", backupsv1alpha1.ReasonVersionUnsupported, func(s *state.Observed) {
 			s.Request.Version = "3.60.1"
 		}),
-		{"Start", "valid", validRequest(), statemachine.Persist, actionStart.Name, backupsv1alpha1.ReasonProgressing},
+		{"Start", "valid", validRequest(), statemachine.Persist, actionStart, backupsv1alpha1.ReasonProgressing},
 		{"Start", "valid without release or cluster", with(validRequest(), func(s *state.Observed) {
 			s.Release, s.Cluster = nil, nil
-		}), statemachine.Persist, actionStart.Name, ""},
+		}), statemachine.Persist, actionStart, ""},
 		{"Start", "an explicit target that is the same", with(validRequest(), func(s *state.Observed) {
 			s.Request.Target = s.Request.Backup.Application
-		}), statemachine.Persist, actionStart.Name, ""},
+		}), statemachine.Persist, actionStart, ""},
 		{"ExpiredUntouched", "deadline exceeded", with(started(), func(s *state.Observed) {
 			s.Now = now.Add(2 * time.Hour)
 		}), statemachine.Fail, "", backupsv1alpha1.ReasonDeadlineExceeded},
-		{"Capture", "lock held", started(), statemachine.Persist, actionCapture.Name, backupsv1alpha1.ReasonCapturing},
+		{"Capture", "lock held", started(), statemachine.Persist, actionCapture, backupsv1alpha1.ReasonCapturing},
 	}
 }
 
@@ -169,64 +169,64 @@ func reversibleCases() []decideCase {
 		s.Checkpoint.SuspendIntended, s.Checkpoint.HasRelease, s.Release = false, false, &observed.Release{Name: "etcd"}
 	}
 	return []decideCase{
-		at("Abort", "deleted before the deletion", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonAborted,
+		at("Abort", "deleted before the deletion", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonAborted,
 			func(s *state.Observed) { s.Job.Deleting = true }),
-		at("AbortNamespace", "namespace terminating", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonAborted,
+		at("AbortNamespace", "namespace terminating", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonAborted,
 			func(s *state.Observed) { s.Namespace.Terminating = true }),
-		at("AbortRelease", "release being deleted", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonAborted,
+		at("AbortRelease", "release being deleted", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonAborted,
 			func(s *state.Observed) { s.Release.Deleting = true }),
-		at("AbortRelease", "release is gone", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonAborted,
+		at("AbortRelease", "release is gone", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonAborted,
 			func(s *state.Observed) { s.Release = nil }),
-		at("AbortCluster", "another client deletes the cluster", statemachine.Persist, actionRecordOutcome.Name,
+		at("AbortCluster", "another client deletes the cluster", statemachine.Persist, actionRecordOutcome,
 			backupsv1alpha1.ReasonClusterDeleting, func(s *state.Observed) { s.Cluster.Deleting = true }),
-		at("ScratchBusy", "clients are stopped", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonWaitingForSlot,
+		at("ScratchBusy", "clients are stopped", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonWaitingForSlot,
 			func(s *state.Observed) {
 				s.Checkpoint.RequireUnmodified, s.Checkpoint.Waited = true, maxUnwrittenWait
 			}),
-		at("ExpiredReversible", "deadline exceeded", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonDeadlineExceeded,
+		at("ExpiredReversible", "deadline exceeded", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonDeadlineExceeded,
 			func(s *state.Observed) { s.Now = now.Add(2 * time.Hour) }),
-		at("Recapture", "edited since", statemachine.Persist, actionCapture.Name, backupsv1alpha1.ReasonCapturing, func(s *state.Observed) {
+		at("Recapture", "edited since", statemachine.Persist, actionCapture, backupsv1alpha1.ReasonCapturing, func(s *state.Observed) {
 			s.Cluster.Captured = false
 		}),
-		at("Recapture", "another cluster", statemachine.Persist, actionCapture.Name, "", func(s *state.Observed) { s.Cluster.UID = "other" }),
-		at("Recapture", "the cluster vanished", statemachine.Persist, actionCapture.Name, "", func(s *state.Observed) { s.Cluster = nil }),
-		at("ShowCaptured", "digest not shown", statemachine.Persist, actionShowCaptured.Name, backupsv1alpha1.ReasonCapturing,
+		at("Recapture", "another cluster", statemachine.Persist, actionCapture, "", func(s *state.Observed) { s.Cluster.UID = "other" }),
+		at("Recapture", "the cluster vanished", statemachine.Persist, actionCapture, "", func(s *state.Observed) { s.Cluster = nil }),
+		at("ShowCaptured", "digest not shown", statemachine.Persist, actionShowCaptured, backupsv1alpha1.ReasonCapturing,
 			func(s *state.Observed) { s.Job.CapturedDigest = "old" }),
-		at("VerifySnapshot", "not verified", statemachine.Do, actionVerifySnapshot.Name, "", func(s *state.Observed) {
+		at("VerifySnapshot", "not verified", statemachine.Do, actionVerifySnapshot, "", func(s *state.Observed) {
 			s.Gates.Verified = false
 		}),
 		at("AwaitVerification", "verification in progress", statemachine.Wait, "", backupsv1alpha1.ReasonProving, func(s *state.Observed) {
 			s.Gates.Verified, s.Working = false, true
 		}),
-		at("ChecksFailed", "the snapshot does not fit", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonQuotaTooSmall,
+		at("ChecksFailed", "the snapshot does not fit", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonQuotaTooSmall,
 			func(s *state.Observed) {
 				s.Refusal = &observed.Problem{Reason: backupsv1alpha1.ReasonQuotaTooSmall, Message: "9 bytes and 8"}
 			}),
-		at("PlanStaging", "staging is not planned", statemachine.Persist, actionPlanStaging.Name, backupsv1alpha1.ReasonPreparing,
+		at("PlanStaging", "staging is not planned", statemachine.Persist, actionPlanStaging, backupsv1alpha1.ReasonPreparing,
 			func(s *state.Observed) { s.Checkpoint.StagedKey, s.Gates.Staged = "", false }),
 		at("AwaitStaging", "staging in progress", statemachine.Wait, "", backupsv1alpha1.ReasonPreparing, func(s *state.Observed) {
 			s.Gates.Staged, s.Working = false, true
 		}),
-		at("Stage", "not staged", statemachine.Do, actionStage.Name, "", func(s *state.Observed) { s.Gates.Staged = false }),
-		at("BeginSuspend", "before the suspension", statemachine.Persist, actionBeginSuspend.Name, backupsv1alpha1.ReasonSuspending, fresh),
-		at("Suspend", "resumed by another client", statemachine.Do, actionSuspend.Name, "", func(s *state.Observed) {
+		at("Stage", "not staged", statemachine.Do, actionStage, "", func(s *state.Observed) { s.Gates.Staged = false }),
+		at("BeginSuspend", "before the suspension", statemachine.Persist, actionBeginSuspend, backupsv1alpha1.ReasonSuspending, fresh),
+		at("Suspend", "resumed by another client", statemachine.Do, actionSuspend, "", func(s *state.Observed) {
 			s.Release.Suspended = false
 		}),
-		at("Suspend", "finalizer lost", statemachine.Do, actionSuspend.Name, "", func(s *state.Observed) { s.Release.Finalizer = false }),
-		at("Suspend", "annotation lost", statemachine.Do, actionSuspend.Name, "", func(s *state.Observed) { s.Release.SuspendedByJob = false }),
+		at("Suspend", "finalizer lost", statemachine.Do, actionSuspend, "", func(s *state.Observed) { s.Release.Finalizer = false }),
+		at("Suspend", "annotation lost", statemachine.Do, actionSuspend, "", func(s *state.Observed) { s.Release.SuspendedByJob = false }),
 		at("WaitIdle", "a Helm action is in progress", statemachine.Wait, "", backupsv1alpha1.ReasonSuspending, func(s *state.Observed) {
 			s.Release.Busy = true
 		}),
-		at("Fence", "fence", statemachine.Do, actionFence.Name, "", func(s *state.Observed) { s.Lock.Fenced, s.Gates.Fenced = false, false }),
-		at("BeginDelete", "all preconditions hold", statemachine.Persist, actionBeginDelete.Name, backupsv1alpha1.ReasonDeleting,
+		at("Fence", "fence", statemachine.Do, actionFence, "", func(s *state.Observed) { s.Lock.Fenced, s.Gates.Fenced = false, false }),
+		at("BeginDelete", "all preconditions hold", statemachine.Persist, actionBeginDelete, backupsv1alpha1.ReasonDeleting,
 			func(*state.Observed) {}),
-		at("BeginDelete", "an administrator's suspension needs no annotation", statemachine.Persist, actionBeginDelete.Name, "",
+		at("BeginDelete", "an administrator's suspension needs no annotation", statemachine.Persist, actionBeginDelete, "",
 			func(s *state.Observed) { s.Release.SuspendedByJob = false; s.Checkpoint.WasSuspended = true }),
-		at("BeginDelete", "no release at all", statemachine.Persist, actionBeginDelete.Name, "", func(s *state.Observed) {
+		at("BeginDelete", "no release at all", statemachine.Persist, actionBeginDelete, "", func(s *state.Observed) {
 			s.Release = nil
 			s.Checkpoint.HasRelease = false
 		}),
-		at("BeginDelete", "no cluster at all", statemachine.Persist, actionBeginDelete.Name, "", func(s *state.Observed) {
+		at("BeginDelete", "no cluster at all", statemachine.Persist, actionBeginDelete, "", func(s *state.Observed) {
 			s.Cluster = nil
 			s.Checkpoint.OldUID = ""
 		}),
@@ -241,25 +241,25 @@ func deletedCases() []decideCase {
 	late := now.Add(2 * time.Hour)
 	return []decideCase{
 		{"NoCheckpoint", "neither request nor checkpoint", state.Observed{Now: now}, statemachine.Wait, "", ""},
-		at("GiveUp", "namespace terminating", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonAborted, clusterGone(),
+		at("GiveUp", "namespace terminating", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonAborted, clusterGone(),
 			func(s *state.Observed) { s.Namespace.Terminating = true }),
-		at("GiveUp", "release being deleted", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonAborted, clusterGone(),
+		at("GiveUp", "release being deleted", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonAborted, clusterGone(),
 			func(s *state.Observed) { s.Release.Deleting = true }),
-		at("GiveUp", "release is gone", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonAborted, clusterGone(),
+		at("GiveUp", "release is gone", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonAborted, clusterGone(),
 			func(s *state.Observed) { s.Release = nil }),
-		at("SuspendAgain", "resumed by another client", statemachine.Do, actionSuspend.Name, "", clusterGone(), func(s *state.Observed) {
+		at("SuspendAgain", "resumed by another client", statemachine.Do, actionSuspend, "", clusterGone(), func(s *state.Observed) {
 			s.Release.Suspended = false
 		}),
-		at("Delete", "the intent is recorded", statemachine.Do, actionDelete.Name, backupsv1alpha1.ReasonDeleting, deleteIntended(),
+		at("Delete", "the intent is recorded", statemachine.Do, actionDelete, backupsv1alpha1.ReasonDeleting, deleteIntended(),
 			func(*state.Observed) {}),
-		at("Delete", "deleting the job changes nothing", statemachine.Do, actionDelete.Name, "", deleteIntended(), func(s *state.Observed) {
+		at("Delete", "deleting the job changes nothing", statemachine.Do, actionDelete, "", deleteIntended(), func(s *state.Observed) {
 			s.Job.Deleting = true
 		}),
-		at("Foreign", "created by another client", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonForeignCluster,
+		at("Foreign", "created by another client", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonForeignCluster,
 			deleteIntended(), func(s *state.Observed) { s.Cluster.UID = "x" }),
-		at("ExpiredDeleting", "the deletion hangs", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonDeadlineExceeded,
+		at("ExpiredDeleting", "the deletion hangs", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonDeadlineExceeded,
 			deleteIntended(), func(s *state.Observed) { s.Cluster.Deleting = true; s.Now = late }),
-		at("ExpiredDeleting", "leftovers remain", statemachine.Persist, actionRecordOutcome.Name, "", clusterGone(), func(s *state.Observed) {
+		at("ExpiredDeleting", "leftovers remain", statemachine.Persist, actionRecordOutcome, "", clusterGone(), func(s *state.Observed) {
 			s.Leftovers = []string{"PVC x"}
 			s.Now = late
 		}),
@@ -271,30 +271,30 @@ func deletedCases() []decideCase {
 		at("WaitGone", "the recreated cluster is being deleted", statemachine.Wait, "", "", healthyCluster(), func(s *state.Observed) {
 			s.Cluster.Deleting = true
 		}),
-		at("ShowDeleted", "gone, but not in the status yet", statemachine.Persist, actionShowDeleted.Name, "", clusterGone(),
+		at("ShowDeleted", "gone, but not in the status yet", statemachine.Persist, actionShowDeleted, "", clusterGone(),
 			func(s *state.Observed) { s.Job.Deleted = false }),
-		at("Recreate", "gone", statemachine.Do, actionRecreate.Name, backupsv1alpha1.ReasonRecreating, clusterGone(), func(*state.Observed) {}),
-		at("Recreate", "long after the deadline", statemachine.Do, actionRecreate.Name, "", clusterGone(), func(s *state.Observed) {
+		at("Recreate", "gone", statemachine.Do, actionRecreate, backupsv1alpha1.ReasonRecreating, clusterGone(), func(*state.Observed) {}),
+		at("Recreate", "long after the deadline", statemachine.Do, actionRecreate, "", clusterGone(), func(s *state.Observed) {
 			s.Now = now.Add(24 * time.Hour)
 		}),
-		at("ResetFieldOwners", "recreated", statemachine.Do, actionResetFieldOwners.Name, "", healthyCluster(), func(s *state.Observed) {
+		at("ResetFieldOwners", "recreated", statemachine.Do, actionResetFieldOwners, "", healthyCluster(), func(s *state.Observed) {
 			s.Cluster.FieldsOwned = false
 		}),
-		at("BootstrapFailed", "the operator gave up", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonBootstrapFailed,
+		at("BootstrapFailed", "the operator gave up", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonBootstrapFailed,
 			healthyCluster(), func(s *state.Observed) {
 				s.Cluster.BootstrapFailed, s.Cluster.ClusterID, s.Cluster.Reconciled = "late", "", false
 			}),
-		at("Healthy", "all members healthy", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonSucceeded, healthyCluster(),
+		at("Healthy", "all members healthy", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonSucceeded, healthyCluster(),
 			func(*state.Observed) {}),
-		at("Healthy", "healthy at the deadline", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonSucceeded,
+		at("Healthy", "healthy at the deadline", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonSucceeded,
 			healthyCluster(), func(s *state.Observed) { s.Now = late }),
-		at("ExpiredNoQuorum", "no quorum", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonDeadlineExceeded,
+		at("ExpiredNoQuorum", "no quorum", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonDeadlineExceeded,
 			healthyCluster(), func(s *state.Observed) { s.Now = late; s.Cluster.ClusterID = ""; s.Members = nil }),
-		at("ExpiredMismatch", "wrong data", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonDataMismatch,
+		at("ExpiredMismatch", "wrong data", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonDataMismatch,
 			healthyCluster(), func(s *state.Observed) { s.Now = late; s.Members[2].Etcd.Hash = 8 }),
-		at("ExpiredIncomplete", "slow", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonIncomplete, healthyCluster(),
+		at("ExpiredIncomplete", "slow", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonIncomplete, healthyCluster(),
 			func(s *state.Observed) { s.Now = late; s.Members = s.Members[:1]; s.Cluster.Reconciled = false }),
-		at("ExpiredIncomplete", "a missing answer is not a mismatch", statemachine.Persist, actionRecordOutcome.Name,
+		at("ExpiredIncomplete", "a missing answer is not a mismatch", statemachine.Persist, actionRecordOutcome,
 			backupsv1alpha1.ReasonIncomplete, healthyCluster(), func(s *state.Observed) {
 				s.Now = late
 				s.Members[1].Etcd = observed.MemberStatus{Queried: true, Error: "refused"}

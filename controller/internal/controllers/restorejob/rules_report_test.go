@@ -20,19 +20,19 @@ func reportCases() []decideCase {
 		return decideCase{rule, name, with(captured(), change), verb, action, reason}
 	}
 	return []decideCase{
-		at("Report", "not reported", statemachine.Do, actionReport.Name, backupsv1alpha1.ReasonReporting, func(s *state.Observed) {
+		at("Report", "not reported", statemachine.Do, actionReport, backupsv1alpha1.ReasonReporting, func(s *state.Observed) {
 			s.Reported = false
 		}),
-		at("ChecksFailed", "a refused restore writes no report", statemachine.Persist, actionRecordOutcome.Name, "x", func(s *state.Observed) {
+		at("ChecksFailed", "a refused restore writes no report", statemachine.Persist, actionRecordOutcome, "x", func(s *state.Observed) {
 			s.Refusal, s.Reported = &observed.Problem{Reason: "x", Message: "y"}, false
 		}),
 		{"Report", "a dry run reports a failed check", with(dryRun(), func(s *state.Observed) {
 			s.Refusal, s.Reported = &observed.Problem{Reason: "x", Message: "y"}, false
-		}), statemachine.Do, actionReport.Name, ""},
+		}), statemachine.Do, actionReport, ""},
 		{"ChecksFailed", "a dry run fails after the report", with(dryRun(), func(s *state.Observed) {
 			s.Refusal = &observed.Problem{Reason: "x", Message: "y"}
-		}), statemachine.Persist, actionRecordOutcome.Name, "x"},
-		{"DryRun", "a dry run ends here", dryRun(), statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonDryRun},
+		}), statemachine.Persist, actionRecordOutcome, "x"},
+		{"DryRun", "a dry run ends here", dryRun(), statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonDryRun},
 	}
 }
 
@@ -47,11 +47,11 @@ func alarmCases() []decideCase {
 		return decideCase{rule, name, with(from, change), verb, action, reason}
 	}
 	return []decideCase{
-		at("Disarm", "the snapshot carried an alarm", statemachine.Do, actionDisarm.Name, backupsv1alpha1.ReasonDisarming, healthyCluster(),
+		at("Disarm", "the snapshot carried an alarm", statemachine.Do, actionDisarm, backupsv1alpha1.ReasonDisarming, healthyCluster(),
 			func(s *state.Observed) {
 				s.Cluster.QuotaBytes, s.Members[1].Etcd.Alarms = 10, []string{"memberID:1 alarm:NOSPACE "}
 			}),
-		at("Disarm", "an alarm keeps the first member from being ready", statemachine.Do, actionDisarm.Name, "", healthyCluster(),
+		at("Disarm", "an alarm keeps the first member from being ready", statemachine.Do, actionDisarm, "", healthyCluster(),
 			func(s *state.Observed) {
 				s.Cluster.QuotaBytes, s.Cluster.Reconciled, s.Members = 10, false, []observed.Member{member("m1")}
 				s.Members[0].Ready, s.Members[0].Etcd.Alarms = false, []string{"memberID:1 alarm:NOSPACE "}
@@ -65,22 +65,22 @@ func alarmCases() []decideCase {
 				s.Cluster.QuotaBytes, s.Members[1].Etcd.Alarms, s.Members[2].Etcd.DBSize = 10, []string{"memberID:1 alarm:NOSPACE "}, 10
 				s.Members[2].Defragmented = true
 			}),
-		at("Defragment", "a database file is near the quota", statemachine.Do, actionDefragment.Name, backupsv1alpha1.ReasonDefragmenting,
+		at("Defragment", "a database file is near the quota", statemachine.Do, actionDefragment, backupsv1alpha1.ReasonDefragmenting,
 			healthyCluster(), func(s *state.Observed) { s.Members[1].Etcd.DBSize = 900 }),
-		at("Defragment", "the seed is full before other members join", statemachine.Do, actionDefragment.Name, "", healthyCluster(),
+		at("Defragment", "the seed is full before other members join", statemachine.Do, actionDefragment, "", healthyCluster(),
 			func(s *state.Observed) {
 				s.Cluster.Reconciled, s.Members = false, []observed.Member{member("m1")}
 				s.Members[0].Ready, s.Members[0].Etcd.Alarms, s.Members[0].Etcd.DBSize = false, []string{"memberID:1 alarm:NOSPACE "}, 1000
 			}),
 		at("CheckMembers", "a member is still compacting", statemachine.Wait, "", backupsv1alpha1.ReasonVerifying, healthyCluster(),
 			func(s *state.Observed) { s.Members[1].Etcd.DBSize, s.Members[2].Etcd.Compacted = 2000, false }),
-		at("Healthy", "near the quota after defragmentation", statemachine.Persist, actionRecordOutcome.Name, "", healthyCluster(),
+		at("Healthy", "near the quota after defragmentation", statemachine.Persist, actionRecordOutcome, "", healthyCluster(),
 			func(s *state.Observed) { s.Members[1].Etcd.DBSize, s.Members[1].Defragmented = 999, true }),
 		at("CheckMembers", "at the quota after defragmentation", statemachine.Wait, "", backupsv1alpha1.ReasonVerifying, healthyCluster(),
 			func(s *state.Observed) { s.Members[1].Etcd.DBSize, s.Members[1].Defragmented = 1000, true }),
-		at("ExpiredIncomplete", "never defragmented", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonIncomplete,
+		at("ExpiredIncomplete", "never defragmented", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonIncomplete,
 			healthyCluster(), func(s *state.Observed) { s.Now, s.Members[1].Etcd.DBSize = s.Deadline(), 1000 }),
-		at("Healthy", "near the quota is accepted at the deadline", statemachine.Persist, actionRecordOutcome.Name, "", healthyCluster(),
+		at("Healthy", "near the quota is accepted at the deadline", statemachine.Persist, actionRecordOutcome, "", healthyCluster(),
 			func(s *state.Observed) { s.Now, s.Members[1].Etcd.DBSize = s.Deadline(), 999 }),
 	}
 }
@@ -93,14 +93,14 @@ func apiServerCases() []decideCase {
 	return []decideCase{
 		{"ListAPIServers", "after the release is resumed", with(resumed, func(s *state.Observed) {
 			s.APIServers = state.APIServers{}
-		}), statemachine.Persist, actionListAPIServers.Name, backupsv1alpha1.ReasonRestartingConsumers},
+		}), statemachine.Persist, actionListAPIServers, backupsv1alpha1.ReasonRestartingConsumers},
 		{"RecordAPIServers", "a Pod is gone", with(resumed, func(s *state.Observed) {
 			s.APIServers.Changed, s.APIServers.Reported = true, false
-		}), statemachine.Persist, actionRecordAPIServers.Name, ""},
+		}), statemachine.Persist, actionRecordAPIServers, ""},
 		{"ReportAPIServers", "the report is outdated", with(resumed, func(s *state.Observed) {
 			s.APIServers.Reported, s.APIServers.Next = false, "a/b"
-		}), statemachine.Do, actionReportAPIServers.Name, ""},
-		{"Evict", "the next Pod", with(resumed, func(s *state.Observed) { s.APIServers.Next = "a/b" }), statemachine.Do, actionEvict.Name, ""},
+		}), statemachine.Do, actionReportAPIServers, ""},
+		{"Evict", "the next Pod", with(resumed, func(s *state.Observed) { s.APIServers.Next = "a/b" }), statemachine.Do, actionEvict, ""},
 		{"AwaitAPIServers", "a replacement is not ready", with(resumed, func(s *state.Observed) {
 			s.APIServers.Waiting = "waiting"
 		}), statemachine.Wait, "", backupsv1alpha1.ReasonRestartingConsumers},
@@ -115,6 +115,6 @@ func apiServerCases() []decideCase {
 		}), statemachine.Succeed, "", ""},
 		{"DeleteCheckpoint", "a dry run keeps the older checkpoint", with(finishedJob(phaseSucceeded, goodOutcome), func(s *state.Observed) {
 			s.Checkpoint.DryRun, s.Checkpoint.Superseded = true, "restore-x"
-		}), statemachine.Do, actionDeleteCheckpoint.Name, ""},
+		}), statemachine.Do, actionDeleteCheckpoint, ""},
 	}
 }

@@ -50,54 +50,54 @@ func safetyCases() []decideCase {
 				s.Quorum = quorumLost
 				s.Quorum.LostAt = now.Add(-time.Second)
 			}),
-		at("SkipSafety", "no quorum, and the operator's clock is ahead", statemachine.Persist, actionSkipSafety.Name, "", safetyPending(),
+		at("SkipSafety", "no quorum, and the operator's clock is ahead", statemachine.Persist, actionSkipSafety, "", safetyPending(),
 			func(s *state.Observed) {
 				s.Quorum = quorumLost
 				s.Quorum.LostAt = now.Add(time.Hour)
 			}),
-		at("SkipSafety", "no quorum", statemachine.Persist, actionSkipSafety.Name, backupsv1alpha1.ReasonSafetySnapshotSkipped,
+		at("SkipSafety", "no quorum", statemachine.Persist, actionSkipSafety, backupsv1alpha1.ReasonSafetySnapshotSkipped,
 			safetyPending(), func(s *state.Observed) { s.Quorum = quorumLost }),
-		at("SkipSafety", "no cluster", statemachine.Persist, actionSkipSafety.Name, "", safetyPending(), func(s *state.Observed) {
+		at("SkipSafety", "no cluster", statemachine.Persist, actionSkipSafety, "", safetyPending(), func(s *state.Observed) {
 			s.Cluster, s.Checkpoint.OldUID, s.Job.StartedAt = nil, "", now.Add(-time.Second)
 		}),
-		at("PlanSafety", "healthy", statemachine.Persist, actionPlanSafety.Name, "", safetyPending(), func(*state.Observed) {}),
-		at("PlanSafety", "healthy right after the start", statemachine.Persist, actionPlanSafety.Name, "", safetyPending(),
+		at("PlanSafety", "healthy", statemachine.Persist, actionPlanSafety, "", safetyPending(), func(*state.Observed) {}),
+		at("PlanSafety", "healthy right after the start", statemachine.Persist, actionPlanSafety, "", safetyPending(),
 			func(s *state.Observed) { s.Job.StartedAt = now.Add(-time.Second) }),
-		at("SafetyFailed", "the operator reports a failure", statemachine.Persist, actionRecordOutcome.Name,
+		at("SafetyFailed", "the operator reports a failure", statemachine.Persist, actionRecordOutcome,
 			backupsv1alpha1.ReasonSafetySnapshotFailed, safetyPlanned(), func(s *state.Observed) { s.Safety.Problem = "it failed" }),
-		at("RequestSafety", "planned", statemachine.Do, actionRequestSafety.Name, backupsv1alpha1.ReasonSnapshotRunning, safetyPlanned(),
+		at("RequestSafety", "planned", statemachine.Do, actionRequestSafety, backupsv1alpha1.ReasonSnapshotRunning, safetyPlanned(),
 			func(*state.Observed) {}),
 		at("AwaitSafety", "in progress", statemachine.Wait, "", backupsv1alpha1.ReasonSnapshotRunning, safetyPlanned(),
 			func(s *state.Observed) { s.Safety.Exists, s.Safety.Detail = true, "JobRunning" }),
-		at("StoreSafety", "complete", statemachine.Do, actionStoreSafety.Name, "", safetyPlanned(), func(s *state.Observed) {
+		at("StoreSafety", "complete", statemachine.Do, actionStoreSafety, "", safetyPlanned(), func(s *state.Observed) {
 			s.Safety.Exists, s.Safety.Complete = true, true
 		}),
-		at("VerifySafety", "stored", statemachine.Do, actionVerifySafety.Name, backupsv1alpha1.ReasonProving, safetyStored(),
+		at("VerifySafety", "stored", statemachine.Do, actionVerifySafety, backupsv1alpha1.ReasonProving, safetyStored(),
 			func(*state.Observed) {}),
-		at("VerifySafety", "stored, and the snapshot is gone", statemachine.Do, actionVerifySafety.Name, "", safetyStored(),
+		at("VerifySafety", "stored, and the snapshot is gone", statemachine.Do, actionVerifySafety, "", safetyStored(),
 			func(s *state.Observed) { s.Safety.Exists, s.Safety.Complete = false, false }),
 		at("AwaitSafetyVerification", "verification in progress", statemachine.Wait, "", backupsv1alpha1.ReasonProving, safetyStored(),
 			func(s *state.Observed) { s.Working = true }),
-		at("StageSafety", "verified", statemachine.Do, actionStageSafety.Name, backupsv1alpha1.ReasonPreparing, safetyStored(),
+		at("StageSafety", "verified", statemachine.Do, actionStageSafety, backupsv1alpha1.ReasonPreparing, safetyStored(),
 			func(s *state.Observed) { s.Safety.Verified = true }),
 		at("AwaitSafetyStaging", "staging in progress", statemachine.Wait, "", backupsv1alpha1.ReasonPreparing, safetyStored(),
 			func(s *state.Observed) { s.Safety.Verified, s.Working = true, true }),
-		at("Abort", "deleted while the snapshot runs", statemachine.Persist, actionRecordOutcome.Name, "", safetyPlanned(),
+		at("Abort", "deleted while the snapshot runs", statemachine.Persist, actionRecordOutcome, "", safetyPlanned(),
 			func(s *state.Observed) { s.Job.Deleting = true }),
-		at("ExpiredReversible", "the snapshot hangs", statemachine.Persist, actionRecordOutcome.Name, "", safetyPlanned(),
+		at("ExpiredReversible", "the snapshot hangs", statemachine.Persist, actionRecordOutcome, "", safetyPlanned(),
 			func(s *state.Observed) { s.Now = now.Add(2 * time.Hour) }),
-		at("DeleteStagedSafety", "it was not needed", statemachine.Do, actionDeleteStagedSafety.Name, "",
+		at("DeleteStagedSafety", "it was not needed", statemachine.Do, actionDeleteStagedSafety, "",
 			finishedJob(phaseSucceeded, goodOutcome), kept),
-		at("DeleteCheckpoint", "a seed may still read it", statemachine.Do, actionDeleteCheckpoint.Name, "",
+		at("DeleteCheckpoint", "a seed may still read it", statemachine.Do, actionDeleteCheckpoint, "",
 			finishedJob(phaseFailed, state.Outcome{}), func(s *state.Observed) {
 				kept(s)
 				s.Cluster.SourceKey, s.Cluster.ClusterID = s.Safety.Key, ""
 			}),
-		at("CancelSafety", "aborted while it ran", statemachine.Do, actionCancelSafety.Name, "", finishedJob(phaseFailed, state.Outcome{}),
+		at("CancelSafety", "aborted while it ran", statemachine.Do, actionCancelSafety, "", finishedJob(phaseFailed, state.Outcome{}),
 			func(s *state.Observed) { s.Safety = state.Safety{Name: "again-1", Exists: true} }),
-		at("DeleteCheckpoint", "a complete snapshot stays with the job", statemachine.Do, actionDeleteCheckpoint.Name, "",
+		at("DeleteCheckpoint", "a complete snapshot stays with the job", statemachine.Do, actionDeleteCheckpoint, "",
 			finishedJob(phaseFailed, state.Outcome{}), func(s *state.Observed) { s.Safety = state.Safety{Exists: true, Complete: true} }),
-		at("DeleteCheckpoint", "a foreign or failed snapshot is kept for inspection", statemachine.Do, actionDeleteCheckpoint.Name, "",
+		at("DeleteCheckpoint", "a foreign or failed snapshot is kept for inspection", statemachine.Do, actionDeleteCheckpoint, "",
 			finishedJob(phaseFailed, state.Outcome{}), func(s *state.Observed) {
 				s.Safety = state.Safety{Exists: true, Problem: "failed"}
 			}),
@@ -109,19 +109,19 @@ func volumeCases() []decideCase {
 		return decideCase{rule, name, with(from, change), verb, action, ""}
 	}
 	return []decideCase{
-		at("ListVolumes", "wanted", statemachine.Persist, actionListVolumes.Name, captured(), func(s *state.Observed) {
+		at("ListVolumes", "wanted", statemachine.Persist, actionListVolumes, captured(), func(s *state.Observed) {
 			s.Volumes.Wanted = true
 		}),
-		at("KeepVolume", "one at a time", statemachine.Do, actionKeepVolume.Name, captured(), func(s *state.Observed) {
+		at("KeepVolume", "one at a time", statemachine.Do, actionKeepVolume, captured(), func(s *state.Observed) {
 			s.Volumes = state.Volumes{Wanted: true, Intended: true, Pending: []string{"a"}}
 		}),
-		at("BeginDelete", "all are kept", statemachine.Persist, actionBeginDelete.Name, captured(), func(s *state.Observed) {
+		at("BeginDelete", "all are kept", statemachine.Persist, actionBeginDelete, captured(), func(s *state.Observed) {
 			s.Volumes = state.Volumes{Wanted: true, Intended: true, Kept: []string{"a"}}
 		}),
-		at("ReleaseVolumes", "not deleted after all", statemachine.Do, actionReleaseVolumes.Name, captured(), func(s *state.Observed) {
+		at("ReleaseVolumes", "not deleted after all", statemachine.Do, actionReleaseVolumes, captured(), func(s *state.Observed) {
 			s.Checkpoint.Outcome, s.Volumes.Kept = &state.Outcome{Resume: true, Reason: "Aborted", Message: "x"}, []string{"a"}
 		}),
-		at("Resume", "the cluster is gone, so its volumes stay", statemachine.Do, actionResume.Name, withOutcome(goodOutcome),
+		at("Resume", "the cluster is gone, so its volumes stay", statemachine.Do, actionResume, withOutcome(goodOutcome),
 			func(s *state.Observed) { s.Cluster.DeadlineRaised, s.Volumes.Kept = false, []string{"a"} }),
 	}
 }
@@ -165,13 +165,13 @@ func rollbackCases() []decideCase {
 		}
 	}
 	return []decideCase{
-		at("RollBack", "the operator gave up", statemachine.Persist, actionRollBack.Name, backupsv1alpha1.ReasonRollingBack,
+		at("RollBack", "the operator gave up", statemachine.Persist, actionRollBack, backupsv1alpha1.ReasonRollingBack,
 			withSafetySnapshot(), bootstrapFailed),
-		at("RollBack", "no quorum", statemachine.Persist, actionRollBack.Name, "", withSafetySnapshot(), noQuorum),
-		at("RollBack", "wrong data", statemachine.Persist, actionRollBack.Name, "", withSafetySnapshot(), wrong),
-		at("RollBack", "another snapshot's data, at once", statemachine.Persist, actionRollBack.Name, "", withSafetySnapshot(),
+		at("RollBack", "no quorum", statemachine.Persist, actionRollBack, "", withSafetySnapshot(), noQuorum),
+		at("RollBack", "wrong data", statemachine.Persist, actionRollBack, "", withSafetySnapshot(), wrong),
+		at("RollBack", "another snapshot's data, at once", statemachine.Persist, actionRollBack, "", withSafetySnapshot(),
 			func(s *state.Observed) { all(s, func(e *observed.MemberStatus) { e.Revision = 9 }) }),
-		at("RollBack", "other keys, at once", statemachine.Persist, actionRollBack.Name, "", withSafetySnapshot(), func(s *state.Observed) {
+		at("RollBack", "other keys, at once", statemachine.Persist, actionRollBack, "", withSafetySnapshot(), func(s *state.Observed) {
 			s.Members[0].Etcd.Keys, s.Members[0].Etcd.KeysKnown = 3, true
 		}),
 		at("CheckMembers", "one member is behind", statemachine.Wait, "", "", withSafetySnapshot(), func(s *state.Observed) {
@@ -191,62 +191,62 @@ func rollbackCases() []decideCase {
 		at("CheckMembers", "without a safety snapshot", statemachine.Wait, "", "", healthyCluster(), func(s *state.Observed) {
 			all(s, func(e *observed.MemberStatus) { e.Revision = 9 })
 		}),
-		at("RollbackFailed", "another snapshot's data again, at once", statemachine.Persist, actionRecordOutcome.Name, "", rollingBack(),
+		at("RollbackFailed", "another snapshot's data again, at once", statemachine.Persist, actionRecordOutcome, "", rollingBack(),
 			func(s *state.Observed) { all(s, func(e *observed.MemberStatus) { e.Revision = 9 }) }),
-		at("RollBack", "corrupt data", statemachine.Persist, actionRollBack.Name, "", withSafetySnapshot(), func(s *state.Observed) {
+		at("RollBack", "corrupt data", statemachine.Persist, actionRollBack, "", withSafetySnapshot(), func(s *state.Observed) {
 			s.Now = late
 			s.Members[0].Etcd.Alarms = []string{"memberID:1 alarm:CORRUPT"}
 		}),
-		at("ExpiredMismatch", "a full database holds the right data", statemachine.Persist, actionRecordOutcome.Name,
+		at("ExpiredMismatch", "a full database holds the right data", statemachine.Persist, actionRecordOutcome,
 			backupsv1alpha1.ReasonDataMismatch, withSafetySnapshot(), func(s *state.Observed) {
 				s.Now = late
 				s.Members[0].Etcd.Alarms, s.Members[0].Etcd.DBSize = []string{"memberID:1 alarm:NOSPACE"}, 1000
 			}),
-		at("BootstrapFailed", "it had formed a quorum", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonBootstrapFailed,
+		at("BootstrapFailed", "it had formed a quorum", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonBootstrapFailed,
 			withSafetySnapshot(), func(s *state.Observed) {
 				s.Cluster.BootstrapFailed, s.Cluster.Reconciled = "late", false
 			}),
-		at("ExpiredIncomplete", "slow, with the right data", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonIncomplete,
+		at("ExpiredIncomplete", "slow, with the right data", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonIncomplete,
 			withSafetySnapshot(), func(s *state.Observed) {
 				s.Now, s.Members, s.Cluster.Reconciled = late, s.Members[:1], false
 			}),
 		at("CheckMembers", "a mismatch before the deadline", statemachine.Wait, "", "", withSafetySnapshot(), func(s *state.Observed) {
 			s.Members[2].Etcd.Hash = 8
 		}),
-		at("ShowRollback", "the status is updated first", statemachine.Persist, actionShowRollback.Name, backupsv1alpha1.ReasonRollingBack,
+		at("ShowRollback", "the status is updated first", statemachine.Persist, actionShowRollback, backupsv1alpha1.ReasonRollingBack,
 			rollingBack(), func(s *state.Observed) { failed(s); s.Job.RollbackShown = false }),
-		at("GiveUp", "namespace terminating", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonAborted, rollingBack(),
+		at("GiveUp", "namespace terminating", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonAborted, rollingBack(),
 			func(s *state.Observed) { failed(s); s.Namespace.Terminating = true }),
-		at("Delete", "the failed cluster", statemachine.Do, actionDelete.Name, "", rollingBack(), failed),
-		at("Delete", "a failed cluster that an older controller created", statemachine.Do, actionDelete.Name, "", rollingBack(),
+		at("Delete", "the failed cluster", statemachine.Do, actionDelete, "", rollingBack(), failed),
+		at("Delete", "a failed cluster that an older controller created", statemachine.Do, actionDelete, "", rollingBack(),
 			func(s *state.Observed) { failed(s); s.Cluster.UID = "other" }),
-		at("Delete", "deleting the job changes nothing", statemachine.Do, actionDelete.Name, "", rollingBack(), func(s *state.Observed) {
+		at("Delete", "deleting the job changes nothing", statemachine.Do, actionDelete, "", rollingBack(), func(s *state.Observed) {
 			failed(s)
 			s.Job.Deleting = true
 		}),
-		at("Foreign", "created by another client", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonForeignCluster,
+		at("Foreign", "created by another client", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonForeignCluster,
 			rollingBack(), func(s *state.Observed) { failed(s); s.Cluster.UID, s.Cluster.Failed = "other", false }),
 		at("WaitGone", "the failed cluster is terminating", statemachine.Wait, "", backupsv1alpha1.ReasonWaitingForDeletion, rollingBack(),
 			func(s *state.Observed) { failed(s); s.Cluster.Deleting = true }),
-		at("RollbackStuck", "the deletion hangs", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonRollbackFailed,
+		at("RollbackStuck", "the deletion hangs", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonRollbackFailed,
 			rollingBack(), func(s *state.Observed) { failed(s); s.Cluster.Deleting, s.Now = true, late }),
-		at("Recreate", "gone", statemachine.Do, actionRecreate.Name, "", rollingBack(), func(s *state.Observed) {
+		at("Recreate", "gone", statemachine.Do, actionRecreate, "", rollingBack(), func(s *state.Observed) {
 			s.Cluster, s.Members = nil, nil
 		}),
-		at("ResetFieldOwners", "recreated", statemachine.Do, actionResetFieldOwners.Name, "", rollingBack(), func(s *state.Observed) {
+		at("ResetFieldOwners", "recreated", statemachine.Do, actionResetFieldOwners, "", rollingBack(), func(s *state.Observed) {
 			s.Cluster.FieldsOwned = false
 		}),
-		at("RolledBack", "healthy", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonRolledBack, rollingBack(),
+		at("RolledBack", "healthy", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonRolledBack, rollingBack(),
 			func(*state.Observed) {}),
-		at("RollbackFailed", "the operator gave up again", statemachine.Persist, actionRecordOutcome.Name,
+		at("RollbackFailed", "the operator gave up again", statemachine.Persist, actionRecordOutcome,
 			backupsv1alpha1.ReasonRollbackFailed, rollingBack(), bootstrapFailed),
-		at("RollbackFailed", "no quorum again", statemachine.Persist, actionRecordOutcome.Name, "", rollingBack(), noQuorum),
-		at("RollbackFailed", "wrong data again", statemachine.Persist, actionRecordOutcome.Name, "", rollingBack(), wrong),
-		at("RolledBackIncomplete", "slow", statemachine.Persist, actionRecordOutcome.Name, backupsv1alpha1.ReasonRolledBack, rollingBack(),
+		at("RollbackFailed", "no quorum again", statemachine.Persist, actionRecordOutcome, "", rollingBack(), noQuorum),
+		at("RollbackFailed", "wrong data again", statemachine.Persist, actionRecordOutcome, "", rollingBack(), wrong),
+		at("RolledBackIncomplete", "slow", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonRolledBack, rollingBack(),
 			func(s *state.Observed) {
 				s.Now, s.Members, s.Cluster.Reconciled = late, s.Members[:1], false
 			}),
-		at("ListAPIServers", "API servers are restarted after a rollback too", statemachine.Persist, actionListAPIServers.Name, "",
+		at("ListAPIServers", "API servers are restarted after a rollback too", statemachine.Persist, actionListAPIServers, "",
 			rollingBack(), func(s *state.Observed) {
 				s.Checkpoint.Outcome = &state.Outcome{Resume: true, Reason: backupsv1alpha1.ReasonRolledBack, Message: "x"}
 				s.Cluster.DeadlineRaised, s.Release, s.Lock.Fence = false, nil, false

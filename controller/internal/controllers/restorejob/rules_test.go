@@ -124,7 +124,7 @@ const (
 
 var (
 	goodOutcome   = state.Outcome{Succeeded: true, Resume: true, Reason: backupsv1alpha1.ReasonSucceeded, Message: "restored"}
-	failedOutcome = state.Outcome{Keep: true, Reason: backupsv1alpha1.ReasonBootstrapFailed, Message: "not restored"}
+	failedOutcome = state.Outcome{KeepCheckpoint: true, Reason: backupsv1alpha1.ReasonBootstrapFailed, Message: "not restored"}
 )
 
 type decideCase struct {

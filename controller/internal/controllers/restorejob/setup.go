@@ -104,7 +104,6 @@ func restoreJobEnded() predicate.Predicate {
 			is, ok2 := e.ObjectNew.(*backupsv1alpha1.RestoreJob)
 			return ok && ok2 && !was.Status.Phase.Terminal() && is.Status.Phase.Terminal()
 		},
-		DeleteFunc:  func(event.DeleteEvent) bool { return true },
 		GenericFunc: func(event.GenericEvent) bool { return false },
 	}
 }

@@ -17,7 +17,8 @@ import (
 
 // updateStatus sets the conditions that are specific to a RestoreJob.
 func updateStatus(after *backupsv1alpha1.RestoreJob, _ state.Observed, rc *reconcileContext, d decision, c status.Conditions) {
-	if d.Verb == statemachine.Succeed || d.Verb == statemachine.Fail {
+	ends := d.Verb == statemachine.Succeed || d.Verb == statemachine.Fail
+	if ends {
 		after.Status.CompletedAt = rc.completedAt(*after.Status.CompletedAt)
 	}
 	if meta.FindStatusCondition(*c.List, backupsv1alpha1.ConditionCaptured) == nil {
@@ -25,7 +26,7 @@ func updateStatus(after *backupsv1alpha1.RestoreJob, _ state.Observed, rc *recon
 		meta.RemoveStatusCondition(c.List, "EtcdClusterSpecCaptured")
 		meta.RemoveStatusCondition(c.List, "TargetPurged")
 	}
-	if d.Verb == statemachine.Succeed || d.Verb == statemachine.Fail {
+	if ends {
 		meta.RemoveStatusCondition(c.List, backupsv1alpha1.ConditionPhaseOverwritten)
 	} else if rc.State.PhaseOverwritten() {
 		c.Set(backupsv1alpha1.ConditionPhaseOverwritten, metav1.ConditionTrue, backupsv1alpha1.ReasonPhaseOverwritten,
@@ -35,7 +36,7 @@ func updateStatus(after *backupsv1alpha1.RestoreJob, _ state.Observed, rc *recon
 		return
 	}
 	rc.setConditions(c)
-	if d.Verb == statemachine.Succeed || d.Verb == statemachine.Fail {
+	if ends {
 		rc.finalizeConditions(c)
 	}
 }

@@ -127,14 +127,17 @@ func TestPhaseOverwrittenOnAQueuedJobIsExplained(t *testing.T) {
 }
 
 func TestFinalMessageNamesAReleaseThatStaysSuspended(t *testing.T) {
-	s := with(abortedByClusterDeletion(), func(s *state.Observed) { s.Checkpoint.Outcome.Keep, s.Release.Finalizer = true, false })
+	s := with(abortedByClusterDeletion(), func(s *state.Observed) {
+		s.Checkpoint.Outcome.KeepCheckpoint, s.Release.Finalizer = true,
+			false
+	})
 	d := Decide(s)
 	require.Equal(t, "Failed", d.Rule)
 	require.Contains(t, d.Message, `HelmRelease "etcd" was left suspended`)
 	require.Contains(t, d.Message, "delete lease")
 	require.NotContains(t, Decide(with(s, func(s *state.Observed) { s.Release.Suspended = false })).Message, "suspended")
 	succeeded := with(s, func(s *state.Observed) {
-		s.Checkpoint.Outcome = &state.Outcome{Succeeded: true, Resume: true, Keep: true, Reason: "x", Message: "y"}
+		s.Checkpoint.Outcome = &state.Outcome{Succeeded: true, Resume: true, KeepCheckpoint: true, Reason: "x", Message: "y"}
 	})
 	require.Contains(t, Decide(succeeded).Message, `HelmRelease "etcd" was left suspended`)
 }

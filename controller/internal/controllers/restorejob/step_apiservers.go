@@ -35,25 +35,26 @@ var apiServerRules = []rule{
 	{Name: "ListAPIServers",
 		When: func(s state.Observed) bool { return restartsAPIServers(s) && !s.APIServers.Listed },
 		Then: func(state.Observed) decision {
-			return persist(actionListAPIServers, backupsv1alpha1.ReasonRestartingConsumers,
+			return persist("ListAPIServers", (*reconcileContext).listAPIServers, backupsv1alpha1.ReasonRestartingConsumers,
 				"the cluster is healthy; looking for the control planes that use it")
 		}},
 	{Name: "RecordAPIServers",
 		When: func(s state.Observed) bool { return restartsAPIServers(s) && s.APIServers.Changed },
 		Then: func(state.Observed) decision {
-			return persist(actionRecordAPIServers, backupsv1alpha1.ReasonRestartingConsumers,
+			return persist("RecordAPIServers", (*reconcileContext).recordAPIServers, backupsv1alpha1.ReasonRestartingConsumers,
 				"the cluster is healthy; its control planes' API servers are being restarted")
 		}},
 	{Name: "ReportAPIServers",
 		When: func(s state.Observed) bool { return restartsAPIServers(s) && !s.APIServers.Reported },
 		Then: func(state.Observed) decision {
-			return do(actionReportAPIServers, backupsv1alpha1.ReasonRestartingConsumers, "the cluster is healthy; updating the report")
+			return do("ReportAPIServers", (*reconcileContext).reportAPIServers, backupsv1alpha1.ReasonRestartingConsumers,
+				"the cluster is healthy; updating the report")
 		}},
 	{Name: "Evict",
 		When: func(s state.Observed) bool { return restartsAPIServers(s) && s.APIServers.Next != "" },
 		Then: func(s state.Observed) decision {
-			return withStatus(do(actionEvict, backupsv1alpha1.ReasonRestartingConsumers, "the cluster is healthy; evicting Pod %s",
-				s.APIServers.Next))
+			return withStatus(do("Evict", (*reconcileContext).evict, backupsv1alpha1.ReasonRestartingConsumers,
+				"the cluster is healthy; evicting Pod %s", s.APIServers.Next))
 		}},
 	{Name: "AwaitAPIServers",
 		When: func(s state.Observed) bool { return restartsAPIServers(s) && s.APIServers.Waiting != "" },
@@ -62,15 +63,6 @@ var apiServerRules = []rule{
 				s.APIServers.Waiting)
 		}},
 }
-
-var (
-	actionListAPIServers   = action{Name: "ListAPIServers", Do: (*reconcileContext).listAPIServers}
-	actionRecordAPIServers = action{Name: "RecordAPIServers", Do: updateCheckpoint(func(rc *reconcileContext) {
-		rc.Checkpoint.APIServerRestart = rc.APIServers
-	})}
-	actionReportAPIServers = action{Name: "ReportAPIServers", Do: (*reconcileContext).reportAPIServers}
-	actionEvict            = action{Name: "Evict", Do: (*reconcileContext).evict}
-)
 
 // restartsAPIServers reports whether a restored or rolled back cluster is up, and its API servers are to be restarted. Each step has a
 // time limit. Only a replacement that does not become ready affects the result of the restore.
@@ -147,7 +139,7 @@ func (rc *reconcileContext) listAPIServers(ctx context.Context) error {
 // since it may be in a crash loop.
 func (rc *reconcileContext) predatesRestore(pod corev1.Pod) bool {
 	created := pod.CreationTimestamp.Time
-	return !created.After(rc.State.Cluster.CreatedAt) || created.Before(rc.State.Checkpoint.DecidedAt)
+	return !created.After(rc.State.Cluster.CreatedAt) || created.Before(rc.State.Checkpoint.Outcome.At.Time)
 }
 
 // evict evicts one Pod by UID, so that a repeated request cannot hit its replacement. A refusal by a PodDisruptionBudget is retried later.
@@ -182,5 +174,10 @@ func (rc *reconcileContext) reportAPIServers(ctx context.Context) error {
 	if err != nil || rc.Checkpoint.ReportError == "" {
 		return err
 	}
+	return rc.saveCheckpoint(ctx)
+}
+
+func (rc *reconcileContext) recordAPIServers(ctx context.Context) error {
+	rc.Checkpoint.APIServerRestart = rc.APIServers
 	return rc.saveCheckpoint(ctx)
 }

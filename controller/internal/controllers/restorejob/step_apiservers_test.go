@@ -158,7 +158,8 @@ func TestPodPredatesRestore(t *testing.T) {
 		"in the same second as the cluster itself": {0, 0, true},
 	} {
 		rc := &reconcileContext{State: state.Observed{
-			Cluster: &observed.Cluster{CreatedAt: now}, Checkpoint: &state.Checkpoint{DecidedAt: now.Add(c.outcome)},
+			Cluster:    &observed.Cluster{CreatedAt: now},
+			Checkpoint: &state.Checkpoint{Outcome: &state.Outcome{At: metav1.NewTime(now.Add(c.outcome))}},
 		}}
 		pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(now.Add(c.pod))}}
 		require.Equal(t, c.want, rc.predatesRestore(pod), name)

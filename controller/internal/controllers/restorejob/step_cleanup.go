@@ -27,23 +27,24 @@ var cleanupRules = []rule{
 			return state.Decided(s) && s.Checkpoint.StagedKey != "" && !bootstrapsFrom(s, s.Checkpoint.StagedKey)
 		},
 		Then: func(s state.Observed) decision {
-			return do(actionDeleteStaged, backupsv1alpha1.ReasonSucceeded, "the staged snapshot %s is no longer needed",
-				s.Checkpoint.StagedKey)
+			return do("DeleteStaged", (*reconcileContext).deleteStagedSnapshot, backupsv1alpha1.ReasonSucceeded,
+				"the staged snapshot %s is no longer needed", s.Checkpoint.StagedKey)
 		}},
 	{Name: "DeleteStagedSafety",
 		When: func(s state.Observed) bool {
 			return state.Decided(s) && s.Safety.Key != "" && !bootstrapsFrom(s, s.Safety.Key)
 		},
 		Then: func(s state.Observed) decision {
-			return do(actionDeleteStagedSafety, backupsv1alpha1.ReasonSucceeded, "the staged safety snapshot %s is no longer needed",
-				s.Safety.Key)
+			return do("DeleteStagedSafety", (*reconcileContext).deleteStagedSafety, backupsv1alpha1.ReasonSucceeded,
+				"the staged safety snapshot %s is no longer needed", s.Safety.Key)
 		}},
 	{Name: "CancelSafety",
 		When: func(s state.Observed) bool {
 			return state.Decided(s) && s.Safety.Exists && !s.Safety.Complete && s.Safety.Problem == ""
 		},
 		Then: func(s state.Observed) decision {
-			return do(actionCancelSafety, backupsv1alpha1.ReasonAborted, "the safety snapshot %q is no longer needed", s.Safety.Name)
+			return do("CancelSafety", (*reconcileContext).cancelSafety, backupsv1alpha1.ReasonAborted,
+				"the safety snapshot %q is no longer needed", s.Safety.Name)
 		}},
 	{Name: "Unlock",
 		When: func(s state.Observed) bool { return s.Lock.Mine },
@@ -53,14 +54,16 @@ var cleanupRules = []rule{
 			return state.Decided(s) && s.Checkpoint.Outcome.Succeeded && !s.Checkpoint.DryRun && s.Checkpoint.Superseded != ""
 		},
 		Then: func(s state.Observed) decision {
-			return do(actionDeleteSuperseded, backupsv1alpha1.ReasonSucceeded, "checkpoint %s is no longer needed", s.Checkpoint.Superseded)
+			return do("DeleteSuperseded", (*reconcileContext).deleteSupersededCheckpoint, backupsv1alpha1.ReasonSucceeded,
+				"checkpoint %s is no longer needed", s.Checkpoint.Superseded)
 		}},
 	{Name: "DeleteCheckpoint",
 		When: func(s state.Observed) bool {
-			return state.Decided(s) && !s.Checkpoint.Outcome.Keep && !s.Checkpoint.CleanupOnly
+			return state.Decided(s) && !s.Checkpoint.Outcome.KeepCheckpoint && !s.Checkpoint.CleanupOnly
 		},
 		Then: func(state.Observed) decision {
-			return do(actionDeleteCheckpoint, backupsv1alpha1.ReasonSucceeded, "the restore's checkpoint is no longer needed")
+			remove := func(rc *reconcileContext, ctx context.Context) error { return rc.deleteCheckpoint(ctx, rc.Checkpoint) }
+			return do("DeleteCheckpoint", remove, backupsv1alpha1.ReasonSucceeded, "the restore's checkpoint is no longer needed")
 		}},
 	{Name: "ResumeOrphaned",
 		When: func(s state.Observed) bool { return s.ReleaseOrphaned() && s.Bootstrapped() },
@@ -93,25 +96,11 @@ var earlyExitRules = []rule{
 		Then: decideRemoveFinalizer},
 }
 
-var (
-	actionDeleteStaged = action{Name: "DeleteStaged", Do: func(rc *reconcileContext, ctx context.Context) error {
-		return rc.deleteStaged(ctx, rc.Checkpoint, rc.Checkpoint.Staged)
-	}}
-	actionDeleteStagedSafety = action{Name: "DeleteStagedSafety", Do: func(rc *reconcileContext, ctx context.Context) error {
-		return rc.deleteStaged(ctx, rc.Checkpoint, rc.Checkpoint.Safety.Staged)
-	}}
-	actionCancelSafety     = action{Name: "CancelSafety", Do: (*reconcileContext).cancelSafety}
-	actionDeleteSuperseded = action{Name: "DeleteSuperseded", Do: (*reconcileContext).deleteSupersededCheckpoint}
-	actionDeleteCheckpoint = action{Name: "DeleteCheckpoint", Do: func(rc *reconcileContext, ctx context.Context) error {
-		return rc.deleteCheckpoint(ctx, rc.Checkpoint)
-	}}
-	actionRemoveFinalizer = action{Name: "RemoveFinalizer", Do: (*reconcileContext).removeFinalizer}
-)
-
 func decideIdle(state.Observed) decision { return decide.Idle() }
 
 func decideRemoveFinalizer(state.Observed) decision {
-	return do(actionRemoveFinalizer, backupsv1alpha1.ReasonSucceeded, "removing the finalizer from the RestoreJob")
+	return do("RemoveFinalizer", (*reconcileContext).removeFinalizer, backupsv1alpha1.ReasonSucceeded,
+		"removing the finalizer from the RestoreJob")
 }
 
 // bootstrapsFrom reports whether a cluster without a cluster ID refers to a staged snapshot, which its first member may still need.
@@ -173,4 +162,12 @@ func (rc *reconcileContext) removeFinalizer(ctx context.Context) error {
 		controllerutil.RemoveFinalizer(rc.Job, backupsv1alpha1.CozystackVeleroCleanupFinalizer)
 	}
 	return client.IgnoreNotFound(rc.patchJob(ctx, before))
+}
+
+func (rc *reconcileContext) deleteStagedSnapshot(ctx context.Context) error {
+	return rc.deleteStaged(ctx, rc.Checkpoint, rc.Checkpoint.Staged)
+}
+
+func (rc *reconcileContext) deleteStagedSafety(ctx context.Context) error {
+	return rc.deleteStaged(ctx, rc.Checkpoint, rc.Checkpoint.Safety.Staged)
 }

@@ -150,7 +150,7 @@ func TestSweepStopsBackgroundWork(t *testing.T) {
 	job := newJob("again")
 	job.UID = "u"
 	ended := false
-	f.background.Begin(t.Context(), job, actionStage.Name, time.Hour, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
+	f.background.Begin(t.Context(), job, actionStage, time.Hour, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
 		<-ctx.Done()
 		ended = true
 		return nil, ctx.Err()

@@ -8,7 +8,6 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 )
 
@@ -17,22 +16,24 @@ var finalizeClusterRules = []rule{
 	{Name: "ResetProgressDeadline",
 		When: func(s state.Observed) bool { return s.Ours() && !s.Cluster.Deleting && s.Cluster.DeadlineRaised },
 		Then: func(state.Observed) decision {
-			return do(actionResetProgressDeadline, backupsv1alpha1.ReasonResuming, "resetting spec.progressDeadlineSeconds")
+			return do("ResetProgressDeadline", (*reconcileContext).resetProgressDeadline, backupsv1alpha1.ReasonResuming,
+				"resetting spec.progressDeadlineSeconds").With(detail{Refresh: true})
 		}},
 	{Name: "ResetFieldOwnersAgain",
 		When: func(s state.Observed) bool { return s.Ours() && !s.Cluster.Deleting && !s.Cluster.FieldsOwned },
 		Then: decideResetFieldOwners},
 	{Name: "RecordHistory", When: needsHistory, Then: func(state.Observed) decision {
-		return do(actionRecordHistory, backupsv1alpha1.ReasonResuming, "adding the restore to the EtcdCluster's history")
+		return do("RecordHistory", (*reconcileContext).recordHistory, backupsv1alpha1.ReasonResuming,
+			"adding the restore to the EtcdCluster's history").With(detail{Refresh: true})
 	}},
 }
 
 // keepCheckpointRules keep a checkpoint that has the only copy of the cluster's spec.
 var keepCheckpointRules = []rule{
 	{Name: "KeepCheckpoint",
-		When: func(s state.Observed) bool { return !s.Checkpoint.Outcome.Keep && specOnlyInCheckpoint(s) },
+		When: func(s state.Observed) bool { return !s.Checkpoint.Outcome.KeepCheckpoint && specOnlyInCheckpoint(s) },
 		Then: func(state.Observed) decision {
-			return persist(actionKeepCheckpoint, backupsv1alpha1.ReasonManualActionRequired,
+			return persist("KeepCheckpoint", (*reconcileContext).keepCheckpoint, backupsv1alpha1.ReasonManualActionRequired,
 				"there is no cluster: the captured spec is kept for a new RestoreJob")
 		}},
 }
@@ -60,29 +61,17 @@ var resultRules = []rule{
 	}},
 }
 
-var (
-	actionRecordOutcome         = action{Name: "RecordOutcome", Retry: retryForever}
-	actionResetProgressDeadline = action{Name: "ResetProgressDeadline", Refresh: true, Do: (*reconcileContext).resetProgressDeadline}
-	actionRecordHistory         = action{Name: "RecordHistory", Refresh: true, Do: (*reconcileContext).recordHistory}
-	actionKeepCheckpoint        = action{Name: "KeepCheckpoint", Do: updateCheckpoint(func(rc *reconcileContext) {
-		rc.Checkpoint.Outcome.KeepCheckpoint = true
-	})}
-)
-
 // recordOutcome saves how the restore ends. The rules of the phase "outcome recorded" then carry it out.
 func recordOutcome(o state.Outcome) decision {
-	d := persist(actionRecordOutcome, o.Reason, "%s", o.Message)
-	d.Action.Do = func(rc *reconcileContext, ctx context.Context) error { return rc.saveOutcome(ctx, o) }
-	d.Detail.Outcome = o
-	return d
+	save := func(rc *reconcileContext, ctx context.Context) error { return rc.saveOutcome(ctx, o) }
+	return persist("RecordOutcome", save, o.Reason, "%s", o.Message).With(detail{Outcome: o, Retry: retryForever})
 }
 
 // saveOutcome also stops the job's background work.
 func (rc *reconcileContext) saveOutcome(ctx context.Context, o state.Outcome) error {
 	rc.Background.Stop(rc.Job.UID)
-	rc.Checkpoint.Outcome = &checkpoint.Outcome{
-		Succeeded: o.Succeeded, Reason: o.Reason, Message: o.Message, Resume: o.Resume, KeepCheckpoint: o.Keep, At: metav1.NewTime(rc.Now()),
-	}
+	o.At = metav1.NewTime(rc.Now())
+	rc.Checkpoint.Outcome = &o
 	return rc.saveCheckpoint(ctx)
 }
 
@@ -127,4 +116,9 @@ func aftermathNote(s state.Observed) string {
 		note += ". " + s.Checkpoint.UninstallNote
 	}
 	return controlPlanesNote(s) + note + fenceNote(s)
+}
+
+func (rc *reconcileContext) keepCheckpoint(ctx context.Context) error {
+	rc.Checkpoint.Outcome.KeepCheckpoint = true
+	return rc.saveCheckpoint(ctx)
 }

@@ -1,6 +1,7 @@
 package restorejob
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -26,7 +27,7 @@ import (
 // reportRules write the report, and end a dry run or a restore that fails the checks.
 var reportRules = []rule{
 	{Name: "Report", When: reportIsDue, Then: func(state.Observed) decision {
-		return withStatus(do(actionReport, backupsv1alpha1.ReasonReporting, "writing the report"))
+		return withStatus(do("Report", (*reconcileContext).writeReport, backupsv1alpha1.ReasonReporting, "writing the report"))
 	}},
 	{Name: "ChecksFailed",
 		When: func(s state.Observed) bool { return s.Refusal != nil },
@@ -40,8 +41,6 @@ var reportRules = []rule{
 				Message: "the dry run is complete: nothing was changed, and the report says what a restore would do"})
 		}},
 }
-
-var actionReport = action{Name: "Report", Do: (*reconcileContext).writeReport}
 
 // reportIsDue is also true for a dry run that fails the checks. A refused restore leaves no report.
 func reportIsDue(s state.Observed) bool {
@@ -59,11 +58,7 @@ func (rc *reconcileContext) observeReport(ctx context.Context) error {
 		return nil
 	}
 	cm := apis.Metadata(corev1.SchemeGroupVersion.WithKind("ConfigMap"))
-	err := rc.Reader.Get(ctx, rc.key(report.ConfigMapName(rc.Job.Name)), cm)
-	if apierrors.IsNotFound(err) {
-		return nil
-	}
-	if err != nil {
+	if err := rc.Reader.Get(ctx, rc.key(report.ConfigMapName(rc.Job.Name)), cm); client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("read the report: %w", err)
 	}
 	if c := metav1.GetControllerOf(cm); c != nil && c.UID == rc.Job.UID {
@@ -93,14 +88,14 @@ func (rc *reconcileContext) writeReport(ctx context.Context) error {
 		cm.Annotations = map[string]string{backupsv1alpha1.AnnotationLost: lost}
 	}
 	err = rc.Client.Create(ctx, cm, client.FieldOwner(fieldmanager.Restore))
-	switch {
-	case err == nil:
+	if err == nil {
 		rc.Report, rc.State.Reported = &metav1.PartialObjectMetadata{ObjectMeta: cm.ObjectMeta}, true
 		return nil
-	case !isPermanent(err):
-		return fmt.Errorf("write the report into ConfigMap %q: %w", cm.Name, err)
 	}
-	return rc.handleRefusedReport(ctx, out, fmt.Errorf("write the report into ConfigMap %q: %w", cm.Name, err))
+	if err = fmt.Errorf("write the report into ConfigMap %q: %w", cm.Name, err); !isPermanent(err) {
+		return err
+	}
+	return rc.handleRefusedReport(ctx, out, err)
 }
 
 // isPermanent reports whether a retry would fail again. That includes AlreadyExists, since the job's own report would have been observed.
@@ -154,9 +149,7 @@ func (rc *reconcileContext) buildReport(ctx context.Context) (report.Report, err
 	if note := cp.MirrorNote(); note != "" {
 		out.Warnings = append([]string{note}, out.Warnings...)
 	}
-	if out.Snapshot.EtcdVersion == "" {
-		out.Snapshot.EtcdVersion = cp.Verified.Minor
-	}
+	out.Snapshot.EtcdVersion = cmp.Or(out.Snapshot.EtcdVersion, cp.Verified.Minor)
 	if f.LiveRevision > 0 && !cp.Origin.OtherCluster {
 		distance := f.LiveRevision - cp.Verified.Revision
 		out.RevisionDistance = &distance

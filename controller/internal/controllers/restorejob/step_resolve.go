@@ -44,11 +44,10 @@ var resolveRules = []rule{
 	{Name: "ResolveTarget",
 		When: func(s state.Observed) bool { return s.Recovery.Unresolved },
 		Then: func(state.Observed) decision {
-			return withStatus(do(actionResolveTarget, backupsv1alpha1.ReasonReadingChangeLog, resolvingMessage))
+			return withStatus(do("ResolveTarget", (*reconcileContext).resolveTarget, backupsv1alpha1.ReasonReadingChangeLog,
+				resolvingMessage))
 		}},
 }
-
-var actionResolveTarget = action{Name: "ResolveTarget", Do: (*reconcileContext).resolveTarget}
 
 // observeRecovery reads the state of the change log until the target is resolved.
 func (rc *reconcileContext) observeRecovery(ctx context.Context) (err error) {

@@ -35,9 +35,9 @@ func recoveryCases() []decideCase {
 	}
 	const reading = backupsv1alpha1.ReasonReadingChangeLog
 	return []decideCase{
-		{"ResolveTarget", "before verification", unresolved, statemachine.Do, actionResolveTarget.Name, reading},
+		{"ResolveTarget", "before verification", unresolved, statemachine.Do, actionResolveTarget, reading},
 		{"AwaitFlush", "ahead of the head", flushBy(now.Add(time.Second)), statemachine.Wait, "", backupsv1alpha1.ReasonWaitingForChangeLog},
-		{"ResolveTarget", "the flush is overdue", flushBy(now), statemachine.Do, actionResolveTarget.Name, reading},
+		{"ResolveTarget", "the flush is overdue", flushBy(now), statemachine.Do, actionResolveTarget, reading},
 		{"AwaitResolution", "in progress", with(unresolved, func(s *state.Observed) { s.Working = true }), statemachine.Wait, "", reading},
 	}
 }

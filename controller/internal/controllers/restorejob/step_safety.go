@@ -54,11 +54,12 @@ var safetyRules = []rule{
 			if !replaces(s) {
 				return abortWith(backupsv1alpha1.ReasonNotRunning, "%s", notRunningMessage)
 			}
-			return persist(actionSkipSafety, backupsv1alpha1.ReasonSafetySnapshotSkipped, "there is no safety snapshot: %s",
-				safetySkipReason(s))
+			return persist("SkipSafety", (*reconcileContext).skipSafety, backupsv1alpha1.ReasonSafetySnapshotSkipped,
+				"there is no safety snapshot: %s", safetySkipReason(s))
 		}},
 	{Name: "PlanSafety", When: safetyUndecided, Then: func(state.Observed) decision {
-		return persist(actionPlanSafety, backupsv1alpha1.ReasonSnapshotRunning, "taking a safety snapshot of the live cluster")
+		return persist("PlanSafety", (*reconcileContext).planSafety, backupsv1alpha1.ReasonSnapshotRunning,
+			"taking a safety snapshot of the live cluster")
 	}},
 	{Name: "SafetyFailed",
 		When: func(s state.Observed) bool { return needsSafety(s) && s.Safety.Problem != "" },
@@ -69,8 +70,8 @@ var safetyRules = []rule{
 	{Name: "RequestSafety",
 		When: func(s state.Observed) bool { return needsSafety(s) && !s.Safety.Exists && !s.Safety.Stored },
 		Then: func(s state.Observed) decision {
-			return do(actionRequestSafety, backupsv1alpha1.ReasonSnapshotRunning, "asking the operator for the safety snapshot %q",
-				s.Safety.Name)
+			return do("RequestSafety", withSafetyAdvice((*reconcileContext).requestSafety), backupsv1alpha1.ReasonSnapshotRunning,
+				"asking the operator for the safety snapshot %q", s.Safety.Name)
 		}},
 	{Name: "AwaitSafety",
 		When: func(s state.Observed) bool { return needsSafety(s) && !s.Safety.Complete && !s.Safety.Stored },
@@ -85,8 +86,8 @@ var safetyRules = []rule{
 	{Name: "StoreSafety",
 		When: func(s state.Observed) bool { return needsSafety(s) && !s.Safety.Stored },
 		Then: func(s state.Observed) decision {
-			return do(actionStoreSafety, backupsv1alpha1.ReasonSnapshotRunning, "creating Backup %q from the safety snapshot",
-				s.Safety.Backup)
+			return do("StoreSafety", withSafetyAdvice((*reconcileContext).storeSafety), backupsv1alpha1.ReasonSnapshotRunning,
+				"creating Backup %q from the safety snapshot", s.Safety.Backup)
 		}},
 }
 
@@ -98,18 +99,10 @@ var finalSafetyRules = []rule{
 			return s.Checkpoint.ScalesDown() && !s.Safety.Off && !s.Live.FinalSafety && !s.Checkpoint.WriteIntended
 		},
 		Then: func(s state.Observed) decision {
-			return persist(actionPlanFinalSafety, backupsv1alpha1.ReasonSnapshotRunning,
+			return persist("PlanFinalSafety", (*reconcileContext).planFinalSafety, backupsv1alpha1.ReasonSnapshotRunning,
 				"taking a safety snapshot now that the API servers of %s have stopped", s.Checkpoint.Subject())
 		}},
 }
-
-var (
-	actionSkipSafety      = action{Name: "SkipSafety", Do: (*reconcileContext).skipSafety}
-	actionPlanSafety      = action{Name: "PlanSafety", Do: (*reconcileContext).planSafety}
-	actionPlanFinalSafety = action{Name: "PlanFinalSafety", Do: (*reconcileContext).planFinalSafety}
-	actionRequestSafety   = action{Name: "RequestSafety", Do: withSafetyAdvice((*reconcileContext).requestSafety)}
-	actionStoreSafety     = action{Name: "StoreSafety", Do: withSafetyAdvice((*reconcileContext).storeSafety)}
-)
 
 func needsSafety(s state.Observed) bool { return !s.Gates.SafetyCopied }
 
@@ -279,11 +272,9 @@ func (rc *reconcileContext) planSafetySnapshot(ctx context.Context, s *checkpoin
 // checkSnapshotNameFree refuses a snapshot of an earlier attempt whose checkpoint was deleted, since it may lack writes.
 func (rc *reconcileContext) checkSnapshotNameFree(ctx context.Context, name string) error {
 	old := apis.Metadata(etcdv1alpha2.GroupVersion.WithKind("EtcdSnapshot"))
-	err := rc.Reader.Get(ctx, rc.key(name), old)
-	switch {
-	case apierrors.IsNotFound(err):
+	if err := rc.Reader.Get(ctx, rc.key(name), old); apierrors.IsNotFound(err) {
 		return nil
-	case err != nil:
+	} else if err != nil {
 		return fmt.Errorf("read EtcdSnapshot %q: %w", name, err)
 	}
 	return fault.Terminalf(backupsv1alpha1.ReasonSafetySnapshotFailed,

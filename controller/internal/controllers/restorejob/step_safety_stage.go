@@ -1,7 +1,9 @@
 package restorejob
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -13,35 +15,20 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
-// stageSafetyRules verify and stage the safety snapshot before the deletion, so that a rollback needs no further work that could fail.
-var stageSafetyRules = []rule{
-	{Name: "AwaitSafetyVerification",
-		When: func(s state.Observed) bool { return needsSafety(s) && !s.Safety.Verified && s.Working },
-		Then: func(s state.Observed) decision {
-			return decide.Wait(recheckBackground, backupsv1alpha1.ReasonProving, "fetching and verifying the safety snapshot, Backup %q",
-				s.Safety.Backup)
-		}},
-	{Name: "VerifySafety",
-		When: func(s state.Observed) bool { return needsSafety(s) && !s.Safety.Verified },
-		Then: func(s state.Observed) decision {
-			return withStatus(do(actionVerifySafety, backupsv1alpha1.ReasonProving, "fetching and verifying the safety snapshot, Backup %q",
-				s.Safety.Backup))
-		}},
-	{Name: "AwaitSafetyStaging",
-		When: func(s state.Observed) bool { return needsSafety(s) && s.Working },
-		Then: func(s state.Observed) decision {
-			return decide.Wait(recheckBackground, backupsv1alpha1.ReasonPreparing, "staging the safety snapshot, Backup %q",
-				s.Safety.Backup)
-		}},
-	{Name: "StageSafety", When: needsSafety, Then: func(s state.Observed) decision {
-		return withStatus(do(actionStageSafety, backupsv1alpha1.ReasonPreparing, "staging the safety snapshot, Backup %q", s.Safety.Backup))
-	}},
-}
+// verifySafetyRules download and verify the safety snapshot.
+var verifySafetyRules = backgroundRules("AwaitSafetyVerification", "VerifySafety",
+	func(s state.Observed) bool { return needsSafety(s) && !s.Safety.Verified },
+	withSafetyAdvice((*reconcileContext).verifySafety), backupsv1alpha1.ReasonProving,
+	func(s state.Observed) string {
+		return fmt.Sprintf("fetching and verifying the safety snapshot, Backup %q", s.Safety.Backup)
+	})
 
-var (
-	actionVerifySafety = action{Name: "VerifySafety", Do: withSafetyAdvice((*reconcileContext).verifySafety)}
-	actionStageSafety  = action{Name: "StageSafety", Do: withSafetyAdvice((*reconcileContext).stageSafety)}
-)
+// stageSafetyRules stage the safety snapshot before the deletion, so that a rollback needs no further work that could fail.
+var stageSafetyRules = backgroundRules("AwaitSafetyStaging", "StageSafety", needsSafety,
+	withSafetyAdvice((*reconcileContext).stageSafety), backupsv1alpha1.ReasonPreparing,
+	func(s state.Observed) string {
+		return fmt.Sprintf("staging the safety snapshot, Backup %q", s.Safety.Backup)
+	})
 
 // verifySafety skips the login check, since the snapshot is of the cluster that the login works with. It also checks that the snapshot
 // fits the new volumes, because a rollback would be impossible otherwise.
@@ -58,9 +45,7 @@ func (rc *reconcileContext) verifySafety(ctx context.Context) error {
 		if err == nil && replace {
 			err = artifact.FitVolume(artifact.PreparedBytes(p.DatabaseBytes, p.InUseBytes), target)
 		}
-		if p.Minor == "" {
-			p.Minor = database.MinorOf(version)
-		}
+		p.Minor = cmp.Or(p.Minor, database.MinorOf(version))
 		return func(cp *checkpoint.Checkpoint) {
 			cp.Safety.Source, cp.Safety.Verified = source, &p
 			planSafetyStaging(cp)

@@ -33,17 +33,20 @@ var scaleDownRules = []rule{
 	{Name: "BeginScaleDown",
 		When: func(s state.Observed) bool { return !s.Checkpoint.ScaleDownIntended && s.Checkpoint.ScalesDown() },
 		Then: func(s state.Observed) decision {
-			return persist(actionBeginScaleDown, backupsv1alpha1.ReasonSleeping, "scaling %s to zero", s.Checkpoint.Subject())
+			return persist("BeginScaleDown", (*reconcileContext).beginScaleDown, backupsv1alpha1.ReasonSleeping, "scaling %s to zero",
+				s.Checkpoint.Subject())
 		}},
 	{Name: "PauseOwner", When: anyControlPlane(observed.ControlPlane.OwnerActive), Then: func(s state.Observed) decision {
-		return do(actionPauseOwner, backupsv1alpha1.ReasonSleeping, "pausing the KamajiControlPlane of %s", s.Checkpoint.Subject())
+		return do("PauseOwner", forEachControlPlane(where(observed.ControlPlane.OwnerActive), kamaji.Scaler.PauseOwner),
+			backupsv1alpha1.ReasonSleeping, "pausing the KamajiControlPlane of %s", s.Checkpoint.Subject())
 	}},
 	{Name: "ScaleDown", When: anyControlPlane(observed.ControlPlane.NeedsScaleDown), Then: func(s state.Observed) decision {
-		return withStatus(do(actionScaleDown, backupsv1alpha1.ReasonSleeping, "scaling %s to zero%s",
-			s.Checkpoint.Subject(), conflictNote(s)))
+		return withStatus(do("ScaleDown", forEachControlPlane(where(observed.ControlPlane.NeedsScaleDown), kamaji.Scaler.ScaleToZero),
+			backupsv1alpha1.ReasonSleeping, "scaling %s to zero%s", s.Checkpoint.Subject(), conflictNote(s)))
 	}},
 	{Name: "Pause", When: anyControlPlane(observed.ControlPlane.NeedsPause), Then: func(s state.Observed) decision {
-		return do(actionPause, backupsv1alpha1.ReasonSleeping, "pausing Kamaji's reconciliation of %s", s.Checkpoint.Subject())
+		return do("Pause", forEachControlPlane(where(observed.ControlPlane.NeedsPause), kamaji.Scaler.Pause),
+			backupsv1alpha1.ReasonSleeping, "pausing Kamaji's reconciliation of %s", s.Checkpoint.Subject())
 	}},
 	{Name: "AwaitScaleDown",
 		When: func(s state.Observed) bool { return !allStopped(s) },
@@ -77,7 +80,7 @@ var downtimeLimitRules = []rule{
 // halfRestoredRules stop the control planes that are half restored in the Backup, before the cluster is replaced with it.
 var halfRestoredRules = []rule{
 	{Name: "StopHalfRestored", When: anyControlPlane(needsStop), Then: func(state.Observed) decision {
-		return withStatus(do(actionStopHalfRestored, backupsv1alpha1.ReasonSleeping,
+		return withStatus(do("StopHalfRestored", forEachControlPlane(where(needsStop), kamaji.Scaler.Stop), backupsv1alpha1.ReasonSleeping,
 			"stopping the control planes that are half restored in the Backup"))
 	}},
 	{Name: "AwaitHalfRestored",
@@ -88,48 +91,29 @@ var halfRestoredRules = []rule{
 // scaleUpRules scale control planes back up once the outcome is recorded, except those whose keys are half restored.
 var scaleUpRules = []rule{
 	{Name: "MarkHalfRestored", When: anySelected(needsHalfRestoredAnnotation), Then: func(state.Observed) decision {
-		return do(actionMarkHalfRestored, backupsv1alpha1.ReasonSleeping, "annotating the control planes that are half restored")
+		return do("MarkHalfRestored", forEachControlPlane(needsHalfRestoredAnnotation, kamaji.Scaler.MarkHalfRestored),
+			backupsv1alpha1.ReasonSleeping, "annotating the control planes that are half restored")
 	}},
 	{Name: "ResumeOwner", When: anySelected(needsOwnerResume), Then: func(s state.Observed) decision {
-		return do(actionResumeOwner, backupsv1alpha1.ReasonWaking, "resuming the KamajiControlPlane of %s", s.Checkpoint.Subject())
+		return do("ResumeOwner", forEachControlPlane(needsOwnerResume, kamaji.Scaler.ResumeOwner), backupsv1alpha1.ReasonWaking,
+			"resuming the KamajiControlPlane of %s", s.Checkpoint.Subject())
 	}},
 	{Name: "ScaleUp", When: anySelected(needsScaleUp), Then: func(s state.Observed) decision {
-		return do(actionScaleUp, backupsv1alpha1.ReasonWaking, "scaling %s back up", s.Checkpoint.Subject())
+		return do("ScaleUp", forEachControlPlane(needsScaleUp, kamaji.Scaler.ScaleUp), backupsv1alpha1.ReasonWaking, "scaling %s back up",
+			s.Checkpoint.Subject())
 	}},
 	{Name: "RecordStoppedTime", When: stoppedTimeUnrecorded, Then: func(s state.Observed) decision {
-		return persist(actionRecordStoppedTime, backupsv1alpha1.ReasonWaking, "recording how long %s was kept stopped",
-			s.Checkpoint.Subject())
+		return persist("RecordStoppedTime", (*reconcileContext).recordStoppedTime, backupsv1alpha1.ReasonWaking,
+			"recording how long %s was kept stopped", s.Checkpoint.Subject())
 	}},
 	{Name: "AwaitScaleUp", When: awaitsScaleUp, Then: func(s state.Observed) decision {
 		return decide.Wait(recheckPods, backupsv1alpha1.ReasonWaking, "waiting until an API server of %s is ready", s.Checkpoint.Subject())
 	}},
 	{Name: "RecordDowntime", When: downtimeUnrecorded, Then: func(s state.Observed) decision {
-		return persist(actionRecordDowntime, backupsv1alpha1.ReasonWaking, "recording the downtime of %s", s.Checkpoint.Subject())
+		return persist("RecordDowntime", (*reconcileContext).recordDowntime, backupsv1alpha1.ReasonWaking, "recording the downtime of %s",
+			s.Checkpoint.Subject())
 	}},
 }
-
-var (
-	actionBeginScaleDown = action{Name: "BeginScaleDown", Do: updateCheckpoint(func(rc *reconcileContext) {
-		rc.Checkpoint.SetIntent(checkpoint.StepScaleDown, rc.Now())
-	})}
-	actionPauseOwner = action{
-		Name: "PauseOwner", Do: forEachControlPlane(where(observed.ControlPlane.OwnerActive), kamaji.Scaler.PauseOwner),
-	}
-	actionScaleDown = action{
-		Name: "ScaleDown", Do: forEachControlPlane(where(observed.ControlPlane.NeedsScaleDown), kamaji.Scaler.ScaleToZero),
-	}
-	actionPause            = action{Name: "Pause", Do: forEachControlPlane(where(observed.ControlPlane.NeedsPause), kamaji.Scaler.Pause)}
-	actionStopHalfRestored = action{Name: "StopHalfRestored", Do: forEachControlPlane(where(needsStop), kamaji.Scaler.Stop)}
-	actionMarkHalfRestored = action{
-		Name: "MarkHalfRestored", Do: forEachControlPlane(needsHalfRestoredAnnotation, kamaji.Scaler.MarkHalfRestored),
-	}
-	actionResumeOwner       = action{Name: "ResumeOwner", Do: forEachControlPlane(needsOwnerResume, kamaji.Scaler.ResumeOwner)}
-	actionScaleUp           = action{Name: "ScaleUp", Do: forEachControlPlane(needsScaleUp, kamaji.Scaler.ScaleUp)}
-	actionRecordStoppedTime = action{Name: "RecordStoppedTime", Do: updateCheckpoint(func(rc *reconcileContext) {
-		rc.Checkpoint.StoppedMilliseconds = max(1, rc.Now().Sub(rc.Checkpoint.StoppedAt.Time).Milliseconds())
-	})}
-	actionRecordDowntime = action{Name: "RecordDowntime", Do: (*reconcileContext).recordDowntime}
-)
 
 func decideAwaitScaleDown(s state.Observed) decision {
 	return decide.Wait(recheckPods, backupsv1alpha1.ReasonSleeping, "waiting until the API servers have stopped: %s%s",
@@ -231,7 +215,7 @@ func stoppedTimeUnrecorded(s state.Observed) bool {
 func awaitsScaleUp(s state.Observed) bool {
 	aborted := s.Job.Deleting && !s.Checkpoint.WriteIntended
 	scaledUp := s.Checkpoint.StoppedAt.Add(s.Checkpoint.StoppedFor)
-	since := slices.MaxFunc([]time.Time{s.Checkpoint.DecidedAt, scaledUp, s.ActiveSince}, time.Time.Compare)
+	since := slices.MaxFunc([]time.Time{s.Checkpoint.Outcome.At.Time, scaledUp, s.ActiveSince}, time.Time.Compare)
 	return wasScaledDown(s) && !aborted && anyControlPlane(observed.ControlPlane.Starting)(s) && s.Now.Before(since.Add(scaleTimeout))
 }
 
@@ -363,4 +347,14 @@ func conflictNote(s state.Observed) string {
 		return ""
 	}
 	return fmt.Sprintf("; field manager %q set spec.controlPlane.deployment.replicas back during the restore", s.Live.ScaledBy)
+}
+
+func (rc *reconcileContext) beginScaleDown(ctx context.Context) error {
+	rc.Checkpoint.SetIntent(checkpoint.StepScaleDown, rc.Now())
+	return rc.saveCheckpoint(ctx)
+}
+
+func (rc *reconcileContext) recordStoppedTime(ctx context.Context) error {
+	rc.Checkpoint.StoppedMilliseconds = max(1, rc.Now().Sub(rc.Checkpoint.StoppedAt.Time).Milliseconds())
+	return rc.saveCheckpoint(ctx)
 }

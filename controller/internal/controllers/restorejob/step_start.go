@@ -41,7 +41,8 @@ var startRules = []rule{
 	{Name: "AddFinalizer",
 		When: func(s state.Observed) bool { return !s.Job.Finalizer || s.Request.LacksRunAs },
 		Then: func(state.Observed) decision {
-			return do(actionAddFinalizer, backupsv1alpha1.ReasonCapturing, "adding the finalizer to the RestoreJob")
+			return do("AddFinalizer", (*reconcileContext).addFinalizer, backupsv1alpha1.ReasonCapturing,
+				"adding the finalizer to the RestoreJob")
 		}},
 	{Name: "Lock",
 		When: func(s state.Observed) bool { return !s.Lock.Mine },
@@ -49,7 +50,7 @@ var startRules = []rule{
 	{Name: "Start",
 		When: func(s state.Observed) bool { return s.Job.StartedAt.IsZero() },
 		Then: func(s state.Observed) decision {
-			d := withStatus(persist(actionStart, backupsv1alpha1.ReasonProgressing, "the restore has started"))
+			d := withStatus(persist("Start", nil, backupsv1alpha1.ReasonProgressing, "the restore has started"))
 			d.Starts = true
 			if s.Request.SpecFrom != "" {
 				d.Message = fmt.Sprintf("the restore has started; the cluster's spec comes from: %s", s.Request.SpecFrom)
@@ -58,7 +59,8 @@ var startRules = []rule{
 			return d
 		}},
 	{Name: "Capture", When: always, Then: func(s state.Observed) decision {
-		return persist(actionCapture, backupsv1alpha1.ReasonCapturing, "capturing the cluster's spec from: %s", s.Request.SpecFrom)
+		return persist("Capture", (*reconcileContext).capture, backupsv1alpha1.ReasonCapturing, "capturing the cluster's spec from: %s",
+			s.Request.SpecFrom)
 	}},
 }
 
@@ -70,35 +72,27 @@ var recaptureRules = []rule{
 		When: func(s state.Observed) bool { return !s.Lock.Mine },
 		Then: decideLock},
 	{Name: "Recapture", When: captureIsStale, Then: func(state.Observed) decision {
-		return persist(actionCapture, backupsv1alpha1.ReasonCapturing, "the cluster was changed since it was captured: capturing it again")
+		return persist("Capture", (*reconcileContext).capture, backupsv1alpha1.ReasonCapturing,
+			"the cluster was changed since it was captured: capturing it again")
 	}},
 	{Name: "ShowCaptured",
 		When: func(s state.Observed) bool { return s.Job.CapturedDigest != s.Checkpoint.SHA256 },
 		Then: func(s state.Observed) decision {
-			return withStatus(persist(actionShowCaptured, backupsv1alpha1.ReasonCapturing, "the cluster's spec is captured, sha256 %s",
+			return withStatus(persist("ShowCaptured", nil, backupsv1alpha1.ReasonCapturing, "the cluster's spec is captured, sha256 %s",
 				s.Checkpoint.SHA256))
 		}},
 }
-
-var (
-	actionAddFinalizer = action{Name: "AddFinalizer", Do: (*reconcileContext).addFinalizer}
-	actionLock         = action{Name: "Lock", Do: (*reconcileContext).takeLock}
-	actionUnlock       = action{Name: "Unlock", Do: (*reconcileContext).unlock}
-	actionStart        = action{Name: "Start"}
-	actionCapture      = action{Name: "Capture", Do: (*reconcileContext).capture}
-	actionShowCaptured = action{Name: "ShowCaptured"}
-)
 
 func decideQueue(s state.Observed) decision {
 	return decide.Wait(recheck, backupsv1alpha1.ReasonWaitingForLock, "%s", s.Lock.Ahead)
 }
 
 func decideLock(state.Observed) decision {
-	return do(actionLock, backupsv1alpha1.ReasonWaitingForLock, "taking the lock of the application")
+	return do("Lock", (*reconcileContext).takeLock, backupsv1alpha1.ReasonWaitingForLock, "taking the lock of the application")
 }
 
 func decideUnlock(state.Observed) decision {
-	return do(actionUnlock, backupsv1alpha1.ReasonSucceeded, "releasing the lock of the application")
+	return do("Unlock", (*reconcileContext).unlock, backupsv1alpha1.ReasonSucceeded, "releasing the lock of the application")
 }
 
 // addFinalizer also annotates the job with its UID, so that a copy of it restores nothing. A dry run may be copied to run the restore.
@@ -203,9 +197,9 @@ func (rc *reconcileContext) capture(ctx context.Context) error {
 		}
 		controlPlanes, _ := backupstrategy.ControlPlanesOf(rc.Request.Backup)
 		cp.HalfRestored = backupstrategy.HalfRestored(controlPlanes)
-		cp.HighWater = rc.highWater(rc.Request.Older)
+		cp.HighWater = rc.Lock.HighWater
 		if older := rc.Request.Older; older != nil {
-			cp.Supersedes = checkpoint.Name(older.Job.UID)
+			cp.Supersedes, cp.HighWater = checkpoint.Name(older.Job.UID), max(cp.HighWater, older.HighestRevision())
 		}
 		if err := cp.SetCluster(rc.Request.Spec); err != nil {
 			return err
@@ -260,13 +254,4 @@ func (rc *reconcileContext) runningSettings(ctx context.Context, cluster *unstru
 		return ran, err
 	}
 	return nil, nil
-}
-
-// highWater returns the highest revision that earlier restores knew of.
-func (rc *reconcileContext) highWater(older *checkpoint.Checkpoint) int64 {
-	highest := rc.Lock.HighWater
-	if older != nil {
-		highest = max(highest, older.HighestRevision())
-	}
-	return highest
 }

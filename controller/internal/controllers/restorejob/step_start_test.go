@@ -12,7 +12,6 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 )
 
 func TestRestoresOfOneApplicationQueue(t *testing.T) {
@@ -122,8 +121,8 @@ func TestCaptureIsLossless(t *testing.T) {
 	require.Equal(t, phaseSucceeded, f.finish("again").Status.Phase)
 
 	after := withoutBootstrap(f.cluster())
-	require.Equal(t, clusterspec.Normalize(before.Object["spec"].(map[string]any)),
-		clusterspec.Normalize(after.Object["spec"].(map[string]any)))
+	require.Equal(t, before.Object["spec"],
+		after.Object["spec"])
 	require.Equal(t, before.GetLabels(), after.GetLabels())
 	require.Equal(t, before.GetOwnerReferences(), after.GetOwnerReferences())
 	kept := after.GetAnnotations()

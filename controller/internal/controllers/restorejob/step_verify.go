@@ -37,28 +37,15 @@ var recordWaitRules = []rule{
 	{Name: "RecordWait",
 		When: func(s state.Observed) bool { return s.Checkpoint.UnsavedWait >= minRecordedWait },
 		Then: func(state.Observed) decision {
-			return persist(actionRecordWait, backupsv1alpha1.ReasonProving, "recording how long the restore has waited for scratch space")
+			return persist("RecordWait", (*reconcileContext).recordWait, backupsv1alpha1.ReasonProving,
+				"recording how long the restore has waited for scratch space")
 		}},
 }
 
 // verifyRules download and verify the snapshot in the background, and compare it with the live keys.
-var verifyRules = []rule{
-	{Name: "AwaitVerification",
-		When: func(s state.Observed) bool { return !s.Gates.Verified && s.Working },
-		Then: func(state.Observed) decision {
-			return decide.Wait(recheckBackground, backupsv1alpha1.ReasonProving, verifyingMessage)
-		}},
-	{Name: "VerifySnapshot",
-		When: func(s state.Observed) bool { return !s.Gates.Verified },
-		Then: func(state.Observed) decision {
-			return withStatus(do(actionVerifySnapshot, backupsv1alpha1.ReasonProving, verifyingMessage))
-		}},
-}
-
-var (
-	actionRecordWait     = action{Name: "RecordWait", Do: (*reconcileContext).recordWait}
-	actionVerifySnapshot = action{Name: "VerifySnapshot", Do: (*reconcileContext).verifySnapshot}
-)
+var verifyRules = backgroundRules("AwaitVerification", "VerifySnapshot",
+	func(s state.Observed) bool { return !s.Gates.Verified },
+	(*reconcileContext).verifySnapshot, backupsv1alpha1.ReasonProving, func(state.Observed) string { return verifyingMessage })
 
 // recordWait saves how long the restore has waited for other restores, which extends its deadline.
 func (rc *reconcileContext) recordWait(ctx context.Context) error {
@@ -88,9 +75,7 @@ func (rc *reconcileContext) verifySnapshot(ctx context.Context) error {
 		p, facts, err := rc.Artifacts.Examine(ctx, namespace, source, login, live.All(ctx), func(file artifact.File, facts artifact.Facts) {
 			objects = reviewer.checkObjects(ctx, file, facts.Kubernetes, live.Live)
 		})
-		if p.Minor == "" {
-			p.Minor = database.MinorOf(version)
-		}
+		p.Minor = cmp.Or(p.Minor, database.MinorOf(version))
 		if unwritten {
 			p.UnleasedKeys = new(facts.Keys.Keys - facts.LeasedKeys)
 		}
@@ -118,41 +103,36 @@ type keyListing struct {
 
 // openListing connects to the member with the highest revision. It never fails: the report says what is missing.
 func (rc *reconcileContext) openListing(ctx context.Context, cluster *unstructured.Unstructured) *keyListing {
-	l := &keyListing{}
+	unavailable := func(why string) *keyListing { return &keyListing{Live: report.Live{Error: why}} }
 	if cluster == nil {
-		l.Live.Error = "there is no live cluster"
-		return l
+		return unavailable("there is no live cluster")
 	}
 	hosts, err := rc.members().MemberHosts(ctx, cluster)
 	if err != nil {
-		l.Live.Error = status.Brief(err.Error())
-		return l
+		return unavailable(status.Brief(err.Error()))
 	}
 	answers := rc.members().Statuses(ctx, cluster, hosts)
-	id := members.ClusterID(cluster)
-	best := -1
-	l.Live.Error = "the cluster has no members"
+	best, why := -1, "the cluster has no members"
 	for i, a := range answers {
 		switch {
 		case a.Error != "":
-			l.Live.Error = "no member answers; last error: " + a.Error
-		case a.ClusterID == id && (best < 0 || a.Revision > answers[best].Revision):
+			why = "no member answers; last error: " + a.Error
+		case a.ClusterID == members.ClusterID(cluster) && (best < 0 || a.Revision > answers[best].Revision):
 			best = i
 		}
 	}
 	if best < 0 {
-		return l
+		return unavailable(why)
 	}
+	l := &keyListing{}
 	config, err := rc.TLS(ctx, cluster)
 	if err == nil {
 		l.Keys, err = rc.Dialer.DialKeys(members.MemberTarget(hosts[best], config))
 	}
 	if err != nil {
-		l.Live.Error = status.Brief(err.Error())
-		return l
+		return unavailable(status.Brief(err.Error()))
 	}
-	name, _, _ := strings.Cut(hosts[best], ".")
-	l.Live = report.Live{Member: name}
+	l.Live.Member, _, _ = strings.Cut(hosts[best], ".")
 	return l
 }
 

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
@@ -165,6 +166,11 @@ type Outcome struct {
 	// KeepCheckpoint is true if the checkpoint holds the only copy of the cluster's spec, which a later restore needs.
 	KeepCheckpoint bool        `json:"keep,omitempty"`
 	At             metav1.Time `json:"at"`
+}
+
+// ClusterRecreated reports whether the restore ends with a cluster whose revisions its clients have not followed.
+func (o *Outcome) ClusterRecreated() bool {
+	return o.Succeeded || o.Reason == backupsv1alpha1.ReasonRolledBack
 }
 
 // HoldsSpecSince returns since when the checkpoint may hold the only copy of the cluster's spec, or the zero time.

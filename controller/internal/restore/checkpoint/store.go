@@ -76,33 +76,29 @@ func (s *Store) Delete(ctx context.Context, name string) error {
 // either kept on purpose, or its job was force-deleted after the intent to delete the cluster. The caller holds the lock, so that job
 // is no longer running.
 func (s *Store) FindWithSpec(ctx context.Context, namespace, application string, job types.UID) (*Checkpoint, error) {
-	checkpoints, err := s.List(ctx, client.MatchingLabels{LabelKind: KindRestore, LabelNamespace: namespace})
-	if err != nil {
-		return nil, err
-	}
-	for _, cp := range checkpoints {
-		if cp.Job.Namespace == namespace && cp.Application == application && cp.Job.UID != job && !cp.HoldsSpecSince().IsZero() {
-			return cp, nil
-		}
-	}
-	return nil, nil
+	return s.findOther(ctx, namespace, application, job, func(cp *Checkpoint) bool { return !cp.HoldsSpecSince().IsZero() })
 }
 
 // FindSuperseded returns the newest checkpoint of another job that was kept for the application before by ended, or nil. The
 // checkpoint that by took its spec from always counts, regardless of timestamps.
 func (s *Store) FindSuperseded(ctx context.Context, by *Checkpoint) (*Checkpoint, error) {
-	checkpoints, err := s.List(ctx, client.MatchingLabels{LabelKind: KindRestore, LabelNamespace: by.Job.Namespace})
-	if err != nil {
-		return nil, err
-	}
-	for _, cp := range checkpoints {
-		same := cp.Job.Namespace == by.Job.Namespace && cp.Application == by.Application && cp.Job.UID != by.Job.UID
+	return s.findOther(ctx, by.Job.Namespace, by.Application, by.Job.UID, func(cp *Checkpoint) bool {
 		outOfDate := cp.Outcome != nil && cp.Outcome.KeepCheckpoint && !cp.Outcome.At.After(by.Outcome.At.Time)
-		if same && !cp.CleanupOnly && (outOfDate || Name(cp.Job.UID) == by.Supersedes) {
+		return !cp.CleanupOnly && (outOfDate || Name(cp.Job.UID) == by.Supersedes)
+	})
+}
+
+// findOther returns the newest matching checkpoint of another job of the application, or nil.
+func (s *Store) findOther(
+	ctx context.Context, namespace, application string, job types.UID, match func(*Checkpoint) bool,
+) (*Checkpoint, error) {
+	checkpoints, err := s.List(ctx, client.MatchingLabels{LabelKind: KindRestore, LabelNamespace: namespace})
+	for _, cp := range checkpoints {
+		if cp.Job.Namespace == namespace && cp.Application == application && cp.Job.UID != job && match(cp) {
 			return cp, nil
 		}
 	}
-	return nil, nil
+	return nil, err
 }
 
 // List returns the readable checkpoints, newest first.

@@ -3,8 +3,8 @@
 package clusterspec
 
 import (
+	"bytes"
 	"encoding/json"
-	"reflect"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
@@ -47,20 +47,10 @@ func MatchesCapture(live *unstructured.Unstructured, captured map[string]any) bo
 	current, previous := Capture(live), runtime.DeepCopyJSON(captured)
 	unstructured.RemoveNestedField(current, "metadata", "managedFields")
 	unstructured.RemoveNestedField(previous, "metadata", "managedFields")
-	return reflect.DeepEqual(Normalize(current), Normalize(previous))
-}
-
-// Normalize converts all numbers to float64, so that objects can be compared.
-func Normalize(object map[string]any) map[string]any {
-	raw, err := json.Marshal(object)
-	if err != nil {
-		return object
-	}
-	var out map[string]any
-	if err := json.Unmarshal(raw, &out); err != nil {
-		return object
-	}
-	return out
+	// In JSON, a number is the same whether it was decoded as an integer or not.
+	a, errA := json.Marshal(current)
+	b, errB := json.Marshal(previous)
+	return errA == nil && errB == nil && bytes.Equal(a, b)
 }
 
 // WithChanges returns the captured cluster with the TLS and storage changes of the options. A rollback applies none.
@@ -155,19 +145,10 @@ func DeadlineRaised(live *unstructured.Unstructured, cp *checkpoint.Checkpoint) 
 	return raised && set && got == want
 }
 
-// NestedInt returns an integer field, whether it was decoded as int64 or as float64.
+// NestedInt returns an integer field, and whether it is set.
 func NestedInt(object map[string]any, path ...string) (int64, bool) {
-	value, found, err := unstructured.NestedFieldNoCopy(object, path...)
-	if !found || err != nil {
-		return 0, false
-	}
-	switch n := value.(type) {
-	case int64:
-		return n, true
-	case float64:
-		return int64(n), true
-	}
-	return 0, false
+	n, set, _ := unstructured.NestedInt64(object, path...)
+	return n, set
 }
 
 // PendingBootstrapKey returns the S3 key of the snapshot that an EtcdCluster may still read, or "" once it has a cluster ID.

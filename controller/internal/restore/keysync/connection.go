@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
@@ -85,16 +87,21 @@ func (c *connection) dial(ctx context.Context) error {
 		return fmt.Errorf("no member responds: %s", c.health.lastError)
 	}
 	c.host = hosts[best]
-	config, err := memberClient.TLS(ctx, cluster)
-	if err != nil {
-		return err
-	}
-	target, err := memberClient.AsRoot(ctx, cluster, members.MemberTarget(c.host, config))
-	if err != nil {
-		return err
-	}
-	c.space, err = c.runner.DialKeySpace(target)
+	c.space, err = c.runner.Dial(ctx, memberClient, cluster, c.host)
 	return err
+}
+
+// Dial connects to the keys of one member, as root if auth is enabled.
+func (r *Runner) Dial(ctx context.Context, via *members.Connector, cluster *unstructured.Unstructured, host string) (etcd.KeySpace, error) {
+	config, err := via.TLS(ctx, cluster)
+	if err != nil {
+		return nil, err
+	}
+	target, err := via.AsRoot(ctx, cluster, members.MemberTarget(host, config))
+	if err != nil {
+		return nil, err
+	}
+	return r.DialKeySpace(target)
 }
 
 // quota returns the lowest quota of the cluster and its members: a raised one counts only once it is rolled out.

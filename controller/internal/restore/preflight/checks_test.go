@@ -83,7 +83,7 @@ func TestCheckDefaultClass(t *testing.T) {
 		}
 	}
 	check := func(cluster *etcdv1alpha2.EtcdCluster, existing ...client.Object) error {
-		return checksOf(existing...).CheckDefaultClass(t.Context(), cluster, false)
+		return checksOf(existing...).CheckStorageClass(t.Context(), cluster, false)
 	}
 	none, claim := ofClass(""), memberClaim("previous", "a")
 	none.Spec.Storage.StorageClassName = nil
@@ -91,7 +91,7 @@ func TestCheckDefaultClass(t *testing.T) {
 	require.NoError(t, check(none, claim, class("true")))
 	require.NoError(t, check(none, claim, class("false"), volumeOf("", "v", corev1.VolumeAvailable, "")))
 	require.NoError(t, check(none, class("false")), "no claim has a class")
-	require.NoError(t, check(ofClass("previous"), claim), "a named class is checked separately")
+	require.ErrorContains(t, check(ofClass("previous"), claim, class("true")), "recreate the class", "a named class has no default")
 
 	local := class("true")
 	local.Provisioner = NoProvisioner

@@ -43,7 +43,7 @@ func (l Limits) Refusal(added, removed, remaining Objects) string {
 func (l Limits) podProblem(pod *corev1.Pod) string {
 	problem := l.outOfRange(pod)
 	for i := range l.Quotas {
-		problem = cmp.Or(problem, missingResource(&l.Quotas[i], []corev1.Pod{*pod}))
+		problem = cmp.Or(problem, missingResource(&l.Quotas[i], pod))
 	}
 	return problem
 }

@@ -14,9 +14,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 )
 
-// defaultReplicas is the operator's default of spec.replicas.
-const defaultReplicas = 3
-
 const (
 	restoreContainer = etcdoperator.RestoreContainer
 	memberCount      = "count/etcdmembers.etcd-operator.cozystack.io"

@@ -9,13 +9,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
 // +kubebuilder:rbac:groups="",resources=nodes,verbs=list
@@ -23,7 +23,7 @@ import (
 // CheckNodes refuses to replace a cluster that has quorum if not all of its new members could be scheduled.
 // A cluster without quorum is not checked: any member that starts is an improvement.
 func (c *Checks) CheckNodes(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, readyMembers int64) error {
-	replicas := int(ptr.Deref(cluster.Spec.Replicas, defaultReplicas))
+	replicas := specdiff.Replicas(cluster.Spec)
 	if int(readyMembers) <= replicas/2 {
 		return nil
 	}
@@ -59,15 +59,12 @@ func (c *Checks) CheckNodes(ctx context.Context, cluster *etcdv1alpha2.EtcdClust
 // modelPod returns a scheduled member's Pod, which shows what admission adds, with the cluster's current placement and resources.
 // It returns nil if no member is scheduled.
 func (c *Checks) modelPod(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster) (*corev1.Pod, error) {
-	list := &corev1.PodList{}
-	if err := c.Reader.List(ctx, list, inCluster(cluster.Namespace, cluster.Name)...); err != nil {
-		return nil, fmt.Errorf("list member Pods: %w", err)
-	}
-	i := slices.IndexFunc(list.Items, func(p corev1.Pod) bool { return ownedByMember(&p, cluster.Name) && p.Spec.NodeName != "" })
+	running, err := c.memberPods(ctx, cluster.Namespace, cluster.Name)
+	i := slices.IndexFunc(running, func(p corev1.Pod) bool { return p.Spec.NodeName != "" })
 	if i < 0 {
-		return nil, nil
+		return nil, err
 	}
-	pod := &list.Items[i]
+	pod := &running[i]
 	pod.Spec.Affinity, pod.Spec.TopologySpreadConstraints = cluster.Spec.Affinity, cluster.Spec.TopologySpreadConstraints
 	pod.Spec.Containers = []corev1.Container{{Resources: cluster.Spec.Resources}}
 	return pod, nil
@@ -76,15 +73,12 @@ func (c *Checks) modelPod(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster
 // CheckPodsCanTerminate looks for member Pods that would outlive the deletion, as those on a dead node do until a user intervenes.
 // The recreation would have to wait for them, while the other members could have kept serving.
 func (c *Checks) CheckPodsCanTerminate(ctx context.Context, namespace, cluster string, now time.Time) error {
-	list := &corev1.PodList{}
-	if err := c.Reader.List(ctx, list, inCluster(namespace, cluster)...); err != nil {
-		return fmt.Errorf("list member Pods: %w", err)
+	running, err := c.memberPods(ctx, namespace, cluster)
+	if err != nil {
+		return err
 	}
-	for i := range list.Items {
-		pod := &list.Items[i]
-		if !ownedByMember(pod, cluster) {
-			continue
-		}
+	for i := range running {
+		pod := &running[i]
 		why, err := pods.StuckTerminating(ctx, c.Reader, pod, now)
 		if err != nil {
 			return err
@@ -96,4 +90,12 @@ func (c *Checks) CheckPodsCanTerminate(ctx context.Context, namespace, cluster s
 		}
 	}
 	return nil
+}
+
+func (c *Checks) memberPods(ctx context.Context, namespace, cluster string) ([]corev1.Pod, error) {
+	list := &corev1.PodList{}
+	if err := c.Reader.List(ctx, list, inCluster(namespace, cluster)...); err != nil {
+		return nil, fmt.Errorf("list member Pods: %w", err)
+	}
+	return slices.DeleteFunc(list.Items, func(p corev1.Pod) bool { return !ownedByMember(&p, cluster) }), nil
 }

@@ -20,24 +20,22 @@ var requiredResources = []corev1.ResourceName{
 }
 
 // missingResource finds a container that does not specify a resource that the quota covers.
-func missingResource(q *corev1.ResourceQuota, pods []corev1.Pod) string {
-	for i := range pods {
-		if !covers(q, &pods[i]) {
-			continue
-		}
-		for _, c := range containers(&pods[i]) {
-			for _, name := range requiredResources {
-				_, limited := q.Status.Hard[name]
-				if _, specified := charges(c.Resources.Requests, c.Resources.Limits)[name]; !limited || specified {
-					continue
-				}
-				field, short := "defaultRequest", strings.TrimPrefix(string(name), "requests.")
-				if rest, isLimit := strings.CutPrefix(string(name), "limits."); isLimit {
-					field, short = "default", rest
-				}
-				return fmt.Sprintf("ResourceQuota %q covers %s, so every container must specify it, but %s does not: "+
-					"add a LimitRange for containers with %s.%s to the namespace", q.Name, name, describe(c), field, short)
+func missingResource(q *corev1.ResourceQuota, pod *corev1.Pod) string {
+	if !covers(q, pod) {
+		return ""
+	}
+	for _, c := range containers(pod) {
+		for _, name := range requiredResources {
+			_, limited := q.Status.Hard[name]
+			if _, specified := charges(c.Resources.Requests, c.Resources.Limits)[name]; !limited || specified {
+				continue
 			}
+			field, short := "defaultRequest", strings.TrimPrefix(string(name), "requests.")
+			if rest, isLimit := strings.CutPrefix(string(name), "limits."); isLimit {
+				field, short = "default", rest
+			}
+			return fmt.Sprintf("ResourceQuota %q covers %s, so every container must specify it, but %s does not: "+
+				"add a LimitRange for containers with %s.%s to the namespace", q.Name, name, describe(c), field, short)
 		}
 	}
 	return ""

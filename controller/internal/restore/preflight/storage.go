@@ -14,6 +14,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
@@ -22,11 +23,13 @@ import (
 // CheckStorageClass checks that the class of new claims exists, or else a manually created volume of that class. retain is true if
 // the volumes of the running members will be retained.
 func (c *Checks) CheckStorageClass(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, retain bool) error {
-	storage := cluster.Spec.Storage
-	if storage.StorageClassName == nil || storage.Medium != "" {
+	switch storage := cluster.Spec.Storage; {
+	case storage.Medium != "":
 		return nil
+	case storage.StorageClassName != nil:
+		return c.checkClass(ctx, cluster, *storage.StorageClassName, retain)
 	}
-	return c.checkClass(ctx, cluster, *storage.StorageClassName, retain)
+	return c.checkDefaultClass(ctx, cluster, retain)
 }
 
 func (c *Checks) checkClass(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, name string, retain bool) error {
@@ -67,12 +70,9 @@ func (c *Checks) checkStaticVolumes(ctx context.Context, cluster *etcdv1alpha2.E
 	if err := c.Reader.List(ctx, volumes); err != nil {
 		return fmt.Errorf("list PersistentVolumes: %w", err)
 	}
-	wanted, available := etcdv1alpha2.DefaultReplicas, 0
-	switch {
-	case len(claims) == 0: // no data can be lost, and one member is enough to serve
+	wanted, available := specdiff.Replicas(cluster.Spec), 0
+	if len(claims) == 0 { // no data can be lost, and one member is enough to serve
 		wanted = 1
-	case cluster.Spec.Replicas != nil:
-		wanted = int(*cluster.Spec.Replicas)
 	}
 	for i := range volumes.Items {
 		v := &volumes.Items[i]
@@ -104,12 +104,9 @@ func (c *Checks) freeVolume(ctx context.Context, class string) (bool, error) {
 // defaultClassKeys are the annotations that make a StorageClass the default one.
 var defaultClassKeys = []string{"storageclass.kubernetes.io/is-default-class", "storageclass.beta.kubernetes.io/is-default-class"}
 
-// CheckDefaultClass checks that claims without a class still get one. The default class of the running members' claims may no longer
+// checkDefaultClass checks that claims without a class still get one. The default class of the running members' claims may no longer
 // be the default. If those claims have no class either, volumes are provided in another way.
-func (c *Checks) CheckDefaultClass(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, retain bool) error {
-	if cluster.Spec.Storage.StorageClassName != nil || cluster.Spec.Storage.Medium != "" {
-		return nil
-	}
+func (c *Checks) checkDefaultClass(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, retain bool) error {
 	claims, err := c.memberClaims(ctx, cluster)
 	previous := classOf(claims)
 	if previous == "" || err != nil {
@@ -166,8 +163,5 @@ func (c *Checks) memberClaims(ctx context.Context, cluster *etcdv1alpha2.EtcdClu
 	if err := c.Reader.List(ctx, list, inCluster(cluster.Namespace, cluster.Name)...); err != nil {
 		return nil, fmt.Errorf("list PersistentVolumeClaims: %w", err)
 	}
-	return slices.DeleteFunc(list.Items, func(c corev1.PersistentVolumeClaim) bool {
-		owner := metav1.GetControllerOf(&c)
-		return owner == nil || owner.Kind != "EtcdMember"
-	}), nil
+	return slices.DeleteFunc(list.Items, func(c corev1.PersistentVolumeClaim) bool { return !ownedByMember(&c, cluster.Name) }), nil
 }

@@ -39,11 +39,11 @@ func (c *Cleaner) Sweep(ctx context.Context) error {
 		inProgress, err := c.inProgress(ctx, cp)
 		switch {
 		case err != nil:
-		case inProgress:
-			err = c.refreshCredentials(ctx, cp)
-		default:
+		case !inProgress:
 			err = c.cleanUp(ctx, cp)
 			left += len(cp.StagedSnapshots())
+		case len(cp.StagedSnapshots()) > 0:
+			err = c.SaveCredentials(ctx, cp) // the tenant may have rotated them
 		}
 		if err != nil {
 			failures = append(failures, fmt.Errorf("checkpoint %s: %w", checkpoint.Name(cp.Job.UID), err))
@@ -61,14 +61,6 @@ func (c *Cleaner) inProgress(ctx context.Context, cp *checkpoint.Checkpoint) (bo
 		return false, nil
 	}
 	return job.UID == cp.Job.UID && !c.Finished(job), err
-}
-
-// refreshCredentials follows a rotation of the tenant's credentials while staged snapshots exist.
-func (c *Cleaner) refreshCredentials(ctx context.Context, cp *checkpoint.Checkpoint) error {
-	if len(cp.StagedSnapshots()) == 0 {
-		return nil
-	}
-	return c.SaveCredentials(ctx, cp)
 }
 
 // cleanUp deletes the staged snapshots of a finished restore, except one that a cluster may still start from. It then deletes the

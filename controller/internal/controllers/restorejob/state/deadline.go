@@ -1,8 +1,6 @@
 package state
 
-import (
-	"time"
-)
+import "time"
 
 const (
 	// DefaultTimeout applies to the whole restore.
@@ -39,20 +37,14 @@ func (s Observed) Deadline() time.Time {
 		deadline = s.Checkpoint.RollbackAt.Add(timeout)
 	}
 	var begun []time.Time
-	if s.Checkpoint != nil && s.Checkpoint.DeleteIntended {
-		begun = append(begun, s.Checkpoint.DeleteAt)
-		if s.Checkpoint.GraceUntil.After(deadline) {
-			deadline = s.Checkpoint.GraceUntil
+	if cp := s.Checkpoint; cp != nil && (cp.DeleteIntended || cp.WriteIntended) {
+		begun = append(begun, cp.DeleteAt, cp.WriteAt) // one of them is zero
+		if cp.GraceUntil.After(deadline) {
+			deadline = cp.GraceUntil
 		}
 	}
 	if s.Ours() {
 		begun = append(begun, s.Cluster.CreatedAt)
-	}
-	if s.Checkpoint != nil && s.Checkpoint.WriteIntended {
-		begun = append(begun, s.Checkpoint.WriteAt)
-		if s.Checkpoint.GraceUntil.After(deadline) {
-			deadline = s.Checkpoint.GraceUntil
-		}
 	}
 	for _, at := range begun {
 		if at.After(s.Now.Add(MaxClockSkew)) {

@@ -150,8 +150,7 @@ type Checkpoint struct {
 	StoppedFor      time.Duration // how long they were kept from starting; 0 until they may
 	DowntimeSeconds int64         // 0 until they serve again
 
-	Outcome   *Outcome
-	DecidedAt time.Time // when the outcome was recorded
+	Outcome *Outcome
 	// Superseded names the checkpoint of an earlier restore that this one's success has made obsolete.
 	Superseded string
 	// UninstallNote says what is left after an uninstall timed out.
@@ -169,17 +168,7 @@ func (f *Checkpoint) WarningsNote() string {
 }
 
 // Outcome is how the restore ends.
-type Outcome struct {
-	Succeeded       bool
-	Resume          bool // the HelmRelease
-	Keep            bool // the checkpoint
-	Reason, Message string
-}
-
-// ClusterRecreated reports whether the restore ends with a cluster whose revisions its clients have not followed.
-func (o *Outcome) ClusterRecreated() bool {
-	return o.Succeeded || o.Reason == backupsv1alpha1.ReasonRolledBack
-}
+type Outcome = checkpoint.Outcome
 
 // Gates are the conditions that must hold before the deletion.
 type Gates struct{ Verified, Staged, SafetyCopied, Fenced bool }
