@@ -174,11 +174,11 @@ func TestWaitingTimeSurvivesAControllerRestart(t *testing.T) {
 			cp, err = checkpoints.Get(t.Context(), job.UID)
 			require.NoError(t, err)
 			w := &reconcileContext{Tools: &r.Tools, Job: job, Checkpoint: cp}
-			require.NoError(t, w.observeCheckpoint(t.Context()))
+			w.observeCheckpoint()
 			require.Equal(t, total, w.State.Checkpoint.Waited)
 			require.Contains(t, r.backgroundNote(w, decision{Reason: backupsv1alpha1.ReasonProving}), "does not count against the deadline")
 			require.NoError(t, w.recordWait(t.Context()))
-			require.NoError(t, w.observeCheckpoint(t.Context()))
+			w.observeCheckpoint()
 			require.Equal(t, total, w.State.Checkpoint.Waited, "it is not counted twice")
 			require.Zero(t, w.State.Checkpoint.UnsavedWait)
 			r.Background.Stop(job.UID)

@@ -72,6 +72,7 @@ type fixture struct {
 	failWrite    func(verb string, o client.Object) error
 	mu           sync.Mutex
 	writes       []string
+	readKinds    []string // of the controller's uncached reads
 	memberStatus func(member string, s etcd.Status) (etcd.Status, error)
 	// refuseRead, if set, can fail a client's read.
 	refuseRead func(as etcd.Target) error
@@ -131,12 +132,12 @@ func (f *fixture) await(done func() bool) {
 }
 
 func (f *fixture) reconciler() *Reconciler {
-	c := f.interceptedClient()
+	c, r := f.interceptedClient(), countingReader{f}
 	return &Reconciler{Tools: Tools{
-		Client: c, Reader: f.admin, Checkpoints: &checkpoint.Store{Client: c, Reader: f.admin, Namespace: controllerNamespace}, Sources: f,
+		Client: c, Reader: r, Checkpoints: &checkpoint.Store{Client: c, Reader: r, Namespace: controllerNamespace}, Sources: f,
 		Dialer: f, Events: f.events,
 		Artifacts: f, ChangeLogs: f.changeLogs, Background: f.background, KeySync: f.keySync, MissingFence: f.missingFence,
-		Locks:         &lock.Store{Client: c, Leases: f.admin, Live: f.admin, Now: time.Now},
+		Locks:         &lock.Store{Client: c, Leases: r, Live: r, Now: time.Now},
 		TLS:           func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil },
 		Now:           func() time.Time { return time.Now().Add(f.clockOffset) },
 		RestoreMinors: func(context.Context) ([]string, error) { return []string{"3.6"}, nil },

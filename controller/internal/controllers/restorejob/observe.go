@@ -29,6 +29,7 @@ import (
 )
 
 // observe reads the current state. Only strategies and BackupClasses come from the cache: a deletion must not rest on stale data.
+// Each part skips its requests while no rule depends on them.
 func (t *Tools) observe(ctx context.Context, job *backupsv1alpha1.RestoreJob) (*reconcileContext, error) {
 	now := t.Now()
 	rc := &reconcileContext{
@@ -38,7 +39,8 @@ func (t *Tools) observe(ctx context.Context, job *backupsv1alpha1.RestoreJob) (*
 	if rc.Checkpoint, err = t.Checkpoints.Get(ctx, job.UID); err != nil {
 		return nil, err
 	}
-	if rc.Checkpoint == nil && rc.State.StatusCleared() {
+	rc.observeCheckpoint()
+	if rc.State.StatusCleared() {
 		return rc, nil
 	}
 	if err := rc.observeNamespace(ctx); err != nil {
@@ -53,19 +55,15 @@ func (t *Tools) observe(ctx context.Context, job *backupsv1alpha1.RestoreJob) (*
 		return rc, nil
 	}
 	for _, observe := range []func(context.Context) error{
-		rc.observeCluster, rc.observeRelease, rc.observeSpec, rc.observeCheckpoint, rc.observeLeftovers, rc.observeMembers,
-		rc.observeReport, rc.observeAPIServers,
-		rc.observeLock, rc.observeScope,
+		rc.observeCluster, rc.observeRelease, rc.observeSpec, rc.observeLeftovers, rc.observeMembers, rc.observeReport,
+		rc.observeAPIServers, rc.observeLock, rc.observeSuperseded, rc.observeScope, rc.observeFence, rc.observeSnapshots,
+		rc.observeControlPlanes,
 	} {
 		if err := observe(ctx); err != nil {
 			return nil, err
 		}
 	}
-	if err := rc.observeSnapshots(ctx); err != nil {
-		return nil, err
-	}
-	rc.observeFence(ctx)
-	return rc, rc.observeControlPlanes(ctx)
+	return rc, nil
 }
 
 // observePartial reads only the job's checkpoint and lock. It is the fallback when observe fails, and is enough to end a restore that has
@@ -100,7 +98,8 @@ func (rc *reconcileContext) observeCheckpointAndLock(ctx context.Context) (err e
 	if rc.Checkpoint.Safety != nil {
 		safetyFromCheckpoint(&rc.State.Safety, rc.Checkpoint.Safety)
 	}
-	return rc.observeCheckpoint(ctx)
+	rc.observeCheckpoint()
+	return nil
 }
 
 func observeJob(job *backupsv1alpha1.RestoreJob) state.Job {
@@ -140,6 +139,9 @@ func hasCozystackFinalizer(o client.Object) bool {
 }
 
 func (rc *reconcileContext) observeNamespace(ctx context.Context) error {
+	if state.Terminal(rc.State) {
+		return nil
+	}
 	ns := apis.Metadata(corev1.SchemeGroupVersion.WithKind("Namespace"))
 	if err := rc.Reader.Get(ctx, types.NamespacedName{Name: rc.Job.Namespace}, ns); err != nil {
 		return fmt.Errorf("read the namespace: %w", err)
@@ -148,10 +150,10 @@ func (rc *reconcileContext) observeNamespace(ctx context.Context) error {
 	return nil
 }
 
-func (rc *reconcileContext) observeCheckpoint(ctx context.Context) error {
+func (rc *reconcileContext) observeCheckpoint() {
 	cp := rc.Checkpoint
 	if cp == nil {
-		return nil
+		return
 	}
 	f := &state.Checkpoint{
 		Timeout: seconds(cp.TimeoutSeconds), SHA256: cp.SHA256, Revision: cp.BootstrapRevision(), Backup: rc.Job.Spec.BackupRef.Name,
@@ -188,12 +190,17 @@ func (rc *reconcileContext) observeCheckpoint(ctx context.Context) error {
 	if c := meta.FindStatusCondition(rc.Job.Status.Conditions, backupsv1alpha1.ConditionCaptured); c != nil && c.Message == rc.captured() {
 		rc.State.Job.CapturedDigest = f.SHA256
 	}
-	if cp.Outcome == nil || !cp.Outcome.Succeeded || cp.DryRun || !state.Terminal(rc.State) {
+}
+
+// observeSuperseded looks for the checkpoint of an earlier restore, once this one has succeeded and released the lock.
+func (rc *reconcileContext) observeSuperseded(ctx context.Context) error {
+	cp := rc.Checkpoint
+	if cp == nil || !state.Terminal(rc.State) || !cp.Outcome.Succeeded || cp.DryRun || rc.State.Lock.Mine {
 		return nil
 	}
 	older, err := rc.Checkpoints.FindSuperseded(ctx, cp)
 	if older != nil {
-		f.Superseded = checkpoint.Name(older.Job.UID)
+		rc.State.Checkpoint.Superseded = checkpoint.Name(older.Job.UID)
 	}
 	return err
 }
@@ -206,7 +213,8 @@ func (rc *reconcileContext) observeSnapshots(ctx context.Context) error {
 	}
 	rc.State.Working = rc.Background.Running(rc.Job.UID)
 	rc.State.Gates.Verified, rc.State.Gates.Staged = cp.Verified != nil, cp.Staged.Stored() || cp.Live()
-	for _, observe := range []func(context.Context) error{rc.observeRecovery, rc.observeSafety, rc.observeVolumes} {
+	rc.State.Recovery.Unresolved = state.Reversible(rc.State) && cp.HasRecoveryTarget() && cp.Source.Log == nil
+	for _, observe := range []func(context.Context) error{rc.observeQuorum, rc.observeRecovery, rc.observeSafety, rc.observeVolumes} {
 		if err := observe(ctx); err != nil {
 			return err
 		}

@@ -12,13 +12,17 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
-// observeRelease reads the HelmRelease that the cluster belongs to.
+// observeRelease reads the HelmRelease that the cluster belongs to. After the end, only a job that lost its checkpoint may still hold it.
 func (rc *reconcileContext) observeRelease(ctx context.Context) error {
+	if rc.Checkpoint != nil && state.Terminal(rc.State) {
+		return nil
+	}
 	name, elsewhere := rc.releaseName()
 	if elsewhere != "" {
 		if held, err := rc.suspendedElsewhere(ctx, elsewhere); err != nil || !held {

@@ -30,9 +30,6 @@ type safetyObjects struct {
 func (rc *reconcileContext) observeSafety(ctx context.Context) error {
 	cp, f := rc.Checkpoint, &rc.State.Safety
 	f.Off = cp.SkipSafetySnapshot
-	if err := rc.observeQuorum(ctx); err != nil {
-		return err
-	}
 	if s := cp.Safety; s != nil {
 		safetyFromCheckpoint(f, s)
 		f.Staged = f.Staged || (cp.Live() && f.Verified) // a live restore is undone by another live restore
@@ -78,9 +75,12 @@ func revalidateSafety(f *state.Safety, s *checkpoint.SafetySnapshot, now state.O
 	}
 }
 
-// observeQuorum counts the voters of the live cluster, as long as a safety snapshot may be needed or the recovery target is unresolved.
+// observeQuorum counts the voters of the live cluster while the recovery target is unresolved, and from the staging until a safety
+// snapshot is planned.
 func (rc *reconcileContext) observeQuorum(ctx context.Context) error {
-	needed := rc.State.Recovery.Unresolved || (!rc.Checkpoint.SkipSafetySnapshot && !rc.Checkpoint.Safety.Wanted())
+	cp, gates := rc.Checkpoint, rc.State.Gates
+	reached := cp.Safety != nil || (gates.Verified && gates.Staged)
+	needed := rc.State.Recovery.Unresolved || (reached && !cp.SkipSafetySnapshot && !cp.Safety.Wanted())
 	if !needed || rc.Cluster == nil || !state.Reversible(rc.State) {
 		rc.State.Quorum = quorum.Count(nil)
 		return nil

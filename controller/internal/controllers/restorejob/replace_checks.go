@@ -43,8 +43,8 @@ func (rc *reconcileContext) checkReplace(ctx context.Context) (*observed.Problem
 	if problem, err := checkFit(rc.Checkpoint, minors); problem != nil || err != nil {
 		return problem, err
 	}
-	// This check takes 16 requests and lists all Nodes, so it runs only before the staging, and from the fence to the intent to delete.
-	if rc.Checkpoint.Staged == nil || rc.State.Lock.Fenced {
+	// This check takes 16 requests and lists all Nodes, so it runs only before the staging, and just before the intent to delete.
+	if rc.Checkpoint.Staged == nil || rc.State.Gates.Fenced {
 		if problem, err := rc.checkMembersCanStart(ctx); problem != nil || err != nil {
 			return problem, err
 		}

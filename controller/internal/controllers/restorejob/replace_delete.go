@@ -251,7 +251,9 @@ func (rc *reconcileContext) writtenSince(ctx context.Context, member etcd.Target
 
 // observeLeftovers lists the remaining objects of the previous cluster, between its deletion and the recreation.
 func (rc *reconcileContext) observeLeftovers(ctx context.Context) error {
-	if rc.State.Checkpoint == nil || !rc.State.Checkpoint.DeleteIntended || rc.State.Ours() {
+	s := rc.State
+	deleteIsNext := s.OtherClusterExists() && !s.Cluster.Deleting && !state.Decided(s)
+	if s.Checkpoint == nil || !s.Checkpoint.DeleteIntended || s.Ours() || deleteIsNext || state.Terminal(s) {
 		return nil
 	}
 	left, err := cozystack.Leftovers(ctx, rc.Reader, client.ObjectKey{Namespace: rc.Job.Namespace, Name: rc.application()})

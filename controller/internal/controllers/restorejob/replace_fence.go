@@ -106,17 +106,17 @@ func fencedSource(s location.Source, key string) string {
 }
 
 // observeFence probes the fence until the intent to delete. With --allow-missing-fence it probes until the end, for the status.
-func (rc *reconcileContext) observeFence(ctx context.Context) {
+func (rc *reconcileContext) observeFence(ctx context.Context) error {
 	s := &rc.State
-	s.Gates.Fenced = false
 	if s.Checkpoint == nil || state.Decided(*s) || !s.Lock.Fenced || (s.Checkpoint.DeleteIntended && !rc.MissingFence) {
-		return
+		return nil
 	}
 	works, err := rc.probeFence(ctx)
 	if err != nil {
 		s.Lock.FenceError = err.Error()
 	}
 	s.Gates.Fenced = works || (rc.MissingFence && state.Reversible(*s) && s.Now.Sub(s.Lock.FencedAt) >= fenceGrace)
+	return nil //nolint:nilerr // a failed probe is part of the state
 }
 
 // probeFence creates an empty cluster in a dry run, and reports whether the fence refuses it. Admission runs before the check for an

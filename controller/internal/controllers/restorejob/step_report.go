@@ -54,7 +54,7 @@ func (rc *reconcileContext) observeReport(ctx context.Context) error {
 		return nil
 	}
 	rc.State.Reported = cp.ReportError != ""
-	if rc.State.Reported || (rc.State.Job.Reported && !state.Reversible(rc.State) && !restartsAPIServers(rc.State)) {
+	if rc.State.Reported || (rc.State.Job.Reported && !state.Reversible(rc.State) && cp.APIServerRestart == nil) {
 		return nil
 	}
 	cm := apis.Metadata(corev1.SchemeGroupVersion.WithKind("ConfigMap"))

@@ -52,14 +52,10 @@ var resolveRules = []rule{
 // observeRecovery reads the state of the change log until the target is resolved.
 func (rc *reconcileContext) observeRecovery(ctx context.Context) (err error) {
 	cp := rc.Checkpoint
-	if !state.Reversible(rc.State) || !cp.HasRecoveryTarget() || cp.Source.Log != nil {
+	if !rc.State.Recovery.Unresolved {
 		return nil
 	}
-	rc.State.Recovery.Unresolved = true
 	if rc.ChangeLog, _, err = logstate.Get(ctx, rc.Reader, rc.Checkpoints.Namespace, rc.Job.Namespace, cp.Application); err != nil {
-		return err
-	}
-	if err := rc.observeQuorum(ctx); err != nil {
 		return err
 	}
 	open, assigned := rc.ChangeLog.Logs.Open, rc.ChangeLog.Assignment
