@@ -79,6 +79,11 @@ linters:
           allow: [github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/]
           deny:
             - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers, desc: only cmd/etcd-controller imports controllers}
+        restore-methods:
+          files: ["**/controllers/restorejob/replace/**", "**/controllers/restorejob/live/**"]
+          deny:
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace, desc: what both methods need is in steps}
+            - {pkg: github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/live, desc: what both methods need is in steps}
         layer-opsrequest:
           list-mode: lax
           files: ["**/controller/internal/controllers/opsrequest/**", "!$test"]

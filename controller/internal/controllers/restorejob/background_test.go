@@ -3,7 +3,6 @@ package restorejob
 import (
 	"context"
 	"errors"
-	"iter"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -19,7 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
@@ -89,7 +88,7 @@ func TestRolloutsOfTheControllerDoNotCountAgainstARestore(t *testing.T) {
 	for n := 1; n <= 3; n++ {
 		job := in.run("r", func(j *backupsv1alpha1.RestoreJob) bool { return len(opener.started) == n || Finished(j) })
 		in.background.Stop(job.UID)
-		require.NoError(t, in.reconciler().recordShutdown(stopped))
+		require.NoError(t, in.reconciler().RecordShutdown(stopped))
 		in.background = NewBackground()
 	}
 	require.Len(t, opener.started, 3)
@@ -173,36 +172,17 @@ func TestWaitingTimeSurvivesAControllerRestart(t *testing.T) {
 			time.Sleep(2 * time.Hour)
 			cp, err = checkpoints.Get(t.Context(), job.UID)
 			require.NoError(t, err)
-			w := &reconcileContext{Tools: &r.Tools, Job: job, Checkpoint: cp}
-			w.observeCheckpoint()
+			w := &steps.Context{Tools: &r.Tools, Job: job, Checkpoint: cp}
+			observeCheckpoint(w)
 			require.Equal(t, total, w.State.Checkpoint.Waited)
-			require.Contains(t, r.backgroundNote(w, decision{Reason: backupsv1alpha1.ReasonProving}), "does not count against the deadline")
-			require.NoError(t, w.recordWait(t.Context()))
-			w.observeCheckpoint()
+			require.Contains(t, r.backgroundNote(w, steps.Decision{Reason: backupsv1alpha1.ReasonProving}),
+				"does not count against the deadline")
+			require.NoError(t, steps.RecordWaitRules[0].Then(w.State).Action.Do(w, t.Context()))
+			observeCheckpoint(w)
 			require.Equal(t, total, w.State.Checkpoint.Waited, "it is not counted twice")
 			require.Zero(t, w.State.Checkpoint.UnsavedWait)
 			r.Background.Stop(job.UID)
 		}
 		require.NoError(t, other.Close())
-	})
-}
-
-// hangingMember is a member that never answers a request for its keys.
-type hangingMember struct{ etcd.Keys }
-
-func (hangingMember) List(ctx context.Context) iter.Seq2[[]byte, error] {
-	return func(yield func([]byte, error) bool) {
-		<-ctx.Done()
-		yield(nil, ctx.Err())
-	}
-}
-
-func TestHangingKeyListingDoesNotBlockOtherRestores(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := &keyListing{Keys: hangingMember{}}
-		for range l.All(t.Context()) {
-			t.Error("there are no keys")
-		}
-		require.Contains(t, l.Live.Error, "ended early")
 	})
 }

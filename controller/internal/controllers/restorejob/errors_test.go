@@ -16,6 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -23,28 +24,30 @@ import (
 func TestDecideOnError(t *testing.T) {
 	lost := errors.New("no route")
 	terminal := fault.Terminalf(backupsv1alpha1.ReasonRecreateRefused, "invalid")
-	record := statemachine.Action[*reconcileContext]{Name: actionRecordOutcome}
-	resume, keep := detail{Outcome: state.Outcome{Resume: true}}, detail{Outcome: state.Outcome{KeepCheckpoint: true}}
+	record := statemachine.Action[*steps.Context]{Name: actionRecordOutcome}
+	resume, keep := steps.Detail{Outcome: state.Outcome{Resume: true}}, steps.Detail{Outcome: state.Outcome{KeepCheckpoint: true}}
 	late := func(s *state.Observed) { s.Now = now.Add(2 * time.Hour) }
 	for _, c := range []struct {
 		name     string
 		observed state.Observed
 		failure  error
 		ends     bool
-		want     decision
+		want     steps.Decision
 	}{
-		{"a transient error is retried", captured(), lost, false, decision{}},
-		{"a conflict is not a failure", with(captured(), late), fault.Conflictf("", "changed"), false, decision{}},
-		{"actions after the outcome are retried forever", with(withOutcome(goodOutcome), late), terminal, false, decision{}},
-		{"a started write continues until the deadline", writing(), terminal, false, decision{}},
-		{"nothing to undo", started(), terminal, true, decision{Verb: statemachine.Fail}},
-		{"undone", captured(), terminal, true, decision{Verb: statemachine.Persist, Action: record, Detail: resume}},
-		{"undone at the deadline", with(captured(), late), lost, true, decision{Verb: statemachine.Persist, Action: record, Detail: resume}},
-		{"deleted and not recreated", clusterGone(), terminal, true, decision{Verb: statemachine.Persist, Action: record, Detail: keep}},
-		{"recreated", healthyCluster(), terminal, true, decision{Verb: statemachine.Persist, Action: record, Detail: resume}},
+		{"a transient error is retried", captured(), lost, false, steps.Decision{}},
+		{"a conflict is not a failure", with(captured(), late), fault.Conflictf("", "changed"), false, steps.Decision{}},
+		{"actions after the outcome are retried forever", with(withOutcome(goodOutcome), late), terminal, false, steps.Decision{}},
+		{"a started write continues until the deadline", writing(), terminal, false, steps.Decision{}},
+		{"nothing to undo", started(), terminal, true, steps.Decision{Verb: statemachine.Fail}},
+		{"undone", captured(), terminal, true, steps.Decision{Verb: statemachine.Persist, Action: record, Detail: resume}},
+		{"undone at the deadline", with(captured(), late), lost, true,
+			steps.Decision{Verb: statemachine.Persist, Action: record, Detail: resume}},
+		{"deleted and not recreated", clusterGone(), terminal, true,
+			steps.Decision{Verb: statemachine.Persist, Action: record, Detail: keep}},
+		{"recreated", healthyCluster(), terminal, true, steps.Decision{Verb: statemachine.Persist, Action: record, Detail: resume}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			got, ends := decideOnError(c.observed, decision{Rule: "Capture"}, c.failure)
+			got, ends := decideOnError(c.observed, steps.Decision{Rule: "Capture"}, c.failure)
 			require.Equal(t, c.ends, ends)
 			require.Equal(t, c.want.Verb, got.Verb)
 			require.Equal(t, c.want.Action.Name, got.Action.Name)
@@ -110,7 +113,7 @@ func TestDecideOnErrorAfterTheDeadline(t *testing.T) {
 		{"the fence before the deletion", at(with(captured(), func(s *state.Observed) { s.Lock = state.Lock{Mine: true} }), 0), "", lost, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			d := decision{Detail: detail{Retry: retryLate}}
+			d := steps.Decision{Detail: steps.Detail{Retry: steps.RetryLate}}
 			if c.rule != "" {
 				d = Decide(c.observed)
 				require.Equal(t, c.rule, d.Rule)
@@ -297,17 +300,4 @@ func TestDeadlineAndDeletionApplyWhenTheStateCannotBeRead(t *testing.T) {
 			require.Contains(t, job.Status.Message, "the conversion webhook is down")
 		})
 	}
-}
-
-// NotFound on a create means that the namespace or kind is missing, so it is retried with back-off. On a patch it means that the object is
-// gone, so the state is read again.
-func TestNotFoundOnCreateIsNotAConflict(t *testing.T) {
-	clusters := schema.GroupResource{Group: "etcd-operator.cozystack.io", Resource: "etcdclusters"}
-	gone := apierrors.NewNotFound(clusters, "etcd")
-	require.Equal(t, fault.Transient, fault.ClassOf(classifyCreateError(gone, "recreate")))
-	require.True(t, apierrors.IsNotFound(classifyCreateError(gone, "recreate")))
-	require.Equal(t, fault.Conflict, fault.ClassOf(statemachine.ClassifyAPIError(gone, backupsv1alpha1.ReasonInternalError, "patch")))
-	require.Equal(t, fault.Conflict, fault.ClassOf(classifyCreateError(apierrors.NewAlreadyExists(clusters, "etcd"), "recreate")))
-	require.Equal(t, fault.Terminal, fault.ClassOf(classifyCreateError(apierrors.NewBadRequest("no"), "recreate")))
-	require.NoError(t, classifyCreateError(nil, "recreate"))
 }

@@ -6,6 +6,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -13,7 +14,7 @@ import (
 )
 
 // emitEvents emits events and metrics for the changes in a saved status.
-func (r *Reconciler) emitEvents(before, after *backupsv1alpha1.RestoreJob, rc *reconcileContext, d decision, changed bool) {
+func (r *Reconciler) emitEvents(before, after *backupsv1alpha1.RestoreJob, rc *steps.Context, d steps.Decision, changed bool) {
 	if !changed {
 		return
 	}
@@ -29,7 +30,7 @@ func (r *Reconciler) emitEvents(before, after *backupsv1alpha1.RestoreJob, rc *r
 	switch {
 	case d.Verb != statemachine.Succeed && d.Verb != statemachine.Fail:
 	case rc.State.EndedBefore():
-		rc.warn(backupsv1alpha1.ReasonRunsOnce,
+		rc.Warn(backupsv1alpha1.ReasonRunsOnce,
 			"a RestoreJob runs once, and this one has ended: its phase was reset. To restore again, create another RestoreJob")
 	case d.Verb == statemachine.Succeed:
 		metrics.RestoreJobs.WithLabelValues(rc.Job.Namespace, metrics.Succeeded).Inc()
@@ -38,7 +39,7 @@ func (r *Reconciler) emitEvents(before, after *backupsv1alpha1.RestoreJob, rc *r
 	}
 }
 
-func (r *Reconciler) emitConditionEvent(rc *reconcileContext, now metav1.Condition, first bool) {
+func (r *Reconciler) emitConditionEvent(rc *steps.Context, now metav1.Condition, first bool) {
 	quiet := first && now.Status == metav1.ConditionFalse && !reportsInitialFalse(now)
 	if quiet || now.Type == backupsv1alpha1.ConditionReconciling || now.Type == backupsv1alpha1.ConditionStalled {
 		return

@@ -16,8 +16,10 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/fieldmanager"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 )
@@ -95,10 +97,10 @@ func (f *fixture) requireFenced(want bool) {
 	f.t.Helper()
 	require.Equal(f.t, want, f.lease().Labels[lock.LabelFence] == lock.LabelFenceValue)
 	if want {
-		require.True(f.t, refusedByFence(f.createEmpty()))
+		require.True(f.t, deniedByFence(f.createEmpty()))
 		return
 	}
-	f.await(func() bool { return !refusedByFence(f.createEmpty()) }) // the API server notices with a delay
+	f.await(func() bool { return !deniedByFence(f.createEmpty()) }) // the API server notices with a delay
 }
 
 // setOptions sets spec.options of a job that has not been reconciled yet.
@@ -270,7 +272,7 @@ func (f *fixture) setupSingleMember(job string) {
 // startsFromSafety reports whether the cluster bootstraps from the safety snapshot.
 func (f *fixture) startsFromSafety() bool {
 	u := f.cluster()
-	return u != nil && strings.Contains(clusterState(u, "").SourceKey, "p/again-")
+	return u != nil && strings.Contains(sourceKey(u), "p/again-")
 }
 
 // failSeed makes the first member fail permanently: always, or only if the cluster starts from the Backup.
@@ -285,3 +287,15 @@ func (f *fixture) clusterRecreated() bool {
 	u := f.cluster()
 	return u != nil && has(u, "spec", "bootstrap")
 }
+
+func stringField(u *unstructured.Unstructured, path ...string) string {
+	value, _, _ := unstructured.NestedString(u.Object, path...)
+	return value
+}
+
+// sourceKey returns the key of the snapshot that a cluster starts from.
+func sourceKey(u *unstructured.Unstructured) string {
+	return stringField(u, "spec", "bootstrap", "restore", "source", "s3", "key")
+}
+
+func deniedByFence(err error) bool { return cozystack.DeniedByPolicy(err, steps.FencePolicy) }

@@ -29,6 +29,7 @@ import (
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -47,8 +48,8 @@ type fixture struct {
 	events      *events.FakeRecorder
 	source      location.Source
 	// sources, if set, is used instead of source.
-	sources    Sources
-	changeLogs ChangeLogs
+	sources    steps.Sources
+	changeLogs steps.ChangeLogs
 	ops        fakeOperator
 	// storeHook, if set, can fail an operation of the object store. revisions maps each staged snapshot's key to its revision.
 	storeHook func(verb string) error

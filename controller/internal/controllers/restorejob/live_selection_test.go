@@ -13,8 +13,6 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
 
@@ -86,13 +84,4 @@ func TestOnlyTheSameSelectionCompletesAnUnfinishedPartialRestore(t *testing.T) {
 	start("r", `"onlyNamespaces":["ns"]`)
 	require.Contains(t, in.succeed().Status.Message, "all objects in namespace ns of ")
 	require.Equal(t, 1, in.keys.count(t, "later"))
-}
-
-func TestAPartialRestoreOfNodesSaysThatExistingOnesWereKept(t *testing.T) {
-	for selected, kept := range map[string]bool{"crd,nodes,hpa": true, "No": true, "csinodes": true, "crd,hpa": false} {
-		cp := &state.Checkpoint{Written: &checkpoint.WriteResult{}}
-		cp.OnlyResources = strings.Split(selected, ",")
-		message := partWrittenOutcome(cp, "").Message
-		require.Equal(t, kept, strings.Contains(message, "Existing Nodes and CSINodes were kept"), "%s: %s", selected, message)
-	}
 }

@@ -4,62 +4,61 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
-	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/live"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // observe reads the current state. Only strategies and BackupClasses come from the cache: a deletion must not rest on stale data.
 // Each part skips its requests while no rule depends on them.
-func (t *Tools) observe(ctx context.Context, job *backupsv1alpha1.RestoreJob) (*reconcileContext, error) {
-	now := t.Now()
-	rc := &reconcileContext{
-		Tools: t, Job: job, State: state.Observed{Now: now, ActiveSince: t.Background.ActiveSince(now), Job: observeJob(job)},
+func (r *Reconciler) observe(ctx context.Context, job *backupsv1alpha1.RestoreJob) (*steps.Context, error) {
+	now := r.Now()
+	rc := &steps.Context{
+		Tools: &r.Tools, Job: job, State: state.Observed{Now: now, ActiveSince: r.Background.ActiveSince(now), Job: steps.ObserveJob(job)},
 	}
 	var err error
-	if rc.Checkpoint, err = t.Checkpoints.Get(ctx, job.UID); err != nil {
+	if rc.Checkpoint, err = r.Checkpoints.Get(ctx, job.UID); err != nil {
 		return nil, err
 	}
-	rc.observeCheckpoint()
+	observeCheckpoint(rc)
 	if rc.State.StatusCleared() {
 		return rc, nil
 	}
-	if err := rc.observeNamespace(ctx); err != nil {
+	if err := observeNamespace(ctx, rc); err != nil {
 		return nil, err
 	}
 	if rc.Checkpoint == nil {
-		if err := rc.observeRequest(ctx); err != nil {
+		if err := observeRequest(ctx, rc); err != nil {
 			return nil, err
 		}
 	}
-	if rc.application() == "" {
+	if rc.Application() == "" {
 		return rc, nil
 	}
-	for _, observe := range []func(context.Context) error{
-		rc.observeCluster, rc.observeRelease, rc.observeSpec, rc.observeLeftovers, rc.observeMembers, rc.observeReport,
-		rc.observeAPIServers, rc.observeLock, rc.observeSuperseded, rc.observeScope, rc.observeFence, rc.observeSnapshots,
-		rc.observeControlPlanes,
+	for _, observe := range []steps.Action{
+		steps.ObserveCluster, observeRelease, observeSpec, replace.ObserveLeftovers, replace.ObserveMembers, steps.ObserveReport,
+		replace.ObserveAPIServers, observeLock, observeSuperseded, live.Observe, replace.ObserveFence, observeSnapshots,
+		steps.ObserveControlPlanes,
 	} {
-		if err := observe(ctx); err != nil {
+		if err := observe(ctx, rc); err != nil {
 			return nil, err
 		}
 	}
@@ -68,19 +67,20 @@ func (t *Tools) observe(ctx context.Context, job *backupsv1alpha1.RestoreJob) (*
 
 // observePartial reads only the job's checkpoint and lock. It is the fallback when observe fails, and is enough to end a restore that has
 // nothing to undo. State.Partial is false if even these cannot be read.
-func (t *Tools) observePartial(ctx context.Context, job *backupsv1alpha1.RestoreJob) *reconcileContext {
-	bare := reconcileContext{
-		Tools: t, Job: job, State: state.Observed{Now: t.Now(), Job: observeJob(job), Lock: state.Lock{Limit: t.queueLimit()}},
+func (r *Reconciler) observePartial(ctx context.Context, job *backupsv1alpha1.RestoreJob) *steps.Context {
+	bare := steps.Context{
+		Tools: &r.Tools, Job: job, State: state.Observed{Now: r.Now(), Job: steps.ObserveJob(job),
+			Lock: state.Lock{Limit: cmp.Or(r.QueueLimit, lock.DefaultQueueLimit)}},
 	}
 	rc := bare
-	if err := rc.observeCheckpointAndLock(ctx); err != nil {
+	if err := observeCheckpointAndLock(ctx, &rc); err != nil {
 		return &bare
 	}
 	rc.State.Partial = true
 	return &rc
 }
 
-func (rc *reconcileContext) observeCheckpointAndLock(ctx context.Context) (err error) {
+func observeCheckpointAndLock(ctx context.Context, rc *steps.Context) (err error) {
 	if rc.Checkpoint, err = rc.Checkpoints.Get(ctx, rc.Job.UID); err != nil {
 		return err
 	}
@@ -92,53 +92,15 @@ func (rc *reconcileContext) observeCheckpointAndLock(ctx context.Context) (err e
 	if rc.Lock, err = rc.Locks.Get(ctx, rc.Job.Namespace, rc.Checkpoint.Application); err != nil {
 		return err
 	}
-	source, f := rc.Checkpoint.Source, &rc.State.Lock
-	f.Mine = rc.Lock.Holder != nil && rc.Lock.Holder.UID == rc.Job.UID
-	f.FenceMine = rc.Lock.Fence != nil && rc.Lock.Fence.Source == fencedSource(source, artifact.PreparedKey(source.Key, string(rc.Job.UID)))
+	rc.State.Lock.Mine, rc.State.Lock.FenceMine = rc.Lock.Holder != nil && rc.Lock.Holder.UID == rc.Job.UID, replace.OwnsFence(rc)
 	if rc.Checkpoint.Safety != nil {
-		safetyFromCheckpoint(&rc.State.Safety, rc.Checkpoint.Safety)
+		steps.SafetyFromCheckpoint(&rc.State.Safety, rc.Checkpoint.Safety)
 	}
-	rc.observeCheckpoint()
+	observeCheckpoint(rc)
 	return nil
 }
 
-func observeJob(job *backupsv1alpha1.RestoreJob) state.Job {
-	f := state.Job{
-		Deleting:           !job.DeletionTimestamp.IsZero(),
-		Finalizer:          controllerutil.ContainsFinalizer(job, backupsv1alpha1.RestoreFinalizer),
-		CozystackFinalizer: hasCozystackFinalizer(job),
-		Phase:              job.Status.Phase,
-		CreatedAt:          job.CreationTimestamp.Time,
-		Deleted:            meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionDeleted) != nil,
-		Reported:           meta.IsStatusConditionTrue(job.Status.Conditions, backupsv1alpha1.ConditionReported),
-		Serving:            meta.IsStatusConditionTrue(job.Status.Conditions, backupsv1alpha1.ConditionServing),
-		RollbackShown:      meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionRolledBack) != nil,
-	}
-	f.Reconciling = meta.IsStatusConditionTrue(job.Status.Conditions, backupsv1alpha1.ConditionReconciling)
-	switch ready := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionReady); {
-	case ready == nil:
-	case f.Reconciling:
-		f.LastMessage = ready.Message
-	default:
-		f.EndReason, f.Succeeded, f.EndMessage = ready.Reason, ready.Status == metav1.ConditionTrue, ready.Message
-	}
-	if uid := job.Annotations[backupsv1alpha1.AnnotationRunAs]; uid != string(job.UID) {
-		f.CopyOf = uid
-	} else {
-		f.Ran = uid != "" && !f.Finalizer
-	}
-	if job.Status.StartedAt != nil {
-		f.StartedAt = job.Status.StartedAt.Time
-	}
-	return f
-}
-
-func hasCozystackFinalizer(o client.Object) bool {
-	return controllerutil.ContainsFinalizer(o, backupsv1alpha1.CozystackCleanupFinalizer) ||
-		controllerutil.ContainsFinalizer(o, backupsv1alpha1.CozystackVeleroCleanupFinalizer)
-}
-
-func (rc *reconcileContext) observeNamespace(ctx context.Context) error {
+func observeNamespace(ctx context.Context, rc *steps.Context) error {
 	if state.Terminal(rc.State) {
 		return nil
 	}
@@ -150,10 +112,13 @@ func (rc *reconcileContext) observeNamespace(ctx context.Context) error {
 	return nil
 }
 
-func (rc *reconcileContext) observeCheckpoint() {
+func observeCheckpoint(rc *steps.Context) {
 	cp := rc.Checkpoint
 	if cp == nil {
 		return
+	}
+	if rc.Method = replace.Method; cp.Live() {
+		rc.Method = live.Method
 	}
 	f := &state.Checkpoint{
 		Timeout: seconds(cp.TimeoutSeconds), SHA256: cp.SHA256, Revision: cp.BootstrapRevision(), Backup: rc.Job.Spec.BackupRef.Name,
@@ -173,7 +138,7 @@ func (rc *reconcileContext) observeCheckpoint() {
 	if cp.GraceUntil != nil {
 		f.GraceUntil = cp.GraceUntil.Time
 	}
-	f.FromMirror, f.Warnings, f.Target = cp.MirrorNote(), cp.Warnings(), describeTarget(cp.Source.Log)
+	f.FromMirror, f.Warnings, f.Target = cp.MirrorNote(), cp.Warnings(), steps.DescribeTarget(cp.Source.Log)
 	oldUID, oldClusterID := cp.ClusterToDelete()
 	f.OldUID, f.OldClusterID = string(oldUID), oldClusterID
 	f.UninstallNote, f.CleanupOnly = cp.UninstallLeftovers, cp.CleanupOnly
@@ -187,13 +152,14 @@ func (rc *reconcileContext) observeCheckpoint() {
 		f.StagedKey = cp.Staged.Key
 	}
 	rc.State.Checkpoint = f
-	if c := meta.FindStatusCondition(rc.Job.Status.Conditions, backupsv1alpha1.ConditionCaptured); c != nil && c.Message == rc.captured() {
+	if c := meta.FindStatusCondition(rc.Job.Status.Conditions, backupsv1alpha1.ConditionCaptured); c != nil &&
+		c.Message == capturedMessage(rc) {
 		rc.State.Job.CapturedDigest = f.SHA256
 	}
 }
 
 // observeSuperseded looks for the checkpoint of an earlier restore, once this one has succeeded and released the lock.
-func (rc *reconcileContext) observeSuperseded(ctx context.Context) error {
+func observeSuperseded(ctx context.Context, rc *steps.Context) error {
 	cp := rc.Checkpoint
 	if cp == nil || !state.Terminal(rc.State) || !cp.Outcome.Succeeded || cp.DryRun || rc.State.Lock.Mine {
 		return nil
@@ -206,7 +172,7 @@ func (rc *reconcileContext) observeSuperseded(ctx context.Context) error {
 }
 
 // observeSnapshots reads how far verification, staging and the safety snapshot are, and runs the checks that need a verified snapshot.
-func (rc *reconcileContext) observeSnapshots(ctx context.Context) error {
+func observeSnapshots(ctx context.Context, rc *steps.Context) error {
 	cp := rc.Checkpoint
 	if cp == nil {
 		return nil
@@ -214,105 +180,125 @@ func (rc *reconcileContext) observeSnapshots(ctx context.Context) error {
 	rc.State.Working = rc.Background.Running(rc.Job.UID)
 	rc.State.Gates.Verified, rc.State.Gates.Staged = cp.Verified != nil, cp.Staged.Stored() || cp.Live()
 	rc.State.Recovery.Unresolved = state.Reversible(rc.State) && cp.HasRecoveryTarget() && cp.Source.Log == nil
-	for _, observe := range []func(context.Context) error{rc.observeQuorum, rc.observeRecovery, rc.observeSafety, rc.observeVolumes} {
-		if err := observe(ctx); err != nil {
+	for _, observe := range []steps.Action{steps.ObserveQuorum, steps.ObserveRecovery, steps.ObserveSafety, replace.ObserveVolumes} {
+		if err := observe(ctx, rc); err != nil {
 			return err
 		}
 	}
 	if cp.Verified == nil || !state.Reversible(rc.State) {
 		return nil
 	}
-	if problem, err := rc.checkReview(ctx); problem != nil || err != nil {
-		rc.State.Refusal = problem
-		return err
+	problem, err := rc.CheckReview(ctx)
+	if problem == nil && err == nil {
+		problem, err = rc.Method.Check(ctx, rc)
 	}
-	if cp.Live() {
-		rc.State.Refusal = checkLive(cp)
-		return nil
-	}
-	var err error
-	rc.State.Refusal, err = rc.checkReplace(ctx)
+	rc.State.Refusal = problem
 	return err
 }
 
-func (rc *reconcileContext) observeCluster(ctx context.Context) error {
-	u, err := lineage.RunningCluster(ctx, rc.Reader, rc.Job.Namespace, rc.application())
-	if u == nil {
+// observeLock reads the application's Lease.
+func observeLock(ctx context.Context, rc *steps.Context) error {
+	application := rc.Application()
+	l, err := rc.Locks.Get(ctx, rc.Job.Namespace, application)
+	if err != nil {
 		return err
 	}
-	rc.Cluster = u
-	rc.State.Cluster = clusterState(u, rc.Job.UID)
-	if rc.Checkpoint == nil {
-		rc.observeHistory()
-	} else {
-		rc.observeFailedCluster()
-		rc.State.Cluster.RestoreListed = clusterspec.InHistory(u, rc.Checkpoint)
-		rc.State.Cluster.Captured = clusterspec.MatchesCapture(u, rc.Checkpoint.Cluster)
-		rc.State.Cluster.FieldsOwned = clusterspec.HasDesiredManagedFields(u, rc.Checkpoint)
-		rc.State.Cluster.DeadlineRaised = clusterspec.DeadlineRaised(u, rc.Checkpoint)
+	rc.Lock = l
+	f := state.Lock{Namespace: rc.Job.Namespace, Name: lock.Name(application), Fence: l.Fence != nil}
+	f.Limit = cmp.Or(rc.QueueLimit, lock.DefaultQueueLimit)
+	if l.Fence != nil {
+		f.FencedAt = l.Fence.Since
+		f.Fenced, f.FenceMine = rc.Checkpoint != nil && *l.Fence == replace.DesiredFence(rc, l.Fence), replace.OwnsFence(rc)
+	}
+	if state.Terminal(rc.State) {
+		f.Mine = l.Holder != nil && l.Holder.UID == rc.Job.UID
+		rc.State.Lock = f
+		return nil
+	}
+	verdict, err := rc.Locks.Evaluate(ctx, l, lock.RestoreClaim(rc.Job), func() ([]lock.Claim, error) {
+		return lock.RestoreClaims(ctx, rc.Reader, rc.Job.Namespace, application)
+	})
+	f.Mine, f.Ahead = verdict.Held, verdict.BlockedBy
+	rc.State.Lock = f
+	return err
+}
+
+// observeRelease reads the HelmRelease that the cluster belongs to. After the end, only a job that lost its checkpoint may still hold it.
+func observeRelease(ctx context.Context, rc *steps.Context) error {
+	if rc.Checkpoint != nil && state.Terminal(rc.State) {
+		return nil
+	}
+	name, elsewhere := releaseName(rc)
+	if elsewhere != "" {
+		if held, err := suspendedElsewhere(ctx, rc, elsewhere); err != nil || !held {
+			rc.State.Release = &observed.Release{Name: name, ForeignRelease: elsewhere}
+			return err
+		}
+	}
+	u := fluxv2.WholeRelease()
+	err := rc.Reader.Get(ctx, rc.Key(name), u)
+	recorded := rc.Checkpoint != nil && rc.Checkpoint.Release != nil
+	if gone := apierrors.IsNotFound(err) && !kindNotServed(err); gone || (kindNotServed(err) && !recorded) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("read the HelmRelease: %w", err)
+	}
+	rc.Release = &flux.Release{Object: u}
+	if rc.Release.Typed, err = flux.TypedRelease(u); err != nil {
+		return err
+	}
+	rc.State.Release = flux.Observe(rc.Release, rc.Cluster, rc.Job.UID)
+	if rc.Checkpoint != nil {
+		rc.State.Release.Busy = flux.IsBusy(rc.Release.Typed, rc.Checkpoint.Steps[checkpoint.StepSuspend].Time, rc.State.Now)
 	}
 	return nil
 }
 
-func clusterState(u *unstructured.Unstructured, job types.UID) *observed.Cluster {
-	f := &observed.Cluster{
-		UID: string(u.GetUID()), Deleting: u.GetDeletionTimestamp() != nil, Finalizers: u.GetFinalizers(),
-		CreatedAt:    u.GetCreationTimestamp().Time,
-		CreatedByJob: u.GetAnnotations()[backupsv1alpha1.AnnotationRestoredBy] == string(job),
+// releaseName returns the recorded HelmRelease, else the one in the cluster's Flux labels, else the application's name. Tenants can edit
+// the labels, so a release in another namespace is only returned as elsewhere.
+func releaseName(rc *steps.Context) (name, elsewhere string) {
+	if rc.Checkpoint != nil && rc.Checkpoint.Release != nil {
+		return rc.Checkpoint.Release.Name, ""
 	}
-	f.ClusterID = members.ClusterID(u)
-	f.SourceKey, _, _ = unstructured.NestedString(u.Object, "spec", "bootstrap", "restore", "source", "s3", "key")
-	f.Replicas, _ = clusterspec.NestedInt(u.Object, "spec", "replicas")
-	f.ReadyMembers, _ = clusterspec.NestedInt(u.Object, "status", "readyMembers")
-	if f.QuotaBytes, _ = clusterspec.NestedInt(u.Object, "spec", "options", "quotaBackendBytes"); f.QuotaBytes <= 0 {
-		f.QuotaBytes = specdiff.DefaultQuota
+	name = rc.Application()
+	if rc.Cluster == nil || rc.State.Ours() {
+		return name, ""
 	}
-	readConditions(f, u)
-	return f
+	labels := rc.Cluster.GetLabels()
+	labelled, namespace := labels[fluxv2.LabelName], labels[fluxv2.LabelNamespace]
+	switch {
+	case labelled == "":
+		return name, ""
+	case namespace != rc.Job.Namespace:
+		return name, namespace + "/" + labelled
+	}
+	return labelled, ""
 }
 
-func readConditions(f *observed.Cluster, u *unstructured.Unstructured) {
-	conditions, _, _ := unstructured.NestedSlice(u.Object, "status", "conditions")
-	for _, c := range conditions {
-		condition, ok := c.(map[string]any)
-		if !ok {
-			continue
+// suspendedElsewhere reports whether a release in another namespace installs into this one, is suspended, and would leave the restored
+// cluster alone. Such a release is never changed.
+func suspendedElsewhere(ctx context.Context, rc *steps.Context, elsewhere string) (bool, error) {
+	namespace, name, _ := strings.Cut(elsewhere, "/")
+	u := fluxv2.WholeRelease()
+	if err := rc.Reader.Get(ctx, types.NamespacedName{Namespace: namespace, Name: name}, u); err != nil {
+		if apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
+			return false, nil
 		}
-		observed, _ := clusterspec.NestedInt(condition, "observedGeneration")
-		kind, value, reason := condition["type"], condition["status"], condition["reason"]
-		if kind == etcdv1alpha2.ConditionProgressing && value == "False" && reason == etcdv1alpha2.ReasonReconciled &&
-			observed == u.GetGeneration() {
-			f.Reconciled = true
-		}
-		message, _ := condition["message"].(string)
-		switch reason {
-		case etcdv1alpha2.ReasonBootstrapFailed:
-			f.BootstrapFailed = cmp.Or(message, etcdv1alpha2.ReasonBootstrapFailed)
-		case etcdv1alpha2.ReasonClusterUnreachable:
-			f.Unreachable = status.Brief(message)
-		}
+		return false, fmt.Errorf("read HelmRelease %s: %w", elsewhere, err)
 	}
+	hr, err := flux.TypedRelease(u)
+	if err != nil {
+		return false, err
+	}
+	safe := flux.Observe(&flux.Release{Object: u, Typed: hr}, rc.Cluster, rc.Job.UID).Unsafe == ""
+	return safe && hr.Spec.Suspend && hr.Spec.TargetNamespace == rc.Job.Namespace && !flux.IsBusy(hr, time.Time{}, rc.State.Now), nil
 }
 
-// observeHistory checks whether a job of the same name has already restored the same Backup into the cluster. A dry run may be repeated.
-func (rc *reconcileContext) observeHistory() {
-	if rc.Request == nil || rc.Request.Options.DryRun || rc.Cluster.GetDeletionTimestamp() != nil {
-		return
-	}
-	asked := clusterspec.HistoryEntry{Job: rc.Job.Name, BackupUID: rc.Request.Backup.UID}
-	for _, m := range clusterspec.History(rc.Cluster) {
-		if m.Same(asked) {
-			rc.State.Request.RestoredAt = m.At.Time
-		}
-	}
+// kindNotServed reports whether the API server does not serve the kind. Discovery may be incomplete, so the object may still exist.
+func kindNotServed(err error) bool {
+	return meta.IsNoMatchError(err) || (apierrors.IsNotFound(err) &&
+		apierrors.HasStatusCause(err, metav1.CauseTypeUnexpectedServerResponse))
 }
 
-// observeFailedCluster distinguishes the cluster of a rollback from the failed one. Both have this restore's annotation.
-func (rc *reconcileContext) observeFailedCluster() {
-	f, cp := rc.State.Cluster, rc.Checkpoint
-	if cp.Rollback == nil || !f.CreatedByJob {
-		return
-	}
-	f.CreatedByJob = f.UID != string(cp.Rollback.FailedUID) && f.SourceKey == cp.BootstrapSource().Key
-	f.Failed = !f.CreatedByJob
-}
+func seconds(n int64) time.Duration { return time.Duration(n) * time.Second }

@@ -21,30 +21,21 @@ import (
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/helm"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 )
 
-// request is the resolved spec of a RestoreJob.
-type request struct {
-	Backup   *backupsv1alpha1.Backup
-	Source   location.Source
-	Revision int64
-	Version  string // of etcd; empty if the Backup does not have it
-	Options  checkpoint.Options
-	// Spec is the EtcdCluster to recreate. Older is the earlier checkpoint that it came from, if any.
-	Spec  map[string]any
-	Older *checkpoint.Checkpoint
-}
-
 // observeRequest resolves the job's spec. What is invalid becomes part of the state; only failed reads are errors.
-func (rc *reconcileContext) observeRequest(ctx context.Context) error {
+func observeRequest(ctx context.Context, rc *steps.Context) error {
 	options, problem := state.OptionsOf(rc.Job, "")
 	f := &state.Request{BackupName: rc.Job.Spec.BackupRef.Name, Timeout: seconds(options.TimeoutSeconds), Options: problem}
-	rc.Request, rc.State.Request, f.Live = &request{Options: options}, f, options.Live()
+	rc.Request, rc.State.Request, f.Live = &steps.Request{Options: options}, f, options.Live()
 	f.LacksRunAs = !options.DryRun && rc.Job.Annotations[backupsv1alpha1.AnnotationRunAs] == ""
 	if ref := rc.Job.Spec.TargetApplicationRef; ref != nil {
 		f.Target = applicationName(*ref)
@@ -57,7 +48,7 @@ func (rc *reconcileContext) observeRequest(ctx context.Context) error {
 		return nil
 	}
 	backup := &backupsv1alpha1.Backup{}
-	err = rc.Reader.Get(ctx, rc.key(f.BackupName), backup)
+	err = rc.Reader.Get(ctx, rc.Key(f.BackupName), backup)
 	if apierrors.IsNotFound(err) {
 		return nil
 	}
@@ -74,10 +65,10 @@ func (rc *reconcileContext) observeRequest(ctx context.Context) error {
 		rc.Request.Revision = revision
 	}
 	rc.Request.Version = backup.Spec.DriverMetadata[backupsv1alpha1.MetadataEtcdVersion]
-	if err := rc.observeMethod(ctx); err != nil {
+	if err := observeMethod(ctx, rc); err != nil {
 		return err
 	}
-	return rc.observeSource(ctx)
+	return observeSource(ctx, rc)
 }
 
 // retryable reports whether a Backup failed verification, but not its test restore, which a restore does not repeat.
@@ -90,7 +81,7 @@ func retryable(b *backupsv1alpha1.Backup) bool {
 }
 
 // observeMethod parses the options again, with the default method of the BackupClass.
-func (rc *reconcileContext) observeMethod(ctx context.Context) error {
+func observeMethod(ctx context.Context, rc *steps.Context) error {
 	if !rc.State.Request.Backup.Etcd {
 		return nil
 	}
@@ -104,7 +95,7 @@ func (rc *reconcileContext) observeMethod(ctx context.Context) error {
 }
 
 // observeSource resolves the location of the snapshot. A terminal error becomes part of the state.
-func (rc *reconcileContext) observeSource(ctx context.Context) error {
+func observeSource(ctx context.Context, rc *steps.Context) error {
 	if !rc.State.Request.Backup.Etcd || !rc.State.Request.Backup.Usable() {
 		return nil
 	}
@@ -125,12 +116,12 @@ func applicationName(ref corev1.TypedLocalObjectReference) string {
 }
 
 // observeSpec finds the EtcdCluster to recreate, until the checkpoint holds it.
-func (rc *reconcileContext) observeSpec(ctx context.Context) error {
+func observeSpec(ctx context.Context, rc *steps.Context) error {
 	f := rc.State.Request
 	if f == nil {
 		return nil
 	}
-	object, from, older, err := rc.findSpec(ctx)
+	object, from, older, err := findSpec(ctx, rc)
 	if object == nil {
 		return err
 	}
@@ -142,7 +133,7 @@ func (rc *reconcileContext) observeSpec(ctx context.Context) error {
 		f.Replicas = etcdv1alpha2.DefaultReplicas
 	}
 	if f.Options == nil && !rc.State.Job.Deleting && !state.Terminal(rc.State) {
-		f.Options, err = rc.checkTLSChange(ctx, object, rc.Request.Options)
+		f.Options, err = replace.CheckTLSChange(ctx, rc, object, rc.Request.Options)
 	}
 	return err
 }
@@ -150,24 +141,24 @@ func (rc *reconcileContext) observeSpec(ctx context.Context) error {
 // findSpec takes the spec from the first of: the live cluster, the checkpoint of an earlier restore that ended without a cluster, the
 // Backup, the Helm manifest, a checkpoint that is older than the Backup. A spec from the Backup gets the manifest's metadata.
 // It returns nil if there is none.
-func (rc *reconcileContext) findSpec(ctx context.Context) (map[string]any, string, *checkpoint.Checkpoint, error) {
+func findSpec(ctx context.Context, rc *steps.Context) (map[string]any, string, *checkpoint.Checkpoint, error) {
 	if rc.Cluster != nil {
 		return clusterspec.Capture(rc.Cluster), checkpoint.FromLive, nil, nil
 	}
-	older, err := rc.Checkpoints.FindWithSpec(ctx, rc.Job.Namespace, rc.application(), rc.Job.UID)
+	older, err := rc.Checkpoints.FindWithSpec(ctx, rc.Job.Namespace, rc.Application(), rc.Job.UID)
 	if err != nil {
 		return nil, "", nil, err
 	}
-	if older != nil && !rc.backupIsNewerThan(older) {
+	if older != nil && !backupIsNewerThan(rc, older) {
 		return runtime.DeepCopyJSON(older.Cluster), checkpoint.FromCheckpoint, older, nil
 	}
-	manifest, err := rc.manifestOf(ctx)
+	manifest, err := manifestOf(ctx, rc)
 	if err != nil {
 		return nil, "", nil, err
 	}
 	switch spec := clusterspec.SpecFromBackup(rc.Request.Backup); {
 	case spec != nil:
-		object := rc.buildCluster(manifest, spec)
+		object := buildCluster(rc, manifest, spec)
 		keepTLS(object, manifest)
 		if older != nil {
 			keepTLS(object, older.Cluster)
@@ -175,7 +166,7 @@ func (rc *reconcileContext) findSpec(ctx context.Context) (map[string]any, strin
 		return object, checkpoint.FromBackup, nil, nil
 	case manifest != nil:
 		manifestSpec, _ := manifest["spec"].(map[string]any)
-		return rc.buildCluster(manifest, manifestSpec), checkpoint.FromRelease, nil, nil
+		return buildCluster(rc, manifest, manifestSpec), checkpoint.FromRelease, nil, nil
 	case older != nil:
 		return runtime.DeepCopyJSON(older.Cluster), checkpoint.FromCheckpoint, older, nil
 	}
@@ -193,19 +184,19 @@ func keepTLS(cluster, known map[string]any) {
 
 // backupIsNewerThan reports whether the application had a cluster again after the checkpoint was left: it was recreated manually, or the
 // namespace now belongs to another tenant.
-func (rc *reconcileContext) backupIsNewerThan(older *checkpoint.Checkpoint) bool {
+func backupIsNewerThan(rc *steps.Context, older *checkpoint.Checkpoint) bool {
 	return rc.Request.Backup.Spec.TakenAt.After(older.HoldsSpecSince())
 }
 
 // buildCluster returns an EtcdCluster with a spec and the metadata by which Helm recognizes the object as its own.
-func (rc *reconcileContext) buildCluster(manifest, spec map[string]any) map[string]any {
+func buildCluster(rc *steps.Context, manifest, spec map[string]any) map[string]any {
 	u := &unstructured.Unstructured{Object: map[string]any{"spec": spec}}
 	u.SetGroupVersionKind(clusterspec.Kind)
 	u.SetNamespace(rc.Job.Namespace)
-	u.SetName(rc.application())
+	u.SetName(rc.Application())
 	m := &unstructured.Unstructured{Object: manifest}
 	labels, annotations := k8slabels.Merge(m.GetLabels(), nil), k8slabels.Merge(m.GetAnnotations(), nil)
-	if release := rc.helmRelease(); release != nil {
+	if release := helmRelease(rc); release != nil {
 		labels["app.kubernetes.io/managed-by"] = "Helm"
 		annotations["meta.helm.sh/release-name"] = release.Name
 		annotations["meta.helm.sh/release-namespace"] = release.Namespace
@@ -220,7 +211,7 @@ func (rc *reconcileContext) buildCluster(manifest, spec map[string]any) map[stri
 }
 
 // helmRelease returns the newest revision that Flux deployed, or nil.
-func (rc *reconcileContext) helmRelease() *fluxv2.Snapshot {
+func helmRelease(rc *steps.Context) *fluxv2.Snapshot {
 	if rc.Release == nil {
 		return nil
 	}
@@ -234,14 +225,14 @@ func (rc *reconcileContext) helmRelease() *fluxv2.Snapshot {
 
 // manifestOf returns the EtcdCluster in the Helm manifest, or nil if none can be read. The controller cannot list Secrets, so the revision
 // comes from the HelmRelease.
-func (rc *reconcileContext) manifestOf(ctx context.Context) (map[string]any, error) {
-	release := rc.helmRelease()
+func manifestOf(ctx context.Context, rc *steps.Context) (map[string]any, error) {
+	release := helmRelease(rc)
 	if release == nil || cmp.Or(rc.Release.Typed.Status.StorageNamespace, rc.Job.Namespace) != rc.Job.Namespace {
 		return nil, nil
 	}
 	secret := &corev1.Secret{}
 	name := helm.SecretName(release.Name, release.Version)
-	err := rc.Reader.Get(ctx, rc.key(name), secret)
+	err := rc.Reader.Get(ctx, rc.Key(name), secret)
 	if apierrors.IsNotFound(err) {
 		return nil, nil
 	}
@@ -251,10 +242,23 @@ func (rc *reconcileContext) manifestOf(ctx context.Context) (map[string]any, err
 	var cluster map[string]any
 	stored, err := helm.Decode(secret.Data["release"])
 	if err == nil {
-		cluster, err = clusterspec.FromManifest(stored.Manifest, rc.application())
+		cluster, err = clusterspec.FromManifest(stored.Manifest, rc.Application())
 	}
 	if err != nil {
 		log.FromContext(ctx).Info("cannot take the cluster's spec from the Helm release Secret", "secret", name, "problem", err.Error())
 	}
 	return cluster, nil
+}
+
+// maxCopies bounds how many mirrors a Backup, which tenants can edit, makes a restore try.
+const maxCopies = 8
+
+// copiesOf returns the copies that can stand in for a Backup's primary object.
+func copiesOf(b *backupsv1alpha1.Backup) []location.Copy {
+	var copies []location.Copy
+	records := offsite.CopiesOf(b)
+	for _, r := range records[:min(len(records), maxCopies)] {
+		copies = append(copies, location.Copy{Mirror: r.Mirror, Name: r.Stored.Name, ManifestVersion: r.Stored.Manifest.Version})
+	}
+	return copies
 }

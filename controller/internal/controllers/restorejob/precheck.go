@@ -15,7 +15,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
@@ -37,14 +39,14 @@ func (p *Planner) Blocked(ctx context.Context) string { return p.Guard(ctx) }
 func (p *Planner) Precheck(
 	ctx context.Context, cluster types.NamespacedName, options *runtime.RawExtension, source location.Source, expected verifier.Verified,
 ) error {
-	rc, err := p.Tools.observePlanned(ctx, cluster, options)
+	rc, err := p.observePlanned(ctx, cluster, options)
 	if err != nil {
 		return err
 	}
 	if d := Decide(rc.State); d.Verb == statemachine.Fail {
 		return fault.Terminalf(d.Reason, "%s", d.Message)
 	}
-	problem, err := rc.checkPlanned(ctx, source, expected)
+	problem, err := checkPlanned(ctx, rc, source, expected)
 	if err != nil {
 		return err
 	}
@@ -55,7 +57,7 @@ func (p *Planner) Precheck(
 		return err
 	}
 	if expected.AuthEnabled {
-		if err := p.Verifier.CheckCertificate(ctx, cluster.Namespace, loginOf(clusterspec.WithChanges(rc.Checkpoint))); err != nil {
+		if err := p.Verifier.CheckCertificate(ctx, cluster.Namespace, replace.LoginOf(clusterspec.WithChanges(rc.Checkpoint))); err != nil {
 			return err
 		}
 	}
@@ -74,22 +76,23 @@ func (p *Planner) Precheck(
 const precheckName = "precheck"
 
 // observePlanned reads the state as a new Replace restore of a running cluster would see it, from a Backup that does not exist yet.
-func (t *Tools) observePlanned(ctx context.Context, cluster types.NamespacedName, raw *runtime.RawExtension) (*reconcileContext, error) {
+func (p *Planner) observePlanned(ctx context.Context, cluster types.NamespacedName, raw *runtime.RawExtension) (*steps.Context, error) {
 	job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: cluster.Namespace, Name: precheckName, UID: precheckName}}
 	backup := &backupsv1alpha1.Backup{ObjectMeta: job.ObjectMeta}
 	backup.Spec.ApplicationRef.Name = cluster.Name
 	options, problem := state.ParseOptions(raw, "")
 	options.DryRun = true
 	f := &state.Request{Options: problem, Backup: &state.Backup{Phase: backupsv1alpha1.BackupReady, Etcd: true}}
-	rc := &reconcileContext{
-		Tools: t, Job: job, Request: &request{Backup: backup, Options: options}, State: state.Observed{Now: t.Now(), Request: f},
+	rc := &steps.Context{
+		Tools: &p.Tools, Job: job, Request: &steps.Request{Backup: backup, Options: options},
+		State: state.Observed{Now: p.Tools.Now(), Request: f},
 	}
 	var err error
-	if f.Restorable, err = t.RestoreMinors(ctx); err != nil {
+	if f.Restorable, err = p.Tools.RestoreMinors(ctx); err != nil {
 		return nil, err
 	}
-	for _, observe := range []func(context.Context) error{rc.observeNamespace, rc.observeCluster, rc.observeRelease, rc.observeSpec} {
-		if err := observe(ctx); err != nil {
+	for _, observe := range []steps.Action{observeNamespace, steps.ObserveCluster, observeRelease, observeSpec} {
+		if err := observe(ctx, rc); err != nil {
 			return nil, err
 		}
 	}
@@ -100,14 +103,14 @@ func (t *Tools) observePlanned(ctx context.Context, cluster types.NamespacedName
 }
 
 // checkPlanned returns why a planned restore would be refused once its snapshot is verified, or nil.
-func (rc *reconcileContext) checkPlanned(
-	ctx context.Context, source location.Source, expected verifier.Verified,
+func checkPlanned(
+	ctx context.Context, rc *steps.Context, source location.Source, expected verifier.Verified,
 ) (*observed.Problem, error) {
 	rc.Checkpoint = &checkpoint.Checkpoint{
-		Job: checkpoint.Job{Namespace: rc.Job.Namespace, Name: rc.Job.Name, UID: rc.Job.UID}, Application: rc.application(),
-		Options: rc.Request.Options, Source: source, Verified: &expected, PreviousUID: rc.liveUID(), Cluster: rc.Request.Spec,
+		Job: checkpoint.Job{Namespace: rc.Job.Namespace, Name: rc.Job.Name, UID: rc.Job.UID}, Application: rc.Application(),
+		Options: rc.Request.Options, Source: source, Verified: &expected, PreviousUID: rc.LiveUID(), Cluster: rc.Request.Spec,
 	}
-	return rc.checkReplace(ctx)
+	return replace.Check(ctx, rc)
 }
 
 // readyTimeout bounds each check of Ready, which runs inside a reconcile.

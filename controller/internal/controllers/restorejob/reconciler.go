@@ -1,9 +1,8 @@
 // Package restorejob reconciles RestoreJobs. The method Replace deletes the EtcdCluster and recreates it from a snapshot; the method Live
 // writes keys back into the running etcd.
 //
-// rules.go lists the rules in order. Each step has one file with its rules, conditions, decisions and actions: replace_*.go and live_*.go
-// for the steps of one method, and step_*.go for those that both share.
-// The observe*.go files read the state that the rules decide on. STATES.md describes every rule.
+// rules.go has the order of all steps. Packages replace and live have the steps of one method, and package steps those that both share.
+// This package reads the state that the rules decide on, and writes the status. STATES.md describes every rule.
 package restorejob
 
 import (
@@ -23,13 +22,19 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
+
+// Tools are the dependencies of a restore.
+type Tools = steps.Tools
 
 // Reconciler reconciles RestoreJobs.
 type Reconciler struct {
@@ -42,7 +47,7 @@ type Reconciler struct {
 	Concurrency int
 
 	once      sync.Once
-	operation statemachine.Operation[*backupsv1alpha1.RestoreJob, state.Observed, *reconcileContext, detail]
+	operation statemachine.Operation[*backupsv1alpha1.RestoreJob, state.Observed, *steps.Context, steps.Detail]
 }
 
 // Reconcile observes one RestoreJob, runs at most one action and updates the status.
@@ -55,7 +60,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 }
 
 func (r *Reconciler) buildOperation() {
-	r.operation = statemachine.Operation[*backupsv1alpha1.RestoreJob, state.Observed, *reconcileContext, detail]{
+	r.operation = statemachine.Operation[*backupsv1alpha1.RestoreJob, state.Observed, *steps.Context, steps.Detail]{
 		Client: r.Client, Now: r.Now, Table: Table, Observe: r.observeOrPartial,
 		New: func() *backupsv1alpha1.RestoreJob { return &backupsv1alpha1.RestoreJob{} },
 		Status: func(job *backupsv1alpha1.RestoreJob) statemachine.Status {
@@ -65,13 +70,13 @@ func (r *Reconciler) buildOperation() {
 				Message: &s.Message, Conditions: &s.Conditions,
 			}
 		},
-		Hooks: statemachine.Hooks[*backupsv1alpha1.RestoreJob, state.Observed, *reconcileContext, detail]{
+		Hooks: statemachine.Hooks[*backupsv1alpha1.RestoreJob, state.Observed, *steps.Context, steps.Detail]{
 			APIReader: r.Reader, Skip: Finished, Ended: state.Terminal, RetryForever: true,
 			OnDeleted: func(ctx context.Context, job types.NamespacedName) {
 				metrics.ForgetTenant(ctx, r.Reader, job.Namespace)
 			},
 			BeforeAction: r.refreshBeforePatch, OnActionError: onActionError,
-			Cause:        func(rc *reconcileContext, d decision) string { return rc.cause(d.Message) },
+			Cause:        func(rc *steps.Context, d steps.Decision) string { return rc.Cause(d.Message) },
 			UpdateStatus: updateStatus, Message: r.statusMessage, AfterStatusPatch: r.emitEvents,
 			OnObserveError: onObserveError, ObserveDeadline: observeDeadline, Abandon: abandon,
 			Deadline: func(s state.Observed) time.Time {
@@ -85,28 +90,28 @@ func (r *Reconciler) buildOperation() {
 }
 
 // observeOrPartial observes the state, or at least the job's checkpoint and lock.
-func (r *Reconciler) observeOrPartial(ctx context.Context, job *backupsv1alpha1.RestoreJob) (state.Observed, *reconcileContext, error) {
+func (r *Reconciler) observeOrPartial(ctx context.Context, job *backupsv1alpha1.RestoreJob) (state.Observed, *steps.Context, error) {
 	rc, err := r.observe(ctx, job)
 	if err != nil {
 		rc = r.observePartial(ctx, job)
 	}
-	rc.Saved = rc.copyCheckpoint()
+	rc.Saved = rc.CopyCheckpoint()
 	return rc.State, rc, err
 }
 
 // refreshBeforePatch reads the EtcdCluster and the HelmRelease again before an action patches them, and checks that the same rule
 // still applies. A reconcile may wait long for members, while the operator and Flux write these objects often, so a patch of the first
 // read could conflict every time.
-func (r *Reconciler) refreshBeforePatch(ctx context.Context, rc *reconcileContext, d decision) error {
+func (r *Reconciler) refreshBeforePatch(ctx context.Context, rc *steps.Context, d steps.Decision) error {
 	if !d.Detail.Refresh {
 		return nil
 	}
 	fresh := *rc
 	fresh.Cluster, fresh.State.Cluster, fresh.Release, fresh.State.Release = nil, nil, nil, nil
-	if err := fresh.observeCluster(ctx); err != nil {
+	if err := steps.ObserveCluster(ctx, &fresh); err != nil {
 		return err
 	}
-	if err := fresh.observeRelease(ctx); err != nil {
+	if err := observeRelease(ctx, &fresh); err != nil {
 		return err
 	}
 	if now := Decide(fresh.State); now.Rule != d.Rule {
@@ -116,20 +121,8 @@ func (r *Reconciler) refreshBeforePatch(ctx context.Context, rc *reconcileContex
 	return nil
 }
 
-// cause adds the restored Backup to the description of a step, for the log of disruptive actions.
-func (rc *reconcileContext) cause(step string) string {
-	what := "restore"
-	if rc.State.RollingBack() {
-		what = "rollback of the restore"
-	}
-	return fmt.Sprintf("%s of Backup %q: %s", what, rc.Job.Spec.BackupRef.Name, step)
-}
-
 // Finished reports whether a job needs no more reconciles.
-func Finished(job *backupsv1alpha1.RestoreJob) bool {
-	s := state.Observed{Job: observeJob(job)}
-	return state.Terminal(s) && !s.HasFinalizer()
-}
+func Finished(job *backupsv1alpha1.RestoreJob) bool { return steps.Finished(job) }
 
 // Started returns a job and the driver that started it. A restore that this controller started runs to its end even if Cozystack's built-in
 // driver appears, because only this controller can recreate a cluster that it deleted.
@@ -181,4 +174,9 @@ func otherKind(ref corev1.TypedLocalObjectReference) bool {
 func claimed(job *backupsv1alpha1.RestoreJob) bool {
 	return controllerutil.ContainsFinalizer(job, backupsv1alpha1.RestoreFinalizer) ||
 		job.Annotations[backupsv1alpha1.AnnotationRunAs] == string(job.UID)
+}
+
+// NewBackground returns the runner for the long steps of restores.
+func NewBackground() *statemachine.Background[*checkpoint.Checkpoint] {
+	return statemachine.NewBackground[*checkpoint.Checkpoint](artifact.OnWaiting)
 }

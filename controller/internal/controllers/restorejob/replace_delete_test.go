@@ -124,7 +124,7 @@ func TestJobDeletedAfterTheClusterDeletionRunsToItsEnd(t *testing.T) {
 	f.run("again", func(j *backupsv1alpha1.RestoreJob) bool { return j == nil })
 	after := f.cluster()
 	require.NotEqual(t, before.GetUID(), after.GetUID())
-	require.NotEmpty(t, clusterState(after, "").ClusterID)
+	require.NotEmpty(t, stringField(after, "status", "clusterID"))
 	require.Nil(t, f.suspended())
 	require.Empty(t, f.checkpoints())
 }
@@ -283,7 +283,7 @@ func TestRestartedControllerRepeatsItsChecks(t *testing.T) {
 	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
 	count, _ := clusterspec.NestedInt(f.cluster().Object, "spec", "options", "snapshotCount")
 	require.EqualValues(t, 4321, count)
-	revision, _ := f.revisions.Load(clusterState(f.cluster(), "").SourceKey)
+	revision, _ := f.revisions.Load(sourceKey(f.cluster()))
 	require.Greater(t, revision, live)
 }
 

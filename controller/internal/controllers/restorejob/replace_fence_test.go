@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 )
 
@@ -23,19 +24,20 @@ func TestFenceIsSetFromBeforeTheDeletionUntilTheEnd(t *testing.T) {
 	f.failWrite = func(name string, o client.Object) error {
 		switch name {
 		case "delete EtcdCluster":
-			require.True(t, refusedByFence(f.createEmpty()), "at the deletion")
+			require.True(t, deniedByFence(f.createEmpty()), "at the deletion")
 		case "create EtcdCluster":
 			err := f.createEmpty()
-			require.True(t, refusedByFence(err), "before the recreation")
+			require.True(t, deniedByFence(err), "before the recreation")
 			require.ErrorContains(t, err, `RestoreJob "again" of namespace `+f.ns)
 			require.ErrorContains(t, err, "kubectl -n "+f.ns+" delete lease etcd-lock.cozy-etcd.io")
 			other := o.DeepCopyObject().(*unstructured.Unstructured)
 			require.NoError(t, unstructured.SetNestedField(other.Object, "p/x.db", "spec", "bootstrap", "restore", "source", "s3", "key"))
-			require.True(t, refusedByFence(f.admin.Create(t.Context(), other, client.DryRunAll)), "another object is refused")
+			require.True(t, deniedByFence(f.admin.Create(t.Context(), other, client.DryRunAll)), "another object is refused")
 			other = o.DeepCopyObject().(*unstructured.Unstructured)
 			require.NoError(t, unstructured.SetNestedField(other.Object, "http://elsewhere:9000", "spec", "bootstrap", "restore", "source", "s3",
 				"endpoint"))
-			require.True(t, refusedByFence(f.admin.Create(t.Context(), other, client.DryRunAll)), "the same key at another endpoint is refused")
+			require.True(t, deniedByFence(f.admin.Create(t.Context(), other, client.DryRunAll)),
+				"the same key at another endpoint is refused")
 			other = chartCluster(f.ns, true)
 			other.SetName("other")
 			require.NoError(t, f.admin.Create(t.Context(), other, client.DryRunAll), "other clusters are not affected")
@@ -143,7 +145,7 @@ func TestMissingFenceRequiresTheFlag(t *testing.T) {
 	}
 	f.clockOffset = -5 * time.Minute // extends the grace period for slow machines
 	f.runUntilReason("again", backupsv1alpha1.ReasonFencing)
-	f.clockOffset = fenceGrace + time.Second
+	f.clockOffset = replace.FenceGrace + time.Second
 	job := f.runUntilReason("again", backupsv1alpha1.ReasonFenceMissing)
 	require.Equal(t, "False/FenceMissing", condition(job, "Fenced"))
 	require.Contains(t, job.Status.Message, "--allow-missing-fence")

@@ -9,14 +9,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
@@ -75,7 +74,7 @@ func TestRollbackOfWrongData(t *testing.T) {
 	f := newFixture(t)
 	f.setupTenant("again")
 	f.memberStatus = func(_ string, s etcd.Status) (etcd.Status, error) {
-		if s.Revision < rollbackDistance {
+		if s.Revision < steps.RollbackDistance {
 			s.Revision = 899
 		}
 		return s, nil
@@ -140,7 +139,7 @@ func TestDeletionsDuringARollback(t *testing.T) {
 			case "":
 				f.run("again", func(j *backupsv1alpha1.RestoreJob) bool { return j == nil })
 				require.True(t, f.startsFromSafety())
-				require.NotEmpty(t, clusterState(f.cluster(), "").ClusterID)
+				require.NotEmpty(t, stringField(f.cluster(), "status", "clusterID"))
 				require.Nil(t, f.suspended())
 			case backupsv1alpha1.ReasonAborted:
 				require.Equal(t, "True/"+c.reason, condition(f.finish("again"), "Stalled"))
@@ -212,7 +211,7 @@ func TestFailedRollbackReportsWhatRemains(t *testing.T) {
 	} {
 		require.Contains(t, o.Message, text)
 	}
-	d, ends := decideOnError(s, decision{Rule: "Recreate"},
+	d, ends := decideOnError(s, steps.Decision{Rule: "Recreate"},
 		fault.Terminalf(backupsv1alpha1.ReasonRecreateRefused, "invalid"))
 	require.True(t, ends)
 	require.Equal(t, backupsv1alpha1.ReasonRollbackFailed, d.Reason)
@@ -252,34 +251,4 @@ func TestRollbackUsesTheSettingsOfTheRunningMembers(t *testing.T) {
 	other := map[string]any{"version": "3.5.21"}
 	clusterspec.ApplyMemberConfig(other, &checkpoint.MemberConfig{Version: "3.6.11"})
 	require.Equal(t, "3.5.21", other["version"])
-}
-
-// A LimitRange was added after the members, and the spec was edited to comply. The running members' resources would be rejected.
-func TestRollbackDropsResourcesThatALimitRangeForbids(t *testing.T) {
-	cluster := chartCluster("t", false)
-	cluster.SetUID("c")
-	member := &etcdv1alpha2.EtcdMember{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: "t", Name: "etcd-1", Labels: map[string]string{etcdv1alpha2.LabelCluster: "etcd"},
-			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(cluster, clusterspec.Kind)},
-		},
-		Spec: etcdv1alpha2.EtcdMemberSpec{Version: "3.6.11", Resources: corev1.ResourceRequirements{Limits: amounts("memory", "2Gi")}},
-		Status: etcdv1alpha2.EtcdMemberStatus{
-			Conditions: []metav1.Condition{{Type: etcdv1alpha2.ConditionReady, Status: metav1.ConditionTrue}},
-		},
-	}
-	for most, want := range map[string]int{"1Gi": 0, "2Gi": 1} {
-		limits := &corev1.LimitRange{ObjectMeta: metav1.ObjectMeta{Namespace: "t", Name: "l"}}
-		// as the API server defaults it
-		limits.Spec.Limits = []corev1.LimitRangeItem{
-			{Type: corev1.LimitTypeContainer, Max: amounts("memory", most), Default: amounts("memory", most)},
-		}
-		r := &Reconciler{
-			Tools: Tools{Reader: fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(member.DeepCopy(), limits).Build()},
-		}
-		ran, err := (&reconcileContext{Tools: &r.Tools}).runningSettings(t.Context(), cluster)
-		require.NoError(t, err)
-		require.Equal(t, "3.6.11", ran.Version)
-		require.Len(t, ran.Resources.Limits, want, "a range up to %s", most)
-	}
 }

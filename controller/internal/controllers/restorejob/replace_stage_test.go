@@ -1,9 +1,7 @@
 package restorejob
 
 import (
-	"context"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -12,8 +10,8 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
 // A staged snapshot may be gone by the time the cluster is deleted.
@@ -73,8 +71,8 @@ func TestSnapshotIsStagedAgainIfTheLiveRevisionCatchesUp(t *testing.T) {
 		live   int64 // the live revision after staging
 		staged []int64
 	}{
-		{"far from it", planned - safeRevisionDistance, []int64{planned}},
-		{"near it", planned - safeRevisionDistance + 1, []int64{planned, planned - safeRevisionDistance + 1 + 1_000_000}},
+		{"far from it", planned - replace.SafeRevisionDistance, []int64{planned}},
+		{"near it", planned - replace.SafeRevisionDistance + 1, []int64{planned, planned - replace.SafeRevisionDistance + 1 + 1_000_000}},
 		{"past it", planned + 7, []int64{planned, planned + 7 + 1_000_000}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -127,18 +125,4 @@ func TestAQuorumOfAnotherLineageDoesNotKnowTheLostWrites(t *testing.T) {
 	job := f.finish("again")
 	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
 	require.EqualValues(t, 1000+1_000_000_000, staged)
-}
-
-func TestAStepWaitsForThePlatformsCredentialsOnlyForALimitedTime(t *testing.T) {
-	t.Parallel()
-	for limit, fails := range map[time.Duration]bool{time.Hour: false, 0: true} {
-		calls := 0
-		_, err := awaitingCredentials(func(context.Context) (func(*checkpoint.Checkpoint), error) {
-			if calls++; calls > 1 {
-				return nil, nil
-			}
-			return nil, fault.Terminalf(backupsv1alpha1.ReasonCredentialsSecretInvalid, "not found")
-		}, limit)(t.Context())
-		require.Equal(t, fails, err != nil)
-	}
 }

@@ -4,7 +4,9 @@ import (
 	"time"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -14,7 +16,7 @@ func expiredIntentCases() []decideCase {
 		change func(*state.Observed)) decideCase {
 		return decideCase{rule, name, with(from, change), verb, action, reason}
 	}
-	old := func(s *state.Observed) { s.Checkpoint.DeleteAt = now.Add(-deleteIntentTTL) }
+	old := func(s *state.Observed) { s.Checkpoint.DeleteAt = now.Add(-replace.DeleteIntentTTL) }
 	late := now.Add(2 * time.Hour)
 	failed := func(s *state.Observed) { s.Cluster = &observed.Cluster{UID: "failed", Failed: true, FieldsOwned: true} }
 	leftovers := func(s *state.Observed) { s.Now, s.Leftovers = late, []string{"PersistentVolumeClaim data-x"} }
@@ -278,7 +280,7 @@ func releaseCleanupCases() []decideCase {
 
 func waitingCases() []decideCase {
 	waited := with(captured(), func(s *state.Observed) {
-		s.Gates.Verified, s.Working, s.Checkpoint.UnsavedWait = false, true, minRecordedWait
+		s.Gates.Verified, s.Working, s.Checkpoint.UnsavedWait = false, true, steps.MinRecordedWait
 	})
 	return []decideCase{
 		{"RecordWait", "a long wait is recorded", waited, statemachine.Persist, actionRecordWait, ""},

@@ -7,7 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -26,7 +28,7 @@ func TestDecideKeepsInvariantsInEveryState(t *testing.T) {
 }
 
 // violatedInvariant returns the invariant that a decision violates, or "".
-func violatedInvariant(s state.Observed, d decision) string {
+func violatedInvariant(s state.Observed, d steps.Decision) string {
 	held := s.Release == nil || (s.Release.ForeignRelease != "" && s.Checkpoint != nil && s.Checkpoint.DeleteIntended) ||
 		(s.Release.Suspended && s.Release.Finalizer)
 	switch d.Action.Name {
@@ -46,7 +48,7 @@ func violatedInvariant(s state.Observed, d decision) string {
 			return "the lock is released only at the end"
 		}
 	case actionDelete:
-		if !s.Lock.Fenced || (!s.RollingBack() && (deleteIntentExpired(s) || s.Expired() || !s.Cluster.Captured)) {
+		if !s.Lock.Fenced || (!s.RollingBack() && (replace.DeleteIntentExpired(s) || s.Expired() || !s.Cluster.Captured)) {
 			return "nothing is deleted without a fence, or on an expired intent"
 		}
 		known := s.Cluster.UID == s.Checkpoint.OldUID || (s.Cluster.Failed && s.RollingBack())
@@ -54,13 +56,13 @@ func violatedInvariant(s state.Observed, d decision) string {
 			return "only the captured cluster, or one that failed, is deleted, after the intent, under a held release"
 		}
 	case actionRollBack:
-		if !s.Safety.Staged || s.RollingBack() || !s.Ours() || s.Cluster.Deleting || (s.Bootstrapped() && dataMismatch(s) == "") {
+		if !s.Safety.Staged || s.RollingBack() || !s.Ours() || s.Cluster.Deleting || (s.Bootstrapped() && replace.DataMismatch(s) == "") {
 			return "a rollback needs a staged safety snapshot, and never replaces a cluster with a quorum and the right data"
 		}
 	case actionBeginDelete:
 		ready := len(s.Volumes.Pending) == 0 && (s.Volumes.Intended || !s.Volumes.Wanted) &&
 			s.Gates == state.Gates{Verified: true, Staged: true, SafetyCopied: true, Fenced: true} && s.Lock.Mine && s.Lock.Fenced &&
-			s.Job.CapturedDigest == s.Checkpoint.SHA256 && !captureIsStale(s)
+			s.Job.CapturedDigest == s.Checkpoint.SHA256 && !steps.CaptureIsStale(s)
 		if !ready || !s.Reported || s.Checkpoint.DryRun || s.Checkpoint.ZeroReplicas ||
 			(s.Release != nil && s.Release.Unsafe+s.Release.ForeignRelease != "") || s.Refusal != nil || s.Checkpoint.StagedKey == "" ||
 			s.Job.Deleting || s.Expired() || !held || (s.Release != nil && s.Release.Busy) {
@@ -71,11 +73,11 @@ func violatedInvariant(s state.Observed, d decision) string {
 			return "nothing is recreated while leftovers exist"
 		}
 	case actionDeleteStaged:
-		if bootstrapsFrom(s, s.Checkpoint.StagedKey) {
+		if replace.BootstrapsFrom(s, s.Checkpoint.StagedKey) {
 			return "a staged snapshot stays while a seed may read it"
 		}
 	case actionDeleteStagedSafety:
-		if bootstrapsFrom(s, s.Safety.Key) {
+		if replace.BootstrapsFrom(s, s.Safety.Key) {
 			return "a staged safety snapshot stays while a seed may read it"
 		}
 	case actionResume:
@@ -118,10 +120,11 @@ func mutateControlPlane(rng *rand.Rand, s *state.Observed) {
 }
 
 // violatedLiveInvariant returns the invariant of live restores that a decision violates, or "".
-func violatedLiveInvariant(s state.Observed, d decision) string {
+func violatedLiveInvariant(s state.Observed, d steps.Decision) string {
 	switch d.Action.Name {
 	case actionBeginWrite:
-		if !allStopped(s) || (!s.Checkpoint.ScaleDownIntended && s.Checkpoint.ScalesDown()) || !s.Gates.Verified || !s.Gates.SafetyCopied ||
+		if !steps.AllStopped(s) || (!s.Checkpoint.ScaleDownIntended && s.Checkpoint.ScalesDown()) || !s.Gates.Verified ||
+			!s.Gates.SafetyCopied ||
 			!s.Reported || s.Refusal != nil || s.Checkpoint.DryRun || s.Job.Deleting || s.Expired() || !s.Lock.Mine {
 			return "nothing is written before all preconditions hold"
 		}
@@ -129,23 +132,24 @@ func violatedLiveInvariant(s state.Observed, d decision) string {
 			return "nothing is written before the final safety snapshot"
 		}
 	case actionWrite:
-		if !allStopped(s) || !s.Checkpoint.WriteIntended || !s.Bootstrapped() {
+		if !steps.AllStopped(s) || !s.Checkpoint.WriteIntended || !s.Bootstrapped() {
 			return "nothing is written while the control plane is running"
 		}
 	case actionScaleUp, actionResumeOwner:
-		if endsHalfRestored(s) {
+		if steps.EndsHalfRestored(s) {
 			return "a half restored control plane stays scaled to zero"
 		}
 	}
 	if live := s.Checkpoint != nil && s.Checkpoint.Live(); live && (d.Verb == statemachine.Succeed || d.Verb == statemachine.Fail) &&
-		!state.Terminal(s) && anyControlPlane(func(p observed.ControlPlane) bool { return p.ScaledDownByJob })(s) && !endsHalfRestored(s) {
+		!state.Terminal(s) && steps.AnyControlPlane(func(p observed.ControlPlane) bool { return p.ScaledDownByJob })(s) &&
+		!steps.EndsHalfRestored(s) {
 		return "any other restore scales its control planes back up before it ends"
 	}
 	return ""
 }
 
 // violatedDryRunInvariant returns the invariant of dry runs, alarms and API server restarts that a decision violates, or "".
-func violatedDryRunInvariant(s state.Observed, d decision) string {
+func violatedDryRunInvariant(s state.Observed, d steps.Decision) string {
 	if s.Checkpoint != nil && s.Checkpoint.DryRun && state.Reversible(s) &&
 		slices.Contains([]string{
 			actionPlanStaging, actionStage, actionPlanSafety, actionRequestSafety, actionListVolumes,

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/live"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -90,10 +91,10 @@ func liveCases() []decideCase {
 			}),
 		at("ScaleDownTimedOut", "an API server does not stop", statemachine.Persist, actionRecordOutcome,
 			backupsv1alpha1.ReasonSleepRefused, readyToWrite(), func(s *state.Observed) {
-				s.Live.ControlPlanes[0].Servers, s.Now = 1, now.Add(scaleTimeout)
+				s.Live.ControlPlanes[0].Servers, s.Now = 1, now.Add(live.ScaleTimeout)
 			}),
 		at("AwaitScaleDown", "no timeout once the write has begun", statemachine.Wait, "", "", writing(), func(s *state.Observed) {
-			s.Live.ControlPlanes[0].Servers, s.Now = 1, now.Add(scaleTimeout)
+			s.Live.ControlPlanes[0].Servers, s.Now = 1, now.Add(live.ScaleTimeout)
 		}),
 		at("PauseOwner", "its owner would scale it back up", statemachine.Do, actionPauseOwner, "", readyToWrite(),
 			func(s *state.Observed) { s.Live.ControlPlanes[0].OwnerSuspended = false }),
@@ -166,7 +167,7 @@ func liveCases() []decideCase {
 			}),
 		at("DowntimeExceeded", "the final snapshot hangs", statemachine.Persist, actionRecordOutcome, "", readyToWrite(),
 			func(s *state.Observed) {
-				s.Gates.SafetyCopied, s.Now = false, now.Add(maxDowntime)
+				s.Gates.SafetyCopied, s.Now = false, now.Add(live.MaxDowntime)
 			}),
 		at("ScaleUp", "a Replace scales up what an unfinished restore left stopped", statemachine.Do, actionScaleUp, "",
 			withOutcome(goodOutcome), func(s *state.Observed) {

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -70,7 +71,7 @@ func lockCases() []decideCase {
 		}), statemachine.Wait, "", backupsv1alpha1.ReasonFencing},
 		{"AwaitFence", "the API server ignores the fence", with(captured(), func(s *state.Observed) {
 			s.Gates.Fenced = false
-			s.Lock.FencedAt = now.Add(-fenceGrace)
+			s.Lock.FencedAt = now.Add(-replace.FenceGrace)
 		}), statemachine.Wait, "", backupsv1alpha1.ReasonFenceMissing},
 		{"Unfenced", "still missing at the deadline", with(with(captured(), late), func(s *state.Observed) {
 			s.Gates.Fenced = false

@@ -5,6 +5,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -181,7 +182,7 @@ func reversibleCases() []decideCase {
 			backupsv1alpha1.ReasonClusterDeleting, func(s *state.Observed) { s.Cluster.Deleting = true }),
 		at("ScratchBusy", "clients are stopped", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonWaitingForSlot,
 			func(s *state.Observed) {
-				s.Checkpoint.RequireUnmodified, s.Checkpoint.Waited = true, maxUnwrittenWait
+				s.Checkpoint.RequireUnmodified, s.Checkpoint.Waited = true, steps.MaxUnwrittenWait
 			}),
 		at("ExpiredReversible", "deadline exceeded", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonDeadlineExceeded,
 			func(s *state.Observed) { s.Now = now.Add(2 * time.Hour) }),

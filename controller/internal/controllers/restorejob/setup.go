@@ -89,7 +89,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	if err := mgr.Add(r.Background); err != nil {
 		return err
 	}
-	if err := mgr.Add(manager.RunnableFunc(r.recordShutdown)); err != nil {
+	if err := mgr.Add(manager.RunnableFunc(r.RecordShutdown)); err != nil {
 		return err
 	}
 	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: max(1, r.Concurrency)}, r, r.Wrap)

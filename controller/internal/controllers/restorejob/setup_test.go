@@ -20,6 +20,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/jobcache"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
@@ -61,7 +62,7 @@ func grantRole(t *testing.T, f *fixture) {
 func withoutFallbackRequeue(inner reconcile.Reconciler) reconcile.Reconciler {
 	return reconcile.Func(func(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
 		res, err := inner.Reconcile(ctx, req)
-		if res.RequeueAfter >= recheckBackground {
+		if res.RequeueAfter >= steps.RecheckBackground {
 			res.RequeueAfter = 0
 		}
 		return res, err

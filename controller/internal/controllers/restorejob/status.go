@@ -7,7 +7,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -16,10 +18,10 @@ import (
 )
 
 // updateStatus sets the conditions that are specific to a RestoreJob.
-func updateStatus(after *backupsv1alpha1.RestoreJob, _ state.Observed, rc *reconcileContext, d decision, c status.Conditions) {
+func updateStatus(after *backupsv1alpha1.RestoreJob, _ state.Observed, rc *steps.Context, d steps.Decision, c status.Conditions) {
 	ends := d.Verb == statemachine.Succeed || d.Verb == statemachine.Fail
 	if ends {
-		after.Status.CompletedAt = rc.completedAt(*after.Status.CompletedAt)
+		after.Status.CompletedAt = completedAt(rc, *after.Status.CompletedAt)
 	}
 	if meta.FindStatusCondition(*c.List, backupsv1alpha1.ConditionCaptured) == nil {
 		// Cozystack's built-in driver left these, and would continue from them to delete the cluster if it came back.
@@ -35,17 +37,17 @@ func updateStatus(after *backupsv1alpha1.RestoreJob, _ state.Observed, rc *recon
 	if d.ObserveFailed {
 		return
 	}
-	rc.setConditions(c)
+	setConditions(rc, c)
 	if ends {
-		rc.finalizeConditions(c)
+		finalizeConditions(rc, c)
 	}
 }
 
 // statusMessage returns the message of the status and the Ready condition. While the job runs, it includes what blocks it.
-func (r *Reconciler) statusMessage(_ state.Observed, rc *reconcileContext, d decision) string {
+func (r *Reconciler) statusMessage(_ state.Observed, rc *steps.Context, d steps.Decision) string {
 	switch {
 	case d.Verb == statemachine.Fail:
-		return d.Message + orphanedNote(rc.State)
+		return d.Message + replace.OrphanedNote(rc.State)
 	case d.Verb == statemachine.Succeed:
 		return d.Message
 	case d.Err != nil:
@@ -64,13 +66,13 @@ func phaseOverwrittenNote(s state.Observed) string {
 }
 
 // backgroundNote says that a background step is queued, or why its previous attempt failed.
-func (r *Reconciler) backgroundNote(rc *reconcileContext, d decision) string {
+func (r *Reconciler) backgroundNote(rc *steps.Context, d steps.Decision) string {
 	if d.Reason != backupsv1alpha1.ReasonProving && d.Reason != backupsv1alpha1.ReasonPreparing &&
 		d.Reason != backupsv1alpha1.ReasonReadingChangeLog {
 		return ""
 	}
 	if waits, _ := r.Background.Waiting(rc.Job.UID); waits {
-		return queuedNote
+		return "; another restore unpacks its snapshot first. This wait does not count against the deadline"
 	}
 	if s := r.Background.LastFailure(rc.Job.UID); s != nil {
 		return fmt.Sprintf("; the last attempt failed: %v", s)
@@ -79,7 +81,7 @@ func (r *Reconciler) backgroundNote(rc *reconcileContext, d decision) string {
 }
 
 // completedAt returns now, or the best known time for a job that had ended before.
-func (rc *reconcileContext) completedAt(now metav1.Time) *metav1.Time {
+func completedAt(rc *steps.Context, now metav1.Time) *metav1.Time {
 	if !rc.State.EndedBefore() {
 		return &now
 	}
@@ -92,28 +94,28 @@ func (rc *reconcileContext) completedAt(now metav1.Time) *metav1.Time {
 	return &now
 }
 
-// captured returns the message of the Captured condition.
-func (rc *reconcileContext) captured() string {
+// capturedMessage returns the message of the Captured condition.
+func capturedMessage(rc *steps.Context) string {
 	return fmt.Sprintf("sha256 %s of the spec from %s, in checkpoint %s",
 		rc.State.Checkpoint.SHA256, rc.Checkpoint.SpecFrom, checkpoint.Name(rc.Job.UID))
 }
 
 // setConditions reports the progress of the restore. A condition that became true stays true, except for those that are undone at the end.
-func (rc *reconcileContext) setConditions(c status.Conditions) {
+func setConditions(rc *steps.Context, c status.Conditions) {
 	s := rc.State
 	if s.Checkpoint == nil {
 		return
 	}
-	c.Set(backupsv1alpha1.ConditionCaptured, metav1.ConditionTrue, backupsv1alpha1.ReasonCaptured, "%s", rc.captured())
+	c.Set(backupsv1alpha1.ConditionCaptured, metav1.ConditionTrue, backupsv1alpha1.ReasonCaptured, "%s", capturedMessage(rc))
 	if note := s.Checkpoint.FromMirror; note != "" {
 		c.Set(backupsv1alpha1.ConditionFromMirror, metav1.ConditionTrue, backupsv1alpha1.ReasonPrimaryUnusable, "%s", note)
 	}
-	rc.targetCondition(c)
-	rc.safetyConditions(c)
-	rc.suspendedCondition(c)
-	rc.reportedCondition(c)
-	rc.apiServersCondition(c)
-	rc.fencedCondition(c)
+	targetCondition(rc, c)
+	safetyConditions(rc, c)
+	suspendedCondition(rc, c)
+	reportedCondition(rc, c)
+	apiServersCondition(rc, c)
+	fencedCondition(rc, c)
 	if !s.Checkpoint.DeleteIntended {
 		meta.RemoveStatusCondition(c.List, backupsv1alpha1.ConditionDeleted) // the intent was cancelled
 		return
@@ -130,11 +132,11 @@ func (rc *reconcileContext) setConditions(c status.Conditions) {
 		}
 		c.Set(backupsv1alpha1.ConditionDeleted, metav1.ConditionTrue, backupsv1alpha1.ReasonFormerClusterGone, "%s", message)
 	}
-	rc.healthConditions(c)
+	healthConditions(rc, c)
 }
 
 // targetCondition reports what the recovery target was resolved to.
-func (rc *reconcileContext) targetCondition(c status.Conditions) {
+func targetCondition(rc *steps.Context, c status.Conditions) {
 	point := rc.Checkpoint.Source.Log
 	if point == nil {
 		return
@@ -146,10 +148,10 @@ func (rc *reconcileContext) targetCondition(c status.Conditions) {
 	if point.EndUnverified {
 		reason, note = backupsv1alpha1.ReasonLogEndUnverified, note+"; the end of the change log is unverified"
 	}
-	c.Set(backupsv1alpha1.ConditionRecoveryTarget, metav1.ConditionTrue, reason, "%s%s", describeTarget(point), note)
+	c.Set(backupsv1alpha1.ConditionRecoveryTarget, metav1.ConditionTrue, reason, "%s%s", steps.DescribeTarget(point), note)
 }
 
-func (rc *reconcileContext) suspendedCondition(c status.Conditions) {
+func suspendedCondition(rc *steps.Context, c status.Conditions) {
 	s := rc.State
 	switch {
 	case s.Release == nil && !s.Checkpoint.HasRelease:
@@ -168,26 +170,26 @@ func (rc *reconcileContext) suspendedCondition(c status.Conditions) {
 	}
 }
 
-func (rc *reconcileContext) healthConditions(c status.Conditions) {
+func healthConditions(rc *steps.Context, c status.Conditions) {
 	s := rc.State
 	switch {
 	case !s.Ours() || s.RollingBack():
 	case s.Checkpoint.Outcome != nil && s.Checkpoint.Outcome.Succeeded:
-		rc.servingCondition(c)
+		servingCondition(rc, c)
 		c.Set(backupsv1alpha1.ConditionWhole, metav1.ConditionTrue, backupsv1alpha1.ReasonAllMembersAgree, "%s",
 			s.Checkpoint.Outcome.Message)
 	case s.Checkpoint.Outcome != nil:
 		c.Set(backupsv1alpha1.ConditionWhole, metav1.ConditionFalse, s.Checkpoint.Outcome.Reason, "%s", s.Checkpoint.Outcome.Message)
 	default:
 		if s.Serving() {
-			rc.servingCondition(c)
+			servingCondition(rc, c)
 		}
 		c.Set(backupsv1alpha1.ConditionWhole, metav1.ConditionFalse, backupsv1alpha1.ReasonWaitingForMembers, "%s", s.Progress())
 	}
 }
 
 // servingCondition keeps the first message, whose time is used to measure the downtime.
-func (rc *reconcileContext) servingCondition(c status.Conditions) {
+func servingCondition(rc *steps.Context, c status.Conditions) {
 	if s := rc.State; !s.Job.Serving {
 		c.Set(backupsv1alpha1.ConditionServing, metav1.ConditionTrue, backupsv1alpha1.ReasonRestoredRevisionServed,
 			"a member of cluster %s answers at revision %d or above", s.Cluster.ClusterID, s.Checkpoint.Revision)
@@ -195,7 +197,7 @@ func (rc *reconcileContext) servingCondition(c status.Conditions) {
 }
 
 // reportedCondition points to the report and summarizes what the restore removes.
-func (rc *reconcileContext) reportedCondition(c status.Conditions) {
+func reportedCondition(rc *steps.Context, c status.Conditions) {
 	f := rc.Checkpoint.Findings
 	if f == nil {
 		return
@@ -226,7 +228,7 @@ func (rc *reconcileContext) reportedCondition(c status.Conditions) {
 }
 
 // safetyConditions reports the safety snapshot and a rollback to it.
-func (rc *reconcileContext) safetyConditions(c status.Conditions) {
+func safetyConditions(rc *steps.Context, c status.Conditions) {
 	s := rc.State
 	switch f := s.Safety; {
 	case f.Off:
@@ -260,7 +262,7 @@ func (rc *reconcileContext) safetyConditions(c status.Conditions) {
 }
 
 // fencedCondition reports whether the API server refuses an empty cluster. After the deletion it keeps the result of the last probe.
-func (rc *reconcileContext) fencedCondition(c status.Conditions) {
+func fencedCondition(rc *steps.Context, c status.Conditions) {
 	s := rc.State
 	set := func(value metav1.ConditionStatus, reason, format string, args ...any) {
 		c.Set(backupsv1alpha1.ConditionFenced, value, reason, format, args...)
@@ -268,7 +270,7 @@ func (rc *reconcileContext) fencedCondition(c status.Conditions) {
 	switch {
 	case state.Reversible(s) && s.Lock.Fenced && !s.Gates.Fenced:
 		reason := backupsv1alpha1.ReasonFencing
-		if s.Now.Sub(s.Lock.FencedAt) >= fenceGrace {
+		if s.Now.Sub(s.Lock.FencedAt) >= replace.FenceGrace {
 			reason = backupsv1alpha1.ReasonFenceMissing
 		}
 		set(metav1.ConditionFalse, reason, "the API server does not refuse an empty EtcdCluster yet")
@@ -284,7 +286,7 @@ func (rc *reconcileContext) fencedCondition(c status.Conditions) {
 }
 
 // apiServersCondition reports the restart of the tenant API servers.
-func (rc *reconcileContext) apiServersCondition(c status.Conditions) {
+func apiServersCondition(rc *steps.Context, c status.Conditions) {
 	o := rc.State.Checkpoint.Outcome
 	if o == nil || !o.ClusterRecreated() || rc.State.Checkpoint.DryRun {
 		return
@@ -305,7 +307,7 @@ func (rc *reconcileContext) apiServersCondition(c status.Conditions) {
 	switch {
 	case count.Succeeded():
 		c.Set(kind, metav1.ConditionTrue, backupsv1alpha1.ReasonConsumersRestarted, "tenant API server Pods: %s", count.Progress())
-	case count.Done() || !restartsAPIServers(rc.State):
+	case count.Done() || !replace.RestartsAPIServers(rc.State):
 		c.Set(kind, metav1.ConditionFalse, backupsv1alpha1.ReasonConsumersNotRestarted, "tenant API server Pods: %s%s",
 			count.Progress(), firstProblems(count))
 	default:
@@ -326,7 +328,7 @@ func firstProblems(c report.RestartSummary) string {
 
 // finalizeConditions rewords the conditions that may become untrue later. A finished job is not updated when a user resumes the release or
 // the next restore removes the fence.
-func (rc *reconcileContext) finalizeConditions(c status.Conditions) {
+func finalizeConditions(rc *steps.Context, c status.Conditions) {
 	if meta.IsStatusConditionTrue(*c.List, backupsv1alpha1.ConditionSuspended) && rc.State.Release != nil {
 		c.Set(backupsv1alpha1.ConditionSuspended, metav1.ConditionUnknown, backupsv1alpha1.ReasonLeftBehind,
 			"HelmRelease %q was suspended when the restore ended", rc.State.Release.Name)

@@ -13,8 +13,6 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 )
@@ -143,25 +141,5 @@ func TestControlPlaneStartedAfterTheRestoreIsNotRestarted(t *testing.T) {
 	require.Equal(t, 2, count(f.writes, "eviction Pod"), "%q", f.writes)
 	for _, uid := range replaced {
 		require.NotContains(t, k.uids(mixed), uid, "a control plane with one old Pod is restarted as a whole")
-	}
-}
-
-func TestPodPredatesRestore(t *testing.T) {
-	for name, c := range map[string]struct {
-		pod, outcome time.Duration // after the recreation of the cluster
-		want         bool
-	}{
-		"before the recreation":                    {-time.Second, time.Minute, true},
-		"before the outcome":                       {time.Second, time.Minute, true},
-		"in the second of the outcome":             {time.Minute, time.Minute, false},
-		"the controller's clock is behind":         {-time.Second, -time.Hour, true},
-		"in the same second as the cluster itself": {0, 0, true},
-	} {
-		rc := &reconcileContext{State: state.Observed{
-			Cluster:    &observed.Cluster{CreatedAt: now},
-			Checkpoint: &state.Checkpoint{Outcome: &state.Outcome{At: metav1.NewTime(now.Add(c.outcome))}},
-		}}
-		pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(now.Add(c.pod))}}
-		require.Equal(t, c.want, rc.predatesRestore(pod), name)
 	}
 }

@@ -13,16 +13,13 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
@@ -81,26 +78,11 @@ func TestStagedSafetySnapshotIsFarAheadOfTheStagedSnapshot(t *testing.T) {
 	f.runUntilReason("again", backupsv1alpha1.ReasonWaitingForDeletion)
 	cp := f.checkpoints()[0]
 	require.EqualValues(t, 1_000+1_000_000, cp.Staged.Revision)
-	require.Equal(t, cp.Staged.Revision+rollbackDistance, cp.Safety.Staged.Revision)
+	require.Equal(t, cp.Staged.Revision+steps.RollbackDistance, cp.Safety.Staged.Revision)
 	require.Len(t, f.stagedKeys(), 2, "both are staged before anything is deleted")
 	require.Equal(t, cp.Staged.Revision, cp.HighestRevision(), "no cluster was meant to start from the safety snapshot yet")
 	f.patchCluster(`{"metadata":{"finalizers":null}}`)
 	require.Equal(t, phaseSucceeded, f.finish("again").Status.Phase)
-}
-
-func TestPlanSafetyStagingKeepsTheRevisionDistance(t *testing.T) {
-	cp := &checkpoint.Checkpoint{Staged: &verifier.StagedSnapshot{Revision: 2000}, Safety: &checkpoint.SafetySnapshot{
-		Source: location.Source{S3Object: backupstrategy.S3Object{Key: "p/s.db"}}, Verified: &verifier.Verified{Revision: 1500},
-		Staged: &verifier.StagedSnapshot{Key: "x", Bump: rollbackDistance, Revision: rollbackDistance + 1500},
-	}}
-	cp.Job.UID = "u"
-	planSafetyStaging(cp)
-	require.Equal(t, "x", cp.Safety.Staged.Key, "far enough")
-	cp.Staged.Revision = rollbackDistance
-	planSafetyStaging(cp)
-	require.Equal(t, &verifier.StagedSnapshot{Key: "x", Bump: 2*rollbackDistance - 1500}, cp.Safety.Staged,
-		"planned again, so it is staged again")
-	planSafetyStaging(&checkpoint.Checkpoint{})
 }
 
 func TestRestoreWithoutASafetySnapshot(t *testing.T) {
@@ -112,7 +94,7 @@ func TestRestoreWithoutASafetySnapshot(t *testing.T) {
 			require.NoError(f.t, f.admin.Status().Update(f.t.Context(), &list.Items[i]))
 		}
 		f.ops.off = true
-		f.clockOffset = quorumGrace
+		f.clockOffset = steps.QuorumGrace
 		f.run("again", func(j *backupsv1alpha1.RestoreJob) bool { return condition(j, "Deleted") != "" })
 		f.ops.off, f.clockOffset = false, 0
 	}
@@ -124,7 +106,7 @@ func TestRestoreWithoutASafetySnapshot(t *testing.T) {
 		"no quorum": {func(f *fixture) {
 			f.setupTenant("again")
 			job := f.job("again")
-			job.Status.StartedAt = &metav1.Time{Time: time.Now().Add(-quorumGrace)}
+			job.Status.StartedAt = &metav1.Time{Time: time.Now().Add(-steps.QuorumGrace)}
 			job.Status.Phase = backupsv1alpha1.RestoreJobRunning
 			require.NoError(f.t, f.admin.Status().Update(f.t.Context(), job))
 			loseQuorum(f)
@@ -331,7 +313,7 @@ func TestFullDatabaseIsNotDeletedWithoutASafetySnapshot(t *testing.T) {
 				return s, nil
 			}
 			f.run("again", func(j *backupsv1alpha1.RestoreJob) bool { return j.Status.StartedAt != nil })
-			f.clockOffset = 2 * quorumGrace
+			f.clockOffset = 2 * steps.QuorumGrace
 			job := f.run("again", func(j *backupsv1alpha1.RestoreJob) bool {
 				return j.Status.Phase.Terminal() || condition(j, "Deleted") != ""
 			})
@@ -387,7 +369,7 @@ func TestSafetySnapshotIsRetakenAfterWaitingForFlux(t *testing.T) {
 			f.runUntilReason("again", backupsv1alpha1.ReasonSuspending)
 			require.Len(t, f.snapshots(), 1)
 			first := f.snapshots()[0].Name
-			f.clockOffset = 2 * maxSafetyAge
+			f.clockOffset = 2 * replace.MaxSafetyAge
 			f.setReleaseReconciling(false)
 			job := f.finish("again")
 			require.Equal(t, "True/RolledBack", condition(job, "RolledBack"), job.Status.Message)
@@ -407,21 +389,6 @@ func TestSafetySnapshotIsRetakenAfterWaitingForFlux(t *testing.T) {
 	}
 }
 
-// A safety snapshot is retaken only after a wait, however long it took. Otherwise a busy cluster could never be restored.
-func TestSafetySnapshotIsOutdatedOnlyAfterAWait(t *testing.T) {
-	at := metav1.NewTime(now)
-	s := &checkpoint.SafetySnapshot{
-		Verified: &verifier.Verified{Revision: 900}, Staged: &verifier.StagedSnapshot{Revision: 5000}, ReadyAt: &at,
-	}
-	require.False(t, safetyOutdated(s, 901, now.Add(maxSafetyAge)))
-	require.True(t, safetyOutdated(s, 901, now.Add(maxSafetyAge+time.Second)))
-	require.False(t, safetyOutdated(s, 900, now.Add(time.Hour)), "nothing was written")
-	s.ReadyAt = nil
-	require.True(t, safetyOutdated(s, 901, now), "an older controller recorded no time")
-	require.False(t, safetyOutdated(nil, 901, now))
-	require.False(t, safetyOutdated(&checkpoint.SafetySnapshot{Skipped: "no quorum"}, 901, now))
-}
-
 // Deleting the checkpoint makes the restore start over while the safety snapshot of the first attempt still exists.
 func TestSafetySnapshotOfAnEarlierAttemptIsRefused(t *testing.T) {
 	t.Parallel()
@@ -435,14 +402,6 @@ func TestSafetySnapshotOfAnEarlierAttemptIsRefused(t *testing.T) {
 	require.Equal(t, "False/"+backupsv1alpha1.ReasonSafetySnapshotFailed, condition(job, "Ready"), job.Status.Message)
 	require.Contains(t, job.Status.Message, "existed before this restore requested one")
 	require.Equal(t, before, f.cluster().GetUID())
-}
-
-func TestSafetySnapshotOfAnotherClusterIsInvalid(t *testing.T) {
-	f := state.Safety{Decided: true, Staged: true}
-	require.True(t, f.SafetyCopied())
-	revalidateSafety(&f, &checkpoint.SafetySnapshot{Snapshot: "s", ClusterUID: "one"}, state.Observed{Cluster: &observed.Cluster{UID: "two"}})
-	require.NotEmpty(t, f.Problem)
-	require.False(t, f.SafetyCopied())
 }
 
 // A small Backup replaces a database that fills more than half of its volume. A rollback would fail for lack of space.

@@ -55,9 +55,9 @@ func TestReleaseLeftSuspendedByAFailedRestoreIsUninstalled(t *testing.T) {
 	f := newFixture(t)
 	require.Zero(t, f.reconcileUninstaller(), "there is no release")
 	f.createDeletedSuspendedRelease("some-job")
-	require.Equal(t, recheckUninstall, f.reconcileUninstaller())
+	require.Equal(t, 5*time.Second, f.reconcileUninstaller())
 	require.Nil(t, f.suspended(), "Flux may uninstall")
-	require.Equal(t, recheckUninstall, f.reconcileUninstaller(), "Flux is given time to uninstall")
+	require.Equal(t, 5*time.Second, f.reconcileUninstaller(), "Flux is given time to uninstall")
 	require.Contains(t, f.helmRelease().GetFinalizers(), backupsv1alpha1.UninstallFinalizer)
 	f.setReleaseHistory()
 	f.reconcileUninstaller()
@@ -92,7 +92,7 @@ func TestUninstallerLeavesReleasesHeldByOthers(t *testing.T) {
 	hr.Finalizers = []string{backupsv1alpha1.UninstallFinalizer, backupsv1alpha1.RestoreFinalizer}
 	f.create(hr, newJob("again"))
 	require.NoError(t, f.admin.Delete(t.Context(), hr))
-	require.Equal(t, recheck, f.reconcileUninstaller(), "the running restore handles the release")
+	require.Equal(t, 30*time.Second, f.reconcileUninstaller(), "the running restore handles the release")
 	require.Len(t, f.helmRelease().GetFinalizers(), 2)
 	f.patchRelease(`{"metadata":{"finalizers":null}}`)
 }
@@ -112,7 +112,7 @@ func TestReleaseOfAForceDeletedRestoreIsUninstalled(t *testing.T) {
 	f.forceDelete("again")
 	require.NoError(t, f.admin.Delete(t.Context(), f.helmRelease()))
 
-	require.Equal(t, recheckUninstall, f.reconcileUninstaller())
+	require.Equal(t, 5*time.Second, f.reconcileUninstaller())
 	require.Nil(t, f.suspended(), "Flux may uninstall")
 	f.setReleaseHistory()
 	f.reconcileUninstaller()

@@ -1,0 +1,122 @@
+package steps
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+)
+
+// MaxUnwrittenWait bounds the total wait for scratch space of a restore with the option unwritten, whose clients are stopped meanwhile.
+const MaxUnwrittenWait = 2 * time.Minute
+
+// AbortRules end a restore that has not changed any data. The release is resumed, and the cluster stays as it was.
+var AbortRules = []Rule{
+	{Name: "Abort",
+		When: func(s state.Observed) bool { return s.Job.Deleting },
+		Then: func(s state.Observed) Decision {
+			return AbortWith(backupsv1alpha1.ReasonAborted, "the RestoreJob was deleted before any data were changed: %s", UnchangedNote(s))
+		}},
+	{Name: "AbortPhaseOverwritten", When: state.Observed.PhaseOverwritten, Then: func(s state.Observed) Decision {
+		return AbortWith(backupsv1alpha1.ReasonAborted,
+			"another client set status.phase to %s: the restore stopped before it deleted anything, and %s", s.Job.Phase, UnchangedNote(s))
+	}},
+	{Name: "AbortNamespace",
+		When: func(s state.Observed) bool { return s.Namespace.Terminating },
+		Then: func(state.Observed) Decision {
+			return AbortWith(backupsv1alpha1.ReasonAborted,
+				"the namespace is being deleted: the restore stopped before it deleted anything")
+		}},
+	{Name: "AbortRelease", When: state.Observed.ReleaseDeleted, Then: func(state.Observed) Decision {
+		return AbortWith(backupsv1alpha1.ReasonAborted, "the HelmRelease was deleted: the restore stopped before it deleted anything")
+	}},
+	{Name: "AbortCluster",
+		When: func(s state.Observed) bool { return s.Cluster != nil && s.Cluster.Deleting },
+		Then: func(s state.Observed) Decision {
+			return AbortWith(backupsv1alpha1.ReasonClusterDeleting,
+				"another client is deleting the EtcdCluster%s: the restore stopped before it deleted anything",
+				state.HeldBy(s.Cluster.Finalizers))
+		}},
+	{Name: "AbortNotRunning",
+		When: func(s state.Observed) bool { return !replaces(s) && !s.Bootstrapped() },
+		Then: asAbort(refuseNotRunning)},
+	{Name: "AbortForeignRelease",
+		When: func(s state.Observed) bool { return replaces(s) && s.Release != nil && s.Release.ForeignRelease != "" },
+		Then: asAbort(refuseForeignRelease)},
+	{Name: "AbortUnsafeRelease",
+		When: func(s state.Observed) bool { return replaces(s) && s.Release != nil && s.Release.Unsafe != "" },
+		Then: asAbort(refuseUnsafeRelease)},
+	{Name: "AbortZeroReplicas",
+		When: func(s state.Observed) bool { return s.Checkpoint.ZeroReplicas },
+		Then: asAbort(refuseZeroReplicas)},
+	{Name: "Unfenced",
+		When: func(s state.Observed) bool { return s.Expired() && s.Lock.Fenced && !s.Gates.Fenced },
+		Then: func(s state.Observed) Decision {
+			return AbortWith(backupsv1alpha1.ReasonFenceMissing, "%s. %s", FenceMissingMessage(s), capitalize(UnchangedNote(s)))
+		}},
+	{Name: "ExpiredReversible", When: state.Observed.Expired, Then: func(s state.Observed) Decision {
+		detail := ""
+		if s.Job.LastMessage != "" {
+			detail = fmt.Sprintf(" (last state: %s)", s.Job.LastMessage)
+		}
+		return AbortWith(backupsv1alpha1.ReasonDeadlineExceeded, "nothing was deleted, because the preparation did not complete within "+
+			"%s%s%s: %s", s.Timeout(), waitedNote(s), detail, UnchangedNote(s))
+	}},
+	{Name: "ScratchBusy",
+		When: func(s state.Observed) bool {
+			return s.Checkpoint.RequireUnmodified && s.Checkpoint.Waited >= MaxUnwrittenWait
+		},
+		Then: func(s state.Observed) Decision {
+			return AbortWith(backupsv1alpha1.ReasonWaitingForSlot,
+				"other restores used the controller's scratch space for %s while clients were stopped: "+
+					"%s. Try again when they have ended", MaxUnwrittenWait, UnchangedNote(s))
+		}},
+}
+
+// AbortWith records a failure of a restore that has deleted nothing.
+func AbortWith(reason, format string, args ...any) Decision {
+	return RecordOutcome(state.Outcome{Reason: reason, Message: fmt.Sprintf(format, args...), Resume: true})
+}
+
+// asAbort turns a refusal into an abort, for a problem that appeared after the start.
+func asAbort(refusal func(state.Observed) Decision) func(state.Observed) Decision {
+	return func(s state.Observed) Decision {
+		d := refusal(s)
+		return AbortWith(d.Reason, "%s. %s", d.Message, capitalize(UnchangedNote(s)))
+	}
+}
+
+// UnchangedNote ends the message of an abort. There may be no cluster, if none existed or another client deleted it.
+func UnchangedNote(s state.Observed) string {
+	if s.Cluster == nil {
+		return "there is no EtcdCluster, and this restore deleted none"
+	}
+	return "the cluster was not changed"
+}
+
+func capitalize(s string) string { return strings.ToUpper(s[:1]) + s[1:] }
+
+// waitedNote explains why the restore ends later than its timeout.
+func waitedNote(s state.Observed) string {
+	if s.Checkpoint.Waited < MinRecordedWait {
+		return ""
+	}
+	return fmt.Sprintf(", not counting %s in which other restores unpacked their snapshots", s.Checkpoint.Waited.Round(time.Second))
+}
+
+// FencePolicy is the name of the admission policy and its binding in charts/etcd-controller.
+const FencePolicy = "etcd-restore-fence.cozy-etcd.io"
+
+// FenceMissingMessage says that the fence does not work, and how to repair it.
+func FenceMissingMessage(s state.Observed) string {
+	detail := ""
+	if s.Lock.FenceError != "" {
+		detail = fmt.Sprintf(" (%s)", s.Lock.FenceError)
+	}
+	return fmt.Sprintf("the API server does not refuse an empty EtcdCluster%s: install ValidatingAdmissionPolicy and "+
+		"ValidatingAdmissionPolicyBinding %s of charts/etcd-controller; "+
+		"if both exist, restart kube-apiserver, which may have stopped watching Leases; or start the controller with --allow-missing-fence",
+		detail, FencePolicy)
+}

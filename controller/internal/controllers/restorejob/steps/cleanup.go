@@ -1,0 +1,148 @@
+package steps
+
+import (
+	"context"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
+)
+
+// FinishedRules ignore a job whose cleanup is complete.
+var FinishedRules = []Rule{
+	{Name: "Finished",
+		When: func(s state.Observed) bool { return !s.HasFinalizer() },
+		Then: decideIdle},
+}
+
+// CleanupRules clean up after a job that has ended. The checkpoint is deleted last, since it points to everything else.
+var CleanupRules = []Rule{
+	{Name: "CancelSafety",
+		When: func(s state.Observed) bool {
+			return state.Decided(s) && s.Safety.Exists && !s.Safety.Complete && s.Safety.Problem == ""
+		},
+		Then: func(s state.Observed) Decision {
+			return Do("CancelSafety", cancelSafety, backupsv1alpha1.ReasonAborted,
+				"the safety snapshot %q is no longer needed", s.Safety.Name)
+		}},
+	{Name: "Unlock",
+		When: func(s state.Observed) bool { return s.Lock.Mine },
+		Then: decideUnlock},
+	{Name: "DeleteSuperseded",
+		When: func(s state.Observed) bool {
+			return state.Decided(s) && s.Checkpoint.Outcome.Succeeded && !s.Checkpoint.DryRun && s.Checkpoint.Superseded != ""
+		},
+		Then: func(s state.Observed) Decision {
+			return Do("DeleteSuperseded", deleteSupersededCheckpoint, backupsv1alpha1.ReasonSucceeded,
+				"checkpoint %s is no longer needed", s.Checkpoint.Superseded)
+		}},
+	{Name: "DeleteCheckpoint",
+		When: func(s state.Observed) bool {
+			return state.Decided(s) && !s.Checkpoint.Outcome.KeepCheckpoint && !s.Checkpoint.CleanupOnly
+		},
+		Then: func(state.Observed) Decision {
+			remove := func(ctx context.Context, rc *Context) error { return rc.deleteCheckpoint(ctx, rc.Checkpoint) }
+			return Do("DeleteCheckpoint", remove, backupsv1alpha1.ReasonSucceeded, "the restore's checkpoint is no longer needed")
+		}},
+}
+
+// RemoveFinalizerRules end the cleanup.
+var RemoveFinalizerRules = []Rule{
+	{Name: "RemoveFinalizer", When: Always, Then: decideRemoveFinalizer},
+}
+
+// EarlyExitRules handle a job that has run before, or that is deleted before it has changed anything.
+var EarlyExitRules = []Rule{
+	{Name: "ResetPhase", When: state.Observed.StatusCleared, Then: func(s state.Observed) Decision {
+		switch {
+		case s.Job.EndReason == "":
+			return Decide.Fail(backupsv1alpha1.ReasonRunsOnce, "this RestoreJob has run already, but its status does not show how it "+
+				"ended: check whether the EtcdCluster has the data that you want. "+
+				"To restore again, create another RestoreJob")
+		case s.Job.Succeeded:
+			return Decide.Succeed(s.Job.EndReason, "%s", s.Job.EndMessage)
+		}
+		return Decide.Fail(s.Job.EndReason, "%s", s.Job.EndMessage)
+	}},
+	{Name: "UnlockUntouched",
+		When: func(s state.Observed) bool { return s.Checkpoint == nil && s.Job.Deleting && s.Lock.Mine },
+		Then: decideUnlock},
+	{Name: "Gone",
+		When: func(s state.Observed) bool { return s.Checkpoint == nil && s.Job.Deleting && !s.HasFinalizer() },
+		Then: decideIdle},
+	{Name: "DeletedUntouched",
+		When: func(s state.Observed) bool { return s.Checkpoint == nil && s.Job.Deleting },
+		Then: decideRemoveFinalizer},
+}
+
+func decideIdle(state.Observed) Decision { return Decide.Idle() }
+
+func decideRemoveFinalizer(state.Observed) Decision {
+	return Do("RemoveFinalizer", removeFinalizer, backupsv1alpha1.ReasonSucceeded,
+		"removing the finalizer from the RestoreJob")
+}
+
+// DeleteStaged deletes a staged snapshot. It tries only once, so that the job can end; the periodic sweep retries.
+func (rc *Context) DeleteStaged(ctx context.Context, cp *checkpoint.Checkpoint, staged *verifier.StagedSnapshot) error {
+	if err := rc.Staging().Delete(ctx, cp, staged.Key); err != nil {
+		if ctx.Err() != nil { // the controller is shutting down, and the next leader tries again
+			return err
+		}
+		staged.FailedAt = new(metav1.NewTime(rc.Now()))
+		log.FromContext(ctx).Error(err, "cannot delete a staged snapshot", "bucket", cp.Source.Bucket, "key", staged.Key)
+		rc.Warn(backupsv1alpha1.ReasonPreparedObjectLeft, "%s", staging.LeftoverMessage(cp, staged, err))
+	} else {
+		staged.Discarded = true
+	}
+	return rc.Checkpoints.Save(ctx, cp)
+}
+
+func cancelSafety(ctx context.Context, rc *Context) error {
+	s := rc.Safety.Snapshot
+	err := rc.Client.Delete(ctx, s, client.Preconditions{UID: &s.UID}, client.PropagationPolicy(metav1.DeletePropagationBackground))
+	return client.IgnoreNotFound(err)
+}
+
+// deleteCheckpoint deletes a checkpoint, or leaves it to the sweep if staged snapshots remain.
+func (rc *Context) deleteCheckpoint(ctx context.Context, cp *checkpoint.Checkpoint) error {
+	if len(cp.StagedSnapshots()) == 0 {
+		return rc.Checkpoints.Delete(ctx, checkpoint.Name(cp.Job.UID))
+	}
+	cp.CleanupOnly = true
+	return rc.Checkpoints.Save(ctx, cp)
+}
+
+// deleteSupersededCheckpoint deletes the checkpoint that an earlier restore kept, and its staged snapshots.
+func deleteSupersededCheckpoint(ctx context.Context, rc *Context) error {
+	older, err := rc.Checkpoints.Get(ctx, types.UID(strings.TrimPrefix(rc.State.Checkpoint.Superseded, checkpoint.Name(""))))
+	if older == nil || err != nil {
+		return err
+	}
+	for _, staged := range older.StagedSnapshots() {
+		if err := rc.DeleteStaged(ctx, older, staged); err != nil {
+			return err
+		}
+	}
+	return rc.deleteCheckpoint(ctx, older)
+}
+
+// removeFinalizer also removes the finalizers of Cozystack's built-in driver from a deleted job. That driver may be gone, and has nothing
+// to clean up for an etcd.
+func removeFinalizer(ctx context.Context, rc *Context) error {
+	before := rc.Job.DeepCopy()
+	controllerutil.RemoveFinalizer(rc.Job, backupsv1alpha1.RestoreFinalizer)
+	if rc.State.Job.Deleting {
+		controllerutil.RemoveFinalizer(rc.Job, backupsv1alpha1.CozystackCleanupFinalizer)
+		controllerutil.RemoveFinalizer(rc.Job, backupsv1alpha1.CozystackVeleroCleanupFinalizer)
+	}
+	return client.IgnoreNotFound(rc.patchJob(ctx, before))
+}

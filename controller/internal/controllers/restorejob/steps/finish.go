@@ -1,0 +1,148 @@
+package steps
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+)
+
+// HistoryRules add a successful restore to the EtcdCluster's history.
+var HistoryRules = []Rule{
+	{Name: "RecordHistory", When: NeedsHistory, Then: func(state.Observed) Decision {
+		return Do("RecordHistory", recordHistory, backupsv1alpha1.ReasonResuming,
+			"adding the restore to the EtcdCluster's history").With(Detail{Refresh: true})
+	}},
+}
+
+// KeepCheckpointRules keep a checkpoint that has the only copy of the cluster's spec.
+var KeepCheckpointRules = []Rule{
+	{Name: "KeepCheckpoint",
+		When: func(s state.Observed) bool { return !s.Checkpoint.Outcome.KeepCheckpoint && specOnlyInCheckpoint(s) },
+		Then: func(state.Observed) Decision {
+			return Persist("KeepCheckpoint", keepCheckpoint, backupsv1alpha1.ReasonManualActionRequired,
+				"there is no cluster: the captured spec is kept for a new RestoreJob")
+		}},
+}
+
+// ResultRules write the outcome to the status.
+var ResultRules = []Rule{
+	{Name: "ControlPlaneNotReady",
+		When: func(s state.Observed) bool { return s.Checkpoint.Outcome.Succeeded && len(unreadyControlPlanes(s)) > 0 },
+		Then: decideControlPlaneNotReady},
+	{Name: "Succeeded",
+		When: func(s state.Observed) bool { return s.Checkpoint.Outcome.Succeeded },
+		Then: func(s state.Observed) Decision {
+			message := s.Checkpoint.Outcome.Message + aftermathNote(s)
+			if target := s.Checkpoint.Target; target != "" {
+				message += ". Recovery target: " + target
+			}
+			message += s.Checkpoint.WarningsNote()
+			if note := s.Checkpoint.FromMirror; note != "" {
+				message += ". Warning: " + note
+			}
+			return Decide.Succeed(s.Checkpoint.Outcome.Reason, "%s", message)
+		}},
+	{Name: "Failed", When: Always, Then: func(s state.Observed) Decision {
+		return Decide.Fail(s.Checkpoint.Outcome.Reason, "%s%s", s.Checkpoint.Outcome.Message, aftermathNote(s))
+	}},
+}
+
+// RecordOutcome saves how the restore ends. The rules of the phase "outcome recorded" then carry it out.
+func RecordOutcome(o state.Outcome) Decision {
+	save := func(ctx context.Context, rc *Context) error { return rc.SaveOutcome(ctx, o) }
+	return Persist("RecordOutcome", save, o.Reason, "%s", o.Message).With(Detail{Outcome: o, Retry: RetryForever})
+}
+
+// SaveOutcome also stops the job's background work.
+func (rc *Context) SaveOutcome(ctx context.Context, o state.Outcome) error {
+	rc.Background.Stop(rc.Job.UID)
+	o.At = metav1.NewTime(rc.Now())
+	rc.Checkpoint.Outcome = &o
+	return rc.SaveCheckpoint(ctx)
+}
+
+// NeedsHistory reports whether a restore has succeeded and is not in its cluster's history yet.
+func NeedsHistory(s state.Observed) bool {
+	return state.Decided(s) && s.Checkpoint.Outcome.Succeeded && !s.Checkpoint.DryRun &&
+		(s.Ours() || (s.Checkpoint.Live() && s.Cluster != nil)) && !s.Cluster.Deleting && !s.Cluster.RestoreListed
+}
+
+func recordHistory(ctx context.Context, rc *Context) error {
+	after := rc.Cluster.DeepCopy()
+	if err := clusterspec.AddToHistory(after, rc.Checkpoint); err != nil {
+		return err
+	}
+	return rc.PatchCluster(ctx, after, "add the restore to the EtcdCluster's history")
+}
+
+// specOnlyInCheckpoint reports whether the captured cluster is gone although its application is not being deleted.
+func specOnlyInCheckpoint(s state.Observed) bool {
+	return s.Checkpoint.FromLive && !s.Checkpoint.DryRun && !s.Bootstrapped() && !s.Namespace.Terminating && !s.ReleaseDeleted()
+}
+
+// aftermathNote ends the final message with what the restore has not put back.
+func aftermathNote(s state.Observed) string {
+	note := ""
+	if s.Checkpoint.Outcome.Resume && s.Release != nil && s.Release.Suspended && !MayResume(s) {
+		note = SuspendedNote(s) + ": create a new RestoreJob"
+	}
+	if s.Checkpoint.UninstallNote != "" {
+		note += ". " + s.Checkpoint.UninstallNote
+	}
+	return controlPlanesNote(s) + note + fenceNote(s)
+}
+
+func keepCheckpoint(ctx context.Context, rc *Context) error {
+	rc.Checkpoint.Outcome.KeepCheckpoint = true
+	return rc.SaveCheckpoint(ctx)
+}
+
+// DecideExtendDeadline gives a controller that took over after the deadline time to finish.
+func DecideExtendDeadline(s state.Observed) Decision {
+	return Persist("ExtendDeadline", extendDeadline, backupsv1alpha1.ReasonProgressing,
+		"the deadline passed while no controller was running: it is extended until %s",
+		s.GraceUntil().UTC().Format(time.RFC3339)).With(Detail{Retry: RetryForever})
+}
+
+func extendDeadline(ctx context.Context, rc *Context) error {
+	rc.Checkpoint.GraceUntil = new(metav1.NewTime(rc.State.GraceUntil()))
+	return rc.SaveCheckpoint(ctx)
+}
+
+// MayResume reports whether the release can be resumed. Without a bootstrapped cluster it would create an empty one, unless it is being
+// deleted.
+func MayResume(s state.Observed) bool {
+	return s.Release.Deleting || s.Namespace.Terminating || (s.Checkpoint.Outcome.Resume && s.Bootstrapped())
+}
+
+// FenceUnneeded reports whether a bootstrapped cluster exists and its release resumes, or the application is being deleted. A restore that
+// deleted nothing removes only its own fence.
+func FenceUnneeded(s state.Observed) bool {
+	if !s.Checkpoint.DeleteIntended && !s.Lock.FenceMine {
+		return false
+	}
+	return s.Namespace.Terminating || s.ReleaseDeleted() || (s.Checkpoint.Outcome.Resume && s.Bootstrapped())
+}
+
+// SuspendedNote uses the past tense, so that it stays true if a user resumes the release.
+func SuspendedNote(s state.Observed) string {
+	if s.Release == nil {
+		return ""
+	}
+	return fmt.Sprintf("; HelmRelease %q was left suspended, because it would have created an empty cluster", s.Release.Name)
+}
+
+// fenceNote says how to remove a fence that stays.
+func fenceNote(s state.Observed) string {
+	if !s.Lock.Fence || FenceUnneeded(s) {
+		return ""
+	}
+	return fmt.Sprintf(". Until a restore succeeds, only a RestoreJob can create the EtcdCluster; to allow an empty one: "+
+		"kubectl -n %s delete lease %s", s.Lock.Namespace, s.Lock.Name)
+}

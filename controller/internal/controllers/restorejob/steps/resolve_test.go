@@ -1,0 +1,249 @@
+package steps
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+)
+
+var now = time.Unix(1_800_000_000, 0)
+
+func etcdRef() corev1.TypedLocalObjectReference {
+	group := "apps.cozystack.io"
+	return corev1.TypedLocalObjectReference{APIGroup: &group, Kind: "Etcd", Name: "etcd"}
+}
+
+func newBackup() *backupsv1alpha1.Backup {
+	group := "strategy.backups.cozystack.io"
+	return &backupsv1alpha1.Backup{
+		ObjectMeta: metav1.ObjectMeta{Name: "good"},
+		Spec: backupsv1alpha1.BackupSpec{
+			ApplicationRef: etcdRef(), StrategyRef: corev1.TypedLocalObjectReference{APIGroup: &group, Kind: "Etcd", Name: "s3"},
+			TakenAt: metav1.Now(), DriverMetadata: map[string]string{backupsv1alpha1.MetadataRevision: "900"},
+		},
+		Status: backupsv1alpha1.BackupStatus{
+			Phase: backupsv1alpha1.BackupReady, Artifact: &backupsv1alpha1.BackupArtifact{URI: "s3://b/p/x.db", SizeBytes: 1},
+		},
+	}
+}
+
+// fakeChangeLogs is a change log that resolves every target with the function.
+type fakeChangeLogs func() (location.LogPoint, error)
+
+// Resolve implements ChangeLogs.
+func (f fakeChangeLogs) Resolve(context.Context, string, location.Source, changelog.Target, verifier.Heads) (location.LogPoint, error) {
+	return f()
+}
+
+func TestHowLongARestoreWaitsForTheNextFlush(t *testing.T) {
+	const noWait, second = time.Duration(0), time.Second
+	at := func(d time.Duration) changelog.Target { return changelog.Target{Time: now.Add(d)} }
+	latest := changelog.Target{Latest: true}
+	for name, c := range map[string]struct {
+		target                  changelog.Target
+		through, interval, want time.Duration
+	}{
+		"a time within the log":      {at(-20 * second), -10 * second, 10 * second, noWait},
+		"a time just after the head": {at(-5 * second), -10 * second, 10 * second, 80 * second},
+		"a client's clock is ahead":  {at(5 * second), -10 * second, 10 * second, 80 * second},
+		"a time in the future":       {at(time.Hour), -10 * second, 10 * second, noWait},
+		"a revision within the log":  {changelog.Target{Revision: 100}, -10 * second, 10 * second, noWait},
+		"a revision after the head":  {changelog.Target{Revision: 101}, -10 * second, 10 * second, 80 * second},
+		"a revision that never came": {changelog.Target{Revision: 101}, second, 10 * second, noWait},
+		"latest":                     {latest, -10 * second, 10 * second, 80 * second},
+		"latest, after the flush":    {latest, second, 10 * second, noWait},
+		"latest of a stalled log":    {latest, -10 * time.Minute, 10 * second, -510 * second},
+		"a long flush interval":      {latest, -10 * second, time.Hour, maxFlushWait},
+	} {
+		want := time.Time{}
+		if c.want != noWait {
+			want = now.Add(c.want)
+		}
+		head := changelog.Head{Revision: 100, Through: now.Add(c.through)}
+		require.Equal(t, want, flushDeadline(c.target, head, c.interval, now, maxFlushWait), name)
+	}
+}
+
+// resolverCase has Backup "old" of log a, which ended an hour ago, and Backup "new" of the open log b.
+type resolverCase struct {
+	resolver
+	point location.LogPoint
+	err   error
+}
+
+func newResolverCase() *resolverCase {
+	base := func(name string, b logstate.Base) *backupsv1alpha1.Backup {
+		backup := newBackup()
+		backup.Name, backup.Annotations = name, map[string]string{backupsv1alpha1.AnnotationChangeLog: b.Annotation()}
+		backup.Spec.TakenAt = metav1.NewTime(b.Start)
+		return backup
+	}
+	log := func(id string, revision int64, through time.Time) logstate.Log {
+		return logstate.Log{Head: changelog.Head{Identity: changelog.Identity{LogID: id}, Revision: revision, Through: through}}
+	}
+	ended := now.Add(-time.Hour)
+	c := &resolverCase{point: location.LogPoint{Point: changelog.Point{LogID: "a", Revision: 50, Time: ended}, BaseRevision: 10}}
+	c.resolver = resolver{
+		Tools: &Tools{
+			ChangeLogs: fakeChangeLogs(func() (location.LogPoint, error) { return c.point, c.err }),
+			Reader: fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(
+				base("old", logstate.Base{LogID: "a", Revision: 10, Start: ended.Add(-time.Hour), End: ended, EndRevision: 60, Cause: "Compacted"}),
+				base("new", logstate.Base{LogID: "b", Revision: 80, Start: now.Add(-30 * time.Minute)}),
+			).Build(),
+		},
+		cp:     checkpoint.Checkpoint{Application: "etcd", Lineage: lineage.Unknown, CreatedAt: metav1.NewTime(now)},
+		backup: "old", target: changelog.Target{Time: ended}, lock: &lock.Lock{},
+		logs: logstate.State{Logs: logstate.Logs{Ended: []logstate.Log{log("a", 60, ended)}, Open: new(log("b", 90, now))}},
+	}
+	return c
+}
+
+func TestARefusedTargetNamesWhatIsReachable(t *testing.T) {
+	const unreachable = backupsv1alpha1.ReasonRecoveryTargetUnreachable
+	beyond := func(d time.Duration) func(*resolverCase) {
+		return func(c *resolverCase) {
+			c.target.Time, c.err = now.Add(d), fault.Terminalf(unreachable, "after the end")
+		}
+	}
+	for name, c := range map[string]struct {
+		change          func(*resolverCase)
+		reason, message string
+	}{
+		"in another window": {beyond(-time.Minute), unreachable, `after the end. Backup "new" reaches the target`},
+		"in the gap":        {beyond(-45 * time.Minute), unreachable, "07:00:00Z (before a gap: Compacted) and 2027-01-15T07:30:00Z"},
+		"latest of an earlier log": {func(c *resolverCase) { c.target = changelog.Target{Latest: true} }, unreachable,
+			`restore Backup "new". For the end of this log, set spec.options.recoveryRevision to 50`},
+		"a failed audit": {func(c *resolverCase) { c.logs.Ledger.Mismatches = []logstate.Mismatch{{LogID: "a", From: 10, To: 55}} },
+			backupsv1alpha1.ReasonChangeLogDamaged, "failed its audit between revisions 10 and 55"},
+	} {
+		r := newResolverCase()
+		c.change(r)
+		_, err := r.resolve(t.Context())
+		require.ErrorContains(t, err, c.message, name)
+		require.Equal(t, fault.Terminal, fault.ClassOf(err), name)
+		require.Equal(t, c.reason, fault.ReasonOf(err, ""), name)
+	}
+}
+
+func TestABackupThatFailsTooIsNotSuggested(t *testing.T) {
+	afterTheEnd := fault.Terminalf(backupsv1alpha1.ReasonRecoveryTargetUnreachable, "after the end")
+	damagedAfter := func(last int64) error {
+		return &changelog.RangeError{Err: fault.Terminalf(backupsv1alpha1.ReasonChangeLogDamaged, "%w", changelog.ErrDamaged), Last: last}
+	}
+	for name, c := range map[string]struct {
+		target    changelog.Target
+		err       error
+		suggested bool
+	}{
+		"a time in the future":         {changelog.Target{Time: now.Add(time.Hour)}, afterTheEnd, false},
+		"a revision that never came":   {changelog.Target{Revision: 91}, afterTheEnd, false},
+		"damage after the newer base":  {changelog.Target{Revision: 90}, damagedAfter(80), false},
+		"damage before the newer base": {changelog.Target{Revision: 90}, damagedAfter(79), true},
+	} {
+		r := newResolverCase()
+		r.target, r.err = c.target, c.err
+		_, err := r.resolve(t.Context())
+		require.ErrorIs(t, err, c.err, name)
+		require.Equal(t, c.suggested, strings.Contains(err.Error(), `Backup "new" reaches`), name)
+	}
+}
+
+// The plugin turns latest into a revision, whose last change may be the last write of a live restore.
+func TestTheLastRevisionAfterAFinishedLiveRestoreIsNotHalfRestored(t *testing.T) {
+	for revision, half := range map[int64]int{89: 1, 90: 0} {
+		r, written := newResolverCase(), metav1.NewTime(now.Add(-time.Minute))
+		r.logs.Logs.Open.Head.Stored = 90
+		r.target, r.point.Point = changelog.Target{Revision: revision}, changelog.Point{LogID: "b", Revision: revision, Time: written.Time}
+		r.lock.RecordWrite(lock.LiveWrite{ControlPlane: "tenant/a", From: written, Until: written})
+		names, err := r.halfRestored(t.Context(), r.point)
+		require.NoError(t, err)
+		require.Len(t, names, half, revision)
+	}
+}
+
+func TestAResolvedTargetSaysWhatMayBeMissing(t *testing.T) {
+	latestOf := func(log string) func(*resolverCase) {
+		return func(c *resolverCase) {
+			c.target, c.point.LogID, c.point.Time = changelog.Target{Latest: true}, log, now.Add(-time.Minute)
+		}
+	}
+	unverified := func(c *resolverCase) { c.point.EndUnverified = true }
+	for want, changes := range map[string][]func(*resolverCase){
+		"keys with an etcd lease":                    {func(c *resolverCase) { c.cp.Prefix = "" }},
+		"rounded down to revision 50":                {func(c *resolverCase) { c.point.Uncertain = true }},
+		"its head is not recorded":                   {latestOf("imported"), unverified},
+		"but it reached revision 90":                 {latestOf("b"), unverified},
+		"before this restore began":                  {latestOf("b"), func(c *resolverCase) { c.serving = true }},
+		"ends at 2027-01-15T07:50:00Z, 10m1s before": {latestOf("b"), func(c *resolverCase) { c.point.Time = now.Add(-10 * time.Minute) }},
+		"After a gap, etcd was still running": {latestOf("b"), func(c *resolverCase) {
+			c.logs.Logs.Open.Head.Identity = changelog.Identity{LogID: "without a base", Lineage: c.cp.Lineage}
+		}},
+		`Backup "manual" of 2027-01-15T08:00:00Z is newer`: {latestOf("b"), func(c *resolverCase) {
+			b := newBackup()
+			b.Name, b.Spec.TakenAt = "manual", metav1.NewTime(now)
+			c.Reader = fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(b).Build()
+		}},
+		"but it is the safety snapshot of a restore": {latestOf("b"), func(c *resolverCase) {
+			b := newBackup()
+			b.Name, b.Spec.TakenAt = "safety", metav1.NewTime(now)
+			b.Spec.DriverMetadata = map[string]string{backupsv1alpha1.MetadataSafetyFor: "restore"}
+			c.Reader = fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(b).Build()
+		}},
+		`tenant/a was deleted or moved after Backup "with"`: {func(c *resolverCase) {
+			backup := func(name, controlPlanes string, age time.Duration) *backupsv1alpha1.Backup {
+				b := newBackup()
+				b.Name, b.Spec.TakenAt = name, metav1.NewTime(now.Add(-age))
+				b.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = controlPlanes
+				return b
+			}
+			c.cp.ControlPlane = "tenant/a"
+			c.Reader = fake.NewClientBuilder().WithScheme(api.NewScheme()).
+				WithObjects(backup("with", `[{"namespace":"tenant","name":"a"}]`, 3*time.Hour), backup("without", "[]", 2*time.Hour)).Build()
+		}},
+		"had not finished writing tenant/a": {func(c *resolverCase) {
+			c.lock.RecordWrite(lock.LiveWrite{ControlPlane: "tenant/a", From: metav1.NewTime(now.Add(-90 * time.Minute))})
+		}},
+	} {
+		r := newResolverCase()
+		r.cp.Prefix = "/a/"
+		for _, change := range changes {
+			change(r)
+		}
+		apply, err := r.resolve(t.Context())
+		require.NoError(t, err, want)
+		apply(&r.cp)
+		require.Len(t, r.cp.RecoveryWarnings, 1, want)
+		require.Contains(t, r.cp.RecoveryWarnings[0], want)
+		require.Len(t, r.cp.HalfRestored, len(r.lock.Writes), want)
+	}
+}
+
+func TestOnlyAReplaceAcrossAChangeOfUsersWarns(t *testing.T) {
+	for _, c := range []struct {
+		prefix string
+		ago    time.Duration
+		warns  bool
+	}{{"", 90 * time.Minute, true}, {"/a/", 90 * time.Minute, false}, {"", 3 * time.Hour, false}, {"", time.Minute, false}} {
+		r := newResolverCase()
+		r.cp.Prefix, r.cp.TakenAt = c.prefix, metav1.NewTime(now.Add(-2*time.Hour))
+		r.logs.Logs.Ended[0].AuthChanges = []logstate.Period{{From: now.Add(-c.ago), To: now.Add(time.Second - c.ago)}}
+		require.Equal(t, c.warns, strings.Contains(strings.Join(r.warnings(r.point, "", nil), " "), "passwords"), "%+v", c)
+	}
+}

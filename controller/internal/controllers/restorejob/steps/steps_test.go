@@ -1,0 +1,96 @@
+package steps
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+)
+
+func TestAStepWaitsForThePlatformsCredentialsOnlyForALimitedTime(t *testing.T) {
+	t.Parallel()
+	for limit, fails := range map[time.Duration]bool{time.Hour: false, 0: true} {
+		calls := 0
+		_, err := awaitingCredentials(func(context.Context) (func(*checkpoint.Checkpoint), error) {
+			if calls++; calls > 1 {
+				return nil, nil
+			}
+			return nil, fault.Terminalf(backupsv1alpha1.ReasonCredentialsSecretInvalid, "not found")
+		}, limit)(t.Context())
+		require.Equal(t, fails, err != nil)
+	}
+}
+
+func TestPlanSafetyStagingKeepsTheRevisionDistance(t *testing.T) {
+	cp := &checkpoint.Checkpoint{Staged: &verifier.StagedSnapshot{Revision: 2000}, Safety: &checkpoint.SafetySnapshot{
+		Source: location.Source{S3Object: backupstrategy.S3Object{Key: "p/s.db"}}, Verified: &verifier.Verified{Revision: 1500},
+		Staged: &verifier.StagedSnapshot{Key: "x", Bump: RollbackDistance, Revision: RollbackDistance + 1500},
+	}}
+	cp.Job.UID = "u"
+	PlanSafetyStaging(cp)
+	require.Equal(t, "x", cp.Safety.Staged.Key, "far enough")
+	cp.Staged.Revision = RollbackDistance
+	PlanSafetyStaging(cp)
+	require.Equal(t, &verifier.StagedSnapshot{Key: "x", Bump: 2*RollbackDistance - 1500}, cp.Safety.Staged,
+		"planned again, so it is staged again")
+	PlanSafetyStaging(&checkpoint.Checkpoint{})
+}
+
+func TestSafetySnapshotOfAnotherClusterIsInvalid(t *testing.T) {
+	f := state.Safety{Decided: true, Staged: true}
+	require.True(t, f.SafetyCopied())
+	revalidateSafety(&f, &checkpoint.SafetySnapshot{Snapshot: "s", ClusterUID: "one"}, state.Observed{Cluster: &observed.Cluster{UID: "two"}})
+	require.NotEmpty(t, f.Problem)
+	require.False(t, f.SafetyCopied())
+}
+
+// A LimitRange was added after the members, and the spec was edited to comply. The running members' resources would be rejected.
+func TestRollbackDropsResourcesThatALimitRangeForbids(t *testing.T) {
+	cluster := &unstructured.Unstructured{Object: map[string]any{
+		"metadata": map[string]any{"namespace": "t", "name": "etcd", "uid": "c"},
+		"spec":     map[string]any{"version": "3.6.11", "replicas": int64(3), "storage": map[string]any{"size": "1Gi"}},
+	}}
+	memory := func(amount string) corev1.ResourceList {
+		return corev1.ResourceList{corev1.ResourceMemory: resource.MustParse(amount)}
+	}
+	member := &etcdv1alpha2.EtcdMember{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: "t", Name: "etcd-1", Labels: map[string]string{etcdv1alpha2.LabelCluster: "etcd"},
+			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(cluster, clusterspec.Kind)},
+		},
+		Spec: etcdv1alpha2.EtcdMemberSpec{Version: "3.6.11", Resources: corev1.ResourceRequirements{Limits: memory("2Gi")}},
+		Status: etcdv1alpha2.EtcdMemberStatus{
+			Conditions: []metav1.Condition{{Type: etcdv1alpha2.ConditionReady, Status: metav1.ConditionTrue}},
+		},
+	}
+	for most, want := range map[string]int{"1Gi": 0, "2Gi": 1} {
+		limits := &corev1.LimitRange{ObjectMeta: metav1.ObjectMeta{Namespace: "t", Name: "l"}}
+		// as the API server defaults it
+		limits.Spec.Limits = []corev1.LimitRangeItem{
+			{Type: corev1.LimitTypeContainer, Max: memory(most), Default: memory(most)},
+		}
+		tools := &Tools{Reader: fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(member.DeepCopy(), limits).Build()}
+		ran, err := (&Context{Tools: tools}).runningSettings(t.Context(), cluster)
+		require.NoError(t, err)
+		require.Equal(t, "3.6.11", ran.Version)
+		require.Len(t, ran.Resources.Limits, want, "a range up to %s", most)
+	}
+}
