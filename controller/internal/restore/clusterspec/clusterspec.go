@@ -5,12 +5,16 @@ package clusterspec
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
@@ -158,4 +162,36 @@ func PendingBootstrapKey(cluster *unstructured.Unstructured) string {
 	}
 	key, _, _ := unstructured.NestedString(cluster.Object, "spec", "bootstrap", "restore", "source", "s3", "key")
 	return key
+}
+
+// ApplyMemberConfig reverts the edits that the previous members never ran with, because a missing image or too much memory may be why
+// the restored cluster failed. A different minor version is kept, since the operator may be unable to restore the previous one. No
+// field is added or removed, so ownership is unchanged.
+func ApplyMemberConfig(spec map[string]any, config *checkpoint.MemberConfig) {
+	if version, _ := spec["version"].(string); database.MinorOf(version) == database.MinorOf(config.Version) {
+		spec["version"] = config.Version
+	}
+	resources, _ := spec["resources"].(map[string]any)
+	requests, _ := resources["requests"].(map[string]any)
+	limits, _ := resources["limits"].(map[string]any)
+	for name := range requests {
+		amount, set := config.Resources.Requests[corev1.ResourceName(name)]
+		if !set { // the request defaults to the limit
+			amount, set = config.Resources.Limits[corev1.ResourceName(name)]
+		}
+		if set {
+			requests[name] = amount.String()
+		}
+	}
+	for name, limit := range limits {
+		amount, set := config.Resources.Limits[corev1.ResourceName(name)]
+		if !set { // no Pod may request more than its limit
+			amount, set = config.Resources.Requests[corev1.ResourceName(name)]
+			wanted, err := resource.ParseQuantity(fmt.Sprint(limit))
+			set = set && err == nil && wanted.Cmp(amount) < 0
+		}
+		if set {
+			limits[name] = amount.String()
+		}
+	}
 }

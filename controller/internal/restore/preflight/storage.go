@@ -10,6 +10,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -164,4 +166,24 @@ func (c *Checks) memberClaims(ctx context.Context, cluster *etcdv1alpha2.EtcdClu
 		return nil, fmt.Errorf("list PersistentVolumeClaims: %w", err)
 	}
 	return slices.DeleteFunc(list.Items, func(c corev1.PersistentVolumeClaim) bool { return !ownedByMember(&c, cluster.Name) }), nil
+}
+
+// NotExpandable explains why a volume cannot be expanded, or returns an empty string.
+func NotExpandable(ctx context.Context, reader client.Reader, claim *corev1.PersistentVolumeClaim) (string, error) {
+	if ptr.Deref(claim.Spec.StorageClassName, "") == "" {
+		return fmt.Sprintf("PersistentVolumeClaim %s has no StorageClass, so its volume cannot be expanded", claim.Name), nil
+	}
+	name, class := *claim.Spec.StorageClassName, &storagev1.StorageClass{}
+	err := reader.Get(ctx, client.ObjectKey{Name: name}, class)
+	switch {
+	case apierrors.IsNotFound(err):
+		return fmt.Sprintf("StorageClass %q of PersistentVolumeClaim %s does not exist, so its volume cannot be expanded", name, claim.Name), nil
+	case err != nil:
+		return "", fmt.Errorf("read StorageClass %q: %w", name, err)
+	case !ptr.Deref(class.AllowVolumeExpansion, false):
+		return fmt.Sprintf("StorageClass %q does not allow volume expansion (allowVolumeExpansion)", name), nil
+	case class.Provisioner == NoProvisioner: // even with allowVolumeExpansion
+		return fmt.Sprintf("volumes of StorageClass %q are provisioned manually (%s) and cannot be expanded", name, NoProvisioner), nil
+	}
+	return "", nil
 }
