@@ -3,7 +3,6 @@ package restorejob
 import (
 	"context"
 	"errors"
-	"iter"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -19,7 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
@@ -89,7 +88,7 @@ func TestRolloutsOfTheControllerDoNotCountAgainstARestore(t *testing.T) {
 	for n := 1; n <= 3; n++ {
 		job := in.run("r", func(j *backupsv1alpha1.RestoreJob) bool { return len(opener.started) == n || Finished(j) })
 		in.background.Stop(job.UID)
-		require.NoError(t, in.reconciler().recordShutdown(stopped))
+		require.NoError(t, in.reconciler().RecordShutdown(stopped))
 		in.background = NewBackground()
 	}
 	require.Len(t, opener.started, 3)
@@ -123,7 +122,7 @@ func TestWaitingForScratchSpaceDoesNotCountAgainstAStep(t *testing.T) {
 				return nil, ctx.Err()
 			}
 		}
-		b.Begin(t.Context(), job, actionVerifySnapshot.Name, time.Hour, step)
+		b.Begin(t.Context(), job, actionVerifySnapshot, time.Hour, step)
 		time.Sleep(5 * time.Hour)
 		waits, unsaved := b.Waiting(job.UID)
 		require.True(t, waits)
@@ -135,13 +134,13 @@ func TestWaitingForScratchSpaceDoesNotCountAgainstAStep(t *testing.T) {
 		require.False(t, waits)
 		require.Equal(t, time.Hour, unsaved)
 		time.Sleep(31 * time.Minute)
-		_, err, ended := b.Collect(job.UID, actionVerifySnapshot.Name)
+		_, err, ended := b.Collect(job.UID, actionVerifySnapshot)
 		require.True(t, ended)
 		require.NoError(t, err)
 
-		b.Begin(t.Context(), job, actionStage.Name, 10*time.Minute, step)
+		b.Begin(t.Context(), job, actionStage, 10*time.Minute, step)
 		time.Sleep(11 * time.Minute)
-		_, err, ended = b.Collect(job.UID, actionStage.Name)
+		_, err, ended = b.Collect(job.UID, actionStage)
 		require.True(t, ended)
 		require.Error(t, err, "the step's own run time still counts")
 	})
@@ -162,7 +161,7 @@ func TestWaitingTimeSurvivesAControllerRestart(t *testing.T) {
 		require.NoError(t, checkpoints.Save(t.Context(), cp))
 		for _, total := range []time.Duration{2 * time.Hour, 4 * time.Hour} {
 			r := &Reconciler{Tools: Tools{Checkpoints: checkpoints, Background: NewBackground()}}
-			r.Background.Begin(t.Context(), job, actionVerifySnapshot.Name, time.Hour,
+			r.Background.Begin(t.Context(), job, actionVerifySnapshot, time.Hour,
 				func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
 					w, err := scratch.Open(ctx, 0)
 					if err == nil {
@@ -173,36 +172,17 @@ func TestWaitingTimeSurvivesAControllerRestart(t *testing.T) {
 			time.Sleep(2 * time.Hour)
 			cp, err = checkpoints.Get(t.Context(), job.UID)
 			require.NoError(t, err)
-			w := &reconcileContext{Tools: &r.Tools, Job: job, Checkpoint: cp}
-			require.NoError(t, w.observeCheckpoint(t.Context()))
+			w := &steps.Context{Tools: &r.Tools, Job: job, Checkpoint: cp}
+			observeCheckpoint(w)
 			require.Equal(t, total, w.State.Checkpoint.Waited)
-			require.Contains(t, r.backgroundNote(w, decision{Reason: backupsv1alpha1.ReasonProving}), "does not count against the deadline")
-			require.NoError(t, w.recordWait(t.Context()))
-			require.NoError(t, w.observeCheckpoint(t.Context()))
+			require.Contains(t, r.backgroundNote(w, steps.Decision{Reason: backupsv1alpha1.ReasonProving}),
+				"does not count against the deadline")
+			require.NoError(t, steps.RecordWaitRules[0].Then(w.State).Action.Do(w, t.Context()))
+			observeCheckpoint(w)
 			require.Equal(t, total, w.State.Checkpoint.Waited, "it is not counted twice")
 			require.Zero(t, w.State.Checkpoint.UnsavedWait)
 			r.Background.Stop(job.UID)
 		}
 		require.NoError(t, other.Close())
-	})
-}
-
-// hangingMember is a member that never answers a request for its keys.
-type hangingMember struct{ etcd.Keys }
-
-func (hangingMember) List(ctx context.Context) iter.Seq2[[]byte, error] {
-	return func(yield func([]byte, error) bool) {
-		<-ctx.Done()
-		yield(nil, ctx.Err())
-	}
-}
-
-func TestHangingKeyListingDoesNotBlockOtherRestores(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := &keyListing{Keys: hangingMember{}}
-		for range l.All(t.Context()) {
-			t.Error("there are no keys")
-		}
-		require.Contains(t, l.Live.Error, "ended early")
 	})
 }

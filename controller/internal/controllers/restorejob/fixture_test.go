@@ -29,6 +29,7 @@ import (
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -47,8 +48,8 @@ type fixture struct {
 	events      *events.FakeRecorder
 	source      location.Source
 	// sources, if set, is used instead of source.
-	sources    Sources
-	changeLogs ChangeLogs
+	sources    steps.Sources
+	changeLogs steps.ChangeLogs
 	ops        fakeOperator
 	// storeHook, if set, can fail an operation of the object store. revisions maps each staged snapshot's key to its revision.
 	storeHook func(verb string) error
@@ -72,6 +73,7 @@ type fixture struct {
 	failWrite    func(verb string, o client.Object) error
 	mu           sync.Mutex
 	writes       []string
+	readKinds    []string // of the controller's uncached reads
 	memberStatus func(member string, s etcd.Status) (etcd.Status, error)
 	// refuseRead, if set, can fail a client's read.
 	refuseRead func(as etcd.Target) error
@@ -131,12 +133,12 @@ func (f *fixture) await(done func() bool) {
 }
 
 func (f *fixture) reconciler() *Reconciler {
-	c := f.interceptedClient()
+	c, r := f.interceptedClient(), countingReader{f}
 	return &Reconciler{Tools: Tools{
-		Client: c, Reader: f.admin, Checkpoints: &checkpoint.Store{Client: c, Reader: f.admin, Namespace: controllerNamespace}, Sources: f,
+		Client: c, Reader: r, Checkpoints: &checkpoint.Store{Client: c, Reader: r, Namespace: controllerNamespace}, Sources: f,
 		Dialer: f, Events: f.events,
 		Artifacts: f, ChangeLogs: f.changeLogs, Background: f.background, KeySync: f.keySync, MissingFence: f.missingFence,
-		Locks:         &lock.Store{Client: c, Leases: f.admin, Live: f.admin, Now: time.Now},
+		Locks:         &lock.Store{Client: c, Leases: r, Live: r, Now: time.Now},
 		TLS:           func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil },
 		Now:           func() time.Time { return time.Now().Add(f.clockOffset) },
 		RestoreMinors: func(context.Context) ([]string, error) { return []string{"3.6"}, nil },

@@ -89,7 +89,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	if err := mgr.Add(r.Background); err != nil {
 		return err
 	}
-	if err := mgr.Add(manager.RunnableFunc(r.recordShutdown)); err != nil {
+	if err := mgr.Add(manager.RunnableFunc(r.RecordShutdown)); err != nil {
 		return err
 	}
 	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: max(1, r.Concurrency)}, r, r.Wrap)
@@ -104,7 +104,6 @@ func restoreJobEnded() predicate.Predicate {
 			is, ok2 := e.ObjectNew.(*backupsv1alpha1.RestoreJob)
 			return ok && ok2 && !was.Status.Phase.Terminal() && is.Status.Phase.Terminal()
 		},
-		DeleteFunc:  func(event.DeleteEvent) bool { return true },
 		GenericFunc: func(event.GenericEvent) bool { return false },
 	}
 }

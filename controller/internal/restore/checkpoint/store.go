@@ -76,33 +76,29 @@ func (s *Store) Delete(ctx context.Context, name string) error {
 // either kept on purpose, or its job was force-deleted after the intent to delete the cluster. The caller holds the lock, so that job
 // is no longer running.
 func (s *Store) FindWithSpec(ctx context.Context, namespace, application string, job types.UID) (*Checkpoint, error) {
-	checkpoints, err := s.List(ctx, client.MatchingLabels{LabelKind: KindRestore, LabelNamespace: namespace})
-	if err != nil {
-		return nil, err
-	}
-	for _, cp := range checkpoints {
-		if cp.Job.Namespace == namespace && cp.Application == application && cp.Job.UID != job && !cp.HoldsSpecSince().IsZero() {
-			return cp, nil
-		}
-	}
-	return nil, nil
+	return s.findOther(ctx, namespace, application, job, func(cp *Checkpoint) bool { return !cp.HoldsSpecSince().IsZero() })
 }
 
 // FindSuperseded returns the newest checkpoint of another job that was kept for the application before by ended, or nil. The
 // checkpoint that by took its spec from always counts, regardless of timestamps.
 func (s *Store) FindSuperseded(ctx context.Context, by *Checkpoint) (*Checkpoint, error) {
-	checkpoints, err := s.List(ctx, client.MatchingLabels{LabelKind: KindRestore, LabelNamespace: by.Job.Namespace})
-	if err != nil {
-		return nil, err
-	}
-	for _, cp := range checkpoints {
-		same := cp.Job.Namespace == by.Job.Namespace && cp.Application == by.Application && cp.Job.UID != by.Job.UID
+	return s.findOther(ctx, by.Job.Namespace, by.Application, by.Job.UID, func(cp *Checkpoint) bool {
 		outOfDate := cp.Outcome != nil && cp.Outcome.KeepCheckpoint && !cp.Outcome.At.After(by.Outcome.At.Time)
-		if same && !cp.CleanupOnly && (outOfDate || Name(cp.Job.UID) == by.Supersedes) {
+		return !cp.CleanupOnly && (outOfDate || Name(cp.Job.UID) == by.Supersedes)
+	})
+}
+
+// findOther returns the newest matching checkpoint of another job of the application, or nil.
+func (s *Store) findOther(
+	ctx context.Context, namespace, application string, job types.UID, match func(*Checkpoint) bool,
+) (*Checkpoint, error) {
+	checkpoints, err := s.List(ctx, client.MatchingLabels{LabelKind: KindRestore, LabelNamespace: namespace})
+	for _, cp := range checkpoints {
+		if cp.Job.Namespace == namespace && cp.Application == application && cp.Job.UID != job && match(cp) {
 			return cp, nil
 		}
 	}
-	return nil, nil
+	return nil, err
 }
 
 // List returns the readable checkpoints, newest first.
@@ -119,4 +115,49 @@ func (s *Store) List(ctx context.Context, labels client.MatchingLabels) ([]*Chec
 	}
 	sort.SliceStable(checkpoints, func(i, j int) bool { return checkpoints[j].CreatedAt.Before(&checkpoints[i].CreatedAt) })
 	return checkpoints, nil
+}
+
+// The Secret has the checkpoint's name, so no permission to list Secrets is needed.
+// +kubebuilder:rbac:groups="",resources=secrets,namespace=system,verbs=create;update;delete
+
+// Credentials returns the S3 credentials that were saved for deleting the restore's staged snapshots, or nil.
+func (s *Store) Credentials(ctx context.Context, cp *Checkpoint) (map[string][]byte, error) {
+	secret := &corev1.Secret{}
+	err := s.Reader.Get(ctx, client.ObjectKey{Namespace: s.Namespace, Name: Name(cp.Job.UID)}, secret)
+	if apierrors.IsNotFound(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the saved credentials: %w", err)
+	}
+	return secret.Data, nil
+}
+
+// SaveCredentials stores S3 credentials in a Secret that the checkpoint's ConfigMap owns.
+func (s *Store) SaveCredentials(ctx context.Context, cp *Checkpoint, data map[string][]byte) error {
+	secret := &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: s.Namespace, Name: Name(cp.Job.UID), Labels: map[string]string{LabelNamespace: cp.Job.Namespace},
+			Annotations:     map[string]string{AnnotationRestoreJob: cp.Job.Namespace + "/" + cp.Job.Name},
+			OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "ConfigMap", Name: Name(cp.Job.UID), UID: cp.uid}},
+		},
+		Data: data,
+	}
+	err := s.Client.Create(ctx, secret)
+	if apierrors.IsAlreadyExists(err) {
+		err = s.Client.Update(ctx, secret)
+	}
+	if err != nil {
+		return fmt.Errorf("save the credentials of the staged snapshots: %w", err)
+	}
+	return nil
+}
+
+// DeleteCredentials deletes that Secret if it exists.
+func (s *Store) DeleteCredentials(ctx context.Context, cp *Checkpoint) error {
+	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace, Name: Name(cp.Job.UID)}}
+	if err := client.IgnoreNotFound(s.Client.Delete(ctx, secret, actionlog.Quiet)); err != nil {
+		return fmt.Errorf("delete the saved credentials: %w", err)
+	}
+	return nil
 }

@@ -3,14 +3,18 @@
 package clusterspec
 
 import (
+	"bytes"
 	"encoding/json"
-	"reflect"
+	"fmt"
 
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
@@ -47,20 +51,10 @@ func MatchesCapture(live *unstructured.Unstructured, captured map[string]any) bo
 	current, previous := Capture(live), runtime.DeepCopyJSON(captured)
 	unstructured.RemoveNestedField(current, "metadata", "managedFields")
 	unstructured.RemoveNestedField(previous, "metadata", "managedFields")
-	return reflect.DeepEqual(Normalize(current), Normalize(previous))
-}
-
-// Normalize converts all numbers to float64, so that objects can be compared.
-func Normalize(object map[string]any) map[string]any {
-	raw, err := json.Marshal(object)
-	if err != nil {
-		return object
-	}
-	var out map[string]any
-	if err := json.Unmarshal(raw, &out); err != nil {
-		return object
-	}
-	return out
+	// In JSON, a number is the same whether it was decoded as an integer or not.
+	a, errA := json.Marshal(current)
+	b, errB := json.Marshal(previous)
+	return errA == nil && errB == nil && bytes.Equal(a, b)
 }
 
 // WithChanges returns the captured cluster with the TLS and storage changes of the options. A rollback applies none.
@@ -155,19 +149,10 @@ func DeadlineRaised(live *unstructured.Unstructured, cp *checkpoint.Checkpoint) 
 	return raised && set && got == want
 }
 
-// NestedInt returns an integer field, whether it was decoded as int64 or as float64.
+// NestedInt returns an integer field, and whether it is set.
 func NestedInt(object map[string]any, path ...string) (int64, bool) {
-	value, found, err := unstructured.NestedFieldNoCopy(object, path...)
-	if !found || err != nil {
-		return 0, false
-	}
-	switch n := value.(type) {
-	case int64:
-		return n, true
-	case float64:
-		return int64(n), true
-	}
-	return 0, false
+	n, set, _ := unstructured.NestedInt64(object, path...)
+	return n, set
 }
 
 // PendingBootstrapKey returns the S3 key of the snapshot that an EtcdCluster may still read, or "" once it has a cluster ID.
@@ -177,4 +162,36 @@ func PendingBootstrapKey(cluster *unstructured.Unstructured) string {
 	}
 	key, _, _ := unstructured.NestedString(cluster.Object, "spec", "bootstrap", "restore", "source", "s3", "key")
 	return key
+}
+
+// ApplyMemberConfig reverts the edits that the previous members never ran with, because a missing image or too much memory may be why
+// the restored cluster failed. A different minor version is kept, since the operator may be unable to restore the previous one. No
+// field is added or removed, so ownership is unchanged.
+func ApplyMemberConfig(spec map[string]any, config *checkpoint.MemberConfig) {
+	if version, _ := spec["version"].(string); database.MinorOf(version) == database.MinorOf(config.Version) {
+		spec["version"] = config.Version
+	}
+	resources, _ := spec["resources"].(map[string]any)
+	requests, _ := resources["requests"].(map[string]any)
+	limits, _ := resources["limits"].(map[string]any)
+	for name := range requests {
+		amount, set := config.Resources.Requests[corev1.ResourceName(name)]
+		if !set { // the request defaults to the limit
+			amount, set = config.Resources.Limits[corev1.ResourceName(name)]
+		}
+		if set {
+			requests[name] = amount.String()
+		}
+	}
+	for name, limit := range limits {
+		amount, set := config.Resources.Limits[corev1.ResourceName(name)]
+		if !set { // no Pod may request more than its limit
+			amount, set = config.Resources.Requests[corev1.ResourceName(name)]
+			wanted, err := resource.ParseQuantity(fmt.Sprint(limit))
+			set = set && err == nil && wanted.Cmp(amount) < 0
+		}
+		if set {
+			limits[name] = amount.String()
+		}
+	}
 }
