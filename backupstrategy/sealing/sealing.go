@@ -71,7 +71,10 @@ func SealDocument(document Secrets, to []age.Recipient) ([]byte, error) {
 	var sealed bytes.Buffer
 	w, err := age.Encrypt(&sealed, to...)
 	if err == nil {
-		err = errors.Join(json.NewEncoder(w).Encode(document), w.Close())
+		err = json.NewEncoder(w).Encode(document)
+	}
+	if err == nil {
+		err = w.Close()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("encrypt Secrets: %w", err)

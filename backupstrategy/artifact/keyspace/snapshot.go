@@ -10,6 +10,7 @@ import (
 	"iter"
 	"os"
 	"path/filepath"
+	"reflect"
 	"sort"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
@@ -40,6 +41,19 @@ type Options struct {
 	// Keep is nil, or a func(key []byte) bool that selects among those. It is called for every revision, and the key is valid only during
 	// the call. The field is an interface so that Options is comparable. Comparing two Options that both have a function panics.
 	Keep any
+}
+
+// keep returns the function in Keep, or nil.
+func (o Options) keep() (keep func(key []byte) bool, err error) {
+	if o.Keep == nil {
+		return nil, nil
+	}
+	to := reflect.ValueOf(&keep).Elem() // unlike a type assertion, this also accepts a named function type
+	if !reflect.TypeOf(o.Keep).AssignableTo(to.Type()) {
+		return nil, fmt.Errorf("keyspace.Options.Keep is a %T, and must be a %T", o.Keep, keep)
+	}
+	to.Set(reflect.ValueOf(o.Keep))
+	return keep, nil
 }
 
 // Snapshot is a sorted view of the live keys of a database file.
@@ -77,9 +91,9 @@ func Open(ctx context.Context, path string, o Options) (*Snapshot, error) {
 
 // Read is Open for a file that the caller keeps open until it has closed the Snapshot.
 func Read(ctx context.Context, f *os.File, o Options) (*Snapshot, error) {
-	keep, ok := o.Keep.(func(key []byte) bool)
-	if !ok && o.Keep != nil {
-		return nil, fmt.Errorf("keyspace.Options.Keep is a %T, and must be a %T", o.Keep, keep)
+	keep, err := o.keep()
+	if err != nil {
+		return nil, err
 	}
 	if o.SpillDir == "" {
 		o.SpillDir = filepath.Dir(f.Name())
@@ -87,7 +101,7 @@ func Read(ctx context.Context, f *os.File, o Options) (*Snapshot, error) {
 	b := &sorter{dir: o.SpillDir, limit: sorterLimit, last: map[string]row{}}
 	defer b.close()
 	prefix := []byte(o.Prefix)
-	err := database.RevisionsOfFile(ctx, f, o.DatabaseBytes, func(r database.Revision) error {
+	err = database.RevisionsOfFile(ctx, f, o.DatabaseBytes, func(r database.Revision) error {
 		if !bytes.HasPrefix(r.Key, prefix) || keep != nil && !keep(r.Key) {
 			return nil
 		}
