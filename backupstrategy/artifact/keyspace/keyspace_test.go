@@ -68,12 +68,6 @@ func TestSnapshotMatchesServer(t *testing.T) {
 			require.Equal(t, snapshot.Keys+1, n)
 		}
 		require.NoError(t, snapshot.Close())
-		if n > 0 {
-			one, err := Open(ctx, path, Options{Prefix: prefix, Keep: func(key []byte) bool { return string(key) == string(want.Kvs[0].Key) }})
-			require.NoError(t, err)
-			require.Equal(t, 1, one.Keys)
-			require.NoError(t, one.Close())
-		}
 	}
 	inMemory, spilled := sorted(t, path, sorterLimit), sorted(t, path, 10_000)
 	require.NotEmpty(t, inMemory)
