@@ -21,6 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // observeApplication reads the application and the EtcdCluster of the same name, and renders the destination.
@@ -94,8 +95,10 @@ func (r *Reconciler) observeMembers(ctx context.Context, job *backupsv1alpha1.Ba
 	members := make([]quorum.Member, 0, len(list.Items))
 	for i := range list.Items {
 		m := &list.Items[i]
+		ready := status.Find(m.Status.Conditions, etcdv1alpha2.ConditionReady)
 		members = append(members, quorum.Member{
-			Ready:   meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady),
+			Ready:   ready.Status == metav1.ConditionTrue,
+			Since:   ready.LastTransitionTime.Time,
 			Voter:   m.Status.IsVoter,
 			Current: metav1.IsControlledBy(m, o.cluster) && m.DeletionTimestamp.IsZero(),
 		})

@@ -1,6 +1,7 @@
 package backupjob
 
 import (
+	"slices"
 	"time"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -219,10 +220,13 @@ func (s Observed) quorumLost() bool {
 	}
 }
 
-// unreachable reports that the Pod of a slow snapshot has no ready member to connect to, and that waiting will not change that.
+// unreachable reports that the Pod of a slow snapshot has no ready member to connect to, and that waiting will not change that. The members'
+// own conditions count too, because the operator may leave the cluster's status unchanged after all members are lost.
 func (s Observed) unreachable() bool {
 	c := s.Cluster
-	return s.unfinished() && c.Found && !c.Quorum.CanServe() && (c.Full || c.Corrupt || s.quorumLost())
+	since := slices.MaxFunc([]time.Time{c.Quorum.LostAt, s.Snapshot.CreatedAt}, time.Time.Compare)
+	silent := c.EndedPods == 0 && !s.Now.Before(since.Add(s.Limits.QuorumGrace))
+	return s.unfinished() && c.Found && !c.Quorum.CanServe() && (c.Full || c.Corrupt || silent || s.quorumLost())
 }
 
 func (s Observed) slotsFull() bool { return s.Queue.Running >= s.Limits.MaxRunning || s.storeFull() }

@@ -214,6 +214,12 @@ var examples = []example{
 		"CorruptAlarm", statemachine.Fail, "", backupsv1alpha1.ReasonCorruptAlarm, "spec.member: etcd-1"},
 	{"an alarm during the snapshot", with(snapshotting, noQuorum, func(s *Observed) { s.Cluster.Full = true }),
 		"SnapshotUnreachable", statemachine.Fail, "", backupsv1alpha1.ReasonQuorumLost, "NOSPACE"},
+	{"all members are lost, and the operator reports nothing", with(snapshotting, noQuorum, func(s *Observed) {
+		s.Snapshot.CreatedAt = noon.Add(-2 * time.Minute)
+	}), "SnapshotUnreachable", statemachine.Fail, "", backupsv1alpha1.ReasonQuorumLost, "is cancelled"},
+	{"a short outage late in the snapshot", with(snapshotting, noQuorum, func(s *Observed) {
+		s.Snapshot.CreatedAt, s.Cluster.Quorum.LostAt = noon.Add(-10*time.Minute), noon.Add(-time.Minute)
+	}), "SnapshotSlow", statemachine.Wait, "", backupsv1alpha1.ReasonSnapshotRunning, "is unavailable"},
 	{"a short outage during the snapshot", with(snapshotting, noQuorum, func(s *Observed) { s.Snapshot.CreatedAt = noon.Add(-time.Minute) }),
 		"SnapshotSlow", statemachine.Wait, "", backupsv1alpha1.ReasonSnapshotRunning, "is unavailable"},
 	{"quorum is lost for longer than the grace period", with(ready, noQuorum, func(s *Observed) {
