@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/selection"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -57,6 +58,7 @@ type loader struct {
 	requests    map[client.ObjectKey][]*opsv1alpha1.EtcdOpsRequest
 	autoscalers map[string][]autoscalingv1alpha1.EtcdAutoscaler // by namespace
 	planes      controlPlanes
+	anyReady    map[types.UID]bool // by the cluster; only for those that have members
 }
 
 // Assess assesses the etcds of a namespace, or of all if it is empty. It fails if neither EtcdClusters nor Backups can be listed.
@@ -64,7 +66,7 @@ func (s Source) Assess(ctx context.Context, namespace string) ([]*Etcd, error) {
 	l := &loader{
 		Source: s, etcds: map[client.ObjectKey]*Etcd{}, clusters: map[client.ObjectKey]*unstructured.Unstructured{},
 		restores: map[client.ObjectKey][]restore{}, requests: map[client.ObjectKey][]*opsv1alpha1.EtcdOpsRequest{},
-		autoscalers: map[string][]autoscalingv1alpha1.EtcdAutoscaler{},
+		autoscalers: map[string][]autoscalingv1alpha1.EtcdAutoscaler{}, anyReady: map[types.UID]bool{},
 	}
 	in := client.InNamespace(namespace)
 	unfinished, _ := labels.NewRequirement(backupsv1alpha1.LabelFinished, selection.DoesNotExist, nil)
@@ -89,6 +91,7 @@ func (s Source) Assess(ctx context.Context, namespace string) ([]*Etcd, error) {
 	})
 	for what, readOptional := range map[string]func() error{
 		"EtcdOpsRequests":        func() error { return each(ctx, l, &opsv1alpha1.EtcdOpsRequestList{}, l.addRequest, in) },
+		"the members":            func() error { return each(ctx, l, &etcdv1alpha2.EtcdMemberList{}, l.addMember, in) },
 		"the autoscaler":         func() error { return each(ctx, l, &autoscalingv1alpha1.EtcdAutoscalerList{}, l.addAutoscaler, in) },
 		"refused commits":        func() error { return each(ctx, l, &gitopsv1alpha1.EtcdList{}, l.addCommit, in) },
 		"current control planes": func() error { return l.readControlPlanes(ctx) },
@@ -132,6 +135,11 @@ func (l *loader) conclude(healthKnown, protectionKnown bool) []*Etcd {
 		e.restores = append(e.restores, withoutBackup[e.Namespace]...)
 		e.controlPlanes, e.controlPlanesKnown = l.controlPlanesOf(key), l.planes.known
 		e.Autoscaler = AutoscalerOf((&autoscalingv1alpha1.EtcdAutoscalerList{Items: l.autoscalers[e.Namespace]}).For(e.Name))
+		if c := l.clusters[key]; c != nil {
+			if ready, found := l.anyReady[c.GetUID()]; found && !ready {
+				e.noMemberIsReady()
+			}
+		}
 		if !healthKnown {
 			e.Health = protectionv1alpha1.HealthUnknown
 		}
@@ -164,6 +172,19 @@ func (l *loader) addCluster(c *etcdv1alpha2.EtcdCluster) {
 	}
 	if d := status.Find(c.Status.Conditions, etcdv1alpha2.ConditionDegraded); d.Status == metav1.ConditionFalse {
 		e.ReadySince = d.LastTransitionTime
+	}
+}
+
+func (l *loader) addMember(m *etcdv1alpha2.EtcdMember) {
+	if owner := metav1.GetControllerOf(m); owner != nil {
+		l.anyReady[owner.UID] = l.anyReady[owner.UID] || !meta.IsStatusConditionFalse(m.Status.Conditions, etcdv1alpha2.ConditionReady)
+	}
+}
+
+// noMemberIsReady corrects the cluster's status, which the operator does not update while no member answers it.
+func (e *Etcd) noMemberIsReady() {
+	if e.Health == protectionv1alpha1.Healthy || e.Health == protectionv1alpha1.Degraded {
+		e.Health, e.ReadyMembers = protectionv1alpha1.Unavailable, 0
 	}
 }
 

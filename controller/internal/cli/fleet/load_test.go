@@ -2,6 +2,7 @@ package fleet_test
 
 import (
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
@@ -44,6 +46,18 @@ func restoring(conditions []metav1.Condition) func(tenant) {
 	}
 }
 
+// members adds members with these Ready conditions, and leaves the cluster's status as it is.
+func members(ready ...metav1.ConditionStatus) func(tenant) {
+	return func(t tenant) {
+		for i, status := range ready {
+			m := &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Namespace: t.Cluster.Namespace, Name: "etcd-" + strconv.Itoa(i)}}
+			m.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(t.Cluster, etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))}
+			m.Status.Conditions = []metav1.Condition{{Type: etcdv1alpha2.ConditionReady, Status: status}}
+			t.Others = append(t.Others, m)
+		}
+	}
+}
+
 func TestHealthAndProtection(t *testing.T) {
 	type changes = []func(tenant)
 	deleted := func(t tenant) { t.Cluster = nil }
@@ -58,6 +72,8 @@ func TestHealthAndProtection(t *testing.T) {
 		"no quorum": {changes{func(t tenant) {
 			t.Cluster.Status.ReadyMembers, t.Cluster.Status.Conditions[0].Status = 1, metav1.ConditionFalse
 		}}, "Unavailable", "Protected"},
+		"one member is not ready yet":     {changes{members(metav1.ConditionFalse, metav1.ConditionTrue)}, "Healthy", "Protected"},
+		"all members are lost unreported": {changes{members(metav1.ConditionFalse, metav1.ConditionFalse)}, "Unavailable", "Protected"},
 		"starting": {changes{func(t tenant) {
 			t.Cluster.Status.ReadyMembers, t.Cluster.Status.ClusterID, t.Backup = 0, "", nil
 		}}, "Starting", "NoBackup"},

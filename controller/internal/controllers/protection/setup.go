@@ -49,7 +49,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	}
 	b := ctrl.NewControllerManagedBy(mgr).Named("protection").WatchesMetadata(&backupsv1alpha1.Backup{}, enqueue)
 	for _, o := range []client.Object{
-		&protectionv1alpha1.EtcdProtection{}, etcdv1alpha2.WholeCluster(),
+		&protectionv1alpha1.EtcdProtection{}, etcdv1alpha2.WholeCluster(), &etcdv1alpha2.EtcdMember{},
 		&backupsv1alpha1.Plan{}, &backupsv1alpha1.BackupJob{}, &backupsv1alpha1.RestoreJob{},
 	} {
 		b.Watches(o, enqueue)
