@@ -79,7 +79,7 @@ func revalidateSafety(f *state.Safety, s *checkpoint.SafetySnapshot, now state.O
 
 // ObserveQuorum counts the voters of the live cluster while the recovery target is unresolved, and from the staging until a safety
 // snapshot is planned.
-func ObserveQuorum(ctx context.Context, rc *Context) error {
+func ObserveQuorum(ctx context.Context, rc *Context) (err error) {
 	cp, gates := rc.Checkpoint, rc.State.Gates
 	reached := cp.Safety != nil || (gates.Verified && gates.Staged)
 	needed := rc.State.Recovery.Unresolved || (reached && !cp.SkipSafetySnapshot && !cp.Safety.Wanted())
@@ -87,6 +87,11 @@ func ObserveQuorum(ctx context.Context, rc *Context) error {
 		rc.State.Quorum = quorum.Count(nil)
 		return nil
 	}
+	rc.State.Quorum, err = rc.countVoters(ctx)
+	return err
+}
+
+func (rc *Context) countVoters(ctx context.Context) (quorum.Verdict, error) {
 	owned, err := members.Of(ctx, rc.Reader, rc.Cluster)
 	all := make([]quorum.Member, len(owned))
 	for i := range owned {
@@ -97,7 +102,20 @@ func ObserveQuorum(ctx context.Context, rc *Context) error {
 			Current: m.DeletionTimestamp.IsZero(),
 		}
 	}
-	rc.State.Quorum = quorum.Count(all)
+	return quorum.Count(all), err
+}
+
+// observeLateOutage gives up a slow safety snapshot if the cluster has lost its quorum since that was planned. The operator's Job would
+// wait for half an hour.
+func (rc *Context) observeLateOutage(ctx context.Context) error {
+	if rc.Cluster == nil || rc.State.Safety.Problem != "" {
+		return nil
+	}
+	votes, err := rc.countVoters(ctx)
+	if !votes.LostAt.IsZero() && rc.State.Now.Sub(votes.LostAt) > QuorumGrace {
+		rc.State.Safety.Problem = fmt.Sprintf("the cluster has lost its quorum meanwhile, with %d of %d voters ready. "+
+			"A new RestoreJob with the method Replace needs none", votes.ReadyVoters, votes.Voters)
+	}
 	return err
 }
 
@@ -107,11 +125,14 @@ func (rc *Context) observeSafetyObjects(ctx context.Context) error {
 	switch err := rc.Reader.Get(ctx, types.NamespacedName{Namespace: namespace, Name: f.Name}, snapshot); {
 	case err == nil:
 		rc.Safety.Snapshot = snapshot
-		detail := ""
-		if snapshots.NeedsDiagnosis(snapshot, rc.State.Now) {
-			detail = rc.snapshots().Diagnose(ctx, snapshot, rc.Checkpoint.Safety.Source.Folder(), rc.State.Now)
+		if !snapshots.NeedsDiagnosis(snapshot, rc.State.Now) {
+			safetyFromSnapshot(f, snapshot, rc.Job, "")
+			break
 		}
-		safetyFromSnapshot(f, snapshot, rc.Job, detail)
+		safetyFromSnapshot(f, snapshot, rc.Job, rc.snapshots().Diagnose(ctx, snapshot, rc.Checkpoint.Safety.Source.Folder(), rc.State.Now))
+		if err := rc.observeLateOutage(ctx); err != nil {
+			return err
+		}
 	case !apierrors.IsNotFound(err):
 		return fmt.Errorf("read EtcdSnapshot %q: %w", f.Name, err)
 	}
