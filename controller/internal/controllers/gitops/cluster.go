@@ -33,7 +33,11 @@ func refused(s Observed) Decision {
 }
 
 func awaitRestore(s Observed) Decision {
-	return wait(gitopsv1alpha1.Pending, gitopsv1alpha1.ReasonWaitingForRestore, "%s", s.Restore)
+	d := wait(gitopsv1alpha1.Pending, gitopsv1alpha1.ReasonWaitingForRestore, "%s", s.Restore)
+	if s.RestoreAwaitsFlux {
+		return stall(d)
+	}
+	return d
 }
 
 func clusterDeleted(s Observed) Decision {

@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
@@ -18,8 +19,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/speccheck"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // reconcileContext holds the objects that one reconcile has read, for its action and its status.
@@ -75,7 +78,12 @@ func (p *reconcileContext) observeRestore(ctx context.Context) error {
 	}
 	if restoring {
 		p.state.Restore = fmt.Sprintf("%s is restoring this etcd", l.Holder)
-		return nil
+		job := &backupsv1alpha1.RestoreJob{}
+		err := p.Reader.Get(ctx, client.ObjectKey{Namespace: l.Namespace, Name: l.Holder.Name}, job)
+		suspended := status.Find(job.Status.Conditions, backupsv1alpha1.ConditionSuspended).LastTransitionTime
+		p.state.RestoreAwaitsFlux = status.ReadyReason(job.Status.Conditions) == backupsv1alpha1.ReasonSuspending &&
+			!suspended.IsZero() && p.Now().Sub(suspended.Time) > 2*flux.SuspendGracePeriod
+		return client.IgnoreNotFound(err)
 	}
 	if l.Fence != nil {
 		p.state.Restore = fmt.Sprintf("RestoreJob %q left no EtcdCluster: create another RestoreJob. "+

@@ -59,6 +59,7 @@ var examples = []struct {
 	{"policy Delete", healthy(func(s *Observed) { s.DeleteCluster = true }), "AddFinalizer", statemachine.Do},
 	{"policy changed to Keep", healthy(func(s *Observed) { s.HasFinalizer = true }), "RemoveUnusedFinalizer", statemachine.Do},
 	{"a restore with a cluster", healthy(restoring), "AwaitRestore", statemachine.Wait},
+	{"a restore that waits for Flux", healthy(restoring, func(s *Observed) { s.RestoreAwaitsFlux = true }), "AwaitRestore", statemachine.Fail},
 	{"a restore without a cluster", healthy(withoutCluster, restoring), "AwaitRestore", statemachine.Wait},
 
 	{"the cluster was deleted manually", healthy(func(s *Observed) { s.Cluster = nil }), "ClusterDeleted", statemachine.Fail},

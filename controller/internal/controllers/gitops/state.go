@@ -18,6 +18,8 @@ type Observed struct {
 	Cluster       *Cluster // nil if there is none
 	// Recreating is the name of an approved, unfinished request that recreates the cluster.
 	Recreating string
+	// RestoreAwaitsFlux reports that the restore waits for a Helm action, which may in turn wait for this Etcd.
+	RestoreAwaitsFlux bool
 	// Replaced reports that the EtcdCluster for which that request was created no longer exists.
 	Replaced bool
 	// Shrinks and Refused explain why the spec cannot be applied.
