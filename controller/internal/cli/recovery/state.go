@@ -56,6 +56,8 @@ type loss struct {
 	last *importer.Item
 	// at is the time of the deletion, if that is in the part of the change log that is recovered.
 	at time.Time
+	// intact is the last moment before the deletion, if the change log is known to reach that.
+	intact time.Time
 }
 
 // losses returns what the change log deletes, and then what the snapshots have lost earlier.
@@ -71,7 +73,6 @@ func (t *tenant) losses(snapshots []*importer.Item) (all []loss) {
 			all = append(all, l)
 		}
 	}
-	slices.SortStableFunc(all, func(a, b loss) int { return a.at.Compare(b.at) })
 	for _, l := range lost {
 		last := snapshots[slices.IndexFunc(snapshots, func(i *importer.Item) bool { return i.Key == l.Last.Name })]
 		all = append(all, loss{controlPlane: l.ControlPlane, recreated: l.Recreated, last: last})
@@ -96,17 +97,25 @@ func (s *session) checkState(ctx context.Context, t *tenant) error {
 		accept = "--to " + toSnapshot
 	}
 	accepted := s.backup != "" || s.to != "" && (s.to != toSnapshot || !emptied)
-	var refusal error
-	for _, l := range t.losses(until) {
-		flag := t.flagBefore(l)
-		if !accepted { // the last snapshot may be from the minute of the control plane's creation
-			flag = cmp.Or(s.searchLog(ctx, t, l, until), flag)
+	losses := t.losses(until)
+	for n, l := range losses {
+		if !l.at.IsZero() && !secondBefore(l.at).Before(t.position.base.TakenBy) {
+			losses[n].intact = secondBefore(l.at)
+		} else if l.at.IsZero() && !accepted { // the last snapshot may be from the minute of the control plane's creation
+			losses[n].intact = s.searchLog(ctx, t, l, until)
 		}
+	}
+	// Of the control planes that were deleted after the same snapshot, only the time before the first deletion has all.
+	slices.SortStableFunc(losses, func(a, b loss) int {
+		return cmp.Or(b.last.TakenAt.Compare(a.last.TakenAt), a.intact.Compare(b.intact))
+	})
+	var refusal error
+	for _, l := range losses {
 		if accepted || l.recreated || refusal != nil {
-			t.warnf("%s", l.describe(flag))
+			t.warnf("%s", l.describe())
 			continue
 		}
-		refusal = fmt.Errorf("%s. To accept the deletion, use %s", l.describe(flag), accept)
+		refusal = fmt.Errorf("%s. To accept the deletion, use %s", l.describe(), accept)
 	}
 	return refusal
 }
@@ -119,7 +128,11 @@ func (s *session) warnOfNewer(t *tenant, after []*importer.Item) {
 	}
 }
 
-func (l loss) describe(flag string) string {
+func (l loss) describe() string {
+	flag := "--backup " + l.last.Backup
+	if !l.intact.IsZero() {
+		flag = "--to " + moment.Format(l.intact)
+	}
 	when := fmt.Sprintf("or moved after Backup %s of %s", l.last.Backup, moment.Format(l.last.TakenAt))
 	if !l.at.IsZero() {
 		when = "at " + moment.Format(l.at.Truncate(time.Second))
@@ -129,14 +142,6 @@ func (l loss) describe(flag string) string {
 			l.controlPlane, when, flag)
 	}
 	return fmt.Sprintf("control plane %s was deleted %s, so this state lacks its data. To get that back, use %s", l.controlPlane, when, flag)
-}
-
-// flagBefore returns the flag that selects a state before a deletion, without reading more of the change log.
-func (t *tenant) flagBefore(l loss) string {
-	if at := secondBefore(l.at); !l.at.IsZero() && !at.Before(t.position.base.TakenBy) {
-		return "--to " + moment.Format(at)
-	}
-	return "--backup " + l.last.Backup
 }
 
 func secondBefore(at time.Time) time.Time { return at.Add(-time.Second).Truncate(time.Second) }
@@ -158,16 +163,13 @@ func (l loss) bounds(snapshots []*importer.Item) (schema string, end time.Time) 
 
 var errFound = errors.New("found")
 
-// searchLog returns the flag for the last moment before a deletion whose time is not known yet. It is empty if the change log does not
+// searchLog returns the last moment before a deletion whose time is not known yet. It is zero if the change log does not
 // reach beyond the control plane's last snapshot.
-func (s *session) searchLog(ctx context.Context, t *tenant, l loss, snapshots []*importer.Item) string {
-	if !l.at.IsZero() {
-		return ""
-	}
+func (s *session) searchLog(ctx context.Context, t *tenant, l loss, snapshots []*importer.Item) time.Time {
 	latest := changelog.Target{Latest: true}
 	item, base, err := s.findBase(ctx, t, l.last, latest)
 	if err != nil {
-		return ""
+		return time.Time{}
 	}
 	schema, end := l.bounds(snapshots)
 	seen := changes{}
@@ -183,7 +185,7 @@ func (s *session) searchLog(ctx context.Context, t *tenant, l loss, snapshots []
 		at = point.Time.Truncate(time.Second)
 	}
 	if err != nil && !errors.Is(err, errFound) || at.Before(base.TakenBy) || at.Before(l.last.TakenAt) {
-		return ""
+		return time.Time{}
 	}
-	return "--to " + moment.Format(at)
+	return at
 }

@@ -87,6 +87,19 @@ func TestAnEmptiedEtcdIsRefusedWithATimeBeforeTheDeletion(t *testing.T) {
 	require.NotContains(t, before, "Warning")
 }
 
+func TestTheAdvisedTimeIsBeforeTheFirstOfSeveralDeletions(t *testing.T) {
+	l := newLogged(t)
+	l.hosts("ca", plane("dev", "1"), plane("prod", "2"))
+	l.snapshot("good", true)
+	l.write()
+	l.write(deletes("prod"))
+	l.write(deletes("dev"))
+	l.hosts("")
+	l.write()
+	l.snapshot("emptied", true)
+	require.Regexp(t, "Refused:.*a/prod was deleted.*use --to 2026-03-01T13:59:59Z", l.plan(command.ExitFailed, options{}))
+}
+
 func TestADeletionIsNoticedWithoutAChangeLog(t *testing.T) {
 	f := newFixture(t)
 	f.installed("a")
