@@ -10,6 +10,7 @@ import (
 	autoscalingv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/autoscaling/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 )
 
 // autoscalerOf returns the autoscaler of an etcd, or nil.
@@ -29,11 +30,14 @@ func (w *walker) autoscaler(ctx context.Context, f *Finding, a *autoscalingv1alp
 	for _, s := range a.Shortages() {
 		reasons.Insert(s.Reason)
 	}
-	f.because(w.requestOn(ctx, a.Spec.EtcdRef.Name, func(r *opsv1alpha1.EtcdOpsRequest) bool {
-		failed := r.Spec.Type == opsv1alpha1.VerticalScaling && r.Status.Phase == opsv1alpha1.Failed
-		return rollsOut(r) && reasons.HasAny(autoscalingv1alpha1.ReasonDefragmenting, autoscalingv1alpha1.ReasonRolloutBlocked) ||
-			failed && reasons.Has(autoscalingv1alpha1.ReasonRolloutFailed)
-	}))
+	if reasons.Has(autoscalingv1alpha1.ReasonDefragmenting) {
+		f.because(w.requestOn(ctx, a.Spec.EtcdRef.Name, func(r *opsv1alpha1.EtcdOpsRequest) bool {
+			return rollsOut(r) && r.Spec.Type == opsv1alpha1.Defragment
+		}))
+	}
+	if reasons.HasAny(autoscalingv1alpha1.ReasonRolloutBlocked, autoscalingv1alpha1.ReasonRolloutFailed) {
+		f.because(w.follow(ctx, kinds.Ref{Kind: kinds.Etcd, Name: a.Spec.EtcdRef.Name}))
+	}
 	pressure := meta.FindStatusCondition(a.Status.Conditions, autoscalingv1alpha1.ConditionStoragePressure)
 	if pressure != nil && pressure.Reason == autoscalingv1alpha1.ReasonNoSpaceAlarm && len(a.Shortages()) == 0 {
 		f.advise("etcd rejects writes until the autoscaler's requests have made space. To see them:", w.Hints.Plugin("ops", "list"))

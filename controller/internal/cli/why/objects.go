@@ -10,6 +10,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 )
@@ -104,8 +105,12 @@ func (w *walker) gitops(ctx context.Context, f *Finding, e *gitopsv1alpha1.Etcd)
 	}
 	var cause *Finding
 	switch f.Reason {
-	case gitopsv1alpha1.ReasonWaitingForRequest, gitopsv1alpha1.ReasonWaitingForConfirmation, gitopsv1alpha1.ReasonRecreating:
+	case gitopsv1alpha1.ReasonWaitingForRequest:
 		cause = w.requestOn(ctx, e.Name, rollsOut)
+	case gitopsv1alpha1.ReasonWaitingForConfirmation, gitopsv1alpha1.ReasonRecreating:
+		cause = w.requestOn(ctx, e.Name, func(r *opsv1alpha1.EtcdOpsRequest) bool {
+			return rollsOut(r) && (r.Spec.Type == opsv1alpha1.StorageMigration || r.Spec.Type == opsv1alpha1.ReconfigureTLS)
+		})
 	case gitopsv1alpha1.ReasonRequestFailed:
 		cause = w.follow(ctx, lastFailedRequest(e))
 	}

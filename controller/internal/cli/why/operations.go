@@ -76,6 +76,12 @@ func (w *walker) jobCauses(ctx context.Context, f *Finding, job client.Object, e
 	if slices.Contains(snapshotReasons, f.Reason) {
 		f.because(w.snapshotOf(ctx, job))
 	}
+	if f.Reason == backupsv1alpha1.ReasonSnapshotFailed || f.Reason == backupsv1alpha1.ReasonSafetySnapshotFailed {
+		f.lastSteps = append(f.lastSteps, hint.Step{
+			Text:    "If the message has an error of the store, correct the bucket, credentials, endpoint or CA. To check their configuration:",
+			Command: w.Hints.Plugin("check"),
+		})
+	}
 	if slices.Contains(clusterReasons, f.Reason) && etcd != "" {
 		f.because(w.clusterNamed(ctx, etcd))
 	}
@@ -229,7 +235,9 @@ func (w *walker) requestOn(ctx context.Context, etcd string, match func(*opsv1al
 		return nil
 	}
 	return w.explain(ctx, slices.MinFunc(found, func(a, b *opsv1alpha1.EtcdOpsRequest) int {
-		return cmp.Or(specdiff.Rank(a.Spec.Type)-specdiff.Rank(b.Spec.Type), a.CreationTimestamp.Compare(b.CreationTimestamp.Time))
+		// Converted, the rank -1 of the types that roll out no edit comes last.
+		return cmp.Or(cmp.Compare(uint(specdiff.Rank(a.Spec.Type)), uint(specdiff.Rank(b.Spec.Type))),
+			a.CreationTimestamp.Compare(b.CreationTimestamp.Time))
 	}))
 }
 

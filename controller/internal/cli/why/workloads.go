@@ -85,12 +85,6 @@ func (w *walker) snapshotOf(ctx context.Context, owner client.Object) *Finding {
 	if to := s.Spec.Destination.S3; to != nil {
 		f.detail(fmt.Sprintf("destination: bucket %s at %s, with Secret %s", to.Bucket, redact(to.Endpoint), to.CredentialsSecretRef.Name))
 	}
-	if f.Problem {
-		f.lastSteps = []hint.Step{{
-			Text:    "If the message has an error of the store, correct the bucket, credentials, endpoint or CA. To check their configuration:",
-			Command: w.Hints.Plugin("check"),
-		}}
-	}
 	switch s.Status.Phase {
 	case etcdv1alpha2.SnapshotComplete:
 	case "", etcdv1alpha2.SnapshotPending:
