@@ -42,6 +42,7 @@ import (
 type cluster struct {
 	*platform
 	clients kubernetes.Interface
+	logs    string
 }
 
 var deployments = map[program]string{controller: "etcd-controller", writer: "etcd-controller-log-writer-0"}
@@ -70,10 +71,11 @@ func connect(t *testing.T, logs string) *cluster {
 	root, err := env.Root()
 	require.NoError(t, err)
 
-	c := &cluster{platform: &platform{Platform: &harness.Platform{Env: e, Root: root}, t: t}, clients: kubernetes.NewForConfigOrDie(e.Config)}
+	c := &cluster{platform: &platform{Platform: &harness.Platform{Env: e, Root: root}, t: t}, logs: logs}
+	c.clients = kubernetes.NewForConfigOrDie(e.Config)
 	c.startFlux()
 	c.platform = startPlatform(t, c.Platform, address)
-	t.Cleanup(func() { c.cleanUp(logs) })
+	t.Cleanup(c.cleanUp)
 	return c
 }
 
@@ -95,14 +97,19 @@ func (c *cluster) startFlux() {
 	t.Cleanup(flux.Stop)
 }
 
+// saveLog keeps the log of a program's current Pod.
+func (c *cluster) saveLog(ctx context.Context, p program) {
+	if pod, err := c.pod(ctx, p); err == nil {
+		log, _ := c.clients.CoreV1().Pods(pod.Namespace).GetLogs(pod.Name, &corev1.PodLogOptions{}).DoRaw(ctx)
+		assert.NoError(c.t, os.WriteFile(filepath.Join(c.logs, pod.Name+".log"), log, 0o600))
+	}
+}
+
 // cleanUp saves the programs' logs, and deletes what the test has created.
-func (c *cluster) cleanUp(logs string) {
+func (c *cluster) cleanUp() {
 	ctx := context.Background()
 	for p := range deployments {
-		if pod, err := c.pod(ctx, p); err == nil {
-			log, _ := c.clients.CoreV1().Pods(pod.Namespace).GetLogs(pod.Name, &corev1.PodLogOptions{}).DoRaw(ctx)
-			require.NoError(c.t, os.WriteFile(filepath.Join(logs, string(p)+".log"), log, 0o600))
-		}
+		c.saveLog(ctx, p)
 	}
 	if c.t.Failed() && os.Getenv("TEST_CLUSTER_KEEP") != "" {
 		return
@@ -138,7 +145,10 @@ func (c *cluster) Login(ctx context.Context, namespace string) (*clientv3.Client
 	return kamaji.ClientFromDataStore(ctx, c.Client, namespace, func(string) string {
 		pods := &corev1.PodList{}
 		_ = c.Client.List(ctx, pods, client.InNamespace(namespace), client.HasLabels{etcdv1alpha2.LabelRole})
-		ready := slices.DeleteFunc(pods.Items, isUnready)
+		ready := slices.DeleteFunc(slices.Clone(pods.Items), isUnready)
+		if len(ready) == 0 { // as under an alarm
+			ready = slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool { return p.Status.PodIP == "" })
+		}
 		if len(ready) == 0 {
 			return "" // the dial fails, and is repeated
 		}
@@ -181,6 +191,7 @@ func (c *cluster) pod(ctx context.Context, p program) (*corev1.Pod, error) {
 
 // Kill leaves the program with one replica.
 func (c *cluster) Kill(ctx context.Context, p program, downtime time.Duration) error {
+	c.saveLog(ctx, p)
 	d := deploymentOf(p)
 	if err := c.Client.Patch(ctx, d, mergePatch(`{"spec":{"replicas":0}}`)); err != nil {
 		return err
@@ -218,7 +229,18 @@ func (c *cluster) StopMember(ctx context.Context, namespace, member string) (sta
 		}
 		return client.IgnoreNotFound(c.Client.Delete(ctx, &corev1.Pod{ObjectMeta: name}, client.GracePeriodSeconds(1)))
 	}
-	return func() error { return restart(`{"nodeAffinity":null}`) }, restart(`{"nodeAffinity":{"requiredDuringSchedulingIgnoredDuringExecution":
+	start = func() error {
+		if err := restart(`{"nodeAffinity":null}`); err != nil {
+			return err
+		}
+		time.Sleep(2 * time.Second) // the operator may recreate the Pod from its cache
+		if pod := new(corev1.Pod); c.Client.Get(ctx, client.ObjectKey{Namespace: namespace, Name: member}, pod) == nil &&
+			pod.Spec.Affinity != nil && pod.Spec.Affinity.NodeAffinity != nil {
+			return start()
+		}
+		return nil
+	}
+	return start, restart(`{"nodeAffinity":{"requiredDuringSchedulingIgnoredDuringExecution":
 		{"nodeSelectorTerms":[{"matchExpressions":[{"key":"example.org/no-such-node","operator":"Exists"}]}]}}}`)
 }
 

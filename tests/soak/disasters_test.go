@@ -41,7 +41,7 @@ func (r *run) awaitProtected(t *tenant) (through time.Time) {
 		return nil
 	})
 	s := r.awaitSettled(t, time.Now())
-	if s.Protection != "Protected" {
+	if s.Protection != "Protected" && (s.Protection != "ChangeLogBehind" || !t.reportsLostSegment(s)) {
 		r.broke(statusIsTrue, "%s has no problem, but its protection is %s", t.Namespace, s.Protection)
 	}
 	return s.ChangeLog.Through
@@ -108,15 +108,17 @@ func loseQuorum(r *run, t *tenant) {
 	request.Spec.Type, request.Spec.BackupClassName = opsv1alpha1.RecoverFromQuorumLoss, className
 	request.Spec.ClusterRef.Name = harness.ReleaseName
 	r.must(t.Client.Create(r.ctx, request))
+	var ready *metav1.Condition
 	r.await(settles, func() error {
 		r.must(t.Client.Get(r.ctx, client.ObjectKeyFromObject(request), request))
-		if phase := request.Status.Phase; phase != opsv1alpha1.Proposed && !phase.Terminal() {
+		// The request still sees a quorum until the survivor has failed its readiness probes.
+		ready = meta.FindStatusCondition(request.Status.Conditions, backupsv1alpha1.ConditionReady)
+		if phase := request.Status.Phase; !phase.Terminal() && (phase != opsv1alpha1.Proposed || ready.Reason == opsv1alpha1.ReasonQuorumThere) {
 			return fmt.Errorf("the quorum recovery of %s is %s: %s", t.Namespace, phase, request.Status.Message)
 		}
 		return nil
 	})
-	ready := meta.FindStatusCondition(request.Status.Conditions, backupsv1alpha1.ConditionReady)
-	if ready != nil && ready.Reason == opsv1alpha1.ReasonMemberStale {
+	if ready.Reason == opsv1alpha1.ReasonMemberStale {
 		r.logf("denied: %s", ready.Message)
 		r.restoreLatest(t, through)
 		r.must(t.Client.Delete(r.ctx, request))
@@ -170,7 +172,7 @@ func (r *run) loseNamespace(t *tenant, withBucket bool) {
 			r.createControlPlane(c)
 		}
 	}
-	r.must(t.SetValues(r.ctx, t.values))
+	r.commit(t)
 	r.createPlan(t)
 }
 

@@ -66,9 +66,8 @@ func (r *run) awaitSettled(t *tenant, since time.Time) (s status) {
 		r.followRemedies(t, s)
 		open := slices.ContainsFunc(s.ChangeLog.Windows, func(w window) bool { return w.Cause == "" })
 		calm := !slices.ContainsFunc(s.Operations, func(o operation) bool { return o.Kind != "BackupJob" || o.Since.Before(since) })
-		// The Plan reports a lost segment for two days.
 		problems := len(s.Problems)
-		if !t.lostObject.IsZero() && s.ChangeLog.Reason == backupsv1alpha1.ReasonChangeLogMismatch {
+		if t.reportsLostSegment(s) {
 			problems--
 		}
 		if s.Health != "Healthy" || problems > 0 || !calm || !open || s.ChangeLog.Through.Before(since) || s.Mirror.PendingBackups > 0 {
@@ -77,6 +76,11 @@ func (r *run) awaitSettled(t *tenant, since time.Time) (s status) {
 		return r.rolledOut(t)
 	})
 	return s
+}
+
+// reportsLostSegment reports whether the Plan shows the loss of an object, as it does for two days.
+func (t *tenant) reportsLostSegment(s status) bool {
+	return !t.lostObject.IsZero() && s.ChangeLog.Reason == backupsv1alpha1.ReasonChangeLogMismatch
 }
 
 // rolledOut returns an error unless the members run with the committed values.
@@ -100,14 +104,14 @@ func (r *run) rolledOut(t *tenant) error {
 	return nil
 }
 
-// followRemedies does what the manual advises for a full etcd that cannot grow, and for requests that a fault has ended.
+// followRemedies does what the manual advises for a full etcd that cannot grow, and for requests and upgrades that a fault has ended.
 func (r *run) followRemedies(t *tenant, s status) {
 	if len(s.Autoscaler.Problems) > 0 && r.deleteFiller(t) == nil {
 		_, compactErr := r.plugin(t, "ops", "compact", "--allow-downtime")
 		_, defragErr := r.plugin(t, "ops", "defrag", "--allow-downtime")
 		r.logf("freed space, because %s Errors: %v", s.Autoscaler.Problems, errors.Join(compactErr, defragErr))
 	}
-	if !t.faulted || len(s.Problems) == 0 {
+	if !t.faulted {
 		return
 	}
 	requests := &opsv1alpha1.EtcdOpsRequestList{}
@@ -117,6 +121,14 @@ func (r *run) followRemedies(t *tenant, s status) {
 			r.logf("deleting request %s, which is %s: %s", request.Name, phase, request.Status.Message)
 			r.must(client.IgnoreNotFound(t.Client.Delete(r.ctx, &request)))
 		}
+	}
+	release := &fluxv2.HelmRelease{}
+	r.must(t.Client.Get(r.ctx, client.ObjectKey{Namespace: t.Namespace, Name: harness.ReleaseName}, release))
+	failed := release.Status.ObservedGeneration == release.Generation && meta.IsStatusConditionFalse(release.Status.Conditions, "Ready")
+	if failed && !release.Spec.Suspend && time.Since(t.committed) > time.Minute {
+		r.logf("committing again, because the upgrade of %s has failed", t.Namespace)
+		t.values["autoCompactionRetention"] = fmt.Sprint(31+r.rand.IntN(1000), "m")
+		r.commit(t)
 	}
 }
 

@@ -209,6 +209,11 @@ func editValues(r *run, t *tenant) {
 	default:
 		t.values["autoCompactionRetention"] = fmt.Sprint(1+r.rand.IntN(30), "m")
 	}
+	r.commit(t)
+}
+
+func (r *run) commit(t *tenant) {
+	t.committed = time.Now()
 	r.must(t.SetValues(r.ctx, t.values))
 }
 

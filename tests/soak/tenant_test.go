@@ -36,6 +36,7 @@ const (
 type tenant struct {
 	*harness.Tenant
 	values        map[string]any // as committed
+	committed     time.Time
 	etcd          atomic.Pointer[clientv3.Client]
 	controlPlanes []*controlPlane
 

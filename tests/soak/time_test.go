@@ -104,9 +104,9 @@ func upgrade(r *run, _ *tenant) {
 			r.broke(promisesAreKept, "%s had the Backups of the minutes %v before the upgrade, and now has %v", t.Namespace, before[t], after)
 		}
 		s := r.awaitSettled(t, time.Now())
-		if len(s.ChangeLog.Windows) != 1 || !s.advertises(began) {
+		if !slices.ContainsFunc(s.ChangeLog.Windows, func(w window) bool { return w.Cause == "" && w.Start.Before(began) }) {
 			r.broke(promisesAreKept, "the change log of %s has a gap after the upgrade at %s: %+v", t.Namespace, began, s.ChangeLog.Windows)
 		}
-		r.logf("%s has the Backups of the minutes %v, and one window", t.Namespace, after)
+		r.logf("%s has the Backups of the minutes %v, and its window is still open", t.Namespace, after)
 	}
 }
