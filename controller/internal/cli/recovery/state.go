@@ -66,7 +66,10 @@ func (t *tenant) losses(snapshots []*importer.Item) (all []loss) {
 	for _, p := range t.item.ControlPlanes {
 		if at := t.changeOf(p.DataStoreSchema).deleted; !at.IsZero() && !p.Deleting {
 			l := loss{controlPlane: nameOf(p).String(), last: t.item, at: at}
-			if n := slices.IndexFunc(lost, func(other goodstate.Loss) bool { return other.ControlPlane == l.controlPlane }); n >= 0 {
+			same := func(other goodstate.Loss) bool { // and not a predecessor of that name
+				return other.ControlPlane == l.controlPlane && other.Last.ControlPlanes[l.controlPlane] == p.UID
+			}
+			if n := slices.IndexFunc(lost, same); n >= 0 {
 				l.recreated = lost[n].Recreated
 				lost = slices.Delete(lost, n, n+1)
 			}

@@ -100,6 +100,18 @@ func TestTheAdvisedTimeIsBeforeTheFirstOfSeveralDeletions(t *testing.T) {
 	require.Regexp(t, "Refused:.*a/prod was deleted.*use --to 2026-03-01T13:59:59Z", l.plan(command.ExitFailed, options{}))
 }
 
+func TestADeletionIsRefusedAlthoughAPredecessorWasRecreated(t *testing.T) {
+	l := newLogged(t)
+	l.hosts("ca", plane("kube", "first"))
+	l.snapshot("predecessor", true)
+	l.write()
+	l.hosts("ca", plane("kube", "second"))
+	l.snapshot("successor", true)
+	l.write()
+	l.write(deletes("kube"))
+	require.Regexp(t, "Refused:.*a/kube was deleted at .*lacks its data", l.plan(command.ExitFailed, options{}))
+}
+
 func TestADeletionIsNoticedWithoutAChangeLog(t *testing.T) {
 	f := newFixture(t)
 	f.installed("a")
