@@ -17,6 +17,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // setStatusSubresource switches the status subresource of Backup and waits until the API server acts accordingly.
@@ -74,7 +75,7 @@ func serveApplications(t *testing.T) {
 		require.NoError(t, err)
 		require.Eventually(t, func() bool {
 			mapper, err := apiutil.NewDynamicRESTMapper(platform(t).Config, web) // a new one, as it remembers what was served
-			return err == nil && !served(mapper, location.ApplicationKind)
+			return err == nil && apis.Missing(mapper, location.ApplicationKind)
 		}, time.Minute, 50*time.Millisecond)
 	})
 	require.Eventually(t, func() bool {
@@ -87,7 +88,7 @@ func serveApplications(t *testing.T) {
 func TestApplicationFromCozystacksAPI(t *testing.T) {
 	s := newFixture(t)
 	serveApplications(t)
-	require.Eventually(t, func() bool { return served(platform(t).Client.RESTMapper(), location.ApplicationKind) }, time.Minute,
+	require.Eventually(t, func() bool { return !apis.Missing(platform(t).Client.RESTMapper(), location.ApplicationKind) }, time.Minute,
 		50*time.Millisecond)
 	s.r.apps = true
 	j := s.jobOf("nothing", "nightly")
@@ -125,6 +126,6 @@ func TestApplicationFromCozystacksAPI(t *testing.T) {
 
 func TestServed(t *testing.T) {
 	mapper := platform(t).Client.RESTMapper()
-	require.True(t, served(mapper, backupsv1alpha1.GroupVersion.WithKind("BackupJob")))
-	require.False(t, served(mapper, backupsv1alpha1.GroupVersion.WithKind("Nothing")))
+	require.False(t, apis.Missing(mapper, backupsv1alpha1.GroupVersion.WithKind("BackupJob")))
+	require.True(t, apis.Missing(mapper, backupsv1alpha1.GroupVersion.WithKind("Nothing")))
 }
