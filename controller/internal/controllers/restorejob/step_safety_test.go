@@ -229,6 +229,29 @@ func TestSafetySnapshotThatHangsEndsAtTheDeadline(t *testing.T) {
 	f.requireUntouched(before)
 }
 
+func TestSafetySnapshotEndsWhenTheQuorumIsLost(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.setupTenant("again")
+	before := f.cluster()
+	f.ops.snapshot = func() etcdv1alpha2.EtcdSnapshotPhase { return etcdv1alpha2.SnapshotStarted }
+	f.run("again", func(*backupsv1alpha1.RestoreJob) bool {
+		snapshots := f.snapshots()
+		return len(snapshots) == 1 && snapshots[0].Status.Phase == etcdv1alpha2.SnapshotStarted
+	})
+	list := &etcdv1alpha2.EtcdMemberList{}
+	require.NoError(t, f.admin.List(t.Context(), list, client.InNamespace(f.ns)))
+	for i := range list.Items {
+		meta.FindStatusCondition(list.Items[i].Status.Conditions, "Ready").Status = metav1.ConditionFalse
+		require.NoError(t, f.admin.Status().Update(t.Context(), &list.Items[i]))
+	}
+	f.ops.off, f.clockOffset = true, 3*time.Minute
+	job := f.finish("again")
+	require.Equal(t, "True/"+backupsv1alpha1.ReasonSafetySnapshotFailed, condition(job, "Stalled"), job.Status.Message)
+	require.Contains(t, job.Status.Message, "lost its quorum meanwhile, with 0 of 3 voters ready")
+	f.requireUntouched(before)
+}
+
 // Deleting a job while its safety snapshot runs deletes that snapshot, and nothing else.
 func TestJobDeletedDuringTheSafetySnapshot(t *testing.T) {
 	t.Parallel()
