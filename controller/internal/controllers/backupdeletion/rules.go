@@ -19,8 +19,9 @@ import (
 )
 
 const (
-	// recheckNeeded is the requeue interval while a restore needs the Backup.
-	recheckNeeded = 5 * time.Minute
+	// recheckNeeded is the requeue interval while a restore or the change log needs the Backup. Each new Backup makes the log need it for a
+	// moment, so whole minutes would meet that moment again and again under a frequent Plan.
+	recheckNeeded = 47 * time.Second
 	// recheckBlocked is the retry interval for a deletion that is blocked for long, for example by an object lock.
 	recheckBlocked = 6 * time.Hour
 )

@@ -2,6 +2,7 @@ package backupdeletion
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -26,4 +27,8 @@ func TestDecide(t *testing.T) {
 		d := Table.Decide(c.observed)
 		require.Equal(t, []any{c.rule, c.action, c.verb}, []any{d.Rule, d.Action.Name, d.Verb})
 	}
+}
+
+func TestAPostponedDeletionIsNotRetriedInStepWithAPlan(t *testing.T) {
+	require.NotZero(t, Table.Decide(Observed{Marked: true, NeededBy: "x"}).RequeueAfter%time.Minute)
 }
