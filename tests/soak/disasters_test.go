@@ -194,9 +194,13 @@ func removeTenant(ctx context.Context, c client.Client, namespace string) error 
 	}
 	if len(planes.Items) > 0 {
 		p := &planes.Items[0]
-		config := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: p.Name + "-datastore-config"}}
-		return errors.Join(fmt.Errorf("control plane %s exists", p.Name),
-			c.Delete(ctx, p), c.Patch(ctx, config, withoutFinalizers), c.Patch(ctx, p, withoutFinalizers))
+		return errors.Join(fmt.Errorf("control plane %s exists", p.Name), c.Delete(ctx, p), c.Patch(ctx, p, withoutFinalizers))
+	}
+	for _, name := range controlPlaneNames { // Kamaji adds this finalizer again for as long as it sees the control plane
+		config := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name + "-datastore-config"}}
+		if err := c.Patch(ctx, config, withoutFinalizers); client.IgnoreNotFound(err) != nil {
+			return err
+		}
 	}
 	store := &kamajiv1alpha1.DataStore{}
 	if err := c.Get(ctx, client.ObjectKey{Name: namespace}, store); err == nil && store.DeletionTimestamp != nil {

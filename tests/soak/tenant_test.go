@@ -32,6 +32,8 @@ const (
 	maxCount      = 2
 )
 
+var controlPlaneNames = []string{"prod", "dev"}
+
 // tenant is a namespace with an etcd and two control planes, and what the model knows of it.
 type tenant struct {
 	*harness.Tenant
@@ -96,7 +98,7 @@ func (r *run) installTenants() {
 	for _, t := range r.tenants {
 		r.await(settles, func() error { return r.rolledOut(t) })
 		r.login(t)
-		for _, name := range []string{"prod", "dev"} {
+		for _, name := range controlPlaneNames {
 			c := &controlPlane{tenant: t, name: name, paused: true}
 			t.controlPlanes = append(t.controlPlanes, c)
 			r.createControlPlane(c)
