@@ -51,12 +51,15 @@ func (l *logged) protection() mirror.Protection {
 }
 
 // snapshot stores a Backup of the current revision in the mirror and the bucket.
-func (l *logged) snapshot(name string, isBase bool) {
+func (l *logged) snapshot(name string, isBase bool, edits ...func(*backupstrategy.Manifest)) {
 	ctx, content, at := l.t.Context(), []byte("snapshot of "+name), noon.Add(time.Duration(l.hours())*time.Hour)
 	checksum := fmt.Sprintf("sha256:%x", sha256.Sum256(content))
 	l.store("a", name, "l1", l.hours(), l.document, func(m *backupstrategy.Manifest) {
 		m.ControlPlanes = l.controlPlanes
 		m.Etcd.Revision = fmt.Sprint(l.log.Head.Revision)
+		for _, edit := range edits {
+			edit(m)
+		}
 	})
 	b := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: name}}
 	b.Spec.ApplicationRef.Kind, b.Spec.ApplicationRef.Name, b.Spec.TakenAt = "Etcd", "etcd", metav1.NewTime(at)

@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -59,11 +60,13 @@ type selection struct {
 
 // choose returns the snapshot to recover. It never guesses between lineages: the newest may be that of an etcd that was recreated empty.
 func (c selection) choose(items []*importer.Item) (*importer.Item, error) {
+	// If no snapshot has data, a change log may. checkWritten decides that.
+	anyWritten := slices.ContainsFunc(items, func(i *importer.Item) bool { return i.Usable() && !i.NeverWritten() })
 	candidates := slices.DeleteFunc(slices.Clone(items), func(i *importer.Item) bool {
 		if c.backup != "" {
 			return i.Backup != c.backup || i.Outcome == importer.Refused
 		}
-		return !i.Usable() || i.NeverWritten()
+		return !i.Usable() || i.NeverWritten() && anyWritten
 	})
 	if named := slices.DeleteFunc(slices.Clone(candidates), c.notNamed); len(named) > 0 {
 		candidates = named
@@ -102,6 +105,14 @@ func (c selection) noSnapshot(items []*importer.Item) error {
 		message = refused
 	}
 	return errors.New(message)
+}
+
+// checkWritten refuses the snapshot of a new, empty etcd, unless the user has named it or its change log adds data.
+func (s *session) checkWritten(_ context.Context, t *tenant) error {
+	if s.backup == "" && !t.resumed() && t.item.NeverWritten() && !t.position.changed() {
+		return selection{}.noSnapshot(t.items)
+	}
+	return nil
 }
 
 // refusedAfter describes the snapshots after a time that cannot be imported, or returns "".

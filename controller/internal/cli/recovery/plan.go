@@ -111,8 +111,8 @@ func (s *session) checkLineages(items []*importer.Item) error {
 
 func (s *session) planTenant(ctx context.Context, t *tenant) error {
 	for _, step := range []func(context.Context, *tenant) error{
-		s.observe, s.chooseSnapshot, s.choosePosition, s.checkState, s.redirect, s.readDocuments, s.planControlPlanes, s.planInstall,
-		s.checkCredentials,
+		s.observe, s.chooseSnapshot, s.choosePosition, s.checkWritten, s.checkState, s.redirect, s.readDocuments, s.planControlPlanes,
+		s.planInstall, s.checkCredentials,
 	} {
 		if err := step(ctx, t); err != nil {
 			return err

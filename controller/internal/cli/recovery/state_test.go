@@ -112,6 +112,15 @@ func TestADeletionIsRefusedAlthoughAPredecessorWasRecreated(t *testing.T) {
 	require.Regexp(t, "Refused:.*a/kube was deleted at .*lacks its data", l.plan(command.ExitFailed, options{}))
 }
 
+func TestANewEtcdIsRecoveredFromItsChangeLogAlone(t *testing.T) {
+	l := newLogged(t)
+	l.snapshot("first", true, func(m *backupstrategy.Manifest) { m.Etcd.Revision = "1" })
+	require.Contains(t, l.plan(command.ExitFailed, options{}), "never written to")
+	l.write(creates("kube"))
+	require.Contains(t, l.plan(0, options{}), "revision 11, from the snapshot and its change log")
+	require.Contains(t, l.plan(command.ExitFailed, options{to: "snapshot"}), "never written to")
+}
+
 func TestADeletionIsNoticedWithoutAChangeLog(t *testing.T) {
 	f := newFixture(t)
 	f.installed("a")
