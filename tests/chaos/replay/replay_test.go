@@ -3,6 +3,7 @@ package replay
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -67,7 +68,7 @@ func (p *platform) replay(t *testing.T, d scenario, sample int) outcome {
 	}
 	var all []disturbance
 	for _, mode := range modes {
-		for _, at := range points.Of(want.writes) {
+		for _, at := range points.Of(ownWrites(want.writes)) {
 			all = append(all, disturbance{mode: mode, at: at})
 		}
 	}
@@ -79,6 +80,18 @@ func (p *platform) replay(t *testing.T, d scenario, sample int) outcome {
 	}
 	p.disturb(t, d, want, points.Sample(t, all, sample))
 	return want
+}
+
+// ownWrites leaves out the EtcdCluster's status if the scenario changes no member. That write is then the first report on the installed
+// cluster, which comes after a delay, and so falls into only some runs.
+func ownWrites(writes []string) []string {
+	const report = "PATCH etcdclusters/etcd/status"
+	if slices.ContainsFunc(writes, func(w string) bool {
+		return w != report && (strings.Contains(w, " etcdclusters") || strings.Contains(w, " etcdopsrequests"))
+	}) {
+		return writes
+	}
+	return slices.DeleteFunc(slices.Clone(writes), func(w string) bool { return w == report })
 }
 
 // disturb runs a scenario with each disturbance, and requires the wanted outcome.
