@@ -124,9 +124,9 @@ func (s *backups) add(b *backupsv1alpha1.Backup, usable *protectionv1alpha1.Back
 	}
 }
 
-// newer returns the Backup that was taken later. Either may be nil.
+// newer returns the Backup that was taken later. Within one second the name decides, as it does for retention. Either may be nil.
 func newer(a, b *protectionv1alpha1.Backup) *protectionv1alpha1.Backup {
-	if a == nil || b != nil && b.TakenAt.After(a.TakenAt.Time) {
+	if a == nil || b != nil && cmp.Or(b.TakenAt.Compare(a.TakenAt.Time), cmp.Compare(b.Name, a.Name)) > 0 {
 		return b
 	}
 	return a
