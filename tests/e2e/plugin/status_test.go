@@ -197,6 +197,6 @@ func TestStatusOfAllMakesNoCallPerTenant(t *testing.T) {
 		"etcdprotections?limit=1000", // no controller runs, so the plugin also reads the objects
 		"etcdclusters?limit=1000", "backups?limit=1000", "plans?limit=1000", "backupjobs?limit=1000", "restorejobs?limit=1000",
 		"etcdopsrequests?limit=1000", "events?limit=1000", "etcdautoscalers?limit=1000", "etcds?limit=1000", "datastores?limit=1000",
-		"tenantcontrolplanes?limit=1000",
+		"tenantcontrolplanes?limit=1000", "etcdmembers?limit=1000",
 	}, paths)
 }
