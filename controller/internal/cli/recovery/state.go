@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
@@ -80,6 +82,24 @@ func (t *tenant) losses(snapshots []*importer.Item) (all []loss) {
 		last := snapshots[slices.IndexFunc(snapshots, func(i *importer.Item) bool { return i.Key == l.Last.Name })]
 		all = append(all, loss{controlPlane: l.ControlPlane, recreated: l.Recreated, last: last})
 	}
+	return append(all, t.unlistedLosses(all)...)
+}
+
+// unlistedLosses returns the control planes that the change log both creates and deletes, unless they are known already.
+func (t *tenant) unlistedLosses(known []loss) (all []loss) {
+	if t.position == nil {
+		return nil
+	}
+	for _, schema := range slices.Sorted(maps.Keys(t.position.changes)) {
+		at := t.position.changes[schema].deleted
+		inBase := slices.ContainsFunc(t.item.ControlPlanes, func(p backupstrategy.ManifestControlPlane) bool { return p.DataStoreSchema == schema })
+		reported := slices.ContainsFunc(known, func(l loss) bool {
+			return l.last.TakenAt.After(t.item.TakenAt) && l.schema() == schema
+		})
+		if !at.IsZero() && !inBase && !reported {
+			all = append(all, loss{controlPlane: fmt.Sprintf("with the schema %.80q", schema), last: t.item, at: at})
+		}
+	}
 	return all
 }
 
@@ -149,19 +169,23 @@ func (l loss) describe() string {
 
 func secondBefore(at time.Time) time.Time { return at.Add(-time.Second).Truncate(time.Second) }
 
-// bounds returns the schema of the control plane, and the time of the first snapshot that lacks it.
-func (l loss) bounds(snapshots []*importer.Item) (schema string, end time.Time) {
+func (l loss) schema() string {
 	for _, p := range l.last.ControlPlanes {
 		if nameOf(p).String() == l.controlPlane {
-			schema = p.DataStoreSchema
+			return p.DataStoreSchema
 		}
 	}
+	return ""
+}
+
+// end returns the time of the first snapshot that lacks the control plane.
+func (l loss) end(snapshots []*importer.Item) (end time.Time) {
 	for _, i := range snapshots[:slices.Index(snapshots, l.last)] {
 		if i.Usable() {
 			end = i.TakenAt
 		}
 	}
-	return schema, end
+	return end
 }
 
 var errFound = errors.New("found")
@@ -174,7 +198,7 @@ func (s *session) searchLog(ctx context.Context, t *tenant, l loss, snapshots []
 	if err != nil {
 		return time.Time{}
 	}
-	schema, end := l.bounds(snapshots)
+	schema, end := l.schema(), l.end(snapshots)
 	seen := changes{}
 	point, err := changelog.Read(ctx, s.source.ChangeLog(item), s.keys, item.Namespace, base, nil, latest, func(r changelog.Revision) error {
 		if err := seen.record(r); err != nil || r.Received.Before(end) && !seen[schema].deleted.After(l.last.TakenAt) {

@@ -121,6 +121,16 @@ func TestANewEtcdIsRecoveredFromItsChangeLogAlone(t *testing.T) {
 	require.Contains(t, l.plan(command.ExitFailed, options{to: "snapshot"}), "never written to")
 }
 
+func TestTheDeletionOfAControlPlaneThatNoSnapshotListsIsRefused(t *testing.T) {
+	l := newLogged(t)
+	l.hosts("")
+	l.snapshot("first", true, func(m *backupstrategy.Manifest) { m.Etcd.Revision = "1" })
+	l.write(creates("kube"))
+	l.write(deletes("kube"))
+	require.Regexp(t, `Refused:.*schema "kube" was deleted.*use --to 2026-03-01T13:59:59Z`, l.plan(command.ExitFailed, options{}))
+	require.NotContains(t, l.plan(0, options{to: "2026-03-01T13:59:59Z"}), "was deleted")
+}
+
 func TestADeletionIsNoticedWithoutAChangeLog(t *testing.T) {
 	f := newFixture(t)
 	f.installed("a")
