@@ -60,16 +60,18 @@ type selection struct {
 
 // choose returns the snapshot to recover. It never guesses between lineages: the newest may be that of an etcd that was recreated empty.
 func (c selection) choose(items []*importer.Item) (*importer.Item, error) {
-	// If no snapshot has data, a change log may. checkWritten decides that.
-	anyWritten := slices.ContainsFunc(items, func(i *importer.Item) bool { return i.Usable() && !i.NeverWritten() })
 	candidates := slices.DeleteFunc(slices.Clone(items), func(i *importer.Item) bool {
 		if c.backup != "" {
 			return i.Backup != c.backup || i.Outcome == importer.Refused
 		}
-		return !i.Usable() || i.NeverWritten() && anyWritten
+		return !i.Usable()
 	})
 	if named := slices.DeleteFunc(slices.Clone(candidates), c.notNamed); len(named) > 0 {
 		candidates = named
+	}
+	// If no snapshot has data, a change log may. checkWritten decides that.
+	if written := slices.DeleteFunc(slices.Clone(candidates), (*importer.Item).NeverWritten); len(written) > 0 && c.backup == "" {
+		candidates = written
 	}
 	slices.SortStableFunc(candidates, func(a, b *importer.Item) int { return b.TakenAt.Compare(a.TakenAt) })
 	var lineages []string

@@ -49,6 +49,7 @@ func TestChoiceOfTheSnapshot(t *testing.T) {
 	f.store("a", "safety", "aaaaaaaa-1", 3, none, func(m *backupstrategy.Manifest) { m.SafetyFor = "job" })
 	f.store("a", "empty", "bbbbbbbb-1", 4, none, func(m *backupstrategy.Manifest) { m.Etcd.Revision = "1" })
 	require.Contains(t, chosen(0, options{}), "Backup good of")
+	require.Contains(t, chosen(command.ExitFailed, options{lineages: []string{"bbbbbbbb"}}), "never written to")
 	require.Contains(t, chosen(0, options{backup: "safety"}), "Backup safety of")
 	require.Contains(t, chosen(command.ExitFailed, options{backup: "typo"}), `Backup named "typo"`)
 
