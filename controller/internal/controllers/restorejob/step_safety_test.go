@@ -249,6 +249,7 @@ func TestSafetySnapshotEndsWhenTheQuorumIsLost(t *testing.T) {
 	job := f.finish("again")
 	require.Equal(t, "True/"+backupsv1alpha1.ReasonSafetySnapshotFailed, condition(job, "Stalled"), job.Status.Message)
 	require.Contains(t, job.Status.Message, "lost its quorum meanwhile, with 0 of 3 voters ready")
+	require.Empty(t, f.snapshots(), "the operator must not upload it later")
 	f.requireUntouched(before)
 }
 

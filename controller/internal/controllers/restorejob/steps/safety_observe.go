@@ -108,7 +108,7 @@ func (rc *Context) countVoters(ctx context.Context) (quorum.Verdict, error) {
 // observeLateOutage gives up a slow safety snapshot if the cluster has lost its quorum since that was planned. The operator's Job would
 // wait for half an hour.
 func (rc *Context) observeLateOutage(ctx context.Context) error {
-	if rc.Cluster == nil || rc.State.Safety.Problem != "" {
+	if rc.Cluster == nil || rc.State.Safety.Problem != "" || state.Decided(rc.State) { // the cleanup cancels only one without a problem
 		return nil
 	}
 	votes, err := rc.countVoters(ctx)
