@@ -30,7 +30,7 @@ func (w *walker) autoscaler(ctx context.Context, f *Finding, a *autoscalingv1alp
 	for _, s := range a.Shortages() {
 		reasons.Insert(s.Reason)
 	}
-	if reasons.Has(autoscalingv1alpha1.ReasonDefragmenting) {
+	if reasons.HasAny(autoscalingv1alpha1.ReasonDefragmenting, autoscalingv1alpha1.ReasonRolloutBlocked) {
 		f.because(w.requestOn(ctx, a.Spec.EtcdRef.Name, func(r *opsv1alpha1.EtcdOpsRequest) bool {
 			return rollsOut(r) && r.Spec.Type == opsv1alpha1.Defragment
 		}))

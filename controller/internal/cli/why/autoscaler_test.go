@@ -36,7 +36,9 @@ func TestAnAutoscalerIsACauseOnlyIfItMatters(t *testing.T) {
 }
 
 func TestAnAutoscalerLeadsToTheRequestThatItWaitsFor(t *testing.T) {
-	for reason, want := range map[string]string{"Defragmenting": "EtcdAutoscaler/a EtcdOpsRequest/o", "Watching": "EtcdAutoscaler/a"} {
+	for reason, want := range map[string]string{
+		"Defragmenting": "EtcdAutoscaler/a EtcdOpsRequest/o", "RolloutBlocked": "EtcdAutoscaler/a EtcdOpsRequest/o", "Watching": "EtcdAutoscaler/a",
+	} {
 		e, text := scene{objects: []string{
 			`EtcdAutoscaler a {spec: {etcdRef: {name: etcd}}, status: {conditions: [` + ready(reason, "") + `]}}`,
 			`EtcdOpsRequest o {metadata: {labels: {cozy-etcd.io/edited-cluster: etcd}}, spec: {clusterRef: {name: etcd}, type: Defragment}}`,
