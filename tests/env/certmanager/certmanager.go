@@ -98,9 +98,10 @@ func (m *Manager) run(ctx context.Context, o Options) error {
 		KubernetesAPIQPS: -1, // no client-side throttling
 		IssuerOptions:    controller.IssuerOptions{ClusterResourceNamespace: "cert-manager"},
 		CertificateOptions: controller.CertificateOptions{
-			// The defaults of cert-manager's own command.
-			CopiedAnnotationPrefixes:                 []string{"*", "-kubectl.kubernetes.io/", "-fluxcd.io/", "-argocd.argoproj.io/"},
-			CertificateRequestMinimumBackoffDuration: time.Hour,
+			// The default of cert-manager's own command.
+			CopiedAnnotationPrefixes: []string{"*", "-kubectl.kubernetes.io/", "-fluxcd.io/", "-argocd.argoproj.io/"},
+			// A request fails now and then because cert-manager's cache has an outdated key. By default it waits an hour before the next.
+			CertificateRequestMinimumBackoffDuration: 2 * time.Second,
 			CertificateRequestMaximumBackoffDuration: 32 * time.Hour,
 		},
 	})
