@@ -2,9 +2,12 @@ package retention
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -31,8 +34,10 @@ type reconcileContext struct {
 	unmanaged  unmanaged
 	successor  string
 	unmarked   []target
+	expiredTo  time.Time // when the newest of the unmarked Backups was taken
 	staleMarks []target
 	snapshots  []target // EtcdSnapshots
+	failedJobs []target // BackupJobs
 }
 
 // target identifies an object at the version that was evaluated.
@@ -78,7 +83,7 @@ func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (O
 	if s.Policy == "" || s.DryRun || s.Gone {
 		return s, p, nil
 	}
-	return s, p, p.observeSnapshots(ctx, &s, backups)
+	return s, p, errors.Join(p.observeSnapshots(ctx, &s, backups), p.observeFailedJobs(ctx, backups))
 }
 
 // policy returns the policy of the Plan's class with the Plan's overrides. It reports an invalid one in s, not as an error.
@@ -113,6 +118,9 @@ func (p *reconcileContext) evaluate(s *Observed, policy backupstrategy.Retention
 		switch {
 		case expired[b.name] && b.MarkedBy == "":
 			p.unmarked = append(p.unmarked, b.target)
+			if b.TakenAt.After(p.expiredTo) {
+				p.expiredTo = b.TakenAt
+			}
 		case b.MarkedBy == p.plan.Name && (!expired[b.name] || policy.DryRun || s.Gone):
 			p.staleMarks = append(p.staleMarks, b.target)
 		}
@@ -177,6 +185,27 @@ func (p *reconcileContext) observeSnapshots(ctx context.Context, s *Observed, ba
 		}
 	}
 	s.Snapshots = len(p.snapshots)
+	return nil
+}
+
+// observeFailedJobs finds the Plan's finished jobs that have no Backup, and are older than a Backup that expires now.
+func (p *reconcileContext) observeFailedJobs(ctx context.Context, backups []backupInfo) error {
+	if len(p.unmarked) == 0 {
+		return nil
+	}
+	stored := map[string]bool{}
+	for _, b := range backups {
+		stored[b.name] = true
+	}
+	list := apis.MetadataList(backupsv1alpha1.GroupVersion.WithKind("BackupJob"))
+	if err := p.Reader.List(ctx, list, client.InNamespace(p.plan.Namespace), client.HasLabels{backupsv1alpha1.LabelFinished}); err != nil {
+		return fmt.Errorf("list BackupJobs: %w", err)
+	}
+	for i := range list.Items {
+		if o := &list.Items[i]; metav1.IsControlledBy(o, p.plan) && !stored[o.Name] && o.CreationTimestamp.Time.Before(p.expiredTo) {
+			p.failedJobs = append(p.failedJobs, targetOf(o))
+		}
+	}
 	return nil
 }
 

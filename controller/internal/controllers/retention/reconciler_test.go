@@ -337,3 +337,36 @@ func TestSnapshotsAreDeletedOnceTheyHaveABackup(t *testing.T) {
 	require.Equal(t, 2, count())
 	require.NoError(t, s.Get(t.Context(), client.ObjectKey{Namespace: s.namespace, Name: "unrecorded"}, &etcdv1alpha2.EtcdSnapshot{}))
 }
+
+func TestFailedJobsAreDeletedWhenALaterBackupExpires(t *testing.T) {
+	s := newFixture(t, map[string]string{"retention.maxCount": "2"})
+	s.now = time.Now().Add(day + time.Hour) // the API server dates the jobs
+	s.backups(3)
+	finished := map[string]string{backupsv1alpha1.LabelFinished: "uid"}
+	ofPlan := []metav1.OwnerReference{*metav1.NewControllerRef(s.plan, backupsv1alpha1.GroupVersion.WithKind("Plan"))}
+	succeeded := s.get("b0").Name
+	for _, m := range []metav1.ObjectMeta{
+		{Name: "failed", Labels: finished, OwnerReferences: ofPlan}, {Name: succeeded, Labels: finished, OwnerReferences: ofPlan},
+		{Name: "running", OwnerReferences: ofPlan}, {Name: "manual", Labels: finished},
+	} {
+		job := &backupsv1alpha1.BackupJob{ObjectMeta: m}
+		job.Namespace, job.Spec.ApplicationRef, job.Spec.BackupClassName = s.namespace, s.plan.Spec.ApplicationRef, s.class.Name
+		require.NoError(t, s.Create(t.Context(), job))
+	}
+	jobs := func() (names []string) {
+		var list backupsv1alpha1.BackupJobList
+		require.NoError(t, s.List(t.Context(), &list, client.InNamespace(s.namespace)))
+		for _, job := range list.Items {
+			names = append(names, job.Name)
+		}
+		return names
+	}
+	s.converge()
+	s.now = s.now.Add(expiry.NoticePeriod)
+	require.Equal(t, []string{"b2"}, s.converge())
+	require.Len(t, jobs(), 4, "the expired Backup is older than the jobs")
+
+	s.run("next", s.now)
+	require.ElementsMatch(t, []string{"b2", "b1"}, s.converge())
+	require.ElementsMatch(t, []string{succeeded, "running", "manual"}, jobs())
+}

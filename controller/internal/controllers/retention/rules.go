@@ -6,7 +6,7 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -14,6 +14,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -114,8 +115,13 @@ func (s Observed) next() time.Duration {
 }
 
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdsnapshots,verbs=delete
+// +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupjobs,verbs=list;delete
 
+// mark deletes the failed jobs first, because only an unmarked Backup makes a reconcile look for them.
 func (p *reconcileContext) mark(ctx context.Context) error {
+	if err := p.deleteAll(ctx, backupsv1alpha1.GroupVersion.WithKind("BackupJob"), p.failedJobs); err != nil {
+		return err
+	}
 	return p.annotate(ctx, p.unmarked, deletionmark.Marked(p.plan.Name, p.successor))
 }
 
@@ -136,12 +142,16 @@ func (p *reconcileContext) annotate(ctx context.Context, backups []target, annot
 
 // deleteSnapshots deletes the EtcdSnapshots that have a Backup. Their objects in S3 stay.
 func (p *reconcileContext) deleteSnapshots(ctx context.Context) error {
-	for _, t := range p.snapshots {
-		o := &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Namespace: p.plan.Namespace, Name: t.name}}
-		o.SetGroupVersionKind(etcdv1alpha2.GroupVersion.WithKind("EtcdSnapshot"))
+	return p.deleteAll(ctx, etcdv1alpha2.GroupVersion.WithKind("EtcdSnapshot"), p.snapshots)
+}
+
+func (p *reconcileContext) deleteAll(ctx context.Context, kind schema.GroupVersionKind, targets []target) error {
+	for _, t := range targets {
+		o := apis.Metadata(kind)
+		o.Namespace, o.Name = p.plan.Namespace, t.name
 		err := p.Delete(ctx, o, client.Preconditions{UID: &t.uid}, actionlog.Quiet)
 		if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
-			return fmt.Errorf("delete EtcdSnapshot %q: %w", t.name, err)
+			return fmt.Errorf("delete %s %q: %w", kind.Kind, t.name, err)
 		}
 	}
 	return nil
