@@ -37,7 +37,7 @@ spec: {policyName: %[1]s, validationActions: [Deny]}
 
 // The operator's init container for restores has no limits, so the policy admits the running members but not their successors.
 func TestAdmissionPolicyAndARestore(t *testing.T) {
-	c := &cell{tenant: connect(t).install(t, map[string]any{"replicas": 1})}
+	c := &cell{tenant: connectParallel(t).install(t, map[string]any{"replicas": 1})}
 	backup := c.backUpThenChange(c.tenant)
 	c.requireMemoryLimits()
 	undisturbed := c.inventory()
@@ -74,7 +74,7 @@ func (tn *tenant) requireMemoryLimits() {
 
 // The namespace is above its quota, so an evicted member could not return. The update continues once the quota fits exactly.
 func TestAdmissionQuotaAndARollingUpdate(t *testing.T) {
-	c := &cell{tenant: connect(t).install(t, map[string]any{"resources": map[string]any{"memory": "512Mi"}})}
+	c := &cell{tenant: connectParallel(t).install(t, map[string]any{"resources": map[string]any{"memory": "512Mi"}})}
 	quota := &corev1.ResourceQuota{ObjectMeta: c.meta("pool")}
 	quota.Spec.Hard = corev1.ResourceList{corev1.ResourceLimitsMemory: resource.MustParse("1Gi")}
 	require.NoError(t, c.Create(t.Context(), quota))

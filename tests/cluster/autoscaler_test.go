@@ -67,7 +67,7 @@ func TestAutoscaler(t *testing.T) {
 
 // The volume is larger than its claim, and cannot be expanded. The quota grows into it, and later commits are accepted.
 func TestAutoscalerOnALargerVolume(t *testing.T) {
-	tn := connect(t).newTenant(t)
+	tn := connectParallel(t).newTenant(t)
 	tn.installEtcd(map[string]any{
 		"replicas": 1, "allowDowntime": true, "storageClass": tn.offerStaticVolume("5Gi"), "size": "512Mi", "quotaBackendBytes": "448Mi",
 		"resources": map[string]any{"memory": "2Gi"},

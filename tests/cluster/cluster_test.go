@@ -69,6 +69,14 @@ func connect(t *testing.T) *cluster {
 	return c
 }
 
+// connectParallel is for tests that leave the nodes and the controller alone, and tolerate a busy machine. They run after the others.
+func connectParallel(t *testing.T) *cluster {
+	t.Helper()
+	c := connect(t)
+	t.Parallel()
+	return c
+}
+
 func loadContext(path, name string) (*rest.Config, error) {
 	file, err := loadKubeconfig(path, name)
 	if err != nil {

@@ -22,7 +22,7 @@ import (
 
 // While a change log runs, one control plane is created, deleted and created again, and another gets a new CA.
 func TestGoodStateOfControlPlanes(t *testing.T) {
-	c := connect(t)
+	c := connectParallel(t)
 	c.needKamaji(t)
 	needMirror(t)
 	tn := c.install(t, map[string]any{"replicas": 1})
@@ -81,7 +81,7 @@ func (p controlPlane) rotateCA() {
 
 // Some stores page by directory, so that "a/…" comes before "a-b/…", unlike in S3.
 func TestGoodStateInALargeMirror(t *testing.T) {
-	c := connect(t)
+	c := connectParallel(t)
 	needMirror(t)
 	values := map[string]any{"replicas": 1}
 	tn := c.install(t, values)
@@ -107,7 +107,7 @@ func TestGoodStateInALargeMirror(t *testing.T) {
 
 // The only survivor has missed the writes of the last Backup.
 func TestGoodStateOfAStaleMember(t *testing.T) {
-	tn := connect(t).install(t, map[string]any{"changes": "Off"})
+	tn := connectParallel(t).install(t, map[string]any{"changes": "Off"})
 	tn.put("first", "write")
 	stale := tn.follower()
 	makePending(&cell{tenant: tn, member: stale})

@@ -26,7 +26,7 @@ const shortestFlush = 10 * time.Second
 
 // All members and volumes are destroyed under load. A restore of the latest state loses at most one flush interval of acknowledged writes.
 func TestPointInTimeLatest(t *testing.T) {
-	tn := connect(t).install(t, map[string]any{"changes": "Off"})
+	tn := connectParallel(t).install(t, map[string]any{"changes": "Off"})
 	tn.planWithChangeLog()
 	base := tn.awaitBaseOtherThan("")
 

@@ -4,7 +4,7 @@ import "testing"
 
 // TestMainJob installs the chart with default values, runs a control plane on its DataStore, and restores it with both methods.
 func TestMainJob(t *testing.T) {
-	c := connect(t)
+	c := connectParallel(t)
 	c.needKamaji(t)
 	tn := c.install(t, nil)
 	controlPlane := tn.startControlPlane()

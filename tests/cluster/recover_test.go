@@ -34,7 +34,7 @@ import (
 // The credentials of the old kubeconfig must then read the old objects from a real control plane, also one that was written after the
 // last Backup.
 func TestRecover(t *testing.T) {
-	c := connect(t)
+	c := connectParallel(t)
 	c.needKamaji(t)
 	needMirror(t)
 	tn := c.install(t, nil)

@@ -24,7 +24,7 @@ import (
 // An etcd in Git is scaled up, and then gets more memory, larger volumes, a larger quota and a patch version in one commit. Each member
 // restarts once. A client of the Service etcd-voters never reaches a learner, and loses no acknowledged write.
 func TestOneRestartPerMember(t *testing.T) {
-	c := connect(t)
+	c := connectParallel(t)
 	tn := c.install(t, map[string]any{
 		"replicas": 1, "version": "3.6.11", "size": "512Mi", "quotaBackendBytes": "64Mi", "gitops": map[string]any{"enabled": true},
 		"changes": "Automatic",

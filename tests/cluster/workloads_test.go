@@ -24,7 +24,7 @@ import (
 // After the Backup, a Deployment's Pods are replaced, a CronJob runs, a Job finishes, and a disk is protected. No restore undoes that.
 // A Job that is gone runs again, with a warning.
 func TestWorkloadsAfterARestore(t *testing.T) {
-	c := connect(t)
+	c := connectParallel(t)
 	c.needKamaji(t)
 	tn := c.install(t, map[string]any{"replicas": 1})
 	p, plugin := tn.startControlPlane(), tn.newPlugin()
