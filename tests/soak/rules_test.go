@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -47,7 +46,7 @@ func (r *run) settle() {
 		r.checkData(t)
 		r.checkWindows(t, s)
 		r.checkRestarts(t)
-		r.await(nothingLeaks, func() error { return errors.Join(r.leakedObjects(t), r.leakedBackups(t)) })
+		r.await(nothingLeaks, func() error { return r.leaks(t) })
 		if n := len(t.disruptions); t.disruptions[n-1].to.IsZero() {
 			t.disruptions[n-1].to = time.Now()
 		}
@@ -281,91 +280,4 @@ func (r *run) checkIsolation(t *tenant) {
 			r.broke(isolated, "the change log of %s has a gap after %s: %s", t.Namespace, w.End, w.Cause)
 		}
 	}
-}
-
-// leakedObjects returns an error for what a finished restore or quorum recovery should have deleted.
-func (r *run) leakedObjects(t *tenant) (err error) {
-	checkpoints, readers, claims := &corev1.ConfigMapList{}, &corev1.PodList{}, &corev1.PersistentVolumeClaimList{}
-	r.must(t.Client.List(r.ctx, checkpoints, client.MatchingLabels{"cozy-etcd.io/record": "restore", "cozy-etcd.io/namespace": t.Namespace}))
-	r.must(t.Client.List(r.ctx, readers, client.InNamespace(t.Namespace), client.HasLabels{"cozy-etcd.io/volume-reader"}))
-	r.must(t.Client.List(r.ctx, claims, client.InNamespace(t.Namespace)))
-	if len(checkpoints.Items)+len(readers.Items) > 0 || len(claims.Items) != t.values["replicas"] {
-		return fmt.Errorf("%s has %d checkpoints, %d volume readers and %d claims for %d members",
-			t.Namespace, len(checkpoints.Items), len(readers.Items), len(claims.Items), t.values["replicas"])
-	}
-	return nil
-}
-
-// leakedBackups returns an error for stored snapshots without a Backup, and for more scheduled Backups than retention keeps.
-func (r *run) leakedBackups(t *tenant) error {
-	keys, err := r.env.Stored(r.ctx, t.Namespace)
-	r.must(err)
-	backups, scheduled := r.backups(t), []string{}
-	for _, b := range backups {
-		if strings.HasPrefix(b.Name, planName+"-") && !strings.HasSuffix(b.Name, "-base") && !backupsv1alpha1.IsImported(&b) &&
-			b.Status.Phase == backupsv1alpha1.BackupReady {
-			scheduled = append(scheduled, b.Name)
-		}
-	}
-	for _, key := range keys {
-		owned := slices.ContainsFunc(backups, func(b backupsv1alpha1.Backup) bool { return storedKey(b) == key })
-		if strings.HasSuffix(key, ".db") && !owned && !slices.Contains(t.orphans, key) {
-			return fmt.Errorf("no Backup has the object %s", key)
-		}
-	}
-	// The last Backup of each deleted control plane is kept too, and that of each failed restore.
-	if limit := maxCount + t.deletions() + r.failedRestores(t); t.retaining && len(scheduled) > limit {
-		return fmt.Errorf("%s has more than %d scheduled Backups: %v", t.Namespace, limit, scheduled)
-	}
-	return nil
-}
-
-func (r *run) failedRestores(t *tenant) int {
-	jobs := &backupsv1alpha1.RestoreJobList{}
-	r.must(t.Client.List(r.ctx, jobs, client.InNamespace(t.Namespace)))
-	return len(slices.DeleteFunc(jobs.Items, func(j backupsv1alpha1.RestoreJob) bool {
-		return j.Status.Phase != backupsv1alpha1.RestoreJobFailed
-	}))
-}
-
-// deletions counts the control planes that were deleted or lost.
-func (t *tenant) deletions() (n int) {
-	for _, c := range t.controlPlanes {
-		for _, change := range c.cas {
-			if len(change.result) == 0 {
-				n++
-			}
-		}
-	}
-	return n
-}
-
-type usage struct{ goroutines, liveHeapBytes float64 }
-
-func (r *run) usageOf(p program) (u usage, err error) {
-	text, err := r.env.Metrics(r.ctx, p)
-	for name, value := range map[string]*float64{"\ngo_goroutines ": &u.goroutines, "\ngo_gc_heap_live_bytes ": &u.liveHeapBytes} {
-		_, rest, _ := strings.Cut(text, name)
-		if _, scanErr := fmt.Sscan(rest, value); scanErr != nil {
-			err = errors.Join(err, fmt.Errorf("metric %q of the %s: %w", name, p, scanErr))
-		}
-	}
-	return u, err
-}
-
-// checkUsage compares a program with its state when the tenants first settled. The margins allow for work in progress.
-func (r *run) checkUsage(p program) {
-	r.await(nothingLeaks, func() error {
-		now, err := r.usageOf(p)
-		if err != nil {
-			return err
-		}
-		first, found := r.baselines[p]
-		if !found {
-			r.baselines[p] = now
-		} else if now.goroutines > first.goroutines+100 || now.liveHeapBytes > first.liveHeapBytes+64<<20 {
-			return fmt.Errorf("the %s has grown from %+v to %+v", p, first, now)
-		}
-		return nil
-	})
 }

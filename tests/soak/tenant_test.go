@@ -51,6 +51,8 @@ type tenant struct {
 	lostObject  time.Time // when the store last lost one
 	retaining   bool      // the Plan's retention is in effect
 	orphans     []string  // the stored objects whose Backups were lost with the namespace
+	// firstBases has the lowest revision that a base of each change log was seen with.
+	firstBases map[string]string
 }
 
 // source is a Backup or a moment in the change log. Its data are those of some moment of the period.
@@ -83,7 +85,7 @@ func (t *tenant) named(name string) metav1.ObjectMeta {
 
 func (r *run) installTenants() {
 	for i, name := range tenantNames {
-		t := &tenant{values: harness.Quick([]int{3, 1, 1}[i])}
+		t := &tenant{values: harness.Quick([]int{3, 1, 1}[i]), firstBases: map[string]string{}}
 		t.values["changes"], t.values["allowDowntime"], t.values["quotaBackendBytes"] = "Automatic", true, "8Mi"
 		t.values["autoCompactionRetention"] = "5m"
 		t.values["gitops"] = map[string]any{"enabled": true}
