@@ -167,7 +167,7 @@ CLUSTER_TEST_mirror-incident := TestMirrorIncident/$(OPERATION)
 test-cluster: ## The main job and the incident matrix on a real cluster (KUBECONFIG=…, ROW=…: see tests/cluster/README.md)
 	@[ "$(origin KUBECONFIG)" = "command line" ] && [ -n "$(KUBECONFIG)" ] || { echo "name the cluster on the command line: make test-cluster KUBECONFIG=…"; exit 1; }
 	@export TEST_CLUSTER_KUBECONFIG='$(abspath $(KUBECONFIG))' $(foreach s,$(CLUSTER_SETTINGS),TEST_CLUSTER_$(s)='$($(s))'); \
-	if [ '$(ROW)' = soak ]; then $(MAKE) soak; else $(GO) test $(LINK) -count=1 -timeout 240m -v ./tests/cluster \
+	if [ '$(ROW)' = soak ]; then $(MAKE) soak; else $(GO) test $(LINK) -vet=off -count=1 -timeout 240m -v ./tests/cluster \
 	  -run '$(if $(ROW),$(or $(CLUSTER_TEST_$(ROW)),TestMatrix/^$(ROW)$$/^$(or $(OPERATION),.*)$$),.)' $(if $(ROW),,-skip TestPrivateCA); fi
 
 ##@ Build
