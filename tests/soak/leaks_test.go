@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -44,8 +45,12 @@ func (r *run) leakedJobs(t *tenant, backups []backupsv1alpha1.Backup) error {
 			return fmt.Errorf("BackupJob %s/%s is %s, and has no Backup", t.Namespace, j.Name, j.Status.Phase)
 		}
 	}
-	if owners := len(jobs.Items) + len(restores.Items); len(snapshots.Items) > owners {
-		return fmt.Errorf("%s has %d EtcdSnapshots for %d jobs", t.Namespace, len(snapshots.Items), owners)
+	for i := range snapshots.Items { // a live restore has two
+		s := &snapshots.Items[i]
+		if !slices.ContainsFunc(jobs.Items, func(j backupsv1alpha1.BackupJob) bool { return metav1.IsControlledBy(s, &j) }) &&
+			!slices.ContainsFunc(restores.Items, func(j backupsv1alpha1.RestoreJob) bool { return metav1.IsControlledBy(s, &j) }) {
+			return fmt.Errorf("EtcdSnapshot %s/%s has outlived its job", t.Namespace, s.Name)
+		}
 	}
 	return nil
 }
