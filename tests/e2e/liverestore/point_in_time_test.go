@@ -79,8 +79,14 @@ func (l logged) awaitBackup(what string, matches func(backupsv1alpha1.Backup) bo
 	return name
 }
 
+// isBase reports whether the present can be restored from a Backup. Its window starts up to a second after its creation.
 func isBase(b backupsv1alpha1.Backup) bool {
-	return strings.Contains(b.Annotations[backupsv1alpha1.AnnotationChangeLog], `"logID"`)
+	var base struct {
+		LogID string
+		Start time.Time
+	}
+	err := json.Unmarshal([]byte(b.Annotations[backupsv1alpha1.AnnotationChangeLog]), &base)
+	return err == nil && base.LogID != "" && time.Now().After(base.Start)
 }
 
 // awaitLogged waits until a head has reached a revision.
