@@ -179,6 +179,13 @@ crds:
   # @schema {"type": ["boolean", "string", "null"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}
   ops: true
 
+# @section Tenants
+# The ClusterRoles cozy-etcd:tenant:view and cozy-etcd:tenant:admin, which Cozystack aggregates into the roles of its tenants.
+tenantRoles:
+  # Create them. Without Cozystack, they have no effect until you bind them.
+  # @schema {"type": ["boolean", "string", "null"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}
+  enabled: true
+
 # @section Cozystack's built-in driver
 # Admission policies that assign etcd jobs to this controller, and all other jobs to Cozystack's backupstrategy-controller. Each
 # finishes the jobs that it started.

@@ -1,5 +1,5 @@
-# Reports what a restore of this Backup would change, and changes nothing. The report is in ConfigMap what-if-report:
-#   kubectl get configmap what-if-report -o jsonpath='{.data.report\.txt}'
+# Reports what a restore of this Backup would change, and changes nothing. Read the report with:
+#   kubectl get etcdrestorereport what-if -o jsonpath='{.data.report\.txt}'
 apiVersion: backups.cozystack.io/v1alpha1
 kind: RestoreJob
 metadata:

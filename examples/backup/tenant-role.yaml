@@ -21,7 +21,7 @@ rules:
     resources: [etcdclusters, etcdmembers]
     verbs: [get, list, watch]
   - apiGroups: [protection.cozy-etcd.io]
-    resources: [etcdprotections]
+    resources: [etcdprotections, etcdrestorereports]
     verbs: [get, list, watch]
   - apiGroups: [autoscaling.cozy-etcd.io]
     resources: [etcdautoscalers]
@@ -33,7 +33,3 @@ rules:
   - apiGroups: [ops.cozy-etcd.io]
     resources: [etcdopsrequests]
     verbs: [get, list, watch, create, delete]
-  # The reports of RestoreJobs: NAME-report.
-  - apiGroups: [""]
-    resources: [configmaps] # every ConfigMap in the namespace, by name
-    verbs: [get]

@@ -188,7 +188,7 @@ func isWrite(r *http.Request) bool {
 }
 
 // assessmentTargets matches EtcdProtections and their Lease. They are written at unpredictable times, and no operation depends on them.
-var assessmentTargets = regexp.MustCompile(`^/apis/protection\.cozy-etcd\.io/|/leases/cozy-etcd-protection$`)
+var assessmentTargets = regexp.MustCompile(`/etcdprotections(/|$)|/leases/cozy-etcd-protection$`)
 
 // finishedLabelTargets matches the objects that are labelled 30 seconds after a job ends. Those writes occur at unpredictable times here,
 // and have their own tests.

@@ -357,6 +357,13 @@ rules:
   - patch
   - watch
 - apiGroups:
+  - protection.cozy-etcd.io
+  resources:
+  - etcdrestorereports
+  verbs:
+  - create
+  - patch
+- apiGroups:
   - storage.k8s.io
   resources:
   - storageclasses

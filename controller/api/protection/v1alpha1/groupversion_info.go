@@ -1,4 +1,5 @@
-// Package v1alpha1 contains the protection.cozy-etcd.io API: EtcdProtection, the health and the backups of one etcd.
+// Package v1alpha1 contains the protection.cozy-etcd.io API: EtcdProtection, the health and the backups of one etcd, and
+// EtcdRestoreReport.
 // +kubebuilder:object:generate=true
 // +kubebuilder:validation:Optional
 // +groupName=protection.cozy-etcd.io
@@ -23,7 +24,7 @@ var (
 )
 
 func addKnownTypes(s *runtime.Scheme) error {
-	s.AddKnownTypes(GroupVersion, &EtcdProtection{}, &EtcdProtectionList{})
+	s.AddKnownTypes(GroupVersion, &EtcdProtection{}, &EtcdProtectionList{}, &EtcdRestoreReport{}, &EtcdRestoreReportList{})
 	metav1.AddToGroupVersion(s, GroupVersion)
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
@@ -18,6 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 )
 
 // dryRun runs a dry run, prints its report and deletes its job. The report is nil if it could not be read, and may come with an error.
@@ -82,7 +84,12 @@ func (r *restoration) dryRunResult(ctx context.Context, job *backupsv1alpha1.Res
 
 func (r *restoration) readReport(ctx context.Context, job *backupsv1alpha1.RestoreJob) (findings *report.Report, text string, err error) {
 	cm, name := &corev1.ConfigMap{}, report.ConfigMapName(job.Name)
-	if err := r.client.Get(ctx, client.ObjectKey{Namespace: job.Namespace, Name: name}, cm); err != nil {
+	err = r.client.Get(ctx, client.ObjectKey{Namespace: job.Namespace, Name: name}, cm)
+	published := &protectionv1alpha1.EtcdRestoreReport{}
+	if apierrors.IsForbidden(err) && r.client.Get(ctx, client.ObjectKeyFromObject(job), published) == nil {
+		cm.Data, err = published.Data, nil
+	}
+	if err != nil {
 		return nil, "", fmt.Errorf("read the report: %w", err)
 	}
 	findings = &report.Report{}

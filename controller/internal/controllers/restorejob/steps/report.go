@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"k8s.io/apimachinery/pkg/api/meta"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -24,6 +25,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 )
 
 // ReportRules write the report, and end a dry run or a restore that fails the checks.
@@ -89,6 +91,9 @@ func writeReport(ctx context.Context, rc *Context) error {
 	if lost := lostText(out.ControlPlanes); lost != "" {
 		cm.Annotations = map[string]string{backupsv1alpha1.AnnotationLost: lost}
 	}
+	if err := rc.publishReport(ctx, cm); err != nil {
+		return err
+	}
 	err = rc.Client.Create(ctx, cm, client.FieldOwner(fieldmanager.Restore))
 	if err == nil {
 		rc.Report, rc.State.Reported = &metav1.PartialObjectMetadata{ObjectMeta: cm.ObjectMeta}, true
@@ -98,6 +103,31 @@ func writeReport(ctx context.Context, rc *Context) error {
 		return err
 	}
 	return rc.handleRefusedReport(ctx, out, err)
+}
+
+// +kubebuilder:rbac:groups=protection.cozy-etcd.io,resources=etcdrestorereports,verbs=create;patch
+
+// publishReport copies a report into the job's EtcdRestoreReport. It precedes each write of the ConfigMap, which marks the step as done.
+// The kind is optional, so a restore continues if the copy is refused.
+func (rc *Context) publishReport(ctx context.Context, cm *corev1.ConfigMap) error {
+	published := &unstructured.Unstructured{}
+	published.SetGroupVersionKind(protectionv1alpha1.GroupVersion.WithKind("EtcdRestoreReport"))
+	published.SetNamespace(rc.Job.Namespace)
+	published.SetName(rc.Job.Name)
+	published.SetOwnerReferences(cm.OwnerReferences)
+	if err := unstructured.SetNestedStringMap(published.Object, cm.Data, "data"); err != nil {
+		return err
+	}
+	err := rc.Client.Apply(ctx, client.ApplyConfigurationFromUnstructured(published), client.FieldOwner(fieldmanager.Restore),
+		client.ForceOwnership)
+	switch {
+	case err == nil, meta.IsNoMatchError(err), apierrors.IsNotFound(err):
+		return nil
+	case isPermanent(err):
+		rc.Warn(backupsv1alpha1.ReasonReportRefused, "%s", status.Brief(err.Error()))
+		return nil
+	}
+	return fmt.Errorf("write EtcdRestoreReport %q: %w", rc.Job.Name, err)
 }
 
 // isPermanent reports whether a retry would fail again. That includes AlreadyExists, since the job's own report would have been observed.
@@ -206,8 +236,10 @@ func (rc *Context) UpdateReport(ctx context.Context, annotations map[string]stri
 	for name, value := range annotations {
 		metav1.SetMetaDataAnnotation(&cm.ObjectMeta, name, value)
 	}
-	err = rc.Client.Patch(ctx, cm, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}),
-		client.FieldOwner(fieldmanager.Restore))
+	if err = rc.publishReport(ctx, cm); err == nil {
+		err = rc.Client.Patch(ctx, cm, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}),
+			client.FieldOwner(fieldmanager.Restore))
+	}
 	switch {
 	case err == nil, apierrors.IsNotFound(err):
 		return nil
