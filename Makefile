@@ -19,6 +19,7 @@ STAMP := -X github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/version.s
 
 # The tests of tests/e2e that `make test` runs: each feature once. `make test-e2e` runs the others.
 FEATURES := TestBackUpDamageRestore|TestOneNamespaceIsRestoredAlone|TestPointInTimeRestores|TestRecoverCommand
+FEATURES := $(FEATURES)|TestATenantUndeletesBesideRunningControllers
 FEATURES := ^($(FEATURES)|TestUpgradeIsRolledOutAutomatically|TestAnEtcdGrowsWithItsData|TestRestoreAndBackup|TestAlongsideTheBuiltInDriver)$$
 # Each list starts with its slow packages, so that none of them runs alone at the end.
 UNIT := ./controller/internal/controllers/{restorejob,opsrequest,backupjob} ./controller/... ./backupstrategy/... ./docs
@@ -54,7 +55,7 @@ help: ## List the targets
 demo: ## The main job, end to end, on the local environment: install, back up, damage, restore
 	@hack/build-tools.sh demo
 	@[ -x $(BIN)/demo ] || echo "building the controller, the plugin and the demo, about 2 min" >&2
-	@$(SET_VERSION); GOGC=400 GOMEMLIMIT=2GiB $(GO) build -ldflags "-w $(STAMP)" -o $(BIN)/ ./controller/cmd/{etcd-controller,kubectl-cozy_etcd} ./tests/demo
+	@$(SET_VERSION); GOGC=off GOMEMLIMIT=2GiB $(GO) build -ldflags "-w $(STAMP)" -o $(BIN)/ ./controller/cmd/{etcd-controller,kubectl-cozy_etcd} ./tests/demo
 	COZY_ETCD_CONTROLLER=$(BIN)/etcd-controller COZY_ETCD_PLUGIN=$(BIN)/kubectl-cozy_etcd $(BIN)/demo
 
 .PHONY: env
@@ -159,6 +160,7 @@ CLUSTER_TEST_point-in-time-latest := TestPointInTimeLatest
 CLUSTER_TEST_power-cut := TestPowerCut
 CLUSTER_TEST_private-ca := TestPrivateCA
 CLUSTER_TEST_recover := TestRecover
+CLUSTER_TEST_undelete := TestUndelete
 CLUSTER_TEST_workloads := TestWorkloadsAfterARestore
 CLUSTER_TEST_good-state := TestGoodState
 CLUSTER_TEST_admission := TestAdmission

@@ -60,6 +60,7 @@ func (d *demo) stages() []stage {
 		{"restore: kubectl cozy-etcd restore, in place", d.restore},
 		{"stability: three Flux intervals change nothing", d.checkStable},
 		{"upgrade: scaling from 3 to 1 members still works", d.scaleDown},
+		{"undelete: a namespace of a running API server", d.undelete},
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 )
 
 // ReleaseName is the only name that the tenant chart accepts; the EtcdCluster has it too.
@@ -86,6 +87,18 @@ func rawValues(values map[string]any) (*apiextensionsv1.JSON, error) {
 		return nil, err
 	}
 	return &apiextensionsv1.JSON{Raw: raw}, nil
+}
+
+// CreateControlPlane creates a TenantControlPlane with the prefix /schema/, and waits until its storage is set up.
+func (t *Tenant) CreateControlPlane(ctx context.Context, name, schema string) (*kamajiv1alpha1.TenantControlPlane, error) {
+	tcp := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: t.Namespace, Name: name}}
+	tcp.Spec.DataStore, tcp.Spec.DataStoreSchema = t.Namespace, schema
+	tcp.Spec.Kubernetes.Version, tcp.Spec.NetworkProfile = "v1.34.0", &kamajiv1alpha1.NetworkProfile{}
+	tcp.Spec.ControlPlane.Service.ServiceType, tcp.Spec.ControlPlane.Deployment.Replicas = "ClusterIP", new(int32(1))
+	if err := t.Client.Create(ctx, tcp); err != nil {
+		return nil, err
+	}
+	return tcp, t.Await(ctx, name, tcp, time.Minute, func() bool { return tcp.Status.Storage.Setup.Schema != "" })
 }
 
 // Cluster reads the tenant's EtcdCluster.

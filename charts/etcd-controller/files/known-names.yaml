@@ -15,5 +15,5 @@ annotations: [
 options: [
   addOnly, allowOtherMinor, allowUnknownEncryptionKeys, allowVolumeDeletion, controlPlane, dryRun, includeControlPlanes, keepOldVolumes,
   method, onlyNamespaces, onlyResources, pauseControlPlane, prefix, recoveryRevision, recoveryTime, restartConsumers,
-  restoreTimeoutSeconds, safetySnapshot, storageClassName, storageSize, tls, unwritten
+  restoreTimeoutSeconds, safetySnapshot, storageClassName, storageSize, tls, undelete, unwritten
 ]

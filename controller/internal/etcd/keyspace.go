@@ -35,6 +35,8 @@ type Write struct {
 	Delete     bool
 	// CreateOnly skips the transaction, with revision 0, if the key exists. It applies only to the first write of a transaction.
 	CreateOnly bool
+	// IfRevision fails the transaction with ErrModified unless the key was last written at this revision. 0 means that it does not exist.
+	IfRevision *int64
 }
 
 // The default limits of a transaction: --max-txn-ops and --max-request-bytes.
@@ -42,6 +44,9 @@ const (
 	MaxWrites     = 128
 	MaxWriteBytes = 3 << 19
 )
+
+// ErrModified means that a key has changed since it was read.
+var ErrModified = errors.New("a key was modified by another client")
 
 type notAppliedError struct{ error }
 
@@ -75,7 +80,11 @@ func (r *conn) Range(ctx context.Context, from, to []byte) iter.Seq2[KeyValue, e
 func (r *conn) Write(ctx context.Context, writes []Write) (int64, error) {
 	ctx = clientv3.WithRequireLeader(ctx)
 	ops := make([]clientv3.Op, 0, len(writes))
+	var conditions []clientv3.Cmp
 	for _, w := range writes {
+		if w.IfRevision != nil {
+			conditions = append(conditions, hasRevision(w.Key, *w.IfRevision))
+		}
 		if w.Delete {
 			ops = append(ops, clientv3.OpDelete(string(w.Key)))
 		} else {
@@ -90,7 +99,7 @@ func (r *conn) Write(ctx context.Context, writes []Write) (int64, error) {
 		if writes[0].CreateOnly && before != 0 {
 			return 0, nil
 		}
-		done, err := r.commit(ctx, writes[0], before, ops)
+		done, err := r.commit(ctx, writes[0], before, conditions, ops)
 		switch {
 		case err != nil && r.rejected(ctx, err, writes[0].Key, before):
 			return 0, r.wrap("write", notAppliedError{err})
@@ -98,18 +107,25 @@ func (r *conn) Write(ctx context.Context, writes []Write) (int64, error) {
 			return 0, r.wrap("write", err)
 		case done.Succeeded:
 			return done.Header.Revision, nil
+		case len(conditions) > 0:
+			return 0, notAppliedError{ErrModified}
 		}
 	}
 }
 
-func (r *conn) commit(ctx context.Context, first Write, revision int64, ops []clientv3.Op) (*clientv3.TxnResponse, error) {
+func hasRevision(key []byte, revision int64) clientv3.Cmp {
+	return clientv3.Compare(clientv3.ModRevision(string(key)), "=", revision)
+}
+
+func (r *conn) commit(
+	ctx context.Context, first Write, revision int64, conditions []clientv3.Cmp, ops []clientv3.Op,
+) (*clientv3.TxnResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	txn := r.c.Txn(ctx)
 	if 2*len(first.Key)+len(first.Value)+guardOverhead <= MaxWriteBytes { // the condition repeats the key, which must not exceed the limit
-		txn = txn.If(clientv3.Compare(clientv3.ModRevision(string(first.Key)), "=", revision))
+		conditions = append(conditions, hasRevision(first.Key, revision))
 	}
-	done, err := txn.Then(ops...).Commit()
+	done, err := r.c.Txn(ctx).If(conditions...).Then(ops...).Commit()
 	if err != nil {
 		return nil, callError(ctx, err)
 	}

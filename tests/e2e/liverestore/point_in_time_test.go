@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -30,7 +31,18 @@ type logged struct {
 	etcd *clientv3.Client
 }
 
+// oneWriter serializes the tests that start a writer, because each would record all tenants.
+var oneWriter sync.Mutex
+
 func startLogged(t *testing.T) logged {
+	tenant := stage.Tenant(t, platform, "logged", time.Hour, harness.Quick(1))
+	require.NoError(t, harness.Write(t.Context(), stage.Login(t, tenant), "/app", "base", 10))
+	return startLog(t, tenant)
+}
+
+func startLog(t *testing.T, tenant *harness.Tenant) logged {
+	oneWriter.Lock()
+	t.Cleanup(oneWriter.Unlock)
 	writer, err := platform.StartWriter(t.Context())
 	require.NoError(t, err)
 	t.Cleanup(func() {
@@ -38,9 +50,7 @@ func startLogged(t *testing.T) logged {
 			t.Logf("the writer's log ends with:\n%s", writer.LogTail(8192))
 		}
 	})
-	l := logged{Tenant: stage.Tenant(t, platform, "logged", time.Hour, harness.Quick(1)), t: t}
-	l.etcd = stage.Login(t, l.Tenant)
-	l.write("/app", "base", 10)
+	l := logged{Tenant: tenant, t: t, etcd: stage.Login(t, tenant)}
 	plan, err := harness.Example(platform.Root, "backup", "plan-change-log.yaml")
 	require.NoError(t, err)
 	plan[0].SetNamespace(l.Namespace)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -19,15 +18,9 @@ import (
 // no API server.
 func ControlPlane(t testing.TB, tenant *harness.Tenant, name, schema string) *kamajiv1alpha1.TenantControlPlane {
 	t.Helper()
-	tcp := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: name}}
-	tcp.Spec.DataStore, tcp.Spec.DataStoreSchema = tenant.Namespace, schema
-	tcp.Spec.Kubernetes.Version, tcp.Spec.NetworkProfile = "v1.34.0", &kamajiv1alpha1.NetworkProfile{}
-	tcp.Spec.ControlPlane.Service.ServiceType, tcp.Spec.ControlPlane.Deployment.Replicas = "ClusterIP", new(int32(1))
-	require.NoError(t, tenant.Client.Create(t.Context(), tcp))
+	tcp, err := tenant.CreateControlPlane(t.Context(), name, schema)
+	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, tenant.Client.Delete(context.Background(), tcp)) })
-	require.Eventually(t, func() bool {
-		return tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(tcp), tcp) == nil && tcp.Status.Storage.Setup.Schema != ""
-	}, time.Minute, harness.Poll, "the control plane's storage was not set up")
 	return tcp
 }
 

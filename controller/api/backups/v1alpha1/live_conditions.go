@@ -34,8 +34,12 @@ const (
 const (
 	ReasonSelectionNotFound        = "SelectionNotFound"
 	ReasonSelectionUnchecked       = "SelectionUnchecked" // objects that the checks need cannot be read
+	ReasonNotDeleted               = "NotDeleted"         // the object to undelete exists
 	ReasonNamespaceTerminating     = "NamespaceTerminating"
 	ReasonStoredVersionMissing     = "StoredVersionMissing"
 	ReasonVolumeAtRisk             = "VolumeAtRisk"
 	ReasonControlPlaneHalfRestored = "ControlPlaneHalfRestored"
 )
+
+// ReasonUndeleteUnfinished means that an undelete has written only some of its objects. The control plane keeps running.
+const ReasonUndeleteUnfinished = "UndeleteUnfinished"

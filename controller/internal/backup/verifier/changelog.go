@@ -32,9 +32,11 @@ func OnLogFallback(ctx context.Context, notify func(note string)) context.Contex
 // Heads returns the recorded head of a change log, or nil.
 type Heads func(logID string) *changelog.Head
 
-// Resolve verifies the change log of a base up to a target, and returns the point that the target stands for.
+// Resolve verifies the change log of a base up to a target, and returns the point that the target stands for. each may be
+// nil. It gets the revisions on the way, and gets them again if a mirror has to be read.
 func (v *Verifier) Resolve(
 	ctx context.Context, namespace string, source location.Source, target changelog.Target, heads Heads,
+	each func(changelog.Revision) error,
 ) (location.LogPoint, error) {
 	w, err := v.Scratch.Open(ctx, 0) // the slot limits how many segments are in memory
 	if err != nil {
@@ -45,9 +47,9 @@ func (v *Verifier) Resolve(
 	err = v.withLog(ctx, namespace, source, func(l storedLog) (err error) {
 		head := heads(l.base.LogID)
 		point.BaseRevision = l.base.Revision
-		point.Point, err = changelog.Read(ctx, l.archive, l.keys, namespace, l.base, head, target, nil)
+		point.Point, err = changelog.Read(ctx, l.archive, l.keys, namespace, l.base, head, target, each)
 		if l.lastResort && head != nil && errors.Is(err, changelog.ErrDamaged) { // a mirror lags behind the head
-			point.Point, err = changelog.Read(ctx, l.archive, l.keys, namespace, l.base, nil, target, nil)
+			point.Point, err = changelog.Read(ctx, l.archive, l.keys, namespace, l.base, nil, target, each)
 		}
 		return err
 	})

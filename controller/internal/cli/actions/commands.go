@@ -9,5 +9,7 @@ import (
 
 // Commands returns the commands of this package.
 func Commands(env *command.Env) []*cobra.Command {
-	return []*cobra.Command{backupCommand(env), restoreCommand(env), opsCommand(env), followCommand(env), whyCommand(env)}
+	return []*cobra.Command{
+		backupCommand(env), restoreCommand(env), undeleteCommand(env), opsCommand(env), followCommand(env), whyCommand(env),
+	}
 }

@@ -8,18 +8,18 @@ import (
 	"maps"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/follow"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
-	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 )
 
 // dryRun runs a dry run, prints its report and deletes its job. The report is nil if it could not be read, and may come with an error.
@@ -58,6 +58,10 @@ func (r *restoration) dryRunResult(ctx context.Context, job *backupsv1alpha1.Res
 	}
 	findings, text, err := r.readReport(ctx, job)
 	switch {
+	case r.offersPause(state.Reason):
+		r.Notef("\n%s %s\nChecking that now.\n\n", terminal.Yellow("The control plane cannot keep running:"), state.Message)
+		r.jobOptions[restoreflags.PauseControlPlane] = true
+		return r.dryRun(ctx)
 	case err == nil:
 		r.say("\n%s", terminal.Lines(text))
 	case state.Succeeded && r.jobOptions[restoreflags.DryRun] == true && r.output != "":

@@ -84,12 +84,17 @@ func restoreCommand(env *command.Env) *cobra.Command {
 	return cmd
 }
 
+func (r *restoration) parseOptions(cmd *cobra.Command, now time.Time) (err error) {
+	if r.jobOptions, err = restoreflags.FromFlags(cmd.Flags()); err != nil {
+		return command.Errorf(command.ExitUsage, "%w", err)
+	}
+	r.target, err = resolveTarget(r.jobOptions, now)
+	return err
+}
+
 // parse checks the flags and returns the Backup in the arguments. Its name is empty if the target has to select it.
 func (r *restoration) parse(cmd *cobra.Command, args []string, now time.Time) (ref kinds.Ref, err error) {
-	if r.jobOptions, err = restoreflags.FromFlags(cmd.Flags()); err != nil {
-		return ref, command.Errorf(command.ExitUsage, "%w", err)
-	}
-	if r.target, err = resolveTarget(r.jobOptions, now); err != nil {
+	if err := r.parseOptions(cmd, now); err != nil {
 		return ref, err
 	}
 	switch {
@@ -137,6 +142,10 @@ func (r *restoration) run(ctx context.Context, ref kinds.Ref) error {
 		return err
 	}
 	delete(r.jobOptions, restoreflags.DryRun)
+	return r.confirmAndStart(ctx)
+}
+
+func (r *restoration) confirmAndStart(ctx context.Context) error {
 	job, err := r.newJob(cmp.Or(r.name, r.newName("restore")), r.jobOptions)
 	if err != nil {
 		return err
@@ -153,8 +162,10 @@ func (r *restoration) run(ctx context.Context, ref kinds.Ref) error {
 	if err != nil {
 		return err
 	}
-	r.pinLatest(findings)
-	if job.Spec.Options, err = r.jobOptions.Raw(); err != nil {
+	if err := r.pin(ctx, findings); err != nil {
+		return err
+	}
+	if job, err = r.newJob(job.Name, r.jobOptions); err != nil {
 		return err
 	}
 	r.warn(findings)
@@ -216,6 +227,10 @@ func (r *restoration) selection() string {
 
 // warn says what the restore destroys, on stderr like the prompt. findings may be nil.
 func (r *restoration) warn(findings *report.Report) {
+	if r.undeletes() {
+		r.describeUndelete(findings)
+		return
+	}
 	target, downtime := "all of "+r.cluster(), ""
 	switch controlPlane, prefix := r.jobOptions[restoreflags.ControlPlane], r.jobOptions[restoreflags.Prefix]; {
 	case controlPlane != nil:

@@ -12,6 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/bases"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
@@ -47,6 +48,9 @@ func (r *restoration) chooseBase(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if r.target.IsZero() {
+		return r.chooseNewest(set)
+	}
 	flags, _ := r.jobOptions.Flags() // they were flags
 	r.backup, err = set.Choose(r.target, func(backup string) string {
 		return r.hints.Plugin(slices.Concat([]string{"restore", backup}, flags)...)
@@ -73,12 +77,20 @@ func (r *restoration) printTarget() {
 	r.say("Target: %s\nBase:   Backup %s of %s\n\n", terminal.Bold(target), r.backup.Name, moment.Format(r.backup.Spec.TakenAt.Time))
 }
 
-// pinLatest replaces "latest" with the revision that the dry run found, so that the restore does what the user has confirmed.
-func (r *restoration) pinLatest(findings *report.Report) {
-	if r.target.Latest && findings != nil && findings.Recovery != nil {
-		delete(r.jobOptions, restoreflags.RecoveryTime)
-		r.jobOptions[restoreflags.RecoveryRevision] = strconv.FormatInt(findings.Recovery.Revision, 10)
+// pin replaces "latest", or the search for a deletion, with what the dry run found, so that the restore does what the user has confirmed.
+func (r *restoration) pin(ctx context.Context, findings *report.Report) error {
+	if findings == nil || !r.target.Latest && !r.undeletes() {
+		return nil
 	}
+	if findings.Recovery != nil {
+		r.target = changelog.Target{Revision: findings.Recovery.Revision}
+		delete(r.jobOptions, restoreflags.RecoveryTime)
+		r.jobOptions[restoreflags.RecoveryRevision] = strconv.FormatInt(r.target.Revision, 10)
+	}
+	if !r.undeletes() {
+		return nil
+	}
+	return r.readBackup(ctx, kinds.Ref{Kind: kinds.Backup, Name: findings.Backup})
 }
 
 // restoredState describes the moment of the restored data. findings may be nil.
@@ -101,7 +113,7 @@ func (r *restoration) chooseControlPlane(ctx context.Context) error {
 	o := r.jobOptions
 	method, _ := o[restoreflags.Method].(string)
 	needed := len(o.Names(restoreflags.OnlyNamespaces))+len(o.Names(restoreflags.OnlyResources)) > 0 ||
-		o[restoreflags.AddOnly] == true || o[restoreflags.PauseControlPlane] == false
+		o[restoreflags.AddOnly] == true || o[restoreflags.PauseControlPlane] == false || r.undeletes()
 	if !needed || o[restoreflags.ControlPlane] != nil || o[restoreflags.Prefix] != nil || strings.EqualFold(method, "Replace") {
 		return nil
 	}

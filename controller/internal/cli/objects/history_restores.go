@@ -3,6 +3,7 @@ package objects
 import (
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -48,6 +49,9 @@ func (h *history) covers(options restoreflags.Options, o catalog.Object) bool {
 	namespace := o.Namespace
 	if o.Resource == "namespaces" {
 		namespace = o.Name
+	}
+	if undeleted, ok := options[restoreflags.Undelete].(string); ok && !slices.Contains([]string{o.Name, namespace}, path.Base(undeleted)) {
+		return false
 	}
 	isType := func(word string) bool {
 		return resources.BuiltIn(word) == o.Resource || resources.BuiltIn(word) == "" && !resources.IsBuiltIn(o.Resource)

@@ -32,6 +32,7 @@ const (
 	OnlyNamespaces      = "onlyNamespaces"
 	OnlyResources       = "onlyResources"
 	AddOnly             = "addOnly"
+	Undelete            = "undelete"
 	RecoveryTime        = "recoveryTime"
 	RecoveryRevision    = "recoveryRevision"
 )
@@ -61,6 +62,7 @@ var options = []option{
 	{OnlyNamespaces, "only-namespace", list, "Restore only these `namespaces` of the control plane, with their Namespace objects"},
 	{OnlyResources, "only-resource", list, "Restore only objects of these `types` in the control plane, such as configmaps,deploy"},
 	{AddOnly, "add-only", offByDefault, "Only create the control plane's missing objects. Update and delete nothing"},
+	{Undelete, "undelete", text, "Do what the command undelete does for this `TYPE/[NAMESPACE/]NAME`, and search from the Backup backwards"},
 	{"method", "method", text, "The `method`: Replace recreates the cluster, Live writes into the running one (default: the class's)"},
 	{SafetySnapshot, "safety-snapshot", onByDefault, "Back up the current data first. Without that, no rollback is possible"},
 	{"restoreTimeoutSeconds", "deadline", text, "Fail the restore if it takes longer than this `duration` (default 30m)"},

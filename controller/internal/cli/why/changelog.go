@@ -29,7 +29,11 @@ var recoveryAdvice = map[string]advice{
 			". See \"The signing key\" in docs/guides/change-log.md",
 	},
 	backupsv1alpha1.ReasonSelectionNotFound: {
-		text: "Correct --only-namespace or --only-resource. 'ls' and 'history' show what existed when", noRetry: true,
+		text: "Correct the namespace, type or name. 'ls' and 'history' show what existed when", noRetry: true,
+	},
+	backupsv1alpha1.ReasonUndeleteUnfinished: {text: "Make sure that etcd accepts writes. The next undelete adds what is missing"},
+	backupsv1alpha1.ReasonNotDeleted: {
+		text: "Wait until the deletion has ended, or revert what exists with restore --only-namespace", noRetry: true,
 	},
 	backupsv1alpha1.ReasonSelectionUnchecked: {
 		text: "Narrow the selection, or restore the whole control plane", noRetry: true,

@@ -121,6 +121,9 @@ func (w *walker) restoreJob(ctx context.Context, f *Finding, job *backupsv1alpha
 		// A migration's Backup lacks all later writes, so its RestoreJob is repeated through the request.
 		if flags, ok := restoreflags.Of(job).Flags(); ok && !slices.Contains(flags, "--unwritten") {
 			op.again = append([]string{"restore", backup.Name}, flags...)
+			if restoreflags.Of(job)[restoreflags.Undelete] != nil && kinds.StateOf(job).Reason == backupsv1alpha1.ReasonPauseNeeded {
+				op.again = append(op.again, "--pause-control-plane") // it is not the default of an undelete
+			}
 		}
 	}
 	s := w.operation(ctx, f, op)

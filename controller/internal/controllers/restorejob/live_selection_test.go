@@ -85,3 +85,20 @@ func TestOnlyTheSameSelectionCompletesAnUnfinishedPartialRestore(t *testing.T) {
 	require.Contains(t, in.succeed().Status.Message, "all objects in namespace ns of ")
 	require.Equal(t, 1, in.keys.count(t, "later"))
 }
+
+// A mark would refuse every later partial restore, and no undelete could clear it once its object exists.
+func TestAnUnfinishedUndeleteLeavesTheControlPlaneRunningAndUnmarked(t *testing.T) {
+	t.Parallel()
+	in := newPartialIncident(t)
+	_, err := in.keys.Delete(t.Context(), "/a_kube/namespaces/ns")
+	require.NoError(t, err)
+	in.beforeTx = func(string) error { return errors.New("etcdserver: too many requests") }
+	in.start(`"undelete":"ns/ns","pauseControlPlane":true`)
+	in.run("r", func(j *backupsv1alpha1.RestoreJob) bool {
+		return strings.Contains(j.Status.Message, "too many requests")
+	})
+	in.clockOffset = 2 * time.Hour
+	require.Equal(t, "False/"+backupsv1alpha1.ReasonUndeleteUnfinished, condition(in.finish("r"), "Ready"))
+	require.NotZero(t, in.replicas())
+	require.NotContains(t, in.controlPlane(in.controlPlaneNS).Annotations, backupsv1alpha1.AnnotationHalfRestored)
+}

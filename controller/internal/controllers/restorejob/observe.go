@@ -121,7 +121,7 @@ func observeCheckpoint(rc *steps.Context) {
 		rc.Method = live.Method
 	}
 	f := &state.Checkpoint{
-		Timeout: seconds(cp.TimeoutSeconds), SHA256: cp.SHA256, Revision: cp.BootstrapRevision(), Backup: rc.Job.Spec.BackupRef.Name,
+		Timeout: seconds(cp.TimeoutSeconds), SHA256: cp.SHA256, Revision: cp.BootstrapRevision(), Backup: rc.BackupName(),
 		SuspendIntended: cp.HasIntent(checkpoint.StepSuspend), DeleteIntended: cp.HasIntent(checkpoint.StepDelete),
 		HasRelease: cp.Release != nil, WasSuspended: cp.Release.WasSuspended(),
 		Options: cp.Options, Outcome: cp.Outcome, FromLive: cp.SpecFrom == checkpoint.FromLive,
@@ -179,7 +179,7 @@ func observeSnapshots(ctx context.Context, rc *steps.Context) error {
 	}
 	rc.State.Working = rc.Background.Running(rc.Job.UID)
 	rc.State.Gates.Verified, rc.State.Gates.Staged = cp.Verified != nil, cp.Staged.Stored() || cp.Live()
-	rc.State.Recovery.Unresolved = state.Reversible(rc.State) && cp.HasRecoveryTarget() && cp.Source.Log == nil
+	rc.State.Recovery.Unresolved = state.Reversible(rc.State) && (cp.HasRecoveryTarget() && cp.Source.Log == nil || cp.SearchesDeletion())
 	for _, observe := range []steps.Action{steps.ObserveQuorum, steps.ObserveRecovery, steps.ObserveSafety, replace.ObserveVolumes} {
 		if err := observe(ctx, rc); err != nil {
 			return err

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strconv"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -20,8 +19,6 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
@@ -61,10 +58,6 @@ func observeRequest(ctx context.Context, rc *steps.Context) error {
 		Application: applicationName(backup.Spec.ApplicationRef), Etcd: backupstrategy.IsEtcdApplication(backup.Spec.ApplicationRef),
 		Verification: backup.Labels[backupsv1alpha1.LabelProof], Retryable: retryable(backup),
 	}
-	if revision, err := strconv.ParseInt(backup.Spec.DriverMetadata[backupsv1alpha1.MetadataRevision], 10, 64); err == nil && revision > 0 {
-		rc.Request.Revision = revision
-	}
-	rc.Request.Version = backup.Spec.DriverMetadata[backupsv1alpha1.MetadataEtcdVersion]
 	if err := observeMethod(ctx, rc); err != nil {
 		return err
 	}
@@ -99,14 +92,13 @@ func observeSource(ctx context.Context, rc *steps.Context) error {
 	if !rc.State.Request.Backup.Etcd || !rc.State.Request.Backup.Usable() {
 		return nil
 	}
-	source, err := rc.Sources.Source(ctx, rc.Request.Backup)
+	source, err := rc.SourceOf(ctx, rc.Request.Backup)
 	if fault.ClassOf(err) == fault.Terminal {
 		rc.State.Request.Source = &observed.Problem{
 			Reason: fault.ReasonOf(err, backupsv1alpha1.ReasonBackupUnreadable), Message: err.Error(),
 		}
 		return nil
 	}
-	source.Copies = copiesOf(rc.Request.Backup)
 	rc.Request.Source = source
 	return err
 }
@@ -248,17 +240,4 @@ func manifestOf(ctx context.Context, rc *steps.Context) (map[string]any, error) 
 		log.FromContext(ctx).Info("cannot take the cluster's spec from the Helm release Secret", "secret", name, "problem", err.Error())
 	}
 	return cluster, nil
-}
-
-// maxCopies bounds how many mirrors a Backup, which tenants can edit, makes a restore try.
-const maxCopies = 8
-
-// copiesOf returns the copies that can stand in for a Backup's primary object.
-func copiesOf(b *backupsv1alpha1.Backup) []location.Copy {
-	var copies []location.Copy
-	records := offsite.CopiesOf(b)
-	for _, r := range records[:min(len(records), maxCopies)] {
-		copies = append(copies, location.Copy{Mirror: r.Mirror, Name: r.Stored.Name, ManifestVersion: r.Stored.Manifest.Version})
-	}
-	return copies
 }

@@ -39,7 +39,9 @@ func recoveryCases() []decideCase {
 type fakeChangeLogs func() (location.LogPoint, error)
 
 // Resolve implements ChangeLogs.
-func (f fakeChangeLogs) Resolve(context.Context, string, location.Source, changelog.Target, verifier.Heads) (location.LogPoint, error) {
+func (f fakeChangeLogs) Resolve(
+	context.Context, string, location.Source, changelog.Target, verifier.Heads, func(changelog.Revision) error,
+) (location.LogPoint, error) {
 	return f()
 }
 

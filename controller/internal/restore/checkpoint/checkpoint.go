@@ -53,6 +53,10 @@ type Checkpoint struct {
 
 	// BackupUID identifies the restored Backup. It is empty in checkpoints of earlier releases.
 	BackupUID types.UID `json:"backupUID,omitempty"`
+	// FoundBackup is the Backup that an undelete has chosen in place of the job's. Source and the fields that describe it are of this one.
+	FoundBackup string `json:"foundBackup,omitempty"`
+	// AwaitsFlush means that an undelete has not found its deletion in the change log, and searches again after the next flush.
+	AwaitsFlush bool `json:"awaitsFlush,omitempty"`
 	// Lineage is that of the restored Backup, and PreviousLineage that of the replaced cluster, which a rollback continues.
 	// Both are empty in checkpoints of earlier releases.
 	Lineage         string `json:"lineage,omitempty"`

@@ -30,12 +30,18 @@ const (
 	AnnotationApplication = "cozy-etcd.io/application"
 )
 
-// formatVersionNarrowed marks a checkpoint that earlier releases must refuse after a downgrade: they would ignore some of its options,
-// and overwrite more than was asked for.
-const formatVersionNarrowed = 2
+// These versions mark a checkpoint that earlier releases must refuse after a downgrade: they would ignore some of its options, and write
+// more than was asked for.
+const (
+	formatVersionNarrowed = 2
+	formatVersionUndelete = 3
+)
 
 func (cp *Checkpoint) formatVersion() int {
-	if cp.Partial() || cp.HasRecoveryTarget() {
+	switch {
+	case cp.Undeletes():
+		return formatVersionUndelete
+	case cp.Partial() || cp.HasRecoveryTarget():
 		return formatVersionNarrowed
 	}
 	return FormatVersion
@@ -92,9 +98,9 @@ func decode(cm *corev1.ConfigMap) (*Checkpoint, error) {
 	if err := json.Unmarshal([]byte(cm.Data[documentKey]), cp); err != nil {
 		return nil, fmt.Errorf("checkpoint %s: data[%q]: %w", cm.Name, documentKey, err)
 	}
-	if cp.FormatVersion != FormatVersion && cp.FormatVersion != formatVersionNarrowed {
-		return nil, fmt.Errorf("checkpoint %s: format version %d, but this controller supports only %d and %d: run the version that wrote it",
-			cm.Name, cp.FormatVersion, FormatVersion, formatVersionNarrowed)
+	if cp.FormatVersion < FormatVersion || cp.FormatVersion > formatVersionUndelete {
+		return nil, fmt.Errorf("checkpoint %s: format version %d, but this controller supports only %d to %d: run the version that wrote it",
+			cm.Name, cp.FormatVersion, FormatVersion, formatVersionUndelete)
 	}
 	raw, err := gunzip(cm.BinaryData[clusterKey])
 	if err != nil {

@@ -13,6 +13,11 @@ const RecoveryLatest = "latest"
 // HasRecoveryTarget reports whether the restore applies the Backup's change log.
 func (o Options) HasRecoveryTarget() bool { return o.RecoveryTime != "" || o.RecoveryRevision > 0 }
 
+// SearchesDeletion reports whether the restore has yet to find the state before a deletion.
+func (cp *Checkpoint) SearchesDeletion() bool {
+	return cp.Undeletes() && !cp.HasRecoveryTarget() && cp.FoundBackup == ""
+}
+
 // RecoveryTarget describes the requested target for messages.
 func (o Options) RecoveryTarget() string {
 	if o.RecoveryRevision > 0 {

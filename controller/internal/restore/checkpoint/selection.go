@@ -2,6 +2,8 @@ package checkpoint
 
 import (
 	"encoding/json"
+	"fmt"
+	"path"
 	"strings"
 )
 
@@ -13,13 +15,33 @@ type Selection struct {
 	OnlyResources []string `json:"onlyResources,omitempty"`
 	// AddOnly creates what is missing, and neither updates nor deletes.
 	AddOnly bool `json:"addOnly,omitempty"`
+	// Undelete selects one object, or a Namespace with its contents. It implies AddOnly, and excludes the two lists.
+	Undelete Object `json:"undelete,omitzero"`
 }
+
+// Object names an object of a control plane.
+type Object struct {
+	// Type is in any of kubectl's spellings.
+	Type string `json:"type"`
+	// Namespace is empty for a cluster-scoped object, and may be for one in the namespace default.
+	Namespace string `json:"namespace,omitempty"`
+	Name      string `json:"name"`
+}
+
+// String returns TYPE/NAME or TYPE/NAMESPACE/NAME.
+func (o Object) String() string { return path.Join(o.Type, o.Namespace, o.Name) }
+
+// Undeletes reports whether the selection is a deleted object.
+func (s Selection) Undeletes() bool { return s.Undelete.Name != "" }
 
 // Partial reports whether the restore leaves a part of its control plane unchanged.
 func (s Selection) Partial() bool { return len(s.OnlyNamespaces)+len(s.OnlyResources) > 0 || s.AddOnly }
 
 // Objects describes the selected objects for messages, such as "configmaps, secrets in namespace shop".
 func (s Selection) Objects() string {
+	if s.Undeletes() {
+		return s.Undelete.String()
+	}
 	what := "all objects"
 	if len(s.OnlyResources) > 0 {
 		what = strings.Join(s.OnlyResources, ", ")
@@ -37,6 +59,9 @@ func (s Selection) Objects() string {
 func (s Selection) Part() string {
 	if !s.Partial() {
 		return ""
+	}
+	if s.Undeletes() {
+		return fmt.Sprintf(`{"undelete":%q}`, s.Undelete)
 	}
 	encoded, _ := json.Marshal(s) // strings and a boolean always encode
 	return string(encoded)

@@ -30,3 +30,16 @@ func TestEarlierReleasesRefuseTheCheckpointOfAPartialRestore(t *testing.T) {
 	require.NoError(t, err)
 	require.NotEqual(t, 1, got.FormatVersion)
 }
+
+func TestAStoredUndeleteKeepsWhatItFound(t *testing.T) {
+	record, err := os.ReadFile("testdata/undelete-record.json")
+	require.NoError(t, err)
+	cm, err := sample(t, "u1").encode("system")
+	require.NoError(t, err)
+	cm.Data[documentKey] = string(record)
+	cp, err := decode(cm)
+	require.NoError(t, err)
+	require.Equal(t, `{"undelete":"configmaps/shop/settings"}`, cp.Part())
+	require.True(t, cp.AwaitsFlush && !cp.SearchesDeletion())
+	require.Equal(t, 3, cp.formatVersion(), "earlier releases would add all missing objects")
+}

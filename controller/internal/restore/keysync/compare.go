@@ -47,6 +47,8 @@ type Syncer struct {
 	lastIsNew  bool
 	// missing has the UIDs that Compare found only in the snapshot, until they are written.
 	missing map[string]bool
+	// unseen are those that an undelete has written in its current round, and warnings are about the addresses of its Services.
+	unseen, warnings []string
 	// touched is true if a transaction has been, or may have been, applied.
 	touched bool
 }

@@ -8,13 +8,18 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
 )
 
+const (
+	namespacesPath = "namespaces/"
+	servicesPath   = "services/specs/"
+)
+
 // Owners are created and deleted before their dependents, because a controller recreates a Pod that is deleted before its ReplicaSet.
-// A claim comes before its volume, which would otherwise be reclaimed. This order minimizes the damage of a restore that is never
-// completed.
+// A claim comes before its volume, which would otherwise be reclaimed, and a ServiceAccount before its token Secrets, which would be
+// deleted. This order minimizes the damage of a restore that is never completed.
 var (
 	writeFirst = []string{
-		"apiextensions.k8s.io/customresourcedefinitions/", "namespaces/", "persistentvolumeclaims/",
-		"cronjobs/", "deployments/", "jobs/", "statefulsets/", "daemonsets/", "replicasets/", "controllers/", "services/specs/",
+		"apiextensions.k8s.io/customresourcedefinitions/", namespacesPath, "persistentvolumeclaims/", "serviceaccounts/",
+		"cronjobs/", "deployments/", "jobs/", "statefulsets/", "daemonsets/", "replicasets/", "controllers/", servicesPath,
 	}
 	writeLast = []string{"pods/", "endpointslices/", "services/endpoints/", "persistentvolumes/"}
 )
@@ -54,6 +59,9 @@ const (
 
 // noteMissing records the UID of a snapshot's object unless the live object has it too.
 func (s *Syncer) noteMissing(c keyspace.Change, then []byte) (err error) {
+	if s.filter.Undeletes() && s.isBelow(c.Key, namespacesPath) {
+		return nil // it comes last, so nothing can wait for it
+	}
 	var now []byte
 	if c.Verdict == keyspace.Changes {
 		now, err = c.Now.Value()

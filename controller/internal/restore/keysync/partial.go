@@ -82,6 +82,9 @@ func (c *connection) inspect(ctx context.Context, s *Syncer) (all selection.Find
 			continue
 		}
 		s.merge(&all, prefix, found, c.request.AllowVolumeDeletion)
+		if all.Refusal == nil && found.Hazard != "" && c.request.KeepRunning {
+			all.Refusal = &checkpoint.Refusal{Reason: backupsv1alpha1.ReasonPauseNeeded, Message: found.Hazard + ". " + pauseRemedy}
+		}
 	}
 	return all, nil
 }

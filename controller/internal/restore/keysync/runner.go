@@ -134,7 +134,7 @@ func (r *Runner) Run(ctx context.Context, req Request, changed func()) (*checkpo
 			return err
 		}
 		if written, err = c.write(ctx, s); err == nil {
-			written.Warnings = warnings
+			written.Warnings = append(warnings, s.warnings...)
 		}
 		return err
 	})
@@ -226,7 +226,7 @@ func (c *connection) compare(ctx context.Context, space etcd.KeySpace, opened *v
 	req := c.request
 	scope := scopeOf(found, limits{
 		prefix: req.Prefix, keys: opened.Keys.Keys, alarms: opened.Facts.Alarms, size: c.health.size, quota: quota,
-		keepRunning: req.KeepRunning, scaledDown: req.ScaledDown, selection: part.Refusal,
+		keepRunning: req.KeepRunning, scaledDown: req.ScaledDown, selection: part.Refusal, undelete: req.Selection.Undeletes(),
 	})
 	scope.Needs, scope.UnlistedNeeds = part.Needs, part.UnlistedNeeds
 	if reason, message := c.health.alarm(); reason != "" {

@@ -27,6 +27,7 @@ type limits struct {
 	alarms      []artifact.Alarm
 	size, quota int64 // of the database
 	keepRunning bool  // API servers run during the restore
+	undelete    bool  // it has its own checks for running API servers
 	scaledDown  []string
 	selection   *checkpoint.Refusal // of a partial restore
 }
@@ -76,7 +77,7 @@ func refusal(diff *Diff, l limits) (reason, message string) {
 			"spec.options.quotaBackendBytes (chart value quotaBackendBytes) to at least %d and wait for the rollout, or defragment the members",
 			l.size, grown, maxQuotaPercent, l.quota, (grown/maxQuotaPercent+1)*100)
 	case l.keepRunning:
-		return refusalWhileRunning(diff)
+		return refusalWhileRunning(diff, l.undelete)
 	}
 	for _, prefix := range diff.Running {
 		if !slices.Contains(l.scaledDown, prefix) {
@@ -88,17 +89,18 @@ func refusal(diff *Diff, l limits) (reason, message string) {
 	return "", ""
 }
 
-func refusalWhileRunning(diff *Diff) (reason, message string) {
-	const remedy = "Remove spec.options.pauseControlPlane, so that the control plane is scaled to zero during the restore"
+const pauseRemedy = "Set spec.options.pauseControlPlane to true, so that the control plane is scaled to zero during the restore"
+
+func refusalWhileRunning(diff *Diff, undelete bool) (reason, message string) {
 	for _, g := range diff.Groups() {
-		if slices.Contains(criticalResources, g.Resource) {
+		if !undelete && slices.Contains(criticalResources, g.Resource) {
 			return backupsv1alpha1.ReasonPauseNeeded, fmt.Sprintf(
-				"the restore writes %s (%d), and running controllers would act on their half-restored state. %s", g.Resource, g.Sum(), remedy)
+				"the restore writes %s (%d), and running controllers would act on their half-restored state. %s", g.Resource, g.Sum(), pauseRemedy)
 		}
 	}
 	if diff.Sum() > maxChangesWhileRunning {
 		return backupsv1alpha1.ReasonPauseNeeded, fmt.Sprintf(
-			"%d objects differ, and at most %d are written while controllers are running. %s", diff.Sum(), maxChangesWhileRunning, remedy)
+			"%d objects differ, and at most %d are written while controllers are running. %s", diff.Sum(), maxChangesWhileRunning, pauseRemedy)
 	}
 	return "", ""
 }

@@ -20,9 +20,14 @@ const (
 // gets its own transaction, because watches resume by revision.
 func (s *Syncer) Write(ctx context.Context, keepRunning bool) (keyspace.Counts, error) {
 	b := &batch{write: s.write, maxWrites: etcd.MaxWrites}
+	if s.filter.Undeletes() {
+		b.maxWrites, b.createOnly = 1, true
+		err := s.undelete(ctx, b)
+		return b.done, err
+	}
 	if keepRunning {
 		b.maxWrites, b.createOnly = 1, s.addOnly
-		err := s.writeOwnersFirst(ctx, b)
+		err := s.writeOwnersFirst(ctx, b, spans(s.prefix))
 		return b.done, err
 	}
 	for _, r := range spans(s.prefix) {
@@ -46,26 +51,28 @@ func (s *Syncer) changesIn(ctx context.Context, r span) iter.Seq2[keyspace.Chang
 }
 
 // writeOwnersFirst writes in rounds. Each leaves the objects whose owners are still missing to the next.
-func (s *Syncer) writeOwnersFirst(ctx context.Context, b *batch) error {
-	todo := spans(s.prefix)
-	for round := 1; len(todo) > 0; round++ {
-		var later []span
-		for _, r := range todo {
-			for c, err := range s.changesIn(ctx, r) {
-				if err != nil {
-					return err
-				}
-				mayWait := round < maxRounds && len(later) < maxChangesWhileRunning && len(c.Key) <= maxKey
-				if waits, err := s.writeOrWait(ctx, b, c, mayWait); err != nil {
-					return err
-				} else if waits {
-					later = append(later, span{bytes.Clone(c.Key), append(bytes.Clone(c.Key), 0)})
-				}
+func (s *Syncer) writeOwnersFirst(ctx context.Context, b *batch, todo []span) (err error) {
+	for round := 1; len(todo) > 0 && err == nil; round++ {
+		todo, err = s.writeRound(ctx, b, todo, round == maxRounds)
+	}
+	return err
+}
+
+func (s *Syncer) writeRound(ctx context.Context, b *batch, todo []span, last bool) (later []span, _ error) {
+	for _, r := range todo {
+		for c, err := range s.changesIn(ctx, r) {
+			if err != nil {
+				return nil, err
+			}
+			mayWait := !last && len(later) < maxChangesWhileRunning && len(c.Key) <= maxKey
+			if waits, err := s.writeOrWait(ctx, b, c, mayWait); err != nil {
+				return nil, err
+			} else if waits {
+				later = append(later, span{bytes.Clone(c.Key), append(bytes.Clone(c.Key), 0)})
 			}
 		}
-		todo = later
 	}
-	return nil
+	return later, s.awaitCaches(ctx)
 }
 
 func (s *Syncer) writeOrWait(ctx context.Context, b *batch, c keyspace.Change, mayWait bool) (waits bool, err error) {
@@ -78,14 +85,19 @@ func (s *Syncer) writeOrWait(ctx context.Context, b *batch, c keyspace.Change, m
 			return true, nil
 		}
 	}
-	if err := b.add(ctx, c); err != nil {
-		return false, err
+	if s.filter.Undeletes() && s.isBelow(c.Key, servicesPath) {
+		err = s.writeService(ctx, b, c.Key, value)
+	} else if err = b.add(ctx, c); err == nil {
+		err = b.flush(ctx)
 	}
-	if err := b.flush(ctx); err != nil {
-		return false, err
+	switch uid := keyspace.UIDOf(value); {
+	case err != nil || !s.missing[uid]:
+	case s.filter.Undeletes():
+		s.unseen = append(s.unseen, uid)
+	default:
+		delete(s.missing, uid)
 	}
-	delete(s.missing, keyspace.UIDOf(value))
-	return false, nil
+	return false, err
 }
 
 // write sends one transaction, and notes whether any key may have been changed.

@@ -62,9 +62,10 @@ var (
 	liveBlockers = []blocker{moving, movedAway, halfRestored, recreatedSince, deletedSince}
 )
 
-// includes reports whether the options name a control plane.
+// includes reports whether the options name a control plane. An undelete picks its own Backup, so naming its target does not accept the
+// data of a predecessor.
 func (s Survey) includes(p controlPlane) bool {
-	return s.named() || slices.ContainsFunc(s.cp.IncludeControlPlanes, func(name string) bool {
+	return s.named() && !s.cp.Undeletes() || slices.ContainsFunc(s.cp.IncludeControlPlanes, func(name string) bool {
 		return name == p.name() || name == path.Base(p.name()) || name == p.root
 	})
 }

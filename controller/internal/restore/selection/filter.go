@@ -89,6 +89,9 @@ type Filter struct {
 	replaces bool
 	// homes are the namespaces of the selected objects. Their Namespace is created if it is missing, whatever the resources are.
 	homes map[string]bool
+	// undeleted is the object of an undelete, or nil. Unless it is a Namespace, owned has the objects that return with it.
+	undeleted *ref
+	owned     map[ref]bool
 }
 
 // Whole returns the Filter that inspects the restore of a whole control plane.
@@ -102,6 +105,9 @@ func InspectReplace(prefix string, then, now iter.Seq2[keyspace.Entry, error]) (
 
 // Resolve looks up a selection in a snapshot. It returns either a Filter or a refusal.
 func Resolve(s checkpoint.Selection, snapshot Snapshot, prefix string) (*Filter, *checkpoint.Refusal, error) {
+	if s.Undeletes() {
+		return resolveUndelete(s.Undelete, snapshot, prefix)
+	}
 	f := &Filter{prefix: prefix, namespaces: s.OnlyNamespaces, addOnly: s.AddOnly, whole: !s.Partial(), homes: map[string]bool{}}
 	for _, name := range f.namespaces {
 		if refusal, err := f.findNamespace(snapshot, name); refusal != nil || err != nil {
@@ -141,7 +147,7 @@ func (f *Filter) Writes(c keyspace.Change) bool {
 	case r.Resource == volumes && slices.Contains(f.resources, volumes):
 		return (c.Verdict == keyspace.Vanishes || f.selectsClaimOf(c.Then, false)) &&
 			(c.Verdict == keyspace.Appears || f.selectsClaimOf(c.Now, c.Verdict == keyspace.Changes))
-	case r.Resource == ipAddresses:
+	case r.Resource == ipAddresses && !f.Undeletes(): // an undelete allocates them when it writes their Service
 		return (c.Verdict == keyspace.Vanishes || f.selectsServiceOf(c.Then)) && (c.Verdict == keyspace.Appears || f.selectsServiceOf(c.Now))
 	default:
 		return c.Verdict == keyspace.Appears && r.isNamespace() && f.homes[r.name]
@@ -170,6 +176,9 @@ func (f *Filter) selectsClaimOf(volume keyspace.Entry, unbound bool) bool {
 }
 
 func (f *Filter) selects(r ref) bool {
+	if f.Undeletes() && !f.undeleted.isNamespace() {
+		return r == *f.undeleted || f.owned[r]
+	}
 	return f.selectsNamespace(r) && (len(f.resources) == 0 || slices.Contains(f.resources, r.Resource))
 }
 

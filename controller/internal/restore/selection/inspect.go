@@ -26,6 +26,8 @@ const entryBytes = 150
 type Findings struct {
 	// Refusal is set if the restore must not be written.
 	Refusal *checkpoint.Refusal
+	// Hazard is why an undelete is unsafe while API servers run, or "".
+	Hazard string
 	// Needs are sorted with the unmet ones first. UnlistedNeeds counts those beyond the limit.
 	Needs         []checkpoint.Need
 	UnlistedNeeds int
@@ -77,6 +79,7 @@ type inspection struct {
 	found    Findings
 	planner
 	needs
+	undeleteChecks
 }
 
 // Inspect compares all keys of the snapshot with all live keys. writes reports whether the restore would write a key if it differed.
@@ -128,7 +131,9 @@ func (in *inspection) conclude() (found Findings) {
 		}
 	} else {
 		found = in.findNeeds()
-		found.Refusal = cmp.Or(in.checkNamespaces(), in.checkDefinitions(), in.checkVersions(), in.checkDisks(false))
+		in.concludeUndelete()
+		found.Refusal = cmp.Or(in.checkNamespaces(), in.refusal, in.checkDefinitions(), in.checkVersions(), in.checkDisks(false))
+		found.Hazard = in.hazard
 	}
 	found.Left, found.Values, found.Warnings = in.found.Left, in.found.Values, append(found.Warnings, in.effectWarnings()...)
 	return found
@@ -204,6 +209,9 @@ func (in *inspection) keepSchedule(c *change, then, now []byte) {
 
 func (in *inspection) add(c *change) {
 	in.graph.add(c)
+	if in.Undeletes() {
+		in.checkUndelete(c)
+	}
 	is := c.on[after]
 	if kept := in.objects[c.Resource]; kept != nil {
 		kept[c.path()] = c

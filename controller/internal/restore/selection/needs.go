@@ -109,7 +109,7 @@ func (in *inspection) findNeeds() (found Findings) {
 		return cmp.Or(cmp.Compare(met(a), met(b)), cmp.Compare(a.Type, b.Type), cmp.Compare(a.Name, b.Name),
 			cmp.Compare(a.NeededBy, b.NeededBy))
 	})
-	found.Warnings = append(needWarnings(found.Needs), in.otherWarnings()...)
+	found.Warnings = append(in.needWarnings(found.Needs), in.otherWarnings()...)
 	found.UnlistedNeeds = max(0, len(found.Needs)-maxNeeds)
 	found.Needs = slices.Clone(found.Needs[:min(len(found.Needs), maxNeeds)])
 	for i := range found.Needs {
@@ -210,7 +210,7 @@ var consequences = []struct{ kind, format string }{
 	{checkpoint.NeedNodePort, "other Services now have these node ports: %s. Recreate the restored Services with other ports"},
 }
 
-func needWarnings(all []checkpoint.Need) (warnings []string) {
+func (in *inspection) needWarnings(all []checkpoint.Need) (warnings []string) {
 	warn := func(format string, applies func(checkpoint.Need) bool) {
 		var names []string
 		for _, n := range all {
@@ -223,6 +223,9 @@ func needWarnings(all []checkpoint.Need) (warnings []string) {
 		}
 	}
 	for _, c := range consequences {
+		if in.Undeletes() && (c.kind == checkpoint.NeedServiceIP || c.kind == checkpoint.NeedNodePort) {
+			c.format = "other Services now have these addresses, so the restored ones get free ones instead: %s"
+		}
 		warn(c.format, func(n checkpoint.Need) bool {
 			return n.Type == c.kind && n.State != checkpoint.NeedPresent && n.State != checkpoint.NeedUnknown
 		})

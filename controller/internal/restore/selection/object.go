@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"time"
 
-	"google.golang.org/protobuf/encoding/protowire"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
@@ -59,6 +58,7 @@ type object struct {
 }
 
 type owner struct {
+	APIVersion string `json:"apiVersion"`
 	Kind       string `json:"kind"`
 	Name       string `json:"name"`
 	UID        string `json:"uid"`
@@ -76,7 +76,7 @@ func (o *object) size() int {
 	}
 	n := 300 + len(o.uid+o.apiVersion+o.claim+o.claimUID+o.reclaimPolicy+o.phase+o.volumeName+o.whenScaled+o.parentName+o.target)
 	for _, owner := range o.owners {
-		n += 64 + len(owner.Kind) + len(owner.Name) + len(owner.UID)
+		n += 80 + len(owner.APIVersion) + len(owner.Kind) + len(owner.Name) + len(owner.UID)
 	}
 	for _, s := range slices.Concat(o.versions, o.clusterIPs, o.nodePorts, o.podCIDRs) {
 		n += 32 + len(s)
@@ -118,7 +118,8 @@ func (o *object) readProtobuf(resource string, m message) bool {
 		o.deletedAt = time.Unix(seconds, 0)
 	}
 	for _, r := range metadata.children(13) {
-		o.owners = append(o.owners, owner{Kind: r.text(1), Name: r.text(3), UID: r.text(4), Controller: r.integer(6) != 0})
+		o.owners = append(o.owners,
+			owner{APIVersion: r.text(5), Kind: r.text(1), Name: r.text(3), UID: r.text(4), Controller: r.integer(6) != 0})
 	}
 	o.finalizers = metadata.child(14) != nil
 	switch resource {
@@ -278,51 +279,4 @@ func (o *object) addNodePort(port int64) {
 	if port != 0 {
 		o.nodePorts = append(o.nodePorts, strconv.FormatInt(port, 10))
 	}
-}
-
-// message is an encoded protobuf message. A field that is missing, or follows invalid bytes, has its zero value.
-type message []byte
-
-// each calls yield with the encoded value of each field of a number and type, until that returns false.
-func (m message) each(number protowire.Number, kind protowire.Type, yield func([]byte) bool) {
-	for len(m) > 0 {
-		foundNumber, foundKind, tag := protowire.ConsumeTag(m)
-		if tag < 0 || foundKind == protowire.StartGroupType { // groups nest, and Kubernetes has none
-			return
-		}
-		size := protowire.ConsumeFieldValue(foundNumber, foundKind, m[tag:])
-		if size < 0 || (foundNumber == number && foundKind == kind && !yield(m[tag:tag+size])) {
-			return
-		}
-		m = m[tag+size:]
-	}
-}
-
-// children returns the items of a repeated field. It stops at one more than maxItems.
-func (m message) children(number protowire.Number) (all []message) {
-	m.each(number, protowire.BytesType, func(encoded []byte) bool {
-		value, _ := protowire.ConsumeBytes(encoded)
-		all = append(all, value)
-		return len(all) <= maxItems
-	})
-	return all
-}
-
-func (m message) child(number protowire.Number) (value message) {
-	m.each(number, protowire.BytesType, func(encoded []byte) bool {
-		value, _ = protowire.ConsumeBytes(encoded)
-		return false
-	})
-	return value
-}
-
-func (m message) text(number protowire.Number) string { return string(m.child(number)) }
-
-func (m message) integer(number protowire.Number) int64 {
-	var value uint64
-	m.each(number, protowire.VarintType, func(encoded []byte) bool {
-		value, _ = protowire.ConsumeVarint(encoded)
-		return false
-	})
-	return int64(value) //nolint:gosec // protobuf encodes negative integers as their two's complement
 }

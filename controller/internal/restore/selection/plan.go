@@ -1,7 +1,6 @@
 package selection
 
 import (
-	"bytes"
 	"cmp"
 	"slices"
 	"time"
@@ -180,40 +179,16 @@ func (in *inspection) allocated(c *change, address *object) bool {
 // keepLastRun returns a snapshot's CronJob with the status of the live one. If that is gone, the last run is unknown, and is set to now.
 // It returns nil for a value that is not in protobuf.
 func keepLastRun(then, live []byte, same bool, now time.Time) []byte {
-	envelope, ok := bytes.CutPrefix(then, []byte(protobufMagic))
-	liveEnvelope, liveOK := bytes.CutPrefix(live, []byte(protobufMagic))
-	if !ok {
+	cronJob, status := bodyOf(then), bodyOf(live).child(3)
+	if cronJob == nil {
 		return nil
 	}
-	cronJob := message(envelope).child(2)
-	status := message(liveEnvelope).child(2).child(3)
-	if !same || !liveOK {
+	if !same || bodyOf(live) == nil {
 		seconds := protowire.AppendVarint(protowire.AppendTag(nil, 1, protowire.VarintType), uint64(now.Unix()))
 		status = cronJob.child(3).with(4, seconds)
 	}
 	if status.child(4).integer(1) < cronJob.child(3).child(4).integer(1) {
 		return then
 	}
-	return append([]byte(protobufMagic), message(envelope).with(2, cronJob.with(3, status))...)
-}
-
-// with returns a copy in which a field has another value.
-func (m message) with(number protowire.Number, value []byte) (out message) {
-	field := protowire.AppendBytes(protowire.AppendTag(nil, number, protowire.BytesType), value)
-	for len(m) > 0 {
-		found, kind, size := protowire.ConsumeTag(m)
-		if size < 0 || kind == protowire.StartGroupType {
-			break
-		}
-		if _, _, size = protowire.ConsumeField(m); size < 0 {
-			break
-		}
-		if found == number {
-			out, field = append(out, field...), nil
-		} else {
-			out = append(out, m[:size]...)
-		}
-		m = m[size:]
-	}
-	return append(out, field...)
+	return withBody(then, cronJob.with(3, status))
 }

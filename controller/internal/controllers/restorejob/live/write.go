@@ -134,6 +134,10 @@ func syncRequest(rc *steps.Context) keysync.Request {
 }
 
 func unfinishedOutcome(s state.Observed, why string) state.Outcome {
+	if s.Checkpoint.Undeletes() {
+		return state.Outcome{Resume: true, Reason: backupsv1alpha1.ReasonUndeleteUnfinished,
+			Message: why + ": only some objects may be back, and their Namespace may be missing. Repeat the undelete"}
+	}
 	stopped, starts, undo := "", "", ""
 	if s.Checkpoint.ScalesDown() {
 		stopped, starts = " and stays scaled to zero, because its controllers could delete disks", " and scales it back up"
@@ -213,6 +217,9 @@ func partWrittenOutcome(cp *state.Checkpoint, later string) state.Outcome {
 	}
 	if cp.AddOnly {
 		format = "%s of %s: what was missing is back as %s. It was written in %dms, and no existing key was changed%s"
+	}
+	if cp.Undeletes() {
+		format = "%s of %s is back as %s. It was written in %dms, and no existing object was changed%s"
 	}
 	return state.Outcome{Succeeded: true, Resume: true, Reason: backupsv1alpha1.ReasonSucceeded,
 		Message: fmt.Sprintf(format, cp.Objects(), cp.Subject(), cp.RestoredState(), cp.Written.Milliseconds, later)}

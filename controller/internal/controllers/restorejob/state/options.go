@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -52,6 +53,7 @@ type decoded struct {
 // options declares all options, in the order in which they are validated.
 var options = []option{
 	{"dryRun", bothMethods, boolean(func(o *decoded, v bool) { o.DryRun = v })},
+	{"undelete", liveOnly, decodeUndelete}, // before the options whose defaults it changes
 	{"safetySnapshot", bothMethods, boolean(func(o *decoded, v bool) { o.SkipSafetySnapshot = !v })},
 	{"allowUnknownEncryptionKeys", bothMethods, boolean(func(o *decoded, v bool) { o.AllowUnknownEncryptionKeys = v })},
 	{"recoveryTime", bothMethods, decodeRecoveryTime},
@@ -109,7 +111,7 @@ func (o *decoded) decode(raw *runtime.RawExtension, defaultMethod string) error 
 			given[opt.methods] = append(given[opt.methods], opt.name)
 		}
 	}
-	if err := o.checkRecovery(); err != nil {
+	if err := cmp.Or(o.checkRecovery(), o.checkUndelete()); err != nil {
 		return err
 	}
 	live, err := o.isLive(defaultMethod)

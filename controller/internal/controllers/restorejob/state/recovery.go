@@ -21,6 +21,8 @@ type Recovery struct {
 	Unresolved bool
 	// FlushBy is until when the restore waits for the change log to reach the target. It is zero if there is nothing to wait for.
 	FlushBy time.Time
+	// SearchFirst means that the log may have the target already, so that the restore looks before it waits.
+	SearchFirst bool
 }
 
 // RestoredState names the state that is restored, after "as".

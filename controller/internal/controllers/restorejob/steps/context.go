@@ -50,7 +50,7 @@ type Sources interface {
 type ChangeLogs interface {
 	// Resolve verifies the log up to a target, and returns the point that the target stands for.
 	Resolve(ctx context.Context, namespace string, source location.Source, target changelog.Target,
-		heads verifier.Heads) (location.LogPoint, error)
+		heads verifier.Heads, each func(changelog.Revision) error) (location.LogPoint, error)
 }
 
 // Tools are the dependencies of a restore.
@@ -232,11 +232,9 @@ func (rc *Context) PatchCluster(ctx context.Context, after *unstructured.Unstruc
 
 // Request is the resolved spec of a RestoreJob.
 type Request struct {
-	Backup   *backupsv1alpha1.Backup
-	Source   location.Source
-	Revision int64
-	Version  string // of etcd; empty if the Backup does not have it
-	Options  checkpoint.Options
+	Backup  *backupsv1alpha1.Backup
+	Source  location.Source
+	Options checkpoint.Options
 	// Spec is the EtcdCluster to recreate. Older is the earlier checkpoint that it came from, if any.
 	Spec  map[string]any
 	Older *checkpoint.Checkpoint
@@ -248,5 +246,13 @@ func (rc *Context) Cause(step string) string {
 	if rc.State.RollingBack() {
 		what = "rollback of the restore"
 	}
-	return fmt.Sprintf("%s of Backup %q: %s", what, rc.Job.Spec.BackupRef.Name, step)
+	return fmt.Sprintf("%s of Backup %q: %s", what, rc.BackupName(), step)
+}
+
+// BackupName returns the name of the Backup that is restored.
+func (rc *Context) BackupName() string {
+	if rc.Checkpoint != nil && rc.Checkpoint.FoundBackup != "" {
+		return rc.Checkpoint.FoundBackup
+	}
+	return rc.Job.Spec.BackupRef.Name
 }

@@ -93,8 +93,9 @@ func StopBlocker(s state.Observed) string {
 
 // EndsHalfRestored reports whether the restore ends between its first and last write. Its control planes stay scaled to zero, because
 // their controllers would delete the disks of claims that are not restored yet. A later complete restore scales them up.
+// An undelete is safe to stop at any key, because it is written for running controllers.
 func EndsHalfRestored(s state.Observed) bool {
-	return state.Decided(s) && s.Checkpoint.WriteIntended && s.Checkpoint.Written == nil
+	return state.Decided(s) && s.Checkpoint.WriteIntended && s.Checkpoint.Written == nil && !s.Checkpoint.Undeletes()
 }
 
 // leavesHalfRestored reports whether the restore ends with only some of a control plane's keys in etcd: the write is unfinished, or the

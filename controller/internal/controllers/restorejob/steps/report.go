@@ -8,14 +8,15 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"k8s.io/apimachinery/pkg/api/meta"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/fieldmanager"
@@ -25,7 +26,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
-	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 )
 
 // ReportRules write the report, and end a dry run or a restore that fails the checks.
@@ -164,7 +164,7 @@ func (rc *Context) buildReport(ctx context.Context) (report.Report, error) {
 	cp, f := rc.Checkpoint, rc.Checkpoint.Findings
 	out := report.Report{
 		FormatVersion: report.FormatVersion, Namespace: rc.Job.Namespace, RestoreJob: rc.Job.Name, Application: cp.Application,
-		Backup: rc.Job.Spec.BackupRef.Name, DryRun: cp.DryRun, WrittenAt: metav1.NewTime(rc.State.Now),
+		Backup: rc.BackupName(), DryRun: cp.DryRun, WrittenAt: metav1.NewTime(rc.State.Now),
 		Snapshot: report.Snapshot{
 			TakenAt: cp.TakenAt, EtcdVersion: cp.EtcdVersion, Revision: cp.Verified.Revision, Keys: cp.Verified.Keys, Bytes: f.DatabaseBytes,
 			ObjectBytes: cp.Verified.SizeBytes,

@@ -35,7 +35,9 @@ var ResolveRules = []Rule{
 			return Decide.Wait(RecheckBackground, backupsv1alpha1.ReasonReadingChangeLog, resolvingMessage)
 		}},
 	{Name: "AwaitFlush",
-		When: func(s state.Observed) bool { return s.Recovery.Unresolved && s.Now.Before(s.Recovery.FlushBy) },
+		When: func(s state.Observed) bool {
+			return s.Recovery.Unresolved && !s.Recovery.SearchFirst && s.Now.Before(s.Recovery.FlushBy)
+		},
 		Then: func(s state.Observed) Decision {
 			return Decide.Wait(recheckHead, backupsv1alpha1.ReasonWaitingForChangeLog,
 				"the change log does not reach the recovery target yet: waiting for its next flush, until %s",
@@ -64,6 +66,10 @@ func ObserveRecovery(ctx context.Context, rc *Context) (err error) {
 	}
 	target, err := targetOf(cp.Options)
 	limit := min(maxFlushWait, rc.State.Timeout()/2)
+	if cp.SearchesDeletion() { // a deletion is stored by the next flush, so an idle head is not awaited
+		limit = min(limit, assigned.FlushInterval.Duration+recheckHead)
+		rc.State.Recovery.SearchFirst = !cp.AwaitsFlush
+	}
 	rc.State.Recovery.FlushBy = flushDeadline(target, open.Head, assigned.FlushInterval.Duration, beganBy(cp), limit)
 	return err
 }
@@ -120,6 +126,10 @@ func resolveTarget(ctx context.Context, rc *Context) error {
 	r := resolver{
 		Tools: rc.Tools, cp: *rc.Checkpoint, backup: rc.Job.Spec.BackupRef.Name, target: target, logs: rc.ChangeLog, lock: rc.Lock,
 		cluster: rc.Cluster.DeepCopy(), serving: rc.serving(),
+	}
+	if r.cp.SearchesDeletion() {
+		search := deletionSearch{resolver: r, flushPending: rc.State.Now.Before(rc.State.Recovery.FlushBy)}
+		return rc.RunUntilDeadline(ctx, stepResolve, search.run)
 	}
 	return rc.RunUntilDeadline(ctx, stepResolve, r.resolve)
 }

@@ -48,7 +48,9 @@ func newBackup() *backupsv1alpha1.Backup {
 type fakeChangeLogs func() (location.LogPoint, error)
 
 // Resolve implements ChangeLogs.
-func (f fakeChangeLogs) Resolve(context.Context, string, location.Source, changelog.Target, verifier.Heads) (location.LogPoint, error) {
+func (f fakeChangeLogs) Resolve(
+	context.Context, string, location.Source, changelog.Target, verifier.Heads, func(changelog.Revision) error,
+) (location.LogPoint, error) {
 	return f()
 }
 
@@ -246,4 +248,21 @@ func TestOnlyAReplaceAcrossAChangeOfUsersWarns(t *testing.T) {
 		r.logs.Logs.Ended[0].AuthChanges = []logstate.Period{{From: now.Add(-c.ago), To: now.Add(time.Second - c.ago)}}
 		require.Equal(t, c.warns, strings.Contains(strings.Join(r.warnings(r.point, "", nil), " "), "passwords"), "%+v", c)
 	}
+}
+
+// A namespace that is deleted long after a live restore may be the next change of an idle etcd.
+func TestARevisionThatOutlastsALiveRestoreIsNotHalfRestored(t *testing.T) {
+	r, written := newResolverCase(), metav1.NewTime(now.Add(-time.Minute))
+	r.target, r.logs.Logs.Open.Head.Stored = changelog.Target{Revision: 85}, 90
+	r.lock.RecordWrite(lock.LiveWrite{ControlPlane: "a/kube", From: written, Until: written})
+	next := changelog.Point{LogID: "b", Revision: 85, Time: written.Time}
+	r.ChangeLogs = fakeChangeLogs(func() (point location.LogPoint, _ error) {
+		point.Point, next = next, changelog.Point{LogID: "b", Revision: 86, Time: now}
+		return point, nil
+	})
+	apply, err := r.resolve(t.Context())
+	require.NoError(t, err)
+	apply(&r.cp)
+	require.Empty(t, r.cp.HalfRestored)
+	require.EqualValues(t, 85, r.cp.Revision)
 }

@@ -36,7 +36,7 @@ type resolver struct {
 }
 
 func (r resolver) resolve(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
-	point, err := r.ChangeLogs.Resolve(ctx, r.cp.Job.Namespace, r.cp.Source, r.target, r.head)
+	point, err := r.ChangeLogs.Resolve(ctx, r.cp.Job.Namespace, r.cp.Source, r.target, r.head, nil)
 	if err == nil {
 		if mismatch := r.logs.Audited(point.LogID, point.BaseRevision, point.Revision); mismatch != nil {
 			err = fault.Terminalf(backupsv1alpha1.ReasonChangeLogDamaged, "%w", mismatch)
@@ -54,6 +54,12 @@ func (r resolver) resolve(ctx context.Context) (func(*checkpoint.Checkpoint), er
 		return nil, err
 	}
 	half, err := r.halfRestored(ctx, point)
+	if len(half) > 0 && r.target.Revision > 0 { // the last write of a restore is a complete state if the next revision came after its end
+		next := changelog.Target{Revision: r.target.Revision + 1}
+		if until, unreachable := r.ChangeLogs.Resolve(ctx, r.cp.Job.Namespace, r.cp.Source, next, r.head, nil); unreachable == nil {
+			half, err = r.halfRestored(ctx, until)
+		}
+	}
 	return func(cp *checkpoint.Checkpoint) {
 		cp.Source.Log, cp.Revision, cp.RecoveryWarnings = &point, point.Revision, append(r.warnings(point, newer, half), lost...)
 		for _, l := range r.logs.All() { // clients may have seen what the writer has

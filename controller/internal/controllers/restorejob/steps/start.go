@@ -12,8 +12,6 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
@@ -162,14 +160,9 @@ func capture(ctx context.Context, rc *Context) error {
 		cp = &checkpoint.Checkpoint{
 			Job:         checkpoint.Job{Namespace: rc.Job.Namespace, Name: rc.Job.Name, UID: rc.Job.UID},
 			Application: rc.Application(), CreatedAt: metav1.NewTime(rc.Now()),
-			BackupUID: rc.Request.Backup.UID, Source: rc.Request.Source, Revision: rc.Request.Revision, Options: rc.Request.Options,
-			SpecFrom: rc.State.Request.SpecFrom, EtcdVersion: rc.Request.Version,
-			TakenAt:  rc.Request.Backup.Spec.TakenAt,
-			Strategy: rc.Request.Backup.Spec.StrategyRef.Name, Parameters: proving.ParametersOf(rc.Request.Backup),
-			Lineage: lineage.OfBackup(rc.Request.Backup, rc.Cluster), Origin: originOf(rc.Request.Backup, rc.Cluster),
+			BackupUID: rc.Request.Backup.UID, Options: rc.Request.Options, SpecFrom: rc.State.Request.SpecFrom,
 		}
-		controlPlanes, _ := backupstrategy.ControlPlanesOf(rc.Request.Backup)
-		cp.HalfRestored = backupstrategy.HalfRestored(controlPlanes)
+		setBackup(cp, rc.Request.Backup, rc.Request.Source, rc.Cluster)
 		cp.HighWater = rc.Lock.HighWater
 		if older := rc.Request.Older; older != nil {
 			cp.Supersedes, cp.HighWater = checkpoint.Name(older.Job.UID), max(cp.HighWater, older.HighestRevision())
@@ -229,34 +222,9 @@ func (rc *Context) runningSettings(ctx context.Context, cluster *unstructured.Un
 	return nil, nil
 }
 
-// originOf returns what the review needs to know about a Backup. Cluster is the running EtcdCluster, or nil.
-func originOf(backup *backupsv1alpha1.Backup, cluster *unstructured.Unstructured) checkpoint.Origin {
-	o := checkpoint.Origin{SafetySnapshot: backup.Spec.DriverMetadata[backupsv1alpha1.MetadataSafetyFor] != ""}
-	if controlPlanes, recorded := backupstrategy.ControlPlanesOf(backup); recorded {
-		o.ControlPlanes = make([]checkpoint.OriginControlPlane, 0, len(controlPlanes))
-		for _, p := range controlPlanes {
-			o.ControlPlanes = append(o.ControlPlanes, checkpoint.OriginControlPlane{
-				Name: p.Namespace + "/" + p.Name, UID: p.UID, Schema: p.DataStoreSchema, DataStore: p.DataStore,
-				Version: p.KubernetesVersion, HalfRestored: p.HalfRestored,
-			})
-		}
-	}
-	if cluster == nil {
-		return o
-	}
-	o.SameLineage = lineage.OfBackup(backup, cluster) == lineage.OfCluster(cluster)
-	if uid := backup.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterUID]; uid != "" {
-		o.OtherCluster = uid != string(cluster.GetUID())
-	} else {
-		_, restored, _ := unstructured.NestedFieldNoCopy(cluster.Object, "spec", "bootstrap", "restore")
-		o.OtherCluster = restored && cluster.GetCreationTimestamp().After(backup.Spec.TakenAt.Time)
-	}
-	return o
-}
-
-// liveWriteOf returns when a live restore wrote the keys of control planes. It reports false if it wrote none.
+// liveWriteOf returns when a live restore wrote the keys of control planes. It reports false if they were never half restored.
 func liveWriteOf(cp *checkpoint.Checkpoint) (lock.LiveWrite, bool) {
-	if cp == nil || !cp.HasIntent(checkpoint.StepWrite) || (cp.ControlPlane == "" && !cp.AllControlPlanes()) {
+	if cp == nil || cp.Undeletes() || !cp.HasIntent(checkpoint.StepWrite) || (cp.ControlPlane == "" && !cp.AllControlPlanes()) {
 		return lock.LiveWrite{}, false
 	}
 	write := lock.LiveWrite{ControlPlane: cp.ControlPlane, From: cp.Steps[checkpoint.StepWrite]}

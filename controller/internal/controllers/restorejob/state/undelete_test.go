@@ -1,0 +1,34 @@
+package state
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/runtime"
+)
+
+func TestOptionsOfAnUndelete(t *testing.T) {
+	raw := func(fields string) *runtime.RawExtension {
+		return &runtime.RawExtension{Raw: []byte("{" + fields + "}")}
+	}
+	o, problem := ParseOptions(raw(`"undelete": " CM/shop/settings ", "controlPlane": "prod"`), "Replace")
+	require.Nil(t, problem)
+	require.Equal(t, "configmaps/shop/settings", o.Undelete.String())
+	require.True(t, o.AddOnly && o.KeepRunning && o.SkipSafetySnapshot)
+
+	o, problem = ParseOptions(raw(`"undelete": "ns/shop", "controlPlane": "prod", "pauseControlPlane": true, "safetySnapshot": true`), "")
+	require.Nil(t, problem)
+	require.False(t, o.KeepRunning || o.SkipSafetySnapshot)
+
+	for fields, want := range map[string]string{
+		`"undelete": "shop"`:                            "must be TYPE/NAME",
+		`"undelete": "ns/"`:                             "must be TYPE/NAME",
+		`"undelete": "ns/shop", "prefix": "/"`:          "single control plane",
+		`"undelete": "ns/shop", "addOnly": false`:       "selects what is added",
+		`"undelete": "ns/shop", "onlyResources": "svc"`: "selects what is added",
+	} {
+		_, problem := ParseOptions(raw(fields), "")
+		require.NotNil(t, problem, fields)
+		require.Contains(t, problem.Message, want)
+	}
+}

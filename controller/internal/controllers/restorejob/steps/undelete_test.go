@@ -1,0 +1,47 @@
+package steps
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+)
+
+func TestTheSearchPrefersALogToTheBackupsInItsWindow(t *testing.T) {
+	var backups []backupsv1alpha1.Backup
+	for i, name := range []string{"old-base", "in-a-gap", "base", "covered", "next-base", "newest"} {
+		b := backupsv1alpha1.Backup{}
+		b.Name, b.Spec.TakenAt.Time, b.Status.Phase = name, time.Unix(int64(10*i), 0), backupsv1alpha1.BackupReady
+		backups = append(backups, b)
+	}
+	windows := []logstate.Window{
+		{End: time.Unix(5, 0), EndRevision: 7, Cause: logstate.CauseSegmentsMissing, Bases: []logstate.Base{{Backup: "old-base"}}},
+		{End: time.Unix(45, 0), Bases: []logstate.Base{
+			{Backup: "base", Revision: 20}, {Backup: "next-base", Revision: 40, Start: time.Unix(41, 0)},
+		}},
+	}
+	for until, want := range map[int64][]string{
+		50: {"newest", "next-base to latest", "base to revision 40, continued", "in-a-gap", "old-base to revision 7"},
+		30: {"base to revision 40", "in-a-gap", "old-base to revision 7"},
+		10: {"in-a-gap", "old-base to revision 7"},
+	} {
+		var got []string
+		for _, p := range periodsOf(backups, windows, time.Unix(until, 0)) {
+			line := p.backup.Name
+			if p.end.Latest {
+				line += " to latest"
+			} else if p.end.Revision > 0 {
+				line += fmt.Sprint(" to revision ", p.end.Revision)
+			}
+			if p.continued {
+				line += ", continued"
+			}
+			got = append(got, line)
+		}
+		require.Equal(t, want, got)
+	}
+}

@@ -1,0 +1,86 @@
+package keysync
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
+)
+
+// interceptedSpace calls a function before each transaction.
+type interceptedSpace struct {
+	etcd.KeySpace
+	before func(key string) error
+}
+
+func (s interceptedSpace) Write(ctx context.Context, writes []etcd.Write) (int64, error) {
+	if err := s.before(string(writes[0].Key[len(prefix):])); err != nil {
+		return 0, err
+	}
+	return s.KeySpace.Write(ctx, writes)
+}
+
+// The undelete is killed after each key, and an API server takes the Service's port just before it is written.
+func TestAnUndeleteKeepsItsOrderAndLosesNoAllocation(t *testing.T) {
+	ctx, server := t.Context(), snapshots.Start(t, snapshots.V36, filepath.Join(t.TempDir(), "data"))
+	put := func(key, value string) {
+		_, err := server.Put(ctx, prefix+key, value)
+		require.NoError(t, err)
+	}
+	encode := func(o runtime.Object) string { return runtime.EncodeOrDie(protobuf.NewSerializer(nil, nil), o) }
+	ports := func(bits byte) string {
+		return encode(&corev1.RangeAllocation{Range: "30000-30003", Data: []byte{bits}})
+	}
+	service := func(port int32) string {
+		return encode(&corev1.Service{ObjectMeta: metav1.ObjectMeta{UID: "s"}, Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{NodePort: port}}}})
+	}
+	const web, allocator = "services/specs/shop/web", "ranges/servicenodeports"
+	put("namespaces/shop", `{"metadata":{"uid":"n"}}`)
+	put("serviceaccounts/shop/robot", `{"metadata":{"uid":"a"}}`)
+	put("secrets/shop/robot", `{"metadata":{"uid":"t"}}`)
+	put("deployments/shop/web", `{"metadata":{"uid":"d","ownerReferences":[{"uid":"w"}]}}`)
+	put("z.io/widgets/shop/web", `{"metadata":{"uid":"w"}}`)
+	put(web, service(30000))
+	snapshot, space := open(t, server), dial(t, server)
+	_, err := server.Delete(ctx, prefix, clientv3.WithPrefix())
+	require.NoError(t, err)
+	put(allocator, ports(0))
+
+	var order []string
+	errKilled := errors.New("killed")
+	for err = errKilled; errors.Is(err, errKilled); {
+		first := ""
+		s := New(interceptedSpace{space, func(key string) error {
+			if first == "" {
+				if first, order = key, append(order, key); key == web {
+					put(allocator, ports(0b0001))
+				}
+			} else if key != first {
+				return errKilled
+			}
+			return nil
+		}}, snapshot, prefix)
+		require.NoError(t, s.limitTo(checkpoint.Selection{AddOnly: true, Undelete: checkpoint.Object{Type: "ns", Name: "shop"}}))
+		_, err = s.Compare(ctx)
+		require.NoError(t, err)
+		_, err = s.Write(ctx, true)
+	}
+	require.NoError(t, err)
+	require.Equal(t, []string{
+		"serviceaccounts/shop/robot", web, "secrets/shop/robot", "z.io/widgets/shop/web", "deployments/shop/web", "namespaces/shop",
+	}, order)
+	values, _ := dump(t, server)
+	require.Equal(t, service(30003), values[prefix+web])
+	require.Equal(t, ports(0b1001), values[prefix+allocator])
+}

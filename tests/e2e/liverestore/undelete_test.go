@@ -1,0 +1,85 @@
+package liverestore
+
+import (
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/cozy-etcd/cozy-etcd/tests/env/process"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
+)
+
+// pluginOf returns a function that runs the plugin with only the chart's roles for tenants. It types an answer, and requires an exit code.
+func pluginOf(t *testing.T, tenant *harness.Tenant) func(code int, answer, args string) string {
+	binary, home := stage.Plugin(t, platform), t.TempDir()
+	user := stage.TenantAdmin(t, tenant.Client, tenant.Namespace, stage.TenantRoles...)
+	return func(code int, answer, args string) string {
+		t.Helper()
+		cmd := exec.CommandContext(t.Context(), binary, append(strings.Fields(args), user, "-n", tenant.Namespace)...)
+		cmd.Env, cmd.Stdin = process.Environ("KUBECONFIG="+platform.Kubeconfig, "HOME="+home), strings.NewReader(answer+"\n")
+		output, _ := cmd.CombinedOutput()
+		t.Logf("kubectl cozy-etcd %s\n%s", args, output)
+		require.Equal(t, code, cmd.ProcessState.ExitCode())
+		return string(output)
+	}
+}
+
+func TestATenantUndeletesBesideRunningControllers(t *testing.T) {
+	stage.Parallel(t, platform)
+	const confirm = "undelete/etcd"
+	ctx := t.Context()
+	tenant := stage.Tenant(t, platform, "undelete", time.Hour, harness.Quick(1))
+	p, plugin := startControlPlane(t, "undeletea", tenant.Namespace), pluginOf(t, tenant)
+	shop, core := stage.Shop{T: t, Interface: p.client}, p.client.CoreV1()
+
+	t.Log("one object returns from the newest Backup that has it")
+	require.NoError(t, p.put(ctx, "lost", "then"))
+	require.NoError(t, p.put(ctx, "sibling", "then"))
+	plugin(0, "", "backup --wait --class etcd-s3 --name older")
+	require.NoError(t, core.ConfigMaps("default").DeleteCollection(ctx, metav1.DeleteOptions{}, metav1.ListOptions{LabelSelector: "of=test"}))
+	stage.Backup(t, tenant, "without")
+	require.Regexp(t, `(?s)no change log has the deletion.*1 object, as of`, plugin(0, confirm, "undelete cm/lost"))
+	returned, err := core.ConfigMaps("default").List(ctx, metav1.ListOptions{LabelSelector: "of=test"})
+	require.NoError(t, err)
+	require.Len(t, returned.Items, 1)
+	require.Contains(t, plugin(3, confirm, "undelete cm lost"), "configmaps default/lost exists")
+	require.Contains(t, plugin(3, confirm, "undelete ns/shop"), "no Backup or change log since")
+
+	t.Log("a namespace that only the change log has returns, also where its addresses are taken")
+	startLog(t, tenant).awaitBackup("a base", isBase)
+	shop.Create()
+	uids, web, db := shop.UIDs(), shop.AddressesOf("web"), shop.AddressesOf("db")
+	shop.Delete()
+	require.NoError(t, shop.Take(db))
+	output := plugin(0, confirm, "undelete namespace/shop")
+	require.Contains(t, output, "The control plane keeps running")
+	require.Contains(t, output, "in place of "+db.IP)
+	require.NotContains(t, output, "no change log has the deletion")
+	shop.AwaitReady()
+	shop.RequireAllocated()
+	require.Equal(t, web, shop.AddressesOf("web"))
+	require.NotEqual(t, db.IP, shop.AddressesOf("db").IP)
+	require.NotEqual(t, db.Port, shop.AddressesOf("db").Port)
+	require.Regexp(t, "Health: +Healthy", plugin(0, "", "status"))
+	plugin(0, "", "ops list")
+	plugin(0, "", "why backup/older")
+	require.Equal(t, uids, shop.UIDs())
+
+	t.Log("a namespace that exists again needs a pause, which only a confirmation allows")
+	shop.Delete()
+	_, err = core.Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}}, metav1.CreateOptions{})
+	require.NoError(t, err)
+	require.Regexp(t, `(?s)exists again.*--undelete=ns/shop --pause-control-plane`, plugin(3, "", "undelete ns/shop --yes"))
+	require.Regexp(t, `(?s)cannot keep running.*are stopped meanwhile`, plugin(1, "no", "undelete ns/shop"))
+	plugin(0, confirm, "undelete wd/blue -N shop")
+	const widget = "/apis/example.com/v1/namespaces/shop/widgets/blue"
+	require.Equal(t, uids[widget], shop.UIDs()[widget])
+	downtimes, _ := p.observedDowntimes()
+	require.Empty(t, downtimes)
+}
