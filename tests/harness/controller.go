@@ -35,6 +35,8 @@ type Platform struct {
 	Token  string // of the controller's ServiceAccount
 	// Variables are the controller's environment variables.
 	Variables []string
+	// IssueAhead gives tenants with the values of Quick their first certificates without cert-manager, which still renews them.
+	IssueAhead bool
 
 	kubeconfig string
 	flags      []string // of the Deployment, if there is one

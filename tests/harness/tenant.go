@@ -36,6 +36,9 @@ func (p *Platform) InstallTenant(ctx context.Context, namespace string, interval
 	if err := p.CredentialsSecret(ctx, namespace, exampleCredentials); err != nil {
 		return nil, err
 	}
+	if err := p.issueAhead(ctx, namespace, values); err != nil {
+		return nil, err
+	}
 	t := &Tenant{Platform: p, Namespace: namespace}
 	release, err := exampleObject[fluxv2.HelmRelease](p.Root, "flux", "helmrelease.yaml")
 	if err != nil {

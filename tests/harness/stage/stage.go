@@ -46,8 +46,10 @@ func Start(ctx context.Context, name string) (*harness.Platform, error) {
 	p, err := harness.Prepare(ctx, e)
 	if err != nil {
 		e.Stop()
+		return nil, err
 	}
-	return p, err
+	p.IssueAhead = true
+	return p, nil
 }
 
 // Silence discards library logs.
