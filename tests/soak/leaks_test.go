@@ -32,7 +32,7 @@ func (r *run) leaks(t *tenant) error {
 	return errors.Join(r.leakedObjects(t), r.leakedBackups(t, backups), r.leakedJobs(t, backups), t.leakedKeys(keys, backups))
 }
 
-// leakedJobs returns an error for BackupJobs that have outlived their Backups, and for EtcdSnapshots that have outlived their jobs.
+// leakedJobs returns an error for BackupJobs that have outlived their Backups, and for EtcdSnapshots that have outlived either.
 func (r *run) leakedJobs(t *tenant, backups []backupsv1alpha1.Backup) error {
 	jobs, restores, snapshots := &backupsv1alpha1.BackupJobList{}, &backupsv1alpha1.RestoreJobList{}, &etcdv1alpha2.EtcdSnapshotList{}
 	for _, list := range []client.ObjectList{snapshots, jobs, restores} {
@@ -50,6 +50,12 @@ func (r *run) leakedJobs(t *tenant, backups []backupsv1alpha1.Backup) error {
 		if !slices.ContainsFunc(jobs.Items, func(j backupsv1alpha1.BackupJob) bool { return metav1.IsControlledBy(s, &j) }) &&
 			!slices.ContainsFunc(restores.Items, func(j backupsv1alpha1.RestoreJob) bool { return metav1.IsControlledBy(s, &j) }) {
 			return fmt.Errorf("EtcdSnapshot %s/%s has outlived its job", t.Namespace, s.Name)
+		}
+		stored := func(b backupsv1alpha1.Backup) bool {
+			return b.Spec.DriverMetadata[backupsv1alpha1.MetadataBackupName] == s.Name
+		}
+		if s.Status.Phase == etcdv1alpha2.SnapshotComplete && !slices.ContainsFunc(backups, stored) {
+			return fmt.Errorf("EtcdSnapshot %s/%s is complete, and has no Backup", t.Namespace, s.Name)
 		}
 	}
 	return nil

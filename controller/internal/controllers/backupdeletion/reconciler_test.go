@@ -15,6 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/events"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -155,6 +156,35 @@ var manualMark = map[string]any{backupsv1alpha1.AnnotationRemove: "true"}
 
 func (s *fixture) gone(o client.Object) bool {
 	return apierrors.IsNotFound(s.Get(s.Context(), client.ObjectKeyFromObject(o), o))
+}
+
+func TestASafetyBackupIsDeletedWithItsEtcdSnapshot(t *testing.T) {
+	s := newFixture(t)
+	for name, owner := range map[string]client.Object{
+		"own":           &backupsv1alpha1.RestoreJob{ObjectMeta: s.meta("restore")},
+		"other-restore": &backupsv1alpha1.RestoreJob{ObjectMeta: s.meta("other")},
+		"other-kind":    &backupsv1alpha1.BackupJob{ObjectMeta: s.meta("restore")},
+	} {
+		backup := s.stored(name) // like the first Backup of a live restore, it is not named after the RestoreJob
+		backup.Labels = map[string]string{backupsv1alpha1.LabelRestoreJobName: "restore"}
+		require.NoError(t, s.Update(t.Context(), backup))
+		s.create(owner)
+		snapshot, err := backupstrategy.NewSnapshot(backupstrategy.SnapshotRequest{
+			Job: owner, Cluster: "etcd",
+			Destination: backupstrategy.Destination{Endpoint: s.endpoint, Bucket: s.bucket, CredentialsSecretName: "creds"},
+		})
+		require.NoError(t, err)
+		snapshot.Name = backup.Spec.DriverMetadata[backupsv1alpha1.MetadataBackupName]
+		s.create(snapshot)
+		ended := client.RawPatch(types.MergePatchType, []byte(`{"status":{"phase":"Succeeded"}}`))
+		require.NoError(t, s.Status().Patch(t.Context(), owner, ended))
+
+		s.mark(backup, manualMark)
+		_, err = s.reconcile(backup)
+		require.NoError(t, err)
+		require.True(t, s.gone(backup), name)
+		require.Equal(t, name == "own", s.gone(snapshot), name)
+	}
 }
 
 // killer allows a number of deletions. It performs the last one but loses its response.

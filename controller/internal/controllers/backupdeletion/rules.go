@@ -13,6 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -108,7 +109,28 @@ func (p *reconcileContext) deleteBackup(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := p.deleteSafetySnapshot(ctx); err != nil {
+		return err
+	}
 	return p.delete(ctx, p.backup)
+}
+
+// +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdsnapshots,verbs=get;delete
+
+// deleteSafetySnapshot deletes the EtcdSnapshot of a Backup that a RestoreJob took. That job is kept, so the garbage collector never would.
+func (p *reconcileContext) deleteSafetySnapshot(ctx context.Context) error {
+	job, name := backupstrategy.SafetyFor(p.backup), p.backup.Spec.DriverMetadata[backupsv1alpha1.MetadataBackupName]
+	if job == "" || !backupsv1alpha1.PossibleName(name) {
+		return nil
+	}
+	snapshot := &etcdv1alpha2.EtcdSnapshot{}
+	if err := p.Reader.Get(ctx, client.ObjectKey{Namespace: p.backup.Namespace, Name: name}, snapshot); client.IgnoreNotFound(err) != nil {
+		return fmt.Errorf("read EtcdSnapshot %q: %w", name, err)
+	}
+	if owner := metav1.GetControllerOf(snapshot); owner == nil || owner.Kind != "RestoreJob" || owner.Name != job {
+		return nil
+	}
+	return p.delete(ctx, snapshot, actionlog.Quiet)
 }
 
 func (p *reconcileContext) delete(ctx context.Context, o client.Object, opts ...client.DeleteOption) error {
