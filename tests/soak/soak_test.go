@@ -68,15 +68,17 @@ func TestSoak(t *testing.T) {
 	}
 	t.Cleanup(r.faults.Wait)
 	r.installTenants()
-	end := time.Now().Add(limit)
+	end, settled := time.Now().Add(limit), true
 	for l := range lines {
-		if limit > 0 && time.Now().After(end) {
+		r.do(l)
+		if settled = l.step == "settle"; settled && limit > 0 && time.Now().After(end) {
 			break
 		}
-		r.do(l)
 	}
 	r.logf("the steps have ended")
-	r.settle()
+	if !settled {
+		r.settle()
+	}
 	r.checkQuiet()
 }
 
