@@ -59,3 +59,8 @@ jobs:
         env:
           SEED: ${{ github.run_id }}
           DURATION: 45m
+      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+        if: ${{ failure() }}
+        with:
+          name: soak
+          path: bin/soak
