@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -17,6 +18,10 @@ const etcdTimeout = 5 * time.Second
 // setUpEtcd creates the tenant's user and role if they are missing. This also works while authentication is disabled.
 func (c *Controller) setUpEtcd(ctx context.Context, ds *kamajiv1alpha1.DataStore, ca *certAuthority, p tenantStorage) error {
 	return c.withEtcd(ctx, ds, ca, func(ctx context.Context, cl *clientv3.Client) error {
+		// Kamaji checks first too. Granting a permission again would raise etcd's auth revision.
+		if user, err := cl.UserGet(ctx, p.user); err == nil && slices.Contains(user.Roles, p.schema) {
+			return nil
+		}
 		_, err := cl.UserAddWithOptions(ctx, p.user, "", &clientv3.UserAddOptions{NoPassword: true})
 		if err != nil && !errors.Is(err, rpctypes.ErrUserAlreadyExist) {
 			return fmt.Errorf("add user %s: %w", p.user, err)
