@@ -47,6 +47,8 @@ type controlPlane struct {
 	data   history
 	cas    history // its CA certificate, under rootCAKey. The state is empty while the control plane does not exist
 
+	privateKeys map[string]string // the CA key and the service-account key that it had with each CA certificate
+
 	lost atomic.Pointer[error] // set if etcd lacks an acknowledged write
 }
 
@@ -223,6 +225,7 @@ func (r *run) createControlPlane(c *controlPlane) {
 func (r *run) issueKeys(c *controlPlane, began time.Time) {
 	r.await(settles, func() error { return r.env.IssueKeys(r.ctx, c.object()) })
 	c.setCA(began, r.storedCA(c))
+	c.privateKeys[c.ca()] = r.storedPrivateKeys(c)
 }
 
 func (c *controlPlane) setCA(began time.Time, ca string) {
@@ -237,11 +240,20 @@ func (c *controlPlane) caSecret() *corev1.Secret {
 	return &corev1.Secret{ObjectMeta: c.tenant.named(c.name + "-ca")}
 }
 
-// storedCA returns the certificate in the control plane's Secret, or "" if there is none.
-func (r *run) storedCA(c *controlPlane) string {
-	secret := c.caSecret()
+func (c *controlPlane) saSecret() *corev1.Secret {
+	return &corev1.Secret{ObjectMeta: c.tenant.named(c.name + "-sa-certificate")}
+}
+
+// stored returns a value of a control plane's Secret, or "" if there is none.
+func (r *run) stored(c *controlPlane, secret *corev1.Secret, key string) string {
 	r.must(client.IgnoreNotFound(c.tenant.Client.Get(r.ctx, client.ObjectKeyFromObject(secret), secret)))
-	return string(secret.Data["ca.crt"])
+	return string(secret.Data[key])
+}
+
+func (r *run) storedCA(c *controlPlane) string { return r.stored(c, c.caSecret(), "ca.crt") }
+
+func (r *run) storedPrivateKeys(c *controlPlane) string {
+	return r.stored(c, c.caSecret(), "ca.key") + r.stored(c, c.saSecret(), "sa.key")
 }
 
 // deleteControlPlane waits until Kamaji has deleted its data, and the garbage collector its keys.
@@ -252,5 +264,5 @@ func (r *run) deleteControlPlane(c *controlPlane) {
 	c.setCA(began, "")
 	c.locked(func() { c.data.overwrite(change{period: period{began, time.Now()}, result: state{}}) })
 	r.deleteAndWait(c.tenant, c.caSecret())
-	r.deleteAndWait(c.tenant, &corev1.Secret{ObjectMeta: c.tenant.named(c.name + "-sa-certificate")})
+	r.deleteAndWait(c.tenant, c.saSecret())
 }

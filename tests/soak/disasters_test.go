@@ -259,12 +259,15 @@ func (r *run) checkKeys(c *controlPlane, recovered version, promised period, los
 		then.to = recovered.to
 	}
 	got := r.storedCA(c)
+	want, known := c.privateKeys[got]
+	if known && r.storedPrivateKeys(c) != want {
+		r.broke(promisesAreKept, "%s was recovered without the CA key or the service-account key that it had with its CA", c)
+	}
 	for _, v := range c.cas.during(then) {
 		if got == v.state[rootCAKey] || got == "" && lost.Sub(v.from) < keysLag {
 			return
 		}
 	}
-	_, known := find(c.cas.during(period{}), state{rootCAKey: got})
 	r.broke(promisesAreKept, "%s was recovered with the data of %s, but without its CA of that time. It has a CA: %t; one of its own: %t",
 		c, then, got != "", known)
 }

@@ -101,7 +101,7 @@ func (r *run) installTenants() {
 		r.await(settles, func() error { return r.rolledOut(t) })
 		r.login(t)
 		for _, name := range controlPlaneNames {
-			c := &controlPlane{tenant: t, name: name, paused: true}
+			c := &controlPlane{tenant: t, name: name, paused: true, privateKeys: map[string]string{}}
 			t.controlPlanes = append(t.controlPlanes, c)
 			r.createControlPlane(c)
 			go c.keepWriting(r.ctx)
