@@ -26,6 +26,8 @@ const (
 	mirrorLag = 5*flushInterval + clockSlack
 	// keysLag is how long new keys may be in no Backup: a minute until one is requested, and another to store it.
 	keysLag = 2 * time.Minute
+	// adviceSlack is how long before a deletion the time may be that "recover" advises, which is a whole second.
+	adviceSlack = 2 * time.Second
 )
 
 // awaitProtected ends the faults, and waits until the status promises a recovery. It returns the time up to which no write may be lost.
@@ -217,44 +219,53 @@ func removeTenant(ctx context.Context, c client.Client, namespace string) error 
 	return nil
 }
 
-var advice = regexp.MustCompile(`To get that back, use (--to|--backup) (\S+)\. To accept the deletion, use (--to|--backup) ([\w-]+)`)
+var (
+	undoAdvice   = regexp.MustCompile(`To get that back, use (--to|--backup) ([\w:+-]+)`)
+	acceptAdvice = regexp.MustCompile(`To accept the deletion, use (--to|--backup) ([\w-]+)`)
+)
 
 // recoverTenant runs "recover", and returns the period whose data it must have restored. The command may refuse once, if a control plane
-// was deleted. The user then follows its advice: to undo the deletion if that was the disaster, and otherwise to accept it.
+// was deleted. The user then follows its advice: to undo the deletions that were the disaster, and to accept those before the RPO.
 func (r *run) recoverTenant(t *tenant, fromMirror, emptied bool, promised period, backups []backupsv1alpha1.Backup) period {
 	args := append([]string{"recover", "--yes", t.includeAll()}, r.env.RecoverFlags(fromMirror)...)
 	_, err := r.plugin(t, args...)
 	if err == nil {
 		return promised
 	}
-	flags := advice.FindStringSubmatch(err.Error())
-	if flags == nil || !emptied && t.deletions() == 0 {
+	advice := acceptAdvice.FindStringSubmatch(err.Error())
+	if advice == nil || !emptied && t.deletions() == 0 {
 		r.broke(promisesAreKept, "%v", err)
 	}
-	r.logf("refused: %s", flags[0])
-	switch flag, value := flags[1], flags[2]; {
-	case !emptied:
-		args = append(args, flags[3], flags[4])
-	case flag == "--to":
-		moment, err := time.Parse(time.RFC3339, value)
-		r.must(err)
-		args, promised = append(args, flag, value), t.moment(moment).period
-	default:
-		args, promised.from = append(args, flag, value), promised.to
-		if i := slices.IndexFunc(backups, func(b backupsv1alpha1.Backup) bool { return b.Name == value }); i >= 0 {
-			promised.from = backups[i].Spec.TakenAt.Time
+	oldest, lost, chosen := promised.from.Add(-adviceSlack), promised.to, time.Now()
+	for _, undo := range undoAdvice.FindAllStringSubmatch(err.Error(), -1) {
+		if at, data := t.advised(undo[2], backups, lost); emptied && !at.Before(oldest) && at.Before(chosen) {
+			advice, chosen, promised = undo, at, period{latest(data.from, oldest), data.to}
 		}
-		promised.from = promised.from.Add(-time.Minute) // takenAt is not the exact time of the snapshot
 	}
-	if _, err := r.plugin(t, args...); err != nil {
-		r.broke(promisesAreKept, "following the advice %q: %v", flags[0], err)
+	r.logf("following the advice %q, because %v", advice[0], err)
+	if _, err := r.plugin(t, append(args, advice[1:]...)...); err != nil {
+		r.broke(promisesAreKept, "following the advice %q: %v", advice[0], err)
 	}
 	return promised
 }
 
+// advised returns the time of a target or a Backup, and the period whose data it has. An unlisted Backup was taken during the disaster.
+func (t *tenant) advised(value string, backups []backupsv1alpha1.Backup, lost time.Time) (time.Time, period) {
+	if at, err := time.Parse(time.RFC3339, value); err == nil {
+		return at, t.moment(at).period
+	}
+	at := lost
+	if i := slices.IndexFunc(backups, func(b backupsv1alpha1.Backup) bool { return b.Name == value }); i >= 0 {
+		at = backups[i].Spec.TakenAt.Time
+	}
+	return at, period{at.Add(-time.Minute), lost} // takenAt is not the exact time of the snapshot
+}
+
+func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
+
 // checkKeys requires the CA that the control plane had with the recovered data. One that was new at the disaster may be missing.
 func (r *run) checkKeys(c *controlPlane, recovered version, promised period, lost time.Time) {
-	then := period{slices.MaxFunc([]time.Time{recovered.from, promised.from}, time.Time.Compare), promised.to}
+	then := period{latest(recovered.from, promised.from), promised.to}
 	if !recovered.to.IsZero() && recovered.to.Before(then.to) {
 		then.to = recovered.to
 	}
