@@ -24,6 +24,8 @@ import (
 const (
 	// mirrorLag is how far the manual allows a mirror's change log to be behind the primary one.
 	mirrorLag = 5*flushInterval + clockSlack
+	// writerLag is how far the manual allows the change log of a Protected etcd to be behind.
+	writerLag = 3 * time.Minute
 	// keysLag is how long new keys may be in no Backup: a minute until one is requested, and another to store it.
 	keysLag = 2 * time.Minute
 	// adviceSlack is how long before a deletion the time may be that "recover" advises, which is a whole second.
@@ -31,7 +33,8 @@ const (
 )
 
 // awaitProtected ends the faults, and waits until the status promises a recovery. It returns the time up to which no write may be lost.
-func (r *run) awaitProtected(t *tenant) (through time.Time) {
+// Unless the disaster is sudden, the tenant settles first.
+func (r *run) awaitProtected(t *tenant, sudden bool) (through time.Time) {
 	r.awaitFaults()
 	// The status may not know of a lost object yet, so a base after it is needed too.
 	r.await(settles, func() error {
@@ -42,11 +45,32 @@ func (r *run) awaitProtected(t *tenant) (through time.Time) {
 		}
 		return nil
 	})
+	if sudden && t.lostObject.IsZero() { // a lost segment keeps the status from Protected for two days
+		return r.awaitFirstProtected(t)
+	}
 	s := r.awaitSettled(t, time.Now())
 	if s.Protection != "Protected" && (s.Protection != "ChangeLogBehind" || !t.reportsLostSegment(s)) {
 		r.broke(statusIsTrue, "%s has no problem, but its protection is %s", t.Namespace, s.Protection)
 	}
 	return s.ChangeLog.Through
+}
+
+// sudden is true for the steps with an even seed.
+func (r *run) sudden() bool { return r.done.lines[len(r.done.lines)-1].seed%2 == 0 }
+
+// awaitFirstProtected trusts the status Protected, and returns the start of the documented RPO. It also waits for the members, because
+// a disaster must know which there are.
+func (r *run) awaitFirstProtected(t *tenant) (through time.Time) {
+	r.await(settles, func() error {
+		now, s := time.Now(), r.status(t)
+		r.followRemedies(t, s)
+		if s.Protection != "Protected" || s.Health != "Healthy" || !s.calm(time.Time{}) {
+			return fmt.Errorf("%s has the status %+v", t.Namespace, s)
+		}
+		through = latest(s.ChangeLog.Through, t.moment(now.Add(-flushInterval)).from, now.Add(-writerLag))
+		return r.rolledOut(t)
+	})
+	return through
 }
 
 // loseMembers stops members for good, and erases their volumes.
@@ -69,7 +93,7 @@ func (r *run) checkRecovered(t *tenant, began time.Time, promised period) {
 }
 
 func loseVolumes(r *run, t *tenant) {
-	through := r.awaitProtected(t)
+	through := r.awaitProtected(t, r.sudden())
 	r.loseMembers(t, r.members(t))
 	r.restoreLatest(t, through)
 }
@@ -84,7 +108,7 @@ func (r *run) restoreLatest(t *tenant, through time.Time) {
 
 // loseQuorum loses all members but one, which is sometimes far behind. Either way, what the change log has must not be lost.
 func loseQuorum(r *run, t *tenant) {
-	through := r.awaitProtected(t)
+	through := r.awaitProtected(t, r.sudden())
 	members := r.members(t)
 	if len(members) < 3 {
 		return
@@ -135,7 +159,8 @@ func loseQuorum(r *run, t *tenant) {
 // loseNamespace deletes the namespace, and recovers it from the bucket. If that is lost too, it uses the mirror. In half of the cases,
 // Kamaji deletes the control planes' data first, so that the change log ends with an emptied etcd.
 func (r *run) loseNamespace(t *tenant, withBucket bool) {
-	promised := period{from: r.awaitProtected(t).Add(-clockSlack)}
+	// Protected allows a mirror to be six hours behind.
+	promised := period{from: r.awaitProtected(t, r.sudden() && !withBucket).Add(-clockSlack)}
 	if withBucket {
 		promised = t.disruptions.extend(period{from: promised.from.Add(-mirrorLag)}, flushInterval)
 	}

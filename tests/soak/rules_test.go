@@ -64,7 +64,7 @@ func (r *run) awaitSettled(t *tenant, since time.Time) (s status) {
 		s = r.status(t)
 		r.followRemedies(t, s)
 		open := slices.ContainsFunc(s.ChangeLog.Windows, func(w window) bool { return w.Cause == "" })
-		calm := !slices.ContainsFunc(s.Operations, func(o operation) bool { return o.Kind != "BackupJob" || o.Since.Before(since) })
+		calm := s.calm(since)
 		problems := len(s.Problems)
 		if t.reportsLostSegment(s) {
 			problems--

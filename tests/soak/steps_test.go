@@ -327,7 +327,7 @@ func addPolicy(r *run, t *tenant) {
 // loseObject deletes a segment, or a snapshot that has a copy. The controller may take a day to notice that, so the step also does what
 // the manual says makes it look at once: it asks for a verification, or runs a RestoreJob.
 func loseObject(r *run, t *tenant) {
-	r.awaitProtected(t)
+	r.awaitProtected(t, false)
 	keys, err := r.env.Stored(r.ctx, t.Namespace)
 	r.must(err)
 	segments := slices.DeleteFunc(keys, func(key string) bool { return !strings.HasSuffix(key, ".seg") })

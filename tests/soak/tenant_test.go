@@ -248,6 +248,11 @@ type window struct {
 	Cause      string
 }
 
+// calm reports whether the only operations are backups that began at or after a time.
+func (s status) calm(since time.Time) bool {
+	return !slices.ContainsFunc(s.Operations, func(o operation) bool { return o.Kind != "BackupJob" || o.Since.Before(since) })
+}
+
 func (s status) advertises(moment time.Time) bool {
 	return slices.ContainsFunc(s.ChangeLog.Windows, func(w window) bool { return !moment.Before(w.Start) && !moment.After(w.End) })
 }
