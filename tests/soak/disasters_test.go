@@ -174,7 +174,7 @@ func (r *run) loseNamespace(t *tenant, withBucket bool) {
 	promised.to = t.pause()
 	r.deleteNamespace(t, emptied)
 	r.env.ResetCredentials(t.Namespace)
-	t.backups, t.retaining = nil, false
+	t.backups, t.windows, t.retaining = nil, nil, false
 	t.orphans, err = r.env.Stored(r.ctx, t.Namespace)
 	r.must(err)
 	if withBucket {

@@ -44,6 +44,7 @@ func (r *run) settle() {
 	for _, t := range r.tenants {
 		s := r.awaitSettled(t, ended)
 		r.checkData(t)
+		r.checkWindowsKept(t, s)
 		r.checkWindows(t, s)
 		r.checkRestarts(t)
 		r.await(nothingLeaks, func() error { return r.leaks(t) })
@@ -192,6 +193,26 @@ func (r *run) pickMoment(t *tenant, w window) (source, bool) {
 	return source{}, false
 }
 
+// checkWindowsKept requires the windows of the previous settle, unless the store has lost an object since they began. Under retention, it
+// requires the end of each that still has a base.
+func (r *run) checkWindowsKept(t *tenant, s status) {
+	backups := r.backups(t)
+	for _, w := range t.windows {
+		isBase := func(b backupsv1alpha1.Backup) bool {
+			return b.Annotations[backupsv1alpha1.AnnotationChangeLog] != "" && !backupsv1alpha1.ToRemove(&b) &&
+				b.Spec.TakenAt.After(w.Start) && b.CreationTimestamp.Add(clockSlack).Before(w.End)
+		}
+		if w.Start.Before(t.lostObject.Add(clockSlack)) || t.retaining && !slices.ContainsFunc(backups, isBase) {
+			continue
+		}
+		covers := func(now window) bool { return !now.Start.After(w.Start) && !now.End.Before(w.End) }
+		if !s.advertises(w.End) || !t.retaining && !slices.ContainsFunc(s.ChangeLog.Windows, covers) {
+			r.broke(promisesAreKept, "%s had the window %+v, and now has %+v", t.Namespace, w, s.ChangeLog.Windows)
+		}
+	}
+	t.windows = s.ChangeLog.Windows
+}
+
 // checkWindows reads a random moment of each window. If that fails, as after retention or the loss of an object, the status must stop
 // advertising the moment.
 func (r *run) checkWindows(t *tenant, s status) {
@@ -207,7 +228,7 @@ func (r *run) checkWindows(t *tenant, s status) {
 			switch {
 			case err == nil:
 				r.must(json.Unmarshal(out, &list))
-			case !r.status(t).advertises(at.to):
+			case t.windowsMayShrink() && !r.status(t).advertises(at.to):
 				return nil
 			case !exitedWith(err, exitNotFound): // which means that the control plane had no data
 				return fmt.Errorf("a window of %s has a moment that cannot be read: %w", t.Namespace, err)

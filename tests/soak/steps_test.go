@@ -85,7 +85,7 @@ func (r *run) operate(t *tenant, from source, args ...string) (name string) {
 		switch {
 		case err == nil:
 			return name
-		case from.backup == "" && !from.to.IsZero() && !r.status(t).advertises(from.to):
+		case from.backup == "" && !from.to.IsZero() && t.windowsMayShrink() && !r.status(t).advertises(from.to):
 			r.logf("the window has gone meanwhile: %v", err)
 			return ""
 		case !exitedWith(err, exitNegative) || !t.faulted || name != r.jobName():

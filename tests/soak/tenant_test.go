@@ -48,6 +48,7 @@ type tenant struct {
 	faulted bool
 	// settledPods identifies the members' processes when it last settled. It is nil after a step that may restart them.
 	settledPods []string
+	windows     []window  // when it last settled
 	lostObject  time.Time // when the store last lost one
 	retaining   bool      // the Plan's retention is in effect
 	orphans     []string  // the stored objects whose Backups were lost with the namespace
@@ -70,6 +71,8 @@ func (t *tenant) disrupt(e effect) {
 		t.settledPods = nil
 	}
 }
+
+func (t *tenant) windowsMayShrink() bool { return t.retaining || !t.lostObject.IsZero() }
 
 // pause stops all clients, and returns the time from which no further write is sent.
 func (t *tenant) pause() time.Time {
