@@ -43,6 +43,8 @@ type environment interface {
 	DeleteStored(ctx context.Context, key string) error
 	// Copies lists a tenant's snapshots in the mirror.
 	Copies(ctx context.Context, namespace string) ([]mirror.Name, error)
+	// CopiedLogs lists the keys of a tenant's base records and segments in the mirror.
+	CopiedLogs(ctx context.Context, namespace string) ([]string, error)
 	// RotateCredentials puts other credentials into the tenant's Secret. The previous ones work until revoke is called.
 	RotateCredentials(ctx context.Context, namespace string) (revoke func() error, err error)
 	// ResetCredentials makes those of Install and RecoverFlags valid for the namespace again.

@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
@@ -65,6 +66,9 @@ func (r *run) leakedJobs(t *tenant, backups []backupsv1alpha1.Backup) error {
 var (
 	baseKey    = regexp.MustCompile(`/changelog/bases/\w+-\w+-(\w+)-(\d+)\.`)
 	segmentKey = regexp.MustCompile(`/changelog/(\w+)/\d+-(\d+)\.`)
+
+	copiedBaseKey    = regexp.MustCompile(`^~changelog/bases/(.+)/\w+-\w+-(\w+)-(\d+)\.`)
+	copiedSegmentKey = regexp.MustCompile(`^~changelog/segments/.+/(\w+)/\d+-(\d+)\.`)
 )
 
 // leakedKeys returns an error for a stored object that no Backup needs. A log starts before its first base, so the segments before the
@@ -101,6 +105,20 @@ func (t *tenant) leakedKeys(keys []string, backups []backupsv1alpha1.Backup) err
 	}
 	if records > len(backups) {
 		return fmt.Errorf("%s has %d base records for %d Backups", t.Namespace, records, len(backups))
+	}
+	return nil
+}
+
+// leakedLogCopies returns an error for a base record or a segment in the mirror that no copy needs.
+func leakedLogCopies(keys []string, copies []mirror.Name) error {
+	bases := map[string][]string{}
+	for _, key := range slices.Sorted(slices.Values(keys)) { // base records come first
+		base, segment := copiedBaseKey.FindStringSubmatch(key), copiedSegmentKey.FindStringSubmatch(key)
+		if base != nil && slices.ContainsFunc(copies, func(n mirror.Name) bool { return n.String() == base[1] }) {
+			bases[base[2]] = append(bases[base[2]], base[3])
+		} else if segment == nil || bases[segment[1]] == nil || segment[2] < slices.Min(bases[segment[1]]) {
+			return fmt.Errorf("no copy in the mirror needs %s", key)
+		}
 	}
 	return nil
 }

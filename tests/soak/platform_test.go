@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -150,6 +151,11 @@ func (p *platform) Copies(ctx context.Context, namespace string) (names []mirror
 		}
 	}
 	return names, err
+}
+
+func (p *platform) CopiedLogs(ctx context.Context, namespace string) ([]string, error) {
+	keys, err := p.offsite.Store.List(ctx, "~changelog/")
+	return slices.DeleteFunc(keys, func(key string) bool { return !strings.Contains(key, "/"+namespace+"/") }), err
 }
 
 func (p *platform) RotateCredentials(ctx context.Context, namespace string) (revoke func() error, err error) {

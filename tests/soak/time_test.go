@@ -57,6 +57,11 @@ func (r *run) expiredLeft(t *tenant, before time.Time) error {
 	}
 	copies, err := r.env.Copies(r.ctx, t.Namespace)
 	r.must(err)
+	logs, err := r.env.CopiedLogs(r.ctx, t.Namespace)
+	r.must(err)
+	if err := leakedLogCopies(logs, copies); err != nil {
+		return err
+	}
 	copies = slices.DeleteFunc(copies, func(n mirror.Name) bool { return !n.Time.Before(before) })
 	lineages := map[string]bool{}
 	for _, n := range copies {
