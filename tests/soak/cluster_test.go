@@ -118,7 +118,8 @@ func (c *cluster) cleanUp() {
 		require.NoError(c.t, c.Client.DeleteAllOf(ctx, kind, client.HasLabels{policyLabel}))
 	}
 	for _, namespace := range tenantNames {
-		assert.NoError(c.t, poll(ctx, func() bool { return removeTenant(ctx, c.Client, namespace) == nil }), "delete %s", namespace)
+		gone := func() bool { return c.removeControlPlanes(ctx, namespace) && removeTenant(ctx, c.Client, namespace) == nil }
+		assert.NoError(c.t, poll(ctx, gone), "delete %s", namespace)
 	}
 	c.remove(&backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: className}})
 	c.remove(&strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: className}})
@@ -126,6 +127,23 @@ func (c *cluster) cleanUp() {
 	for _, name := range []string{mirrorName, mirrorName + "-identity"} {
 		c.remove(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: harness.SystemNamespace, Name: name}})
 	}
+}
+
+// removeControlPlanes reports whether they are gone. It removes Kamaji's finalizers, which need a working etcd.
+func (c *cluster) removeControlPlanes(ctx context.Context, namespace string) bool {
+	for _, name := range controlPlaneNames {
+		tcp := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+		if !apierrors.IsNotFound(c.Client.Delete(ctx, tcp)) {
+			_ = c.Client.Patch(ctx, tcp, withoutFinalizers) // the caller tries again
+			return false
+		}
+		// Kamaji adds this finalizer again for as long as it sees the control plane.
+		config := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name + "-datastore-config"}}
+		if client.IgnoreNotFound(c.Client.Patch(ctx, config, withoutFinalizers)) != nil {
+			return false
+		}
+	}
+	return true
 }
 
 func (c *cluster) remove(o client.Object) {

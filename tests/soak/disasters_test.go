@@ -203,32 +203,36 @@ func (r *run) loseNamespace(t *tenant, withBucket bool) {
 	r.createPlan(t)
 }
 
+// deleteNamespace removes the finalizers in the namespace only with the commands that "recover" prints.
 func (r *run) deleteNamespace(t *tenant, emptied bool) {
-	for _, c := range t.controlPlanes {
-		if emptied {
+	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: t.Namespace}}
+	if emptied {
+		for _, c := range t.controlPlanes {
 			r.deleteAndWait(t, c.object())
 		}
+	} else {
+		r.must(t.Client.Delete(r.ctx, namespace))
 	}
-	r.await(settles, func() error { return removeTenant(r.ctx, t.Client, t.Namespace) })
+	r.await(settles, func() error {
+		left := removeTenant(r.ctx, t.Client, t.Namespace)
+		if t.Client.Get(r.ctx, client.ObjectKeyFromObject(namespace), namespace) != nil || namespace.DeletionTimestamp == nil {
+			return left
+		}
+		_, refusal := r.plugin(t, append([]string{"recover", "--dry-run"}, r.env.RecoverFlags(false)...)...)
+		for _, m := range patchAdvice.FindAllStringSubmatch(fmt.Sprint(refusal), -1) {
+			r.logf("%s", m[0])
+			o := map[string]client.Object{"secret": &corev1.Secret{}, "tenantcontrolplane": &kamajiv1alpha1.TenantControlPlane{}}[m[1]]
+			o.SetName(m[2])
+			o.SetNamespace(m[4])
+			r.must(client.IgnoreNotFound(t.Client.Patch(r.ctx, o, mergePatch("%s", m[3]))))
+		}
+		return errors.Join(left, refusal)
+	})
 }
 
-// removeTenant deletes a tenant's control planes, release and namespace, in that order. It returns an error until all are gone.
-// It removes Kamaji's finalizers: those of a control plane need etcd, and before 26.4.4-edge that of a DataStore stays for good.
+// removeTenant deletes a tenant's release and then its namespace. It returns an error until both are gone.
+// It removes the finalizer of the DataStore, which stays for good before Kamaji 26.4.4-edge.
 func removeTenant(ctx context.Context, c client.Client, namespace string) error {
-	planes := &kamajiv1alpha1.TenantControlPlaneList{}
-	if err := c.List(ctx, planes, client.InNamespace(namespace)); err != nil {
-		return err
-	}
-	if len(planes.Items) > 0 {
-		p := &planes.Items[0]
-		return errors.Join(fmt.Errorf("control plane %s exists", p.Name), c.Delete(ctx, p), c.Patch(ctx, p, withoutFinalizers))
-	}
-	for _, name := range controlPlaneNames { // Kamaji adds this finalizer again for as long as it sees the control plane
-		config := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name + "-datastore-config"}}
-		if err := c.Patch(ctx, config, withoutFinalizers); client.IgnoreNotFound(err) != nil {
-			return err
-		}
-	}
 	store := &kamajiv1alpha1.DataStore{}
 	if err := c.Get(ctx, client.ObjectKey{Name: namespace}, store); err == nil && store.DeletionTimestamp != nil {
 		return errors.Join(errors.New("the DataStore exists"), c.Patch(ctx, store, withoutFinalizers))
@@ -245,6 +249,7 @@ func removeTenant(ctx context.Context, c client.Client, namespace string) error 
 }
 
 var (
+	patchAdvice  = regexp.MustCompile(`kubectl patch (secret|tenantcontrolplane) (\S+) --type=merge -p '(\S+)' -n ([\w-]+)`)
 	undoAdvice   = regexp.MustCompile(`To get that back, use (--to|--backup) ([\w:+-]+)`)
 	acceptAdvice = regexp.MustCompile(`To accept the deletion, use (--to|--backup) ([\w-]+)`)
 )
