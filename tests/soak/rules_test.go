@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -104,9 +105,9 @@ func (r *run) rolledOut(t *tenant) error {
 	return nil
 }
 
-// followRemedies does what the manual advises for a full etcd that cannot grow, and for requests and upgrades that a fault has ended.
+// followRemedies does what the messages advise for a full etcd that cannot grow, and for requests and upgrades that a fault has ended.
 func (r *run) followRemedies(t *tenant, s status) {
-	if len(s.Autoscaler.Problems) > 0 && r.deleteFiller(t) == nil {
+	if mentions(s.Autoscaler.Problems, "delete keys") && r.deleteFiller(t) == nil {
 		_, compactErr := r.plugin(t, "ops", "compact", "--allow-downtime")
 		_, defragErr := r.plugin(t, "ops", "defrag", "--allow-downtime")
 		r.logf("freed space, because %s Errors: %v", s.Autoscaler.Problems, errors.Join(compactErr, defragErr))
@@ -117,7 +118,7 @@ func (r *run) followRemedies(t *tenant, s status) {
 	requests := &opsv1alpha1.EtcdOpsRequestList{}
 	r.must(t.Client.List(r.ctx, requests, client.InNamespace(t.Namespace)))
 	for _, request := range requests.Items {
-		if phase := request.Status.Phase; phase.Terminal() && phase != opsv1alpha1.Successful {
+		if phase := request.Status.Phase; phase.Terminal() && r.advisesDeletion(t, s, request.Name) {
 			r.logf("deleting request %s, which is %s: %s", request.Name, phase, request.Status.Message)
 			r.must(client.IgnoreNotFound(t.Client.Delete(r.ctx, &request)))
 		}
@@ -130,6 +131,19 @@ func (r *run) followRemedies(t *tenant, s status) {
 		t.values["autoCompactionRetention"] = fmt.Sprint(31+r.rand.IntN(1000), "m")
 		r.commit(t)
 	}
+}
+
+// advisesDeletion reports whether the status says to delete a request, or names it and "why" says so.
+func (r *run) advisesDeletion(t *tenant, s status, request string) bool {
+	if !mentions(s.Problems, request) {
+		return false
+	}
+	why, _ := r.plugin(t, "why", "etcdops/"+request) // it exits with an error if it finds a problem
+	return mentions(s.Problems, fmt.Sprintf("delete EtcdOpsRequest %q", request)) || strings.Contains(string(why), "delete the request")
+}
+
+func mentions(messages []string, text string) bool {
+	return strings.Contains(strings.Join(messages, "\n"), text)
 }
 
 // checkClients fails if a client has found that etcd lacks its last acknowledged write.
