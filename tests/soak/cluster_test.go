@@ -118,7 +118,9 @@ func (c *cluster) cleanUp() {
 		require.NoError(c.t, c.Client.DeleteAllOf(ctx, kind, client.HasLabels{policyLabel}))
 	}
 	for _, namespace := range tenantNames {
-		gone := func() bool { return c.removeControlPlanes(ctx, namespace) && removeTenant(ctx, c.Client, namespace) == nil }
+		gone := func() bool {
+			return c.removeControlPlanes(ctx, namespace) && removeTenant(ctx, c.Client, namespace) == nil
+		}
 		assert.NoError(c.t, poll(ctx, gone), "delete %s", namespace)
 	}
 	c.remove(&backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: className}})
