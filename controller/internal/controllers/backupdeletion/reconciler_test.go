@@ -163,7 +163,7 @@ func TestASafetyBackupIsDeletedWithItsEtcdSnapshot(t *testing.T) {
 	for name, owner := range map[string]client.Object{
 		"own":           &backupsv1alpha1.RestoreJob{ObjectMeta: s.meta("restore")},
 		"other-restore": &backupsv1alpha1.RestoreJob{ObjectMeta: s.meta("other")},
-		"other-kind":    &backupsv1alpha1.BackupJob{ObjectMeta: s.meta("restore")},
+		"other-kind":    &backupsv1alpha1.BackupJob{ObjectMeta: s.meta("restore"), Spec: backupsv1alpha1.BackupJobSpec{BackupClassName: "c"}},
 	} {
 		backup := s.stored(name) // like the first Backup of a live restore, it is not named after the RestoreJob
 		backup.Labels = map[string]string{backupsv1alpha1.LabelRestoreJobName: "restore"}
