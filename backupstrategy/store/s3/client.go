@@ -16,13 +16,16 @@ import (
 const (
 	maxRedirects   = 3
 	acceptEncoding = "Accept-Encoding"
+	// storeIdleTimeout is short, because most Stores without a Pool serve one operation, and nothing else closes their connections.
+	storeIdleTimeout = 5 * time.Second
+	poolIdleTimeout  = 90 * time.Second
 )
 
-func httpClient(c Config) *http.Client {
+func httpClient(c Config, idle time.Duration) *http.Client {
 	built := awshttp.NewBuildableClient().
 		WithDialerOptions(func(d *net.Dialer) { d.Timeout = dialTimeout }).
 		WithTransportOptions(func(t *http.Transport) {
-			t.ResponseHeaderTimeout = c.Stall
+			t.ResponseHeaderTimeout, t.IdleConnTimeout = c.Stall, idle
 			t.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: c.Roots}
 			dial := t.DialContext
 			t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {

@@ -72,7 +72,7 @@ type Store struct {
 var _ store.Store = (*Store)(nil)
 
 // New returns a Store. It sends no request.
-func New(c Config) *Store { return NewPool(c.Roots, c.Stall).New(c) }
+func New(c Config) *Store { return newPool(c.Roots, c.Stall, storeIdleTimeout).New(c) }
 
 // Pool holds the connections of several Stores, so that their number does not grow with that of buckets and credentials.
 type Pool struct {
@@ -83,8 +83,12 @@ type Pool struct {
 
 // NewPool returns a Pool. Its arguments replace the Roots and Stall of each Config.
 func NewPool(roots *x509.CertPool, stall time.Duration) *Pool {
+	return newPool(roots, stall, poolIdleTimeout)
+}
+
+func newPool(roots *x509.CertPool, stall, idle time.Duration) *Pool {
 	stall = cmp.Or(stall, defaultStall)
-	return &Pool{client: httpClient(Config{Roots: roots, Stall: stall}), roots: roots, stall: stall}
+	return &Pool{client: httpClient(Config{Roots: roots, Stall: stall}, idle), roots: roots, stall: stall}
 }
 
 // New returns a Store that uses the Pool's connections. It sends no request.
