@@ -51,8 +51,8 @@ func (r *run) expiredLeft(t *tenant, before time.Time) error {
 			old = append(old, b.Name)
 		}
 	}
-	// The newest good and the newest verified one stay, the last of each deleted control plane, and the two of each failed restore.
-	if limit := 2 + t.deletions() + 2*r.failedRestores(t); len(old) > limit {
+	// The next run of the Plan replaces the newest. The last of each deleted control plane stays, and the two of each failed restore.
+	if limit := t.deletions() + 2*r.failedRestores(t); len(old) > limit {
 		return fmt.Errorf("%s has more than %d expired Backups: %v", t.Namespace, limit, old)
 	}
 	copies, err := r.env.Copies(r.ctx, t.Namespace)
