@@ -24,12 +24,17 @@ import (
 const (
 	// mirrorLag is how far the manual allows a mirror's change log to be behind the primary one.
 	mirrorLag = 5*flushInterval + clockSlack
+	// writerLag is how far the manual allows the change log of a Protected etcd to be behind.
+	writerLag = 3 * time.Minute
 	// keysLag is how long new keys may be in no Backup: a minute until one is requested, and another to store it.
 	keysLag = 2 * time.Minute
+	// adviceSlack is how long before a deletion the time may be that "recover" advises, which is a whole second.
+	adviceSlack = 2 * time.Second
 )
 
 // awaitProtected ends the faults, and waits until the status promises a recovery. It returns the time up to which no write may be lost.
-func (r *run) awaitProtected(t *tenant) (through time.Time) {
+// Unless the disaster is sudden, the tenant settles first.
+func (r *run) awaitProtected(t *tenant, sudden bool) (through time.Time) {
 	r.awaitFaults()
 	// The status may not know of a lost object yet, so a base after it is needed too.
 	r.await(settles, func() error {
@@ -40,11 +45,32 @@ func (r *run) awaitProtected(t *tenant) (through time.Time) {
 		}
 		return nil
 	})
+	if sudden && t.lostObject.IsZero() { // a lost segment keeps the status from Protected for two days
+		return r.awaitFirstProtected(t)
+	}
 	s := r.awaitSettled(t, time.Now())
 	if s.Protection != "Protected" && (s.Protection != "ChangeLogBehind" || !t.reportsLostSegment(s)) {
 		r.broke(statusIsTrue, "%s has no problem, but its protection is %s", t.Namespace, s.Protection)
 	}
 	return s.ChangeLog.Through
+}
+
+// sudden is true for the steps with an even seed.
+func (r *run) sudden() bool { return r.done.lines[len(r.done.lines)-1].seed%2 == 0 }
+
+// awaitFirstProtected trusts the status Protected, and returns the start of the documented RPO. It also waits for the members, because
+// a disaster must know which there are.
+func (r *run) awaitFirstProtected(t *tenant) (through time.Time) {
+	r.await(settles, func() error {
+		now, s := time.Now(), r.status(t)
+		r.followRemedies(t, s)
+		if s.Protection != "Protected" || s.Health != "Healthy" || !s.calm(time.Time{}) {
+			return fmt.Errorf("%s has the status %+v", t.Namespace, s)
+		}
+		through = latest(s.ChangeLog.Through, t.moment(now.Add(-flushInterval)).from, now.Add(-writerLag))
+		return r.rolledOut(t)
+	})
+	return through
 }
 
 // loseMembers stops members for good, and erases their volumes.
@@ -67,7 +93,7 @@ func (r *run) checkRecovered(t *tenant, began time.Time, promised period) {
 }
 
 func loseVolumes(r *run, t *tenant) {
-	through := r.awaitProtected(t)
+	through := r.awaitProtected(t, r.sudden())
 	r.loseMembers(t, r.members(t))
 	r.restoreLatest(t, through)
 }
@@ -82,7 +108,7 @@ func (r *run) restoreLatest(t *tenant, through time.Time) {
 
 // loseQuorum loses all members but one, which is sometimes far behind. Either way, what the change log has must not be lost.
 func loseQuorum(r *run, t *tenant) {
-	through := r.awaitProtected(t)
+	through := r.awaitProtected(t, r.sudden())
 	members := r.members(t)
 	if len(members) < 3 {
 		return
@@ -133,7 +159,8 @@ func loseQuorum(r *run, t *tenant) {
 // loseNamespace deletes the namespace, and recovers it from the bucket. If that is lost too, it uses the mirror. In half of the cases,
 // Kamaji deletes the control planes' data first, so that the change log ends with an emptied etcd.
 func (r *run) loseNamespace(t *tenant, withBucket bool) {
-	promised := period{from: r.awaitProtected(t).Add(-clockSlack)}
+	// Protected allows a mirror to be six hours behind.
+	promised := period{from: r.awaitProtected(t, r.sudden() && !withBucket).Add(-clockSlack)}
 	if withBucket {
 		promised = t.disruptions.extend(period{from: promised.from.Add(-mirrorLag)}, flushInterval)
 	}
@@ -147,7 +174,7 @@ func (r *run) loseNamespace(t *tenant, withBucket bool) {
 	promised.to = t.pause()
 	r.deleteNamespace(t, emptied)
 	r.env.ResetCredentials(t.Namespace)
-	t.backups, t.retaining = nil, false
+	t.backups, t.windows, t.retaining = nil, nil, false
 	t.orphans, err = r.env.Stored(r.ctx, t.Namespace)
 	r.must(err)
 	if withBucket {
@@ -176,32 +203,36 @@ func (r *run) loseNamespace(t *tenant, withBucket bool) {
 	r.createPlan(t)
 }
 
+// deleteNamespace removes the finalizers in the namespace only with the commands that "recover" prints.
 func (r *run) deleteNamespace(t *tenant, emptied bool) {
-	for _, c := range t.controlPlanes {
-		if emptied {
+	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: t.Namespace}}
+	if emptied {
+		for _, c := range t.controlPlanes {
 			r.deleteAndWait(t, c.object())
 		}
+	} else {
+		r.must(t.Client.Delete(r.ctx, namespace))
 	}
-	r.await(settles, func() error { return removeTenant(r.ctx, t.Client, t.Namespace) })
+	r.await(settles, func() error {
+		left := removeTenant(r.ctx, t.Client, t.Namespace)
+		if t.Client.Get(r.ctx, client.ObjectKeyFromObject(namespace), namespace) != nil || namespace.DeletionTimestamp == nil {
+			return left
+		}
+		_, refusal := r.plugin(t, append([]string{"recover", "--dry-run"}, r.env.RecoverFlags(false)...)...)
+		for _, m := range patchAdvice.FindAllStringSubmatch(fmt.Sprint(refusal), -1) {
+			r.logf("%s", m[0])
+			o := map[string]client.Object{"secret": &corev1.Secret{}, "tenantcontrolplane": &kamajiv1alpha1.TenantControlPlane{}}[m[1]]
+			o.SetName(m[2])
+			o.SetNamespace(m[4])
+			r.must(client.IgnoreNotFound(t.Client.Patch(r.ctx, o, mergePatch("%s", m[3]))))
+		}
+		return errors.Join(left, refusal)
+	})
 }
 
-// removeTenant deletes a tenant's control planes, release and namespace, in that order. It returns an error until all are gone.
-// It removes Kamaji's finalizers: those of a control plane need etcd, and before 26.4.4-edge that of a DataStore stays for good.
+// removeTenant deletes a tenant's release and then its namespace. It returns an error until both are gone.
+// It removes the finalizer of the DataStore, which stays for good before Kamaji 26.4.4-edge.
 func removeTenant(ctx context.Context, c client.Client, namespace string) error {
-	planes := &kamajiv1alpha1.TenantControlPlaneList{}
-	if err := c.List(ctx, planes, client.InNamespace(namespace)); err != nil {
-		return err
-	}
-	if len(planes.Items) > 0 {
-		p := &planes.Items[0]
-		return errors.Join(fmt.Errorf("control plane %s exists", p.Name), c.Delete(ctx, p), c.Patch(ctx, p, withoutFinalizers))
-	}
-	for _, name := range controlPlaneNames { // Kamaji adds this finalizer again for as long as it sees the control plane
-		config := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name + "-datastore-config"}}
-		if err := c.Patch(ctx, config, withoutFinalizers); client.IgnoreNotFound(err) != nil {
-			return err
-		}
-	}
 	store := &kamajiv1alpha1.DataStore{}
 	if err := c.Get(ctx, client.ObjectKey{Name: namespace}, store); err == nil && store.DeletionTimestamp != nil {
 		return errors.Join(errors.New("the DataStore exists"), c.Patch(ctx, store, withoutFinalizers))
@@ -217,54 +248,67 @@ func removeTenant(ctx context.Context, c client.Client, namespace string) error 
 	return nil
 }
 
-var advice = regexp.MustCompile(`To get that back, use (--to|--backup) (\S+)\. To accept the deletion, use (--to|--backup) ([\w-]+)`)
+var (
+	patchAdvice  = regexp.MustCompile(`kubectl patch (secret|tenantcontrolplane) (\S+) --type=merge -p '(\S+)' -n ([\w-]+)`)
+	undoAdvice   = regexp.MustCompile(`To get that back, use (--to|--backup) ([\w:+-]+)`)
+	acceptAdvice = regexp.MustCompile(`To accept the deletion, use (--to|--backup) ([\w-]+)`)
+)
 
 // recoverTenant runs "recover", and returns the period whose data it must have restored. The command may refuse once, if a control plane
-// was deleted. The user then follows its advice: to undo the deletion if that was the disaster, and otherwise to accept it.
+// was deleted. The user then follows its advice: to undo the deletions that were the disaster, and to accept those before the RPO.
 func (r *run) recoverTenant(t *tenant, fromMirror, emptied bool, promised period, backups []backupsv1alpha1.Backup) period {
 	args := append([]string{"recover", "--yes", t.includeAll()}, r.env.RecoverFlags(fromMirror)...)
 	_, err := r.plugin(t, args...)
 	if err == nil {
 		return promised
 	}
-	flags := advice.FindStringSubmatch(err.Error())
-	if flags == nil || !emptied && t.deletions() == 0 {
+	advice := acceptAdvice.FindStringSubmatch(err.Error())
+	if advice == nil || !emptied && t.deletions() == 0 {
 		r.broke(promisesAreKept, "%v", err)
 	}
-	r.logf("refused: %s", flags[0])
-	switch flag, value := flags[1], flags[2]; {
-	case !emptied:
-		args = append(args, flags[3], flags[4])
-	case flag == "--to":
-		moment, err := time.Parse(time.RFC3339, value)
-		r.must(err)
-		args, promised = append(args, flag, value), t.moment(moment).period
-	default:
-		args, promised.from = append(args, flag, value), promised.to
-		if i := slices.IndexFunc(backups, func(b backupsv1alpha1.Backup) bool { return b.Name == value }); i >= 0 {
-			promised.from = backups[i].Spec.TakenAt.Time
+	oldest, lost, chosen := promised.from.Add(-adviceSlack), promised.to, time.Now()
+	for _, undo := range undoAdvice.FindAllStringSubmatch(err.Error(), -1) {
+		if at, data := t.advised(undo[2], backups, lost); emptied && !at.Before(oldest) && at.Before(chosen) {
+			advice, chosen, promised = undo, at, period{latest(data.from, oldest), data.to}
 		}
-		promised.from = promised.from.Add(-time.Minute) // takenAt is not the exact time of the snapshot
 	}
-	if _, err := r.plugin(t, args...); err != nil {
-		r.broke(promisesAreKept, "following the advice %q: %v", flags[0], err)
+	r.logf("following the advice %q, because %v", advice[0], err)
+	if _, err := r.plugin(t, append(args, advice[1:]...)...); err != nil {
+		r.broke(promisesAreKept, "following the advice %q: %v", advice[0], err)
 	}
 	return promised
 }
 
+// advised returns the time of a target or a Backup, and the period whose data it has. An unlisted Backup was taken during the disaster.
+func (t *tenant) advised(value string, backups []backupsv1alpha1.Backup, lost time.Time) (time.Time, period) {
+	if at, err := time.Parse(time.RFC3339, value); err == nil {
+		return at, t.moment(at).period
+	}
+	at := lost
+	if i := slices.IndexFunc(backups, func(b backupsv1alpha1.Backup) bool { return b.Name == value }); i >= 0 {
+		at = backups[i].Spec.TakenAt.Time
+	}
+	return at, period{at.Add(-time.Minute), lost} // takenAt is not the exact time of the snapshot
+}
+
+func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
+
 // checkKeys requires the CA that the control plane had with the recovered data. One that was new at the disaster may be missing.
 func (r *run) checkKeys(c *controlPlane, recovered version, promised period, lost time.Time) {
-	then := period{slices.MaxFunc([]time.Time{recovered.from, promised.from}, time.Time.Compare), promised.to}
+	then := period{latest(recovered.from, promised.from), promised.to}
 	if !recovered.to.IsZero() && recovered.to.Before(then.to) {
 		then.to = recovered.to
 	}
 	got := r.storedCA(c)
+	want, known := c.privateKeys[got]
+	if known && r.storedPrivateKeys(c) != want {
+		r.broke(promisesAreKept, "%s was recovered without the CA key or the service-account key that it had with its CA", c)
+	}
 	for _, v := range c.cas.during(then) {
 		if got == v.state[rootCAKey] || got == "" && lost.Sub(v.from) < keysLag {
 			return
 		}
 	}
-	_, known := find(c.cas.during(period{}), state{rootCAKey: got})
 	r.broke(promisesAreKept, "%s was recovered with the data of %s, but without its CA of that time. It has a CA: %t; one of its own: %t",
 		c, then, got != "", known)
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -44,6 +45,7 @@ func (r *run) settle() {
 	for _, t := range r.tenants {
 		s := r.awaitSettled(t, ended)
 		r.checkData(t)
+		r.checkWindowsKept(t, s)
 		r.checkWindows(t, s)
 		r.checkRestarts(t)
 		r.await(nothingLeaks, func() error { return r.leaks(t) })
@@ -64,7 +66,7 @@ func (r *run) awaitSettled(t *tenant, since time.Time) (s status) {
 		s = r.status(t)
 		r.followRemedies(t, s)
 		open := slices.ContainsFunc(s.ChangeLog.Windows, func(w window) bool { return w.Cause == "" })
-		calm := !slices.ContainsFunc(s.Operations, func(o operation) bool { return o.Kind != "BackupJob" || o.Since.Before(since) })
+		calm := s.calm(since)
 		problems := len(s.Problems)
 		if t.reportsLostSegment(s) {
 			problems--
@@ -103,9 +105,9 @@ func (r *run) rolledOut(t *tenant) error {
 	return nil
 }
 
-// followRemedies does what the manual advises for a full etcd that cannot grow, and for requests and upgrades that a fault has ended.
+// followRemedies does what the messages advise for a full etcd that cannot grow, and for requests and upgrades that a fault has ended.
 func (r *run) followRemedies(t *tenant, s status) {
-	if len(s.Autoscaler.Problems) > 0 && r.deleteFiller(t) == nil {
+	if mentions(s.Autoscaler.Problems, "delete keys") && r.deleteFiller(t) == nil {
 		_, compactErr := r.plugin(t, "ops", "compact", "--allow-downtime")
 		_, defragErr := r.plugin(t, "ops", "defrag", "--allow-downtime")
 		r.logf("freed space, because %s Errors: %v", s.Autoscaler.Problems, errors.Join(compactErr, defragErr))
@@ -116,7 +118,7 @@ func (r *run) followRemedies(t *tenant, s status) {
 	requests := &opsv1alpha1.EtcdOpsRequestList{}
 	r.must(t.Client.List(r.ctx, requests, client.InNamespace(t.Namespace)))
 	for _, request := range requests.Items {
-		if phase := request.Status.Phase; phase.Terminal() && phase != opsv1alpha1.Successful {
+		if phase := request.Status.Phase; phase.Terminal() && r.advisesDeletion(t, s, request.Name) {
 			r.logf("deleting request %s, which is %s: %s", request.Name, phase, request.Status.Message)
 			r.must(client.IgnoreNotFound(t.Client.Delete(r.ctx, &request)))
 		}
@@ -129,6 +131,19 @@ func (r *run) followRemedies(t *tenant, s status) {
 		t.values["autoCompactionRetention"] = fmt.Sprint(31+r.rand.IntN(1000), "m")
 		r.commit(t)
 	}
+}
+
+// advisesDeletion reports whether the status says to delete a request, or names it and "why" says so.
+func (r *run) advisesDeletion(t *tenant, s status, request string) bool {
+	if !mentions(s.Problems, request) {
+		return false
+	}
+	why, _ := r.plugin(t, "why", "etcdops/"+request) // it exits with an error if it finds a problem
+	return mentions(s.Problems, fmt.Sprintf("delete EtcdOpsRequest %q", request)) || strings.Contains(string(why), "delete the request")
+}
+
+func mentions(messages []string, text string) bool {
+	return strings.Contains(strings.Join(messages, "\n"), text)
 }
 
 // checkClients fails if a client has found that etcd lacks its last acknowledged write.
@@ -192,6 +207,26 @@ func (r *run) pickMoment(t *tenant, w window) (source, bool) {
 	return source{}, false
 }
 
+// checkWindowsKept requires the windows of the previous settle, unless the store has lost an object since they began. Under retention, it
+// requires the end of each that still has a base.
+func (r *run) checkWindowsKept(t *tenant, s status) {
+	backups := r.backups(t)
+	for _, w := range t.windows {
+		isBase := func(b backupsv1alpha1.Backup) bool {
+			return b.Annotations[backupsv1alpha1.AnnotationChangeLog] != "" && !backupsv1alpha1.ToRemove(&b) &&
+				b.Spec.TakenAt.After(w.Start) && b.CreationTimestamp.Add(clockSlack).Before(w.End)
+		}
+		if w.Start.Before(t.lostObject.Add(clockSlack)) || t.retaining && !slices.ContainsFunc(backups, isBase) {
+			continue
+		}
+		covers := func(now window) bool { return !now.Start.After(w.Start) && !now.End.Before(w.End) }
+		if !s.advertises(w.End) || !t.retaining && !slices.ContainsFunc(s.ChangeLog.Windows, covers) {
+			r.broke(promisesAreKept, "%s had the window %+v, and now has %+v", t.Namespace, w, s.ChangeLog.Windows)
+		}
+	}
+	t.windows = s.ChangeLog.Windows
+}
+
 // checkWindows reads a random moment of each window. If that fails, as after retention or the loss of an object, the status must stop
 // advertising the moment.
 func (r *run) checkWindows(t *tenant, s status) {
@@ -207,7 +242,7 @@ func (r *run) checkWindows(t *tenant, s status) {
 			switch {
 			case err == nil:
 				r.must(json.Unmarshal(out, &list))
-			case !r.status(t).advertises(at.to):
+			case t.windowsMayShrink() && !r.status(t).advertises(at.to):
 				return nil
 			case !exitedWith(err, exitNotFound): // which means that the control plane had no data
 				return fmt.Errorf("a window of %s has a moment that cannot be read: %w", t.Namespace, err)

@@ -48,6 +48,7 @@ type tenant struct {
 	faulted bool
 	// settledPods identifies the members' processes when it last settled. It is nil after a step that may restart them.
 	settledPods []string
+	windows     []window  // when it last settled
 	lostObject  time.Time // when the store last lost one
 	retaining   bool      // the Plan's retention is in effect
 	orphans     []string  // the stored objects whose Backups were lost with the namespace
@@ -70,6 +71,8 @@ func (t *tenant) disrupt(e effect) {
 		t.settledPods = nil
 	}
 }
+
+func (t *tenant) windowsMayShrink() bool { return t.retaining || !t.lostObject.IsZero() }
 
 // pause stops all clients, and returns the time from which no further write is sent.
 func (t *tenant) pause() time.Time {
@@ -101,7 +104,7 @@ func (r *run) installTenants() {
 		r.await(settles, func() error { return r.rolledOut(t) })
 		r.login(t)
 		for _, name := range controlPlaneNames {
-			c := &controlPlane{tenant: t, name: name, paused: true}
+			c := &controlPlane{tenant: t, name: name, paused: true, privateKeys: map[string]string{}}
 			t.controlPlanes = append(t.controlPlanes, c)
 			r.createControlPlane(c)
 			go c.keepWriting(r.ctx)
@@ -246,6 +249,11 @@ type operation struct {
 type window struct {
 	Start, End time.Time
 	Cause      string
+}
+
+// calm reports whether the only operations are backups that began at or after a time.
+func (s status) calm(since time.Time) bool {
+	return !slices.ContainsFunc(s.Operations, func(o operation) bool { return o.Kind != "BackupJob" || o.Since.Before(since) })
 }
 
 func (s status) advertises(moment time.Time) bool {
