@@ -73,9 +73,9 @@ func TestUndecodableFieldIsReported(t *testing.T) {
 	}
 }
 
-// EtcdCluster and HelmRelease are exempt, because they are listed as unstructured and converted one by one.
+// EtcdCluster and HelmRelease are exempt, because they are listed as unstructured and converted one by one. The others are never listed.
 func TestUndecodableObjectDoesNotFailTheList(t *testing.T) {
-	exempt := map[string]bool{"EtcdCluster": true, "HelmRelease": true, "WorkloadMonitor": true}
+	exempt := map[string]bool{"EtcdCluster": true, "HelmRelease": true, "WorkloadMonitor": true, "EtcdRestoreReport": true}
 	tried := 0
 	for kind, goType := range api.NewScheme().AllKnownTypes() {
 		if !strings.Contains(goType.PkgPath(), "/controller/api/") || strings.HasSuffix(kind.Kind, "List") || exempt[kind.Kind] {

@@ -7,9 +7,3 @@ func (p *EtcdProtection) UnmarshalJSON(data []byte) error {
 	type plain EtcdProtection
 	return readable.Into(data, (*plain)(p), &p.ObjectMeta)
 }
-
-// UnmarshalJSON decodes the object and skips fields that cannot be decoded.
-func (r *EtcdRestoreReport) UnmarshalJSON(data []byte) error {
-	type plain EtcdRestoreReport
-	return readable.Into(data, (*plain)(r), &r.ObjectMeta)
-}
