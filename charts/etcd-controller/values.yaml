@@ -180,7 +180,7 @@ crds:
   ops: true
 
 # @section Tenants
-# The ClusterRoles cozy-etcd:tenant:view and cozy-etcd:tenant:admin, which Cozystack aggregates into the roles of its tenants.
+# The ClusterRoles cozy-etcd-tenant-view and cozy-etcd-tenant-admin, which Cozystack aggregates into the roles of its tenants.
 tenantRoles:
   # Create them. Without Cozystack, they have no effect until you bind them.
   # @schema {"type": ["boolean", "string", "null"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}

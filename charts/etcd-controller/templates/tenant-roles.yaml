@@ -4,7 +4,7 @@
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: cozy-etcd:tenant:view
+  name: cozy-etcd-tenant-view
   labels:
     {{- include "etcd-controller.labels" . | nindent 4 }}
     rbac.cozystack.io/aggregate-to-tenant-view: "true"
@@ -31,7 +31,7 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: cozy-etcd:tenant:admin
+  name: cozy-etcd-tenant-admin
   labels:
     {{- include "etcd-controller.labels" . | nindent 4 }}
     rbac.cozystack.io/aggregate-to-tenant-admin: "true"

@@ -14,7 +14,7 @@ import (
 )
 
 // TenantRoles are the chart's ClusterRoles for tenants. The one that may create jobs is last.
-var TenantRoles = []string{"cozy-etcd:tenant:view", "cozy-etcd:tenant:admin"}
+var TenantRoles = []string{"cozy-etcd-tenant-view", "cozy-etcd-tenant-admin"}
 
 // TenantAdmin binds ClusterRoles in one namespace to a user who has no others. It returns the plugin's flag to act as that user.
 func TenantAdmin(t *testing.T, c client.Client, namespace string, roles ...string) string {
