@@ -35,14 +35,11 @@ etcd() {
   etcd_of etcd3611; etcd_of etcd36; etcd_of etcd35
   want etcdctl etcd36 go.etcd.io/etcd/etcdctl/v3 0 "etcdctl@$(version_of etcd36 go.etcd.io/etcd/server/v3)"
 }
-kube_part() { # kube_part NAME MINUTES PACKAGE
+kube_part() { # kube_part NAME MINUTES [PACKAGE]
   [ -n "${KUBEBUILDER_ASSETS:-}" ] && [ -x "$KUBEBUILDER_ASSETS/$1" ] && return
-  want "$1" kube "$3" "$2" "$1@$(version_of kube k8s.io/kubernetes)"
+  want "$1" kube "${3:-k8s.io/kubernetes/cmd/$1}" "$2" "$1@$(version_of kube k8s.io/kubernetes)"
 }
-kube() {
-  kube_part kube-apiserver 5 k8s.io/kubernetes/cmd/kube-apiserver
-  kube_part kube-controller-manager 0 github.com/cozy-etcd/cozy-etcd/hack/tools/kube
-}
+kube() { kube_part kube-apiserver 5; kube_part kube-controller-manager 0 github.com/cozy-etcd/cozy-etcd/hack/tools/kube; }
 s3() { want versitygw s3 github.com/cozy-etcd/cozy-etcd/hack/tools/s3 1; }
 # etcd3611 is the version that the chart installs. The API server also uses it unless a newer one is built.
 demo() { etcd_of etcd3611; kube; s3; }
