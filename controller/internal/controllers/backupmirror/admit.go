@@ -78,7 +78,7 @@ func (r *Reconciler) admit(
 		return nil, storeError{err}
 	}
 	a := &admission{open: open, name: name, replace: slices.Contains(m.Status.DamagedCopies, name.String())}
-	record, err := a.alternative(ctx, r.Now())
+	record, err := a.alternative(ctx, r.RetentionNow())
 	switch {
 	case err != nil:
 		return nil, storeError{err}
