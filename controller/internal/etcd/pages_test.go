@@ -114,7 +114,7 @@ func TestADelayedTransactionDoesNotOverwriteLaterWrites(t *testing.T) {
 	_, err = c.Put(ctx, "/a", "later")
 	require.NoError(t, err)
 
-	delayed, err := r.commit(ctx, write, before, []clientv3.Op{clientv3.OpPut("/a", "restored")})
+	delayed, err := r.commit(ctx, write, before, nil, []clientv3.Op{clientv3.OpPut("/a", "restored")})
 	require.NoError(t, err)
 	require.False(t, delayed.Succeeded)
 }
