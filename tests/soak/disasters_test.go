@@ -172,8 +172,8 @@ func (r *run) loseNamespace(t *tenant, withBucket bool) {
 		r.loseMembers(t, r.members(t))
 	}
 	promised.to = t.pause()
+	r.env.ResetCredentials(t.Namespace) // recover needs them for its advice on the deletion
 	r.deleteNamespace(t, emptied)
-	r.env.ResetCredentials(t.Namespace)
 	t.backups, t.windows, t.retaining = nil, nil, false
 	t.orphans, err = r.env.Stored(r.ctx, t.Namespace)
 	r.must(err)
