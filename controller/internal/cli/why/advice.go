@@ -63,7 +63,7 @@ var (
 		"or restore a Backup from before the alarm if most members are corrupt. To find the member"}
 	scaledToZero = advice{text: "The cluster is scaled to zero. Set the chart value replicas to 1 or more"}
 	raiseMemory  = advice{text: "Raise resources.limits.memory in the controller's chart"}
-	notAdmitted  = advice{text: "Change the ResourceQuota or LimitRange that rejects new members", command: "get resourcequota,limitrange"}
+	notAdmitted  = advice{text: "Change the quota, LimitRange or policy that rejects new members", command: "get resourcequota,limitrange"}
 	noSuchEtcd   = advice{text: "Use the name of an etcd in this namespace", command: "get etcdclusters", noRetry: true}
 	createClass  = advice{text: "An administrator must create the BackupClass or its strategy, or you must use another class", command: check}
 )
