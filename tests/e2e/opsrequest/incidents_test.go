@@ -97,8 +97,9 @@ func defragmentationNeedsFreeSpace(t *testing.T) {
 			require.NoError(t, err)
 		}
 	}
-	for i := range 44 {
-		_, err := c.Put(t.Context(), fmt.Sprintf("/large/%02d", i), strings.Repeat("x", 1<<20))
+	// Each commit copies the last values, so with larger ones the file's size would depend on the speed of the writes.
+	for i := range 44 * 8 {
+		_, err := c.Put(t.Context(), fmt.Sprintf("/large/%02d/%d", i/8, i%8), strings.Repeat("x", 128<<10))
 		require.NoError(t, err)
 	}
 	deleteFrom("/large/38")
