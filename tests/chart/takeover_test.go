@@ -11,7 +11,7 @@ import (
 
 // The policies are installed unless disabled, also for values of an older release, and use the namespace of Cozystack's built-in driver.
 func TestTakeoverPolicies(t *testing.T) {
-	for values, count := range map[string]int{"": 6, "takeover: null": 6, "takeover: {enabled: null}": 6, "takeover: {enabled: false}": 0} {
+	for values, count := range map[string]int{"": 8, "takeover: null": 8, "takeover: {enabled: null}": 8, "takeover: {enabled: false}": 0} {
 		objects, err := controller(Request{Values: "controller: {stockDriverNamespace: elsewhere}\n" + values})
 		require.NoError(t, err, values)
 		found := 0
@@ -23,7 +23,9 @@ func TestTakeoverPolicies(t *testing.T) {
 			if o.GetKind() == "ValidatingAdmissionPolicy" {
 				raw, err := o.MarshalJSON()
 				require.NoError(t, err)
-				require.Contains(t, string(raw), "system:serviceaccount:elsewhere:backupstrategy-controller", o.GetName())
+				if o.GetName() != "etcd-takeover-classes.cozy-etcd.io" { // which treats all drivers alike
+					require.Contains(t, string(raw), "'system:serviceaccount:elsewhere:'", o.GetName())
+				}
 				require.Contains(t, string(raw), "system:serviceaccount:tenant-a:etcd-etcd-controller", o.GetName())
 			}
 		}

@@ -184,6 +184,7 @@ func isWrite(r *http.Request) bool {
 	path := r.URL.Path
 	return r.URL.Query().Get("dryRun") == "" && !strings.Contains(path, "/events") &&
 		!strings.HasSuffix(path, "/leases/etcd-controller.cozy-etcd.io") && !assessmentTargets.MatchString(path) &&
+		!strings.HasSuffix(path, "/rolebindings/cozy-etcd-takeover") &&
 		!strings.Contains(path, "/authorization.k8s.io/") && (r.Method != http.MethodPatch || !finishedLabelTargets.MatchString(path))
 }
 

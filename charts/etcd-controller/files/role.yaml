@@ -442,3 +442,22 @@ rules:
   verbs:
   - get
   - update
+- apiGroups:
+  - rbac.authorization.k8s.io
+  resourceNames:
+  - cozy-etcd-takeover
+  resources:
+  - rolebindings
+  verbs:
+  - create
+  - get
+  - patch
+- apiGroups:
+  - rbac.authorization.k8s.io
+  resourceNames:
+  - cozy-etcd-takeover
+  resources:
+  - roles
+  verbs:
+  - bind
+  - get

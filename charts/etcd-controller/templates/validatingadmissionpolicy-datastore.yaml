@@ -32,6 +32,7 @@ spec:
       expression: >-
         request.userInfo.username != 'system:serviceaccount:{{ .Release.Namespace }}:{{ include "etcd-controller.name" . }}'
         && !request.userInfo.username.matches('^system:serviceaccount:[^:]+:backupstrategy-controller$')
+        && !request.userInfo.username.startsWith('system:serviceaccount:{{ .Values.controller.stockDriverNamespace }}:')
   variables:
     - name: users
       expression: params.?status.?usedBy.orValue([])

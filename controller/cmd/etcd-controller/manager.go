@@ -14,6 +14,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/jobcache"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 )
 
@@ -58,10 +59,14 @@ func newManager(config *rest.Config, o options) (ctrl.Manager, error) {
 	}
 	kinds.CacheCreated()
 	memory, caches := newMemoryCheck(), &cacheSync{cache: mgr.GetCache(), elected: mgr.Elected()}
+	takeover := &cozystack.Activator{
+		Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Namespace: o.namespace,
+		Ready: []healthz.Checker{w.check, memory.check, caches.check, kindsServed(mgr.GetRESTMapper())},
+	}
 	return mgr, errors.Join(
 		mgr.AddHealthzCheck("ping", healthz.Ping), mgr.AddReadyzCheck("watches", w.check),
 		mgr.Add(memory), mgr.AddReadyzCheck("memory", memory.check),
 		mgr.Add(caches), mgr.AddReadyzCheck("caches", caches.check),
-		backfill.SetupWithManager(mgr), newWiring(mgr, o).setup(w),
+		mgr.Add(takeover), backfill.SetupWithManager(mgr), newWiring(mgr, o).setup(w),
 	)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -30,6 +31,7 @@ import (
 // after each step. Every job is handled by exactly one driver, and finishes.
 func TestOneDriverPerJobDuringChartInstallAndUninstall(t *testing.T) {
 	ctx := t.Context()
+	activateTakeover(t)
 	policies := removeTakeoverPolicies(t)
 	builtIn, err := platform.StartRival(ctx)
 	require.NoError(t, err)
@@ -189,6 +191,18 @@ func (o *output) String() string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.b.String()
+}
+
+// activateTakeover runs a controller until it has activated the takeover policies.
+func activateTakeover(t *testing.T) {
+	t.Helper()
+	c, err := platform.StartUnreadyController(t.Context())
+	require.NoError(t, err)
+	defer c.Kill()
+	key := client.ObjectKey{Namespace: harness.SystemNamespace, Name: "cozy-etcd-takeover"}
+	require.Eventually(t, func() bool {
+		return platform.Client.Get(t.Context(), key, &rbacv1.RoleBinding{}) == nil
+	}, time.Minute, harness.Poll)
 }
 
 // removeTakeoverPolicies removes, for one test, the chart's policies that separate the two drivers. The API server may enforce them for

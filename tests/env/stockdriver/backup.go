@@ -45,7 +45,7 @@ func (d *Driver) backUp(ctx context.Context, j *backupsv1alpha1.BackupJob) error
 	if !backupstrategy.InStrategyGroup(entry.StrategyRef) {
 		return nil
 	}
-	if err := d.begin(ctx, backupJob(j)); err != nil {
+	if err := d.begin(ctx, backupJob(j), j.Spec.ApplicationRef, entry.StrategyRef); err != nil {
 		return err
 	}
 	backup := &backupsv1alpha1.Backup{

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
@@ -87,11 +89,16 @@ func (d *Driver) end(ctx context.Context, j job, phase string) error {
 	return d.write(ctx, j, End, func() error { return d.client.Status().Update(ctx, j.Object) })
 }
 
-// begin runs first in every reconcile. It copies the credentials, and only then sets the start time.
-func (d *Driver) begin(ctx context.Context, j job) error {
-	if err := d.write(ctx, j, Credentials, func() error { return d.copyCredentials(ctx, j.GetNamespace()) }); err != nil ||
-		*j.startedAt != nil {
+// begin runs first in every reconcile. It copies the credentials, checks the kind of application, and only then sets the start time.
+func (d *Driver) begin(ctx context.Context, j job, application, strategy corev1.TypedLocalObjectReference) error {
+	if err := d.write(ctx, j, Credentials, func() error { return d.copyCredentials(ctx, j.GetNamespace()) }); err != nil {
 		return err
+	}
+	if backupstrategy.IsEtcdStrategy(strategy) && application.Kind != backupsv1alpha1.EtcdApplicationKind {
+		return failure{errors.New("the Etcd strategy supports only the kind Etcd")}
+	}
+	if *j.startedAt != nil {
+		return nil
 	}
 	before := j.DeepCopyObject().(client.Object)
 	now := metav1.Now()

@@ -48,7 +48,7 @@ func (d *Driver) restore(ctx context.Context, j *backupsv1alpha1.RestoreJob) err
 	if !backupstrategy.InStrategyGroup(backup.Spec.StrategyRef) {
 		return failure{fmt.Errorf("the strategy of Backup %s is of another group", backup.Name)}
 	}
-	if err := d.begin(ctx, restoreJob(j)); err != nil {
+	if err := d.begin(ctx, restoreJob(j), backup.Spec.ApplicationRef, backup.Spec.StrategyRef); err != nil {
 		return err
 	}
 	if backupstrategy.IsEtcdStrategy(backup.Spec.StrategyRef) {

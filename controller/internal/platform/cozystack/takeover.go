@@ -18,12 +18,13 @@ import (
 )
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupjobs;backups,verbs=create
-// +kubebuilder:rbac:groups=backups.cozystack.io,resources=restorejobs/status,verbs=patch
+// +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupjobs/status;restorejobs/status,verbs=patch
 
 // The takeover policies of charts/etcd-controller deny the built-in driver's writes for etcd jobs. The first covers all writes that
 // can be judged on their own; each of the others needs a parameter object.
 const (
 	policyJobs      = "etcd-takeover.cozy-etcd.io"
+	policyClasses   = "etcd-takeover-classes.cozy-etcd.io"
 	policyRestores  = "etcd-takeover-restores.cozy-etcd.io"
 	policySnapshots = "etcd-takeover-snapshots.cozy-etcd.io"
 )
@@ -55,15 +56,20 @@ func (g *Guard) probePolicy(ctx context.Context) string {
 func (g *Guard) probeJob(ctx context.Context, job client.Object) string {
 	var err error
 	policies := []string{policySnapshots}
+	started := client.RawPatch(types.MergePatchType, []byte(`{"status":{"startedAt":"`+g.Now().UTC().Format(time.RFC3339)+`"}}`))
 	switch job := job.(type) {
 	case *backupsv1alpha1.BackupJob:
+		if job.Spec.ApplicationRef.Kind != backupsv1alpha1.EtcdApplicationKind { // that driver takes no snapshot, but fails the job
+			err = g.Client.Status().Patch(ctx, job.DeepCopy(), started, client.DryRunAll)
+			policies = []string{policyClasses, policyJobs}
+			break
+		}
 		backup := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: job.Namespace, Name: job.Name}}
 		backup.Spec = backupsv1alpha1.BackupSpec{
 			ApplicationRef: job.Spec.ApplicationRef, StrategyRef: backupstrategy.StrategyRef("none"), TakenAt: metav1.NewTime(g.Now()),
 		}
 		err = g.Client.Create(ctx, backup, client.DryRunAll)
 	case *backupsv1alpha1.RestoreJob:
-		started := client.RawPatch(types.MergePatchType, []byte(`{"status":{"startedAt":"`+g.Now().UTC().Format(time.RFC3339)+`"}}`))
 		err = g.Client.Status().Patch(ctx, job.DeepCopy(), started, client.DryRunAll)
 		policies = []string{policyRestores, policyJobs} // policyJobs denies writes to a copy of one of our jobs
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -36,8 +37,8 @@ func TestMain(m *testing.M) {
 }
 
 const (
-	driver = "system:serviceaccount:" + DefaultNamespace + ":backupstrategy-controller"
-	ours   = "system:serviceaccount:default:etcd-controller"
+	driver   = "system:serviceaccount:" + DefaultNamespace + ":backupstrategy-controller"
+	reserved = "backed up and restored by cozy-etcd"
 
 	started     = `{"status":{"startedAt":"2026-03-01T12:00:00Z","phase":"Running"}}`
 	startedByUs = `{"status":{"startedAt":"2026-03-01T12:00:00Z","phase":"Running",` +
@@ -61,23 +62,68 @@ func clientFor(t *testing.T, user string) client.Client {
 	return c
 }
 
+// newTenant installs the policies and the controller's Roles. The takeover is not active yet.
 func newTenant(t *testing.T) *tenant {
 	t.Helper()
 	n := &tenant{T: t, namespace: controlPlane.Namespace(t), admin: controlPlane.Env(t).Client, builtIn: clientFor(t, driver)}
-	root, err := env.Root()
-	require.NoError(t, err)
-	objects, err := harness.RenderChart(filepath.Join(root, "charts", "etcd-controller"), "etcd-controller", "default",
-		map[string]any{"crds": map[string]any{"install": false}})
+	objects, err := harness.RenderChart(chartDir(t), "etcd-controller", n.namespace, withoutCRDs)
 	require.NoError(t, err)
 	for _, o := range objects {
-		if strings.HasPrefix(o.GetName(), "etcd-takeover") {
+		if strings.HasPrefix(o.GetName(), "etcd-takeover") || strings.HasPrefix(o.GetName(), "etcd-restore-options") {
 			n.policies = append(n.policies, o)
-			require.NoError(t, n.admin.Create(t.Context(), o))
-			t.Cleanup(func() { _ = n.admin.Delete(context.Background(), o) })
+		} else if !strings.HasPrefix(o.GetKind(), "Role") {
+			continue
 		}
+		n.create(o, "")
+		t.Cleanup(func() { _ = n.admin.Delete(context.Background(), o) })
 	}
-	require.Len(t, n.policies, 6)
+	require.Len(t, n.policies, 10)
 	return n
+}
+
+var withoutCRDs = map[string]any{"crds": map[string]any{"install": false, "ops": false}}
+
+func chartDir(t *testing.T) string {
+	t.Helper()
+	root, err := env.Root()
+	require.NoError(t, err)
+	return filepath.Join(root, "charts", "etcd-controller")
+}
+
+func (n *tenant) controller() string {
+	return "system:serviceaccount:" + n.namespace + ":etcd-controller"
+}
+
+// activator has only the permissions that the chart grants.
+func (n *tenant) activator() *Activator {
+	config := rest.CopyConfig(controlPlane.Env(n.T).Config)
+	config.Impersonate.UserName = n.controller()
+	c, err := client.New(config, client.Options{Scheme: api.NewScheme()})
+	require.NoError(n, err)
+	return &Activator{Client: c, Reader: c, Namespace: n.namespace}
+}
+
+func (n *tenant) activate() {
+	n.Helper()
+	a := n.activator()
+	n.expect("", func() error { return a.activate(n.Context()) }, "the activation")
+}
+
+// expect waits until a write fails with the text, or succeeds if it is empty. The API server sees policies and their inputs with a delay.
+func (n *tenant) expect(text string, write func() error, what string) {
+	n.Helper()
+	require.EventuallyWithT(n, func(t *assert.CollectT) {
+		if text == "" {
+			assert.NoError(t, write())
+		} else {
+			assert.ErrorContains(t, write(), text)
+		}
+	}, time.Minute, 20*time.Millisecond, what)
+}
+
+// start returns a dry run of a driver's first write.
+func (n *tenant) start(c client.Client, job client.Object) func() error {
+	return func() error { return n.write(c, job, started, client.DryRunAll) }
 }
 
 func (n *tenant) meta(name string) metav1.ObjectMeta {
@@ -138,6 +184,7 @@ func (n *tenant) snapshot(job string) *etcdv1alpha2.EtcdSnapshot {
 // The built-in driver's writes for etcd jobs are denied unless it started the job. All other writes are allowed.
 func TestTakeoverPoliciesDenyWritesToJobsTheBuiltInDriverDidNotStart(t *testing.T) {
 	n := newTenant(t)
+	n.activate()
 	n.create(n.backup("etcd", "Etcd"), "")
 	n.create(n.backup("postgres", "Postgres"), "")
 	created := func(o client.Object) func(client.Client) error {
@@ -187,10 +234,7 @@ func TestTakeoverPoliciesDenyWritesToJobsTheBuiltInDriverDidNotStart(t *testing.
 		{"the finalizers of a RestoreJob of ours", finalized(orphan), false},
 	} {
 		if c.refused {
-			require.Eventually(t, func() bool { // admission sees policies and jobs with a delay
-				err := c.write(n.builtIn)
-				return err != nil && strings.Contains(err.Error(), "backed up and restored by cozy-etcd")
-			}, time.Minute, 20*time.Millisecond, c.name)
+			n.expect(reserved, func() error { return c.write(n.builtIn) }, c.name)
 		} else {
 			require.NoError(t, c.write(n.builtIn), c.name)
 		}
@@ -201,9 +245,10 @@ func TestTakeoverPoliciesDenyWritesToJobsTheBuiltInDriverDidNotStart(t *testing.
 // The controller probes the policies without impersonation, and starts no new job once they are removed.
 func TestGuardProbesTheTakeoverPolicies(t *testing.T) {
 	n := newTenant(t)
+	n.activate()
 	lease := heldLease(time.Now())
 	recorder := events.NewFakeRecorder(10)
-	g := &Guard{Client: clientFor(t, ours), Events: recorder, Now: time.Now, DriverNamespace: "cozy", ControllerNamespace: "default"}
+	g := &Guard{Client: clientFor(t, n.controller()), Events: recorder, Now: time.Now, ControllerNamespace: "default"}
 	g.synced.Store(true)
 	g.heldLease.Store(&lease)
 	n.create(n.backup("etcd", "Etcd"), "")

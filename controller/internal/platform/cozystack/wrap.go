@@ -94,7 +94,8 @@ func (g *Guard) Blocked(ctx context.Context) string {
 		return "the Lease of Cozystack's built-in driver has not been read yet"
 	}
 	why := fmt.Sprintf("Cozystack's built-in driver is running (Lease %s held by %s), and %s: set takeover.enabled in the chart "+
-		"etcd-controller, or scale that driver to 0 and then delete the Lease", LeaseName, holderOf(lease), problem)
+		"etcd-controller, or scale that driver to 0 and then delete the Lease. After an install, this lasts only until "+
+		"the controller passes its other readiness checks", LeaseName, holderOf(lease), problem)
 	if !g.blocked.Swap(true) {
 		log.FromContext(ctx).Info("the backup controllers start no new jobs: " + why)
 		g.Events.Eventf(lease, nil, corev1.EventTypeWarning, ReasonBuiltInDriverRunning, "Guard",

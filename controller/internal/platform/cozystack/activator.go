@@ -1,0 +1,82 @@
+package cozystack
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	metav1apply "k8s.io/client-go/applyconfigurations/meta/v1"
+	rbacv1apply "k8s.io/client-go/applyconfigurations/rbac/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/healthz"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/backoff"
+)
+
+// TakeoverRole names a Role of the chart and its RoleBinding, in the controller's namespace. The takeover policies leave new etcd jobs
+// to the built-in driver until that binding exists.
+const TakeoverRole = "cozy-etcd-takeover"
+
+const (
+	// readinessInterval is how often the Activator checks whether the controller has become ready.
+	readinessInterval = time.Second
+	// activationInterval is how often it checks the binding afterwards. Enabling the takeover does not restart the controller.
+	activationInterval = 30 * time.Second
+)
+
+// +kubebuilder:rbac:groups=rbac.authorization.k8s.io,resources=roles,resourceNames=cozy-etcd-takeover,namespace=system,verbs=get;bind
+// +kubebuilder:rbac:groups=rbac.authorization.k8s.io,resources=rolebindings,resourceNames=cozy-etcd-takeover,namespace=system,verbs=get;create;patch
+
+// Activator activates the takeover policies once the controller is ready, so that a failed install leaves etcds with the built-in driver.
+// The Role owns the binding, which therefore survives restarts and upgrades, but not an uninstall.
+type Activator struct {
+	Client    client.Client
+	Reader    client.Reader // uncached
+	Namespace string
+	// Ready has all readiness checks except the Guard's, which waits for the takeover. They are called without a request.
+	Ready []healthz.Checker
+}
+
+// NeedLeaderElection implements manager.LeaderElectionRunnable. In a rolling update, a new Pod must become ready before it can lead.
+func (*Activator) NeedLeaderElection() bool { return false }
+
+// Start implements manager.Runnable.
+func (a *Activator) Start(ctx context.Context) error {
+	for wait := readinessInterval; backoff.Sleep(ctx, wait); {
+		if slices.ContainsFunc(a.Ready, func(check healthz.Checker) bool { return check(nil) != nil }) {
+			continue
+		}
+		wait = activationInterval
+		if err := a.activate(ctx); err != nil && ctx.Err() == nil {
+			log.FromContext(ctx).Error(err, "cannot activate the takeover policies")
+			wait = requeueInterval
+		}
+	}
+	return nil
+}
+
+func (a *Activator) activate(ctx context.Context) error {
+	key, role, binding := client.ObjectKey{Namespace: a.Namespace, Name: TakeoverRole}, &rbacv1.Role{}, &rbacv1.RoleBinding{}
+	if err := a.Reader.Get(ctx, key, role); err != nil {
+		return client.IgnoreNotFound(err) // without the Role, the takeover is disabled
+	}
+	if err := a.Reader.Get(ctx, key, binding); client.IgnoreNotFound(err) != nil || metav1.IsControlledBy(binding, role) {
+		return err
+	}
+	// The name of the controller's ServiceAccount depends on that of the release. The permission has no other use.
+	subject := rbacv1apply.Subject().WithKind(rbacv1.GroupKind).WithName("system:serviceaccounts:" + a.Namespace)
+	owner := metav1apply.OwnerReference().WithAPIVersion(rbacv1.SchemeGroupVersion.String()).WithKind("Role").
+		WithName(role.Name).WithUID(role.UID).WithController(true)
+	desired := rbacv1apply.RoleBinding(key.Name, key.Namespace).WithOwnerReferences(owner).WithSubjects(subject).
+		WithRoleRef(rbacv1apply.RoleRef().WithAPIGroup(rbacv1.GroupName).WithKind("Role").WithName(role.Name))
+	// RBAC can limit an apply to one name, but not a create.
+	if err := a.Client.Apply(ctx, desired, client.FieldOwner("etcd-controller"), client.ForceOwnership); err != nil {
+		return fmt.Errorf("apply RoleBinding %s: %w", key, err)
+	}
+	log.FromContext(ctx).Info("activated the takeover policies: no other driver can start etcd jobs")
+	return nil
+}
