@@ -151,6 +151,8 @@ func TestEachFaultIsFound(t *testing.T) {
 		}},
 		{"Policies", failed, "image to other/c:v1", func(i in) { i.rewriteImages("other/c:v1") }},
 		{"Policies", passed, "are installed and bound", func(i in) { i.rewriteImages("listed/c:v1") }},
+		{"Policies", passed, "are installed", func(i in) { i.policies["etcd-restore-options"].Name = "" }}, // an earlier chart
+		{"Policies", failed, "options.cozy-etcd.io is missing", func(i in) { i.takeOver("true").policies["etcd-restore-options"].Name = "" }},
 		{"RBAC", failed, "may not create pods/eviction", func(i in) { i.denied = "pods" }},
 		{"RBAC", failed, "may not create etcdprotections", func(i in) { i.denied = "etcdprotections" }},
 		{"RBAC", passed, "has all", func(i in) { i.denied, i.missingKind = "etcdprotections", "EtcdProtection" }},

@@ -99,7 +99,7 @@ func (c *checker) run(ctx context.Context) []result {
 	}{
 		{"CRDs", c.checkCRDs}, {"Controller", c.checkController}, {"Operator", c.checkOperator}, {"Policies", c.checkPolicies},
 		{"RBAC", c.checkRBAC}, {"Store", c.checkStore}, {"StoreCA", c.checkStoreCA}, {"DataStores", c.checkDataStores},
-		{"Health", c.checkHealth},
+		{"Drivers", c.checkDrivers}, {"Health", c.checkHealth},
 		{"Plans", c.checkPlans}, {"Autoscalers", c.checkAutoscalers}, {"Mirrors", c.checkMirrors}, {"ChangeLogs", c.checkChangeLogs},
 	} {
 		r := result{Name: check.name}
@@ -145,7 +145,7 @@ func Command(env *command.Env) *cobra.Command {
 		Short: "Check that the installation is sound",
 		Long: `Check the CRDs, the controller and its RBAC permissions, the etcd-operator's version, the admission policies, the store, the
 DataStores, that each etcd is healthy and has a Plan, and the writer of the change log if a Plan uses it.
-Each finding names its remedy. Nothing is changed.
+Other backup drivers that could serve etcds are reported. Each finding names its remedy. Nothing is changed.
 
 The etcds of all namespaces are checked, unless -n is given or you may not list them. The store is judged by its configuration, the
 credentials and the controller's last read of it, because it is often reachable only from inside the cluster.

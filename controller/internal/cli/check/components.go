@@ -183,11 +183,19 @@ var policies = map[string]admissionv1.ValidationAction{
 	"etcd-restore-leases": admissionv1.Audit, "etcd-restorable-versions": admissionv1.Warn, "etcd-spelling": admissionv1.Warn,
 	"etcd-volume-reader": admissionv1.Deny, "etcd-volume-reader-claims": admissionv1.Deny,
 	"etcd-takeover": admissionv1.Deny, "etcd-takeover-restores": admissionv1.Deny, "etcd-takeover-snapshots": admissionv1.Deny,
+	"etcd-takeover-classes": admissionv1.Deny, "etcd-restore-options": admissionv1.Deny,
+}
+
+// optionalPolicy reports whether the installed chart may be too old to have a policy. Only the policy etcd-takeover shows that it is not.
+func optionalPolicy(short string, currentChart bool) bool {
+	return short == "etcd-spelling" || !currentChart && (short == "etcd-takeover-classes" || short == "etcd-restore-options")
 }
 
 func (c *checker) checkPolicies(ctx context.Context, r *result) error {
 	exists, bound := map[string]bool{}, map[string][]admissionv1.ValidationAction{}
+	conditions := map[string]string{}
 	err := command.Each(ctx, c, &admissionv1.ValidatingAdmissionPolicyList{}, func(p *admissionv1.ValidatingAdmissionPolicy) {
+		conditions[p.Name] = takeoverCondition(p)
 		if exists[p.Name] = true; p.Name == "etcd-volume-reader"+policySuffix {
 			c.checkReaderImage(ctx, r, p)
 		}
@@ -214,7 +222,7 @@ func (c *checker) checkPolicies(ctx context.Context, r *result) error {
 			}
 			remedy += " with takeover.enabled=true, or stop Cozystack's built-in driver"
 		}
-		if short == "etcd-spelling" && !exists[name] { // earlier charts lack it, and it only warns
+		if !exists[name] && optionalPolicy(short, conditions[takeoverPolicy] != "") {
 			continue
 		}
 		count++

@@ -27,8 +27,8 @@ func RestoreDriver(ctx context.Context, r client.Reader, backup *backupsv1alpha1
 	unblocked, err := driverUnblocked(ctx, r, now)
 	switch {
 	case unblocked:
-		return command.Errorf(command.ExitFailed, "the admission policy %s is not in effect. %s. %s with takeover.enabled=true",
-			restorePolicy, driverRisk, upgradeChart)
+		return command.Errorf(command.ExitFailed, "the admission policy %s is not in effect. %s. %s with takeover.enabled=true, "+
+			"and wait until it is ready", restorePolicy, driverRisk, upgradeChart)
 	case err != nil && !apierrors.IsForbidden(err):
 		return fmt.Errorf("look for Cozystack's built-in driver: %w", err)
 	case err == nil, backup.Labels[backupsv1alpha1.LabelProof] != "":
@@ -54,7 +54,12 @@ func driverUnblocked(ctx context.Context, r client.Reader, now time.Time) (bool,
 			return apierrors.IsNotFound(err), client.IgnoreNotFound(err)
 		}
 	}
-	return false, nil
+	controller, err := findDeployment(ctx, r, controllerName)
+	if controller == nil {
+		return false, err
+	}
+	_, pending, err := takeoverState(ctx, r, controller.Namespace)
+	return pending, err
 }
 
 // driverRuns reports whether the built-in driver holds its Lease in a namespace.
