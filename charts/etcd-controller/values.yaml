@@ -186,11 +186,27 @@ tenantRoles:
   # @schema {"type": ["boolean", "string", "null"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}
   enabled: true
 
+# A BackupClass that routes the kinds Etcd and Kubernetes to one Etcd strategy. It remains when it is disabled or uninstalled.
+backupClass:
+  # Create it. Its CRD must exist before the release is installed, as on Cozystack.
+  # @schema {"type": ["boolean", "string", "null"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}
+  enabled: false
+  # Its name, which tenants pick in Cozystack's dashboard.
+  # @schema {"pattern": "^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$", "maxLength": 253}
+  name: cozy-etcd
+  # Name of the Etcd strategy. The default is Cozystack's, with the platform's bucket.
+  # @schema {"pattern": "^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$", "maxLength": 253}
+  strategy: cozy-default-etcd
+  # [Parameters](../../docs/reference/class-parameters.md) for both kinds, such as `retention.maxAge: 14d`. Values need no quotes.
+  # @type map
+  # @schema {"additionalProperties": {"type": ["string", "number", "boolean", "null"]}}
+  parameters: {}
+
 # @section Cozystack's built-in driver
 # Admission policies that assign etcd jobs to this controller, and all other jobs to Cozystack's backupstrategy-controller. Each
 # finishes the jobs that it started.
 takeover:
-  # Create them. They affect only the built-in driver, so they are harmless without it.
+  # Create them. They take effect when the controller first becomes ready, and are harmless without another driver.
   # @schema {"type": ["boolean", "string", "null"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}
   enabled: true
 

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"helm.sh/helm/v3/pkg/chart"
@@ -113,4 +114,15 @@ func setImage(values []byte, repository, digest string) ([]byte, error) {
 		block = line.ReplaceAllLiteral(block, fmt.Appendf(nil, "  %s: %q", key, value))
 	}
 	return imageBlock.ReplaceAllLiteral(values, block), nil
+}
+
+// cozystackPackage returns the example's package for this release's chart.
+func (r *release) cozystackPackage() (file, error) {
+	example, err := readFiles(r.root, "examples/cozystack/package.yaml")
+	if err != nil {
+		return file{}, err
+	}
+	filled := strings.NewReplacer("REGISTRY/charts/"+controllerName, r.registry.chart(controllerName), "VERSION", r.tag(),
+		"insecure: false", fmt.Sprintf("insecure: %t", r.registry.plainHTTP)).Replace(string(example[0].data))
+	return file{name: "cozystack-package.yaml", data: []byte(filled)}, nil
 }

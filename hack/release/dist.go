@@ -30,7 +30,11 @@ func (r *release) dist(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	files = slices.AppendSeq(append(files, archive), maps.Values(charts))
+	cozystack, err := r.cozystackPackage()
+	if err != nil {
+		return err
+	}
+	files = slices.AppendSeq(append(files, archive, cozystack), maps.Values(charts))
 	for target, binaries := range image.binaries {
 		bom, err := r.sbom(controllerName, target, binaries)
 		if err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"helm.sh/helm/v3/pkg/chart/loader"
+	helmregistry "helm.sh/helm/v3/pkg/registry"
 	"sigs.k8s.io/yaml"
 )
 
@@ -85,6 +86,8 @@ func TestDist(t *testing.T) {
 		assert.Equal(t, []string{"linux/amd64", "linux/arm64", "darwin/amd64", "darwin/arm64", "windows/amd64"}, platforms)
 	})
 
+	t.Run("the Cozystack package pins the chart", func(t *testing.T) { checkCozystackPackage(t, root) })
+
 	entry, index := openArchive(t, distFile(t, root, imageArchive))
 	t.Run("the chart has the digest of the archive's image", func(t *testing.T) {
 		c, err := loader.Load(filepath.Join(root, "dist", "etcd-controller-1.2.3.tgz"))
@@ -134,4 +137,24 @@ func TestDist(t *testing.T) {
 		assert.Contains(t, sums, "kubectl-cozy_etcd_1.2.3_windows_amd64.cdx.json")
 		assert.NotRegexp(t, `arm64|\.tar\.gz`, sums)
 	})
+}
+
+func checkCozystackPackage(t *testing.T, root string) {
+	documents := bytes.Split(distFile(t, root, "cozystack-package.yaml"), []byte("\n---\n"))
+	var source struct { // the fields of both the OCIRepository and the PackageSource
+		Spec struct {
+			URL           string
+			Ref           struct{ Tag string }
+			LayerSelector struct{ MediaType string }
+			Variants      []struct{ Components []struct{ Path string } }
+		}
+	}
+	for _, document := range documents[:2] {
+		require.NoError(t, yaml.Unmarshal(document, &source))
+	}
+	assert.Regexp(t, `^oci://[a-z.]+/cozy-etcd/charts/etcd-controller$`, source.Spec.URL)
+	assert.Equal(t, "1.2.3", source.Spec.Ref.Tag)
+	assert.Equal(t, helmregistry.ChartLayerMediaType, source.Spec.LayerSelector.MediaType)
+	extracted := slices.Collect(maps.Keys(untar(t, distFile(t, root, "etcd-controller-1.2.3.tgz"))))
+	assert.Contains(t, extracted, source.Spec.Variants[0].Components[0].Path+"/Chart.yaml")
 }

@@ -30,7 +30,7 @@ var commitTime = time.Date(2024, time.March, 4, 5, 6, 7, 0, time.UTC)
 func newProject(t *testing.T) string {
 	const versionPackage = "controller/internal/runtime/version"
 	files, err := readFiles(repository, "charts/etcd", "charts/etcd-controller", "Chart.yaml", "values.yaml", "values.schema.json",
-		"templates", "LICENSE", "go.sum", versionPackage+"/version.go")
+		"templates", "LICENSE", "go.sum", "examples/cozystack/package.yaml", versionPackage+"/version.go")
 	require.NoError(t, err)
 	add := func(name, text string) { files = append(files, file{name: name, data: []byte(text)}) }
 	goMod, err := os.ReadFile(filepath.Join(repository, "go.mod"))

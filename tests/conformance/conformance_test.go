@@ -1,6 +1,8 @@
 package conformance
 
 import (
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -29,6 +31,22 @@ func TestUpstreamAcceptsWhatWeWrite(t *testing.T) {
 func TestUpstreamAcceptsOurReasons(t *testing.T) { acceptsOurReasons(t, shared(t, upstreamCRDs(t))) }
 func TestUpstreamSelectsByApplication(t *testing.T) {
 	selectsByApplication(t, shared(t, upstreamCRDs(t)))
+}
+
+func TestUpstreamAcceptsThePackage(t *testing.T) {
+	dir := upstreamCRDs(t)
+	content, err := os.ReadFile(filepath.Join(root(), "examples", "cozystack", "package.yaml"))
+	require.NoError(t, err)
+	objects, s := decode(t, content), shared(t, dir)
+	require.Len(t, objects, 3)
+	for _, obj := range objects {
+		t.Run(obj.GetKind(), func(t *testing.T) {
+			if _, err := s.client.IsObjectNamespaced(obj); meta.IsNoMatchError(err) {
+				t.Skipf("%s lacks the CRDs of Cozystack's packages: see tests/conformance/README.md", upstreamVariable)
+			}
+			require.NoError(t, s.client.Create(t.Context(), s.fresh(t, obj), client.DryRunAll))
+		})
+	}
 }
 
 func refusesBadEdits(t *testing.T, s *server) {

@@ -100,7 +100,7 @@ func written(t *testing.T) []named {
 		all = append(all, named{"testdata/bases.yaml: " + name, obj})
 	}
 	for _, file := range yamlFiles(t, filepath.Join(root(), "examples")) {
-		if !strings.Contains(file, "/values/") {
+		if !strings.Contains(file, "/values/") && filepath.Base(file) != "package.yaml" { // the package has its own test
 			content, err := os.ReadFile(file)
 			require.NoError(t, err)
 			all = append(all, from(t, file, content)...)

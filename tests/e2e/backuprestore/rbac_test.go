@@ -68,6 +68,9 @@ func TestExamplesApply(t *testing.T) {
 		if folder == "values" {
 			continue // chart values, which tests/conformance renders
 		}
+		if name == "package.yaml" {
+			continue // needs Cozystack's CRDs, against which tests/conformance checks it
+		}
 		objects, err := harness.Example(platform.Root, folder, name)
 		require.NoError(t, err)
 		require.NotEmpty(t, objects, file)

@@ -54,12 +54,13 @@ func install(t *testing.T, e *cozystack.Platform) *harness.Tenant {
 		}
 	}
 	createOperator(t, e)
-	apply("controller.yaml")
-	eventually(t, func() bool {
-		return e.Client.Get(ctx, types.NamespacedName{Namespace: harness.SystemNamespace, Name: "etcd-controller"}, &appsv1.Deployment{}) == nil
-	})
+	installPackage(t, e)
 	p, err := harness.PrepareInstalled(ctx, e.Env)
 	require.NoError(t, err)
+	tenant := &harness.Tenant{Platform: p, Namespace: cozystack.Tenant}
+	_, err = tenant.AwaitWhole(ctx, 3, time.Minute)
+	require.NoError(t, err)
+	requireBuiltInDriverServes(t, e)
 	controller, err := p.StartController(ctx)
 	require.NoError(t, err)
 	t.Cleanup(func() {
@@ -68,9 +69,6 @@ func install(t *testing.T, e *cozystack.Platform) *harness.Tenant {
 			t.Logf("the controller's log ends with:\n%s", controller.LogTail(16384))
 		}
 	})
-	tenant := &harness.Tenant{Platform: p, Namespace: cozystack.Tenant}
-	_, err = tenant.AwaitWhole(ctx, 3, time.Minute)
-	require.NoError(t, err)
 	require.Equal(t, []string{cozystack.FormerService}, servicesOf(t, tenant))
 
 	apply("tenant-chart.yaml")
@@ -94,7 +92,7 @@ func install(t *testing.T, e *cozystack.Platform) *harness.Tenant {
 	return tenant
 }
 
-// createOperator creates the Deployment that controller.yaml names, as Cozystack has it.
+// createOperator creates the Deployment that package.yaml names, as Cozystack has it.
 func createOperator(t *testing.T, e *cozystack.Platform) {
 	t.Helper()
 	labels := map[string]string{"app.kubernetes.io/name": "etcd-operator"}
