@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -50,7 +51,10 @@ func raiseNoSpace(ctx context.Context, s *session, compact bool) {
 	etcd, err := s.tenant.DataStoreClient(ctx)
 	require.NoError(s.t, err)
 	defer func() { _ = etcd.Close() }()
+	// A hash forces a commit. Without that, the size of the file would depend on the speed of the writes, and grow after the last one.
 	for err == nil {
+		_, err = etcdserverpb.NewMaintenanceClient(etcd.ActiveConnection()).Hash(ctx, &etcdserverpb.HashRequest{})
+		require.NoError(s.t, err)
 		_, err = etcd.Put(ctx, "garbage", strings.Repeat("x", 64<<10))
 	}
 	require.ErrorIs(s.t, err, rpctypes.ErrNoSpace)

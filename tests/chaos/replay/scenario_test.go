@@ -123,7 +123,9 @@ func (s *session) run(ctx context.Context, d scenario, how disturbance, want []s
 		d.prepare(ctx, s)
 	}
 	err = s.disturb(ctx, d, how)
-	require.NoError(s.t, err, "writes: %v\nthe controller's log ends with:\n%s", s.journal.Writes(), s.controller.LogTail(8192))
+	if err != nil { // the cause comes last, where a truncated log still has it
+		s.t.Fatalf("the controller's log ends with:\n%s\nwrites: %v\n%v", s.controller.LogTail(8192), s.journal.Writes(), err)
+	}
 	if how.conflicts {
 		require.Greater(s.t, s.api.Conflicts(), 3)
 	}
