@@ -44,8 +44,9 @@ func Check(strategy *strategyv1alpha1.Etcd, classes []backupsv1alpha1.BackupClas
 		_, retentionErr := ParseRetention(parameters, nil)
 		_, scheduleErr := ParseSchedule(parameters, nil)
 		_, changeLogErr := ParseChangeLog(parameters, nil)
+		_, descendantsErr := ParseDescendants(parameters, nil)
 		_, verificationErr := proving.PolicyOf(parameters)
-		return errors.Join(retentionErr, scheduleErr, changeLogErr, verificationErr, restoring.Check(parameters))
+		return errors.Join(retentionErr, scheduleErr, changeLogErr, descendantsErr, verificationErr, restoring.Check(parameters))
 	}
 	return append(problems, checkEntries(strategy, classes, checkParameters)...)
 }

@@ -13,13 +13,26 @@ import (
 // Resolve returns the first entry of the class whose application matches ref. An empty group means apps.cozystack.io. If none matches, the
 // error is terminal (NoMatchingStrategy): jobs do not wait for an entry to be added.
 func Resolve(class *backupsv1alpha1.BackupClass, ref corev1.TypedLocalObjectReference) (backupsv1alpha1.BackupClassStrategy, error) {
-	for _, entry := range class.Spec.Strategies {
-		if Selects(entry.Application, ref) {
-			return entry, nil
-		}
+	if entries := entriesFor(class, ref); len(entries) > 0 {
+		return entries[0], nil
 	}
 	return backupsv1alpha1.BackupClassStrategy{}, fault.Terminalf(backupsv1alpha1.ReasonNoMatchingStrategy,
 		"BackupClass %q has no entry for kind %q of group %q: add one, or use another class", class.Name, ref.Kind, groupOrDefault(ref.APIGroup))
+}
+
+// entriesFor returns the entries that match an application. An etcd without any gets the one that backs it up for Kubernetes applications.
+func entriesFor(class *backupsv1alpha1.BackupClass, ref corev1.TypedLocalObjectReference) (entries []backupsv1alpha1.BackupClassStrategy) {
+	for _, entry := range class.Spec.Strategies {
+		if Selects(entry.Application, ref) {
+			entries = append(entries, entry)
+		}
+	}
+	if len(entries) == 0 && IsEtcdApplication(ref) {
+		if entry, routed := RoutesKubernetes(class); routed {
+			return append(entries, entry)
+		}
+	}
+	return entries
 }
 
 // Selects reports whether the selector matches the application.

@@ -130,9 +130,8 @@ func (t Trust) destinations(b *backupsv1alpha1.Backup) (all []trustedDestination
 func EntryParameters(classes []backupsv1alpha1.BackupClass, b *backupsv1alpha1.Backup) []map[string]string {
 	var sets []map[string]string
 	for i := range classes {
-		for _, entry := range classes[i].Spec.Strategies {
-			sameStrategy := IsEtcdStrategy(entry.StrategyRef) && entry.StrategyRef.Name == b.Spec.StrategyRef.Name
-			if sameStrategy && Selects(entry.Application, b.Spec.ApplicationRef) {
+		for _, entry := range entriesFor(&classes[i], b.Spec.ApplicationRef) {
+			if IsEtcdStrategy(entry.StrategyRef) && entry.StrategyRef.Name == b.Spec.StrategyRef.Name {
 				sets = append(sets, entry.Parameters)
 			}
 		}

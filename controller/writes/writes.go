@@ -11,9 +11,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/cron"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/plan"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/safetysnapshot"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -22,7 +22,7 @@ import (
 
 // PlanJob returns the BackupJob for one run of a Plan.
 func PlanJob(p *backupsv1alpha1.Plan, name string) *backupsv1alpha1.BackupJob {
-	return plan.NewJob(p, name)
+	return cron.NewJob(p, name)
 }
 
 // Safety describes the safety snapshot of a restore. It is stored next to the object Key in the destination Beside.

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"sort"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
@@ -65,6 +66,8 @@ type Snapshot struct {
 	owned    bool // whether Close closes the database
 	rows     *os.File
 	index    []indexEntry
+	// Range replaces the prefix from with to, if that is set.
+	from, to []byte
 }
 
 // indexEntry is the offset of a row. The index has one for every indexInterval rows.
@@ -110,7 +113,7 @@ func Read(ctx context.Context, f *os.File, o Options) (*Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Snapshot{database: f}
+	s := &Snapshot{database: f, from: prefix}
 	if s.rows, err = scratch.TempFile(o.SpillDir); err != nil {
 		return nil, err
 	}
@@ -139,11 +142,21 @@ func (s *Snapshot) fill(b *sorter) error {
 	return out.flush()
 }
 
+// MoveTo makes all keys appear below another prefix than Options.Prefix.
+func (s *Snapshot) MoveTo(prefix string) { s.to = []byte(prefix) }
+
+func (s *Snapshot) moved(key []byte) []byte {
+	if s.to == nil {
+		return key
+	}
+	return slices.Concat(s.to, key[len(s.from):])
+}
+
 // Range yields the keys with from ≤ key < to in order. An empty bound is open.
 func (s *Snapshot) Range(from, to []byte) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		start, number := int64(0), 0
-		if i := sort.Search(len(s.index), func(i int) bool { return bytes.Compare(s.index[i].key, from) > 0 }) - 1; i > 0 {
+		if i := sort.Search(len(s.index), func(i int) bool { return bytes.Compare(s.moved(s.index[i].key), from) > 0 }) - 1; i > 0 {
 			start, number = s.index[i].at, i*indexInterval
 		}
 		for r, err := range readRows(s.rows, start) {
@@ -151,7 +164,7 @@ func (s *Snapshot) Range(from, to []byte) iter.Seq2[Entry, error] {
 				yield(Entry{}, err)
 				return
 			}
-			if len(to) > 0 && bytes.Compare(r.key, to) >= 0 {
+			if r.key = s.moved(r.key); len(to) > 0 && bytes.Compare(r.key, to) >= 0 {
 				return
 			}
 			if bytes.Compare(r.key, from) >= 0 && !yield(s.entry(r, number), nil) {

@@ -2,18 +2,19 @@
 annotations: [
   allow-deletion, allow-downtime, allow-tls-downgrade, application, approved, asleep-for, auto-approve, autoscaling, backup-class,
   change-log, changeLog.enabled, changeLog.flushInterval, changes, cluster-id, cluster-spec, cluster-uid, consumers, control-planes,
-  copies, data-bytes, datastore, defragment, defragment-free, defragment-full, delete-cluster, deletion-policy, driver, edited-cluster,
-  etcd-version, fence, fence-helmrelease, fence-restorejob, fence-source, finished, for-version, former-destinations, half-restored,
-  hand-back, high-water-revision, image-digest, imported, kept-by, kept-claim-uid, kept-until, lineage, live-writes, lock,
-  lost-control-planes, mirror, namespace, next-proof, ops-request, overridden, parameters, pod-missing, prior-reclaim-policy, proof,
-  record, release-lineages, remove, remove-by, replicas-before, restore, restored, restored-by, restored-lineage, restorejob,
-  retention.daily, retention.dryRun, retention.maxAge, retention.maxCount, retention.monthly, retention.othersMaxAge, retention.weekly,
-  revalidate, revision, rotated-by, run-as-uid, safety-for, schedule.catchUp, schedule.maxRunning, schedule.window, scheduled,
-  secrets-recipients, skip-pod-dry-run, strategy, successor, suspended-by, tenant-chart, under-way, uninstall, uninstall-since,
-  unreadable, verification-attempts, volume-reader, wrapper
+  copies, data-bytes, datastore, defragment, defragment-free, defragment-full, delete-cluster, deletion-policy, descendants.enabled,
+  descendants.interval, driver, edited-cluster, etcd-version, fence, fence-helmrelease, fence-restorejob, fence-source, finished,
+  for-version, former-destinations, half-restored, hand-back, high-water-revision, image-digest, imported, kept-by, kept-claim-uid,
+  kept-until, lineage, live-writes, lock, lost-control-planes, mirror, namespace, next-proof, ops-request, overridden, parameters,
+  pod-missing, prior-reclaim-policy, proof, record, release-lineages, remove, remove-by, replicas-before, requester, requester-uid,
+  restore, restored, restored-by, restored-lineage, restorejob, retention.daily, retention.dryRun, retention.maxAge, retention.maxCount,
+  retention.monthly, retention.othersMaxAge, retention.weekly, revalidate, revision, rotated-by, run-as-uid, safety-for,
+  schedule.catchUp, schedule.maxRunning, schedule.window, scheduled, secrets-recipients, skip-pod-dry-run, source-namespace,
+  source-proof, source-uid, strategy, successor, suspended-by, tenant-chart, under-way, uninstall, uninstall-since, unreadable,
+  verification-attempts, volume-reader, wrapper
 ]
 options: [
-  addOnly, allowOtherMinor, allowUnknownEncryptionKeys, allowVolumeDeletion, controlPlane, dryRun, includeControlPlanes, keepOldVolumes,
-  method, onlyNamespaces, onlyResources, pauseControlPlane, prefix, recoveryRevision, recoveryTime, restartConsumers,
-  restoreTimeoutSeconds, safetySnapshot, storageClassName, storageSize, tls, undelete, unwritten
+  addOnly, allowOtherMinor, allowUnknownEncryptionKeys, allowVolumeDeletion, controlPlane, controlPlaneUID, dryRun, fromPrefix,
+  includeControlPlanes, keepOldVolumes, method, onlyNamespaces, onlyResources, pauseControlPlane, prefix, recoveryRevision,
+  recoveryTime, restartConsumers, restoreTimeoutSeconds, safetySnapshot, storageClassName, storageSize, tls, undelete, unwritten
 ]

@@ -144,7 +144,6 @@ rules:
   - backups.cozystack.io
   resources:
   - backupclasses
-  - plans
   verbs:
   - get
   - list
@@ -154,6 +153,8 @@ rules:
   resources:
   - backupjobs
   - backups
+  - plans
+  - restorejobs
   verbs:
   - create
   - delete
@@ -178,16 +179,6 @@ rules:
   - restorejobs/status
   verbs:
   - patch
-- apiGroups:
-  - backups.cozystack.io
-  resources:
-  - restorejobs
-  verbs:
-  - create
-  - get
-  - list
-  - patch
-  - watch
 - apiGroups:
   - cert-manager.io
   resourceNames:

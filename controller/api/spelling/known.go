@@ -6,6 +6,7 @@ package spelling
 var planParameters = []string{
 	"retention.maxCount", "retention.maxAge", "retention.daily", "retention.weekly", "retention.monthly", "retention.othersMaxAge",
 	"retention.dryRun", "schedule.window", "schedule.catchUp", "schedule.maxRunning", "changeLog.enabled", "changeLog.flushInterval",
+	"descendants.enabled", "descendants.interval",
 }
 
 // classParameters can be set only in a BackupClass.
@@ -27,5 +28,6 @@ var otherNames = []string{
 	"ops-request", "parameters", "prior-reclaim-policy", "proof", "record", "remove-by", "replicas-before", "restore", "restored",
 	"restored-by", "restored-lineage", "restorejob", "revalidate", "revision", "rotated-by", "run-as-uid", "safety-for", "scheduled",
 	"strategy", "successor", "suspended-by", "tenant-chart", "under-way", "uninstall", "uninstall-since", "unreadable",
-	"verification-attempts", "volume-reader", "pod-missing", "wrapper", "overridden",
+	"verification-attempts", "volume-reader", "pod-missing", "wrapper", "overridden", "requester", "requester-uid", "source-namespace",
+	"source-proof", "source-uid",
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/delegation"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/protection"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics/state"
@@ -89,6 +90,11 @@ func (w *wiring) setup(watches *watchHealth) (err error) {
 	w.setupVerification()
 	w.setupReports()
 	w.setupRestores()
+	if w.serves(kamajiKind) {
+		w.add("the jobs of Kubernetes applications", &delegation.Controllers{
+			Client: w.client, Reader: w.live, Metadata: w.mgr.GetCache(), Now: time.Now, Wrap: w.guard.Wrap,
+		})
+	}
 	return w.err
 }
 

@@ -8,6 +8,8 @@ const (
 	ReasonControlPlaneMoved = "ControlPlaneMoved"
 	// ReasonBackupHalfRestored means that the Backup holds a half-restored state of a control plane.
 	ReasonBackupHalfRestored = "BackupHalfRestored"
+	// ReasonPrefixNotMovable means that the keys below spec.options.fromPrefix must not be written below another prefix.
+	ReasonPrefixNotMovable = "PrefixNotMovable"
 	// ReasonReportHasWarnings is a reason of ConditionReported.
 	ReasonReportHasWarnings = "ReportHasWarnings"
 )

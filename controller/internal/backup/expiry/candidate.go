@@ -3,15 +3,18 @@ package expiry
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // CandidateOf also reports whether the Backup is to be evaluated. Retention's own marks are ignored, so that the result does not depend
@@ -43,6 +46,8 @@ func (s Scope) CandidateOf(b *backupsv1alpha1.Backup, restores []backupsv1alpha1
 		c.Plan, c.Manual = b.Spec.PlanRef.Name, !scheduled(b.Name, b.Spec.PlanRef.Name, c.TakenAt)
 		c.ExtraBase = IsBaseName(b.Name)
 	}
+	c.Delegated = backupsv1alpha1.IsDelegateName(backupstrategy.SafetyFor(b)) ||
+		c.ExtraBase && !c.Manual && strings.Contains(b.Name[len(c.Plan):], sharedInfix)
 	return c, b.DeletionTimestamp.IsZero()
 }
 
@@ -75,7 +80,12 @@ func pinned(b *backupsv1alpha1.Backup) bool {
 	})
 }
 
-// mayNeed reports whether a restore may need a Backup. A failed restore may be retried.
+// mayNeed reports whether a restore may need a Backup. A failed restore may be retried, but a descendant cannot pin the owner's
+// Backups with restores that wrote nothing.
 func mayNeed(j *backupsv1alpha1.RestoreJob, b *backupsv1alpha1.Backup) bool {
-	return deletionmark.RestoreUses(j, b) && (deletionmark.RestoreInProgress(j) || j.Status.Phase != backupsv1alpha1.RestoreJobSucceeded)
+	failed := j.Status.Phase != backupsv1alpha1.RestoreJobSucceeded
+	if backupsv1alpha1.IsDelegateName(j.Name) {
+		failed = status.ReadyReason(j.Status.Conditions) == backupsv1alpha1.ReasonWriteUnfinished
+	}
+	return deletionmark.RestoreUses(j, b) && (deletionmark.RestoreInProgress(j) || failed)
 }

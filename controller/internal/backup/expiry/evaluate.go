@@ -16,6 +16,9 @@ import (
 // and the Backup may be the only one of its week or month.
 const failureGrace = 24 * time.Hour
 
+// delegatedMaxAge bounds what Kubernetes applications add to the store of an etcd's owner.
+const delegatedMaxAge = 7 * 24 * time.Hour
+
 // Candidate is what Evaluate needs to know about a Backup.
 type Candidate struct {
 	Name      string
@@ -23,6 +26,7 @@ type Candidate struct {
 	Plan      string    // the Plan that it refers to, if any
 	Manual    bool      // it names the Plan, but is not one of its scheduled runs
 	ExtraBase bool      // it was taken for a change log without a base; it expires with the scheduled runs, but displaces none
+	Delegated bool      // it is a run for descendants, or the safety snapshot of a Kubernetes application
 	Usable    bool      // it can be restored, as far as is known
 	Good      bool      // it can replace older Backups
 	FailedAt  time.Time // when its verification failed; zero if it has not
@@ -106,6 +110,9 @@ func (w *walk) next(c Candidate) Verdict {
 		return Verdict{Reason: "dated in the future"}
 	}
 	v := w.byRules(c)
+	if limit := w.expires(c, delegatedMaxAge, "taken for an application"); c.Delegated && w.policy.On() && limit.overrides(v) {
+		v = limit
+	}
 	switch {
 	case c.Protected != "":
 		v = Verdict{Reason: c.Protected}

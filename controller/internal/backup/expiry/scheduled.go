@@ -1,6 +1,7 @@
 package expiry
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -25,14 +26,22 @@ func NextBaseName(plan, previous string, now time.Time) string {
 	return plan + "-" + strconv.FormatInt(minutes, 10) + baseSuffix
 }
 
-// IsBaseName reports whether a BackupJob or Backup is named like such a run.
+// sharedInfix marks the base that is taken for the descendants of an etcd's owner.
+const sharedInfix = "-shared"
+
+// SharedRunName returns the name for such a run.
+func SharedRunName(plan string, at time.Time) string {
+	return fmt.Sprint(plan, "-", at.Unix()/60, sharedInfix, baseSuffix)
+}
+
+// IsBaseName reports whether a BackupJob or Backup is named like a run for a base.
 func IsBaseName(name string) bool {
 	return strings.HasSuffix(strings.TrimSuffix(name, "-again"), baseSuffix)
 }
 
 func minutesOf(name, plan string) (int64, bool) {
 	number, found := strings.CutPrefix(strings.TrimSuffix(strings.TrimSuffix(name, "-again"), baseSuffix), plan+"-")
-	minutes, err := strconv.ParseInt(number, 10, 32)
+	minutes, err := strconv.ParseInt(strings.TrimSuffix(number, sharedInfix), 10, 32)
 	return minutes, found && err == nil
 }
 

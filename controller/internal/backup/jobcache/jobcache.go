@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -51,13 +52,21 @@ func trimJob(o any) (any, error) {
 		return o, nil
 	}
 	job.ManagedFields = nil
-	if backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef) || backupstrategy.Misnamed(job.Spec.ApplicationRef) {
+	if mayBeOurs(job) || backupstrategy.Misnamed(job.Spec.ApplicationRef) {
 		return job, nil
 	}
 	return &backupsv1alpha1.BackupJob{
 		ObjectMeta: metav1.ObjectMeta{Namespace: job.Namespace, Name: job.Name, UID: job.UID, ResourceVersion: job.ResourceVersion},
 		Spec:       backupsv1alpha1.BackupJobSpec{ApplicationRef: job.Spec.ApplicationRef},
 	}, nil
+}
+
+// mayBeOurs is true for an unfinished job of a Kubernetes application, because only its class tells which driver runs it.
+func mayBeOurs(job *backupsv1alpha1.BackupJob) bool {
+	if backupstrategy.IsKubernetesApplication(job.Spec.ApplicationRef) {
+		return !job.Status.Phase.Terminal() || meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionResolved) != nil
+	}
+	return backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef)
 }
 
 // markFinished labels the snapshot before the job, so that the job is found again after a crash in between.

@@ -15,7 +15,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
@@ -34,7 +33,7 @@ type Reconciler struct {
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	finished := builder.WithPredicates(predicate.NewPredicateFuncs(func(o client.Object) bool {
 		job, ok := o.(*backupsv1alpha1.BackupJob)
-		return ok && job.Status.Phase.Terminal() && backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef)
+		return ok && job.Status.Phase.Terminal() && mayBeOurs(job)
 	}))
 	// A labelled snapshot leaves the cache just before its job. Reacting to that would label the job twice.
 	blocking := builder.WithPredicates(predicate.Funcs{DeleteFunc: func(e event.DeleteEvent) bool {

@@ -51,7 +51,7 @@ func (h *history) addSize(s size) {
 // add records a Backup, if it is usable.
 func (h *history) add(backup *backupsv1alpha1.Backup) {
 	if backup.Status.Phase != backupsv1alpha1.BackupReady || !backup.DeletionTimestamp.IsZero() ||
-		!backupstrategy.IsEtcdStrategy(backup.Spec.StrategyRef) {
+		!backupstrategy.HoldsSnapshot(backup) {
 		return
 	}
 	at := backup.Spec.TakenAt.Time

@@ -21,8 +21,9 @@ import (
 
 func backupCommand(env *command.Env) *cobra.Command {
 	var (
-		o           options
-		etcd, class string
+		o      options
+		target command.Target
+		class  string
 	)
 	cmd := &cobra.Command{
 		Use:   "backup",
@@ -33,6 +34,7 @@ Without --class, the BackupClass is that of the etcd's Plan, or else that of its
 With --wait, the name is printed once the Backup exists, and the exit code is 3 if the backup fails.`,
 		Example: `  kubectl cozy-etcd backup -n tenant-a --wait
   kubectl cozy-etcd backup -n tenant-a --name before-upgrade --class etcd-s3
+  kubectl cozy-etcd backup -n tenant-a-dev --kubernetes prod --class etcd-s3
   BACKUP=$(kubectl cozy-etcd backup -n tenant-a --wait --timeout 10m)`,
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -42,24 +44,24 @@ With --wait, the name is printed once the Backup exists, and the exit code is 3 
 				return err
 			}
 			s.say = s.Notef
-			return s.backup(cmd.Context(), etcd, class)
+			return s.backup(cmd.Context(), target, class)
 		},
 	}
 	o.addCreateFlags(cmd, kinds.BackupJob, false)
-	env.AddEtcdFlag(cmd, &etcd)
+	env.AddTargetFlags(cmd, &target)
 	cmd.Flags().StringVar(&class, "class", "", "The `name` of the BackupClass")
 	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("class", env.CompleteNames(&backupsv1alpha1.BackupClassList{})))
 	return cmd
 }
 
-func (s *session) backup(ctx context.Context, etcd, class string) error {
-	etcd, err := command.FindEtcd(ctx, s.client, s.namespace, etcd)
+func (s *session) backup(ctx context.Context, target command.Target, class string) error {
+	target, err := target.Find(ctx, s.client, s.namespace)
 	if err != nil {
 		return err
 	}
 	origin := ""
 	if class == "" {
-		if class, origin, err = s.chooseClass(ctx, etcd); err != nil {
+		if class, origin, err = s.chooseClass(ctx, target); err != nil {
 			return err
 		}
 	}
@@ -68,12 +70,12 @@ func (s *session) backup(ctx context.Context, etcd, class string) error {
 	}
 	job := &backupsv1alpha1.BackupJob{
 		ObjectMeta: metav1.ObjectMeta{Name: cmp.Or(s.name, s.newName("backup"))},
-		Spec:       backupsv1alpha1.BackupJobSpec{ApplicationRef: command.Application(etcd), BackupClassName: class},
+		Spec:       backupsv1alpha1.BackupJobSpec{ApplicationRef: target.Ref(), BackupClassName: class},
 	}
 	if _, err := s.get(ctx, kinds.Ref{Kind: kinds.Backup, Name: job.Name}); err == nil {
 		return command.Errorf(command.ExitUsage, "Backup %s already exists, and is never overwritten: choose another --name", job.Name)
 	}
-	if err := s.start(ctx, job, fmt.Sprintf(" for %s/%s with BackupClass %s%s", s.namespace, etcd, class, origin)); err != nil {
+	if err := s.start(ctx, job, fmt.Sprintf(" for %s/%s with BackupClass %s%s", s.namespace, target.Ref().Name, class, origin)); err != nil {
 		return err
 	}
 	if s.output == "" {
@@ -95,55 +97,56 @@ func (s *session) checkClass(ctx context.Context, name string) error {
 }
 
 // chooseClass returns the class for an etcd, and a remark on where it comes from. A source that the user cannot list is skipped.
-func (s *session) chooseClass(ctx context.Context, etcd string) (class, origin string, err error) {
+func (s *session) chooseClass(ctx context.Context, target command.Target) (class, origin string, err error) {
 	for _, source := range []struct {
 		origin string
-		find   func(context.Context, string) (sets.Set[string], error)
+		find   func(context.Context, command.Target) (sets.Set[string], error)
 	}{
-		{" (as in its Plan)", s.classesOfPlans}, {" (as in its last backup)", s.classOfLastJob}, {"", s.classesForEtcd},
+		{" (as in its Plan)", s.classesOfPlans}, {" (as in its last backup)", s.classOfLastJob}, {"", s.matchingClasses},
 	} {
 		var names sets.Set[string]
-		switch names, err = source.find(ctx, etcd); {
+		switch names, err = source.find(ctx, target); {
 		case err != nil && !apierrors.IsForbidden(err):
 			return "", "", fmt.Errorf("choose a BackupClass: %w", err)
 		case len(names) == 1:
 			return sets.List(names)[0], source.origin, nil
 		case len(names) > 1:
 			return "", "", command.Errorf(command.ExitUsage, "several BackupClasses apply to %s/%s: %s. Select one with --class",
-				s.namespace, etcd, strings.Join(sets.List(names), ", "))
+				s.namespace, target.Ref().Name, strings.Join(sets.List(names), ", "))
 		}
 	}
 	if err != nil {
 		return "", "", command.Errorf(command.ExitUsage, "%s/%s has no Plan or earlier backup that names a BackupClass, and you may not list "+
-			"the classes. Ask an administrator for the name, and pass it with --class", s.namespace, etcd)
+			"the classes. Ask an administrator for the name, and pass it with --class", s.namespace, target.Ref().Name)
 	}
 	return "", "", command.Errorf(command.ExitNotFound, "no BackupClass backs up etcds. Ask an administrator to create one")
 }
 
-func (s *session) classesOfPlans(ctx context.Context, etcd string) (sets.Set[string], error) {
+func (s *session) classesOfPlans(ctx context.Context, target command.Target) (sets.Set[string], error) {
 	names := sets.New[string]()
 	return names, command.Each(ctx, s.client, kinds.Plan.NewList(), func(p *backupsv1alpha1.Plan) {
-		if command.RefersTo(p.Spec.ApplicationRef, etcd) {
+		if target.Matches(p.Spec.ApplicationRef) && (target.Etcd != "" || p.IsDelegated()) {
 			names.Insert(p.Spec.BackupClassName)
 		}
 	}, client.InNamespace(s.namespace))
 }
 
 // classOfLastJob looks at jobs, because a Backup does not record its class.
-func (s *session) classOfLastJob(ctx context.Context, etcd string) (names sets.Set[string], err error) {
+func (s *session) classOfLastJob(ctx context.Context, target command.Target) (names sets.Set[string], err error) {
 	var last metav1.Time
 	err = command.Each(ctx, s.client, kinds.BackupJob.NewList(), func(j *backupsv1alpha1.BackupJob) {
-		if command.RefersTo(j.Spec.ApplicationRef, etcd) && j.Status.BackupRef != nil && !j.CreationTimestamp.Before(&last) {
+		ours := target.Etcd != "" || kinds.Condition(j.Status.Conditions, backupsv1alpha1.ConditionResolved).Type != ""
+		if ours && target.Matches(j.Spec.ApplicationRef) && j.Status.BackupRef != nil && !j.CreationTimestamp.Before(&last) {
 			names, last = sets.New(j.Spec.BackupClassName), j.CreationTimestamp
 		}
 	}, client.InNamespace(s.namespace))
 	return names, err
 }
 
-func (s *session) classesForEtcd(ctx context.Context, etcd string) (sets.Set[string], error) {
+func (s *session) matchingClasses(ctx context.Context, target command.Target) (sets.Set[string], error) {
 	names := sets.New[string]()
 	return names, command.Each(ctx, s.client, &backupsv1alpha1.BackupClassList{}, func(c *backupsv1alpha1.BackupClass) {
-		if entry, err := backupstrategy.Resolve(c, command.Application(etcd)); err == nil && backupstrategy.IsEtcdStrategy(entry.StrategyRef) {
+		if entry, err := backupstrategy.Resolve(c, target.Ref()); err == nil && backupstrategy.IsEtcdStrategy(entry.StrategyRef) {
 			names.Insert(c.Name)
 		}
 	})

@@ -90,7 +90,7 @@ func (r *restoration) readReport(ctx context.Context, job *backupsv1alpha1.Resto
 	cm, name := &corev1.ConfigMap{}, report.ConfigMapName(job.Name)
 	err = r.client.Get(ctx, client.ObjectKey{Namespace: job.Namespace, Name: name}, cm)
 	published := &protectionv1alpha1.EtcdRestoreReport{}
-	if apierrors.IsForbidden(err) && r.client.Get(ctx, client.ObjectKeyFromObject(job), published) == nil {
+	if (apierrors.IsForbidden(err) || r.delegated()) && r.client.Get(ctx, client.ObjectKeyFromObject(job), published) == nil {
 		cm.Data, err = published.Data, nil
 	}
 	if err != nil {

@@ -31,7 +31,7 @@ type restoration struct {
 	backup          *backupsv1alpha1.Backup
 	jobOptions      restoreflags.Options
 	target          changelog.Target
-	etcd            string
+	application     command.Target
 	yes, skipDryRun bool
 }
 
@@ -75,7 +75,7 @@ func restoreCommand(env *command.Env) *cobra.Command {
 	}
 	o.addCreateFlags(cmd, kinds.RestoreJob, true)
 	restoreflags.Add(cmd.Flags())
-	env.AddEtcdFlag(cmd, &r.etcd)
+	env.AddTargetFlags(cmd, &r.application)
 	cmd.Flags().BoolVarP(&r.yes, "yes", "y", false, "Do not ask for the cluster's name")
 	cmd.Flags().BoolVar(&r.skipDryRun, "skip-dry-run", false, "Save the time of the dry run. The restore runs the same checks")
 	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("control-plane", completeControlPlanes(env)))
@@ -191,13 +191,16 @@ func (r *restoration) readBackup(ctx context.Context, ref kinds.Ref) error {
 	}
 	r.backup = o.(*backupsv1alpha1.Backup)
 	switch app := r.backup.Spec.ApplicationRef; {
-	case !backupstrategy.IsEtcdApplication(app): // the controller would ignore the job
+	case !backupstrategy.IsEtcdApplication(app) && !r.delegated(): // the controller would ignore the job
 		return command.Errorf(command.ExitUsage, "%s is of %s %q, which is not an etcd", ref, app.Kind, app.Name)
-	case r.etcd != "" && r.etcd != app.Name:
-		return command.Errorf(command.ExitUsage, "%s is of etcd %q, and cannot be restored into --etcd %q", ref, app.Name, r.etcd)
+	case !r.application.Matches(app):
+		return command.Errorf(command.ExitUsage, "%s is of %s %q, and cannot be restored into %s", ref, app.Kind, app.Name, r.application.Flag())
 	}
 	return nil
 }
+
+// delegated reports whether a Kubernetes application is restored. The controller then picks the control plane and the base.
+func (r *restoration) delegated() bool { return backupstrategy.IsReference(r.backup) }
 
 // cluster includes the namespace, because the etcds of all tenants usually have the same name.
 func (r *restoration) cluster() string { return r.namespace + "/" + r.backup.Spec.ApplicationRef.Name }
@@ -233,6 +236,8 @@ func (r *restoration) warn(findings *report.Report) {
 	}
 	target, downtime := "all of "+r.cluster(), ""
 	switch controlPlane, prefix := r.jobOptions[restoreflags.ControlPlane], r.jobOptions[restoreflags.Prefix]; {
+	case r.delegated():
+		target = "Kubernetes application " + r.cluster()
 	case controlPlane != nil:
 		target = fmt.Sprintf("control plane %s on %s", controlPlane, r.cluster())
 	case prefix != nil:
@@ -250,7 +255,9 @@ func (r *restoration) warn(findings *report.Report) {
 	}
 	from := "Backup " + r.backup.Name
 	if !r.target.IsZero() {
-		from += " and its change log"
+		if from += " and its change log"; r.delegated() {
+			from = "the change log"
+		}
 	}
 	r.Notef("\nThis restores %s%s from %s.%s\n", r.selection(), target, from, downtime)
 	if r.jobOptions[restoreflags.AddOnly] == true {

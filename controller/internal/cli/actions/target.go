@@ -1,6 +1,7 @@
 package actions
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -44,7 +45,14 @@ func resolveTarget(options restoreflags.Options, now time.Time) (target changelo
 
 // chooseBase sets the Backup from which the change log reaches the target.
 func (r *restoration) chooseBase(ctx context.Context) error {
-	set, err := bases.Load(ctx, r.Env, r.etcd)
+	application, err := r.application.Find(ctx, r.client, r.namespace)
+	if err != nil {
+		return err
+	}
+	if application.Kubernetes != "" {
+		return r.chooseReference(ctx, application)
+	}
+	set, err := bases.Load(ctx, r.Env, application.Etcd)
 	if err != nil {
 		return err
 	}
@@ -64,6 +72,17 @@ func (r *restoration) chooseBase(ctx context.Context) error {
 	return nil
 }
 
+func (r *restoration) chooseReference(ctx context.Context, application command.Target) error {
+	references, err := application.References(ctx, r.client, r.namespace)
+	if err != nil || len(references) == 0 {
+		return cmp.Or(err, command.Errorf(command.ExitNotFound, "Kubernetes application %s/%s has no Backup. With one, it can also "+
+			"reach the earlier states that its etcd has recorded: %s", r.namespace, application.Kubernetes,
+			r.hints.Plugin("backup", "--wait", application.Flag())))
+	}
+	r.backup = references[0]
+	return nil
+}
+
 func (r *restoration) printTarget() {
 	target := "the end of the change log"
 	switch {
@@ -74,7 +93,9 @@ func (r *restoration) printTarget() {
 	case !r.target.Latest:
 		target = moment.Describe(r.target.Time, r.Now())
 	}
-	r.say("Target: %s\nBase:   Backup %s of %s\n\n", terminal.Bold(target), r.backup.Name, moment.Format(r.backup.Spec.TakenAt.Time))
+	if r.say("Target: %s\n", terminal.Bold(target)); !r.delegated() {
+		r.say("Base:   Backup %s of %s\n\n", r.backup.Name, moment.Format(r.backup.Spec.TakenAt.Time))
+	}
 }
 
 // pin replaces "latest", or the search for a deletion, with what the dry run found, so that the restore does what the user has confirmed.
@@ -87,7 +108,7 @@ func (r *restoration) pin(ctx context.Context, findings *report.Report) error {
 		delete(r.jobOptions, restoreflags.RecoveryTime)
 		r.jobOptions[restoreflags.RecoveryRevision] = strconv.FormatInt(r.target.Revision, 10)
 	}
-	if !r.undeletes() {
+	if !r.undeletes() || r.delegated() {
 		return nil
 	}
 	return r.readBackup(ctx, kinds.Ref{Kind: kinds.Backup, Name: findings.Backup})
@@ -95,7 +116,11 @@ func (r *restoration) pin(ctx context.Context, findings *report.Report) error {
 
 // restoredState describes the moment of the restored data. findings may be nil.
 func (r *restoration) restoredState(findings *report.Report) string {
-	switch taken := r.backup.Spec.TakenAt.Time; {
+	taken := r.backup.Spec.TakenAt.Time
+	if findings != nil && r.delegated() {
+		taken = findings.Snapshot.TakenAt.Time
+	}
+	switch {
 	case r.target.IsZero():
 		return fmt.Sprintf("%s UTC (%s ago)", taken.UTC().Format(time.DateTime), terminal.Age(r.Now(), taken))
 	case findings != nil && findings.Recovery != nil:
@@ -114,7 +139,7 @@ func (r *restoration) chooseControlPlane(ctx context.Context) error {
 	method, _ := o[restoreflags.Method].(string)
 	needed := len(o.Names(restoreflags.OnlyNamespaces))+len(o.Names(restoreflags.OnlyResources)) > 0 ||
 		o[restoreflags.AddOnly] == true || o[restoreflags.PauseControlPlane] == false || r.undeletes()
-	if !needed || o[restoreflags.ControlPlane] != nil || o[restoreflags.Prefix] != nil || strings.EqualFold(method, "Replace") {
+	if !needed || r.delegated() || o[restoreflags.ControlPlane] != nil || o[restoreflags.Prefix] != nil || strings.EqualFold(method, "Replace") {
 		return nil
 	}
 	switch names, complete := command.ControlPlanesOf(ctx, r.client, r.backup); {

@@ -54,11 +54,14 @@ func undeleteCommand(env *command.Env) *cobra.Command {
 			if r.session, err = connect(env, o); err != nil {
 				return err
 			}
+			if backup.Name != "" && r.readBackup(cmd.Context(), backup) == nil && r.delegated() {
+				return command.Errorf(command.ExitUsage, "the search for a Kubernetes application starts at its newest state: use --to, not --backup")
+			}
 			return r.run(cmd.Context(), backup)
 		},
 	}
 	o.addCreateFlags(cmd, kinds.RestoreJob, true)
-	env.AddEtcdFlag(cmd, &r.etcd)
+	env.AddTargetFlags(cmd, &r.application)
 	flags, all := cmd.Flags(), pflag.NewFlagSet("", pflag.ContinueOnError)
 	restoreflags.Add(all)
 	all.Lookup("pause-control-plane").DefValue = "false"

@@ -32,6 +32,8 @@ type item struct {
 	Verification string    `json:"verification"`
 	HalfRestored bool      `json:"halfRestored,omitempty"`
 	Lineage      string    `json:"lineage"`
+	// Kubernetes is set in place of Etcd for the Backup of a Kubernetes application, which has neither size nor lineage.
+	Kubernetes string `json:"kubernetes,omitempty"`
 	// Mirror is the state of its off-site copy. It is empty unless a BackupMirror selects it.
 	Mirror string `json:"mirror,omitempty"`
 	// Base is nil unless a change log follows it.
@@ -55,7 +57,7 @@ type base struct {
 
 type options struct {
 	all    bool
-	etcd   string
+	target command.Target
 	output command.Output
 }
 
@@ -77,7 +79,7 @@ monthly rule.`,
 		RunE:              func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), env, o) },
 	}
 	cmd.Flags().BoolVarP(&o.all, "all-namespaces", "A", false, "List the Backups of all namespaces")
-	env.AddEtcdFlag(cmd, &o.etcd)
+	env.AddTargetFlags(cmd, &o.target)
 	command.AddOutputFlag(cmd, &o.output)
 	return cmd
 }
@@ -90,9 +92,17 @@ func run(ctx context.Context, env *command.Env, o options) error {
 	if o.all {
 		namespace = ""
 	}
+	items, now := []item{}, env.Now()
 	backups := map[client.ObjectKey][]backupsv1alpha1.Backup{} // by etcd
 	err = command.Each(ctx, c, &backupsv1alpha1.BackupList{}, func(b *backupsv1alpha1.Backup) {
-		if ref := b.Spec.ApplicationRef; backupstrategy.IsEtcdApplication(ref) && (o.etcd == "" || o.etcd == ref.Name) {
+		switch ref := b.Spec.ApplicationRef; {
+		case !o.target.Matches(ref):
+		case backupstrategy.IsReference(b):
+			items = append(items, item{
+				Namespace: b.Namespace, Name: b.Name, Kubernetes: ref.Name, TakenAt: b.Spec.TakenAt.UTC(),
+				Verification: b.Labels[backupsv1alpha1.LabelSourceProof], Retention: &expiry.Verdict{Reason: "as long as the etcd's Backup"},
+			})
+		case backupstrategy.IsEtcdApplication(ref):
 			key := client.ObjectKey{Namespace: b.Namespace, Name: ref.Name}
 			b.ManagedFields, b.Status.UnderlyingResources = nil, nil // most of its size
 			backups[key] = append(backups[key], *b)
@@ -106,7 +116,6 @@ func run(ctx context.Context, env *command.Env, o options) error {
 	if err != nil {
 		return err
 	}
-	items, now := []item{}, env.Now()
 	for key, ofEtcd := range backups {
 		verdicts := inputs.verdicts(env, key, ofEtcd, now)
 		for i := range ofEtcd {
@@ -114,7 +123,7 @@ func run(ctx context.Context, env *command.Env, o options) error {
 		}
 	}
 	slices.SortFunc(items, func(a, b item) int {
-		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Etcd, b.Etcd),
+		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Kubernetes, b.Kubernetes), cmp.Compare(a.Etcd, b.Etcd),
 			b.TakenAt.Compare(a.TakenAt), cmp.Compare(b.Name, a.Name))
 	})
 	defer env.NoteOmissions(&omitted)

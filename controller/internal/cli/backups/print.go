@@ -23,13 +23,19 @@ func printTable(t *terminal.Terminal, items []item, namespace string, now time.T
 		t.Notef("No Backups found in namespace %s.\n", namespace)
 		return
 	}
-	table := t.Table("NAMESPACE", "ETCD", "NAME", "TAKEN", "AGE", "SIZE", "VERIFICATION", "CHANGE LOG", "MIRROR", "LINEAGE", "RETENTION")
+	table := t.Table("NAMESPACE", "ETCD", "KUBERNETES", "NAME", "TAKEN", "AGE", "SIZE", "VERIFICATION",
+		"CHANGE LOG", "MIRROR", "LINEAGE", "RETENTION")
 	for _, b := range items {
-		table.Row(b.Namespace, b.Etcd, b.Name, b.TakenAt.Format(time.RFC3339), terminal.Age(now, b.TakenAt), text.Size(b.SizeBytes),
-			b.verification(), b.changeLog(), cmp.Or(b.Mirror, "-"), b.lineage(), b.retention(now))
+		var size, lineage any = "-", "-"
+		if b.Kubernetes == "" {
+			size, lineage = text.Size(b.SizeBytes), b.lineage()
+		}
+		table.Row(b.Namespace, cmp.Or(b.Etcd, "-"), cmp.Or(b.Kubernetes, "-"), b.Name, b.TakenAt.Format(time.RFC3339),
+			terminal.Age(now, b.TakenAt), size, b.verification(), b.changeLog(), cmp.Or(b.Mirror, "-"), lineage, b.retention(now))
 	}
 	table.KeepColumnIf("NAMESPACE", namespace == "")
 	table.KeepColumnIf("ETCD", slices.ContainsFunc(items, func(b item) bool { return b.Etcd != items[0].Etcd }))
+	table.KeepColumnIf("KUBERNETES", slices.ContainsFunc(items, func(b item) bool { return b.Kubernetes != "" }))
 	table.KeepColumnIf("CHANGE LOG", slices.ContainsFunc(items, func(b item) bool { return b.Base != nil }))
 	table.KeepColumnIf("MIRROR", slices.ContainsFunc(items, func(b item) bool { return b.Mirror != "" }))
 	table.Print()

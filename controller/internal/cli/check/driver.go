@@ -11,6 +11,7 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
@@ -31,7 +32,7 @@ func RestoreDriver(ctx context.Context, r client.Reader, backup *backupsv1alpha1
 			"and wait until it is ready", restorePolicy, driverRisk, upgradeChart)
 	case err != nil && !apierrors.IsForbidden(err):
 		return fmt.Errorf("look for Cozystack's built-in driver: %w", err)
-	case err == nil, backup.Labels[backupsv1alpha1.LabelProof] != "":
+	case err == nil, backup.Labels[backupsv1alpha1.LabelProof] != "", backupstrategy.IsReference(backup):
 		return nil
 	}
 	// Of the built-in driver's Backups, the controller labels only the newest.

@@ -45,6 +45,7 @@ the keys, installs the etcd with its previous values, and restores the data. Las
 You can interrupt it and run it again. The exit code is 3 if an etcd was not recovered; the others are not affected.
 
 An etcd with a change log is recovered to the end of that log, unless --to says otherwise. If the log cannot be used, it is refused.
+A control plane that was created again with a new key prefix gets its data if --include-control-planes names it.
 An etcd that Flux installed gets its HelmRelease back, from a mirror. Otherwise --chart installs it, with the helm program.
 A bucket is read with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or else with --credentials.
 For a restore from a mirror, the private key is stored in the controller's namespace, and deleted afterwards.`

@@ -37,6 +37,10 @@ type controlPlane struct {
 	keys     []*importer.ControlPlaneSecret
 	exists   bool
 	survived bool // it is the very object that the snapshot lists
+	// successor is its UID if it was created again with another prefix, and is to get the data.
+	successor types.UID
+	// withoutData is why such a control plane has not got it.
+	withoutData string
 	// refusal is why --apply did not create it.
 	refusal string
 }
@@ -108,6 +112,7 @@ func (s *session) planControlPlanes(ctx context.Context, t *tenant) (err error) 
 		if err := errors.Join(s.checkKeys(ctx, t, p), s.checkVolumes(ctx, t, p)); err != nil {
 			return err
 		}
+		s.observeSuccessor(t, p, live)
 	}
 	return nil
 }

@@ -79,7 +79,7 @@ func (s *session) observeJobs(ctx context.Context, t *tenant, jobs []backupsv1al
 			t.job, t.restored = j, false
 		case ours && t.job == nil && dataRestored(state) && created(j, t.cluster):
 			t.job, t.restored = j, true
-		case !state.Ended:
+		case !state.Ended && !strings.HasPrefix(j.Name, moveJobPrefix):
 			backup := &backupsv1alpha1.Backup{}
 			if _, err := s.exists(ctx, client.ObjectKey{Namespace: j.Namespace, Name: j.Spec.BackupRef.Name}, backup); err != nil {
 				return err

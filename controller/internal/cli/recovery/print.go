@@ -94,6 +94,10 @@ func (s *session) describeControlPlane(p *controlPlane) string {
 		keys = "it has its keys"
 	}
 	switch {
+	case p.successor != "":
+		return keys + "; it has a new key prefix: stop it and replace its data"
+	case p.withoutData != "":
+		return keys + "; " + p.withoutData
 	case p.exists:
 		return keys + "; it exists, and is not changed"
 	case s.apply && p.obstacle() == "":
@@ -146,12 +150,15 @@ func (s *session) printControlPlane(t *tenant, p *controlPlane) error {
 		if p.object != nil && p.stored.Owner == "" {
 			return s.printCommented(p.object.Object)
 		}
+	case p.successor != "", p.withoutData != "":
+		s.comment("It has been created again, with a new key prefix.")
 	case p.object == nil:
 		s.comment("Its spec is not stored. Create it from your own, with %s", settings)
 	case p.stored.HelmRelease != nil:
 		return s.printApplication(p, settings)
 	case p.stored.Owner != "":
 		s.comment("A %s created it. Create that again, so that the TenantControlPlane gets %s", p.stored.Owner, settings)
+		s.comment(runAgain, p.includeFlag())
 	case !p.own:
 		s.comment("Its namespace is missing or is not this tenant's, so its keys were not restored. If you trust it, create the namespace")
 		s.comment("and run '%s import --identity FILE -n %s' on the same source. Then apply this.", command.Name, t.name.Namespace)
@@ -162,6 +169,8 @@ func (s *session) printControlPlane(t *tenant, p *controlPlane) error {
 	return nil
 }
 
+const runAgain = "If Kamaji gives it a new key prefix, it is empty until you run this command again with %s"
+
 // printApplication says what to set on Cozystack, whose Kubernetes application has no setting for the schema.
 func (s *session) printApplication(p *controlPlane, settings string) error {
 	release := p.stored.HelmRelease
@@ -171,12 +180,8 @@ func (s *session) printApplication(p *controlPlane, settings string) error {
 			p.name.Namespace)
 	}
 	s.comment("On Cozystack, create the %s application %s in namespace %s, with its previous values.", kind, name, p.name.Namespace)
-	s.comment("Its TenantControlPlane must get %s", settings)
-	if p.listed.DataStoreSchema == strings.ReplaceAll(p.name.Namespace+"_"+p.name.Name, "-", "_") {
-		s.comment("Kamaji before 26.7.4-edge derives that schema from the name. With a later one, a mutating policy must set it.")
-	} else {
-		s.comment("Kamaji will not derive that schema, so a mutating policy must set it. Otherwise the control plane starts empty.")
-	}
+	s.comment(runAgain, p.includeFlag())
+	s.comment("Data that are encrypted with aesgcm or KMS cannot move. For those, its TenantControlPlane must get %s", settings)
 	if !s.showSecrets {
 		s.comment("--show-secrets prints the application with its values.")
 		return nil
@@ -244,12 +249,7 @@ func (s *session) printResult(tenants []*tenant) error {
 		default:
 			s.say(t, "%s from Backup %s%s", terminal.Green("recovered"), t.item.Backup, t.position.summary())
 		}
-		for _, p := range t.controlPlanes {
-			if p.refusal != "" {
-				s.say(t, "control plane %s was %s: %s", p.name, terminal.Red("not created"), p.refusal)
-				result = command.Exit(command.ExitFailed)
-			}
-		}
+		result = cmp.Or(s.printLeftOut(t), result)
 	}
 	switch {
 	case s.dryRun:
@@ -258,6 +258,22 @@ func (s *session) printResult(tenants []*tenant) error {
 		s.Notef("Fix the causes, and run the same command again. It skips what is done.\n")
 	case !s.rehearse:
 		s.Notef("Plans are not part of a backup. Create them again, or no further backups are taken.\n")
+	}
+	return result
+}
+
+// printLeftOut prints the control planes that were not created or have no data. It returns the command's error if there are any.
+func (s *session) printLeftOut(t *tenant) (result error) {
+	for _, p := range t.controlPlanes {
+		switch {
+		case p.refusal != "":
+			s.say(t, "control plane %s was %s: %s", p.name, terminal.Red("not created"), p.refusal)
+		case p.withoutData != "":
+			s.say(t, "control plane %s %s: %s", p.name, terminal.Red("lacks its data"), p.withoutData)
+		default:
+			continue
+		}
+		result = command.Exit(command.ExitFailed)
 	}
 	return result
 }

@@ -85,6 +85,11 @@ func (s *session) restoreData(ctx context.Context, t *tenant) error {
 			return err
 		}
 	}
+	t.job = job
+	return s.followJob(ctx, t, job)
+}
+
+func (s *session) followJob(ctx context.Context, t *tenant, job *backupsv1alpha1.RestoreJob) error {
 	s.say(t, "following %s", kinds.RefOf(job))
 	phase := func(format string, args ...any) { s.say(t, strings.TrimSuffix(format, "\n"), args...) }
 	last, err := follow.Follower{Env: s.Env, Client: s.client, Hints: s.hints(t), Printf: phase}.Until(ctx, job, follow.Ended)

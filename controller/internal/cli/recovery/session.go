@@ -194,6 +194,7 @@ func (s *session) confirm(ctx context.Context, tenants []*tenant) error {
 func (s *session) recover(ctx context.Context, t *tenant) error {
 	for _, step := range []func(context.Context, *tenant) error{
 		s.createNamespace, s.importBackup, s.trustKeys, s.restoreKeys, s.install, s.restoreData, s.revalidateDataStores, s.createControlPlanes,
+		s.moveKeys,
 	} {
 		if err := ctx.Err(); err != nil {
 			return err

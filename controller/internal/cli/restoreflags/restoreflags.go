@@ -22,19 +22,21 @@ import (
 
 // Names of the options that the plugin reads.
 const (
-	DryRun              = "dryRun"
-	ControlPlane        = "controlPlane"
-	Prefix              = "prefix"
-	Method              = "method"
-	AllowVolumeDeletion = "allowVolumeDeletion"
-	SafetySnapshot      = "safetySnapshot"
-	PauseControlPlane   = "pauseControlPlane"
-	OnlyNamespaces      = "onlyNamespaces"
-	OnlyResources       = "onlyResources"
-	AddOnly             = "addOnly"
-	Undelete            = "undelete"
-	RecoveryTime        = "recoveryTime"
-	RecoveryRevision    = "recoveryRevision"
+	DryRun               = "dryRun"
+	ControlPlane         = "controlPlane"
+	Prefix               = "prefix"
+	FromPrefix           = "fromPrefix"
+	IncludeControlPlanes = "includeControlPlanes"
+	Method               = "method"
+	AllowVolumeDeletion  = "allowVolumeDeletion"
+	SafetySnapshot       = "safetySnapshot"
+	PauseControlPlane    = "pauseControlPlane"
+	OnlyNamespaces       = "onlyNamespaces"
+	OnlyResources        = "onlyResources"
+	AddOnly              = "addOnly"
+	Undelete             = "undelete"
+	RecoveryTime         = "recoveryTime"
+	RecoveryRevision     = "recoveryRevision"
 )
 
 type valueType int
@@ -59,6 +61,8 @@ var options = []option{
 	{RecoveryRevision, "to-revision", text, "Restore the state at this etcd `revision` from the change log"},
 	{ControlPlane, "control-plane", text, "Restore only this TenantControlPlane, as `name` or namespace/name, into the running etcd"},
 	{Prefix, "prefix", text, "Restore only the keys below this `prefix`, into the running etcd"},
+	{FromPrefix, "from-prefix", text, "Give the control plane the keys that its deleted predecessor had below this `prefix`"},
+	{"controlPlaneUID", "control-plane-uid", text, "Restore only if the control plane has this `UID`, both now and in the Backup"},
 	{OnlyNamespaces, "only-namespace", list, "Restore only these `namespaces` of the control plane, with their Namespace objects"},
 	{OnlyResources, "only-resource", list, "Restore only objects of these `types` in the control plane, such as configmaps,deploy"},
 	{AddOnly, "add-only", offByDefault, "Only create the control plane's missing objects. Update and delete nothing"},
@@ -66,7 +70,7 @@ var options = []option{
 	{"method", "method", text, "The `method`: Replace recreates the cluster, Live writes into the running one (default: the class's)"},
 	{SafetySnapshot, "safety-snapshot", onByDefault, "Back up the current data first. Without that, no rollback is possible"},
 	{"restoreTimeoutSeconds", "deadline", text, "Fail the restore if it takes longer than this `duration` (default 30m)"},
-	{"includeControlPlanes", "include-control-planes", list, "Also restore these recreated or deleted control planes, as `namespace/name`"},
+	{IncludeControlPlanes, "include-control-planes", list, "Also restore these recreated or deleted control planes, as `namespace/name`"},
 	{"allowUnknownEncryptionKeys", "allow-unknown-encryption-keys", offByDefault, "Only warn if an API server lacks an encryption key"},
 	{AllowVolumeDeletion, "allow-volume-deletion", offByDefault, "Only warn if Kubernetes would then delete a disk"},
 	{PauseControlPlane, "pause-control-plane", onByDefault, "Live: scale the control plane to zero during the write"},

@@ -24,7 +24,7 @@ const (
 
 type options struct {
 	all    bool
-	etcd   string
+	target command.Target
 	output command.Output
 }
 
@@ -39,6 +39,7 @@ func Command(env *command.Env) *cobra.Command {
 Leader, sizes, alarms and key counts come from the members themselves, through a port-forward and with the etcd's client certificate.
 The control planes' shares are bytes of live keys and values, as counted in the newest verified Backup.
 
+For a Kubernetes application, it shows only the newest Backup and the conditions of its Plans.
 With -A, each etcd gets one line from the API server alone, and those that need attention come first. An alarm then shows as Unavailable,
 from the first failed readiness probes.
 
@@ -63,9 +64,9 @@ by more than 6 hours, and no change log that is behind. A tenant sees the lag of
 		},
 	}
 	cmd.Flags().BoolVarP(&o.all, "all-namespaces", "A", false, "Show one line for each etcd in any namespace")
-	env.AddEtcdFlag(cmd, &o.etcd)
+	env.AddTargetFlags(cmd, &o.target)
 	command.AddOutputFlag(cmd, &o.output)
-	cmd.MarkFlagsMutuallyExclusive("all-namespaces", "etcd")
+	cmd.MarkFlagsMutuallyExclusive("all-namespaces", "etcd", "kubernetes")
 	return cmd
 }
 
@@ -160,9 +161,12 @@ func runOne(ctx context.Context, env *command.Env, o options) error {
 	if err != nil {
 		return err
 	}
-	name, err := command.FindEtcd(ctx, c, namespace, o.etcd)
-	if err != nil {
+	if o.target, err = o.target.Find(ctx, c, namespace); err != nil {
 		return err
+	}
+	name := o.target.Etcd
+	if name == "" {
+		return runKubernetes(ctx, env, c, namespace, o)
 	}
 	source, err := fleet.NewSource(env)
 	if err != nil {

@@ -70,6 +70,10 @@ func (w *walker) backup(f *Finding, b *backupsv1alpha1.Backup) {
 }
 
 func (w *walker) plan(ctx context.Context, f *Finding, p *backupsv1alpha1.Plan) {
+	if p.IsDelegated() {
+		w.delegatedPlan(ctx, f, p)
+		return
+	}
 	etcd := p.Spec.ApplicationRef.Name
 	if !backupstrategy.IsEtcdApplication(p.Spec.ApplicationRef) {
 		notAnEtcd(f, p.Spec.ApplicationRef.Kind, "")
@@ -82,10 +86,7 @@ func (w *walker) plan(ctx context.Context, f *Finding, p *backupsv1alpha1.Plan) 
 	if run := kinds.Condition(p.Status.Conditions, backupsv1alpha1.ConditionLastRun); run.Reason == backupsv1alpha1.ReasonRunSkipped {
 		f.because(w.runningOn(ctx, etcd)) // otherwise the cause is the last job
 	}
-	jobs, _ := list(ctx, w, kinds.BackupJob.NewList(), func(j *backupsv1alpha1.BackupJob) bool {
-		return j.Spec.PlanRef != nil && j.Spec.PlanRef.Name == p.Name
-	})
-	if job := newest(jobs); job != nil {
+	if job := w.lastRun(ctx, p); job != nil {
 		last := w.explain(ctx, job)
 		f.because(last)
 		if last.needsAttention() && kinds.StateOf(job).Ended {
@@ -95,6 +96,13 @@ func (w *walker) plan(ctx context.Context, f *Finding, p *backupsv1alpha1.Plan) 
 			}}
 		}
 	}
+}
+
+func (w *walker) lastRun(ctx context.Context, p *backupsv1alpha1.Plan) *backupsv1alpha1.BackupJob {
+	jobs, _ := list(ctx, w, kinds.BackupJob.NewList(), func(j *backupsv1alpha1.BackupJob) bool {
+		return j.Spec.PlanRef != nil && j.Spec.PlanRef.Name == p.Name
+	})
+	return newest(jobs)
 }
 
 func (w *walker) gitops(ctx context.Context, f *Finding, e *gitopsv1alpha1.Etcd) {

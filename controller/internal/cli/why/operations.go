@@ -14,6 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/follow"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
@@ -31,6 +32,8 @@ type operation struct {
 	advice []map[string]advice
 }
 
+const startAnother = "A finished operation never runs again. Once the cause is gone, start another:"
+
 // operation fills in the state, the advice for its reason, the lock holder and the controller.
 func (w *walker) operation(ctx context.Context, f *Finding, op operation) kinds.State {
 	s := kinds.StateOf(op.Object)
@@ -43,7 +46,7 @@ func (w *walker) operation(ctx context.Context, f *Finding, op operation) kinds.
 	switch {
 	case s.Succeeded:
 	case s.Ended && op.again != nil && !a.noRetry:
-		f.retry = []hint.Step{{Text: "A finished operation never runs again. Once the cause is gone, start another:", Command: w.Hints.Plugin(op.again...)}}
+		f.retry = []hint.Step{{Text: startAnother, Command: w.Hints.Plugin(op.again...)}}
 	case !s.Ended:
 		f.because(w.controller(ctx, f, op.Object, s.Reason == ""))
 		if s.Reason == backupsv1alpha1.ReasonWaitingForLock {
@@ -89,11 +92,15 @@ func (w *walker) jobCauses(ctx context.Context, f *Finding, job client.Object, e
 
 func (w *walker) backupJob(ctx context.Context, f *Finding, job *backupsv1alpha1.BackupJob) {
 	app := job.Spec.ApplicationRef
+	again := []string{"backup", "--wait", command.TargetOf(app).Flag(), "--class=" + job.Spec.BackupClassName}
+	if kinds.Condition(job.Status.Conditions, backupsv1alpha1.ConditionResolved).Reason == backupsv1alpha1.ReasonDelegated {
+		w.delegated(f, job, again)
+		return
+	}
 	if !backupstrategy.IsEtcdApplication(app) {
 		notAnEtcd(f, app.Kind, job.Status.Message)
 		return
 	}
-	again := []string{"backup", "--wait", "--etcd=" + app.Name, "--class=" + job.Spec.BackupClassName}
 	s := w.operation(ctx, f, operation{job, app.Name, again, []map[string]advice{jobAdvice, storeAdvice}})
 	switch {
 	case s.Succeeded && job.Status.BackupRef != nil:
@@ -107,24 +114,25 @@ func (w *walker) backupJob(ctx context.Context, f *Finding, job *backupsv1alpha1
 
 func notAnEtcd(f *Finding, kind, message string) {
 	f.State, f.Message = "not for an etcd", message
+	if kind == backupsv1alpha1.KubernetesApplicationKind {
+		f.advise("The controller serves a Kubernetes application only if its BackupClass routes that kind to an Etcd strategy.", "")
+		return
+	}
 	f.advise("The controller ignores applications of kind "+kind+". For an etcd, use kind Etcd and apiGroup apps.cozystack.io.", "")
 }
 
 func (w *walker) restoreJob(ctx context.Context, f *Finding, job *backupsv1alpha1.RestoreJob) {
+	if job.IsDelegated() {
+		w.delegated(f, job, restoreArgs(job))
+		return
+	}
 	op := operation{Object: job, advice: []map[string]advice{restoreAdvice, recoveryAdvice, jobAdvice, storeAdvice}}
 	if backup := (&backupsv1alpha1.Backup{}); w.get(ctx, job.Spec.BackupRef.Name, backup) == nil {
 		if !backupstrategy.IsEtcdApplication(backup.Spec.ApplicationRef) {
 			notAnEtcd(f, backup.Spec.ApplicationRef.Kind, job.Status.Message)
 			return
 		}
-		op.etcd = backup.Spec.ApplicationRef.Name
-		// A migration's Backup lacks all later writes, so its RestoreJob is repeated through the request.
-		if flags, ok := restoreflags.Of(job).Flags(); ok && !slices.Contains(flags, "--unwritten") {
-			op.again = append([]string{"restore", backup.Name}, flags...)
-			if restoreflags.Of(job)[restoreflags.Undelete] != nil && kinds.StateOf(job).Reason == backupsv1alpha1.ReasonPauseNeeded {
-				op.again = append(op.again, "--pause-control-plane") // it is not the default of an undelete
-			}
-		}
+		op.etcd, op.again = backup.Spec.ApplicationRef.Name, restoreArgs(job)
 	}
 	s := w.operation(ctx, f, op)
 	w.disrupting = w.disrupting || s.Committed && !s.Ended
@@ -145,6 +153,19 @@ func (w *walker) restoreJob(ctx context.Context, f *Finding, job *backupsv1alpha
 	case !s.Succeeded:
 		w.jobCauses(ctx, f, job, op.etcd)
 	}
+}
+
+// restoreArgs returns the plugin's arguments that create the same job, or nil. A migration's Backup lacks all later writes, so its
+// RestoreJob is repeated through the request.
+func restoreArgs(job *backupsv1alpha1.RestoreJob) []string {
+	flags, ok := restoreflags.Of(job).Flags()
+	if !ok || slices.Contains(flags, "--unwritten") {
+		return nil
+	}
+	if restoreflags.Of(job)[restoreflags.Undelete] != nil && kinds.StateOf(job).Reason == backupsv1alpha1.ReasonPauseNeeded {
+		flags = append(flags, "--pause-control-plane") // it is not the default of an undelete
+	}
+	return append([]string{"restore", job.Spec.BackupRef.Name}, flags...)
 }
 
 // leftBehind describes what a failed restore has left: the safety snapshot, the suspension and the fence.

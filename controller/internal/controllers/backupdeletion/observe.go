@@ -38,7 +38,7 @@ type reconcileContext struct {
 // observe reads from the API server, because it is the last check before a deletion.
 func (r *Reconciler) observe(ctx context.Context, b *backupsv1alpha1.Backup) (Observed, *reconcileContext, error) {
 	p := &reconcileContext{Reconciler: r, backup: b}
-	s := Observed{Marked: backupsv1alpha1.ToRemove(b) && b.DeletionTimestamp.IsZero() && backupstrategy.IsEtcdStrategy(b.Spec.StrategyRef)}
+	s := Observed{Marked: backupsv1alpha1.ToRemove(b) && b.DeletionTimestamp.IsZero() && backupstrategy.HoldsSnapshot(b)}
 	if !s.Marked {
 		return s, p, nil
 	}

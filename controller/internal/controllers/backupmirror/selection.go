@@ -203,7 +203,7 @@ func (r *Reconciler) reselectLog(
 func (r *Reconciler) selects(
 	ctx context.Context, m *mirrorv1alpha1.BackupMirror, b *backupsv1alpha1.Backup,
 ) (selection offsite.Selection, selected bool, err error) {
-	if !backupstrategy.IsEtcdStrategy(b.Spec.StrategyRef) || b.Status.Phase != backupsv1alpha1.BackupReady ||
+	if !backupstrategy.HoldsSnapshot(b) || b.Status.Phase != backupsv1alpha1.BackupReady ||
 		backupsv1alpha1.IsImported(b) || backupsv1alpha1.ToRemove(b) || !b.DeletionTimestamp.IsZero() {
 		return selection, false, nil
 	}

@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/cron"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/backoff"
@@ -203,13 +204,7 @@ func nextRequest(requests []logstate.Request, logID string, now time.Time) time.
 }
 
 func (r *Reconciler) createJob(ctx context.Context, plan *backupsv1alpha1.Plan, name string) error {
-	job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{
-		Namespace: plan.Namespace, Name: name,
-		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(plan, backupsv1alpha1.GroupVersion.WithKind("Plan"))},
-	}}
-	job.Spec.ApplicationRef, job.Spec.BackupClassName = plan.Spec.ApplicationRef, plan.Spec.BackupClassName
-	job.Spec.PlanRef = &corev1.LocalObjectReference{Name: plan.Name}
-	if err := r.Create(ctx, job); client.IgnoreAlreadyExists(err) != nil {
+	if err := r.Create(ctx, cron.NewJob(plan, name)); client.IgnoreAlreadyExists(err) != nil {
 		return fmt.Errorf("create BackupJob %q: %w", name, err)
 	}
 	return nil

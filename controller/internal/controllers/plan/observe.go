@@ -26,9 +26,10 @@ import (
 // +kubebuilder:rbac:groups=helm.toolkit.fluxcd.io,resources=helmreleases,verbs=get;list;watch
 
 func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (Observed, error) {
+	delegated := status.Find(plan.Status.Conditions, backupsv1alpha1.ConditionDelegated)
 	s := Observed{
-		Now: r.Now(), Deleting: !plan.DeletionTimestamp.IsZero(), Supported: backupstrategy.IsEtcdApplication(plan.Spec.ApplicationRef),
-		Application: plan.Spec.ApplicationRef.Name,
+		Now: r.Now(), Deleting: !plan.DeletionTimestamp.IsZero(), Application: plan.Spec.ApplicationRef.Name, Delegated: delegated,
+		Supported: backupstrategy.IsEtcdApplication(plan.Spec.ApplicationRef) || delegated.Type != "",
 	}
 	if s.Deleting || !s.Supported {
 		return s, nil
@@ -61,7 +62,7 @@ func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (O
 	if last.After(handled) { // Cozystack's controller has been running the Plan, and writes no LastRun
 		s.Missed = ticks.missed(last, s.Now)
 	}
-	if err != nil || s.Active != "" {
+	if err != nil || s.Active != "" || delegated.Type != "" {
 		return s, err // the cluster may be absent during a restore
 	}
 	state, err := cozystack.StateOf(ctx, r.Client, client.ObjectKey{Namespace: plan.Namespace, Name: plan.Spec.ApplicationRef.Name}, r.flux)
@@ -119,7 +120,7 @@ func skipUnannounced(plan *backupsv1alpha1.Plan, ticks schedule, handled, now ti
 	switch {
 	case ready.Reason == backupsv1alpha1.ReasonScheduleInvalid:
 		from = now // the schedule was just corrected, so its earlier ticks were never due
-	case ready.Reason == backupsv1alpha1.ReasonApplicationNotFound:
+	case ready.Reason == backupsv1alpha1.ReasonApplicationNotFound, ready.Reason == backupsv1alpha1.ReasonEtcdNotShared:
 		from = now.Add(-missedAfter)
 	case next.IsZero():
 	case !next.After(now):
@@ -174,7 +175,7 @@ func (r *Reconciler) observeRuns(ctx context.Context, plan *backupsv1alpha1.Plan
 	}
 	restores, err := lock.RestoreClaims(ctx, r.Client, plan.Namespace, plan.Spec.ApplicationRef.Name)
 	for _, restore := range restores {
-		if restore.Started {
+		if restore.Started && !backupsv1alpha1.IsDelegateName(restore.Name) { // a descendant must not be able to cancel the owner's runs
 			s.Active = restore.String()
 		}
 	}

@@ -192,7 +192,7 @@ func TestRestoreInProgressSkipsTheRun(t *testing.T) {
 
 func TestTheBaseOfAChangeLogSkipsNoRun(t *testing.T) {
 	s := newFixture(t)
-	require.NoError(t, s.Create(t.Context(), NewJob(s.plan, jobName(s.plan.Name, s.now)+"-base")))
+	require.NoError(t, s.Create(t.Context(), cron.NewJob(s.plan, jobName(s.plan.Name, s.now)+"-base")))
 	s.tick()
 	s.reconcile()
 	require.Len(t, s.jobs(), 2)
@@ -216,7 +216,7 @@ func TestMissedRunIsReportedOnce(t *testing.T) {
 func TestRunsThatAnotherControllerMadeAreNotMissed(t *testing.T) {
 	s := newFixture(t)
 	for range 2 {
-		require.NoError(t, s.Create(t.Context(), NewJob(s.plan, jobName(s.plan.Name, s.tick()))))
+		require.NoError(t, s.Create(t.Context(), cron.NewJob(s.plan, jobName(s.plan.Name, s.tick()))))
 	}
 	s.now = s.now.Add(2 * missedAfter)
 	s.reconcile()
@@ -224,7 +224,7 @@ func TestRunsThatAnotherControllerMadeAreNotMissed(t *testing.T) {
 	require.Contains(t, s.condition(backupsv1alpha1.ConditionReady).Message, "next run at")
 
 	other := s.newPlan("other", "*/15 * * * *")
-	require.NoError(t, s.Create(t.Context(), NewJob(other, jobName(other.Name, s.tick()))))
+	require.NoError(t, s.Create(t.Context(), cron.NewJob(other, jobName(other.Name, s.tick()))))
 	s.tick()
 	s.now = s.now.Add(2 * missedAfter)
 	s.plan = other

@@ -11,6 +11,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/cron"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -18,7 +19,7 @@ import (
 type Observed struct {
 	Now          time.Time
 	Deleting     bool
-	Supported    bool   // the application is an Etcd of apps.cozystack.io
+	Supported    bool   // the application is an Etcd of apps.cozystack.io, or Delegated is set
 	Invalid      string // why the schedule or the Plan's name is invalid
 	Application  string // the application's name
 	Gone         bool   // the application has no EtcdCluster and no HelmRelease
@@ -32,6 +33,8 @@ type Observed struct {
 	JobExists    bool
 	NameTaken    bool   // an unrelated job has that name
 	Active       string // kind and name of a backup or restore in progress
+	// Delegated is that condition of a Kubernetes application's Plan.
+	Delegated metav1.Condition
 }
 
 // Run is the outcome of a tick, for the LastRun condition, and the tick to announce in NextRun. A zero Tick leaves LastRun unchanged.
@@ -55,6 +58,9 @@ var Table = statemachine.Table[Observed, *reconcileContext, Run]{
 		statemachine.On("OtherKind", func(s Observed) bool { return !s.Supported }, ignore),
 		statemachine.On("ScheduleInvalid", func(s Observed) bool { return s.Invalid != "" }, func(s Observed) Decision {
 			return decide.Fail(backupsv1alpha1.ReasonScheduleInvalid, "%s", s.Invalid)
+		}),
+		statemachine.On("NotDelegated", func(s Observed) bool { return s.Delegated.Status == metav1.ConditionFalse }, func(s Observed) Decision {
+			return decide.Fail(s.Delegated.Reason, "%s", s.Delegated.Message)
 		}),
 		statemachine.On("ApplicationGone", func(s Observed) bool { return s.Gone }, func(s Observed) Decision {
 			return decide.Fail(backupsv1alpha1.ReasonApplicationNotFound,
@@ -123,7 +129,7 @@ func ready(next time.Time, requeueAfter time.Duration) Decision {
 
 // createJob creates the job for the due tick. If it already exists, the reconcile is repeated to find out whose it is.
 func (p *reconcileContext) createJob(ctx context.Context) error {
-	err := p.Create(ctx, NewJob(p.plan, p.state.Job))
+	err := p.Create(ctx, cron.NewJob(p.plan, p.state.Job))
 	switch {
 	case err == nil:
 		return nil
@@ -133,20 +139,5 @@ func (p *reconcileContext) createJob(ctx context.Context) error {
 		return fault.Terminalf(backupsv1alpha1.ReasonFailed, "the API server refuses BackupJob %q: %w", p.state.Job, err)
 	default:
 		return fmt.Errorf("create BackupJob %q: %w", p.state.Job, err)
-	}
-}
-
-// NewJob returns a BackupJob for a run of the Plan.
-func NewJob(plan *backupsv1alpha1.Plan, name string) *backupsv1alpha1.BackupJob {
-	return &backupsv1alpha1.BackupJob{
-		ObjectMeta: metav1.ObjectMeta{
-			Name: name, Namespace: plan.Namespace,
-			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(plan, backupsv1alpha1.GroupVersion.WithKind("Plan"))},
-		},
-		Spec: backupsv1alpha1.BackupJobSpec{
-			PlanRef:         &corev1.LocalObjectReference{Name: plan.Name},
-			ApplicationRef:  plan.Spec.ApplicationRef,
-			BackupClassName: plan.Spec.BackupClassName,
-		},
 	}
 }

@@ -45,6 +45,8 @@ var examples = []example{
 		"OtherKind", statemachine.Idle, "", "", time.Time{}, 0},
 	{"an invalid schedule", with(func(s *Observed) { s.Invalid = "no" }),
 		"ScheduleInvalid", statemachine.Fail, backupsv1alpha1.ReasonScheduleInvalid, "", time.Time{}, 0},
+	{"the etcd is not shared", with(func(s *Observed) { s.Delegated.Status, s.Delegated.Reason = "False", "EtcdNotShared" }),
+		"NotDelegated", statemachine.Fail, backupsv1alpha1.ReasonEtcdNotShared, "", time.Time{}, 0},
 	{"the application is gone", with(func(s *Observed) { s.Gone = true }),
 		"ApplicationGone", statemachine.Fail, backupsv1alpha1.ReasonApplicationNotFound, "", time.Time{}, 0},
 	{"scaled to zero", with(func(s *Observed) { s.ScaledToZero = true }),

@@ -18,6 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // SetupWithManager watches Plans, and the creation and deletion of applications. Ticks are timers. Jobs need no watch, because their state
@@ -25,8 +26,12 @@ import (
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	r.flux = !apis.Missing(mgr.GetRESTMapper(), fluxv2.GroupVersion.WithKind("HelmRelease"))
 	createOrDelete := builder.WithPredicates(predicate.Funcs{UpdateFunc: func(event.UpdateEvent) bool { return false }})
+	delegated := enqueue.OnUpdateOrDelete(enqueue.Update(func(was, is *backupsv1alpha1.Plan) bool {
+		return status.Find(was.Status.Conditions, backupsv1alpha1.ConditionDelegated).Reason !=
+			status.Find(is.Status.Conditions, backupsv1alpha1.ConditionDelegated).Reason
+	}))
 	b := ctrl.NewControllerManagedBy(mgr).Named("plan").
-		For(&backupsv1alpha1.Plan{}, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
+		For(&backupsv1alpha1.Plan{}, builder.WithPredicates(predicate.Or(predicate.GenerationChangedPredicate{}, delegated))).
 		Watches(etcdv1alpha2.WholeCluster(), handler.EnqueueRequestsFromMapFunc(r.plansOf), createOrDelete)
 	if r.flux {
 		b = b.Watches(fluxv2.WholeRelease(), handler.EnqueueRequestsFromMapFunc(r.plansOf), createOrDelete)

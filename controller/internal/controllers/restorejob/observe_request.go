@@ -34,7 +34,7 @@ func observeRequest(ctx context.Context, rc *steps.Context) error {
 	f := &state.Request{BackupName: rc.Job.Spec.BackupRef.Name, Timeout: seconds(options.TimeoutSeconds), Options: problem}
 	rc.Request, rc.State.Request, f.Live = &steps.Request{Options: options}, f, options.Live()
 	f.LacksRunAs = !options.DryRun && rc.Job.Annotations[backupsv1alpha1.AnnotationRunAs] == ""
-	if ref := rc.Job.Spec.TargetApplicationRef; ref != nil {
+	if ref := rc.Job.Spec.TargetApplicationRef; ref != nil && (options.ControlPlaneUID == "" || !backupstrategy.IsKubernetesApplication(*ref)) {
 		f.Target = applicationName(*ref)
 	}
 	var err error

@@ -144,8 +144,8 @@ func (r *Reconciler) Started(ctx context.Context, key types.NamespacedName) (cli
 // the job fails with BackupNotFound, unless it is being deleted: its finalizers may be another driver's.
 func (r *Reconciler) ofOtherKind(ctx context.Context, key types.NamespacedName) (bool, error) {
 	job := &backupsv1alpha1.RestoreJob{}
-	if r.Client.Get(ctx, key, job) != nil || Finished(job) || claimed(job) {
-		return false, nil //nolint:nilerr // the reconcile reports the same error
+	if r.Client.Get(ctx, key, job) != nil || job.IsDelegated() || Finished(job) || claimed(job) {
+		return job.IsDelegated(), nil //nolint:nilerr // the reconcile reports the same error
 	}
 	if name := job.Spec.BackupRef.Name; backupsv1alpha1.PossibleName(name) {
 		backup := &backupsv1alpha1.Backup{}
@@ -157,7 +157,7 @@ func (r *Reconciler) ofOtherKind(ctx context.Context, key types.NamespacedName) 
 			return false, fmt.Errorf("read Backup %q, to find the kind of the application: %w", name, err)
 		}
 	}
-	if target := job.Spec.TargetApplicationRef; target != nil {
+	if target := job.Spec.TargetApplicationRef; target != nil && !backupsv1alpha1.IsDelegateName(job.Name) {
 		return otherKind(*target), nil
 	}
 	ready := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionReady)

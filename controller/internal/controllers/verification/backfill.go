@@ -42,7 +42,7 @@ func (r *Reconciler) backfillNext(ctx context.Context) (time.Duration, error) {
 	if err := r.Get(ctx, client.ObjectKeyFromObject(newest), b); err != nil {
 		return cacheLag, client.IgnoreNotFound(err)
 	}
-	if !backupstrategy.IsEtcdStrategy(b.Spec.StrategyRef) || b.Status.Phase != backupsv1alpha1.BackupReady {
+	if !backupstrategy.HoldsSnapshot(b) || b.Status.Phase != backupsv1alpha1.BackupReady {
 		r.backfill.skipped[newest.UID] = true
 		return time.Second, nil
 	}

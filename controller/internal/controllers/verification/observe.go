@@ -77,7 +77,7 @@ func (r *Reconciler) observe(ctx context.Context, b *backupsv1alpha1.Backup, wan
 	b.Generation = 0
 	p := &reconcileContext{Reconciler: r, backup: b, condition: backupsv1alpha1.ConditionStored, annotations: map[string]string{}}
 	s := Observed{
-		Now: r.Now(), CreatedAt: b.CreationTimestamp.Time, EtcdStrategy: backupstrategy.IsEtcdStrategy(b.Spec.StrategyRef),
+		Now: r.Now(), CreatedAt: b.CreationTimestamp.Time, EtcdStrategy: backupstrategy.HoldsSnapshot(b),
 		Deleting: !b.DeletionTimestamp.IsZero() || backupsv1alpha1.ToRemove(b), Ready: b.Status.Phase == backupsv1alpha1.BackupReady,
 		Level: b.Labels[backupsv1alpha1.LabelProof], AwaitsCopy: awaitsCopy(b), AwaitsRevision: awaitsRevision(b),
 	}

@@ -37,7 +37,7 @@ func RestoreClaims(ctx context.Context, r client.Reader, namespace, application 
 	var claims []Claim
 	for i := range jobs.Items {
 		j := &jobs.Items[i]
-		if restoreEnded(j) || (!j.DeletionTimestamp.IsZero() && j.Status.StartedAt == nil) {
+		if restoreEnded(j) || j.IsDelegated() || (!j.DeletionTimestamp.IsZero() && j.Status.StartedAt == nil) {
 			continue
 		}
 		same, err := restores(ctx, r, j, application)

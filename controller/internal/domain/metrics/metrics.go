@@ -18,6 +18,8 @@ const namespace = "cozy_etcd"
 const (
 	Succeeded = "succeeded"
 	Failed    = "failed"
+	// Refused is the result of a Kubernetes application's restore that changed nothing. A tenant's typo must not page the etcd's owner.
+	Refused = "refused"
 	// Blocked is the result of a verification that could not be carried out.
 	Blocked = "hindered"
 )

@@ -6,6 +6,8 @@ import (
 	"sort"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/types"
+
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 )
 
@@ -22,18 +24,38 @@ func DataStoresOf(stores []kamajiv1alpha1.DataStore, namespace, cluster string) 
 	return found
 }
 
-// pointsAt reports whether an endpoint, such as etcd.tenant.svc:2379, is a Service of the cluster or a member behind one.
-func pointsAt(endpoint, namespace, cluster string) bool {
+// serviceSuffixes are what the names of a cluster's other Services add to its own.
+var serviceSuffixes = []string{"-client", "-headless", "-voters"}
+
+// serviceOf returns the Service of an endpoint such as etcd.tenant.svc:2379, or of a member behind one. Otherwise it is empty.
+func serviceOf(endpoint string) types.NamespacedName {
 	host, _, err := net.SplitHostPort(endpoint)
 	if err != nil {
 		host = endpoint
 	}
 	labels := strings.Split(host, ".")
-	at := slices.Index(labels, "svc")
-	if at < 2 || labels[at-1] != namespace {
-		return false
+	if at := slices.Index(labels, "svc"); at >= 2 {
+		return types.NamespacedName{Namespace: labels[at-1], Name: labels[at-2]}
 	}
-	return slices.Contains([]string{cluster, cluster + "-client", cluster + "-headless", cluster + "-voters"}, labels[at-2])
+	return types.NamespacedName{}
+}
+
+func pointsAt(endpoint, namespace, cluster string) bool {
+	service := serviceOf(endpoint)
+	suffix, found := strings.CutPrefix(service.Name, cluster)
+	return service.Namespace == namespace && found && (suffix == "" || slices.Contains(serviceSuffixes, suffix))
+}
+
+// ClusterOf returns the EtcdCluster that a DataStore points at. It is empty for another database, or one outside Kubernetes.
+func ClusterOf(store *kamajiv1alpha1.DataStore) types.NamespacedName {
+	if store.Spec.Driver != kamajiv1alpha1.DriverEtcd || len(store.Spec.Endpoints) == 0 {
+		return types.NamespacedName{}
+	}
+	cluster := serviceOf(store.Spec.Endpoints[0])
+	for _, suffix := range serviceSuffixes {
+		cluster.Name = strings.TrimSuffix(cluster.Name, suffix)
+	}
+	return cluster
 }
 
 // UsersOf returns the control planes that refer to one of the DataStores in their spec, status or overrides.

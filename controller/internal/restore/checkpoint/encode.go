@@ -33,14 +33,14 @@ const (
 // These versions mark a checkpoint that earlier releases must refuse after a downgrade: they would ignore some of its options, and write
 // more than was asked for.
 const (
-	formatVersionNarrowed = 2
-	formatVersionUndelete = 3
+	formatVersionNarrowed    = 2
+	formatVersionSelfService = 3
 )
 
 func (cp *Checkpoint) formatVersion() int {
 	switch {
-	case cp.Undeletes():
-		return formatVersionUndelete
+	case cp.Undeletes() || cp.ControlPlaneUID != "" || cp.FromPrefix != "":
+		return formatVersionSelfService
 	case cp.Partial() || cp.HasRecoveryTarget():
 		return formatVersionNarrowed
 	}
@@ -98,9 +98,9 @@ func decode(cm *corev1.ConfigMap) (*Checkpoint, error) {
 	if err := json.Unmarshal([]byte(cm.Data[documentKey]), cp); err != nil {
 		return nil, fmt.Errorf("checkpoint %s: data[%q]: %w", cm.Name, documentKey, err)
 	}
-	if cp.FormatVersion < FormatVersion || cp.FormatVersion > formatVersionUndelete {
+	if cp.FormatVersion < FormatVersion || cp.FormatVersion > formatVersionSelfService {
 		return nil, fmt.Errorf("checkpoint %s: format version %d, but this controller supports only %d to %d: run the version that wrote it",
-			cm.Name, cp.FormatVersion, FormatVersion, formatVersionUndelete)
+			cm.Name, cp.FormatVersion, FormatVersion, formatVersionSelfService)
 	}
 	raw, err := gunzip(cm.BinaryData[clusterKey])
 	if err != nil {

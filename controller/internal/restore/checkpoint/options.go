@@ -21,6 +21,11 @@ type Options struct {
 	Prefix string `json:"prefix,omitempty"`
 	// ControlPlane is the control plane that uses Prefix, as namespace/name, if it is known.
 	ControlPlane string `json:"controlPlane,omitempty"`
+	// ControlPlaneUID restricts the restore to data that were recorded for this UID, and keeps other control planes and the store out of
+	// its warnings.
+	ControlPlaneUID string `json:"controlPlaneUID,omitempty"`
+	// FromPrefix is where the snapshot has the keys that are written below Prefix, if that differs. It has both slashes.
+	FromPrefix string `json:"fromPrefix,omitempty"`
 	// KeepRunning leaves the control plane running during a live restore. It is the RestoreJob option pauseControlPlane: false.
 	KeepRunning bool `json:"awake,omitempty"`
 	// RequireUnmodified fails the restore before the deletion if etcd was modified after the backup.

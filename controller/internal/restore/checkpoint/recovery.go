@@ -51,5 +51,8 @@ func (cp *Checkpoint) MirrorNote() string {
 	if cp.Source.Log != nil {
 		notes = append(notes, cp.Source.Log.FromMirror)
 	}
-	return strings.Join(slices.DeleteFunc(notes, func(note string) bool { return note == "" }), "; ")
+	if notes = slices.DeleteFunc(notes, func(note string) bool { return note == "" }); len(notes) > 0 && cp.ControlPlaneUID != "" {
+		return "the data were read from a mirror"
+	}
+	return strings.Join(notes, "; ")
 }

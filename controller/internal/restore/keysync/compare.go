@@ -31,6 +31,8 @@ type Syncer struct {
 	comparedAt int64
 	// allPrefixes is true if all control planes are restored.
 	allPrefixes bool
+	// moved is true if the keys are a predecessor's.
+	moved bool
 	// skipped are the prefixes that a restore of all prefixes leaves unchanged.
 	skipped []string
 	// filter limits a partial restore. unresolved is set in its place if the snapshot refuses the selection.
@@ -160,9 +162,9 @@ func (s *Syncer) kept(c keyspace.Change) bool {
 	owner, rest := s.split(c.Key)
 	// Kubernetes stores its Events with leases and its Nodes as minions, so keys named events or nodes are those of other programs.
 	resource := keyspace.PlaceOf(clipKey(rest)).Resource
-	leftAlone := resources.TreatmentOf(resource) == resources.LeftAlone && resource != "events"
+	leftAlone := resources.TreatmentOf(resource) == resources.LeftAlone && resource != "events" && !s.inherits(c)
 	machine := resources.TreatmentOf(resource) == resources.CreatedOnly && !bytes.HasPrefix(rest, []byte("nodes"))
-	return leftAlone || keyspace.OfServers(rest) || s.skips(owner) || s.outsideSelection(c) ||
+	return leftAlone || keyspace.OfServers(rest) || s.skips(owner) || s.outsideSelection(c) || s.admitsNewNodes(c) ||
 		(machine && c.Verdict != keyspace.Appears) || (c.Verdict == keyspace.Vanishes && s.isNew(owner))
 }
 

@@ -1,6 +1,7 @@
 package keysync
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -60,6 +61,8 @@ type Request struct {
 	Cluster *unstructured.Unstructured
 	Source  location.Source
 	Prefix  string
+	// FromPrefix is where the snapshot has the keys, if not below Prefix.
+	FromPrefix string
 	// Selection limits the restore to a part of the keys below Prefix.
 	Selection checkpoint.Selection
 	// AllowVolumeDeletion turns the refusal VolumeAtRisk into a warning.
@@ -191,12 +194,15 @@ func (c *connection) open(ctx context.Context, do func(*verifier.OpenSnapshot, *
 	}
 	c.close() // the download may take long, and the comparison needs current sizes and alarms
 	c.host = ""
-	opened, err := c.runner.Opener.Open(ctx, req.Cluster.GetNamespace(), req.Source, req.Prefix)
+	opened, err := c.runner.Opener.Open(ctx, req.Cluster.GetNamespace(), req.Source, cmp.Or(req.FromPrefix, req.Prefix))
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, opened.Close()) }()
 	s := New(nil, opened.Keys, req.Prefix)
+	if req.FromPrefix != "" {
+		s.move(&opened.Facts, req.FromPrefix)
+	}
 	if req.Skip != nil {
 		if s.skipped, err = req.Skip(ctx, opened.Facts); err != nil {
 			return err
@@ -225,7 +231,7 @@ func (c *connection) compare(ctx context.Context, space etcd.KeySpace, opened *v
 	}
 	req := c.request
 	scope := scopeOf(found, limits{
-		prefix: req.Prefix, keys: opened.Keys.Keys, alarms: opened.Facts.Alarms, size: c.health.size, quota: quota,
+		prefix: cmp.Or(req.FromPrefix, req.Prefix), keys: opened.Keys.Keys, alarms: opened.Facts.Alarms, size: c.health.size, quota: quota,
 		keepRunning: req.KeepRunning, scaledDown: req.ScaledDown, selection: part.Refusal, undelete: req.Selection.Undeletes(),
 	})
 	scope.Needs, scope.UnlistedNeeds = part.Needs, part.UnlistedNeeds

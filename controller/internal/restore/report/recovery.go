@@ -48,7 +48,7 @@ func (s Survey) atTarget(p controlPlane) checkpoint.OriginControlPlane {
 	}
 	// One that was created or moved here in between had written its own keys by the target.
 	arrived := then.Name == "" || !created.Before(&s.cp.TakenAt)
-	if arrived && then.UID != string(p.current.UID) && created.Time.Before(s.cp.DataAt()) {
+	if arrived && s.cp.FromPrefix == "" && then.UID != string(p.current.UID) && created.Time.Before(s.cp.DataAt()) {
 		then = checkpoint.OriginControlPlane{Name: p.name(), UID: string(p.current.UID), Schema: p.root}
 	}
 	then.HalfRestored = then.HalfRestored || slices.Contains(s.cp.HalfRestored, p.name())

@@ -29,13 +29,15 @@ const maxList = 200
 
 // Report is what report.json holds.
 type Report struct {
-	FormatVersion int         `json:"formatVersion"`
-	Namespace     string      `json:"namespace"`
-	RestoreJob    string      `json:"restoreJob"`
-	Application   string      `json:"application"`
-	Backup        string      `json:"backup"`
-	DryRun        bool        `json:"dryRun"`
-	WrittenAt     metav1.Time `json:"writtenAt"`
+	FormatVersion int    `json:"formatVersion"`
+	Namespace     string `json:"namespace"`
+	RestoreJob    string `json:"restoreJob"`
+	Application   string `json:"application"`
+	// ControlPlaneOnly marks the report for a Kubernetes application, which says nothing about the rest of its etcd.
+	ControlPlaneOnly bool        `json:"controlPlaneOnly,omitempty"`
+	Backup           string      `json:"backup"`
+	DryRun           bool        `json:"dryRun"`
+	WrittenAt        metav1.Time `json:"writtenAt"`
 
 	Snapshot Snapshot `json:"snapshot"`
 	// Recovery is absent without a recovery target. With one, the revision, keys and bytes of Snapshot are those at the target.

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"slices"
@@ -65,7 +66,11 @@ var (
 // includes reports whether the options name a control plane. An undelete picks its own Backup, so naming its target does not accept the
 // data of a predecessor.
 func (s Survey) includes(p controlPlane) bool {
-	return s.named() && !s.cp.Undeletes() || slices.ContainsFunc(s.cp.IncludeControlPlanes, func(name string) bool {
+	return s.named() && !s.cp.Undeletes() || s.lists(p)
+}
+
+func (s Survey) lists(p controlPlane) bool {
+	return slices.ContainsFunc(s.cp.IncludeControlPlanes, func(name string) bool {
 		return name == p.name() || name == path.Base(p.name()) || name == p.root
 	})
 }
@@ -122,6 +127,9 @@ func (s Survey) Refusal() *checkpoint.Refusal {
 	if s.cp.AllControlPlanes() && (s.findings.MoreRoots || slices.ContainsFunc(s.findings.Roots, s.Writes)) {
 		return nil
 	}
+	if refusal := s.originRefusal(); refusal != nil {
+		return refusal
+	}
 	for _, o := range liveBlockers {
 		if refusal := s.refusalFor(o); refusal != nil {
 			return refusal
@@ -132,7 +140,7 @@ func (s Survey) Refusal() *checkpoint.Refusal {
 
 // Review decides what the restore may touch, and what to warn about.
 func (s Survey) Review(facts artifact.Facts) checkpoint.Review {
-	r := checkpoint.Review{Refusal: s.Refusal(), Skipped: s.skipped, ControlPlaneUID: s.NamedUID()}
+	r := checkpoint.Review{Refusal: cmp.Or(s.Refusal(), s.boundEncryption(facts)), Skipped: s.skipped, ControlPlaneUID: s.NamedUID()}
 	warn := func(n Names, format string) {
 		if n.Count > 0 {
 			r.Warnings = append(r.Warnings, fmt.Sprintf(format, n.Join(messageNames)))
@@ -143,6 +151,8 @@ func (s Survey) Review(facts artifact.Facts) checkpoint.Review {
 		warn(s.names(func(s Survey, p controlPlane) bool { return p.state == recreated && s.restores(p) }),
 			"the data and Secrets of a predecessor are restored into %s (recreated since the backup)")
 	}
+	warn(s.names(servedEmpty), "%s has been serving without its data. Kubelets that reached it have stopped their Pods, "+
+		"and start them again after the restore")
 	warn(s.versionChanges(), "the Kubernetes minor version differs for %s. The restore does not change the version. "+
 		"Check that it still serves the API versions of the stored objects, and expect add-ons to be those of the Backup")
 	if s.cp.Live() {

@@ -68,16 +68,18 @@ type Survey struct {
 	stores        []string
 	controlPlanes []controlPlane
 	skipped       []string
+	// original is the control plane that still uses the prefix in the option fromPrefix, if any.
+	original string
 }
 
 // NewSurvey takes the names of the DataStores on the etcd, and the TenantControlPlanes of all DataStores.
 func NewSurvey(cp *checkpoint.Checkpoint, found *checkpoint.Findings, stores []string, all []kamajiv1alpha1.TenantControlPlane) Survey {
-	s := Survey{cp: cp, findings: found, stores: stores}
+	s := Survey{cp: cp, findings: found, stores: stores, original: userOf(all, cp.FromPrefix)}
 	used := map[string]bool{}
 	users := kamaji.UsersOf(all, stores)
 	for i := range users {
 		p := controlPlane{root: kamaji.SchemaOf(&users[i]), current: &users[i]}
-		p.atBackup = s.backupEntry(p.root, kamaji.QualifiedName(p.current))
+		p.atBackup = s.backupEntry(cmp.Or(strings.Trim(cp.FromPrefix, "/"), p.root), kamaji.QualifiedName(p.current))
 		p.atBackup = s.atTarget(p)
 		p.state, used[p.root] = s.stateOf(p), true
 		s.controlPlanes = append(s.controlPlanes, p)

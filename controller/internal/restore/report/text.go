@@ -60,35 +60,16 @@ func (r Report) Text() string {
 	if r.DryRun {
 		what = "Dry run of a restore"
 	}
-	line("%s of %s/%s from Backup %s (RestoreJob %s), written %s",
-		what, r.Namespace, r.Application, r.Backup, r.RestoreJob, r.WrittenAt.UTC().Format(timeLayout))
+	from := ""
+	if r.Backup != "" {
+		from = " from Backup " + r.Backup
+	}
+	line("%s of %s/%s%s (RestoreJob %s), written %s", what, r.Namespace, r.Application, from, r.RestoreJob, r.WrittenAt.UTC().Format(timeLayout))
 	for _, warning := range r.Warnings {
 		line("Warning:   %s.", warning)
 	}
 	r.writeRecovery(line)
-	taken := "at an unknown time"
-	if !r.Snapshot.TakenAt.IsZero() {
-		taken = r.Snapshot.TakenAt.UTC().Format(timeLayout)
-	}
-	if r.Recovery != nil {
-		taken += " and brought up to the target"
-	}
-	line("Snapshot:  taken %s, etcd %s, revision %d, %s, %s of data, %s in S3", taken,
-		cmp.Or(r.Snapshot.EtcdVersion, "of unknown version"), r.Snapshot.Revision,
-		text.Count(r.Snapshot.Keys, "key"), text.Size(r.Snapshot.Bytes), text.Size(r.Snapshot.ObjectBytes))
-	switch {
-	case r.Live.Error != "":
-		line("Live:      not compared: %s", r.Live.Error)
-	case r.Scope != nil: // keys outside the scope were not counted
-		line("Live:      member %s is at revision %d", r.Live.Member, r.Live.Revision)
-	default:
-		line("Live:      member %s is at revision %d with %s", r.Live.Member, r.Live.Revision, text.Count(r.Live.Keys, "key"))
-	}
-	if r.RevisionDistance != nil {
-		line("Distance:  %s", text.Count(*r.RevisionDistance, "revision"))
-	} else if r.Live.OtherCluster {
-		line("Distance:  unknown: the etcd cluster was restored or recreated after the backup, so the revisions are not comparable")
-	}
+	r.writeRevisions(line)
 	writeKeyCounts(line, "Deletes:  ", r.Deleted)
 	writeKeyCounts(line, "Creates:  ", r.Created)
 	r.writeScope(line)
@@ -117,6 +98,36 @@ func (r Report) Text() string {
 }
 
 type printer func(format string, args ...any)
+
+func (r Report) writeRevisions(line printer) {
+	taken := "at an unknown time"
+	if !r.Snapshot.TakenAt.IsZero() {
+		taken = r.Snapshot.TakenAt.UTC().Format(timeLayout)
+	}
+	if r.Recovery != nil {
+		taken += " and brought up to the target"
+	}
+	if r.ControlPlaneOnly {
+		line("Snapshot:  taken %s", taken)
+		return
+	}
+	line("Snapshot:  taken %s, etcd %s, revision %d, %s, %s of data, %s in S3", taken,
+		cmp.Or(r.Snapshot.EtcdVersion, "of unknown version"), r.Snapshot.Revision,
+		text.Count(r.Snapshot.Keys, "key"), text.Size(r.Snapshot.Bytes), text.Size(r.Snapshot.ObjectBytes))
+	switch {
+	case r.Live.Error != "":
+		line("Live:      not compared: %s", r.Live.Error)
+	case r.Scope != nil: // keys outside the scope were not counted
+		line("Live:      member %s is at revision %d", r.Live.Member, r.Live.Revision)
+	default:
+		line("Live:      member %s is at revision %d with %s", r.Live.Member, r.Live.Revision, text.Count(r.Live.Keys, "key"))
+	}
+	if r.RevisionDistance != nil {
+		line("Distance:  %s", text.Count(*r.RevisionDistance, "revision"))
+	} else if r.Live.OtherCluster {
+		line("Distance:  unknown: the etcd cluster was restored or recreated after the backup, so the revisions are not comparable")
+	}
+}
 
 func writeKeyCounts(line printer, title string, c *checkpoint.KeyCounts) {
 	if c == nil {
@@ -175,6 +186,10 @@ func (r Report) writeCompatibility(line printer) {
 	f := r.Compatibility
 	if !f.Compatible {
 		line("Checks:    FAILED: %s: %s", f.Reason, f.Message)
+		return
+	}
+	if r.ControlPlaneOnly {
+		line("Checks:    passed")
 		return
 	}
 	quota := "etcd's default quota"

@@ -106,6 +106,8 @@ func resolveScope(o *checkpoint.Options, stores []string, controlPlanes []kamaji
 			o.ControlPlane, steps.JoinNames(slices.Sorted(maps.Keys(found))))
 	case o.ControlPlane == "":
 		return part
+	case o.ControlPlaneUID != "":
+		return refuse("%s is no longer a TenantControlPlane on this etcd", o.ControlPlane)
 	}
 	return refuse("spec.options.controlPlane: %s is not a TenantControlPlane on this etcd; available: %s", o.ControlPlane,
 		steps.JoinNames(names))

@@ -120,7 +120,7 @@ func syncKeys(ctx context.Context, rc *steps.Context) error {
 func syncRequest(rc *steps.Context) keysync.Request {
 	o := keysync.Request{
 		JobUID: rc.Job.UID, Members: rc.Members(), Cluster: rc.Cluster.DeepCopy(), Source: rc.Checkpoint.Source,
-		Prefix:     rc.Checkpoint.Prefix,
+		Prefix: rc.Checkpoint.Prefix, FromPrefix: rc.Checkpoint.FromPrefix,
 		QuotaBytes: rc.State.Cluster.QuotaBytes, Selection: rc.Checkpoint.Selection, AllowVolumeDeletion: rc.Checkpoint.AcceptsVolumeDeletion(),
 		KeepRunning: rc.Checkpoint.KeepRunning, Resumed: rc.Checkpoint.HasIntent(checkpoint.StepWrite),
 	}
@@ -146,6 +146,8 @@ func unfinishedOutcome(s state.Observed, why string) state.Outcome {
 		undo = fmt.Sprintf("; with Backup %q it restores the previous state", s.Safety.Backup)
 		if s.Checkpoint.Partial() {
 			undo = fmt.Sprintf(". To go back, restore the whole control plane from Backup %q", s.Safety.Backup)
+		} else if s.Checkpoint.FromPrefix != "" {
+			undo = fmt.Sprintf(". To go back, restore Backup %q without spec.options.fromPrefix", s.Safety.Backup)
 		}
 	}
 	options := "the same options"

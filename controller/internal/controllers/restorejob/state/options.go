@@ -74,6 +74,8 @@ var options = []option{
 	{"tls", replaceOnly, decodeTLS},
 	{"method", bothMethods, nonEmpty(func(o *decoded, v string) { o.method = v })},
 	{"controlPlane", liveOnly, nonEmpty(func(o *decoded, v string) { o.controlPlane = v })},
+	{"controlPlaneUID", liveOnly, nonEmpty(func(o *decoded, v string) { o.ControlPlaneUID = v })},
+	{"fromPrefix", liveOnly, decodeFromPrefix},
 	{"prefix", liveOnly, nonEmpty(func(o *decoded, v string) { o.prefix = v })},
 }
 
@@ -111,7 +113,7 @@ func (o *decoded) decode(raw *runtime.RawExtension, defaultMethod string) error 
 			given[opt.methods] = append(given[opt.methods], opt.name)
 		}
 	}
-	if err := cmp.Or(o.checkRecovery(), o.checkUndelete()); err != nil {
+	if err := cmp.Or(o.checkRecovery(), o.checkUndelete(), o.checkOrigin()); err != nil {
 		return err
 	}
 	live, err := o.isLive(defaultMethod)

@@ -130,7 +130,7 @@ func (rc *Context) observeHistory() {
 	if rc.Request == nil || rc.Request.Options.DryRun || rc.Cluster.GetDeletionTimestamp() != nil {
 		return
 	}
-	asked := clusterspec.HistoryEntry{Job: rc.Job.Name, BackupUID: rc.Request.Backup.UID}
+	asked := clusterspec.HistoryEntry{Job: rc.Job.Name, BackupUID: rc.Request.Backup.UID, ControlPlaneUID: rc.Request.Options.ControlPlaneUID}
 	for _, m := range clusterspec.History(rc.Cluster) {
 		if m.Same(asked) {
 			rc.State.Request.RestoredAt = m.At.Time

@@ -8,7 +8,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -16,7 +15,6 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/fieldmanager"
@@ -105,29 +103,15 @@ func writeReport(ctx context.Context, rc *Context) error {
 	return rc.handleRefusedReport(ctx, out, err)
 }
 
-// +kubebuilder:rbac:groups=protection.cozy-etcd.io,resources=etcdrestorereports,verbs=create;patch
-
 // publishReport copies a report into the job's EtcdRestoreReport. It precedes each write of the ConfigMap, which marks the step as done.
 // The kind is optional, so a restore continues if the copy is refused.
 func (rc *Context) publishReport(ctx context.Context, cm *corev1.ConfigMap) error {
-	published := &unstructured.Unstructured{}
-	published.SetGroupVersionKind(protectionv1alpha1.GroupVersion.WithKind("EtcdRestoreReport"))
-	published.SetNamespace(rc.Job.Namespace)
-	published.SetName(rc.Job.Name)
-	published.SetOwnerReferences(cm.OwnerReferences)
-	if err := unstructured.SetNestedStringMap(published.Object, cm.Data, "data"); err != nil {
-		return err
-	}
-	err := rc.Client.Apply(ctx, client.ApplyConfigurationFromUnstructured(published), client.FieldOwner(fieldmanager.Restore),
-		client.ForceOwnership)
-	switch {
-	case err == nil, meta.IsNoMatchError(err), apierrors.IsNotFound(err):
-		return nil
-	case isPermanent(err):
+	err := report.Publish(ctx, rc.Client, rc.Job, cm.Data)
+	if isPermanent(err) {
 		rc.Warn(backupsv1alpha1.ReasonReportRefused, "%s", status.Brief(err.Error()))
 		return nil
 	}
-	return fmt.Errorf("write EtcdRestoreReport %q: %w", rc.Job.Name, err)
+	return err
 }
 
 // isPermanent reports whether a retry would fail again. That includes AlreadyExists, since the job's own report would have been observed.

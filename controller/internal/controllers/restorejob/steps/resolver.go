@@ -76,13 +76,16 @@ func (r resolver) head(logID string) *changelog.Head {
 	return nil
 }
 
-// backups returns the application's Backups in the restored lineage.
+// backups returns the application's Backups in the restored lineage, and with controlPlaneUID only those that record it.
 func (r resolver) backups(ctx context.Context) ([]backupsv1alpha1.Backup, error) {
 	backups := &backupsv1alpha1.BackupList{}
 	if err := r.Reader.List(ctx, backups, client.InNamespace(r.cp.Job.Namespace)); err != nil {
 		return nil, fmt.Errorf("list Backups: %w", err)
 	}
 	return slices.DeleteFunc(backups.Items, func(b backupsv1alpha1.Backup) bool {
+		if uid := r.cp.ControlPlaneUID; uid != "" && !backupstrategy.RecordsControlPlane(&b, uid) {
+			return true
+		}
 		ref := b.Spec.ApplicationRef
 		return !backupstrategy.IsEtcdApplication(ref) || ref.Name != r.cp.Application || lineage.OfBackup(&b, r.cluster) != r.cp.Lineage
 	}), nil
@@ -212,6 +215,9 @@ func (r resolver) halfRestored(ctx context.Context, point location.LogPoint) ([]
 		for i := range all {
 			names = append(names, all[i].Namespace+"/"+all[i].Name)
 		}
+	}
+	if r.cp.ControlPlaneUID != "" {
+		names = []string{r.cp.ControlPlane}
 	}
 	slices.Sort(names)
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return !r.lock.HalfWritten(name, since, at) }), nil

@@ -170,7 +170,9 @@ func (s *deletionSearch) candidates(ctx context.Context, p period, source locati
 	end, err := s.ChangeLogs.Resolve(ctx, s.cp.Job.Namespace, source, p.end, s.head, history.Add)
 	switch {
 	case errors.Is(err, changelog.ErrDamaged), errors.Is(err, changelog.ErrNoLog), errors.Is(err, changelog.ErrUntrusted):
-		s.warning = fmt.Sprintf("the change log of Backup %q was not searched: %s", p.backup.Name, status.Brief(err.Error()))
+		if s.warning = fmt.Sprintf("the change log of Backup %q was not searched", p.backup.Name); s.cp.ControlPlaneUID == "" {
+			s.warning += ": " + status.Brief(err.Error())
+		}
 		return []candidate{{}}, nil
 	case err != nil:
 		return nil, err

@@ -1,0 +1,64 @@
+package backupstrategy
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
+)
+
+// IsKubernetesApplication reports whether ref is a tenant's cluster: Kubernetes in apps.cozystack.io.
+func IsKubernetesApplication(ref corev1.TypedLocalObjectReference) bool {
+	return Selects(backupsv1alpha1.ApplicationSelector{Kind: backupsv1alpha1.KubernetesApplicationKind}, ref)
+}
+
+// RoutesKubernetes reports whether a class backs up Kubernetes applications with an Etcd strategy, and returns that entry.
+func RoutesKubernetes(class *backupsv1alpha1.BackupClass) (backupsv1alpha1.BackupClassStrategy, bool) {
+	entry, err := Resolve(class, corev1.TypedLocalObjectReference{Kind: backupsv1alpha1.KubernetesApplicationKind})
+	return entry, err == nil && IsEtcdStrategy(entry.StrategyRef)
+}
+
+// IsReference reports whether a Backup is of a Kubernetes application, and only refers to a Backup of its etcd.
+func IsReference(b *backupsv1alpha1.Backup) bool {
+	return IsEtcdStrategy(b.Spec.StrategyRef) && IsKubernetesApplication(b.Spec.ApplicationRef)
+}
+
+// HoldsSnapshot reports whether a Backup has an etcd snapshot of its own.
+func HoldsSnapshot(b *backupsv1alpha1.Backup) bool {
+	return IsEtcdStrategy(b.Spec.StrategyRef) && !IsReference(b)
+}
+
+// RecordsControlPlane reports whether a Backup lists the TenantControlPlane with this UID.
+func RecordsControlPlane(b *backupsv1alpha1.Backup, uid string) bool {
+	listed, _ := ControlPlanesOf(b)
+	return slices.ContainsFunc(listed, func(p ManifestControlPlane) bool { return p.UID == uid && !p.Deleting })
+}
+
+// Descendants says whether the tenants that inherit an etcd may back up and restore their own control planes.
+type Descendants struct {
+	Enabled bool
+	// Interval is the period in which all of their BackupJobs together cause at most one snapshot.
+	Interval time.Duration
+}
+
+// ParseDescendants reads the settings from the parameters of a BackupClass entry and the annotations of a Plan, which take precedence.
+func ParseDescendants(parameters, annotations map[string]string) (Descendants, error) {
+	d := Descendants{Interval: time.Hour}
+	err := parseSettings("descendants.", parameters, annotations, settingParsers{
+		"enabled": boolSetting(&d.Enabled),
+		"interval": func(text string) error {
+			if d.Interval, _ = spelling.Duration(text); d.Interval < time.Minute || d.Interval > 12*time.Hour {
+				return errors.New("write a duration between 1m and 12h, such as 30m")
+			}
+			return nil
+		},
+	})
+	if err != nil {
+		return Descendants{}, err
+	}
+	return d, nil
+}

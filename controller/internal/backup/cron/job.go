@@ -1,0 +1,23 @@
+package cron
+
+import (
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+)
+
+// NewJob returns a BackupJob for a run of the Plan.
+func NewJob(plan *backupsv1alpha1.Plan, name string) *backupsv1alpha1.BackupJob {
+	return &backupsv1alpha1.BackupJob{
+		ObjectMeta: metav1.ObjectMeta{
+			Name: name, Namespace: plan.Namespace,
+			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(plan, backupsv1alpha1.GroupVersion.WithKind("Plan"))},
+		},
+		Spec: backupsv1alpha1.BackupJobSpec{
+			PlanRef:         &corev1.LocalObjectReference{Name: plan.Name},
+			ApplicationRef:  plan.Spec.ApplicationRef,
+			BackupClassName: plan.Spec.BackupClassName,
+		},
+	}
+}
