@@ -19,7 +19,7 @@ STAMP := -X github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/version.s
 
 # The tests of tests/e2e that `make test` runs: each feature once. `make test-e2e` runs the others.
 FEATURES := TestBackUpDamageRestore|TestOneNamespaceIsRestoredAlone|TestPointInTimeRestores|TestRecoverCommand
-FEATURES := $(FEATURES)|TestATenantUndeletesBesideRunningControllers
+FEATURES := $(FEATURES)|TestATenantUndeletesBesideRunningControllers|TestJobsOfKubernetesApplications
 FEATURES := ^($(FEATURES)|TestUpgradeIsRolledOutAutomatically|TestAnEtcdGrowsWithItsData|TestRestoreAndBackup|TestAlongsideTheBuiltInDriver)$$
 # Each list starts with its slow packages, so that none of them runs alone at the end.
 UNIT := ./controller/internal/controllers/{restorejob,opsrequest,backupjob} ./controller/... ./backupstrategy/... ./docs
@@ -160,7 +160,8 @@ CLUSTER_TEST_point-in-time-latest := TestPointInTimeLatest
 CLUSTER_TEST_power-cut := TestPowerCut
 CLUSTER_TEST_private-ca := TestPrivateCA
 CLUSTER_TEST_recover := TestRecover
-CLUSTER_TEST_undelete := TestUndelete
+CLUSTER_TEST_new-prefix := TestNewPrefix
+CLUSTER_TEST_undelete := TestUndelete/$(OPERATION)
 CLUSTER_TEST_workloads := TestWorkloadsAfterARestore
 CLUSTER_TEST_good-state := TestGoodState
 CLUSTER_TEST_admission := TestAdmission

@@ -181,10 +181,7 @@ func (tn *tenant) versions() (all []string) {
 // reconcileWithFlux has helm-controller upgrade the release, and then reconcile it once more with drift correction.
 func (tn *tenant) reconcileWithFlux() {
 	t := tn.t
-	if setting("LOCAL_ADDRESS", "") == "" || !tn.serves(t, fluxv2.GroupVersion.Group, "HelmRelease") {
-		t.Skip("needs helm-controller with the feature gate ExternalArtifact, and LOCAL_ADDRESS")
-	}
-	tn.publishChart()
+	tn.publishChart(chart)
 	hr := fluxv2.WholeRelease()
 	hr.SetNamespace(tn.namespace)
 	hr.SetName(release)
@@ -209,9 +206,12 @@ func (tn *tenant) reconcileWithFlux() {
 	}
 }
 
-// publishChart serves the chart from this machine as an ExternalArtifact, until the test ends.
-func (tn *tenant) publishChart() {
+// publishChart serves a chart from this machine as an ExternalArtifact, until the test ends.
+func (tn *tenant) publishChart(chart string) {
 	t := tn.t
+	if setting("LOCAL_ADDRESS", "") == "" || !tn.serves(t, fluxv2.GroupVersion.Group, "HelmRelease") {
+		t.Skip("needs helm-controller with the feature gate ExternalArtifact, and LOCAL_ADDRESS")
+	}
 	loaded, err := loader.Load(chart)
 	require.NoError(t, err)
 	file, err := chartutil.Save(loaded, t.TempDir())

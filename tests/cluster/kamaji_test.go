@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,7 +34,7 @@ apiVersion: kamaji.clastix.io/v1alpha1
 kind: TenantControlPlane
 metadata: {name: %[1]s, namespace: %[2]s}
 spec:
-  dataStore: %[2]s
+  dataStore: %[4]s
   kubernetes: {version: %[3]s, kubelet: {}}
   networkProfile: {port: 6443}
   controlPlane:
@@ -68,12 +69,21 @@ func (tn *tenant) startNamedControlPlane(name string) controlPlane {
 	tn.t.Helper()
 	object := &unstructured.Unstructured{}
 	require.NoError(tn.t, yaml.Unmarshal(fmt.Appendf(nil, controlPlaneManifest, name, tn.namespace,
-		setting("KUBERNETES_VERSION", "v1.34.3")), object))
+		setting("KUBERNETES_VERSION", "v1.34.3"), cmp.Or(tn.dataStore, tn.namespace)), object))
 	// Kamaji's webhook refuses a control plane until it has seen the DataStore.
 	eventually(tn.t, "the control plane to be accepted", func(ctx context.Context) error {
 		return client.IgnoreAlreadyExists(tn.Create(ctx, object))
 	})
 	return controlPlane{tn, name}
+}
+
+// schema waits until Kamaji has reported the control plane's key prefix.
+func (p controlPlane) schema() string {
+	object := &kamajiv1alpha1.TenantControlPlane{}
+	eventually(p.t, "a key prefix", func(ctx context.Context) error {
+		return errors.Join(p.Get(ctx, p.key(p.name), object), unless(object.Status.Storage.Setup.Schema != "", "none is reported"))
+	})
+	return object.Status.Storage.Setup.Schema
 }
 
 // apiServer returns a ready Pod of the control plane.

@@ -15,6 +15,7 @@ import (
 
 	"filippo.io/age"
 	"github.com/stretchr/testify/require"
+	authenticationv1 "k8s.io/api/authentication/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -28,6 +29,7 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/portforward"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
 // TestRecover deletes a tenant's namespace and all that the primary bucket has of it, and recovers it from a mirror with one command.
@@ -59,6 +61,61 @@ func TestRecover(t *testing.T) {
 	require.Equal(t, "before the disaster", plane.getWith(old, "note"))
 	require.Equal(t, "after the last Backup", plane.getWith(old, "late"))
 	plane.put("note", "after the disaster")
+}
+
+// TestNewPrefix recovers a tenant whose control plane is then created without a schema, as Cozystack does. A run that names it gives
+// it the data, also while a member is replaced, and another one changes nothing.
+func TestNewPrefix(t *testing.T) {
+	c := connect(t)
+	c.needKamaji(t)
+	needMirror(t)
+	tn := c.install(t, nil)
+	recovery, plane := tn.newRecovery(tn.createOffsiteMirror()), tn.startControlPlane()
+	schema := plane.schema()
+	if strings.Contains(schema, controlPlaneName) {
+		t.Skip("needs Kamaji 26.7.4-edge or later, which derives the prefix from the UID")
+	}
+	shopOf := func() stage.Shop {
+		shop := stage.Shop{T: t}
+		eventually(t, "an API server", func(context.Context) (err error) {
+			shop.Interface, _, err = plane.connect(t.Context())
+			return err
+		})
+		return shop
+	}
+	shop := shopOf()
+	shop.Create()
+	old, uids := plane.kubeconfig(), shop.UIDs()
+	tn.planWithChangeLog()
+	tn.awaitBaseOtherThan("")
+	plane.put("late", "after the last Backup")
+	recovery.awaitLog()
+	tn.deleteNamespace(controlPlaneName)
+
+	recovery.mustRun("--yes")
+	require.NotEqual(t, schema, tn.startControlPlane().schema())
+	require.Empty(t, plane.get("late"))
+	include := "--include-control-planes=" + tn.namespace + "/" + controlPlaneName
+	output, err := recovery.run("--yes", "--overwrite")
+	require.Error(t, err)
+	require.Contains(t, output, include)
+	require.NoError(t, tn.Delete(t.Context(), &tn.members()[0]))
+	require.Contains(t, recovery.mustRun("--yes", include), "has been serving without its data")
+	require.Equal(t, "after the last Backup", plane.getWith(old, "late"))
+	shop = shopOf()
+	shop.AwaitReady()
+	shop.RequireAllocated()
+	require.Equal(t, uids, shop.UIDs())
+	token, err := shop.CoreV1().Secrets("shop").Get(t.Context(), "robot", metav1.GetOptions{})
+	require.NoError(t, err)
+	review, err := shop.AuthenticationV1().TokenReviews().Create(t.Context(),
+		&authenticationv1.TokenReview{Spec: authenticationv1.TokenReviewSpec{Token: string(token.Data["token"])}}, metav1.CreateOptions{})
+	require.NoError(t, err)
+	require.True(t, review.Status.Authenticated, review.Status.Error)
+
+	plane.put("late", "after the disaster")
+	recovery.mustRun("--yes", include)
+	require.Equal(t, "after the disaster", plane.get("late"))
 }
 
 func needMirror(t *testing.T) {
@@ -109,8 +166,10 @@ func (r recovery) awaitLog() {
 }
 
 // apply recovers the tenant with its control planes.
-func (r recovery) apply() string {
-	output, err := r.run("--apply", "--yes")
+func (r recovery) apply() string { return r.mustRun("--apply", "--yes") }
+
+func (r recovery) mustRun(flags ...string) string {
+	output, err := r.run(flags...)
 	r.t.Logf("%s", output)
 	require.NoError(r.t, err)
 	r.patch(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: r.namespace}}, fmt.Sprintf(`{"metadata":{"labels":{%q:"true"}}}`, suiteLabel))

@@ -36,6 +36,7 @@ type tenant struct {
 	t         *testing.T
 	namespace string
 	values    map[string]any
+	dataStore string // of its control planes, if that is not named after the namespace
 }
 
 // newTenant creates an empty namespace.

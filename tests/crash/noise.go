@@ -22,6 +22,7 @@ var noise = []struct {
 	{regexp.MustCompile(`"labels":{"cozy-etcd\.io/finished":"<uid>"},`), ""},
 	{regexp.MustCompile(`,"cozy-etcd\.io/finished":"<uid>"`), ""},
 	{regexp.MustCompile(`[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:.]+Z`), "<time>"},
+	{regexp.MustCompile(`[0-9]{8}-[0-9]{6}-[0-9a-f]{4}\b`), "<time>-<id>"},
 	{regexp.MustCompile(`sha256:[0-9a-f]{64}`), "<sha256>"},
 	{regexp.MustCompile(`\b[0-9a-f]{64}\b`), "<sha256>"},
 	// A control plane has Pods, and a login whose checksum Kamaji records.

@@ -94,8 +94,13 @@ func rawValues(values map[string]any) (*apiextensionsv1.JSON, error) {
 
 // CreateControlPlane creates a TenantControlPlane with the prefix /schema/, and waits until its storage is set up.
 func (t *Tenant) CreateControlPlane(ctx context.Context, name, schema string) (*kamajiv1alpha1.TenantControlPlane, error) {
+	return t.CreateControlPlaneOn(ctx, t.Namespace, name, schema)
+}
+
+// CreateControlPlaneOn is CreateControlPlane with the DataStore of another tenant.
+func (t *Tenant) CreateControlPlaneOn(ctx context.Context, dataStore, name, schema string) (*kamajiv1alpha1.TenantControlPlane, error) {
 	tcp := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: t.Namespace, Name: name}}
-	tcp.Spec.DataStore, tcp.Spec.DataStoreSchema = t.Namespace, schema
+	tcp.Spec.DataStore, tcp.Spec.DataStoreSchema = dataStore, schema
 	tcp.Spec.Kubernetes.Version, tcp.Spec.NetworkProfile = "v1.34.0", &kamajiv1alpha1.NetworkProfile{}
 	tcp.Spec.ControlPlane.Service.ServiceType, tcp.Spec.ControlPlane.Deployment.Replicas = "ClusterIP", new(int32(1))
 	if err := t.Client.Create(ctx, tcp); err != nil {

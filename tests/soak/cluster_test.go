@@ -124,6 +124,7 @@ func (c *cluster) cleanUp() {
 		assert.NoError(c.t, poll(ctx, gone), "delete %s", namespace)
 	}
 	c.remove(&backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: className}})
+	c.remove(&backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: kubernetesClass}})
 	c.remove(&strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: className}})
 	c.remove(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault, Name: className}})
 	for _, name := range []string{mirrorName, mirrorName + "-identity"} {

@@ -40,7 +40,8 @@ var (
 // controlPlane is a TenantControlPlane, and a client that writes to its prefix as an API server would.
 type controlPlane struct {
 	tenant *tenant
-	name   string // also its schema, so that a successor has the same prefix
+	name   string
+	schema string // a successor has the same
 
 	mu     sync.Mutex // held during a write
 	paused bool
@@ -53,7 +54,7 @@ type controlPlane struct {
 }
 
 func (c *controlPlane) String() string { return c.tenant.Namespace + "/" + c.name }
-func (c *controlPlane) prefix() string { return "/" + c.name + "/" }
+func (c *controlPlane) prefix() string { return "/" + c.schema + "/" }
 func (c *controlPlane) ca() string     { return c.cas.last()[rootCAKey] }
 func (c *controlPlane) exists() bool   { return c.ca() != "" }
 
@@ -198,7 +199,7 @@ kind: TenantControlPlane
 metadata: {namespace: %[1]s, name: %[2]s}
 spec:
   dataStore: %[1]s
-  dataStoreSchema: %[2]s
+  dataStoreSchema: %[4]s
   kubernetes: {version: v1.34.3, kubelet: {}}
   networkProfile: {port: 6443}
   controlPlane: {service: {serviceType: ClusterIP}, deployment: {replicas: %[3]d}}
@@ -207,7 +208,7 @@ spec:
 // createControlPlane creates it unless it exists, and starts its client. Existing Secrets keep their keys.
 func (r *run) createControlPlane(c *controlPlane) {
 	tcp, began := c.object(), time.Now()
-	manifest, err := harness.Parse(fmt.Sprintf(controlPlaneManifest, c.tenant.Namespace, c.name, r.env.APIServers()))
+	manifest, err := harness.Parse(fmt.Sprintf(controlPlaneManifest, c.tenant.Namespace, c.name, r.env.APIServers(), c.schema))
 	r.must(err)
 	// Kamaji's webhook refuses a control plane until it has seen the DataStore.
 	r.await(settles, func() error { return client.IgnoreAlreadyExists(c.tenant.Client.Create(r.ctx, manifest[0])) })

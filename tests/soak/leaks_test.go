@@ -30,7 +30,8 @@ func (r *run) leaks(t *tenant) error {
 	r.must(err)
 	keys = slices.DeleteFunc(keys, func(key string) bool { return slices.Contains(t.orphans, key) })
 	backups := r.backups(t)
-	return errors.Join(r.leakedObjects(t), r.leakedBackups(t, backups), r.leakedJobs(t, backups), t.leakedKeys(keys, backups))
+	return errors.Join(r.leakedObjects(t), r.leakedBackups(t, backups), r.leakedJobs(t, backups), t.leakedKeys(keys, backups),
+		r.leakedReferences(t, backups))
 }
 
 // leakedJobs returns an error for BackupJobs that have outlived their Backups, and for EtcdSnapshots that have outlived either.

@@ -74,6 +74,7 @@ func (p *platform) startStore(ctx context.Context, address string) {
 	t.Cleanup(p.store.Stop)
 	p.store.Inject(s3.Fault{Match: p.isRevoked, Status: http.StatusForbidden, Code: "InvalidAccessKeyId"})
 	require.NoError(t, p.InstallNamedBackupClass(ctx, className, p.store.Endpoint))
+	stage.KubernetesClass(t, p.Client, className, kubernetesClass)
 	require.NoError(t, p.CredentialsSecret(ctx, metav1.NamespaceDefault, className))
 }
 

@@ -108,6 +108,9 @@ func generate(seed uint64) iter.Seq[line] {
 				if s.effect == harmless && random.IntN(3) == 0 {
 					l.tenant = tenantNames[2]
 				}
+				if variants[s.name] != "" && l.seed%2 == 1 && os.Getenv("SOAK_RELEASE") == "" {
+					l.step = variants[s.name]
+				}
 				if !yield(l) {
 					return
 				}

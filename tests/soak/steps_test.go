@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
@@ -65,8 +66,16 @@ var steps = []step{
 	{"lose-namespace", 2, restarts, func(r *run, t *tenant) { r.loseNamespace(t, false) }},
 	{"lose-bucket", 2, restarts, func(r *run, t *tenant) { r.loseNamespace(t, true) }},
 
+	{"undelete", 0, harmless, undelete},
+	{"restore-application", 0, harmless, restoreApplication},
+	{"restore-predecessor", 0, harmless, restorePredecessor},
 	{"upgrade", 0, sharedFault, upgrade},
 	{"settle", 0, harmless, func(r *run, _ *tenant) { r.settle() }},
+}
+
+// variants replace a step whose seed is odd, except in a run of a release. So a seed keeps the steps that found a fault of that release.
+var variants = map[string]string{
+	"restore-namespace": "undelete", "restore-control-plane": "restore-application", "recreate-control-plane": "restore-predecessor",
 }
 
 func stepNamed(name string) step {
@@ -355,7 +364,7 @@ func loseObject(r *run, t *tenant) {
 func (r *run) backups(t *tenant) []backupsv1alpha1.Backup {
 	list := &backupsv1alpha1.BackupList{}
 	r.must(t.Client.List(r.ctx, list, client.InNamespace(t.Namespace)))
-	return list.Items
+	return slices.DeleteFunc(list.Items, func(b backupsv1alpha1.Backup) bool { return backupstrategy.IsReference(&b) })
 }
 
 // storedKey returns the key in the URI s3://BUCKET/KEY of a Backup.

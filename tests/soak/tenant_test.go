@@ -32,7 +32,7 @@ const (
 	maxCount      = 2
 )
 
-var controlPlaneNames = []string{"prod", "dev"}
+var controlPlaneNames = []string{"kubernetes-" + applicationName, "dev"}
 
 // tenant is a namespace with an etcd and two control planes, and what the model knows of it.
 type tenant struct {
@@ -104,7 +104,7 @@ func (r *run) installTenants() {
 		r.await(settles, func() error { return r.rolledOut(t) })
 		r.login(t)
 		for _, name := range controlPlaneNames {
-			c := &controlPlane{tenant: t, name: name, paused: true, privateKeys: map[string]string{}}
+			c := &controlPlane{tenant: t, name: name, schema: name, paused: true, privateKeys: map[string]string{}}
 			t.controlPlanes = append(t.controlPlanes, c)
 			r.createControlPlane(c)
 			go c.keepWriting(r.ctx)

@@ -1,0 +1,1 @@
+etcd: {replicas: 1}
