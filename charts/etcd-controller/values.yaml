@@ -191,7 +191,7 @@ backupClass:
   # Create it. Its CRD must exist before the release is installed, as on Cozystack.
   # @schema {"type": ["boolean", "string", "null"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}
   enabled: false
-  # Its name, which tenants pick in Cozystack's dashboard.
+  # Its name, which tenants pick in Cozystack's dashboard. A second class, NAME-shared, adds `descendants.enabled`.
   # @schema {"pattern": "^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$", "maxLength": 253}
   name: cozy-etcd
   # Name of the Etcd strategy. The default is Cozystack's, with the platform's bucket.

@@ -3,6 +3,9 @@ apiVersion: v1
 kind: Namespace
 metadata:
   name: cozy-etcd-system
+  annotations:
+    # It holds the keys of change logs and the checkpoints of restores.
+    kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     # Tenants' network policies allow traffic from the platform's namespaces.
     cozystack.io/system: "true"

@@ -57,6 +57,8 @@ spec:
         controller:
           plans: false # Cozystack's backup-controller creates the BackupJobs of Plans
           operatorDeployment: cozy-etcd-operator/etcd-operator-controller-manager # no restore deletes an etcd while it is down
+          # Cozystack copies these to a tenant only for a job, but a change log needs them before the first one.
+          credentialsSource: tenant-root/bucket-cozy-backups-system-credentials
         backupClass:
           enabled: true
           parameters:

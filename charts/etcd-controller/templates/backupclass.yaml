@@ -1,12 +1,15 @@
 {{- include "etcd-controller.normalize" . -}}
 {{- $class := .Values.backupClass | default dict -}}
 {{- if $class.enabled }}
+{{- /* The dashboard sets no annotations, so the owner of an etcd shares it by picking the second class. */}}
+{{- range $suffix, $more := dict "" dict "-shared" (dict "descendants.enabled" "true") }}
+---
 apiVersion: backups.cozystack.io/v1alpha1
 kind: BackupClass
 metadata:
-  name: {{ required "backupClass.name is not set" $class.name | quote }}
+  name: {{ print (required "backupClass.name is not set" $class.name) $suffix | quote }}
   labels:
-    {{- include "etcd-controller.labels" . | nindent 4 }}
+    {{- include "etcd-controller.labels" $ | nindent 4 }}
   annotations:
     # Tenants' Plans refer to it. After an uninstall, Cozystack's built-in driver continues those of etcds.
     helm.sh/resource-policy: keep
@@ -19,9 +22,10 @@ spec:
         apiGroup: strategy.backups.cozystack.io
         kind: Etcd
         name: {{ required "backupClass.strategy is not set" $class.strategy | quote }}
-      {{- with include "etcd-controller.strings" $class.parameters | trim }}
+      {{- with include "etcd-controller.strings" (merge dict $more ($class.parameters | default dict)) | trim }}
       parameters:
         {{- . | nindent 8 }}
       {{- end }}
     {{- end }}
+{{- end }}
 {{- end }}

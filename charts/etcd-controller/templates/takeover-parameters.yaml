@@ -1,7 +1,7 @@
 {{- /*
 The takeover policies that read another object. Parameters are collected for every request, so with Fail an error would block all jobs.
 Jobs that only this controller can run are reserved before it is ready: the built-in driver fails those of the kind Kubernetes with an
-Etcd strategy, and would ignore the options of a restore.
+Etcd strategy, and would ignore the options of a restore and the name of its etcd.
 */ -}}
 {{- include "etcd-controller.normalize" . }}{{ if dig "enabled" true (.Values.takeover | default dict) }}
 {{- $takenOver := include "etcd-controller.cel.takenOver" . }}
@@ -69,7 +69,8 @@ spec:
         && {{ include "etcd-controller.cel.etcdStrategy" "params.spec.strategyRef" }} || {{ $ofEtcd }} && {{ $builtIn }}
     - name: builtInCanRun
       expression: >-
-        {{ $ofEtcd }} && dyn(object).spec.?options.orValue({}).all(name, name == 'restoreTimeoutSeconds')
+        {{ $ofEtcd }} && params.spec.applicationRef.name == 'etcd'
+        && dyn(object).spec.?options.orValue({}).all(name, name == 'restoreTimeoutSeconds')
   validations:
     - expression: >-
         params.metadata.name != object.spec.backupRef.name || !variables.served || variables.builtInCanRun && !{{ $takenOver }}

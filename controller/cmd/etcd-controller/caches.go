@@ -72,6 +72,7 @@ type cacheSync struct {
 	cache   cache.Cache
 	elected <-chan struct{}
 	syncing atomic.Bool
+	synced  atomic.Bool
 }
 
 // NeedLeaderElection implements manager.LeaderElectionRunnable.
@@ -98,6 +99,7 @@ func (c *cacheSync) Start(ctx context.Context) error {
 		}
 	}
 	c.syncing.Store(false)
+	c.synced.Store(true)
 	return nil
 }
 

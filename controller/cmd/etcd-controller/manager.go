@@ -60,7 +60,7 @@ func newManager(config *rest.Config, o options) (ctrl.Manager, error) {
 	kinds.CacheCreated()
 	memory, caches := newMemoryCheck(), &cacheSync{cache: mgr.GetCache(), elected: mgr.Elected()}
 	takeover := &cozystack.Activator{
-		Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Namespace: o.namespace,
+		Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Namespace: o.namespace, Leading: caches.synced.Load, LeaderLease: leaderElectionID,
 		Ready: []healthz.Checker{w.check, memory.check, caches.check, kindsServed(mgr.GetRESTMapper())},
 	}
 	return mgr, errors.Join(

@@ -40,7 +40,9 @@ func installPackage(t *testing.T, e *cozystack.Platform) {
 	release := plain[1]
 	common, _, err := unstructured.NestedMap(release.Object, "spec", "values")
 	require.NoError(t, err)
-	require.Subset(t, values, common)
+	for name := range common {
+		require.Subset(t, values[name], common[name])
+	}
 	require.NoError(t, unstructured.SetNestedMap(release.Object, values, "spec", "values"))
 	for _, o := range plain {
 		require.NoError(t, e.Client.Apply(ctx, client.ApplyConfigurationFromUnstructured(o), client.FieldOwner("kubectl")))
@@ -61,7 +63,10 @@ func installPackage(t *testing.T, e *cozystack.Platform) {
 		retention, err := backupstrategy.ParseRetention(entry.Parameters, nil)
 		require.NoError(t, err)
 		require.True(t, log.Enabled && retention.OfPlans(), kind)
+		require.NotContains(t, entry.Parameters, "descendants.enabled")
 	}
+	require.NoError(t, e.Client.Get(ctx, client.ObjectKey{Name: packageClass + "-shared"}, class))
+	require.Equal(t, "true", class.Spec.Strategies[0].Parameters["descendants.enabled"])
 }
 
 // requireBuiltInDriverServes checks that the built-in driver starts etcd jobs while the chart is installed, but its controller does not

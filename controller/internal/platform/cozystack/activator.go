@@ -1,11 +1,14 @@
 package cozystack
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	coordinationv1 "k8s.io/api/coordination/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	metav1apply "k8s.io/client-go/applyconfigurations/meta/v1"
@@ -39,6 +42,10 @@ type Activator struct {
 	Namespace string
 	// Ready has all readiness checks except the Guard's, which waits for the takeover. They are called without a request.
 	Ready []healthz.Checker
+	// Leading reports whether this replica leads, and its caches have synced.
+	Leading func() bool
+	// LeaderLease names the Lease of the leader election.
+	LeaderLease string
 }
 
 // NeedLeaderElection implements manager.LeaderElectionRunnable. In a rolling update, a new Pod must become ready before it can lead.
@@ -51,13 +58,17 @@ func (a *Activator) Start(ctx context.Context) error {
 			continue
 		}
 		wait = activationInterval
-		if err := a.activate(ctx); err != nil && ctx.Err() == nil {
+		if err := a.activate(ctx); errors.Is(err, errStandby) {
+			wait = readinessInterval
+		} else if err != nil && ctx.Err() == nil {
 			log.FromContext(ctx).Error(err, "cannot activate the takeover policies")
 			wait = requeueInterval
 		}
 	}
 	return nil
 }
+
+var errStandby = errors.New("only the leader takes over")
 
 func (a *Activator) activate(ctx context.Context) error {
 	key, role, binding := client.ObjectKey{Namespace: a.Namespace, Name: TakeoverRole}, &rbacv1.Role{}, &rbacv1.RoleBinding{}
@@ -66,6 +77,13 @@ func (a *Activator) activate(ctx context.Context) error {
 	}
 	if err := a.Reader.Get(ctx, key, binding); client.IgnoreNotFound(err) != nil || metav1.IsControlledBy(binding, role) {
 		return err
+	}
+	// A standby is ready even if no leader ever works. It takes over only in an upgrade, where an earlier version may lead.
+	if lease := (&coordinationv1.Lease{}); !a.Leading() {
+		err := a.Reader.Get(ctx, client.ObjectKey{Namespace: a.Namespace, Name: a.LeaderLease}, lease)
+		if err != nil || !lease.CreationTimestamp.Before(&role.CreationTimestamp) {
+			return cmp.Or(client.IgnoreNotFound(err), errStandby)
+		}
 	}
 	// The name of the controller's ServiceAccount depends on that of the release. The permission has no other use.
 	subject := rbacv1apply.Subject().WithKind(rbacv1.GroupKind).WithName("system:serviceaccounts:" + a.Namespace)

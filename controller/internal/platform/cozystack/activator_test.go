@@ -8,9 +8,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 	admissionv1 "k8s.io/api/admissionregistration/v1"
+	coordinationv1 "k8s.io/api/coordination/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cozy-etcd/cozy-etcd/tests/env/helm"
 )
@@ -45,6 +48,8 @@ func TestTheTakeoverLastsFromReadinessUntilTheUninstall(t *testing.T) {
 		readiness <- errors.New("the caches are syncing")
 	}
 	n.expect(reserved, n.start(n.builtIn, n.create(n.restoreWith("etcd", `{"dryRun":true}`), "")), "that driver would ignore the option")
+	n.create(n.backup("kubernetes-prod-etcd", "Etcd"), "")
+	n.expect(reserved, n.start(n.builtIn, n.restoreJob("other", "kubernetes-prod-etcd", "")), "that driver would replace the etcd named etcd")
 	expectAll("", "before the controller is ready")
 	close(readiness)
 	expectAll(reserved, "once it is ready")
@@ -69,4 +74,17 @@ func TestTheTakeoverLastsFromReadinessUntilTheUninstall(t *testing.T) {
 	require.NoError(t, releases.Uninstall(n.namespace, "etcd-controller"))
 	key := client.ObjectKey{Namespace: n.namespace, Name: TakeoverRole}
 	n.expect("not found", func() error { return n.admin.Get(ctx, key, &rbacv1.RoleBinding{}) }, "the next install must wait again")
+}
+
+func TestAStandbyTakesOverOnlyInAnUpgrade(t *testing.T) {
+	created := func(name string, at int64) metav1.ObjectMeta {
+		return metav1.ObjectMeta{Namespace: "system", Name: name, CreationTimestamp: metav1.Unix(at, 0)}
+	}
+	for firstElection, want := range map[int64]error{1: nil, 2: errStandby, 3: errStandby} {
+		c := fake.NewClientBuilder().WithObjects(&rbacv1.Role{ObjectMeta: created(TakeoverRole, 2)},
+			&coordinationv1.Lease{ObjectMeta: created("leader", firstElection)}).Build()
+		a := &Activator{Client: c, Reader: c, Namespace: "system", LeaderLease: "leader", Leading: func() bool { return false }}
+		require.ErrorIs(t, a.activate(t.Context()), want)
+		require.Equal(t, want == nil, c.Get(t.Context(), client.ObjectKey{Namespace: "system", Name: TakeoverRole}, &rbacv1.RoleBinding{}) == nil)
+	}
 }

@@ -2,15 +2,21 @@ package cozystack
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	batchv1 "k8s.io/api/batch/v1"
+	coordinationv1 "k8s.io/api/coordination/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
@@ -122,6 +128,23 @@ func migrating(r *opsv1alpha1.EtcdOpsRequest) bool {
 	return r.Status.StartedAt != nil && slices.Contains(r.Finalizers, opsv1alpha1.Finalizer) && !paused
 }
 
+// wouldBeMisread reports whether the built-in driver would start a waiting job, but ignore its options or the name of its etcd. A failed
+// request counts as yes.
+func (h HandBack) wouldBeMisread(ctx context.Context, job *backupsv1alpha1.RestoreJob) bool {
+	if RestoreJobOwner(job) != Unclaimed || backupsv1alpha1.IsDelegateName(job.Name) || !backupsv1alpha1.PossibleName(job.Spec.BackupRef.Name) {
+		return false
+	}
+	backup, leases := &backupsv1alpha1.Backup{}, &coordinationv1.LeaseList{}
+	if err := h.Reader.Get(ctx, client.ObjectKey{Namespace: job.Namespace, Name: job.Spec.BackupRef.Name}, backup); err != nil {
+		return !apierrors.IsNotFound(err)
+	}
+	var options map[string]any
+	_ = json.Unmarshal(ptr.Deref(job.Spec.Options, runtime.RawExtension{}).Raw, &options) // they may be absent
+	delete(options, "restoreTimeoutSeconds")
+	return backupstrategy.HoldsSnapshot(backup) && (len(options) > 0 || backup.Spec.ApplicationRef.Name != "etcd") &&
+		(h.Reader.List(ctx, leases, client.MatchingFields{"metadata.name": LeaseName}) != nil || len(leases.Items) > 0)
+}
+
 // inProgress lists this controller's unfinished work. Restores that have deleted their cluster come first, because their tenants have
 // no etcd until they finish.
 func (h HandBack) inProgress(ctx context.Context) ([]string, error) {
@@ -139,6 +162,8 @@ func (h HandBack) inProgress(ctx context.Context) ([]string, error) {
 	for i := range restores.Items {
 		job := &restores.Items[i]
 		switch name := "RestoreJob " + job.Namespace + "/" + job.Name; {
+		case h.wouldBeMisread(ctx, job):
+			others = append(others, name+" (delete it: Cozystack's built-in driver would replace the whole etcd named etcd)")
 		case RestoreJobOwner(job) != ThisController:
 		case meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionDeleted) != nil && !job.Status.Phase.Terminal():
 			deleted = append(deleted, name+" (it has deleted its EtcdCluster and must recreate it)")

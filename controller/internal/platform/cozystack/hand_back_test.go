@@ -1,10 +1,13 @@
 package cozystack
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
@@ -34,5 +37,24 @@ func TestHandBackWaitsForAMigrationThatMayHaveStoppedControlPlanes(t *testing.T)
 		} else {
 			require.Empty(t, waitingFor, c.name)
 		}
+	}
+}
+
+func TestHandBackLeavesNoJobThatTheBuiltInDriverWouldMisread(t *testing.T) {
+	for _, c := range []struct {
+		etcd, options, lease string
+		waits                bool
+	}{
+		{"etcd", `{"dryRun":true}`, LeaseName, true}, {"kubernetes-prod-etcd", `{}`, LeaseName, true},
+		{"etcd", `{"restoreTimeoutSeconds":60}`, LeaseName, false}, {"etcd", `{"dryRun":true}`, "another-program", false},
+	} {
+		n := &tenant{T: t, namespace: "a"}
+		job := n.restoreWith(c.etcd, c.options)
+		job.SetName("r")
+		job.SetUID("1")
+		reader := fake.NewClientBuilder().WithScheme(api.NewScheme()).
+			WithObjects(job, n.backup(c.etcd, "Etcd"), &coordinationv1.Lease{ObjectMeta: n.meta(c.lease)}).
+			WithIndex(&coordinationv1.Lease{}, "metadata.name", func(o client.Object) []string { return []string{o.GetName()} }).Build()
+		require.Equal(t, c.waits, strings.Contains(HandBack{Reader: reader}.poll(t.Context()), "RestoreJob a/r (delete it"), c)
 	}
 }

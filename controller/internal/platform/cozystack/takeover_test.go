@@ -100,7 +100,7 @@ func (n *tenant) activator() *Activator {
 	config.Impersonate.UserName = n.controller()
 	c, err := client.New(config, client.Options{Scheme: api.NewScheme()})
 	require.NoError(n, err)
-	return &Activator{Client: c, Reader: c, Namespace: n.namespace}
+	return &Activator{Client: c, Reader: c, Namespace: n.namespace, Leading: func() bool { return true }}
 }
 
 func (n *tenant) activate() {
@@ -153,7 +153,7 @@ func (n *tenant) backupJob(name, kind, status string) client.Object {
 
 func (n *tenant) backup(name, kind string) *backupsv1alpha1.Backup {
 	return &backupsv1alpha1.Backup{ObjectMeta: n.meta(name), Spec: backupsv1alpha1.BackupSpec{
-		ApplicationRef: corev1.TypedLocalObjectReference{Kind: kind, Name: "x"}, StrategyRef: backupstrategy.StrategyRef("s"),
+		ApplicationRef: corev1.TypedLocalObjectReference{Kind: kind, Name: name}, StrategyRef: backupstrategy.StrategyRef("s"),
 		TakenAt: metav1.Now(),
 	}}
 }
