@@ -45,11 +45,17 @@ var ofApplication = scenario{
 	},
 }
 
-// Each job has one delegate, and the application gets one reference for its backup and one for the safety snapshot.
+// Each job has one delegate, and the application gets one reference for its backup and one for the safety snapshot. Cozystack's
+// built-in driver runs throughout, and would fail both jobs.
 func TestKubernetesApplicationDisturbedAtEachWrite(t *testing.T) {
 	p := acquire(t)
 	stage.KubernetesClass(t, p.Client, "etcd-s3", "clusters")
-	end := p.replay(t, ofApplication, 1)
+	rival, err := p.StartRival(t.Context())
+	require.NoError(t, err)
+	defer rival.Stop()
+	d := ofApplication
+	d.builtinDriver = rival
+	end := p.replay(t, d, 1)
 	require.Equal(t, "bad-00000", end.keys["/registry/00000"])
 	require.Subset(t, end.writes, []string{"PATCH backupjobs/k/status", "PATCH restorejobs/r/status"})
 }

@@ -152,6 +152,11 @@ func (f *family) restoreChild() {
 	f.asChild(0, "restore --skip-dry-run --safety-snapshot=false "+undo[1])
 	require.Contains(t, f.get("first"), "new")
 	require.Contains(t, f.get("neighbor"), "new")
+	safety := &f.backups("child", client.MatchingFields{"metadata.name": undo[1]})[0]
+	sources := len(f.backups("parent"))
+	f.annotate(safety, "remove", "true")
+	f.awaitGone(safety)
+	require.Len(t, f.backups("parent"), sources)
 	f.asChild(0, "status")
 	require.Contains(t, f.asChild(0, "backups"), "mine")
 }

@@ -154,6 +154,7 @@ func (s *session) printControlPlane(t *tenant, p *controlPlane) error {
 		s.comment("It has been created again, with a new key prefix.")
 	case p.object == nil:
 		s.comment("Its spec is not stored. Create it from your own, with %s", settings)
+		s.comment(runAgain, p.includeFlag())
 	case p.stored.HelmRelease != nil:
 		return s.printApplication(p, settings)
 	case p.stored.Owner != "":

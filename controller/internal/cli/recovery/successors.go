@@ -26,13 +26,16 @@ func (s *session) observeSuccessor(t *tenant, p *controlPlane, live *unstructure
 	schema, _, _ := unstructured.NestedString(live.Object, "status", "storage", "setup", "schema")
 	wanted, _, _ := unstructured.NestedString(live.Object, "spec", "dataStoreSchema")
 	included := s.restore.Names(restoreflags.IncludeControlPlanes)
+	named := slices.Contains(included, p.name.String()) || !s.all && slices.Contains(included, p.name.Name)
 	switch {
 	case !p.exists || p.survived || cmp.Or(schema, wanted) == p.listed.DataStoreSchema || t.hasMoved(p, live.GetCreationTimestamp()):
+	case schema == "" && named:
+		p.withoutData = "Kamaji has not reported its key prefix yet"
 	case schema == "":
 		t.warnf("Kamaji has not reported the key prefix of control plane %s yet. Run this command again once it has", p.name)
 	case p.listed.HalfRestored:
 		p.withoutData = "it has a new key prefix, and is half restored in this snapshot"
-	case !slices.Contains(included, p.name.String()) && (s.all || !slices.Contains(included, p.name.Name)):
+	case !named:
 		p.withoutData = "it has a new key prefix. To replace its data with its predecessor's, Secrets included, add " + p.includeFlag()
 	default:
 		p.successor = live.GetUID()

@@ -89,6 +89,7 @@ func (c *Controllers) reconcileReferences(ctx context.Context, req reconcile.Req
 	for i := range references {
 		o := &references[i]
 		level, exists := levels[o.Labels[backupsv1alpha1.LabelSourceUID]]
+		exists = exists && !backupsv1alpha1.ToRemove(o) // that annotation never reaches the source
 		if !exists || level != o.Labels[backupsv1alpha1.LabelSourceProof] {
 			err = errors.Join(err, c.updateReference(ctx, o, level, exists))
 		}

@@ -43,3 +43,17 @@ func TestAStoredUndeleteKeepsWhatItFound(t *testing.T) {
 	require.True(t, cp.AwaitsFlush && !cp.SearchesDeletion())
 	require.Equal(t, 3, cp.formatVersion(), "earlier releases would add all missing objects")
 }
+
+func TestAStoredCheckpointKeepsWhoseDataAreRestored(t *testing.T) {
+	for file, want := range map[string][2]string{"new-prefix": {"/old/", ""}, "application": {"", "1"}} {
+		record, err := os.ReadFile("testdata/" + file + "-record.json")
+		require.NoError(t, err)
+		cm, err := sample(t, "u1").encode("system")
+		require.NoError(t, err)
+		cm.Data[documentKey] = string(record)
+		cp, err := decode(cm)
+		require.NoError(t, err)
+		require.Equal(t, want, [2]string{cp.FromPrefix, cp.ControlPlaneUID})
+		require.Equal(t, 3, cp.formatVersion(), "earlier releases would ignore the option")
+	}
+}

@@ -36,3 +36,20 @@ func TestRestoreHistoryIsBounded(t *testing.T) {
 	require.NoError(t, AddToHistory(u, cp(1)))
 	require.Len(t, History(u), 1)
 }
+
+func TestAnApplicationCannotPushOthersOutOfTheHistory(t *testing.T) {
+	u := &unstructured.Unstructured{Object: map[string]any{}}
+	u.SetAnnotations(map[string]string{backupsv1alpha1.AnnotationRestored: `[
+		{"job":"owner","backupUID":"b","at":"2026-12-28T12:00:00Z","fromPrefix":"/old/"},
+		{"job":"neighbor","backupUID":"b","at":"2026-12-28T12:00:00Z","controlPlaneUID":"1"}]`})
+	for i := range 2 * MaxHistory {
+		cp := &checkpoint.Checkpoint{Job: checkpoint.Job{Name: fmt.Sprint(i)}, BackupUID: "b", Outcome: &checkpoint.Outcome{}}
+		cp.ControlPlaneUID = "2"
+		require.NoError(t, AddToHistory(u, cp))
+	}
+	entries := History(u)
+	require.Len(t, entries, MaxHistory)
+	require.Equal(t, "/old/", entries[0].FromPrefix)
+	require.True(t, entries[1].Same(HistoryEntry{Job: "neighbor", BackupUID: "newer", ControlPlaneUID: "1"}), "Git recreated the job")
+	require.False(t, entries[1].Same(HistoryEntry{Job: "neighbor", BackupUID: "b", ControlPlaneUID: "3"}), "a successor's job is new")
+}

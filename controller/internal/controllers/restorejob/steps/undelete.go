@@ -109,6 +109,9 @@ func (s *deletionSearch) run(ctx context.Context) (_ func(*checkpoint.Checkpoint
 		if s.searched >= maxSearched {
 			remedy = fmt.Sprintf(". The search ends after %s: to continue it, start from Backup %q",
 				text.Count(s.searched, "snapshot"), p.backup.Name)
+			if s.cp.ControlPlaneUID != "" { // an application's search always starts from the newest Backup
+				remedy = ". The search ends there: restore it from an older Backup, with spec.options.addOnly and a selection"
+			}
 			break
 		}
 		if apply, err := s.search(ctx, p); apply != nil || err != nil {

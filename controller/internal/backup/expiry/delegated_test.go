@@ -1,0 +1,36 @@
+package expiry
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+)
+
+func TestRunsForDescendantsExpireAfterAWeekAndDisplaceNothing(t *testing.T) {
+	var shared []Candidate
+	for _, night := range nightly(30) {
+		b := threeNights()[0]
+		b.Spec.PlanRef, b.Spec.TakenAt = &corev1.LocalObjectReference{Name: "nightly"}, metav1.NewTime(night.TakenAt.Add(day/48))
+		b.Name, b.CreationTimestamp = SharedRunName("nightly", b.Spec.TakenAt.Time), b.Spec.TakenAt
+		c, _ := Scope{}.CandidateOf(&b, nil)
+		c.Protected, c.Good = "", true // as if its etcd were running
+		shared = append(shared, c)
+	}
+	all := append(nightly(30), shared...)
+	require.Equal(t, names(append(nightly(20), shared[:7]...)), kept(backupstrategy.Retention{MaxCount: 20}, all))
+	require.Len(t, kept(backupstrategy.Retention{}, all), 60)
+}
+
+func TestAFailedDelegateKeepsItsBackupOnlyAfterItWrote(t *testing.T) {
+	for reason, keeps := range map[string]bool{backupsv1alpha1.ReasonWriteUnfinished: true, backupsv1alpha1.ReasonNotDeleted: false} {
+		b, job := threeNights()[0], &backupsv1alpha1.RestoreJob{}
+		job.Name, job.Spec.BackupRef.Name, job.Status.Phase = backupsv1alpha1.DelegateName("child/r"), b.Name, backupsv1alpha1.RestoreJobFailed
+		job.Status.Conditions = []metav1.Condition{{Type: backupsv1alpha1.ConditionReady, Reason: reason}}
+		require.Equal(t, keeps, mayNeed(job, &b), reason)
+	}
+}

@@ -1,0 +1,131 @@
+package delegation
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+)
+
+func reasonOf(job *backupsv1alpha1.RestoreJob) string {
+	return status.ReadyReason(job.Status.Conditions)
+}
+
+func TestADelegateIsLimitedToOneControlPlane(t *testing.T) {
+	f := newFixture(t)
+	f.source("newer", "prod", "")
+	f.source("of-another-uid", "predecessor", "")
+	f.restore("r", `{"undelete":"namespaces/shop"}`)
+	spec := f.delegates()[0].Spec
+	require.Equal(t, "newer", spec.BackupRef.Name)
+	require.JSONEq(t, `{"undelete":"namespaces/shop","controlPlane":"child/kubernetes-prod","controlPlaneUID":"prod",
+		"restoreTimeoutSeconds":600}`, string(spec.Options.Raw))
+	require.Equal(t, "Kubernetes", spec.TargetApplicationRef.Kind, "Cozystack's driver would replace the whole etcd")
+}
+
+func TestOptionsThatWidenARestoreAreRefused(t *testing.T) {
+	f := newFixture(t)
+	for i, name := range []string{
+		"prefix", "Prefix", "controlPlane", "controlPlaneUID", "method", "includeControlPlanes", "fromPrefix", "restoreTimeoutSeconds",
+	} {
+		job := f.restore(fmt.Sprint("r", i), fmt.Sprintf(`{%q:"1"}`, name))
+		require.Equal(t, backupsv1alpha1.ReasonOptionsInvalid, reasonOf(job), name)
+	}
+	require.Empty(t, f.delegates())
+}
+
+func TestOnlyAnAncestorsEtcdIsServed(t *testing.T) {
+	f := newFixture(t)
+	require.NoError(t, f.Update(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "child"}}))
+	require.Equal(t, backupsv1alpha1.ReasonEtcdNotShared, reasonOf(f.restore("r", "{}")))
+}
+
+func TestDescendantsRestoreOneAtATimeAndAfterTheOwnersWork(t *testing.T) {
+	f := newFixture(t)
+	f.restore("first", "{}")
+	second := f.restore("second", "{}")
+	f.reconcile(&backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: "child", Name: "first"}})
+	f.reconcile(second)
+	require.Len(t, f.delegates(), 1)
+
+	backup := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: "parent", Name: "b"}}
+	backup.Spec.ApplicationRef = applicationRef("Etcd", "etcd")
+	require.NoError(t, f.Create(t.Context(), backup))
+	backup.Status.Conditions = []metav1.Condition{{Type: "Resolved"}, {Type: "Ready", Reason: backupsv1alpha1.ReasonWaitingForLock}}
+	require.NoError(t, f.Status().Update(t.Context(), backup))
+	f.fail(backupsv1alpha1.ReasonFailed, "")
+	f.reconcile(second)
+	require.Equal(t, backupsv1alpha1.ReasonWaitingForLock, reasonOf(second))
+
+	require.NoError(t, f.Delete(t.Context(), backup))
+	f.reconcile(second)
+	require.Len(t, f.delegates(), 2)
+}
+
+func TestSafetySnapshotsOfDescendantsAreLimited(t *testing.T) {
+	for _, c := range []struct {
+		options string
+		later   time.Duration
+		limited bool
+	}{
+		{`{}`, 0, true}, {`{"undelete":"ns/a","safetySnapshot":"yes"}`, 0, true},
+		{`{}`, 12 * time.Hour, false}, {`{"safetySnapshot":false}`, 0, false}, {`{"dryRun":true}`, 0, false}, {`{"undelete":"ns/a"}`, 0, false},
+	} {
+		f := newFixture(t)
+		for i := range maxSafetySnapshots {
+			name := backupsv1alpha1.DelegateName(fmt.Sprint(i))
+			f.source(name, "prod", backupsv1alpha1.LabelApplication+": etcd, "+backupsv1alpha1.LabelRestoreJobName+": "+name)
+		}
+		f.now = f.now.Add(c.later)
+		require.Equal(t, c.limited, reasonOf(f.restore("r", c.options)) == backupsv1alpha1.ReasonRateLimited, c)
+		require.Equal(t, c.limited, len(f.delegates()) == 0, c)
+	}
+}
+
+func TestMessagesRevealNoNeighbor(t *testing.T) {
+	for reason, c := range map[string]struct{ message, want string }{
+		backupsv1alpha1.ReasonNotDeleted:      {`in Backup "of-neighbor" or Backup "neighbor-2"`, `in Backup "mine" or the etcd's Backup`},
+		backupsv1alpha1.ReasonWriteUnfinished: {"parent/neighbor is stopped", "repeat the restore"},
+		"AReasonOfALaterRelease":              {"s3://neighbor", "The etcd's owner can see the details"},
+	} {
+		f := newFixture(t)
+		job := f.restore("r", "{}")
+		f.fail(reason, c.message)
+		f.reconcile(job)
+		require.Equal(t, reason, reasonOf(job))
+		require.Contains(t, job.Status.Message, c.want)
+		require.NotContains(t, fmt.Sprint(job.Status), "neighbor")
+	}
+}
+
+func TestADeletedDelegateIsNotCreatedAgain(t *testing.T) {
+	f := newFixture(t)
+	job := f.restore("r", "{}")
+	f.reconcile(job)
+	require.NoError(t, f.Delete(t.Context(), &f.delegates()[0]))
+	f.reconcile(job)
+	require.Equal(t, backupsv1alpha1.ReasonAborted, reasonOf(job))
+	require.Empty(t, f.delegates())
+}
+
+func TestADelegateIsDeletedWithItsRequesterOrAfterADay(t *testing.T) {
+	f := newFixture(t)
+	require.NoError(t, f.Delete(t.Context(), f.restore("r", "{}")))
+	f.reconcile(&f.delegates()[0])
+	require.Empty(t, f.delegates())
+
+	job := f.restore("r", "{}")
+	f.fail(backupsv1alpha1.ReasonFailed, "")
+	f.reconcile(job)
+	for _, left := range []int{1, 0} {
+		f.now = f.now.Add(keepDelegate / 2)
+		f.reconcile(&f.delegates()[0])
+		require.Len(t, f.delegates(), left)
+	}
+}

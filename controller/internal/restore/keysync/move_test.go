@@ -1,0 +1,43 @@
+package keysync
+
+import (
+	"maps"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
+)
+
+func TestKeysAreWrittenBelowANewPrefix(t *testing.T) {
+	s := snapshots.Start(t, snapshots.V36, filepath.Join(t.TempDir(), "data"))
+	for _, key := range []string{
+		"/old/configmaps/kube-system/a", "/old/volumeattachments/disk", "/old/masterleases/10.0.0.1", "/older/configmaps/x/neighbor",
+		"/successor/configmaps/kube-system/a", "/successor/configmaps/x/new", "/successor/secrets/kube-system/bootstrap-token-abc",
+	} {
+		_, err := s.Put(t.Context(), key, key)
+		require.NoError(t, err)
+	}
+	from := func(prefix string) *Syncer {
+		syncer := New(dial(t, s), openBelow(t, s, prefix), "/successor/")
+		syncer.move(&artifact.Facts{}, prefix)
+		return syncer
+	}
+	require.Equal(t, backupsv1alpha1.ReasonPrefixNotFound, from("/older/").unresolved.Reason, "it is not a whole cluster")
+
+	want, _ := dump(t, s)
+	delete(want, "/successor/configmaps/x/new")
+	maps.Copy(want, map[string]string{
+		"/successor/configmaps/kube-system/a": "/old/configmaps/kube-system/a", "/successor/volumeattachments/disk": "/old/volumeattachments/disk",
+	})
+	syncer := from("/old/")
+	_, err := syncer.Compare(t.Context())
+	require.NoError(t, err)
+	_, err = syncer.Write(t.Context(), false)
+	require.NoError(t, err)
+	got, _ := dump(t, s)
+	require.Equal(t, want, got)
+}
