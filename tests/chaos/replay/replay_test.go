@@ -82,16 +82,15 @@ func (p *platform) replay(t *testing.T, d scenario, sample int) outcome {
 	return want
 }
 
-// ownWrites leaves out the EtcdCluster's status if the scenario changes no member. That write is then the first report on the installed
-// cluster, which comes after a delay, and so falls into only some runs.
+// ownWrites leaves out the reports that come after a delay, and so fall into only some runs: the strategy's status, and the EtcdCluster's
+// if the scenario changes no member.
 func ownWrites(writes []string) []string {
-	const report = "PATCH etcdclusters/etcd/status"
-	if slices.ContainsFunc(writes, func(w string) bool {
-		return w != report && (strings.Contains(w, " etcdclusters") || strings.Contains(w, " etcdopsrequests"))
-	}) {
-		return writes
-	}
-	return slices.DeleteFunc(slices.Clone(writes), func(w string) bool { return w == report })
+	changesMembers := slices.ContainsFunc(writes, func(w string) bool {
+		return strings.HasPrefix(w, "DELETE etcdclusters") || w == "POST etcdclusters" || strings.Contains(w, " etcdopsrequests")
+	})
+	return slices.DeleteFunc(slices.Clone(writes), func(w string) bool {
+		return w == "PATCH etcds/etcd-s3/status" || w == "PATCH etcdclusters/etcd/status" && !changesMembers
+	})
 }
 
 // disturb runs a scenario with each disturbance, and requires the wanted outcome.
