@@ -85,7 +85,7 @@ func (r *Reconciler) admit(
 	case record.State == "":
 		return a, nil
 	case record.State == mirrorv1alpha1.StateLimited:
-		l.limit(b.Namespace, r.Now())
+		l.limit(m, b.Namespace, r.Now())
 	case record.State == mirrorv1alpha1.StateExpired:
 		record.MaxAge = maxAgeOf(m)
 	}

@@ -174,10 +174,13 @@ func (l *lane) skips(w waiter, now time.Time) bool {
 	return now.Before(l.backups[w.key].until) || w.limited && now.Before(l.limited[w.key.Namespace])
 }
 
-func (l *lane) limit(namespace string, now time.Time) {
+// limit pauses a namespace, unless the mirror was edited while its copies were counted.
+func (l *lane) limit(m *mirrorv1alpha1.BackupMirror, namespace string, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.limited[namespace] = now.Add(limitRecheck)
+	if m.Generation >= l.generation {
+		l.limited[namespace] = now.Add(limitRecheck)
+	}
 }
 
 // request does nothing if a download has arrived since the lane was idle, because it may be this one.
