@@ -201,7 +201,7 @@ func (s *session) replace(ctx context.Context, killed <-chan struct{}) {
 	}
 }
 
-// finalized reports whether the controller has removed its finalizers from the RestoreJob and the requests.
+// finalized reports whether the controller has removed its finalizers from the RestoreJob, its delegate and the requests.
 func (s *session) finalized(ctx context.Context) bool {
 	requests := &opsv1alpha1.EtcdOpsRequestList{}
 	if err := s.tenant.Client.List(ctx, requests, client.InNamespace(s.tenant.Namespace)); err != nil {
@@ -212,9 +212,14 @@ func (s *session) finalized(ctx context.Context) bool {
 			return false
 		}
 	}
-	job := &backupsv1alpha1.RestoreJob{}
-	err := s.tenant.Client.Get(ctx, client.ObjectKey{Namespace: s.tenant.Namespace, Name: "r"}, job)
-	return client.IgnoreNotFound(err) == nil && !controllerutil.ContainsFinalizer(job, backupsv1alpha1.RestoreFinalizer)
+	for _, name := range []string{"r", backupsv1alpha1.DelegateName(s.tenant.Namespace + "/r")} {
+		job := &backupsv1alpha1.RestoreJob{}
+		err := s.tenant.Client.Get(ctx, client.ObjectKey{Namespace: s.tenant.Namespace, Name: name}, job)
+		if client.IgnoreNotFound(err) != nil || controllerutil.ContainsFinalizer(job, backupsv1alpha1.RestoreFinalizer) {
+			return false
+		}
+	}
+	return true
 }
 
 // settled waits until the job is finalized and the objects stop changing, and returns their dump. On a busy machine other controllers may

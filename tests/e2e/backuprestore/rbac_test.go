@@ -41,7 +41,7 @@ func TestLeastPrivilege(t *testing.T) {
 		{"delete", "etcd-operator.cozystack.io", "etcdclusters", "tenant-x", true},
 		{"delete", "etcd-operator.cozystack.io", "etcdmembers", "tenant-x", true}, // to replace a member
 		{"delete", "backups.cozystack.io", "backups", "tenant-x", true},
-		{"delete", "backups.cozystack.io", "plans", "tenant-x", false},
+		{"delete", "backups.cozystack.io", "plans", "tenant-x", true}, // the delegate of a Kubernetes application's Plan
 		{"delete", "helm.toolkit.fluxcd.io", "helmreleases", "tenant-x", false},
 		{"patch", "helm.toolkit.fluxcd.io", "helmreleases", "tenant-x", true},
 		{"patch", "cert-manager.io", "certificates", "tenant-x", false}, // only those named etcd-server
