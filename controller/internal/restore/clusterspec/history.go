@@ -28,7 +28,7 @@ type HistoryEntry struct {
 	FromPrefix      string `json:"fromPrefix,omitempty"`
 }
 
-// Same reports whether two entries have the same job name and Backup. The Backup of a Kubernetes application's job is picked anew each
+// Same reports whether two entries have the same job name and Backup. The Backup of a Kubernetes application's job is chosen again each
 // time, so its control plane counts instead.
 func (entry HistoryEntry) Same(other HistoryEntry) bool {
 	return entry.Job == other.Job && entry.ControlPlaneUID == other.ControlPlaneUID &&
@@ -74,7 +74,7 @@ func AddToHistory(cluster *unstructured.Unstructured, cp *checkpoint.Checkpoint)
 	return nil
 }
 
-// trim drops the oldest entries of whoever has the most, so that one application cannot push out those of the owner or of a neighbor.
+// trim drops the oldest entries of the requester with the most, so that one application cannot displace the owner's or a neighbor's.
 func trim(list []HistoryEntry) []HistoryEntry {
 	for len(list) > MaxHistory {
 		counts := map[string]int{}
