@@ -26,6 +26,12 @@ type Lister interface {
 	List(ctx context.Context, prefix string) iter.Seq2[Listed, error]
 }
 
+// AfterLister lets a caller leave the beginning of a large directory out of a listing.
+type AfterLister interface {
+	// ListAfter is Lister.List without the keys up to and including after. Not every store honours that, so the caller must expect them.
+	ListAfter(ctx context.Context, prefix, after string) iter.Seq2[Listed, error]
+}
+
 // DirectoryLister lets a caller leave a large directory out of a listing.
 type DirectoryLister interface {
 	// ListDirectories returns the directories directly under a prefix, as prefixes that end in a slash. They may be empty.

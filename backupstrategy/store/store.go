@@ -59,6 +59,12 @@ type Purger interface {
 	Purge(ctx context.Context, key string) error
 }
 
+// VersionChecker lets a caller that deletes many objects find out once whether Delete is enough. Purge takes several requests for each.
+type VersionChecker interface {
+	// KeepsVersions reports whether versioning was enabled or suspended when an existing object was written.
+	KeepsVersions(ctx context.Context, key string) (bool, error)
+}
+
 // Purge permanently deletes an object. A Store that is not a Purger is assumed to keep no versions.
 func Purge(ctx context.Context, s Store, key string) error {
 	if p, ok := s.(Purger); ok {

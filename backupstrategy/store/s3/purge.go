@@ -16,7 +16,16 @@ import (
 // maxVersions limits Purge on a store that acknowledges deletions without performing them. A key has only a few versions.
 const maxVersions = 100
 
-var _ store.Purger = (*Store)(nil)
+var (
+	_ store.Purger         = (*Store)(nil)
+	_ store.VersionChecker = (*Store)(nil)
+)
+
+// KeepsVersions implements store.VersionChecker. While versioning is suspended, the version of a new object is "null".
+func (s *Store) KeepsVersions(ctx context.Context, key string) (bool, error) {
+	version, _, err := s.currentVersion(ctx, key)
+	return version != "", err
+}
 
 // Purge implements store.Purger. It deletes the current version of the key until none is left, including delete markers, which may hide
 // versions from an earlier Delete. If a version cannot be deleted, it hides the object and returns a HiddenError.

@@ -65,3 +65,13 @@ func TestPurgeWithoutVersions(t *testing.T) {
 	require.NoError(t, store.Purge(t.Context(), memory, "k"))
 	require.Empty(t, memory.Keys())
 }
+
+func TestKeepsVersions(t *testing.T) {
+	for _, versioned := range []bool{false, true} {
+		s := s3.New(config(serveWith(t, envs3.Options{Locks: versioned})))
+		require.NoError(t, s.Put(t.Context(), "k", storetest.Content([]byte("x"))))
+		keeps, err := s.KeepsVersions(t.Context(), "k")
+		require.NoError(t, err)
+		require.Equal(t, versioned, keeps)
+	}
+}

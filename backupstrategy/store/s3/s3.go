@@ -243,12 +243,21 @@ func lowercaseKeys(m map[string]string) map[string]string {
 	return out
 }
 
-var _ store.Lister = (*Store)(nil)
+var (
+	_ store.Lister      = (*Store)(nil)
+	_ store.AfterLister = (*Store)(nil)
+)
 
 // List implements store.Lister.
 func (s *Store) List(ctx context.Context, prefix string) iter.Seq2[store.Listed, error] {
+	return s.ListAfter(ctx, prefix, "")
+}
+
+// ListAfter implements store.AfterLister.
+func (s *Store) ListAfter(ctx context.Context, prefix, after string) iter.Seq2[store.Listed, error] {
 	return func(yield func(store.Listed, error) bool) {
-		pages := awss3.NewListObjectsV2Paginator(s.client, &awss3.ListObjectsV2Input{Bucket: &s.config.Bucket, Prefix: &prefix})
+		in := &awss3.ListObjectsV2Input{Bucket: &s.config.Bucket, Prefix: &prefix, StartAfter: optional(after)}
+		pages := awss3.NewListObjectsV2Paginator(s.client, in)
 		for pages.HasMorePages() {
 			page, err := pages.NextPage(ctx, s.withReadRetryer)
 			if err != nil {

@@ -38,6 +38,7 @@ type object struct {
 var (
 	_ store.Store           = (*Memory)(nil)
 	_ store.Lister          = (*Memory)(nil)
+	_ store.AfterLister     = (*Memory)(nil)
 	_ store.Uploader        = (*Memory)(nil)
 	_ store.Versions        = (*Memory)(nil)
 	_ store.DirectoryLister = (*Memory)(nil)
@@ -55,11 +56,16 @@ func (m *Memory) Keys() []string {
 
 // List implements store.Lister. It yields directories in descending order, so that a caller that relies on their order fails its tests.
 func (m *Memory) List(ctx context.Context, prefix string) iter.Seq2[store.Listed, error] {
+	return m.ListAfter(ctx, prefix, "")
+}
+
+// ListAfter implements store.AfterLister.
+func (m *Memory) ListAfter(ctx context.Context, prefix, after string) iter.Seq2[store.Listed, error] {
 	return func(yield func(store.Listed, error) bool) {
 		keys := m.Keys()
 		slices.SortFunc(keys, func(a, b string) int { return cmp.Or(strings.Compare(path.Dir(b), path.Dir(a)), strings.Compare(a, b)) })
 		for _, key := range keys {
-			if !strings.HasPrefix(key, prefix) {
+			if !strings.HasPrefix(key, prefix) || key <= after {
 				continue
 			}
 			o, err := m.find(ctx, "LIST", key)

@@ -127,6 +127,14 @@ func lists(t *testing.T, s store.Store) {
 		require.ElementsMatch(t, want, got)
 		require.Less(t, slices.Index(got, keys[0]), max(slices.Index(got, keys[1]), 0), "the names in a directory ascend")
 	}
+	if lister, ok := s.(store.AfterLister); ok {
+		var got []string
+		for o, err := range lister.ListAfter(t.Context(), "storetest/list/a/", "storetest/list/a/2") {
+			require.NoError(t, err)
+			got = append(got, o.Key)
+		}
+		require.Equal(t, keys[1:2], got)
+	}
 	if lister, ok := s.(store.DirectoryLister); ok {
 		got, err := lister.ListDirectories(t.Context(), "storetest/list/", false)
 		require.NoError(t, err)
