@@ -48,7 +48,7 @@ func In(b Bucket, prefix string) Directory {
 	if prefix != "" && !strings.HasSuffix(prefix, "/") {
 		prefix += "/"
 	}
-	return directory{b, prefix + "changelog/"}
+	return directory{bucket: b, root: prefix + "changelog/"}
 }
 
 // Beside returns the directory of the application that a snapshot belongs to.
@@ -59,12 +59,34 @@ func Beside(b Bucket, snapshotKey string) Directory {
 type directory struct {
 	bucket Bucket
 	root   string
+	// after is the key after which listings may begin.
+	after string
+}
+
+// listingAfter returns an Archive whose listings leave out the names up to one, if the store can do that.
+func listingAfter(a Archive, name string) Archive {
+	if d, ok := a.(directory); ok {
+		d.after = d.root + name
+		return d
+	}
+	return a
+}
+
+// deleterFor returns the cheapest way to delete small objects for good, which an object that was just written reveals.
+func deleterFor(ctx context.Context, in Directory, written string) func(context.Context, string) error {
+	d, _ := in.(directory)
+	if checker, ok := d.bucket.(store.VersionChecker); ok {
+		if keeps, err := checker.KeepsVersions(ctx, d.root+written); err == nil && !keeps {
+			return func(ctx context.Context, name string) error { return d.bucket.Delete(ctx, d.root+name) }
+		}
+	}
+	return in.Delete
 }
 
 // List implements Archive.
 func (d directory) List(ctx context.Context, prefix string) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
-		for o, err := range d.bucket.List(ctx, d.root+prefix) {
+		for o, err := range d.objects(ctx, d.root+prefix) {
 			if o.Key != "" && errors.Is(err, store.ErrNotFound) {
 				continue // deleted during the listing
 			}
@@ -73,6 +95,13 @@ func (d directory) List(ctx context.Context, prefix string) iter.Seq2[Entry, err
 			}
 		}
 	}
+}
+
+func (d directory) objects(ctx context.Context, prefix string) iter.Seq2[store.Listed, error] {
+	if lister, ok := d.bucket.(store.AfterLister); ok && d.after != "" {
+		return lister.ListAfter(ctx, prefix, d.after)
+	}
+	return d.bucket.List(ctx, prefix)
 }
 
 // Open implements Archive. The stream resumes when the connection breaks.

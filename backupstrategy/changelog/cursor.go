@@ -19,7 +19,9 @@ type cursor struct {
 	linked bool
 	// through is the time up to which the segments that were read to their end are complete.
 	through time.Time
-	stopped bool
+	// received is the latest time of receipt in the segments that were read, including the revisions that were skipped.
+	received time.Time
+	stopped  bool
 
 	content  []byte
 	body     bodyReader
@@ -52,7 +54,7 @@ func (c *cursor) consume(ctx context.Context, n signedName, h header, body []byt
 		}
 		before := chain
 		chain, previous = chain.next(record), c.revision.Number
-		if previous <= c.at {
+		if c.received = later(c.received, c.revision.Received); previous <= c.at {
 			continue
 		}
 		if err := c.advance(n, previous-1, before); err != nil {

@@ -9,12 +9,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 )
 
-const (
-	// smallBytes is the size below which a segment is merged with its neighbours.
-	smallBytes = 1 << 20
-	// maxMergeSegments bounds the work and the memory of one Merge. The next one continues.
-	maxMergeSegments = 50_000
-)
+// smallBytes is the size below which a segment is merged with its neighbours.
+const smallBytes = 1 << 20
 
 // part is a segment, and the segments whose ranges it contains.
 type part struct {
@@ -25,33 +21,20 @@ type part struct {
 // Merge replaces runs of small segments up to the head with larger ones, and deletes segments that another one contains. It returns the
 // number of segments that it deleted.
 //
-// A segment is deleted only after one that contains it has been read back from the store. Merge can therefore be interrupted at any
-// write, and can run beside readers, writers and another Merge. Damage is reported after the other runs have been merged.
+// It takes all steps of a Merger from the beginning of the log, with one request at a time. Damage is reported after the other runs have
+// been merged.
 func Merge(ctx context.Context, d Directory, s *Signer, keys Keys, h Head) (removed int, err error) {
-	var all []segmentName
-	for n, err := range segmentNames(ctx, d, h.LogID) {
-		if err != nil {
-			return 0, err
-		}
-		if n.from > h.Stored || len(all) == maxMergeSegments {
-			break
-		}
-		if n.to <= h.Stored && keys.signed(n.signedName) {
-			all = append(all, n)
-		}
-	}
 	var damage error
-	for _, run := range runsOf(partsOf(all)) {
-		n, err := mergeRun(ctx, d, s, h, run)
-		removed += n
-		switch {
-		case errors.Is(err, ErrDamaged):
+	m, p := NewMerger(2*FullBytes, 1), Progress{More: true}
+	for p.More {
+		switch p, err = m.Step(ctx, d, s, keys, h, p); {
+		case err != nil && !p.Skipped:
+			return p.Removed, err
+		case !errors.Is(err, store.ErrNotFound): // another Merge or RemoveBase was first
 			damage = cmp.Or(damage, err)
-		case err != nil && !errors.Is(err, store.ErrNotFound): // another Merge or RemoveBase was first
-			return removed, err
 		}
 	}
-	return removed, damage
+	return p.Removed, damage
 }
 
 // partsOf returns the segments that no other one contains, in order. Of two with the same range it keeps the one with the lower name, so
@@ -90,38 +73,31 @@ func runsOf(parts []part) [][]part {
 	return runs
 }
 
-func mergeRun(ctx context.Context, d Directory, s *Signer, h Head, run []part) (removed int, err error) {
-	var obsolete []segmentName
+// obsolete returns the segments that are deleted when a run is merged.
+func obsolete(run []part) (all []segmentName) {
 	for _, p := range run {
-		obsolete = append(obsolete, p.redundant...)
+		all = append(all, p.redundant...)
 		if len(run) > 1 {
-			obsolete = append(obsolete, p.segmentName)
+			all = append(all, p.segmentName)
 		}
 	}
-	if len(obsolete) == 0 {
-		return 0, nil
+	return all
+}
+
+// unsettledFrom returns the first revision of the small parts at the end, which may still be merged with later ones. If more segments
+// follow, the last part always counts, because it may contain them.
+func unsettledFrom(parts []part, more bool) int64 {
+	i := len(parts) - 1
+	switch last := parts[i]; {
+	case last.size >= smallBytes && more:
+		return last.from
+	case last.size >= smallBytes:
+		return last.to + 1
 	}
-	kept := run[0].signedName
-	if len(run) > 1 {
-		merged, err := join(ctx, d, s, h, run)
-		if err != nil {
-			return 0, err
-		}
-		if err := d.Put(ctx, merged.Name, merged.Content); err != nil {
-			return 0, err
-		}
-		kept, _ = parseName(merged.Name, segmentExtension)
+	for i > 0 && parts[i-1].size < smallBytes && parts[i].from <= parts[i-1].to+1 {
+		i--
 	}
-	discard := func(Revision, []byte, Chain) (bool, error) { return true, nil }
-	if _, err := replay(ctx, d, h, []part{{segmentName: segmentName{signedName: kept, from: run[0].from}}}, discard); err != nil {
-		return 0, err
-	}
-	for i, o := range obsolete {
-		if err := d.Delete(ctx, o.full); err != nil {
-			return i, err
-		}
-	}
-	return len(obsolete), nil
+	return parts[i].from
 }
 
 // Join returns one segment with the revisions of several, which are in the order of Segments and may overlap, but leave no hole. It writes

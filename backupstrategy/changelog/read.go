@@ -11,8 +11,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-// maxListings bounds how often Read lists a log in which segments are being merged.
-const maxListings = 8
+const (
+	// maxListings bounds how often Read lists a log in which segments are being merged.
+	maxListings = 8
+	// firstLookBack is how many revisions before its base Read first looks for the beginning of the segment that follows it.
+	firstLookBack = 1 << 16
+)
 
 // Read passes the recorded revisions between a base and a target to each, in order, and returns the point that it reached. A revision's
 // events are valid only during the call. After an error, the caller must discard what it has received. Each may be nil.
@@ -23,6 +27,28 @@ const maxListings = 8
 // If the target is out of range, or the log is damaged before it, the error is a *RangeError. Damage after the target does not matter.
 func Read(ctx context.Context, a Archive, keys Keys, namespace string, base Base, head *Head, t Target, each func(Revision) error,
 ) (Point, error) {
+	return newReader(a, keys, base, head, t, each).read(ctx, namespace)
+}
+
+// End returns the revision and the time that Read would reach with the target Latest. It downloads only the last segment, so it does not
+// notice damage before that.
+func End(ctx context.Context, a Archive, keys Keys, namespace string, base Base, head *Head) (Point, error) {
+	if head != nil {
+		base.Revision = max(base.Revision, head.Stored-1)
+	} else {
+		for s, err := range Segments(ctx, skipping(a, base.LogID, base.Revision), keys, base.LogID) {
+			if err != nil {
+				return Point{}, err
+			}
+			base.Revision = max(base.Revision, s.To-1)
+		}
+	}
+	r := newReader(a, keys, base, head, Target{Latest: true}, nil)
+	p, err := r.read(ctx, namespace)
+	return Point{LogID: p.LogID, Revision: p.Revision, Time: later(p.Time, r.received), EndUnverified: p.EndUnverified}, err
+}
+
+func newReader(a Archive, keys Keys, base Base, head *Head, t Target, each func(Revision) error) *reader {
 	r := &reader{
 		cursor: cursor{archive: a, id: base.Identity, head: head, at: base.Revision},
 		keys:   keys, base: base, target: t, each: each, goal: cmp.Or(t.Revision, math.MaxInt64),
@@ -32,6 +58,10 @@ func Read(ctx context.Context, a Archive, keys Keys, namespace string, base Base
 	if t.Pinned != nil {
 		r.goal = t.Pinned.Recorded
 	}
+	return r
+}
+
+func (r *reader) read(ctx context.Context, namespace string) (Point, error) {
 	if err := r.check(namespace); err != nil {
 		return Point{}, err
 	}
@@ -99,22 +129,47 @@ func (r *reader) reachedHead() bool { return r.head != nil && r.at >= r.head.Sto
 // walk reads as far as the target or the log allows. A listing that runs during a merge can miss both the merged segment and its parts,
 // so an end that the head does not confirm counts only when another listing leads no further.
 func (r *reader) walk(ctx context.Context) error {
+	if arrived, err := r.shortcut(ctx); arrived || err != nil {
+		return err
+	}
 	for listing := 0; listing < maxListings && !r.done(); listing++ {
 		before := r.at
-		if err := r.scan(ctx); err != nil {
+		if err := r.scan(ctx, r.archive); err != nil {
 			return err
 		}
 		if r.reachedHead() && r.problem() == nil || listing > 0 && r.at == before && !r.vanished {
 			break
 		}
+		if r.at > before && r.problem() != nil {
+			listing = 0 // the merge of a backlog can overtake a reader any number of times
+		}
 	}
 	return nil
 }
 
+// shortcut reads without listing the part of the log that is long before the base, and reports whether it has arrived at the target. Such
+// a listing can miss a segment that begins even earlier, so it never shows that something is missing.
+func (r *reader) shortcut(ctx context.Context) (arrived bool, err error) {
+	if _, can := r.archive.(directory); !can || r.head == nil {
+		return false, nil
+	}
+	inHead := r.target.Latest || r.goal <= r.head.Revision
+	// The factor 16 keeps the attempts few. The upper bound prevents an overflow.
+	for back := int64(firstLookBack); r.at == r.base.Revision && back < min(r.at-r.head.Start, math.MaxInt64/16) && !r.done(); back *= 16 {
+		if err := r.scan(ctx, skipping(r.archive, r.id.LogID, r.at-back)); err != nil {
+			return false, err
+		}
+		if inHead && r.reachedHead() && r.problem() == nil {
+			return true, nil
+		}
+	}
+	return r.done(), nil
+}
+
 // scan lists the log once, and reads each segment that continues it. It holds one name at a time.
-func (r *reader) scan(ctx context.Context) error {
+func (r *reader) scan(ctx context.Context, listed Archive) error {
 	r.failure, r.unknownKey, r.resumes, r.vanished = nil, nil, 0, false
-	for s, err := range segmentNames(ctx, r.archive, r.id.LogID) {
+	for s, err := range segmentNames(ctx, listed, r.id.LogID) {
 		switch {
 		case err != nil:
 			return err

@@ -103,6 +103,14 @@ func segmentNames(ctx context.Context, a Archive, logID string) iter.Seq2[segmen
 	}
 }
 
+// skipping returns an Archive whose listings may leave out the segments of a log that begin before a revision.
+func skipping(a Archive, logID string, before int64) Archive {
+	if before <= 0 {
+		return a
+	}
+	return listingAfter(a, fmt.Sprintf("%s/%019d", logID, before))
+}
+
 // Segments yields the segments of a log whose names a trusted key has signed, by first and then by last revision. They may overlap. It
 // stops after an error.
 func Segments(ctx context.Context, a Archive, keys Keys, logID string) iter.Seq2[SegmentInfo, error] {

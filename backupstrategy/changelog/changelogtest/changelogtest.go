@@ -6,9 +6,11 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 )
 
 // PrivatePEM returns a fixed private key, whose seed is all zeros.
@@ -36,6 +38,14 @@ func Put(key, value string, create, version int64) changelog.Event {
 
 // Delete returns the event for a deletion.
 func Delete(key string) changelog.Event { return changelog.Event{Key: []byte(key), Deleted: true} }
+
+// InBubble is synctest.Test for a test that writes segments. It first creates the shared encoders, whose channels must belong to no bubble.
+func InBubble(t *testing.T, test func(*testing.T)) {
+	t.Helper()
+	l := New(t, changelog.In(storetest.NewMemory(), ""), changelog.Identity{}, 1, time.Now())
+	l.Add(changelog.Revision{Number: 2, Received: time.Now(), Events: []changelog.Event{Put("k", string(storetest.Noise(1<<20)), 2, 1)}})
+	synctest.Test(t, test)
+}
 
 // Log is a log that a test writes. Its methods fail the test on any error.
 type Log struct {

@@ -89,6 +89,8 @@ type Log struct {
 	// Last identifies the head's revision, so that the writer recognizes another history that has reached the same number.
 	Last  Fingerprint `json:"last,omitzero"`
 	Cause string      `json:"cause,omitempty"` // empty while the log is open
+	// MergeFrom is the revision at which the writer continues to merge segments. It may be behind.
+	MergeFrom int64 `json:"mergeFrom,omitempty"`
 }
 
 // Source returns an imaginary snapshot in the log's destination, for functions that open the store or the log beside a snapshot.

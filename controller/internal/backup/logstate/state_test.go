@@ -34,6 +34,7 @@ func TestStoredStateOpens(t *testing.T) {
 	assert.Equal(t, time.Minute, s.Assignment.FlushInterval.Duration)
 	assert.Empty(t, s.Outdated())
 	assert.EqualValues(t, 950, s.Logs.Open.Head.Revision)
+	assert.EqualValues(t, 921, s.Logs.Open.MergeFrom)
 	ended, _ := s.Log("00000000000000aa")
 	assert.Equal(t, CauseCompacted, ended.Cause)
 	again, err := encode(map[string]any{keyAssignment: s.Assignment, keyLedger: s.Ledger, keyLogs: s.Logs})

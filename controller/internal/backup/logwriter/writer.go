@@ -21,6 +21,7 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
@@ -64,18 +65,21 @@ func (w *Writer) Start(ctx context.Context) error {
 		return err
 	}
 	budget, platform := capture.NewBudget(w.BufferBytes), newPlatform(w)
-	merges := newMerger(func(ctx context.Context) (changelog.Keys, error) {
+	merges := newMerger(ctx, w.BufferBytes/2, func(ctx context.Context) (changelog.Keys, error) {
 		return logstate.TrustedKeys(ctx, w.Client, w.Namespace)
 	})
+	if err := merges.register(ctrlmetrics.Registry); err != nil {
+		return err
+	}
 	s := &supervisor{shard: w.Shard, shards: w.Shards, run: func(ctx context.Context, name client.ObjectKey) {
 		tenant := &tenant{platform: platform, name: name}
-		(&capture.Capture{Heads: tenant, Access: tenant, Budget: budget, LogDelay: logDelay, Stored: merges.schedule}).Run(ctx)
+		(&capture.Capture{Heads: tenant, Access: tenant, Budget: budget, LogDelay: logDelay, Merger: merges}).Run(ctx)
 	}}
 	if _, err := informer.AddEventHandler(s.handler(ctx)); err != nil {
 		return err
 	}
 	w.started.Store(true)
-	merges.run(ctx)
+	<-ctx.Done()
 	s.wait()
 	return nil
 }

@@ -2,7 +2,6 @@ package logwriter
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -11,17 +10,12 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	toolscache "k8s.io/client-go/tools/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog/changelogtest"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logwriter/capture"
 )
 
 func stateOf(namespace, assignment, logs string) *corev1.ConfigMap {
@@ -94,33 +88,4 @@ func TestShardsDivideTheEtcds(t *testing.T) {
 		assert.Len(t, all, 300)
 		assert.Len(t, slices.Compact(all), 300)
 	})
-}
-
-func TestSegmentsAreMergedOnceAnHourAndOnlyIfThereAreNewOnes(t *testing.T) {
-	bucket, now := storetest.NewMemory(), time.Now()
-	id := changelog.Identity{Namespace: "a", Application: "etcd", Lineage: "uid", ClusterID: "1", LogID: changelog.NewLogID()}
-	log := changelogtest.New(t, changelog.In(bucket, ""), id, 1, now)
-	m := newMerger(func(context.Context) (changelog.Keys, error) { return log.Keys, nil })
-	for revision := int64(2); revision < 7; revision++ {
-		log.Add(changelog.Revision{Number: revision, Received: now, Events: []changelog.Event{changelogtest.Put("/a/x", "v", 2, revision-1)}})
-		log.Flush(revision, now)
-		m.schedule(capture.Store{Directory: log.Dir, Signer: log.Signer}, log.Head)
-	}
-	requests, outage := 0, errors.New("outage")
-	bucket.Fail = func(string, string) error {
-		requests++
-		return outage
-	}
-	m.mergeDue(t.Context(), now)
-	require.Zero(t, requests, "not due yet")
-	m.mergeDue(t.Context(), now.Add(2*mergeInterval))
-	require.Len(t, bucket.Keys(), 5)
-	require.Positive(t, requests)
-
-	outage = nil
-	m.mergeDue(t.Context(), now.Add(4*mergeInterval))
-	require.Len(t, bucket.Keys(), 1, "a failed merge is retried")
-	requests = 0
-	m.mergeDue(t.Context(), now.Add(6*mergeInterval))
-	require.Zero(t, requests)
 }

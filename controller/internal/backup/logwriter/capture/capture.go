@@ -70,6 +70,14 @@ type Store struct {
 	Uploads chan struct{}
 }
 
+// Merger merges the segments of logs. Its methods must not block.
+type Merger interface {
+	// Schedule is called when the head has moved past a new segment.
+	Schedule(Store, logstate.Log)
+	// Position returns the MergeFrom to save with the next head, or 0.
+	Position(changelog.Identity) int64
+}
+
 // Dial connects to one member.
 type Dial func(ctx context.Context) (Member, error)
 
@@ -89,8 +97,8 @@ type Capture struct {
 	Budget *Budget
 	// LogDelay is the least time between the starts of two logs, once logs end too often. It doubles with each further log.
 	LogDelay time.Duration
-	// Stored, if set, is called when the head has moved past a new segment. It must not block.
-	Stored func(Store, changelog.Head)
+	// Merger may be nil.
+	Merger Merger
 
 	state      logstate.State       // as last read or written
 	assignment *logstate.Assignment // nil until the state is loaded, and again when the capture must start over from it

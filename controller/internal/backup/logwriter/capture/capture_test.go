@@ -337,3 +337,27 @@ func TestNextTickSpreadsNamesOverTheInterval(t *testing.T) {
 		assert.InDelta(t, 100, n, 40)
 	}
 }
+
+// fixedMerger has merged up to a position, and passes on what is scheduled.
+type fixedMerger struct {
+	position  int64
+	scheduled chan logstate.Log
+}
+
+func (m fixedMerger) Position(changelog.Identity) int64 { return m.position }
+
+func (m fixedMerger) Schedule(_ Store, log logstate.Log) { m.scheduled <- log }
+
+func TestThePositionOfTheMergerOutlastsTheWriter(t *testing.T) {
+	r := newRig(t, startServer(t), often)
+	first := fixedMerger{position: 2, scheduled: make(chan logstate.Log, 10)}
+	stop := r.run(&Capture{Heads: r.heads, Access: r, Budget: r.budget, Merger: first})
+	r.await("a log is open", func(logs logstate.Logs) bool { return logs.Open != nil })
+	require.EqualValues(t, 2, r.awaitHead(r.put("/a", "1")).MergeFrom)
+	stop()
+
+	next := fixedMerger{scheduled: make(chan logstate.Log, 10)}
+	r.run(&Capture{Heads: r.heads, Access: r, Budget: r.budget, Merger: next})
+	r.awaitHead(r.put("/a", "2"))
+	require.EqualValues(t, 2, (<-next.scheduled).MergeFrom)
+}

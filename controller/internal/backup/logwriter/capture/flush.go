@@ -75,6 +75,9 @@ func (c *Capture) storeSegment(ctx context.Context) error {
 
 // moveHead writes the head of the stored segments into the state.
 func (c *Capture) moveHead(ctx context.Context) error {
+	if stored := &c.log.stored; c.Merger != nil {
+		stored.MergeFrom = max(stored.MergeFrom, c.Merger.Position(stored.Head.Identity))
+	}
 	open, logs := c.log.stored, c.state.Logs
 	// After a restart, there may be segments that the previous writer has not merged.
 	hasNew := open.Head.Stored > open.Head.Start && (c.log.moved.IsZero() || open.Head.Stored != logs.Open.Head.Stored)
@@ -83,8 +86,8 @@ func (c *Capture) moveHead(ctx context.Context) error {
 		return err
 	}
 	c.log.moved = time.Now()
-	if hasNew && c.Stored != nil {
-		c.Stored(c.store, open.Head)
+	if hasNew && c.Merger != nil {
+		c.Merger.Schedule(c.store, open)
 	}
 	if a := c.state.Assignment; a == nil || *a != *c.assignment {
 		c.reset()
