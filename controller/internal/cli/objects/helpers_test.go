@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -99,8 +100,14 @@ func run(t *testing.T, code int, args ...string) result {
 
 func runWith(t *testing.T, c client.WithWatch, code int, args ...string) result {
 	t.Helper()
+	return runTo(t, c, io.Discard, code, args...)
+}
+
+// runTo also copies stdout to a writer while it is printed.
+func runTo(t *testing.T, c client.WithWatch, out io.Writer, code int, args ...string) result {
+	t.Helper()
 	var stdout, stderr strings.Builder
-	env := command.NewEnv(terminal.New(strings.NewReader(""), &stdout, &stderr))
+	env := command.NewEnv(terminal.New(strings.NewReader(""), io.MultiWriter(&stdout, out), &stderr))
 	env.Client = func() (client.WithWatch, error) {
 		if c == nil {
 			return nil, errors.New("no cluster")

@@ -1,11 +1,9 @@
 package objects
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -111,17 +109,26 @@ func (h *history) run(ctx context.Context, args []string) error {
 	return err
 }
 
+func (h *history) from() time.Time {
+	return slices.MaxFunc([]time.Time{h.recorder.Windows[0].Start, h.since}, time.Time.Compare).UTC()
+}
+
+// items returns the entries in the time asked for.
+func (h *history) items(found timeline.History) []timeline.Entry {
+	items := []timeline.Entry{}
+	for _, e := range found.Entries {
+		if e.Time, e.NotBefore = e.Time.UTC(), e.NotBefore.UTC(); !e.Time.Before(h.since) {
+			items = append(items, e)
+		}
+	}
+	return items
+}
+
 func (h *history) describe(o catalog.Object) objectHistory {
 	found, windows := h.recorder.History(o), h.recorder.Windows
 	result := objectHistory{
 		ControlPlane: h.controlPlaneAt(o.Prefix).String(), Ref: o.Ref, Exists: found.Exists, EndUnverified: h.endUnverified,
-		From: slices.MaxFunc([]time.Time{windows[0].Start, h.since}, time.Time.Compare).UTC(), Through: windows[len(windows)-1].End.UTC(),
-		Items: []timeline.Entry{},
-	}
-	for _, e := range found.Entries {
-		if e.Time, e.NotBefore = e.Time.UTC(), e.NotBefore.UTC(); !e.Time.Before(h.since) {
-			result.Items = append(result.Items, e)
-		}
+		From: h.from(), Through: windows[len(windows)-1].End.UTC(), Items: h.items(found),
 	}
 	end := "The change log ends at " + moment.Describe(result.Through.Truncate(time.Second), h.env.Now()) + ". "
 	if cause := windows[len(windows)-1].Cause; cause != "" {
@@ -190,63 +197,4 @@ func whatToRestore(o catalog.Object, found timeline.History) (text string, flags
 		return "It exists now. To restore it and all other " + others + " as they were before its deletion began:", flags
 	}
 	return "To recreate it, and any other missing " + others + ", as of before its deletion began:", append(flags, "--add-only")
-}
-
-func (h *history) print(r objectHistory) {
-	h.env.Printf("%v of control plane %s, from %s to %s\n\n", r.Ref, r.ControlPlane, moment.Format(r.From.Truncate(time.Second)),
-		moment.Describe(r.Through.Truncate(time.Second), h.env.Now()))
-	table := h.env.Table("TIME", "REVISION", "EVENT", "DETAILS")
-	for _, e := range r.Items {
-		revision, event := "-", any(e.Type)
-		if e.Revision > 0 {
-			revision = fmt.Sprint(e.Revision)
-		}
-		at := moment.Format(e.Time)
-		if e.Uncertain {
-			at += " ~"
-		}
-		if color := eventColors[e.Type]; color != nil {
-			event = color(string(e.Type))
-		}
-		table.Row(at, revision, event, details(e))
-	}
-	switch {
-	case len(r.Items) > 0:
-		table.Print()
-	case r.Exists:
-		h.env.Printf("It existed, and did not change in that time.\n")
-	default:
-		h.env.Printf("It did not exist in that time.\n")
-	}
-	if r.Restore != nil {
-		h.env.Printf("\n")
-		r.Restore.Print(h.env.Printf, "")
-	}
-}
-
-var eventColors = map[timeline.Type]func(string) terminal.Colored{
-	timeline.Created: terminal.Green, timeline.Restored: terminal.Green,
-	timeline.Terminating: terminal.Red, timeline.Removed: terminal.Red, timeline.Gap: terminal.Yellow,
-}
-
-func details(e timeline.Entry) string {
-	var parts []string
-	switch {
-	case e.Type == timeline.Gap:
-		parts = append(parts, fmt.Sprintf("nothing was recorded since %s (%s)", moment.Format(e.NotBefore), cmp.Or(e.Cause, "cause unknown")))
-	case e.Type == timeline.Terminating:
-		parts = append(parts, "got its deletionTimestamp")
-	case len(e.Fields) > 0:
-		parts = append(parts, catalog.List(e.Fields))
-	}
-	switch {
-	case e.Uncertain && e.NotBefore.IsZero():
-		parts = append(parts, "at some earlier time")
-	case e.Uncertain:
-		parts = append(parts, "at some time after "+moment.Format(e.NotBefore))
-	}
-	if e.RestoreJob != "" {
-		parts = append(parts, "during RestoreJob "+e.RestoreJob)
-	}
-	return strings.Join(parts, "; ")
 }

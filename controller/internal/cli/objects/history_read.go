@@ -15,6 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/catalog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/source"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/timeline"
 )
 
@@ -28,6 +29,12 @@ type history struct {
 	known         []backupstrategy.ManifestControlPlane
 	endUnverified bool
 	inBase        map[int]map[catalog.Object]bool // by window, once its base has been read
+	restoresOf    catalog.Object                  // the object whose RestoreJobs the recorder has
+
+	// last reads the last window, and end is where that ends. They are known in advance only if rows are printed while the log is read.
+	last   *source.Reader
+	end    changelog.Point
+	stream stream
 }
 
 // baseOf returns the newest base that does not have more than a revision.
@@ -78,34 +85,62 @@ func (h *history) readLogs(ctx context.Context, q catalog.Query) (err error) {
 		return err
 	}
 	h.recorder, h.inBase = timeline.NewRecorder(q), map[int]map[catalog.Object]bool{}
-	for i, s := range h.spans {
-		if err := h.readLog(ctx, s); err != nil && i+1 < len(h.spans) {
+	for _, s := range h.spans {
+		h.known = slices.Concat(h.log.ControlPlanes(ctx, h.log.Backup(s.Bases[len(s.Bases)-1].Backup)), h.known)
+	}
+	if h.output == "" {
+		h.findEnd(ctx)
+	}
+	for i := range h.spans {
+		if err := h.readLog(ctx, i, q); err != nil && i+1 < len(h.spans) {
 			return fmt.Errorf("%w\nTo skip this part of the log, add --since %s", err, moment.Format(h.spans[i+1].Start))
 		} else if err != nil {
 			return err
 		}
-		h.known = slices.Concat(h.log.ControlPlanes(ctx, h.log.Backup(s.Bases[len(s.Bases)-1].Backup)), h.known)
 	}
 	return nil
 }
 
-// readLog reads a log to its end, or up to the part that is missing or failed its audit.
-func (h *history) readLog(ctx context.Context, s logstate.Window) error {
+// findEnd finds the end of the last window, which the first line names. If that fails, nothing is printed early, and readLog reports why.
+func (h *history) findEnd(ctx context.Context) {
+	s := h.spans[len(h.spans)-1]
 	reader, err := h.log.From(ctx, h.log.Backup(s.Bases[0].Backup))
 	if err != nil {
-		return err
+		return
 	}
-	target := changelog.Target{Latest: true}
 	if logstate.Interrupted(s.Cause) {
-		target = changelog.Target{Revision: max(s.EndRevision, reader.Base.Revision)}
+		h.last, h.end = reader, interruption(s, reader)
+	} else if end, err := reader.End(ctx); err == nil {
+		h.last, h.end = reader, end
 	}
+}
+
+// interruption returns the end of a window after which a part of the log is missing or failed its audit.
+func interruption(s logstate.Window, reader *source.Reader) changelog.Point {
+	return changelog.Point{Revision: max(s.EndRevision, reader.Base.Revision), Time: s.End}
+}
+
+// readLog reads a window to its end.
+func (h *history) readLog(ctx context.Context, window int, q catalog.Query) (err error) {
+	s, reader, known := h.spans[window], h.last, h.end
+	if reader == nil || window < len(h.spans)-1 {
+		if reader, err = h.log.From(ctx, h.log.Backup(s.Bases[0].Backup)); err != nil {
+			return err
+		}
+		if known = (changelog.Point{}); logstate.Interrupted(s.Cause) {
+			known = interruption(s, reader)
+		}
+	}
+	target := changelog.Target{Revision: known.Revision, Latest: known.Revision == 0}
 	h.recorder.Begin(reader.Base.TakenBy)
 	end, err := reader.Read(ctx, target, func(r changelog.Revision) error {
-		h.recorder.Add(r)
-		return ctx.Err()
+		if h.recorder.Add(r) {
+			h.stream.pending++
+		}
+		return cmp.Or(ctx.Err(), h.printEarly(ctx, q))
 	})
 	if !target.Latest {
-		end.Time = s.End
+		end.Time, end.EndUnverified = known.Time, known.EndUnverified
 	}
 	h.recorder.End(end, s.Cause)
 	h.endUnverified = end.EndUnverified
@@ -174,7 +209,7 @@ func (h *history) notFound(q catalog.Query) error {
 // traceDeletion reads further bases, from a window backwards, while the state before a deletion is unknown: it may have begun in a gap.
 func (h *history) traceDeletion(ctx context.Context, o catalog.Object, window int, q catalog.Query) error {
 	for ; window >= 0; window-- {
-		if found := h.recorder.History(o); found.Deletion == nil || found.Deletion.Before != nil || found.Opaque {
+		if !needsTracing(h.recorder.History(o)) {
 			break
 		}
 		if h.recorder.Knows(o, window) {
@@ -186,6 +221,10 @@ func (h *history) traceDeletion(ctx context.Context, o catalog.Object, window in
 		h.recordAbsence(o)
 	}
 	return nil
+}
+
+func needsTracing(found timeline.History) bool {
+	return found.Deletion != nil && found.Deletion.Before == nil && !found.Opaque
 }
 
 // recordAbsence records which of the bases that were read lack an object.

@@ -23,6 +23,10 @@ import (
 
 // findRestores tells the recorder of the RestoreJobs that cover an object, and are running or have succeeded.
 func (h *history) findRestores(ctx context.Context, o catalog.Object) error {
+	if h.restoresOf == o {
+		return nil
+	}
+	h.restoresOf, h.recorder.Restores = o, nil
 	err := command.Each(ctx, h.log.Client, &backupsv1alpha1.RestoreJobList{}, func(job *backupsv1alpha1.RestoreJob) {
 		s := kinds.StateOf(job)
 		if !s.Started || s.Ended && !s.Succeeded || h.log.Backup(job.Spec.BackupRef.Name) == nil || !h.covers(restoreflags.Of(job), o) {

@@ -53,6 +53,9 @@ type fakeEtcd struct {
 	versions  map[string]changelog.Event
 	isTenant  bool
 	jobs      []client.Object
+	// segmentsRead counts the downloads of segments, and printedAfter has that number for each write to stdout.
+	segmentsRead atomic.Int32
+	printedAfter []int32
 }
 
 func newFakeEtcd(t *testing.T, writes ...write) *fakeEtcd {
@@ -77,6 +80,9 @@ func (f *fakeEtcd) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, "</ListBucketResult>")
 		return
 	}
+	if strings.HasSuffix(r.URL.Path, ".seg") {
+		f.segmentsRead.Add(1)
+	}
 	content, err := store.Text(r.Context(), f.bucket, strings.TrimPrefix(r.URL.Path, "/bucket/"), 1<<20)
 	if snapshot := f.snapshots[path.Base(r.URL.Path)]; snapshot != nil {
 		if content, err = snapshot, nil; r.Method == http.MethodGet {
@@ -85,6 +91,14 @@ func (f *fakeEtcd) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	assert.NoError(f.t, err)
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(content))
+}
+
+// Write receives stdout.
+func (f *fakeEtcd) Write(p []byte) (int, error) {
+	if len(p) > 0 {
+		f.printedAfter = append(f.printedAfter, f.segmentsRead.Load())
+	}
+	return len(p), nil
 }
 
 func (f *fakeEtcd) revision() int64 { return int64(len(f.writes) + 1) }
@@ -173,7 +187,9 @@ func (f *fakeEtcd) run(code int, args string) result {
 		},
 	}).Build()
 	f.downloads.Store(0)
-	r := runWith(f.t, c, code, append(strings.Fields(args), "-n", "tenant-a", "--endpoint", f.endpoint)...)
+	f.segmentsRead.Store(0)
+	f.printedAfter = nil
+	r := runTo(f.t, c, f, code, append(strings.Fields(args), "-n", "tenant-a", "--endpoint", f.endpoint)...)
 	for r.stdout = strings.ReplaceAll(r.stdout, "2020-12-24T", ""); strings.Contains(r.stdout, "  "); {
 		r.stdout = strings.ReplaceAll(r.stdout, "  ", " ")
 	}

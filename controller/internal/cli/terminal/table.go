@@ -52,7 +52,14 @@ func (t *Table) KeepColumnIf(header string, keep bool) {
 	}
 }
 
-// Print prints the table.
+// Reserve sets the least widths of the first columns, for a table that is printed in parts. Call it after the header was added.
+func (t *Table) Reserve(widths ...int) {
+	for i, width := range widths {
+		t.widths[i] = max(t.widths[i], width)
+	}
+}
+
+// Print prints the rows that were added since the last call.
 func (t *Table) Print() {
 	const gap = 3
 	for _, row := range t.rows {
@@ -65,4 +72,5 @@ func (t *Table) Print() {
 		}
 		_ = t.terminal.write(&t.terminal.out, strings.TrimRight(line.String(), " ")+"\n")
 	}
+	t.rows = nil
 }

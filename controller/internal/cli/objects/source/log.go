@@ -104,7 +104,7 @@ func (l *Log) From(ctx context.Context, b *backupsv1alpha1.Backup) (*Reader, err
 	if r.bucket, err = l.options.openBucket(ctx, l.Client, b); err != nil {
 		return nil, err
 	}
-	r.archive = changelog.Beside(r.bucket, r.bucket.key)
+	r.archive = changelog.Beside(r.bucket.Bucket, r.bucket.key)
 	checksum := cmp.Or(b.Status.Artifact, &backupsv1alpha1.BackupArtifact{}).Checksum
 	if r.Base, err = changelog.FindBase(ctx, r.archive, keys, b.Namespace, checksum); err != nil {
 		return nil, r.explain(err)
@@ -135,6 +135,11 @@ func (r *Reader) Read(ctx context.Context, target changelog.Target, each func(ch
 		return point, r.explain(err)
 	}
 	return point, nil
+}
+
+// End returns the revision and the time at which the log ends, from its last segment.
+func (r *Reader) End(ctx context.Context) (changelog.Point, error) {
+	return changelog.End(ctx, r.archive, r.keys, r.Backup.Namespace, r.Base, r.head)
 }
 
 // At applies the log to the base. The caller must close the result.

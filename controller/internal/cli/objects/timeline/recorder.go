@@ -99,12 +99,12 @@ func (r *Recorder) End(end changelog.Point, cause string) {
 	w.End, w.EndRevision, w.Cause = end.Time, end.Recorded, cause
 }
 
-// Add records the next revision of the current window.
-func (r *Recorder) Add(revision changelog.Revision) {
+// Add records the next revision of the current window, and reports whether it changes an object that the query selects.
+func (r *Recorder) Add(revision changelog.Revision) (matches bool) {
 	window := len(r.Windows) - 1
 	for _, e := range revision.Events {
 		o, selected := r.query.Selects(e.Key)
-		if !selected {
+		if matches = matches || selected; !selected {
 			if o, selected = allNamespaces.Selects(e.Key); !selected {
 				continue
 			}
@@ -121,6 +121,7 @@ func (r *Recorder) Add(revision changelog.Revision) {
 	if revision.Received.After(r.received) {
 		r.received = revision.Received
 	}
+	return matches
 }
 
 // timing returns a write that has only its times.
