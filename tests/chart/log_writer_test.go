@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	appsv1 "k8s.io/api/apps/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 )
@@ -116,5 +117,27 @@ func TestCompactionRetention(t *testing.T) {
 	for _, value := range []string{"30s", "0m", "5", "soon"} {
 		_, err := Render(Request{Values: "autoCompactionRetention: " + value})
 		assert.ErrorContains(t, err, "write for example autoCompactionRetention: 30m", value)
+	}
+}
+
+func TestTheServiceMonitorOfTheWriterReachesAllShards(t *testing.T) {
+	const name, values = "etcd-controller-log-writer", "serviceMonitor: {enabled: true, labels: {release: prometheus}}\n"
+	objects, err := controller(Request{Release: "etcd-controller", Values: values})
+	require.NoError(t, err)
+	monitor, service := find(t, objects, "ServiceMonitor", name), find(t, objects, "Service", name)
+	assert.Equal(t, "prometheus", monitor.GetLabels()["release"])
+	assert.Subset(t, service.GetLabels(), selectorOf(t, monitor))
+	assert.NotSubset(t, service.GetLabels(), selectorOf(t, find(t, objects, "ServiceMonitor", "etcd-controller")))
+	selector, _, err := unstructured.NestedStringMap(service.Object, "spec", "selector")
+	require.NoError(t, err)
+	require.NotEmpty(t, selector)
+	for _, shard := range writers(t, values+"changeLogWriter: {shards: 2}") {
+		assert.Subset(t, shard.Spec.Template.Labels, selector)
+	}
+
+	objects, err = controller(Request{Release: "etcd-controller", Values: values + "changeLogWriter: {enabled: false}"})
+	require.NoError(t, err)
+	for _, o := range objects {
+		assert.NotEqual(t, name, o.GetName())
 	}
 }

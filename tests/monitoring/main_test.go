@@ -32,6 +32,7 @@ func controllerChart(t *testing.T, namespace string) map[string][]*unstructured.
 	t.Helper()
 	return render(t, chart.Request{Chart: "charts/etcd-controller", Release: "etcd-controller", Namespace: namespace, Values: `
 crds: {install: false, ops: false}
+changeLogWriter: {enabled: false} # no alert or dashboard reads its metrics
 serviceMonitor: {enabled: true}
 prometheusRule: {enabled: true}
 dashboards: {grafanaOperator: true}
