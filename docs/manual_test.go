@@ -54,6 +54,7 @@ func TestMetricsAndAlertsAreDocumented(t *testing.T) {
 	for _, file := range []string{"clusters.go", "controlplanes.go", "requests.go"} {
 		metrics = append(metrics, sourceStrings(t, "../controller/internal/domain/metrics/state/"+file, `newDesc\("([^"]+)"`)...)
 	}
+	metrics = append(metrics, sourceStrings(t, "../controller/internal/backup/logwriter/merger.go", `gauge\("([^"]+)"`)...)
 	assert.ElementsMatch(t, prefixed("cozy_etcd_", metrics), firstColumn(t, "Metric", "reference/metrics.md"))
 	alerts := sourceStrings(t, "../charts/etcd-controller/files/alerts.yaml", `- alert: (\w+)`)
 	assert.ElementsMatch(t, alerts, sourceStrings(t, "reference/alerts.md", `(?m)^### (\w+)$`), "each alert has a runbook")

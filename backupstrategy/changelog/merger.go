@@ -37,7 +37,8 @@ type Merger struct {
 	decoding sync.Mutex
 }
 
-// NewMerger returns a Merger whose steps together hold about memoryBytes of segments. Each makes up to the given number of requests at once.
+// NewMerger returns a Merger whose steps together hold about memoryBytes of segments.
+// Each step makes up to the given number of requests at once.
 func NewMerger(memoryBytes int64, requests int) *Merger {
 	return &Merger{requests: max(requests, 1), memoryBytes: memoryBytes, memory: semaphore.NewWeighted(memoryBytes)}
 }

@@ -48,7 +48,8 @@ func (h *history) printEarly(ctx context.Context, q catalog.Query) error {
 	defer func() { s.attempted = time.Now() }()
 	// Unless the flags leave only one object, a later change of another one with this name makes the command fail.
 	candidates := h.candidates(q)
-	if len(candidates) != 1 || len(h.controlPlanes().Matching(h.controlPlane)) != 1 || candidates[0].Namespace != "" && len(q.Namespaces) != 1 {
+	if len(candidates) != 1 || len(h.controlPlanes().Matching(h.controlPlane)) != 1 ||
+		candidates[0].Namespace != "" && len(q.Namespaces) != 1 {
 		return nil
 	}
 	o := candidates[0]
