@@ -148,7 +148,7 @@ func (r backupJobs) sharedRun(
 func (r backupJobs) follow(ctx context.Context, job, delegate *backupsv1alpha1.BackupJob, a application) (progress, error) {
 	reason, message := cmp.Or(status.ReadyReason(delegate.Status.Conditions), backupsv1alpha1.ReasonProgressing), delegate.Status.Message
 	if a.shared != nil {
-		message = "its owner, " + a.etcd.Namespace + ", can see the details"
+		message = cmp.Or(strings.TrimSuffix(summaries[reason], ". "), "its owner, "+a.etcd.Namespace+", can see the details")
 	}
 	switch {
 	case !delegate.Status.Phase.Terminal():

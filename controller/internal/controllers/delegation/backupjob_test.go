@@ -47,6 +47,23 @@ func TestDescendantsShareOneSnapshotInEachInterval(t *testing.T) {
 	require.Len(t, f.backupJobsIn("parent"), 2)
 }
 
+func TestADescendantLearnsWhyTheEtcdIsNotBackedUp(t *testing.T) {
+	for reason, remedy := range map[string]string{
+		backupsv1alpha1.ReasonWaitingForQuorum: "ask its owner to repair it",
+		backupsv1alpha1.ReasonQuorumLost:       "ask its owner to bring the members back",
+	} {
+		f := newFixture(t)
+		job := f.run("prod", "c")
+		delegate := &f.backupJobsIn("parent")[0]
+		delegate.Status.Message = "neighbor"
+		status.Conditions{List: &delegate.Status.Conditions}.Progressing(reason, "neighbor")
+		require.NoError(t, f.Status().Update(t.Context(), delegate))
+		f.reconcile(job)
+		require.Contains(t, job.Status.Message, remedy)
+		require.NotContains(t, fmt.Sprint(job.Status), "neighbor")
+	}
+}
+
 func TestFailedRunsDoNotPileUp(t *testing.T) {
 	f := newFixture(t)
 	for range 10 {

@@ -92,6 +92,9 @@ func TestMessagesRevealNoNeighbor(t *testing.T) {
 	for reason, c := range map[string]struct{ message, want string }{
 		backupsv1alpha1.ReasonNotDeleted:      {`in Backup "of-neighbor" or Backup "neighbor-2"`, `in Backup "mine" or the etcd's Backup`},
 		backupsv1alpha1.ReasonWriteUnfinished: {"parent/neighbor is stopped", "repeat the restore"},
+		backupsv1alpha1.ReasonNotRunning:      {"0 of 3 members respond (neighbor)", "ask its owner to bring the members back"},
+		backupsv1alpha1.ReasonQuotaTooSmall:   {"neighbor has filled it", "ask its owner to raise the quota"},
+		backupsv1alpha1.ReasonCorruptAlarm:    {"member neighbor", "ask its owner to replace the corrupt member"},
 		"AReasonOfALaterRelease":              {"s3://neighbor", "The etcd's owner can see the details"},
 	} {
 		f := newFixture(t)
@@ -99,6 +102,24 @@ func TestMessagesRevealNoNeighbor(t *testing.T) {
 		f.fail(reason, c.message)
 		f.reconcile(job)
 		require.Equal(t, reason, reasonOf(job))
+		require.Contains(t, job.Status.Message, c.want)
+		require.NotContains(t, fmt.Sprint(job.Status), "neighbor")
+	}
+}
+
+func TestADescendantSeesWhatItsJobIsDoing(t *testing.T) {
+	for _, c := range []struct{ options, reason, want string }{
+		{`{}`, backupsv1alpha1.ReasonPreparing, "the restore is in progress"},
+		{`{"dryRun":true}`, backupsv1alpha1.ReasonPreparing, "the dry run is in progress"},
+		{`{"dryRun":true}`, backupsv1alpha1.ReasonWaitingForChangeLog, "waiting for its next flush"},
+	} {
+		f := newFixture(t)
+		job := f.restore("r", c.options)
+		delegate := &f.delegates()[0]
+		delegate.Status.Message = "neighbor"
+		conditionsOf(delegate).Progressing(c.reason, "neighbor")
+		require.NoError(t, f.Status().Update(t.Context(), delegate))
+		f.reconcile(job)
 		require.Contains(t, job.Status.Message, c.want)
 		require.NotContains(t, fmt.Sprint(job.Status), "neighbor")
 	}

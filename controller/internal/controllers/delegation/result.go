@@ -36,13 +36,19 @@ var ownReasons = sets.New(
 	backupsv1alpha1.ReasonBackupHalfRestored, backupsv1alpha1.ReasonControlPlaneNotReady, backupsv1alpha1.ReasonControlPlaneNotInBackup,
 )
 
+const membersDown = "the etcd is unavailable: ask its owner to bring the members back. "
+
 // summaries replace the messages that a descendant has to act on, but may not see.
 var summaries = map[string]string{
 	backupsv1alpha1.ReasonWriteUnfinished:           "the control plane may be half restored and stopped: repeat the restore. ",
 	backupsv1alpha1.ReasonUndeleteUnfinished:        "only some objects may be back: repeat the undelete. ",
 	backupsv1alpha1.ReasonChangeLogNotFound:         "the etcd has no change log for that time: restore a Backup without a target. ",
 	backupsv1alpha1.ReasonRecoveryTargetUnreachable: "the change log does not reach the target: choose an earlier one. ",
-	backupsv1alpha1.ReasonQuotaTooSmall:             "the etcd has too little free space: nothing was changed. ",
+	backupsv1alpha1.ReasonQuotaTooSmall:             "the etcd has too little free space: ask its owner to raise the quota. Nothing was changed. ",
+	backupsv1alpha1.ReasonNotRunning:                membersDown,
+	backupsv1alpha1.ReasonQuorumLost:                membersDown,
+	backupsv1alpha1.ReasonWaitingForQuorum:          "the etcd has no quorum or is full: if that lasts, ask its owner to repair it. ",
+	backupsv1alpha1.ReasonCorruptAlarm:              "the etcd has a CORRUPT alarm: ask its owner to replace the corrupt member. ",
 }
 
 // view is what an application may see of a delegate.
@@ -78,7 +84,7 @@ func (r *restoreJobs) follow(ctx context.Context, job, delegate *backupsv1alpha1
 	v := view{job, delegate, map[string]string{}}
 	reason := cmp.Or(status.ReadyReason(delegate.Status.Conditions), backupsv1alpha1.ReasonProgressing)
 	if !ended(delegate) {
-		message := "the restore is in progress"
+		message := progressSummary(job, reason)
 		if job.Namespace == delegate.Namespace {
 			message = cmp.Or(v.rename(delegate.Status.Message), message)
 		}
@@ -94,6 +100,17 @@ func (r *restoreJobs) follow(ctx context.Context, job, delegate *backupsv1alpha1
 		err = nil
 	}
 	return progress{phase: string(delegate.Status.Phase), reason: reason, message: v.message(reason, delegate.Status.Message)}, err
+}
+
+// progressSummary describes a running job without its delegate's message.
+func progressSummary(job *backupsv1alpha1.RestoreJob, reason string) string {
+	if reason == backupsv1alpha1.ReasonWaitingForChangeLog {
+		return "the change log does not have the latest changes yet: waiting for its next flush"
+	}
+	if o, err := optionsOf(job); err == nil && o.is("dryRun", false) {
+		return "the dry run is in progress"
+	}
+	return "the restore is in progress"
 }
 
 // nameBackups fills in the names of a view, and creates the reference for the safety snapshot.
