@@ -75,3 +75,20 @@ func TestARefusalIsPrintedOnceAndItsSuggestedCommandWorks(t *testing.T) {
 	require.JSONEq(t, `{"controlPlane":"kube"}`, string(jobs.Items[0].Spec.Options.Raw))
 	require.Regexp(t, `Kubeconfig context: staging\nType `, run(command.ExitOK, "restore last-night --control-plane kube -n a"))
 }
+
+func TestATenantLearnsWhichCommandsServeItsApplication(t *testing.T) {
+	b := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: "dev", Name: "mine"}}
+	b.Spec.ApplicationRef, b.Status.Phase = command.Target{Kubernetes: "prod"}.Ref(), backupsv1alpha1.BackupReady
+	b.Spec.StrategyRef = corev1.TypedLocalObjectReference{APIGroup: new("strategy.backups.cozystack.io"), Kind: "Etcd", Name: "s3"}
+	c := fleettest.Builder().WithObjects(b).Build()
+	for args, want := range map[string]string{
+		"history configmap/settings":  "For a Kubernetes application (prod), use status",
+		"get mine configmap/settings": "has no snapshot of its own. Use undelete or restore",
+	} {
+		var out strings.Builder
+		env := command.NewEnv(terminal.New(strings.NewReader(""), &out, &out))
+		env.Client = func() (client.WithWatch, error) { return c, nil }
+		assert.NotEqual(t, command.ExitOK, Run(t.Context(), env, strings.Fields(args+" -n dev --kubeconfig "+os.DevNull)), args)
+		assert.Contains(t, out.String(), want, args)
+	}
+}

@@ -36,6 +36,10 @@ func FindEtcd(ctx context.Context, r client.Reader, namespace, name string) (str
 	case err != nil:
 		return "", err
 	case len(names) == 0:
+		if applications, _ := kubernetesNames(ctx, r, namespace); len(applications) > 0 { // otherwise the error below applies
+			return "", Errorf(ExitNotFound, "no etcd found in namespace %s, and this command is for an etcd's administrator. "+
+				"For a Kubernetes application (%s), use status, backups, backup, restore or undelete", namespace, strings.Join(applications, ", "))
+		}
 		return "", Errorf(ExitNotFound, "no etcd found in namespace %s. Select another namespace with -n, or list all with '%s status -A'",
 			namespace, Name)
 	case len(names) > 1:

@@ -52,6 +52,10 @@ func (o Options) openBackup(ctx context.Context, env *command.Env, name string) 
 	} else if err != nil {
 		return nil, fmt.Errorf("read Backup %q: %w", name, err)
 	}
+	if backupstrategy.IsReference(b) {
+		return nil, command.Errorf(command.ExitUsage, "Backup %q is of a Kubernetes application, and has no snapshot of its own. "+
+			"Use undelete or restore, with --dry-run to see what would return. Only the etcd's administrator can read its snapshots", name)
+	}
 	return o.fetch(ctx, env, c, b)
 }
 
