@@ -54,8 +54,13 @@ func (tn *tenant) backUpFor(plan *corev1.LocalObjectReference) job {
 		BackupClassName: setting("BACKUP_CLASS", "etcd-s3"), PlanRef: plan,
 	}}
 	require.NoError(tn.t, tn.Create(tn.t.Context(), j))
-	return job{j.Name, func(ctx context.Context) (progress, error) {
-		err := tn.Get(ctx, tn.key(j.Name), j)
+	return tn.backupJob(j.Name)
+}
+
+func (tn *tenant) backupJob(name string) job {
+	return job{name, func(ctx context.Context) (progress, error) {
+		j := &backupsv1alpha1.BackupJob{}
+		err := tn.Get(ctx, tn.key(name), j)
 		s := j.Status
 		return progressOf(s.Phase.Terminal(), s.Phase == backupsv1alpha1.BackupJobSucceeded, s.Message, s.Conditions), err
 	}}

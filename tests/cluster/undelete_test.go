@@ -30,12 +30,7 @@ func TestUndelete(t *testing.T) {
 	t.Run("inherited", func(t *testing.T) {
 		parent := connectParallel(t).install(t, map[string]any{"replicas": 3})
 		parent.needKamaji(t)
-		child := parent.newTenant(t)
-		t.Cleanup(child.remove)
-		child.dataStore = parent.namespace
-		child.patch(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: child.namespace}},
-			fmt.Sprintf(`{"metadata":{"labels":{"namespace.cozystack.io/etcd":%q}}}`, parent.namespace))
-		s := newSelfService(child, parent)
+		s := newSelfService(parent.newChild(), parent)
 		stage.Plan(t, parent, parent.key(release), "Etcd", setting("BACKUP_CLASS", "etcd-s3"), append(loggedPlan, "descendants.enabled=true")...)
 		s.run()
 	})
@@ -47,6 +42,16 @@ func TestUndelete(t *testing.T) {
 		stage.Plan(t, tn, tn.key("prod"), "Kubernetes", tn.namespace, loggedPlan...)
 		s.run()
 	})
+}
+
+// newChild creates a tenant that inherits this one's etcd.
+func (tn *tenant) newChild() *tenant {
+	child := tn.newTenant(tn.t)
+	tn.t.Cleanup(child.remove)
+	child.dataStore = tn.namespace
+	child.patch(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: child.namespace}},
+		fmt.Sprintf(`{"metadata":{"labels":{"namespace.cozystack.io/etcd":%q}}}`, tn.namespace))
+	return child
 }
 
 // installPerClusterEtcd has Flux install the etcd of the application prod.
@@ -82,6 +87,15 @@ type selfService struct {
 }
 
 func newSelfService(tn, owner *tenant) *selfService {
+	s := newTenantUser(tn, owner)
+	s.neighbor = owner.startNamedControlPlane("kubernetes-neighbor")
+	s.neighbor.put("note", "private")
+	s.connectShop()
+	return s
+}
+
+// newTenantUser creates the user and the application, without a neighbor.
+func newTenantUser(tn, owner *tenant) *selfService {
 	t, roles := tn.t, []string{"cozy:tenant:admin"}
 	if tn.Get(t.Context(), client.ObjectKey{Name: roles[0]}, &rbacv1.ClusterRole{}) != nil {
 		roles = stage.TenantRoles
@@ -89,13 +103,15 @@ func newSelfService(tn, owner *tenant) *selfService {
 	t.Log("the user has", roles)
 	stage.KubernetesClass(t, tn, setting("BACKUP_CLASS", "etcd-s3"), tn.namespace)
 	s := &selfService{pluginUser: tn.newPlugin(), owner: owner, user: stage.TenantAdmin(t, tn, tn.namespace, roles...), shop: stage.Shop{T: t}}
-	s.prod, s.neighbor = tn.startNamedControlPlane("kubernetes-prod"), owner.startNamedControlPlane("kubernetes-neighbor")
-	s.neighbor.put("note", "private")
-	eventually(t, "an API server", func(context.Context) (err error) {
-		s.shop.Interface, _, err = s.prod.connect(t.Context())
+	s.prod = tn.startNamedControlPlane("kubernetes-prod")
+	return s
+}
+
+func (s *selfService) connectShop() {
+	eventually(s.t, "an API server", func(context.Context) (err error) {
+		s.shop.Interface, _, err = s.prod.connect(s.t.Context())
 		return err
 	})
-	return s
 }
 
 // as runs the plugin as the tenant, for the application.
