@@ -28,10 +28,10 @@ func (w *walker) problems(ctx context.Context, ref kinds.Ref, o client.Object) (
 		name = o.Spec.ClusterRef.Name
 	case *backupsv1alpha1.RestoreJob:
 		if backup := (&backupsv1alpha1.Backup{}); w.get(ctx, o.Spec.BackupRef.Name, backup) == nil {
-			name = backup.Spec.ApplicationRef.Name
+			name = command.TargetOf(backup.Spec.ApplicationRef).Etcd
 		}
 	case *backupsv1alpha1.Plan:
-		name = o.Spec.ApplicationRef.Name
+		name = command.TargetOf(o.Spec.ApplicationRef).Etcd
 		concerns = func(p problem) bool {
 			return p.Area == protectionv1alpha1.AreaBackups || p.Area == protectionv1alpha1.AreaChangeLog
 		}

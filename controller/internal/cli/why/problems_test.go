@@ -2,6 +2,7 @@ package why
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -83,5 +84,25 @@ func TestEachProblemIsShownWithItsCause(t *testing.T) {
 		e.Print(func(format string, args ...any) { fmt.Fprintf(&out, format, args...) })
 		require.Regexp(t, "(?s)"+want, out.String())
 		require.Equal(t, !strings.HasSuffix(want, "No problem found"), e.NeedsAttention, want)
+	}
+}
+
+func TestAKubernetesApplicationIsNotLookedUpAsAnEtcd(t *testing.T) {
+	named, prod := metav1.ObjectMeta{Namespace: "dev", Name: "x"}, command.Target{Kubernetes: "prod"}.Ref()
+	backup, job, plan := &backupsv1alpha1.Backup{ObjectMeta: named}, &backupsv1alpha1.RestoreJob{ObjectMeta: named},
+		&backupsv1alpha1.Plan{ObjectMeta: named}
+	backup.Spec.ApplicationRef, plan.Spec.ApplicationRef, job.Spec.BackupRef.Name = prod, prod, backup.Name
+	explainer := Explainer{
+		Reader: fleettest.Builder().WithObjects(backup, job, plan).Build(), Hints: hint.Scope{Namespace: "dev"}, Now: fleettest.Now,
+		Etcds: func(context.Context, *command.Omissions) ([]*fleet.Etcd, error) {
+			return nil, errors.New("a tenant cannot list DataStores")
+		},
+	}
+	for _, kind := range []*kinds.Kind{kinds.RestoreJob, kinds.Plan} {
+		e, err := explainer.Explain(t.Context(), kinds.Ref{Kind: kind, Name: "x"})
+		require.NoError(t, err)
+		var out strings.Builder
+		e.Print(func(format string, args ...any) { fmt.Fprintf(&out, format, args...) })
+		require.NotContains(t, out.String(), "DataStores", kind.Name)
 	}
 }
