@@ -150,7 +150,7 @@ contract: tools ## The operator's contract against a real operator (KUBECONFIG=�
 
 # The suite disrupts the cluster, so a KUBECONFIG from the environment does not count.
 CLUSTER_SETTINGS := CONTEXT BACKUP_CLASS CREDENTIALS CLUSTER_DOMAIN KUBERNETES_VERSION NODE STOP_NODE START_NODE LOCAL_CLASS KEEP CHARTS
-CLUSTER_SETTINGS += LOCAL_ADDRESS MIRROR_ENDPOINT MIRROR_BUCKET MIRROR_CA MIRROR_CREDENTIALS
+CLUSTER_SETTINGS += LOCAL_ADDRESS MIRROR_ENDPOINT MIRROR_BUCKET MIRROR_CA MIRROR_CREDENTIALS PERCENT
 CLUSTER_TEST_main := TestMainJob
 CLUSTER_TEST_getting-started := TestGettingStarted
 CLUSTER_TEST_autoscaler := TestAutoscaler
@@ -167,12 +167,14 @@ CLUSTER_TEST_workloads := TestWorkloadsAfterARestore
 CLUSTER_TEST_good-state := TestGoodState
 CLUSTER_TEST_admission := TestAdmission
 CLUSTER_TEST_mirror-incident := TestMirrorIncident/$(OPERATION)
+CLUSTER_TEST_workers := TestWorkers$$/$(OPERATION)
+CLUSTER_TEST_workers-bench := TestWorkersBench/$(OPERATION)
 .PHONY: test-cluster
 test-cluster: ## The main job and the incident matrix on a real cluster (KUBECONFIG=…, ROW=…: see tests/cluster/README.md)
 	@[ "$(origin KUBECONFIG)" = "command line" ] && [ -n "$(KUBECONFIG)" ] || { echo "name the cluster on the command line: make test-cluster KUBECONFIG=…"; exit 1; }
 	@export TEST_CLUSTER_KUBECONFIG='$(abspath $(KUBECONFIG))' $(foreach s,$(CLUSTER_SETTINGS),TEST_CLUSTER_$(s)='$($(s))'); \
 	if [ '$(ROW)' = soak ]; then $(MAKE) soak; else $(GO) test $(LINK) -vet=off -count=1 -timeout 240m -v ./tests/cluster \
-	  -run '$(if $(ROW),$(or $(CLUSTER_TEST_$(ROW)),TestMatrix/^$(ROW)$$/^$(or $(OPERATION),.*)$$),.)' $(if $(ROW),,-skip TestPrivateCA); fi
+	  -run '$(if $(ROW),$(or $(CLUSTER_TEST_$(ROW)),TestMatrix/^$(ROW)$$/^$(or $(OPERATION),.*)$$),.)' $(if $(ROW),,-skip 'TestPrivateCA|TestWorkersBench'); fi
 
 ##@ Build
 .PHONY: build
