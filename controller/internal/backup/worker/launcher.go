@@ -1,0 +1,33 @@
+package worker
+
+import (
+	"context"
+	"io"
+)
+
+// Needs describes the worker that a task needs.
+type Needs struct {
+	// Namespace is the tenant's, and Purpose a label value such as "restore".
+	Namespace, Purpose string
+	// SnapshotBytes decides whether the task is small enough to run in the controller.
+	SnapshotBytes int64
+	// ScratchBytes is the disk space that the task is expected to use.
+	ScratchBytes int64
+	// TestRestore means that the worker also starts an etcd, which needs memory for the index of the snapshot's keys.
+	TestRestore bool
+}
+
+// Launcher starts workers outside the controller's process.
+type Launcher interface {
+	// Check returns a terminal error if the configured limits can never hold such a worker. It sends no request.
+	Check(n Needs) error
+	// Launch returns once a new worker has accepted the connection. If it fails, it leaves no worker behind, and its error names the cause.
+	Launch(ctx context.Context, n Needs) (Process, error)
+}
+
+// Process is the connection to a worker that runs Serve. Close also deletes the worker, interrupts Read and Write, and may be repeated.
+type Process interface {
+	io.ReadWriteCloser
+	// Cause explains why the connection broke, for example because the worker was evicted. It is called before Close.
+	Cause(ctx context.Context) error
+}
