@@ -92,7 +92,7 @@ func Probe(namespace, image string) *corev1.Pod {
 	}
 }
 
-func (r *Readers) clientKeyFlag() string { return "--client-key=" + r.identity.public() }
+func (r *Readers) clientKeyFlag() string { return "--client-key=" + r.identity.Public() }
 
 func (r *Readers) container(name string, args ...string) corev1.Container {
 	return corev1.Container{

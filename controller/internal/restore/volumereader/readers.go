@@ -20,6 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/podtls"
 )
 
 // The permission to create Pods has no RBAC marker: the chart grants it in the template of the policy that confines it.
@@ -44,12 +45,12 @@ type Options struct {
 // Readers creates reader Pods and connects to them. A tenant's network policies admit connections from the controller, but none to it.
 type Readers struct {
 	Options
-	identity identity
+	identity podtls.Identity
 }
 
 // New returns Readers with a new key. They replace the Pods that were created for another key.
 func New(o Options) (*Readers, error) {
-	i, err := newIdentity()
+	i, err := podtls.NewIdentity()
 	return &Readers{Options: o, identity: i}, err
 }
 
@@ -121,29 +122,18 @@ func (r *Readers) connect(ctx context.Context, request *opsv1alpha1.EtcdOpsReque
 		return nil, endpoint{}, unreadable("Pod %s has ended: %s", name, cmp.Or(pods.Diagnose(pod, r.Now()), string(pod.Status.Phase)))
 	case slices.ContainsFunc(pod.Status.Conditions, unschedulable):
 		return nil, endpoint{}, r.waiting(pod, scheduleLimit, pods.Diagnose(pod, r.Now()))
-	case pod.Status.Phase != corev1.PodRunning || pod.Status.PodIP == "" || publicKey(pod) == "":
+	case pod.Status.Phase != corev1.PodRunning || pod.Status.PodIP == "" || podtls.PublicKey(pod) == "":
 		return nil, endpoint{}, r.waiting(pod, startLimit, cmp.Or(pods.Diagnose(pod, r.Now()), "it has not started"))
 	}
-	config, err := r.identity.config(publicKey(pod))
+	config, err := r.identity.ClientConfig(pod)
 	if err != nil {
 		return nil, endpoint{}, err
 	}
-	config.ServerName = name + "." + pod.Namespace + ".pod" // not verified; a proxy of --etcd-resolve routes by it
 	return pod, endpoint{address: r.Resolve.Address(net.JoinHostPort(pod.Status.PodIP, port)), config: config}, nil
 }
 
 func unschedulable(c corev1.PodCondition) bool {
 	return c.Type == corev1.PodScheduled && c.Reason == corev1.PodReasonUnschedulable
-}
-
-// publicKey returns what the init container has reported, or an empty string.
-func publicKey(pod *corev1.Pod) string {
-	for _, c := range pod.Status.InitContainerStatuses {
-		if t := c.State.Terminated; t != nil && t.ExitCode == 0 {
-			return t.Message
-		}
-	}
-	return ""
 }
 
 // create creates a reader, if a dry run shows that the policy rejects another image.

@@ -2,17 +2,17 @@ package volumereader
 
 import (
 	"context"
-	"crypto/ed25519"
 	"encoding/json"
 	"errors"
 	"flag"
-	"fmt"
 	"io"
 	"net/http"
 	"os"
 	"strconv"
 	"sync"
 	"time"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/podtls"
 )
 
 // Command is the subcommand of the controller's binary that a reader Pod runs.
@@ -43,19 +43,12 @@ func Run(ctx context.Context, args []string) error {
 	case err != nil:
 		return err
 	case *keyFile != "" && *publicKeyFile != "":
-		return createKey(*keyFile, *publicKeyFile)
+		return podtls.CreateKey(*keyFile, *publicKeyFile)
 	case *keyFile == "" || *listen == "" || *dir == "" || *clientKey == "":
 		return errors.New(Command + " needs --key-file, --listen, --data-dir and --client-key. " +
 			"The controller runs it for an EtcdOpsRequest of type RecoverFromQuorumLoss")
 	}
-	key, err := os.ReadFile(*keyFile)
-	if err != nil {
-		return err
-	}
-	if len(key) != ed25519.PrivateKeySize {
-		return fmt.Errorf("--key-file %s is not a key: create one with --public-key-file", *keyFile)
-	}
-	config, err := identity{key}.config(*clientKey)
+	config, err := podtls.ServerConfig(*keyFile, *clientKey)
 	if err != nil {
 		return err
 	}
@@ -65,14 +58,6 @@ func Run(ctx context.Context, args []string) error {
 		return err
 	}
 	return nil
-}
-
-func createKey(keyFile, publicKeyFile string) error {
-	i, err := newIdentity()
-	if err != nil {
-		return err
-	}
-	return errors.Join(os.WriteFile(keyFile, i.key, 0o600), os.WriteFile(publicKeyFile, []byte(i.public()), 0o600))
 }
 
 func newHandler(ctx context.Context, d dataDir) http.Handler {

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/podtls"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
 
@@ -66,24 +67,24 @@ func TestReport(t *testing.T) {
 	}
 }
 
-func key(t *testing.T) identity {
+func key(t *testing.T) podtls.Identity {
 	t.Helper()
-	i, err := newIdentity()
+	i, err := podtls.NewIdentity()
 	require.NoError(t, err)
 	return i
 }
 
 // serve runs a reader on loopback for one client. The result connects with a key, and expects a key.
-func serve(t *testing.T, reader, client identity, handler http.Handler) func(with, expects identity) endpoint {
+func serve(t *testing.T, reader, client podtls.Identity, handler http.Handler) func(with, expects podtls.Identity) endpoint {
 	t.Helper()
 	server := httptest.NewUnstartedServer(handler)
-	config, err := reader.config(client.public())
+	config, err := reader.Config(client.Public())
 	require.NoError(t, err)
 	server.TLS, server.Config.ErrorLog = config, log.New(io.Discard, "", 0)
 	server.StartTLS()
 	t.Cleanup(server.Close)
-	return func(with, expects identity) endpoint {
-		config, err := with.config(expects.public())
+	return func(with, expects podtls.Identity) endpoint {
+		config, err := with.Config(expects.Public())
 		require.NoError(t, err)
 		return endpoint{address: server.Listener.Addr().String(), config: config}
 	}
