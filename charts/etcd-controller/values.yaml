@@ -19,7 +19,7 @@ image:
   # Image digest, sha256:…. It takes precedence over the tag.
   # @schema {"pattern": "^(sha256:[a-f0-9]{64})?$"}
   digest: ""
-  # Other repositories from which volume readers may run this image. List the one to which admission rewrites it.
+  # Other repositories from which volume readers and workers may run this image. List the one to which admission rewrites it.
   # @schema {"items": {"type": "string", "minLength": 1}}
   mirrors: []
   # Image pull policy.
@@ -46,16 +46,17 @@ resources:
   limits:
     memory: 512Mi
 
-# Scratch space, in which snapshots are unpacked for verification and restore.
+# The controller's own scratch space. It holds small snapshots, the keys of live restores and, without `workers.enabled`, all snapshots.
 # @required
 scratch:
-  # Size limit. Allow twice the largest snapshot, plus 160Mi. A snapshot that does not fit is refused before anything is changed.
+  # Size limit. Without `workers.enabled`, allow twice the largest snapshot, plus 160Mi. What does not fit is refused before anything is changed.
   # @type quantity
   # @schema {"pattern": "^[+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([KMGTPE]i| ?[KkMmGgTt][Ii][Bb]?|[numkMGTPE]|[eE][+-]?[0-9]+)?$"}
   # @required
   sizeLimit: 8Gi
   # A volume source to use instead of an emptyDir, such as `ephemeral`, with a capacity of at least `scratch.sizeLimit`. Each Pod needs
   # its own volume: with a shared `persistentVolumeClaim`, the second replica and every upgrade wait for the first Pod to be deleted.
+  # Workers use an `ephemeral` volume too, enlarged if their snapshot needs it, and otherwise an emptyDir.
   # @type map
   volume: {}
 
@@ -98,6 +99,38 @@ extraVolumes: []
 # Mounts of `extraVolumes` in the controller's container.
 # @schema {"items": {"type": "object", "required": ["name", "mountPath"], "properties": {"name": {"type": "string"}, "mountPath": {"type": "string"}}}}
 extraVolumeMounts: []
+
+# @section Workers
+# The [Jobs](../../docs/concepts/workers.md) that verify, test-restore, stage and copy large snapshots. They share the controller's image, CPU resources and Pod settings, except for its scheduling.
+workers:
+  # Run them. If disabled, the controller handles large snapshots itself, one at a time.
+  # @schema {"type": ["boolean", "string", "null"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}
+  enabled: true
+  # How many run at the same time. One tenant gets at most half.
+  # @schema {"type": ["integer", "string", "null"], "minimum": 1, "maximum": 999, "pattern": "^[1-9][0-9]{0,2}$"}
+  maxJobs: 8
+  # Snapshots up to this size are handled in the controller, and wait for no Pod. With 0, every snapshot gets a Job.
+  # @type quantity
+  # @schema {"exclusiveMinimum": -1, "type": ["string", "number", "null"], "minimum": 0, "pattern": "^([+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([KMGTPE]i| ?[KkMmGgTt][Ii][Bb]?|[numkMGTPE]|[eE][+-]?[0-9]+)?)?$"}
+  smallSnapshotSize: 32Mi
+  # Highest memory limit of a worker, at least 512Mi. A worker gets 512Mi, plus four times the snapshot's size for a test restore.
+  # @type quantity
+  # @schema {"type": ["string", "number", "null"], "minimum": 0, "pattern": "^([+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([KMGTPE]i| ?[KkMmGgTt][Ii][Bb]?|[numkMGTPE]|[eE][+-]?[0-9]+)?)?$"}
+  maxMemory: 4Gi
+  # Most scratch space of a worker. Allow three times the largest snapshot. Empty means 32Gi, or `scratch.sizeLimit` if that is larger.
+  # @type quantity
+  # @schema {"type": ["string", "number", "null"], "minimum": 0, "pattern": "^([+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([KMGTPE]i| ?[KkMmGgTt][Ii][Bb]?|[numkMGTPE]|[eE][+-]?[0-9]+)?)?$"}
+  maxScratchSize: ""
+  # Node selector of the workers. Values need no quotes.
+  # @type map
+  # @schema {"additionalProperties": {"type": ["string", "number", "boolean", "null"], "pattern": "^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$", "maxLength": 63}}
+  nodeSelector: {}
+  # Tolerations of the workers.
+  # @schema {"items": {"type": "object", "properties": {"key": {"type": "string"}, "operator": {"type": "string"}, "value": {"type": "string"}, "effect": {"type": "string"}, "tolerationSeconds": {"type": "integer"}}, "additionalProperties": false}}
+  tolerations: []
+  # Affinity of the workers.
+  # @type affinity
+  affinity: {}
 
 # @section Change log writer
 # The Deployments that record etcd's changes for [point-in-time restores](../../docs/reference/change-log-writer.md). They share the controller's image, store and Pod settings, except for its resources and Pod affinities.

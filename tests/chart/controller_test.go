@@ -118,8 +118,8 @@ controller:
 	require.Equal(t, []string{
 		"--plans=true", "--backup-deadline=45m", "--operator-restore-minors=3.5,3.10", "--operator-deployment=cozy-etcd-operator/etcd-operator",
 		"--mend-certificates=true", "--max-changing-clusters=5", "--delete-ended-pods=true",
-		"--stock-driver-namespace=cozy-backup-controller", "--scratch-dir=/scratch", "--scratch-limit=8589934592", "--queue-limit=2h",
-		"--zap-log-level=debug",
+		"--stock-driver-namespace=cozy-backup-controller", "--scratch-dir=/scratch", "--scratch-limit=8589934592", "--worker-max-jobs=8",
+		"--worker-max-memory=4Gi", "--worker-small-snapshot-size=32Mi", "--queue-limit=2h", "--zap-log-level=debug",
 	}, pod.Containers[0].Args)
 
 	d = deployment(t, `

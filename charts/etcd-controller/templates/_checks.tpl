@@ -17,6 +17,8 @@
   "mend-certificates" "set controller.mendCertificates" "operator-deployment" "set controller.operatorDeployment" "credentials-source" "set controller.credentialsSource" "max-changing-clusters" "set controller.maxChangingClusters" "stock-driver-namespace" "set controller.stockDriverNamespace" "scratch-limit" "set scratch.sizeLimit" "scratch-dir" "set scratch.volume for another place"
   "namespace" "install the release into another namespace" "health-probe-bind-address" "the probes use port 8081" "metrics-bind-address" "the Service has port 8080"
   "delete-ended-pods" "set controller.deleteEndedPods" "store-ca-bundle" "set store.caBundle" "hand-back" "the hook's Job sets it"
+  "worker-max-jobs" "set workers.maxJobs" "worker-small-snapshot-size" "set workers.smallSnapshotSize"
+  "worker-max-memory" "set workers.maxMemory" "worker-max-scratch-size" "set workers.maxScratchSize"
   "leader-elect" "without it, two Pods are active during an upgrade" -}}
 {{- range .Values.controller.extraArgs -}}
   {{- $flag := regexReplaceAll "=.*" (regexReplaceAll "^--?" . "") "" -}}
@@ -73,6 +75,7 @@
 {{- $volumes := list -}}
 {{- range .Values.extraVolumes -}}
   {{- if eq .name "scratch" }}{{ fail "extraVolumes: the name scratch is used by the chart; choose another, or set scratch.volume" }}{{ end -}}
+  {{- if eq .name "worker-key" }}{{ fail "extraVolumes: the name worker-key is used by the workers; choose another" }}{{ end -}}
   {{- $volumes = append $volumes .name -}}
 {{- end -}}
 {{- range .Values.extraVolumeMounts -}}

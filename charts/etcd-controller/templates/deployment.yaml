@@ -53,6 +53,9 @@ spec:
             - --stock-driver-namespace={{ .Values.controller.stockDriverNamespace }}
             - --scratch-dir=/scratch
             - --scratch-limit={{ include "etcd-controller.scratchLimit" . }}
+            {{- with include "etcd-controller.workers.flags" . | trim }}
+            {{- . | nindent 12 }}
+            {{- end }}
             {{- with .Values.controller.extraArgs }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -68,6 +71,9 @@ spec:
                 resourceFieldRef: {resource: limits.memory}
             {{- end }}
             {{- include "etcd-controller.readerEnv" . | nindent 12 }}
+            {{- if include "etcd-controller.workers.enabled" . }}
+            {{- include "etcd-controller.workers.env" . | nindent 12 }}
+            {{- end }}
             {{- range .Values.extraEnv }}
             {{- $variable := deepCopy . }}
             {{- if hasKey . "value" }}
@@ -97,7 +103,7 @@ spec:
             {{- toYaml . | nindent 12 }}
             {{- end }}
       volumes:
-        # Restores unpack one snapshot at a time here. A snapshot above --scratch-limit is refused before anything is changed.
+        # For the snapshots that no worker Job handles. One above --scratch-limit is refused before anything is changed.
         - name: scratch
           {{- with .Values.scratch.volume }}
           {{- toYaml . | nindent 10 }}

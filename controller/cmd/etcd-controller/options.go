@@ -15,6 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/workerjobs"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/backupjob"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/drift"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
@@ -47,6 +48,7 @@ type options struct {
 	scratchDir         string
 	scratchLimit       int64
 	etcdutlDir         string
+	workers            workerOptions
 }
 
 func (o *options) register(fs *flag.FlagSet) {
@@ -90,13 +92,32 @@ func (o *options) register(fs *flag.FlagSet) {
 			"0 requires manual approval")
 	fs.BoolVar(&o.deleteEnded, "delete-ended-pods", true,
 		"delete member Pods in phase Succeeded or Failed, as after a graceful node shutdown, so that the operator recreates them")
+	fs.IntVar(&o.concurrency, "concurrency", 4, "maximum `number` of concurrent reconciles per kind")
+	o.registerWorkers(fs)
+}
+
+// workerOptions size the worker Jobs. There are none unless the chart sets WORKER_POD_TEMPLATE.
+type workerOptions struct {
+	maxJobs                           int
+	smallBytes, maxMemory, maxScratch int64
+}
+
+func (o *options) registerWorkers(fs *flag.FlagSet) {
 	fs.StringVar(&o.scratchDir, "scratch-dir", filepath.Join(os.TempDir(), "etcd-controller"),
-		"`directory` in which snapshots are unpacked, one at a time; needs about twice the size of a snapshot plus 160Mi")
+		"`directory` in which the controller unpacks the snapshots that no worker Job handles; needs about twice the size of a snapshot plus 160Mi")
 	fs.Func("scratch-limit", "maximum `size` of one snapshot and its derived files in --scratch-dir, such as 8Gi; "+
-		"0 uses the free space of the volume", o.parseScratchLimit)
+		"0 uses the free space of the volume", parseSize(&o.scratchLimit))
 	fs.StringVar(&o.etcdutlDir, "etcdutl-dir", "", "`directory` with at least one etcdutl-X.Y.Z for each etcd minor version to restore "+
 		"(default: the directory of this program, or else bin in it or in the working directory)")
-	fs.IntVar(&o.concurrency, "concurrency", 4, "maximum `number` of concurrent reconciles per kind")
+	o.workers.smallBytes, o.workers.maxMemory = 32<<20, 4<<30
+	fs.IntVar(&o.workers.maxJobs, "worker-max-jobs", 8,
+		"maximum `number` of worker Jobs; there are none unless $"+templateVariable+" has their Pod template")
+	fs.Func("worker-small-snapshot-size", "`size` up to which snapshots are handled in the controller, several at a time; "+
+		"0 treats none as small (default 32Mi)", parseSize(&o.workers.smallBytes))
+	fs.Func("worker-max-memory", "highest memory limit of a worker Job, a `size` of at least 512Mi (default 4Gi)",
+		parseSize(&o.workers.maxMemory))
+	fs.Func("worker-max-scratch-size", "maximum `size` of a worker Job's scratch space (default: 32Gi, or --scratch-limit if that is larger)",
+		parseSize(&o.workers.maxScratch))
 }
 
 func parseDuration(d *time.Duration) func(string) error {
@@ -132,13 +153,15 @@ func (o *options) loadStoreCA(file string) (err error) {
 	return err
 }
 
-func (o *options) parseScratchLimit(text string) error {
-	q, err := resource.ParseQuantity(text)
-	if err != nil || q.Sign() < 0 {
-		return fmt.Errorf("%q is not a size: use a quantity such as 8Gi", text)
+func parseSize(bytes *int64) func(string) error {
+	return func(text string) error {
+		q, err := resource.ParseQuantity(text)
+		if err != nil || q.Sign() < 0 {
+			return fmt.Errorf("%q is not a size: use a quantity such as 8Gi", text)
+		}
+		*bytes = q.Value()
+		return nil
 	}
-	o.scratchLimit = q.Value()
-	return nil
 }
 
 func (o *options) validate() error {
@@ -151,6 +174,8 @@ func (o *options) validate() error {
 		errorIf(o.concurrency < 1, "--concurrency %d: must be at least 1", o.concurrency),
 		errorIf(o.maxSnapshots < 1, "--max-running-snapshots %d: must be at least 1", o.maxSnapshots),
 		errorIf(o.maxChanging < 0, "--max-changing-clusters %d: must be at least 0", o.maxChanging),
+		errorIf(o.workers.maxJobs < 1, "--worker-max-jobs %d: must be at least 1", o.workers.maxJobs),
+		errorIf(o.workers.maxMemory < workerjobs.BaseMemory, "--worker-max-memory %dMi: must be at least 512Mi", o.workers.maxMemory>>20),
 	)
 }
 

@@ -28,6 +28,11 @@ func TestLeastPrivilege(t *testing.T) {
 		{"list", "", "secrets", harness.SystemNamespace, false},
 		{"create", "", "events", harness.SystemNamespace, true}, // for leader election
 		{"create", "", "events", "tenant-x", false},
+		{"list", "", "events", "tenant-x", false},
+		{"create", "batch", "jobs", harness.SystemNamespace, true}, // workers
+		{"patch", "batch", "jobs", harness.SystemNamespace, false},
+		{"create", "batch", "jobs", "tenant-x", false},
+		{"delete", "batch", "jobs", "tenant-x", false},
 		{"delete", "", "pods", "tenant-x", true}, // a single member, whose eviction no disruption budget allows
 		{"create", "", "configmaps", "tenant-x", true},
 		{"delete", "", "configmaps", "tenant-x", false},

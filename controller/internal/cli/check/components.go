@@ -181,14 +181,16 @@ var policies = map[string]admissionv1.ValidationAction{
 	"etcd-authority": admissionv1.Deny, "etcd-in-use": admissionv1.Deny, "etcd-versions": admissionv1.Deny,
 	"etcd-restore-fence": admissionv1.Deny, "etcd-restore-credentials": admissionv1.Deny, "etcd-restore-pods": admissionv1.Deny,
 	"etcd-restore-leases": admissionv1.Audit, "etcd-restorable-versions": admissionv1.Warn, "etcd-spelling": admissionv1.Warn,
-	"etcd-volume-reader": admissionv1.Deny, "etcd-volume-reader-claims": admissionv1.Deny,
+	"etcd-volume-reader": admissionv1.Deny, "etcd-volume-reader-claims": admissionv1.Deny, "etcd-worker": admissionv1.Deny,
 	"etcd-takeover": admissionv1.Deny, "etcd-takeover-restores": admissionv1.Deny, "etcd-takeover-snapshots": admissionv1.Deny,
 	"etcd-takeover-classes": admissionv1.Deny, "etcd-restore-options": admissionv1.Deny,
 }
 
 // optionalPolicy reports whether the installed chart may be too old to have a policy. Only the policy etcd-takeover shows that it is not.
+// The policy etcd-worker is missing if the workers are disabled.
 func optionalPolicy(short string, currentChart bool) bool {
-	return short == "etcd-spelling" || !currentChart && (short == "etcd-takeover-classes" || short == "etcd-restore-options")
+	return short == "etcd-spelling" || short == "etcd-worker" ||
+		!currentChart && (short == "etcd-takeover-classes" || short == "etcd-restore-options")
 }
 
 func (c *checker) checkPolicies(ctx context.Context, r *result) error {
