@@ -42,6 +42,9 @@ var stateKinds = []schema.GroupVersionKind{
 	{Group: "coordination.k8s.io", Version: "v1", Kind: "Lease"},
 }
 
+// workerKinds are those of workers, of which none may remain.
+var workerKinds = []schema.GroupVersionKind{{Group: "batch", Version: "v1", Kind: "Job"}, {Version: "v1", Kind: "Pod"}}
+
 // clusterKinds are cluster-scoped but belong to a tenant: a volume by its claim, a DataStore by its name.
 var clusterKinds = []schema.GroupVersionKind{
 	{Version: "v1", Kind: "PersistentVolume"},
@@ -51,7 +54,9 @@ var clusterKinds = []schema.GroupVersionKind{
 // Dump returns the canonical form of the tenant's objects and of the controller's checkpoints, one line per object.
 func Dump(ctx context.Context, t *harness.Tenant) ([]string, error) {
 	var lines []string
-	listed := map[string][]schema.GroupVersionKind{t.Namespace: slices.Concat(kinds, stateKinds), harness.SystemNamespace: stateKinds}
+	listed := map[string][]schema.GroupVersionKind{
+		t.Namespace: slices.Concat(kinds, stateKinds), harness.SystemNamespace: slices.Concat(workerKinds, stateKinds),
+	}
 	for namespace, kinds := range listed {
 		for _, gvk := range kinds {
 			more, err := dump(ctx, t, gvk, client.InNamespace(namespace))

@@ -28,6 +28,7 @@ var noise = []struct {
 	// A control plane has Pods, and a login whose checksum Kamaji records.
 	{regexp.MustCompile(`\b[0-9a-f]{32}\b`), "<md5>"},
 	{regexp.MustCompile(`\b(kube|kube-api-access)-[b-df-hj-np-tv-z0-9]{5}\b`), "$1-<pod>"},
+	{regexp.MustCompile(`\betcd-worker-[a-z2-7]{10}\b`), "etcd-worker-<job>"},
 	{regexp.MustCompile(`\betcd-[b-df-hj-np-tv-z0-9]{5}\b`), "etcd-<member>"},
 	{regexp.MustCompile(`\b[0-9a-f]{12,16}\b`), "<id>"},
 	{regexp.MustCompile(`-[0-9a-f]{8}\b`), "-<id>"},

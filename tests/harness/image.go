@@ -6,15 +6,16 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// loadImage gives the node the controller's binary as the Deployment's image, and the controller the variable that names it.
+// loadImage gives the node the controller's binary as the Deployment's image, and the controller the variables that name it.
 func (p *Platform) loadImage(d *appsv1.Deployment) {
 	container := d.Spec.Template.Spec.Containers[0]
 	if p.Operator != nil {
 		p.Operator.LoadImage(container.Image, p.Binary)
 	}
+	p.chartVariables = nil
 	for _, variable := range container.Env {
-		if variable.Name == "READER_IMAGE" {
-			p.chartVariables = []string{variable.Name + "=" + variable.Value}
+		if variable.Name == "READER_IMAGE" || variable.Name == "WORKER_POD_TEMPLATE" {
+			p.chartVariables = append(p.chartVariables, variable.Name+"="+variable.Value)
 		}
 	}
 }

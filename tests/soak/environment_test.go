@@ -6,6 +6,7 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
@@ -33,6 +34,7 @@ type environment interface {
 	// Kill returns when the program runs again.
 	Kill(ctx context.Context, p program, downtime time.Duration) error
 	Metrics(ctx context.Context, p program) (string, error)
+	KillWorker(ctx context.Context, pod *corev1.Pod) error
 	StopMember(ctx context.Context, namespace, member string) (start func() error, err error)
 	EraseVolume(ctx context.Context, namespace, member string) error
 

@@ -134,6 +134,9 @@ func (r *run) leakedObjects(t *tenant) (err error) {
 		return fmt.Errorf("%s has %d checkpoints, %d volume readers and %d claims for %d members",
 			t.Namespace, len(checkpoints.Items), len(readers.Items), len(claims.Items), t.values["replicas"])
 	}
+	if n := r.leakedWorkers(t); n > 0 {
+		return fmt.Errorf("%s has %d old worker Jobs", t.Namespace, n)
+	}
 	return nil
 }
 

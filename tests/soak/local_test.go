@@ -81,7 +81,11 @@ func (l *local) logFile(p program) string { return filepath.Join(l.logs, string(
 
 func (l *local) start(ctx context.Context, p program) error {
 	start := map[program]func(context.Context, ...string) (*harness.Controller, error){controller: l.StartController, writer: l.StartWriter}
-	started, err := start[p](ctx)
+	var flags []string
+	if p == controller && l.upgrade == nil {
+		flags = []string{harness.AllInJobs}
+	}
+	started, err := start[p](ctx, flags...)
 	l.programs[p].Controller = started
 	return err
 }

@@ -69,6 +69,7 @@ var steps = []step{
 	{"undelete", 0, harmless, undelete},
 	{"restore-application", 0, harmless, restoreApplication},
 	{"restore-predecessor", 0, harmless, restorePredecessor},
+	{"kill-workers", 0, fault, killWorkers},
 	{"upgrade", 0, sharedFault, upgrade},
 	{"settle", 0, harmless, func(r *run, _ *tenant) { r.settle() }},
 }
@@ -76,6 +77,7 @@ var steps = []step{
 // variants replace a step whose seed is odd, except in a run of a release. So a seed keeps the steps that found a fault of that release.
 var variants = map[string]string{
 	"restore-namespace": "undelete", "restore-control-plane": "restore-application", "recreate-control-plane": "restore-predecessor",
+	"kill-member": "kill-workers",
 }
 
 func stepNamed(name string) step {

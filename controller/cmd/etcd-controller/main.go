@@ -16,7 +16,9 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/log/zap"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/workerjobs"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumereader"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/version"
 )
@@ -34,6 +36,9 @@ func run() error {
 	}
 	if len(os.Args) > 1 && os.Args[1] == volumereader.Command {
 		return volumereader.Run(ctrl.SetupSignalHandler(), os.Args[2:])
+	}
+	if len(os.Args) > 1 && os.Args[1] == workerjobs.Command {
+		return workerjobs.Run(ctrl.SetupSignalHandler(), os.Args[2:], artifact.Tools{Dir: etcdutlDir()})
 	}
 	if len(os.Args) > 1 && os.Args[1] == writerCommand {
 		return runWriter(os.Args[2:])

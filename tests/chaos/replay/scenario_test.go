@@ -30,6 +30,7 @@ type session struct {
 	api          *crash.API
 	tenant       *harness.Tenant
 	config       string // kubeconfig through the proxy
+	flags        []string
 	controller   *harness.Controller
 	confirmation string // spec.confirm of a request that deletes the cluster
 }
@@ -70,6 +71,8 @@ type scenario struct {
 	stale bool
 	// values of the tenant's release; nil means one member.
 	values map[string]any
+	// flags are added to those of the controller.
+	flags []string
 	// prepare, if set, runs before the job is created.
 	prepare func(ctx context.Context, s *session)
 	create  func(ctx context.Context, s *session) error
@@ -77,7 +80,7 @@ type scenario struct {
 }
 
 func (s *session) start(ctx context.Context) {
-	c, err := s.tenant.StartController(ctx, "--kubeconfig="+s.config)
+	c, err := s.tenant.StartController(ctx, append([]string{"--kubeconfig=" + s.config}, s.flags...)...)
 	require.NoError(s.t, err)
 	s.controller = c
 }
@@ -100,7 +103,7 @@ func (p *platform) run(t *testing.T, d scenario, how disturbance, want []string)
 	tenant, err := p.InstallTenant(ctx, fmt.Sprintf("crash-%s-%03d", d.name, p.runs), time.Hour, d.values)
 	require.NoError(t, err)
 	defer func() { require.NoError(t, tenant.Uninstall(context.WithoutCancel(ctx))) }()
-	s := &session{t: t, journal: p.journal, api: api, tenant: tenant, config: config}
+	s := &session{t: t, journal: p.journal, api: api, tenant: tenant, config: config, flags: d.flags}
 	s.start(ctx)
 	defer func() { s.controller.Kill() }()
 	return s.run(ctx, d, how, want)

@@ -3,6 +3,8 @@ package etcdoperator
 import (
 	"sync"
 
+	corev1 "k8s.io/api/core/v1"
+
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
@@ -22,6 +24,8 @@ type Plan struct {
 	HoldStart func(namespace, pod string) bool
 	// HoldSecrets keeps Secret updates from reaching a running Pod. On a real node an update takes a minute or two.
 	HoldSecrets func(namespace, pod string) bool
+	// Unschedulable keeps a Pod from being scheduled, as if all Nodes were full.
+	Unschedulable func(*corev1.Pod) bool
 	// Partition refuses peer connections between two members. It works only in the plan for all namespaces.
 	Partition func(from, to string) bool
 	// Adopts simulates members that etcd-migrate adopted from the previous operator generation. It returns the headless

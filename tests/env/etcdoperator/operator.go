@@ -105,11 +105,12 @@ func (o *Operator) etcdutl() string {
 // hooks passes the node-level faults to the node.
 func (o *Operator) hooks() node.Hooks {
 	return node.Hooks{
-		HoldReady:   o.tooEarly,
-		BlockClaim:  func(ns, claim string) bool { f := o.Faults.in(ns).BlockPVC; return f != nil && f(ns, claim) },
-		HoldSecrets: func(ns, pod string) bool { f := o.Faults.in(ns).HoldSecrets; return f != nil && f(ns, pod) },
-		HoldStart:   func(ns, pod string) bool { f := o.Faults.in(ns).HoldStart; return f != nil && f(ns, pod) },
-		Partition:   func(from, to string) bool { f := o.Faults.in("").Partition; return f != nil && f(from, to) },
+		HoldReady:     o.tooEarly,
+		BlockClaim:    func(ns, claim string) bool { f := o.Faults.in(ns).BlockPVC; return f != nil && f(ns, claim) },
+		HoldSecrets:   func(ns, pod string) bool { f := o.Faults.in(ns).HoldSecrets; return f != nil && f(ns, pod) },
+		HoldStart:     func(ns, pod string) bool { f := o.Faults.in(ns).HoldStart; return f != nil && f(ns, pod) },
+		Partition:     func(from, to string) bool { f := o.Faults.in("").Partition; return f != nil && f(from, to) },
+		Unschedulable: func(pod *corev1.Pod) bool { return triggered(o.Faults.in(pod.Namespace).Unschedulable, pod) },
 		HoldContainer: func(ns, pod, container string) bool {
 			plan := o.Faults.in(ns)
 			if plan.HoldContainer != nil && plan.HoldContainer(ns, pod, container) {

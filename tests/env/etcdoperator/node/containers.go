@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"time"
@@ -34,7 +35,7 @@ func (r *runner) attempt(c corev1.Container, status *corev1.ContainerStatus) (ti
 	var err error
 	switch {
 	case len(c.Command) == 0:
-		err = r.runEntrypoint(c, status)
+		err = r.runEntrypoint(c, env, status)
 	case strings.HasSuffix(c.Command[0], "/manager"):
 		r.started(status)
 		if status.Name == snapshotContainer {
@@ -46,6 +47,9 @@ func (r *runner) attempt(c corev1.Container, status *corev1.ContainerStatus) (ti
 		shown.Stop()
 	default:
 		err = r.runEtcd(c, status)
+	}
+	if exit := (*exec.ExitError)(nil); len(c.Command) == 0 && errors.As(err, &exit) && !exit.Exited() {
+		return at, 137
 	}
 	if err != nil && r.ctx.Err() == nil {
 		return at, 1

@@ -23,8 +23,8 @@ func (n *Node) entrypoint(image string) string {
 }
 
 // runEntrypoint runs a container of a loaded image as a child process and waits for it to exit. Paths and the port in its flags are
-// translated for the host. Neither its user nor read-only mounts are enforced.
-func (r *runner) runEntrypoint(c corev1.Container, status *corev1.ContainerStatus) error {
+// translated for the host. Its user, its limits and read-only mounts are not enforced.
+func (r *runner) runEntrypoint(c corev1.Container, env map[string]string, status *corev1.ContainerStatus) error {
 	port, err := ports.Free()
 	if err != nil {
 		return err
@@ -33,7 +33,14 @@ func (r *runner) runEntrypoint(c corev1.Container, status *corev1.ContainerStatu
 	if err := os.MkdirAll(r.podDir(), 0o700); err != nil {
 		return err
 	}
-	var args []string
+	// The image also has etcd and etcdutl, which the controller's binary finds in bin.
+	if err := os.Symlink(r.opts.Bin, filepath.Join(r.podDir(), "bin")); err != nil && !os.IsExist(err) {
+		return err
+	}
+	var args, variables []string
+	for name, value := range env {
+		variables = append(variables, name+"="+value)
+	}
 	for _, arg := range c.Args {
 		switch flag, value, hasValue := strings.Cut(arg, "="); {
 		case flag == "--listen":
@@ -45,11 +52,13 @@ func (r *runner) runEntrypoint(c corev1.Container, status *corev1.ContainerStatu
 		}
 		args = append(args, arg)
 	}
-	child, err := process.Start(r.ctx, process.Spec{Name: c.Name, Path: r.entrypoint(c.Image), Dir: r.podDir(), Args: args})
+	child, err := process.Start(r.ctx, process.Spec{Name: c.Name, Path: r.entrypoint(c.Image), Dir: r.podDir(), Args: args, Env: variables})
 	if err != nil {
 		return err
 	}
 	defer child.Stop(r.opts.Timing.StopGrace)
+	r.change(func() { r.process = child })
+	defer r.change(func() { r.process = nil })
 	r.started(status)
 	if !r.isInit(status) {
 		r.opts.Router.SetPod(r.key.Namespace, r.key.Name, front.Pod{Labels: r.pod.Labels, Addr: ports.Join(port), Ready: true})
@@ -58,6 +67,7 @@ func (r *runner) runEntrypoint(c corev1.Container, status *corev1.ContainerStatu
 	}
 	select {
 	case <-child.Done():
+		r.sleep(r.opts.Timing.Relist)
 		return child.Err()
 	case <-r.ctx.Done():
 		return nil

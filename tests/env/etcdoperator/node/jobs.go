@@ -14,11 +14,19 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 )
 
-// jobs is a fake Job controller for snapshot Jobs. It runs one Pod at a time and retries with back-off, up to the
+// jobs is a fake Job controller for snapshot Jobs and workers. It runs one Pod at a time and retries with back-off, up to the
 // back-off limit or the deadline.
 type jobs struct {
 	*Node
 	client client.Client // cached
+}
+
+// WorkerLabel is on the Jobs and Pods of the controller's workers.
+const WorkerLabel = "cozy-etcd.io/worker"
+
+// simulated reports whether the node runs a Job or its Pod, by their labels.
+func simulated(labels map[string]string) bool {
+	return labels[ClusterLabel] != "" || labels[WorkerLabel] != ""
 }
 
 func (n *Node) setupJobs(m ctrl.Manager) error {
@@ -31,7 +39,7 @@ func (j jobs) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, err
 	if err := j.client.Get(ctx, req.NamespacedName, job); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
-	if job.Labels[ClusterLabel] == "" || !job.DeletionTimestamp.IsZero() {
+	if !simulated(job.Labels) || !job.DeletionTimestamp.IsZero() {
 		return ctrl.Result{}, nil
 	}
 	if job.Status.StartTime == nil {
@@ -89,6 +97,10 @@ func (j jobs) count(ctx context.Context, job *batchv1.Job) (podCount, error) {
 				}
 			}
 		}
+	}
+	// A worker's Pod that was deleted counts as failed, as in Kubernetes.
+	if job.Labels[WorkerLabel] != "" && c.active+c.succeeded == 0 {
+		c.failed = max(c.failed, job.Status.Failed+job.Status.Active)
 	}
 	return c, nil
 }
@@ -156,7 +168,15 @@ func (j jobs) createPod(ctx context.Context, job *batchv1.Job) error {
 	if err := controllerutil.SetControllerReference(job, pod, j.opts.Scheme); err != nil {
 		return err
 	}
-	return j.client.Create(ctx, pod)
+	err := j.client.Create(ctx, pod)
+	if err != nil && job.Labels[WorkerLabel] != "" {
+		_ = j.client.Create(ctx, &corev1.Event{
+			ObjectMeta: metav1.ObjectMeta{Namespace: job.Namespace, GenerateName: job.Name + "."},
+			Type:       corev1.EventTypeWarning, Reason: "FailedCreate", Message: "Error creating: " + err.Error(),
+			InvolvedObject: corev1.ObjectReference{Kind: "Job", Namespace: job.Namespace, Name: job.Name, UID: job.UID},
+		})
+	}
+	return err
 }
 
 func (j jobs) progress(ctx context.Context, job *batchv1.Job, c podCount) error {

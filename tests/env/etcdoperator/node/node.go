@@ -1,5 +1,6 @@
 // Package node simulates the scheduler, kubelet, volume provisioner and Job controller, only for the Pods of etcd members, snapshot
-// Jobs and volume readers. Containers are child processes or in-process functions, volumes are directories, and the network is loopback.
+// Jobs, workers and volume readers. Containers are child processes or in-process functions, volumes are directories, and the network is
+// loopback.
 package node
 
 import (
@@ -64,6 +65,7 @@ type Hooks struct {
 	HoldStart     func(namespace, pod string) bool            // the containers wait
 	HoldReady     func(namespace, pod string) bool            // a healthy container is not reported as ready yet
 	HoldSecrets   func(namespace, pod string) bool            // changed Secrets do not reach the running Pod
+	Unschedulable func(*corev1.Pod) bool                      // no Node has the capacity for the Pod
 	Partition     func(from, to string) bool                  // peer connections between two Pods are refused
 }
 
@@ -152,7 +154,7 @@ func (n *Node) Stop() {
 	n.releaseAll()
 }
 
-// Kill kills the process of a member's Pod to simulate a crash. The container is restarted in place.
+// Kill kills the process of a Pod to simulate a crash. A member's container is restarted in place.
 func (n *Node) Kill(namespace, pod string) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()

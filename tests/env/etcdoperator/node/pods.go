@@ -81,13 +81,13 @@ func (p pods) beginIfCurrent(ctx context.Context, cached *corev1.Pod) error {
 	return client.IgnoreNotFound(err)
 }
 
-// ours reports whether this node runs the Pod. It only runs the Pods of members, snapshot Jobs and EtcdOpsRequests.
+// ours reports whether this node runs the Pod. It only runs the Pods of members, snapshot Jobs, workers and EtcdOpsRequests.
 func ours(pod *corev1.Pod) bool {
 	owner := metav1.GetControllerOf(pod)
 	if owner == nil {
 		return false
 	}
-	return owner.Kind == "EtcdMember" || owner.Kind == "EtcdOpsRequest" || owner.Kind == "Job" && pod.Labels[ClusterLabel] != ""
+	return owner.Kind == "EtcdMember" || owner.Kind == "EtcdOpsRequest" || owner.Kind == "Job" && simulated(pod.Labels)
 }
 
 func (n *Node) runner(uid types.UID) *runner {

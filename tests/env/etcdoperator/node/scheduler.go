@@ -60,6 +60,9 @@ func (r *runner) schedule(ctx context.Context) error {
 	if r.pod.Spec.NodeName != "" {
 		return nil
 	}
+	if full := r.opts.Hooks.Unschedulable; full != nil && full(r.pod) {
+		return r.unschedulable(ctx, "3 Insufficient ephemeral-storage.")
+	}
 	claim, err := r.pinnedClaim(ctx)
 	if err != nil {
 		return err
@@ -79,8 +82,10 @@ func (r *runner) schedule(ctx context.Context) error {
 			candidates = append(candidates, node.Name)
 		}
 	}
-	if len(candidates) == 0 {
-		return r.unschedulable(ctx, pinnedTo != "")
+	if len(candidates) == 0 && pinnedTo != "" {
+		return r.unschedulable(ctx, "1 node(s) were unschedulable, 2 node(s) didn't match PersistentVolume's node affinity.")
+	} else if len(candidates) == 0 {
+		return r.unschedulable(ctx, "3 node(s) were unschedulable.")
 	}
 	chosen := candidates[0]
 	if claim != nil && pinnedTo == "" {
@@ -114,11 +119,8 @@ func (r *runner) leastUsed(candidates []string) string {
 }
 
 // unschedulable reports in the Pod's status that no Node fits, and returns that as an error.
-func (r *runner) unschedulable(ctx context.Context, pinned bool) error {
-	message := "0/3 nodes are available: 3 node(s) were unschedulable."
-	if pinned {
-		message = "0/3 nodes are available: 1 node(s) were unschedulable, 2 node(s) didn't match PersistentVolume's node affinity."
-	}
+func (r *runner) unschedulable(ctx context.Context, why string) error {
+	message := "0/3 nodes are available: " + why
 	r.mu.Lock()
 	condition := r.condition(corev1.PodScheduled, false, corev1.PodReasonUnschedulable)
 	r.mu.Unlock()

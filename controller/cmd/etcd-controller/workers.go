@@ -1,0 +1,50 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/workerjobs"
+)
+
+const (
+	// templateVariable has the Pod template of the worker Jobs. The chart sets it together with their policy and RBAC permissions.
+	templateVariable = "WORKER_POD_TEMPLATE"
+	// defaultWorkerScratch is enough to audit the change log of an etcd with the largest recommended quota, 8 GiB.
+	defaultWorkerScratch = 32 << 30
+)
+
+// newQueue returns the queue of all tasks on snapshots. Without a Pod template, it runs them all in this process.
+func (w *wiring) newQueue(local worker.Environment) (*worker.Queue, error) {
+	o := worker.Options{Local: local, MaxJobs: w.workers.maxJobs, SmallBytes: cmp.Or(w.workers.smallBytes, -1)}
+	if text := os.Getenv(templateVariable); text != "" {
+		launcher, err := w.newLauncher(text)
+		if err != nil {
+			return nil, err
+		}
+		o.Launcher = launcher
+		w.collect(w.mgr.Add(launcher))
+	}
+	return worker.NewQueue(o), nil
+}
+
+func (w *wiring) newLauncher(text string) (*workerjobs.Launcher, error) {
+	template, err := workerjobs.ParseTemplate(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s is not a Pod template for workers: %w", templateVariable, err)
+	}
+	o := workerjobs.Options{
+		Client: w.client, Reader: w.live, Namespace: w.namespace, Template: template, Resolve: w.resolve, Now: time.Now,
+		MaxMemory: w.workers.maxMemory, MaxScratch: cmp.Or(w.workers.maxScratch, max(defaultWorkerScratch, w.scratchLimit)),
+	}
+	if name, uid := os.Getenv("POD_NAME"), os.Getenv("POD_UID"); name != "" && uid != "" {
+		o.Owners = []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: name, UID: types.UID(uid)}}
+	}
+	return workerjobs.New(o)
+}
