@@ -18,14 +18,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/retention"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/strategy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/verification"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 )
 
 // setupBackups adds the BackupJob controller and its supporting controllers.
 func (w *wiring) setupBackups() {
 	w.add("BackupJobs", &backupjob.Reconciler{
 		Client: w.client, APIReader: w.live, Backups: w.mgr.GetCache(), Events: w.mgr.GetEventRecorder("backupjob"), Now: time.Now,
-		Etcd: w.dialer, Store: &verifier.Verifier{Reader: w.live, Roots: w.storeCA.Roots()},
+		Etcd: w.dialer, Store: &verifier.Verifier{Reader: w.live, CABundle: w.verifier.CABundle},
 		Credentials: w.copier, StoreCA: w.trust, RepairCertificates: w.fixCertificates,
 		Deadline: w.backupDeadline, MaxRunning: w.maxSnapshots, QueueLimit: w.queueLimit, Concurrency: w.concurrency, Wrap: w.guard.Wrap,
 		Leases: w.leases, Locks: w.cachedLocks(),
@@ -55,15 +54,15 @@ var retentionNow = time.Now
 // setupRetention adds the controllers that mark old Backups for deletion and delete them.
 func (w *wiring) setupRetention() {
 	w.add("retention", &retention.Reconciler{Client: w.client, Reader: w.live, Events: w.events, Now: retentionNow, Wrap: w.guard.Wrap})
-	objects := &verifier.Verifier{Reader: w.live, Credentials: w.copier, Roots: w.storeCA.Roots()}
+	objects := &verifier.Verifier{Reader: w.live, Credentials: w.copier, CABundle: w.verifier.CABundle}
 	w.add("the deletion of Backups", &backupdeletion.Reconciler{
 		Client: w.client, Reader: w.live, Metadata: w.mgr.GetCache(), Events: w.events, Now: time.Now, Wrap: w.guard.Wrap,
 		Sources: w.sources, Objects: objects, ChangeLogs: objects, Namespace: w.namespace,
 	})
 }
 
-// setupVerification adds the controllers that verify Backups, and those that use its downloads: mirrors copy them, and change logs get
-// the revisions of their bases.
+// setupVerification adds the controllers that verify Backups, and those that wait for it: mirrors copy verified Backups, and change
+// logs get the revisions of their bases.
 func (w *wiring) setupVerification() {
 	v, cached := w.verifier, *w.verifier
 	cached.Reader = &credentials.RecentReader{Reader: w.live, Now: time.Now} // a verification that fails on a stale Secret is retried
@@ -73,17 +72,15 @@ func (w *wiring) setupVerification() {
 	}
 	r := &verification.Reconciler{
 		Client: w.client, Reader: w.live, Backups: w.mgr.GetCache(), Sources: w.sources, Objects: &cached, Verifier: &cached,
-		// A test restore runs on loopback, so --etcd-resolve does not apply.
-		TestRestore: verifier.TestRestore{Tools: v.Tools, Dialer: etcd.NetDialer{}, Memory: childMemory()},
-		Events:      w.events, Now: time.Now, Concurrency: w.concurrency, Wrap: w.guard.Wrap, MayBeBase: logs.MayBeBase,
+		Events: w.events, Now: time.Now, Concurrency: w.concurrency, Wrap: w.guard.Wrap, MayBeBase: logs.MayBeBase,
 	}
 	if w.serves(mirrorKind) {
 		mirrors := &backupmirror.Reconciler{
 			Client: w.client, Reader: w.live, Metadata: w.mgr.GetCache(), Opener: offsite.Opener{Reader: w.live, Namespace: w.namespace},
-			Verifier: v, TestRestore: r.TestRestore, Now: time.Now, RetentionNow: retentionNow, Wrap: w.guard.Wrap,
+			Verifier: v, Now: time.Now, RetentionNow: retentionNow, Wrap: w.guard.Wrap,
 			States: w.client, Sources: w.sources, Logs: v.LogArchive,
 		}
-		r.Mirrors = mirrors
+		r.SelectMirrors = mirrors.Select
 		w.add("BackupMirrors", mirrors)
 	}
 	w.add("change logs", logs)

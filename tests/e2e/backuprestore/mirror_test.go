@@ -27,9 +27,18 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
+// awaitCopy waits until a Backup is copied. b1 is older than the mirror, so only its copy verifies it.
+func (o *offsiteStore) awaitCopy(name string) *backupsv1alpha1.Backup {
+	o.t.Helper()
+	if name == "b1" {
+		return o.awaitBackup(name, backupsv1alpha1.ProofStored, mirrorv1alpha1.StateCopied)
+	}
+	return o.awaitBackup(name, backupsv1alpha1.ProofVerified, mirrorv1alpha1.StateCopied)
+}
+
 func (o *offsiteStore) copyOf(name string) mirror.Stored {
 	o.t.Helper()
-	b := o.awaitBackup(name, backupsv1alpha1.ProofVerified, mirrorv1alpha1.StateCopied)
+	b := o.awaitCopy(name)
 	var records []struct{ Stored mirror.Stored }
 	require.NoError(o.t, json.Unmarshal([]byte(b.Annotations[mirrorv1alpha1.AnnotationCopies]), &records))
 	require.Len(o.t, records, 1)
@@ -48,7 +57,7 @@ func (o *offsiteStore) requireReadable(name string, key, other age.Identity) mir
 	defer func() { _ = plain.Close() }()
 	got, err := io.ReadAll(plain)
 	require.NoError(t, err)
-	primary, _ := platform.S3.Key(o.awaitBackup(name, backupsv1alpha1.ProofVerified, mirrorv1alpha1.StateCopied).Status.Artifact.URI)
+	primary, _ := platform.S3.Key(o.awaitCopy(name).Status.Artifact.URI)
 	want, err := platform.S3.Get(t.Context(), primary)
 	require.NoError(t, err)
 	require.True(t, slices.Equal(want, got), "the copy differs from the snapshot")
@@ -68,7 +77,7 @@ func TestBackupsAreMirrored(t *testing.T) {
 	newKey, err := age.GenerateX25519Identity()
 	require.NoError(t, err)
 	const lag = `cozy_etcd_mirror_lag_seconds{application="etcd",mirror="offsite",namespace="mirrored"}`
-	downloads := func() float64 { return sample(t, controller, `cozy_etcd_backup_proofs_total{result="Verified"}`) }
+	verifications := func() float64 { return sample(t, controller, `cozy_etcd_backup_proofs_total{result="Verified"}`) }
 	leftover := "cluster/gone/etcd/lineage/20200101T000000Z-0123456789abcdef" + mirror.DataSuffix
 	require.NoError(t, o.server.Put(ctx, leftover, []byte("an interrupted upload"), nil))
 	require.NoError(t, os.Chtimes(filepath.Join(o.dataDir, leftover), time.Time{}, time.Now().Add(-48*time.Hour)))
@@ -107,9 +116,9 @@ func TestBackupsAreMirrored(t *testing.T) {
 	o.awaitCondition(mirrorv1alpha1.ConditionTestRestored, "Unknown "+mirrorv1alpha1.ReasonNoIdentity, "offsite-identity")
 	o.awaitCondition(mirrorv1alpha1.ConditionPruned, "False "+backupsv1alpha1.ReasonObjectForbidden, "Copying is not affected")
 
-	t.Log("a hanging upload delays no verification, each snapshot is downloaded once, and new copies have the new recipient")
+	t.Log("a hanging upload delays no verification, and new copies have the new recipient")
 	o.edit(`{"dailyLimit":4,"encryption":{"recipients":[%q]}}`, newKey.Recipient())
-	before := downloads()
+	before := verifications()
 	o.uploads.Lock()
 	resume := sync.OnceFunc(o.uploads.Unlock)
 	defer resume()
@@ -124,7 +133,7 @@ func TestBackupsAreMirrored(t *testing.T) {
 	conditions := o.awaitBackup("b4", backupsv1alpha1.ProofVerified, mirrorv1alpha1.StateCopied).Status.Conditions
 	require.Contains(t, meta.FindStatusCondition(conditions, mirrorv1alpha1.ConditionMirrored).Message,
 		"lacks the CA and service-account keys of 1 control plane", "the fake Kamaji issues none")
-	require.Equal(t, before+2, downloads())
+	require.Equal(t, before+2, verifications())
 	o.await(func(c *assert.CollectT, m *mirrorv1alpha1.BackupMirror) {
 		assert.Equal(c, new(int32(4)), m.Status.Copies)
 		assert.Nil(c, m.Status.LaggingSince)
@@ -132,7 +141,7 @@ func TestBackupsAreMirrored(t *testing.T) {
 	})
 
 	t.Log("deleting a Backup deletes no copy, and does not reset the daily limit")
-	marked := o.awaitBackup("b1", backupsv1alpha1.ProofVerified, mirrorv1alpha1.StateCopied)
+	marked := o.awaitCopy("b1")
 	require.NoError(t, platform.Client.Patch(ctx, marked,
 		client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"annotations":{"`+backupsv1alpha1.AnnotationRemove+`":"true"}}}`))))
 	require.Eventually(t, func() bool {
@@ -140,6 +149,9 @@ func TestBackupsAreMirrored(t *testing.T) {
 	}, time.Minute, harness.Poll)
 	o.backUp("b5", mirrorv1alpha1.StateLimited)
 	require.NoError(t, o.bucket.Check(ctx, first))
+	o.backUp("lost", mirrorv1alpha1.StateLimited)
+	lost, _ := platform.S3.Key(o.awaitBackup("lost", backupsv1alpha1.ProofVerified, mirrorv1alpha1.StateLimited).Status.Artifact.URI)
+	require.NoError(t, platform.S3.Delete(ctx, lost))
 
 	t.Log("a check finds damage without the key; a copy whose Backup exists is written again")
 	for _, s := range []mirror.Stored{first, second} {
@@ -161,6 +173,9 @@ func TestBackupsAreMirrored(t *testing.T) {
 		assert.Zero(c, sample(c, controller, `cozy_etcd_mirror_condition{condition="Checked",mirror="offsite"}`))
 	})
 	require.NoError(t, o.bucket.Check(ctx, o.copyOf("b2")))
+
+	t.Log("a copy that finds no primary object has the Backup verified")
+	o.awaitBackup("lost", backupsv1alpha1.ProofFailed, "")
 
 	t.Log("with the key, the newest copy is test-restored")
 	identity := systemSecret(offsiteName+"-identity", map[string]string{mirrorv1alpha1.IdentityKey: oldKey.String()})

@@ -34,7 +34,18 @@ type Record struct {
 	MissingKeys int `json:"missingKeys,omitempty"`
 	// Log is set if the Backup is the base of a change log, and has been copied.
 	Log LogRecord `json:"log,omitzero"`
+	// Attempts is set while a worker writes the copy, and remains if the controller is killed.
+	Attempts Attempts `json:"attempts,omitzero"`
 }
+
+// Attempts counts the attempts at a copy that were started and did not end. It applies to one generation of the BackupMirror.
+type Attempts struct {
+	Count      int   `json:"count"`
+	Generation int64 `json:"generation"`
+}
+
+// MaxAttempts is above 1 because a single kill may have another cause, such as a lost node.
+const MaxAttempts = 2
 
 // LogRecord is the state of the part of a change log that reaches from a base to the next one, or to the end of the log.
 type LogRecord struct {
@@ -179,6 +190,9 @@ func (r Record) describe() string {
 		message = fmt.Sprintf("the copy in BackupMirror %q failed a check, and will be written again", r.Mirror)
 	default:
 		message = fmt.Sprintf("the copy to BackupMirror %q has not been written yet", r.Mirror)
+	}
+	if r.Attempts.Count >= MaxAttempts {
+		message += ". The controller was killed while it wrote the copy. After a second kill, it waits for an edit of the BackupMirror"
 	}
 	if r.HoldUntil.After(r.Since) {
 		message += ". Retention keeps the Backup for it until " + r.HoldUntil.UTC().Format(time.RFC3339)

@@ -9,9 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"k8s.io/apimachinery/pkg/api/meta"
-	"sigs.k8s.io/controller-runtime/pkg/client"
-
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -36,30 +33,9 @@ type admission struct {
 	replace bool // the copy exists, and a check has found it damaged
 }
 
-// needsDownload settles a waiting Backup without a download if it can.
-func (r *Reconciler) needsDownload(ctx context.Context, m *mirrorv1alpha1.BackupMirror, l *lane, key client.ObjectKey) (bool, error) {
-	b := &backupsv1alpha1.Backup{}
-	if err := r.Reader.Get(ctx, key, b); err != nil || !offsite.Waiting(offsite.RecordOf(b, m.Name).State) {
-		return false, client.IgnoreNotFound(err)
-	}
-	verified := meta.FindStatusCondition(b.Status.Conditions, backupsv1alpha1.ConditionVerified)
-	if verified != nil && verified.Reason == backupsv1alpha1.ReasonVerificationInterrupted {
-		return false, errors.New("its verification was abandoned, because the controller was killed during it")
-	}
-	if awaitsFirstDownload(b) {
-		return false, nil
-	}
-	var checksum string
-	if a := b.Status.Artifact; a != nil {
-		checksum = a.Checksum
-	}
-	a, err := r.admit(ctx, m, l, b, cmp.Or(checksum, unknownChecksum))
-	return a != nil, err
-}
-
 // admit decides from the mirror's listing whether a copy is to be written now. If not, it returns nil, and records why on the Backup.
 func (r *Reconciler) admit(
-	ctx context.Context, m *mirrorv1alpha1.BackupMirror, l *lane, b *backupsv1alpha1.Backup, checksum string,
+	ctx context.Context, m *mirrorv1alpha1.BackupMirror, t *tracker, b *backupsv1alpha1.Backup, checksum string,
 ) (*admission, error) {
 	ctx, cancel := context.WithTimeout(ctx, admitTimeout)
 	defer cancel()
@@ -85,7 +61,7 @@ func (r *Reconciler) admit(
 	case record.State == "":
 		return a, nil
 	case record.State == mirrorv1alpha1.StateLimited:
-		l.limit(m, b.Namespace, r.Now())
+		t.limit(m, b.Namespace, r.Now())
 	case record.State == mirrorv1alpha1.StateExpired:
 		record.MaxAge = maxAgeOf(m)
 	}

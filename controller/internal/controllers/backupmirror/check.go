@@ -15,7 +15,6 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -34,7 +33,7 @@ const (
 	maxDamaged = 100
 	// damagedLog follows the name of an intact copy in status.damagedCopies if its change log is damaged.
 	damagedLog = "/changelog"
-	// retryCopyFor is how long a check retries one copy while the store answers other requests.
+	// retryCopyFor is how long a check retries one copy while the store answers other requests, or while it gets no worker.
 	retryCopyFor = time.Hour
 	// saveTimeout bounds the saving of progress, which also runs while the controller shuts down.
 	saveTimeout = 5 * time.Second
@@ -121,12 +120,10 @@ func (c *checker) run(ctx context.Context, targets []target, until time.Time) er
 		if c.Now().After(until) {
 			return nil
 		}
-		limited, cancel := context.WithTimeout(ctx, copyTimeout+time.Duration(t.SizeBytes/slowestRate)*time.Second)
-		err := c.checkLog(limited, t)
+		err := c.checkLog(ctx, t)
 		if err == nil || c.givesUp(ctx, err) {
-			err = cmp.Or(c.checkOne(limited, t), err)
+			err = cmp.Or(c.checkOne(ctx, t), err)
 		}
-		cancel()
 		if err != nil && !c.givesUp(ctx, err) {
 			return err
 		}
@@ -151,12 +148,19 @@ func (c *checker) givesUp(ctx context.Context, err error) bool {
 		c.progress.RetryingSince = nil
 		return false
 	}
+	return c.retriedEnough() || refused
+}
+
+// retriedEnough notes when the current copy first failed, and reports whether that was retryCopyFor ago.
+func (c *checker) retriedEnough() bool {
 	c.progress.RetryingSince = cmp.Or(c.progress.RetryingSince, ptr.To(metav1.NewTime(c.Now())))
-	return refused || c.Now().Sub(c.progress.RetryingSince.Time) >= retryCopyFor
+	return c.Now().Sub(c.progress.RetryingSince.Time) >= retryCopyFor
 }
 
 func (c *checker) checkOne(ctx context.Context, t target) error {
-	stored, err := c.open.Bucket.Stat(ctx, t.Name)
+	limited, cancel := context.WithTimeout(ctx, copyTimeout)
+	defer cancel()
+	stored, err := c.open.Bucket.Stat(limited, t.Name)
 	if errors.Is(err, store.ErrNotFound) {
 		return nil // it has no manifest yet, or was deleted since the listing
 	}
@@ -165,7 +169,9 @@ func (c *checker) checkOne(ctx context.Context, t target) error {
 		tested, err = c.testRestore(ctx, stored)
 	}
 	if err == nil && !tested { // a test restore has compared the hash of the ciphertext too
-		err = c.open.Bucket.Check(ctx, stored)
+		limited, cancel := context.WithTimeout(ctx, timeoutFor(t.SizeBytes))
+		defer cancel()
+		err = c.open.Bucket.Check(limited, stored)
 	}
 	if err != nil && !isMissingOrDamaged(err) {
 		return err
@@ -186,7 +192,9 @@ func (c *checker) checkOne(ctx context.Context, t target) error {
 // checkLog checks the change log of an etcd's newest copy, which a recovery would use. The older segments are too many to download.
 func (c *checker) checkLog(ctx context.Context, t target) (err error) {
 	if t.newest {
-		if err = c.open.Bucket.CheckLog(ctx, t.Name); err != nil && !isMissingOrDamaged(err) {
+		limited, cancel := context.WithTimeout(ctx, timeoutFor(t.SizeBytes))
+		defer cancel()
+		if err = c.open.Bucket.CheckLog(limited, t.Name); err != nil && !isMissingOrDamaged(err) {
 			return err
 		}
 	}
@@ -203,21 +211,25 @@ func (c *checker) checkLog(ctx context.Context, t target) (err error) {
 }
 
 // testRestore reports whether an etcd started from a copy. Its error means that the copy is damaged, or that the test must be repeated.
-// The copy is saved as failed beforehand, so that one that kills the controller is not tried again.
+// The copy is saved as failed once it has a worker, so that one that kills the controller is not tried again.
 func (c *checker) testRestore(ctx context.Context, stored mirror.Stored) (bool, error) {
 	killed := c.progress
 	killed.LastCopy = stored.Name.String()
 	killed.TestRestoreProblem = cmp.Or(killed.TestRestoreProblem, fmt.Sprintf("copy %s: the controller was killed during its test restore. "+
 		"If it ran out of memory, raise resources.limits.memory of its chart", stored.Name))
-	if err := c.save(ctx, killed, nil); err != nil {
-		return false, err
-	}
-	err := c.restore(ctx, stored)
+	var saveErr error
+	err := c.Verifier.TestRestoreCopy(ctx, c.open, stored, verifier.Task{
+		Timeout: timeoutFor(stored.Data.SizeBytes),
+		Started: func(ctx context.Context) error {
+			saveErr = c.save(ctx, killed, nil)
+			return saveErr
+		},
+	})
 	switch {
 	case err == nil:
 		c.progress.TestRestored++
 		return true, nil
-	case errors.Is(ctx.Err(), context.Canceled), errors.Is(err, store.ErrUnavailable), scratchBusy(err):
+	case ctx.Err() != nil, saveErr != nil, errors.Is(err, store.ErrUnavailable), workerUnavailable(err) && !c.retriedEnough():
 		return false, err
 	case errors.Is(err, mirror.ErrWrongKey):
 		err = fmt.Errorf("%w: add its key to %s in Secret %q", err, mirrorv1alpha1.IdentityKey, c.open.IdentitySecret)
@@ -229,21 +241,10 @@ func (c *checker) testRestore(ctx context.Context, stored mirror.Stored) (bool, 
 	return false, nil
 }
 
-func (c *checker) restore(ctx context.Context, stored mirror.Stored) error {
-	manifest, err := c.open.Bucket.Open(ctx, stored.Name, stored.Manifest.Version, c.identities)
-	if err != nil {
-		return err
-	}
-	wanted := artifact.Record{SizeBytes: manifest.Snapshot.SizeBytes, Checksum: manifest.Snapshot.Checksum}
-	return c.Verifier.TestRestoreFrom(ctx, stored.Name.String(), wanted, c.TestRestore, func(ctx context.Context) verifier.Stream {
-		return c.open.Bucket.Read(ctx, manifest, c.identities)
-	})
-}
-
-// scratchBusy reports whether other work has, or has taken, the scratch directory.
-func scratchBusy(err error) bool {
+// workerUnavailable reports whether a worker could not start, has died, or lacks scratch space for now.
+func workerUnavailable(err error) bool {
 	reason := fault.ReasonOf(err, "")
-	return errors.Is(err, context.Canceled) || reason == backupsv1alpha1.ReasonWaitingForSlot ||
+	return reason == backupsv1alpha1.ReasonWorkerUnavailable ||
 		reason == backupsv1alpha1.ReasonScratchTooSmall && fault.ClassOf(err) == fault.Transient
 }
 
@@ -253,7 +254,7 @@ func (c *checker) save(ctx context.Context, progress mirrorv1alpha1.CheckStatus,
 		s.Check = &progress
 		if progress.Unreadable > 0 {
 			reportDamage(s, conditions, nil)
-		} else if blocked != nil && !scratchBusy(blocked) && len(s.DamagedCopies) == 0 {
+		} else if blocked != nil && !errors.Is(blocked, context.Canceled) && len(s.DamagedCopies) == 0 {
 			conditions.Set(mirrorv1alpha1.ConditionChecked, metav1.ConditionUnknown, fault.ReasonOf(blocked, backupsv1alpha1.ReasonRetrying),
 				"the check is blocked: %s", blocked)
 		}

@@ -1,145 +1,201 @@
 package backupmirror
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
-	"os"
-	"slices"
-	"sync"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/recovery"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// A copy gets copyTimeout, plus a second for each slowestRate bytes of the snapshot. Each request has a much shorter limit of its own.
 const (
+	// A copy gets copyTimeout, plus a second for each slowestRate bytes of the snapshot. Each request has a much shorter limit of its own.
 	copyTimeout = 10 * time.Minute
 	slowestRate = 128 << 10
+	// unknownSize stands in for the size of a Backup that records none.
+	unknownSize = 8 << 30
+	// verifyNow is the value of AnnotationNextProof that requests a verification.
+	verifyNow = "now"
 )
 
-var errNotVerified = errors.New("the Backup did not pass its verification")
-
-// Requested returns a Backup that a mirror is ready to copy, and that nothing else will download.
-func (r *Reconciler) Requested() (client.ObjectKey, bool) {
-	all := r.lanes.all()
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if key := all[name].pendingRequest(); key.Name != "" {
-			return key, true
-		}
-	}
-	return client.ObjectKey{}, false
+func timeoutFor(sizeBytes int64) time.Duration {
+	return copyTimeout + time.Duration(sizeBytes/slowestRate)*time.Second
 }
 
-// Offer takes over the download of a Backup that has passed its verification, and copies it in the background to the mirrors that wait
-// for it. It never waits for a mirror. Backup and download are nil if the verification did not pass.
-func (r *Reconciler) Offer(key client.ObjectKey, b *backupsv1alpha1.Backup, download *verifier.Download) {
-	var copies sync.WaitGroup
-	detached := false
-	for name, l := range r.lanes.all() {
-		started := download != nil && offsite.Waiting(offsite.RecordOf(b, name).State) && l.hold(r.Now())
-		if l.answer(key) && !started {
-			l.failed(key, errNotVerified, r.Now())
-			r.reconciles.send(name)
-		}
-		if !started {
-			continue
-		}
-		detached = true
-		ctx := download.Detach()
-		copies.Go(func() {
-			if err := r.copyInTurn(ctx, name, l, b, download); err != nil {
-				log.FromContext(ctx).Error(err, "cannot copy a Backup yet", "backup", key, "mirror", name)
-				l.failed(key, err, r.Now())
-			}
-			l.release()
-			r.reconciles.send(name)
-		})
-	}
-	if !detached {
-		download.Close()
-		return
-	}
-	go func() {
-		copies.Wait()
-		download.Close()
-	}()
+// copier is one attempt to copy a Backup to a mirror.
+type copier struct {
+	*Reconciler
+	tracker *tracker
+	name    string // the mirror's
+	key     client.ObjectKey
+
+	// admitted sets these.
+	mirror    *mirrorv1alpha1.BackupMirror
+	backup    *backupsv1alpha1.Backup
+	admission *admission
+
+	source      location.Source
+	started     bool // the attempt is counted on the Backup
+	writing     bool // the snapshot is verified, and the worker has been told to write it
+	missingKeys []string
 }
 
-func (r *Reconciler) copyInTurn(ctx context.Context, name string, l *lane, b *backupsv1alpha1.Backup, download *verifier.Download) error {
-	select {
-	case l.turn <- struct{}{}:
-		defer func() { <-l.turn }()
-	case <-ctx.Done():
-		return context.Cause(ctx)
+// copyNext copies the Backup that Reconcile has chosen in a namespace. The request's name is the mirror's.
+func (r *Reconciler) copyNext(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
+	t, key := r.trackers.chosen(request.Name, request.Namespace)
+	if key.Name == "" {
+		return reconcile.Result{}, nil
 	}
-	if !l.available(r.Now()) { // an earlier copy has failed
-		return nil
+	c := &copier{Reconciler: r, tracker: t, name: request.Name, key: key}
+	err := c.run(ctx)
+	if c.started {
+		cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), saveTimeout)
+		defer cancel()
+		err = errors.Join(err, c.setAttempts(cleanup, offsite.Attempts{}))
 	}
-	limited, cancel := context.WithTimeout(ctx, copyTimeout+time.Duration(download.File.Sums.Size/slowestRate)*time.Second)
-	defer cancel()
-	err := r.copy(limited, name, l, b, download)
-	if err != nil && ctx.Err() != nil {
-		return context.Cause(ctx) // not the store's fault
+	if err != nil && ctx.Err() == nil {
+		log.FromContext(ctx).Error(err, "cannot copy a Backup yet", "backup", key, "mirror", c.name)
+	}
+	t.finished(key, err, r.Now())
+	r.reconciles.send("", c.name)
+	return reconcile.Result{}, nil
+}
+
+// run settles the Backup without a download if it can.
+func (c *copier) run(ctx context.Context) error {
+	ok, err := c.admitted(ctx, "")
+	if !ok {
+		return err
+	}
+	task, err := c.task()
+	if err != nil {
+		return err
+	}
+	if c.source, err = c.Sources.Source(ctx, c.backup); err != nil {
+		return err
+	}
+	task.Timeout = timeoutFor(cmp.Or(c.source.SizeBytes, unknownSize))
+	stored, err := c.Verifier.Copy(ctx, c.key.Namespace, c.source, c.name, task, c.prepare)
+	switch {
+	case err == nil && c.writing:
+		return c.record(ctx, stored)
+	case errors.As(err, new(*verifier.MirrorError)), c.writing && errors.Is(err, context.DeadlineExceeded):
+		return storeError{fmt.Errorf("copy Backup %s: %w", c.key, err)}
+	case verifier.IsDamage(err) && !errors.As(err, new(storeError)): // only verification fails a Backup
+		patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`, backupsv1alpha1.AnnotationNextProof, verifyNow)
+		return errors.Join(err, client.IgnoreNotFound(c.Patch(ctx, c.backup, client.RawPatch(types.MergePatchType, patch))))
 	}
 	return err
 }
 
-// copy reads the BackupMirror from the API server, so that no copy starts for a recipient that has been removed.
-func (r *Reconciler) copy(ctx context.Context, name string, l *lane, b *backupsv1alpha1.Backup, download *verifier.Download) error {
-	m := &mirrorv1alpha1.BackupMirror{}
-	if err := r.Reader.Get(ctx, client.ObjectKey{Name: name}, m); err != nil {
-		return client.IgnoreNotFound(err)
+// admitted reports whether the copy is to be written now. It reads from the API server, so that no copy starts for a recipient that has
+// been removed. The checksum is that of the download, or empty before it.
+func (c *copier) admitted(ctx context.Context, checksum string) (ok bool, err error) {
+	m, b := &mirrorv1alpha1.BackupMirror{}, &backupsv1alpha1.Backup{}
+	if err := cmp.Or(c.Reader.Get(ctx, client.ObjectKey{Name: c.name}, m), c.Reader.Get(ctx, c.key, b)); err != nil {
+		return false, client.IgnoreNotFound(err)
 	}
-	a, err := r.admit(ctx, m, l, b, download.File.Sums.Checksum())
-	if a == nil {
-		return err
+	replaced := c.backup != nil && c.backup.UID != b.UID
+	if replaced || !offsite.Waiting(offsite.RecordOf(b, c.name).State) || awaitsVerification(b) {
+		return false, nil
 	}
-	keys, err := recovery.Build(ctx, r.Reader, b) // from the cluster, because tenants can write the sealed keys in the primary store
+	if a := b.Status.Artifact; a != nil {
+		checksum = cmp.Or(checksum, a.Checksum)
+	}
+	c.mirror, c.backup = m, b
+	c.admission, err = c.admit(ctx, m, c.tracker, b, cmp.Or(checksum, unknownChecksum))
+	return c.admission != nil, err
+}
+
+// task counts the attempt once it has a worker, so that the next leader knows if this one is killed during it. It refuses a snapshot that
+// may be what kills the controller.
+func (c *copier) task() (verifier.Task, error) {
+	verified := meta.FindStatusCondition(c.backup.Status.Conditions, backupsv1alpha1.ConditionVerified)
+	if verified != nil && verified.Reason == backupsv1alpha1.ReasonVerificationInterrupted {
+		return verifier.Task{}, errors.New("its verification was abandoned, because the controller was killed during it")
+	}
+	earlier := offsite.RecordOf(c.backup, c.name).Attempts
+	if earlier.Generation != c.mirror.Generation {
+		earlier = offsite.Attempts{Generation: c.mirror.Generation}
+	}
+	if earlier.Count >= offsite.MaxAttempts {
+		return verifier.Task{}, fmt.Errorf("the controller was killed %d times while it copied the Backup. If it ran out of memory, "+
+			"raise resources.limits.memory of its chart. Then edit the spec of the BackupMirror to try again", earlier.Count)
+	}
+	return verifier.Task{Interruptions: earlier.Count, Started: func(ctx context.Context) error {
+		if !c.tracker.available(c.Now()) { // another copy has failed while this one waited
+			return errors.New("the mirror is unavailable")
+		}
+		c.started, c.writing = true, false
+		return c.setAttempts(ctx, offsite.Attempts{Count: earlier.Count + 1, Generation: earlier.Generation})
+	}}, nil
+}
+
+func (c *copier) setAttempts(ctx context.Context, attempts offsite.Attempts) error {
+	return c.updateRecords(ctx, c.backup, func(records []offsite.Record) []offsite.Record {
+		for i := range records {
+			if records[i].Mirror == c.name {
+				records[i].Attempts = attempts
+			}
+		}
+		return records
+	})
+}
+
+// prepare admits the copy again, because the queue and the download may have taken long.
+func (c *copier) prepare(ctx context.Context, snapshot verifier.Verified) (*offsite.Mirror, mirror.Request, error) {
+	if ok, err := c.admitted(ctx, snapshot.Checksum); !ok {
+		return nil, mirror.Request{}, err
+	}
+	a := c.admission
+	keys, err := recovery.Build(ctx, c.Reader, c.backup) // from the cluster, because tenants can write the sealed keys in the primary store
 	if err != nil {
-		return err
+		return nil, mirror.Request{}, err
 	}
 	document, err := json.Marshal(keys.Document)
 	if err != nil {
-		return fmt.Errorf("encode the recovery document of copy %s: %w", a.name, err)
+		return nil, mirror.Request{}, fmt.Errorf("encode the recovery document of copy %s: %w", a.name, err)
 	}
-	file, err := os.Open(download.File.Path)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = file.Close() }()
-	sums, manifest := download.File.Sums, backupstrategy.NewManifest(b, download.Key, keys.ControlPlanes)
+	manifest := backupstrategy.NewManifest(c.backup, c.source.Key, keys.ControlPlanes)
 	// A Backup of Cozystack's built-in driver may record neither.
-	manifest.Object.SizeBytes, manifest.Object.Checksum = sums.Size, sums.Checksum()
-	stored, err := a.open.Bucket.Write(ctx, mirror.Request{
-		Name: a.name, Snapshot: file, SizeBytes: sums.Size, Checksum: sums.Checksum(), Backup: manifest, Recovery: document,
-		Recipients: a.open.Recipients, Lock: a.open.Protection(r.Now()).Lock, Replace: a.replace,
-	})
-	if err != nil {
-		return storeError{fmt.Errorf("copy Backup %s/%s: %w", b.Namespace, b.Name, err)}
-	}
-	l.copied(client.ObjectKeyFromObject(b))
-	r.maintenances.send(name)
-	log.FromContext(ctx).Info("copied a Backup", "backup", client.ObjectKeyFromObject(b), "mirror", name, "copy", stored.Name.String(),
-		"bytes", stored.Data.SizeBytes, "missingKeys", keys.Missing)
-	if a.replace {
-		if err := r.updateStatus(ctx, m, func(s *mirrorv1alpha1.BackupMirrorStatus, c status.Conditions) {
-			setDamaged(s, c, stored.Name.String(), nil)
+	manifest.Object.SizeBytes, manifest.Object.Checksum = snapshot.SizeBytes, snapshot.Checksum
+	c.writing, c.missingKeys = true, keys.Missing
+	return a.open, mirror.Request{
+		Name: a.name, SizeBytes: snapshot.SizeBytes, Checksum: snapshot.Checksum, Backup: manifest, Recovery: document,
+		Lock: a.open.Protection(c.Now()).Lock, Replace: a.replace,
+	}, nil
+}
+
+func (c *copier) record(ctx context.Context, stored mirror.Stored) error {
+	c.tracker.copied()
+	c.maintenances.send("", c.name)
+	log.FromContext(ctx).Info("copied a Backup", "backup", c.key, "mirror", c.name, "copy", stored.Name.String(),
+		"bytes", stored.Data.SizeBytes, "missingKeys", c.missingKeys)
+	if c.admission.replace {
+		if err := c.updateStatus(ctx, c.mirror, func(s *mirrorv1alpha1.BackupMirrorStatus, conditions status.Conditions) {
+			setDamaged(s, conditions, stored.Name.String(), nil)
 		}); err != nil {
 			return err
 		}
 	}
-	return r.setRecord(ctx, b, offsite.Record{Mirror: name, State: mirrorv1alpha1.StateCopied, Stored: stored, MissingKeys: len(keys.Missing)})
+	return c.setRecord(ctx, c.backup, offsite.Record{
+		Mirror: c.name, State: mirrorv1alpha1.StateCopied, Stored: stored, MissingKeys: len(c.missingKeys),
+	})
 }

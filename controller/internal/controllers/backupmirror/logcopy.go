@@ -42,7 +42,7 @@ type destination struct {
 	signer *changelog.Signer
 }
 
-// logTarget keeps the destination of a lane.
+// logTarget keeps the destination of a tracker.
 type logTarget struct {
 	mu         sync.Mutex
 	current    destination
@@ -51,12 +51,12 @@ type logTarget struct {
 }
 
 func (c *logCopier) destination(ctx context.Context) (d destination, err error) {
-	t := &c.lane.logTarget
+	t := &c.tracker.logTarget
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	generation := fmt.Sprint(c.mirror.UID, "/", c.mirror.Generation)
 	switch {
-	case c.lane.logsPaused(c.Now()):
+	case c.tracker.logsPaused(c.Now()):
 		return d, errLogsPaused
 	case t.generation == generation && c.Now().Before(t.expires):
 		return t.current, nil
@@ -74,7 +74,7 @@ func (c *logCopier) destination(ctx context.Context) (d destination, err error) 
 		err = d.Bucket.WriteKeys(ctx, d.keys, d.Protection(c.Now()).Lock, c.Now())
 	}
 	if err != nil {
-		c.lane.logsResult(err, c.Now()) // before the other workers get their turn
+		c.tracker.logsResult(err, c.Now()) // before the other workers get their turn
 		return d, storeError{err}
 	}
 	t.current, t.generation, t.expires = d, generation, c.Now().Add(targetLifetime)
@@ -165,7 +165,7 @@ func (c *logCopier) copyBase(ctx context.Context, to destination, id mirror.Log,
 	if err := to.Bucket.WriteBase(ctx, name, record, to.Protection(c.Now())); err != nil {
 		return storeError{err}
 	}
-	c.lane.logsResult(nil, c.Now())
+	c.tracker.logsResult(nil, c.Now())
 	s.verified, s.name, s.source = &found, name, source
 	return nil
 }
@@ -232,7 +232,7 @@ func (c *logCopier) copyBatch(
 	}
 	entry.Written = c.Now()
 	c.add(entry)
-	c.lane.logsResult(nil, c.Now())
+	c.tracker.logsResult(nil, c.Now())
 	return nil
 }
 

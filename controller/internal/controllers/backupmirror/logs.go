@@ -124,11 +124,11 @@ func isBaseOfOpenLog(backup metav1.Object) bool {
 type logCopier struct {
 	*Reconciler
 	*tenantLogs
-	mirror *mirrorv1alpha1.BackupMirror
-	lane   *lane
-	wait   time.Duration // primaryRetentionWait
-	until  time.Time     // the end of its slice
-	again  time.Time     // when to reconcile next
+	mirror  *mirrorv1alpha1.BackupMirror
+	tracker *tracker
+	wait    time.Duration // primaryRetentionWait
+	until   time.Time     // the end of its slice
+	again   time.Time     // when to reconcile next
 }
 
 // copyLogs copies the new segments of a namespace. The request's name is the mirror's. If the heads show none, it contacts no store.
@@ -179,7 +179,7 @@ func (r *Reconciler) observeLogs(ctx context.Context, request reconcile.Request)
 	}
 	now := r.Now()
 	return &logCopier{
-		Reconciler: r, tenantLogs: t, mirror: m, lane: r.lanes.of(m), wait: selection.PrimaryRetentionWait,
+		Reconciler: r, tenantLogs: t, mirror: m, tracker: r.trackers.of(m), wait: selection.PrimaryRetentionWait,
 		until: now.Add(logSlice), again: now.Add(maxLogInterval),
 	}, basesByLog(backups, m.Name), nil
 }
@@ -242,8 +242,8 @@ func (c *logCopier) noteResult(ctx context.Context, b base, s *baseState, p part
 	default:
 		log.FromContext(ctx).Error(err, "cannot copy a change log yet", "backup", client.ObjectKeyFromObject(b.backup), "mirror", c.mirror.Name)
 		if s.retry = s.retry.after(err, c.Now(), max(p.interval, refresh)); errors.As(err, new(storeError)) {
-			c.lane.logsResult(err, c.Now())
-			c.reconciles.send(c.mirror.Name)
+			c.tracker.logsResult(err, c.Now())
+			c.reconciles.send("", c.mirror.Name)
 		}
 	}
 }

@@ -89,7 +89,7 @@ func (f *logFixture) restart(c client.Client) {
 	}
 	m := &mirrorv1alpha1.BackupMirror{}
 	require.NoError(f.t, c.Get(f.t.Context(), client.ObjectKey{Name: "m"}, m))
-	target := &f.lanes.of(m).logTarget
+	target := &f.trackers.of(m).logTarget
 	target.generation, target.expires = fmt.Sprint(m.UID, "/", m.Generation), f.now.Add(100*day)
 	target.current = destination{keys: f.log.Keys, signer: f.log.Signer, Mirror: &offsite.Mirror{
 		Bucket: mirror.Bucket{Store: f.offsite}, Settings: offsite.Settings{Recipients: []age.Recipient{f.key.Recipient()}, DailyLimit: 1},

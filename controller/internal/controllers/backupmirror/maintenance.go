@@ -81,7 +81,7 @@ func (r *Reconciler) maintain(ctx context.Context, request reconcile.Request) (r
 
 // currentListing returns the previous listing, or makes a new one and acts on it.
 func (r *Reconciler) currentListing(ctx context.Context, m *mirrorv1alpha1.BackupMirror, open *offsite.Mirror) (*listing, error) {
-	changed, began := r.lanes.of(m).takeChange(), r.Now()
+	changed, began := r.trackers.of(m).takeChange(), r.Now()
 	previous, _ := r.listings.Load(m.Name)
 	var logs pause
 	var earlier []mirror.Entry

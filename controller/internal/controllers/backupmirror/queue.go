@@ -2,21 +2,16 @@ package backupmirror
 
 import (
 	"cmp"
-	"context"
 	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 )
-
-// admissionsPerReconcile bounds how long the status goes without an update during a backfill.
-const admissionsPerReconcile = 20
 
 // queue is what one mirror has left to do, from the metadata of Backups.
 type queue struct {
@@ -27,10 +22,10 @@ type queue struct {
 }
 
 type waiter struct {
-	key     client.ObjectKey
-	created time.Time
-	limited bool
-	offered bool // verification is about to download it anyway
+	key        client.ObjectKey
+	created    time.Time
+	limited    bool
+	unverified bool // its copy waits for a verification
 }
 
 func queueOf(backups []metav1.PartialObjectMetadata, mirrorName string) *queue {
@@ -52,7 +47,7 @@ func queueOf(backups []metav1.PartialObjectMetadata, mirrorName string) *queue {
 			behind[b.Namespace] = true
 			q.waiting = append(q.waiting, waiter{
 				key: client.ObjectKeyFromObject(b), created: b.CreationTimestamp.Time, limited: state == mirrorv1alpha1.StateLimited,
-				offered: awaitsFirstDownload(b),
+				unverified: awaitsVerification(b),
 			})
 		}
 	}
@@ -66,10 +61,10 @@ func queueOf(backups []metav1.PartialObjectMetadata, mirrorName string) *queue {
 	return q
 }
 
-func awaitsFirstDownload(b metav1.Object) bool {
-	level := b.GetLabels()[backupsv1alpha1.LabelProof]
-	return level == backupsv1alpha1.ProofPending ||
-		level == backupsv1alpha1.ProofStored && b.GetAnnotations()[backupsv1alpha1.AnnotationNextProof] != ""
+// awaitsVerification reports whether the first verification of a Backup, or a requested one, has yet to end.
+func awaitsVerification(b metav1.Object) bool {
+	level, next := b.GetLabels()[backupsv1alpha1.LabelProof], b.GetAnnotations()[backupsv1alpha1.AnnotationNextProof]
+	return level == backupsv1alpha1.ProofPending || level == backupsv1alpha1.ProofStored && next != "" || next == verifyNow
 }
 
 // add counts a Backup for its application. Where nothing waits, the lag is zero, so the records of one Backup are enough.
@@ -94,29 +89,4 @@ func (q *queue) laggingSince() (oldest time.Time) {
 		}
 	}
 	return oldest
-}
-
-// catchUp asks verification for the first waiting Backup that needs a download. It reports whether it stopped only for lack of time.
-func (r *Reconciler) catchUp(ctx context.Context, m *mirrorv1alpha1.BackupMirror, l *lane, q *queue) (more bool) {
-	admitted := 0
-	for _, w := range q.waiting {
-		if !l.idle(r.Now()) {
-			return false
-		}
-		if w.offered || l.skips(w, r.Now()) {
-			continue
-		}
-		if admitted++; admitted > admissionsPerReconcile {
-			return true
-		}
-		switch needed, err := r.needsDownload(ctx, m, l, w.key); {
-		case err != nil:
-			log.FromContext(ctx).Error(err, "cannot copy a Backup yet", "backup", w.key)
-			l.failed(w.key, err, r.Now())
-		case needed:
-			l.request(w.key)
-			r.requests.send("")
-		}
-	}
-	return false
 }

@@ -1,8 +1,8 @@
-// Package backupmirror copies Backups to the stores that BackupMirrors name. It has four controllers, so that none waits for another:
+// Package backupmirror copies Backups to the stores that BackupMirrors name. It has five controllers, so that none waits for another:
 //
 //   - selection.go marks each Backup with the mirrors that select it. It never contacts a store.
-//   - reconciler.go reports a mirror's availability and lag, and asks verification for the next Backup that lacks a copy.
-//     copy.go writes the copies from verification's downloads.
+//   - reconciler.go reports a mirror's availability and lag, and chooses the next Backups to copy.
+//   - copy.go has a worker download, verify and copy each of those.
 //   - logs.go copies the change logs of the copied Backups, with logcopy.go.
 //   - maintenance.go lists a mirror and applies its retention, and check.go checks its copies.
 //
@@ -42,23 +42,23 @@ const (
 	probeNamespace = "cozy-etcd.probe"
 )
 
-// Reconcile reports the state of one BackupMirror, and finds the next Backup to copy.
+// Reconcile reports the state of one BackupMirror, and chooses the next Backups to copy.
 func (r *Reconciler) Reconcile(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
 	m := &mirrorv1alpha1.BackupMirror{}
 	if err := r.Get(ctx, request.NamespacedName, m); apierrors.IsNotFound(err) {
-		r.lanes.forget(request.Name)
+		r.trackers.forget(request.Name)
 		r.exported.forget(request.Name)
 		return reconcile.Result{}, nil
 	} else if err != nil {
 		return reconcile.Result{}, err
 	}
-	l := r.lanes.of(m)
-	if l.probeDue(r.Now()) {
+	t := r.trackers.of(m)
+	if t.probeDue(r.Now()) {
 		err := r.probe(ctx, m)
 		if ctx.Err() != nil {
 			return reconcile.Result{}, ctx.Err()
 		}
-		l.probed(err, r.Now())
+		t.probed(err, r.Now())
 	}
 	backups, err := apis.CachedMetadata(ctx, r.Metadata, backupKind)
 	if err != nil {
@@ -66,13 +66,18 @@ func (r *Reconciler) Reconcile(ctx context.Context, request reconcile.Request) (
 	}
 	q := queueOf(backups, m.Name)
 	r.exported.set(m, q, r.Now())
-	if err := r.report(ctx, m, q, l.problem(len(q.waiting) > 0, q.logsWait)); err != nil {
+	if err := r.report(ctx, m, q, t.problem(len(q.waiting) > 0, q.logsWait)); err != nil {
 		return reconcile.Result{}, err
 	}
-	if more := !m.Spec.ReadOnly && r.catchUp(ctx, m, l, q); more {
-		return reconcile.Result{RequeueAfter: time.Millisecond}, nil
+	if !r.copies.started() {
+		return reconcile.Result{RequeueAfter: debounce}, nil
 	}
-	return reconcile.Result{RequeueAfter: l.nextAttempt(r.Now())}, nil
+	if !m.Spec.ReadOnly {
+		for _, namespace := range t.choose(q.waiting, r.Now()) {
+			r.copies.send(namespace, m.Name)
+		}
+	}
+	return reconcile.Result{RequeueAfter: t.nextAttempt(r.Now())}, nil
 }
 
 // probe checks the spec, the credentials, the certificate and the bucket with one request that writes nothing.

@@ -1,7 +1,6 @@
 package backupmirror
 
 import (
-	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -100,31 +99,4 @@ func TestQueue(t *testing.T) {
 	require.Zero(t, q.applications[client.ObjectKey{Namespace: "flood", Name: "etcd"}].LaggingSince(), "its newest Backup is copied")
 	require.Empty(t, queueOf(backups, "another").waiting)
 	require.Empty(t, queueOf(backups, "another").applications)
-}
-
-func TestLanePausesOnlyForErrorsOfTheStore(t *testing.T) {
-	m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m", UID: "uid", Generation: 1}}
-	var all lanes
-	l, bad, good := all.of(m), waiter{key: client.ObjectKey{Name: "bad"}}, waiter{key: client.ObjectKey{Name: "good"}}
-	l.failed(bad.key, errNotVerified, now)
-	require.True(t, l.skips(bad, now))
-	require.False(t, l.skips(good, now))
-	require.True(t, l.idle(now))
-	require.NoError(t, l.problem(true, false))
-
-	denied := storeError{errors.New("denied")}
-	for range 20 {
-		l.failed(good.key, denied, now)
-	}
-	require.False(t, l.hold(now.Add(maxCopyRetry-time.Second)))
-	require.True(t, l.idle(now.Add(maxCopyRetry)))
-	l.probed(nil, now)
-	require.Equal(t, denied, l.problem(true, false), "a store that lists may still refuse writes")
-
-	m.Generation++
-	require.False(t, all.of(m).skips(good, now), "an edit ends all pauses")
-	for range maxHeld {
-		require.True(t, l.hold(now))
-	}
-	require.False(t, l.hold(now), "a slow mirror holds a bounded number of downloads")
 }

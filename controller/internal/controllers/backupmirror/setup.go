@@ -17,7 +17,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
-	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
@@ -32,6 +31,8 @@ import (
 const (
 	// concurrency is the number of mirrors that can be unreachable before one of them delays another.
 	concurrency = 4
+	// copiesAtOnce is how many copies may run or wait for a worker. The workers' queue limits the load.
+	copiesAtOnce = 8 * copiesPerMirror
 	// logWorkers is the number of namespaces whose change logs are copied at once.
 	logWorkers = 8
 	// debounce merges the changes of many Backups into one reconcile of their mirror.
@@ -44,11 +45,10 @@ type Reconciler struct {
 	// Reader reads from the API server.
 	Reader client.Reader
 	// Metadata is a cache of the metadata of Backups and namespaces.
-	Metadata    client.Reader
-	Opener      offsite.Opener
-	Verifier    *verifier.Verifier
-	TestRestore verifier.TestRestore
-	// States is a cache of the change logs' heads. Sources and Logs find their segments in the primary store.
+	Metadata client.Reader
+	Opener   offsite.Opener
+	Verifier *verifier.Verifier
+	// States is a cache of the change logs' heads. Sources and Logs find snapshots and segments in the primary store.
 	States  client.Reader
 	Sources location.Resolver
 	Logs    Logs
@@ -58,12 +58,12 @@ type Reconciler struct {
 	// Wrap is middleware around each reconciler.
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 
-	lanes    lanes
+	trackers trackers
 	listings sync.Map // *listing by the mirror's name; only maintain uses it
 	tenants  sync.Map // *tenantLogs by the request of copyLogs
 	exported gauges
-	// These wake verification's worker, Reconcile and maintain.
-	requests, reconciles, maintenances trigger
+	// These wake copyNext, Reconcile and maintain.
+	copies, reconciles, maintenances trigger
 }
 
 type workQueue = workqueue.TypedRateLimitingInterface[reconcile.Request]
@@ -79,16 +79,15 @@ func (t *trigger) Start(_ context.Context, q workQueue) error {
 	return nil
 }
 
-func (t *trigger) send(name string) {
+func (t *trigger) started() bool { return t.queue.Load() != nil }
+
+func (t *trigger) send(namespace, name string) {
 	if q := t.queue.Load(); q != nil {
-		(*q).Add(reconcile.Request{NamespacedName: client.ObjectKey{Name: name}})
+		(*q).Add(reconcile.Request{NamespacedName: client.ObjectKey{Namespace: namespace, Name: name}})
 	}
 }
 
-// Requests yields an empty request whenever Requested has a new result.
-func (r *Reconciler) Requests() source.Source { return &r.requests }
-
-// SetupWithManager adds the four controllers.
+// SetupWithManager adds the five controllers.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	edited := builder.WithPredicates(predicate.GenerationChangedPredicate{})
 	selection := ctrl.NewControllerManagedBy(mgr).Named("mirror-selection").
@@ -96,8 +95,9 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		Watches(&mirrorv1alpha1.BackupMirror{}, r.backupsIn(func(client.Object) string { return "" }), edited).
 		Watches(&backupsv1alpha1.BackupClass{}, r.backupsIn(func(client.Object) string { return "" }), edited).
 		WatchesMetadata(&corev1.Namespace{}, r.backupsIn(client.Object.GetName), builder.WithPredicates(predicate.LabelChangedPredicate{}))
-	copying := ctrl.NewControllerManagedBy(mgr).Named("mirror").For(&mirrorv1alpha1.BackupMirror{}).
+	reporting := ctrl.NewControllerManagedBy(mgr).Named("mirror").For(&mirrorv1alpha1.BackupMirror{}).
 		WatchesMetadata(&backupsv1alpha1.Backup{}, mirrorsOfBackup()).WatchesRawSource(&r.reconciles)
+	copying := ctrl.NewControllerManagedBy(mgr).Named("mirror-copy").WatchesRawSource(&r.copies)
 	maintenance := ctrl.NewControllerManagedBy(mgr).Named("mirror-maintenance").For(&mirrorv1alpha1.BackupMirror{}, edited).
 		WatchesRawSource(&r.maintenances)
 	logs := ctrl.NewControllerManagedBy(mgr).Named("mirror-change-log").WatchesMetadata(&backupsv1alpha1.Backup{}, logsOfBackup())
@@ -106,7 +106,8 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		ratelimit.Complete(selection, options, reconcile.Func(func(ctx context.Context, request reconcile.Request) (ctrl.Result, error) {
 			return ctrl.Result{}, r.Select(ctx, request.NamespacedName)
 		}), r.Wrap),
-		ratelimit.Complete(copying, options, r, r.Wrap),
+		ratelimit.Complete(reporting, options, r, r.Wrap),
+		ratelimit.Complete(copying, controller.Options{MaxConcurrentReconciles: copiesAtOnce}, reconcile.Func(r.copyNext), r.Wrap),
 		ratelimit.Complete(maintenance, options, reconcile.Func(r.maintain), r.Wrap),
 		ratelimit.Complete(logs, controller.Options{MaxConcurrentReconciles: logWorkers}, reconcile.Func(r.copyLogs), r.Wrap),
 	)

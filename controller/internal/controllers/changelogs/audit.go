@@ -13,12 +13,13 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/overlay"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -27,9 +28,10 @@ import (
 
 const (
 	auditTimeout = time.Hour
-	// auditRetry follows a transient error, and scratchRetry a scratch directory that was in use.
-	auditRetry   = 5 * time.Minute
-	scratchRetry = 3 * time.Second
+	// auditsAtOnce is how many etcds may have an audit running or waiting for a worker. The workers' queue limits the load.
+	auditsAtOnce = 64
+	// auditRetry follows a transient error.
+	auditRetry = 5 * time.Minute
 	// maxAttempts is above 1 because a single kill may have another cause, such as a lost node.
 	maxAttempts = 2
 	// maxMismatches bounds the ledger.
@@ -38,12 +40,14 @@ const (
 	cleanupTimeout = 5 * time.Second
 )
 
+var errBasesChanged = errors.New("one of the bases is being deleted")
+
 // audit compares one base plus the log with the next base.
 type audit struct {
 	*Reconciler
 	key            client.ObjectKey
 	previous, next logstate.Base
-	started        bool
+	started        time.Time // when it last got a worker
 	// confirmed are the bases as their signed records have them.
 	confirmed logstate.Mismatch
 }
@@ -65,9 +69,6 @@ func (r *Reconciler) auditNext(ctx context.Context, key client.ObjectKey) (time.
 	if due, err := a.choose(ctx, r.Metadata); err != nil || !due {
 		return 0, err
 	}
-	if wait := r.scratchBusyUntil.Sub(r.Now()); wait > 0 {
-		return wait, nil
-	}
 	if due, err := a.choose(ctx, r.Reader); err != nil || !due {
 		return 0, err
 	}
@@ -83,9 +84,8 @@ func (r *Reconciler) auditNext(ctx context.Context, key client.ObjectKey) (time.
 		return 0, a.pass(ctx)
 	case err == nil:
 		return 0, a.fail(ctx, finding, damaged)
-	case fault.ReasonOf(err, "") == backupsv1alpha1.ReasonWaitingForSlot, errors.Is(err, context.Canceled):
-		r.scratchBusyUntil = r.Now().Add(scratchRetry)
-		return scratchRetry, a.postpone(ctx)
+	case ctx.Err() != nil, errors.Is(err, errBasesChanged):
+		return auditRetry, a.postpone(ctx)
 	case fault.ClassOf(err) == fault.Terminal:
 		return 0, a.skip(ctx, err)
 	}
@@ -99,10 +99,18 @@ func (a *audit) choose(ctx context.Context, from client.Reader) (due bool, err e
 	return due, err
 }
 
+// stillDue returns errBasesChanged if another audit, or none, is due by now.
+func (a *audit) stillDue(ctx context.Context) error {
+	again := &audit{Reconciler: a.Reconciler, key: a.key}
+	due, err := again.choose(ctx, a.Reader)
+	if err == nil && (!due || again.previous.Backup != a.previous.Backup || again.next.Backup != a.next.Backup) {
+		return errBasesChanged
+	}
+	return err
+}
+
 // compare returns what is wrong with the log, or "". damaged means that it could not be read, which a restore notices too.
 func (a *audit) compare(ctx context.Context) (finding string, damaged bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, auditTimeout)
-	defer cancel()
 	a.confirmed = logstate.Mismatch{LogID: a.previous.LogID, From: a.previous.Revision, To: a.next.Revision, Since: a.previous.Start}
 	previous, err := a.source(ctx, a.previous.Backup)
 	if err != nil {
@@ -112,19 +120,18 @@ func (a *audit) compare(ctx context.Context) (finding string, damaged bool, err 
 	if err != nil {
 		return "", false, err
 	}
-	start := func(ctx context.Context) (overlay.Log, changelog.FilterVersion, error) {
-		return a.start(ctx, previous, next)
-	}
-	difference, err := a.Store.Audit(ctx, a.key.Namespace, previous, next, start)
+	task := verifier.Task{Started: a.start, Timeout: auditTimeout, Interruptions: a.previous.AuditAttempts}
+	finding, err = a.Store.Audit(ctx, a.key.Namespace, previous, next, task, func(ctx context.Context) (worker.AuditedLog, error) {
+		return a.findLog(ctx, previous, next)
+	})
+	late := !a.started.IsZero() && a.Now().Sub(a.started) > auditTimeout-time.Minute // otherwise only one request has timed out
 	switch {
 	case errors.Is(err, changelog.ErrDamaged), errors.Is(err, changelog.ErrUnreachable), errors.Is(err, changelog.ErrNoLog):
 		return status.Brief(err.Error()), true, nil
-	case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
+	case errors.Is(err, context.DeadlineExceeded) && late:
 		return "", false, fault.Terminalf(backupsv1alpha1.ReasonDeadlineExceeded, "it did not end within %s", auditTimeout)
-	case err != nil, difference.Equal():
-		return "", false, err
 	}
-	return difference.String(), false, nil
+	return finding, false, err
 }
 
 func (a *audit) source(ctx context.Context, name string) (location.Source, error) {
@@ -135,43 +142,46 @@ func (a *audit) source(ctx context.Context, name string) (location.Source, error
 	return a.Sources.Source(ctx, b)
 }
 
-// start counts the attempt, so that the next leader knows if this one is killed during it, and opens the log between the two bases.
-func (a *audit) start(ctx context.Context, previous, next location.Source) (overlay.Log, changelog.FilterVersion, error) {
-	a.started = true
-	if err := a.update(ctx, func(b *logstate.Base) { b.AuditAttempts = a.previous.AuditAttempts + 1 }); err != nil {
-		return nil, 0, err
+// start counts the attempt once it has a worker, so that the next leader knows if this one is killed during it.
+func (a *audit) start(ctx context.Context) error {
+	a.started = a.Now()
+	if err := a.stillDue(ctx); err != nil {
+		return err
 	}
+	return a.update(ctx, func(b *logstate.Base) { b.AuditAttempts = a.previous.AuditAttempts + 1 })
+}
+
+// findLog returns the log between the two bases.
+func (a *audit) findLog(ctx context.Context, previous, next location.Source) (none worker.AuditedLog, _ error) {
 	keys, err := logstate.TrustedKeys(ctx, a.Reader, a.Namespace)
 	if err != nil {
-		return nil, 0, err
+		return none, err
 	}
 	dir, err := a.Store.LogDirectory(ctx, a.key.Namespace, previous)
 	if err != nil {
-		return nil, 0, err
+		return none, err
 	}
 	from, err := changelog.FindBase(ctx, dir, keys, a.key.Namespace, previous.Checksum)
 	if err != nil {
-		return nil, 0, err
+		return none, err
 	}
 	to, err := changelog.FindBase(ctx, dir, keys, a.key.Namespace, next.Checksum)
 	if err != nil {
-		return nil, 0, err
+		return none, err
 	}
 	if from.LogID != to.LogID || to.Revision < from.Revision {
-		return nil, 0, fault.Terminalf(backupsv1alpha1.ReasonChangeLogNotFound, "the two Backups are not successive bases of one log")
+		return none, fault.Terminalf(backupsv1alpha1.ReasonChangeLogNotFound, "the two Backups are not successive bases of one log")
 	}
 	a.confirmed.LogID, a.confirmed.From, a.confirmed.To = from.LogID, from.Revision, to.Revision
 	s, _, err := logstate.Get(ctx, a.Reader, a.Namespace, a.key.Namespace, a.key.Name)
 	if err != nil {
-		return nil, 0, err
+		return none, err
 	}
 	l, known := s.Log(from.LogID)
 	if !known {
-		return nil, 0, fault.Terminalf(backupsv1alpha1.ReasonChangeLogNotFound, "the head of the log is lost")
+		return none, fault.Terminalf(backupsv1alpha1.ReasonChangeLogNotFound, "the head of the log is lost")
 	}
-	return func(each func(changelog.Revision) error) (changelog.Point, error) {
-		return changelog.Read(ctx, dir, keys, a.key.Namespace, from, &l.Head, changelog.Target{Revision: to.Revision}, each)
-	}, l.Filter, nil
+	return worker.AuditedLog{Keys: keys, Base: from, Head: l.Head, To: to.Revision, Filter: l.Filter}, nil
 }
 
 func (a *audit) pass(ctx context.Context) error {
@@ -188,10 +198,11 @@ func (a *audit) pass(ctx context.Context) error {
 
 // fail saves the mismatch in the ledger first, because restores and the other bases' windows rely on that.
 func (a *audit) fail(ctx context.Context, finding string, damaged bool) error {
-	again := &audit{Reconciler: a.Reconciler, key: a.key}
-	due, err := again.choose(ctx, a.Reader)
-	if err != nil || !due || again.previous.Backup != a.previous.Backup || again.next.Backup != a.next.Backup {
-		return errors.Join(err, a.postpone(ctx)) // one of the bases is being deleted, which explains the finding
+	err := a.stillDue(ctx)
+	if errors.Is(err, errBasesChanged) { // that explains the finding
+		return a.postpone(ctx)
+	} else if err != nil {
+		return errors.Join(err, a.postpone(ctx))
 	}
 	m := a.confirmed
 	m.Finding, m.Damaged = finding, damaged
@@ -225,7 +236,7 @@ func (a *audit) finish(ctx context.Context, result string) error {
 
 // postpone ends an attempt without a result.
 func (a *audit) postpone(ctx context.Context) error {
-	if !a.started {
+	if a.started.IsZero() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)

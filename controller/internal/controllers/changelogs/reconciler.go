@@ -18,7 +18,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/overlay"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -26,6 +25,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
 // recheck is the interval for an etcd whose log is not current. One that is current is reconciled when its head moves, or fails to.
@@ -34,9 +35,9 @@ const recheck = time.Minute
 // Store opens and audits the logs in the object store.
 type Store interface {
 	LogDirectory(ctx context.Context, namespace string, source location.Source) (changelog.Directory, error)
-	// Audit calls start once it has scratch space, before it downloads the snapshots.
-	Audit(ctx context.Context, namespace string, previous, next location.Source,
-		start func(context.Context) (overlay.Log, changelog.FilterVersion, error)) (overlay.Difference, error)
+	// Audit waits for a worker, and returns how the first snapshot plus the log differs from the second, or "".
+	Audit(ctx context.Context, namespace string, previous, next location.Source, t verifier.Task,
+		log func(context.Context) (worker.AuditedLog, error)) (finding string, err error)
 }
 
 // Reconciler reconciles the change log of one etcd. Its requests name the application.
@@ -59,8 +60,6 @@ type Reconciler struct {
 
 	memories sync.Map // of *memory, by application
 	key      signingKey
-	// scratchBusyUntil postpones all audits. Only the worker uses it.
-	scratchBusyUntil time.Time
 }
 
 // memory saves requests between the reconciles of one etcd. Losing it changes no result.

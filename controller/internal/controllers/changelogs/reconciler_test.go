@@ -149,23 +149,23 @@ func TestAudit(t *testing.T) {
 	assert.Contains(t, f.expect(backupsv1alpha1.ReasonChangeLogMismatch), `The last audit was skipped: see the events of Backup "fifth"`)
 }
 
-// interrupted calls during once an audit has started.
+// interrupted calls before while an audit waits for a worker, and fails with err once the audit has started.
 type interrupted struct {
 	Store
-	during func(context.Context)
+	before func()
+	err    error
 }
 
 func (s interrupted) Audit(
-	ctx context.Context, namespace string, previous, next location.Source,
-	start func(context.Context) (overlay.Log, changelog.FilterVersion, error),
-) (overlay.Difference, error) {
-	return s.Store.Audit(ctx, namespace, previous, next, func(ctx context.Context) (overlay.Log, changelog.FilterVersion, error) {
-		defer s.during(ctx)
-		return start(ctx)
+	ctx context.Context, namespace string, previous, next location.Source, t verifier.Task, _ func(context.Context) (worker.AuditedLog, error),
+) (string, error) {
+	s.before()
+	return s.Store.Audit(ctx, namespace, previous, next, t, func(context.Context) (worker.AuditedLog, error) {
+		return worker.AuditedLog{}, s.err
 	})
 }
 
-func TestAuditYieldsToARestoreAndIsNotRepeatedAfterKills(t *testing.T) {
+func TestAuditIsRepeatedAfterALostWorkerButNotAfterKills(t *testing.T) {
 	f := newFixture(t, startEtcd(t))
 	f.withBase()
 	f.put("/a", "1", "1")
@@ -175,22 +175,15 @@ func TestAuditYieldsToARestoreAndIsNotRepeatedAfterKills(t *testing.T) {
 	_, err := f.r.Reconcile(t.Context(), request)
 	require.NoError(t, err)
 
-	restore := make(chan *artifact.Workspace, 1)
-	f.r.Store = interrupted{f.verifier, func(ctx context.Context) {
-		go func() {
-			w, _ := f.verifier.Scratch.Open(t.Context(), scratchLimit/2)
-			restore <- w
-		}()
-		<-ctx.Done()
-	}}
+	f.r.Store = interrupted{
+		f.verifier, func() { assert.Zero(t, f.base("first").AuditAttempts, "waiting is not an attempt") },
+		fault.Transientf(backupsv1alpha1.ReasonWorkerUnavailable, "its Pod was evicted"),
+	}
 	result, err := f.r.work(t.Context(), request)
 	require.NoError(t, err)
-	assert.Equal(t, scratchRetry, result.RequeueAfter)
+	assert.Equal(t, auditRetry, result.RequeueAfter)
 	assert.Empty(t, f.base("first").Audit)
 	assert.Zero(t, f.base("first").AuditAttempts)
-	w := <-restore
-	require.NotNil(t, w)
-	require.NoError(t, w.Close())
 
 	for range maxAttempts {
 		_, err := f.reconciler(faults.Mortal(f, 1), f.verifier).work(t.Context(), request)

@@ -60,15 +60,15 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	return errors.Join(
 		ratelimit.Complete(holes, controller.Options{MaxConcurrentReconciles: 2}, reconcile.Func(r.findHoles), r.Wrap),
 		ratelimit.Complete(main, controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}, r, r.Wrap),
-		ratelimit.Complete(worker, controller.Options{MaxConcurrentReconciles: 1}, reconcile.Func(r.work), r.Wrap),
+		ratelimit.Complete(worker, controller.Options{MaxConcurrentReconciles: auditsAtOnce}, reconcile.Func(r.work), r.Wrap),
 	)
 }
 
 // work does what is slow and not urgent for one etcd.
 func (r *Reconciler) work(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
 	audit, err := r.auditNext(ctx, req.NamespacedName)
-	if err != nil || audit > 0 && audit <= scratchRetry {
-		return reconcile.Result{RequeueAfter: audit}, err
+	if err != nil {
+		return reconcile.Result{}, err
 	}
 	sweep, err := r.sweep(ctx, req.NamespacedName)
 	if waits := slices.DeleteFunc([]time.Duration{audit, sweep}, func(d time.Duration) bool { return d == 0 }); len(waits) > 0 {

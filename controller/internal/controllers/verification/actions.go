@@ -2,7 +2,6 @@ package verification
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -10,7 +9,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/recovery"
@@ -33,6 +31,8 @@ type reconcileContext struct {
 	// interrupted counts the earlier attempts during which the controller was killed.
 	interrupted int
 	condition   string // the condition that is being checked
+	// nextProof is the value of AnnotationNextProof that the rules decided on.
+	nextProof string
 
 	// These are written with the next status patch. An empty level stays unchanged, and an empty annotation is removed.
 	updates     []metav1.Condition
@@ -132,13 +132,3 @@ func (p *reconcileContext) writeManifest(ctx context.Context) error {
 	}
 	return p.seal(ctx)
 }
-
-// damageReasons mean that the snapshot itself is damaged. All other reasons only mean that it could not be checked.
-var damageReasons = []string{
-	backupsv1alpha1.ReasonObjectNotFound, backupsv1alpha1.ReasonObjectChanged, backupsv1alpha1.ReasonArtifactInvalid,
-	backupsv1alpha1.ReasonArtifactTruncated, backupsv1alpha1.ReasonArtifactSizeMismatch, backupsv1alpha1.ReasonArtifactChecksumMismatch,
-	backupsv1alpha1.ReasonArtifactHashMismatch, backupsv1alpha1.ReasonArtifactBroken, backupsv1alpha1.ReasonArtifactPacked,
-	backupsv1alpha1.ReasonCorruptAlarm, backupsv1alpha1.ReasonDataMismatch, backupsv1alpha1.ReasonBootstrapFailed,
-}
-
-func isDamage(err error) bool { return slices.Contains(damageReasons, fault.ReasonOf(err, "")) }

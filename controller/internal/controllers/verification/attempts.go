@@ -1,17 +1,20 @@
 package verification
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
 	"time"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 )
 
 // cleanupTimeout bounds the removal of the attempt counter, which also runs while the controller shuts down.
@@ -23,33 +26,40 @@ func interruptions(b *backupsv1alpha1.Backup) int {
 	return max(n, 0)
 }
 
-// recordAttempt counts an attempt before it starts, so that the next leader knows if this one is killed during it.
-func (p *reconcileContext) recordAttempt(ctx context.Context) error {
-	after := p.backup.DeepCopy()
-	metav1.SetMetaDataAnnotation(&after.ObjectMeta, backupsv1alpha1.AnnotationVerificationAttempts, strconv.Itoa(p.interrupted+1))
-	return p.saveAttempts(ctx, after)
-}
-
-// clearAttempts removes the counter after an attempt has ended, with any result.
-func (p *reconcileContext) clearAttempts(ctx context.Context) error {
+// read verifies the snapshot once, and returns when that began. It counts the attempt as soon as it has a worker, so that the next leader
+// knows if this one is killed during it. The counter is removed after any result.
+func (p *reconcileContext) read(ctx context.Context, withTestRestore bool) (outcome verifier.Outcome, began time.Time, err error) {
+	outcome, err = p.Verifier.VerifyInBackground(ctx, p.backup.Namespace, p.source, withTestRestore, verifier.Task{
+		Interruptions: p.interrupted,
+		Started: func(ctx context.Context) error {
+			began = p.Now()
+			return p.saveAttempts(ctx, strconv.Quote(strconv.Itoa(p.interrupted+1)))
+		},
+	})
+	if began.IsZero() {
+		return outcome, began, err
+	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
-	after := p.backup.DeepCopy()
-	delete(after.Annotations, backupsv1alpha1.AnnotationVerificationAttempts)
-	err := p.saveAttempts(ctx, after)
-	if apierrors.IsConflict(err) {
-		// The Backup was edited meanwhile, so the result is discarded. That must not count as an interruption.
-		patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:null}}}`, backupsv1alpha1.AnnotationVerificationAttempts)
-		err = p.Patch(ctx, after, client.RawPatch(types.MergePatchType, patch))
-	}
-	return client.IgnoreNotFound(err)
+	return outcome, began, cmp.Or(p.saveAttempts(ctx, "null"), err)
 }
 
-func (p *reconcileContext) saveAttempts(ctx context.Context, after *backupsv1alpha1.Backup) error {
-	if err := p.Patch(ctx, after, client.MergeFromWithOptions(p.backup, client.MergeFromWithOptimisticLock{})); err != nil {
-		return fmt.Errorf("record the verification attempt of Backup %q: %w", after.Name, err)
+// saveAttempts sets the counter to a JSON value, and continues with the Backup as it is now. Mirrors, change logs and users edit it while
+// a verification waits or runs. Only an edit that may change the result is a conflict.
+func (p *reconcileContext) saveAttempts(ctx context.Context, value string) error {
+	old := p.backup
+	current := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: old.Namespace, Name: old.Name}}
+	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%s}}}`, backupsv1alpha1.AnnotationVerificationAttempts, value)
+	if err := p.Patch(ctx, current, client.RawPatch(types.MergePatchType, patch)); client.IgnoreNotFound(err) != nil {
+		return fmt.Errorf("record the verification attempt of Backup %q: %w", old.Name, err)
 	}
-	p.backup.ResourceVersion, p.backup.Annotations = after.ResourceVersion, after.Annotations
+	if current.UID != old.UID || deleting(current) || current.Status.Phase != old.Status.Phase ||
+		current.Labels[backupsv1alpha1.LabelProof] != old.Labels[backupsv1alpha1.LabelProof] ||
+		!equality.Semantic.DeepEqual(current.Spec, old.Spec) || !equality.Semantic.DeepEqual(current.Status.Artifact, old.Status.Artifact) {
+		return fault.Conflictf(backupsv1alpha1.ReasonRetrying, "Backup %q was changed or deleted during its verification", old.Name)
+	}
+	current.Generation = 0 // see observe
+	*p.backup = *current
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -45,12 +46,15 @@ func TestBackfillVerifiesAnUnlabelledBackup(t *testing.T) {
 	b := w.backup("b", map[string]string{proving.ParameterLevel: backupsv1alpha1.ProofStored})
 	b.Labels = map[string]string{backupsv1alpha1.LabelBackupJobNamespace: w.namespace}
 	require.NoError(t, w.r.Reader.(client.Client).Update(t.Context(), b))
-	require.Equal(t, backfillInterval, w.dequeue(b).RequeueAfter)
+	result, err := w.r.verifyNext(t.Context(), reconcile.Request{})
+	require.NoError(t, err)
+	require.Equal(t, backfillInterval, result.RequeueAfter)
+	w.read(b)
 	require.Equal(t, map[string]string{
 		backupsv1alpha1.LabelBackupJobNamespace: w.namespace, backupsv1alpha1.LabelProof: backupsv1alpha1.ProofPending,
 		backupsv1alpha1.LabelApplication: "etcd",
 	}, b.Labels)
-	_, err := w.reconcile(b)
+	_, err = w.reconcile(b)
 	require.NoError(t, err)
 	w.requireState(b, backupsv1alpha1.ProofStored, "Ready", map[string]string{"Ready": good, "Stored": good})
 }

@@ -33,8 +33,6 @@ type Observed struct {
 	// Dequeued means that this reconcile may download the snapshot. Only then are the following fields complete.
 	Dequeued  bool
 	Requested bool // a user requested the verification, or the Backup has failed
-	// CopyRequested means that a mirror is ready to copy the snapshot, which also allows a download.
-	CopyRequested bool
 	// VerifyEnabled and TestRestoreEnabled come from the class. Sampled means that the Backup is in the share that is verified.
 	VerifyEnabled, TestRestoreEnabled, Sampled bool
 	// VerifyEvery is the interval between verifications. 0 means only once.
@@ -64,9 +62,6 @@ func (s Observed) needsVerification() bool {
 	return s.Requested || s.AwaitsRevision || s.AwaitsCopy && unverified || s.VerifyEnabled && s.Sampled && (unverified || s.VerifyEvery > 0)
 }
 
-// mayDownload reports whether the worker has picked the Backup.
-func (s Observed) mayDownload() bool { return s.Dequeued || s.CopyRequested }
-
 // observeNew observes a Backup for its first check.
 func (r *Reconciler) observeNew(ctx context.Context, b *backupsv1alpha1.Backup) (Observed, *reconcileContext, error) {
 	return r.observe(ctx, b, b.Labels[backupsv1alpha1.LabelProof] == backupsv1alpha1.ProofPending)
@@ -76,9 +71,10 @@ func (r *Reconciler) observe(ctx context.Context, b *backupsv1alpha1.Backup, wan
 	// The status is not a subresource, so each write increments the generation. Reporting it would cause another write.
 	b.Generation = 0
 	p := &reconcileContext{Reconciler: r, backup: b, condition: backupsv1alpha1.ConditionStored, annotations: map[string]string{}}
+	p.nextProof = b.Annotations[backupsv1alpha1.AnnotationNextProof]
 	s := Observed{
 		Now: r.Now(), CreatedAt: b.CreationTimestamp.Time, EtcdStrategy: backupstrategy.HoldsSnapshot(b),
-		Deleting: !b.DeletionTimestamp.IsZero() || backupsv1alpha1.ToRemove(b), Ready: b.Status.Phase == backupsv1alpha1.BackupReady,
+		Deleting: deleting(b), Ready: b.Status.Phase == backupsv1alpha1.BackupReady,
 		Level: b.Labels[backupsv1alpha1.LabelProof], AwaitsCopy: awaitsCopy(b), AwaitsRevision: awaitsRevision(b),
 	}
 	if !s.EtcdStrategy || s.Deleting || !s.usable() || !wanted {
@@ -93,13 +89,13 @@ func (r *Reconciler) observe(ctx context.Context, b *backupsv1alpha1.Backup, wan
 	return s, p, err
 }
 
-// observeDequeued also observes what the worker needs.
+// observeDequeued also observes what a download needs.
 func (r *Reconciler) observeDequeued(ctx context.Context, b *backupsv1alpha1.Backup) (Observed, *reconcileContext, error) {
 	s, p, err := r.observe(ctx, b, true)
 	if err != nil {
 		return s, p, err
 	}
-	all, err := r.entries(ctx)
+	all, err := r.entries(ctx, b.Namespace)
 	if err != nil {
 		return s, p, err
 	}
@@ -113,9 +109,12 @@ func (r *Reconciler) observeDequeued(ctx context.Context, b *backupsv1alpha1.Bac
 	at, invalid := spelling.Clock{}.Time(text)
 	s.Dequeued = (wanted || p.failed()) && !at.After(s.Now) // false if the cache is stale
 	s.Requested, s.Sampled = invalid != nil || s.Level == backupsv1alpha1.ProofFailed, int(sum.Sum32()%100) < p.policy.Sample
-	s.CopyRequested = r.worker.copyRequested && s.AwaitsCopy
 	s.Newest, s.TestRestoreDue = p.newest, !p.testRestoreDue.After(s.Now)
 	return s, p, nil //nolint:nilerr // an annotation that is not a time, such as "now", requests a verification
+}
+
+func deleting(b *backupsv1alpha1.Backup) bool {
+	return !b.DeletionTimestamp.IsZero() || backupsv1alpha1.ToRemove(b)
 }
 
 func awaitsCopy(b *backupsv1alpha1.Backup) bool {

@@ -42,9 +42,9 @@ func entryOf(o *metav1.PartialObjectMetadata) (entry, bool) {
 	return k, (k.level != "" || wanted) && o.DeletionTimestamp.IsZero() && !backupsv1alpha1.ToRemove(o) && !offsite.OnlyInMirror(o)
 }
 
-// entries returns the Backups that are subject to verification.
-func (r *Reconciler) entries(ctx context.Context) ([]entry, error) {
-	items, err := apis.CachedMetadata(ctx, r.Backups, backupsv1alpha1.GroupVersion.WithKind("Backup"))
+// entries returns the Backups of a namespace that are subject to verification.
+func (r *Reconciler) entries(ctx context.Context, namespace string) ([]entry, error) {
+	items, err := apis.CachedMetadata(ctx, r.Backups, backupsv1alpha1.GroupVersion.WithKind("Backup"), client.InNamespace(namespace))
 	if err != nil {
 		return nil, err
 	}

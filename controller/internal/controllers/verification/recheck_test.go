@@ -11,7 +11,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/events"
-	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 	"sigs.k8s.io/yaml"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -111,7 +110,7 @@ func (w *fixture) killDuringVerification() {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		_, _ = w.r.verifyNext(w.t.Context(), reconcile.Request{})
+		_, _ = w.r.verifyNext(w.t.Context(), w.request())
 	}()
 	<-ended
 	w.reading, w.now = nil, w.now.Add(time.Minute)
@@ -135,18 +134,70 @@ func TestVerificationThatKillsTheControllerIsAbandoned(t *testing.T) {
 	require.Equal(t, map[string]string{backupsv1alpha1.AnnotationDataBytes: `{"total":0}`}, b.Annotations, "a single kill leaves no trace")
 }
 
-func TestAttemptsThatEndAreNotCountedAsInterrupted(t *testing.T) {
+func TestAttemptsThatEndOrOnlyWaitAreNotCountedAsInterrupted(t *testing.T) {
 	w := newFixture(t)
 	b := w.stored("b")
-	for i := range 6 {
-		w.verifyErr, w.reading = context.Canceled, nil // a restore needs the scratch directory, or the controller shuts down
-		if i >= 3 {
-			w.verifyErr, w.reading = nil, func() { w.annotate(b, "example.org/edited", w.now.String()) }
-		}
+	w.verifyErr = context.Canceled // the controller shuts down
+	for range 3 {
 		w.dequeue(b)
 		w.now = w.now.Add(time.Minute)
 	}
-	w.reading = nil
+	w.waiting = runtime.Goexit
+	for range 3 {
+		w.killDuringVerification()
+	}
+	w.verifyErr, w.waiting = nil, nil
 	w.dequeue(b)
 	w.requireState(b, "Verified", "Ready", verified)
+}
+
+func TestUnrelatedEditsKeepTheResult(t *testing.T) {
+	w := newFixture(t)
+	b := w.stored("b")
+	w.waiting = func() { w.annotate(b, "example.org/edited", "while it waits") }
+	w.reading = func() {
+		w.read(b)
+		meta.SetStatusCondition(&b.Status.Conditions, metav1.Condition{Type: "Mirrored", Status: "False", Reason: "CopyPending"})
+		require.NoError(t, w.r.Update(t.Context(), b))
+		w.annotate(b, backupsv1alpha1.AnnotationNextProof, "now")
+	}
+	w.dequeue(b)
+	w.requireState(b, "Verified", "Ready", map[string]string{
+		"Ready": good, "Stored": good, "Verified": "True Succeeded", "Mirrored": "False CopyPending",
+	})
+	require.Equal(t, "while it waits", b.Annotations["example.org/edited"])
+	require.Equal(t, "now", b.Annotations[backupsv1alpha1.AnnotationNextProof], "the request may concern a later state of the object")
+}
+
+func TestEditsThatMayChangeTheResultDiscardIt(t *testing.T) {
+	w := newFixture(t)
+	b := w.stored("b")
+	w.reading = func() {
+		w.read(b)
+		b.Status.Artifact.Checksum = "sha256:01"
+		require.NoError(t, w.r.Update(t.Context(), b))
+	}
+	w.dequeue(b)
+	w.requireState(b, "Stored", "Ready", map[string]string{"Ready": good, "Stored": good})
+	require.NotContains(t, b.Annotations, backupsv1alpha1.AnnotationVerificationAttempts)
+
+	w.now, w.waiting = w.now.Add(time.Minute), func() { w.annotate(b, backupsv1alpha1.AnnotationRemove, "true") }
+	w.dequeue(b)
+	require.Equal(t, 1, w.reads, "a Backup that was marked for deletion while it waited is not downloaded")
+}
+
+func TestANamespaceDoesNotWaitForAnother(t *testing.T) {
+	w, other := newFixture(t), newFixture(t)
+	mine, theirs := w.stored("b"), other.stored("b")
+	other.r, w.now = w.r, other.now
+	w.waiting = func() {
+		w.waiting = nil
+		other.dequeue(theirs)
+		other.requireState(theirs, "Verified", "Ready", verified)
+		w.read(mine)
+		w.requireState(mine, "Stored", "Ready", map[string]string{"Ready": good, "Stored": good})
+	}
+	w.dequeue(mine)
+	w.requireState(mine, "Verified", "Ready", verified)
+	require.Equal(t, 2, w.reads)
 }

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/events"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
@@ -17,7 +16,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
-	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
@@ -42,21 +40,10 @@ type Objects interface {
 	Exists(ctx context.Context, namespace string, source location.Source, suffix string) (bool, error)
 }
 
-// Verifier downloads and checks a snapshot, and runs testRestore unless that is nil. Restores take priority over it.
+// Verifier waits for a worker, which downloads and checks a snapshot.
 type Verifier interface {
-	VerifyInBackground(ctx context.Context, namespace string, source location.Source, testRestore verifier.TestRestoreFunc) (
-		*verifier.Download, error)
-}
-
-// Mirrors copies verified snapshots to other stores. None of its methods waits for such a store.
-type Mirrors interface {
-	// Select labels a Backup that is to be copied. It is then verified whatever its parameters.
-	Select(ctx context.Context, backup client.ObjectKey) error
-	// Requested returns a Backup to download for a copy, and Requests signals that there is one.
-	Requested() (client.ObjectKey, bool)
-	Requests() source.Source
-	// Offer takes over a verified download, and closes it. Backup and download are nil if the verification did not pass.
-	Offer(key client.ObjectKey, backup *backupsv1alpha1.Backup, download *verifier.Download)
+	VerifyInBackground(ctx context.Context, namespace string, source location.Source, testRestore bool, t verifier.Task) (
+		verifier.Outcome, error)
 }
 
 // Reconciler verifies Backups.
@@ -64,23 +51,22 @@ type Reconciler struct {
 	client.Client // reads Backups from the API server
 	Reader        client.Reader
 	// Backups reads the metadata of Backups from the cache.
-	Backups     client.Reader
-	Sources     Sources
-	Objects     Objects
-	Verifier    Verifier
-	TestRestore verifier.TestRestore
-	Mirrors     Mirrors // nil if BackupMirrors are not served
+	Backups  client.Reader
+	Sources  Sources
+	Objects  Objects
+	Verifier Verifier
+	// SelectMirrors, if set, labels a Backup that is to be copied. It is then verified whatever its parameters.
+	SelectMirrors func(context.Context, client.ObjectKey) error
 	// MayBeBase, if set, reports whether a change log needs the revision of a new Backup. It is then verified whatever its parameters.
 	MayBeBase func(context.Context, *backupsv1alpha1.Backup) bool
 	Events    events.EventRecorder
 	Now       func() time.Time
-	// Concurrency applies to the first check of new Backups. Snapshots are downloaded one at a time.
+	// Concurrency applies to the first check of new Backups.
 	Concurrency int
 	// Wrap, if set, wraps each reconciler.
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 
-	worker   worker
-	damaged  damagedGauge
+	tenants  sync.Map // *tenant by namespace
 	backfill backfill
 
 	once                     sync.Once
@@ -94,8 +80,8 @@ type operation = statemachine.Operation[*backupsv1alpha1.Backup, Observed, *reco
 // Reconcile runs the first check of a new Backup, which downloads nothing.
 func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.Result, error) {
 	r.once.Do(r.initOperations)
-	if r.Mirrors != nil {
-		if err := r.Mirrors.Select(ctx, request.NamespacedName); err != nil {
+	if r.SelectMirrors != nil {
+		if err := r.SelectMirrors(ctx, request.NamespacedName); err != nil {
 			return ctrl.Result{}, err
 		}
 	}
@@ -104,7 +90,6 @@ func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.
 
 func (r *Reconciler) initOperations() {
 	r.firstCheck, r.verification = r.newOperation(r.observeNew), r.newOperation(r.observeDequeued)
-	r.worker.postponed = map[types.UID]time.Time{}
 }
 
 func (r *Reconciler) newOperation(observe func(context.Context, *backupsv1alpha1.Backup) (Observed, *reconcileContext, error)) operation {
@@ -120,12 +105,12 @@ func (r *Reconciler) newOperation(observe func(context.Context, *backupsv1alpha1
 	}
 }
 
-// SetupWithManager adds two controllers that watch the metadata of Backups: one for new Backups, and the verification worker.
+// SetupWithManager adds two controllers that watch the metadata of Backups: one for new Backups, and one that downloads snapshots.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	pending := builder.WithPredicates(predicate.NewPredicateFuncs(func(o client.Object) bool {
 		return o.GetLabels()[backupsv1alpha1.LabelProof] == backupsv1alpha1.ProofPending && o.GetDeletionTimestamp().IsZero()
 	}))
 	b := ctrl.NewControllerManagedBy(mgr).Named("verify").For(&backupsv1alpha1.Backup{}, builder.OnlyMetadata, pending)
 	return errors.Join(ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}, r, r.Wrap),
-		r.setupWorker(mgr))
+		r.setupQueues(mgr))
 }

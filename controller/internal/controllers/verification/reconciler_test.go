@@ -27,14 +27,14 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 )
 
-// fixture fakes the object store and the scratch directory. The API server is real.
+// fixture fakes the object store and the workers. The API server is real.
 type fixture struct {
 	t                            *testing.T
 	r                            *Reconciler
 	namespace                    string
 	existsErr, putErr, verifyErr error
 	reads                        int
-	reading                      func()            // called while the snapshot is read
+	waiting, reading             func()            // called while it waits for a worker, and while the snapshot is read
 	companions                   map[string][]byte // the objects written next to the snapshot, by suffix
 	now                          time.Time
 	writes                       atomic.Int32
@@ -63,12 +63,18 @@ func (w *fixture) Exists(_ context.Context, _ string, _ location.Source, suffix 
 	return w.companions[suffix] != nil, nil
 }
 
-func (w *fixture) VerifyInBackground(context.Context, string, location.Source, verifier.TestRestoreFunc) (*verifier.Download, error) {
+func (w *fixture) VerifyInBackground(ctx context.Context, _ string, _ location.Source, _ bool, t verifier.Task) (verifier.Outcome, error) {
+	if w.waiting != nil {
+		w.waiting()
+	}
+	if err := t.Started(ctx); err != nil {
+		return verifier.Outcome{}, err
+	}
 	w.reads++
 	if w.reading != nil {
 		w.reading()
 	}
-	return &verifier.Download{Facts: artifact.Facts{Revision: 7}}, w.verifyErr
+	return verifier.Outcome{Facts: artifact.Facts{Revision: 7}}, w.verifyErr
 }
 
 var errLost = errors.New("the response was lost")
@@ -77,7 +83,7 @@ func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	w := &fixture{t: t, namespace: controlPlane.Namespace(t), now: time.Now()}
 	e := controlPlane.Env(t)
-	// The queue spans all namespaces, so the Backups of one test must not remain for the next.
+	// The backfill spans all namespaces, so the Backups of one test must not remain for the next.
 	t.Cleanup(func() {
 		require.NoError(t, e.Client.DeleteAllOf(context.Background(), &backupsv1alpha1.Backup{}, client.InNamespace(w.namespace)))
 	})
@@ -110,7 +116,7 @@ func (w *fixture) backup(name string, parameters map[string]string) *backupsv1al
 	return b
 }
 
-// reconcile runs the metadata check, and dequeue runs the verification worker once.
+// reconcile runs the metadata check, and dequeue verifies the next Backup of its namespace.
 func (w *fixture) reconcile(b *backupsv1alpha1.Backup) (reconcile.Result, error) {
 	result, err := w.r.Reconcile(w.t.Context(), reconcile.Request{NamespacedName: client.ObjectKeyFromObject(b)})
 	w.read(b)
@@ -119,15 +125,21 @@ func (w *fixture) reconcile(b *backupsv1alpha1.Backup) (reconcile.Result, error)
 
 func (w *fixture) dequeue(b *backupsv1alpha1.Backup) reconcile.Result {
 	w.t.Helper()
-	result, err := w.r.verifyNext(w.t.Context(), reconcile.Request{})
+	result, err := w.r.verifyNext(w.t.Context(), w.request())
 	require.NoError(w.t, err)
 	w.read(b)
 	return result
 }
 
+func (w *fixture) request() reconcile.Request {
+	return reconcile.Request{NamespacedName: client.ObjectKey{Namespace: w.namespace}}
+}
+
 func (w *fixture) read(b *backupsv1alpha1.Backup) {
 	w.t.Helper()
-	require.NoError(w.t, w.r.Reader.Get(w.t.Context(), client.ObjectKeyFromObject(b), b))
+	current := &backupsv1alpha1.Backup{}
+	require.NoError(w.t, w.r.Reader.Get(w.t.Context(), client.ObjectKeyFromObject(b), current))
+	*b = *current
 }
 
 func (w *fixture) requireState(b *backupsv1alpha1.Backup, label string, phase backupsv1alpha1.BackupPhase, conditions map[string]string) {
@@ -169,9 +181,9 @@ func TestBackupIsVerified(t *testing.T) {
 	w.requireState(b, "Stored", "Ready", map[string]string{"Ready": good, "Stored": good})
 	ready := meta.FindStatusCondition(b.Status.Conditions, "Ready")
 
-	w.verifyErr = fault.Transientf(backupsv1alpha1.ReasonWaitingForSlot, "a restore is running")
-	require.Equal(t, scratchRetry, w.dequeue(b).RequeueAfter)
-	w.requireState(b, "Stored", "Ready", map[string]string{"Ready": good, "Stored": good})
+	w.verifyErr = fault.Transientf(backupsv1alpha1.ReasonWorkerUnavailable, "its Pod is not scheduled")
+	w.dequeue(b)
+	w.requireState(b, "Stored", "Ready", map[string]string{"Ready": good, "Stored": good, "Verified": "Unknown WorkerUnavailable"})
 	w.verifyErr, w.now = nil, w.now.Add(time.Minute)
 	w.dequeue(b)
 	w.requireState(b, "Verified", "Ready", map[string]string{"Ready": good, "Stored": good, "Verified": "True Succeeded"})

@@ -27,7 +27,7 @@ func (p *reconcileContext) retake(ctx context.Context) error {
 	if b.Spec.PlanRef == nil || p.failed() || backupsv1alpha1.IsImported(b) || strings.HasSuffix(b.Name, retakeSuffix) {
 		return nil
 	}
-	all, err := p.entries(ctx)
+	all, err := p.entries(ctx, b.Namespace)
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func (p *reconcileContext) retake(ctx context.Context) error {
 	return fmt.Errorf("retake Backup %q: %w", b.Name, err)
 }
 
-// damagedGauge maintains the metric of damaged Backups. Only the worker uses it.
+// damagedGauge maintains the metric of damaged Backups for one namespace.
 type damagedGauge struct {
 	exported map[types.NamespacedName]int
 }

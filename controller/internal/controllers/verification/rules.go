@@ -39,17 +39,13 @@ var Table = statemachine.Table[Observed, *reconcileContext, struct{}]{
 	{Name: "new", When: Observed.pending, Rules: []rule{
 		statemachine.On("CheckStored", Observed.pending, run("CheckStored", (*reconcileContext).checkStored)),
 	}},
-	{Name: "interrupted", When: Observed.mayDownload, Rules: []rule{
-		statemachine.On("Abandon", func(s Observed) bool { return s.Interrupted >= maxInterruptions }, abandon),
-	}},
 	{Name: "dequeued", When: func(s Observed) bool { return s.Dequeued }, Rules: []rule{
+		statemachine.On("Abandon", func(s Observed) bool { return s.Interrupted >= maxInterruptions }, abandon),
 		statemachine.On("TestRestore", Observed.needsTestRestore, run("TestRestore", (*reconcileContext).testRestore)),
 		statemachine.On("Verify", Observed.needsVerification, run("Verify", (*reconcileContext).verify)),
 		statemachine.On("Unschedule", func(s Observed) bool { return s.Dequeued }, run("Unschedule", (*reconcileContext).unschedule)),
 	}},
 	{Name: "checked", Rules: []rule{
-		statemachine.On("VerifyForCopy", func(s Observed) bool { return s.CopyRequested },
-			run("VerifyForCopy", (*reconcileContext).verifyForCopy)),
 		statemachine.On("UpToDate", func(s Observed) bool { return !s.pending() }, idle),
 	}},
 }

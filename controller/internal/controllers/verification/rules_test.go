@@ -64,10 +64,6 @@ func TestDecide(t *testing.T) {
 		"verification off, but mirrored": {"Verify", "Verify", due(), func(s *Observed) {
 			s.TestRestoreEnabled, s.VerifyEnabled, s.Sampled, s.AwaitsCopy = false, false, false, true
 		}},
-		"requested by a mirror": {"VerifyForCopy", "VerifyForCopy", due(), func(s *Observed) { s.Dequeued, s.CopyRequested = false, true }},
-		"requested by a mirror, interrupted twice": {"Abandon", "Abandon", due(), func(s *Observed) {
-			s.Dequeued, s.CopyRequested, s.Interrupted = false, true, 2
-		}},
 		"requested with verification off": {
 			"Verify", "Verify", due(), func(s *Observed) { s.TestRestoreEnabled, s.VerifyEnabled, s.Requested = false, false, true },
 		},

@@ -12,6 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -26,15 +27,14 @@ func onActionError(s Observed, p *reconcileContext, d Decision, err error) (Deci
 
 func (p *reconcileContext) decideAfterError(s Observed, err error) Decision {
 	reason := fault.ReasonOf(err, backupsv1alpha1.ReasonRetrying)
-	if isDamage(err) && !errors.As(err, new(*manifestError)) {
+	if verifier.IsDamage(err) && !errors.As(err, new(*manifestError)) {
 		p.level = backupsv1alpha1.ProofFailed
 		p.failConditions(reason, err)
 		p.schedule(s.Now.Add(p.recheckAfter(s.Now, reason)))
 		return decide.Fail(reason, "%v", err).WithAction(action{Name: "Retake", Do: (*reconcileContext).retake})
 	}
-	if reason == backupsv1alpha1.ReasonWaitingForSlot || errors.Is(err, context.Canceled) {
-		p.worker.scratchBusy.Store(true)
-		return retryAfter(scratchRetry)
+	if fault.ClassOf(err) == fault.Conflict || errors.Is(err, context.Canceled) {
+		return retryAfter(cacheLag)
 	}
 	metrics.BackupVerifications.WithLabelValues(metrics.Blocked).Inc()
 	if s.Level == backupsv1alpha1.ProofFailed { // keep the reason of the failure
@@ -85,6 +85,9 @@ func updateStatus(b *backupsv1alpha1.Backup, _ Observed, p *reconcileContext, d 
 	}
 	if p.level != "" {
 		metav1.SetMetaDataLabel(&b.ObjectMeta, backupsv1alpha1.LabelProof, p.level)
+	}
+	if b.Annotations[backupsv1alpha1.AnnotationNextProof] != p.nextProof { // a request that arrived during the verification
+		delete(p.annotations, backupsv1alpha1.AnnotationNextProof)
 	}
 	for name, value := range p.annotations {
 		if value == "" {

@@ -9,7 +9,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/datasize"
@@ -25,41 +24,20 @@ func (p *reconcileContext) testRestore(ctx context.Context) error {
 	return p.runVerification(ctx, true)
 }
 
-// verifyForCopy downloads a snapshot that a mirror lacks. One that was verified before keeps its level and its schedule.
-func (p *reconcileContext) verifyForCopy(ctx context.Context) error {
-	err := p.verify(ctx)
-	level := p.backup.Labels[backupsv1alpha1.LabelProof]
-	if level == backupsv1alpha1.ProofVerified || level == backupsv1alpha1.ProofRestorable {
-		p.level = ""
-		delete(p.annotations, backupsv1alpha1.AnnotationNextProof)
-	}
-	return err
-}
-
 // runVerification reads the snapshot and optionally runs a test restore. Damage counts only if a second read confirms it, because a
 // download can be corrupted in transit.
 func (p *reconcileContext) runVerification(ctx context.Context, withTestRestore bool) error {
-	began := p.Now()
 	if err := p.catchUp(ctx); err != nil {
 		return err
 	}
-	if err := p.recordAttempt(ctx); err != nil {
+	outcome, began, err := p.read(ctx, withTestRestore)
+	if verifier.IsDamage(cmp.Or(err, outcome.TestRestoreErr)) {
+		outcome, began, err = p.read(ctx, withTestRestore)
+	}
+	if err != nil {
 		return err
 	}
-	download, result, testErr, err := p.read(ctx, withTestRestore)
-	if isDamage(err) || isDamage(testErr) {
-		download.Close()
-		download, result, testErr, err = p.read(ctx, withTestRestore)
-	}
-	if isDamage(testErr) {
-		download.Close()
-	} else if err == nil {
-		p.worker.verified, p.worker.download = p.backup, download
-	}
-	if err := cmp.Or(p.clearAttempts(ctx), err); err != nil {
-		return err
-	}
-	facts := download.Facts
+	facts, result, testErr := outcome.Facts, outcome.TestRestore, outcome.TestRestoreErr
 	p.setCondition(backupsv1alpha1.ConditionStored, metav1.ConditionTrue, backupsv1alpha1.ReasonSnapshotStored, storedMessage)
 	p.setCondition(backupsv1alpha1.ConditionVerified, metav1.ConditionTrue, backupsv1alpha1.ReasonSucceeded, fmt.Sprintf(
 		"verified at %s: the sha256, etcd's own hash and all pages are intact; etcd %s, revision %d, %s",
@@ -72,7 +50,7 @@ func (p *reconcileContext) runVerification(ctx context.Context, withTestRestore 
 	p.condition = backupsv1alpha1.ConditionRestorable
 	switch {
 	case !withTestRestore:
-	case isDamage(testErr):
+	case verifier.IsDamage(testErr):
 		return testErr
 	case testErr != nil:
 		p.setCondition(p.condition, metav1.ConditionUnknown, fault.ReasonOf(testErr, backupsv1alpha1.ReasonRetrying), testErr.Error())
@@ -100,25 +78,6 @@ func (p *reconcileContext) catchUp(ctx context.Context) error {
 }
 
 func formatTime(at time.Time) string { return at.UTC().Format(time.RFC3339) }
-
-// read returns the error of the test restore separately from that of the verification.
-//
-//nolint:revive // two errors
-func (p *reconcileContext) read(
-	ctx context.Context, withTestRestore bool,
-) (download *verifier.Download, result verifier.TestRestoreResult, testErr, err error) {
-	var testRestore verifier.TestRestoreFunc
-	if withTestRestore {
-		testRestore = func(ctx context.Context, w *artifact.Workspace, file artifact.File, facts artifact.Facts) error {
-			test := p.TestRestore
-			test.Memory >>= p.interrupted // the previous attempt may have run the container out of memory
-			result, testErr = test.Run(ctx, w, file, facts)
-			return ctx.Err() // cancelled by a restore, so the result is meaningless
-		}
-	}
-	download, err = p.Verifier.VerifyInBackground(ctx, p.backup.Namespace, p.source, testRestore)
-	return download, result, testErr, err
-}
 
 // nextVerification returns when the Backup is verified again or, for the newest one, gets its next test restore. Zero means never.
 func (p *reconcileContext) nextVerification(now time.Time, testRestored bool) time.Time {

@@ -1,0 +1,246 @@
+package backupmirror
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/backoff"
+)
+
+const (
+	// copiesPerMirror is how many copies to one mirror may run or wait for a worker. A slow mirror leaves the other goroutines to the others.
+	copiesPerMirror = 16
+	// probeInterval applies while the store answers.
+	probeInterval = 5 * time.Minute
+	// A retry follows after minRetry, and twice as long after each failure. A probe is one request, and a copy needs a download.
+	minRetry       = 2 * time.Second
+	maxProbeRetry  = refresh
+	maxCopyRetry   = 5 * time.Minute
+	maxBackupRetry = 30 * time.Minute
+	// cacheLag is how long the cache may take to show that a Backup no longer waits.
+	cacheLag = time.Second
+	// limitRecheck is how often the daily limit of a namespace that has reached it is counted again.
+	limitRecheck = 10 * time.Minute
+)
+
+// trackers holds one tracker for each BackupMirror.
+type trackers struct {
+	mu     sync.Mutex
+	byName map[string]*tracker
+}
+
+// tracker is what the controller remembers about the copies to one mirror. Losing it only causes earlier retries.
+type tracker struct {
+	logTarget logTarget
+
+	mu         sync.Mutex
+	uid        types.UID
+	generation int64
+	// running has the Backup that is being copied in each namespace. There is only one, so that the daily limit is exact.
+	running map[string]client.ObjectKey
+	probe   pause
+	store   pause // of failed writes
+	logs    pause // of failed requests for change logs, which must not pause the copies of snapshots
+	backups map[client.ObjectKey]pause
+	limited map[string]time.Time // until when each namespace counts as limited
+	changed bool                 // a copy was written since the last listing
+}
+
+// pause is the time until a retry, and its cause.
+type pause struct {
+	err      error
+	failures int
+	until    time.Time
+}
+
+func (p pause) after(err error, now time.Time, limit time.Duration) pause {
+	return pause{err, p.failures + 1, now.Add(backoff.Delay(minRetry, limit, p.failures))}
+}
+
+// storeError is an error of the mirror's store, as opposed to one of a single Backup.
+type storeError struct{ error }
+
+// Unwrap returns the cause.
+func (e storeError) Unwrap() error { return e.error }
+
+// of returns the tracker of a mirror. An edit of the spec ends all pauses.
+func (ts *trackers) of(m *mirrorv1alpha1.BackupMirror) *tracker {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	if ts.byName == nil {
+		ts.byName = map[string]*tracker{}
+	}
+	t := ts.byName[m.Name]
+	if t == nil {
+		t = &tracker{running: map[string]client.ObjectKey{}}
+		ts.byName[m.Name] = t
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.uid != m.UID || t.generation < m.Generation {
+		t.uid, t.generation, t.probe, t.store, t.logs = m.UID, m.Generation, pause{}, pause{}, pause{}
+		t.backups, t.limited = map[client.ObjectKey]pause{}, map[string]time.Time{}
+	}
+	return t
+}
+
+// chosen returns the Backup to copy in a namespace. Its name is empty if there is none.
+func (ts *trackers) chosen(mirrorName, namespace string) (*tracker, client.ObjectKey) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	t := ts.byName[mirrorName]
+	if t == nil {
+		return nil, client.ObjectKey{}
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t, t.running[namespace]
+}
+
+func (ts *trackers) forget(name string) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	delete(ts.byName, name)
+}
+
+func (t *tracker) probeDue(now time.Time) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return !now.Before(t.probe.until)
+}
+
+func (t *tracker) probed(err error, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if err != nil {
+		t.probe = t.probe.after(err, now, maxProbeRetry)
+		return
+	}
+	if t.probe.err != nil { // the outage is over, and it probably caused the other failures
+		t.store, t.logs, t.changed = pause{}, pause{}, true
+		clear(t.backups)
+	}
+	t.probe = pause{until: now.Add(probeInterval)}
+	maps.DeleteFunc(t.backups, func(_ client.ObjectKey, b pause) bool { return b.err == nil || now.Sub(b.until) > day })
+	maps.DeleteFunc(t.limited, func(_ string, until time.Time) bool { return now.After(until) })
+}
+
+// problem returns why the mirror is not ready. A failed write counts until one succeeds, or nothing is left to write.
+func (t *tracker) problem(waiting, logsWait bool) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !waiting {
+		t.store = pause{}
+	}
+	if !logsWait {
+		return cmp.Or(t.probe.err, t.store.err)
+	}
+	return cmp.Or(t.probe.err, t.store.err, t.logs.err)
+}
+
+// nextAttempt returns how long nothing can change without an event.
+func (t *tracker) nextAttempt(now time.Time) time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	wait := min(refresh, max(t.probe.until.Sub(now), time.Second))
+	for _, b := range append([]pause{t.store}, slices.Collect(maps.Values(t.backups))...) {
+		if left := b.until.Sub(now); left > 0 {
+			wait = min(wait, left)
+		}
+	}
+	return wait
+}
+
+// paused needs the lock.
+func (t *tracker) paused(now time.Time) bool { return t.probe.err != nil || now.Before(t.store.until) }
+
+func (t *tracker) available(now time.Time) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return !t.paused(now)
+}
+
+// choose picks the first waiting Backups that can be copied now, and returns their namespaces. After a failed write, it picks one at a
+// time until one succeeds.
+func (t *tracker) choose(waiting []waiter, now time.Time) (namespaces []string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, w := range waiting {
+		if t.paused(now) || len(t.running) == copiesPerMirror || t.store.err != nil && len(t.running) > 0 {
+			break
+		}
+		_, busy := t.running[w.key.Namespace]
+		postponed := now.Before(t.backups[w.key].until) || w.limited && now.Before(t.limited[w.key.Namespace])
+		if !busy && !postponed && !w.unverified {
+			t.running[w.key.Namespace] = w.key
+			namespaces = append(namespaces, w.key.Namespace)
+		}
+	}
+	return namespaces
+}
+
+// limit pauses a namespace, unless the mirror was edited while its copies were counted.
+func (t *tracker) limit(m *mirrorv1alpha1.BackupMirror, namespace string, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if m.Generation >= t.generation {
+		t.limited[namespace] = now.Add(limitRecheck)
+	}
+}
+
+// finished ends an attempt. An error postpones the Backup, so that it cannot block the others. One of the store also pauses the mirror,
+// and causes a probe. Copies that fail together count as one failure of the store.
+func (t *tracker) finished(key client.ObjectKey, err error, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.running, key.Namespace)
+	if err == nil {
+		t.backups[key] = pause{until: now.Add(cacheLag)}
+		return
+	}
+	t.backups[key] = t.backups[key].after(err, now, maxBackupRetry)
+	if errors.As(err, new(storeError)) && !now.Before(t.store.until) {
+		t.store, t.probe.until = t.store.after(err, now, maxCopyRetry), now
+	}
+}
+
+func (t *tracker) copied() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.store, t.changed = pause{}, true
+}
+
+// takeChange reports whether a copy was written since the last call.
+func (t *tracker) takeChange() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	changed := t.changed
+	t.changed = false
+	return changed
+}
+
+// logsPaused reports whether change logs must leave the store alone for now.
+func (t *tracker) logsPaused(now time.Time) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.probe.err != nil || now.Before(t.logs.until)
+}
+
+// logsResult records the outcome of a request for a change log. A failure causes a probe.
+func (t *tracker) logsResult(err error, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if err == nil {
+		t.logs = pause{}
+		return
+	}
+	t.logs, t.probe.until = t.logs.after(err, now, maxProbeRetry), now
+}
