@@ -14,12 +14,13 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/overlay"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/faults"
 )
