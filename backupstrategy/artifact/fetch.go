@@ -33,7 +33,7 @@ func (f File) Inspect(ctx context.Context, o database.Options) (database.Facts, 
 }
 
 // Fetch downloads an object into the workspace and checks its size, the recorded sha256 and etcd's trailing sha256. An interrupted download
-// resumes, or restarts if the object was replaced. A slow download yields its slot to others.
+// resumes, or restarts if the object was replaced.
 func Fetch(ctx context.Context, from store.Reader, key string, r Record, w *scratch.Workspace) (File, error) {
 	for changes := 0; ; changes++ {
 		file, err := fetch(ctx, from, key, r, w)
@@ -59,7 +59,7 @@ func fetch(ctx context.Context, from store.Reader, key string, r Record, w *scra
 		return File{}, scratch.Failed(err)
 	}
 	defer func() { _ = d.out.Close() }()
-	if err := w.InTurns(ctx, d.run); err != nil {
+	if err := d.run(ctx); err != nil {
 		return File{}, err
 	}
 	if err := d.out.Close(); err != nil {
@@ -75,7 +75,7 @@ func Download(ctx context.Context, from store.Reader, key string, r Record, out 
 		return err
 	}
 	d.out = out
-	return d.run(ctx, false)
+	return d.run(ctx)
 }
 
 type download struct {
@@ -102,14 +102,8 @@ func newDownload(ctx context.Context, from store.Reader, key string, want Record
 	return &download{from: from, key: key, want: want, info: info, sum: newHasher(), buffer: make([]byte, readBuffer)}, nil
 }
 
-// run downloads the rest of the object, or all of it if the partial file was lost. It then checks the sums.
-func (d *download) run(ctx context.Context, lost bool) error {
-	if lost {
-		if _, err := d.out.Seek(0, io.SeekStart); err != nil {
-			return scratch.Failed(err)
-		}
-		d.sum = newHasher()
-	}
+// run downloads the object, and checks the sums.
+func (d *download) run(ctx context.Context) error {
 	for d.sum.size < d.info.Size {
 		before := d.sum.size
 		err := d.attempt(ctx)
@@ -119,11 +113,7 @@ func (d *download) run(ctx context.Context, lost bool) error {
 		if d.idle++; d.sum.size > before {
 			d.idle = 0
 		}
-		switch cancelled := ctx.Err() != nil; {
-		case cancelled && d.idle == maxIdle:
-			return store.Failed("GET "+d.key, store.ErrUnavailable,
-				fmt.Sprintf("no data received after byte %d in %d attempts", d.sum.size, maxIdle))
-		case cancelled, fault.ClassOf(err) != fault.Transient, d.idle == maxIdle:
+		if ctx.Err() != nil || fault.ClassOf(err) != fault.Transient || d.idle == maxIdle {
 			return err
 		}
 	}

@@ -117,16 +117,16 @@ func Read(ctx context.Context, f *os.File, o Options) (*Snapshot, error) {
 	if s.rows, err = scratch.TempFile(o.SpillDir); err != nil {
 		return nil, err
 	}
-	if err := s.fill(b); err != nil {
+	if err := s.fill(b.merged); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
 }
 
 // fill writes the rows of all live keys, in order.
-func (s *Snapshot) fill(b *sorter) error {
+func (s *Snapshot) fill(sorted func(each func(row) error) error) error {
 	out := newRowWriter(s.rows)
-	err := b.merged(func(r row) error {
+	err := sorted(func(r row) error {
 		if r.deleted {
 			return nil
 		}

@@ -22,16 +22,16 @@ const (
 	reserveBytes = 64 << 20
 )
 
-// Folder limits how many snapshots are unpacked at a time. A waiting workspace keeps its files unless another one needs the space.
+var errNoSlot = errors.New("all slots are in use")
+
+// Folder limits how many snapshots are unpacked at a time, and reserves the space that each needs.
 type Folder struct {
 	dir   string
 	limit int64
-	slots *slotQueue
+	slots int
 
 	mu      sync.Mutex
 	open    map[*Workspace]struct{}
-	loans   map[*loan]struct{}
-	opening int           // calls of Open in progress
 	changed chan struct{} // closed when a workspace releases space or a slot
 }
 
@@ -48,46 +48,51 @@ func New(dir string, limit int64, parallel int) (*Folder, error) {
 	for _, old := range left {
 		removeIfUnused(old)
 	}
-	return &Folder{
-		dir: dir, limit: limit, slots: newSlotQueue(max(parallel, 1)), open: map[*Workspace]struct{}{}, changed: make(chan struct{}),
-		loans: map[*loan]struct{}{},
-	}, nil
+	return &Folder{dir: dir, limit: limit, slots: max(parallel, 1), open: map[*Workspace]struct{}{}, changed: make(chan struct{})}, nil
 }
 
 // Open creates a workspace, and waits for a slot and for the needed space.
 func (s *Folder) Open(ctx context.Context, need int64) (*Workspace, error) {
-	done, err := s.reclaim(ctx, need)
-	defer done()
-	if err != nil {
-		return nil, err
+	for {
+		w, changed, err := s.tryOpen(need, nil)
+		if changed == nil {
+			return w, err
+		}
+		if err := Await(ctx, changed); err != nil {
+			return nil, err
+		}
 	}
-	return s.newWorkspace(ctx, need, nil)
 }
 
-func (s *Folder) newWorkspace(ctx context.Context, need int64, l *loan) (*Workspace, error) {
-	if err := s.checkLimit(0, need); err != nil {
-		return nil, err
-	}
-	dir, err := os.MkdirTemp(s.dir, workspacePattern)
-	if err != nil {
-		return nil, Failed(err)
-	}
-	lock, err := os.OpenFile(filepath.Join(dir, lockName), os.O_CREATE|os.O_RDWR, 0o600)
-	if err == nil {
-		err = tryLock(lock)
-	}
-	if err != nil {
-		_ = os.RemoveAll(dir)
-		return nil, Failed(err)
-	}
-	w := &Workspace{Dir: dir, scratch: s, lock: lock, need: need, phase: paused, loan: l}
+// tryOpen returns a channel together with its error if it is worth waiting. Only a borrower has a cancel function.
+func (s *Folder) tryOpen(need int64, cancel func()) (*Workspace, <-chan struct{}, error) {
 	s.mu.Lock()
-	s.open[w] = struct{}{}
-	s.mu.Unlock()
-	if err := s.activate(ctx, w); err != nil {
-		return nil, errors.Join(err, w.Close())
+	defer s.mu.Unlock()
+	active := 0
+	for w := range s.open {
+		if w.active {
+			active++
+		}
 	}
-	return w, nil
+	err := s.ensureSpace(nil, 0, need)
+	if err == nil && active >= s.slots {
+		err = errNoSlot
+	}
+	if errors.Is(err, errNoSlot) || errors.Is(err, errInUse) {
+		if cancel == nil {
+			s.cancelBorrowers(err)
+		}
+		return nil, s.changed, err
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	w := &Workspace{scratch: s, need: need, active: true, cancel: cancel}
+	if err := w.create(); err != nil {
+		return nil, nil, Failed(err)
+	}
+	s.open[w] = struct{}{}
+	return w, nil, nil
 }
 
 // Workspace is the folder of one artifact.
@@ -95,12 +100,24 @@ type Workspace struct {
 	Dir     string
 	scratch *Folder
 	lock    *os.File
+	cancel  func() // nil unless borrowed
 
-	// These fields are managed by the Folder.
-	phase     phase
-	need      int64 // expected maximum size
-	truncated bool  // the partial download was truncated
-	loan      *loan // nil unless borrowed
+	// The Folder's lock guards these.
+	active bool  // it holds a slot
+	need   int64 // expected maximum size
+}
+
+func (w *Workspace) create() (err error) {
+	if w.Dir, err = os.MkdirTemp(w.scratch.dir, workspacePattern); err != nil {
+		return err
+	}
+	if w.lock, err = os.OpenFile(w.Path(lockName), os.O_CREATE|os.O_RDWR, 0o600); err == nil {
+		err = tryLock(w.lock)
+	}
+	if err != nil {
+		_, _ = w.lock.Close(), os.RemoveAll(w.Dir)
+	}
+	return err
 }
 
 // Need reserves space for more bytes. The limit applies to the existing files and the new bytes together.
@@ -111,8 +128,11 @@ func (w *Workspace) Need(more int64) error {
 	if err != nil {
 		return Failed(err)
 	}
+	if err := w.scratch.ensureSpace(w, used, more); err != nil {
+		return err
+	}
 	w.need = max(w.need, used+more)
-	return w.scratch.ensureSpace(w, used, more)
+	return nil
 }
 
 // dirSize returns the size of all files under a directory. Files of other workspaces may be deleted during the walk.
@@ -143,9 +163,9 @@ func (w *Workspace) Close() error {
 	err := os.RemoveAll(w.Dir)
 	_ = w.lock.Close()
 	w.lock = nil
-	w.scratch.setPhase(w, closed)
-	if w.loan != nil {
-		w.scratch.endLoan(w.loan)
+	w.scratch.change(func() { delete(w.scratch.open, w) })
+	if w.cancel != nil {
+		w.cancel()
 	}
 	return err
 }

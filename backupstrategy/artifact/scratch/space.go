@@ -3,175 +3,105 @@ package scratch
 import (
 	"context"
 	"errors"
-	"os"
+	"fmt"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-// errSpaceInUse means that a workspace would fit if other workspaces were closed.
-var errSpaceInUse = errors.New("the space is temporarily in use")
+// errInUse means that a workspace would fit if others were closed.
+var errInUse = errors.New("the space is temporarily in use")
 
-// SnapshotName is the file that a workspace downloads to. It is truncated if the download is paused and its space is needed.
+// SnapshotName is the file that a workspace downloads to.
 const SnapshotName = "snapshot.db"
 
-// phase is the state of a workspace. Only a working one holds a slot.
-type phase int
-
-const (
-	working  phase = iota
-	paused         // a download that waits for a slot; working ones may take its space
-	detached       // like working, but without a slot
-	readOnly       // files are still read, but no longer written
-	closed
-)
-
-// activate waits for a slot and for enough space. While space is short, it yields the slot to the next workspace, which may need less.
-func (s *Folder) activate(ctx context.Context, w *Workspace) error {
-	for {
-		if err := s.slots.acquire(ctx); err != nil {
-			return err
-		}
-		changed, err := s.tryActivate(w)
-		if err == nil {
-			return nil
-		}
-		s.slots.release()
-		if !errors.Is(err, errSpaceInUse) {
-			return err
-		}
-		if err := await(ctx, changed); err != nil {
-			return err
-		}
-	}
-}
-
-func (s *Folder) tryActivate(w *Workspace) (changed <-chan struct{}, err error) {
+// Check returns a terminal error if a workspace of this size cannot be opened, however long it waits.
+func (s *Folder) Check(need int64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	used, err := dirSize(w.Dir)
-	if err != nil {
-		return nil, Failed(err)
+	if err := s.ensureSpace(nil, 0, need); !errors.Is(err, errInUse) {
+		return err
 	}
-	if err := s.ensureSpace(w, used, max(w.need-used, 0)); err != nil {
-		return s.changed, err
-	}
-	w.phase = working
-	return nil, nil
+	return nil
 }
 
-// checkLimit checks a single workspace against the limit.
-func (s *Folder) checkLimit(used, need int64) error {
+// ensureSpace checks that a workspace fits, alone and with all others. The caller holds the lock.
+func (s *Folder) ensureSpace(w *Workspace, used, need int64) error {
 	if s.limit > 0 && used+need > s.limit {
 		return fault.Terminalf(backupsv1alpha1.ReasonScratchTooSmall,
 			"%d bytes of scratch space are needed in addition to the %d in use, and the limit is %d: "+
 				"raise the limit and, if necessary, enlarge the volume", need, used, s.limit)
 	}
-	return nil
-}
-
-// ensureSpace checks that a workspace fits, alone and with all others. It truncates paused downloads if necessary, largest first.
-func (s *Folder) ensureSpace(w *Workspace, used, need int64) error {
-	if err := s.checkLimit(used, need); err != nil {
-		return err
+	free, err := freeBytes(s.dir)
+	if err != nil {
+		return Failed(err)
 	}
-	for {
-		free, err := freeBytes(s.dir)
-		if err != nil {
-			return Failed(err)
-		}
-		others, err := s.usageOfOthers(w)
-		if err != nil {
-			return Failed(err)
-		}
-		switch {
-		case s.fits(others, free, used, need):
-			return nil
-		case others.largest != nil:
-			if err := os.Truncate(others.largest.Path(SnapshotName), 0); err != nil {
-				return Failed(err)
-			}
-			others.largest.truncated = true
-		case others.bytes+others.growth > 0:
-			s.preemptDetached(w)
-			return fault.Transientf(backupsv1alpha1.ReasonScratchTooSmall, "%d bytes of scratch space are needed, and other restores use %d: %w",
-				need, others.bytes+others.growth, errSpaceInUse)
-		default:
-			return fault.Terminalf(backupsv1alpha1.ReasonScratchTooSmall,
-				"%d bytes of scratch space are needed in addition to a reserve of %d, and %d are free in %s: enlarge the volume",
-				need, int64(reserveBytes), free, s.dir)
-		}
+	written, reserved, err := s.usageOfOthers(w)
+	switch {
+	case err != nil:
+		return Failed(err)
+	case need+reserved+reserveBytes <= free && (s.limit == 0 || written+reserved+used+need <= s.limit):
+		return nil
+	case need+reserveBytes <= free+written:
+		return fault.Transientf(backupsv1alpha1.ReasonScratchTooSmall, "%d bytes of scratch space are needed, and other tasks use %d: %w",
+			need, written+reserved, errInUse)
 	}
+	return fault.Terminalf(backupsv1alpha1.ReasonScratchTooSmall,
+		"%d bytes of scratch space are needed in addition to a reserve of %d, and %d are free in %s: enlarge the volume",
+		need, int64(reserveBytes), free+written, s.dir)
 }
 
-func (s *Folder) fits(others usage, free, used, need int64) bool {
-	return need+others.growth+reserveBytes <= free && (s.limit == 0 || others.bytes+others.growth+used+need <= s.limit)
-}
-
-// usage is the space used by the other workspaces.
-type usage struct {
-	bytes   int64      // currently used
-	growth  int64      // that working ones may still write
-	largest *Workspace // the largest paused download, or nil
-}
-
-func (s *Folder) usageOfOthers(self *Workspace) (n usage, err error) {
-	var largestSize int64
+// usageOfOthers returns the size of the other workspaces, and how much they may still grow.
+func (s *Folder) usageOfOthers(self *Workspace) (written, reserved int64, _ error) {
 	for w := range s.open {
 		if w == self {
 			continue
 		}
 		used, err := dirSize(w.Dir)
 		if err != nil {
-			return n, err
+			return 0, 0, err
 		}
-		n.bytes += used
-		switch {
-		case w.phase == working, w.phase == detached:
-			n.growth += max(w.need-used, 0)
-		case w.phase == paused && used > largestSize:
-			largestSize, n.largest = used, w
-		}
+		written, reserved = written+used, reserved+max(w.need-used, 0)
 	}
-	return n, nil
+	return written, reserved, nil
 }
 
-// setPhase releases the workspace's slot and notifies those that wait for space.
-func (s *Folder) setPhase(w *Workspace, to phase) {
+// Keep releases the slot and the reserved space while the files are still read, for example by an upload.
+func (w *Workspace) Keep() {
+	w.scratch.change(func() { w.active, w.need = false, 0 })
+}
+
+// change wakes up the callers of Open after it has freed a slot or space.
+func (s *Folder) change(free func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if w.phase == working {
-		s.slots.release()
-	}
-	if w.phase = to; to == closed {
-		delete(s.open, w)
-	}
+	free()
 	close(s.changed)
 	s.changed = make(chan struct{})
 }
 
-// Keep releases the slot while the files are still read, for example by an upload. Nothing may be written to the workspace afterwards.
-func (w *Workspace) Keep() { w.scratch.setPhase(w, readOnly) }
+type waitingKey struct{}
 
-// InTurns runs a download in time slices, so that a slow one does not block others. It calls do again after each preemption, with lost set
-// if the partial file was truncated. That also doubles the slice, so two large downloads that do not fit together still finish.
-func (w *Workspace) InTurns(ctx context.Context, do func(ctx context.Context, lost bool) error) error {
-	lost, minimum := false, timeSlice
-	for {
-		sliceCtx, end := w.scratch.slots.slice(ctx, minimum)
-		err := do(sliceCtx, lost)
-		preempted := errors.Is(err, context.Canceled) && errors.Is(context.Cause(sliceCtx), errSliceEnded)
-		end(nil)
-		if !preempted || ctx.Err() != nil {
-			return err
-		}
-		w.scratch.setPhase(w, paused)
-		if err := w.scratch.activate(ctx, w); err != nil {
-			return err
-		}
-		if lost = w.truncated; lost {
-			minimum *= 2
-		}
-		w.truncated = false
+// OnWaiting returns a context that calls notify when waiting for others starts and stops, so that a deadline can exclude that time.
+func OnWaiting(ctx context.Context, notify func(waits bool)) context.Context {
+	return context.WithValue(ctx, waitingKey{}, notify)
+}
+
+// Await waits until ready is closed, and reports the wait to the callback of OnWaiting.
+func Await(ctx context.Context, ready <-chan struct{}) error {
+	select {
+	case <-ready:
+		return nil
+	default:
+	}
+	if notify, ok := ctx.Value(waitingKey{}).(func(bool)); ok {
+		notify(true)
+		defer notify(false)
+	}
+	select {
+	case <-ready:
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("wait for other work on snapshots: %w", ctx.Err())
 	}
 }

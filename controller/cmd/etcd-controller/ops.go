@@ -73,7 +73,7 @@ func (w *wiring) connector() *members.Connector {
 func (w *wiring) restorableMinors(ctx context.Context) ([]string, error) {
 	minors, err := w.operator.RestorableMinors(ctx)
 	return slices.DeleteFunc(slices.Clone(minors), func(minor string) bool {
-		_, missing := w.verifier.Tools.Etcdutl(minor)
+		_, missing := w.verifier.Workers.Local.Tools.Etcdutl(minor)
 		return missing != nil
 	}), err
 }

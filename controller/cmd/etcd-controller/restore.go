@@ -17,6 +17,8 @@ import (
 
 // restoreTools returns the dependencies of restores and their prechecks.
 func (w *wiring) restoreTools() restorejob.Tools {
+	background := restorejob.NewBackground()
+	background.OnStop = w.verifier.Workers.Forget
 	return restorejob.Tools{
 		Client:             w.client,
 		Reader:             members.StrictReader{Reader: w.live},
@@ -24,7 +26,7 @@ func (w *wiring) restoreTools() restorejob.Tools {
 		Sources:            w.sources,
 		Artifacts:          w.verifier,
 		ChangeLogs:         w.verifier,
-		Background:         restorejob.NewBackground(),
+		Background:         background,
 		Dialer:             w.dialer,
 		KeySync:            &keysync.Runner{Opener: w.verifier, DialKeySpace: w.dialer.DialKeySpace},
 		TLS:                members.FromSecrets(w.live),

@@ -3,22 +3,27 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
 // newVerifier opens the scratch directory and deletes the files that a previous process left there.
 func (w *wiring) newVerifier() (*verifier.Verifier, error) {
-	scratch, err := artifact.NewScratch(w.scratchDir, w.scratchLimit, 1)
+	scratch, err := artifact.NewScratch(w.scratchDir, w.scratchLimit, math.MaxInt) // the queue limits the workers
 	if err != nil {
 		return nil, fmt.Errorf("--scratch-dir: %w", err)
 	}
+	queue := worker.NewQueue(worker.Options{Local: worker.Environment{
+		Scratch: scratch, Tools: artifact.Tools{Dir: cmp.Or(w.etcdutlDir, etcdutlDir())}, TestRestoreMemory: childMemory(),
+	}})
 	return &verifier.Verifier{
-		Reader: w.live, Scratch: scratch, Tools: artifact.Tools{Dir: cmp.Or(w.etcdutlDir, etcdutlDir())}, Roots: w.storeCA.Roots(),
+		Reader: w.live, Workers: queue, CABundle: w.storeCA.PEM(),
 		Mirrors: offsite.Opener{Reader: w.live, Namespace: w.namespace}, Namespace: w.namespace, Credentials: w.copier,
 	}, nil
 }

@@ -205,6 +205,7 @@ const (
 	ReasonArtifactPacked           = "ArtifactPacked" // the object is compressed or an archive
 	ReasonScratchTooSmall          = "ScratchTooSmall"
 	ReasonScratchUnusable          = "ScratchUnusable"
+	ReasonWorkerUnavailable        = "WorkerUnavailable"
 	ReasonToolMissing              = "ToolMissing"
 	ReasonPrepareFailed            = "PrepareFailed"
 	ReasonPreparedObjectLeft       = "PreparedObjectLeft"

@@ -108,6 +108,8 @@ type Source struct {
 type LogPoint struct {
 	changelog.Point
 	BaseRevision int64 `json:"baseRevision"`
+	// Bytes is the size of the keys and values up to the point. It decides where the log is applied.
+	Bytes int64 `json:"bytes,omitempty"`
 	// FromMirror says which mirror's log was read and why, once the restore has turned to one.
 	FromMirror string `json:"fromMirror,omitempty"`
 }

@@ -40,6 +40,8 @@ type Opener struct {
 type Mirror struct {
 	Name   string
 	Bucket mirror.Bucket
+	// Config is that of the Bucket's store. It has the credentials.
+	Config s3.Config
 	Settings
 
 	opener Opener
@@ -87,7 +89,8 @@ func (o Opener) OpenObject(ctx context.Context, m *mirrorv1alpha1.BackupMirror) 
 	config := location.StoreConfig(to, secret.Data, "Secret "+key.String())
 	config.Roots = settings.Roots
 	config.TrustAdvice = fmt.Sprintf("put the CA's certificate into spec.destination.s3.caBundle of BackupMirror %q", m.Name)
-	return &Mirror{Name: m.Name, Bucket: mirror.Bucket{Store: s3.New(config), Prefix: to.Prefix}, Settings: settings, opener: o}, nil
+	bucket := mirror.Bucket{Store: s3.New(config), Prefix: to.Prefix}
+	return &Mirror{Name: m.Name, Bucket: bucket, Config: config, Settings: settings, opener: o}, nil
 }
 
 // CheckSeparate refuses a mirror in the bucket of a BackupClass. Tenants have that bucket's credentials, so they could delete copies, and

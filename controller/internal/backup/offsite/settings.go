@@ -37,6 +37,9 @@ type Settings struct {
 	Destination backupstrategy.Destination // its credentials Secret is in the controller's namespace
 	Roots       *x509.CertPool             // nil means the system roots
 	Recipients  []age.Recipient
+	// CABundle and RecipientKeys are the text of those two, for workers.
+	CABundle      []byte
+	RecipientKeys []string
 	// IdentitySecret names the Secret with the private keys, which need not exist.
 	IdentitySecret string
 	// Retention has a MaxAge of 0 if nothing expires, and a Lock of 0 if nothing is locked.
@@ -114,18 +117,18 @@ func (s *Settings) parseDestination(spec *mirrorv1alpha1.BackupMirrorSpec) (err 
 	if to.CABundle == "" {
 		return nil
 	}
-	if s.Roots, err = s3.RootsWith([]byte(to.CABundle)); err != nil {
+	s.CABundle = []byte(to.CABundle)
+	if s.Roots, err = s3.RootsWith(s.CABundle); err != nil {
 		return fmt.Errorf("spec.destination.s3.caBundle: %w", err)
 	}
 	return nil
 }
 
 func (s *Settings) parseEncryption(spec *mirrorv1alpha1.BackupMirrorSpec) (err error) {
-	var keys []string
 	for _, key := range spec.Encryption.Recipients {
-		keys = append(keys, string(key))
+		s.RecipientKeys = append(s.RecipientKeys, string(key))
 	}
-	if s.Recipients, err = mirror.Recipients(keys); err != nil {
+	if s.Recipients, err = mirror.Recipients(s.RecipientKeys); err != nil {
 		return fmt.Errorf("spec.encryption.recipients: %w", err)
 	}
 	if problems := validation.IsDNS1123Subdomain(s.IdentitySecret); len(problems) > 0 { // not quoted: it could be the key itself

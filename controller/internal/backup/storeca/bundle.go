@@ -68,7 +68,7 @@ type Bundle struct {
 	// mounted is the file that the operator's Pods get. It has the public roots too, because AWS_CA_BUNDLE replaces those of the image.
 	mounted string
 	pods    *x509.CertPool   // parsed from mounted
-	own     *x509.CertPool   // the controller's
+	private []byte           // the administrator's CAs in PEM
 	public  sets.Set[string] // DER
 }
 
@@ -77,7 +77,7 @@ func Load(file string) (*Bundle, error) {
 	if file == "" {
 		return nil, nil
 	}
-	private, own, err := readFile(file)
+	private, _, err := readFile(file)
 	if err != nil {
 		return nil, err
 	}
@@ -85,11 +85,11 @@ func Load(file string) (*Bundle, error) {
 	for root := range nss.Roots() {
 		public = append(public, root.Certificate)
 	}
-	return newBundle(private, public, own)
+	return newBundle(private, public)
 }
 
-func newBundle(private []*x509.Certificate, public [][]byte, own *x509.CertPool) (*Bundle, error) {
-	b := &Bundle{pods: x509.NewCertPool(), own: own, public: sets.New[string]()}
+func newBundle(private []*x509.Certificate, public [][]byte) (*Bundle, error) {
+	b := &Bundle{pods: x509.NewCertPool(), public: sets.New[string]()}
 	var text []byte
 	for _, certificate := range private {
 		text = append(text, pem.EncodeToMemory(&pem.Block{Type: certificateType, Bytes: certificate.Raw})...)
@@ -97,6 +97,7 @@ func newBundle(private []*x509.Certificate, public [][]byte, own *x509.CertPool)
 	if len(text) > maxBundleBytes {
 		return nil, fmt.Errorf("the CA bundle has %d bytes, and at most %d are allowed: keep only the store's CAs", len(text), maxBundleBytes)
 	}
+	b.private = slices.Clone(text)
 	text = append(text, "# Mozilla's root certificates (MPL-2.0, https://mozilla.org/MPL/2.0/)\n"...)
 	for _, der := range public {
 		b.public.Insert(string(der))
@@ -107,12 +108,12 @@ func newBundle(private []*x509.Certificate, public [][]byte, own *x509.CertPool)
 	return b, nil
 }
 
-// Roots returns what the controller trusts for the primary store. It is nil, meaning the system roots, for a nil Bundle.
-func (b *Bundle) Roots() *x509.CertPool {
+// PEM returns the CAs that the controller trusts for the primary store beside the system roots. It is nil for a nil Bundle.
+func (b *Bundle) PEM() []byte {
 	if b == nil {
 		return nil
 	}
-	return b.own
+	return b.private
 }
 
 // neededBy reports whether a store is trusted only through a private CA. It sends one request, without credentials, and trusts exactly what

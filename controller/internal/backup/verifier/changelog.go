@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/overlay"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
 // logFailures are the reasons, beside primaryFailures, for which a mirror's change log can stand in for the primary one.
@@ -38,40 +38,56 @@ func (v *Verifier) Resolve(
 	ctx context.Context, namespace string, source location.Source, target changelog.Target, heads Heads,
 	each func(changelog.Revision) error,
 ) (location.LogPoint, error) {
-	w, err := v.Scratch.Open(ctx, 0) // the slot limits how many segments are in memory
-	if err != nil {
-		return location.LogPoint{}, err
-	}
-	defer func() { _ = w.Close() }()
 	var point location.LogPoint
-	err = v.withLog(ctx, namespace, source, func(l storedLog) (err error) {
-		head := heads(l.base.LogID)
-		point.BaseRevision = l.base.Revision
-		point.Point, err = changelog.Read(ctx, l.archive, l.keys, namespace, l.base, head, target, each)
-		if l.lastResort && head != nil && errors.Is(err, changelog.ErrDamaged) { // a mirror lags behind the head
-			point.Point, err = changelog.Read(ctx, l.archive, l.keys, namespace, l.base, nil, target, each)
+	count := func(r changelog.Revision) error {
+		for _, e := range r.Events {
+			point.Bytes += int64(len(e.Key) + len(e.Value))
 		}
+		if each == nil {
+			return nil
+		}
+		return each(r)
+	}
+	read := func(l storedLog) (err error) {
+		point = location.LogPoint{BaseRevision: l.Base.Revision}
+		point.Point, err = l.Revisions(ctx)(count)
 		return err
+	}
+	err := v.Workers.Read(ctx, namespace, func() error {
+		return v.withLog(ctx, namespace, source, func(l storedLog) error {
+			l.Head, l.Target = heads(l.Base.LogID), target
+			err := read(l)
+			if l.lastResort && l.Head != nil && errors.Is(err, changelog.ErrDamaged) { // a mirror lags behind the head
+				l.Head = nil
+				return read(l)
+			}
+			return err
+		})
 	})
 	return point, err
 }
 
-// ReadLog gives use the revisions from the source's base to its pinned point. If they cannot be read to the end, it calls use again with
-// those of a mirror, so use must start over each time.
-func (v *Verifier) ReadLog(ctx context.Context, namespace string, source location.Source, use func(overlay.Log) error) error {
-	target := changelog.Target{Pinned: &source.Log.Point}
-	return v.withLog(ctx, namespace, source, func(l storedLog) error {
-		return use(func(each func(changelog.Revision) error) (changelog.Point, error) {
-			return changelog.Read(ctx, l.archive, l.keys, namespace, l.base, nil, target, each)
-		})
-	})
+// LogDirectory opens the change logs beside a snapshot, to record or delete a base.
+func (v *Verifier) LogDirectory(ctx context.Context, namespace string, source location.Source) (changelog.Directory, error) {
+	bucket, err := v.storeWithFreshCredentials(ctx, namespace, source)
+	if err != nil {
+		return nil, err
+	}
+	return changelog.Beside(bucket, source.Key), nil
+}
+
+// LogArchive opens the change logs beside a snapshot in the primary store, for reading.
+func (v *Verifier) LogArchive(ctx context.Context, namespace string, source location.Source) (changelog.Archive, error) {
+	object, err := v.object(ctx, namespace, source)
+	if err != nil {
+		return nil, err
+	}
+	return object.ChangeLog()
 }
 
 // storedLog is the change log of a base in one store.
 type storedLog struct {
-	archive changelog.Archive
-	keys    changelog.Keys
-	base    changelog.Base
+	worker.Log
 	// lastResort is set for a mirror's log if the primary one is lost, and not just unavailable. Only then may it end before the head.
 	lastResort bool
 }
@@ -81,8 +97,13 @@ func (v *Verifier) withLog(ctx context.Context, namespace string, source locatio
 	if source.Checksum == "" {
 		return fault.Terminalf(backupsv1alpha1.ReasonChangeLogNotFound, "the Backup has no checksum, so no change log belongs to it")
 	}
-	try := func(l storedLog) (err error) {
-		if l.base, err = changelog.FindBase(ctx, l.archive, l.keys, namespace, source.Checksum); err != nil {
+	try := func(l storedLog) error {
+		archive, err := l.Beside.ChangeLog()
+		if err != nil {
+			return err
+		}
+		l.Namespace = namespace
+		if l.Base, err = changelog.FindBase(ctx, archive, l.Keys, namespace, source.Checksum); err != nil {
 			return err
 		}
 		return use(l)
@@ -125,7 +146,7 @@ func noLog(primaryErr error, failures []error) error {
 }
 
 func (v *Verifier) withPrimaryLog(ctx context.Context, namespace string, source location.Source, use func(storedLog) error) error {
-	from, err := v.storeWithFreshCredentials(ctx, namespace, source)
+	object, err := v.objectWithFreshCredentials(ctx, namespace, source)
 	if err != nil {
 		return err
 	}
@@ -133,17 +154,21 @@ func (v *Verifier) withPrimaryLog(ctx context.Context, namespace string, source 
 	if err != nil {
 		return err
 	}
-	return use(storedLog{archive: changelog.Beside(from, source.Key), keys: keys})
+	return use(storedLog{Log: worker.Log{Beside: object, Keys: keys}})
 }
 
 func (v *Verifier) withMirroredLog(ctx context.Context, namespace string, c location.Copy, use func(storedLog) error) error {
-	m, identities, err := v.openMirror(ctx, namespace, c)
+	m, err := v.openMirror(ctx, namespace, c)
 	if err != nil {
 		return err
 	}
-	archive, keys, err := m.ChangeLog(ctx, c.Name, identities)
+	identities, err := m.Identities(ctx)
+	if err != nil {
+		return err
+	}
+	keys, err := m.SigningKeys(ctx)
 	if err == nil {
-		err = use(storedLog{archive: archive, keys: keys})
+		err = use(storedLog{Log: worker.Log{Beside: inMirror(m, c.Name, identities), Keys: keys}})
 	}
 	return withKeyAdvice(m, err)
 }

@@ -9,12 +9,12 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
 // primaryFailures are the reasons for which a copy can stand in for the primary object, with a short cause for users.
@@ -38,70 +38,77 @@ func OnFallback(ctx context.Context, notify func(note string)) context.Context {
 }
 
 // fetchAnywhere downloads the primary object, or else one of its copies. Once a restore has used a copy, it tries the copies first.
-func (v *Verifier) fetchAnywhere(
-	ctx context.Context, namespace string, source location.Source, w *artifact.Workspace,
-) (artifact.File, error) {
+func (v *Verifier) fetchAnywhere(ctx context.Context, namespace string, source location.Source, download func(worker.Object) error) error {
 	var failures []error
 	if source.FromMirror != "" {
-		var file artifact.File
-		if file, _, failures = v.fetchFirstCopy(ctx, namespace, source, w); failures == nil {
-			return file, nil
+		if _, failures = v.fetchFirstCopy(ctx, namespace, source, download); failures == nil {
+			return nil
 		}
 	}
-	file, primaryErr := v.fetchPrimary(ctx, namespace, source, w)
+	primary, primaryErr := v.objectWithFreshCredentials(ctx, namespace, source)
+	if primaryErr == nil {
+		primaryErr = download(primary)
+	}
 	reason := fault.ReasonOf(primaryErr, "")
 	if primaryFailures[reason] == "" || len(source.Copies) == 0 {
-		return file, primaryErr
+		return primaryErr
 	}
 	if failures != nil {
-		return artifact.File{}, noUsableCopy(primaryErr, failures)
+		return noUsableCopy(primaryErr, failures)
 	}
-	file, used, failures := v.fetchFirstCopy(ctx, namespace, source, w)
+	used, failures := v.fetchFirstCopy(ctx, namespace, source, download)
 	if failures != nil {
-		return artifact.File{}, noUsableCopy(primaryErr, failures)
+		return noUsableCopy(primaryErr, failures)
 	}
 	if notify, ok := ctx.Value(fallbackKey{}).(func(string)); ok {
 		notify(fmt.Sprintf("the snapshot comes from BackupMirror %q, because the primary object %s (%s)", used, primaryFailures[reason], reason))
 	}
-	return file, nil
+	return nil
 }
 
-func (v *Verifier) fetchPrimary(
-	ctx context.Context, namespace string, source location.Source, w *artifact.Workspace,
-) (artifact.File, error) {
-	from, err := v.storeWithFreshCredentials(ctx, namespace, source)
-	if err != nil {
-		return artifact.File{}, err
-	}
-	return artifact.Fetch(ctx, from, source.Key, artifact.Record{SizeBytes: source.SizeBytes, Checksum: source.Checksum}, w)
-}
-
-// fetchFirstCopy returns the first usable copy and the name of its mirror, or else why each one failed.
+// fetchFirstCopy downloads the first usable copy and returns the name of its mirror, or else why each one failed.
 func (v *Verifier) fetchFirstCopy(
-	ctx context.Context, namespace string, source location.Source, w *artifact.Workspace,
-) (file artifact.File, mirrorName string, failures []error) {
+	ctx context.Context, namespace string, source location.Source, download func(worker.Object) error,
+) (mirrorName string, failures []error) {
 	failures = []error{} // not nil, even without copies
 	for _, c := range source.Copies {
-		file, err := v.fetchCopy(ctx, namespace, source, c, w)
+		err := v.fetchCopy(ctx, namespace, source, c, download)
 		if err == nil {
-			return file, c.Mirror, nil
+			return c.Mirror, nil
 		}
 		failures = append(failures, fmt.Errorf("the copy in BackupMirror %q cannot be used: %w", c.Mirror, err))
 	}
-	return artifact.File{}, "", failures
+	return "", failures
 }
 
 // openMirror opens the mirror of a copy. Tenants can edit what a Backup says about a copy, so it must be of their own namespace.
-func (v *Verifier) openMirror(ctx context.Context, namespace string, c location.Copy) (*offsite.Mirror, []age.Identity, error) {
+func (v *Verifier) openMirror(ctx context.Context, namespace string, c location.Copy) (*offsite.Mirror, error) {
 	if c.Name.Namespace != namespace {
-		return nil, nil, fault.Terminalf(backupsv1alpha1.ReasonDestinationMismatch, "%s belongs to another namespace", c.Name)
+		return nil, fault.Terminalf(backupsv1alpha1.ReasonDestinationMismatch, "%s belongs to another namespace", c.Name)
 	}
-	m, err := v.Mirrors.Open(ctx, c.Mirror)
-	if err != nil {
-		return nil, nil, err
-	}
+	return v.Mirrors.Open(ctx, c.Mirror)
+}
+
+func bucketOf(m *offsite.Mirror) worker.Bucket {
+	return worker.Bucket{Config: m.Config, CABundle: m.CABundle}
+}
+
+// inMirror locates a copy, which is enough to read its change log.
+func inMirror(m *offsite.Mirror, name mirror.Name, identities []age.Identity) worker.Object {
+	return worker.Object{Bucket: bucketOf(m), Key: m.Bucket.Prefix, Copy: &worker.Copy{Name: name, Identities: worker.IdentityFile(identities)}}
+}
+
+// copyObject reads the manifest of a copy, so that a worker can download it.
+func copyObject(ctx context.Context, m *offsite.Mirror, name mirror.Name, version string) (worker.Object, error) {
 	identities, err := m.Identities(ctx)
-	return m, identities, err
+	if err != nil {
+		return worker.Object{}, err
+	}
+	manifest, err := m.Bucket.Open(ctx, name, version, identities)
+	object := inMirror(m, name, identities)
+	object.Copy.Data, object.Copy.Snapshot = manifest.Data, manifest.Snapshot
+	object.SizeBytes, object.Checksum = manifest.Snapshot.SizeBytes, manifest.Snapshot.Checksum
+	return object, err
 }
 
 // withKeyAdvice says how to supply a missing private key. It returns any other error unchanged.
@@ -112,25 +119,23 @@ func withKeyAdvice(m *offsite.Mirror, err error) error {
 	return err
 }
 
-// fetchCopy decrypts a copy into the workspace.
 func (v *Verifier) fetchCopy(
-	ctx context.Context, namespace string, source location.Source, c location.Copy, w *artifact.Workspace,
-) (artifact.File, error) {
-	m, identities, err := v.openMirror(ctx, namespace, c)
+	ctx context.Context, namespace string, source location.Source, c location.Copy, download func(worker.Object) error,
+) error {
+	m, err := v.openMirror(ctx, namespace, c)
 	if err != nil {
-		return artifact.File{}, err
+		return err
 	}
-	manifest, err := m.Bucket.Open(ctx, c.Name, c.ManifestVersion, identities)
+	object, err := copyObject(ctx, m, c.Name, c.ManifestVersion)
 	if err != nil {
-		return artifact.File{}, withKeyAdvice(m, err)
+		return withKeyAdvice(m, err)
 	}
-	if source.Checksum != "" && !strings.EqualFold(source.Checksum, manifest.Snapshot.Checksum) {
-		return artifact.File{}, fault.Terminalf(backupsv1alpha1.ReasonArtifactChecksumMismatch,
+	if source.Checksum != "" && !strings.EqualFold(source.Checksum, object.Checksum) {
+		return fault.Terminalf(backupsv1alpha1.ReasonArtifactChecksumMismatch,
 			"%s is another snapshot than the Backup's, whose checksum is %s", c.Name, source.Checksum)
 	}
-	snapshot := m.Bucket.Read(ctx, manifest, identities)
-	defer func() { _ = snapshot.Close() }()
-	return artifact.Fetch(ctx, snapshot, c.Name.String(), artifact.Record{SizeBytes: source.SizeBytes, Checksum: source.Checksum}, w)
+	object.SizeBytes = source.SizeBytes // it has decided the size of the worker
+	return download(object)
 }
 
 // noUsableCopy reports that neither the primary object nor a copy can be used. Its class and reason are those of the failure that is

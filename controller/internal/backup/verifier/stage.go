@@ -3,49 +3,50 @@ package verifier
 import (
 	"context"
 	"fmt"
-	"os"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
-// Stage creates the planned staged snapshot and uploads it. It downloads the source again, which must still have the verified sha256.
+// Stage creates the planned staged snapshot and uploads it. If the worker that verified the source is gone, it downloads the source
+// again, which must still have the verified sha256.
 func (v *Verifier) Stage(
 	ctx context.Context, namespace, owner string, source location.Source, verified Verified, plan StagedSnapshot,
 ) (StagedSnapshot, error) {
 	if source.Log == nil { // otherwise verified describes the result, which the base's checksum and the log's chain determine
 		source.SizeBytes, source.Checksum = verified.SizeBytes, verified.Checksum
 	}
-	file, w, err := v.fetch(ctx, namespace, source)
+	w, n, err := v.acquire(ctx, namespace, source)
 	if err != nil {
 		return plan, err
 	}
-	defer func() { _ = w.Close() }()
-	facts := artifact.Facts{
+	defer v.Workers.Keep(ctx, w)
+	if w.Holds == "" || w.Holds != verified.Checksum {
+		if err := v.download(ctx, w, n, source); err != nil {
+			return plan, err
+		}
+	}
+	w.Holds = ""
+	r, err := w.Do(ctx, worker.Prepare{Bump: plan.Bump, Minor: verified.Minor, Facts: artifact.Facts{
 		DatabaseBytes: verified.DatabaseBytes, InUseBytes: verified.InUseBytes, Revision: verified.Revision, Revisions: verified.Revisions,
-	}
-	prepared, err := artifact.Prepare(ctx, file, facts, artifact.PrepareOptions{
-		Workspace: w, Tools: v.Tools, Bump: plan.Bump, Minor: verified.Minor,
-	})
+	}})
 	if err != nil {
 		return plan, err
 	}
-	to, err := v.store(ctx, namespace, source)
+	to, err := v.object(ctx, namespace, source)
 	if err != nil {
 		return plan, err
 	}
-	// Free the slot before the upload, so that a slow object store does not block other restores.
-	if err := os.Remove(file.Path); err != nil {
-		return plan, fmt.Errorf("free scratch space: %w", err)
-	}
-	w.Keep()
-	if err := artifact.Upload(ctx, to, plan.Key, owner, prepared); err != nil {
+	w.Yield() // a slow object store must not block other restores
+	if _, err := w.Do(ctx, worker.Upload{Bucket: to.Bucket, Key: plan.Key, Owner: owner}); err != nil {
 		return plan, err
 	}
-	plan.Revision, plan.SizeBytes, plan.Checksum, plan.Etcdutl = prepared.Revision, prepared.SizeBytes, prepared.Checksum, prepared.Etcdutl
+	p := r.Prepared
+	plan.Revision, plan.SizeBytes, plan.Checksum, plan.Etcdutl = p.Revision, p.SizeBytes, p.Checksum, p.Etcdutl
 	return plan, nil
 }
 

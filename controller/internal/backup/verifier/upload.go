@@ -21,7 +21,7 @@ func (v *Verifier) Store(
 	if err != nil {
 		return Verified{}, err
 	}
-	w, err := v.Scratch.Open(ctx, source.SizeBytes)
+	w, err := v.Workers.Workspace(ctx, source.SizeBytes)
 	if err != nil {
 		return Verified{}, err
 	}
@@ -34,7 +34,11 @@ func (v *Verifier) Store(
 	if err := stream(ctx, f); err != nil {
 		return Verified{}, err
 	}
-	d, err := artifact.Describe(ctx, f, artifact.Record{}, w.Dir)
+	var d artifact.Description
+	err = v.Workers.Read(ctx, namespace, func() (err error) {
+		d, err = artifact.Describe(ctx, f, artifact.Record{}, w.Dir)
+		return err
+	})
 	if err != nil {
 		return Verified{}, err
 	}

@@ -1,11 +1,10 @@
-// Package verifier downloads and checks snapshots for the controllers. It is their only access to the object store, the scratch
-// directory and etcdutl.
+// Package verifier has workers download and check snapshots for the controllers. It is their only access to the object store and to
+// workers, for which it reads the credentials.
 //
-//   - verify.go checks the hashes and pages of a snapshot before a restore, and background.go at other times.
+//   - verify.go checks the hashes and pages of a snapshot before a restore.
+//   - background.go verifies, test-restores, audits and copies snapshots at other times.
 //   - copies.go reads a snapshot from a mirror if its primary object cannot be used.
 //   - changelog.go resolves a recovery target, and reads the change log up to it.
-//   - audit.go compares a base and its change log with the next base.
-//   - testrestore.go starts a snapshot in a temporary etcd.
 //   - login.go checks that the operator can log in to the restored cluster.
 //   - stage.go uploads the staged snapshot from which a restored cluster starts.
 //   - upload.go stores a snapshot that a member streams.
@@ -16,7 +15,6 @@ package verifier
 
 import (
 	"context"
-	"crypto/x509"
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
@@ -25,24 +23,23 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
-// Verifier works in a scratch directory, whose slots limit how many snapshots are unpacked at a time.
+// Verifier reads and writes snapshots. Only those methods that download one need Workers.
 type Verifier struct {
 	Reader  client.Reader // uncached, for Secrets
-	Scratch *artifact.Scratch
-	Tools   artifact.Tools
+	Workers *worker.Queue
 	// Credentials, if set, copies the platform's S3 credentials into the namespace. The first restored member needs them too.
 	Credentials *credentials.Copier
-	// Roots verify the primary store's certificate. Nil means the system roots.
-	Roots *x509.CertPool
+	// CABundle has the primary store's private CAs in PEM.
+	CABundle []byte
 	// Mirrors opens the mirrors that a restore falls back on.
 	Mirrors offsite.Opener
 	// Namespace is the controller's. It has the keys that verify change logs.
@@ -57,18 +54,48 @@ func (v *Verifier) storeWithFreshCredentials(ctx context.Context, namespace stri
 }
 
 func (v *Verifier) store(ctx context.Context, namespace string, source location.Source) (*s3.Store, error) {
-	secret, err := v.secret(ctx, namespace, source.CredentialsSecretName,
-		"create it again: it is needed to read and delete backups, and by the first member of a restored cluster")
+	object, err := v.object(ctx, namespace, source)
 	if err != nil {
 		return nil, err
 	}
+	return object.Bucket.Open()
+}
+
+func (v *Verifier) objectWithFreshCredentials(ctx context.Context, namespace string, source location.Source) (worker.Object, error) {
+	if err := v.Credentials.Refresh(ctx, namespace, source.Folder()); err != nil {
+		return worker.Object{}, err
+	}
+	return v.object(ctx, namespace, source)
+}
+
+// object returns the primary object with its credentials.
+func (v *Verifier) object(ctx context.Context, namespace string, source location.Source) (worker.Object, error) {
+	secret, err := v.secret(ctx, namespace, source.CredentialsSecretName,
+		"create it again: it is needed to read and delete backups, and by the first member of a restored cluster")
+	if err != nil {
+		return worker.Object{}, err
+	}
 	if key, problem := backupstrategy.CredentialsProblem(secret.Data); problem != "" {
-		return nil, fault.Terminalf(backupsv1alpha1.ReasonCredentialsSecretInvalid, "Secret %q with the S3 credentials: key %s %s", secret.Name,
-			key, problem)
+		return worker.Object{}, fault.Terminalf(backupsv1alpha1.ReasonCredentialsSecretInvalid,
+			"Secret %q with the S3 credentials: key %s %s", secret.Name, key, problem)
 	}
 	config := location.StoreConfig(source.Folder(), secret.Data, fmt.Sprintf("Secret %q", secret.Name))
-	config.Roots = v.Roots
-	return s3.New(config), nil
+	return worker.Object{
+		Bucket: worker.Bucket{Config: config, CABundle: v.CABundle}, Key: source.Key, SizeBytes: source.SizeBytes, Checksum: source.Checksum,
+	}, nil
+}
+
+// sizeOf asks the store if the Backup records no size. If that fails, it returns 0, and the download reports why.
+func (v *Verifier) sizeOf(ctx context.Context, namespace string, source location.Source) int64 {
+	if source.SizeBytes > 0 {
+		return source.SizeBytes
+	}
+	from, err := v.storeWithFreshCredentials(ctx, namespace, source)
+	if err != nil {
+		return 0
+	}
+	info, _ := from.Head(ctx, source.Key)
+	return info.Size
 }
 
 func (v *Verifier) secret(ctx context.Context, namespace, name, advice string) (*corev1.Secret, error) {

@@ -8,8 +8,9 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/overlay"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
 // Verified describes a snapshot that was read completely. It is stored in the checkpoint.
@@ -38,63 +39,103 @@ func (v *Verifier) Verify(ctx context.Context, namespace string, source location
 	return verified, err
 }
 
+// Keys yields the live keys of a snapshot with from ≤ key < to, in order.
+type Keys func(ctx context.Context, from, to []byte) iter.Seq2[keyspace.Entry, error]
+
 // Examine is Verify, and also returns all facts of the snapshot. If live is not nil, they include the difference from those keys.
-// If read is not nil, it is called while the verified file is on disk.
+// If read is not nil, it is called while a worker has the verified snapshot. That worker keeps it for Stage.
 func (v *Verifier) Examine(
 	ctx context.Context, namespace string, source location.Source, login Login, live iter.Seq2[[]byte, error],
-	read func(artifact.File, artifact.Facts),
+	read func(Keys, artifact.Facts),
 ) (Verified, artifact.Facts, error) {
-	file, w, err := v.fetch(ctx, namespace, source)
+	w, err := v.fetch(ctx, namespace, source)
 	if err != nil {
 		return Verified{}, artifact.Facts{}, err
 	}
-	defer func() { _ = w.Close() }()
-	if err := w.Need(artifact.PrepareNeed(file.Sums.Size)); err != nil {
-		return Verified{}, artifact.Facts{}, err
+	defer v.Workers.Keep(ctx, w)
+	if live != nil {
+		if err := w.AddLiveKeys(ctx, live); err != nil {
+			return Verified{}, artifact.Facts{}, err
+		}
 	}
-	facts, err := file.Inspect(ctx, artifact.Options{Compare: live})
+	r, err := w.Do(ctx, worker.Inspect{ToStage: true})
+	if err == nil {
+		err = v.checkLogin(ctx, w, namespace, r.Facts.Auth, login)
+	}
 	if err != nil {
-		return Verified{}, artifact.Facts{}, fmt.Errorf("%s: %w", source.Key, err)
-	}
-	if err := v.checkLogin(ctx, namespace, facts.Auth, login); err != nil {
 		return Verified{}, artifact.Facts{}, err
 	}
 	if read != nil {
-		read(file, facts)
+		read(func(ctx context.Context, from, to []byte) iter.Seq2[keyspace.Entry, error] {
+			return w.Range(ctx, "", from, to)
+		}, r.Facts)
 	}
-	return verifiedOf(file.Sums.Size, file.Sums.Checksum(), facts), facts, nil
+	w.Holds = r.Sums.Checksum()
+	return verifiedOf(r.Sums.Size, w.Holds, r.Facts), r.Facts, nil
 }
 
-// OpenSnapshot is a verified snapshot that stays in the scratch directory until it is closed.
+// OpenSnapshot is a verified snapshot whose keys stay in the controller's scratch directory until it is closed.
 type OpenSnapshot struct {
 	Verified Verified
 	Facts    artifact.Facts
 	// Keys are the keys below the requested prefix.
 	Keys *keyspace.Snapshot
 
-	Release func() error // frees the scratch space
+	Release func() error // closes the keys, or keeps them for the restore's next Open
 }
 
-// Close frees the scratch space.
-func (o *OpenSnapshot) Close() error { return errors.Join(o.Keys.Close(), o.Release()) }
+// Close ends the use of the snapshot.
+func (o *OpenSnapshot) Close() error { return o.Release() }
 
-// Open verifies a snapshot as Verify does, without the login check, and keeps it open for reading keys. It does not block other snapshots
-// from being unpacked.
+// openKeys is what a restore keeps of an OpenSnapshot.
+type openKeys struct {
+	OpenSnapshot
+	identity string
+}
+
+// Open verifies a snapshot as Verify does, without the login check, and makes the keys below a prefix readable. They need no worker.
 func (v *Verifier) Open(ctx context.Context, namespace string, source location.Source, prefix string) (*OpenSnapshot, error) {
-	file, w, err := v.fetch(ctx, namespace, source)
+	identity := fmt.Sprintf("%q", []string{source.Endpoint, source.Bucket, source.Key, source.Checksum, prefix})
+	if source.Log != nil {
+		identity += fmt.Sprint(source.Log.Revision, source.Log.Chain)
+	}
+	open, _ := v.Workers.TakeKeys(ctx).(*openKeys)
+	if open == nil || open.identity != identity {
+		if open != nil {
+			_ = open.Close()
+		}
+		snapshot, err := v.open(ctx, namespace, source, prefix)
+		if err != nil {
+			return nil, err
+		}
+		open = &openKeys{snapshot, identity}
+	}
+	o := open.OpenSnapshot
+	o.Release = func() error {
+		v.Workers.KeepKeys(ctx, open)
+		return nil
+	}
+	return &o, nil
+}
+
+func (v *Verifier) open(ctx context.Context, namespace string, source location.Source, prefix string) (OpenSnapshot, error) {
+	w, err := v.fetch(ctx, namespace, source)
 	if err != nil {
-		return nil, err
+		return OpenSnapshot{}, err
 	}
-	o := &OpenSnapshot{Release: w.Close}
-	if o.Facts, err = file.Inspect(ctx, artifact.Options{}); err == nil {
-		o.Keys, err = keyspace.Open(ctx, file.Path, keyspace.Options{DatabaseBytes: file.Sums.DatabaseSize(), Prefix: prefix})
-	}
+	r, err := w.Do(ctx, worker.Inspect{})
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("%s: %w", source.Key, err), w.Close())
+		return OpenSnapshot{}, errors.Join(err, w.Close())
 	}
-	o.Verified = verifiedOf(file.Sums.Size, file.Sums.Checksum(), o.Facts)
-	w.Keep()
-	return o, nil
+	size := r.Facts.Keys.Bytes
+	if root := artifact.Root([]byte(prefix)); root != "" && !r.Facts.MoreRoots {
+		size = r.Facts.RootBytes[root]
+	}
+	keys, release, err := v.Workers.OpenKeys(ctx, w, prefix, size)
+	return OpenSnapshot{
+		Verified: verifiedOf(r.Sums.Size, r.Sums.Checksum(), r.Facts), Facts: r.Facts, Keys: keys,
+		Release: func() error { return errors.Join(keys.Close(), release()) },
+	}, err
 }
 
 func verifiedOf(size int64, checksum string, facts artifact.Facts) Verified {
@@ -114,27 +155,46 @@ func corruptMember(alarms []artifact.Alarm) string {
 	return ""
 }
 
-// fetch puts the source's snapshot into a new workspace. If the source has a point in its change log, it is the snapshot at that point.
-func (v *Verifier) fetch(ctx context.Context, namespace string, source location.Source) (artifact.File, *artifact.Workspace, error) {
-	need := source.SizeBytes
-	if need > 0 {
-		// Do not download a snapshot if there is no space to stage it.
-		need += artifact.PrepareNeed(need)
+// RestoreNeeds sizes the worker that verifies and stages a snapshot.
+func RestoreNeeds(namespace string, size int64) worker.Needs {
+	return worker.Needs{Namespace: namespace, Purpose: "restore", SnapshotBytes: size, ScratchBytes: size + artifact.PrepareNeed(size)}
+}
+
+func (v *Verifier) acquire(ctx context.Context, namespace string, source location.Source) (*worker.Worker, worker.Needs, error) {
+	n := RestoreNeeds(namespace, v.sizeOf(ctx, namespace, source))
+	if source.Log != nil {
+		n.SnapshotBytes += source.Log.Bytes
 	}
-	w, err := v.Scratch.Open(ctx, need)
+	w, err := v.Workers.Acquire(ctx, n)
+	return w, n, err
+}
+
+// fetch returns a worker that has downloaded the source.
+func (v *Verifier) fetch(ctx context.Context, namespace string, source location.Source) (*worker.Worker, error) {
+	w, n, err := v.acquire(ctx, namespace, source)
 	if err != nil {
-		return artifact.File{}, nil, err
+		return nil, err
 	}
-	file, err := v.fetchAnywhere(ctx, namespace, source, w)
-	if err == nil && source.Log != nil {
-		base := file
-		err = v.ReadLog(ctx, namespace, source, func(log overlay.Log) (err error) {
-			file, _, err = overlay.Apply(ctx, base, log, w)
-			return err
-		})
+	if err := v.download(ctx, w, n, source); err != nil {
+		v.Workers.Keep(ctx, w)
+		return nil, err
 	}
-	if err != nil {
-		return artifact.File{}, nil, errors.Join(err, w.Close())
+	return w, nil
+}
+
+// download gives a worker the source's snapshot. If the source has a point in its change log, it is the snapshot at that point.
+func (v *Verifier) download(ctx context.Context, w *worker.Worker, n worker.Needs, source location.Source) error {
+	w.Holds = ""
+	err := v.fetchAnywhere(ctx, n.Namespace, source, func(object worker.Object) error {
+		_, err := w.Do(ctx, worker.Download{Object: object, Reserve: n.ScratchBytes})
+		return err
+	})
+	if err != nil || source.Log == nil {
+		return err
 	}
-	return file, w, nil
+	return v.withLog(ctx, n.Namespace, source, func(l storedLog) error {
+		l.Target = changelog.Target{Pinned: &source.Log.Point}
+		_, err := w.Do(ctx, worker.ApplyLog{Log: l.Log})
+		return err
+	})
 }

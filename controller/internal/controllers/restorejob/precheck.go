@@ -2,7 +2,6 @@ package restorejob
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -10,7 +9,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
@@ -53,7 +51,7 @@ func (p *Planner) Precheck(
 	if problem != nil {
 		return fault.Terminalf(problem.Reason, "%s", problem.Message)
 	}
-	if _, err := p.Verifier.Tools.Etcdutl(expected.Minor); err != nil {
+	if _, err := p.Verifier.Workers.Local.Tools.Etcdutl(expected.Minor); err != nil {
 		return err
 	}
 	if expected.AuthEnabled {
@@ -61,15 +59,7 @@ func (p *Planner) Precheck(
 			return err
 		}
 	}
-	// Borrowing disturbs no other work. If the folder is in use, its size is checked by Ready.
-	_, workspace, err := p.Verifier.Scratch.Borrow(ctx, scratchNeed(expected.DatabaseBytes))
-	if err == nil {
-		return workspace.Close()
-	}
-	if fault.ClassOf(err) == fault.Terminal {
-		return err
-	}
-	return nil
+	return p.Verifier.Workers.Check(verifier.RestoreNeeds(cluster.Namespace, expected.DatabaseBytes))
 }
 
 // precheckName is the name and UID of the RestoreJob that a precheck assumes.
@@ -116,28 +106,15 @@ func checkPlanned(
 // readyTimeout bounds each check of Ready, which runs inside a reconcile.
 const readyTimeout = 10 * time.Second
 
-// Ready checks that a snapshot can be taken and stored right now: the store accepts an object there, and the scratch directory has a
-// free slot and enough space.
+// Ready checks that a snapshot can be taken and restored right now: the store accepts an object there, the scratch directory has enough
+// space, and a worker starts.
 func (p *Planner) Ready(ctx context.Context, namespace string, source location.Source) error {
 	storeCtx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	if err := p.Verifier.CheckWritable(storeCtx, namespace, source); err != nil {
 		return err
 	}
-	return p.awaitScratch(ctx, source.SizeBytes)
-}
-
-func (p *Planner) awaitScratch(ctx context.Context, size int64) error {
-	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+	ctx, cancel = context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
-	workspace, err := p.Verifier.Scratch.Open(ctx, scratchNeed(size))
-	if errors.Is(err, context.DeadlineExceeded) {
-		return fault.Waitingf(backupsv1alpha1.ReasonWaitingForSlot, "other restores are using the controller's scratch space")
-	}
-	if err != nil {
-		return err
-	}
-	return workspace.Close()
+	return p.Verifier.Workers.Probe(ctx, verifier.RestoreNeeds(namespace, source.SizeBytes))
 }
-
-func scratchNeed(size int64) int64 { return size + artifact.PrepareNeed(size) }

@@ -72,7 +72,7 @@ func (r *Reconciler) backgroundNote(rc *steps.Context, d steps.Decision) string 
 		return ""
 	}
 	if waits, _ := r.Background.Waiting(rc.Job.UID); waits {
-		return "; another restore unpacks its snapshot first. This wait does not count against the deadline"
+		return "; waiting for a worker, which other restores use. This wait does not count against the deadline"
 	}
 	if s := r.Background.LastFailure(rc.Job.UID); s != nil {
 		return fmt.Sprintf("; the last attempt failed: %v", s)

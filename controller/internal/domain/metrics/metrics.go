@@ -67,6 +67,8 @@ var (
 	MirrorLag = gauge("mirror_lag_seconds",
 		"How long a Backup has waited that is newer than the application's newest copy in a BackupMirror, or 0.",
 		"mirror", "namespace", "application")
+	// WorkerTasks is the number of tasks in the queue of workers.
+	WorkerTasks = gauge("worker_tasks", "Tasks on snapshots that have a worker or wait for one.", "pool", "state")
 	// MirrorPending is the number of Backups that wait for a copy.
 	MirrorPending = gauge("mirror_pending_backups", "Backups that a BackupMirror selects, and has no intact copy of.", "mirror")
 	// MirrorCondition is 1 for each condition of a BackupMirror that is True, and 0 for the others.

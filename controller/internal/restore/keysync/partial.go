@@ -13,6 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
@@ -90,10 +91,10 @@ func (c *connection) inspect(ctx context.Context, s *Syncer) (all selection.Find
 }
 
 // InspectReplace checks the control planes of a snapshot that replaces all keys. Space is nil if there is no running etcd.
-func InspectReplace(ctx context.Context, snapshot *keyspace.Snapshot, space etcd.KeySpace, roots []string, allowVolumeDeletion bool) (
+func InspectReplace(ctx context.Context, snapshot verifier.Keys, space etcd.KeySpace, roots []string, allowVolumeDeletion bool) (
 	all selection.Findings, err error,
 ) {
-	s := New(space, snapshot, checkpoint.RootPrefix)
+	s := &Syncer{space: space, prefix: []byte(checkpoint.RootPrefix), allPrefixes: true}
 	s.findControlPlanes(roots)
 	for _, prefix := range s.controlPlanes {
 		from, to := []byte(prefix), rangeEnd([]byte(prefix))
@@ -101,7 +102,7 @@ func InspectReplace(ctx context.Context, snapshot *keyspace.Snapshot, space etcd
 		if space != nil {
 			now = s.live(ctx, from, to, nil)
 		}
-		found, err := selection.InspectReplace(prefix, snapshot.Range(from, to), now)
+		found, err := selection.InspectReplace(prefix, snapshot(ctx, from, to), now)
 		if err != nil {
 			return all, err
 		}

@@ -38,9 +38,9 @@ import (
 type Artifacts interface {
 	// Verify reads and verifies the whole source.
 	Verify(ctx context.Context, namespace string, source location.Source, login verifier.Login) (verifier.Verified, error)
-	// Examine verifies the source and compares its keys with live, unless that is nil. It passes the verified file to read.
+	// Examine verifies the source and compares its keys with live, unless that is nil. It passes the verified keys to read.
 	Examine(ctx context.Context, namespace string, source location.Source, login verifier.Login,
-		live iter.Seq2[[]byte, error], read func(artifact.File, artifact.Facts)) (verifier.Verified, artifact.Facts, error)
+		live iter.Seq2[[]byte, error], read func(verifier.Keys, artifact.Facts)) (verifier.Verified, artifact.Facts, error)
 	// Stage creates and uploads the planned staged snapshot. owner is the RestoreJob's UID.
 	Stage(ctx context.Context, namespace, owner string, source location.Source,
 		verified verifier.Verified, plan verifier.StagedSnapshot) (verifier.StagedSnapshot, error)

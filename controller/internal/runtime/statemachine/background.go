@@ -24,6 +24,8 @@ type Background[R any] struct {
 	tasks map[types.UID]*task[R]
 	// Events receives a job whenever it needs a reconcile. The controller must watch it.
 	Events chan event.GenericEvent
+	// OnStop, if set, is called at the end of Stop, to free what the steps of a job have kept.
+	OnStop func(job types.UID)
 	since  time.Time
 	// failures holds the error of each job whose last step failed. The work queue cannot provide the backoff, because it is reset by the
 	// successful reconcile that restarts the step.
@@ -188,6 +190,9 @@ func (b *Background[R]) Stop(job types.UID) {
 	if t != nil {
 		t.cancel()
 		<-t.done
+	}
+	if b.OnStop != nil {
+		b.OnStop(job)
 	}
 }
 

@@ -17,7 +17,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
@@ -51,8 +50,8 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 		live := openListing(ctx, rc, cluster)
 		defer live.close()
 		var objects checkpoint.Review
-		p, facts, err := rc.Artifacts.Examine(ctx, namespace, source, login, live.All(ctx), func(file artifact.File, facts artifact.Facts) {
-			objects = checkObjects(ctx, reviewer, file, facts.Kubernetes, live.Live)
+		p, facts, err := rc.Artifacts.Examine(ctx, namespace, source, login, live.All(ctx), func(keys verifier.Keys, facts artifact.Facts) {
+			objects = checkObjects(ctx, reviewer, keys, facts.Kubernetes, live.Live)
 		})
 		p.Minor = cmp.Or(p.Minor, database.MinorOf(version))
 		if unwritten {
@@ -89,7 +88,7 @@ func LoginOf(cluster map[string]any) verifier.Login {
 }
 
 // checkObjects returns what Kubernetes would do after a Replace. A failure is only a warning, because the running etcd may be broken.
-func checkObjects(ctx context.Context, r steps.Reviewer, file artifact.File, roots []string, live report.Live) checkpoint.Review {
+func checkObjects(ctx context.Context, r steps.Reviewer, snapshot verifier.Keys, roots []string, live report.Live) checkpoint.Review {
 	if r.Checkpoint.RequireUnmodified || len(roots) == 0 {
 		return checkpoint.Review{}
 	}
@@ -98,13 +97,9 @@ func checkObjects(ctx context.Context, r steps.Reviewer, file artifact.File, roo
 	}
 	ctx, cancel := context.WithTimeout(ctx, steps.ListTimeout)
 	defer cancel()
-	snapshot, err := keyspace.Open(ctx, file.Path, keyspace.Options{DatabaseBytes: file.Sums.DatabaseSize()})
-	if err != nil {
-		return unchecked(err)
-	}
-	defer func() { _ = snapshot.Close() }()
 	var space etcd.KeySpace
 	if live.Error == "" {
+		var err error
 		if space, err = r.DialMember(ctx, live.Member); err != nil {
 			return unchecked(err)
 		}

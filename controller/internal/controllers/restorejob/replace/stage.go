@@ -19,7 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
 )
 
-const stagingMessage = "staging a copy of the snapshot; restores of all tenants do this one at a time"
+const stagingMessage = "staging a copy of the snapshot"
 
 // StageRules store a copy of the snapshot with a revision above any that clients have seen. The new cluster starts from that copy.
 var StageRules = append([]steps.Rule{

@@ -70,7 +70,7 @@ var AbortRules = []Rule{
 		},
 		Then: func(s state.Observed) Decision {
 			return AbortWith(backupsv1alpha1.ReasonWaitingForSlot,
-				"other restores used the controller's scratch space for %s while clients were stopped: "+
+				"other restores used all workers for %s while clients were stopped: "+
 					"%s. Try again when they have ended", MaxUnwrittenWait, UnchangedNote(s))
 		}},
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -94,7 +95,7 @@ func (rc *Context) RunInBackground(ctx context.Context, step backgroundStep, lim
 	if err := rc.recordAttempt(ctx, string(step)); err != nil {
 		return err
 	}
-	apply, err := rc.Background.Advance(ctx, rc.Job.DeepCopy(), string(step), limit, recordingFallback(work))
+	apply, err := rc.Background.Advance(worker.ForRestore(ctx, rc.Job.UID), rc.Job.DeepCopy(), string(step), limit, recordingFallback(work))
 	if err != nil || apply == nil {
 		return err
 	}

@@ -23,19 +23,18 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// verifyingMessage mentions the queue, because after a large outage many unrelated restores wait for each other.
-const verifyingMessage = "fetching and verifying the snapshot; restores of all tenants do this one at a time"
+const verifyingMessage = "fetching and verifying the snapshot"
 
 // MinRecordedWait is how much waiting is saved at a time, and so the most that a crash can lose.
 const MinRecordedWait = 30 * time.Second
 
-// RecordWaitRules save the time that background steps have waited for scratch space.
+// RecordWaitRules save the time that background steps have waited for a worker.
 var RecordWaitRules = []Rule{
 	{Name: "RecordWait",
 		When: func(s state.Observed) bool { return s.Checkpoint.UnsavedWait >= MinRecordedWait },
 		Then: func(state.Observed) Decision {
 			return Persist("RecordWait", recordWait, backupsv1alpha1.ReasonProving,
-				"recording how long the restore has waited for scratch space")
+				"recording how long the restore has waited for a worker")
 		}},
 }
 
@@ -57,7 +56,7 @@ func recordWait(ctx context.Context, rc *Context) error {
 
 func verifySnapshot(ctx context.Context, rc *Context) error { return rc.Method.Verify(ctx, rc) }
 
-// ListTimeout bounds a listing of live keys, since a slow member would block all other restores.
+// ListTimeout bounds a listing of live keys, since a slow member would hold a worker.
 const ListTimeout = 3 * time.Minute
 
 // Reviewer compares a verified snapshot with the current control planes. It runs in the background, on a copy of the checkpoint.

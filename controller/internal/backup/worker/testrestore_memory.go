@@ -1,4 +1,4 @@
-package verifier
+package worker
 
 import (
 	"context"
@@ -53,7 +53,7 @@ func (d TestRestore) checkMemory(ctx context.Context, file artifact.File) error 
 
 func tooLittleMemory(outcome string, limit int64) error {
 	return fault.Terminalf(backupsv1alpha1.ReasonMemoryTooSmall, "the test restore %s more than the %d MiB of memory that it may use. "+
-		"The Backup is not affected. Raise resources.limits.memory of the controller's chart", outcome, limit>>20)
+		"The Backup is not affected. Raise the memory limit of workers in the controller's chart, or without them its resources.limits.memory", outcome, limit>>20)
 }
 
 // memoryLimit stops an etcd that needs more than was estimated. It shares the controller's container, and with cgroup v2 the kernel

@@ -1,0 +1,53 @@
+package keyspace
+
+import (
+	"bufio"
+	"errors"
+	"iter"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
+)
+
+// Copy returns a Snapshot of entries that are in key order and below the prefix, such as those of another Snapshot. It writes their
+// values to a new file.
+func Copy(path, prefix string, entries iter.Seq2[Entry, error]) (_ *Snapshot, err error) {
+	s := &Snapshot{owned: true, from: []byte(prefix)}
+	if s.rows, err = scratch.TempFile(filepath.Dir(path)); err != nil {
+		return nil, err
+	}
+	if s.database, err = os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600); err != nil {
+		return nil, errors.Join(scratch.Failed(err), s.rows.Close())
+	}
+	if err := s.fill(func(each func(row) error) error { return copyValues(s.database, entries, each) }); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, nil
+}
+
+func copyValues(to *os.File, entries iter.Seq2[Entry, error], each func(row) error) error {
+	out := bufio.NewWriterSize(to, rowBuffer)
+	var encoded []byte
+	var at int64
+	for e, err := range entries {
+		if err != nil {
+			return err
+		}
+		value, err := e.Value()
+		if err != nil {
+			return err
+		}
+		encoded = database.AppendEntry(encoded[:0], nil, value, 0, 0, 0)
+		if _, err := out.Write(encoded); err != nil {
+			return scratch.Failed(err)
+		}
+		if err := each(row{key: slices.Clone(e.Key), revision: e.Revision, at: at, size: len(encoded), leased: e.Leased}); err != nil {
+			return err
+		}
+		at += int64(len(encoded))
+	}
+	return scratch.Failed(out.Flush())
+}

@@ -1,0 +1,60 @@
+package scratch
+
+import (
+	"context"
+	"errors"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+)
+
+// Borrow opens a workspace if it need not wait for one. The returned context is cancelled when Open has to wait, and the borrower must
+// then close its workspace.
+//
+// Deprecated: Use Open, and order the work before it gets here.
+func (s *Folder) Borrow(ctx context.Context, need int64) (context.Context, *Workspace, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	w, _, err := s.tryOpen(need, cancel)
+	if err == nil {
+		return ctx, w, nil
+	}
+	cancel()
+	if errors.Is(err, errNoSlot) {
+		err = fault.Transientf(backupsv1alpha1.ReasonWaitingForSlot, "the scratch directory is in use")
+	}
+	return nil, nil, err
+}
+
+// BorrowSpare is Borrow followed by Detach.
+//
+// Deprecated: Use Open.
+func (s *Folder) BorrowSpare(ctx context.Context, need int64) (context.Context, *Workspace, error) {
+	ctx, w, err := s.Borrow(ctx, need)
+	if err == nil {
+		w.Detach()
+	}
+	return ctx, w, err
+}
+
+// Detach releases the slot of a borrowed workspace. From then on, its context is cancelled only if Open has to wait for space.
+//
+// Deprecated: Use Keep, or a Folder with more slots.
+func (w *Workspace) Detach() {
+	w.scratch.change(func() { w.active = w.active && w.cancel == nil })
+}
+
+// InTurns calls do once.
+//
+// Deprecated: Downloads are no longer interrupted. Call the function directly.
+func (w *Workspace) InTurns(ctx context.Context, do func(ctx context.Context, lost bool) error) error {
+	return do(ctx, false)
+}
+
+// cancelBorrowers cancels those that have what an Open lacks. The caller holds the lock.
+func (s *Folder) cancelBorrowers(lack error) {
+	for w := range s.open {
+		if w.cancel != nil && (w.active || errors.Is(lack, errInUse)) {
+			w.cancel()
+		}
+	}
+}

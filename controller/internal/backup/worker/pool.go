@@ -1,0 +1,118 @@
+package worker
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
+)
+
+// pool hands out a fixed number of slots. Restores go first, owners take turns, and no owner gets more than half of the slots.
+type pool struct {
+	name     string
+	capacity int
+
+	mu               sync.Mutex
+	running, waiting []*slot
+}
+
+// slot is a place in a pool.
+type slot struct {
+	pool    *pool
+	owner   string
+	restore bool
+	granted chan struct{}
+	// preempt, if set, makes the holder release the slot soon. It must not block.
+	preempt   func()
+	preempted bool
+}
+
+// acquire waits for a slot. A restore has no preempt function.
+func (p *pool) acquire(ctx context.Context, owner string, preempt func()) (*slot, error) {
+	s := &slot{pool: p, owner: owner, restore: preempt == nil, granted: make(chan struct{}), preempt: preempt}
+	p.change(func() { p.waiting = append(p.waiting, s) })
+	if err := scratch.Await(ctx, s.granted); err != nil {
+		s.release()
+		return nil, err
+	}
+	return s, nil
+}
+
+// release may be repeated.
+func (s *slot) release() {
+	p, isSelf := s.pool, func(other *slot) bool { return other == s }
+	p.change(func() {
+		p.running, p.waiting = slices.DeleteFunc(p.running, isSelf), slices.DeleteFunc(p.waiting, isSelf)
+	})
+}
+
+// setPreempt lets restores take the slot, or with nil ends that.
+func (s *slot) setPreempt(preempt func()) {
+	s.pool.change(func() { s.preempt, s.preempted = preempt, false })
+}
+
+// change applies an edit, grants the free slots, and preempts one holder if a restore still waits.
+func (p *pool) change(edit func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	edit()
+	next := p.next()
+	for ; next != nil && len(p.running) < p.capacity; next = p.next() {
+		p.grant(next)
+	}
+	if next != nil && next.restore && !slices.ContainsFunc(p.running, func(s *slot) bool { return s.preempted }) {
+		for _, s := range slices.Backward(p.running) { // the newest loses the least work
+			if s.preempted = s.preempt != nil; s.preempted {
+				s.preempt()
+				break
+			}
+		}
+	}
+	metrics.WorkerTasks.WithLabelValues(p.name, "running").Set(float64(len(p.running)))
+	metrics.WorkerTasks.WithLabelValues(p.name, "waiting").Set(float64(len(p.waiting)))
+}
+
+// next returns the first waiter whose owner is below its share. For a restore, the slots that it could preempt do not count.
+func (p *pool) next() *slot {
+	for _, restores := range []bool{true, false} {
+		held := map[string]int{}
+		for _, s := range p.running {
+			if !restores || s.preempt == nil {
+				held[s.owner]++
+			}
+		}
+		for _, s := range p.waiting {
+			if s.restore == restores && held[s.owner] < max(p.capacity/2, 1) {
+				return s
+			}
+		}
+	}
+	return nil
+}
+
+// grant also moves the owner's other waiters to the end of the queue.
+func (p *pool) grant(granted *slot) {
+	var others, own []*slot
+	for _, s := range p.waiting {
+		if s.owner != granted.owner {
+			others = append(others, s)
+		} else if s != granted {
+			own = append(own, s)
+		}
+	}
+	p.running, p.waiting = append(p.running, granted), append(others, own...)
+	close(granted.granted)
+}
+
+// preemptAll preempts every holder that allows it.
+func (p *pool) preemptAll() {
+	p.change(func() {
+		for _, s := range p.running {
+			if s.preempted = s.preempt != nil; s.preempted {
+				s.preempt()
+			}
+		}
+	})
+}
