@@ -23,7 +23,8 @@ type Task struct {
 	Started func(context.Context) error
 	// Timeout counts from then, and 0 means none. The error wraps context.DeadlineExceeded.
 	Timeout time.Duration
-	// Interruptions counts the earlier attempts during which the controller was killed. The task then runs in a Job if it can.
+	// Interruptions counts the earlier attempts during which the controller was killed. The task then counts as large: it runs in a
+	// Job, or else one at a time, so that a task that kills the controller does not interrupt the same others again.
 	Interruptions int
 }
 
@@ -49,11 +50,9 @@ func (v *Verifier) inBackground(
 	}
 	large := n
 	large.SnapshotBytes = max(n.SnapshotBytes, v.Workers.SmallBytes+1)
-	if v.Workers.Launches(n) || !v.Workers.Launches(large) {
-		return v.Workers.Background(ctx, owner, n, run)
-	}
 	if t.Interruptions == 0 {
-		if err := v.Workers.Background(ctx, owner, n, run); fault.ReasonOf(err, "") != backupsv1alpha1.ReasonMemoryTooSmall {
+		err := v.Workers.Background(ctx, owner, n, run)
+		if v.Workers.Launches(n) || !v.Workers.Launches(large) || fault.ReasonOf(err, "") != backupsv1alpha1.ReasonMemoryTooSmall {
 			return err
 		}
 	}
