@@ -15,6 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/workerjobs"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/backupjob"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/drift"
@@ -109,8 +110,8 @@ func (o *options) registerWorkers(fs *flag.FlagSet) {
 		"0 uses the free space of the volume", parseSize(&o.scratchLimit))
 	fs.StringVar(&o.etcdutlDir, "etcdutl-dir", "", "`directory` with at least one etcdutl-X.Y.Z for each etcd minor version to restore "+
 		"(default: the directory of this program, or else bin in it or in the working directory)")
-	o.workers.smallBytes, o.workers.maxMemory = 32<<20, 4<<30
-	fs.IntVar(&o.workers.maxJobs, "worker-max-jobs", 8,
+	o.workers.smallBytes, o.workers.maxMemory = worker.DefaultSmallBytes, 4<<30
+	fs.IntVar(&o.workers.maxJobs, "worker-max-jobs", worker.DefaultMaxJobs,
 		"maximum `number` of worker Jobs; there are none unless $"+templateVariable+" has their Pod template")
 	fs.Func("worker-small-snapshot-size", "`size` up to which snapshots are handled in the controller, several at a time; "+
 		"0 treats none as small (default 32Mi)", parseSize(&o.workers.smallBytes))

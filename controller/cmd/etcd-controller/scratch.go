@@ -19,9 +19,12 @@ func (w *wiring) newVerifier() (*verifier.Verifier, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--scratch-dir: %w", err)
 	}
-	queue := worker.NewQueue(worker.Options{Local: worker.Environment{
+	queue, err := w.newQueue(worker.Environment{
 		Scratch: scratch, Tools: artifact.Tools{Dir: cmp.Or(w.etcdutlDir, etcdutlDir())}, TestRestoreMemory: childMemory(),
-	}})
+	})
+	if err != nil {
+		return nil, err
+	}
 	return &verifier.Verifier{
 		Reader: w.live, Workers: queue, CABundle: w.storeCA.PEM(),
 		Mirrors: offsite.Opener{Reader: w.live, Namespace: w.namespace}, Namespace: w.namespace, Credentials: w.copier,
