@@ -12,7 +12,6 @@ func (p *Platform) loadImage(d *appsv1.Deployment) {
 	if p.Operator != nil {
 		p.Operator.LoadImage(container.Image, p.Binary)
 	}
-	p.chartVariables = nil
 	for _, variable := range container.Env {
 		if variable.Name == "READER_IMAGE" || variable.Name == "WORKER_POD_TEMPLATE" {
 			p.chartVariables = append(p.chartVariables, variable.Name+"="+variable.Value)

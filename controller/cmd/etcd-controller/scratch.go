@@ -33,12 +33,13 @@ func (w *wiring) newVerifier() (*verifier.Verifier, error) {
 
 // etcdutlDir returns the first default directory that contains an etcdutl. A missing binary is reported when a restore needs it.
 func etcdutlDir() string {
+	bin, _ := filepath.Abs("bin") // the tools run in another directory
 	program, err := os.Executable()
 	if err != nil {
-		return "bin"
+		return bin
 	}
 	own := filepath.Dir(program)
-	for _, dir := range []string{own, filepath.Join(own, "bin"), "bin"} {
+	for _, dir := range []string{own, filepath.Join(own, "bin"), bin} {
 		if found, _ := filepath.Glob(filepath.Join(dir, "etcdutl-*")); len(found) > 0 {
 			return dir
 		}

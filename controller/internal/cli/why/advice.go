@@ -86,7 +86,7 @@ var storeAdvice = map[string]advice{
 	backupsv1alpha1.ReasonArtifactChecksumMismatch: chooseAnother,
 	backupsv1alpha1.ReasonArtifactHashMismatch:     chooseAnother,
 	backupsv1alpha1.ReasonArtifactBroken:           chooseAnother,
-	backupsv1alpha1.ReasonScratchTooSmall:          {text: "Raise scratch.sizeLimit in the controller's chart"},
+	backupsv1alpha1.ReasonScratchTooSmall:          {text: "Raise workers.maxScratchSize or scratch.sizeLimit in the controller's chart"},
 }
 
 var jobAdvice = map[string]advice{
