@@ -5,20 +5,12 @@ import (
 	"maps"
 	"time"
 
-	"filippo.io/age"
-
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 )
-
-// ChangeLog returns the change log that follows a copy, and its SigningKeys.
-func (m *Mirror) ChangeLog(ctx context.Context, n mirror.Name, identities []age.Identity) (changelog.Archive, changelog.Keys, error) {
-	keys, err := m.SigningKeys(ctx)
-	return m.Bucket.ChangeLog(n, identities), keys, err
-}
 
 // SigningKeys returns the keys that may have signed a change log in the mirror: those that the cluster trusts, and those in the mirror,
 // unless tenants can write it.

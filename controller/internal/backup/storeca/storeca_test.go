@@ -70,8 +70,7 @@ func TestTheMountedBundleHasThePrivateCAAndAllPublicRoots(t *testing.T) {
 	}
 	assert.Greater(t, count, 50)
 	assert.Less(t, len(b.mounted)+maxBundleBytes, 1<<20, "the largest bundle fits into a ConfigMap")
-	_, err = ca.Verify(x509.VerifyOptions{Roots: b.Roots()})
-	assert.NoError(t, err, "the controller trusts the CA")
+	assert.Equal(t, encode(certificateType, ca.Raw), string(b.PEM()), "the controller trusts the CA")
 }
 
 func TestInvalidBundlesAreRefused(t *testing.T) {
@@ -169,9 +168,9 @@ func TestJobsAreRefusedOnlyIfTheirPodWouldNotTrustTheStore(t *testing.T) {
 	broken := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
 	defer broken.Close()
 	ca := secure.Certificate()
-	private, _ := newBundle([]*x509.Certificate{ca}, nil, nil)
-	public, _ := newBundle([]*x509.Certificate{ca}, [][]byte{ca.Raw}, nil)
-	other, _ := newBundle(nil, nil, nil)
+	private, _ := newBundle([]*x509.Certificate{ca}, nil)
+	public, _ := newBundle([]*x509.Certificate{ca}, [][]byte{ca.Raw})
+	other, _ := newBundle(nil, nil)
 	for name, c := range map[string]struct {
 		cluster  fakeCluster
 		bundle   *Bundle
@@ -223,7 +222,7 @@ func TestJobsAreRefusedOnlyIfTheirPodWouldNotTrustTheStore(t *testing.T) {
 
 func TestARestoreWritesTheConfigMapUnlessItIsADryRun(t *testing.T) {
 	server, kube := startStore(t), fakeCluster{}.client(t)
-	bundle, err := newBundle([]*x509.Certificate{server.Certificate()}, nil, nil)
+	bundle, err := newBundle([]*x509.Certificate{server.Certificate()}, nil)
 	require.NoError(t, err)
 	trust, from := &Trust{Client: kube, Reader: kube, Bundle: bundle}, objectAt(server.URL)
 	key, written := client.ObjectKey{Namespace: "tenant", Name: ConfigMapName}, &corev1.ConfigMap{}
@@ -254,7 +253,7 @@ func TestARealAPIServerWithoutThePolicyAPIIsRecognized(t *testing.T) {
 	kube, err := client.New(cluster.Config, client.Options{Scheme: api.NewScheme()})
 	require.NoError(t, err)
 	server := startStore(t)
-	bundle, err := newBundle([]*x509.Certificate{server.Certificate()}, nil, nil)
+	bundle, err := newBundle([]*x509.Certificate{server.Certificate()}, nil)
 	require.NoError(t, err)
 	trust := &Trust{Client: kube, Reader: kube, Bundle: bundle}
 	err = trust.PrepareRestore(t.Context(), "default", objectAt(server.URL), false)

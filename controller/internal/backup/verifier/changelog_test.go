@@ -14,8 +14,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/overlay"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog/changelogtest"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
@@ -27,6 +25,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 	envs3 "github.com/cozy-etcd/cozy-etcd/tests/env/s3"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
@@ -53,8 +52,6 @@ func verifierWithMirror(t *testing.T, key *age.X25519Identity) (*Verifier, locat
 	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).
 		WithObjects(m, secret("system", "offsite-identity"), secret("tenant", "keys")).Build()
 	require.NoError(t, logstate.Trust(t.Context(), c, c, "system", changelogtest.Signer().PublicPEM()))
-	scratch, err := artifact.NewScratch(t.TempDir(), 0, 1)
-	require.NoError(t, err)
 	source := location.Source{S3Object: backupstrategy.S3Object{
 		Endpoint: server.Endpoint, Bucket: server.Bucket, Key: "p/x.db", ForcePathStyle: true, CredentialsSecretName: "keys",
 		Checksum: "sha256:" + strings.Repeat("5a", 32),
@@ -64,7 +61,8 @@ func verifierWithMirror(t *testing.T, key *age.X25519Identity) (*Verifier, locat
 	})
 	require.NoError(t, err)
 	source.Copies = []location.Copy{{Mirror: "offsite", Name: name}}
-	return &Verifier{Reader: c, Scratch: scratch, Namespace: "system", Mirrors: offsite.Opener{Reader: c, Namespace: "system"}}, source
+	mirrors := offsite.Opener{Reader: c, Namespace: "system"}
+	return &Verifier{Reader: c, Workers: worker.NewQueue(worker.Options{}), Namespace: "system", Mirrors: mirrors}, source
 }
 
 // writeLog writes a log with a base at revision 10 and a segment for each of 11 to 13. The mirror lacks the last one.
@@ -132,12 +130,8 @@ func TestAMirrorStandsInForALostChangeLog(t *testing.T) {
 	_, err = resolve(source, changelog.Target{Revision: 13})
 	require.Equal(t, backupsv1alpha1.ReasonChangeLogDamaged, fault.ReasonOf(err, ""), err)
 
-	source.Log = &pinned
-	var read []int64
-	require.NoError(t, v.ReadLog(ctx, "tenant", source, func(log overlay.Log) error {
-		read = nil
-		_, err := log(func(r changelog.Revision) error { read = append(read, r.Number); return nil })
-		return err
-	}))
-	require.Equal(t, []int64{11, 12}, read, "a point that was pinned before the damage")
+	point, err = resolve(source, changelog.Target{Pinned: &pinned.Point})
+	require.NoError(t, err)
+	require.Equal(t, pinned, point, "a point that was pinned before the damage")
+	require.EqualValues(t, 2*len("/a"+"x"), point.Bytes)
 }

@@ -52,6 +52,6 @@ func TestAStoredCopyServesOnlyItsOwnNamespace(t *testing.T) {
 	require.NoError(t, err)
 	require.JSONEq(t, string(raw), string(again))
 
-	_, err = (&Verifier{}).fetchCopy(t.Context(), "tenant-b", source, source.Copies[0], nil)
+	err = (&Verifier{}).fetchCopy(t.Context(), "tenant-b", source, source.Copies[0], nil)
 	require.ErrorContains(t, err, "tenant-a/etcd/first/20260301T120000Z-0123456789abcdef belongs to another namespace")
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
 // rootUser is the user that etcd requires for authentication. The operator creates it.
@@ -29,7 +28,9 @@ type Login struct {
 }
 
 // checkLogin compares the cluster's password with that in the snapshot, because a restore also restores the users.
-func (v *Verifier) checkLogin(ctx context.Context, w *worker.Worker, namespace string, auth artifact.Auth, login Login) error {
+func (v *Verifier) checkLogin(
+	ctx context.Context, namespace string, auth artifact.Auth, login Login, checkPassword func(user, password string) error,
+) error {
 	if login.SecretName == "" || !auth.Enabled {
 		return nil
 	}
@@ -42,8 +43,7 @@ func (v *Verifier) checkLogin(ctx context.Context, w *worker.Worker, namespace s
 		return err
 	}
 	user := cmp.Or(string(secret.Data[corev1.BasicAuthUsernameKey]), rootUser)
-	_, err = w.Do(ctx, worker.CheckPassword{User: user, Password: string(secret.Data[corev1.BasicAuthPasswordKey])})
-	return err
+	return checkPassword(user, string(secret.Data[corev1.BasicAuthPasswordKey]))
 }
 
 // CheckCertificate checks that the operator can connect to a restored cluster. The operator sends no password until it has discovered the

@@ -18,7 +18,7 @@ import (
 // The operator needs this Secret to log in. The restored member does not.
 func TestMissingRootPasswordSecretIsReported(t *testing.T) {
 	v := &Verifier{Reader: fake.NewClientBuilder().Build()}
-	err := v.checkLogin(t.Context(), "tenant", artifact.Auth{Enabled: true}, Login{SecretName: "login", OwnCertificate: true})
+	err := v.checkLogin(t.Context(), "tenant", artifact.Auth{Enabled: true}, Login{SecretName: "login", OwnCertificate: true}, nil)
 	require.ErrorContains(t, err, `Secret "login" was not found in this namespace: spec.auth of the EtcdCluster refers to it; `+
 		"create it with the root password from the time of the snapshot")
 	require.Equal(t, backupsv1alpha1.ReasonCredentialsSecretInvalid, fault.ReasonOf(err, ""))
@@ -51,7 +51,7 @@ func TestOperatorCertificateMustBeForRoot(t *testing.T) {
 		{"auth off in the spec, which another check covers", on, Login{}, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			err := v.checkLogin(t.Context(), "tenant", c.auth, c.login)
+			err := v.checkLogin(t.Context(), "tenant", c.auth, c.login, c.auth.CheckPassword)
 			if c.wantErr == "" {
 				require.NoError(t, err)
 				return

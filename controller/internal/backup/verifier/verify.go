@@ -60,7 +60,10 @@ func (v *Verifier) Examine(
 	}
 	r, err := w.Do(ctx, worker.Inspect{ToStage: true})
 	if err == nil {
-		err = v.checkLogin(ctx, w, namespace, r.Facts.Auth, login)
+		err = v.checkLogin(ctx, namespace, r.Facts.Auth, login, func(user, password string) error {
+			_, err := w.Do(ctx, worker.CheckPassword{User: user, Password: password}) // only the worker has the hashes
+			return err
+		})
 	}
 	if err != nil {
 		return Verified{}, artifact.Facts{}, err

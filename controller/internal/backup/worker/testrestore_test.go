@@ -21,7 +21,7 @@ func load(t *testing.T, path string) (*artifact.Workspace, artifact.File, artifa
 	t.Helper()
 	folder, err := artifact.NewScratch(t.TempDir(), 0, 1)
 	require.NoError(t, err)
-	_, w, err := folder.Borrow(t.Context(), 0)
+	w, err := folder.Open(t.Context(), 0)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, w.Close()) })
 	m := storetest.NewMemory()

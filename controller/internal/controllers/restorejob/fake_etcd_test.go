@@ -201,7 +201,7 @@ func (k *realEtcd) Open(ctx context.Context, _ string, _ location.Source, prefix
 		return nil, err
 	}
 	keys, err := keyspace.Open(ctx, k.snapshot, keyspace.Options{Prefix: prefix})
-	return &verifier.OpenSnapshot{Facts: facts, Keys: keys, Release: func() error { return nil }}, err
+	return &verifier.OpenSnapshot{Facts: facts, Keys: keys, Release: func() error { return keys.Close() }}, err
 }
 
 // DialKeySpace connects to the real etcd, whatever the target.

@@ -72,7 +72,7 @@ func (f *fixture) RestoreMethod(ctx context.Context, backup *backupsv1alpha1.Bac
 // Examine implements Artifacts.
 func (f *fixture) Examine(
 	ctx context.Context, ns string, source location.Source, login verifier.Login, live iter.Seq2[[]byte, error],
-	_ func(artifact.File, artifact.Facts),
+	_ func(verifier.Keys, artifact.Facts),
 ) (verifier.Verified, artifact.Facts, error) {
 	p, err := f.Verify(ctx, ns, source, login)
 	facts := f.facts

@@ -1,11 +1,9 @@
 package restorejob
 
 import (
-	"context"
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -15,6 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
 func TestPrecheckRefusesWhatTheRestoreWouldRefuse(t *testing.T) {
@@ -45,7 +44,8 @@ func TestPrecheckRefusesWhatTheRestoreWouldRefuse(t *testing.T) {
 			require.NoError(t, err)
 			tools := artifact.Tools{Dir: t.TempDir()}
 			require.NoError(t, os.WriteFile(filepath.Join(tools.Dir, "etcdutl-3.6.11"), nil, 0o700)) // a fake that is never run
-			p := &Planner{Tools: f.reconciler().Tools, Verifier: &verifier.Verifier{Scratch: folder, Tools: tools}}
+			workers := worker.NewQueue(worker.Options{Local: worker.Environment{Scratch: folder, Tools: tools}})
+			p := &Planner{Tools: f.reconciler().Tools, Verifier: &verifier.Verifier{Workers: workers}}
 			err = p.Precheck(t.Context(), client.ObjectKeyFromObject(f.cluster()), &runtime.RawExtension{Raw: []byte(c.options)}, f.source,
 				verifier.Verified{Minor: "3.6", DatabaseBytes: 1 << 20, InUseBytes: 1 << 20})
 			require.Empty(t, f.writes)
@@ -57,18 +57,4 @@ func TestPrecheckRefusesWhatTheRestoreWouldRefuse(t *testing.T) {
 			require.Equal(t, c.reason, fault.ReasonOf(err, ""), "%v", err)
 		})
 	}
-}
-
-func TestAMigrationIsNotReadyWhileScratchSpaceIsInUse(t *testing.T) {
-	t.Parallel()
-	folder, err := scratch.New(t.TempDir(), 0, 1)
-	require.NoError(t, err)
-	other, err := folder.Open(t.Context(), 1)
-	require.NoError(t, err)
-	p := &Planner{Verifier: &verifier.Verifier{Scratch: folder}}
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
-	defer cancel()
-	require.Equal(t, "WaitingForSlot", fault.ReasonOf(p.awaitScratch(ctx, 1), ""))
-	require.NoError(t, other.Close())
-	require.NoError(t, p.awaitScratch(t.Context(), 1))
 }

@@ -3,6 +3,7 @@ package restorejob
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"iter"
 	"maps"
@@ -20,6 +21,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
@@ -47,11 +49,15 @@ func newReviewFixture(t *testing.T) *reviewFixture {
 // Examine implements Artifacts on the real snapshot.
 func (r *reviewFixture) Examine(
 	ctx context.Context, _ string, _ location.Source, _ verifier.Login, live iter.Seq2[[]byte, error],
-	read func(artifact.File, artifact.Facts),
+	read func(verifier.Keys, artifact.Facts),
 ) (verifier.Verified, artifact.Facts, error) {
 	facts, err := artifact.Inspect(ctx, r.keys.snapshot, artifact.Options{Compare: live})
-	read(artifact.File{Path: r.keys.snapshot}, facts)
-	return r.verified, facts, err
+	keys, openErr := keyspace.Open(ctx, r.keys.snapshot, keyspace.Options{})
+	if err := errors.Join(err, openErr); err != nil {
+		return r.verified, facts, err
+	}
+	read(func(_ context.Context, from, to []byte) iter.Seq2[keyspace.Entry, error] { return keys.Range(from, to) }, facts)
+	return r.verified, facts, keys.Close()
 }
 
 func (r *reviewFixture) put(value string, keys ...string) {

@@ -1,0 +1,253 @@
+package verifier
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"math"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
+)
+
+func tools(t *testing.T) string {
+	t.Helper()
+	return filepath.Dir(snapshots.Tool(t, "etcd-3.6.11"))
+}
+
+// keyCount values of 1 KiB span several batches.
+const keyCount = 3000
+
+func snapshot(t *testing.T) []byte {
+	t.Helper()
+	server := snapshots.Start(t, snapshots.V36, filepath.Join(t.TempDir(), "data"))
+	require.NoError(t, snapshots.AwaitVersion(t.Context(), server, snapshots.V36))
+	puts := []clientv3.Op{clientv3.OpPut("/other/key", "value")}
+	for i := range keyCount {
+		if puts = append(puts, clientv3.OpPut(keyOf(i), valueOf(i))); i%100 == 99 {
+			_, err := server.Txn(t.Context()).Then(puts...).Commit()
+			require.NoError(t, err)
+			puts = nil
+		}
+	}
+	return snapshots.ReadFile(t, snapshots.Of(t, server))
+}
+
+func keyOf(i int) string   { return fmt.Sprintf("/tenant/%05d\xff", i) }
+func valueOf(i int) string { return strings.Repeat(fmt.Sprintf("%04d", i), 256) }
+
+// fakeLauncher serves each worker in this process, with a scratch folder of its own.
+type fakeLauncher struct {
+	t        *testing.T
+	launched []net.Conn // the workers' ends
+}
+
+type fakeProcess struct {
+	net.Conn
+	ended chan struct{}
+}
+
+func (p fakeProcess) Close() error {
+	defer func() { <-p.ended }()
+	return p.Conn.Close()
+}
+
+func (fakeProcess) Cause(context.Context) error {
+	return fault.Transientf("WorkerUnavailable", "it was killed")
+}
+
+func (*fakeLauncher) Check(worker.Needs) error { return nil }
+
+func (l *fakeLauncher) Launch(context.Context, worker.Needs) (worker.Process, error) {
+	ours, theirs := net.Pipe()
+	p, env := fakeProcess{ours, make(chan struct{})}, environment(l.t)
+	l.launched = append(l.launched, theirs)
+	go func() {
+		defer close(p.ended)
+		_ = worker.Serve(context.Background(), theirs, env)
+	}()
+	return p, nil
+}
+
+func environment(t *testing.T) worker.Environment {
+	t.Helper()
+	folder, err := artifact.NewScratch(t.TempDir(), 0, math.MaxInt)
+	require.NoError(t, err)
+	return worker.Environment{Scratch: folder, Tools: artifact.Tools{Dir: tools(t)}}
+}
+
+// fixture is a Verifier for which every snapshot is large, and a fake store with one snapshot.
+type fixture struct {
+	*Verifier
+	source            location.Source
+	downloads, stored atomic.Int64
+	onUpload          func()
+}
+
+func newFixture(t *testing.T, content []byte, launcher worker.Launcher) *fixture {
+	t.Helper()
+	f := &fixture{onUpload: func() {}}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("ETag", `"1"`)
+		switch {
+		case r.Method == http.MethodPut:
+			size, _ := io.Copy(io.Discard, r.Body)
+			f.stored.Store(size)
+			f.onUpload()
+		case r.URL.Path == "/b/x.db":
+			if r.Method == http.MethodGet {
+				f.downloads.Add(1)
+			}
+			http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(content))
+		case r.URL.Path == "/b/missing.db":
+			http.NotFound(w, r)
+		default:
+			http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(make([]byte, f.stored.Load())))
+		}
+	}))
+	t.Cleanup(server.Close)
+	keys := &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "keys"},
+		Data: map[string][]byte{
+			etcdv1alpha2.AccessKeyIDKey: []byte("tenant-key"), etcdv1alpha2.SecretAccessKeyKey: []byte("tenant-secret"),
+		},
+	}
+	f.Verifier = &Verifier{
+		Reader:  fake.NewClientBuilder().WithObjects(keys).Build(),
+		Workers: worker.NewQueue(worker.Options{Local: environment(t), Launcher: launcher, SmallBytes: -1}),
+	}
+	t.Cleanup(func() { f.Workers.Forget("uid") })
+	f.source = location.Source{S3Object: backupstrategy.S3Object{
+		Endpoint: server.URL, Bucket: "b", Key: "x.db", ForcePathStyle: true, CredentialsSecretName: "keys", SizeBytes: int64(len(content)),
+	}}
+	return f
+}
+
+func (f *fixture) stage(ctx context.Context, verified Verified) (StagedSnapshot, error) {
+	return f.Stage(ctx, "tenant", "uid", f.source, verified, StagedSnapshot{Key: artifact.PreparedKey(f.source.Key, "uid"), Bump: 1000})
+}
+
+func requireKeys(t *testing.T, entries iter.Seq2[keyspace.Entry, error], from, to int) {
+	t.Helper()
+	for e, err := range entries {
+		require.NoError(t, err)
+		value, err := e.Value()
+		require.NoError(t, err)
+		require.Equal(t, []string{keyOf(from), valueOf(from)}, []string{string(e.Key), string(value)})
+		from++
+	}
+	require.Equal(t, to, from)
+}
+
+func TestARestoreDownloadsItsSnapshotOnce(t *testing.T) {
+	content := snapshot(t)
+	for name, launcher := range map[string]worker.Launcher{"in the controller": nil, "launched": &fakeLauncher{t: t}} {
+		t.Run("Replace "+name, func(t *testing.T) {
+			f, ctx := newFixture(t, content, launcher), worker.ForRestore(t.Context(), "uid")
+			live := func(yield func([]byte, error) bool) {
+				for i := 10; i < 10*keyCount && yield([]byte(keyOf(i)), nil); i++ {
+					continue
+				}
+			}
+			verified, facts, err := f.Examine(ctx, "tenant", f.source, Login{}, live, func(keys Keys, _ artifact.Facts) {
+				requireKeys(t, keys(ctx, []byte(keyOf(5)), []byte(keyOf(2500))), 5, 2500)
+			})
+			require.NoError(t, err)
+			require.Equal(t, []int64{11, 9 * keyCount}, []int64{facts.Difference.Appear.Keys, facts.Difference.Vanish.Keys})
+			staged, err := f.stage(ctx, verified)
+			require.NoError(t, err)
+			require.Equal(t, []int64{verified.Revision + 1000, f.stored.Load(), 1}, []int64{staged.Revision, staged.SizeBytes, f.downloads.Load()})
+		})
+		t.Run("Live "+name, func(t *testing.T) {
+			f, ctx := newFixture(t, content, launcher), worker.ForRestore(t.Context(), "uid")
+			for range 2 {
+				opened, err := f.Open(ctx, "tenant", f.source, "/tenant/")
+				require.NoError(t, err)
+				require.Equal(t, keyCount, opened.Keys.Keys)
+				requireKeys(t, opened.Keys.Range([]byte(keyOf(1500)), nil), 1500, keyCount)
+				require.NoError(t, opened.Close())
+			}
+			require.EqualValues(t, 1, f.downloads.Load())
+			opened, err := f.Open(ctx, "tenant", f.source, "/other/")
+			require.NoError(t, err)
+			require.Equal(t, 1, opened.Keys.Keys)
+			require.NoError(t, opened.Close())
+		})
+	}
+}
+
+func TestAKilledWorkerCostsOneAttempt(t *testing.T) {
+	launcher := &fakeLauncher{t: t}
+	f, ctx := newFixture(t, snapshot(t), launcher), worker.ForRestore(t.Context(), "uid")
+	missing := f.source
+	missing.Key = "missing.db"
+	_, err := f.Verify(ctx, "tenant", missing, Login{})
+	require.ErrorIs(t, err, store.ErrNotFound)
+	require.Equal(t, []any{fault.Terminal, "ObjectNotFound"}, []any{fault.ClassOf(err), fault.ReasonOf(err, "")})
+
+	verified, err := f.Verify(ctx, "tenant", f.source, Login{})
+	require.NoError(t, err)
+	require.Len(t, launcher.launched, 1, "a failed task leaves its worker usable")
+	require.NoError(t, launcher.launched[0].Close())
+	_, err = f.stage(ctx, verified)
+	require.Equal(t, "WorkerUnavailable", fault.ReasonOf(err, ""), "%v", err)
+	_, err = f.stage(ctx, verified)
+	require.NoError(t, err)
+	require.EqualValues(t, 2, f.downloads.Load())
+}
+
+func TestATestRestoreThatDoesNotFitTheControllerIsLaunched(t *testing.T) {
+	launcher := &fakeLauncher{t: t}
+	f := newFixture(t, snapshot(t), launcher)
+	f.Workers.SmallBytes, f.Workers.Local.TestRestoreMemory = worker.DefaultSmallBytes, 1<<20
+	outcome, err := f.VerifyInBackground(t.Context(), "tenant", f.source, true, Task{})
+	require.NoError(t, errors.Join(err, outcome.TestRestoreErr))
+	require.EqualValues(t, keyCount+1, outcome.TestRestore.Keys)
+	require.Len(t, launcher.launched, 1)
+
+	f.Workers.Launcher = nil
+	outcome, err = f.VerifyInBackground(t.Context(), "tenant", f.source, true, Task{})
+	require.NoError(t, err)
+	require.Equal(t, "MemoryTooSmall", fault.ReasonOf(outcome.TestRestoreErr, ""))
+}
+
+// There is one slot, and the store does not answer the upload until a second snapshot has been verified.
+func TestSlowUploadDoesNotBlockVerification(t *testing.T) {
+	f := newFixture(t, snapshot(t), nil)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute) // ends a test that fails
+	defer cancel()
+	first, err := f.Verify(ctx, "tenant", f.source, Login{})
+	require.NoError(t, err)
+	second := make(chan error, 1)
+	f.onUpload = func() {
+		_, err := f.Verify(ctx, "tenant", f.source, Login{})
+		second <- err
+	}
+	_, err = f.stage(ctx, first)
+	require.NoError(t, err)
+	require.NoError(t, <-second)
+}

@@ -1,0 +1,179 @@
+package worker
+
+import (
+	"context"
+	"math"
+	"net"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+)
+
+// fakeLauncher starts workers that never answer. These tests use a fake clock.
+type fakeLauncher struct {
+	delay    time.Duration
+	err      error
+	launched atomic.Int32
+}
+
+type silentProcess struct{ net.Conn }
+
+func (silentProcess) Cause(context.Context) error { return nil }
+
+func (*fakeLauncher) Check(Needs) error { return nil }
+
+func (l *fakeLauncher) Launch(context.Context, Needs) (Process, error) {
+	l.launched.Add(1)
+	time.Sleep(l.delay)
+	conn, _ := net.Pipe()
+	return silentProcess{conn}, l.err
+}
+
+func newTestQueue(t *testing.T, limit int64, o Options) *Queue {
+	t.Helper()
+	folder, err := scratch.New(t.TempDir(), limit, math.MaxInt)
+	require.NoError(t, err)
+	o.Local.Scratch = folder
+	return NewQueue(o)
+}
+
+func large(namespace string) Needs {
+	return Needs{Namespace: namespace, SnapshotBytes: DefaultSmallBytes + 1, ScratchBytes: 100}
+}
+
+// acquire returns a channel that gets the worker of a restore. The worker is closed when the test ends.
+func acquire(t *testing.T, q *Queue, n Needs) chan *Worker {
+	t.Helper()
+	got := make(chan *Worker, 1)
+	go func() {
+		if w, err := q.Acquire(t.Context(), n); err == nil {
+			context.AfterFunc(t.Context(), func() { _ = w.process.Close() })
+			got <- w
+		}
+	}()
+	synctest.Wait()
+	return got
+}
+
+func TestOneTenantGetsHalfOfTheWorkers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newTestQueue(t, 0, Options{Launcher: &fakeLauncher{}, MaxJobs: 4})
+		first, second, third := acquire(t, q, large("a")), acquire(t, q, large("a")), acquire(t, q, large("a"))
+		require.Equal(t, []int{1, 1, 0}, []int{len(first), len(second), len(third)})
+		require.Len(t, acquire(t, q, large("b")), 1)
+		require.Len(t, acquire(t, q, large("c")), 1)
+		require.Empty(t, acquire(t, q, large("d")))
+		require.Len(t, acquire(t, q, Needs{Namespace: "a"}), 1, "a small snapshot waits for no Job")
+	})
+}
+
+func TestRestoresGoFirstAndOwnersTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newTestQueue(t, 0, Options{})
+		blocker := <-acquire(t, q, large("x"))
+		order := make(chan string, 5)
+		for _, owner := range []string{"a", "a", "a", "b", "c"} {
+			go func() {
+				assert.NoError(t, q.Background(t.Context(), owner, large(owner), func(context.Context, *Worker) error { order <- owner; return nil }))
+			}()
+			synctest.Wait()
+		}
+		restore := acquire(t, q, large("y"))
+		require.NoError(t, blocker.Close())
+		w := <-restore
+		require.Empty(t, order)
+		require.NoError(t, w.Close())
+		require.Equal(t, []string{"a", "b", "c", "a", "a"}, []string{<-order, <-order, <-order, <-order, <-order})
+	})
+}
+
+func TestARestorePreemptsATaskWhichThenStartsOver(t *testing.T) {
+	for name, restore := range map[string]Needs{"for its slot": large("b"), "for its space": {Namespace: "b", ScratchBytes: 100}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q := newTestQueue(t, 150, Options{})
+				var attempts atomic.Int32
+				ended := make(chan error)
+				go func() {
+					ended <- q.Background(t.Context(), "a", large("a"), func(ctx context.Context, _ *Worker) error {
+						attempts.Add(1)
+						select {
+						case <-time.After(time.Hour):
+						case <-ctx.Done():
+						}
+						return ctx.Err()
+					})
+				}()
+				synctest.Wait()
+				require.NoError(t, (<-acquire(t, q, Needs{Namespace: "c", ScratchBytes: 50})).Close())
+				require.EqualValues(t, 1, attempts.Load(), "that restore had both")
+
+				began := time.Now()
+				w := <-acquire(t, q, restore)
+				require.Less(t, time.Since(began), time.Minute)
+				require.NoError(t, w.Close())
+				require.NoError(t, <-ended)
+				require.Greater(t, attempts.Load(), int32(1))
+			})
+		})
+	}
+}
+
+func TestARestoreKeepsItsJobUntilOthersHaveWaited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		launcher := &fakeLauncher{}
+		q := newTestQueue(t, 0, Options{Launcher: launcher, MaxJobs: 1})
+		ctx := ForRestore(t.Context(), "uid")
+		keep := func(n Needs) *Worker {
+			w, err := q.Acquire(ctx, n)
+			require.NoError(t, err)
+			w.Holds = "snapshot"
+			q.Keep(ctx, w)
+			return w
+		}
+		w := keep(large("a"))
+		time.Sleep(idleLimit - time.Second)
+		require.Same(t, w, keep(large("a")))
+		larger := large("a")
+		larger.ScratchBytes *= 2
+		require.NotSame(t, w, keep(larger))
+
+		began := time.Now()
+		require.NoError(t, (<-acquire(t, q, large("b"))).Close())
+		require.Equal(t, idleGrace, time.Since(began))
+
+		for _, end := range []func(){func() { q.Forget(types.UID("uid")) }, func() { time.Sleep(idleLimit) }} {
+			keep(large("a"))
+			end()
+			synctest.Wait()
+			require.Empty(t, q.large.running)
+		}
+	})
+}
+
+func TestAProbeOutlivesItsCaller(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		launcher := &fakeLauncher{delay: time.Minute, err: fault.Transientf("WorkerUnavailable", "no node")}
+		q := newTestQueue(t, 0, Options{Launcher: launcher})
+		probe := func() string {
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			defer cancel()
+			return fault.ReasonOf(q.Probe(ctx, large("a")), "")
+		}
+		require.Equal(t, "WaitingForSlot", probe())
+		time.Sleep(time.Minute)
+		require.Equal(t, "WorkerUnavailable", probe())
+		require.EqualValues(t, 1, launcher.launched.Load())
+		launcher.delay, launcher.err = time.Second, nil
+		require.Empty(t, probe())
+		require.Empty(t, q.large.running)
+	})
+}
