@@ -124,7 +124,8 @@ func newFixture(t *testing.T, content []byte, launcher worker.Launcher) *fixture
 			}
 			http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(content))
 		case r.URL.Path == "/b/missing.db":
-			http.NotFound(w, r)
+			w.Header().Set("X-Amz-Request-Id", "1")
+			w.WriteHeader(http.StatusNotFound)
 		default:
 			http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(make([]byte, f.stored.Load())))
 		}
