@@ -24,7 +24,7 @@ import (
 func (w *wiring) setupBackups() {
 	w.add("BackupJobs", &backupjob.Reconciler{
 		Client: w.client, APIReader: w.live, Backups: w.mgr.GetCache(), Events: w.mgr.GetEventRecorder("backupjob"), Now: time.Now,
-		Etcd: w.dialer, Store: &verifier.Verifier{Reader: w.live, CABundle: w.verifier.CABundle},
+		Etcd: w.dialer, Store: &verifier.Verifier{Reader: w.live, CABundle: w.storeCA.PEM()},
 		Credentials: w.copier, StoreCA: w.trust, RepairCertificates: w.fixCertificates,
 		Deadline: w.backupDeadline, MaxRunning: w.maxSnapshots, QueueLimit: w.queueLimit, Concurrency: w.concurrency, Wrap: w.guard.Wrap,
 		Leases: w.leases, Locks: w.cachedLocks(),
@@ -54,7 +54,7 @@ var retentionNow = time.Now
 // setupRetention adds the controllers that mark old Backups for deletion and delete them.
 func (w *wiring) setupRetention() {
 	w.add("retention", &retention.Reconciler{Client: w.client, Reader: w.live, Events: w.events, Now: retentionNow, Wrap: w.guard.Wrap})
-	objects := &verifier.Verifier{Reader: w.live, Credentials: w.copier, CABundle: w.verifier.CABundle}
+	objects := &verifier.Verifier{Reader: w.live, Credentials: w.copier, CABundle: w.storeCA.PEM()}
 	w.add("the deletion of Backups", &backupdeletion.Reconciler{
 		Client: w.client, Reader: w.live, Metadata: w.mgr.GetCache(), Events: w.events, Now: time.Now, Wrap: w.guard.Wrap,
 		Sources: w.sources, Objects: objects, ChangeLogs: objects, Namespace: w.namespace,

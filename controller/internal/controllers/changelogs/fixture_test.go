@@ -27,6 +27,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/faults"
@@ -79,7 +80,7 @@ func newFixture(t *testing.T, server *etcdserver.Server) *fixture {
 	}
 	scratch, err := artifact.NewScratch(t.TempDir(), scratchLimit, 1)
 	require.NoError(t, err)
-	f.verifier = &verifier.Verifier{Reader: f, Scratch: scratch}
+	f.verifier = &verifier.Verifier{Reader: f, Workers: worker.NewQueue(worker.Options{Local: worker.Environment{Scratch: scratch}})}
 	f.r = f.reconciler(f, f.verifier)
 	strategy := &strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: f.key.Namespace}}
 	strategy.Spec.Template.Destination.S3 = &strategyv1alpha1.EtcdS3{

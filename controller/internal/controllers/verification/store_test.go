@@ -18,7 +18,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/s3"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
@@ -47,10 +47,11 @@ func TestSnapshotBecomesRestorableAndLaterDamageIsFound(t *testing.T) {
 	folder, err := artifact.NewScratch(t.TempDir(), 0, 1)
 	require.NoError(t, err)
 	tools := artifact.Tools{Dir: filepath.Dir(snapshots.Tool(t, "etcdutl-"+snapshots.V36))}
-	objects := &verifier.Verifier{Reader: w.r.Reader, Scratch: folder, Tools: tools}
+	objects := &verifier.Verifier{Reader: w.r.Reader, Workers: worker.NewQueue(worker.Options{
+		Local: worker.Environment{Scratch: folder, Tools: tools},
+	})}
 	r := &Reconciler{
 		Client: w.r.Client, Reader: w.r.Reader, Backups: w.r.Reader, Objects: objects, Verifier: objects,
-		TestRestore: verifier.TestRestore{Tools: tools, Dialer: etcd.NetDialer{}},
 		Sources: fixedSource{S3Object: backupstrategy.S3Object{
 			Endpoint: server.Endpoint, Bucket: server.Bucket, Key: key, Region: server.Region, ForcePathStyle: true, CredentialsSecretName: "keys",
 			SizeBytes: int64(len(content)),
