@@ -108,8 +108,8 @@ type Source struct {
 type LogPoint struct {
 	changelog.Point
 	BaseRevision int64 `json:"baseRevision"`
-	// Bytes is the size of the keys and values up to the point. It decides where the log is applied.
-	Bytes int64 `json:"bytes,omitempty"`
+	// CreatedBytes is the size of the keys that the log creates up to the point, with their first values. It sizes the worker.
+	CreatedBytes int64 `json:"createdBytes,omitempty"`
 	// FromMirror says which mirror's log was read and why, once the restore has turned to one.
 	FromMirror string `json:"fromMirror,omitempty"`
 }

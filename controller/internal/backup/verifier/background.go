@@ -19,8 +19,9 @@ import (
 
 // Task describes work that waits behind restores. It starts over if a restore takes its worker.
 type Task struct {
-	// Started, if set, is called whenever the task has got a worker, before any download.
-	Started func(context.Context) error
+	// Started, if set, is called whenever the task has got a worker, before any download. It gets the Interruptions to save in case the
+	// controller is killed. An attempt in a Job adds none, because it cannot be the cause.
+	Started func(ctx context.Context, interruptions int) error
 	// Timeout counts from then, and 0 means none. The error wraps context.DeadlineExceeded.
 	Timeout time.Duration
 	// Interruptions counts the earlier attempts during which the controller was killed. The task then counts as large: it runs in a
@@ -33,7 +34,11 @@ func (v *Verifier) inBackground(
 ) error {
 	run := func(ctx context.Context, w *worker.Worker) error {
 		if t.Started != nil {
-			if err := t.Started(ctx); err != nil {
+			interruptions := t.Interruptions
+			if w.InController() {
+				interruptions++
+			}
+			if err := t.Started(ctx, interruptions); err != nil {
 				return err
 			}
 		}

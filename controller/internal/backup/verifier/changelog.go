@@ -41,7 +41,9 @@ func (v *Verifier) Resolve(
 	var point location.LogPoint
 	count := func(r changelog.Revision) error {
 		for _, e := range r.Events {
-			point.Bytes += int64(len(e.Key) + len(e.Value))
+			if e.Version == 1 {
+				point.CreatedBytes += int64(len(e.Key) + len(e.Value))
+			}
 		}
 		if each == nil {
 			return nil

@@ -133,5 +133,5 @@ func TestAMirrorStandsInForALostChangeLog(t *testing.T) {
 	point, err = resolve(source, changelog.Target{Pinned: &pinned.Point})
 	require.NoError(t, err)
 	require.Equal(t, pinned, point, "a point that was pinned before the damage")
-	require.EqualValues(t, 2*len("/a"+"x"), point.Bytes)
+	require.EqualValues(t, len("/a"+"x"), point.CreatedBytes)
 }

@@ -69,12 +69,28 @@ func (v *Verifier) Examine(
 		return Verified{}, artifact.Facts{}, err
 	}
 	if read != nil {
-		read(func(ctx context.Context, from, to []byte) iter.Seq2[keyspace.Entry, error] {
-			return w.Range(ctx, "", from, to)
-		}, r.Facts)
+		if read(keysOf(w, &err), r.Facts); err != nil {
+			return Verified{}, artifact.Facts{}, err
+		}
 	}
 	w.Holds = r.Sums.Checksum()
 	return verifiedOf(r.Sums.Size, w.Holds, r.Facts), r.Facts, nil
+}
+
+// keysOf records a failure of the worker, because the reader may tolerate errors. The reader's own timeout is not such a failure.
+func keysOf(w *worker.Worker, failure *error) Keys {
+	return func(ctx context.Context, from, to []byte) iter.Seq2[keyspace.Entry, error] {
+		return func(yield func(keyspace.Entry, error) bool) {
+			for e, err := range w.Range(ctx, "", from, to) {
+				if err != nil && ctx.Err() == nil {
+					*failure = err
+				}
+				if !yield(e, err) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // OpenSnapshot is a verified snapshot whose keys stay in the controller's scratch directory until it is closed.
@@ -163,13 +179,18 @@ func RestoreNeeds(namespace string, size int64) worker.Needs {
 	return worker.Needs{Namespace: namespace, Purpose: "restore", SnapshotBytes: size, ScratchBytes: size + artifact.PrepareNeed(size)}
 }
 
+// acquire returns a worker, and what the source needs without its change log. The keys that the log creates may have been deleted again,
+// so they enlarge a Job if it can have the space, but refuse no restore.
 func (v *Verifier) acquire(ctx context.Context, namespace string, source location.Source) (*worker.Worker, worker.Needs, error) {
-	n := RestoreNeeds(namespace, v.sizeOf(ctx, namespace, source))
+	base := RestoreNeeds(namespace, v.sizeOf(ctx, namespace, source))
+	n := base
 	if source.Log != nil {
-		n.SnapshotBytes += source.Log.Bytes
+		if n = RestoreNeeds(namespace, base.SnapshotBytes+source.Log.CreatedBytes); !v.Workers.Launches(n) || v.Workers.Check(n) != nil {
+			n.ScratchBytes = base.ScratchBytes
+		}
 	}
 	w, err := v.Workers.Acquire(ctx, n)
-	return w, n, err
+	return w, base, err
 }
 
 // fetch returns a worker that has downloaded the source.

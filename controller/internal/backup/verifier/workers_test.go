@@ -124,8 +124,8 @@ func newFixture(t *testing.T, content []byte, launcher worker.Launcher) *fixture
 			}
 			http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(content))
 		case r.URL.Path == "/b/missing.db":
-			w.Header().Set("X-Amz-Request-Id", "1")
 			w.WriteHeader(http.StatusNotFound)
+			_, _ = io.WriteString(w, "<Error><Code>NoSuchKey</Code></Error>")
 		default:
 			http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(make([]byte, f.stored.Load())))
 		}
@@ -219,13 +219,25 @@ func TestAKilledWorkerCostsOneAttempt(t *testing.T) {
 	_, err = f.stage(ctx, verified)
 	require.NoError(t, err)
 	require.EqualValues(t, 2, f.downloads.Load())
+
+	_, _, err = f.Examine(ctx, "tenant", f.source, Login{}, nil, func(keys Keys, _ artifact.Facts) {
+		for range keys(ctx, nil, nil) {
+			_ = launcher.launched[1].Close()
+		}
+	})
+	require.Equal(t, "WorkerUnavailable", fault.ReasonOf(err, ""), "a check of the objects must not be skipped: %v", err)
 }
 
 func TestATestRestoreThatDoesNotFitTheControllerIsLaunched(t *testing.T) {
 	launcher := &fakeLauncher{t: t}
 	f := newFixture(t, snapshot(t), launcher)
 	f.Workers.SmallBytes, f.Workers.Local.TestRestoreMemory = worker.DefaultSmallBytes, 1<<20
-	outcome, err := f.VerifyInBackground(t.Context(), "tenant", f.source, true, Task{})
+	var interruptions []int
+	outcome, err := f.VerifyInBackground(t.Context(), "tenant", f.source, true, Task{Started: func(_ context.Context, n int) error {
+		interruptions = append(interruptions, n)
+		return nil
+	}})
+	require.Equal(t, []int{1, 0}, interruptions, "a Job cannot kill the controller")
 	require.NoError(t, errors.Join(err, outcome.TestRestoreErr))
 	require.EqualValues(t, keyCount+1, outcome.TestRestore.Keys)
 	require.Len(t, launcher.launched, 1)

@@ -25,6 +25,15 @@ type Launcher interface {
 	Launch(ctx context.Context, n Needs) (Process, error)
 }
 
+// CapacityError is an error of Launch that the end of another worker may cure, such as a full node or quota.
+type CapacityError struct{ Err error }
+
+// Error implements error.
+func (e *CapacityError) Error() string { return e.Err.Error() }
+
+// Unwrap returns the cause.
+func (e *CapacityError) Unwrap() error { return e.Err }
+
 // Process is the connection to a worker that runs Serve. Close also deletes the worker, interrupts Read and Write, and may be repeated.
 type Process interface {
 	io.ReadWriteCloser

@@ -16,6 +16,7 @@ type pool struct {
 
 	mu               sync.Mutex
 	running, waiting []*slot
+	ended            chan struct{} // see nextEnd
 }
 
 // slot is a place in a pool.
@@ -27,6 +28,7 @@ type slot struct {
 	// preempt, if set, makes the holder release the slot soon. It must not block.
 	preempt   func()
 	preempted bool
+	started   bool // its worker runs
 }
 
 // acquire waits for a slot. A restore has no preempt function.
@@ -45,7 +47,25 @@ func (s *slot) release() {
 	p, isSelf := s.pool, func(other *slot) bool { return other == s }
 	p.change(func() {
 		p.running, p.waiting = slices.DeleteFunc(p.running, isSelf), slices.DeleteFunc(p.waiting, isSelf)
+		if s.started && p.ended != nil {
+			close(p.ended)
+			p.ended = nil
+		}
+		s.started = false
 	})
+}
+
+// nextEnd returns a channel that is closed when the next worker ends. It is nil if no restore has a worker.
+func (p *pool) nextEnd() <-chan struct{} {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !slices.ContainsFunc(p.running, func(s *slot) bool { return s.started && s.restore }) {
+		return nil
+	}
+	if p.ended == nil {
+		p.ended = make(chan struct{})
+	}
+	return p.ended
 }
 
 // setPreempt lets restores take the slot, or with nil ends that.
@@ -106,13 +126,15 @@ func (p *pool) grant(granted *slot) {
 	close(granted.granted)
 }
 
-// preemptAll preempts every holder that allows it.
-func (p *pool) preemptAll() {
+// preemptAll preempts every holder that allows it, and reports whether there was one.
+func (p *pool) preemptAll() (found bool) {
 	p.change(func() {
 		for _, s := range p.running {
 			if s.preempted = s.preempt != nil; s.preempted {
 				s.preempt()
+				found = true
 			}
 		}
 	})
+	return found
 }

@@ -2,6 +2,7 @@
 // if the snapshot is small, and otherwise wherever a Launcher starts it. Both kinds serve the same protocol.
 //
 //   - queue.go and pool.go decide who gets a worker, and which kind. idle.go keeps a restore's worker between its steps.
+//   - probe.go checks that a worker would start.
 //   - worker.go and keys.go are the controller's side of the protocol, and serve.go is the worker's.
 //   - tasks.go and testrestore.go do the work, on the objects that remote.go describes.
 package worker
@@ -45,8 +46,9 @@ type Options struct {
 // Queue hands out workers.
 type Queue struct {
 	Options
-	// reading is for what the controller reads itself. Its holders never wait for scratch space, so they may hold some.
-	small, large, reading pool
+	// small and large are for workers in the controller. reading is for what the controller reads itself. Its holders never wait for
+	// scratch space, so they may hold some.
+	small, large, jobs, reading pool
 
 	mu     sync.Mutex
 	idle   map[idleKey]*idler
@@ -55,21 +57,22 @@ type Queue struct {
 
 // NewQueue returns an empty Queue.
 func NewQueue(o Options) *Queue {
-	if o.MaxJobs, o.SmallBytes = cmp.Or(o.MaxJobs, DefaultMaxJobs), cmp.Or(o.SmallBytes, DefaultSmallBytes); o.Launcher == nil {
-		o.MaxJobs = 1
-	}
+	o.MaxJobs, o.SmallBytes = cmp.Or(o.MaxJobs, DefaultMaxJobs), cmp.Or(o.SmallBytes, DefaultSmallBytes)
 	return &Queue{
 		Options: o, idle: map[idleKey]*idler{}, probes: map[string]*probe{},
-		small: pool{name: "small", capacity: smallSlots}, large: pool{name: "large", capacity: o.MaxJobs},
-		reading: pool{name: "reading", capacity: smallSlots},
+		small: pool{name: "small", capacity: smallSlots}, large: pool{name: "large", capacity: 1},
+		jobs: pool{name: "jobs", capacity: o.MaxJobs}, reading: pool{name: "reading", capacity: smallSlots},
 	}
 }
 
 func (q *Queue) poolOf(n Needs) *pool {
-	if n.SnapshotBytes <= q.SmallBytes {
-		return &q.small
+	switch {
+	case q.Launches(n):
+		return &q.jobs
+	case n.SnapshotBytes > q.SmallBytes:
+		return &q.large
 	}
-	return &q.large
+	return &q.small
 }
 
 // Launches reports whether such a worker runs outside the controller.
@@ -83,23 +86,36 @@ func (q *Queue) Check(n Needs) error {
 	return q.Local.Scratch.Check(n.ScratchBytes)
 }
 
+type downtimeKey struct{}
+
+// DuringDowntime returns a context for a restore whose clients are stopped. If no Job starts for it, it uses the controller.
+func DuringDowntime(ctx context.Context) context.Context {
+	return context.WithValue(ctx, downtimeKey{}, true)
+}
+
 // Acquire returns a worker for a restore: the one that it has kept if that fits, and otherwise a new one.
 func (q *Queue) Acquire(ctx context.Context, n Needs) (*Worker, error) {
 	if w, ok := q.take(ctx, idleWorker).(*Worker); ok {
-		if w.slot.pool == q.poolOf(n) && n.ScratchBytes <= w.needs.ScratchBytes/4*5 && q.Check(n) == nil {
+		fits := w.slot.pool == &q.large || w.slot.pool == q.poolOf(n) && q.Check(n) == nil
+		if fits && n.ScratchBytes <= w.needs.ScratchBytes+w.needs.ScratchBytes/16 { // a Job's volume has more to spare
 			w.slot.setPreempt(nil)
 			return w, nil
 		}
 		_ = w.Close()
 	}
-	return q.start(ctx, n.Namespace, n, nil)
+	w, err := q.start(ctx, q.poolOf(n), n.Namespace, n, nil)
+	unavailable := fault.ReasonOf(err, "") == backupsv1alpha1.ReasonWorkerUnavailable
+	if unavailable && ctx.Value(downtimeKey{}) != nil && q.Local.Scratch.Check(n.ScratchBytes) == nil {
+		return q.start(ctx, &q.large, n.Namespace, n, nil)
+	}
+	return w, err
 }
 
 // Background runs a task that restores may preempt, and repeats it until it ends by itself. Owners take turns.
 func (q *Queue) Background(ctx context.Context, owner string, n Needs, do func(context.Context, *Worker) error) error {
 	for {
 		attempt, cancel := context.WithCancelCause(ctx)
-		w, err := q.start(attempt, owner, n, func() { cancel(errPreempted) })
+		w, err := q.start(attempt, q.poolOf(n), owner, n, func() { cancel(errPreempted) })
 		if err == nil {
 			err = do(attempt, w)
 			_ = w.Close()
@@ -110,17 +126,17 @@ func (q *Queue) Background(ctx context.Context, owner string, n Needs, do func(c
 	}
 }
 
-func (q *Queue) start(ctx context.Context, owner string, n Needs, preempt func()) (w *Worker, err error) {
+func (q *Queue) start(ctx context.Context, from *pool, owner string, n Needs, preempt func()) (*Worker, error) {
 	if err := q.Check(n); err != nil {
 		return nil, err
 	}
-	s, err := q.poolOf(n).acquire(ctx, owner, preempt)
+	s, err := from.acquire(ctx, owner, preempt)
 	if err != nil {
 		return nil, err
 	}
 	var p Process
-	if q.Launches(n) {
-		p, err = q.Launcher.Launch(ctx, n)
+	if from == &q.jobs {
+		p, err = q.launch(ctx, n, s.restore)
 	} else {
 		p, err = q.startLocal(ctx, n, s.restore)
 	}
@@ -128,7 +144,29 @@ func (q *Queue) start(ctx context.Context, owner string, n Needs, preempt func()
 		s.release()
 		return nil, err
 	}
+	from.change(func() { s.started = true })
 	return newWorker(p, s, n), nil
+}
+
+// launch keeps the order of the queue in a cluster that holds fewer than MaxJobs workers. A restore then preempts the background tasks,
+// and waits for other restores.
+func (q *Queue) launch(ctx context.Context, n Needs, restore bool) (Process, error) {
+	for first := true; ; first = false {
+		p, err := q.Launcher.Launch(ctx, n)
+		if !restore || !errors.As(err, new(*CapacityError)) || ctx.Value(downtimeKey{}) != nil {
+			return p, err
+		}
+		if first && q.jobs.preemptAll() {
+			continue
+		}
+		ended := q.jobs.nextEnd()
+		if ended == nil {
+			return nil, err
+		}
+		if err := scratch.Await(ctx, ended); err != nil {
+			return nil, err
+		}
+	}
 }
 
 func (q *Queue) startLocal(ctx context.Context, n Needs, restore bool) (Process, error) {
@@ -159,9 +197,8 @@ func (q *Queue) Workspace(ctx context.Context, need int64) (*scratch.Workspace, 
 }
 
 func (q *Queue) reclaimSpace() {
-	if q.small.preemptAll(); q.Launcher == nil {
-		q.large.preemptAll()
-	}
+	q.small.preemptAll()
+	q.large.preemptAll()
 	q.dropIdle(func(key idleKey, _ *idler) bool { return key.kind == idleKeys })
 }
 
@@ -173,62 +210,4 @@ func (q *Queue) Read(ctx context.Context, namespace string, read func() error) e
 	}
 	defer s.release()
 	return read()
-}
-
-const (
-	// probeTimeout bounds a probe's wait in the queue and for its worker, and probeLifetime the age of its result.
-	probeTimeout  = 6 * time.Minute
-	probeLifetime = time.Minute
-)
-
-type probe struct {
-	done chan struct{}
-	err  error
-}
-
-// Probe checks that a restore would get such a worker now, and that the snapshot fits into the controller's scratch space. The check
-// outlives the context, so a caller that cannot wait gets a waiting fault, and the result at a later call.
-func (q *Queue) Probe(ctx context.Context, n Needs) error {
-	q.mu.Lock()
-	p := q.probes[n.Namespace]
-	forget := func() {
-		q.mu.Lock()
-		defer q.mu.Unlock()
-		if q.probes[n.Namespace] == p {
-			delete(q.probes, n.Namespace)
-		}
-	}
-	if p == nil {
-		p = &probe{done: make(chan struct{})}
-		q.probes[n.Namespace] = p
-		go func() {
-			p.err = q.probe(context.WithoutCancel(ctx), n)
-			close(p.done)
-			time.AfterFunc(probeLifetime, forget)
-		}()
-	}
-	q.mu.Unlock()
-	select {
-	case <-p.done:
-		if forget(); !errors.Is(p.err, context.DeadlineExceeded) {
-			return p.err
-		}
-	case <-ctx.Done():
-	}
-	return fault.Waitingf(backupsv1alpha1.ReasonWaitingForSlot, "waiting until a worker has started, or other restores have freed one")
-}
-
-func (q *Queue) probe(ctx context.Context, n Needs) error {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	space, err := q.Workspace(ctx, n.SnapshotBytes)
-	if err != nil {
-		return err
-	}
-	_ = space.Close()
-	w, err := q.start(ctx, n.Namespace, n, nil)
-	if err != nil {
-		return err
-	}
-	return w.Close()
 }

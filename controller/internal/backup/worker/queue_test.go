@@ -2,8 +2,9 @@ package worker
 
 import (
 	"context"
+	"io"
 	"math"
-	"net"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -19,22 +20,38 @@ import (
 
 // fakeLauncher starts workers that never answer. These tests use a fake clock.
 type fakeLauncher struct {
-	delay    time.Duration
-	err      error
-	launched atomic.Int32
+	delay             time.Duration
+	err               error
+	capacity          int32 // 0 means unlimited
+	launched, running atomic.Int32
 }
 
-type silentProcess struct{ net.Conn }
+type silentProcess struct {
+	io.ReadWriter
+	close func()
+}
 
 func (silentProcess) Cause(context.Context) error { return nil }
 
+func (p silentProcess) Close() error {
+	p.close()
+	return nil
+}
+
 func (*fakeLauncher) Check(Needs) error { return nil }
+
+var errNoNode = fault.Transientf("WorkerUnavailable", "no node")
 
 func (l *fakeLauncher) Launch(context.Context, Needs) (Process, error) {
 	l.launched.Add(1)
-	time.Sleep(l.delay)
-	conn, _ := net.Pipe()
-	return silentProcess{conn}, l.err
+	if time.Sleep(l.delay); l.err != nil {
+		return nil, l.err
+	}
+	if l.running.Add(1) > l.capacity && l.capacity > 0 {
+		l.running.Add(-1)
+		return nil, &CapacityError{Err: errNoNode}
+	}
+	return silentProcess{close: sync.OnceFunc(func() { l.running.Add(-1) })}, nil
 }
 
 func newTestQueue(t *testing.T, limit int64, o Options) *Queue {
@@ -154,14 +171,57 @@ func TestARestoreKeepsItsJobUntilOthersHaveWaited(t *testing.T) {
 			keep(large("a"))
 			end()
 			synctest.Wait()
-			require.Empty(t, q.large.running)
+			require.Empty(t, q.jobs.running)
 		}
 	})
 }
 
+func TestRestoresGoFirstInAClusterThatHoldsOneJob(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		launcher := &fakeLauncher{delay: time.Second, capacity: 1}
+		q := newTestQueue(t, 0, Options{Launcher: launcher})
+		go func() {
+			_ = q.Background(t.Context(), "a", large("a"), func(ctx context.Context, _ *Worker) error {
+				<-ctx.Done()
+				time.Sleep(time.Millisecond)
+				return ctx.Err()
+			})
+		}()
+		time.Sleep(time.Minute)
+		first, err := q.Acquire(t.Context(), large("b"))
+		require.NoError(t, err)
+
+		var waited atomic.Bool
+		time.AfterFunc(time.Hour, func() { _ = first.Close() })
+		second, err := q.Acquire(scratch.OnWaiting(t.Context(), func(bool) { waited.Store(true) }), large("c"))
+		require.NoError(t, err)
+		require.True(t, waited.Load(), "the wait does not count against its deadline")
+		require.NoError(t, second.Close())
+
+		launcher.err = &CapacityError{Err: errNoNode}
+		_, err = q.Acquire(t.Context(), large("d"))
+		require.ErrorIs(t, err, errNoNode, "no worker's end can help")
+	})
+}
+
+func TestStoppedClientsDoNotWaitForAJobThatCannotStart(t *testing.T) {
+	q := newTestQueue(t, 150, Options{Launcher: &fakeLauncher{err: errNoNode}})
+	n := large("a")
+	_, err := q.Acquire(t.Context(), n)
+	require.ErrorIs(t, err, errNoNode)
+	w, err := q.Acquire(DuringDowntime(t.Context()), n)
+	require.NoError(t, err)
+	require.True(t, w.InController())
+	require.NoError(t, w.Close())
+
+	n.ScratchBytes = 151
+	_, err = q.Acquire(DuringDowntime(t.Context()), n)
+	require.ErrorIs(t, err, errNoNode, "the controller has no space for it")
+}
+
 func TestAProbeOutlivesItsCaller(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		launcher := &fakeLauncher{delay: time.Minute, err: fault.Transientf("WorkerUnavailable", "no node")}
+		launcher := &fakeLauncher{delay: time.Minute, err: errNoNode}
 		q := newTestQueue(t, 0, Options{Launcher: launcher})
 		probe := func() string {
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
@@ -174,6 +234,6 @@ func TestAProbeOutlivesItsCaller(t *testing.T) {
 		require.EqualValues(t, 1, launcher.launched.Load())
 		launcher.delay, launcher.err = time.Second, nil
 		require.Empty(t, probe())
-		require.Empty(t, q.large.running)
+		require.Empty(t, q.jobs.running)
 	})
 }

@@ -24,6 +24,8 @@ type Environment struct {
 	Tools   artifact.Tools
 	// TestRestoreMemory is the limit for the etcd of a test restore in bytes, or 0 for none.
 	TestRestoreMemory int64
+	// Explain, if set, rewrites the error of each task, which may be nil.
+	Explain func(error) error
 }
 
 // Task is a request to a worker. Both sides run the same program, so the protocol has no versions.
@@ -76,21 +78,16 @@ func serve(ctx context.Context, conn io.ReadWriter, s *session) error {
 	defer end(nil)
 	defer func() { _ = s.removeSnapshot() }()
 	tasks := make(chan Task, 1) // the controller sends one at a time
-	go func() {
-		for in := gob.NewDecoder(conn); ctx.Err() == nil; {
-			var task Task
-			if err := in.Decode(&task); err != nil {
-				end(err)
-				return
-			}
-			tasks <- task
-		}
-	}()
+	go func() { end(receive(conn, tasks)) }()
 	for out := gob.NewEncoder(conn); ; {
 		select {
 		case task := <-tasks:
 			var r response
-			r.Err = remoteErrorOf(task.run(ctx, s, &r.Result))
+			err := task.run(ctx, s, &r.Result)
+			if s.Explain != nil {
+				err = s.Explain(err)
+			}
+			r.Err = remoteErrorOf(err)
 			if ctx.Err() == nil { // otherwise the result says nothing about the snapshot
 				if err := out.Encode(r); err != nil {
 					end(err)
@@ -102,6 +99,16 @@ func serve(ctx context.Context, conn io.ReadWriter, s *session) error {
 			}
 			return nil
 		}
+	}
+}
+
+func receive(conn io.Reader, tasks chan<- Task) error {
+	for in := gob.NewDecoder(conn); ; {
+		var task Task
+		if err := in.Decode(&task); err != nil {
+			return err
+		}
+		tasks <- task
 	}
 }
 

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"os"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/overlay"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
@@ -112,8 +114,8 @@ func (t CheckPassword) run(_ context.Context, s *session, _ *Result) error {
 	return s.facts.Auth.CheckPassword(t.User, t.Password)
 }
 
-// testRestoreTurn allows a process one test restore at a time, because each may use all the memory that it can spare.
-var testRestoreTurn = make(chan struct{}, 1)
+// largeChild allows a process one child at a time that may use all the memory that it can spare.
+var largeChild = semaphore.NewWeighted(1)
 
 // RunTestRestore starts an etcd from the inspected snapshot.
 type RunTestRestore struct {
@@ -122,12 +124,10 @@ type RunTestRestore struct {
 }
 
 func (t RunTestRestore) run(ctx context.Context, s *session, r *Result) (err error) {
-	select {
-	case testRestoreTurn <- struct{}{}:
-		defer func() { <-testRestoreTurn }()
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := largeChild.Acquire(ctx, 1); err != nil {
+		return err
 	}
+	defer largeChild.Release(1)
 	test := TestRestore{Tools: s.Tools, Dialer: etcd.NetDialer{}, Memory: s.TestRestoreMemory >> t.Interruptions}
 	r.TestRestore, err = test.Run(ctx, s.space, s.file, s.facts)
 	return err
@@ -141,6 +141,12 @@ type Prepare struct {
 }
 
 func (t Prepare) run(ctx context.Context, s *session, r *Result) (err error) {
+	if s.file.Sums.Size > DefaultSmallBytes {
+		if err := largeChild.Acquire(ctx, 1); err != nil {
+			return err
+		}
+		defer largeChild.Release(1)
+	}
 	s.prepared, err = artifact.Prepare(ctx, s.file, t.Facts, artifact.PrepareOptions{
 		Workspace: s.space, Tools: s.Tools, Bump: t.Bump, Minor: t.Minor,
 	})

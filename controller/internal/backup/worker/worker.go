@@ -39,6 +39,9 @@ func (w *Worker) local() *localProcess {
 	return p
 }
 
+// InController reports whether the worker runs in the controller's process.
+func (w *Worker) InController() bool { return w.local() != nil }
+
 // Do runs a task. If the context ends or the connection breaks, it closes the worker.
 func (w *Worker) Do(ctx context.Context, task Task) (Result, error) {
 	if w.closed {

@@ -14,6 +14,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 )
 
@@ -45,9 +46,9 @@ func (p *process) startFailure(ctx context.Context, pod *corev1.Pod, waited time
 		return p.unavailable("cannot pull its image: %s. Check image and imagePullSecrets of the controller's chart", p.launcher.diagnose(pod))
 	case scheduled.Reason == corev1.PodReasonUnschedulable && waited > pendingLimit && !p.expectsNode(ctx, pod):
 		requests := pod.Spec.Containers[0].Resources.Requests
-		return p.unavailable("cannot be scheduled with %s of memory and %d MiB of scratch space: %s "+
+		return &worker.CapacityError{Err: p.unavailable("cannot be scheduled with %s of memory and %d MiB of scratch space: %s "+
 			"Add capacity, or change the nodeSelector, tolerations or affinity in workers of the controller's chart",
-			requests.Memory(), roundUp(p.needs.ScratchBytes)>>20, p.launcher.diagnose(pod))
+			requests.Memory(), roundUp(p.needs.ScratchBytes)>>20, p.launcher.diagnose(pod))}
 	}
 	return nil
 }
@@ -60,7 +61,7 @@ func (p *process) missingPod(ctx context.Context, waited time.Duration) error {
 		return nil
 	}
 	if refusal := p.lastEvent(ctx, p.job, "FailedCreate"); refusal != nil {
-		return p.unavailable("cannot create its Pod: %s", refusal.Message)
+		return &worker.CapacityError{Err: p.unavailable("cannot create its Pod: %s", refusal.Message)}
 	}
 	return nil
 }
@@ -135,13 +136,17 @@ func outOfMemory(c corev1.ContainerStatus) bool {
 	return c.State.Terminated != nil && c.State.Terminated.Reason == "OOMKilled"
 }
 
+// memoryTooSmall is terminal only for a test restore. Other tasks have bounded memory, so their node has run out of it.
 func (p *process) memoryTooSmall() error {
 	limit, remedy := p.launcher.memoryLimit(p.needs), "Check whether its node ran out of memory"
 	if p.needs.TestRestore && limit == p.launcher.MaxMemory {
 		remedy = "Raise workers.maxMemory of the controller's chart"
 	}
-	return fault.Terminalf(backupsv1alpha1.ReasonMemoryTooSmall, "worker Job %s ran out of memory (OOMKilled), with a limit of %d MiB. %s",
-		p.job.Name, limit>>20, remedy)
+	err := p.unavailable("ran out of memory (OOMKilled), with a limit of %d MiB. %s", limit>>20, remedy)
+	if p.needs.TestRestore {
+		return fault.Terminalf(backupsv1alpha1.ReasonMemoryTooSmall, "%s", err)
+	}
+	return err
 }
 
 // ending explains why a Pod has ended or is being deleted. It leaves out the message of a preemption, which may name another tenant's Pod.

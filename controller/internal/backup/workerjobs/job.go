@@ -140,12 +140,13 @@ func (l *Launcher) sizeMemory(c *corev1.Container, n worker.Needs) {
 
 // sizeScratch requests the estimate, and allows the maximum: a change log can make a snapshot grow.
 func (l *Launcher) sizeScratch(c *corev1.Container, volume *corev1.Volume, n worker.Needs) {
-	c.Args = append(c.Args, fmt.Sprint("--scratch-limit=", l.MaxScratch))
 	if e := volume.Ephemeral; e != nil && e.VolumeClaimTemplate != nil {
 		requests := &e.VolumeClaimTemplate.Spec.Resources.Requests
 		set(requests, corev1.ResourceStorage, max(requests.Storage().Value(), roundUp(n.ScratchBytes+n.ScratchBytes/8+volumeMargin)))
+		c.Args = append(c.Args, "--scratch-limit=0")
 		return
 	}
+	c.Args = append(c.Args, fmt.Sprint("--scratch-limit=", l.MaxScratch))
 	volume.VolumeSource = corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{
 		SizeLimit: resource.NewQuantity(l.MaxScratch, resource.BinarySI),
 	}}

@@ -164,7 +164,10 @@ func testCauses(t *testing.T, f *fixture) {
 		happen func(*launch)
 		reason string
 	}{
-		"OOMKilled":                     {killed("OOMKilled"), backupsv1alpha1.ReasonMemoryTooSmall},
+		"OOMKilled": {killed("OOMKilled"), unavailable},
+		"ran out of memory": {
+			func(l *launch) { l.process.(*process).needs.TestRestore = true; killed("OOMKilled")(l) }, backupsv1alpha1.ReasonMemoryTooSmall,
+		},
 		"exit code 137":                 {killed("Error"), unavailable},
 		"Raise workers.maxScratch":      {evicted(), backupsv1alpha1.ReasonScratchTooSmall},
 		"has ended: Evicted":            {evicted(disrupted(corev1.PodReasonTerminationByKubelet)), unavailable},

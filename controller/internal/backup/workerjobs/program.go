@@ -6,10 +6,13 @@ import (
 	"flag"
 	"fmt"
 	"net"
+	"syscall"
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/podtls"
 )
@@ -26,7 +29,7 @@ func Run(ctx context.Context, args []string, tools artifact.Tools) error {
 	listen := fs.String("listen", "", "`address` to listen on")
 	clientKey := fs.String("client-key", "", "the Ed25519 public `key` of the only client, in hex")
 	dir := fs.String("scratch-dir", "", "`directory` in which the snapshot is unpacked")
-	limit := fs.Int64("scratch-limit", 0, "maximum `bytes` in --scratch-dir; 0 uses the free space of the volume")
+	limit := fs.Int64("scratch-limit", 0, "maximum `bytes` in --scratch-dir, which is on the node's disk; 0 means that it is a volume of its own")
 	fs.Int64Var(&env.TestRestoreMemory, "test-restore-memory", 0, "maximum `bytes` of memory for the etcd of a test restore; 0 sets no limit")
 	switch err := fs.Parse(args); {
 	case err != nil:
@@ -39,6 +42,11 @@ func Run(ctx context.Context, args []string, tools artifact.Tools) error {
 	config, err := podtls.ServerConfig(*keyFile, *clientKey)
 	if err != nil {
 		return err
+	}
+	var disk syscall.Statfs_t
+	if *limit > 0 && syscall.Statfs(*dir, &disk) == nil {
+		block := int64(disk.Bsize) //nolint:unconvert // the type differs by platform
+		*limit, env.Explain = limitOnNode(*limit, int64(disk.Blocks)*block, int64(disk.Bavail)*block)
 	}
 	if env.Scratch, err = scratch.New(*dir, *limit, 1); err != nil {
 		return fmt.Errorf("--scratch-dir: %w", err)
@@ -56,4 +64,25 @@ func Run(ctx context.Context, args []string, tools artifact.Tools) error {
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	defer func() { _ = conn.Close() }()
 	return worker.Serve(ctx, conn, env)
+}
+
+// evictionPercent is the free share of a node's disk below which a kubelet with default settings evicts Pods.
+const evictionPercent = 15
+
+// limitOnNode keeps a worker from causing evictions. The scheduler counts requests and not files, and the kubelet would first evict the
+// Pods without a request, such as etcd members. A node that is below the threshold already must have another one.
+func limitOnNode(limit, capacity, free int64) (int64, func(error) error) {
+	if spare := free - capacity/100*evictionPercent; spare > 0 {
+		free = spare
+	}
+	if free >= limit {
+		return limit, nil
+	}
+	return max(free, 1), func(err error) error {
+		if fault.ReasonOf(err, "") != backupsv1alpha1.ReasonScratchTooSmall {
+			return err
+		}
+		return unavailable("the worker's node has only %d MiB of disk space to spare. Free some, or give workers a volume with "+
+			"scratch.volume of the controller's chart", free>>20)
+	}
 }

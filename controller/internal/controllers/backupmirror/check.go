@@ -220,8 +220,10 @@ func (c *checker) testRestore(ctx context.Context, stored mirror.Stored) (bool, 
 	var saveErr error
 	err := c.Verifier.TestRestoreCopy(ctx, c.open, stored, verifier.Task{
 		Timeout: timeoutFor(stored.Data.SizeBytes),
-		Started: func(ctx context.Context) error {
-			saveErr = c.save(ctx, killed, nil)
+		Started: func(ctx context.Context, interruptions int) error {
+			if interruptions > 0 {
+				saveErr = c.save(ctx, killed, nil)
+			}
 			return saveErr
 		},
 	})

@@ -139,12 +139,12 @@ func (c *copier) task() (verifier.Task, error) {
 		return verifier.Task{}, fmt.Errorf("the controller was killed %d times while it copied the Backup. If it ran out of memory, "+
 			"raise resources.limits.memory of its chart. Then edit the spec of the BackupMirror to try again", earlier.Count)
 	}
-	return verifier.Task{Interruptions: earlier.Count, Started: func(ctx context.Context) error {
+	return verifier.Task{Interruptions: earlier.Count, Started: func(ctx context.Context, interruptions int) error {
 		if !c.tracker.available(c.Now()) { // another copy has failed while this one waited
 			return errors.New("the mirror is unavailable")
 		}
 		c.started, c.writing = true, false
-		return c.setAttempts(ctx, offsite.Attempts{Count: earlier.Count + 1, Generation: earlier.Generation})
+		return c.setAttempts(ctx, offsite.Attempts{Count: interruptions, Generation: earlier.Generation})
 	}}, nil
 }
 

@@ -143,12 +143,12 @@ func (a *audit) source(ctx context.Context, name string) (location.Source, error
 }
 
 // start counts the attempt once it has a worker, so that the next leader knows if this one is killed during it.
-func (a *audit) start(ctx context.Context) error {
+func (a *audit) start(ctx context.Context, interruptions int) error {
 	a.started = a.Now()
 	if err := a.stillDue(ctx); err != nil {
 		return err
 	}
-	return a.update(ctx, func(b *logstate.Base) { b.AuditAttempts = a.previous.AuditAttempts + 1 })
+	return a.update(ctx, func(b *logstate.Base) { b.AuditAttempts = interruptions })
 }
 
 // findLog returns the log between the two bases.

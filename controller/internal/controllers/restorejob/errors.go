@@ -28,7 +28,7 @@ func onActionError(_ state.Observed, rc *steps.Context, d steps.Decision, err er
 // it: the cause may still be fixed, and a half restored state is worse than the old or the new one.
 func decideOnError(s state.Observed, d steps.Decision, err error) (steps.Decision, bool) {
 	class, reason := fault.ClassOf(err), fault.ReasonOf(err, backupsv1alpha1.ReasonDeadlineExceeded)
-	retried := class != fault.Terminal && !retriesExhausted(s, d.Detail.Retry)
+	retried := class != fault.Terminal && !retriesExhausted(s, d.Detail.Retry) && !keepsClientsWaiting(s, reason)
 	if retried || class == fault.Conflict || state.Decided(s) || state.Terminal(s) || state.Writing(s) {
 		return steps.Decision{}, false
 	}
@@ -49,6 +49,12 @@ func decideOnError(s state.Observed, d steps.Decision, err error) (steps.Decisio
 	}
 	end.Rule = d.Rule
 	return end, true
+}
+
+// keepsClientsWaiting reports whether a restore with the option unwritten gives up on getting a worker.
+func keepsClientsWaiting(s state.Observed, reason string) bool {
+	return reason == backupsv1alpha1.ReasonWorkerUnavailable && s.Checkpoint != nil && s.Checkpoint.RequireUnmodified &&
+		state.Reversible(s) && !s.Now.Before(s.Job.StartedAt.Add(steps.MaxUnwrittenWait))
 }
 
 // retriesExhausted reports whether a transient error is no longer retried.

@@ -27,6 +27,10 @@ func TestDecideOnError(t *testing.T) {
 	record := statemachine.Action[*steps.Context]{Name: actionRecordOutcome}
 	resume, keep := steps.Detail{Outcome: state.Outcome{Resume: true}}, steps.Detail{Outcome: state.Outcome{KeepCheckpoint: true}}
 	late := func(s *state.Observed) { s.Now = now.Add(2 * time.Hour) }
+	noWorker := fault.Transientf(backupsv1alpha1.ReasonWorkerUnavailable, "no node")
+	unwritten := func(age time.Duration) state.Observed {
+		return with(captured(), func(s *state.Observed) { s.Checkpoint.RequireUnmodified, s.Now = true, s.Job.StartedAt.Add(age) })
+	}
 	for _, c := range []struct {
 		name     string
 		observed state.Observed
@@ -35,6 +39,9 @@ func TestDecideOnError(t *testing.T) {
 		want     steps.Decision
 	}{
 		{"a transient error is retried", captured(), lost, false, steps.Decision{}},
+		{"a worker is started again", unwritten(time.Minute), noWorker, false, steps.Decision{}},
+		{"stopped clients do not wait long for one", unwritten(steps.MaxUnwrittenWait), noWorker, true,
+			steps.Decision{Verb: statemachine.Persist, Action: record, Detail: resume}},
 		{"a conflict is not a failure", with(captured(), late), fault.Conflictf("", "changed"), false, steps.Decision{}},
 		{"actions after the outcome are retried forever", with(withOutcome(goodOutcome), late), terminal, false, steps.Decision{}},
 		{"a started write continues until the deadline", writing(), terminal, false, steps.Decision{}},

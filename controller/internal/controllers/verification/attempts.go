@@ -31,9 +31,9 @@ func interruptions(b *backupsv1alpha1.Backup) int {
 func (p *reconcileContext) read(ctx context.Context, withTestRestore bool) (outcome verifier.Outcome, began time.Time, err error) {
 	outcome, err = p.Verifier.VerifyInBackground(ctx, p.backup.Namespace, p.source, withTestRestore, verifier.Task{
 		Interruptions: p.interrupted,
-		Started: func(ctx context.Context) error {
+		Started: func(ctx context.Context, interruptions int) error {
 			began = p.Now()
-			return p.saveAttempts(ctx, strconv.Quote(strconv.Itoa(p.interrupted+1)))
+			return p.saveAttempts(ctx, strconv.Quote(strconv.Itoa(interruptions)))
 		},
 	})
 	if began.IsZero() {

@@ -67,7 +67,7 @@ func (w *fixture) VerifyInBackground(ctx context.Context, _ string, _ location.S
 	if w.waiting != nil {
 		w.waiting()
 	}
-	if err := t.Started(ctx); err != nil {
+	if err := t.Started(ctx, t.Interruptions+1); err != nil {
 		return verifier.Outcome{}, err
 	}
 	w.reads++

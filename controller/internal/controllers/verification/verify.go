@@ -18,6 +18,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
+// workerRetry follows a test restore that lost its worker.
+const workerRetry = 10 * time.Minute
+
 func (p *reconcileContext) verify(ctx context.Context) error { return p.runVerification(ctx, false) }
 
 func (p *reconcileContext) testRestore(ctx context.Context) error {
@@ -62,7 +65,11 @@ func (p *reconcileContext) runVerification(ctx context.Context, withTestRestore 
 		metrics.BackupVerifications.WithLabelValues(backupsv1alpha1.ProofRestorable).Inc()
 		p.level = backupsv1alpha1.ProofRestorable
 	}
-	p.schedule(p.nextVerification(began, withTestRestore))
+	next := p.nextVerification(began, withTestRestore)
+	if retry := p.Now().Add(workerRetry); fault.ReasonOf(testErr, "") == backupsv1alpha1.ReasonWorkerUnavailable && retry.Before(next) {
+		next = retry
+	}
+	p.schedule(next)
 	return nil
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 )
 
-// MaxUnwrittenWait bounds the total wait for scratch space of a restore with the option unwritten, whose clients are stopped meanwhile.
+// MaxUnwrittenWait bounds the total wait for a worker of a restore with the option unwritten, whose clients are stopped meanwhile.
 const MaxUnwrittenWait = 2 * time.Minute
 
 // AbortRules end a restore that has not changed any data. The release is resumed, and the cluster stays as it was.

@@ -95,7 +95,11 @@ func (rc *Context) RunInBackground(ctx context.Context, step backgroundStep, lim
 	if err := rc.recordAttempt(ctx, string(step)); err != nil {
 		return err
 	}
-	apply, err := rc.Background.Advance(worker.ForRestore(ctx, rc.Job.UID), rc.Job.DeepCopy(), string(step), limit, recordingFallback(work))
+	ctx = worker.ForRestore(ctx, rc.Job.UID)
+	if cp := rc.Checkpoint; cp.RequireUnmodified || cp.HasIntent(checkpoint.StepScaleDown) || !state.Reversible(rc.State) {
+		ctx = worker.DuringDowntime(ctx)
+	}
+	apply, err := rc.Background.Advance(ctx, rc.Job.DeepCopy(), string(step), limit, recordingFallback(work))
 	if err != nil || apply == nil {
 		return err
 	}
