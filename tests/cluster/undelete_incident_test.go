@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -117,9 +118,14 @@ func (s selfService) in(t *testing.T) *selfService {
 }
 
 func (s *selfService) survive(i incident) {
-	t, uids := s.t, s.shop.UIDs()
-	apiServer, err := s.prod.apiServer(t.Context())
-	require.NoError(t, err)
+	t := s.t
+	var apiServer *corev1.Pod
+	// The controller manager in its Pod exits when etcd is down, and may still be restarting after the previous incident.
+	eventually(t, "a ready API server", func(ctx context.Context) (err error) {
+		apiServer, err = s.prod.apiServer(ctx)
+		return err
+	})
+	uids := s.shop.UIDs()
 	s.shop.Delete()
 	deleted := s.shopKeys()
 	repair := i.enter(&cell{tenant: s.owner})
