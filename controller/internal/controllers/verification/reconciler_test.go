@@ -33,6 +33,7 @@ type fixture struct {
 	r                            *Reconciler
 	namespace                    string
 	existsErr, putErr, verifyErr error
+	testErr                      error
 	reads                        int
 	waiting, reading             func()            // called while it waits for a worker, and while the snapshot is read
 	companions                   map[string][]byte // the objects written next to the snapshot, by suffix
@@ -74,7 +75,7 @@ func (w *fixture) VerifyInBackground(ctx context.Context, _ string, _ location.S
 	if w.reading != nil {
 		w.reading()
 	}
-	return verifier.Outcome{Facts: artifact.Facts{Revision: 7}}, w.verifyErr
+	return verifier.Outcome{Facts: artifact.Facts{Revision: 7}, TestRestoreErr: w.testErr}, w.verifyErr
 }
 
 var errLost = errors.New("the response was lost")
@@ -156,6 +157,20 @@ func (w *fixture) requireState(b *backupsv1alpha1.Backup, label string, phase ba
 }
 
 const good = "True SnapshotStored"
+
+func TestATestRestoreThatLostItsWorkerIsRepeatedSoon(t *testing.T) {
+	w := newFixture(t)
+	b := w.backup("b", map[string]string{proving.ParameterLevel: "Restorable"})
+	_, err := w.reconcile(b)
+	require.NoError(t, err)
+	w.testErr = fault.Transientf(backupsv1alpha1.ReasonWorkerUnavailable, "its Pod was evicted")
+	w.dequeue(b)
+	require.Equal(t, "Verified", b.Labels[backupsv1alpha1.LabelProof])
+
+	w.now, w.testErr = w.now.Add(workerRetry), nil
+	w.dequeue(b)
+	require.Equal(t, "Restorable", b.Labels[backupsv1alpha1.LabelProof])
+}
 
 func TestBackupIsVerified(t *testing.T) {
 	w := newFixture(t)
