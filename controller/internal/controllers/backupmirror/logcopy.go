@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"maps"
 	"sync"
 	"time"
@@ -181,7 +180,7 @@ func (c *logCopier) copySegments(ctx context.Context, to destination, id mirror.
 		return false, err
 	}
 	var stored []changelog.SegmentInfo
-	for info, err := range changelog.Segments(ctx, within{primary, reach, p.goal}, to.keys, id.ID) {
+	for info, err := range changelog.Segments(ctx, changelog.Between(primary, to.keys, reach, p.goal), to.keys, id.ID) {
 		if err != nil {
 			return false, err
 		}
@@ -250,22 +249,4 @@ func nextBatch(stored []changelog.SegmentInfo, reach, limit int64) (batch []chan
 		batch, reach = append(batch, info), info.To
 	}
 	return batch
-}
-
-// within hides the segments that have no revision after from, up to to. That saves verifying the signature of each name in a long log.
-type within struct {
-	changelog.Archive
-	from, to int64
-}
-
-// List implements changelog.Archive.
-func (w within) List(ctx context.Context, prefix string) iter.Seq2[changelog.Entry, error] {
-	return func(yield func(changelog.Entry, error) bool) {
-		for entry, err := range w.Archive.List(ctx, prefix) {
-			from, to, _ := changelog.SegmentRange(entry.Name)
-			if (err != nil || to > w.from && from <= w.to) && !yield(entry, err) {
-				return
-			}
-		}
-	}
 }

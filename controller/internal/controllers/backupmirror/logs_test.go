@@ -211,6 +211,23 @@ func TestSegmentsFollowTheirBaseInBatches(t *testing.T) {
 	require.EqualValues(t, 19, point.Recorded)
 }
 
+func TestACopyDoesNotListTheOldSegments(t *testing.T) {
+	f := newLogFixture(t)
+	f.base("first")
+	f.write(300, "")
+	f.after(0)
+	f.write(2, "")
+	listed := 0
+	f.primary.Fail = func(verb, _ string) error {
+		if verb == "LIST" {
+			listed++
+		}
+		return nil
+	}
+	require.Equal(t, "11-310 311-312", f.after(maxLogInterval))
+	require.Equal(t, 2, listed)
+}
+
 func TestThePreviousBaseTakesOverFromADeletedOne(t *testing.T) {
 	f := newLogFixture(t)
 	first := f.base("first")

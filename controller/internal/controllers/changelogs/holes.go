@@ -2,10 +2,12 @@ package changelogs
 
 import (
 	"context"
+	"math/rand/v2"
 	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/wait"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
@@ -19,6 +21,8 @@ const (
 	listInterval = 12 * time.Hour
 	listRetry    = time.Hour
 	listTimeout  = 2 * time.Minute
+	// sampleSpan is the length of each part that a routine listing covers.
+	sampleSpan = 7 * 24 * time.Hour
 	// holeAlarm is how long a new hole is reported on the Plan. It is longer than the period of a lifecycle rule.
 	holeAlarm = 48 * time.Hour
 	// maxHoles bounds the holes of one log in the ledger.
@@ -29,6 +33,7 @@ const (
 
 // findHoles lists the segments that the bases of an etcd need, and saves the missing ranges in the ledger.
 func (r *Reconciler) findHoles(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
+	_, restored := r.restored.LoadAndDelete(req.NamespacedName)
 	s, found, err := logstate.Get(ctx, r.Client, r.Namespace, req.Namespace, req.Name)
 	if !found {
 		return reconcile.Result{}, err
@@ -44,7 +49,8 @@ func (r *Reconciler) findHoles(ctx context.Context, req reconcile.Request) (reco
 		if oldest < 0 || usable[oldest].Revision >= l.Head.Stored {
 			continue
 		}
-		ofLog, err := r.holesOf(ctx, s, l, usable[oldest].Revision)
+		damaged := slices.ContainsFunc(s.Ledger.Holes, func(h logstate.Hole) bool { return h.LogID == l.ID() })
+		ofLog, err := r.holesOf(ctx, s, l, usable[oldest].Revision, restored || damaged)
 		if err != nil { // a store that does not answer says nothing about its segments
 			log.FromContext(ctx).Info("cannot list the segments of a change log", "log", l.ID(), "cause", err.Error())
 			ofLog = slices.DeleteFunc(slices.Clone(s.Ledger.Holes), func(h logstate.Hole) bool { return h.LogID != l.ID() })
@@ -66,7 +72,10 @@ func (r *Reconciler) findHoles(ctx context.Context, req reconcile.Request) (reco
 	return reconcile.Result{RequeueAfter: wait.Jitter(again, 0.5)}, nil
 }
 
-func (r *Reconciler) holesOf(ctx context.Context, s logstate.State, l logstate.Log, after int64) (holes []logstate.Hole, _ error) {
+// holesOf lists all of a log only if that is asked for, or if its samples show that segments are missing.
+func (r *Reconciler) holesOf(
+	ctx context.Context, s logstate.State, l logstate.Log, after int64, all bool,
+) (holes []logstate.Hole, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	keys, err := logstate.TrustedKeys(ctx, r.Reader, r.Namespace)
@@ -76,6 +85,11 @@ func (r *Reconciler) holesOf(ctx context.Context, s logstate.State, l logstate.L
 	dir, err := r.Store.LogDirectory(ctx, s.Namespace, l.Source())
 	if err != nil {
 		return nil, err
+	}
+	if samples := samplesOf(l.Head, after, rand.Int64N); !all && len(samples) > 0 {
+		if intact, err := complete(ctx, dir, keys, l.Head, samples); intact || err != nil {
+			return nil, err
+		}
 	}
 	missing, err := changelog.Holes(ctx, dir, keys, l.Head, after)
 	if n := len(missing); n > maxHoles {
@@ -92,6 +106,42 @@ func (r *Reconciler) holesOf(ctx context.Context, s logstate.State, l logstate.L
 		holes = append(holes, hole)
 	}
 	return holes, err
+}
+
+// revisions are those after a first one, up to a last one.
+type revisions struct{ after, to int64 }
+
+// samplesOf returns three parts of a long log, each with the revisions of an average sampleSpan: the oldest, which a lifecycle rule deletes
+// first, the newest, and one between them that pick chooses. For a log that is no longer than those, it returns nil.
+func samplesOf(h changelog.Head, after int64, pick func(n int64) int64) []revisions {
+	spans := max(h.Through.Sub(h.Started).Hours()/sampleSpan.Hours(), 1)
+	size := max(int64(float64(h.Stored-h.Start)/spans), 1)
+	between := h.Stored - after - 2*size
+	if between <= size {
+		return nil
+	}
+	middle := after + size + pick((between+size-1)/size)*size
+	return []revisions{{after, after + size}, {middle, middle + size}, {h.Stored - size, h.Stored}}
+}
+
+// complete reports whether the store has all segments of some parts of a log.
+func complete(ctx context.Context, a changelog.Archive, keys changelog.Keys, h changelog.Head, parts []revisions) (bool, error) {
+	for _, p := range parts {
+		h.Stored = p.to
+		if missing, err := changelog.Holes(ctx, changelog.Between(a, keys, p.after, p.to), keys, h, p.after); err != nil || len(missing) > 0 {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// afterRestore enqueues the etcds of a RestoreJob's namespace for a full listing.
+func (r *Reconciler) afterRestore(ctx context.Context, job client.Object) []reconcile.Request {
+	requests := r.planned(ctx, job)
+	for _, request := range requests {
+		r.restored.Store(request.NamespacedName, true)
+	}
+	return requests
 }
 
 // holeAfter returns the first hole that a restore from a base would meet.
