@@ -1,0 +1,244 @@
+package bench
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"testing"
+	"time"
+
+	"filippo.io/age"
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog/changelogtest"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness"
+)
+
+const (
+	offsiteBucket = "offsite"
+	// baseRevision is the revision that each base claims. No audit compares it with the snapshot, because each log has one base.
+	baseRevision = 10
+)
+
+// BenchmarkLoggedEtcds runs the controller on many etcds, each with a Plan, a change log with a retention, one base, and a copy of both in
+// a mirror. A first controller records the bases and makes the copies. The one that is measured starts on that state, and runs while the
+// heads move once a minute, as the writer moves those of idle etcds. The default time includes one turn of the mirror's five-minute timer.
+func BenchmarkLoggedEtcds(b *testing.B) {
+	n, minutes := envInt(b, "BENCH_APPLICATIONS", 2_000), envInt(b, "BENCH_IDLE_MINUTES", 6)
+	f := newLoggedFleet(b, n)
+	began := time.Now()
+	c := f.start(b)
+	f.awaitMirrored(b, c)
+	f.awaitQuiet(b, c)
+	b.Logf("the first controller recorded and copied %d bases in %s", n, time.Since(began).Round(time.Second))
+	report(b, peak(b, c), "backfill-MiB", "none")
+	c.Stop(time.Minute)
+
+	c = f.start(b)
+	for _, name := range []string{"change-log", "change-log-retention", "change-log-segments"} {
+		awaitReconciles(b, c, name, n)
+	}
+	awaitReconciles(b, c, "mirror-change-log", n/perTenant)
+	atStart := f.awaitQuiet(b, c)
+	reads := sum(b, c.Metrics, `rest_client_requests_total\{.*method="GET"\}`)
+	tick := time.NewTicker(time.Minute / time.Duration(n))
+	defer tick.Stop()
+	for i := range minutes * n {
+		<-tick.C
+		require.NoError(b, f.moveHead(b.Context(), i%n))
+	}
+	awaitReconciles(b, c, "change-log", n*minutes)
+	report(b, peak(b, c), "MiB", "under 256")
+	report(b, float64(atStart), "start-writes", "none")
+	report(b, float64(apiWrites(b, c)-atStart), "idle-writes", "0")
+	report(b, float64(sum(b, c.Metrics, `rest_client_requests_total\{.*method="GET"\}`)-reads)/float64(minutes), "idle-reads/min", "none")
+	f.awaitMirrored(b, c) // it has not saved memory or writes by giving up
+	c.Stop(time.Minute)
+}
+
+// apiWrites leaves out PUT, which is used only for Leases.
+func apiWrites(b *testing.B, c *harness.Controller) int {
+	b.Helper()
+	return sum(b, c.Metrics, `rest_client_requests_total\{.*method="(?:POST|PATCH|DELETE)"\}`)
+}
+
+// loggedFleet simulates the writer, with real segments in a real store.
+type loggedFleet struct {
+	*largePlatform
+	b        *testing.B
+	snapshot []byte
+	bucket   *s3.Store
+	logs     []openLog
+}
+
+// openLog is the writer's part of a state.
+type openLog struct {
+	Head        changelog.Head             `json:"head"`
+	ClusterUID  types.UID                  `json:"clusterUID"`
+	Destination backupstrategy.Destination `json:"destination"`
+}
+
+func newLoggedFleet(b *testing.B, n int) *loggedFleet {
+	b.Helper()
+	ctx := b.Context()
+	f := &loggedFleet{largePlatform: newLargePlatform(b, n), b: b, logs: make([]openLog, n)}
+	f.Variables = []string{chartLimit}
+	f.snapshot = snapshots.ReadFile(b, snapshots.Take(b, snapshots.V36, snapshots.Plain))
+	f.bucket = s3.New(s3.Config{
+		Endpoint: f.S3.Endpoint, Bucket: f.S3.Bucket, Region: f.S3.Region, ForcePathStyle: true,
+		AccessKeyID: f.S3.AccessKey, SecretAccessKey: f.S3.SecretKey,
+	})
+	credentials := map[string]string{etcdv1alpha2.AccessKeyIDKey: f.S3.AccessKey, etcdv1alpha2.SecretAccessKeyKey: f.S3.SecretKey}
+	f.each(b, (n+perTenant-1)/perTenant, func(ctx context.Context, i int) error {
+		return f.Client.Update(ctx, &corev1.Secret{
+			ObjectMeta: metav1.ObjectMeta{Namespace: tenantOf(i * perTenant), Name: "etcd-backup-credentials"}, StringData: credentials,
+		})
+	})
+	require.NoError(b, f.S3.CreateBucket(ctx, offsiteBucket))
+	key, err := age.GenerateX25519Identity()
+	require.NoError(b, err)
+	for _, o := range []client.Object{
+		&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: harness.SystemNamespace, Name: offsiteBucket}, StringData: credentials},
+		&corev1.Secret{
+			ObjectMeta: metav1.ObjectMeta{Namespace: harness.SystemNamespace, Name: "cozy-etcd-change-log-key"},
+			Data:       map[string][]byte{"key.pem": changelogtest.PrivatePEM()},
+		},
+		&mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: offsiteBucket}, Spec: mirrorv1alpha1.BackupMirrorSpec{
+			Destination: mirrorv1alpha1.Destination{S3: mirrorv1alpha1.S3{
+				Endpoint: f.S3.Endpoint, Bucket: offsiteBucket, Region: f.S3.Region, ForcePathStyle: true,
+				CredentialsSecretRef: mirrorv1alpha1.SecretRef{Name: offsiteBucket},
+			}},
+			Encryption: mirrorv1alpha1.Encryption{Recipients: []mirrorv1alpha1.Recipient{mirrorv1alpha1.Recipient(key.Recipient().String())}},
+		}},
+	} {
+		require.NoError(b, f.Client.Create(ctx, o))
+	}
+	f.each(b, n, f.addLog)
+	return f
+}
+
+// addLog creates an etcd's Plan, its log with one segment, and a verified Backup that waits to become a base. The Plan has no run during
+// the benchmark, and its long flush interval keeps the log from lagging during the setup.
+func (f *loggedFleet) addLog(ctx context.Context, i int) error {
+	name, cluster := metav1.ObjectMeta{Namespace: tenantOf(i), Name: nameOf(i)}, &etcdv1alpha2.EtcdCluster{}
+	if err := f.Client.Get(ctx, client.ObjectKey{Namespace: name.Namespace, Name: name.Name}, cluster); err != nil {
+		return err
+	}
+	plan, uid, due := &backupsv1alpha1.Plan{ObjectMeta: name}, string(cluster.UID), time.Now().UTC().Add(12*time.Hour)
+	plan.Annotations = map[string]string{
+		"cozy-etcd.io/changeLog.enabled": "true", "cozy-etcd.io/changeLog.flushInterval": "1h", "cozy-etcd.io/changeLog.retention": "7d",
+	}
+	plan.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: backupsv1alpha1.EtcdApplicationKind, Name: name.Name}
+	plan.Spec.BackupClassName, plan.Spec.Schedule.Cron = "etcd-s3", fmt.Sprintf("0 %d * * *", due.Hour())
+	d := backupstrategy.Destination{
+		Endpoint: f.S3.Endpoint, Bucket: f.S3.Bucket, Prefix: "example/" + name.Namespace + "/" + name.Name + "/", Region: f.S3.Region,
+		ForcePathStyle: true, CredentialsSecretName: "etcd-backup-credentials",
+	}
+	backup, err := backupstrategy.NewBackup(backupstrategy.BackupRequest{
+		Name: name.Name, Namespace: name.Namespace, ApplicationRef: plan.Spec.ApplicationRef,
+		PlanRef: &corev1.LocalObjectReference{Name: plan.Name}, Class: "etcd-s3", Strategy: "etcd-s3", Destination: d, Snapshot: "base",
+		TakenAt: metav1.Now(), Labels: map[string]string{backupsv1alpha1.LabelProof: backupsv1alpha1.ProofVerified},
+		Parameters: map[string]string{"proof.level": backupsv1alpha1.ProofVerified},
+		Facts:      backupstrategy.Facts{Version: "3.6.11", ClusterID: "1", ClusterUID: uid, Lineage: uid},
+		Artifact: backupsv1alpha1.BackupArtifact{
+			URI: d.URI("base"), SizeBytes: int64(len(f.snapshot)), Checksum: fmt.Sprintf("sha256:%x", sha256.Sum256(f.snapshot)),
+		},
+	})
+	if err != nil {
+		return err
+	}
+	backup.Annotations[backupsv1alpha1.AnnotationChangeLog] = fmt.Sprintf(`{"revision":%d}`, baseRevision)
+	if err := f.S3.Put(ctx, d.ObjectKey("base"), f.snapshot, nil); err != nil {
+		return err
+	}
+	if err := f.Client.Create(ctx, backup); err != nil {
+		return err
+	}
+	id := changelog.Identity{Namespace: name.Namespace, Application: name.Name, Lineage: uid, ClusterID: "1"}
+	l := changelogtest.New(f.b, changelog.In(f.bucket, d.Prefix), id, baseRevision-1, time.Now().Add(-time.Hour))
+	l.Add(changelog.Revision{Number: baseRevision + 1, Received: time.Now(), Events: []changelog.Event{changelogtest.Put("/k", "v", 1, 1)}})
+	l.Flush(baseRevision+1, time.Now().Add(time.Second))
+	f.logs[i] = openLog{Head: l.Head, ClusterUID: cluster.UID, Destination: d}
+	state := stateOf(i)
+	state.Labels = map[string]string{"cozy-etcd.io/change-log": "true"}
+	state.Data = map[string]string{"namespace": name.Namespace, "application": name.Name, "logs": f.encodeLogs(i)}
+	if err := f.Client.Create(ctx, state); err != nil {
+		return err
+	}
+	return f.Client.Create(ctx, plan)
+}
+
+func stateOf(i int) *corev1.ConfigMap {
+	sum := sha256.Sum256([]byte(tenantOf(i) + "/" + nameOf(i)))
+	name := fmt.Sprintf("change-log-%s-%x", tenantOf(i), sum[:8])
+	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: harness.SystemNamespace, Name: name}}
+}
+
+func (f *loggedFleet) encodeLogs(i int) string {
+	raw, err := json.Marshal(map[string]any{"open": f.logs[i]})
+	require.NoError(f.b, err)
+	return string(raw)
+}
+
+// moveHead records that an etcd has had nothing to log until now.
+func (f *loggedFleet) moveHead(ctx context.Context, i int) error {
+	f.logs[i].Head.Through = time.Now().UTC()
+	f.logs[i].Head.Revision++
+	patch, err := json.Marshal(map[string]any{"data": map[string]string{"logs": f.encodeLogs(i)}})
+	if err != nil {
+		return err
+	}
+	return f.Client.Patch(ctx, stateOf(i), client.RawPatch(types.MergePatchType, patch))
+}
+
+// awaitMirrored waits until the mirror has the segment of each log, and each Plan reports a current log.
+func (f *loggedFleet) awaitMirrored(b *testing.B, c *harness.Controller) {
+	b.Helper()
+	offsite := s3.New(s3.Config{
+		Endpoint: f.S3.Endpoint, Bucket: offsiteBucket, Region: f.S3.Region, ForcePathStyle: true,
+		AccessKeyID: f.S3.AccessKey, SecretAccessKey: f.S3.SecretKey,
+	})
+	n := f.applications
+	for end := time.Now().Add(time.Minute + time.Duration(n)*time.Second); ; time.Sleep(time.Second + time.Duration(n)*10*time.Millisecond) {
+		segments := 0
+		for _, err := range offsite.List(b.Context(), "~changelog/segments/") {
+			require.NoError(b, err)
+			segments++
+		}
+		if segments == n {
+			break
+		}
+		require.True(b, time.Now().Before(end), "the mirror has %d of %d segments. The controller's log:\n%s", segments, n, c.LogTail(4096))
+	}
+	plans := &backupsv1alpha1.PlanList{}
+	require.NoError(b, f.Client.List(b.Context(), plans))
+	for _, p := range plans.Items {
+		require.True(b, meta.IsStatusConditionTrue(p.Status.Conditions, backupsv1alpha1.ConditionChangeLog), "%v", p.Status.Conditions)
+	}
+}
+
+// awaitQuiet waits until nothing is queued and the controller has not written for 15 seconds, and returns its writes so far.
+func (f *loggedFleet) awaitQuiet(b *testing.B, c *harness.Controller) int {
+	b.Helper()
+	for previous, end := -1, time.Now().Add(10*time.Minute); ; time.Sleep(15 * time.Second) {
+		writes := apiWrites(b, c)
+		if writes == previous && sum(b, c.Metrics, `workqueue_depth\{.*\}`) == 0 {
+			return writes
+		}
+		require.True(b, time.Now().Before(end), "the controller keeps working:\n%s", c.LogTail(4096))
+		previous = writes
+	}
+}
