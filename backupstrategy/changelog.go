@@ -18,13 +18,16 @@ type ChangeLog struct {
 	Enabled bool
 	// FlushInterval is the longest time that a change waits before it is stored.
 	FlushInterval time.Duration
+	// Retention is how far back every moment stays restorable. If it is 0, the log is kept for as long as its Backups are.
+	Retention time.Duration
 }
 
 // ParseChangeLog reads the settings from the parameters of a BackupClass entry and the annotations of a Plan, which take precedence.
 func ParseChangeLog(parameters, annotations map[string]string) (ChangeLog, error) {
 	c := ChangeLog{FlushInterval: defaultFlushInterval}
 	err := parseSettings("changeLog.", parameters, annotations, settingParsers{
-		"enabled": boolSetting(&c.Enabled),
+		"enabled":   boolSetting(&c.Enabled),
+		"retention": durationSetting(&c.Retention, minRetentionAge),
 		"flushInterval": func(text string) error {
 			d, ok := spelling.Duration(text)
 			if !ok || d < minFlushInterval || d > maxFlushInterval {

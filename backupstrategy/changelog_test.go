@@ -24,6 +24,17 @@ func TestParseChangeLog(t *testing.T) {
 			t.Errorf("%s: %v", wrong, err)
 		}
 	}
+	class["changeLog.retention"] = "7d"
+	for annotation, want := range map[string]time.Duration{"2 weeks": 14 * 24 * time.Hour, "0": 0} {
+		got, err := ParseChangeLog(class, map[string]string{"cozy-etcd.io/changeLog.retention": annotation})
+		if err != nil || got.Retention != want {
+			t.Errorf("retention %s: %+v, %v", annotation, got, err)
+		}
+	}
+	_, err = ParseChangeLog(map[string]string{"changeLog.retention": "3m"}, nil)
+	if err == nil || !strings.Contains(err.Error(), "at least 1d") {
+		t.Errorf("minutes were taken for months: %v", err)
+	}
 	if _, err := ParseChangeLog(map[string]string{"changelog.enabled": "true"}, nil); err == nil {
 		t.Error("a misspelled name was accepted")
 	}

@@ -130,7 +130,8 @@ func findBases(ctx context.Context, a Archive, keys Keys, namespace, checksum st
 		return found, nil
 	}
 	return nil, cmp.Or(problem, unknownKey, failure(backupsv1alpha1.ReasonChangeLogNotFound, ErrNoLog,
-		"there is no base record for checksum %s; choose a Backup that was taken while the change log was enabled", checksum))
+		"there is no base record for checksum %s; choose a Backup that was taken while the change log was enabled, "+
+			"and within changeLog.retention if that is set", checksum))
 }
 
 func loadBase(ctx context.Context, a Archive, n signedName, namespace, checksum string) (storedBase, error) {

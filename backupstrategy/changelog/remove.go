@@ -83,6 +83,26 @@ func RemoveLog(ctx context.Context, d Directory, keys Keys, logID string) error 
 	return deleteSegments(ctx, d, keys, logID, math.MaxInt64)
 }
 
+// Trim deletes a log's base records below a revision, and then the segments that no remaining base needs. The snapshots stay. A base
+// therefore never has a record without its segments, and a repeated call finishes an interrupted one.
+func Trim(ctx context.Context, d Directory, keys Keys, logID string, revision int64) error {
+	for n, err := range names(ctx, d, basesPrefix, baseExtension) {
+		if err != nil {
+			return err
+		}
+		if b, ok := parseBaseName(n); ok && b.logID == logID && b.revision < revision && keys.signed(n) {
+			if err := d.Delete(ctx, n.full); err != nil {
+				return err
+			}
+		}
+	}
+	oldest, err := oldestBase(ctx, d, keys, logID, "")
+	if err != nil {
+		return err
+	}
+	return deleteSegments(ctx, d, keys, logID, min(oldest, revision))
+}
+
 // oldestBase returns the lowest revision among a log's base records, or math.MaxInt64. It leaves out those that start with except, unless
 // that is empty. A record with an unknown key counts, because the caller's keys may be out of date.
 func oldestBase(ctx context.Context, a Archive, keys Keys, logID, except string) (int64, error) {

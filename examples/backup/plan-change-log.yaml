@@ -8,6 +8,8 @@ metadata:
     cozy-etcd.io/changeLog.enabled: "true"
     # The most that is lost together with all members. From 10s; the default is 60s.
     cozy-etcd.io/changeLog.flushInterval: 10s
+    # Optional: how far back every moment stays restorable. Without it, the log reaches back to the oldest Backup.
+    # cozy-etcd.io/changeLog.retention: 7d
 spec:
   applicationRef:
     apiGroup: apps.cozystack.io

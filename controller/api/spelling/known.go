@@ -6,7 +6,7 @@ package spelling
 var planParameters = []string{
 	"retention.maxCount", "retention.maxAge", "retention.daily", "retention.weekly", "retention.monthly", "retention.othersMaxAge",
 	"retention.dryRun", "schedule.window", "schedule.catchUp", "schedule.maxRunning", "changeLog.enabled", "changeLog.flushInterval",
-	"descendants.enabled", "descendants.interval",
+	"changeLog.retention", "descendants.enabled", "descendants.interval",
 }
 
 // classParameters can be set only in a BackupClass.

@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 )
 
 func TestBasesAfterGapsDisplaceNoScheduledBackup(t *testing.T) {
@@ -38,4 +40,23 @@ func TestBaseNamesAreRunsOfThePlanAndDiffer(t *testing.T) {
 	for _, name := range []string{first, second, first + "-again"} {
 		require.True(t, IsBaseName(name) && scheduled(name, "nightly", now), name)
 	}
+}
+
+func TestTheBasesThatTheLogsRetentionNeedsAreKept(t *testing.T) {
+	backups := threeNights()
+	backups[2].Annotations = map[string]string{backupsv1alpha1.AnnotationChangeLog: logstate.Base{LogID: "l", Retained: true}.Annotation()}
+	backups[1].Annotations = map[string]string{backupsv1alpha1.AnnotationChangeLog: logstate.Base{LogID: "l"}.Annotation()}
+	verdicts := func() map[string]Verdict {
+		var candidates []Candidate
+		for i := range backups {
+			c, _ := Scope{}.CandidateOf(&backups[i], nil)
+			c.Protected, c.Good = "", c.Usable
+			candidates = append(candidates, c)
+		}
+		return Evaluate(backupstrategy.Retention{MaxCount: 1}, "nightly", candidates, now).Verdicts
+	}
+	require.Equal(t, Verdict{Reason: "base for changeLog.retention"}, verdicts()[backups[2].Name])
+	require.Equal(t, Verdict{now, "maxCount"}, verdicts()[backups[1].Name])
+	backups[2].Status.Phase = backupsv1alpha1.BackupFailed
+	require.Equal(t, Verdict{now, "maxCount"}, verdicts()[backups[2].Name], "no restore can start from it")
 }

@@ -3,7 +3,6 @@ package expiry
 import (
 	"maps"
 	"slices"
-	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -13,6 +12,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -46,9 +46,15 @@ func (s Scope) CandidateOf(b *backupsv1alpha1.Backup, restores []backupsv1alpha1
 		c.Plan, c.Manual = b.Spec.PlanRef.Name, !scheduled(b.Name, b.Spec.PlanRef.Name, c.TakenAt)
 		c.ExtraBase = IsBaseName(b.Name)
 	}
-	c.Delegated = backupsv1alpha1.IsDelegateName(backupstrategy.SafetyFor(b)) ||
-		c.ExtraBase && !c.Manual && strings.Contains(b.Name[len(c.Plan):], sharedInfix)
+	c.Delegated = backupsv1alpha1.IsDelegateName(backupstrategy.SafetyFor(b)) || c.ExtraBase && !c.Manual && IsSharedRun(b.Name, c.Plan)
+	c.NeededByLog = c.Usable && RetainedByLog(b)
 	return c, b.DeletionTimestamp.IsZero()
+}
+
+// RetainedByLog reports whether changeLog.retention needs a Backup as a base.
+func RetainedByLog(backup metav1.Object) bool {
+	base, _ := logstate.BaseOf(backup)
+	return base.Retained
 }
 
 // protection returns why no rule may delete a Backup, or "".

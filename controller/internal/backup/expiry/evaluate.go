@@ -34,6 +34,8 @@ type Candidate struct {
 	Protected string    // why no rule may delete it, if so: a restore may need it, or it is pinned or exempt
 	HeldUntil time.Time // until when it waits for a copy in a mirror; zero if it waits for none
 	MarkedBy  string    // the Plan that marked it for deletion; Evaluate ignores it
+	// NeededByLog means that it is a base within changeLog.retention, or the newest one before that.
+	NeededByLog bool
 	// ControlPlanes are those of its goodstate.State, if it is good.
 	ControlPlanes map[string]string
 }
@@ -124,6 +126,8 @@ func (w *walk) next(c Candidate) Verdict {
 		v = Verdict{Reason: "newest good Backup of deleted control plane " + w.good.LostIn(c.Name)}
 	case c.Good && c.Verified && !w.newerVerified:
 		v = Verdict{Reason: "newest verified Backup"}
+	case !v.Expires.IsZero() && c.NeededByLog:
+		v = Verdict{Reason: "base for changeLog.retention"}
 	case !v.Expires.IsZero() && c.HeldUntil.After(v.Expires):
 		v = Verdict{c.HeldUntil, v.Reason + "; waits for its off-site copy"}
 	}

@@ -34,6 +34,12 @@ func SharedRunName(plan string, at time.Time) string {
 	return fmt.Sprint(plan, "-", at.Unix()/60, sharedInfix, baseSuffix)
 }
 
+// IsSharedRun reports whether a Backup is named like a run of a Plan that descendants share.
+func IsSharedRun(name, plan string) bool {
+	rest, ofPlan := strings.CutPrefix(name, plan)
+	return ofPlan && IsBaseName(name) && strings.Contains(rest, sharedInfix)
+}
+
 // IsBaseName reports whether a BackupJob or Backup is named like a run for a base.
 func IsBaseName(name string) bool {
 	return strings.HasSuffix(strings.TrimSuffix(name, "-again"), baseSuffix)

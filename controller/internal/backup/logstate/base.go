@@ -43,6 +43,10 @@ type Base struct {
 	// Audit is the result for the log between this base and the next. AuditAttempts counts audits that were started and did not end.
 	Audit         string `json:"audit,omitempty"`
 	AuditAttempts int    `json:"auditAttempts,omitempty"`
+	// Retained means that changeLog.retention needs the base, so the Plan's retention rules do not delete the Backup.
+	Retained bool `json:"retained,omitempty"`
+	// Expires is set on a base from before changeLog.retention. It belongs to no window, and its log is deleted from then on.
+	Expires time.Time `json:"expires,omitzero"`
 	// Controller is the namespace that has the public keys.
 	Controller string `json:"controller,omitempty"`
 }
@@ -73,7 +77,7 @@ func BaseOf(backup metav1.Object) (Base, bool) {
 // UsableBase is BaseOf for a Backup that a restore to a time can start from.
 func UsableBase(backup metav1.Object) (Base, bool) {
 	b, ok := BaseOf(backup)
-	return b, ok && Intact(backup) && b.Audit != AuditMismatch
+	return b, ok && Intact(backup) && b.Audit != AuditMismatch && b.Expires.IsZero()
 }
 
 // CandidateOf returns the annotation of a Backup that may still become a base. Its revision is 0 until the snapshot has been read.

@@ -32,7 +32,7 @@ func Backups(ctx context.Context, from client.Reader, application client.ObjectK
 // waits for that, but only with Patience.
 func AwaitsAudit(backup metav1.Object, siblings []metav1.PartialObjectMetadata, now time.Time) (next Base, awaits bool) {
 	own, ok := BaseOf(backup)
-	if !ok || own.Audit != "" || backup.GetLabels()[backupsv1alpha1.LabelProof] == backupsv1alpha1.ProofFailed {
+	if !ok || own.Audit != "" || !own.Expires.IsZero() || backup.GetLabels()[backupsv1alpha1.LabelProof] == backupsv1alpha1.ProofFailed {
 		return Base{}, false
 	}
 	for i := range siblings {

@@ -151,6 +151,10 @@ type Ledger struct {
 	Holes []Hole `json:"holes,omitempty"`
 	// KeysChanged is when a control plane last joined the etcd, or got a new CA or service-account key.
 	KeysChanged time.Time `json:"keysChanged,omitzero"`
+	// Retention is the longest changeLog.retention of the Plans.
+	Retention metav1.Duration `json:"retention,omitzero"`
+	// Trimmed has, by log ID, the revision below which bases have expired for good. It is saved before anything of them is deleted.
+	Trimmed map[string]int64 `json:"trimmed,omitempty"`
 }
 
 // Hole is a range of a log whose segments are missing.

@@ -43,6 +43,11 @@ func ApplicationOf(cm *corev1.ConfigMap) client.ObjectKey {
 	return client.ObjectKey{Namespace: cm.Data[keyNamespace], Name: cm.Data[keyApplication]}
 }
 
+// SettingsChanged reports whether the controller's part of a state differs between two versions. The writer's heads do not count.
+func SettingsChanged(before, after *corev1.ConfigMap) bool {
+	return before.Data[keyAssignment] != after.Data[keyAssignment] || before.Data[keyLedger] != after.Data[keyLedger]
+}
+
 // Decode reads a ConfigMap.
 func Decode(cm *corev1.ConfigMap) (State, error) {
 	application := ApplicationOf(cm)

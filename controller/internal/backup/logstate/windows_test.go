@@ -1,6 +1,7 @@
 package logstate
 
 import (
+	"encoding/json"
 	"os"
 	"strings"
 	"testing"
@@ -75,4 +76,26 @@ func TestStoredAnnotationOpens(t *testing.T) {
 	backup.Annotations[backupsv1alpha1.AnnotationChangeLog] = Base{LogID: strings.Repeat("a", maxAnnotation)}.Annotation()
 	_, valid := BaseOf(backup)
 	assert.False(t, valid)
+}
+
+func TestStoredRetentionOpensAndAnExpiredBaseIsInNoWindow(t *testing.T) {
+	raw, err := os.ReadFile("testdata/retention.json")
+	require.NoError(t, err)
+	var stored struct {
+		Base   Base   `json:"base"`
+		Ledger Ledger `json:"ledger"`
+	}
+	require.NoError(t, json.Unmarshal(raw, &stored))
+	again, err := json.Marshal(stored)
+	require.NoError(t, err)
+	assert.JSONEq(t, string(raw), string(again))
+
+	backups := make([]metav1.PartialObjectMetadata, 2)
+	for i, b := range []Base{stored.Base, {LogID: stored.Base.LogID, Start: at(1)}} {
+		backups[i].Annotations = map[string]string{backupsv1alpha1.AnnotationChangeLog: b.Annotation()}
+	}
+	_, usable := UsableBase(&backups[0])
+	assert.False(t, usable)
+	_, awaits := AwaitsAudit(&backups[0], backups, at(1))
+	assert.False(t, awaits, "its segments may be gone")
 }

@@ -38,6 +38,8 @@ type planSettings struct {
 	destination backupstrategy.Destination
 	// problem says what is invalid. If the Plan is enabled nevertheless, its settings are those of the running log.
 	problem string
+	// keepsAll means that the Plan's retention rules are a dry run or invalid, so that nothing may be deleted.
+	keepsAll bool
 }
 
 func (p planSettings) concerned() bool { return p.Enabled || p.problem != "" }
@@ -96,6 +98,8 @@ func (r *Reconciler) settingsOf(ctx context.Context, e *etcd, plan *backupsv1alp
 	if !p.Enabled {
 		return p, nil
 	}
+	rules, invalid := backupstrategy.ParseRetention(entry.Parameters, plan.Annotations)
+	p.keepsAll = rules.DryRun || invalid != nil
 	if class.Name == "" {
 		return p, fault.Terminalf(backupsv1alpha1.ReasonChangeLogInvalid, "BackupClass %q not found", plan.Spec.BackupClassName)
 	}
@@ -140,6 +144,7 @@ func combine(plans []planSettings, s logstate.State) {
 	for i := range plans {
 		if p := &plans[i]; p.problem != "" && running != nil && slices.Contains(s.Ledger.Plans, p.plan.Name) {
 			p.Enabled, p.FlushInterval, p.destination = true, running.FlushInterval.Duration, running.Destination
+			p.Retention = s.Ledger.Retention.Duration
 		}
 	}
 	rank := func(p planSettings) int {
@@ -167,11 +172,12 @@ func combine(plans []planSettings, s logstate.State) {
 // desired returns the state with the assignment and the Plans that the settings ask for.
 func (e *etcd) desired() logstate.State {
 	s := e.state
-	s.Assignment, s.Ledger.Plans = nil, nil
+	s.Assignment, s.Ledger.Plans, s.Ledger.Retention.Duration = nil, nil, 0
 	var flush []time.Duration
 	for _, p := range e.plans {
 		if p.Enabled {
 			s.Ledger.Plans, flush = append(s.Ledger.Plans, p.plan.Name), append(flush, p.FlushInterval)
+			s.Ledger.Retention.Duration = max(s.Ledger.Retention.Duration, p.Retention)
 		}
 	}
 	if len(flush) > 0 && e.cluster != nil {
@@ -200,7 +206,7 @@ func (r *Reconciler) assign(ctx context.Context, e *etcd) error {
 		}
 	}
 	// A Plan without an etcd creates nothing in the controller's namespace.
-	if !moved && (!e.stored || slices.Equal(s.Ledger.Plans, e.state.Ledger.Plans)) {
+	if !moved && (!e.stored || slices.Equal(s.Ledger.Plans, e.state.Ledger.Plans) && s.Ledger.Retention == e.state.Ledger.Retention) {
 		return nil
 	}
 	return r.save(ctx, e, s)

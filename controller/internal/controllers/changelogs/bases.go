@@ -60,7 +60,7 @@ func (r *Reconciler) recordBase(ctx context.Context, e *etcd, o *metav1.PartialO
 	}
 	l, found := logOf(e.state, b, source, c.Revision)
 	switch {
-	case !found:
+	case !found, c.Revision < e.state.Ledger.Trimmed[l.ID()]:
 		return r.annotate(ctx, o, nil)
 	case !confirms(l.Head, c.Revision, takenBy(b)):
 		return nil
@@ -81,7 +81,10 @@ func (r *Reconciler) recordBase(ctx context.Context, e *etcd, o *metav1.PartialO
 	if err := changelog.PutBase(storeCtx, dir, signer, record); err != nil {
 		return err
 	}
-	return r.annotate(ctx, o, &logstate.Base{LogID: l.ID(), Revision: c.Revision, Start: record.TakenBy, Controller: r.Namespace})
+	return r.annotate(ctx, o, &logstate.Base{
+		LogID: l.ID(), Revision: c.Revision, Start: record.TakenBy, Controller: r.Namespace,
+		Retained: e.state.Ledger.Retention.Duration > 0 && !isSharedRun(b),
+	})
 }
 
 // takenBy returns a time by which a snapshot was certainly taken. A Backup is created afterwards, and the API server rounds that time down.

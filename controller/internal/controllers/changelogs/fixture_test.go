@@ -117,7 +117,7 @@ func (f *fixture) reconciler(c client.Client, store Store) *Reconciler {
 	}
 }
 
-// run lets both controllers act until one of them fails, or long enough for any change to settle.
+// run lets the controllers act until one of them fails, or long enough for any change to settle.
 func (f *fixture) run(ctx context.Context, r *Reconciler) error {
 	request := reconcile.Request{NamespacedName: f.key}
 	for range 2 {
@@ -125,6 +125,9 @@ func (f *fixture) run(ctx context.Context, r *Reconciler) error {
 			return err
 		}
 		if _, err := r.work(ctx, request); err != nil {
+			return err
+		}
+		if _, err := r.applyRetention(ctx, request); err != nil {
 			return err
 		}
 	}
@@ -140,6 +143,8 @@ func (f *fixture) converge() {
 	defer func() { f.r.Client = f }()
 	_, err := f.r.Reconcile(f.Context(), reconcile.Request{NamespacedName: f.key})
 	require.NoError(f, err, "nothing has changed, so nothing is written")
+	_, err = f.r.applyRetention(f.Context(), reconcile.Request{NamespacedName: f.key})
+	require.NoError(f, err, "nothing has changed, so nothing is marked")
 }
 
 func (f *fixture) state() logstate.State {

@@ -1,7 +1,8 @@
 // Package changelogs runs the controller's side of change logs. For each etcd it tells the writer what to record (assign.go), records
 // Backups as bases (bases.go), requests a base when the log has none or an outdated one (request.go), and reports the windows
 // (report.go). A single worker audits the logs (audit.go), and deletes what no base needs (sweep.go). Two small controllers note in the
-// ledger when a control plane gets new keys (keys.go), and which segments are missing (holes.go).
+// ledger when a control plane gets new keys (keys.go), and which segments are missing (holes.go). Another applies changeLog.retention
+// (retention.go), and deletes the log before it (trim.go).
 package changelogs
 
 import (
@@ -58,6 +59,7 @@ type Reconciler struct {
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 
 	memories sync.Map // of *memory, by application
+	restored sync.Map // has the applications whose segments are to be listed in full, because a restore has ended
 	key      signingKey
 	// scratchBusyUntil postpones all audits. Only the worker uses it.
 	scratchBusyUntil time.Time

@@ -42,7 +42,7 @@ func (e *etcd) health(failure error) health {
 	if n := len(audited); n > 0 && audited[n-1].Audit == logstate.AuditSkipped {
 		h.message += fmt.Sprintf(". The last audit was skipped: see the events of Backup %q", audited[n-1].Backup)
 	}
-	h.message += ". Restorable: " + logstate.Describe(h.windows)
+	h.message += e.describeRetention() + ". Restorable: " + logstate.Describe(h.windows)
 	return h
 }
 

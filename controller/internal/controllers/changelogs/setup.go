@@ -49,7 +49,13 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		WatchesMetadata(&backupsv1alpha1.Backup{}, byEtcd, builder.WithPredicates(predicate.Funcs{UpdateFunc: baseChanged}))
 	holes := ctrl.NewControllerManagedBy(mgr).Named("change-log-segments").
 		Watches(&corev1.ConfigMap{}, byEtcd, builder.WithPredicates(predicate.Funcs{UpdateFunc: logEnded})).
-		Watches(&backupsv1alpha1.RestoreJob{}, planned, builder.WithPredicates(enqueue.OnUpdateOrDelete(enqueue.Update(restoreEnded))))
+		Watches(&backupsv1alpha1.RestoreJob{}, handler.EnqueueRequestsFromMapFunc(r.afterRestore),
+			builder.WithPredicates(enqueue.OnUpdateOrDelete(enqueue.Update(restoreEnded))))
+	retention := ctrl.NewControllerManagedBy(mgr).Named("change-log-retention").
+		Watches(&backupsv1alpha1.Plan{}, byEtcd, replaced).
+		Watches(&corev1.ConfigMap{}, byEtcd, builder.WithPredicates(predicate.Funcs{UpdateFunc: enqueue.Update(logstate.SettingsChanged)})).
+		WatchesMetadata(&backupsv1alpha1.Backup{}, byEtcd, builder.WithPredicates(predicate.Funcs{UpdateFunc: retentionChanged})).
+		Watches(&backupsv1alpha1.BackupClass{}, planned, edited)
 	if r.Kamaji {
 		keys := ctrl.NewControllerManagedBy(mgr).Named("change-log-keys").
 			For(&kamajiv1alpha1.TenantControlPlane{}, builder.WithPredicates(predicate.Funcs{UpdateFunc: keysChanged}))
@@ -59,6 +65,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	}
 	return errors.Join(
 		ratelimit.Complete(holes, controller.Options{MaxConcurrentReconciles: 2}, reconcile.Func(r.findHoles), r.Wrap),
+		ratelimit.Complete(retention, controller.Options{MaxConcurrentReconciles: 4}, reconcile.Func(r.applyRetention), r.Wrap),
 		ratelimit.Complete(main, controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}, r, r.Wrap),
 		ratelimit.Complete(worker, controller.Options{MaxConcurrentReconciles: 1}, reconcile.Func(r.work), r.Wrap),
 	)
@@ -135,4 +142,12 @@ func baseChanged(e event.UpdateEvent) bool {
 	_, candidate := logstate.CandidateOf(e.ObjectNew)
 	return before.LogID != after.LogID || before.Audit != after.Audit || candidateBefore != candidate ||
 		e.ObjectOld.GetLabels()[backupsv1alpha1.LabelProof] != e.ObjectNew.GetLabels()[backupsv1alpha1.LabelProof]
+}
+
+// retentionChanged reports whether a Backup has changed in a way that affects which bases changeLog.retention needs.
+func retentionChanged(e event.UpdateEvent) bool {
+	before, usableBefore := logstate.UsableBase(e.ObjectOld)
+	after, usable := logstate.UsableBase(e.ObjectNew)
+	return usableBefore != usable || before.LogID != after.LogID || before.Retained != after.Retained || before.Cause != after.Cause &&
+		(logstate.Interrupted(before.Cause) || logstate.Interrupted(after.Cause))
 }

@@ -13,6 +13,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 )
 
@@ -46,6 +47,7 @@ func watchScope(b *builder.Builder, initial bool, requests handler.MapFunc) {
 	}
 	b.WatchesMetadata(&backupsv1alpha1.Backup{}, on(func(before, after client.Object) bool {
 		return backupsv1alpha1.IsImported(before) != backupsv1alpha1.IsImported(after) ||
+			expiry.RetainedByLog(before) != expiry.RetainedByLog(after) ||
 			backupsv1alpha1.ToKeep(before) != backupsv1alpha1.ToKeep(after) || !offsite.HoldUntil(before).Equal(offsite.HoldUntil(after))
 	}))
 	b.Watches(&backupsv1alpha1.Plan{}, on(func(before, after client.Object) bool {
