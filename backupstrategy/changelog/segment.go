@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"iter"
+	"math"
 	"regexp"
 	"strconv"
 	"time"
@@ -121,6 +122,42 @@ func Segments(ctx context.Context, a Archive, keys Keys, logID string) iter.Seq2
 			}
 		}
 	}
+}
+
+// SegmentsBetween returns those of Segments that have a revision after a first one, up to a last one, and reports whether they cover all of
+// these revisions. If they do, its cost does not depend on the age of the log.
+//
+// It begins to list at the range. A merged segment may begin earlier, so it lists from further back while a revision is missing.
+func SegmentsBetween(
+	ctx context.Context, a Archive, keys Keys, logID string, after, to int64,
+) (found []SegmentInfo, complete bool, _ error) {
+	_, canSkip := a.(directory)
+	for back := int64(0); after < to; back = max(back*16, 1<<12) {
+		from, reach := after+1-back, after
+		if !canSkip || back > math.MaxInt64/16 {
+			from = 0
+		}
+		found = nil
+		for s, err := range segmentNames(ctx, skipping(a, logID, from), logID) {
+			if err != nil {
+				return nil, false, err
+			}
+			if s.from > to {
+				break
+			}
+			if s.to <= after || !keys.signed(s.signedName) {
+				continue
+			}
+			if s.from <= reach+1 {
+				reach = max(reach, s.to)
+			}
+			found = append(found, SegmentInfo{Name: s.full, From: s.from, To: s.to, Size: s.size})
+		}
+		if reach >= to || from <= 1 {
+			return found, reach >= to, nil
+		}
+	}
+	return nil, true, nil
 }
 
 // FetchSegment returns the content of a segment, after verifying that it is unchanged and belongs to the log.

@@ -55,7 +55,7 @@ func segmentsOf(t *testing.T, a changelog.Archive, keys changelog.Keys) (found [
 	return found
 }
 
-func TestBetweenHasExactlyTheSegmentsOfItsRange(t *testing.T) {
+func TestSegmentsBetweenReturnsExactlyTheSegmentsOfARange(t *testing.T) {
 	f, random := emptyLog(t), rand.New(rand.NewPCG(1, 2))
 	for range 40 {
 		n := f.Head.Revision + 1 + random.Int64N(int64(math.Pow10(random.IntN(5))))
@@ -73,7 +73,13 @@ func TestBetweenHasExactlyTheSegmentsOfItsRange(t *testing.T) {
 			to = math.MaxInt64
 		}
 		want := slices.DeleteFunc(slices.Clone(stored), func(s changelog.SegmentInfo) bool { return s.To <= after || s.From > to || after == to })
-		got := segmentsOf(t, changelog.Between(f.Dir, f.Keys, after, to), f.Keys)
+		got, complete, err := changelog.SegmentsBetween(t.Context(), f.Dir, f.Keys, identity.LogID, after, to)
+		require.NoError(t, err)
+		var covered int64
+		for _, s := range want {
+			covered += min(s.To, to) - max(s.From-1, after)
+		}
+		require.Equal(t, covered == to-after, complete, "after %d, to %d", after, to)
 		require.True(t, slices.Equal(want, got), "after %d, to %d: %v", after, to, got)
 	}
 }
@@ -83,7 +89,58 @@ func TestAForgedNameDoesNotHideTheSegmentThatStartsEarlier(t *testing.T) {
 	f.Add(change(900), change(1500))
 	genuine := f.Flush(2000, second(2000))
 	f.put(strings.Replace(genuine, "0011-", "1500-", 1), f.get(genuine))
-	found := segmentsOf(t, changelog.Between(f.Dir, f.Keys, 1499, 1501), f.Keys)
+	found, _, err := changelog.SegmentsBetween(t.Context(), f.Dir, f.Keys, identity.LogID, 1499, 1501)
+	require.NoError(t, err)
 	require.Len(t, found, 1)
 	require.Equal(t, genuine, found[0].Name)
+}
+
+// An interrupted merge leaves some of its parts. The first of them must not be taken for the end of the log.
+func TestALeftoverPartDoesNotHideTheMergedSegment(t *testing.T) {
+	f := newLog(t)
+	part := segmentsOf(t, f.Dir, f.Keys)[1]
+	content := f.get(part.Name)
+	_, err := changelog.Merge(t.Context(), f.Dir, f.Signer, f.Keys, f.Head)
+	require.NoError(t, err)
+	f.put(part.Name, content)
+	require.Equal(t, "11-40 21-30", f.ranges())
+	for _, to := range []int64{40, math.MaxInt64} {
+		found, complete, err := changelog.SegmentsBetween(t.Context(), f.Dir, f.Keys, identity.LogID, 20, to)
+		require.NoError(t, err)
+		require.Equal(t, to == 40, complete)
+		require.EqualValues(t, 40, found[0].To)
+	}
+}
+
+// The log is trimmed before each request of a merge in turn, and before a merge whose saved position is in the deleted part.
+func TestTrimBesideTheMerger(t *testing.T) {
+	for at, during := 0, true; during; at++ {
+		f := newLog(t)
+		kept := f.Base("second.db", checksum(2), 22, second(22))
+		requests := 0
+		trim := func() {
+			f.bucket.Fail = nil
+			require.NoError(t, changelog.Trim(t.Context(), f.Dir, f.Keys, identity.LogID, kept.Revision))
+		}
+		f.bucket.Fail = func(string, string) error {
+			if requests++; requests == at {
+				trim()
+			}
+			return nil
+		}
+		if at == 0 {
+			trim()
+		}
+		merger, p := changelog.NewMerger(1<<20, 1), changelog.Progress{From: 11, More: true}
+		for steps := 0; p.More; steps++ {
+			var err error
+			p, err = merger.Step(t.Context(), f.Dir, f.Signer, f.Keys, f.Head, p)
+			require.True(t, err == nil || p.Skipped, "trimmed at request %d: %v", at, err)
+			require.Less(t, steps, 5)
+		}
+		during, f.bucket.Fail = requests >= at, nil
+		point, err := changelog.Read(t.Context(), f.Dir, f.Keys, namespace, kept, &f.Head, latest, nil)
+		require.NoError(t, err, "trimmed at request %d", at)
+		require.Equal(t, f.Head.Revision, point.Revision)
+	}
 }

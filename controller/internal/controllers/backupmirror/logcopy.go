@@ -179,12 +179,9 @@ func (c *logCopier) copySegments(ctx context.Context, to destination, id mirror.
 	if err != nil {
 		return false, err
 	}
-	var stored []changelog.SegmentInfo
-	for info, err := range changelog.Segments(ctx, changelog.Between(primary, to.keys, reach, p.goal), to.keys, id.ID) {
-		if err != nil {
-			return false, err
-		}
-		stored = append(stored, info)
+	stored, _, err := changelog.SegmentsBetween(ctx, primary, to.keys, id.ID, reach, p.goal)
+	if err != nil {
+		return false, err
 	}
 	allowance := int64(to.DailyLimit) * bytesPerCopy
 	if p.final && c.Now().Sub(s.name.Time) > day {

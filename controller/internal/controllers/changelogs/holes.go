@@ -127,8 +127,7 @@ func samplesOf(h changelog.Head, after int64, pick func(n int64) int64) []revisi
 // complete reports whether the store has all segments of some parts of a log.
 func complete(ctx context.Context, a changelog.Archive, keys changelog.Keys, h changelog.Head, parts []revisions) (bool, error) {
 	for _, p := range parts {
-		h.Stored = p.to
-		if missing, err := changelog.Holes(ctx, changelog.Between(a, keys, p.after, p.to), keys, h, p.after); err != nil || len(missing) > 0 {
+		if _, covered, err := changelog.SegmentsBetween(ctx, a, keys, h.LogID, p.after, p.to); !covered {
 			return false, err
 		}
 	}
