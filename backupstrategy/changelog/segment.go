@@ -128,36 +128,40 @@ func Segments(ctx context.Context, a Archive, keys Keys, logID string) iter.Seq2
 // these revisions. If they do, its cost does not depend on the age of the log.
 //
 // It begins to list at the range. A merged segment may begin earlier, so it lists from further back while a revision is missing.
-func SegmentsBetween(
-	ctx context.Context, a Archive, keys Keys, logID string, after, to int64,
-) (found []SegmentInfo, complete bool, _ error) {
+func SegmentsBetween(ctx context.Context, a Archive, keys Keys, logID string, after, to int64) ([]SegmentInfo, bool, error) {
 	_, canSkip := a.(directory)
 	for back := int64(0); after < to; back = max(back*16, 1<<12) {
-		from, reach := after+1-back, after
+		from := after + 1 - back
 		if !canSkip || back > math.MaxInt64/16 {
 			from = 0
 		}
-		found = nil
-		for s, err := range segmentNames(ctx, skipping(a, logID, from), logID) {
-			if err != nil {
-				return nil, false, err
-			}
-			if s.from > to {
-				break
-			}
-			if s.to <= after || !keys.signed(s.signedName) {
-				continue
-			}
-			if s.from <= reach+1 {
-				reach = max(reach, s.to)
-			}
-			found = append(found, SegmentInfo{Name: s.full, From: s.from, To: s.to, Size: s.size})
-		}
-		if reach >= to || from <= 1 {
-			return found, reach >= to, nil
+		found, complete, err := listBetween(ctx, skipping(a, logID, from), keys, logID, after, to)
+		if err != nil || complete || from <= 1 {
+			return found, complete, err
 		}
 	}
 	return nil, true, nil
+}
+
+// listBetween is one listing of SegmentsBetween. It verifies only the names in the range.
+func listBetween(ctx context.Context, a Archive, keys Keys, logID string, after, to int64) (found []SegmentInfo, complete bool, _ error) {
+	reach := after
+	for s, err := range segmentNames(ctx, a, logID) {
+		if err != nil {
+			return nil, false, err
+		}
+		if s.from > to {
+			break
+		}
+		if s.to <= after || !keys.signed(s.signedName) {
+			continue
+		}
+		if s.from <= reach+1 {
+			reach = max(reach, s.to)
+		}
+		found = append(found, SegmentInfo{Name: s.full, From: s.from, To: s.to, Size: s.size})
+	}
+	return found, reach >= to, nil
 }
 
 // FetchSegment returns the content of a segment, after verifying that it is unchanged and belongs to the log.

@@ -228,6 +228,34 @@ func TestACopyDoesNotListTheOldSegments(t *testing.T) {
 	require.Equal(t, 2, listed)
 }
 
+func TestTheMirrorKeepsALogThatThePrimaryStoreHasTrimmed(t *testing.T) {
+	f, ctx := newLogFixture(t), t.Context()
+	first := f.base("first")
+	f.write(2, "")
+	f.base("second")
+	f.write(1, "")
+	require.Equal(t, "11-12 13-13", f.after(0))
+
+	require.NoError(t, changelog.Trim(ctx, f.log.Dir, f.log.Keys, f.log.Head.LogID, 12))
+	first = f.current(first)
+	delete(first.Annotations, backupsv1alpha1.AnnotationChangeLog)
+	require.NoError(t, f.Update(ctx, first))
+	f.write(3, "")
+	removed, err := changelog.Merge(ctx, f.log.Dir, f.log.Signer, f.log.Keys, f.log.Head)
+	require.NoError(t, err)
+	require.Equal(t, 4, removed, "the next revision is now in a segment that begins earlier")
+	f.restart(f.Client)
+	require.Equal(t, "11-12 13-13 13-16", f.after(maxLogInterval))
+	require.Zero(t, f.laggingSince())
+
+	archive := mirror.Bucket{Store: f.offsite}.ChangeLog(offsite.RecordOf(first, "m").Stored.Name, []age.Identity{f.key})
+	base, err := changelog.FindBase(ctx, archive, f.log.Keys, "a", first.Status.Artifact.Checksum)
+	require.NoError(t, err)
+	point, err := changelog.Read(ctx, archive, f.log.Keys, "a", base, &f.log.Head, changelog.Target{Latest: true}, nil)
+	require.NoError(t, err)
+	require.EqualValues(t, 16, point.Recorded)
+}
+
 func TestThePreviousBaseTakesOverFromADeletedOne(t *testing.T) {
 	f := newLogFixture(t)
 	first := f.base("first")
