@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"net/http"
+	"os"
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
@@ -18,12 +19,17 @@ const (
 	childReserve = 176 << 20
 	// memoryLogInterval limits how often low memory is logged.
 	memoryLogInterval = time.Minute
+	// largeHeap is the live heap above which garbage is collected at largeHeapGCPercent. Go's default lets the heap grow to twice its live
+	// size, which for thousands of etcds is a third of the process's memory.
+	largeHeap          = 48 << 20
+	largeHeapGCPercent = 50
 )
 
 // memoryCheck warns before the process reaches its memory limit. An OOM kill would stop backups and restores for all tenants.
 type memoryCheck struct {
 	limit int64 // for the Go runtime; 0 means none
 	live  func() uint64
+	tuned bool // only Start uses it
 }
 
 // newMemoryCheck reads the container's limit from GOMEMLIMIT, which the chart sets, and lowers it to leave memory for child processes.
@@ -69,10 +75,19 @@ func (m *memoryCheck) check(*http.Request) error {
 // NeedLeaderElection implements manager.LeaderElectionRunnable.
 func (*memoryCheck) NeedLeaderElection() bool { return false }
 
+// tuneGC trades CPU time for memory once the heap is large, unless GOGC is set.
+func (m *memoryCheck) tuneGC() {
+	if m.limit > 0 && !m.tuned && os.Getenv("GOGC") == "" && m.live() > largeHeap {
+		debug.SetGCPercent(largeHeapGCPercent)
+		m.tuned = true
+	}
+}
+
 // Start implements manager.Runnable. It also logs the warning, because the log outlives an OOM kill.
 func (m *memoryCheck) Start(ctx context.Context) error {
 	var logged time.Time
 	wait.UntilWithContext(ctx, func(ctx context.Context) {
+		m.tuneGC()
 		if err := m.check(nil); err != nil && time.Since(logged) >= memoryLogInterval {
 			ctrl.LoggerFrom(ctx).Error(err, "too little memory")
 			logged = time.Now()

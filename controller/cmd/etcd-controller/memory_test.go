@@ -2,6 +2,7 @@ package main
 
 import (
 	"runtime"
+	"runtime/debug"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -19,4 +20,16 @@ func TestLowMemoryFailsReadiness(t *testing.T) {
 	require.NoError(t, (&memoryCheck{}).check(nil), "no limit is known")
 	runtime.GC() // the live heap is 0 until the first collection
 	require.Positive(t, liveHeap())
+}
+
+func TestALargeHeapIsCollectedEarlierUnlessGOGCIsSet(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(100))
+	percent := func(gogc string, live uint64) int {
+		t.Setenv("GOGC", gogc)
+		(&memoryCheck{limit: 300 << 20, live: func() uint64 { return live }}).tuneGC()
+		return debug.SetGCPercent(100)
+	}
+	require.Equal(t, 100, percent("", largeHeap))
+	require.Equal(t, 50, percent("", largeHeap+1))
+	require.Equal(t, 100, percent("100", largeHeap+1))
 }
