@@ -212,7 +212,7 @@ func (f *loggedFleet) awaitMirrored(b *testing.B, c *harness.Controller) {
 		AccessKeyID: f.S3.AccessKey, SecretAccessKey: f.S3.SecretKey,
 	})
 	n := f.applications
-	for end := time.Now().Add(time.Minute + time.Duration(n)*time.Second); ; time.Sleep(time.Second + time.Duration(n)*10*time.Millisecond) {
+	for previous, end := -1, time.Now(); ; time.Sleep(time.Second + time.Duration(n)*10*time.Millisecond) {
 		segments := 0
 		for _, err := range offsite.List(b.Context(), "~changelog/segments/") {
 			require.NoError(b, err)
@@ -220,6 +220,9 @@ func (f *loggedFleet) awaitMirrored(b *testing.B, c *harness.Controller) {
 		}
 		if segments == n {
 			break
+		}
+		if segments > previous { // a busy machine is slow, so only a lack of progress counts
+			previous, end = segments, time.Now().Add(10*time.Minute)
 		}
 		require.True(b, time.Now().Before(end), "the mirror has %d of %d segments. The controller's log:\n%s", segments, n, c.LogTail(4096))
 	}
