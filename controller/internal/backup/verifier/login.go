@@ -28,7 +28,9 @@ type Login struct {
 }
 
 // checkLogin compares the cluster's password with that in the snapshot, because a restore also restores the users.
-func (v *Verifier) checkLogin(ctx context.Context, namespace string, auth artifact.Auth, login Login) error {
+func (v *Verifier) checkLogin(
+	ctx context.Context, namespace string, auth artifact.Auth, login Login, checkPassword func(user, password string) error,
+) error {
 	if login.SecretName == "" || !auth.Enabled {
 		return nil
 	}
@@ -41,7 +43,7 @@ func (v *Verifier) checkLogin(ctx context.Context, namespace string, auth artifa
 		return err
 	}
 	user := cmp.Or(string(secret.Data[corev1.BasicAuthUsernameKey]), rootUser)
-	return auth.CheckPassword(user, string(secret.Data[corev1.BasicAuthPasswordKey]))
+	return checkPassword(user, string(secret.Data[corev1.BasicAuthPasswordKey]))
 }
 
 // CheckCertificate checks that the operator can connect to a restored cluster. The operator sends no password until it has discovered the

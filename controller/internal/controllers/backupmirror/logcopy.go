@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"maps"
 	"sync"
 	"time"
@@ -42,7 +41,7 @@ type destination struct {
 	signer *changelog.Signer
 }
 
-// logTarget keeps the destination of a lane.
+// logTarget keeps the destination of a tracker.
 type logTarget struct {
 	mu         sync.Mutex
 	current    destination
@@ -51,12 +50,12 @@ type logTarget struct {
 }
 
 func (c *logCopier) destination(ctx context.Context) (d destination, err error) {
-	t := &c.lane.logTarget
+	t := &c.tracker.logTarget
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	generation := fmt.Sprint(c.mirror.UID, "/", c.mirror.Generation)
 	switch {
-	case c.lane.logsPaused(c.Now()):
+	case c.tracker.logsPaused(c.Now()):
 		return d, errLogsPaused
 	case t.generation == generation && c.Now().Before(t.expires):
 		return t.current, nil
@@ -74,7 +73,7 @@ func (c *logCopier) destination(ctx context.Context) (d destination, err error) 
 		err = d.Bucket.WriteKeys(ctx, d.keys, d.Protection(c.Now()).Lock, c.Now())
 	}
 	if err != nil {
-		c.lane.logsResult(err, c.Now()) // before the other workers get their turn
+		c.tracker.logsResult(err, c.Now()) // before the other workers get their turn
 		return d, storeError{err}
 	}
 	t.current, t.generation, t.expires = d, generation, c.Now().Add(targetLifetime)
@@ -165,7 +164,7 @@ func (c *logCopier) copyBase(ctx context.Context, to destination, id mirror.Log,
 	if err := to.Bucket.WriteBase(ctx, name, record, to.Protection(c.Now())); err != nil {
 		return storeError{err}
 	}
-	c.lane.logsResult(nil, c.Now())
+	c.tracker.logsResult(nil, c.Now())
 	s.verified, s.name, s.source = &found, name, source
 	return nil
 }
@@ -180,12 +179,9 @@ func (c *logCopier) copySegments(ctx context.Context, to destination, id mirror.
 	if err != nil {
 		return false, err
 	}
-	var stored []changelog.SegmentInfo
-	for info, err := range changelog.Segments(ctx, within{primary, reach, p.goal}, to.keys, id.ID) {
-		if err != nil {
-			return false, err
-		}
-		stored = append(stored, info)
+	stored, _, err := changelog.SegmentsBetween(ctx, primary, to.keys, id.ID, reach, p.goal)
+	if err != nil {
+		return false, err
 	}
 	allowance := int64(to.DailyLimit) * bytesPerCopy
 	if p.final && c.Now().Sub(s.name.Time) > day {
@@ -232,7 +228,7 @@ func (c *logCopier) copyBatch(
 	}
 	entry.Written = c.Now()
 	c.add(entry)
-	c.lane.logsResult(nil, c.Now())
+	c.tracker.logsResult(nil, c.Now())
 	return nil
 }
 
@@ -250,22 +246,4 @@ func nextBatch(stored []changelog.SegmentInfo, reach, limit int64) (batch []chan
 		batch, reach = append(batch, info), info.To
 	}
 	return batch
-}
-
-// within hides the segments that have no revision after from, up to to. That saves verifying the signature of each name in a long log.
-type within struct {
-	changelog.Archive
-	from, to int64
-}
-
-// List implements changelog.Archive.
-func (w within) List(ctx context.Context, prefix string) iter.Seq2[changelog.Entry, error] {
-	return func(yield func(changelog.Entry, error) bool) {
-		for entry, err := range w.Archive.List(ctx, prefix) {
-			from, to, _ := changelog.SegmentRange(entry.Name)
-			if (err != nil || to > w.from && from <= w.to) && !yield(entry, err) {
-				return
-			}
-		}
-	}
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/faults"
@@ -79,7 +80,7 @@ func newFixture(t *testing.T, server *etcdserver.Server) *fixture {
 	}
 	scratch, err := artifact.NewScratch(t.TempDir(), scratchLimit, 1)
 	require.NoError(t, err)
-	f.verifier = &verifier.Verifier{Reader: f, Scratch: scratch}
+	f.verifier = &verifier.Verifier{Reader: f, Workers: worker.NewQueue(worker.Options{Local: worker.Environment{Scratch: scratch}})}
 	f.r = f.reconciler(f, f.verifier)
 	strategy := &strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: f.key.Namespace}}
 	strategy.Spec.Template.Destination.S3 = &strategyv1alpha1.EtcdS3{
@@ -117,7 +118,7 @@ func (f *fixture) reconciler(c client.Client, store Store) *Reconciler {
 	}
 }
 
-// run lets both controllers act until one of them fails, or long enough for any change to settle.
+// run lets the controllers act until one of them fails, or long enough for any change to settle.
 func (f *fixture) run(ctx context.Context, r *Reconciler) error {
 	request := reconcile.Request{NamespacedName: f.key}
 	for range 2 {
@@ -125,6 +126,9 @@ func (f *fixture) run(ctx context.Context, r *Reconciler) error {
 			return err
 		}
 		if _, err := r.work(ctx, request); err != nil {
+			return err
+		}
+		if _, err := r.applyRetention(ctx, request); err != nil {
 			return err
 		}
 	}
@@ -140,6 +144,8 @@ func (f *fixture) converge() {
 	defer func() { f.r.Client = f }()
 	_, err := f.r.Reconcile(f.Context(), reconcile.Request{NamespacedName: f.key})
 	require.NoError(f, err, "nothing has changed, so nothing is written")
+	_, err = f.r.applyRetention(f.Context(), reconcile.Request{NamespacedName: f.key})
+	require.NoError(f, err, "nothing has changed, so nothing is marked")
 }
 
 func (f *fixture) state() logstate.State {

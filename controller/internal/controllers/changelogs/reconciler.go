@@ -1,7 +1,8 @@
 // Package changelogs runs the controller's side of change logs. For each etcd it tells the writer what to record (assign.go), records
 // Backups as bases (bases.go), requests a base when the log has none or an outdated one (request.go), and reports the windows
-// (report.go). A single worker audits the logs (audit.go), and deletes what no base needs (sweep.go). Two small controllers note in the
-// ledger when a control plane gets new keys (keys.go), and which segments are missing (holes.go).
+// (report.go). Another controller audits the logs (audit.go), and deletes what no base needs (sweep.go). Two small controllers note in the
+// ledger when a control plane gets new keys (keys.go), and which segments are missing (holes.go). Another applies changeLog.retention
+// (retention.go), and deletes the log before it (trim.go).
 package changelogs
 
 import (
@@ -18,7 +19,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/overlay"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -26,6 +26,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
 // recheck is the interval for an etcd whose log is not current. One that is current is reconciled when its head moves, or fails to.
@@ -34,9 +36,9 @@ const recheck = time.Minute
 // Store opens and audits the logs in the object store.
 type Store interface {
 	LogDirectory(ctx context.Context, namespace string, source location.Source) (changelog.Directory, error)
-	// Audit calls start once it has scratch space, before it downloads the snapshots.
-	Audit(ctx context.Context, namespace string, previous, next location.Source,
-		start func(context.Context) (overlay.Log, changelog.FilterVersion, error)) (overlay.Difference, error)
+	// Audit waits for a worker, and returns how the first snapshot plus the log differs from the second, or "".
+	Audit(ctx context.Context, namespace string, previous, next location.Source, t verifier.Task,
+		log func(context.Context) (worker.AuditedLog, error)) (finding string, err error)
 }
 
 // Reconciler reconciles the change log of one etcd. Its requests name the application.
@@ -58,9 +60,8 @@ type Reconciler struct {
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 
 	memories sync.Map // of *memory, by application
+	restored sync.Map // has the applications whose segments are to be listed in full, because a restore has ended
 	key      signingKey
-	// scratchBusyUntil postpones all audits. Only the worker uses it.
-	scratchBusyUntil time.Time
 }
 
 // memory saves requests between the reconciles of one etcd. Losing it changes no result.

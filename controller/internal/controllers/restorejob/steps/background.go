@@ -13,6 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -93,6 +94,10 @@ func awaitingCredentials(work backgroundWork, limit time.Duration) backgroundWor
 func (rc *Context) RunInBackground(ctx context.Context, step backgroundStep, limit time.Duration, work backgroundWork) error {
 	if err := rc.recordAttempt(ctx, string(step)); err != nil {
 		return err
+	}
+	ctx = worker.ForRestore(ctx, rc.Job.UID)
+	if cp := rc.Checkpoint; cp.RequireUnmodified || cp.HasIntent(checkpoint.StepScaleDown) || !state.Reversible(rc.State) {
+		ctx = worker.DuringDowntime(ctx)
 	}
 	apply, err := rc.Background.Advance(ctx, rc.Job.DeepCopy(), string(step), limit, recordingFallback(work))
 	if err != nil || apply == nil {
