@@ -44,7 +44,7 @@ var application = corev1.TypedLocalObjectReference{
 // content is what a generated snapshot holds: keys with random values.
 type content struct{ keys, valueBytes int }
 
-// mebibytes returns the content of a snapshot of that size. With its share of the pages, each value takes 256 KiB.
+// mebibytes returns the content of a snapshot that is about 3% larger than that.
 func mebibytes(n int) content { return content{4 * n, 255 << 10} }
 
 // classEntry returns the entry of BACKUP_CLASS for etcds.
