@@ -1,6 +1,5 @@
 {{- /*
-The controller may create and delete only the Jobs of its workers. It creates none until this policy has rejected a dry run. The permission
-is in this file, so that it is never rendered without the policy.
+The controller may create and delete only the Jobs of its workers. It creates none until this policy has rejected a dry run.
 */ -}}
 {{- include "etcd-controller.normalize" . -}}
 {{- if include "etcd-controller.workers.enabled" . }}
@@ -101,27 +100,4 @@ metadata:
 spec:
   policyName: etcd-worker.cozy-etcd.io
   validationActions: [Deny]
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata:
-  name: {{ $name }}-workers
-  namespace: {{ .Release.Namespace | quote }}
-  labels:
-    {{- include "etcd-controller.labels" . | nindent 4 }}
-rules:
-  - {apiGroups: [batch], resources: [jobs], verbs: [create, delete, list]}
-  # Only Events tell why a Job has no Pod, and that a node is being added for one.
-  - {apiGroups: [""], resources: [events], verbs: [list]}
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata:
-  name: {{ $name }}-workers
-  namespace: {{ .Release.Namespace | quote }}
-  labels:
-    {{- include "etcd-controller.labels" . | nindent 4 }}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-workers}
-subjects:
-  - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace | quote }}}
 {{- end }}

@@ -1,16 +1,16 @@
 suite: Workers
 release: {name: etcd-controller, namespace: cozy-etcd-system}
-templates: [templates/deployment.yaml, templates/validatingadmissionpolicy-worker.yaml]
+templates: [templates/deployment.yaml, templates/validatingadmissionpolicy-worker.yaml, templates/workers-rbac.yaml]
 tests:
   - it: may be created only in the controller's namespace
-    template: templates/validatingadmissionpolicy-worker.yaml
-    documentIndex: 2
+    template: templates/workers-rbac.yaml
+    documentIndex: 0
     asserts:
       - isKind: {of: Role}
       - equal: {path: metadata.namespace, value: cozy-etcd-system}
       - contains: {path: rules, content: {apiGroups: [batch], resources: [jobs], verbs: [create, delete, list]}}
   - it: have no permission and no policy if they are disabled
-    template: templates/validatingadmissionpolicy-worker.yaml
+    templates: [templates/validatingadmissionpolicy-worker.yaml, templates/workers-rbac.yaml]
     set: {workers.enabled: "Off"}
     asserts:
       - hasDocuments: {count: 0}

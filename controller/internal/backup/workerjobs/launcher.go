@@ -23,7 +23,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/podtls"
 )
 
-// The permissions for Jobs and Events have no RBAC marker: the chart grants them in the template of the policy that confines them.
+// The permissions for Jobs and Events have no RBAC marker: the chart grants them only together with the policy that confines them.
 const policy = "etcd-worker.cozy-etcd.io"
 
 const (
