@@ -63,13 +63,13 @@ func BenchmarkLoggedEtcds(b *testing.B) {
 	awaitReconciles(b, c, "change-log", n*minutes)
 	report(b, peak(b, c), "MiB", "under 256")
 	report(b, float64(atStart), "start-writes", "none")
-	report(b, float64(apiWrites(b, c)-atStart), "idle-writes", "0")
+	report(b, float64(apiWrites(b, c)-atStart)/float64(minutes), "idle-writes/min", "3, which renew the Lease of the EtcdProtections")
 	report(b, float64(sum(b, c.Metrics, `rest_client_requests_total\{.*method="GET"\}`)-reads)/float64(minutes), "idle-reads/min", "none")
 	f.awaitMirrored(b, c) // it has not saved memory or writes by giving up
 	c.Stop(time.Minute)
 }
 
-// apiWrites leaves out PUT, which is used only for Leases.
+// apiWrites leaves out PUT, which renews the leader's Lease. It includes the renewal of the EtcdProtections' Lease, every 20 seconds.
 func apiWrites(b *testing.B, c *harness.Controller) int {
 	b.Helper()
 	return sum(b, c.Metrics, `rest_client_requests_total\{.*method="(?:POST|PATCH|DELETE)"\}`)
