@@ -14,7 +14,7 @@ import (
 // Deprecated: Use Open, and order the work before it gets here.
 func (s *Folder) Borrow(ctx context.Context, need int64) (context.Context, *Workspace, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	w, _, err := s.tryOpen(need, cancel)
+	w, _, err := s.tryOpen(need, &cancel)
 	if err == nil {
 		return ctx, w, nil
 	}
@@ -54,7 +54,7 @@ func (w *Workspace) InTurns(ctx context.Context, do func(ctx context.Context, lo
 func (s *Folder) cancelBorrowers(lack error) {
 	for w := range s.open {
 		if w.cancel != nil && (w.active || errors.Is(lack, errInUse)) {
-			w.cancel()
+			(*w.cancel)()
 		}
 	}
 }

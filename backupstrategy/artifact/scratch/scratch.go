@@ -65,7 +65,7 @@ func (s *Folder) Open(ctx context.Context, need int64) (*Workspace, error) {
 }
 
 // tryOpen returns a channel together with its error if it is worth waiting. Only a borrower has a cancel function.
-func (s *Folder) tryOpen(need int64, cancel func()) (*Workspace, <-chan struct{}, error) {
+func (s *Folder) tryOpen(need int64, cancel *context.CancelFunc) (*Workspace, <-chan struct{}, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	active := 0
@@ -100,7 +100,7 @@ type Workspace struct {
 	Dir     string
 	scratch *Folder
 	lock    *os.File
-	cancel  func() // nil unless borrowed
+	cancel  *context.CancelFunc // nil unless borrowed; a pointer keeps the type comparable
 
 	// The Folder's lock guards these.
 	active bool  // it holds a slot
@@ -165,7 +165,7 @@ func (w *Workspace) Close() error {
 	w.lock = nil
 	w.scratch.change(func() { delete(w.scratch.open, w) })
 	if w.cancel != nil {
-		w.cancel()
+		(*w.cancel)()
 	}
 	return err
 }

@@ -36,8 +36,8 @@ func TestACopyThatKillsTheControllerWaitsForAnEdit(t *testing.T) {
 	task, err := c.task()
 	require.NoError(t, err)
 	require.Equal(t, 1, task.Interruptions)
-	require.NoError(t, task.Started(t.Context()))
-	require.NoError(t, task.Started(t.Context()), "after a preemption")
+	require.NoError(t, task.Started(t.Context(), task.Interruptions+1))
+	require.NoError(t, task.Started(t.Context(), task.Interruptions+1), "after a preemption")
 	require.NoError(t, c.Get(t.Context(), c.key, c.backup))
 	require.Equal(t, offsite.Attempts{Count: 2, Generation: 3}, offsite.RecordOf(c.backup, "m").Attempts)
 	require.Contains(t, meta.FindStatusCondition(c.backup.Status.Conditions, mirrorv1alpha1.ConditionMirrored).Message, "was killed")
@@ -55,5 +55,5 @@ func TestACopyDownloadsNothingIfTheMirrorFailedWhileItWaited(t *testing.T) {
 	task, err := c.task()
 	require.NoError(t, err)
 	c.tracker.finished(client.ObjectKey{Namespace: "other", Name: "b"}, storeError{errors.New("denied")}, now)
-	require.ErrorContains(t, task.Started(t.Context()), "unavailable")
+	require.ErrorContains(t, task.Started(t.Context(), task.Interruptions+1), "unavailable")
 }

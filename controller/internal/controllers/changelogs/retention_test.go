@@ -216,12 +216,12 @@ func weekOf(edit func(e *etcd, backups []backupsv1alpha1.Backup)) *retention {
 		}},
 	}
 	backups := make([]backupsv1alpha1.Backup, 5)
-	for i, days := range []time.Duration{12, 10, 8, 6, 1} {
+	for i, days := range []int{12, 10, 8, 6, 1} {
 		b := &backups[i]
 		b.Name, b.Spec.PlanRef, b.Status.Phase = fmt.Sprint("b", i), &corev1.LocalObjectReference{Name: "nightly"}, backupsv1alpha1.BackupReady
 		b.Spec.ApplicationRef.Name, b.Spec.DriverMetadata = "etcd", backupstrategy.Facts{ClusterUID: "u"}.Metadata()
 		setBase(b, func(base *logstate.Base) {
-			base.LogID, base.Revision, base.Start = "open", int64(10+i), noon.Add(-days*day)
+			base.LogID, base.Revision, base.Start = "open", int64(10+i), noon.Add(-time.Duration(days)*day)
 		})
 	}
 	setBase(&backups[0], func(base *logstate.Base) { base.LogID = "ended" })
