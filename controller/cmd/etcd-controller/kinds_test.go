@@ -141,6 +141,7 @@ func TestFlagsAreValidated(t *testing.T) {
 	good := func() options {
 		return options{
 			namespace: "x", builtInDriver: "y", backupDeadline: time.Hour, queueLimit: time.Hour, concurrency: 1, maxSnapshots: 1, maxChanging: 1,
+			workers: workerOptions{maxJobs: 1, maxMemory: 512 << 20},
 		}
 	}
 	o := good()
@@ -152,6 +153,8 @@ func TestFlagsAreValidated(t *testing.T) {
 			o.backupDeadline = -time.Hour
 		},
 		"--queue-limit":           func(o *options) { o.queueLimit = 0 },
+		"--worker-max-jobs":       func(o *options) { o.workers.maxJobs = 0 },
+		"--worker-max-memory":     func(o *options) { o.workers.maxMemory-- },
 		"--concurrency":           func(o *options) { o.concurrency = 0 },
 		"--max-running-snapshots": func(o *options) { o.maxSnapshots = 0 },
 		"--max-changing-clusters": func(o *options) { o.maxChanging = -1 },
