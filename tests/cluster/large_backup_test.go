@@ -69,7 +69,9 @@ func (c *cluster) newClass(t *testing.T, level, endpoint string) *backupsv1alpha
 	if endpoint != "" {
 		entry.Parameters["endpoint"] = endpoint
 	}
-	class := &backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{GenerateName: "etcd-test-", Labels: map[string]string{suiteLabel: "true"}}}
+	class := &backupsv1alpha1.BackupClass{
+		ObjectMeta: metav1.ObjectMeta{GenerateName: "etcd-test-", Labels: map[string]string{suiteLabel: "true"}},
+	}
 	class.Spec.Strategies = []backupsv1alpha1.BackupClassStrategy{entry}
 	require.NoError(t, c.Create(t.Context(), class))
 	t.Cleanup(func() { require.NoError(t, c.Delete(context.Background(), class)) })
