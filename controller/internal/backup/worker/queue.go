@@ -111,7 +111,7 @@ func (q *Queue) Acquire(ctx context.Context, n Needs) (*Worker, error) {
 	return w, err
 }
 
-// Background runs a task that restores may preempt, and repeats it until it ends by itself. Owners take turns.
+// Background runs a task that restores may preempt, and repeats it after each preemption. Owners take turns.
 func (q *Queue) Background(ctx context.Context, owner string, n Needs, do func(context.Context, *Worker) error) error {
 	for {
 		attempt, cancel := context.WithCancelCause(ctx)
