@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/cozy-etcd/cozy-etcd/tests/env/process"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
@@ -70,6 +71,18 @@ func TestATenantUndeletesBesideRunningControllers(t *testing.T) {
 	plugin(0, "", "ops list")
 	plugin(0, "", "why backup/older")
 	require.Equal(t, uids, shop.UIDs())
+
+	t.Log("an object that is deleted again before the next flush returns with its last edit")
+	configMaps := core.ConfigMaps("default")
+	for _, edit := range []string{`{"data":{"edit":"first"}}`, `{"data":{"edit":"second"}}`} {
+		edited, err := configMaps.Patch(ctx, "lost", types.MergePatchType, []byte(edit), metav1.PatchOptions{})
+		require.NoError(t, err)
+		require.NoError(t, configMaps.Delete(ctx, "lost", metav1.DeleteOptions{}))
+		plugin(0, confirm, "undelete cm/lost")
+		back, err := configMaps.Get(ctx, "lost", metav1.GetOptions{})
+		require.NoError(t, err)
+		require.Equal(t, edited.Data, back.Data)
+	}
 
 	t.Log("a namespace that exists again needs a pause, which only a confirmation allows")
 	shop.Delete()

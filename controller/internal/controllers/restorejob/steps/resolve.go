@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	resolvingMessage = "verifying the change log up to the recovery target; restores of all tenants do this one at a time"
+	resolvingMessage = "verifying the change log up to the recovery target"
 	// recheckHead is the interval at which a waiting restore reads the head, which it does not watch.
 	recheckHead = 2 * time.Second
 	// The writer moves the head at each flush, and every idleHeadInterval if it has nothing to store. The upload may take flushMargin.

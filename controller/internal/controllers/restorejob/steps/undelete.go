@@ -135,6 +135,12 @@ func (s *deletionSearch) run(ctx context.Context) (_ func(*checkpoint.Checkpoint
 		checkpoint.FormatTime(since.Time), s.cp.Undelete, s.cp.Subject(), remedy)
 }
 
+// awaitsFlush reports whether the next flush may bring a later deletion. Even one that the log has may not be the last: the object can have
+// returned and been deleted again. That is not worth a wait that ends before the flush.
+func (s *deletionSearch) awaitsFlush(c candidate) bool {
+	return s.flushPending && (!c.exact || s.logs.Assignment.FlushInterval.Duration < maxFlushWait)
+}
+
 // search returns nil if the state is not in this period.
 func (s *deletionSearch) search(ctx context.Context, p period) (func(*checkpoint.Checkpoint), error) {
 	source, err := s.SourceOf(ctx, p.backup)
@@ -155,7 +161,7 @@ func (s *deletionSearch) search(ctx context.Context, p period) (func(*checkpoint
 		switch found, err := s.hasObject(ctx, trial.Source, c); {
 		case err != nil:
 			return nil, fmt.Errorf("search Backup %q: %w", p.backup.Name, err)
-		case found && !c.exact && s.flushPending:
+		case found && s.awaitsFlush(c):
 			return awaitFlush, nil
 		case found:
 			return apply, nil
