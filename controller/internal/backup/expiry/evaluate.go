@@ -10,6 +10,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 )
 
 // failureGrace is how long a Backup stays after a failed verification. The verification is repeated and may pass,
@@ -128,6 +129,8 @@ func (w *walk) next(c Candidate) Verdict {
 		v = Verdict{Reason: "newest verified Backup"}
 	case !v.Expires.IsZero() && c.NeededByLog:
 		v = Verdict{Reason: "base for changeLog.retention"}
+	case !v.Expires.IsZero() && c.HeldUntil.Equal(offsite.UntilCopied):
+		v = Verdict{Reason: "base of a change log that a mirror is copying"}
 	case !v.Expires.IsZero() && c.HeldUntil.After(v.Expires):
 		v = Verdict{c.HeldUntil, v.Reason + "; waits for its off-site copy"}
 	}

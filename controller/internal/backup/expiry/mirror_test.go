@@ -27,4 +27,9 @@ func TestRetentionWaitsForAPendingCopyUpToTheLimit(t *testing.T) {
 	require.Equal(t, limit, waiting.Next)
 	require.Equal(t, []string{"2", "1"}, names(evaluate(mirrorv1alpha1.StatePending, limit).Expired))
 	require.Equal(t, []string{"2", "1"}, names(evaluate(mirrorv1alpha1.StateExpired, now).Expired))
+
+	limit = offsite.UntilCopied
+	waiting = evaluate(mirrorv1alpha1.StatePending, now)
+	require.Equal(t, []string{"1"}, names(waiting.Expired))
+	require.Zero(t, waiting.Next, "a hold without an end has no date")
 }

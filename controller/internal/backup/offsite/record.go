@@ -53,9 +53,12 @@ type LogRecord struct {
 	State string `json:"state"`
 	// Since is when a copy of segments first failed or was refused. It is zero while they are copied on schedule.
 	Since time.Time `json:"since,omitzero"`
-	// HoldUntil is how long the primary's retention keeps the Backup, and with it those segments. It moves on while Since is zero.
+	// HoldUntil is how long the primary's retention keeps the Backup, and with it those segments.
 	HoldUntil time.Time `json:"holdUntil,omitzero"`
 }
+
+// UntilCopied is the HoldUntil of a change log that is copied on schedule.
+var UntilCopied = time.Date(9999, time.January, 1, 0, 0, 0, 0, time.UTC)
 
 // MayLagInLog reports, without decoding its records, whether the change log after a Backup may be behind in a mirror.
 func MayLagInLog(backup metav1.Object) bool {

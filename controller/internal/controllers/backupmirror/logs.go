@@ -31,8 +31,6 @@ const (
 	maxLogInterval = 5 * time.Minute
 	// endingInterval applies while the writer has yet to end a log that is switched off, which need not change its bases again.
 	endingInterval = 3 * time.Second
-	// holdSteps is how often in one primaryRetentionWait the hold of a base moves on. Each step is a write to the Backup.
-	holdSteps = 8
 	// logSlice is how long one namespace keeps a worker before the others get their turn, and logTimeout bounds the last request of it.
 	logSlice   = 30 * time.Second
 	logTimeout = 10 * time.Minute
@@ -230,7 +228,7 @@ func (c *logCopier) copyPart(ctx context.Context, id mirror.Log, b base, s *base
 	if c.requeueAt(s.due); !complete && !b.record.Log.Since.IsZero() {
 		return b.record.Log // it is catching up
 	}
-	return onSchedule(b.record.Log, c.wait, c.Now())
+	return onSchedule(c.wait)
 }
 
 func (c *logCopier) noteResult(ctx context.Context, b base, s *baseState, p part, err error) {
@@ -248,13 +246,11 @@ func (c *logCopier) noteResult(ctx context.Context, b base, s *baseState, p part
 	}
 }
 
-// onSchedule returns the record of a part that is copied in time. Its hold ends at most one wait from now, and moves on in steps.
-func onSchedule(old offsite.LogRecord, wait time.Duration, now time.Time) offsite.LogRecord {
-	record := offsite.LogRecord{State: mirrorv1alpha1.StatePending, HoldUntil: old.HoldUntil}
-	if left := old.HoldUntil.Sub(now); wait == 0 {
-		record.HoldUntil = time.Time{}
-	} else if left > wait || left < wait-max(wait/holdSteps, time.Minute) || left <= 0 {
-		record.HoldUntil = now.Add(wait).UTC().Truncate(time.Second)
+// onSchedule returns the record of a part that is copied in time. Its hold needs no renewal, because the wait starts with a failure.
+func onSchedule(wait time.Duration) offsite.LogRecord {
+	record := offsite.LogRecord{State: mirrorv1alpha1.StatePending}
+	if wait > 0 {
+		record.HoldUntil = offsite.UntilCopied
 	}
 	return record
 }

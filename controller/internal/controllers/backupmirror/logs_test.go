@@ -179,7 +179,7 @@ func TestSegmentsFollowTheirBaseInBatches(t *testing.T) {
 	f := newLogFixture(t)
 	f.write(1, "")
 	first := f.base("first")
-	require.Equal(t, f.now.Add(7*day), offsite.HoldUntil(first), "the hold starts with the copy")
+	require.Equal(t, offsite.UntilCopied, offsite.HoldUntil(first), "the hold starts with the copy")
 	f.write(3, "")
 	require.Equal(t, "12-14", f.after(0))
 	f.write(2, "")
@@ -188,9 +188,9 @@ func TestSegmentsFollowTheirBaseInBatches(t *testing.T) {
 	require.Equal(t, first.ResourceVersion, f.current(first).ResourceVersion, "a batch does not write the Backup")
 
 	f.requests = 0
-	f.after(2 * day)
+	f.after(30 * day)
 	require.Zero(t, f.requests, "the head has no new segment")
-	require.Equal(t, f.now.Add(7*day), offsite.HoldUntil(f.current(first)))
+	require.Equal(t, first.ResourceVersion, f.current(first).ResourceVersion, "nor does an idle log")
 
 	f.write(1, "")
 	second := f.base("second")

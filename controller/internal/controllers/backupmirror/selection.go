@@ -196,7 +196,7 @@ func (r *Reconciler) reselectLog(
 	if record.Log.State != "" {
 		return record.Log, nil
 	}
-	return onSchedule(record.Log, selection.PrimaryRetentionWait, r.Now()), nil
+	return onSchedule(selection.PrimaryRetentionWait), nil
 }
 
 // selects reports whether a mirror is to copy a Backup. One that is damaged, imported or on its way out is not copied.
