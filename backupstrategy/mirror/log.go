@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"math"
 	"path"
 	"regexp"
 	"strconv"
@@ -146,8 +147,47 @@ func (b Bucket) parseBase(listed store.Listed) (BaseEntry, bool) {
 
 // ListSegments yields the segments of a log, by their first revision. With only a namespace, it yields those of all its logs, in any order.
 func (b Bucket) ListSegments(ctx context.Context, l Log) iter.Seq2[SegmentEntry, error] {
+	return b.listSegmentsFrom(ctx, l, 0)
+}
+
+// SegmentsAfter yields the segments of a log that end after a revision, by their first revision. Unless the next revision is in a gap,
+// its cost does not depend on the age of the log.
+func (b Bucket) SegmentsAfter(ctx context.Context, l Log, revision int64) iter.Seq2[SegmentEntry, error] {
 	return func(yield func(SegmentEntry, error) bool) {
-		for listed, err := range b.Store.List(ctx, b.segmentsOf(l.Namespace, path.Join(l.Application, l.ID))) {
+		// The first of them usually begins earlier, so the listing starts further back until it shows that one, or the end of the log.
+		for back := int64(1 << 8); ; back *= 16 {
+			from := revision - back
+			if back > math.MaxInt32 {
+				from = 0
+			}
+			whole, found, ended := from <= 0, false, false
+			for s, err := range b.listSegmentsFrom(ctx, l, from) {
+				if ended = err == nil && s.To <= revision; ended {
+					continue
+				}
+				if found = found || whole || err != nil || s.From <= revision+1; !found {
+					break
+				}
+				if !yield(s, err) || err != nil {
+					return
+				}
+			}
+			if whole || found || ended {
+				return
+			}
+		}
+	}
+}
+
+// listSegmentsFrom leaves out the segments that begin before a revision, if the store can do that.
+func (b Bucket) listSegmentsFrom(ctx context.Context, l Log, revision int64) iter.Seq2[SegmentEntry, error] {
+	prefix := b.segmentsOf(l.Namespace, path.Join(l.Application, l.ID))
+	listing := b.Store.List(ctx, prefix)
+	if lister, ok := b.Store.(store.AfterLister); ok && revision > 0 {
+		listing = lister.ListAfter(ctx, prefix, fmt.Sprintf("%s%019d", prefix, revision))
+	}
+	return func(yield func(SegmentEntry, error) bool) {
+		for listed, err := range listing {
 			if e, ok := b.parseSegment(listed); (ok || err != nil) && !yield(e, err) {
 				return
 			}

@@ -200,7 +200,7 @@ func (b Bucket) CheckLog(ctx context.Context, n Name) error {
 		return err
 	}
 	reach := base.Revision
-	for s, err := range b.ListSegments(ctx, base.Log) {
+	for s, err := range b.SegmentsAfter(ctx, base.Log, reach) {
 		switch {
 		case err != nil:
 			return err

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"iter"
 	"math"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -101,6 +102,35 @@ func TestALogInALockedBucket(t *testing.T) {
 	revision, err := latest(ctx, s.Bucket, name, s.key)
 	require.NoError(t, err)
 	require.EqualValues(t, 13, revision, "the locked versions are read")
+}
+
+func TestSegmentsAfterAgreesWithAFullListing(t *testing.T) {
+	random, ctx := rand.New(rand.NewPCG(1, 2)), t.Context()
+	m, l := storetest.NewMemory(), mirror.Log{Namespace: "a", Application: "etcd", ID: logIdentity.LogID}
+	revisions, last := []int64{0, math.MaxInt64}, int64(0)
+	for range 60 {
+		from := last + 1
+		last = from + random.Int64N(1<<random.IntN(40))
+		if revisions = append(revisions, from, (from+last)/2, last); random.IntN(5) > 0 { // the others leave a gap
+			key := fmt.Sprintf("~changelog/segments/a/etcd/%s/%019d-%019d.1.hash.%[1]s.signature.seg.age", l.ID, from, last)
+			require.NoError(t, m.Put(ctx, key, storetest.Content([]byte("x"))))
+		}
+	}
+	collect := func(listing iter.Seq2[mirror.SegmentEntry, error]) []mirror.SegmentEntry {
+		found := []mirror.SegmentEntry{}
+		for s, err := range listing {
+			require.NoError(t, err)
+			found = append(found, s)
+		}
+		return found
+	}
+	b := mirror.Bucket{Store: m}
+	all := collect(b.ListSegments(ctx, l))
+	require.Len(t, all, len(m.Keys()))
+	for _, revision := range revisions {
+		want := slices.DeleteFunc(slices.Clone(all), func(s mirror.SegmentEntry) bool { return s.To <= revision })
+		require.Equal(t, want, collect(b.SegmentsAfter(ctx, l, revision)), "after revision %d", revision)
+	}
 }
 
 func TestADamagedLogIsRefused(t *testing.T) {

@@ -12,62 +12,41 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 )
 
-// tenantLogs is what a mirror has of the change logs of one namespace. It comes from a listing, and follows the controller's own writes,
+// tenantLogs is what a mirror has of the change logs of one namespace. It comes from listings, and follows the controller's own writes,
 // because a log has too many segments to be listed for each new one. One worker uses it at a time.
 type tenantLogs struct {
 	uid        types.UID
 	generation int64
 	bases      map[types.UID]*baseState
-
-	listed time.Time
-	spans  map[mirror.Log][]span // sorted, and neither overlapping nor adjacent
-	// written has the bytes that the store received, by the end of their hour in Unix time.
+	// written has the bytes that the store received, by the end of their hour in Unix time. It is nil until they have been counted.
 	written map[int64]int64
 }
 
-// span is the revisions after from, up to to.
-type span struct{ from, to int64 }
-
-// list reads the mirror, unless that was done within a day.
-func (t *tenantLogs) list(ctx context.Context, bucket mirror.Bucket, namespace string, now time.Time) error {
-	if now.Sub(t.listed) < day {
+// countWritten lists all segments of the namespace, only the first time.
+func (t *tenantLogs) countWritten(ctx context.Context, bucket mirror.Bucket, namespace string, now time.Time) error {
+	if t.written != nil {
 		return nil
 	}
-	found := tenantLogs{spans: map[mirror.Log][]span{}, written: map[int64]int64{}}
+	found := tenantLogs{written: map[int64]int64{}}
 	for entry, err := range bucket.ListSegments(ctx, mirror.Log{Namespace: namespace}) {
 		if err != nil {
 			return err
 		}
-		found.add(entry)
+		if now.Sub(entry.Written) < day+time.Hour {
+			found.add(entry)
+		}
 	}
-	found.writtenWithinADay(now) // drops the older hours
-	t.listed, t.spans, t.written = now, found.spans, found.written
+	t.written = found.written
 	return nil
 }
 
 func (t *tenantLogs) add(e mirror.SegmentEntry) {
 	t.written[e.Written.Truncate(time.Hour).Add(time.Hour).Unix()] += e.SizeBytes
-	all := append(t.spans[e.Log], span{e.From - 1, e.To}) //nolint:gocritic // it is stored below
-	slices.SortFunc(all, func(a, b span) int { return cmp.Compare(a.from, b.from) })
-	merged := all[:1]
-	for _, s := range all[1:] {
-		if last := &merged[len(merged)-1]; s.from <= last.to {
-			last.to = max(last.to, s.to)
-		} else {
-			merged = append(merged, s)
+	for _, s := range t.bases {
+		if s.copied.log == e.Log {
+			s.copied.add(e)
 		}
 	}
-	t.spans[e.Log] = merged
-}
-
-// reach returns how far the mirror continues a log after a revision without a gap.
-func (t *tenantLogs) reach(l mirror.Log, revision int64) int64 {
-	for _, s := range t.spans[l] {
-		if s.from <= revision && revision < s.to {
-			return s.to
-		}
-	}
-	return revision
 }
 
 func (t *tenantLogs) writtenWithinADay(now time.Time) (bytes int64) {
@@ -76,4 +55,56 @@ func (t *tenantLogs) writtenWithinADay(now time.Time) (bytes int64) {
 		bytes += size
 	}
 	return bytes
+}
+
+// coverage is the revisions that a mirror has of the log after one base.
+type coverage struct {
+	log    mirror.Log
+	listed time.Time
+	spans  []span // sorted, and neither overlapping nor adjacent
+}
+
+// span is the revisions after from, up to to.
+type span struct{ from, to int64 }
+
+// list reads the segments of a span from the mirror, unless that was done within a day.
+func (c *coverage) list(ctx context.Context, bucket mirror.Bucket, l mirror.Log, wanted span, now time.Time) error {
+	if now.Sub(c.listed) < day {
+		return nil
+	}
+	found := coverage{log: l, listed: now}
+	for entry, err := range bucket.SegmentsAfter(ctx, l, wanted.from) {
+		if err != nil {
+			return err
+		}
+		if entry.From > wanted.to {
+			break
+		}
+		found.add(entry)
+	}
+	*c = found
+	return nil
+}
+
+func (c *coverage) add(e mirror.SegmentEntry) {
+	all := append(c.spans, span{e.From - 1, e.To}) //nolint:gocritic // it is stored below
+	slices.SortFunc(all, func(a, b span) int { return cmp.Compare(a.from, b.from) })
+	c.spans = all[:1]
+	for _, s := range all[1:] {
+		if last := &c.spans[len(c.spans)-1]; s.from <= last.to {
+			last.to = max(last.to, s.to)
+		} else {
+			c.spans = append(c.spans, s)
+		}
+	}
+}
+
+// reach returns how far the mirror continues the log after a revision without a gap.
+func (c *coverage) reach(revision int64) int64 {
+	for _, s := range c.spans {
+		if s.from <= revision && revision < s.to {
+			return s.to
+		}
+	}
+	return revision
 }

@@ -87,7 +87,7 @@ func (c *logCopier) advance(ctx context.Context, id mirror.Log, b base, s *baseS
 		s.due = latest
 	}
 	if s.verified != nil && s.name == b.record.Stored.Name && s.verified.LogID == id.ID {
-		if complete = c.reach(id, s.verified.Revision) >= p.goal; complete && !now.Before(s.due) {
+		if complete = s.copied.reach(s.verified.Revision) >= p.goal; complete && !now.Before(s.due) {
 			s.due = now.Add(p.interval)
 		}
 		if complete || !p.final && now.Before(s.due) {
@@ -113,7 +113,7 @@ func (c *logCopier) copyNow(ctx context.Context, id mirror.Log, b base, s *baseS
 	if err != nil {
 		return false, err
 	}
-	if err := c.list(ctx, to.Bucket, id.Namespace, c.Now()); err != nil {
+	if err := c.countWritten(ctx, to.Bucket, id.Namespace, c.Now()); err != nil {
 		return false, storeError{err}
 	}
 	if s.verified == nil {
@@ -123,6 +123,9 @@ func (c *logCopier) copyNow(ctx context.Context, id mirror.Log, b base, s *baseS
 	}
 	if s.verified.LogID != id.ID { // a later log follows an identical snapshot, so this one recorded nothing after it
 		return true, nil
+	}
+	if err := s.copied.list(ctx, to.Bucket, id, span{s.verified.Revision, p.goal}, c.Now()); err != nil {
+		return false, storeError{err}
 	}
 	return c.copySegments(ctx, to, id, s, p)
 }
@@ -165,13 +168,13 @@ func (c *logCopier) copyBase(ctx context.Context, to destination, id mirror.Log,
 		return storeError{err}
 	}
 	c.tracker.logsResult(nil, c.Now())
-	s.verified, s.name, s.source = &found, name, source
+	s.verified, s.name, s.source, s.copied = &found, name, source, coverage{}
 	return nil
 }
 
 // copySegments copies until the goal or the end of the slice, and reports whether it has reached the goal.
 func (c *logCopier) copySegments(ctx context.Context, to destination, id mirror.Log, s *baseState, p part) (bool, error) {
-	reach := c.reach(id, s.verified.Revision)
+	reach := s.copied.reach(s.verified.Revision)
 	if reach >= p.goal {
 		return true, nil
 	}
@@ -187,7 +190,7 @@ func (c *logCopier) copySegments(ctx context.Context, to destination, id mirror.
 	if p.final && c.Now().Sub(s.name.Time) > day {
 		allowance /= 2 // a backfill leaves the rest to the open log
 	}
-	for ; reach < p.goal; reach = c.reach(id, reach) {
+	for ; reach < p.goal; reach = s.copied.reach(reach) {
 		batch := nextBatch(stored, reach, batchBytes)
 		switch {
 		case len(batch) == 0 && p.goal == unknownEnd:
@@ -204,7 +207,7 @@ func (c *logCopier) copySegments(ctx context.Context, to destination, id mirror.
 			break
 		}
 	}
-	return c.reach(id, reach) >= p.goal, nil
+	return s.copied.reach(reach) >= p.goal, nil
 }
 
 func (c *logCopier) copyBatch(

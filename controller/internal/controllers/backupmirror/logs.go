@@ -58,6 +58,7 @@ type baseState struct {
 	verified *changelog.Base
 	name     mirror.Name
 	source   location.Source
+	copied   coverage
 
 	due   time.Time
 	retry pause

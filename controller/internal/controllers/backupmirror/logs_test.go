@@ -228,6 +228,45 @@ func TestACopyDoesNotListTheOldSegments(t *testing.T) {
 	require.Equal(t, 2, listed)
 }
 
+func TestOldSegmentsInTheMirrorAreNotListedAgain(t *testing.T) {
+	f := newLogFixture(t)
+	f.base("first")
+	for range 30 {
+		put := changelogtest.Put("/k", "v", 11, 1)
+		f.log.Add(changelog.Revision{Number: f.log.Head.Revision + 1, Received: f.now, Events: []changelog.Event{put}})
+		f.log.Flush(f.log.Head.Revision+1000, f.now)
+		f.write(0, "")
+		f.after(maxLogInterval)
+	}
+	listed := map[string]bool{}
+	f.offsite.Fail = func(verb, key string) error {
+		if verb == "LIST" && strings.HasSuffix(key, ".seg.age") {
+			listed[key] = true
+		}
+		return nil
+	}
+	name := offsite.RecordOf(f.base("second"), "m").Stored.Name
+	f.after(0)
+	f.write(1, "")
+	require.True(t, strings.HasSuffix(f.after(2*day), " 29011-30010 30011-30011"))
+	require.NoError(t, mirror.Bucket{Store: f.offsite}.CheckLog(t.Context(), name))
+	require.Len(t, listed, 5)
+}
+
+func TestTheDailyListingFindsALostSegment(t *testing.T) {
+	f := newLogFixture(t)
+	f.base("first")
+	for range 3 {
+		f.write(1, "")
+		f.after(maxLogInterval)
+	}
+	for s := range (mirror.Bucket{Store: f.offsite}).SegmentsAfter(t.Context(), mirror.Log{Namespace: "a"}, 11) {
+		require.NoError(t, f.offsite.Delete(t.Context(), s.Key))
+	}
+	f.write(1, "")
+	require.Equal(t, "11-11 12-14", f.after(day))
+}
+
 func TestTheMirrorKeepsALogThatThePrimaryStoreHasTrimmed(t *testing.T) {
 	f, ctx := newLogFixture(t), t.Context()
 	first := f.base("first")
