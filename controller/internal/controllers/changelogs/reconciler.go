@@ -36,6 +36,7 @@ const recheck = time.Minute
 // Store opens and audits the logs in the object store.
 type Store interface {
 	LogDirectory(ctx context.Context, namespace string, source location.Source) (changelog.Directory, error)
+	CheckExists(ctx context.Context, namespace string, source location.Source, object verifier.StagedSnapshot) error
 	// Audit waits for a worker, and returns how the first snapshot plus the log differs from the second, or "".
 	Audit(ctx context.Context, namespace string, previous, next location.Source, t verifier.Task,
 		log func(context.Context) (worker.AuditedLog, error)) (finding string, err error)

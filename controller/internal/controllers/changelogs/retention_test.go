@@ -154,14 +154,16 @@ func TestTheOldLogWaitsForRestoresAndMirrorsAndNeedsASignedBase(t *testing.T) {
 
 	require.NoError(t, f.Delete(t.Context(), job))
 	prefix := "bases/" + strings.TrimPrefix(f.backup("third").Status.Artifact.Checksum, "sha256:")[:16]
-	key := f.key.Namespace + "/etcd/changelog/" + f.stored(prefix)[0]
-	record, err := f.env.S3.Get(t.Context(), key)
-	require.NoError(t, err)
-	require.NoError(t, f.env.S3.Delete(t.Context(), key))
-	f.after(0)
-	require.NoError(t, f.read("first"), "the third base cannot take over without its record")
+	for _, name := range []string{"changelog/" + f.stored(prefix)[0], "third.db"} {
+		key := f.key.Namespace + "/etcd/" + name
+		content, err := f.env.S3.Get(t.Context(), key)
+		require.NoError(t, err)
+		require.NoError(t, f.env.S3.Delete(t.Context(), key))
+		f.after(0)
+		require.NoError(t, f.read("first"), "the third base cannot take over without %s", name)
+		require.NoError(t, f.env.S3.Put(t.Context(), key, content, nil))
+	}
 
-	require.NoError(t, f.env.S3.Put(t.Context(), key, record, nil))
 	f.after(0)
 	require.ErrorIs(t, f.read("first"), changelog.ErrNoLog)
 	require.NoError(t, f.read("second"), "the mirror lacks it")

@@ -15,6 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 )
 
@@ -125,7 +126,7 @@ func noteTrimmed(s *logstate.State, logID string, revision int64) bool {
 	return true
 }
 
-// confirmAnchor checks the annotation of the base that takes over against its signed record.
+// confirmAnchor checks the annotation of the base that takes over against its signed record, and that its snapshot still exists.
 func (r *Reconciler) confirmAnchor(ctx context.Context, t *retention, keys changelog.Keys) error {
 	anchor := t.bases[t.anchor]
 	source, err := r.Sources.Source(ctx, anchor.backup)
@@ -139,6 +140,9 @@ func (r *Reconciler) confirmAnchor(ctx context.Context, t *retention, keys chang
 	record, err := changelog.FindBase(ctx, dir, keys, t.key.Namespace, source.Checksum)
 	if err == nil && (record.Application != t.key.Name || record.Revision != anchor.Revision || record.TakenBy.After(t.cutoff)) {
 		err = fmt.Errorf("its annotation %s differs from its base record", backupsv1alpha1.AnnotationChangeLog)
+	}
+	if err == nil {
+		err = r.Store.CheckExists(ctx, t.key.Namespace, source, verifier.StagedSnapshot{Key: source.Key, SizeBytes: source.SizeBytes})
 	}
 	if err != nil {
 		return fmt.Errorf("the change log before Backup %q is kept: %w", anchor.Backup, err)
