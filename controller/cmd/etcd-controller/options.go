@@ -93,7 +93,7 @@ func (o *options) register(fs *flag.FlagSet) {
 			"0 requires manual approval")
 	fs.BoolVar(&o.deleteEnded, "delete-ended-pods", true,
 		"delete member Pods in phase Succeeded or Failed, as after a graceful node shutdown, so that the operator recreates them")
-	fs.IntVar(&o.concurrency, "concurrency", 4, "maximum `number` of concurrent reconciles per kind")
+	fs.IntVar(&o.concurrency, "concurrency", 4, "maximum `number` of concurrent reconciles per kind; RestoreJobs get four times as many")
 	o.registerWorkers(fs)
 }
 

@@ -43,10 +43,13 @@ func (w *wiring) restoreTools() restorejob.Tools {
 	}
 }
 
+// restoreFactor gives RestoreJobs more reconciles than other kinds. After a disaster, each of them waits seconds for dead members.
+const restoreFactor = 4
+
 // setupRestores adds the RestoreJob controller, and the cleanup of what restores leave behind.
 func (w *wiring) setupRestores() {
 	c, live, wrap := w.client, w.live, w.guard.Wrap
-	r := &restorejob.Reconciler{Tools: w.restoreTools(), Leases: w.leases, Wrap: wrap, Concurrency: w.concurrency}
+	r := &restorejob.Reconciler{Tools: w.restoreTools(), Leases: w.leases, Wrap: wrap, Concurrency: restoreFactor * w.concurrency}
 	releases := &uninstaller.Reconciler{Client: c, Reader: live, Events: r.Events, Now: time.Now, Wrap: wrap, Finished: restorejob.Finished}
 	orphans := &checkpoint.Sweeper{Store: r.Checkpoints, Jobs: live}
 	retained := &volumes.Sweeper{Client: c, Reader: live, Now: time.Now}
