@@ -46,7 +46,7 @@ resources:
   limits:
     memory: 512Mi
 
-# The controller's own scratch space. It holds small snapshots, the keys of live restores and, without `workers.enabled`, all snapshots.
+# The controller's own scratch space. It holds small snapshots, those of migrations and quorum recoveries, the keys of live restores and, without `workers.enabled`, all snapshots.
 # @required
 scratch:
   # Size limit. Without `workers.enabled`, allow twice the largest snapshot, plus 160Mi. What does not fit is refused before anything is changed.

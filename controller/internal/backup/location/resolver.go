@@ -108,8 +108,10 @@ type Source struct {
 type LogPoint struct {
 	changelog.Point
 	BaseRevision int64 `json:"baseRevision"`
-	// CreatedBytes is the size of the keys that the log creates up to the point, with their first values. It sizes the worker.
+	// CreatedBytes is the size of the keys that the log creates up to the point, with their first values, and UpdatedBytes that of all
+	// other changes. They size the worker.
 	CreatedBytes int64 `json:"createdBytes,omitempty"`
+	UpdatedBytes int64 `json:"updatedBytes,omitempty"`
 	// FromMirror says which mirror's log was read and why, once the restore has turned to one.
 	FromMirror string `json:"fromMirror,omitempty"`
 }

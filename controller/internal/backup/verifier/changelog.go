@@ -33,7 +33,7 @@ func OnLogFallback(ctx context.Context, notify func(note string)) context.Contex
 type Heads func(logID string) *changelog.Head
 
 // Resolve verifies the change log of a base up to a target, and returns the point that the target stands for. each may be
-// nil. It gets the revisions on the way, and gets them again if a mirror has to be read.
+// nil. It gets the revisions on the way, and gets them again if the read starts over.
 func (v *Verifier) Resolve(
 	ctx context.Context, namespace string, source location.Source, target changelog.Target, heads Heads,
 	each func(changelog.Revision) error,
@@ -41,8 +41,10 @@ func (v *Verifier) Resolve(
 	var point location.LogPoint
 	count := func(r changelog.Revision) error {
 		for _, e := range r.Events {
-			if e.Version == 1 {
-				point.CreatedBytes += int64(len(e.Key) + len(e.Value))
+			if size := int64(len(e.Key) + len(e.Value)); e.Version == 1 {
+				point.CreatedBytes += size
+			} else {
+				point.UpdatedBytes += size
 			}
 		}
 		if each == nil {
@@ -50,18 +52,18 @@ func (v *Verifier) Resolve(
 		}
 		return each(r)
 	}
-	read := func(l storedLog) (err error) {
+	read := func(ctx context.Context, l storedLog) (err error) {
 		point = location.LogPoint{BaseRevision: l.Base.Revision}
 		point.Point, err = l.Revisions(ctx)(count)
 		return err
 	}
-	err := v.Workers.Read(ctx, namespace, func() error {
+	err := v.Workers.ReadLog(ctx, namespace, func(ctx context.Context) error {
 		return v.withLog(ctx, namespace, source, func(l storedLog) error {
 			l.Head, l.Target = heads(l.Base.LogID), target
-			err := read(l)
+			err := read(ctx, l)
 			if l.lastResort && l.Head != nil && errors.Is(err, changelog.ErrDamaged) { // a mirror lags behind the head
 				l.Head = nil
-				return read(l)
+				return read(ctx, l)
 			}
 			return err
 		})

@@ -134,4 +134,5 @@ func TestAMirrorStandsInForALostChangeLog(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, pinned, point, "a point that was pinned before the damage")
 	require.EqualValues(t, len("/a"+"x"), point.CreatedBytes)
+	require.EqualValues(t, len("/a"+"x"), point.UpdatedBytes)
 }

@@ -179,18 +179,16 @@ func RestoreNeeds(namespace string, size int64) worker.Needs {
 	return worker.Needs{Namespace: namespace, Purpose: "restore", SnapshotBytes: size, ScratchBytes: size + artifact.PrepareNeed(size)}
 }
 
-// acquire returns a worker, and what the source needs without its change log. The keys that the log creates may have been deleted again,
-// so they enlarge a Job if it can have the space, but refuse no restore.
+// acquire returns a worker, and what the source needs. The keys that its change log creates may have been deleted again, so their space
+// is optional.
 func (v *Verifier) acquire(ctx context.Context, namespace string, source location.Source) (*worker.Worker, worker.Needs, error) {
-	base := RestoreNeeds(namespace, v.sizeOf(ctx, namespace, source))
-	n := base
-	if source.Log != nil {
-		if n = RestoreNeeds(namespace, base.SnapshotBytes+source.Log.CreatedBytes); !v.Workers.Launches(n) || v.Workers.Check(n) != nil {
-			n.ScratchBytes = base.ScratchBytes
-		}
+	n := RestoreNeeds(namespace, v.sizeOf(ctx, namespace, source))
+	if l := source.Log; l != nil {
+		n.ExtraScratchBytes = RestoreNeeds(namespace, n.SnapshotBytes+l.CreatedBytes).ScratchBytes - n.ScratchBytes
+		n.SnapshotBytes += l.CreatedBytes + l.UpdatedBytes
 	}
 	w, err := v.Workers.Acquire(ctx, n)
-	return w, base, err
+	return w, n, err
 }
 
 // fetch returns a worker that has downloaded the source.

@@ -228,6 +228,18 @@ func TestAKilledWorkerCostsOneAttempt(t *testing.T) {
 	require.Equal(t, "WorkerUnavailable", fault.ReasonOf(err, ""), "a check of the objects must not be skipped: %v", err)
 }
 
+func TestASmallBaseWithALongLogIsLaunched(t *testing.T) {
+	f := newFixture(t, []byte("base"), &fakeLauncher{t: t})
+	f.Workers.SmallBytes = worker.DefaultSmallBytes
+	for updated, small := range map[int64]bool{1 << 20: true, 1 << 30: false} {
+		f.source.Log = &location.LogPoint{UpdatedBytes: updated}
+		w, _, err := f.acquire(t.Context(), "tenant", f.source)
+		require.NoError(t, err)
+		require.Equal(t, small, w.InController())
+		require.NoError(t, w.Close())
+	}
+}
+
 func TestATestRestoreThatDoesNotFitTheControllerIsLaunched(t *testing.T) {
 	launcher := &fakeLauncher{t: t}
 	f := newFixture(t, snapshot(t), launcher)

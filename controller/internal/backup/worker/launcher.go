@@ -11,8 +11,8 @@ type Needs struct {
 	Namespace, Purpose string
 	// SnapshotBytes decides whether the task is small enough to run in the controller.
 	SnapshotBytes int64
-	// ScratchBytes is the disk space that the task is expected to use.
-	ScratchBytes int64
+	// ScratchBytes is the disk space that the task is expected to use. It may use ExtraScratchBytes more.
+	ScratchBytes, ExtraScratchBytes int64
 	// TestRestore means that the worker also starts an etcd, which needs memory for the index of the snapshot's keys.
 	TestRestore bool
 }

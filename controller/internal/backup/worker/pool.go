@@ -17,6 +17,7 @@ type pool struct {
 	mu               sync.Mutex
 	running, waiting []*slot
 	ended            chan struct{} // see nextEnd
+	pauses           int
 }
 
 // slot is a place in a pool.
@@ -42,6 +43,16 @@ func (p *pool) acquire(ctx context.Context, owner string, preempt func()) (*slot
 	return s, nil
 }
 
+// run holds the slot of a restore during a function.
+func (p *pool) run(ctx context.Context, owner string, do func(*slot) error) error {
+	s, err := p.acquire(ctx, owner, nil)
+	if err != nil {
+		return err
+	}
+	defer s.release()
+	return do(s)
+}
+
 // release may be repeated.
 func (s *slot) release() {
 	p, isSelf := s.pool, func(other *slot) bool { return other == s }
@@ -55,17 +66,19 @@ func (s *slot) release() {
 	})
 }
 
-// nextEnd returns a channel that is closed when the next worker ends. It is nil if no restore has a worker.
-func (p *pool) nextEnd() <-chan struct{} {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if !slices.ContainsFunc(p.running, func(s *slot) bool { return s.started && s.restore }) {
-		return nil
-	}
-	if p.ended == nil {
-		p.ended = make(chan struct{})
-	}
-	return p.ended
+// nextEnd returns a channel that is closed when the next worker ends, which an idle one then does at once. It is nil if no restore has a
+// worker.
+func (p *pool) nextEnd() (ended <-chan struct{}) {
+	p.change(func() {
+		if !slices.ContainsFunc(p.running, func(s *slot) bool { return s.started && s.restore }) {
+			return
+		}
+		if p.ended == nil {
+			p.ended = make(chan struct{})
+		}
+		ended = p.ended
+	})
+	return ended
 }
 
 // setPreempt lets restores take the slot, or with nil ends that.
@@ -82,9 +95,10 @@ func (p *pool) change(edit func()) {
 	for ; next != nil && len(p.running) < p.capacity; next = p.next() {
 		p.grant(next)
 	}
-	if next != nil && next.restore && !slices.ContainsFunc(p.running, func(s *slot) bool { return s.preempted }) {
+	needsSlot := next != nil && next.restore
+	if (needsSlot || p.ended != nil) && !slices.ContainsFunc(p.running, func(s *slot) bool { return s.preempted }) {
 		for _, s := range slices.Backward(p.running) { // the newest loses the least work
-			if s.preempted = s.preempt != nil; s.preempted {
+			if s.preempted = s.preempt != nil && (needsSlot || s.restore); s.preempted {
 				s.preempt()
 				break
 			}
@@ -104,7 +118,7 @@ func (p *pool) next() *slot {
 			}
 		}
 		for _, s := range p.waiting {
-			if s.restore == restores && held[s.owner] < max(p.capacity/2, 1) {
+			if s.restore == restores && (restores || p.pauses == 0) && held[s.owner] < max(p.capacity/2, 1) {
 				return s
 			}
 		}
@@ -126,9 +140,10 @@ func (p *pool) grant(granted *slot) {
 	close(granted.granted)
 }
 
-// preemptAll preempts every holder that allows it, and reports whether there was one.
-func (p *pool) preemptAll() (found bool) {
+// pause preempts every holder that allows it, and reports whether there was one. No background task starts until resume is called.
+func (p *pool) pause() (found bool, resume func()) {
 	p.change(func() {
+		p.pauses++
 		for _, s := range p.running {
 			if s.preempted = s.preempt != nil; s.preempted {
 				s.preempt()
@@ -136,5 +151,5 @@ func (p *pool) preemptAll() (found bool) {
 			}
 		}
 	})
-	return found
+	return found, func() { p.change(func() { p.pauses-- }) }
 }

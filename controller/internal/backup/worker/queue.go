@@ -2,7 +2,8 @@
 // if the snapshot is small, and otherwise wherever a Launcher starts it. Both kinds serve the same protocol.
 //
 //   - queue.go and pool.go decide who gets a worker, and which kind. idle.go keeps a restore's worker between its steps.
-//   - probe.go checks that a worker would start.
+//   - capacity.go puts restores first when nodes or scratch space are short, and probe.go checks that a worker would start.
+//   - reads.go limits what restores read in the controller itself.
 //   - worker.go and keys.go are the controller's side of the protocol, and serve.go is the worker's.
 //   - tasks.go and testrestore.go do the work, on the objects that remote.go describes.
 package worker
@@ -12,11 +13,9 @@ import (
 	"context"
 	"errors"
 	"sync"
-	"time"
 
-	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/apimachinery/pkg/util/cache"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
@@ -46,9 +45,11 @@ type Options struct {
 // Queue hands out workers.
 type Queue struct {
 	Options
-	// small and large are for workers in the controller. reading is for what the controller reads itself. Its holders never wait for
-	// scratch space, so they may hold some.
-	small, large, jobs, reading pool
+	// small and large are for workers in the controller. reading and longReading are for what the controller reads itself. Their holders
+	// never wait for scratch space, so they may hold some.
+	small, large, jobs, reading, longReading pool
+	// preempted has the namespaces whose restores have recently preempted the background Jobs, and have not got a worker since.
+	preempted *cache.Expiring
 
 	mu     sync.Mutex
 	idle   map[idleKey]*idler
@@ -62,6 +63,7 @@ func NewQueue(o Options) *Queue {
 		Options: o, idle: map[idleKey]*idler{}, probes: map[string]*probe{},
 		small: pool{name: "small", capacity: smallSlots}, large: pool{name: "large", capacity: 1},
 		jobs: pool{name: "jobs", capacity: o.MaxJobs}, reading: pool{name: "reading", capacity: smallSlots},
+		longReading: pool{name: "long-reading", capacity: smallSlots / 2}, preempted: cache.NewExpiring(),
 	}
 }
 
@@ -148,27 +150,6 @@ func (q *Queue) start(ctx context.Context, from *pool, owner string, n Needs, pr
 	return newWorker(p, s, n), nil
 }
 
-// launch keeps the order of the queue in a cluster that holds fewer than MaxJobs workers. A restore then preempts the background tasks,
-// and waits for other restores.
-func (q *Queue) launch(ctx context.Context, n Needs, restore bool) (Process, error) {
-	for first := true; ; first = false {
-		p, err := q.Launcher.Launch(ctx, n)
-		if !restore || !errors.As(err, new(*CapacityError)) || ctx.Value(downtimeKey{}) != nil {
-			return p, err
-		}
-		if first && q.jobs.preemptAll() {
-			continue
-		}
-		ended := q.jobs.nextEnd()
-		if ended == nil {
-			return nil, err
-		}
-		if err := scratch.Await(ctx, ended); err != nil {
-			return nil, err
-		}
-	}
-}
-
 func (q *Queue) startLocal(ctx context.Context, n Needs, restore bool) (Process, error) {
 	open := q.Local.Scratch.Open
 	if restore {
@@ -179,35 +160,4 @@ func (q *Queue) startLocal(ctx context.Context, n Needs, restore bool) (Process,
 		return nil, err
 	}
 	return serveLocally(ctx, q.Local, space), nil
-}
-
-// Workspace opens a workspace in the controller for a restore. If space is short, background tasks and idle restores give theirs up.
-func (q *Queue) Workspace(ctx context.Context, need int64) (*scratch.Workspace, error) {
-	now, cancel := context.WithCancel(context.Background())
-	cancel()
-	w, err := q.Local.Scratch.Open(now, need) //nolint:contextcheck // this attempt must not wait
-	if !errors.Is(err, context.Canceled) {
-		return w, err
-	}
-	// Repeat that while waiting, because a preempted task may get the space back first.
-	waiting, stop := context.WithCancel(ctx)
-	defer stop()
-	go wait.UntilWithContext(waiting, func(context.Context) { q.reclaimSpace() }, time.Second)
-	return q.Local.Scratch.Open(ctx, need)
-}
-
-func (q *Queue) reclaimSpace() {
-	q.small.preemptAll()
-	q.large.preemptAll()
-	q.dropIdle(func(key idleKey, _ *idler) bool { return key.kind == idleKeys })
-}
-
-// Read runs a function of a restore that needs memory in the controller, but no worker.
-func (q *Queue) Read(ctx context.Context, namespace string, read func() error) error {
-	s, err := q.reading.acquire(ctx, namespace, nil)
-	if err != nil {
-		return err
-	}
-	defer s.release()
-	return read()
 }

@@ -23,6 +23,7 @@ type fakeLauncher struct {
 	delay             time.Duration
 	err               error
 	capacity          int32 // 0 means unlimited
+	maxScratch        int64 // of the largest node; 0 means unlimited
 	launched, running atomic.Int32
 }
 
@@ -42,12 +43,12 @@ func (*fakeLauncher) Check(Needs) error { return nil }
 
 var errNoNode = fault.Transientf("WorkerUnavailable", "no node")
 
-func (l *fakeLauncher) Launch(context.Context, Needs) (Process, error) {
+func (l *fakeLauncher) Launch(_ context.Context, n Needs) (Process, error) {
 	l.launched.Add(1)
 	if time.Sleep(l.delay); l.err != nil {
 		return nil, l.err
 	}
-	if l.running.Add(1) > l.capacity && l.capacity > 0 {
+	if l.running.Add(1) > l.capacity && l.capacity > 0 || n.ScratchBytes > l.maxScratch && l.maxScratch > 0 {
 		l.running.Add(-1)
 		return nil, &CapacityError{Err: errNoNode}
 	}

@@ -24,8 +24,6 @@ type Environment struct {
 	Tools   artifact.Tools
 	// TestRestoreMemory is the limit for the etcd of a test restore in bytes, or 0 for none.
 	TestRestoreMemory int64
-	// Explain, if set, rewrites the error of each task, which may be nil.
-	Explain func(error) error
 }
 
 // Task is a request to a worker. Both sides run the same program, so the protocol has no versions.
@@ -83,11 +81,7 @@ func serve(ctx context.Context, conn io.ReadWriter, s *session) error {
 		select {
 		case task := <-tasks:
 			var r response
-			err := task.run(ctx, s, &r.Result)
-			if s.Explain != nil {
-				err = s.Explain(err)
-			}
-			r.Err = remoteErrorOf(err)
+			r.Err = remoteErrorOf(task.run(ctx, s, &r.Result))
 			if ctx.Err() == nil { // otherwise the result says nothing about the snapshot
 				if err := out.Encode(r); err != nil {
 					end(err)

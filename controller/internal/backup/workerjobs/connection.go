@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"runtime"
 	"syscall"
@@ -28,8 +28,14 @@ const (
 
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: silenceLimit / 3, Interval: silenceLimit / 6, Count: 4}
 
+// connection is the controller's end. The worker begins by sending how many bytes its disk can spare.
+type connection struct {
+	net.Conn
+	spare int64
+}
+
 // dial connects to a worker's Pod, which may be nil. It does not wait for the phase Running, which the kubelet reports a second late.
-func (l *Launcher) dial(ctx context.Context, pod *corev1.Pod) (net.Conn, error) {
+func (l *Launcher) dial(ctx context.Context, pod *corev1.Pod) (*connection, error) {
 	if pod == nil {
 		return nil, errors.New("it has no Pod: the Job was deleted or suspended, or kube-controller-manager is not running")
 	}
@@ -48,18 +54,15 @@ func (l *Launcher) dial(ctx context.Context, pod *corev1.Pod) (net.Conn, error) 
 	return conn, nil
 }
 
-// dial returns once the worker has sent one byte. In TLS 1.3, the client's handshake ends before the server has checked its key.
-func dial(ctx context.Context, address string, config *tls.Config) (net.Conn, error) {
+// dial returns once the worker has written. In TLS 1.3, the client's handshake ends before the server has checked its key.
+func dial(ctx context.Context, address string, config *tls.Config) (*connection, error) {
 	dialer := net.Dialer{Timeout: dialTimeout, KeepAliveConfig: keepAlive, Control: limitRetransmission}
 	raw, err := dialer.DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}
-	conn := tls.Client(raw, config)
-	return conn, greet(ctx, raw, func() error {
-		_, err := io.ReadFull(conn, make([]byte, 1))
-		return err
-	})
+	conn := &connection{Conn: tls.Client(raw, config)}
+	return conn, greet(ctx, raw, func() error { return binary.Read(conn, binary.BigEndian, &conn.spare) })
 }
 
 // limitRetransmission covers what keepalive does not: a node that is lost while a task is being sent to it. Only the controller sets
@@ -74,7 +77,7 @@ func limitRetransmission(_, _ string, c syscall.RawConn) error {
 }
 
 // accept returns the first connection that authenticates, and closes the listener. No other connection can delay or end the wait.
-func accept(ctx context.Context, listener net.Listener, config *tls.Config) (net.Conn, error) {
+func accept(ctx context.Context, listener net.Listener, config *tls.Config, spare int64) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer func() {
 		cancel()
@@ -83,7 +86,7 @@ func accept(ctx context.Context, listener net.Listener, config *tls.Config) (net
 	authenticated := make(chan net.Conn)
 	handshake := func(raw net.Conn) {
 		conn := tls.Server(raw, config)
-		if greet(ctx, raw, func() error { _, err := conn.Write([]byte{1}); return err }) != nil {
+		if greet(ctx, raw, func() error { return binary.Write(conn, binary.BigEndian, spare) }) != nil {
 			return
 		}
 		select {

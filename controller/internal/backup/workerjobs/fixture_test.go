@@ -187,7 +187,10 @@ func (l *launch) record(o client.Object, reason, message string) {
 }
 
 // run starts a worker on loopback that echoes what it receives. The channel is closed when its connection has ended.
-func (l *launch) run() <-chan struct{} {
+func (l *launch) run() <-chan struct{} { return l.runOn("", needs.ScratchBytes) }
+
+func (l *launch) runOn(node string, spare int64) <-chan struct{} {
+	l.job.Spec.Template.Spec.NodeName = node
 	identity, err := podtls.NewIdentity()
 	require.NoError(l.t, err)
 	config, err := identity.Config(strings.TrimPrefix(l.job.Spec.Template.Spec.Containers[0].Args[3], "--client-key="))
@@ -197,7 +200,7 @@ func (l *launch) run() <-chan struct{} {
 	ctx, ended := l.t.Context(), make(chan struct{})
 	go func() {
 		defer close(ended)
-		if conn, err := accept(ctx, listener, config); err == nil {
+		if conn, err := accept(ctx, listener, config, spare); err == nil {
 			_, _ = io.Copy(conn, conn)
 			_ = conn.Close()
 		}

@@ -9,9 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
@@ -47,22 +45,6 @@ func TestSizes(t *testing.T) {
 		assert.Equal(t, want, spec.Volumes[0].Ephemeral.VolumeClaimTemplate.Spec.Resources.Requests.Storage().String())
 		assert.NotContains(t, spec.Containers[0].Resources.Requests, corev1.ResourceEphemeralStorage)
 	}
-}
-
-func TestAWorkerLeavesItsNodeAboveTheEvictionThreshold(t *testing.T) {
-	limit, explain := limitOnNode(32<<20, 1000<<20, 500<<20)
-	require.EqualValues(t, 32<<20, limit)
-	require.Nil(t, explain)
-	limit, _ = limitOnNode(32<<20, 1000<<20, 20<<20)
-	require.EqualValues(t, 20<<20, limit, "this kubelet has a lower threshold")
-
-	limit, explain = limitOnNode(32<<20, 1000<<20, 160<<20)
-	folder, err := scratch.New(t.TempDir(), limit, 1)
-	require.NoError(t, err)
-	require.NoError(t, explain(folder.Check(10<<20)))
-	err = explain(folder.Check(11 << 20))
-	requireFault(t, err, backupsv1alpha1.ReasonWorkerUnavailable, "only 10 MiB")
-	require.Equal(t, fault.Transient, fault.ClassOf(err), "another node may have the space")
 }
 
 const customized = ephemeral + `

@@ -5,13 +5,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net"
 	"sync"
 	"time"
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/cache"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
@@ -55,13 +55,14 @@ type Options struct {
 // Launcher implements worker.Launcher.
 type Launcher struct {
 	Options
-	identity podtls.Identity
+	identity  podtls.Identity
+	fullNodes *cache.LRUExpireCache
 }
 
 // New returns a Launcher with a new key.
 func New(o Options) (*Launcher, error) {
 	i, err := podtls.NewIdentity()
-	return &Launcher{Options: o, identity: i}, err
+	return &Launcher{Options: o, identity: i, fullNodes: cache.NewLRUExpireCache(maxFullNodes)}, err
 }
 
 // instance tells this process's Jobs from those of its predecessors.
@@ -95,11 +96,30 @@ func (l *Launcher) deleteOthers(ctx context.Context) error {
 	return nil
 }
 
-// Launch implements worker.Launcher.
+// Launch implements worker.Launcher. If the disk of a node turns out to be full, it tries the others.
 func (l *Launcher) Launch(ctx context.Context, n worker.Needs) (worker.Process, error) {
 	if err := l.Check(n); err != nil {
 		return nil, err
 	}
+	for tried := map[string]bool{}; ; {
+		p, err := l.start(ctx, n)
+		if err != nil {
+			return nil, err
+		}
+		if p.spare >= n.ScratchBytes {
+			return p, nil
+		}
+		_ = p.Close()
+		l.fullNodes.Add(p.node, true, fullNodeLifetime)
+		if tried[p.node] || len(tried) == maxFullNodes {
+			return nil, &worker.CapacityError{Err: p.unavailable("needs %d MiB, and node %q has only %d MiB of disk space to spare. %s",
+				roundUp(n.ScratchBytes)>>20, p.node, p.spare>>20, diskAdvice)}
+		}
+		tried[p.node] = true
+	}
+}
+
+func (l *Launcher) start(ctx context.Context, n worker.Needs) (*process, error) {
 	job := l.job(n)
 	if err := l.checkPolicy(ctx, job); err != nil {
 		return nil, cmp.Or(ctx.Err(), err)
@@ -161,10 +181,11 @@ func (l *Launcher) delete(ctx context.Context, name string) error {
 
 // process implements worker.Process.
 type process struct {
-	net.Conn
+	*connection
 	launcher *Launcher
 	job      *batchv1.Job
 	needs    worker.Needs
+	node     string
 	hadPod   bool
 	remove   func()
 }
@@ -187,7 +208,8 @@ func (p *process) connect(ctx context.Context) error {
 			if failure := p.startFailure(ctx, pod, waited); failure != nil {
 				return failure
 			}
-			if p.Conn, err = l.dial(ctx, pod); err == nil {
+			if p.connection, err = l.dial(ctx, pod); err == nil {
+				p.node = pod.Spec.NodeName
 				return nil
 			}
 		}

@@ -40,7 +40,7 @@ func TestLaunch(t *testing.T) {
 	f := newFixture(t, "")
 	for name, test := range map[string]func(*testing.T, *fixture){
 		"Close deletes the Job and its Pod": testClose, "failures to start": testStartFailures, "causes": testCauses,
-		"a new node is awaited": testNewNode, "leftovers": testLeftovers,
+		"a new node is awaited": testNewNode, "leftovers": testLeftovers, "a full node is avoided": testFullNode,
 	} {
 		t.Run(name, func(t *testing.T) { f.t = t; test(t, f) })
 	}
@@ -140,6 +140,27 @@ func testNewNode(t *testing.T, f *fixture) {
 	l.requireWaiting()
 	l.cancel()
 	require.ErrorIs(t, l.wait(), context.Canceled)
+	require.Empty(t, f.jobs())
+}
+
+func testFullNode(t *testing.T, f *fixture) {
+	defer f.fullNodes.Remove("full")
+	for _, next := range []string{"free", "full"} {
+		l := f.begin(t)
+		<-l.runOn("full", needs.ScratchBytes-1)
+		require.Eventually(t, func() bool { jobs := f.jobs(); return len(jobs) == 1 && jobs[0].UID != l.job.UID }, patience, tick)
+		l.job = &f.jobs()[0]
+		preferred := l.job.Spec.Template.Spec.Affinity.NodeAffinity.PreferredDuringSchedulingIgnoredDuringExecution
+		require.Equal(t, []string{"full"}, preferred[0].Preference.MatchFields[0].Values)
+		if next == "free" {
+			l.runOn(next, needs.ScratchBytes)
+			require.NoError(t, l.wait())
+			require.NoError(t, l.process.Close())
+		} else {
+			l.runOn(next, 0)
+			requireFault(t, l.wait(), backupsv1alpha1.ReasonWorkerUnavailable, `node "full" has only 0 MiB of disk space to spare`)
+		}
+	}
 	require.Empty(t, f.jobs())
 }
 
@@ -248,7 +269,7 @@ func TestOnlyTheControllerEndsAWorkersWait(t *testing.T) {
 	require.NoError(t, err)
 	accepted := make(chan net.Conn, 1)
 	go func() {
-		conn, _ := accept(t.Context(), listener, config)
+		conn, _ := accept(t.Context(), listener, config, 0)
 		accepted <- conn
 	}()
 	connect := func(with, expects podtls.Identity) (net.Conn, error) {

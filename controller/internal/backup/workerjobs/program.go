@@ -1,18 +1,17 @@
 package workerjobs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
+	"math"
 	"net"
-	"syscall"
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
-	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/podtls"
 )
@@ -43,13 +42,14 @@ func Run(ctx context.Context, args []string, tools artifact.Tools) error {
 	if err != nil {
 		return err
 	}
-	var disk syscall.Statfs_t
-	if *limit > 0 && syscall.Statfs(*dir, &disk) == nil {
-		block := int64(disk.Bsize) //nolint:unconvert // the type differs by platform
-		*limit, env.Explain = limitOnNode(*limit, int64(disk.Blocks)*block, int64(disk.Bavail)*block)
-	}
 	if env.Scratch, err = scratch.New(*dir, *limit, 1); err != nil {
 		return fmt.Errorf("--scratch-dir: %w", err)
+	}
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	spare := int64(math.MaxInt64)
+	if *limit > 0 {
+		spare = guardDisk(ctx, diskOf(*dir), end)
 	}
 	listener, err := (&net.ListenConfig{KeepAliveConfig: keepAlive}).Listen(ctx, "tcp", *listen)
 	if err != nil {
@@ -57,32 +57,12 @@ func Run(ctx context.Context, args []string, tools artifact.Tools) error {
 	}
 	waiting, cancel := context.WithTimeoutCause(ctx, acceptLimit, fmt.Errorf("the controller did not connect within %s", acceptLimit))
 	defer cancel()
-	conn, err := accept(waiting, listener, config)
+	conn, err := accept(waiting, listener, config, spare)
 	if err != nil {
 		return err
 	}
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	defer func() { _ = conn.Close() }()
-	return worker.Serve(ctx, conn, env)
-}
-
-// evictionPercent is the free share of a node's disk below which a kubelet with default settings evicts Pods.
-const evictionPercent = 15
-
-// limitOnNode keeps a worker from causing evictions. The scheduler counts requests and not files, and the kubelet would first evict the
-// Pods without a request, such as etcd members. A node that is below the threshold already must have another one.
-func limitOnNode(limit, capacity, free int64) (int64, func(error) error) {
-	if spare := free - capacity/100*evictionPercent; spare > 0 {
-		free = spare
-	}
-	if free >= limit {
-		return limit, nil
-	}
-	return max(free, 1), func(err error) error {
-		if fault.ReasonOf(err, "") != backupsv1alpha1.ReasonScratchTooSmall {
-			return err
-		}
-		return unavailable("the worker's node has only %d MiB of disk space to spare. Free some, or give workers a volume with "+
-			"scratch.volume of the controller's chart", free>>20)
-	}
+	err = worker.Serve(ctx, conn, env)
+	return cmp.Or(context.Cause(ctx), err)
 }

@@ -25,3 +25,9 @@ func TestAPinnedTargetIsReadAndWrittenUnchanged(t *testing.T) {
 	require.JSONEq(t, string(stored), string(written))
 	require.Equal(t, "2026-12-24T14:02:00.25Z", FormatTime(read.DataAt()))
 }
+
+func TestTheStoredSizeOfAChangeLogIsRead(t *testing.T) {
+	cp := &Checkpoint{}
+	require.NoError(t, json.Unmarshal([]byte(`{"source":{"changeLog":{"baseRevision":900,"createdBytes":10,"updatedBytes":20}}}`), cp))
+	require.Equal(t, []int64{10, 20}, []int64{cp.Source.Log.CreatedBytes, cp.Source.Log.UpdatedBytes})
+}
