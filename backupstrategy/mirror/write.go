@@ -30,8 +30,11 @@ const (
 	metadataSummary      = "cozy-etcd-summary"
 )
 
-// window is how far back the compressor looks, and so about the memory that a decompressor needs.
-const window = 8 << 20
+// window is how far back the compressor looks, and so about the memory that a decompressor needs. A small snapshot gets less.
+const (
+	window    = 8 << 20
+	minWindow = 128 << 10
+)
 
 // Request is a copy to write.
 type Request struct {
@@ -120,7 +123,11 @@ func encode(to io.Writer, r Request) error {
 	if err != nil {
 		return fmt.Errorf("encrypt the snapshot: %w", err)
 	}
-	compressed, err := zstd.NewWriter(encrypted, zstd.WithWindowSize(window), zstd.WithEncoderConcurrency(2))
+	fitting := minWindow
+	for fitting < window && int64(fitting) < r.SizeBytes {
+		fitting *= 2
+	}
+	compressed, err := zstd.NewWriter(encrypted, zstd.WithWindowSize(fitting), zstd.WithEncoderConcurrency(2))
 	if err != nil {
 		return fmt.Errorf("compress the snapshot: %w", err)
 	}

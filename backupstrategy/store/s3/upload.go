@@ -20,6 +20,8 @@ import (
 const (
 	maxStreamPart = 8 << 20
 	streamBuffers = 4
+	// smallStream is read before a whole part is allocated.
+	smallStream = 256 << 10
 )
 
 var _ store.Uploader = (*Store)(nil)
@@ -40,11 +42,17 @@ func (s *Store) Upload(ctx context.Context, key string, u store.Upload) (store.I
 
 func (s *Store) upload(ctx context.Context, key string, u store.Upload) error {
 	size := min(s.config.PartSize, maxStreamPart)
+	expected := int64(smallStream)
 	if buffer, ok := u.Body.(*bytes.Buffer); ok {
-		size = min(size, int64(buffer.Len())+1) // one more byte lets the read reach the end
+		expected = int64(buffer.Len()) + 1 // one more byte lets the read reach the end
 	}
-	first := make([]byte, size)
+	first := make([]byte, min(size, expected))
 	n, ended, err := readPart(u.Body, first)
+	if err == nil && !ended && expected < size {
+		read := bytes.NewReader(first)
+		first = make([]byte, size)
+		n, ended, err = readPart(io.MultiReader(read, u.Body), first)
+	}
 	if err != nil {
 		return err
 	}

@@ -74,7 +74,7 @@ func (r *Reconciler) copyNext(ctx context.Context, request reconcile.Request) (r
 		log.FromContext(ctx).Error(err, "cannot copy a Backup yet", "backup", key, "mirror", c.name)
 	}
 	t.finished(key, err, r.Now())
-	r.reconciles.send("", c.name)
+	r.reconciles.sendAfter("", c.name, t.refillDelay())
 	return reconcile.Result{}, nil
 }
 
@@ -185,7 +185,7 @@ func (c *copier) prepare(ctx context.Context, snapshot verifier.Verified) (*offs
 
 func (c *copier) record(ctx context.Context, stored mirror.Stored) error {
 	c.tracker.copied()
-	c.maintenances.send("", c.name)
+	c.maintenances.sendAfter("", c.name, debounce)
 	log.FromContext(ctx).Info("copied a Backup", "backup", c.key, "mirror", c.name, "copy", stored.Name.String(),
 		"bytes", stored.Data.SizeBytes, "missingKeys", c.missingKeys)
 	if c.admission.replace {

@@ -81,9 +81,11 @@ func (t *trigger) Start(_ context.Context, q workQueue) error {
 
 func (t *trigger) started() bool { return t.queue.Load() != nil }
 
-func (t *trigger) send(namespace, name string) {
+func (t *trigger) send(namespace, name string) { t.sendAfter(namespace, name, 0) }
+
+func (t *trigger) sendAfter(namespace, name string, delay time.Duration) {
 	if q := t.queue.Load(); q != nil {
-		(*q).Add(reconcile.Request{NamespacedName: client.ObjectKey{Namespace: namespace, Name: name}})
+		(*q).AddAfter(reconcile.Request{NamespacedName: client.ObjectKey{Namespace: namespace, Name: name}}, delay)
 	}
 }
 

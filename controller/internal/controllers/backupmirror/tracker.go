@@ -153,7 +153,7 @@ func (t *tracker) nextAttempt(now time.Time) time.Duration {
 	wait := min(refresh, max(t.probe.until.Sub(now), time.Second))
 	for _, b := range append([]pause{t.store}, slices.Collect(maps.Values(t.backups))...) {
 		if left := b.until.Sub(now); left > 0 {
-			wait = min(wait, left)
+			wait = min(wait, max(left, debounce))
 		}
 	}
 	return wait
@@ -210,6 +210,16 @@ func (t *tracker) finished(key client.ObjectKey, err error, now time.Time) {
 	if errors.As(err, new(storeError)) && !now.Before(t.store.until) {
 		t.store, t.probe.until = t.store.after(err, now, maxCopyRetry), now
 	}
+}
+
+// refillDelay returns when to choose the next Backups. That reads all of them, so it waits while enough copies are left to do.
+func (t *tracker) refillDelay() time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(t.running) > copiesPerMirror/4 {
+		return debounce
+	}
+	return 0
 }
 
 func (t *tracker) copied() {
