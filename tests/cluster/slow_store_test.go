@@ -23,10 +23,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// connectionRate limits each direction of a connection to the slow store, in bytes a second.
-const connectionRate = 20 << 20
-
-// slowStore is a proxy on LOCAL_ADDRESS in front of the store of BACKUP_CLASS. It counts the downloads of snapshots.
+// slowStore is a proxy on LOCAL_ADDRESS in front of the store of BACKUP_CLASS. It limits each direction of a connection to RATE, and
+// counts the downloads of snapshots.
 type slowStore struct {
 	*cluster
 	endpoint string
@@ -48,6 +46,8 @@ func (c *cluster) startSlowStore(t *testing.T) *slowStore {
 	}
 	target, err := url.Parse(c.classEntry(t).Parameters["endpoint"])
 	require.NoError(t, err)
+	rate, err := strconv.Atoi(setting("RATE", "20"))
+	require.True(t, err == nil && rate > 0, "RATE must be a whole number of MiB a second")
 	listener, err := net.Listen("tcp", net.JoinHostPort(address, "0"))
 	require.NoError(t, err)
 	quiet := log.New(io.Discard, "", 0)
@@ -60,7 +60,7 @@ func (c *cluster) startSlowStore(t *testing.T) *slowStore {
 	}}
 	s.takeDownloads()
 	server := &http.Server{Handler: s, ErrorLog: quiet}
-	go func() { _ = server.Serve(pacedListener{listener}) }()
+	go func() { _ = server.Serve(pacedListener{listener, rate << 20}) }()
 	t.Cleanup(func() { _ = server.Close() })
 	return s
 }
@@ -155,36 +155,40 @@ func (b *countedBody) Write(p []byte) (int, error) {
 	return n, err
 }
 
-type pacedListener struct{ net.Listener }
+type pacedListener struct {
+	net.Listener
+	rate int // in bytes a second
+}
 
 func (l pacedListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
-	return &pacedConn{Conn: conn}, err
+	return &pacedConn{Conn: conn, rate: l.rate}, err
 }
 
 // pacedConn records when the bytes that it has passed in each direction are due.
 type pacedConn struct {
 	net.Conn
+	rate          int
 	read, written time.Time
 }
 
 func (c *pacedConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	pace(&c.read, n)
+	c.pace(&c.read, n)
 	return n, err
 }
 
 func (c *pacedConn) Write(p []byte) (int, error) {
-	pace(&c.written, len(p))
+	c.pace(&c.written, len(p))
 	return c.Conn.Write(p)
 }
 
 // pace sleeps in steps of 20 ms, and lets a connection catch up on at most 50 ms.
-func pace(due *time.Time, bytes int) {
+func (c *pacedConn) pace(due *time.Time, bytes int) {
 	if earliest := time.Now().Add(-50 * time.Millisecond); due.Before(earliest) {
 		*due = earliest
 	}
-	*due = due.Add(time.Duration(bytes) * time.Second / connectionRate)
+	*due = due.Add(time.Duration(bytes) * time.Second / time.Duration(c.rate))
 	if ahead := time.Until(*due); ahead > 20*time.Millisecond {
 		time.Sleep(ahead)
 	}
