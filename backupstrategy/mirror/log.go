@@ -154,29 +154,30 @@ func (b Bucket) ListSegments(ctx context.Context, l Log) iter.Seq2[SegmentEntry,
 // its cost does not depend on the age of the log.
 func (b Bucket) SegmentsAfter(ctx context.Context, l Log, revision int64) iter.Seq2[SegmentEntry, error] {
 	return func(yield func(SegmentEntry, error) bool) {
-		// The first of them usually begins earlier, so the listing starts further back until it shows that one, or the end of the log.
-		for back := int64(1 << 8); ; back *= 16 {
-			from := revision - back
-			if back > math.MaxInt32 {
-				from = 0
-			}
-			whole, found, ended := from <= 0, false, false
-			for s, err := range b.listSegmentsFrom(ctx, l, from) {
-				if ended = err == nil && s.To <= revision; ended {
-					continue
-				}
-				if found = found || whole || err != nil || s.From <= revision+1; !found {
-					break
-				}
-				if !yield(s, err) || err != nil {
-					return
-				}
-			}
-			if whole || found || ended {
+		// The first of them usually begins earlier, so each listing starts further back.
+		for back := int64(1 << 8); back < min(revision, math.MaxInt32); back *= 16 {
+			if yieldAfter(b.listSegmentsFrom(ctx, l, revision-back), revision, false, yield) {
 				return
 			}
 		}
+		yieldAfter(b.ListSegments(ctx, l), revision, true, yield)
 	}
+}
+
+// yieldAfter yields the segments that end after a revision. It yields none, and reports false, if the listing may have begun too late.
+func yieldAfter(listing iter.Seq2[SegmentEntry, error], revision int64, complete bool, yield func(SegmentEntry, error) bool) (done bool) {
+	for s, err := range listing {
+		if done = true; err == nil && s.To <= revision {
+			continue
+		}
+		if complete = complete || err != nil || s.From <= revision+1; !complete {
+			return false
+		}
+		if !yield(s, err) || err != nil {
+			break
+		}
+	}
+	return done
 }
 
 // listSegmentsFrom leaves out the segments that begin before a revision, if the store can do that.
