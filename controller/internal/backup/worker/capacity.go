@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -20,14 +21,27 @@ const (
 
 func lacksCapacity(err error) bool { return errors.As(err, new(*CapacityError)) }
 
-// launch keeps the order of the queue in a cluster that holds fewer than MaxJobs workers. A restore then preempts the background tasks
-// and the idle Jobs, and waits for other restores.
+// launch does without ExtraScratchBytes if the limits or the cluster cannot provide them.
 func (q *Queue) launch(ctx context.Context, n Needs, restore bool) (Process, error) {
-	p, err := q.launchWithExtraSpace(ctx, n)
-	if !restore || ctx.Value(downtimeKey{}) != nil {
-		return p, err
+	launch := q.Launcher.Launch
+	if restore && ctx.Value(downtimeKey{}) == nil {
+		launch = q.launchFirst
 	}
-	if _, inVain := q.preempted.Get(n.Namespace); lacksCapacity(err) && !inVain {
+	larger := n
+	if larger.ScratchBytes = n.allScratchBytes(); larger != n && q.Check(larger) == nil {
+		if p, err := launch(ctx, larger); !lacksCapacity(err) {
+			return p, err
+		}
+	}
+	return launch(ctx, n)
+}
+
+// launchFirst keeps the order of the queue in a cluster that holds fewer than MaxJobs workers. A restore then preempts the background
+// tasks and the idle Jobs, and waits for other restores.
+func (q *Queue) launchFirst(ctx context.Context, n Needs) (Process, error) {
+	p, err := q.Launcher.Launch(ctx, n)
+	_, inVain := q.preempted.Get(n.Namespace)
+	if lacksCapacity(err) && !inVain {
 		found, resume := q.jobs.pause()
 		if found {
 			q.preempted.Set(n.Namespace, true, preemptJobsInterval)
@@ -36,12 +50,8 @@ func (q *Queue) launch(ctx context.Context, n Needs, restore bool) (Process, err
 		resume()
 	}
 	for lacksCapacity(err) {
-		ended := q.jobs.nextEnd()
-		if ended == nil {
-			return nil, err
-		}
-		if err := scratch.Await(ctx, ended); err != nil {
-			return nil, err
+		if !q.jobs.awaitEnd(ctx, !inVain) {
+			return nil, cmp.Or(ctx.Err(), err)
 		}
 		p, err = q.Launcher.Launch(ctx, n)
 	}
@@ -49,17 +59,6 @@ func (q *Queue) launch(ctx context.Context, n Needs, restore bool) (Process, err
 		q.preempted.Delete(n.Namespace)
 	}
 	return p, err
-}
-
-// launchWithExtraSpace does without ExtraScratchBytes if the limits or the cluster cannot provide them.
-func (q *Queue) launchWithExtraSpace(ctx context.Context, n Needs) (Process, error) {
-	larger := n
-	if larger.ScratchBytes += n.ExtraScratchBytes; larger != n && q.Check(larger) == nil {
-		if p, err := q.Launcher.Launch(ctx, larger); !lacksCapacity(err) {
-			return p, err
-		}
-	}
-	return q.Launcher.Launch(ctx, n)
 }
 
 // Workspace opens a workspace in the controller for a restore. If space is short, background tasks and idle restores give theirs up.
@@ -72,16 +71,21 @@ func (q *Queue) Workspace(ctx context.Context, need int64) (*scratch.Workspace, 
 	}
 	waiting, stop := context.WithCancel(ctx)
 	defer stop()
-	go wait.UntilWithContext(waiting, q.reclaimSpace, reclaimInterval)
+	go wait.UntilWithContext(waiting, func(context.Context) { q.dropIdle(inController) }, time.Second)
+	go wait.UntilWithContext(waiting, q.preemptLocalTasks, reclaimInterval)
 	return q.Local.Scratch.Open(ctx, need)
 }
 
-func (q *Queue) reclaimSpace(ctx context.Context) {
+func inController(_ idleKey, i *idler) bool {
+	w, isWorker := i.Closer.(*Worker)
+	return !isWorker || w.InController()
+}
+
+func (q *Queue) preemptLocalTasks(ctx context.Context) {
 	_, resumeSmall := q.small.pause()
 	defer resumeSmall()
 	_, resumeLarge := q.large.pause()
 	defer resumeLarge()
-	q.dropIdle(func(key idleKey, _ *idler) bool { return key.kind == idleKeys })
 	select {
 	case <-time.After(reclaimTime):
 	case <-ctx.Done():

@@ -82,8 +82,10 @@ func TestTasksRunWhileARestoreWaitsForTheSpaceOfAnother(t *testing.T) {
 		require.Len(t, ended, 1)
 		require.NoError(t, <-ended)
 		require.Empty(t, second)
-		require.NoError(t, first.Close())
+		q.KeepKeys(ForRestore(t.Context(), "uid"), first)
+		idleSince := time.Now()
 		<-second
+		require.LessOrEqual(t, time.Since(idleSince), time.Second)
 	})
 }
 

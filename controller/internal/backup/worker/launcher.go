@@ -17,6 +17,8 @@ type Needs struct {
 	TestRestore bool
 }
 
+func (n Needs) allScratchBytes() int64 { return n.ScratchBytes + n.ExtraScratchBytes }
+
 // Launcher starts workers outside the controller's process.
 type Launcher interface {
 	// Check returns a terminal error if the configured limits can never hold such a worker. It sends no request.

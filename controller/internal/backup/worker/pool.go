@@ -16,7 +16,8 @@ type pool struct {
 
 	mu               sync.Mutex
 	running, waiting []*slot
-	ended            chan struct{} // see nextEnd
+	ended            chan struct{} // see awaitEnd
+	wantIdle         int           // the callers of awaitEnd that may end an idle worker
 	pauses           int
 }
 
@@ -66,19 +67,23 @@ func (s *slot) release() {
 	})
 }
 
-// nextEnd returns a channel that is closed when the next worker ends, which an idle one then does at once. It is nil if no restore has a
-// worker.
-func (p *pool) nextEnd() (ended <-chan struct{}) {
+// awaitEnd waits until a worker has ended, and optionally ends an idle one for that. It reports false if no restore has a worker, or if the
+// context ends.
+func (p *pool) awaitEnd(ctx context.Context, preemptIdle bool) bool {
+	var ended chan struct{}
 	p.change(func() {
-		if !slices.ContainsFunc(p.running, func(s *slot) bool { return s.started && s.restore }) {
-			return
-		}
 		if p.ended == nil {
 			p.ended = make(chan struct{})
 		}
-		ended = p.ended
+		if slices.ContainsFunc(p.running, func(s *slot) bool { return s.started && s.restore }) {
+			ended = p.ended
+		}
 	})
-	return ended
+	if ended != nil && preemptIdle {
+		p.change(func() { p.wantIdle++ })
+		defer p.change(func() { p.wantIdle-- })
+	}
+	return ended != nil && scratch.Await(ctx, ended) == nil
 }
 
 // setPreempt lets restores take the slot, or with nil ends that.
@@ -96,7 +101,7 @@ func (p *pool) change(edit func()) {
 		p.grant(next)
 	}
 	needsSlot := next != nil && next.restore
-	if (needsSlot || p.ended != nil) && !slices.ContainsFunc(p.running, func(s *slot) bool { return s.preempted }) {
+	if (needsSlot || p.wantIdle > 0 && p.ended != nil) && !slices.ContainsFunc(p.running, func(s *slot) bool { return s.preempted }) {
 		for _, s := range slices.Backward(p.running) { // the newest loses the least work
 			if s.preempted = s.preempt != nil && (needsSlot || s.restore); s.preempted {
 				s.preempt()

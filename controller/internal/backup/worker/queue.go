@@ -99,7 +99,7 @@ func DuringDowntime(ctx context.Context) context.Context {
 func (q *Queue) Acquire(ctx context.Context, n Needs) (*Worker, error) {
 	if w, ok := q.take(ctx, idleWorker).(*Worker); ok {
 		fits := w.slot.pool == &q.large || w.slot.pool == q.poolOf(n) && q.Check(n) == nil
-		if fits && n.ScratchBytes <= w.needs.ScratchBytes+w.needs.ScratchBytes/16 { // a Job's volume has more to spare
+		if has := w.needs.allScratchBytes(); fits && n.allScratchBytes() <= has+has/16 { // a Job's volume has more to spare
 			w.slot.setPreempt(nil)
 			return w, nil
 		}

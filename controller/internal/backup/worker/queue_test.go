@@ -163,6 +163,8 @@ func TestARestoreKeepsItsJobUntilOthersHaveWaited(t *testing.T) {
 		larger := large("a")
 		larger.ScratchBytes *= 2
 		require.NotSame(t, w, keep(larger))
+		w, larger.ExtraScratchBytes = keep(larger), 100
+		require.NotSame(t, w, keep(larger))
 
 		began := time.Now()
 		require.NoError(t, (<-acquire(t, q, large("b"))).Close())

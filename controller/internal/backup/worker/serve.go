@@ -24,6 +24,8 @@ type Environment struct {
 	Tools   artifact.Tools
 	// TestRestoreMemory is the limit for the etcd of a test restore in bytes, or 0 for none.
 	TestRestoreMemory int64
+	// OnError, if set, gets the error of each task that fails. If it ends the context of Serve, the controller does not get that error.
+	OnError func(error)
 }
 
 // Task is a request to a worker. Both sides run the same program, so the protocol has no versions.
@@ -81,7 +83,10 @@ func serve(ctx context.Context, conn io.ReadWriter, s *session) error {
 		select {
 		case task := <-tasks:
 			var r response
-			r.Err = remoteErrorOf(task.run(ctx, s, &r.Result))
+			err := task.run(ctx, s, &r.Result)
+			if r.Err = remoteErrorOf(err); err != nil && s.OnError != nil {
+				s.OnError(err)
+			}
 			if ctx.Err() == nil { // otherwise the result says nothing about the snapshot
 				if err := out.Encode(r); err != nil {
 					end(err)

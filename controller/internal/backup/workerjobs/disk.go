@@ -5,25 +5,28 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"syscall"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-// The scheduler counts requests and not files, so it may put a worker on a full node. The kubelet would then first evict the Pods without
-// a request, such as etcd members.
+// evictionPercents are the free shares of a disk below which a kubelet evicts Pods: by default the first, or the second if images have
+// a disk of their own. A kubelet that has admitted a Pod below one of them does not apply it.
+var evictionPercents = []int64{15, 10}
+
 const (
-	// evictionPercent is the free share of a node's disk below which a kubelet with default settings evicts Pods.
-	evictionPercent = 15
 	// evictionMargin covers what a node writes in one diskPoll.
 	evictionMargin = 512 << 20
 	diskPoll       = 250 * time.Millisecond
-	// New workers avoid a full node for fullNodeLifetime.
-	fullNodeLifetime = 10 * time.Minute
-	maxFullNodes     = 32
+	// maxFullNodes is how many nodes one launch tries.
+	maxFullNodes = 16
 
 	diskAdvice = "Free some, or give workers a volume with scratch.volume of the controller's chart"
 )
@@ -44,38 +47,49 @@ func diskOf(dir string) disk {
 	}
 }
 
-// guardDisk returns how much a worker may write to its node's disk. It calls end when that is used up, which others may do too.
-func guardDisk(ctx context.Context, read disk, end context.CancelCauseFunc) (spare int64) {
-	capacity, free := read()
-	threshold := capacity / 100 * evictionPercent
-	if free < threshold { // the kubelet has admitted this Pod, so it has another threshold
-		return free
+// diskGuard ends a worker before it causes evictions. The scheduler counts requests and not files, so it may put workers on a full node.
+// The kubelet would then first evict the Pods without a request, such as etcd members.
+type diskGuard struct {
+	read  disk
+	limit int64 // of the worker's files
+	end   context.CancelCauseFunc
+}
+
+// start returns how much the worker may write. It ends the worker when that is used up, which others may do too.
+func (g diskGuard) start(ctx context.Context) (spare int64) {
+	capacity, free := g.read()
+	floor := int64(evictionMargin)
+	if i := slices.IndexFunc(evictionPercents, func(percent int64) bool { return free >= capacity/100*percent }); i >= 0 {
+		floor += capacity / 100 * evictionPercents[i]
 	}
-	if spare = free - threshold - evictionMargin; spare <= 0 {
+	if free <= floor {
 		return 0
 	}
 	go wait.UntilWithContext(ctx, func(context.Context) {
-		if _, free := read(); free < threshold+evictionMargin {
-			end(errDiskFull)
+		if _, free := g.read(); free < floor {
+			g.end(errDiskFull)
 		}
 	}, diskPoll)
-	return spare
+	return free - floor
 }
 
-// avoidFullNodes sets only a preference, because space may have been freed.
-func (l *Launcher) avoidFullNodes(spec *corev1.PodSpec) {
-	term := corev1.PreferredSchedulingTerm{Weight: 100}
-	for _, key := range l.fullNodes.Keys() {
-		name, _ := key.(string)
-		term.Preference.MatchFields = append(term.Preference.MatchFields, corev1.NodeSelectorRequirement{
+// taskFailed keeps a lack of space from being final if the node may be the cause.
+func (g diskGuard) taskFailed(err error) {
+	if _, free := g.read(); free < g.limit && fault.ReasonOf(err, "") == backupsv1alpha1.ReasonScratchTooSmall {
+		g.end(errDiskFull)
+	}
+}
+
+// excludeNode adds a requirement, because the spreading of workers would outweigh a preference.
+func excludeNode(spec *corev1.PodSpec, name string) {
+	spec.Affinity = cmp.Or(spec.Affinity, &corev1.Affinity{})
+	spec.Affinity.NodeAffinity = cmp.Or(spec.Affinity.NodeAffinity, &corev1.NodeAffinity{})
+	required := &spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution
+	*required = cmp.Or(*required, &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{}}})
+	terms := (*required).NodeSelectorTerms
+	for i := range terms {
+		terms[i].MatchFields = append(terms[i].MatchFields, corev1.NodeSelectorRequirement{
 			Key: metav1.ObjectNameField, Operator: corev1.NodeSelectorOpNotIn, Values: []string{name},
 		})
 	}
-	if term.Preference.MatchFields == nil {
-		return
-	}
-	spec.Affinity = cmp.Or(spec.Affinity, &corev1.Affinity{})
-	spec.Affinity.NodeAffinity = cmp.Or(spec.Affinity.NodeAffinity, &corev1.NodeAffinity{})
-	preferred := &spec.Affinity.NodeAffinity.PreferredDuringSchedulingIgnoredDuringExecution
-	*preferred = append(*preferred, term)
 }

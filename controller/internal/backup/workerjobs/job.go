@@ -96,7 +96,6 @@ func (l *Launcher) job(n worker.Needs) *batchv1.Job {
 		metav1.SetMetaDataLabel(&pod.ObjectMeta, name, value)
 	}
 	spec := &pod.Spec
-	l.avoidFullNodes(spec)
 	spec.RestartPolicy, spec.AutomountServiceAccountToken, spec.EnableServiceLinks = corev1.RestartPolicyNever, new(false), new(false)
 	spec.Volumes = append(spec.Volumes, corev1.Volume{
 		Name: keyVolume, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}},

@@ -4,6 +4,7 @@ package workerjobs
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -11,7 +12,6 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/cache"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
@@ -55,14 +55,13 @@ type Options struct {
 // Launcher implements worker.Launcher.
 type Launcher struct {
 	Options
-	identity  podtls.Identity
-	fullNodes *cache.LRUExpireCache
+	identity podtls.Identity
 }
 
 // New returns a Launcher with a new key.
 func New(o Options) (*Launcher, error) {
 	i, err := podtls.NewIdentity()
-	return &Launcher{Options: o, identity: i, fullNodes: cache.NewLRUExpireCache(maxFullNodes)}, err
+	return &Launcher{Options: o, identity: i}, err
 }
 
 // instance tells this process's Jobs from those of its predecessors.
@@ -101,26 +100,31 @@ func (l *Launcher) Launch(ctx context.Context, n worker.Needs) (worker.Process, 
 	if err := l.Check(n); err != nil {
 		return nil, err
 	}
-	for tried := map[string]bool{}; ; {
-		p, err := l.start(ctx, n)
-		if err != nil {
+	var fullNodes []string
+	var full error
+	for range maxFullNodes {
+		p, err := l.start(ctx, n, fullNodes)
+		switch {
+		case full != nil && errors.As(err, new(*worker.CapacityError)):
+			return nil, full
+		case err != nil:
 			return nil, err
-		}
-		if p.spare >= n.ScratchBytes {
+		case p.spare >= n.ScratchBytes:
 			return p, nil
 		}
 		_ = p.Close()
-		l.fullNodes.Add(p.node, true, fullNodeLifetime)
-		if tried[p.node] || len(tried) == maxFullNodes {
-			return nil, &worker.CapacityError{Err: p.unavailable("needs %d MiB, and node %q has only %d MiB of disk space to spare. %s",
-				roundUp(n.ScratchBytes)>>20, p.node, p.spare>>20, diskAdvice)}
-		}
-		tried[p.node] = true
+		fullNodes = append(fullNodes, p.node)
+		full = &worker.CapacityError{Err: p.unavailable("needs %d MiB, and node %q has only %d MiB of disk space to spare. %s",
+			roundUp(n.ScratchBytes)>>20, p.node, p.spare>>20, diskAdvice)}
 	}
+	return nil, full
 }
 
-func (l *Launcher) start(ctx context.Context, n worker.Needs) (*process, error) {
+func (l *Launcher) start(ctx context.Context, n worker.Needs, fullNodes []string) (*process, error) {
 	job := l.job(n)
+	for _, name := range fullNodes {
+		excludeNode(&job.Spec.Template.Spec, name)
+	}
 	if err := l.checkPolicy(ctx, job); err != nil {
 		return nil, cmp.Or(ctx.Err(), err)
 	}

@@ -144,23 +144,26 @@ func testNewNode(t *testing.T, f *fixture) {
 }
 
 func testFullNode(t *testing.T, f *fixture) {
-	defer f.fullNodes.Remove("full")
-	for _, next := range []string{"free", "full"} {
+	afterAFullNode := func() *launch {
 		l := f.begin(t)
 		<-l.runOn("full", needs.ScratchBytes-1)
 		require.Eventually(t, func() bool { jobs := f.jobs(); return len(jobs) == 1 && jobs[0].UID != l.job.UID }, patience, tick)
 		l.job = &f.jobs()[0]
-		preferred := l.job.Spec.Template.Spec.Affinity.NodeAffinity.PreferredDuringSchedulingIgnoredDuringExecution
-		require.Equal(t, []string{"full"}, preferred[0].Preference.MatchFields[0].Values)
-		if next == "free" {
-			l.runOn(next, needs.ScratchBytes)
-			require.NoError(t, l.wait())
-			require.NoError(t, l.process.Close())
-		} else {
-			l.runOn(next, 0)
-			requireFault(t, l.wait(), backupsv1alpha1.ReasonWorkerUnavailable, `node "full" has only 0 MiB of disk space to spare`)
-		}
+		required := l.job.Spec.Template.Spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution
+		require.Equal(t, []string{"full"}, required.NodeSelectorTerms[0].MatchFields[0].Values)
+		return l
 	}
+	l := afterAFullNode()
+	l.run()
+	require.NoError(t, l.wait())
+	require.NoError(t, l.process.Close())
+
+	l = afterAFullNode()
+	l.createPod()
+	l.report(unschedulable)
+	l.requireWaiting()
+	f.ahead.Add(int64(pendingLimit))
+	requireFault(t, l.wait(), backupsv1alpha1.ReasonWorkerUnavailable, `node "full" has only 295 MiB of disk space to spare`)
 	require.Empty(t, f.jobs())
 }
 

@@ -49,7 +49,8 @@ func Run(ctx context.Context, args []string, tools artifact.Tools) error {
 	defer end(nil)
 	spare := int64(math.MaxInt64)
 	if *limit > 0 {
-		spare = guardDisk(ctx, diskOf(*dir), end)
+		guard := diskGuard{read: diskOf(*dir), limit: *limit, end: end}
+		spare, env.OnError = guard.start(ctx), guard.taskFailed
 	}
 	listener, err := (&net.ListenConfig{KeepAliveConfig: keepAlive}).Listen(ctx, "tcp", *listen)
 	if err != nil {
