@@ -89,6 +89,13 @@ func TestWorkers(t *testing.T) {
 		w.start()
 		w.survive("cannot pull its image.*missing.invalid/worker", repair)
 	})
+	t.Run("out-of-memory", func(t *testing.T) {
+		t.Parallel()
+		w := c.newWorkerIncident(t, nil)
+		repair := w.patchWorkers(`JSONPatch{op: "add", path: "/spec/containers/0/resources", value: {"limits": {"memory": "8Mi"}}}`)
+		w.start()
+		w.survive("OOM", repair)
+	})
 	t.Run("node-dead", func(t *testing.T) {
 		node := setting("NODE", "")
 		if node == "" || setting("STOP_NODE", "") == "" || setting("START_NODE", "") == "" {
