@@ -144,9 +144,14 @@ func awaitReconciles(b *testing.B, c *harness.Controller, name string, n int) {
 }
 
 // sum adds up the series of a process that match a pattern.
-func sum(b *testing.B, url, series string) (total int) {
+func sum(b *testing.B, url, series string) int {
 	b.Helper()
-	response, err := http.Get(url + "/metrics")
+	return sumWith(b, http.DefaultClient, url, series)
+}
+
+func sumWith(b *testing.B, c *http.Client, url, series string) (total int) {
+	b.Helper()
+	response, err := c.Get(url + "/metrics")
 	require.NoError(b, err)
 	defer func() { _ = response.Body.Close() }()
 	text, err := io.ReadAll(response.Body)

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -42,7 +43,7 @@ func BenchmarkLoggedEtcds(b *testing.B) {
 	began := time.Now()
 	c := f.start(b)
 	f.awaitMirrored(b, c)
-	f.awaitQuiet(b, c)
+	before := f.awaitQuiet(b, c)
 	b.Logf("the first controller recorded and copied %d bases in %s", n, time.Since(began).Round(time.Second))
 	report(b, peak(b, c), "backfill-MiB", "none")
 	c.Stop(time.Minute)
@@ -53,6 +54,7 @@ func BenchmarkLoggedEtcds(b *testing.B) {
 	}
 	awaitReconciles(b, c, "mirror-change-log", n/perTenant)
 	atStart := f.awaitQuiet(b, c)
+	leasesAtStart, _ := f.apiWrites(b)
 	reads := sum(b, c.Metrics, `rest_client_requests_total\{.*method="GET"\}`)
 	tick := time.NewTicker(time.Minute / time.Duration(n))
 	defer tick.Stop()
@@ -62,17 +64,27 @@ func BenchmarkLoggedEtcds(b *testing.B) {
 	}
 	awaitReconciles(b, c, "change-log", n*minutes)
 	report(b, peak(b, c), "MiB", "under 256")
-	report(b, float64(atStart), "start-writes", "none")
-	report(b, float64(apiWrites(b, c)-atStart)/float64(minutes), "idle-writes/min", "3, which renew the Lease of the EtcdProtections")
+	report(b, float64(atStart-before), "start-writes", "none")
+	leases, others := f.apiWrites(b)
+	require.GreaterOrEqual(b, others-atStart, n*minutes, "the heads are counted too")
+	report(b, float64(others-atStart-n*minutes), "idle-writes", "0")
+	report(b, float64(leases-leasesAtStart)/float64(minutes), "lease-writes/min", "about 40, for any number of etcds")
 	report(b, float64(sum(b, c.Metrics, `rest_client_requests_total\{.*method="GET"\}`)-reads)/float64(minutes), "idle-reads/min", "none")
 	f.awaitMirrored(b, c) // it has not saved memory or writes by giving up
 	c.Stop(time.Minute)
 }
 
-// apiWrites leaves out PUT, which renews the leader's Lease. It includes the renewal of the EtcdProtections' Lease, every 20 seconds.
-func apiWrites(b *testing.B, c *harness.Controller) int {
+// apiWrites returns how many requests of all clients have written Leases so far, and how many anything else.
+func (f *loggedFleet) apiWrites(b *testing.B) (leases, others int) {
 	b.Helper()
-	return sum(b, c.Metrics, `rest_client_requests_total\{.*method="(?:POST|PATCH|DELETE)"\}`)
+	c, err := rest.HTTPClientFor(f.Config)
+	require.NoError(b, err)
+	inGroup := func(group string) int {
+		const verbs = "POST|PUT|PATCH|APPLY|DELETE|DELETECOLLECTION"
+		return sumWith(b, c, f.Config.Host, `apiserver_request_total\{.*dry_run="",group="(?:`+group+`)".*verb="(?:`+verbs+`)".*\}`)
+	}
+	// A difference of two sums would count a renewal between them. No other group starts with "coo".
+	return inGroup("coordination.k8s.io"), inGroup(`|(?:[^c"]|c[^o"]|co[^o"])[^"]*`)
 }
 
 // loggedFleet simulates the writer, with real segments in a real store.
@@ -233,11 +245,11 @@ func (f *loggedFleet) awaitMirrored(b *testing.B, c *harness.Controller) {
 	}
 }
 
-// awaitQuiet waits until nothing is queued and the controller has not written for 15 seconds, and returns its writes so far.
+// awaitQuiet waits until nothing is queued and only Leases were written for 15 seconds, and returns the other writes so far.
 func (f *loggedFleet) awaitQuiet(b *testing.B, c *harness.Controller) int {
 	b.Helper()
 	for previous, end := -1, time.Now().Add(10*time.Minute); ; time.Sleep(15 * time.Second) {
-		writes := apiWrites(b, c)
+		_, writes := f.apiWrites(b)
 		if writes == previous && sum(b, c.Metrics, `workqueue_depth\{.*\}`) == 0 {
 			return writes
 		}
