@@ -97,7 +97,10 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		Watches(&mirrorv1alpha1.BackupMirror{}, r.backupsIn(func(client.Object) string { return "" }), edited).
 		Watches(&backupsv1alpha1.BackupClass{}, r.backupsIn(func(client.Object) string { return "" }), edited).
 		WatchesMetadata(&corev1.Namespace{}, r.backupsIn(client.Object.GetName), builder.WithPredicates(predicate.LabelChangedPredicate{}))
-	reporting := ctrl.NewControllerManagedBy(mgr).Named("mirror").For(&mirrorv1alpha1.BackupMirror{}).
+	reporting := ctrl.NewControllerManagedBy(mgr).Named("mirror").For(&mirrorv1alpha1.BackupMirror{}, edited).
+		Watches(&mirrorv1alpha1.BackupMirror{}, handler.Funcs{UpdateFunc: func(_ context.Context, e event.UpdateEvent, _ workQueue) {
+			r.reconciles.sendAfter("", e.ObjectNew.GetName(), debounce) // the metrics follow the status, which changes with each copy
+		}}).
 		WatchesMetadata(&backupsv1alpha1.Backup{}, mirrorsOfBackup()).WatchesRawSource(&r.reconciles)
 	copying := ctrl.NewControllerManagedBy(mgr).Named("mirror-copy").WatchesRawSource(&r.copies)
 	maintenance := ctrl.NewControllerManagedBy(mgr).Named("mirror-maintenance").For(&mirrorv1alpha1.BackupMirror{}, edited).
