@@ -23,9 +23,11 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/shared"
 )
 
@@ -91,8 +93,10 @@ func TestOnlyChangesAreWritten(t *testing.T) {
 	a.Backup.Status.Conditions = nil
 	require.NoError(t, e.Client.Create(ctx, a.Plan))
 	require.NoError(t, e.Client.Create(ctx, a.Backup))
+	// Discovery lags behind the deletion, and a watch of that kind would never sync.
 	require.Eventually(t, func() bool {
-		return apierrors.IsNotFound(e.Client.Get(ctx, client.ObjectKeyFromObject(optional), optional))
+		fresh, err := client.New(e.Config, client.Options{})
+		return err == nil && apis.Missing(fresh.RESTMapper(), gitopsv1alpha1.GroupVersion.WithKind("Etcd"))
 	}, time.Minute, 100*time.Millisecond)
 
 	p, rec := &protectionv1alpha1.EtcdProtection{}, &recorder{}
