@@ -10,9 +10,12 @@ export UPSTREAM_CRDS TRANSCRIPTS
 # Pure Go links faster and needs no C library on the machine that runs it; only the race detector needs cgo.
 export CGO_ENABLED ?= 0
 LINK := -ldflags=-w
-# Nothing built here is debugged, and the generated clients of Kubernetes are slow to optimize. Releases set their own flags.
-GENERATED := api client-go/applyconfigurations client-go/informers client-go/kubernetes client-go/listers
-export GOFLAGS := $(shell $(GO) env GOFLAGS) -gcflags=all=-dwarf=false $(GENERATED:%='-gcflags=k8s.io/%/...=-N -l -dwarf=false')
+# Nothing built here is debugged. These libraries are large and use little CPU time, and they compile faster without inlining.
+# Releases set their own flags.
+NOT_INLINED := $(addprefix k8s.io/,api apiextensions-apiserver apiserver client-go cloud-provider component-helpers controller-manager)
+NOT_INLINED += k8s.io/kube-aggregator k8s.io/kubectl k8s.io/kubernetes sigs.k8s.io/gateway-api sigs.k8s.io/kustomize helm.sh oras.land
+NOT_INLINED += $(addprefix github.com/,aws cert-manager google/cel-go hashicorp/vault-client-go nats-io segmentio/kafka-go versity)
+export GOFLAGS := $(shell $(GO) env GOFLAGS) -gcflags=all=-dwarf=false $(NOT_INLINED:%='-gcflags=%/...=-l -dwarf=false')
 # Shell code that sets $version, and the linker flag that puts it into a program.
 SET_VERSION := version=$$(hack/version.sh)
 STAMP := -X github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/version.stamped=$$version
@@ -55,7 +58,7 @@ help: ## List the targets
 demo: ## The main job, end to end, on the local environment: install, back up, damage, restore
 	@hack/build-tools.sh demo
 	@[ -x $(BIN)/demo ] || echo "building the controller, the plugin and the demo, about 2 min" >&2
-	@$(SET_VERSION); GOGC=off GOMEMLIMIT=2GiB $(GO) build -ldflags "-w $(STAMP)" -o $(BIN)/ ./controller/cmd/{etcd-controller,kubectl-cozy_etcd} ./tests/demo
+	@$(SET_VERSION); GO='$(GO)' hack/go-build.sh -ldflags "-s -w $(STAMP)" -o $(BIN)/ ./controller/cmd/{etcd-controller,kubectl-cozy_etcd} ./tests/demo
 	COZY_ETCD_CONTROLLER=$(BIN)/etcd-controller COZY_ETCD_PLUGIN=$(BIN)/kubectl-cozy_etcd $(BIN)/demo
 
 .PHONY: env

@@ -6,7 +6,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 BIN=${BIN:-$PWD/bin}
 mkdir -p "$BIN"
-export CGO_ENABLED=0 GOGC=${GOGC:-off} GOMEMLIMIT=${GOMEMLIMIT:-2GiB} # the compiler runs faster with more memory
+export CGO_ENABLED=0
 
 # Missing tools: binaries, packages and minutes to build, by module; and downloads, as "OUT MODULE NAME@VERSION=FILE".
 modules=() download=() published=0
@@ -63,7 +63,7 @@ fetch_all() {
   done
 }
 
-# download_ahead MODULE...: downloads the dependencies of later builds and of the product while the first build runs.
+# download_ahead MODULE...: downloads the dependencies of the tools and of the product while the first build runs.
 download_ahead() {
   for module in "$@"; do go list -C "hack/tools/$module" -deps tool ./...; done
   go list -deps ./...
@@ -71,7 +71,7 @@ download_ahead() {
 
 build_all() {
   local module took i n=0 ld tags out package
-  download_ahead "${modules[@]:1}" >/dev/null 2>&1 &
+  download_ahead "${modules[@]}" >/dev/null 2>&1 &
   for module in "${modules[@]}"; do
     read -ra out <<<"${outs[$module]}"
     read -ra package <<<"${packages[$module]}"
@@ -80,8 +80,7 @@ build_all() {
     echo "$n of ${#modules[@]}: building ${out[*]}, $([ "$took" = 0 ] && echo "less than a minute" || echo "about $took min")" >&2
     [ "$module" != kube ] || ld+=" -X k8s.io/component-base/version.gitVersion=$(version_of kube k8s.io/kubernetes) -X k8s.io/component-base/version.gitTreeState=clean"
     # One build per module, so that compiling and linking overlap. No -trimpath, to share the build cache with the product.
-    # The product shares no package of k8s.io/kubernetes, and those compile in about 60% of the time without optimization.
-    go build -C "hack/tools/$module" -tags "$tags" -gcflags 'k8s.io/kubernetes/...=-N -l -dwarf=false' -ldflags "$ld" -o "$BIN/$module.new/" "${package[@]}"
+    (cd "hack/tools/$module" && ../../go-build.sh -tags "$tags" -ldflags "$ld" -o "$BIN/$module.new/" "${package[@]}")
     for i in "${!out[@]}"; do
       mv "$BIN/$module.new/$(basename "${package[i]%/v3}")" "$BIN/${out[i]}"
       stamp "$module" >"$BIN/${out[i]}.stamp"
