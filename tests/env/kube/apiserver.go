@@ -1,7 +1,6 @@
 package kube
 
 import (
-	"cmp"
 	"context"
 	"path/filepath"
 	"slices"
@@ -20,14 +19,6 @@ omitStages: [RequestReceived]
 rules:
 - level: Metadata
 `
-
-// rareGC makes a server collect garbage a quarter as often as by default. The control plane uses most of a test's CPU time.
-const rareGC = "GOGC=400"
-
-// gcEnv also limits the API server's heap. If its live objects exceed that limit, it spends most of its time collecting garbage.
-func (o Options) gcEnv() []string {
-	return []string{rareGC, "GOMEMLIMIT=" + cmp.Or(o.APIServerHeap, "1GiB")}
-}
 
 // Sleep stops the API server and the controllers, as scaling their Deployment to zero does. RestartAPIServer and
 // StartControllers start them again.
@@ -54,13 +45,13 @@ func (c *Cluster) startAPIServer(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	args := slices.Concat(c.apiServerArgs(), c.etcd.args(), c.opts.APIServerArgs)
+	args := slices.Concat(c.apiServerArgs(), c.opts.tuningArgs(path), c.etcd.args(), c.opts.APIServerArgs)
 	if c.opts.Audit {
 		c.AuditLog = filepath.Join(c.opts.Dir, "audit.log")
 		args = append(args, "--audit-log-path="+c.AuditLog, "--audit-policy-file="+filepath.Join(c.pki, "audit.yaml"), "--audit-log-maxsize=0")
 	}
 	c.apiserver, err = process.Start(ctx, process.Spec{
-		Name: "kube-apiserver", Path: path, Dir: c.opts.Dir, Args: args, Env: c.opts.gcEnv(), StartTimeout: 2 * time.Minute,
+		Name: "kube-apiserver", Path: path, Dir: c.opts.Dir, Args: args, Env: c.opts.apiServerEnv(), StartTimeout: 2 * time.Minute,
 		Ready: process.AnswersOK(client, c.Config.Host+"/readyz"),
 	})
 	return err
@@ -76,10 +67,6 @@ func (c *Cluster) apiServerArgs() []string {
 		"--authorization-mode=RBAC", "--allow-privileged=true", "--service-cluster-ip-range=10.96.0.0/16",
 		// Nothing here uses the "kubernetes" Service, and its reconciler rejects loopback addresses.
 		"--endpoint-reconciler-type=none",
-		// Priority and fairness costs CPU time for each request, and no test depends on it.
-		"--profiling=false", "--enable-priority-and-fairness=false",
-		// On loopback, HTTP/1.1 takes less CPU time on both sides.
-		"--disable-http2-serving",
 	}
 }
 

@@ -39,7 +39,7 @@ func (c *Cluster) StartControllers(ctx context.Context) error {
 	}
 	probe := &collectorProbe{client: client}
 	c.manager, err = process.Start(ctx, process.Spec{
-		Name: "kube-controller-manager", Path: path, Dir: c.opts.Dir, Env: []string{rareGC},
+		Name: "kube-controller-manager", Path: path, Dir: c.opts.Dir, Env: serverEnv(),
 		Args: []string{
 			"--kubeconfig=" + c.kubeconfig("controllers"), "--controllers=" + strings.Join(slices.Concat(controllers, c.opts.Controllers), ","),
 			"--service-account-private-key-file=" + filepath.Join(c.pki, "sa.key"), "--root-ca-file=" + filepath.Join(c.pki, "ca.crt"),

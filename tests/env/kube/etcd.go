@@ -33,12 +33,12 @@ func (c *Cluster) startEtcd(ctx context.Context) error {
 	clientURL, peerURL := "http://"+ports.Join(client), "http://"+ports.Join(peer)
 	c.etcd = &Etcd{Endpoints: clientURL}
 	c.store, err = process.Start(ctx, process.Spec{
-		Name: "kube-etcd", Path: path, Dir: c.opts.Dir, Env: []string{rareGC},
+		Name: "kube-etcd", Path: path, Dir: c.opts.Dir, Env: serverEnv(),
 		Args: []string{
 			"--name=kube", "--data-dir=" + filepath.Join(c.opts.Dir, "kube-etcd"),
 			"--listen-client-urls=" + clientURL, "--advertise-client-urls=" + clientURL,
 			"--listen-peer-urls=" + peerURL, "--initial-advertise-peer-urls=" + peerURL, "--initial-cluster=kube=" + peerURL,
-			"--unsafe-no-fsync", "--log-level=warn",
+			"--unsafe-no-fsync", "--log-level=warn", "--enable-grpc-gateway=false", "--backend-batch-interval=1s",
 			// A single member elects itself, so the default timeout of one second only delays the start.
 			"--election-timeout=250", "--heartbeat-interval=50",
 		},
