@@ -41,7 +41,7 @@ PROGRAMS := $(BIN)/programs
 BATCH := $(shell chrt --batch 0 true 2>/dev/null && echo chrt --batch 0)
 # Go's cached results would miss a change of those programs, hence -count=1. `make lint` runs go vet.
 GOTEST = COZY_ETCD_CONTROLLER=$${COZY_ETCD_CONTROLLER:-$(PROGRAMS)/etcd-controller} COZY_ETCD_PLUGIN=$${COZY_ETCD_PLUGIN:-$(PROGRAMS)/kubectl-cozy_etcd} \
-  $(BATCH) $(GO) test $(RACE) -count=1 -vet=off -ldflags='-s -w' -p $(PACKAGES_AT_ONCE) -timeout $(GOTEST_TIMEOUT) \
+  COZY_ETCD_SERVER_THREADS=1 $(BATCH) $(GO) test $(RACE) -count=1 -vet=off -ldflags='-s -w' -p $(PACKAGES_AT_ONCE) -timeout $(GOTEST_TIMEOUT) \
   $(if $(TEST_BINARIES),-toolexec '$(CURDIR)/hack/reuse-links.sh $(TEST_BINARIES)')
 # Dozens of servers share the cores, so each gets one thread and collects garbage rarely. The race detector needs several threads.
 GOTEST_E2E = $(if $(RACE),,GOMAXPROCS=1 GOGC=400) $(GOTEST) -parallel 2
@@ -58,7 +58,8 @@ help: ## List the targets
 demo: ## The main job, end to end, on the local environment: install, back up, damage, restore
 	@hack/build-tools.sh demo
 	@[ -x $(BIN)/demo ] || echo "building the controller, the plugin and the demo, about 2 min" >&2
-	@$(SET_VERSION); GO='$(GO)' hack/go-build.sh -ldflags "-s -w $(STAMP)" -o $(BIN)/ ./controller/cmd/{etcd-controller,kubectl-cozy_etcd} ./tests/demo
+	@$(SET_VERSION); GO='$(GO)' hack/go-build.sh -gcflags './...=-l -dwarf=false' -ldflags "-s -w $(STAMP)" \
+	  -o $(BIN)/ ./controller/cmd/{etcd-controller,kubectl-cozy_etcd} ./tests/demo
 	COZY_ETCD_CONTROLLER=$(BIN)/etcd-controller COZY_ETCD_PLUGIN=$(BIN)/kubectl-cozy_etcd $(BIN)/demo
 
 .PHONY: env

@@ -5,6 +5,7 @@
 set -euo pipefail
 dir=$1/${TOOLEXEC_IMPORTPATH:-} id= out= previous=
 shift
+export GOGC=off GOMEMLIMIT=2GiB # the compiler and the linker run faster with more memory
 for argument in "$@"; do
   [ "$previous" != -o ] || out=$argument
   [[ $argument != -buildid=* ]] || id=${argument#-buildid=}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sort"
 	"strings"
+	"sync"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -77,6 +78,9 @@ func Dump(ctx context.Context, t *harness.Tenant) ([]string, error) {
 	return lines, nil
 }
 
+// canonicalLines caches the line for each version of an object, because a test dumps the same objects until they stop changing.
+var canonicalLines sync.Map
+
 func dump(ctx context.Context, t *harness.Tenant, gvk schema.GroupVersionKind, options ...client.ListOption) ([]string, error) {
 	list := &unstructured.UnstructuredList{}
 	list.SetGroupVersionKind(gvk.GroupVersion().WithKind(gvk.Kind + "List"))
@@ -89,11 +93,16 @@ func dump(ctx context.Context, t *harness.Tenant, gvk schema.GroupVersionKind, o
 		if o.GetNamespace() == "" && !belongs(o, t.Namespace) {
 			continue
 		}
-		line, err := canonical(o, t.Namespace)
-		if err != nil {
-			return nil, err
+		version := [...]string{t.Namespace, string(o.GetUID()), o.GetResourceVersion()}
+		line, known := canonicalLines.Load(version)
+		if !known {
+			var err error
+			if line, err = canonical(o, t.Namespace); err != nil {
+				return nil, err
+			}
+			canonicalLines.Store(version, line)
 		}
-		lines = append(lines, line)
+		lines = append(lines, line.(string))
 	}
 	return lines, nil
 }

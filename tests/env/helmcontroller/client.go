@@ -116,6 +116,7 @@ func (c *helmClient) WaitForDelete(resources kube.ResourceList, timeout time.Dur
 				left = info.ObjectName()
 				return false, err
 			}
+			resources = resources[1:]
 		}
 		return true, nil
 	})
