@@ -12,10 +12,13 @@ export CGO_ENABLED ?= 0
 LINK := -ldflags=-w
 # Nothing built here is debugged. These libraries are large and use little CPU time, and they compile faster without inlining.
 # Releases set their own flags.
-NOT_INLINED := $(addprefix k8s.io/,api apiextensions-apiserver apiserver client-go cloud-provider component-helpers controller-manager)
+NOT_INLINED := $(addprefix k8s.io/,api@ apiextensions-apiserver apiserver client-go cloud-provider component-helpers controller-manager)
 NOT_INLINED += k8s.io/kube-aggregator k8s.io/kubectl k8s.io/kubernetes sigs.k8s.io/gateway-api sigs.k8s.io/kustomize helm.sh oras.land
 NOT_INLINED += $(addprefix github.com/,aws cert-manager google/cel-go hashicorp/vault-client-go nats-io segmentio/kafka-go versity)
-export GOFLAGS := $(shell $(GO) env GOFLAGS) -gcflags=all=-dwarf=false $(NOT_INLINED:%='-gcflags=%/...=-l -dwarf=false')
+# The patterns name directories, because Go 1.26 compiles a pattern of import paths again for each dependency of each test, which takes
+# minutes. Such a pattern must be relative, so it first climbs to the root.
+MODULES := ../../../../../../../../../../../../../../../..$(shell $(GO) env GOMODCACHE)
+export GOFLAGS := $(shell $(GO) env GOFLAGS) -gcflags=all=-dwarf=false $(foreach m,$(NOT_INLINED),'-gcflags=$(MODULES)/$m...=-l -dwarf=false')
 # Shell code that sets $version, and the linker flag that puts it into a program.
 SET_VERSION := version=$$(hack/version.sh)
 STAMP := -X github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/version.stamped=$$version
@@ -25,7 +28,8 @@ FEATURES := TestBackUpDamageRestore|TestOneNamespaceIsRestoredAlone|TestPointInT
 FEATURES := $(FEATURES)|TestATenantUndeletesBesideRunningControllers|TestJobsOfKubernetesApplications
 FEATURES := ^($(FEATURES)|TestUpgradeIsRolledOutAutomatically|TestAnEtcdGrowsWithItsData|TestRestoreAndBackup|TestAlongsideTheBuiltInDriver)$$
 # Each list starts with its slow packages, so that none of them runs alone at the end.
-UNIT := ./controller/internal/controllers/{restorejob,opsrequest,backupjob} ./controller/... ./backupstrategy/... ./docs
+SLOW := ./controller/internal/controllers/{restorejob,opsrequest,backupjob}
+UNIT := $(SLOW) ./controller/... ./backupstrategy/... ./docs
 E2E := ./tests/chaos/{replay,faults,disturb} ./tests/e2e/{backuprestore,opsrequest} ./tests/contract ./tests/e2e/gitops
 E2E += ./tests/chaos/... ./tests/e2e/... ./tests/env/...
 # Whatever is not in E2E, so that a new package cannot be forgotten.
@@ -43,8 +47,10 @@ BATCH := $(shell chrt --batch 0 true 2>/dev/null && echo chrt --batch 0)
 GOTEST = COZY_ETCD_CONTROLLER=$${COZY_ETCD_CONTROLLER:-$(PROGRAMS)/etcd-controller} COZY_ETCD_PLUGIN=$${COZY_ETCD_PLUGIN:-$(PROGRAMS)/kubectl-cozy_etcd} \
   COZY_ETCD_SERVER_THREADS=1 $(BATCH) $(GO) test $(RACE) -count=1 -vet=off -ldflags='-s -w' -p $(PACKAGES_AT_ONCE) -timeout $(GOTEST_TIMEOUT) \
   $(if $(TEST_BINARIES),-toolexec '$(CURDIR)/hack/reuse-links.sh $(TEST_BINARIES)')
-# Dozens of servers share the cores, so each gets one thread and collects garbage rarely. The race detector needs several threads.
-GOTEST_E2E = $(if $(RACE),,GOMAXPROCS=1 GOGC=400) $(GOTEST) -parallel 2
+# Dozens of servers share the cores, so each gets one thread, collects garbage rarely and uses the cheaper TLS key exchange. The race
+# detector needs several threads.
+SHARED_CORES := GOMAXPROCS=1 GOGC=400 GODEBUG=gcshrinkstackoff=1,tlsmlkem=0
+GOTEST_E2E = $(if $(RACE),,$(SHARED_CORES)) $(GOTEST) -parallel 2
 REPORT = tee $(BIN)/$@.json | $(GO) run ./hack/testreport
 
 .DEFAULT_GOAL := help
@@ -77,7 +83,8 @@ test-unit: ## Tests that need no servers
 test: tools chart-tools programs ## Unit and API server tests, the charts, and each feature once end to end
 	$(BIN)/helm-unittest charts/etcd charts/etcd-controller
 	@# Most packages have only one test in FEATURES, so more of them run at once.
-	@others=$$($(LIST_OTHERS)); { $(GOTEST) -json $(UNIT) $$others && $(GOTEST_E2E) -p 5 -json -run '$(FEATURES)' ./tests/e2e/...; } | $(REPORT)
+	@others=$$($(LIST_OTHERS)); { GOGC=400 $(GOTEST) -json $(SLOW) ./tests/{chart/...,conformance,bench/installation} $$others && \
+	  $(GOTEST_E2E) -p 5 -json -run '$(FEATURES)' ./tests/e2e/...; } | $(REPORT)
 
 .PHONY: test-e2e
 test-e2e: tools programs ## The other end-to-end tests, a sample of the crash replays (CRASH_SEED=…), and the tests of the fakes

@@ -33,7 +33,7 @@ func tools(t *testing.T, bin string, env []string, families ...string) (calls []
 	callLog := filepath.Join(dir, "calls")
 	script := exec.CommandContext(t.Context(), "./build-tools.sh", families...)
 	script.Env = append(os.Environ(), "BIN="+bin, "PATH="+dir+":"+os.Getenv("PATH"), "GO_CALLS="+callLog, "PREBUILT=", "KUBEBUILDER_ASSETS=")
-	script.Env = append(script.Env, env...)
+	script.Env = append(append(script.Env, "GO="), env...)
 	out, err := script.CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	content, err := os.ReadFile(callLog)

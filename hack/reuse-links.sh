@@ -15,7 +15,14 @@ done
 
 place() { ln -f "$1" "$2" 2>/dev/null || cp "$1" "$2" 2>/dev/null; }
 kept=$dir/${id//\//.}
-place "$kept" "$out" && exit
-"$@"
-# Keeping the binary is optional, so a full disk is no error.
-{ rm -rf "$dir" && mkdir -p "$dir" && place "$out" "$kept.new" && mv "$kept.new" "$kept"; } || rm -rf "$dir"
+binary=${out%/*}/linked/${out##*/}
+mkdir -p "${binary%/*}"
+if ! place "$kept" "$binary"; then
+  "$@"
+  mv "$out" "$binary"
+  # Keeping the binary is optional, so a full disk is no error.
+  { rm -rf "$dir" && mkdir -p "$dir" && place "$binary" "$kept.new" && mv "$kept.new" "$kept"; } || rm -rf "$dir"
+fi
+# Go hashes the linker's output, so it gets a small script instead.
+printf '#!/usr/bin/env bash\nexec %q "$@"\n' "$binary" >"$out"
+chmod +x "$out"
