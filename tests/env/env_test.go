@@ -169,7 +169,7 @@ func runsHelm(t *testing.T, e *Env) {
 	_, err = e.Helm.Install(ctx, ns, "wrong", chart, nil)
 	require.ErrorContains(t, err, "etcd", "the chart's validation error is returned")
 
-	values := map[string]any{"replicas": 1}
+	values := map[string]any{"replicas": 1, "certificates": map[string]any{"privateKey": map[string]any{"algorithm": "ECDSA", "size": 256}}}
 	_, err = e.Helm.Install(ctx, ns, "etcd", chart, values)
 	require.NoError(t, err)
 	cluster := &etcdv1alpha2.EtcdCluster{}
@@ -196,7 +196,7 @@ func TestFailedStartNamesTheComponent(t *testing.T) {
 	} {
 		t.Run(part, func(t *testing.T) {
 			o := withoutFakes("broken")
-			o.NoCertManager = true
+			o.NoCertManager, o.CRDDirs = true, []string{}
 			o.Bin = binWithout(t, file)
 			_, err := Start(t.Context(), o)
 			require.ErrorContains(t, err, fmt.Sprintf("component %q did not start", part))
@@ -209,7 +209,7 @@ func TestFailedStartNamesTheComponent(t *testing.T) {
 func TestContextCancellationStopsEverything(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	o := withoutFakes("cancelled")
-	o.NoCertManager = true
+	o.NoCertManager, o.CRDDirs = true, []string{}
 	e, err := Start(ctx, o)
 	require.NoError(t, err)
 	cancel()

@@ -125,6 +125,7 @@ func (s *session) run(ctx context.Context, d scenario, how disturbance, want []s
 	if d.prepare != nil {
 		d.prepare(ctx, s)
 	}
+	first := s.controller
 	err = s.disturb(ctx, d, how)
 	if err != nil { // the cause comes last, where a truncated log still has it
 		s.t.Fatalf("the controller's log ends with:\n%s\nwrites: %v\n%v", s.controller.LogTail(8192), s.journal.Writes(), err)
@@ -134,6 +135,11 @@ func (s *session) run(ctx context.Context, d scenario, how disturbance, want []s
 	}
 	var o outcome
 	o.objects = s.settled(ctx, want)
+	if how.mode.Kills() && s.controller == first && s.journal.Disturbed() { // killed at a report that follows the job
+		<-first.Done()
+		s.start(ctx)
+		o.objects = s.settled(ctx, want)
+	}
 	o.writes = s.journal.Writes()
 	if d.builtinDriver != nil {
 		require.Empty(s.t, d.builtinDriver.WorkedOn("BackupJob", s.tenant.Namespace, "b")+

@@ -130,10 +130,7 @@ func TestStorageMigration(t *testing.T) {
 	confirm(t, tenant, r)
 	began := time.Now()
 	for _, created := range []client.Object{&backupsv1alpha1.Backup{}, &backupsv1alpha1.RestoreJob{}} {
-		require.Eventually(t, func() bool {
-			return tenant.Client.Get(t.Context(), client.ObjectKey{Namespace: tenant.Namespace, Name: backupstrategy.SnapshotName(r)},
-				created) == nil
-		}, time.Minute, 10*time.Millisecond)
+		require.NoError(t, tenant.Await(t.Context(), backupstrategy.SnapshotName(r), created, time.Minute, func() bool { return true }))
 		replicas, pods := controlPlane()
 		require.Zero(t, int(replicas)+pods, "the control plane is scaled to zero")
 		controller.Kill()

@@ -68,10 +68,7 @@ func TestRecoverFromQuorumLoss(t *testing.T) {
 	named.Spec.Member = survivor
 	require.NoError(t, tenant.Client.Patch(t.Context(), named, client.MergeFrom(r)))
 	for _, created := range []client.Object{&backupsv1alpha1.Backup{}, &backupsv1alpha1.RestoreJob{}} {
-		require.Eventually(t, func() bool {
-			return tenant.Client.Get(t.Context(), client.ObjectKey{Namespace: tenant.Namespace, Name: backupstrategy.SnapshotName(r)},
-				created) == nil
-		}, time.Minute, 10*time.Millisecond)
+		require.NoError(t, tenant.Await(t.Context(), backupstrategy.SnapshotName(r), created, time.Minute, func() bool { return true }))
 		controller.Kill()
 		controller = stage.Controller(t, platform)
 	}

@@ -18,10 +18,8 @@ var errStalled = errors.New("stalled")
 // waitCurrent waits until every object is current by the generic rules of kstatus, which Helm 4 applies to custom resources too.
 func waitCurrent(ctx context.Context, resources kube.ResourceList, timeout time.Duration, checks health) error {
 	var why string
-	next := 0 // each poll starts at the object that was not current
 	err := poll(ctx, timeout, func() (bool, error) {
-		for range resources {
-			info := resources[next]
+		for _, info := range resources {
 			pending, err := pendingReason(info, checks)
 			if err != nil {
 				return false, err
@@ -30,7 +28,6 @@ func waitCurrent(ctx context.Context, resources kube.ResourceList, timeout time.
 				why = info.ObjectName() + ": " + pending
 				return false, nil
 			}
-			next = (next + 1) % len(resources)
 		}
 		return true, nil
 	})

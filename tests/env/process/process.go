@@ -34,7 +34,7 @@ type Spec struct {
 // that a child cannot find the user's credentials or cluster.
 func Environ(variables ...string) []string {
 	env := []string{} // nil would inherit everything
-	for _, name := range []string{"GOGC", "GOMAXPROCS", "GORACE"} {
+	for _, name := range []string{"GODEBUG", "GOGC", "GOMAXPROCS", "GORACE"} {
 		if value, ok := os.LookupEnv(name); ok {
 			env = append(env, name+"="+value)
 		}

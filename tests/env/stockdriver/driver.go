@@ -37,7 +37,7 @@ type Options struct {
 	Config *rest.Config
 	// NoLease disables leader election. With leader election, the Lease outlives the driver, and the next driver waits until it expires.
 	NoLease bool
-	// Poll is the interval at which the driver rechecks a job. The default is 100 ms; the real driver uses 10 s.
+	// Poll is the interval at which the driver rechecks a job. The default is 250 ms; the real driver uses 10 s.
 	Poll time.Duration
 	// Log receives one line per write. It may be nil.
 	Log func(format string, args ...any)
@@ -58,7 +58,7 @@ func Start(ctx context.Context, o Options) (*Driver, error) {
 		o.Log = func(string, ...any) {}
 	}
 	if o.Poll == 0 {
-		o.Poll = 100 * time.Millisecond
+		o.Poll = 250 * time.Millisecond
 	}
 	if err := install(ctx, o.Config); err != nil {
 		return nil, fmt.Errorf("create RBAC objects for the fake Cozystack driver: %w", err)
