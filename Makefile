@@ -82,9 +82,9 @@ test-unit: ## Tests that need no servers
 .PHONY: test
 test: tools chart-tools programs ## Unit and API server tests, the charts, and each feature once end to end
 	$(BIN)/helm-unittest charts/etcd charts/etcd-controller
-	@# Most packages have only one test in FEATURES, so more of them run at once.
+	@# Most packages have only one test in FEATURES, so more of them run at once. The first has four, which wait a lot.
 	@others=$$($(LIST_OTHERS)); { GOGC=400 $(GOTEST) -json $(SLOW) ./tests/{chart/...,conformance,bench/installation} $$others && \
-	  $(GOTEST_E2E) -p 5 -json -run '$(FEATURES)' ./tests/e2e/...; } | $(REPORT)
+	  $(GOTEST_E2E) -p 4 -parallel 4 -json -run '$(FEATURES)' ./tests/e2e/{liverestore,disasterrecovery,gitops,...}; } | $(REPORT)
 
 .PHONY: test-e2e
 test-e2e: tools programs ## The other end-to-end tests, a sample of the crash replays (CRASH_SEED=…), and the tests of the fakes
