@@ -34,7 +34,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	b := ctrl.NewControllerManagedBy(mgr).Named("drift").
 		For(etcdv1alpha2.WholeCluster(), builder.WithPredicates(clusterChanged)).
 		Watches(&etcdv1alpha2.EtcdMember{}, byLabel, builder.WithPredicates(memberChanged)).
-		WatchesMetadata(&corev1.Pod{}, enqueue.Debounce(enqueue.StatusDelay, byLabel)).
+		WatchesMetadata(&corev1.Pod{}, byLabel).
 		Watches(&opsv1alpha1.EtcdOpsRequest{}, handler.EnqueueRequestsFromMapFunc(r.affectedClusters), builder.WithPredicates(requestChanged)).
 		WatchesRawSource(r.autoscalerSource(mgr))
 	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: 1}, r)

@@ -104,14 +104,11 @@ const concurrency = 4
 // SetupWithManager watches Etcds and their clusters, members, requests and autoscalers.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	edited := predicate.Or(predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}, predicate.LabelChangedPredicate{})
-	byLabel := func(label string) handler.EventHandler {
-		return enqueue.Debounce(enqueue.StatusDelay, enqueue.Named(enqueue.Label(label)))
-	}
 	b := ctrl.NewControllerManagedBy(mgr).Named("gitops").
 		For(&gitopsv1alpha1.Etcd{}, builder.WithPredicates(edited)).
 		Watches(etcdv1alpha2.WholeCluster(), &handler.EnqueueRequestForObject{}).
-		Watches(&etcdv1alpha2.EtcdMember{}, byLabel(etcdv1alpha2.LabelCluster)).
-		Watches(&opsv1alpha1.EtcdOpsRequest{}, byLabel(opsv1alpha1.LabelEdited))
+		Watches(&etcdv1alpha2.EtcdMember{}, enqueue.Named(enqueue.Label(etcdv1alpha2.LabelCluster))).
+		Watches(&opsv1alpha1.EtcdOpsRequest{}, enqueue.Named(enqueue.Label(opsv1alpha1.LabelEdited)))
 	if r.Autoscalers {
 		target := func(a *autoscalingv1alpha1.EtcdAutoscaler) string { return a.Spec.EtcdRef.Name }
 		b = b.Watches(&autoscalingv1alpha1.EtcdAutoscaler{}, enqueue.Named(target))

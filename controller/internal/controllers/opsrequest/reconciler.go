@@ -109,30 +109,20 @@ func abandon(s Observed, rc *reconcileContext, u statemachine.Unreadable) (Decis
 
 // SetupWithManager watches requests and what they wait for.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	waiting := r.activeRequests(func(*opsv1alpha1.EtcdOpsRequest) bool { return true })
+	waiting := ctrlhandler.EnqueueRequestsFromMapFunc(r.activeRequests)
 	b := ctrl.NewControllerManagedBy(mgr).Named("etcdopsrequest").
 		For(&opsv1alpha1.EtcdOpsRequest{}, builder.WithPredicates(predicate.Or[client.Object](
 			predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{},
 			predicate.Funcs{UpdateFunc: enqueue.Update(approvalChanged)}))).
 		Watches(&opsv1alpha1.EtcdOpsRequest{}, waiting, builder.WithPredicates(enqueue.OnUpdateOrDelete(enqueue.Update(affectsOthers)))).
 		// A job that ends may free the lock without a write to the Lease.
-		Watches(&backupsv1alpha1.BackupJob{}, waiting, builder.WithPredicates(enqueue.OnUpdateOrDelete(lock.BackupFinished)))
-	for _, h := range []ctrlhandler.EventHandler{r.activeRequests(followsMembers), enqueue.Debounce(waitingDelay, waiting)} {
-		b = b.Watches(&etcdv1alpha2.EtcdMember{}, h).WatchesMetadata(&corev1.Pod{}, h)
-	}
+		Watches(&backupsv1alpha1.BackupJob{}, waiting, builder.WithPredicates(enqueue.OnUpdateOrDelete(lock.BackupFinished))).
+		Watches(&etcdv1alpha2.EtcdMember{}, waiting).
+		WatchesMetadata(&corev1.Pod{}, waiting)
 	if r.Leases != nil {
 		b = b.WatchesRawSource(source.Kind[client.Object](r.Leases, &coordinationv1.Lease{}, waiting))
 	}
 	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: concurrency}, r)
-}
-
-// waitingDelay is how long an update of a member or its Pod may take to reach a request that is not changing members. Each reconcile of a
-// pending request repeats all of its checks, and their dry runs call the cluster's admission webhooks.
-const waitingDelay = 5 * time.Second
-
-// followsMembers reports whether a request is changing members, or has to tell the user which of them have survived.
-func followsMembers(r *opsv1alpha1.EtcdOpsRequest) bool {
-	return r.Status.RestoreJob == "" && (r.Status.StartedAt != nil || r.Spec.Type == opsv1alpha1.RecoverFromQuorumLoss)
 }
 
 // affectsOthers reports whether a request has entered or left the queue, or has made progress for those that it carries.
@@ -149,10 +139,8 @@ func approvalChanged(before, after *opsv1alpha1.EtcdOpsRequest) bool {
 // concurrency is the number of workers. They mostly wait for members to respond.
 const concurrency = 10
 
-// activeRequests enqueues those unfinished requests in an object's namespace that match.
-func (r *Reconciler) activeRequests(match func(*opsv1alpha1.EtcdOpsRequest) bool) ctrlhandler.EventHandler {
-	active := func(request *opsv1alpha1.EtcdOpsRequest) bool { return !finished(request) && match(request) }
-	return ctrlhandler.EnqueueRequestsFromMapFunc(func(ctx context.Context, o client.Object) []reconcile.Request {
-		return enqueue.Matching(ctx, r.Client, &opsv1alpha1.EtcdOpsRequestList{}, active, client.InNamespace(o.GetNamespace()))
-	})
+// activeRequests returns the unfinished requests in an object's namespace.
+func (r *Reconciler) activeRequests(ctx context.Context, o client.Object) []reconcile.Request {
+	active := func(request *opsv1alpha1.EtcdOpsRequest) bool { return !finished(request) }
+	return enqueue.Matching(ctx, r.Client, &opsv1alpha1.EtcdOpsRequestList{}, active, client.InNamespace(o.GetNamespace()))
 }
