@@ -19,7 +19,6 @@ import (
 	requestsca "github.com/cert-manager/cert-manager/pkg/controller/certificaterequests/ca"
 	requestsselfsigned "github.com/cert-manager/cert-manager/pkg/controller/certificaterequests/selfsigned"
 	"github.com/cert-manager/cert-manager/pkg/controller/certificates/issuing"
-	"github.com/cert-manager/cert-manager/pkg/controller/certificates/keymanager"
 	"github.com/cert-manager/cert-manager/pkg/controller/certificates/readiness"
 	"github.com/cert-manager/cert-manager/pkg/controller/certificates/requestmanager"
 	"github.com/cert-manager/cert-manager/pkg/controller/certificates/revisionmanager"
@@ -41,10 +40,10 @@ func init() {
 
 const module = "github.com/cert-manager/cert-manager"
 
-// names lists the controllers to run, as cert-manager registers them.
+// names lists the controllers to run besides the key manager, as cert-manager registers them.
 var names = []string{
 	issuers.ControllerName, clusterissuers.ControllerName,
-	trigger.ControllerName, keymanager.ControllerName, requestmanager.ControllerName, issuing.ControllerName, readiness.ControllerName,
+	trigger.ControllerName, requestmanager.ControllerName, issuing.ControllerName, readiness.ControllerName,
 	revisionmanager.ControllerName,
 	approver.ControllerName, requestsca.CRControllerName, requestsselfsigned.CRControllerName,
 }
@@ -112,7 +111,11 @@ func (m *Manager) run(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
-	var all []controller.Interface
+	keys, err := newKeyManager(factory)
+	if err != nil {
+		return err
+	}
+	all := []controller.Interface{keys}
 	for _, name := range names {
 		c, err := controller.Known()[name](factory)
 		if err != nil {
