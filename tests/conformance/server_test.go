@@ -75,7 +75,7 @@ func serve(dirs ...string) (_ *server, err error) {
 		bin = filepath.Join(root(), "bin")
 	}
 	ctx := context.Background()
-	if s.cluster, err = kube.Start(ctx, kube.Options{Dir: dir, Bin: bin}); err != nil {
+	if s.cluster, err = kube.Start(ctx, kube.Options{Dir: dir, Bin: bin, FewerAPIs: true}); err != nil {
 		return nil, err
 	}
 	if err = s.cluster.InstallCRDs(ctx, dirs...); err != nil {

@@ -21,7 +21,7 @@ import (
 )
 
 func (e *Env) startKube(ctx context.Context) error {
-	c, err := kube.Start(ctx, kube.Options{Dir: e.Dir, Bin: e.Bin, Audit: e.opts.Audit, APIServerHeap: e.opts.APIServerHeap})
+	c, err := kube.Start(ctx, kube.Options{Dir: e.Dir, Bin: e.Bin, Audit: e.opts.Audit, APIServerHeap: e.opts.APIServerHeap, FewerAPIs: true})
 	if err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func (e *Env) installCRDs(ctx context.Context) error {
 		}
 		dirs = append([]string{dir}, dirs...)
 	}
-	if err := e.Kube.InstallCRDs(ctx, dirs...); err != nil {
+	if err := e.Kube.PlantCRDs(ctx, dirs...); err != nil {
 		return err
 	}
 	var err error

@@ -18,8 +18,10 @@ var errStalled = errors.New("stalled")
 // waitCurrent waits until every object is current by the generic rules of kstatus, which Helm 4 applies to custom resources too.
 func waitCurrent(ctx context.Context, resources kube.ResourceList, timeout time.Duration, checks health) error {
 	var why string
+	last := 0 // the object that was pending most recently, which is read first
 	err := poll(ctx, timeout, func() (bool, error) {
-		for _, info := range resources {
+		for range resources {
+			info := resources[last]
 			pending, err := pendingReason(info, checks)
 			if err != nil {
 				return false, err
@@ -28,6 +30,7 @@ func waitCurrent(ctx context.Context, resources kube.ResourceList, timeout time.
 				why = info.ObjectName() + ": " + pending
 				return false, nil
 			}
+			last = (last + 1) % len(resources)
 		}
 		return true, nil
 	})

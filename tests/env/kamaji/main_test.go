@@ -44,10 +44,10 @@ func run(m *testing.M) int {
 	defer func() { _ = os.RemoveAll(dir) }()
 	bin, err = filepath.Abs("../../../bin")
 	must(err)
-	cluster, err := kube.Start(ctx, kube.Options{Dir: dir, Bin: bin})
+	cluster, err := kube.Start(ctx, kube.Options{Dir: dir, Bin: bin, FewerAPIs: true})
 	must(err)
 	defer cluster.Stop()
-	must(cluster.InstallCRDs(ctx, "../crds"))
+	must(cluster.PlantCRDs(ctx, "../crds"))
 	must(cluster.StartControllers(ctx))
 	config = cluster.Config
 	cl, err = client.New(config, client.Options{Scheme: api.NewScheme()})

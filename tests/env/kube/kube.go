@@ -30,6 +30,8 @@ type Options struct {
 	APIServerHeap string
 	// APIServerArgs are additional flags of the API server.
 	APIServerArgs []string
+	// FewerAPIs disables API groups that nothing here uses in a management cluster.
+	FewerAPIs bool
 	// Etcd is an external etcd to use. If nil, a new one is started.
 	Etcd *Etcd
 	// Controllers are run in addition to the default ones.

@@ -4,9 +4,14 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
+	apiextensions "k8s.io/apiextensions-apiserver/pkg/client/clientset/clientset"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/uuid"
 )
 
 // Plant writes objects directly to the cluster's etcd, keyed by their path below /registry. This preserves UIDs and timestamps, which the
@@ -25,4 +30,45 @@ func (c *Cluster) Plant(ctx context.Context, objects map[string]json.RawMessage)
 		return fmt.Errorf("put %d objects into etcd: %w", len(puts), err)
 	}
 	return nil
+}
+
+// PlantCRDs is InstallCRDs for a new cluster, in about half the time. It writes the CRDs to etcd as established, so the API server does
+// not validate them; tests/conformance does that. Custom resources are validated as usual.
+func (c *Cluster) PlantCRDs(ctx context.Context, dirs ...string) error {
+	client, err := apiextensions.NewForConfig(c.Config)
+	if err != nil {
+		return err
+	}
+	crds, err := readCRDs(dirs)
+	if err != nil {
+		return err
+	}
+	objects := map[string]json.RawMessage{}
+	for _, crd := range crds {
+		establish(crd)
+		if objects["apiextensions.k8s.io/customresourcedefinitions/"+crd.Name], err = json.Marshal(crd); err != nil {
+			return err
+		}
+	}
+	if err := c.Plant(ctx, objects); err != nil {
+		return err
+	}
+	return awaitDiscovery(ctx, client, crds)
+}
+
+// establish sets what the API server and its controllers would. If a field differs, they correct it.
+func establish(crd *apiextensionsv1.CustomResourceDefinition) {
+	// The API server delays each creation by two seconds while a CRD has just been established.
+	since := metav1.NewTime(time.Now().Add(-time.Minute))
+	apiextensionsv1.SetDefaults_CustomResourceDefinition(crd)
+	crd.UID, crd.Generation, crd.CreationTimestamp = uuid.NewUUID(), 1, since
+	crd.Status.AcceptedNames, crd.Status.ObservedGeneration = crd.Spec.Names, 1
+	crd.Status.Conditions = []apiextensionsv1.CustomResourceDefinitionCondition{
+		{Type: apiextensionsv1.NamesAccepted, Reason: "NoConflicts", Message: "no conflicts found"},
+		{Type: apiextensionsv1.Established, Reason: "InitialNamesAccepted", Message: "the initial names have been accepted"},
+	}
+	for i := range crd.Status.Conditions {
+		c := &crd.Status.Conditions[i]
+		c.Status, c.ObservedGeneration, c.LastTransitionTime = apiextensionsv1.ConditionTrue, 1, since
+	}
 }

@@ -37,6 +37,12 @@ var unusedFeatures = []string{
 	"APIResponseCompression", "ConcurrentWatchObjectDecode", "NativeHistograms", "SizeBasedListCostEstimate", "WatchListCompression",
 }
 
+// unusedAPIs take a fifth of the API server's start.
+var unusedAPIs = []string{
+	"autoscaling/v1", "autoscaling/v2", "certificates.k8s.io/v1", "flowcontrol.apiserver.k8s.io/v1", "resource.k8s.io/v1",
+	"storagemigration.k8s.io/v1",
+}
+
 // tuningArgs returns flags for the API server at path.
 func (o Options) tuningArgs(path string) []string {
 	args := []string{
@@ -45,9 +51,12 @@ func (o Options) tuningArgs(path string) []string {
 		// On loopback, HTTP/1.1 takes less CPU time on both sides.
 		"--disable-http2-serving",
 	}
-	// A server from KUBEBUILDER_ASSETS may be of another version, and refuses feature gates that it does not know.
+	// A server from KUBEBUILDER_ASSETS may be of another version, and refuses feature gates and APIs that it does not know.
 	if filepath.Dir(path) == filepath.Clean(o.Bin) {
 		args = append(args, "--feature-gates="+strings.Join(unusedFeatures, "=false,")+"=false")
+		if o.FewerAPIs {
+			args = append(args, "--runtime-config="+strings.Join(unusedAPIs, "=false,")+"=false")
+		}
 	}
 	return args
 }
