@@ -55,7 +55,8 @@ const (
 type fakeCluster struct {
 	etcd.Dialer // nil: methods that the fake does not override must not be called
 	*testing.T
-	store        client.WithWatch // direct access, bypassing the controller's interceptors
+	store        client.WithWatch            // direct access, bypassing the controller's interceptors
+	tracker      clienttesting.ObjectTracker // of store, which converts each object that it reads to JSON and back
 	controller   *Reconciler
 	now          time.Time
 	created      int
@@ -83,8 +84,8 @@ func emptyFakeCluster(t *testing.T, objects ...client.Object) *fakeCluster {
 		return false
 	}, afterWrite: func(int) {}}
 	scheme := api.NewScheme()
-	f.store = fake.NewClientBuilder().WithScheme(scheme).WithObjectTracker(clienttesting.NewObjectTracker(scheme,
-		serializer.NewCodecFactory(scheme).UniversalDecoder())).
+	f.tracker = clienttesting.NewObjectTracker(scheme, serializer.NewCodecFactory(scheme).UniversalDecoder())
+	f.store = fake.NewClientBuilder().WithScheme(scheme).WithObjectTracker(f.tracker).
 		WithStatusSubresource(&opsv1alpha1.EtcdOpsRequest{}, &etcdv1alpha2.EtcdCluster{}, &etcdv1alpha2.EtcdMember{},
 			&corev1.PersistentVolumeClaim{}).
 		WithObjects(objects...).Build()
@@ -216,18 +217,19 @@ func (f *fakeCluster) requireSafeToDisrupt(o client.Object) {
 }
 
 func (f *fakeCluster) members() []etcdv1alpha2.EtcdMember {
-	list := &etcdv1alpha2.EtcdMemberList{}
-	f.must(f.store.List(f.Context(), list))
+	o, err := f.tracker.List(etcdv1alpha2.GroupVersion.WithResource("etcdmembers"), etcdv1alpha2.GroupVersion.WithKind("EtcdMember"), "")
+	f.must(err)
+	list := o.(*etcdv1alpha2.EtcdMemberList)
 	slices.SortFunc(list.Items, func(a, b etcdv1alpha2.EtcdMember) int { return cmp.Compare(a.Name, b.Name) })
 	return list.Items
 }
 
 func (f *fakeCluster) pod(member string) *corev1.Pod {
-	pod := &corev1.Pod{}
-	if f.store.Get(f.Context(), client.ObjectKey{Namespace: tenant, Name: member}, pod) != nil {
+	pod, err := f.tracker.Get(corev1.SchemeGroupVersion.WithResource("pods"), tenant, member)
+	if err != nil {
 		return nil
 	}
-	return pod
+	return pod.(*corev1.Pod)
 }
 
 // responds reports whether a member is up.

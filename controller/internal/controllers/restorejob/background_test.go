@@ -26,7 +26,7 @@ import (
 func TestFailedBackgroundStepIsRetriedWithBackoff(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	var tries atomic.Int64
 	var pauses []time.Duration
 	last, release := time.Now(), make(chan struct{})

@@ -95,7 +95,7 @@ func TestClusterIsNotDeletedWhileAPodCannotTerminate(t *testing.T) {
 func TestClusterIsNotDeletedWithoutAnOperator(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	f.setOptions("again", map[string]any{"safetySnapshot": false})
 	f.operatorRuns = errors.New("the operator is not running")
 	before := f.cluster()

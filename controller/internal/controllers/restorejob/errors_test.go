@@ -170,7 +170,7 @@ func TestTerminalErrorAtEachStep(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			f := newFixture(t)
-			f.setupTenant("again")
+			f.setupSingleMember("again")
 			before := f.cluster()
 			c.change(f)
 			if c.name == "the suspension is refused" {
@@ -214,7 +214,7 @@ func (unreadable) RestoreMethod(context.Context, *backupsv1alpha1.Backup) (strin
 func TestUnreadableRequestFailsOnlyAJobThatHasNotStarted(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	before := f.cluster()
 	f.sources = unreadable{}
 	reconcileFails := func() *backupsv1alpha1.RestoreJob {

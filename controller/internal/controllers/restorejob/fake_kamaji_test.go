@@ -1,6 +1,7 @@
 package restorejob
 
 import (
+	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -47,7 +48,15 @@ func (f *fixture) dataStore() *fakeKamaji {
 		},
 	}}
 	require.NoError(f.t, f.admin.Create(f.t.Context(), ds))
+	f.deleteAtEnd(ds)
 	return &fakeKamaji{fixture: f, sets: map[string]*appsv1.ReplicaSet{}, broken: map[string]bool{}}
+}
+
+// deleteAtEnd is for the kinds that every later test would list, in all namespaces.
+func (f *fixture) deleteAtEnd(o client.Object) {
+	f.t.Cleanup(func() {
+		require.NoError(f.t, client.IgnoreNotFound(f.admin.Delete(context.Background(), o)))
+	})
 }
 
 // createControlPlane creates a control plane with a Deployment, a ReplicaSet and ready Pods, and its namespace if needed.
@@ -65,6 +74,7 @@ func (k *fakeKamaji) createControlPlane(ns, name string, pods int, change func(*
 	change(tcp)
 	status := tcp.Status
 	require.NoError(k.t, k.admin.Create(ctx, tcp))
+	k.deleteAtEnd(tcp)
 	tcp.Status = status
 	require.NoError(k.t, k.admin.Status().Update(ctx, tcp))
 	labels := map[string]string{"kamaji.clastix.io/name": name}
@@ -179,7 +189,7 @@ func (k *fakeKamaji) drive(job string, want int, check func()) *backupsv1alpha1.
 		k.ops.step()
 		k.step(want)
 		time.Sleep(pollInterval)
-		k.reads.start()
+		k.reads.waited()
 	}
 }
 

@@ -65,9 +65,10 @@ func (o *fakeOperator) snapshots() {
 
 // up brings the cluster up at once.
 func (o *fakeOperator) up() {
-	for range 3 {
-		o.step()
-	}
+	o.flux()
+	cluster := o.f.cluster()
+	o.services(cluster)
+	o.grow(cluster, o.idOf(cluster))
 }
 
 func (o *fakeOperator) step() {
@@ -81,11 +82,6 @@ func (o *fakeOperator) step() {
 		o.bootstrapFails = o.seedFails()
 	}
 	id, _, _ := unstructured.NestedString(cluster.Object, "status", "clusterID")
-	wanted, _ := clusterspec.NestedInt(cluster.Object, "spec", "replicas")
-	target := wanted
-	if o.members >= 0 {
-		target = min(target, int64(o.members))
-	}
 	switch have := o.memberCount(cluster); {
 	case o.bootstrapFails:
 		o.member(cluster, 0)
@@ -97,13 +93,23 @@ func (o *fakeOperator) step() {
 	case id == "":
 		o.status(cluster, o.idOf(cluster), 0, "Progressing", "True", etcdv1alpha2.ReasonWaitingForSeed)
 	default:
-		for i := range target {
-			o.member(cluster, i)
-			o.ready(cluster, i)
-		}
-		if target == wanted {
-			o.status(cluster, id, wanted, "Progressing", "False", etcdv1alpha2.ReasonReconciled)
-		}
+		o.grow(cluster, id)
+	}
+}
+
+// grow adds the members, and reports them as ready.
+func (o *fakeOperator) grow(cluster *unstructured.Unstructured, id string) {
+	wanted, _ := clusterspec.NestedInt(cluster.Object, "spec", "replicas")
+	target := wanted
+	if o.members >= 0 {
+		target = min(target, int64(o.members))
+	}
+	for i := range target {
+		o.member(cluster, i)
+		o.ready(cluster, i)
+	}
+	if target == wanted {
+		o.status(cluster, id, wanted, "Progressing", "False", etcdv1alpha2.ReasonReconciled)
 	}
 }
 
@@ -173,8 +179,7 @@ func (o *fakeOperator) member(cluster *unstructured.Unstructured, i int64) {
 	}
 	m.Spec.Storage.Size = resource.MustParse("1Gi")
 	if !o.get(name, m) {
-		o.createOwned(m, cluster, name)
-		if !o.get(name, m) {
+		if o.createOwned(m, cluster, name); m.UID == "" {
 			return
 		}
 	} else if o.get(name, &corev1.Pod{}) {

@@ -258,7 +258,7 @@ func count(all []string, one string) int {
 	return n
 }
 
-// setupSingleMember creates a tenant with one member, which is faster and goes through the same steps.
+// setupSingleMember creates a tenant with the store's credentials and one member, which is faster and goes through the same steps.
 func (f *fixture) setupSingleMember(job string) {
 	f.t.Helper()
 	f.create(newRelease(), storeSecret("p"))

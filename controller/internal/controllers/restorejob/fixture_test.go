@@ -240,7 +240,7 @@ func (f *fixture) run(name string, until func(*backupsv1alpha1.RestoreJob) bool)
 		}
 		f.ops.step()
 		time.Sleep(pollInterval)
-		f.reads.start()
+		f.reads.waited()
 	}
 }
 

@@ -79,10 +79,10 @@ func startTestEnv(ctx context.Context) error {
 	if testEnv.dir, err = os.MkdirTemp("", "restorejob-"); err != nil {
 		return err
 	}
-	if testEnv.cluster, err = kube.Start(ctx, kube.Options{Dir: testEnv.dir, Bin: bin}); err != nil {
+	if testEnv.cluster, err = kube.Start(ctx, kube.Options{Dir: testEnv.dir, Bin: bin, FewerAPIs: true}); err != nil {
 		return err
 	}
-	err = testEnv.cluster.InstallCRDs(ctx, filepath.Join(root, "charts", "etcd-controller", "files", "crds"),
+	err = testEnv.cluster.PlantCRDs(ctx, filepath.Join(root, "charts", "etcd-controller", "files", "crds"),
 		filepath.Join(root, "tests", "env", "crds"))
 	if err != nil {
 		return err

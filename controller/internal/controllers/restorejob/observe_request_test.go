@@ -289,7 +289,7 @@ func TestUntrustedBackupLocationIsRefused(t *testing.T) {
 func TestAnotherTargetIsRefused(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("first")
+	f.setupSingleMember("first")
 	require.NoError(t, f.admin.Delete(t.Context(), f.job("first")))
 	before := f.cluster()
 	group := "apps.cozystack.io"

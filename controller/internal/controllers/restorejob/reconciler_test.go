@@ -94,7 +94,7 @@ func TestReleaseIsFoundByItsLabels(t *testing.T) {
 func TestTwoControllersAtOnce(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	stop := make(chan struct{})
 	var second sync.WaitGroup
 	second.Go(func() {
@@ -123,7 +123,7 @@ func TestTwoControllersAtOnce(t *testing.T) {
 func TestBackupDeletedDuringItsRestore(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	f.run("again", func(*backupsv1alpha1.RestoreJob) bool { return len(f.checkpoints()) == 1 })
 	backup := f.backup("good")
 	require.NoError(t, f.admin.Delete(t.Context(), backup))
@@ -161,7 +161,7 @@ func TestRestoreJobsOfOtherKindsAreIgnored(t *testing.T) {
 func TestConflictsOnTheFirstWritesAreRetried(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	seen := map[string]int{}
 	f.failWrite = func(name string, o client.Object) error {
 		if seen[name]++; seen[name] > 3 || strings.HasPrefix(name, "delete") || strings.HasSuffix(name, "EtcdCluster") &&
@@ -260,7 +260,7 @@ func (f *fixture) deleteCheckpointMidRestore(job string) {
 func TestModifiedCheckpointIsReported(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	f.run("again", func(*backupsv1alpha1.RestoreJob) bool { return len(f.checkpoints()) == 1 })
 	before := f.cluster()
 	cm := &corev1.ConfigMap{}

@@ -5,10 +5,11 @@ import (
 	"io"
 	"net/http"
 	"regexp"
+	"strings"
 	"sync"
 )
 
-// repeatedReads is a transport that answers a repeated read from memory, until the fixture writes to that resource or waits. A restore
+// repeatedReads is a transport that answers a repeated read from memory, until the resource may have changed. A restore
 // reconciles many times in a row and reads the same dozen objects each time, which would be most of this package's CPU time.
 //
 // Only kube-controller-manager writes to a test's objects besides the fixture. Its changes are seen after the next wait, as if it had
@@ -19,6 +20,9 @@ type repeatedReads struct {
 	mu sync.Mutex
 	// responses maps a resource to its responses by request. It is nil while nothing is remembered.
 	responses map[string]*sync.Map
+
+	writing sync.Mutex
+	deleted sync.Map // the resources of which the fixture has deleted an object
 }
 
 type storedResponse struct {
@@ -28,6 +32,22 @@ type storedResponse struct {
 
 // start forgets all responses, and remembers those that follow.
 func (r *repeatedReads) start() { r.reset(map[string]*sync.Map{}) }
+
+// collected are the resources that kube-controller-manager changes after a cluster or a job is deleted.
+var collected = []string{
+	"etcdclusters", "etcdmembers", "etcdsnapshots", "persistentvolumeclaims", "persistentvolumes", "poddisruptionbudgets", "pods",
+	"configmaps", "secrets", "services",
+}
+
+// waited forgets what kube-controller-manager may have changed meanwhile. It also undoes a stop.
+func (r *repeatedReads) waited() {
+	if r.hasDeleted("namespaces") || r.of("namespaces") == nil {
+		r.start()
+	}
+	for _, resource := range collected {
+		r.forget(resource)
+	}
+}
 
 // stop sends all reads to the API server again.
 func (r *repeatedReads) stop() { r.reset(nil) }
@@ -61,14 +81,13 @@ var resourceInPath = regexp.MustCompile(`^/(?:api|apis/[^/]+)/[^/]+/(?:namespace
 
 func (r *repeatedReads) RoundTrip(request *http.Request) (*http.Response, error) {
 	match := resourceInPath.FindStringSubmatch(request.URL.Path)
-	if match == nil || request.URL.Query().Has("watch") {
+	if match == nil || request.URL.Query().Has("watch") || request.URL.Query().Has("dryRun") {
 		return r.next.RoundTrip(request)
 	}
 	if request.Method != http.MethodGet {
-		defer r.forget(match[1])
-		return r.next.RoundTrip(request)
+		return r.write(match[1], request)
 	}
-	responses, key := r.of(match[1]), request.URL.String()+" "+request.Header.Get("Accept")
+	responses, key := r.of(match[1]), request.URL.RequestURI()+" "+request.Header.Get("Accept")
 	if responses == nil || request.Context().Err() != nil {
 		return r.next.RoundTrip(request)
 	}
@@ -79,6 +98,31 @@ func (r *repeatedReads) RoundTrip(request *http.Request) (*http.Response, error)
 	if err != nil || response.StatusCode != http.StatusOK && response.StatusCode != http.StatusNotFound {
 		return response, err
 	}
+	return remember(responses, key, response)
+}
+
+// write also remembers the response to an update as that of a read, unless the update may have removed the last finalizer.
+func (r *repeatedReads) write(resource string, request *http.Request) (*http.Response, error) {
+	r.writing.Lock()
+	defer r.writing.Unlock()
+	if request.Method == http.MethodDelete {
+		r.deleted.Store(resource, true)
+	}
+	response, err := r.next.RoundTrip(request)
+	r.forget(resource)
+	responses := r.of(resource)
+	if err != nil || response.StatusCode != http.StatusOK || responses == nil || r.hasDeleted(resource) || r.hasDeleted("namespaces") {
+		return response, err
+	}
+	return remember(responses, strings.TrimSuffix(request.URL.Path, "/status")+" "+request.Header.Get("Accept"), response)
+}
+
+func (r *repeatedReads) hasDeleted(resource string) bool {
+	_, deleted := r.deleted.Load(resource)
+	return deleted
+}
+
+func remember(responses *sync.Map, key string, response *http.Response) (*http.Response, error) {
 	defer func() { _ = response.Body.Close() }()
 	body, err := io.ReadAll(response.Body)
 	if err != nil {

@@ -59,7 +59,7 @@ func TestRestoreOntoDifferentStorage(t *testing.T) {
 func TestNamespaceDeletedDuringARestore(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	f.patchCluster(`{"metadata":{"finalizers":["tests/hold"]}}`)
 	f.runUntilReason("again", backupsv1alpha1.ReasonWaitingForDeletion)
 	require.NoError(t, f.admin.Delete(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: f.ns}}))
@@ -76,7 +76,7 @@ func TestNamespaceDeletedDuringARestore(t *testing.T) {
 func TestReleaseDeletedAfterTheClusterIsNotRecreated(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	f.patchCluster(`{"metadata":{"finalizers":["tests/hold"]}}`)
 	f.runUntilReason("again", backupsv1alpha1.ReasonWaitingForDeletion)
 	require.NoError(t, f.admin.Delete(t.Context(), f.helmRelease()))
@@ -98,7 +98,7 @@ func TestReleaseDeletedAfterTheClusterIsNotRecreated(t *testing.T) {
 func TestJobDeletedBeforeTheClusterDeletionAborts(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	before := f.cluster()
 	f.failWrite = func(name string, _ client.Object) error {
 		if name == "update ConfigMap" && f.suspended() == true && f.job("again").DeletionTimestamp == nil {
@@ -115,7 +115,7 @@ func TestJobDeletedBeforeTheClusterDeletionAborts(t *testing.T) {
 func TestJobDeletedAfterTheClusterDeletionRunsToItsEnd(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	f.patchCluster(`{"metadata":{"finalizers":["tests/hold"]}}`)
 	before := f.cluster()
 	f.runUntilReason("again", backupsv1alpha1.ReasonWaitingForDeletion)
@@ -145,7 +145,7 @@ func TestBuiltInDriverFinalizersAreRemovedFromADeletedJob(t *testing.T) {
 func TestHungDeletionEndsAtTheDeadline(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	f.patchCluster(`{"metadata":{"finalizers":["tests/hold"]}}`)
 	f.runUntilReason("again", backupsv1alpha1.ReasonWaitingForDeletion)
 	f.clockOffset = time.Hour
@@ -251,7 +251,7 @@ func (f *fixture) crashBeforeDelete(d time.Duration, meanwhile func()) {
 func TestControllerRestartedAfterTheDeadlineDeletesNothing(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	before := f.cluster()
 	f.crashBeforeDelete(time.Hour, func() {})
 	job := f.finish("again")
@@ -333,7 +333,7 @@ func TestFrequentStatusUpdatesDoNotBlockTheDeletion(t *testing.T) {
 func TestLateDeletionGetsTimeToFinish(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	f.patchCluster(`{"metadata":{"finalizers":["tests/hold"]}}`)
 	f.failWrite = func(name string, _ client.Object) error {
 		if name == "patch HelmRelease" && f.clockOffset == 0 {
@@ -356,7 +356,7 @@ func TestLateDeletionGetsTimeToFinish(t *testing.T) {
 func TestCrashLoopingControllerDoesNotPostponeTheDeadline(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	f.patchCluster(`{"metadata":{"finalizers":["tests/hold"]}}`)
 	f.runUntilReason("again", backupsv1alpha1.ReasonWaitingForDeletion)
 	f.clockOffset, f.background = 20*time.Minute, NewBackground() // of 15

@@ -59,7 +59,7 @@ func TestFenceIsSetFromBeforeTheDeletionUntilTheEnd(t *testing.T) {
 func TestFenceStaysIfTheRestoreLeavesNoCluster(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	f.ops.off = true
 	f.run("again", func(j *backupsv1alpha1.RestoreJob) bool { return condition(j, "Whole") != "" })
 	f.ops.off, f.ops.bootstrapFails = false, true
@@ -83,7 +83,7 @@ func TestFenceStaysIfTheRestoreLeavesNoCluster(t *testing.T) {
 func TestAbortedRestoreRemovesItsFence(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	f.run("again", func(*backupsv1alpha1.RestoreJob) bool {
 		l := f.lease()
 		return l != nil && l.Labels[lock.LabelFence] != ""
@@ -100,7 +100,7 @@ func TestAbortedRestoreRemovesItsFence(t *testing.T) {
 func TestLeaseDeletedDuringARestoreIsRecreated(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	taken := map[string]bool{"create ConfigMap": false, "create EtcdCluster": false}
 	f.failWrite = func(name string, _ client.Object) error {
 		if already, here := taken[name]; already || !here {
@@ -122,7 +122,7 @@ func TestRestoreStartsAboveTheHighWaterMark(t *testing.T) {
 	t.Parallel()
 	for annotation, want := range map[string]int64{"5000000": 6000000, "not a number": 1001000, "9223372036854775807": 1001000} {
 		f := newFixture(t)
-		f.setupTenant("again")
+		f.setupSingleMember("again")
 		lease := &coordinationv1.Lease{}
 		lease.Name, lease.Annotations = lock.Name("etcd"), map[string]string{lock.AnnotationHighWater: annotation}
 		f.create(lease)

@@ -176,7 +176,7 @@ func upgradeClientSide(t *testing.T, f *fixture, old, new *unstructured.Unstruct
 func TestSecondRestoreStartsFromTheFirst(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("one")
+	f.setupSingleMember("one")
 	require.Equal(t, phaseSucceeded, f.finish("one").Status.Phase)
 	first := f.cluster()
 	f.create(newJob("two"))

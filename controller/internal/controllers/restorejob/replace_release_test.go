@@ -27,7 +27,7 @@ import (
 func TestSuspensionByAnAdministratorIsNeverLifted(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	f.patchRelease(`{"spec":{"suspend":true}}`)
 	job := f.run("again", func(j *backupsv1alpha1.RestoreJob) bool {
 		return condition(j, "Suspended") != "" && condition(j, "Deleted") != ""
@@ -43,7 +43,7 @@ func TestSuspensionByAnAdministratorIsNeverLifted(t *testing.T) {
 func TestSuspendFieldIsHeldAndRestoredExactly(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	f.patchRelease(`{"spec":{"suspend":false}}`)
 	f.ops.off = true
 	f.run("again", func(j *backupsv1alpha1.RestoreJob) bool { return condition(j, "Whole") != "" })
@@ -57,7 +57,7 @@ func TestSuspendFieldIsHeldAndRestoredExactly(t *testing.T) {
 func TestDeadlineResumesTheRelease(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	before := f.cluster()
 	down := errors.New("the API server is unavailable")
 	f.failWrite = func(name string, _ client.Object) error {
@@ -104,7 +104,7 @@ func TestStaleAnnotationDoesNotClaimASuspension(t *testing.T) {
 func TestReleaseInAnotherNamespaceMustBeSuspendedManually(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("refused")
+	f.setupSingleMember("refused")
 	mine := f.helmRelease()
 	require.NoError(t, f.admin.Patch(t.Context(), mine, client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`))))
 	require.NoError(t, f.admin.Delete(t.Context(), mine))
@@ -163,7 +163,7 @@ func (f *fixture) reconcileWithoutReleaseKind(job string, missing error) error {
 func TestUnservedReleaseKindIsNotADeletedRelease(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	f.patchCluster(`{"metadata":{"finalizers":["tests/hold"]}}`)
 	f.runUntilReason("again", backupsv1alpha1.ReasonWaitingForDeletion)
 	kind := schema.GroupKind{Group: "helm.toolkit.fluxcd.io", Kind: "HelmRelease"}
@@ -182,7 +182,7 @@ func TestUnservedReleaseKindIsNotADeletedRelease(t *testing.T) {
 func TestHungUninstallTimesOut(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	f.patchCluster(`{"metadata":{"finalizers":["tests/hold"]}}`)
 	hr := &fluxv2.HelmRelease{}
 	require.NoError(t, f.admin.Get(t.Context(), client.ObjectKey{Namespace: f.ns, Name: "etcd"}, hr))
@@ -214,7 +214,7 @@ func TestHungUninstallTimesOut(t *testing.T) {
 func TestTheReleaseThatContainsTheEtcdIsSuspendedAndResumed(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("restore")
+	f.setupSingleMember("restore")
 	owner := newRelease()
 	owner.SetName("kubernetes-prod")
 	f.create(owner)

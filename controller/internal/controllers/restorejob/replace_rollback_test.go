@@ -89,7 +89,7 @@ func TestRollbackOfWrongData(t *testing.T) {
 func TestRollbackThatFailsToo(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	f.failSeed(true)
 	job := f.finish("again")
 	require.Equal(t, "True/"+backupsv1alpha1.ReasonRollbackFailed, condition(job, "Stalled"))
@@ -130,7 +130,7 @@ func TestDeletionsDuringARollback(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newFixture(t)
-			f.setupTenant("again")
+			f.setupSingleMember("again")
 			f.failSeed(false)
 			f.run("again", func(j *backupsv1alpha1.RestoreJob) bool { return condition(j, "RolledBack") != "" })
 			f.ops.off = c.reason == "gone" // the operator creates nothing in a terminating namespace
@@ -159,7 +159,7 @@ func TestDeletionsDuringARollback(t *testing.T) {
 func TestRollbackRetriesSavingItsIntent(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	f.run("again", func(j *backupsv1alpha1.RestoreJob) bool {
 		f.ops.off = f.clusterRecreated() && !f.startsFromSafety()
 		return f.ops.off && condition(j, "Whole") != ""
@@ -189,7 +189,7 @@ func TestRollbackRetriesSavingItsIntent(t *testing.T) {
 func TestRollbackContinuesAfterALongControllerOutage(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	f.failSeed(false)
 	f.run("again", func(j *backupsv1alpha1.RestoreJob) bool { return condition(j, "RolledBack") != "" })
 	f.clockOffset, f.background = 5*time.Hour, NewBackground()

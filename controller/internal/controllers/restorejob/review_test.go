@@ -119,6 +119,8 @@ func (r *reviewFixture) restore(options string) (job *backupsv1alpha1.RestoreJob
 	reconciler := r.reconciler()
 	reconciler.Artifacts = r
 	r.await(func() bool {
+		r.reads.start()
+		defer r.reads.stop()
 		for {
 			res, err := reconciler.Reconcile(r.t.Context(), ctrl.Request{NamespacedName: key})
 			if job = r.job(key.Name); err != nil || res.RequeueAfter != statemachine.Immediately {

@@ -58,7 +58,7 @@ func (f *fixture) overwritePhase(job string, phase backupsv1alpha1.RestoreJobPha
 func TestPhaseOverwrittenBeforeTheDeletionAbortsTheRestore(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	before := f.cluster().GetUID()
 	f.run("again", func(*backupsv1alpha1.RestoreJob) bool { return f.suspended() == true })
 	f.overwritePhase("again", phaseSucceeded)
@@ -76,7 +76,7 @@ func TestPhaseOverwrittenBeforeTheDeletionAbortsTheRestore(t *testing.T) {
 func TestPhaseOverwrittenAfterTheDeletionDoesNotStopTheRestore(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	before := f.cluster().GetUID()
 	f.run("again", func(*backupsv1alpha1.RestoreJob) bool { return f.cluster() == nil || f.cluster().GetUID() != before })
 	f.overwritePhase("again", phaseFailed)
@@ -101,7 +101,7 @@ func TestPhaseOverwrittenAfterTheDeletionDoesNotStopTheRestore(t *testing.T) {
 func TestPhaseOverwrittenDoesNotKeepTheOutcomeFromBeingCarriedOut(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	f.run("again", func(*backupsv1alpha1.RestoreJob) bool {
 		return len(f.checkpoints()) == 1 && f.checkpoints()[0].Outcome != nil
 	})
@@ -115,7 +115,7 @@ func TestPhaseOverwrittenDoesNotKeepTheOutcomeFromBeingCarriedOut(t *testing.T) 
 func TestPhaseOverwrittenOnAQueuedJobIsExplained(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("first")
+	f.setupSingleMember("first")
 	f.run("first", func(*backupsv1alpha1.RestoreJob) bool { return f.holder() != "" })
 	f.create(newJob("second"))
 	f.runUntilReason("second", backupsv1alpha1.ReasonWaitingForLock)

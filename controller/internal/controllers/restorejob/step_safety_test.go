@@ -61,7 +61,7 @@ func TestSafetySnapshotIsARestorableBackup(t *testing.T) {
 func TestSafetyBackupDoesNotOverwriteAnother(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("good")
+	f.setupSingleMember("good")
 	job := f.finish("good")
 	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
 	require.Equal(t, newBackup().Spec.DriverMetadata, f.backup("good").Spec.DriverMetadata)
@@ -73,7 +73,7 @@ func TestSafetyBackupDoesNotOverwriteAnother(t *testing.T) {
 func TestStagedSafetySnapshotIsFarAheadOfTheStagedSnapshot(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	f.patchCluster(`{"metadata":{"finalizers":["tests/hold"]}}`)
 	f.runUntilReason("again", backupsv1alpha1.ReasonWaitingForDeletion)
 	cp := f.checkpoints()[0]
@@ -199,7 +199,7 @@ func TestSafetySnapshotFailureTouchesNothing(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newFixture(t)
-			f.setupTenant("again")
+			f.setupSingleMember("again")
 			before := f.cluster()
 			c.inject(f)
 			job := f.finish("again")
@@ -216,7 +216,7 @@ func TestSafetySnapshotFailureTouchesNothing(t *testing.T) {
 func TestSafetySnapshotThatHangsEndsAtTheDeadline(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	before := f.cluster()
 	f.ops.snapshot = func() etcdv1alpha2.EtcdSnapshotPhase { return etcdv1alpha2.SnapshotStarted }
 	f.runUntilReason("again", backupsv1alpha1.ReasonSnapshotRunning)
@@ -257,7 +257,7 @@ func TestSafetySnapshotEndsWhenTheQuorumIsLost(t *testing.T) {
 func TestJobDeletedDuringTheSafetySnapshot(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	before := f.cluster()
 	f.ops.snapshot = func() etcdv1alpha2.EtcdSnapshotPhase { return etcdv1alpha2.SnapshotStarted }
 	f.run("again", func(*backupsv1alpha1.RestoreJob) bool { return len(f.snapshots()) == 1 })
@@ -271,7 +271,7 @@ func TestJobDeletedDuringTheSafetySnapshot(t *testing.T) {
 func TestForeignSnapshotIsNotAdopted(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	before := f.cluster()
 	f.ops.snapshot = func() etcdv1alpha2.EtcdSnapshotPhase { return etcdv1alpha2.SnapshotStarted }
 	made := false
@@ -297,7 +297,7 @@ func errDamagedSnapshot() error {
 func TestClusterDeletedDuringSafetySnapshotIsNotReportedAsReplaced(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	f.ops.snapshot = func() etcdv1alpha2.EtcdSnapshotPhase { return "" }
 	f.runUntilReason("again", backupsv1alpha1.ReasonSnapshotRunning)
 	require.NoError(t, f.admin.Delete(t.Context(), f.cluster()))

@@ -17,7 +17,7 @@ import (
 func TestRestoresOfOneApplicationQueue(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("one")
+	f.setupSingleMember("one")
 	time.Sleep(1100 * time.Millisecond) // creation times have whole seconds
 	f.create(newJob("two"))
 	job := f.runUntilReason("two", backupsv1alpha1.ReasonWaitingForLock)

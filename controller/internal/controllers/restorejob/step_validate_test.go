@@ -62,7 +62,7 @@ func TestRefusedRestoreChangesNothing(t *testing.T) {
 func TestInvalidBackupNameIsRefused(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	for i, name := range []string{"", "a/b", "..", "%"} {
 		job := newJob(fmt.Sprintf("odd-%d", i))
 		job.Spec.BackupRef.Name = name
@@ -78,7 +78,7 @@ func TestInvalidBackupNameIsRefused(t *testing.T) {
 func TestTerminatingClusterIsRefused(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.setupTenant("again")
+	f.setupSingleMember("again")
 	f.patchCluster(`{"metadata":{"finalizers":["tests/hold"]}}`)
 	require.NoError(t, f.admin.Delete(t.Context(), f.cluster()))
 	job := f.finish("again")
