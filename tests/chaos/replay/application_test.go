@@ -11,7 +11,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/tests/crash/points"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
@@ -80,9 +79,7 @@ var newPrefix = scenario{
 
 // A controller that takes over reads and writes below the same prefixes.
 func TestNewPrefixDisturbedAtEachWrite(t *testing.T) {
-	if !points.All() {
-		t.Skip("each run is a full restore; use make crash-replay")
-	}
+	skipSlow(t)
 	end := acquire(t).replay(t, newPrefix, 1)
 	require.Subset(t, end.keys, harness.Keys{"/successor/00000": "bad-00000", "/registry/00000": "bad-00000"})
 }

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/tests/crash/points"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
@@ -30,8 +29,6 @@ func migrate() scenario {
 
 // After a migration, all keys are on the new volumes and the control plane is scaled back up.
 func TestMigrationDisturbedAtEachWrite(t *testing.T) {
-	if !points.All() {
-		t.Skip("each run is a full restore; use make crash-replay")
-	}
+	skipSlow(t)
 	acquire(t).replay(t, migrate(), 1)
 }

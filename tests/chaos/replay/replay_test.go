@@ -55,6 +55,14 @@ func TestDeletedRestoreDisturbedAtEachWrite(t *testing.T) { acquire(t).replay(t,
 // A failed restore still rolls back to the previous state.
 func TestRollbackDisturbedAtEachWrite(t *testing.T) { acquire(t).replay(t, rollback, 1) }
 
+// skipSlow leaves a scenario to the nightly run, which sets a seed, and to make crash-replay.
+func skipSlow(t *testing.T) {
+	t.Helper()
+	if !points.All() && os.Getenv("CRASH_SEED") == "" {
+		t.Skip("slow; set CRASH_SEED, or use make crash-replay")
+	}
+}
+
 var staleCachesAndConflicts = []disturbance{{lag: 1500 * time.Millisecond}, {conflicts: true}}
 
 // replay compares disturbed runs with an undisturbed one, whose outcome it returns. CRASH_REPLAY=all disturbs every write in every mode,

@@ -15,7 +15,6 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/tests/crash/points"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
@@ -96,16 +95,12 @@ func TestVolumeExpansionDisturbedAtEachWrite(t *testing.T) {
 
 // One member is scaled to three.
 func TestHorizontalScalingDisturbedAtEachWrite(t *testing.T) {
-	if !points.All() {
-		t.Skip("each run needs three members; use make crash-replay")
-	}
+	skipSlow(t)
 	acquire(t).replay(t, horizontalScaling, 1)
 }
 
 // Exactly one member is removed and one is added.
 func TestReplacementDisturbedAtEachWrite(t *testing.T) {
-	if !points.All() {
-		t.Skip("each run needs three members; use make crash-replay")
-	}
+	skipSlow(t)
 	acquire(t).replay(t, memberReplacement, 1)
 }

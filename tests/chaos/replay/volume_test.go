@@ -15,7 +15,6 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/tests/crash/points"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
@@ -70,8 +69,6 @@ func stopOnlyMember(ctx context.Context, s *session) {
 
 // After a recovery from a volume, all keys are back and no reader Pod is left.
 func TestVolumeRecoveryDisturbedAtEachWrite(t *testing.T) {
-	if !points.All() {
-		t.Skip("each run is a full restore; use make crash-replay")
-	}
+	skipSlow(t)
 	acquire(t).replay(t, volumeRecovery(), 1)
 }
