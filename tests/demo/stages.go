@@ -103,12 +103,16 @@ func (d *demo) startController(ctx context.Context) error {
 	return nil
 }
 
+// values are the chart's defaults with ECDSA keys. Generating its five RSA keys occasionally takes a minute.
+func values(replicas int) map[string]any {
+	return map[string]any{"replicas": replicas, "certificates": harness.Quick(replicas)["certificates"]}
+}
+
 func (d *demo) install(ctx context.Context) error {
 	var err error
-	if d.tenant, err = d.platform.InstallTenant(ctx, tenantNamespace, fluxInterval, map[string]any{"replicas": 3}); err != nil {
+	if d.tenant, err = d.platform.InstallTenant(ctx, tenantNamespace, fluxInterval, values(3)); err != nil {
 		return err
 	}
-	// Generating five 4096-bit RSA keys usually takes seconds, but occasionally a minute.
 	cluster, err := d.tenant.AwaitWhole(ctx, 3, 3*time.Minute)
 	if err != nil {
 		return err
@@ -293,7 +297,7 @@ func (d *demo) checkStable(ctx context.Context) error {
 }
 
 func (d *demo) scaleDown(ctx context.Context) error {
-	if err := d.tenant.SetValues(ctx, map[string]any{"replicas": 1}); err != nil {
+	if err := d.tenant.SetValues(ctx, values(1)); err != nil {
 		return err
 	}
 	if _, err := d.tenant.AwaitWhole(ctx, 1, time.Minute); err != nil {
