@@ -28,24 +28,25 @@ FEATURES := TestBackUpDamageRestore|TestOneNamespaceIsRestoredAlone|TestPointInT
 FEATURES := $(FEATURES)|TestATenantUndeletesBesideRunningControllers|TestJobsOfKubernetesApplications
 FEATURES := ^($(FEATURES)|TestUpgradeIsRolledOutAutomatically|TestAnEtcdGrowsWithItsData|TestRestoreAndBackup|TestAlongsideTheBuiltInDriver)$$
 # Each list starts with its slow packages, so that none of them runs alone at the end.
-SLOW := ./controller/internal/controllers/{restorejob,opsrequest,backupjob}
-UNIT := $(SLOW) ./controller/... ./backupstrategy/... ./docs
-E2E := ./tests/chaos/{replay,faults,disturb} ./tests/e2e/{backuprestore,opsrequest} ./tests/contract ./tests/e2e/gitops
+SLOW := ./controller/internal/controllers/{restorejob,backupjob,changelogs,retention,protection} ./controller/internal/platform/cozystack
+SLOW += ./tests/{chart/...,conformance,bench/installation} ./hack/...
+UNIT := ./controller/internal/controllers/{opsrequest,restorejob} ./controller/... ./backupstrategy/... ./docs
+E2E := ./tests/chaos/replay ./tests/e2e/{backuprestore,opsrequest,gitops} ./tests/chaos/faults ./tests/contract ./tests/e2e/liverestore
 E2E += ./tests/chaos/... ./tests/e2e/... ./tests/env/...
 # Whatever is not in E2E, so that a new package cannot be forgotten.
 LIST_OTHERS = $(GO) list ./... | grep -vxFf <($(GO) list $(E2E))
 
-# Three packages with two tests each keep two cores busy. With more, each test polls for longer, and all of them take more CPU time.
-PACKAGES_AT_ONCE ?= 3
+# Three or four packages keep two cores busy. With more, each test polls for longer, and all of them take more CPU time.
+AT_ONCE = $(or $(PACKAGES_AT_ONCE),3)
 # Test binaries are kept there, about 7 GB, and are linked again only when their sources change. Empty keeps none.
 TEST_BINARIES ?= $(BIN)/tests
 # The controller and the plugin that the tests run.
 PROGRAMS := $(BIN)/programs
-# Batch scheduling halves the context switches between the tests' servers.
-BATCH := $(shell chrt --batch 0 true 2>/dev/null && echo chrt --batch 0)
+# Runs a command with fewer context switches.
+BATCH := $(GO) run ./hack/batch
 # Go's cached results would miss a change of those programs, hence -count=1. `make lint` runs go vet.
 GOTEST = COZY_ETCD_CONTROLLER=$${COZY_ETCD_CONTROLLER:-$(PROGRAMS)/etcd-controller} COZY_ETCD_PLUGIN=$${COZY_ETCD_PLUGIN:-$(PROGRAMS)/kubectl-cozy_etcd} \
-  COZY_ETCD_SERVER_THREADS=1 $(BATCH) $(GO) test $(RACE) -count=1 -vet=off -ldflags='-s -w' -p $(PACKAGES_AT_ONCE) -timeout $(GOTEST_TIMEOUT) \
+  COZY_ETCD_SERVER_THREADS=1 $(BATCH) $(GO) test $(RACE) -count=1 -vet=off -ldflags='-s -w' -p $(AT_ONCE) -timeout $(GOTEST_TIMEOUT) \
   $(if $(TEST_BINARIES),-toolexec '$(CURDIR)/hack/reuse-links.sh $(TEST_BINARIES)')
 # Dozens of servers share the cores, so each gets one thread, collects garbage rarely and uses the cheaper TLS key exchange. The race
 # detector needs several threads.
@@ -62,9 +63,9 @@ help: ## List the targets
 
 .PHONY: demo
 demo: ## The main job, end to end, on the local environment: install, back up, damage, restore
-	@hack/build-tools.sh demo
+	@$(BATCH) hack/build-tools.sh demo
 	@[ -x $(BIN)/demo ] || echo "building the controller, the plugin and the demo, about 2 min" >&2
-	@$(SET_VERSION); GO='$(GO)' hack/go-build.sh -gcflags './...=-l -dwarf=false' -ldflags "-s -w $(STAMP)" \
+	@$(SET_VERSION); GO='$(GO)' $(BATCH) hack/go-build.sh -gcflags './...=-l -dwarf=false' -ldflags "-s -w $(STAMP)" \
 	  -o $(BIN)/ ./controller/cmd/{etcd-controller,kubectl-cozy_etcd} ./tests/demo
 	COZY_ETCD_CONTROLLER=$(BIN)/etcd-controller COZY_ETCD_PLUGIN=$(BIN)/kubectl-cozy_etcd $(BIN)/demo
 
@@ -82,11 +83,14 @@ test-unit: ## Tests that need no servers
 .PHONY: test
 test: tools chart-tools programs ## Unit and API server tests, the charts, and each feature once end to end
 	$(BIN)/helm-unittest charts/etcd charts/etcd-controller
-	@# Most packages have only one test in FEATURES, so more of them run at once. The first has four, which wait a lot.
-	@others=$$($(LIST_OTHERS)); { GOGC=400 $(GOTEST) -json $(SLOW) ./tests/{chart/...,conformance,bench/installation} $$others && \
-	  $(GOTEST_E2E) -p 4 -parallel 4 -json -run '$(FEATURES)' ./tests/e2e/{liverestore,disasterrecovery,gitops,...}; } | $(REPORT)
+	@# The end-to-end tests wait a lot, so they run beside the others. A command in the background would ignore Ctrl-C.
+	@others=$$($(LIST_OTHERS)); { status=0; \
+	  { trap - INT; $(GOTEST_E2E) -p $$((($(AT_ONCE) + 1) / 2)) -json -run '$(FEATURES)' ./tests/e2e/{liverestore,disasterrecovery,gitops,...}; } & \
+	  GOGC=400 $(GOTEST) -json $(SLOW) $$others || status=$$?; \
+	  wait $$! && exit $$status; } | $(REPORT)
 
 .PHONY: test-e2e
+test-e2e: PACKAGES_AT_ONCE ?= 4
 test-e2e: tools programs ## The other end-to-end tests, a sample of the crash replays (CRASH_SEED=…), and the tests of the fakes
 	@$(GOTEST_E2E) -json -skip '$(FEATURES)' $(E2E) | $(REPORT)
 
