@@ -176,7 +176,7 @@ func (g *largePlatform) job(ctx context.Context, application int, name string) (
 	return job, g.Client.Create(ctx, job)
 }
 
-// batch is the number of jobs written at once: etcd allows 128 writes per transaction.
+// batch is the number of jobs written over one connection to etcd.
 const batch = 40
 
 // createHistory creates years of finished backups as copies of a real one, without labels, as an earlier version left them. For speed, it

@@ -113,7 +113,7 @@ func plantTenants(b *testing.B, e *env.Env, tenants int) {
 		for key, object := range models {
 			batch[rename.Replace(key)] = json.RawMessage(rename.Replace(object))
 		}
-		if i%10 == 0 || i == tenants-1 { // a transaction has at most 128 writes
+		if i%10 == 0 || i == tenants-1 {
 			require.NoError(b, e.Kube.Plant(b.Context(), batch))
 			clear(batch)
 		}

@@ -55,7 +55,8 @@ func (c *Cluster) InstallCRDs(ctx context.Context, dirs ...string) error {
 
 // awaitDiscovery waits until clients can find the CRDs, which is a little after they are established.
 func awaitDiscovery(ctx context.Context, client apiextensions.Interface, crds []*apiextensionsv1.CustomResourceDefinition) error {
-	return wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, time.Minute, true, func(context.Context) (bool, error) {
+	missing := -1
+	err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, time.Minute, true, func(context.Context) (bool, error) {
 		_, lists, _ := client.Discovery().ServerGroupsAndResources() // a group that fails is missing from the result
 		served := sets.New[string]()
 		for _, list := range lists {
@@ -63,8 +64,13 @@ func awaitDiscovery(ctx context.Context, client apiextensions.Interface, crds []
 				served.Insert(r.Name + "." + path.Dir(list.GroupVersion))
 			}
 		}
-		return !slices.ContainsFunc(crds, func(crd *apiextensionsv1.CustomResourceDefinition) bool { return !served.Has(crd.Name) }), nil
+		missing = slices.IndexFunc(crds, func(crd *apiextensionsv1.CustomResourceDefinition) bool { return !served.Has(crd.Name) })
+		return missing < 0, nil
 	})
+	if missing >= 0 {
+		return fmt.Errorf("CRD %s is not served: %w", crds[missing].Name, err)
+	}
+	return err
 }
 
 // parallel keeps the API server's establishing loop busy without flooding it.

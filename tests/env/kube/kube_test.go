@@ -2,8 +2,11 @@ package kube
 
 import (
 	"context"
+	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"testing"
 	"time"
 
@@ -44,6 +47,7 @@ func TestControlPlaneServesAndStops(t *testing.T) {
 		_, err := client.CoreV1().Namespaces().Get(t.Context(), "tenant", metav1.GetOptions{})
 		return apierrors.IsNotFound(err)
 	}, time.Minute, 50*time.Millisecond, "a deleted namespace is removed")
+	requirePlantsInOrder(t, c, client)
 	log, err := os.ReadFile(c.AuditLog)
 	require.NoError(t, err)
 	require.Contains(t, string(log), `"/api/v1/namespaces/tenant"`)
@@ -51,6 +55,27 @@ func TestControlPlaneServesAndStops(t *testing.T) {
 	c.Stop()
 	_, err = client.CoreV1().Namespaces().List(t.Context(), metav1.ListOptions{})
 	require.ErrorContains(t, err, "refused")
+}
+
+// requirePlantsInOrder plants a chain of owners. Each object must get a later revision than its owner.
+func requirePlantsInOrder(t *testing.T, c *Cluster, client kubernetes.Interface) {
+	t.Helper()
+	const count = 20
+	objects, owners := map[string]json.RawMessage{}, ""
+	for i := range count {
+		objects[fmt.Sprint("configmaps/default/", i)] = fmt.Appendf(nil,
+			`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"namespace":"default","name":"%d","uid":"%[1]d","ownerReferences":[%s]}}`, i, owners)
+		owners = fmt.Sprintf(`{"apiVersion":"v1","kind":"ConfigMap","name":"%d","uid":"%[1]d"}`, i)
+	}
+	require.NoError(t, c.Plant(t.Context(), objects))
+	revisions := make([]int, count)
+	for i := range revisions {
+		o, err := client.CoreV1().ConfigMaps("default").Get(t.Context(), strconv.Itoa(i), metav1.GetOptions{})
+		require.NoError(t, err)
+		revisions[i], err = strconv.Atoi(o.ResourceVersion)
+		require.NoError(t, err)
+	}
+	require.IsIncreasing(t, revisions)
 }
 
 func TestCancelledStartLeavesNothing(t *testing.T) {

@@ -11,25 +11,56 @@ import (
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	apiextensions "k8s.io/apiextensions-apiserver/pkg/client/clientset/clientset"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/uuid"
 )
 
 // Plant writes objects directly to the cluster's etcd, keyed by their path below /registry. This preserves UIDs and timestamps, which the
-// API server would replace. It uses one transaction, so that the garbage collector never sees an object without its owner.
+// API server would replace. Each object gets its own revision: a watch that ends within a revision resumes after it, and misses the rest.
 func (c *Cluster) Plant(ctx context.Context, objects map[string]json.RawMessage) error {
+	keys, err := ownersFirst(objects)
+	if err != nil {
+		return err
+	}
 	client, err := clientv3.New(clientv3.Config{Endpoints: []string{c.etcd.Endpoints}, Logger: zap.NewNop()})
 	if err != nil {
 		return err
 	}
 	defer func() { _ = client.Close() }()
-	var puts []clientv3.Op
-	for key, object := range objects {
-		puts = append(puts, clientv3.OpPut("/registry/"+key, string(object)))
-	}
-	if _, err := client.Txn(ctx).Then(puts...).Commit(); err != nil {
-		return fmt.Errorf("put %d objects into etcd: %w", len(puts), err)
+	for _, key := range keys {
+		if _, err := client.Put(ctx, "/registry/"+key, string(objects[key])); err != nil {
+			return fmt.Errorf("put %s into etcd: %w", key, err)
+		}
 	}
 	return nil
+}
+
+// ownersFirst orders the keys so that the garbage collector never sees an object without its owner.
+func ownersFirst(objects map[string]json.RawMessage) (ordered []string, _ error) {
+	keys, pending := map[types.UID]string{}, map[string][]metav1.OwnerReference{}
+	for key, object := range objects {
+		var o metav1.PartialObjectMetadata
+		if err := json.Unmarshal(object, &o); err != nil {
+			return nil, fmt.Errorf("read %s: %w", key, err)
+		}
+		keys[o.UID], pending[key] = key, o.OwnerReferences
+	}
+	var add func(key string)
+	add = func(key string) {
+		owners, ok := pending[key]
+		if !ok {
+			return
+		}
+		delete(pending, key)
+		for _, owner := range owners {
+			add(keys[owner.UID])
+		}
+		ordered = append(ordered, key)
+	}
+	for key := range objects {
+		add(key)
+	}
+	return ordered, nil
 }
 
 // PlantCRDs is InstallCRDs for a new cluster, in about half the time. It writes the CRDs to etcd as established, so the API server does
