@@ -1,5 +1,5 @@
 // Command testreport summarizes the output of "go test -json", which it reads from stdin. It prints each package's result and the output
-// of what failed, then the slowest tests, and last one line that says what was skipped, and why.
+// of what failed, then the slowest tests, the failed assertions, and last one line that says what was skipped, and why.
 package main
 
 import (
@@ -40,6 +40,7 @@ type report struct {
 	ended   []event                        // top-level tests that passed or failed
 	skipped map[string][]event             // by reason
 	failed  []string
+	causes  []string // repeated at the end, where a truncated log still has them
 }
 
 func summarize(in io.Reader, out io.Writer) error {
@@ -56,6 +57,7 @@ func summarize(in io.Reader, out io.Writer) error {
 		r.add(e)
 	}
 	r.printSlowest()
+	fmt.Fprint(out, strings.Join(r.causes, ""))
 	if len(r.failed) > 0 {
 		fmt.Fprintf(out, "Failed: %s\n", strings.Join(r.failed, ", "))
 	}
@@ -91,7 +93,10 @@ func (r *report) add(e event) {
 	}
 }
 
-var logPrefix = regexp.MustCompile(`^\s+\S+\.go:\d+: `)
+var (
+	logPrefix = regexp.MustCompile(`^\s+\S+\.go:\d+: `)
+	assertion = regexp.MustCompile(`Error Trace:.*(\n +\t.*)*`) // as testify prints it
+)
 
 func (r *report) endTest(e event) {
 	output := r.running[e.Package][e.Test]
@@ -109,6 +114,9 @@ func (r *report) endTest(e event) {
 	if e.Action == "fail" {
 		fmt.Fprint(r.out, strings.Join(output, ""))
 		r.failed = append(r.failed, e.Package+" "+e.Test)
+		if cause := assertion.FindString(strings.Join(output, "")); cause != "" {
+			r.causes = append(r.causes, fmt.Sprintf("%s: %.1000s\n", e.Test, strings.Join(strings.Fields(cause), " ")))
+		}
 	}
 	if !strings.Contains(e.Test, "/") {
 		r.ended = append(r.ended, e)

@@ -21,7 +21,7 @@ func TestPasses(t *testing.T)     { t.Log("routine output") }
 func TestNeedsA(t *testing.T)     { t.Log("before the skip"); t.Skip("needs a cluster") }
 func TestNeedsB(t *testing.T)     { t.Run("part", func(t *testing.T) { t.Skip("needs a cluster") }) }
 func TestNeedsFiles(t *testing.T) { t.Skip("FILES is not set") }
-func TestFails(t *testing.T)      { t.Error("wrong result") }
+func TestFails(t *testing.T)      { t.Error("\n\tError Trace:\ta.go:1\n\tError:\twrong result"); t.Log("a long log") }
 func TestExits(t *testing.T)      { t.Log("last words"); os.Exit(3) }
 `
 
@@ -50,7 +50,7 @@ func TestSummary(t *testing.T) {
 	require.ErrorContains(t, err, "tests failed")
 	require.Contains(t, out, "wrong result")
 	require.Contains(t, out, "last words")
-	require.Contains(t, out, "Failed: sample TestFails, sample\nSkipped: nothing\n")
+	require.Contains(t, out, "TestFails: Error Trace: a.go:1 Error: wrong result\nFailed: sample TestFails, sample\nSkipped: nothing\n")
 
 	_, err = run("Misspelt")
 	require.ErrorContains(t, err, "no test ran")
