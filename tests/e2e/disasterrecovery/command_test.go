@@ -45,7 +45,7 @@ func (r recoverer) run(t *testing.T, code int, stdin string, args ...string) (ma
 
 func TestRecoverCommand(t *testing.T) {
 	stage.Silence()
-	p := startPlatform(t, "recover", startBucket(t))
+	p, _ := startPlatform(t, "recover", startBucket(t))
 	require.NoError(t, p.CredentialsSecret(t.Context(), metav1.NamespaceDefault, "primary"))
 	r := recoverer{p, stage.Plugin(t, p)}
 	writer, err := p.StartWriter(t.Context())

@@ -39,7 +39,7 @@ const credentialsSecret = "etcd-backup-credentials"
 
 func TestTenantsAreRecoveredFromTheBucket(t *testing.T) {
 	bucket := startBucket(t)
-	previous := startPlatform(t, "previous", bucket)
+	previous, controller := startPlatform(t, "previous", bucket)
 	identity := createEncryptionKey(t, previous)
 	tenants := []*tenant{
 		{name: "tenant-a", schema: "1f0c_kube"}, // newer Kamaji derives it from the UID
@@ -48,10 +48,11 @@ func TestTenantsAreRecoveredFromTheBucket(t *testing.T) {
 	}
 	forEach(t, tenants, func(ctx context.Context, one *tenant) error { return one.populate(ctx, previous) })
 	forEach(t, tenants, func(ctx context.Context, one *tenant) error { return one.backUp(ctx, previous) })
+	controller.Kill()
 	previous.Stop()
 	deleteManifest(t, bucket, tenants[2])
 
-	now := startPlatform(t, "new", bucket)
+	now, _ := startPlatform(t, "new", bucket)
 	forEach(t, tenants, func(ctx context.Context, one *tenant) error { return one.install(ctx, now) })
 	for _, one := range tenants {
 		require.NoError(t, now.Client.Delete(t.Context(), &corev1.Secret{ObjectMeta: named(one.name, credentialsSecret)}))
@@ -133,7 +134,7 @@ func startBucket(t *testing.T) *s3.Server {
 }
 
 // startPlatform starts a Kubernetes cluster with a BackupClass, a strategy and the controller. The bucket is outside the cluster.
-func startPlatform(t *testing.T, name string, bucket *s3.Server) *harness.Platform {
+func startPlatform(t *testing.T, name string, bucket *s3.Server) (*harness.Platform, *harness.Controller) {
 	t.Helper()
 	e, err := env.Start(t.Context(), env.Options{Name: name, Dir: t.TempDir(), NoS3: true})
 	require.NoError(t, err)
@@ -151,7 +152,7 @@ func startPlatform(t *testing.T, name string, bucket *s3.Server) *harness.Platfo
 		}
 		controller.Stop(10 * time.Second)
 	})
-	return p
+	return p, controller
 }
 
 // forEach runs a step for all tenants in parallel.
