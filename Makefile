@@ -28,10 +28,10 @@ FEATURES := TestBackUpDamageRestore|TestOneNamespaceIsRestoredAlone|TestPointInT
 FEATURES := $(FEATURES)|TestATenantUndeletesBesideRunningControllers|TestJobsOfKubernetesApplications
 FEATURES := ^($(FEATURES)|TestUpgradeIsRolledOutAutomatically|TestAnEtcdGrowsWithItsData|TestRestoreAndBackup|TestAlongsideTheBuiltInDriver)$$
 # Each list starts with its slow packages, so that none of them runs alone at the end.
-SLOW := ./controller/internal/controllers/{restorejob,backupjob,changelogs,retention,protection} ./controller/internal/platform/cozystack
-SLOW += ./tests/{chart/...,conformance,bench/installation} ./hack/...
+SLOW := ./controller/internal/controllers/{restorejob,backupjob,changelogs,retention,protection,opsrequest}
+SLOW += ./controller/internal/{platform/cozystack,restore/keysync} ./tests/{chart/...,conformance,bench/installation} ./hack/...
 UNIT := ./controller/internal/controllers/{opsrequest,restorejob} ./controller/... ./backupstrategy/... ./docs
-E2E := ./tests/chaos/replay ./tests/e2e/{backuprestore,opsrequest,gitops} ./tests/chaos/faults ./tests/contract ./tests/e2e/liverestore
+E2E := ./tests/chaos/replay ./tests/e2e/{backuprestore,opsrequest} ./tests/contract ./tests/e2e/gitops ./tests/chaos/faults ./tests/e2e/liverestore
 E2E += ./tests/chaos/... ./tests/e2e/... ./tests/env/...
 # Whatever is not in E2E, so that a new package cannot be forgotten.
 LIST_OTHERS = $(GO) list ./... | grep -vxFf <($(GO) list $(E2E))

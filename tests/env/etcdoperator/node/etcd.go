@@ -136,16 +136,19 @@ func (r *runner) watch(child *process.Process, a addresses, status *corev1.Conta
 			r.route(a, healthy)
 			r.retry(r.publish)
 		}
-		timer.Reset(r.period(status.Ready))
+		timer.Reset(r.period(status.Ready, failures))
 	}
 }
 
-// period returns the probe interval. It is longer for ready Pods, because many members share few cores.
-func (r *runner) period(ready bool) time.Duration {
-	if ready {
+// period returns the probe interval. It is longer for ready Pods, because each probe is a quorum read and many members share few cores.
+func (r *runner) period(ready bool, failures int) time.Duration {
+	switch {
+	case !ready:
+		return r.opts.Timing.ProbePeriod
+	case failures > 0:
 		return 5 * r.opts.Timing.ProbePeriod
 	}
-	return r.opts.Timing.ProbePeriod
+	return 20 * r.opts.Timing.ProbePeriod
 }
 
 func (r *runner) probe(a addresses) bool {
