@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	autoscalingv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/autoscaling/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdoperator/node"
@@ -64,6 +65,9 @@ func raiseNoSpace(ctx context.Context, s *session, compact bool) {
 		_, err = etcd.Compact(ctx, deleted.Header.Revision, clientv3.WithCompactPhysical())
 		require.NoError(s.t, err)
 	}
+	cluster := &etcdv1alpha2.EtcdCluster{}
+	err = s.tenant.Await(ctx, harness.ReleaseName, cluster, time.Minute, func() bool { return cluster.Status.ReadyMembers == 0 })
+	require.NoError(s.t, err, "the member is still ready under the alarm")
 }
 
 func awaitAutoscaled(ctx context.Context, s *session, want string, types []opsv1alpha1.Type) error {

@@ -226,9 +226,9 @@ func TestDefragmentFreesSpace(t *testing.T) {
 	require.ErrorContains(t, err, "database space exceeded")
 	_, err = c.Compact(t.Context(), revision, clientv3.WithCompactPhysical())
 	require.NoError(t, err)
+	awaitReady(t, tenant, 0)
 	await(t, tenant, request(t, tenant, opsv1alpha1.Defragment), opsv1alpha1.Successful)
-	_, err = c.Put(t.Context(), "/after", "v")
-	require.NoError(t, err)
+	awaitWritable(t, tenant, c, 3)
 }
 
 // An update to a version without an image stops at the first member, which is rolled back.
