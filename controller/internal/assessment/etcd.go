@@ -11,8 +11,6 @@ import (
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/cron"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/requests"
 )
 
@@ -44,15 +42,6 @@ type Etcd struct {
 	controlPlanesKnown bool
 }
 
-// Plan describes a Plan.
-type Plan struct {
-	Name, Class string
-
-	problem  string // why it starts no runs
-	schedule cron.Schedule
-	created  time.Time
-}
-
 // restore is a RestoreJob that is running or has changed the etcd. Once it has finished, Since is when it did.
 type restore struct {
 	protectionv1alpha1.Operation
@@ -65,9 +54,6 @@ const (
 	typeBackup  = "Backup"
 	typeRestore = "Restore"
 )
-
-// grace is how long after its scheduled time a run must have left a Backup. A daily Plan is then overdue when EtcdBackupTooOld fires.
-const grace = 2 * time.Hour
 
 // NeedsAttention reports whether the etcd has a problem.
 func (e *Etcd) NeedsAttention() bool { return len(e.Attention) > 0 }
@@ -116,44 +102,4 @@ func (e *Etcd) concludeHealth() {
 	case e.Health == protectionv1alpha1.Healthy && len(e.controlPlaneProblems()) > 0:
 		e.Health = protectionv1alpha1.ControlPlaneDown
 	}
-}
-
-func (e *Etcd) concludeProtection() {
-	overdue, running := false, e.Health != protectionv1alpha1.ScaledToZero // otherwise its data cannot change
-	for _, p := range e.Plans {
-		if p.problem != "" || !running {
-			continue
-		}
-		if next := p.schedule.After(e.now); !e.passed(next) && (e.NextRun == nil || next.Before(e.NextRun.Time.Time)) {
-			e.NextRun = &protectionv1alpha1.Run{Plan: p.Name, Time: metav1.NewTime(next)}
-		}
-		overdue = overdue || e.NewestBackup != nil && e.missedRun(p)
-	}
-	e.concludeChangeLog()
-	switch {
-	case e.NewestBackup == nil:
-		e.Protection = protectionv1alpha1.NoBackup
-	case len(e.Plans) == 0 && running:
-		e.Protection = protectionv1alpha1.NoPlan
-	case e.NextRun == nil && running:
-		e.Protection = protectionv1alpha1.PlanNotReady
-	case overdue:
-		e.Protection = protectionv1alpha1.Overdue
-	case e.Mirror != nil && !e.Mirror.LaggingSince.IsZero() && e.passed(e.Mirror.LaggingSince.Add(offsite.MaxLag)):
-		e.Protection = protectionv1alpha1.MirrorBehind
-	case e.ChangeLog != nil && e.ChangeLog.Behind:
-		e.Protection = protectionv1alpha1.ChangeLogBehind
-	default:
-		e.Protection = protectionv1alpha1.Protected
-	}
-}
-
-// missedRun reports whether the Plan's first run after the newest Backup should have finished. A job may wait for hours in its
-// schedule.window, so one in progress excuses one run.
-func (e *Etcd) missedRun(p Plan) bool {
-	due := p.schedule.After(slices.MaxFunc([]time.Time{e.NewestBackup.TakenAt.Time, p.created}, time.Time.Compare))
-	if slices.ContainsFunc(e.Operations, func(o protectionv1alpha1.Operation) bool { return o.Type == typeBackup }) {
-		due = p.schedule.After(due)
-	}
-	return e.passed(due.Add(grace))
 }

@@ -26,7 +26,6 @@ import (
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/cron"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/requests"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
@@ -213,22 +212,6 @@ func lineageFields(c *etcdv1alpha2.EtcdCluster) *unstructured.Unstructured {
 	}
 	fields, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(part) // an API type always converts
 	return &unstructured.Unstructured{Object: fields}
-}
-
-func (l *loader) addPlan(p *backupsv1alpha1.Plan) {
-	if !backupstrategy.IsEtcdApplication(p.Spec.ApplicationRef) || !p.DeletionTimestamp.IsZero() {
-		return
-	}
-	plan := Plan{Name: p.Name, Class: p.Spec.BackupClassName, created: p.CreationTimestamp.Time}
-	var err error
-	if plan.schedule, err = cron.Parse(p.Spec.Schedule); err != nil {
-		plan.problem = err.Error()
-	} else if c := status.Find(p.Status.Conditions, backupsv1alpha1.ConditionReady); c.Status == metav1.ConditionFalse {
-		plan.problem = cmp.Or(c.Message, c.Reason)
-	}
-	e := l.etcd(p.Namespace, p.Spec.ApplicationRef.Name)
-	e.Plans = append(e.Plans, plan)
-	e.addChangeLogOf(p)
 }
 
 func (l *loader) addBackupJob(j *backupsv1alpha1.BackupJob) {

@@ -192,34 +192,3 @@ func (e *Etcd) autoscalerProblems() (found []problem) {
 	}
 	return found
 }
-
-// backupProblems explains the protection. It adds a missing or broken Plan also if the protection has another value.
-func (e *Etcd) backupProblems() (found []problem) {
-	switch e.Protection {
-	case protectionv1alpha1.ProtectionUnknown:
-		return []problem{newProblem(e.Protection, "Its protection is unknown, because you may not list Backups and Plans.")}
-	case protectionv1alpha1.NoBackup:
-		found = []problem{newProblem(e.Protection, "No usable Backup has its data.", e.Select("backup", "--wait")...)}
-		found[0].Warning = len(e.Plans) > 0 // as before a new Plan's first run
-	case protectionv1alpha1.Overdue:
-		found = []problem{newProblem(e.Protection, "A scheduled run left no usable Backup.", "why", "plan/"+e.NextRun.Plan)}
-	case protectionv1alpha1.MirrorBehind:
-		// If only the change log waits, no Backup is pending.
-		backup := cmp.Or(e.newestPending, e.NewestBackup.Name)
-		found = []problem{newProblem(e.Protection, "Its newest Backups have no off-site copy.", "why", "backup/"+backup)}
-	}
-	running := e.Health != protectionv1alpha1.ScaledToZero
-	if running && len(e.Plans) == 0 {
-		found = append(found, newProblem(protectionv1alpha1.NoPlan, "No Plan backs it up. Create one, as in examples/backup/plan.yaml."))
-	}
-	for _, p := range e.Plans {
-		if running && p.problem != "" {
-			found = append(found, newProblem(protectionv1alpha1.PlanNotReady, "Plan "+p.Name+" starts no runs: "+p.problem))
-		}
-	}
-	if b := e.NewestBackup; b != nil && b.StoreError != "" {
-		what := "The controller cannot read Backup " + b.Name
-		found = append(found, because(protectionv1alpha1.ProblemStoreUnreadable, what, b.StoreError, "backup/"+b.Name))
-	}
-	return found
-}

@@ -21,13 +21,14 @@ const (
 	Missing      Health = "Missing"     // it has Plans or Backups, but no EtcdCluster
 	// ControlPlaneDown means that the members are healthy, but a control plane on them has no API server.
 	ControlPlaneDown Health = "ControlPlaneDown"
+	// HealthUnknown means that there is no recent evidence. The first problem says why.
+	HealthUnknown Health = "Unknown"
 )
 
 // Values of Health that only the plugin shows.
 const (
-	NoQuorum      Health = "NoQuorum" // according to the members themselves
-	Alarm         Health = "Alarm"    // according to the members themselves
-	HealthUnknown Health = "Unknown"  // the user may not read EtcdClusters
+	NoQuorum Health = "NoQuorum" // according to the members themselves
+	Alarm    Health = "Alarm"    // according to the members themselves
 )
 
 // Bad reports whether the state needs attention.
@@ -46,7 +47,9 @@ const (
 	MirrorBehind Protection = "MirrorBehind" // a Backup has waited too long for its off-site copy
 	// ChangeLogBehind means that a Plan enables the change log, but it lags, lacks a base, is misconfigured or failed its audit.
 	ChangeLogBehind Protection = "ChangeLogBehind"
-	// ProtectionUnknown means that the user may not read Backups or Plans. Only the plugin shows it.
+	// NotRestorable means that this installation could not restore the newest good Backup.
+	NotRestorable Protection = "NotRestorable"
+	// ProtectionUnknown means that there is no recent evidence. A problem of the area Backups says why.
 	ProtectionUnknown Protection = "Unknown"
 )
 
@@ -58,10 +61,11 @@ type Area string
 
 // Values of Area.
 const (
-	AreaService    Area = "Service" // members, control planes and changes
-	AreaAutoscaler Area = "Autoscaler"
-	AreaBackups    Area = "Backups"
-	AreaChangeLog  Area = "ChangeLog"
+	AreaService      Area = "Service" // members, control planes and changes
+	AreaCertificates Area = "Certificates"
+	AreaAutoscaler   Area = "Autoscaler"
+	AreaBackups      Area = "Backups"
+	AreaChangeLog    Area = "ChangeLog"
 )
 
 // Values of Problem.Reason, beside those of Health and Protection.
@@ -73,4 +77,14 @@ const (
 	ProblemMemberMissing     = "MemberMissing"
 	ProblemAutoscalerBlocked = "AutoscalerBlocked"
 	ProblemStoreUnreadable   = "StoreUnreadable"
+	// ProblemUnreachable means that the members' Pods are ready, but the controller's connections do not reach them.
+	ProblemUnreachable = "Unreachable"
+	// ProblemCertificateOverdue means that a certificate should have been renewed by now.
+	ProblemCertificateOverdue = "CertificateOverdue"
+	// ProblemOldCATrusted means that a member or an API server still uses a CA certificate from before its renewal.
+	ProblemOldCATrusted = "OldCATrusted"
+	// ProblemVersionUnsupported means that the running etcd-operator cannot restore the etcd version of the newest Backup.
+	ProblemVersionUnsupported = "VersionUnsupported"
+	// ProblemEarlierLineage means that Backups of an earlier cluster have data that the running etcd lacks.
+	ProblemEarlierLineage = "EarlierLineage"
 )
