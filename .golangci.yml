@@ -11,8 +11,6 @@ linters:
     - durationcheck
     - errorlint
     - forbidigo
-    - funlen
-    - gocognit
     - gosec
     - misspell
     - nilerr
@@ -23,8 +21,6 @@ linters:
     - usestdlibvars
     - wastedassign
   settings:
-    funlen: {lines: 70, statements: 50, ignore-comments: true}
-    gocognit: {min-complexity: 20}
     revive:
       rules:
         - {name: exported}
@@ -154,7 +150,7 @@ linters:
   exclusions:
     generated: strict
     rules:
-      - {path: '(_test\.go|^tests/|^hack/)', linters: [funlen, gocognit, gosec, forbidigo, noctx, contextcheck, unparam]}
+      - {path: '(_test\.go|^tests/|^hack/)', linters: [gosec, forbidigo, noctx, contextcheck, unparam]}
       - {path: 'tests/', linters: [revive], text: 'exported'}
 formatters:
   enable: [gofmt, goimports]

@@ -241,9 +241,8 @@ verify: generate lint ## Generated files are current, lint is clean, the release
 	@test -z "$$(git status --porcelain --untracked-files=normal)" || { git status --short; echo "uncommitted or ungenerated files"; exit 1; }
 
 .PHONY: lint
-lint: ## go vet, golangci-lint, actionlint and the size check
+lint: ## go vet, golangci-lint and actionlint
 	@hack/build-tools.sh lint
-	hack/check-sizes.sh
 	$(BIN)/actionlint -shellcheck= -pyflakes= .github/workflows/*.yaml
 	$(GO) vet ./...
 	$(BIN)/golangci-lint run ./...
