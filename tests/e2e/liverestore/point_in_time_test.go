@@ -15,6 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -57,6 +58,20 @@ func startLog(t *testing.T, tenant *harness.Tenant) logged {
 	require.NoError(t, platform.Client.Create(t.Context(), plan[0]))
 	t.Cleanup(func() { require.NoError(t, platform.Client.Delete(context.Background(), plan[0])) })
 	return l
+}
+
+// flushOnlyOnRequest sets the longest flush interval, and waits until the writer is assigned that.
+func (l logged) flushOnlyOnRequest() {
+	plan := &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: "continuous"}}
+	patch := []byte(`{"metadata":{"annotations":{"cozy-etcd.io/changeLog.flushInterval":"1h"}}}`)
+	require.NoError(l.t, l.Client.Patch(l.t.Context(), plan, client.RawPatch(types.MergePatchType, patch)))
+	eventually(l.t, "the flush interval is assigned", func() bool {
+		states := &corev1.ConfigMapList{}
+		err := l.Client.List(l.t.Context(), states, client.InNamespace(harness.SystemNamespace), client.HasLabels{"cozy-etcd.io/change-log"})
+		return err == nil && slices.ContainsFunc(states.Items, func(cm corev1.ConfigMap) bool {
+			return cm.Data["namespace"] == l.Namespace && strings.Contains(cm.Data["assignment"], `"1h0m0s"`)
+		})
+	})
 }
 
 // write returns the revision of its last put.

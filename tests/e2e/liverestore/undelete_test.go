@@ -53,7 +53,9 @@ func TestATenantUndeletesBesideRunningControllers(t *testing.T) {
 	require.Contains(t, plugin(3, confirm, "undelete ns/shop"), "no Backup or change log since")
 
 	t.Log("a namespace that only the change log has returns, also where its addresses are taken")
-	startLog(t, tenant).awaitBackup("a base", isBase)
+	log := startLog(t, tenant)
+	log.awaitBackup("a base", isBase)
+	log.flushOnlyOnRequest()
 	shop.Create()
 	uids, web, db := shop.UIDs(), shop.AddressesOf("web"), shop.AddressesOf("db")
 	shop.Delete()

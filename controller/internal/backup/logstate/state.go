@@ -54,6 +54,8 @@ type State struct {
 	Ledger     Ledger
 	// Logs are the writer's.
 	Logs Logs
+	// FlushRequest is the time that a restore has last asked the open log to reach. It is answered once the head is there.
+	FlushRequest time.Time
 
 	object  metav1.ObjectMeta // identifies the version of the ConfigMap that was read
 	rawLogs string

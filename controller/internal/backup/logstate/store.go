@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -20,11 +21,12 @@ const Label = "cozy-etcd.io/change-log"
 
 // Keys of the ConfigMap. The first two are plain text, and the others JSON.
 const (
-	keyNamespace   = "namespace"
-	keyApplication = "application"
-	keyAssignment  = "assignment"
-	keyLedger      = "ledger"
-	keyLogs        = "logs"
+	keyNamespace    = "namespace"
+	keyApplication  = "application"
+	keyAssignment   = "assignment"
+	keyLedger       = "ledger"
+	keyLogs         = "logs"
+	keyFlushRequest = "flushRequest"
 )
 
 // ErrMoved means that another writer has changed the logs since they were read.
@@ -59,7 +61,8 @@ func Decode(cm *corev1.ConfigMap) (State, error) {
 		return State{}, fmt.Errorf("ConfigMap %s/%s: its name does not match its keys %s and %s", cm.Namespace, cm.Name, keyNamespace,
 			keyApplication)
 	}
-	for key, into := range map[string]any{keyAssignment: &s.Assignment, keyLedger: &s.Ledger, keyLogs: &s.Logs} {
+	parts := map[string]any{keyAssignment: &s.Assignment, keyLedger: &s.Ledger, keyLogs: &s.Logs, keyFlushRequest: &s.FlushRequest}
+	for key, into := range parts {
 		if raw := cm.Data[key]; raw != "" {
 			if err := json.Unmarshal([]byte(raw), into); err != nil {
 				return State{}, fmt.Errorf("ConfigMap %s/%s: key %s: %w", cm.Namespace, cm.Name, key, err)
@@ -124,6 +127,13 @@ func SetLogs(ctx context.Context, c client.Client, live client.Reader, s State, 
 		return err
 	})
 	return s, err
+}
+
+// RequestFlush asks the writer to store all changes through a time without waiting for the flush interval. It conflicts if anything has
+// changed since s was read. The writers of earlier releases ignore the request.
+func RequestFlush(ctx context.Context, c client.Client, s State, through time.Time) error {
+	_, err := patch(ctx, c, s, map[string]any{keyFlushRequest: through.UTC()})
+	return err
 }
 
 // Delete deletes the ConfigMap, unless it has changed since s was read.

@@ -71,10 +71,14 @@ func (w *Writer) Start(ctx context.Context) error {
 	if err := merges.register(ctrlmetrics.Registry); err != nil {
 		return err
 	}
-	s := &supervisor{shard: w.Shard, shards: w.Shards, run: func(ctx context.Context, name client.ObjectKey) {
+	run := func(ctx context.Context, name client.ObjectKey, flushRequests <-chan time.Time) {
 		tenant := &tenant{platform: platform, name: name}
-		(&capture.Capture{Heads: tenant, Access: tenant, Budget: budget, LogDelay: logDelay, Merger: merges}).Run(ctx)
-	}}
+		c := &capture.Capture{
+			Heads: tenant, Access: tenant, Budget: budget, LogDelay: logDelay, Merger: merges, FlushRequests: flushRequests,
+		}
+		c.Run(ctx)
+	}
+	s := &supervisor{shard: w.Shard, shards: w.Shards, run: run}
 	if _, err := informer.AddEventHandler(s.handler(ctx)); err != nil {
 		return err
 	}
@@ -93,7 +97,7 @@ func shardOf(name client.ObjectKey, shards int) int {
 // supervisor keeps one capture running for each state of its shard that has an assignment or an open log.
 type supervisor struct {
 	shard, shards int
-	run           func(context.Context, client.ObjectKey)
+	run           func(ctx context.Context, name client.ObjectKey, flushRequests <-chan time.Time)
 
 	mu       sync.Mutex
 	captures map[client.ObjectKey]*running
@@ -104,6 +108,22 @@ type running struct {
 	stop       context.CancelFunc
 	stopped    bool
 	done       chan struct{}
+	// flushRequests holds the latest request until the capture reads it. lastRequest is the last one that was sent.
+	flushRequests chan time.Time
+	lastRequest   time.Time
+}
+
+// requestFlush passes a new request to the capture, in place of one that it has not read yet. The supervisor's lock must be held.
+func (r *running) requestFlush(through time.Time) {
+	if through.Equal(r.lastRequest) {
+		return
+	}
+	r.lastRequest = through
+	select {
+	case <-r.flushRequests:
+	default:
+	}
+	r.flushRequests <- through
 }
 
 func (s *supervisor) handler(ctx context.Context) toolscache.ResourceEventHandler {
@@ -140,6 +160,7 @@ func (s *supervisor) set(ctx context.Context, state logstate.State) {
 	previous := s.captures[name]
 	if previous != nil {
 		if wanted && !previous.stopped && ptr.Equal(previous.assignment, state.Assignment) {
+			previous.requestFlush(state.FlushRequest)
 			return
 		}
 		previous.stop()
@@ -150,7 +171,8 @@ func (s *supervisor) set(ctx context.Context, state logstate.State) {
 	}
 	log := logr.FromContextOrDiscard(ctx).WithValues("namespace", name.Namespace, "etcd", name.Name)
 	ctx, stop := context.WithCancel(logr.NewContext(ctx, log))
-	next := &running{assignment: state.Assignment, stop: stop, done: make(chan struct{})}
+	next := &running{assignment: state.Assignment, stop: stop, done: make(chan struct{}), flushRequests: make(chan time.Time, 1)}
+	next.requestFlush(state.FlushRequest)
 	if s.captures == nil {
 		s.captures = map[client.ObjectKey]*running{}
 	}
@@ -160,7 +182,7 @@ func (s *supervisor) set(ctx context.Context, state logstate.State) {
 		if previous != nil {
 			<-previous.done
 		}
-		s.run(ctx, name)
+		s.run(ctx, name, next.flushRequests)
 	}()
 }
 

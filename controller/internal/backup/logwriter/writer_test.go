@@ -28,7 +28,7 @@ func stateOf(namespace, assignment, logs string) *corev1.ConfigMap {
 func TestOneCaptureRunsForEachAssignment(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		events := make(chan string, 10)
-		s := &supervisor{shards: 1, run: func(ctx context.Context, name client.ObjectKey) {
+		s := &supervisor{shards: 1, run: func(ctx context.Context, name client.ObjectKey, _ <-chan time.Time) {
 			events <- "start " + name.Namespace
 			<-ctx.Done()
 			time.Sleep(time.Second) // the last flush
@@ -68,12 +68,34 @@ func TestOneCaptureRunsForEachAssignment(t *testing.T) {
 	})
 }
 
+func TestACaptureGetsTheLatestFlushRequestOnce(t *testing.T) {
+	captures := make(chan (<-chan time.Time), 1)
+	s := &supervisor{shards: 1, run: func(ctx context.Context, _ client.ObjectKey, flushRequests <-chan time.Time) {
+		captures <- flushRequests
+		<-ctx.Done()
+	}}
+	h := s.handler(t.Context())
+	request := func(second int) {
+		cm := stateOf("a", "{}", "")
+		cm.Data["flushRequest"] = fmt.Sprintf(`"2027-01-15T08:00:%02dZ"`, second)
+		h.OnUpdate(nil, cm)
+	}
+	request(1)
+	requests := <-captures
+	assert.Equal(t, 1, (<-requests).Second(), "a writer that starts gets the open request")
+	request(2)
+	request(3)
+	assert.Equal(t, 3, (<-requests).Second(), "a busy capture blocks no other")
+	request(3)
+	assert.Empty(t, requests, "another change of the state is no request")
+}
+
 func TestShardsDivideTheEtcds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
 		var all []string
 		for shard := range 3 {
-			s := &supervisor{shard: shard, shards: 3, run: func(_ context.Context, name client.ObjectKey) {
+			s := &supervisor{shard: shard, shards: 3, run: func(_ context.Context, name client.ObjectKey, _ <-chan time.Time) {
 				mu.Lock()
 				defer mu.Unlock()
 				all = append(all, name.Namespace)

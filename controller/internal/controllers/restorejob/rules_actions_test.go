@@ -48,6 +48,8 @@ const (
 	actionRequestSafety         = "RequestSafety"
 	actionResetFieldOwners      = "ResetFieldOwners"
 	actionResetProgressDeadline = "ResetProgressDeadline"
+	actionLookUp                = "LookUp"
+	actionRequestFlush          = "RequestFlush"
 	actionResolveTarget         = "ResolveTarget"
 	actionResume                = "Resume"
 	actionResumeOwner           = "ResumeOwner"

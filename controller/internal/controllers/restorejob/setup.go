@@ -6,6 +6,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
@@ -22,6 +23,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
@@ -60,6 +62,7 @@ func CacheSelectors() map[client.Object]cache.ByObject {
 }
 
 // SetupWithManager starts the watches. It skips kinds that are not served, such as Flux's in a cluster without Flux.
+// The manager's cache must select the ConfigMaps that hold the states of change logs.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	b := ctrl.NewControllerManagedBy(mgr).Named("restorejob").
 		For(&backupsv1alpha1.RestoreJob{}, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
@@ -79,6 +82,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		b = b.WatchesMetadata(o, inNamespace)
 	}
 	b = b.Watches(&backupsv1alpha1.BackupJob{}, inNamespace, builder.WithPredicates(backupJobEnded()))
+	b = b.Watches(&corev1.ConfigMap{}, handler.EnqueueRequestsFromMapFunc(r.jobsAwaitingLog))
 	if r.Leases != nil {
 		b = b.WatchesRawSource(source.Kind(r.Leases, &coordinationv1.Lease{}, handler.TypedEnqueueRequestsFromMapFunc(
 			func(ctx context.Context, lease *coordinationv1.Lease) []reconcile.Request {
@@ -115,6 +119,20 @@ func backupJobEnded() predicate.Predicate {
 		UpdateFunc:  lock.BackupFinished,
 		GenericFunc: func(event.GenericEvent) bool { return false },
 	}
+}
+
+// jobsAwaitingLog returns the unfinished jobs in the namespace of a change log's etcd. Their status is no guide, because the head can move
+// before the cache shows that a job waits for it.
+func (r *Reconciler) jobsAwaitingLog(ctx context.Context, o client.Object) []reconcile.Request {
+	state, ok := o.(*corev1.ConfigMap)
+	if !ok {
+		return nil
+	}
+	namespace := logstate.ApplicationOf(state).Namespace
+	if namespace == "" {
+		return nil
+	}
+	return r.unfinishedJobsIn(ctx, &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}})
 }
 
 // unfinishedJobsIn returns the unfinished jobs in an object's namespace.

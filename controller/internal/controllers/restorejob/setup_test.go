@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
@@ -77,10 +78,12 @@ func TestRestoreInAManagerWithTheGeneratedRole(t *testing.T) {
 	grantRole(t, f)
 	access := rest.CopyConfig(testEnv.cluster.Config)
 	access.Impersonate.UserName = controllerUser
+	selectors := CacheSelectors()
+	selectors[&corev1.ConfigMap{}] = cache.ByObject{Namespaces: map[string]cache.Config{controllerNamespace: {}}}
 	mgr, err := ctrl.NewManager(access, ctrl.Options{
 		Scheme: api.NewScheme(), Client: jobcache.ClientOptions(), Metrics: metricsserver.Options{BindAddress: "0"},
 		// the other tests drive their own jobs
-		Cache:      cache.Options{ByObject: CacheSelectors(), DefaultNamespaces: map[string]cache.Config{f.ns: {}}},
+		Cache:      cache.Options{ByObject: selectors, DefaultNamespaces: map[string]cache.Config{f.ns: {}}},
 		Controller: config.Controller{SkipNameValidation: new(true)}, // the test may run twice
 	})
 	require.NoError(t, err)

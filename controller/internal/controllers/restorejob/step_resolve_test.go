@@ -24,11 +24,18 @@ import (
 func recoveryCases() []decideCase {
 	unresolved := with(captured(), func(s *state.Observed) { s.Gates.Verified, s.Recovery.Unresolved = false, true })
 	flushBy := func(at time.Time) state.Observed {
-		return with(unresolved, func(s *state.Observed) { s.Recovery.FlushBy = at })
+		return with(unresolved, func(s *state.Observed) {
+			s.Recovery.FlushBy = at
+			s.Recovery.FlushRequested = true
+		})
 	}
+	unrequested := with(flushBy(now.Add(time.Second)), func(s *state.Observed) { s.Recovery.FlushRequested = false })
+	undelete := with(flushBy(now.Add(time.Second)), func(s *state.Observed) { s.Recovery.LookUpFirst = true })
 	const reading = backupsv1alpha1.ReasonReadingChangeLog
 	return []decideCase{
 		{"ResolveTarget", "before verification", unresolved, statemachine.Do, actionResolveTarget, reading},
+		{"RequestFlush", "ahead of the head", unrequested, statemachine.Do, actionRequestFlush, backupsv1alpha1.ReasonWaitingForChangeLog},
+		{"LookUp", "before an undelete waits", undelete, statemachine.Do, actionLookUp, reading},
 		{"AwaitFlush", "ahead of the head", flushBy(now.Add(time.Second)), statemachine.Wait, "", backupsv1alpha1.ReasonWaitingForChangeLog},
 		{"ResolveTarget", "the flush is overdue", flushBy(now), statemachine.Do, actionResolveTarget, reading},
 		{"AwaitResolution", "in progress", with(unresolved, func(s *state.Observed) { s.Working = true }), statemachine.Wait, "", reading},
@@ -91,21 +98,69 @@ func TestOnlyAServingClusterMakesLatestWait(t *testing.T) {
 	})
 	f.setupSingleMember("again")
 	f.setOptions("again", map[string]any{"recoveryTime": "latest", "safetySnapshot": false})
-	logs, _, err := logstate.Get(ctx, f.admin, controllerNamespace, f.ns, "etcd")
-	require.NoError(t, err)
-	logs.Assignment = &logstate.Assignment{FlushInterval: metav1.Duration{Duration: time.Hour}}
-	logs, err = logstate.Save(ctx, f.admin, logs)
-	require.NoError(t, err)
-	open := &logstate.Log{ClusterUID: string(f.cluster().GetUID()), Head: changelog.Head{Through: time.Now().Add(-time.Minute)}}
-	_, err = logstate.SetLogs(ctx, f.admin, f.admin, logs, logstate.Logs{Open: open})
-	require.NoError(t, err)
+	f.startFakeLog()
 	f.runUntilReason("again", backupsv1alpha1.ReasonWaitingForChangeLog)
 
 	members := &etcdv1alpha2.EtcdMemberList{}
 	require.NoError(t, f.admin.List(ctx, members, client.InNamespace(f.ns)))
 	unready := client.RawPatch(types.MergePatchType, []byte(`{"status":{"conditions":null}}`))
 	require.NoError(t, f.admin.Status().Patch(ctx, &members.Items[0], unready))
-	_, err = f.reconcileOnce("again")
+	_, err := f.reconcileOnce("again")
 	require.NoError(t, err)
 	require.Contains(t, condition(f.job("again"), backupsv1alpha1.ConditionReady), backupsv1alpha1.ReasonReadingChangeLog)
+}
+
+// startFakeLog stores the state of a running change log with the longest flush interval. No writer moves its head.
+func (f *fixture) startFakeLog() {
+	ctx := f.t.Context()
+	logs := f.logState()
+	logs.Assignment = &logstate.Assignment{FlushInterval: metav1.Duration{Duration: time.Hour}}
+	_, err := logstate.Save(ctx, f.admin, logs)
+	require.NoError(f.t, err)
+	f.moveHead(time.Now().Add(-time.Minute))
+}
+
+func (f *fixture) logState() logstate.State {
+	logs, _, err := logstate.Get(f.t.Context(), f.admin, controllerNamespace, f.ns, "etcd")
+	require.NoError(f.t, err)
+	return logs
+}
+
+func (f *fixture) moveHead(through time.Time) {
+	open := &logstate.Log{ClusterUID: string(f.cluster().GetUID()), Head: changelog.Head{Through: through}}
+	_, err := logstate.SetLogs(f.t.Context(), f.admin, f.admin, f.logState(), logstate.Logs{Open: open})
+	require.NoError(f.t, err)
+}
+
+// newUnflushedUndelete starts the undelete of a namespace, and runs it until it waits for the change log.
+func newUnflushedUndelete(t *testing.T) *incident {
+	in := newPartialIncident(t)
+	_, err := in.keys.Delete(t.Context(), "/a_kube/namespaces/ns")
+	require.NoError(t, err)
+	in.startFakeLog()
+	in.start(`"undelete":"ns/ns","dryRun":true`)
+	in.runUntilReason("r", backupsv1alpha1.ReasonWaitingForChangeLog)
+	return in
+}
+
+func TestAnUndeleteAsksForAFlushAndSearchesAfterIt(t *testing.T) {
+	t.Parallel()
+	in := newUnflushedUndelete(t)
+	require.Zero(t, in.opens.Load(), "no snapshot is read before the flush")
+	requested := in.logState().FlushRequest
+	require.WithinDuration(t, in.checkpoints()[0].BeganAt.Time, requested, 0)
+
+	in.moveHead(requested)
+	job := in.finish("r")
+	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
+	require.NotContains(t, job.Status.Message, "did not flush")
+}
+
+func TestAnUndeleteWarnsIfTheWriterDoesNotFlush(t *testing.T) {
+	t.Parallel()
+	in := newUnflushedUndelete(t)
+	in.clockOffset = 6 * time.Minute
+	job := in.finish("r")
+	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
+	require.Contains(t, job.Status.Message, "its writer did not flush in time")
 }

@@ -47,6 +47,8 @@ type Checkpoint struct {
 	Job           Job         `json:"job"`
 	Application   string      `json:"application"` // name of the application and of its EtcdCluster, in the job's namespace
 	CreatedAt     metav1.Time `json:"createdAt"`
+	// BeganAt is CreatedAt with its fraction of a second. It is zero in checkpoints of earlier releases.
+	BeganAt metav1.MicroTime `json:"beganAt,omitzero"`
 
 	Options
 	LiveState
@@ -55,7 +57,7 @@ type Checkpoint struct {
 	BackupUID types.UID `json:"backupUID,omitempty"`
 	// FoundBackup is the Backup that an undelete has chosen in place of the job's. Source and the fields that describe it are of this one.
 	FoundBackup string `json:"foundBackup,omitempty"`
-	// AwaitsFlush means that an undelete has not found its deletion in the change log, and searches again after the next flush.
+	// AwaitsFlush means that an undelete has looked up its object in the running etcd, and searches the change log after the next flush.
 	AwaitsFlush bool `json:"awaitsFlush,omitempty"`
 	// Lineage is that of the restored Backup, and PreviousLineage that of the replaced cluster, which a rollback continues.
 	// Both are empty in checkpoints of earlier releases.

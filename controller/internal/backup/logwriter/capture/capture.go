@@ -2,6 +2,7 @@
 //
 //   - capture.go connects, retries, and starts and ends logs.
 //   - session.go follows one watch, and decides when to flush.
+//   - request.go limits the flushes that restores ask for.
 //   - buffer.go turns events into whole revisions, and flush.go stores them and moves the head.
 //   - history.go checks that a new watch continues the recorded history.
 //   - budget.go bounds the memory of all captures of a process.
@@ -99,6 +100,8 @@ type Capture struct {
 	LogDelay time.Duration
 	// Merger may be nil.
 	Merger Merger
+	// FlushRequests delivers times that the head should reach without waiting for the flush interval. It may be nil.
+	FlushRequests <-chan time.Time
 
 	state      logstate.State       // as last read or written
 	assignment *logstate.Assignment // nil until the state is loaded, and again when the capture must start over from it
@@ -107,6 +110,7 @@ type Capture struct {
 	member     int  // index of the member to try first
 	steady     bool // whether the last watch worked for a while
 	reported   time.Time
+	request    flushRequest
 }
 
 // gap is an error after which the log cannot continue.

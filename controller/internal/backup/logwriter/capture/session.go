@@ -104,6 +104,9 @@ func (s *session) follow(ctx context.Context, first probe) error {
 			err = s.receive(ctx, m)
 		case <-timer.C:
 			err = s.wake(ctx)
+		case through := <-s.FlushRequests:
+			s.request.through = through
+			s.wakeForRequest(time.Now())
 		}
 		if err != nil {
 			return err
@@ -207,6 +210,7 @@ func (s *session) schedule(now time.Time) {
 		until = s.assignment.FlushInterval.Duration // the flush follows the probe, unless that takes this long
 	}
 	s.wakeAt = now.Add(min(until, probeInterval))
+	s.wakeForRequest(now)
 }
 
 // wake starts a probe. While the previous one is still pending, it stores what has arrived.
@@ -242,13 +246,17 @@ func (s *session) confirm(ctx context.Context) error {
 	s.log.confirm(p)
 	s.pending, s.behind = nil, false
 	s.steady = now.Sub(s.began) >= min(probeInterval, 2*s.assignment.FlushInterval.Duration)
-	err := s.flushIfDue(ctx, now)
+	requested := s.request.take(s.state.Logs.Open.Head.Through, p.at)
+	err := s.flushIfDue(ctx, now, requested)
+	if err != nil {
+		return err // and the capture may have been reset
+	}
 	s.schedule(time.Now())
 	s.noteDelay(p.at)
-	return err
+	return nil
 }
 
-func (s *session) flushIfDue(ctx context.Context, now time.Time) error {
+func (s *session) flushIfDue(ctx context.Context, now time.Time, requested bool) error {
 	log, due := s.log, !now.Before(s.flushAt)
 	if due {
 		s.flushAt = s.nextFlush(now)
@@ -259,7 +267,7 @@ func (s *session) flushIfDue(ctx context.Context, now time.Time) error {
 		due = due && awaited || now.Sub(log.moved) >= idleInterval
 	}
 	// A writer that takes over flushes as soon as it has caught up.
-	if !due && !log.moved.IsZero() {
+	if !due && !requested && !log.moved.IsZero() {
 		return nil
 	}
 	auth, err := s.member.Auth(ctx)

@@ -21,8 +21,10 @@ type Recovery struct {
 	Unresolved bool
 	// FlushBy is until when the restore waits for the change log to reach the target. It is zero if there is nothing to wait for.
 	FlushBy time.Time
-	// SearchFirst means that the log may have the target already, so that the restore looks before it waits.
-	SearchFirst bool
+	// FlushRequested reports that the writer has been asked for that flush.
+	FlushRequested bool
+	// LookUpFirst reports that an undelete has yet to look up its object in the running etcd, which it does before it waits.
+	LookUpFirst bool
 }
 
 // RestoredState names the state that is restored, after "as".

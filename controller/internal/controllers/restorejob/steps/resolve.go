@@ -3,7 +3,6 @@ package steps
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
 	"time"
 
@@ -15,16 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
-const (
-	resolvingMessage = "verifying the change log up to the recovery target"
-	// recheckHead is the interval at which a waiting restore reads the head, which it does not watch.
-	recheckHead = 2 * time.Second
-	// The writer moves the head at each flush, and every idleHeadInterval if it has nothing to store. The upload may take flushMargin.
-	idleHeadInterval = time.Minute
-	flushMargin      = 30 * time.Second
-	// maxFlushWait bounds the wait for a log with a long flush interval.
-	maxFlushWait = 5 * time.Minute
-)
+const resolvingMessage = "verifying the change log up to the recovery target"
 
 // ResolveRules turn the recovery target into a point of the change log, and pin it in the checkpoint. All later steps read exactly that
 // point, so nothing that is logged afterwards moves it, not even this restore's own writes.
@@ -34,15 +24,13 @@ var ResolveRules = []Rule{
 		Then: func(state.Observed) Decision {
 			return Decide.Wait(RecheckBackground, backupsv1alpha1.ReasonReadingChangeLog, resolvingMessage)
 		}},
-	{Name: "AwaitFlush",
-		When: func(s state.Observed) bool {
-			return s.Recovery.Unresolved && !s.Recovery.SearchFirst && s.Now.Before(s.Recovery.FlushBy)
-		},
-		Then: func(s state.Observed) Decision {
-			return Decide.Wait(recheckHead, backupsv1alpha1.ReasonWaitingForChangeLog,
-				"the change log does not reach the recovery target yet: waiting for its next flush, until %s",
-				s.Recovery.FlushBy.UTC().Format(time.RFC3339))
-		}},
+	{Name: "RequestFlush",
+		When: func(s state.Observed) bool { return needsFlush(s) && !s.Recovery.FlushRequested },
+		Then: decideRequestFlush},
+	{Name: "LookUp",
+		When: func(s state.Observed) bool { return needsFlush(s) && s.Recovery.LookUpFirst },
+		Then: decideLookUp},
+	{Name: "AwaitFlush", When: needsFlush, Then: decideAwaitFlush},
 	{Name: "ResolveTarget",
 		When: func(s state.Observed) bool { return s.Recovery.Unresolved },
 		Then: func(state.Observed) Decision {
@@ -60,18 +48,7 @@ func ObserveRecovery(ctx context.Context, rc *Context) (err error) {
 	if rc.ChangeLog, _, err = logstate.Get(ctx, rc.Reader, rc.Checkpoints.Namespace, rc.Job.Namespace, cp.Application); err != nil {
 		return err
 	}
-	open, assigned := rc.ChangeLog.Logs.Open, rc.ChangeLog.Assignment
-	if open == nil || assigned == nil || !rc.serving() || open.ClusterUID != rc.State.Cluster.UID || cp.Origin.OtherCluster {
-		return nil // no flush is to be expected
-	}
-	target, err := targetOf(cp.Options)
-	limit := min(maxFlushWait, rc.State.Timeout()/2)
-	if cp.SearchesDeletion() { // a deletion is stored by the next flush, so an idle head is not awaited
-		limit = min(limit, assigned.FlushInterval.Duration+recheckHead)
-		rc.State.Recovery.SearchFirst = !cp.AwaitsFlush
-	}
-	rc.State.Recovery.FlushBy = flushDeadline(target, open.Head, assigned.FlushInterval.Duration, beganBy(cp), limit)
-	return err
+	return observeFlush(rc)
 }
 
 // serving reports whether a quorum of members is ready, so that clients may still write. The EtcdCluster's readyMembers would not
@@ -80,8 +57,11 @@ func (rc *Context) serving() bool {
 	return rc.State.Bootstrapped() && rc.State.Quorum.CanServe()
 }
 
-// beganBy returns a time by which the restore had begun. The checkpoint stores whole seconds.
+// beganBy returns a time by which the restore had begun. The checkpoints of earlier releases store only whole seconds.
 func beganBy(cp *checkpoint.Checkpoint) time.Time {
+	if !cp.BeganAt.IsZero() {
+		return cp.BeganAt.Time
+	}
 	return cp.CreatedAt.Truncate(time.Second).Add(time.Second)
 }
 
@@ -90,24 +70,6 @@ func targetOf(o checkpoint.Options) (changelog.Target, error) {
 		return changelog.ParseTarget("", strconv.FormatInt(o.RecoveryRevision, 10))
 	}
 	return changelog.ParseTarget(o.RecoveryTime, "")
-}
-
-// flushDeadline returns until when a restore waits for a running log to reach its target, or the zero time if it need not or cannot.
-// Latest, and a revision that the log lacks, wait for all that was written before the restore began. A stalled writer is not awaited.
-func flushDeadline(target changelog.Target, head changelog.Head, interval time.Duration, began time.Time, limit time.Duration) time.Time {
-	needed := target.Time
-	if needed.IsZero() {
-		needed = began
-	}
-	if !head.Through.Before(needed) || (target.Revision > 0 && target.Revision <= head.Revision) {
-		return time.Time{}
-	}
-	period := max(interval, idleHeadInterval) + flushMargin
-	latest := began.Add(min(period, limit))
-	if needed.After(latest) {
-		return time.Time{}
-	}
-	return slices.MinFunc([]time.Time{latest, head.Through.Add(period)}, time.Time.Compare)
 }
 
 // DescribeTarget returns the time and revision of a resolved target, or "" for nil.
@@ -128,8 +90,8 @@ func resolveTarget(ctx context.Context, rc *Context) error {
 		cluster: rc.Cluster.DeepCopy(), serving: rc.serving(),
 	}
 	if r.cp.SearchesDeletion() {
-		search := deletionSearch{resolver: r, flushPending: rc.State.Now.Before(rc.State.Recovery.FlushBy)}
-		return rc.RunUntilDeadline(ctx, stepResolve, search.run)
+		search := deletionSearch{resolver: r}
+		return rc.RunUntilDeadline(ctx, stepResolve, rc.warnIfUnflushed(search.run))
 	}
 	return rc.RunUntilDeadline(ctx, stepResolve, r.resolve)
 }

@@ -159,7 +159,7 @@ func capture(ctx context.Context, rc *Context) error {
 	if cp == nil {
 		cp = &checkpoint.Checkpoint{
 			Job:         checkpoint.Job{Namespace: rc.Job.Namespace, Name: rc.Job.Name, UID: rc.Job.UID},
-			Application: rc.Application(), CreatedAt: metav1.NewTime(rc.Now()),
+			Application: rc.Application(), CreatedAt: metav1.NewTime(rc.Now()), BeganAt: metav1.NewMicroTime(rc.Now()),
 			BackupUID: rc.Request.Backup.UID, Options: rc.Request.Options, SpecFrom: rc.State.Request.SpecFrom,
 		}
 		setBackup(cp, rc.Request.Backup, rc.Request.Source, rc.Cluster)

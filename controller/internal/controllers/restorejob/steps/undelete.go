@@ -83,15 +83,11 @@ type candidate struct {
 // deletionSearch goes back from the job's Backup to the last state in which an object was not being deleted.
 type deletionSearch struct {
 	resolver
-	// flushPending is true if the change log may yet receive the deletion.
-	flushPending bool
 
 	object   *selection.Deleted
 	searched int
 	warning  string
 }
-
-func awaitFlush(cp *checkpoint.Checkpoint) { cp.AwaitsFlush = true }
 
 // run replaces the checkpoint's source with the state before the deletion.
 func (s *deletionSearch) run(ctx context.Context) (_ func(*checkpoint.Checkpoint), err error) {
@@ -119,9 +115,6 @@ func (s *deletionSearch) run(ctx context.Context) (_ func(*checkpoint.Checkpoint
 		}
 		since = p.backup.Spec.TakenAt
 	}
-	if s.flushPending {
-		return awaitFlush, nil
-	}
 	if s.warning != "" {
 		remedy += ". Note that " + s.warning
 	}
@@ -133,12 +126,6 @@ func (s *deletionSearch) run(ctx context.Context) (_ func(*checkpoint.Checkpoint
 	return nil, fault.Terminalf(backupsv1alpha1.ReasonSelectionNotFound,
 		"no Backup or change log since %s has %s in %s. Check its name and namespace%s",
 		checkpoint.FormatTime(since.Time), s.cp.Undelete, s.cp.Subject(), remedy)
-}
-
-// awaitsFlush reports whether the next flush may bring a later deletion. Even one that the log has may not be the last: the object can have
-// returned and been deleted again. That is not worth a wait that ends before the flush.
-func (s *deletionSearch) awaitsFlush(c candidate) bool {
-	return s.flushPending && (!c.exact || s.logs.Assignment.FlushInterval.Duration < maxFlushWait)
 }
 
 // search returns nil if the state is not in this period.
@@ -161,8 +148,6 @@ func (s *deletionSearch) search(ctx context.Context, p period) (func(*checkpoint
 		switch found, err := s.hasObject(ctx, trial.Source, c); {
 		case err != nil:
 			return nil, fmt.Errorf("search Backup %q: %w", p.backup.Name, err)
-		case found && s.awaitsFlush(c):
-			return awaitFlush, nil
 		case found:
 			return apply, nil
 		}
