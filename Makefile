@@ -166,6 +166,7 @@ contract: tools ## The operator's contract against a real operator (KUBECONFIG=â
 # The suite disrupts the cluster, so a KUBECONFIG from the environment does not count.
 CLUSTER_SETTINGS := CONTEXT BACKUP_CLASS CREDENTIALS CLUSTER_DOMAIN KUBERNETES_VERSION NODE STOP_NODE START_NODE LOCAL_CLASS KEEP CHARTS
 CLUSTER_SETTINGS += LOCAL_ADDRESS MIRROR_ENDPOINT MIRROR_BUCKET MIRROR_CA MIRROR_CREDENTIALS PERCENT RATE
+CLUSTER_SETTINGS += OPERATOR BLOCK_CONTROLLER UNBLOCK_CONTROLLER
 CLUSTER_TEST_main := TestMainJob
 CLUSTER_TEST_getting-started := TestGettingStarted
 CLUSTER_TEST_autoscaler := TestAutoscaler
@@ -181,6 +182,7 @@ CLUSTER_TEST_undelete-incident := TestUndeleteIncident/$(OPERATION)
 CLUSTER_TEST_workloads := TestWorkloadsAfterARestore
 CLUSTER_TEST_good-state := TestGoodState
 CLUSTER_TEST_admission := TestAdmission
+CLUSTER_TEST_verdicts := TestVerdicts/$(OPERATION)
 CLUSTER_TEST_mirror-incident := TestMirrorIncident/$(OPERATION)
 CLUSTER_TEST_workers := TestWorkers$$/$(OPERATION)
 CLUSTER_TEST_workers-bench := TestWorkersBench/$(OPERATION)
