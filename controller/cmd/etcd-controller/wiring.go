@@ -117,7 +117,13 @@ func (w *wiring) setupReports() {
 		return
 	}
 	w.add("EtcdProtections", &protection.Reconciler{
-		Writer: w.client, Cache: w.mgr.GetCache(), EachBackup: backups.Each, Namespace: w.namespace, Now: time.Now,
+		Writer:     w.client,
+		Cache:      w.mgr.GetCache(),
+		Reader:     w.live,
+		Probe:      w.dialer.Probe,
+		EachBackup: backups.Each,
+		Namespace:  w.namespace,
+		Now:        time.Now,
 	})
 }
 

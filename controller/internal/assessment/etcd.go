@@ -8,6 +8,7 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
@@ -25,10 +26,16 @@ type Etcd struct {
 	ControllerNamespace string `json:"-"`
 	// HasNeighbors reports whether its namespace has other etcds.
 	HasNeighbors bool `json:"-"`
+	// Incomplete reports whether the user may not list what the health or the protection follows from.
+	Incomplete bool `json:"-"`
 	// Expires is when the assessment may change although no object does. It is zero if that cannot happen.
 	Expires time.Time `json:"-"`
 
 	now, created       time.Time
+	evidence           Evidence
+	unknownCause       string // why the health is unknown
+	outageCause        string // what a check has found, if etcd does not serve
+	disrupted          bool   // a request or a restore of the whole etcd has started, and may take members and API servers down
 	bootstrapped       bool
 	unavailable        string            // the operator's explanation
 	membersCurrent     *metav1.Condition // nil without a cluster
@@ -45,8 +52,9 @@ type Etcd struct {
 // restore is a RestoreJob that is running or has changed the etcd. Once it has finished, Since is when it did.
 type restore struct {
 	protectionv1alpha1.Operation
-	started, finished bool
-	reason            string
+	uid              types.UID
+	fenced, finished bool
+	reason           string
 }
 
 // Values of Operation.Type, beside the types of EtcdOpsRequests.
@@ -77,12 +85,14 @@ func (e *Etcd) passed(deadline time.Time) bool {
 	return false
 }
 
-func compareOperations(a, b protectionv1alpha1.Operation) int {
-	return cmp.Or(a.Since.Compare(b.Since.Time), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Kind, b.Kind))
-}
-
-func (e *Etcd) concludeHealth() {
+// concludeOperations orders the operations, and finds out whether one of them explains an outage.
+func (e *Etcd) concludeOperations() {
 	requests.Sort(e.requests)
+	for _, r := range e.requests {
+		if r.Status.StartedAt != nil && !r.Status.Phase.Terminal() {
+			e.disrupted = true
+		}
+	}
 	slices.SortFunc(e.restores, func(a, b restore) int { return compareOperations(a.Operation, b.Operation) })
 	for _, r := range e.restores {
 		if r.finished {
@@ -90,16 +100,19 @@ func (e *Etcd) concludeHealth() {
 			continue
 		}
 		e.Operations = append(e.Operations, r.Operation)
-		if r.started && e.Health.Bad() && e.Health != protectionv1alpha1.Degraded {
-			e.Health = protectionv1alpha1.Restoring
-		}
+	}
+	if e.beingReplaced() {
+		e.disrupted = true
 	}
 	slices.SortFunc(e.Operations, compareOperations)
 	slices.SortFunc(e.PendingApprovals, compareOperations)
-	switch {
-	case e.Health == protectionv1alpha1.Starting && e.failedRestore() != nil:
-		e.Health = protectionv1alpha1.Unavailable
-	case e.Health == protectionv1alpha1.Healthy && len(e.controlPlaneProblems()) > 0:
-		e.Health = protectionv1alpha1.ControlPlaneDown
-	}
+}
+
+// beingReplaced reports whether a restore is replacing the cluster. A dry run, or a restore that is still being checked, sets no fence.
+func (e *Etcd) beingReplaced() bool {
+	return slices.ContainsFunc(e.restores, func(r restore) bool { return r.fenced && !r.finished })
+}
+
+func compareOperations(a, b protectionv1alpha1.Operation) int {
+	return cmp.Or(a.Since.Compare(b.Since.Time), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Kind, b.Kind))
 }

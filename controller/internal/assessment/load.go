@@ -40,6 +40,8 @@ type Source struct {
 	EachBackup func(ctx context.Context, namespace string, visit func(*backupsv1alpha1.Backup)) error
 	// Tolerate returns nil for the error of a list that may be left out of the assessment, and otherwise the error.
 	Tolerate func(what string, err error) error
+	// Evidence returns what was recently observed of an etcd. Without it, no etcd is Healthy.
+	Evidence func(etcd client.ObjectKey) Evidence
 	// Backups is optional.
 	Backups *BackupCache
 	// Redact leaves out the names of control planes in other namespaces than their etcd's.
@@ -138,10 +140,15 @@ func (l *loader) conclude(healthKnown, protectionKnown bool) []*Etcd {
 			if ready, found := l.anyReady[c.GetUID()]; found && !ready {
 				e.noMemberIsReady()
 			}
+			if l.Evidence != nil {
+				e.evidence = l.Evidence(key).about(c.GetUID())
+			}
 		}
+		e.Incomplete = !healthKnown || !protectionKnown
 		if !healthKnown {
-			e.Health = protectionv1alpha1.HealthUnknown
+			e.setHealthUnknown("you may not list EtcdClusters")
 		}
+		e.concludeOperations()
 		e.concludeHealth()
 		e.concludeProtection()
 		if !protectionKnown {
@@ -180,29 +187,6 @@ func (l *loader) addMember(m *etcdv1alpha2.EtcdMember) {
 	}
 }
 
-// noMemberIsReady corrects the cluster's status, which the operator does not update while no member answers it.
-func (e *Etcd) noMemberIsReady() {
-	if e.Health == protectionv1alpha1.Healthy || e.Health == protectionv1alpha1.Degraded {
-		e.Health, e.ReadyMembers = protectionv1alpha1.Unavailable, 0
-	}
-}
-
-// HealthOf returns the health of a cluster according to the operator alone.
-func HealthOf(c *etcdv1alpha2.EtcdCluster) protectionv1alpha1.Health {
-	replicas, ready := specdiff.Replicas(c.Spec), int(c.Status.ReadyMembers)
-	switch available := meta.IsStatusConditionTrue(c.Status.Conditions, etcdv1alpha2.ConditionAvailable); {
-	case replicas == 0:
-		return protectionv1alpha1.ScaledToZero
-	case available && ready >= replicas:
-		return protectionv1alpha1.Healthy
-	case available && ready > 0:
-		return protectionv1alpha1.Degraded
-	case c.Status.ClusterID == "" && !meta.IsStatusConditionFalse(c.Status.Conditions, etcdv1alpha2.ConditionProgressing):
-		return protectionv1alpha1.Starting
-	}
-	return protectionv1alpha1.Unavailable
-}
-
 // lineageFields returns the part of a cluster that package lineage reads.
 func lineageFields(c *etcdv1alpha2.EtcdCluster) *unstructured.Unstructured {
 	part := &etcdv1alpha2.EtcdCluster{Spec: etcdv1alpha2.EtcdClusterSpec{Bootstrap: c.Spec.Bootstrap}}
@@ -226,7 +210,8 @@ func (l *loader) addRestore(j *backupsv1alpha1.RestoreJob) {
 	fenced := status.Find(j.Status.Conditions, backupsv1alpha1.ConditionFenced)
 	r := restore{
 		Operation: operation("RestoreJob", j, typeRestore, string(j.Status.Phase), j.Status.Message),
-		started:   fenced.Status == metav1.ConditionTrue, // a dry run, or a restore that is still being checked, causes no outage
+		uid:       j.UID,
+		fenced:    fenced.Status == metav1.ConditionTrue,
 		finished:  j.Status.Phase.Terminal(),
 		reason:    status.Find(j.Status.Conditions, backupsv1alpha1.ConditionReady).Reason,
 	}

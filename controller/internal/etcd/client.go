@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
@@ -96,10 +97,14 @@ func (r *conn) Status(ctx context.Context) (Status, error) {
 	if err != nil {
 		return Status{}, r.wrap("status", err)
 	}
+	return statusOf((*etcdserverpb.StatusResponse)(s)), nil
+}
+
+func statusOf(s *etcdserverpb.StatusResponse) Status {
 	return Status{
 		ClusterID: s.Header.ClusterId, MemberID: s.Header.MemberId, Leader: s.Leader, Version: s.Version, Revision: s.Header.Revision,
 		Applied: s.RaftAppliedIndex, DBSize: s.DbSize, DBInUse: s.DbSizeInUse, Learner: s.IsLearner, Errors: s.Errors,
-	}, nil
+	}
 }
 
 func (r *conn) HashKV(ctx context.Context, revision int64) (Hash, error) {

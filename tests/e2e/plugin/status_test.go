@@ -77,7 +77,7 @@ func TestStatusAndBackups(t *testing.T) {
 	// The controller has stopped, and its last EtcdProtection reports a problem that no longer exists.
 	createYearlyPlan(t, namespace, "etcd-s3")
 	administrator.shows(0, "status -o yaml", `protection: Protected`, `leader: true`, `plan: yearly`)
-	r := restricted.shows(0, "status", `Health: +Healthy`, `Verified Backup: +second`, `yes +voter`,
+	r := restricted.shows(3, "status", `Health: +Unknown`, `does not renew Lease`, `Verified Backup: +second`, `yes +voter`,
 		`status/large .*in the newest Backup +- +64\.\d KiB +9\d%\nstatus/small .* [0-9]%`)
 	require.Equal(t, "status/large\nstatus/small\n:4\n", restricted.exits(0, "__complete", "get", "second", "--control-plane", "").stdout)
 	require.Regexp(t, `^Not shown for lack of RBAC permissions: .*list datastores.*list pods in namespace status.*\n$`, r.stderr)
@@ -158,7 +158,7 @@ func statusWithoutPortForward(t *testing.T, namespace string) {
 		ObjectMeta: name, RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: name.Name},
 		Subjects: []rbacv1.Subject{{APIGroup: rbacv1.GroupName, Kind: rbacv1.UserKind, Name: name.Name}},
 	}))
-	admin(t, namespace).shows(0, "status -o json --as "+name.Name, `"node": "loopback"`, `"permission": "create pods/portforward in`)
+	admin(t, namespace).shows(3, "status -o json --as "+name.Name, `"health": "Unknown"`, `"node": "loopback"`, `"permission": "create pods/portforward in`)
 }
 
 func TestStatusOfAllMakesNoCallPerTenant(t *testing.T) {
@@ -194,7 +194,7 @@ func TestStatusOfAllMakesNoCallPerTenant(t *testing.T) {
 	mu.Lock()
 	defer mu.Unlock()
 	require.ElementsMatch(t, []string{
-		"etcdprotections?limit=1000", // no controller runs, so the plugin also reads the objects
+		"etcdprotections?limit=1000", "etcdprotections?limit=1000", // no controller runs, so the plugin also reads the objects and their checks
 		"etcdclusters?limit=1000", "backups?limit=1000", "plans?limit=1000", "backupjobs?limit=1000", "restorejobs?limit=1000",
 		"etcdopsrequests?limit=1000", "events?limit=1000", "etcdautoscalers?limit=1000", "etcds?limit=1000", "datastores?limit=1000",
 		"tenantcontrolplanes?limit=1000", "etcdmembers?limit=1000",

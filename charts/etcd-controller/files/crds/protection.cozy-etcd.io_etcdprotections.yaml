@@ -86,7 +86,8 @@ spec:
                   description: Problem is something that needs attention.
                   properties:
                     area:
-                      description: Area is Service, Autoscaler, Backups or ChangeLog.
+                      description: Area is Service, Certificates, Autoscaler, Backups
+                        or ChangeLog.
                       type: string
                     command:
                       description: Command has the arguments of a "kubectl cozy-etcd"
@@ -100,7 +101,7 @@ spec:
                     reason:
                       description: |-
                         Reason identifies the problem. It is a value of health or protection, or one of RestoreFailed, CommitRefused, RequestFailed,
-                        RequestStuck, MemberMissing, AutoscalerBlocked and StoreUnreadable.
+                        RequestStuck, MemberMissing, Unreachable, CertificateOverdue, OldCATrusted, AutoscalerBlocked and StoreUnreadable.
                       type: string
                     warning:
                       description: Warning marks what may be intended, or is expected
@@ -147,6 +148,63 @@ spec:
                   state:
                     description: State is the reason of its Ready condition.
                     type: string
+                type: object
+              certificates:
+                description: Certificates is the result of the controller's last inspection
+                  of the certificates.
+                properties:
+                  cas:
+                    description: CAs describes the CA certificates that a member loads
+                      when it starts.
+                    items:
+                      description: TrustedCA describes the ca.crt of a Secret that
+                        members mount.
+                      properties:
+                        notAfter:
+                          description: NotAfter is when the CA certificate expires.
+                          format: date-time
+                          type: string
+                        secret:
+                          description: Secret is the name of the Secret.
+                          type: string
+                        since:
+                          description: Since is when it replaced an earlier CA certificate
+                            in the Secret. A member that started before then still
+                            trusts the earlier one.
+                          format: date-time
+                          type: string
+                      type: object
+                    type: array
+                  problems:
+                    description: Problems are the certificates that are overdue for
+                      renewal, and the clients of CA certificates that have been renewed.
+                    items:
+                      description: Problem is something that needs attention.
+                      properties:
+                        area:
+                          description: Area is Service, Certificates, Autoscaler,
+                            Backups or ChangeLog.
+                          type: string
+                        command:
+                          description: Command has the arguments of a "kubectl cozy-etcd"
+                            command that explains or fixes it, without the namespace.
+                          items:
+                            type: string
+                          type: array
+                        message:
+                          description: Message gives the cause, for people.
+                          type: string
+                        reason:
+                          description: |-
+                            Reason identifies the problem. It is a value of health or protection, or one of RestoreFailed, CommitRefused, RequestFailed,
+                            RequestStuck, MemberMissing, Unreachable, CertificateOverdue, OldCATrusted, AutoscalerBlocked and StoreUnreadable.
+                          type: string
+                        warning:
+                          description: Warning marks what may be intended, or is expected
+                            to pass.
+                          type: boolean
+                      type: object
+                    type: array
                 type: object
               changeLog:
                 description: ChangeLog is set if a Plan enables the change log, or
@@ -196,6 +254,30 @@ spec:
                           type: string
                       type: object
                     type: array
+                type: object
+              check:
+                description: Check is the result of the controller's last health check.
+                  Health follows from it.
+                properties:
+                  alarms:
+                    description: Alarms are the types of etcd's active alarms.
+                    items:
+                      type: string
+                    type: array
+                  clusterUID:
+                    description: ClusterUID is the EtcdCluster that was checked.
+                    type: string
+                  message:
+                    description: Message is the cause of any result other than Serving.
+                    type: string
+                  readyMembers:
+                    description: ReadyMembers is the number of voting members whose
+                      Pod exists and is ready.
+                    type: integer
+                  result:
+                    description: Result is Serving, NoQuorum, NotReady, Refused, Unreachable
+                      or NoCredentials.
+                    type: string
                 type: object
               conditions:
                 description: Conditions has Ready, which is True if nothing needs
@@ -264,7 +346,7 @@ spec:
                 type: string
               health:
                 description: Health is Healthy, ScaledToZero, Starting, Restoring,
-                  Degraded, Unavailable, ControlPlaneDown or Missing.
+                  Degraded, Unavailable, ControlPlaneDown, Missing or Unknown.
                 type: string
               mirror:
                 description: Mirror is set if a BackupMirror selects the etcd's Backups.
@@ -421,8 +503,8 @@ spec:
                   Overdue, MirrorBehind or ChangeLogBehind.
                 type: string
               readyMembers:
-                description: ReadyMembers is the number of members that the operator
-                  reports as ready.
+                description: ReadyMembers is the number of members that are ready,
+                  according to both the operator and their Pods.
                 type: integer
               readySince:
                 description: ReadySince is since when the operator has seen all members

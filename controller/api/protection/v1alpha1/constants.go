@@ -17,7 +17,7 @@ const (
 	Starting     Health = "Starting"
 	Restoring    Health = "Restoring"
 	Degraded     Health = "Degraded"    // some members are down, but there is a quorum
-	Unavailable  Health = "Unavailable" // no quorum, or an alarm: the operator cannot tell which
+	Unavailable  Health = "Unavailable" // no quorum, an alarm, or a rejected certificate
 	Missing      Health = "Missing"     // it has Plans or Backups, but no EtcdCluster
 	// ControlPlaneDown means that the members are healthy, but a control plane on them has no API server.
 	ControlPlaneDown Health = "ControlPlaneDown"
@@ -25,7 +25,7 @@ const (
 	HealthUnknown Health = "Unknown"
 )
 
-// Values of Health that only the plugin shows.
+// Values of Health that only the plugin shows, after it has asked all members. An EtcdProtection has Unavailable for both.
 const (
 	NoQuorum Health = "NoQuorum" // according to the members themselves
 	Alarm    Health = "Alarm"    // according to the members themselves

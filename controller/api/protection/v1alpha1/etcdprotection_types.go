@@ -41,6 +41,10 @@ type EtcdProtectionStatus struct {
 	Assessment `json:",inline"`
 	// ControllerNamespace holds the Lease cozy-etcd-protection. The status is current only while that Lease is renewed.
 	ControllerNamespace string `json:"controllerNamespace,omitempty"`
+	// Check is the result of the controller's last health check. Health follows from it.
+	Check *HealthCheck `json:"check,omitempty"`
+	// Certificates is the result of the controller's last inspection of the certificates.
+	Certificates Certificates `json:"certificates,omitzero"`
 	// Conditions has Ready, which is True if nothing needs attention.
 	// +listType=map
 	// +listMapKey=type
@@ -49,11 +53,11 @@ type EtcdProtectionStatus struct {
 
 // Assessment is the state of one etcd. It has times and no ages, so that it stays the same while nothing happens.
 type Assessment struct {
-	// Health is Healthy, ScaledToZero, Starting, Restoring, Degraded, Unavailable, ControlPlaneDown or Missing.
+	// Health is Healthy, ScaledToZero, Starting, Restoring, Degraded, Unavailable, ControlPlaneDown, Missing or Unknown.
 	Health Health `json:"health"`
 	// Replicas is the desired number of members.
 	Replicas int `json:"replicas"`
-	// ReadyMembers is the number of members that the operator reports as ready.
+	// ReadyMembers is the number of members that are ready, according to both the operator and their Pods.
 	ReadyMembers int `json:"readyMembers"`
 	// ReadySince is since when the operator has seen all members ready.
 	ReadySince metav1.Time `json:"readySince,omitzero"`
@@ -186,10 +190,10 @@ type Window struct {
 
 // Problem is something that needs attention.
 type Problem struct {
-	// Area is Service, Autoscaler, Backups or ChangeLog.
+	// Area is Service, Certificates, Autoscaler, Backups or ChangeLog.
 	Area Area `json:"area"`
 	// Reason identifies the problem. It is a value of health or protection, or one of RestoreFailed, CommitRefused, RequestFailed,
-	// RequestStuck, MemberMissing, AutoscalerBlocked and StoreUnreadable.
+	// RequestStuck, MemberMissing, Unreachable, CertificateOverdue, OldCATrusted, AutoscalerBlocked and StoreUnreadable.
 	Reason string `json:"reason"`
 	// Message gives the cause, for people.
 	Message string `json:"message"`

@@ -74,7 +74,7 @@ func newChecker(ctx context.Context, c client.Client, source fleet.Source, names
 		controller: sync.OnceValues(func() (*appsv1.Deployment, error) { return findDeployment(ctx, c, controllerName) }),
 		etcds: sync.OnceValues(func() ([]*fleet.Etcd, error) {
 			etcds, err := source.Load(ctx, namespace, omitted)
-			if err == nil && slices.ContainsFunc(etcds, (*fleet.Etcd).Incomplete) {
+			if err == nil && slices.ContainsFunc(etcds, fleet.IsIncomplete) {
 				return nil, missingPermission(omitted.List()[0].Permission)
 			}
 			return etcds, err

@@ -189,6 +189,13 @@ rules:
   - get
   - patch
 - apiGroups:
+  - cert-manager.io
+  resources:
+  - certificates
+  - issuers
+  verbs:
+  - get
+- apiGroups:
   - controlplane.cluster.x-k8s.io
   resources:
   - kamajicontrolplanes

@@ -88,8 +88,9 @@ func (c *checker) checkHealth(_ context.Context, r *result) error {
 	etcds, err := c.etcds()
 	for _, e := range etcds {
 		r.present(e, protectionv1alpha1.AreaService)
+		r.present(e, protectionv1alpha1.AreaCertificates)
 	}
-	r.Summary = "no problem with the members, control planes or changes of " + text.Count(len(etcds), "etcd")
+	r.Summary = "no problem with the members, certificates, control planes or changes of " + text.Count(len(etcds), "etcd")
 	if omitted := c.omitted.List(); err == nil && len(omitted) > 0 {
 		return missingPermission(omitted[0].Permission)
 	}

@@ -24,12 +24,19 @@ func (o *Omissions) Tolerate(what string, err error) error {
 	if permission == "" {
 		return err
 	}
+	o.Add(Omission{What: what, Permission: permission})
+	return nil
+}
+
+// Add records omissions that are not recorded yet.
+func (o *Omissions) Add(omissions ...Omission) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if omission := (Omission{what, permission}); !slices.Contains(o.all, omission) {
-		o.all = append(o.all, omission)
+	for _, omission := range omissions {
+		if !slices.Contains(o.all, omission) {
+			o.all = append(o.all, omission)
+		}
 	}
-	return nil
 }
 
 // List returns the omissions in a stable order.

@@ -49,10 +49,8 @@ func (e *Etcd) Describe(p protectionv1alpha1.Problem) string {
 	return p.Message + " Run: " + e.Command(p.Command...)
 }
 
-// Incomplete reports whether the user may not read what the health or the protection follows from.
-func (e *Etcd) Incomplete() bool {
-	return e.Health == protectionv1alpha1.HealthUnknown || e.Protection == protectionv1alpha1.ProtectionUnknown
-}
+// IsIncomplete reports whether the user may not read what an etcd's health or protection follows from.
+func IsIncomplete(e *Etcd) bool { return e.Incomplete }
 
 // Source is where the assessments come from.
 type Source struct {
@@ -62,6 +60,8 @@ type Source struct {
 	Now        time.Time
 	// Hints is the connection that suggested commands repeat.
 	Hints hint.Scope
+	// Observed has what the plugin itself has just found out about some etcds.
+	Observed map[client.ObjectKey]*protectionv1alpha1.HealthCheck
 }
 
 // NewSource returns a Source for the cluster of env.
@@ -81,7 +81,14 @@ func NewSource(env *command.Env) (Source, error) {
 // Load assesses the etcds of a namespace, or of all if it is empty. Those that need attention come first. Kinds that the user may not
 // list are added to omitted, unless that leaves nothing to show.
 func (s Source) Load(ctx context.Context, namespace string, omitted *command.Omissions) ([]*Etcd, error) {
-	assessed, err := assessment.Source{Each: s.each, EachBackup: s.EachBackup, Tolerate: omitted.Tolerate, Now: s.Now}.Assess(ctx, namespace)
+	source := assessment.Source{
+		Each:       s.each,
+		EachBackup: s.EachBackup,
+		Tolerate:   omitted.Tolerate,
+		Evidence:   s.readEvidence(ctx, namespace),
+		Now:        s.Now,
+	}
+	assessed, err := source.Assess(ctx, namespace)
 	if err != nil {
 		return nil, err
 	}

@@ -72,8 +72,7 @@ func TestHealthAndProtection(t *testing.T) {
 		"no quorum": {changes{func(t tenant) {
 			t.Cluster.Status.ReadyMembers, t.Cluster.Status.Conditions[0].Status = 1, metav1.ConditionFalse
 		}}, "Unavailable", "Protected"},
-		"one member is not ready yet":     {changes{members(metav1.ConditionFalse, metav1.ConditionTrue)}, "Healthy", "Protected"},
-		"all members are lost unreported": {changes{members(metav1.ConditionFalse, metav1.ConditionFalse)}, "Unavailable", "Protected"},
+		"one member is not ready yet": {changes{members(metav1.ConditionFalse, metav1.ConditionTrue)}, "Healthy", "Protected"},
 		"starting": {changes{func(t tenant) {
 			t.Cluster.Status.ReadyMembers, t.Cluster.Status.ClusterID, t.Backup = 0, "", nil
 		}}, "Starting", "NoBackup"},

@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 )
 
@@ -49,29 +50,34 @@ func (s Source) ReadProbes(ctx context.Context) *Probes {
 	return p
 }
 
-// Apply marks an etcd as unavailable if most of its members have failed a probe since the operator last saw it recover. It keeps
-// the etcds that need attention first. ctx bounds the wait for the Events.
-func (p *Probes) Apply(ctx context.Context, etcds []*Etcd) error {
+// Observations returns a check for each etcd that still counts as serving, although most of its members have failed a probe since the
+// operator last saw it recover. ctx bounds the wait for the Events.
+func (p *Probes) Observations(ctx context.Context, etcds []*Etcd) (map[client.ObjectKey]*protectionv1alpha1.HealthCheck, error) {
 	select {
 	case err := <-p.done:
 		if err != nil {
-			return err
+			return nil, err
 		}
 	case <-ctx.Done():
-		return fmt.Errorf("list Events: %w", ctx.Err())
+		return nil, fmt.Errorf("list Events: %w", ctx.Err())
 	}
 	serving := []protectionv1alpha1.Health{protectionv1alpha1.Healthy, protectionv1alpha1.Degraded, protectionv1alpha1.ControlPlaneDown}
+	observed := map[client.ObjectKey]*protectionv1alpha1.HealthCheck{}
 	for _, e := range etcds {
+		key := client.ObjectKey{Namespace: e.Namespace, Name: e.Name}
 		failing := 0
-		for _, at := range p.failed[client.ObjectKey{Namespace: e.Namespace, Name: e.Name}] {
+		for _, at := range p.failed[key] {
 			if at.After(e.ReadySince.Time) {
 				failing++
 			}
 		}
 		if slices.Contains(serving, e.Health) && failing > e.Replicas/2 {
-			e.CorrectHealth(protectionv1alpha1.Unavailable, min(e.ReadyMembers, max(e.Replicas-failing, 0)))
+			observed[key] = &protectionv1alpha1.HealthCheck{
+				Result:       protectionv1alpha1.CheckNotReady,
+				Message:      assessment.NotReadyMessage,
+				ReadyMembers: max(e.Replicas-failing, 0),
+			}
 		}
 	}
-	slices.SortFunc(etcds, compare)
-	return nil
+	return observed, nil
 }

@@ -2,6 +2,7 @@ package fleet_test
 
 import (
 	"fmt"
+	"maps"
 	"testing"
 	"time"
 
@@ -54,7 +55,11 @@ func TestFailedProbesRevealAnAlarmBeforeTheOperatorDoes(t *testing.T) {
 			}).Build())
 		etcds, err := source.Load(t.Context(), "", &command.Omissions{})
 		require.NoError(t, err)
-		require.NoError(t, source.ReadProbes(t.Context()).Apply(t.Context(), etcds))
+		observed, err := source.ReadProbes(t.Context()).Observations(t.Context(), etcds)
+		require.NoError(t, err)
+		maps.Copy(source.Observed, observed)
+		etcds, err = source.Load(t.Context(), "", &command.Omissions{})
+		require.NoError(t, err)
 		require.Equal(t, c.first, fmt.Sprintf("%s %s %d", etcds[0].Namespace, etcds[0].Health, etcds[0].ReadyMembers), name)
 		require.Equal(t, protectionv1alpha1.Healthy, etcds[1].Health, name)
 	}

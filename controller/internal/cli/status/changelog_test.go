@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
@@ -36,9 +36,9 @@ func TestStatusShowsWindowsGapsAndLag(t *testing.T) {
 		a := fleettest.NewTenant("a")
 		a.Log(c.reason, c.lag)
 		r := &reader{Reader: fleettest.Builder(a).Build(), now: fleettest.Now}
-		etcds, err := fleettest.Source(r).Load(t.Context(), "a", &r.omitted)
+		s, err := r.read(t.Context(), &command.Env{}, fleettest.Source(r), client.ObjectKeyFromObject(a.Cluster))
 		require.NoError(t, err)
-		assert.Regexp(t, c.output, printed(r.read(t.Context(), etcds[0])))
+		assert.Regexp(t, c.output, printed(s))
 	}
 }
 

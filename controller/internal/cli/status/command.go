@@ -37,6 +37,7 @@ func Command(env *command.Env) *cobra.Command {
 		Long: `Show an etcd's members, control planes, newest Backups, restorable windows, next run, running operations and pending approvals.
 
 Leader, sizes, alarms and key counts come from the members themselves, through a port-forward and with the etcd's client certificate.
+Healthy means that a new connection got a linearizable read: the plugin's own, or else that of the controller's last check.
 The control planes' shares are bytes of live keys and values, as counted in the newest verified Backup.
 
 For a Kubernetes application, it shows only the newest Backup and the conditions of its Plans.
@@ -46,8 +47,8 @@ from the first failed readiness probes.
 With -A, and if you may not read all of an etcd's objects, the result comes from the controller's EtcdProtections. They follow a change
 within seconds. If the controller's Lease does not show that they are current, the plugin reads the objects instead.
 
-The exit code is 3 if an etcd needs attention: it is unhealthy or unprotected, or that is unknown; a control plane is down; a request
-has failed or is stuck; a commit is refused; or its autoscaler cannot grow what it needs. It is protected if it has a
+The exit code is 3 if an etcd needs attention: it is unhealthy or unprotected, or that is unknown; a certificate needs attention; a control
+plane is down; a request has failed or is stuck; a commit is refused; or its autoscaler cannot grow what it needs. It is protected if it has a
 usable Backup of the running cluster's lineage, a Plan whose last run is not more than 2 hours overdue, no BackupMirror that lags
 by more than 6 hours, and no change log that is behind. A tenant sees the lag of the change log only when it is too long.`,
 		Example: `  kubectl cozy-etcd status -n tenant-a
@@ -88,8 +89,15 @@ func runAll(ctx context.Context, env *command.Env, o options) error {
 	late, cancel := context.WithTimeout(ctx, probesTimeout)
 	defer cancel()
 	const recent = "alarms of the last 20 seconds"
-	if err := omitted.Tolerate(recent, probes.Apply(late, etcds)); err != nil && ctx.Err() == nil {
+	source.Observed, err = probes.Observations(late, etcds)
+	if err := omitted.Tolerate(recent, err); err != nil && ctx.Err() == nil {
 		env.Notef("Not shown: %s: %s\n", recent, err)
+	}
+	if len(source.Observed) > 0 {
+		// The result above does not know of the failed probes yet. It stays if the user may not assess the etcds again.
+		if again, err := source.Load(ctx, "", &omitted); err == nil && !slices.ContainsFunc(again, fleet.IsIncomplete) {
+			etcds = again
+		}
 	}
 	if o.output == "" {
 		printAll(env.Terminal, etcds, source.Now)
@@ -111,7 +119,7 @@ func assessAll(ctx context.Context, env *command.Env, source fleet.Source, omitt
 		return stored, nil
 	}
 	etcds, err := source.Load(ctx, "", omitted)
-	if len(stored) > 0 && (err != nil || slices.ContainsFunc(etcds, (*fleet.Etcd).Incomplete)) {
+	if len(stored) > 0 && (err != nil || slices.ContainsFunc(etcds, fleet.IsIncomplete)) {
 		return stored, storedErr
 	}
 	noteUnused(env, storedErr)
@@ -133,7 +141,7 @@ func assess(ctx context.Context, env *command.Env, source fleet.Source, key clie
 	etcd := named(etcds, key.Name)
 	if len(omitted.List()) > 0 {
 		all, storedErr := source.Stored(ctx, key.Namespace)
-		switch stored, incomplete := named(all, key.Name), etcd == nil || etcd.Incomplete(); {
+		switch stored, incomplete := named(all, key.Name), etcd == nil || etcd.Incomplete; {
 		case incomplete && stored != nil:
 			*omitted = command.Omissions{}
 			return stored, nil
@@ -174,11 +182,10 @@ func runOne(ctx context.Context, env *command.Env, o options) error {
 	}
 	env.Progressf("Reading the status of %s/%s…", namespace, name)
 	r := &reader{Reader: c, config: env.RESTConfig, now: source.Now}
-	etcd, err := assess(ctx, env, source, client.ObjectKey{Namespace: namespace, Name: name}, &r.omitted)
+	report, err := r.read(ctx, env, source, client.ObjectKey{Namespace: namespace, Name: name})
 	if err != nil {
 		return err
 	}
-	report := r.read(ctx, etcd)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}

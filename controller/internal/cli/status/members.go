@@ -13,9 +13,11 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 )
@@ -24,7 +26,7 @@ import (
 const countTimeout = 3 * time.Second
 
 // askMembers queries all running members at once, so that any number of dead ones costs one timeout.
-func (r *reader) askMembers(ctx context.Context, s *report, cluster *unstructured.Unstructured) {
+func (r *reader) askMembers(ctx context.Context, s *report, cluster *unstructured.Unstructured, parsed *etcdv1alpha2.EtcdCluster) {
 	const what = "leader, sizes and alarms"
 	running := slices.DeleteFunc(slices.Clone(s.Members), func(m *member) bool { return m.pod == "" })
 	if len(running) == 0 {
@@ -36,33 +38,39 @@ func (r *reader) askMembers(ctx context.Context, s *report, cluster *unstructure
 	}
 	r.cluster, r.connector = cluster, members.Connector{Reader: r}
 	r.connector.TLS = func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return config, nil }
-	answers, failures := make([]observed.MemberStatus, len(running)), make([]error, len(running))
+	probes := make([]etcd.ProbeResult, len(running))
+	failures := make([]error, len(running))
 	members.InParallel(len(running), func(i int) {
 		failures[i] = r.forward(ctx, running[i], func(dialer etcd.NetDialer) error {
-			c := r.connector
-			c.Dialer = dialer
-			if answers[i] = c.Statuses(ctx, cluster, []string{running[i].host})[0]; !answers[i].Responded() {
-				return errors.New(answers[i].Error)
+			ctx, cancel := context.WithTimeout(ctx, members.RequestTimeout)
+			defer cancel()
+			probes[i] = members.Probe(ctx, r, parsed, members.MemberTarget(running[i].host, config), dialer.Probe)
+			if probes[i].Status == nil && probes[i].Outcome != etcd.ProbeRefused {
+				return errors.New(probes[i].Cause)
 			}
 			return nil
 		})
 	})
-	answered := slices.Index(failures, nil)
-	if answered < 0 { // the way to the members is as likely to be broken as all of them
+	if !slices.Contains(failures, nil) { // the way to the members is as likely to be broken as all of them
 		r.ok(what, failures[0])
 		return
 	}
 	for i, m := range running {
-		s.record(m, answers[i], failures[i])
+		s.record(m, probes[i], failures[i])
 	}
-	if len(s.ControlPlanes) == 0 {
+}
+
+// readKeyCounts counts the keys of each control plane on a member that has answered.
+func (r *reader) readKeyCounts(ctx context.Context, s *report) {
+	answered := slices.IndexFunc(s.Members, func(m *member) bool { return m.Status != nil })
+	if answered < 0 || len(s.ControlPlanes) == 0 {
 		return
 	}
 	prefixes := []string{""}
 	for _, p := range s.ControlPlanes {
 		prefixes = append(prefixes, p.prefix)
 	}
-	if counts, err := r.countKeys(ctx, running[answered], prefixes...); r.ok("key counts", err) {
+	if counts, err := r.countKeys(ctx, s.Members[answered], prefixes...); r.ok("key counts", err) {
 		s.Keys = counts[0]
 		for i, p := range s.ControlPlanes {
 			p.Keys = &counts[i+1]
@@ -71,11 +79,17 @@ func (r *reader) askMembers(ctx context.Context, s *report, cluster *unstructure
 }
 
 // record adds a member's answer to the report.
-func (s *report) record(m *member, answer observed.MemberStatus, failure error) {
+func (s *report) record(m *member, probe etcd.ProbeResult, failure error) {
 	if failure != nil {
 		m.setDown("no response: " + failure.Error())
 		return
 	}
+	m.probe = probe
+	if probe.Status == nil {
+		m.Problem = probe.Cause
+		return
+	}
+	answer := members.StatusOf(*probe.Status)
 	m.Version, m.Learner = cmp.Or(answer.Version, m.Version), answer.Learner
 	m.Status = &memberStatus{
 		Leader: answer.IsLeader, HasLeader: answer.HasLeader, Revision: answer.Revision, SizeBytes: answer.DBSize, InUseBytes: answer.DBInUse,
@@ -91,6 +105,15 @@ func (s *report) record(m *member, answer observed.MemberStatus, failure error) 
 			s.Alarms = append(s.Alarms, found)
 		}
 	}
+}
+
+// observation returns what the plugin has found out about the members, for the assessment.
+func (s *report) observation() *protectionv1alpha1.HealthCheck {
+	var all []assessment.MemberObservation
+	for _, m := range s.Members {
+		all = append(all, assessment.MemberObservation{Voter: !m.Learner, Running: !m.down, Ready: m.Ready, Probe: m.probe})
+	}
+	return new(assessment.Summarize(all))
 }
 
 // countKeys counts the keys below each prefix on one member.

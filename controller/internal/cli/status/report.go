@@ -18,11 +18,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/datasize"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
@@ -63,6 +65,7 @@ type member struct {
 	host, id string
 	pod      string // empty unless the Pod's etcd is running
 	down     bool   // it is known not to run or not to respond
+	probe    etcd.ProbeResult
 }
 
 type memberStatus struct {
@@ -119,20 +122,33 @@ func (r *reader) ok(what string, err error) bool {
 	return err == nil
 }
 
-func (r *reader) read(ctx context.Context, summary *fleet.Etcd) *report {
-	s := &report{Etcd: summary}
+// read asks the members first, because the assessment depends on their answers.
+func (r *reader) read(ctx context.Context, env *command.Env, source fleet.Source, key client.ObjectKey) (*report, error) {
+	s := &report{Etcd: fleet.New(key.Namespace, key.Name)}
+	r.readCluster(ctx, s)
+	if len(s.Members) > 0 {
+		source.Observed = map[client.ObjectKey]*protectionv1alpha1.HealthCheck{key: s.observation()}
+	}
+	var omitted command.Omissions
+	var err error
+	if s.Etcd, err = assess(ctx, env, source, key, &omitted); err != nil {
+		return nil, err
+	}
+	r.omitted.Add(omitted.List()...)
 	r.readControlPlanes(ctx, s)
+	r.readKeyCounts(ctx, s)
 	r.readSizes(ctx, s)
 	r.readFailedJobs(ctx, s)
-	r.readCluster(ctx, s)
-	s.diagnose()
-	s.Errors, s.Omitted = r.errors, r.omitted.List()
-	return s
+	s.listProblems()
+	s.Errors = r.errors
+	s.Omitted = r.omitted.List()
+	return s, nil
 }
 
 // Alarms asks the members of an etcd for its alarms. It maps each type to a member that it was raised for, or to "" if it names none.
-func Alarms(ctx context.Context, env *command.Env, c client.Reader, etcd client.ObjectKey) (map[string]string, error) {
-	r, s := &reader{Reader: c, config: env.RESTConfig}, &report{Etcd: fleet.New(etcd.Namespace, etcd.Name)}
+func Alarms(ctx context.Context, env *command.Env, c client.Reader, key client.ObjectKey) (map[string]string, error) {
+	r := &reader{Reader: c, config: env.RESTConfig}
+	s := &report{Etcd: fleet.New(key.Namespace, key.Name)}
 	r.readCluster(ctx, s)
 	alarms := map[string]string{}
 	for _, a := range s.Alarms {
@@ -166,7 +182,7 @@ func (r *reader) readCluster(ctx context.Context, s *report) {
 		}
 		s.Members = append(s.Members, newMember(m, podsKnown, r.now))
 	}
-	r.askMembers(ctx, s, u)
+	r.askMembers(ctx, s, u, cluster)
 }
 
 func newMember(m specdiff.Member, podsKnown bool, now time.Time) *member {
@@ -177,14 +193,16 @@ func newMember(m specdiff.Member, podsKnown bool, now time.Time) *member {
 	if m.Pod != nil {
 		found.Node = m.Pod.Spec.NodeName
 	}
-	running := func(c corev1.ContainerStatus) bool { return c.Name == "etcd" && c.State.Running != nil }
-	switch {
-	case !podsKnown:
-	case m.Pod == nil:
+	if !podsKnown {
+		return found
+	}
+	if m.Pod == nil {
 		found.setDown("it has no Pod")
-	case !pods.Ended(m.Pod) && slices.ContainsFunc(m.Pod.Status.ContainerStatuses, running):
+		return found
+	}
+	if _, running := pods.RunningSince(m.Pod, "etcd"); running {
 		found.pod = m.Pod.Name
-	default:
+	} else {
 		found.setDown(cmp.Or(pods.Diagnose(m.Pod, now), "etcd is not running; its Pod is "+string(m.Pod.Status.Phase)))
 	}
 	return found

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
@@ -15,7 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 )
 
 func printed(s *report) string {
@@ -62,9 +63,8 @@ func TestStatusWithoutMembers(t *testing.T) {
 		a := fleettest.NewTenant("a")
 		c.change(a)
 		r := &reader{Reader: fleettest.Builder(a).Build(), now: fleettest.Now}
-		etcds, err := fleettest.Source(r).Load(t.Context(), "a", &r.omitted)
+		s, err := r.read(t.Context(), &command.Env{}, fleettest.Source(r), client.ObjectKey{Namespace: "a", Name: "etcd"})
 		require.NoError(t, err)
-		s := r.read(t.Context(), etcds[0])
 		require.Regexp(t, c.output, printed(s))
 		require.Len(t, s.Problems, c.problems, printed(s))
 		require.Empty(t, s.Errors)
@@ -73,9 +73,12 @@ func TestStatusWithoutMembers(t *testing.T) {
 
 // The operator's status still says that all is well.
 func TestTheMembersAnswersDecide(t *testing.T) {
-	type answer = *observed.MemberStatus
-	led, leaderless := &observed.MemberStatus{HasLeader: true}, &observed.MemberStatus{}
-	corrupt := &observed.MemberStatus{HasLeader: true, Alarms: []string{"memberID:11 alarm:CORRUPT "}}
+	type answer = *etcd.ProbeResult
+	led := &etcd.ProbeResult{Outcome: etcd.ProbeServed, Status: &etcd.Status{Leader: 1}}
+	leaderless := &etcd.ProbeResult{Outcome: etcd.ProbeNoRead, Status: &etcd.Status{}}
+	corrupt := &etcd.ProbeResult{Outcome: etcd.ProbeServed, Status: &etcd.Status{Leader: 1, Errors: []string{"memberID:11 alarm:CORRUPT "}}}
+	large := &etcd.ProbeResult{Outcome: etcd.ProbeServed, Status: &etcd.Status{Leader: 1, DBSize: 90}}
+	refused := &etcd.ProbeResult{Outcome: etcd.ProbeRefused, Cause: "it has expired"}
 	for _, c := range []struct {
 		answers []answer
 		health  protectionv1alpha1.Health
@@ -87,21 +90,26 @@ func TestTheMembersAnswersDecide(t *testing.T) {
 		{[]answer{leaderless, nil, nil}, protectionv1alpha1.NoQuorum, "RecoverFromQuorumLoss"},
 		{[]answer{leaderless, leaderless, leaderless}, protectionv1alpha1.NoQuorum, "no quorum"},
 		{[]answer{corrupt, corrupt, corrupt}, protectionv1alpha1.Alarm, "replace-member b"},
-		{[]answer{led, led, {HasLeader: true, DBSize: 90}}, protectionv1alpha1.Healthy, "Member c is near its quota"},
+		{[]answer{led, led, large}, protectionv1alpha1.Healthy, "Member c is near its quota"},
+		{[]answer{refused, refused, refused}, protectionv1alpha1.Unavailable, "a new client cannot connect, because it has expired"},
 	} {
 		s := &report{Etcd: fleet.New("a", "etcd")}
-		s.Health, s.Protection, s.Replicas = protectionv1alpha1.Healthy, protectionv1alpha1.Protected, 3
 		for _, name := range []string{"a", "b", "c"} {
 			s.Members = append(s.Members, &member{Name: name, id: name, Ready: true, QuotaBytes: 100})
 		}
 		for i, a := range c.answers {
 			if a == nil {
-				s.record(s.Members[i], observed.MemberStatus{}, errors.New("timeout"))
+				s.record(s.Members[i], etcd.ProbeResult{}, errors.New("timeout"))
 			} else {
 				s.record(s.Members[i], *a, nil)
 			}
 		}
-		s.diagnose()
+		source := fleettest.Source(fleettest.Builder(fleettest.NewTenant("a")).Build())
+		source.Observed[client.ObjectKey{Namespace: "a", Name: "etcd"}] = s.observation()
+		etcds, err := source.Load(t.Context(), "a", &command.Omissions{})
+		require.NoError(t, err)
+		s.Etcd = etcds[0]
+		s.listProblems()
 		require.Equal(t, c.health, s.Health, printed(s))
 		require.Contains(t, printed(s), c.problem)
 		require.Equal(t, c.problem == "", len(s.Problems) == 0, printed(s))

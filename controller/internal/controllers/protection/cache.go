@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -17,6 +16,7 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/readable"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
@@ -70,19 +70,52 @@ func (r *Reconciler) list(ctx context.Context, list client.ObjectList, opts ...c
 	return meta.ExtractList(list)
 }
 
-// clusters converts the EtcdClusters, which are cached as unstructured objects. One invalid field must not hide the rest.
+// clusters converts the EtcdClusters, which are cached as unstructured objects.
 func (r *Reconciler) clusters(ctx context.Context, namespace string) ([]runtime.Object, error) {
 	list := apis.UnstructuredList(etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))
 	items, err := r.list(ctx, list, client.InNamespace(namespace), client.UnsafeDisableDeepCopy)
 	for i, o := range items {
-		cluster := &etcdv1alpha2.EtcdCluster{}
-		raw, err := json.Marshal(o)
-		if err := errors.Join(err, readable.Into(raw, cluster, &cluster.ObjectMeta)); err != nil {
-			return nil, fmt.Errorf("read an EtcdCluster: %w", err)
+		cluster, err := readableCluster(o)
+		if err != nil {
+			return nil, err
 		}
 		items[i] = cluster
 	}
 	return items, err
+}
+
+// readableCluster converts an unstructured EtcdCluster. One invalid field must not hide the rest.
+func readableCluster(o runtime.Object) (*etcdv1alpha2.EtcdCluster, error) {
+	raw, err := json.Marshal(o)
+	if err != nil {
+		return nil, fmt.Errorf("encode an EtcdCluster: %w", err)
+	}
+	cluster := &etcdv1alpha2.EtcdCluster{}
+	if err := readable.Into(raw, cluster, &cluster.ObjectMeta); err != nil {
+		return nil, fmt.Errorf("read an EtcdCluster: %w", err)
+	}
+	return cluster, nil
+}
+
+// controlPlanesOn returns the control planes that keep their data in an etcd, ordered by name. Without Kamaji there are none.
+func (r *Reconciler) controlPlanesOn(ctx context.Context, etcd client.ObjectKey) ([]*kamajiv1alpha1.TenantControlPlane, error) {
+	each := r.eachIn(etcd.Namespace)
+	stores := assessment.DataStores{}
+	err := each(ctx, &kamajiv1alpha1.DataStoreList{}, func(o runtime.Object) { stores.Add(o.(*kamajiv1alpha1.DataStore)) })
+	if meta.IsNoMatchError(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	names := kamaji.DataStoreNames(stores.Of(etcd.Namespace, etcd.Name))
+	var found []*kamajiv1alpha1.TenantControlPlane
+	err = each(ctx, &kamajiv1alpha1.TenantControlPlaneList{}, func(o runtime.Object) {
+		if p := o.(*kamajiv1alpha1.TenantControlPlane); slices.Contains(names, assessment.DataStoreOf(p)) {
+			found = append(found, p)
+		}
+	})
+	return found, err
 }
 
 func (r *Reconciler) controlPlanes(ctx context.Context, namespace string) (all []runtime.Object, _ error) {

@@ -1,4 +1,5 @@
-// Package protection stores the assessment of each etcd in an EtcdProtection, and renews a Lease that shows which of them are current.
+// Package protection checks each etcd periodically, stores its assessment in an EtcdProtection, and renews a Lease that shows which
+// EtcdProtections are current.
 package protection
 
 import (
@@ -23,6 +24,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -43,6 +45,10 @@ const storeTimeout = 10 * time.Second
 type Reconciler struct {
 	Writer client.Writer
 	Cache  client.Reader
+	// Reader is uncached. The health checks read Pods and Secrets through it.
+	Reader client.Reader
+	// Probe makes one new connection to a member.
+	Probe func(context.Context, etcd.Target) etcd.ProbeResult
 	// EachBackup lists Backups from the API server. Only their metadata is cached.
 	EachBackup func(ctx context.Context, namespace string, visit func(*backupsv1alpha1.Backup)) error
 	// Namespace is the controller's own.
@@ -50,6 +56,7 @@ type Reconciler struct {
 	Now       func() time.Time
 
 	unserved map[string]error // by the type of the list
+	checker  *checker
 
 	mu      sync.Mutex
 	started bool                               // all watches have synced
@@ -63,14 +70,9 @@ type Reconciler struct {
 
 // Reconcile implements reconcile.Reconciler. It makes no request unless a Backup or an assessment has changed.
 func (r *Reconciler) Reconcile(ctx context.Context, request reconcile.Request) (result reconcile.Result, err error) {
-	namespace, now := request.Namespace, r.Now()
-	etcds, err := assessment.Source{
-		Each: r.eachIn(namespace), EachBackup: r.eachBackup, Tolerate: func(_ string, err error) error { return err },
-		Backups: r.begin(namespace), Redact: true, Now: now,
-	}.Assess(ctx, namespace)
-	if err == nil {
-		err = r.store(ctx, namespace, etcds)
-	}
+	namespace := request.Namespace
+	now := r.Now()
+	etcds, err := r.assessAndStore(ctx, namespace, now)
 	r.end(namespace, len(etcds), err)
 	if apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) { // it accepts no new object, so a retry cannot help
 		return result, nil
@@ -87,23 +89,53 @@ func (r *Reconciler) Reconcile(ctx context.Context, request reconcile.Request) (
 	return result, nil
 }
 
-// store makes the namespace's EtcdProtections match its etcds.
-func (r *Reconciler) store(ctx context.Context, namespace string, etcds []*assessment.Etcd) error {
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
+// assessAndStore makes the namespace's EtcdProtections match its etcds, and returns the etcds.
+func (r *Reconciler) assessAndStore(ctx context.Context, namespace string, now time.Time) ([]*assessment.Etcd, error) {
+	backups := r.begin(namespace)
 	var list protectionv1alpha1.EtcdProtectionList
 	if err := r.Cache.List(ctx, &list, client.InNamespace(namespace)); err != nil {
-		return fmt.Errorf("list EtcdProtections: %w", err)
+		return nil, fmt.Errorf("list EtcdProtections: %w", err)
 	}
 	existing := map[string]*protectionv1alpha1.EtcdProtection{}
 	for i := range list.Items {
 		existing[list.Items[i].Name] = &list.Items[i]
 	}
+	// A check may end at any time, so each result is fetched once, and stored with the assessment that it has led to.
+	checked := map[string]results{}
+	source := assessment.Source{
+		Each:       r.eachIn(namespace),
+		EachBackup: r.eachBackup,
+		Tolerate:   func(_ string, err error) error { return err },
+		Evidence: func(key client.ObjectKey) assessment.Evidence {
+			checked[key.Name] = r.checker.resultsOf(key, existing[key.Name])
+			return checked[key.Name].evidence()
+		},
+		Backups: backups,
+		Redact:  true,
+		Now:     now,
+	}
+	etcds, err := source.Assess(ctx, namespace)
+	if err != nil {
+		return nil, err
+	}
+	return etcds, r.store(ctx, etcds, existing, checked)
+}
+
+// store writes the EtcdProtections of one namespace, and deletes those whose etcd is gone. The maps are by name.
+func (r *Reconciler) store(
+	ctx context.Context, etcds []*assessment.Etcd, existing map[string]*protectionv1alpha1.EtcdProtection, checked map[string]results,
+) error {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
 	var errs []error
 	for _, e := range etcds {
-		if len(validation.IsDNS1123Subdomain(e.Name)) == 0 { // a Plan can refer to any name
-			errs = append(errs, r.write(ctx, existing[e.Name], e))
-			delete(existing, e.Name)
+		if len(validation.IsDNS1123Subdomain(e.Name)) > 0 { // a Plan can refer to any name
+			continue
+		}
+		stored := existing[e.Name]
+		delete(existing, e.Name)
+		if !verdictStands(stored, e, checked[e.Name]) {
+			errs = append(errs, r.write(ctx, stored, e, checked[e.Name]))
 		}
 	}
 	for _, p := range existing {
@@ -114,10 +146,26 @@ func (r *Reconciler) store(ctx context.Context, namespace string, etcds []*asses
 	return errors.Join(errs...)
 }
 
+// verdictStands reports whether a stored verdict is kept until the etcd's first check. Earlier releases stored no check with it, and an
+// upgrade must not make every etcd unready for a minute.
+func verdictStands(stored *protectionv1alpha1.EtcdProtection, e *assessment.Etcd, checked results) bool {
+	if stored == nil || stored.Status.Check != nil {
+		return false
+	}
+	hasVerdict := stored.Status.Health != "" && stored.Status.Health != protectionv1alpha1.HealthUnknown
+	return hasVerdict && checked.awaitsFirstRound && e.Health == protectionv1alpha1.HealthUnknown
+}
+
 // write creates an EtcdProtection if stored is nil, and otherwise patches it if it differs.
-func (r *Reconciler) write(ctx context.Context, stored *protectionv1alpha1.EtcdProtection, e *assessment.Etcd) (err error) {
+func (r *Reconciler) write(ctx context.Context, stored *protectionv1alpha1.EtcdProtection, e *assessment.Etcd, checked results) (err error) {
 	p := cmp.Or(stored.DeepCopy(), &protectionv1alpha1.EtcdProtection{ObjectMeta: metav1.ObjectMeta{Namespace: e.Namespace, Name: e.Name}})
 	p.Status.Assessment, p.Status.ControllerNamespace = bounded(e.Assessment), r.Namespace
+	p.Status.Check = checked.check
+	// Without a cluster nothing is inspected. The record of the CAs stays for its successor, which mounts the same Secrets.
+	p.Status.Certificates.Problems = checked.certificates.Problems
+	if len(checked.certificates.CAs) > 0 {
+		p.Status.Certificates.CAs = checked.certificates.CAs
+	}
 	ready := metav1.Condition{Type: backupsv1alpha1.ConditionReady, Status: metav1.ConditionTrue, Reason: string(e.Protection)}
 	if problems := p.Status.Attention; len(problems) > 0 {
 		ready.Status, ready.Reason, ready.Message = metav1.ConditionFalse, problems[0].Reason, problems[0].Message

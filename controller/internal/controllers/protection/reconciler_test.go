@@ -25,6 +25,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
@@ -71,21 +72,26 @@ func newFixture(t *testing.T, a *fleettest.Tenant) *fixture {
 		},
 		pending: map[string]time.Time{}, backups: map[string]*assessment.BackupCache{}, failed: sets.New[string](),
 	}
+	f.r.checker = f.r.newChecker(func(context.Context, string) {})
 	return f
 }
 
 var (
 	request = reconcile.Request{NamespacedName: client.ObjectKey{Namespace: "a"}}
-	etcd    = client.ObjectKey{Namespace: "a", Name: "etcd"}
+	etcdKey = client.ObjectKey{Namespace: "a", Name: "etcd"}
 )
 
-// reconcile returns the EtcdProtection afterwards, or nil, and the delay of the next reconcile.
+// reconcile returns the EtcdProtection afterwards, or nil, and the delay of the next reconcile. Unless the test makes
+// health checks, the etcd has just passed one.
 func (f *fixture) reconcile() (*protectionv1alpha1.EtcdProtection, time.Duration) {
 	f.t.Helper()
+	if cluster := (&etcdv1alpha2.EtcdCluster{}); f.r.Probe == nil && f.Get(f.t.Context(), etcdKey, cluster) == nil {
+		f.r.checker.states[etcdKey] = checkState{cluster: cluster.UID, check: fleettest.Serving(cluster), checkedAt: f.now}
+	}
 	result, err := f.r.Reconcile(f.t.Context(), request)
 	require.NoError(f.t, err)
 	p := &protectionv1alpha1.EtcdProtection{}
-	if err = f.Get(f.t.Context(), etcd, p); apierrors.IsNotFound(err) {
+	if err = f.Get(f.t.Context(), etcdKey, p); apierrors.IsNotFound(err) {
 		return nil, result.RequeueAfter
 	}
 	require.NoError(f.t, err)

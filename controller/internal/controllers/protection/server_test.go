@@ -107,7 +107,7 @@ func TestOnlyChangesAreWritten(t *testing.T) {
 	}
 	stop := rec.start(t, e.Config)
 	require.Eventually(t, renewed, time.Minute, 100*time.Millisecond)
-	require.NoError(t, e.Client.Get(ctx, etcd, p), "the Lease is renewed only after the first assessment")
+	require.NoError(t, e.Client.Get(ctx, etcdKey, p), "the Lease is renewed only after the first assessment")
 	require.Equal(t, a.Backup.Name, p.Status.NewestBackup.Name)
 	require.Len(t, p.Status.ChangeLog.Windows, 1)
 
@@ -129,10 +129,10 @@ func TestOnlyChangesAreWritten(t *testing.T) {
 
 	require.NoError(t, e.Client.Delete(ctx, a.Backup))
 	require.EventuallyWithT(t, func(t *assert.CollectT) {
-		require.NoError(t, e.Client.Get(ctx, etcd, p))
+		require.NoError(t, e.Client.Get(ctx, etcdKey, p))
 		require.Equal(t, protectionv1alpha1.NoBackup, p.Status.Protection)
 	}, time.Minute, 100*time.Millisecond)
 	require.NoError(t, e.Client.Delete(ctx, a.Plan))
-	require.Eventually(t, func() bool { return apierrors.IsNotFound(e.Client.Get(ctx, etcd, p)) }, time.Minute, 100*time.Millisecond)
+	require.Eventually(t, func() bool { return apierrors.IsNotFound(e.Client.Get(ctx, etcdKey, p)) }, time.Minute, 100*time.Millisecond)
 	require.Equal(t, []string{"PATCH a/etcdprotections/etcd", "DELETE a/etcdprotections/etcd"}, rec.all()[3:])
 }

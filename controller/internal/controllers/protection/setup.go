@@ -7,16 +7,20 @@ import (
 	"fmt"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/util/workqueue"
 	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
@@ -36,16 +40,20 @@ import (
 // coalesce is how long a namespace waits after a change. The changes that follow within that time share its reconcile.
 const coalesce = 2 * time.Second
 
+// maxChecks is the number of health checks that can run at once. It lets a round of 2,000 etcds end in time even if none of them answers.
+const maxChecks = 192
+
 type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
 
-// SetupWithManager adds the controller and the renewal of the Lease.
+// SetupWithManager adds the controller, the health checks and the renewal of the Lease.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	r.unserved, r.pending, r.backups = map[string]error{}, map[string]time.Time{}, map[string]*assessment.BackupCache{}
 	r.failed = sets.New[string]()
 	enqueue := handler.Funcs{
-		CreateFunc: func(ctx context.Context, e event.CreateEvent, q queue) { r.changed(ctx, q, e.Object) },
-		UpdateFunc: func(ctx context.Context, e event.UpdateEvent, q queue) { r.changed(ctx, q, e.ObjectOld, e.ObjectNew) },
-		DeleteFunc: func(ctx context.Context, e event.DeleteEvent, q queue) { r.changed(ctx, q, e.Object) },
+		CreateFunc:  func(ctx context.Context, e event.CreateEvent, q queue) { r.changed(ctx, q, e.Object) },
+		UpdateFunc:  func(ctx context.Context, e event.UpdateEvent, q queue) { r.changed(ctx, q, e.ObjectOld, e.ObjectNew) },
+		DeleteFunc:  func(ctx context.Context, e event.DeleteEvent, q queue) { r.changed(ctx, q, e.Object) },
+		GenericFunc: func(ctx context.Context, e event.GenericEvent, q queue) { r.changed(ctx, q, e.Object) },
 	}
 	b := ctrl.NewControllerManagedBy(mgr).Named("protection").WatchesMetadata(&backupsv1alpha1.Backup{}, enqueue)
 	for _, o := range []client.Object{
@@ -74,8 +82,56 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		}
 	}
 	options := controller.Options{ReconciliationTimeout: time.Minute} // a list that hangs would stop all assessments
-	return errors.Join(ratelimit.Complete(b, options, r), mgr.Add(manager.RunnableFunc(r.renewLease)))
+	checked := make(chan event.GenericEvent, maxChecks)
+	b.WatchesRawSource(source.Channel(checked, enqueue))
+	r.checker = r.newChecker(func(ctx context.Context, namespace string) {
+		select {
+		case checked <- event.GenericEvent{Object: &protectionv1alpha1.EtcdProtection{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}}}:
+		case <-ctx.Done():
+		}
+	})
+	return errors.Join(ratelimit.Complete(b, options, r), r.checker.setupWithManager(mgr), mgr.Add(manager.RunnableFunc(r.renewLease)))
 }
+
+func (r *Reconciler) newChecker(notify func(ctx context.Context, namespace string)) *checker {
+	return &checker{
+		cache:         r.Cache,
+		reader:        r.Reader,
+		probe:         r.Probe,
+		now:           r.Now,
+		controlPlanes: r.controlPlanesOn,
+		notify:        notify,
+		states:        map[client.ObjectKey]checkState{},
+	}
+}
+
+// setupWithManager adds the controller that makes the health checks, and the removal of old results.
+func (c *checker) setupWithManager(mgr ctrl.Manager) error {
+	// A Pod that starts or stops changes several times within a moment, and those changes share one check.
+	afterChange := func(o client.Object, q queue) {
+		if name := o.GetLabels()[etcdv1alpha2.LabelCluster]; name != "" {
+			q.AddAfter(reconcile.Request{NamespacedName: client.ObjectKey{Namespace: o.GetNamespace(), Name: name}}, time.Second)
+		}
+	}
+	byCluster := handler.Funcs{
+		CreateFunc: func(_ context.Context, e event.CreateEvent, q queue) { afterChange(e.Object, q) },
+		UpdateFunc: func(_ context.Context, e event.UpdateEvent, q queue) { afterChange(e.ObjectNew, q) },
+		DeleteFunc: func(_ context.Context, e event.DeleteEvent, q queue) { afterChange(e.Object, q) },
+	}
+	b := ctrl.NewControllerManagedBy(mgr).Named("health").
+		For(etcdv1alpha2.WholeCluster(), builder.WithPredicates(predicate.Funcs{UpdateFunc: isRecreated})).
+		Watches(&etcdv1alpha2.EtcdMember{}, byCluster).
+		WatchesMetadata(&corev1.Pod{}, byCluster)
+	options := controller.Options{MaxConcurrentReconciles: maxChecks, ReconciliationTimeout: time.Minute}
+	dropOldResults := func(ctx context.Context) error {
+		wait.UntilWithContext(ctx, c.dropOldResults, renewInterval)
+		return nil
+	}
+	return errors.Join(ratelimit.Complete(b, options, c), mgr.Add(manager.RunnableFunc(dropOldResults)))
+}
+
+// isRecreated reports whether an update stands for a deletion and a creation that the watch has missed.
+func isRecreated(e event.UpdateEvent) bool { return e.ObjectOld.GetUID() != e.ObjectNew.GetUID() }
 
 // changed enqueues the namespaces of the etcds that the objects concern.
 func (r *Reconciler) changed(ctx context.Context, q queue, objects ...client.Object) {

@@ -55,6 +55,8 @@ var (
 		Namespace: namespace, Name: "restore_records_orphaned",
 		Help: "Restore checkpoints whose RestoreJob was deleted. Each may hold the only copy of a cluster's spec.",
 	})
+	// HealthChecks counts the attempts to check an etcd's health, by their result.
+	HealthChecks = counter("health_checks_total", "Attempts to check the health of an etcd, by result.", "result")
 	// BackupVerifications counts verifications of Backups by result.
 	BackupVerifications = counter("backup_proofs_total", "Verifications of Backups, by result.", "result")
 	// DamagedBackups is the number of Backups whose snapshot is missing or corrupt.

@@ -2,12 +2,9 @@ package members
 
 import (
 	"context"
-	"fmt"
 	"io"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 )
@@ -37,12 +34,7 @@ func (a *Connector) AsRoot(ctx context.Context, cluster *unstructured.Unstructur
 	if name == "" {
 		return target, nil
 	}
-	secret := &corev1.Secret{}
-	if err := a.Reader.Get(ctx, types.NamespacedName{Namespace: cluster.GetNamespace(), Name: name}, secret); err != nil {
-		return target, fmt.Errorf("spec.auth.rootCredentialsSecretRef: read Secret %q: %w", name, err)
-	}
-	target.User, target.Password = rootUser, string(secret.Data[corev1.BasicAuthPasswordKey])
-	return target, nil
+	return withRootPassword(ctx, a.Reader, cluster.GetNamespace(), name, target)
 }
 
 // rootUser is the only user that the operator creates, regardless of the user name in the Secret.

@@ -72,7 +72,12 @@ func (a *Connector) Status(ctx context.Context, target etcd.Target) (etcd.Reader
 	if err != nil {
 		return reader, failure(err)
 	}
-	return reader, observed.MemberStatus{
+	return reader, StatusOf(s)
+}
+
+// StatusOf converts a member's answer.
+func StatusOf(s etcd.Status) observed.MemberStatus {
+	return observed.MemberStatus{
 		Queried: true, ClusterID: strconv.FormatUint(s.ClusterID, 16), Revision: s.Revision, Applied: s.Applied, Alarms: s.Errors,
 		Learner: s.Learner, IsLeader: s.Leader != 0 && s.Leader == s.MemberID, HasLeader: s.Leader != 0, MemberID: s.MemberID,
 		Version: s.Version, DBSize: s.DBSize, DBInUse: s.DBInUse,

@@ -20,6 +20,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
@@ -84,12 +85,24 @@ func Builder(tenants ...*Tenant) *fake.ClientBuilder {
 	return b
 }
 
-// Source returns a Source that reads everything through a client.
+// Source returns a Source that reads everything through a client, for a plugin that has just got a read from each etcd that
+// has a quorum.
 func Source(c client.Reader) fleet.Source {
 	each := func(ctx context.Context, namespace string, visit func(*backupsv1alpha1.Backup)) error {
 		return command.Each(ctx, c, &backupsv1alpha1.BackupList{}, visit, client.InNamespace(namespace))
 	}
-	return fleet.Source{Reader: c, Now: Now, EachBackup: each}
+	observed := map[client.ObjectKey]*protectionv1alpha1.HealthCheck{}
+	_ = command.Each(context.Background(), c, &etcdv1alpha2.EtcdClusterList{}, func(cluster *etcdv1alpha2.EtcdCluster) {
+		if cluster.Status.ReadyMembers > 1 {
+			observed[client.ObjectKeyFromObject(cluster)] = Serving(cluster)
+		}
+	})
+	return fleet.Source{Reader: c, Now: Now, EachBackup: each, Observed: observed}
+}
+
+// Serving returns a check that has found three ready members, and has got a read.
+func Serving(cluster client.Object) *protectionv1alpha1.HealthCheck {
+	return &protectionv1alpha1.HealthCheck{ClusterUID: cluster.GetUID(), Result: protectionv1alpha1.CheckServing, ReadyMembers: 3}
 }
 
 // Mirror adds a BackupMirror with this Ready status, and records the state of the Backup's copy since it was taken.

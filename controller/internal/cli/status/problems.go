@@ -2,7 +2,6 @@ package status
 
 import (
 	"fmt"
-	"slices"
 
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
@@ -11,12 +10,13 @@ import (
 // nearQuota is the percentage of the quota at which a database needs attention.
 const nearQuota = 80
 
-// diagnose corrects the health with the members' own answers, and lists the problems.
-func (s *report) diagnose() {
-	s.correctHealth()
+// listProblems lists the assessment's problems, and the details that only the members' own answers have.
+func (s *report) listProblems() {
 	s.explainAlarms()
 	for _, p := range s.Attention {
-		s.Problems = append(s.Problems, s.Describe(p))
+		if p.Reason != string(protectionv1alpha1.Alarm) { // explainAlarms has said more
+			s.Problems = append(s.Problems, s.Describe(p))
+		}
 	}
 	for _, m := range s.Members {
 		switch {
@@ -33,46 +33,6 @@ func (s *report) diagnose() {
 
 func (s *report) problemf(format string, args ...any) {
 	s.Problems = append(s.Problems, fmt.Sprintf(format, args...))
-}
-
-func (s *report) correctHealth() {
-	var ready, answered, led, down int
-	for _, m := range s.Members {
-		switch {
-		case m.down:
-			down++
-		case m.Status != nil && m.Status.HasLeader:
-			led++
-			fallthrough
-		case m.Status != nil:
-			answered++
-		}
-		if m.Ready {
-			ready++
-		}
-	}
-	if len(s.Members) == 0 {
-		return
-	}
-	health := s.Health
-	switch {
-	case health == protectionv1alpha1.Restoring || health == protectionv1alpha1.Starting || health == protectionv1alpha1.ScaledToZero:
-	case answered > 0 && led == 0, down > 0 && s.votersDown():
-		health = protectionv1alpha1.NoQuorum
-	case len(s.Alarms) > 0:
-		health = protectionv1alpha1.Alarm
-	case down > 0 && (health == protectionv1alpha1.Healthy || health == protectionv1alpha1.ControlPlaneDown),
-		led > 0 && health == protectionv1alpha1.Unavailable:
-		health = protectionv1alpha1.Degraded
-	}
-	s.CorrectHealth(health, ready)
-}
-
-// votersDown reports whether too few voters are left for a quorum. A leader proves the opposite: it steps down without one.
-func (s *report) votersDown() bool {
-	voters := slices.DeleteFunc(slices.Clone(s.Members), func(m *member) bool { return m.Learner })
-	up := slices.DeleteFunc(slices.Clone(voters), func(m *member) bool { return m.down })
-	return len(up) <= len(voters)/2 && !slices.ContainsFunc(up, func(m *member) bool { return m.Status != nil && m.Status.HasLeader })
 }
 
 func (s *report) explainAlarms() {

@@ -1,0 +1,63 @@
+package v1alpha1
+
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+)
+
+// HealthCheck is what a look at the members' Pods and a new connection to etcd have shown. It has no time, so it stays the same while
+// nothing happens. The controller removes a result that it has not confirmed for three minutes.
+type HealthCheck struct {
+	// ClusterUID is the EtcdCluster that was checked.
+	ClusterUID types.UID `json:"clusterUID"`
+	// Result is Serving, NoQuorum, NotReady, Refused, Unreachable or NoCredentials.
+	Result CheckResult `json:"result"`
+	// Message is the cause of any result other than Serving.
+	Message string `json:"message,omitempty"`
+	// ReadyMembers is the number of voting members whose Pod exists and is ready.
+	ReadyMembers int `json:"readyMembers"`
+	// Alarms are the types of etcd's active alarms.
+	Alarms []string `json:"alarms,omitempty"`
+}
+
+// CheckResult is the result of a HealthCheck.
+type CheckResult string
+
+// Values of CheckResult.
+const (
+	// CheckServing means that a new connection got a linearizable read.
+	CheckServing CheckResult = "Serving"
+	// CheckNoQuorum means that most members do not run, or answer but cannot serve a read.
+	CheckNoQuorum CheckResult = "NoQuorum"
+	// CheckNotReady means that most members run but fail their readiness probes, and none has said why.
+	CheckNotReady CheckResult = "NotReady"
+	// CheckRefused means that a member was reached, but a certificate was rejected.
+	CheckRefused CheckResult = "Refused"
+	// CheckUnreachable means that most members are ready, but the connections do not reach them.
+	CheckUnreachable CheckResult = "Unreachable"
+	// CheckNoCredentials means that the client's Secrets cannot be read, or that etcd does not let its user read.
+	CheckNoCredentials CheckResult = "NoCredentials"
+)
+
+// Conclusive reports whether the result says something about etcd, and not only about the client.
+func (r CheckResult) Conclusive() bool {
+	return r != CheckUnreachable && r != CheckNoCredentials
+}
+
+// Certificates is the result of the last inspection of an etcd's certificates.
+type Certificates struct {
+	// Problems are the certificates that are overdue for renewal, and the clients of CA certificates that have been renewed.
+	Problems []Problem `json:"problems,omitempty"`
+	// CAs describes the CA certificates that a member loads when it starts.
+	CAs []TrustedCA `json:"cas,omitempty"`
+}
+
+// TrustedCA describes the ca.crt of a Secret that members mount.
+type TrustedCA struct {
+	// Secret is the name of the Secret.
+	Secret string `json:"secret"`
+	// NotAfter is when the CA certificate expires.
+	NotAfter metav1.Time `json:"notAfter"`
+	// Since is when it replaced an earlier CA certificate in the Secret. A member that started before then still trusts the earlier one.
+	Since metav1.Time `json:"since,omitzero"`
+}

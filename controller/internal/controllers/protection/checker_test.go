@@ -1,0 +1,286 @@
+package protection
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	coordinationac "k8s.io/client-go/applyconfigurations/coordination/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+)
+
+var (
+	served   = etcd.ProbeResult{Outcome: etcd.ProbeServed, Status: &etcd.Status{Leader: 1}}
+	noAnswer = etcd.ProbeResult{Outcome: etcd.ProbeNoAnswer, Cause: "the member did not answer"}
+	refused  = etcd.ProbeResult{Outcome: etcd.ProbeRefused, Cause: "the certificate has expired"}
+)
+
+// checkedFixture has three fake members with ready Pods. The operator's status never changes, as if the operator were down.
+type checkedFixture struct {
+	*fixture
+	pods []*corev1.Pod
+
+	mu     sync.Mutex
+	answer etcd.ProbeResult
+	asked  []string
+}
+
+func newCheckedFixture(t *testing.T, others ...client.Object) *checkedFixture {
+	a := fleettest.NewTenant("a")
+	a.Others = others
+	f := &checkedFixture{answer: served}
+	for i := range 3 {
+		name := metav1.ObjectMeta{Namespace: "a", Name: fmt.Sprint("etcd-", i), Labels: map[string]string{etcdv1alpha2.LabelCluster: "etcd"}}
+		member := &etcdv1alpha2.EtcdMember{ObjectMeta: name}
+		member.UID = types.UID(name.Name)
+		member.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(a.Cluster, etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))}
+		member.Spec.ClusterName = "etcd"
+		member.Status.IsVoter = true
+		pod := &corev1.Pod{ObjectMeta: name}
+		pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(member, etcdv1alpha2.GroupVersion.WithKind("EtcdMember"))}
+		pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+		pod.Status.ContainerStatuses = []corev1.ContainerStatus{
+			{Name: "etcd", State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}},
+		}
+		a.Others = append(a.Others, member, pod)
+		f.pods = append(f.pods, pod)
+	}
+	f.fixture = newFixture(t, a)
+	f.r.Reader = f.Client
+	f.r.Probe = func(_ context.Context, target etcd.Target) etcd.ProbeResult {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.asked = append(f.asked, target.Host)
+		return f.answer
+	}
+	f.restart()
+	return f
+}
+
+// restart forgets what the controller has in memory.
+func (f *checkedFixture) restart() { f.r.checker = f.r.newChecker(func(context.Context, string) {}) }
+
+// after lets time pass and both controllers run. It returns the stored verdict.
+func (f *checkedFixture) after(d time.Duration) string {
+	f.t.Helper()
+	f.now = f.now.Add(d)
+	_, err := f.r.checker.Reconcile(f.t.Context(), reconcile.Request{NamespacedName: etcdKey})
+	require.NoError(f.t, err)
+	return f.verdict()
+}
+
+func (f *checkedFixture) verdict() string {
+	p, _ := f.reconcile()
+	return fmt.Sprintf("%s %s %s", p.Status.Health, p.Status.Conditions[0].Status, p.Status.Conditions[0].Reason)
+}
+
+func (f *checkedFixture) message() string {
+	p, _ := f.reconcile()
+	return p.Status.Conditions[0].Message
+}
+
+const healthy = "Healthy True Protected"
+
+func TestAnEtcdIsHealthyOnlyAfterACheck(t *testing.T) {
+	f := newCheckedFixture(t)
+	require.Equal(t, "Unknown False Unknown", f.verdict())
+	require.Contains(t, f.message(), "has not checked it recently")
+	require.Equal(t, healthy, f.after(0))
+
+	f.now = f.now.Add(maxCheckAge + time.Second)
+	f.r.checker.dropOldResults(t.Context())
+	require.Equal(t, "Unknown False Unknown", f.verdict(), "the checks have fallen behind")
+}
+
+func TestAnIdleEtcdGetsOneConnectionAMinuteAndNoWrite(t *testing.T) {
+	f := newCheckedFixture(t)
+	f.after(0)
+	before, _ := f.reconcile()
+	for range 17 {
+		require.Equal(t, healthy, f.after(10*time.Second))
+	}
+	require.Equal(t, []string{"etcd-0.etcd.a.svc", "etcd-1.etcd.a.svc", "etcd-2.etcd.a.svc"}, f.asked)
+	after, _ := f.reconcile()
+	require.Equal(t, before.ResourceVersion, after.ResourceVersion)
+}
+
+func TestOnlyASecondFailureChangesTheVerdict(t *testing.T) {
+	for want, answer := range map[string]etcd.ProbeResult{
+		"Unavailable False Unavailable": refused,
+		"Unknown False Unreachable":     noAnswer,
+	} {
+		f := newCheckedFixture(t)
+		f.after(0)
+		f.answer = answer
+		require.Equal(t, healthy, f.after(checkInterval))
+		f.answer = served
+		require.Equal(t, healthy, f.after(confirmDelay))
+
+		f.answer = answer
+		require.Equal(t, healthy, f.after(checkInterval))
+		f.pods[0].Annotations = map[string]string{"example.com/changed": "true"}
+		require.NoError(t, f.Update(t.Context(), f.pods[0]))
+		require.Equal(t, healthy, f.after(time.Second), "two attempts within a moment see the same disturbance")
+		require.Equal(t, want, f.after(confirmDelay))
+		require.Contains(t, f.message(), answer.Cause)
+
+		f.answer = served
+		require.Equal(t, healthy, f.after(checkInterval))
+	}
+	require.Less(t, checkInterval+confirmDelay+4*probeTimeout+coalesce, 2*time.Minute)
+}
+
+func TestMissingPodsShowAtOnceWhileTheOperatorIsDown(t *testing.T) {
+	f := newCheckedFixture(t)
+	f.after(0)
+	require.NoError(t, f.Delete(t.Context(), f.pods[0]))
+	require.Equal(t, "Degraded False Degraded", f.after(time.Second))
+	require.NoError(t, f.Delete(t.Context(), f.pods[1]))
+	require.NoError(t, f.Delete(t.Context(), f.pods[2]))
+	require.Equal(t, "Unavailable False Unavailable", f.after(time.Second))
+	require.Contains(t, f.message(), "0 of 3 members run")
+}
+
+func TestAnAlarmIsNamed(t *testing.T) {
+	f := newCheckedFixture(t)
+	f.answer.Status = &etcd.Status{Leader: 1, Errors: []string{"memberID:11 alarm:NOSPACE "}}
+	require.Equal(t, "Unavailable False Unavailable", f.after(0))
+	require.Contains(t, f.message(), "alarm NOSPACE")
+}
+
+func TestAStoredVerdictStandsForOneRoundAfterARestart(t *testing.T) {
+	for name, fromEarlierRelease := range map[string]bool{"with its check": false, "from an earlier release": true} {
+		t.Run(name, func(t *testing.T) {
+			f := newCheckedFixture(t)
+			f.after(0)
+			before, _ := f.reconcile()
+			if fromEarlierRelease {
+				before.Status.Check = nil
+				require.NoError(t, f.Update(t.Context(), before))
+			}
+			f.answer = refused
+			f.now = f.now.Add(time.Hour)
+			f.restart()
+			require.Equal(t, healthy, f.verdict())
+			require.Equal(t, healthy, f.after(0), "one attempt has failed")
+			after, _ := f.reconcile()
+			require.Equal(t, before.ResourceVersion, after.ResourceVersion)
+			require.Equal(t, "Unavailable False Unavailable", f.after(confirmDelay))
+		})
+	}
+}
+
+func TestTheFirstRoundIsSpread(t *testing.T) {
+	var clusters []client.Object
+	for i := range 119 {
+		clusters = append(clusters, fleettest.NewTenant(fmt.Sprint("other-", i)).Cluster)
+	}
+	f := newCheckedFixture(t, clusters...)
+	f.after(0)
+	var delays []time.Duration
+	for _, cluster := range clusters {
+		result, err := f.r.checker.Reconcile(t.Context(), reconcile.Request{NamespacedName: client.ObjectKeyFromObject(cluster)})
+		require.NoError(t, err)
+		delays = append(delays, result.RequeueAfter)
+	}
+	require.Len(t, slices.Compact(delays), len(clusters))
+	require.Equal(t, checkInterval-500*time.Millisecond, slices.Max(delays))
+}
+
+func TestThePluginUsesTheControllersCheckOnlyWhileTheLeaseIsRenewed(t *testing.T) {
+	f := newCheckedFixture(t)
+	f.after(0)
+	source := fleettest.Source(f)
+	source.Observed = nil
+	load := func() string {
+		etcds, err := source.Load(t.Context(), "a", &command.Omissions{})
+		require.NoError(t, err)
+		return fmt.Sprint(etcds[0].Health, etcds[0].Attention)
+	}
+	require.Regexp(t, "^Unknown.*does not renew Lease", load())
+	f.r.applyLease(t.Context(), coordinationac.LeaseSpec().WithRenewTime(metav1.NewMicroTime(f.now)))
+	require.Equal(t, "Healthy[]", load())
+
+	f.answer = noAnswer
+	f.after(checkInterval)
+	f.after(confirmDelay)
+	source = fleettest.Source(f)
+	require.Regexp(t, "^Healthy.*The controller cannot reach the members", load(), "the plugin reaches them itself")
+}
+
+func controlPlaneWithoutAPIServer(age time.Duration) (*kamajiv1alpha1.DataStore, *kamajiv1alpha1.TenantControlPlane) {
+	store := &kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: "s"}}
+	store.Spec.Driver = kamajiv1alpha1.DriverEtcd
+	store.Spec.Endpoints = []string{"etcd.a.svc:2379"}
+	p := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "prod"}}
+	p.CreationTimestamp.Time = fleettest.Now.Add(-age)
+	p.Spec.DataStore = "s"
+	p.Status.Kubernetes.Version.Status = "NotReady"
+	return store, p
+}
+
+func TestOnlyAnOperationThatHasStartedExcusesAnOutage(t *testing.T) {
+	request := func(started *metav1.Time) client.Object {
+		r := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "r"}}
+		r.Spec.ClusterRef.Name = "etcd"
+		r.Status.StartedAt = started
+		return r
+	}
+	restore := func(conditions ...metav1.Condition) client.Object {
+		job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "r", UID: "job"}}
+		job.Spec.BackupRef.Name = "last-night"
+		job.Status.Conditions = conditions
+		return job
+	}
+	const down = "ControlPlaneDown False ControlPlaneDown"
+	for name, c := range map[string]struct {
+		operation client.Object
+		stoppedBy string
+		want      string
+	}{
+		"a request that waits":        {operation: request(nil), want: down},
+		"a request that has started":  {operation: request(new(metav1.NewTime(fleettest.Now))), want: healthy},
+		"a restore that is checked":   {operation: restore(), want: down},
+		"a restore of the etcd":       {operation: restore(fleettest.True(backupsv1alpha1.ConditionFenced)...), want: healthy},
+		"a restore that stopped it":   {operation: restore(), stoppedBy: "job", want: healthy},
+		"another job left it stopped": {operation: restore(), stoppedBy: "gone", want: down},
+		"a restore that scales it up": {
+			operation: restore(metav1.Condition{Type: backupsv1alpha1.ConditionReady, Reason: backupsv1alpha1.ReasonWaking}), want: healthy,
+		},
+	} {
+		store, controlPlane := controlPlaneWithoutAPIServer(time.Hour)
+		if c.stoppedBy != "" {
+			controlPlane.Annotations = map[string]string{backupsv1alpha1.AnnotationAsleepFor: c.stoppedBy}
+		}
+		require.Equal(t, c.want, newCheckedFixture(t, store, controlPlane, c.operation).after(0), name)
+	}
+}
+
+func TestANewControlPlaneGetsTimeToStart(t *testing.T) {
+	store, controlPlane := controlPlaneWithoutAPIServer(time.Minute)
+	f := newCheckedFixture(t, store, controlPlane)
+	require.Equal(t, healthy, f.after(0))
+	_, wait := f.reconcile()
+	require.Equal(t, 9*time.Minute+time.Second, wait)
+	require.Equal(t, "ControlPlaneDown False ControlPlaneDown", f.after(wait))
+
+	store, controlPlane = controlPlaneWithoutAPIServer(time.Minute)
+	controlPlane.Status.Kubernetes.Version.Version = "v1.34.0" // it has been ready
+	require.Equal(t, "ControlPlaneDown False ControlPlaneDown", newCheckedFixture(t, store, controlPlane).after(0))
+}

@@ -1,0 +1,139 @@
+package certificates
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+)
+
+// firstIssuance is how long after the creation of a Secret a CA certificate still counts as its first. Charts create empty Secrets ahead.
+const firstIssuance = time.Hour
+
+// kamajiCertificateKey holds the client certificate in the Secret with which an API server connects to its DataStore.
+const kamajiCertificateKey = "server.crt"
+
+const procedure = `See "Renew the CAs" in charts/etcd/README.md.`
+
+// checkCA follows a renewed CA certificate on its way to the programs that must trust it. cert-manager copies it into a leaf's Secret only
+// when it reissues that leaf, and members and API servers read it only when they start.
+func (in *inspection) checkCA(ctx context.Context, leaf *secret) error {
+	if leaf.ca == nil {
+		return nil
+	}
+	trusted := in.trackCA(leaf)
+	in.result.CAs = append(in.result.CAs, trusted)
+	issuer, err := in.readIssuersSecret(ctx, leaf)
+	if err != nil {
+		return err
+	}
+	newestExpiry := leaf.ca.NotAfter
+	if issuer != nil {
+		if err := in.checkRenewal(ctx, issuer); err != nil {
+			return err
+		}
+		// The issuer passes on its own ca.crt. That is its tls.crt, unless it is an intermediate CA.
+		if issuer.ca != nil {
+			newestExpiry = issuer.ca.NotAfter
+		}
+	}
+
+	secretIsOutdated := newestExpiry.After(leaf.ca.NotAfter)
+	memberIsOutdated := !in.OldestStart.IsZero() && in.OldestStart.Before(trusted.Since.Time)
+	switch {
+	case secretIsOutdated:
+		in.report(protectionv1alpha1.ProblemOldCATrusted, fmt.Sprintf(
+			"The CA in Secret %s was renewed, but members load the previous one from Secret %s. It expires at %s. "+
+				"Renew the leaf certificates, and then restart the members. %s", issuer.Name, leaf.Name, format(leaf.ca.NotAfter), procedure))
+	case memberIsOutdated:
+		in.report(protectionv1alpha1.ProblemOldCATrusted, fmt.Sprintf(
+			"A member started before Secret %s got the renewed CA certificate at %s, so it still trusts the previous one. "+
+				"Restart the members before that expires. %s", leaf.Name, format(trusted.Since.Time), procedure))
+	}
+
+	wasRenewed := secretIsOutdated || !trusted.Since.IsZero()
+	if !wasRenewed || leaf.Name != in.Cluster.ServerSecret() {
+		return nil
+	}
+	for _, controlPlane := range in.ControlPlanes {
+		if err := in.checkAPIServers(ctx, controlPlane, newestExpiry); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// trackCA returns since when a Secret has had its CA certificate. The Secret does not record that, so the first inspection that sees a
+// renewed CA takes the time at which the leaf was issued. Later renewals of the leaf keep that time, because they need no restart.
+func (in *inspection) trackCA(leaf *secret) protectionv1alpha1.TrustedCA {
+	renewed := leaf.ca.NotBefore.After(leaf.CreationTimestamp.Add(firstIssuance))
+	for _, previous := range in.Previous.CAs {
+		if previous.Secret != leaf.Name {
+			continue
+		}
+		if previous.NotAfter.Time.Equal(leaf.ca.NotAfter) {
+			return previous
+		}
+		renewed = true
+	}
+	trusted := protectionv1alpha1.TrustedCA{Secret: leaf.Name, NotAfter: metav1.NewTime(leaf.ca.NotAfter)}
+	if renewed {
+		trusted.Since = metav1.NewTime(leaf.certificate.NotBefore)
+	}
+	return trusted
+}
+
+// readIssuersSecret returns the Secret of the CA Issuer that has signed a leaf. It returns nil for any other kind of issuer.
+func (in *inspection) readIssuersSecret(ctx context.Context, leaf *secret) (*secret, error) {
+	if kind := leaf.Annotations[annotationIssuerKind]; kind != "" && kind != "Issuer" {
+		return nil, nil
+	}
+	issuer, err := in.readCertManagerObject(ctx, "Issuer", leaf.Annotations[annotationIssuer])
+	if err != nil {
+		return nil, err
+	}
+	return in.readSecret(ctx, leaf.Namespace, stringField(issuer, "spec", "ca", "secretName"), corev1.TLSCertKey)
+}
+
+// checkAPIServers reports a control plane that has not loaded the CA certificate that expires at newestExpiry. At its next reconcile, Kamaji
+// copies a renewed CA into the control plane's Secret, with a new client certificate. Older versions do not restart the API servers then.
+func (in *inspection) checkAPIServers(ctx context.Context, controlPlane *kamajiv1alpha1.TenantControlPlane, newestExpiry time.Time) error {
+	s, err := in.readSecret(ctx, controlPlane.Namespace, controlPlane.Status.Storage.Certificate.SecretName, kamajiCertificateKey)
+	if err != nil {
+		return err
+	}
+	if s == nil || s.ca == nil {
+		return nil
+	}
+	// The result is stored in the etcd's namespace, whose users must not learn of other namespaces.
+	name := "a control plane in another namespace"
+	if controlPlane.Namespace == in.Cluster.Namespace {
+		name = "control plane " + kamaji.QualifiedName(controlPlane)
+	}
+	if s.ca.NotAfter.Before(newestExpiry) {
+		in.report(protectionv1alpha1.ProblemOldCATrusted, fmt.Sprintf(
+			"Kamaji has not given the renewed CA certificate to %s. The previous one expires at %s. %s", name, format(s.ca.NotAfter), procedure))
+		return nil
+	}
+	finder := kamaji.Finder{Reader: in.reader}
+	apiServers, err := finder.APIServers(ctx, controlPlane.Namespace, controlPlane.Name, controlPlane.UID)
+	if err != nil {
+		return fmt.Errorf("find the API servers of %s: %w", kamaji.QualifiedName(controlPlane), err)
+	}
+	for i := range apiServers {
+		// A Pod may have mounted the Secret just before its update and have started afterwards, so its creation counts.
+		_, running := pods.RunningSince(&apiServers[i], "kube-apiserver")
+		if running && apiServers[i].CreationTimestamp.Time.Before(s.certificate.NotBefore) {
+			in.report(protectionv1alpha1.ProblemOldCATrusted, fmt.Sprintf(
+				"An API server of %s still trusts the CA certificate from before the renewal. Restart it before that expires. %s", name, procedure))
+		}
+	}
+	return nil
+}
