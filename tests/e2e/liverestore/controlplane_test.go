@@ -46,6 +46,7 @@ func installOwners(ctx context.Context) error {
 type controlPlane struct {
 	t         *testing.T
 	namespace string
+	localName string // without the namespace
 	server    *kube.Cluster
 	client    kubernetes.Interface
 	workloads string // the namespace of its claims and Deployments
@@ -55,22 +56,25 @@ type controlPlane struct {
 	downtimes []time.Duration
 }
 
-const controlPlaneName = "kube"
-
-func (p *controlPlane) name() string   { return p.namespace + "/" + controlPlaneName }
-func (p *controlPlane) schema() string { return p.namespace + "_" + controlPlaneName }
+func (p *controlPlane) name() string   { return p.namespace + "/" + p.localName }
+func (p *controlPlane) schema() string { return p.namespace + "_" + p.localName }
 
 // startControlPlane creates a control plane on a DataStore and runs its API server. Its owner keeps resetting the replicas unless paused.
 func startControlPlane(t *testing.T, namespace, dataStore string, controllers ...string) *controlPlane {
 	t.Helper()
+	return startNamedControlPlane(t, namespace, "kube", dataStore, controllers...)
+}
+
+func startNamedControlPlane(t *testing.T, namespace, name, dataStore string, controllers ...string) *controlPlane {
+	t.Helper()
 	ctx := t.Context()
 	require.NoError(t, platform.Env.Namespace(ctx, namespace))
-	p := &controlPlane{t: t, namespace: namespace, workloads: "default"}
+	p := &controlPlane{t: t, namespace: namespace, localName: name, workloads: "default"}
 	owner := p.owner()
 	owner.Object["spec"] = map[string]any{"replicas": int64(1)}
 	require.NoError(t, platform.Client.Create(ctx, owner))
 	replicas := int32(1)
-	tcp := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: controlPlaneName}}
+	tcp := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
 	tcp.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(owner, owner.GroupVersionKind())}
 	tcp.Spec.DataStore, tcp.Spec.DataStoreSchema = dataStore, p.schema()
 	tcp.Spec.Kubernetes.Version, tcp.Spec.NetworkProfile = "v1.34.0", &kamajiv1alpha1.NetworkProfile{}
@@ -85,7 +89,7 @@ func startControlPlane(t *testing.T, namespace, dataStore string, controllers ..
 	p.client, err = kubernetes.NewForConfig(p.server.Config)
 	require.NoError(t, err)
 	require.Eventually(t, func() bool { return len(p.pods()) == 1 }, time.Minute, harness.Poll,
-		platform.Kamaji.TenantError(namespace, controlPlaneName))
+		platform.Kamaji.TenantError(namespace, name))
 	var loop sync.WaitGroup
 	stop := make(chan struct{})
 	loop.Go(func() {
@@ -108,7 +112,7 @@ func (p *controlPlane) owner() *unstructured.Unstructured {
 	u.SetAPIVersion("controlplane.cluster.x-k8s.io/v1alpha2")
 	u.SetKind("KamajiControlPlane")
 	u.SetNamespace(p.namespace)
-	u.SetName(controlPlaneName)
+	u.SetName(p.localName)
 	return u
 }
 

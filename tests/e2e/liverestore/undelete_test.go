@@ -18,16 +18,23 @@ import (
 
 // pluginOf returns a function that runs the plugin with only the chart's roles for tenants. It types an answer, and requires an exit code.
 func pluginOf(t *testing.T, tenant *harness.Tenant) func(code int, answer, args string) string {
+	return pluginRunnerOf(t, tenant)(t)
+}
+
+// pluginRunnerOf grants the roles once, for subtests that each need their own pluginOf.
+func pluginRunnerOf(t *testing.T, tenant *harness.Tenant) func(*testing.T) func(code int, answer, args string) string {
 	binary, home := stage.Plugin(t, platform), t.TempDir()
 	user := stage.TenantAdmin(t, tenant.Client, tenant.Namespace, stage.TenantRoles...)
-	return func(code int, answer, args string) string {
-		t.Helper()
-		cmd := exec.CommandContext(t.Context(), binary, append(strings.Fields(args), user, "-n", tenant.Namespace)...)
-		cmd.Env, cmd.Stdin = process.Environ("KUBECONFIG="+platform.Kubeconfig, "HOME="+home), strings.NewReader(answer+"\n")
-		output, _ := cmd.CombinedOutput()
-		t.Logf("kubectl cozy-etcd %s\n%s", args, output)
-		require.Equal(t, code, cmd.ProcessState.ExitCode())
-		return string(output)
+	return func(t *testing.T) func(code int, answer, args string) string {
+		return func(code int, answer, args string) string {
+			t.Helper()
+			cmd := exec.CommandContext(t.Context(), binary, append(strings.Fields(args), user, "-n", tenant.Namespace)...)
+			cmd.Env, cmd.Stdin = process.Environ("KUBECONFIG="+platform.Kubeconfig, "HOME="+home), strings.NewReader(answer+"\n")
+			output, _ := cmd.CombinedOutput()
+			t.Logf("kubectl cozy-etcd %s\n%s", args, output)
+			require.Equal(t, code, cmd.ProcessState.ExitCode())
+			return string(output)
+		}
 	}
 }
 

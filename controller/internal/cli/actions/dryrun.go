@@ -81,6 +81,9 @@ func (r *restoration) dryRunResult(ctx context.Context, job *backupsv1alpha1.Res
 	if findings != nil && findings.Compatibility.Reason == state.Reason {
 		explanation.Object.Message = "" // the report has just shown it
 	}
+	if suggestsAfterRefusal(state.Reason) {
+		explanation.Remedy = withSuggestions(explanation.Remedy, r.suggestions(findings, afterUndelete), state.Reason)
+	}
 	r.Notef("\n")
 	explanation.Print(r.Notef)
 	return findings, command.Errorf(command.ExitFailed, "the dry run failed. Nothing was changed")

@@ -118,6 +118,7 @@ func (s *session) printSuccess(ctx context.Context, o client.Object) {
 	case *backupsv1alpha1.BackupJob:
 		s.printStored(ctx, o)
 	case *backupsv1alpha1.RestoreJob:
+		s.printSteps(titleAfterwards, s.nextSteps)
 		if c := kinds.Condition(o.Status.Conditions, backupsv1alpha1.ConditionSafetyCopied); c.Status == metav1.ConditionTrue {
 			s.say("%s.\n", c.Message)
 		}

@@ -139,6 +139,9 @@ func (r *restoration) run(ctx context.Context, ref kinds.Ref) error {
 		if findings != nil && r.output != "" {
 			return cmp.Or(r.PrintAs(r.output, findings), err)
 		}
+		if err == nil {
+			r.printSteps(titleInPlace, r.suggestions(findings, inPlaceOfUndelete))
+		}
 		return err
 	}
 	delete(r.jobOptions, restoreflags.DryRun)
@@ -169,11 +172,15 @@ func (r *restoration) confirmAndStart(ctx context.Context) error {
 		return err
 	}
 	r.warn(findings)
+	if !r.yes || !r.wait {
+		r.printSteps(titleInPlace, r.suggestions(findings, inPlaceOfUndelete))
+	}
 	if !r.yes {
 		if err := r.confirm(ctx, "the cluster's name", r.cluster()); err != nil {
 			return err
 		}
 	}
+	r.nextSteps = r.suggestions(findings, afterUndelete)
 	return r.start(ctx, job, "")
 }
 

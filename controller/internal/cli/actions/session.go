@@ -58,6 +58,8 @@ type session struct {
 	hints     hint.Scope
 	// say prints for people. That goes to stderr if stdout is for a script.
 	say func(format string, args ...any)
+	// nextSteps are printed once a restore has succeeded.
+	nextSteps []hint.Step
 }
 
 func connect(env *command.Env, o options) (*session, error) {

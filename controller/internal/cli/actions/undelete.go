@@ -21,6 +21,7 @@ const undeleteHelp = `Bring back a deleted namespace with its contents, or one d
 
 The controller finds the moment before the deletion began in the change log, or else takes the newest Backup that has the object.
 Objects return with their UIDs. Nothing that exists is changed, and data on deleted disks does not return.
+If the same deletion took more, the command prints another one that brings back all of it.
 
 The command prints what comes back, and asks once. If the API servers have to be stopped, it says why before it asks.
 With --yes, it stops them only if --pause-control-plane is set. The exit code is 3 if the dry run or the restore fails.`

@@ -33,7 +33,7 @@ var recoveryAdvice = map[string]advice{
 	},
 	backupsv1alpha1.ReasonUndeleteUnfinished: {text: "Make sure that etcd accepts writes. The next undelete adds what is missing"},
 	backupsv1alpha1.ReasonNotDeleted: {
-		text: "Wait until the deletion has ended, or revert what exists with restore --only-namespace", noRetry: true,
+		text: "Follow the advice in the message. The same undelete would be refused again", noRetry: true,
 	},
 	backupsv1alpha1.ReasonSelectionUnchecked: {
 		text: "Narrow the selection, or restore the whole control plane", noRetry: true,

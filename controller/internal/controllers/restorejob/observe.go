@@ -139,6 +139,7 @@ func observeCheckpoint(rc *steps.Context) {
 		f.GraceUntil = cp.GraceUntil.Time
 	}
 	f.FromMirror, f.Warnings, f.Target = cp.MirrorNote(), cp.Warnings(), steps.DescribeTarget(cp.Source.Log)
+	f.Incomplete = cp.LeavesRemainder()
 	oldUID, oldClusterID := cp.ClusterToDelete()
 	f.OldUID, f.OldClusterID = string(oldUID), oldClusterID
 	f.UninstallNote, f.CleanupOnly = cp.UninstallLeftovers, cp.CleanupOnly

@@ -69,6 +69,10 @@ type Checkpoint struct {
 	Revision int64 `json:"revision,omitempty"`
 	// RecoveryWarnings are saved together with Source.Log.
 	RecoveryWarnings []string `json:"recoveryWarnings,omitempty"`
+	// Remainder is what the change log shows of the deletion beyond what an undelete brings back.
+	Remainder Remainder `json:"remainder,omitzero"`
+	// SearchRefusal refuses the dry run of an undelete, which continues only to report what the suggested restore would create.
+	SearchRefusal *Refusal `json:"searchRefusal,omitempty"`
 	// EtcdVersion is the version that took the snapshot, if the Backup has it.
 	EtcdVersion string `json:"etcdVersion,omitempty"`
 	// TakenAt is the Backup's spec.takenAt.

@@ -19,6 +19,9 @@ type Findings struct {
 	// Scope is set for a live restore only.
 	Scope *Scope `json:"scope,omitempty"`
 
+	// Remainder is what an undelete does not bring back, although the snapshot has it.
+	Remainder Remainder `json:"remainder,omitzero"`
+
 	// Roots are the first path segments of the snapshot's keys. MoreRoots is true if the list is truncated.
 	Roots     []string `json:"tenants,omitempty"`
 	MoreRoots bool     `json:"moreTenants,omitempty"`

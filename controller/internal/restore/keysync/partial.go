@@ -131,6 +131,7 @@ func (s *Syncer) merge(all *selection.Findings, prefix string, found selection.F
 		all.Warnings = append(all.Warnings[:maxWarnings], "there are more warnings. A dry run of a single control plane lists its own")
 	}
 	all.Needs, all.UnlistedNeeds = found.Needs, found.UnlistedNeeds
+	all.Remainder = found.Remainder
 }
 
 // Recheck makes a job's Run inspect its selection once more. Progress.Rechecked reports success, and a refusal ends the Run.

@@ -86,6 +86,8 @@ type Preview struct {
 	Scope    checkpoint.Scope
 	// Warnings are about the result of the restore.
 	Warnings []string
+	// Remainder is what an undelete does not bring back.
+	Remainder checkpoint.Remainder
 	// Member is the member that was queried, and Revision its revision.
 	Member   string
 	Revision int64
@@ -240,6 +242,7 @@ func (c *connection) compare(ctx context.Context, space etcd.KeySpace, opened *v
 	}
 	return &Preview{
 		Verified: opened.Verified, Facts: opened.Facts, Member: c.host, Revision: c.health.revision, Scope: scope, Warnings: part.Warnings,
+		Remainder: part.Remainder,
 	}, nil
 }
 

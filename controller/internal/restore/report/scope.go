@@ -15,6 +15,8 @@ type Scope struct {
 	// Selection is absent unless only a part of the control plane is restored.
 	Selection checkpoint.Selection `json:"selection,omitzero"`
 	checkpoint.Scope
+	// Suggestions are the restores that bring back what an undelete does not.
+	Suggestions []checkpoint.Suggestion `json:"suggestions,omitempty"`
 	// WriteSeconds estimates the duration of the writes. The downtime also includes the shutdown and startup of the API servers.
 	WriteSeconds int64 `json:"writeSeconds"`
 	// KeepsRunning means that no API server is stopped.
@@ -40,7 +42,7 @@ func ScopeOf(cp *checkpoint.Checkpoint) *Scope {
 	}
 	s := *cp.Findings.Scope
 	return &Scope{
-		ControlPlane: cp.ControlPlane, Prefix: cp.Prefix, Selection: cp.Selection, Scope: s,
+		ControlPlane: cp.ControlPlane, Prefix: cp.Prefix, Selection: cp.Selection, Scope: s, Suggestions: cp.Suggestions(),
 		WriteSeconds: 1 + (s.Deleted+s.Created+s.Updated)/objectsPerSecond + s.Bytes/bytesPerSecond,
 	}
 }
@@ -70,6 +72,9 @@ func (r Report) writeScope(line printer) {
 		line("  %s", text.Count(rest, "other"))
 	}
 	s.writeNeeds(line)
+	for _, suggestion := range s.Suggestions {
+		line("Next:      %s. Use the options %s", suggestion.Purpose, suggestion.Options())
+	}
 	line("Downtime:  %s", s.downtime(r.Downtime))
 }
 

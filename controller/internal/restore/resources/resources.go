@@ -23,7 +23,10 @@ import (
 const DefinitionsPath = "apiextensions.k8s.io/customresourcedefinitions/"
 
 // spellings are the names of a type in lower case, and the API groups that serve it.
-type spellings struct{ names, groups []string }
+type spellings struct {
+	names, groups []string
+	kind          string
+}
 
 var leadingVersion = regexp.MustCompile(`^v\d+((alpha|beta)\d+)?(\.|$)`)
 
@@ -51,17 +54,25 @@ var builtIn = sync.OnceValue(func() map[string]spellings {
 	all := map[string]spellings{
 		"customresourcedefinitions.apiextensions.k8s.io": {
 			names: []string{"customresourcedefinitions", "customresourcedefinition", "crds", "crd"}, groups: []string{"apiextensions.k8s.io"},
+			kind: "CustomResourceDefinition",
 		},
-		"apiservices.apiregistration.k8s.io": {names: []string{"apiservices", "apiservice"}, groups: []string{"apiregistration.k8s.io"}},
+		"apiservices.apiregistration.k8s.io": {
+			names: []string{"apiservices", "apiservice"}, groups: []string{"apiregistration.k8s.io"}, kind: "APIService",
+		},
 	}
 	for kind, t := range scheme.Scheme.AllKnownTypes() {
 		_, hasMetadata := t.FieldByName("ObjectMeta")
 		if !hasMetadata || !Stable(kind.Version) || !scheme.Scheme.Recognizes(kind.GroupVersion().WithKind(kind.Kind+"List")) {
 			continue
 		}
+		// A test compares each of these plurals with what a real API server serves.
 		plural, singular := meta.UnsafeGuessKindToResource(kind)
 		r := plural.Resource
-		all[r] = spellings{names: []string{r, singular.Resource, cmp.Or(shortNames[r], r)}, groups: append(all[r].groups, kind.Group)}
+		all[r] = spellings{
+			names:  []string{r, singular.Resource, cmp.Or(shortNames[r], r)},
+			groups: append(all[r].groups, kind.Group),
+			kind:   kind.Kind,
+		}
 	}
 	return all
 })
@@ -73,6 +84,9 @@ func Stable(version string) bool {
 
 // IsBuiltIn reports whether a resource is built in and stable.
 func IsBuiltIn(resource string) bool { return builtIn()[resource].names != nil }
+
+// KindOf returns the kind of a built-in resource, or "".
+func KindOf(resource string) string { return builtIn()[resource].kind }
 
 // BuiltIn returns the built-in resource that a word names, or "".
 func BuiltIn(word string) string {

@@ -28,6 +28,9 @@ func TestEveryTypeThatTheAPIServerStoresHasATreatment(t *testing.T) {
 			_, listed := treatments[r.Name]
 			_, listedWithGroup := treatments[r.Name+"."+group]
 			assert.True(t, listed || listedWithGroup || !slices.Contains(r.Verbs, "watch"), "add %s of %s to the table", r.Name, group)
+			if slices.Contains(r.Verbs, "watch") {
+				assert.Equal(t, r.Kind, KindOf(BuiltIn(r.Name)), "the kind of %s", r.Name)
+			}
 		}
 	}
 }

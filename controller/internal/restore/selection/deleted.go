@@ -72,15 +72,26 @@ func (d *Deleted) find(snapshot Snapshot) (ref, *object, error) {
 // Exists reports whether an object of that name exists now, and is not being deleted.
 func (d *Deleted) Exists() bool { return d.current != nil && !d.current.terminating() }
 
-// In reports whether a snapshot has the object while neither it nor its namespace is being deleted, and whether that one exists now.
-func (d *Deleted) In(snapshot Snapshot) (intact, current bool, err error) {
+// Presence is the state of the object in a snapshot.
+type Presence struct {
+	// Intact is true if the snapshot has the object while neither it nor its namespace is being deleted.
+	Intact bool
+	// Current is true if that very object exists now.
+	Current bool
+}
+
+// In looks for the object in a snapshot.
+func (d *Deleted) In(snapshot Snapshot) (Presence, error) {
 	r, o, err := d.find(snapshot)
-	if err != nil || o == nil || o.terminating() {
-		return false, false, err
+	if err != nil {
+		return Presence{}, err
+	}
+	if o == nil || o.terminating() {
+		return Presence{}, nil
 	}
 	var refusal *checkpoint.Refusal
 	if r.Namespace != "" {
 		refusal, err = d.keys.findNamespace(snapshot, r.Namespace)
 	}
-	return refusal == nil, d.Exists() && d.current.uid == o.uid, err
+	return Presence{Intact: refusal == nil, Current: d.Exists() && d.current.uid == o.uid}, err
 }

@@ -34,6 +34,7 @@ const (
 	nodes        = "nodes"
 	autoscalers  = "horizontalpodautoscalers"
 	statefulSets = "statefulsets"
+	apiServices  = "apiservices.apiregistration.k8s.io"
 	definitions  = "customresourcedefinitions.apiextensions.k8s.io"
 )
 
@@ -77,12 +78,17 @@ func (r ref) home() string {
 // path is namespace/name, or the name of a cluster-scoped object.
 func (r ref) path() string { return strings.TrimPrefix(r.Namespace+"/"+r.name, "/") }
 
+// String returns the resource and the path, for messages.
+func (r ref) String() string { return r.Resource + " " + r.path() }
+
 // Filter decides which differences a partial restore writes.
 type Filter struct {
 	prefix     string
 	namespaces []string
 	resources  []string
 	addOnly    bool
+	// clusterScoped are the resources that are selected although they are in none of the namespaces.
+	clusterScoped []string
 	// whole is true if nothing limits the restore.
 	whole bool
 	// replaces is true for the method Replace, which cannot leave a key out.
@@ -128,6 +134,9 @@ func Resolve(s checkpoint.Selection, snapshot Snapshot, prefix string) (*Filter,
 			return nil, refusal, err
 		}
 		f.resources = append(f.resources, resource)
+		if stored[resource].clusterScoped {
+			f.clusterScoped = append(f.clusterScoped, resource)
+		}
 	}
 	if refusal, err := f.findHomes(snapshot); refusal != nil || err != nil {
 		return nil, refusal, err
@@ -177,7 +186,10 @@ func (f *Filter) selectsClaimOf(volume keyspace.Entry, unbound bool) bool {
 
 func (f *Filter) selects(r ref) bool {
 	if f.Undeletes() && !f.undeleted.isNamespace() {
-		return r == *f.undeleted || f.owned[r]
+		return r == *f.undeleted || f.owned[r] || f.definedByUndeleted(r)
+	}
+	if r.home() == "" && slices.Contains(f.clusterScoped, r.Resource) {
+		return true
 	}
 	return f.selectsNamespace(r) && (len(f.resources) == 0 || slices.Contains(f.resources, r.Resource))
 }
@@ -251,9 +263,10 @@ func (f *Filter) findResource(snapshot Snapshot, stored map[string]usage, word s
 	switch u := stored[found[0]]; {
 	case resources.TreatmentOf(found[0]) == resources.LeftAlone:
 		return "", notFound(option+"a live restore never writes %s. Leave them out", name), nil
-	case u.clusterScoped && len(f.namespaces) > 0:
-		return "", notFound(option+"%s are in no namespace. Restore them separately, without spec.options.onlyNamespaces", name), nil
-	case !u.inSelectedNamespace:
+	case u.clusterScoped && len(f.namespaces) > 0 && !f.addOnly:
+		return "", notFound(option+"%s are in no namespace. Restore them separately, without spec.options.onlyNamespaces, "+
+			"or set spec.options.addOnly", name), nil
+	case !u.inSelectedNamespace && !u.clusterScoped:
 		selected := checkpoint.Selection{OnlyNamespaces: f.namespaces, OnlyResources: []string{name}}
 		return "", notFound(option+"the snapshot has no %s. Leave the type out, or restore another time or Backup", selected.Objects()), nil
 	}

@@ -1,11 +1,6 @@
 package selection
 
-import (
-	"hash/maphash"
-
-	"k8s.io/apimachinery/pkg/api/meta"
-	"k8s.io/apimachinery/pkg/runtime/schema"
-)
+import "hash/maphash"
 
 // side is the state of the control plane before or after the restore.
 type side int
@@ -31,7 +26,7 @@ const maxDepth = 64
 // Estimates of the graph's memory, including the spare capacity of its map and slices.
 const (
 	nodeBytes = 80
-	edgeBytes = 40
+	edgeBytes = 48
 )
 
 // graph has the owners of all objects, on both sides. It keeps only hashes: of the UID, or of the name if the object cannot be read.
@@ -40,6 +35,10 @@ type graph struct {
 	index map[uint64]int
 	nodes []node
 	edges []edge
+	// namesakes has the unreadable objects by the hash of their path, and kinds the kinds of the custom resources.
+	namesakes     map[uint64][]namesake
+	namesakeBytes int
+	kinds         map[string]string
 }
 
 type node struct {
@@ -56,31 +55,38 @@ type presence struct {
 	final              outcome
 }
 
-// edge has the IDs that an owner may have: by UID, and by name in the dependent's namespace or in none.
-type edge [3]uint64
-
-func newGraph() *graph { return &graph{seed: maphash.MakeSeed(), index: map[uint64]int{}} }
-
-func (g *graph) bytes() int { return len(g.nodes)*nodeBytes + len(g.edges)*edgeBytes }
-
-func (g *graph) nameID(plural, namespace, name string) uint64 {
-	return maphash.Comparable(g.seed, [3]string{plural, namespace, name})
+// edge has the hashes of an owner reference. Its paths are the name in the dependent's namespace, and in none.
+type edge struct {
+	uid, kind uint64
+	paths     [2]uint64
 }
+
+func newGraph() *graph {
+	return &graph{seed: maphash.MakeSeed(), index: map[uint64]int{}, namesakes: map[uint64][]namesake{}, kinds: map[string]string{}}
+}
+
+func (g *graph) bytes() int { return len(g.nodes)*nodeBytes + len(g.edges)*edgeBytes + g.namesakeBytes }
 
 func (g *graph) id(r ref, o *object) uint64 {
 	if o.opaque {
-		return g.nameID(schema.ParseGroupResource(r.Resource).Resource, r.Namespace, r.name)
+		return maphash.Comparable(g.seed, r)
 	}
 	return maphash.String(g.seed, o.uid)
 }
 
 func (g *graph) edge(namespace string, o owner) edge {
-	plural, _ := meta.UnsafeGuessKindToResource(schema.GroupVersionKind{Kind: o.Kind})
-	return edge{maphash.String(g.seed, o.UID), g.nameID(plural.Resource, namespace, o.Name), g.nameID(plural.Resource, "", o.Name)}
+	return edge{
+		uid:   maphash.String(g.seed, o.UID),
+		kind:  maphash.String(g.seed, o.Kind),
+		paths: [2]uint64{g.pathID(namespace, o.Name), g.pathID("", o.Name)},
+	}
 }
 
 // add adds both sides of a key. They are one node unless the restore replaces the object.
 func (g *graph) add(c *change) {
+	if c.Resource == definitions {
+		g.noteKind(c)
+	}
 	var p presence
 	for s, o := range c.on {
 		if o == nil {
@@ -98,6 +104,9 @@ func (g *graph) add(c *change) {
 			g.nodes = append(g.nodes, node{
 				opaque: o.opaque, written: c.written, selected: c.selected, restored: c.restored, diverged: c.differs && !c.written,
 			})
+			if o.opaque {
+				g.addNamesake(c.ref, id)
+			}
 		}
 		g.nodes[g.index[id]].on[s] = p
 	}
@@ -115,12 +124,10 @@ func (g *graph) presenceOf(r ref, o *object) presence {
 	return p
 }
 
-// find returns the first of the IDs that exists on a side, or nil.
-func (g *graph) find(s side, ids ...uint64) *node {
-	for _, id := range ids {
-		if i, known := g.index[id]; known && g.nodes[i].on[s].own != undecided {
-			return &g.nodes[i]
-		}
+// find returns the object with an ID if it exists on a side, or nil.
+func (g *graph) find(s side, id uint64) *node {
+	if i, known := g.index[id]; known && g.nodes[i].on[s].own != undecided {
+		return &g.nodes[i]
 	}
 	return nil
 }
@@ -159,7 +166,7 @@ func (g *graph) outcome(n *node, s side, depth int) outcome {
 	}
 	best := deleted
 	for _, e := range g.edges[p.firstOwner:][:p.owners] {
-		owner := g.find(s, e[:]...)
+		owner := g.findOwner(s, e)
 		f := g.outcome(owner, s, depth+1)
 		if owner != nil && owner.opaque && n.written && s == after {
 			f = max(f, unknown) // it has the owner's name, but may have another UID

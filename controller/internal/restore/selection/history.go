@@ -5,80 +5,126 @@ import (
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
-// sameAccident is the longest pause between the deletions of one tool, such as Helm, which deletes a Namespace last.
-const sameAccident = time.Minute
-
-// History follows a deleted object through a change log.
+// History follows a deleted object through a change log, together with what was deleted around the same time.
 type History struct {
-	// DeletedAt is the revision at which its last deletion began, or 0. For an object that was deleted with its namespace, it is that of
-	// the namespace.
-	DeletedAt int64
-	// Emptied is when the deletions began that emptied a Namespace just before its own. It is zero if there were none.
-	Emptied time.Time
+	of    *Deleted
+	lives *lives
 
-	of   *Deleted
-	last int64
+	last         int64
+	lastReceived time.Time
+	// created is the revision at which the object was last created, or 0 if that was before the log.
+	created int64
 	// deleted is true from the start of the object's deletion, and terminating while its namespace is being deleted.
 	deleted, terminating bool
-	// firstLoss and lastLoss bound the latest series of deletions inside a Namespace.
-	firstLoss, lastLoss time.Time
+	// deletion is around the start of the object's last deletion. For an object that was deleted with its namespace, that is the
+	// namespace's. emptying is around the last deletion inside a Namespace since then.
+	deletion, emptying surroundings
 }
 
-// History returns an empty History.
-func (d *Deleted) History() *History { return &History{of: d} }
+// surroundings are the deletions that began before and after one.
+type surroundings struct {
+	anchor *life
+	// created is the revision before which the object of the undelete did not exist.
+	created int64
+	lives   []*life
+	// later counts the lives that were added after the anchor.
+	later int
+}
+
+// follow extends the surroundings, as long as the recent deletions still reach far enough back.
+func (s *surroundings) follow(recent []*life) {
+	if s.anchor != nil && s.later < maxLives/2 {
+		s.lives = recent
+		s.later++
+	}
+}
+
+// History returns an empty History for a change log whose earliest recovery time is start.
+func (d *Deleted) History(start time.Time) *History {
+	return &History{of: d, lives: newLives(), lastReceived: start}
+}
 
 // EndsDeleted reports whether the object is deleted or being deleted after the last revision.
 func (h *History) EndsDeleted() bool { return h.deleted }
+
+// Deletion returns the last deletion of the object, or nil.
+func (h *History) Deletion() *Deletion { return newDeletion(h.of, h.deletion) }
+
+// Emptying returns the last deletion of objects inside a Namespace that was not deleted itself afterwards, or nil.
+func (h *History) Emptying() *Deletion {
+	d := newDeletion(h.of, h.emptying)
+	if d != nil {
+		d.Revision = d.first.began.revision - 1
+	}
+	return d
+}
 
 // Add adds the next revision. It ignores one that it has seen.
 func (h *History) Add(revision changelog.Revision) error {
 	if revision.Number <= h.last {
 		return nil
 	}
+	at := instant{revision: revision.Number, time: revision.Received}
+	at.separate = revision.NotBefore.IsZero() && revision.Received.After(h.lastReceived)
 	h.last = revision.Number
-	if revision.Received.Sub(h.lastLoss) > sameAccident {
-		h.firstLoss = time.Time{}
+	if revision.Received.After(h.lastReceived) {
+		h.lastReceived = revision.Received
 	}
 	for _, e := range revision.Events {
 		if key, below := bytes.CutPrefix(e.Key, []byte(h.of.keys.prefix)); below {
-			h.add(refOf(key), e, revision.Received)
+			h.add(refOf(key), e, at)
 		}
 	}
 	return nil
 }
 
-func (h *History) add(r ref, e changelog.Event, at time.Time) {
+func (h *History) add(r ref, e changelog.Event, at instant) {
+	l, begins := h.lives.observe(r, e, at)
 	wanted := h.of.wanted
 	isHome := r.isNamespace() && r.name == wanted.Namespace
-	if !isHome && !h.of.is(r) {
-		inside := wanted.Resource == namespaces && r.Namespace == wanted.name
-		if inside && e.Deleted && !h.deleted && !generated(r.Resource) {
-			if h.lastLoss = at; h.firstLoss.IsZero() {
-				h.firstLoss = at
-			}
-		}
-		return
+	isWanted := h.of.is(r)
+	isInside := wanted.Resource == namespaces && r.Namespace == wanted.name
+	deleting := l != nil
+	if isWanted && e.Version == 1 {
+		h.created = at.revision
 	}
-	deleting := e.Deleted || decode("", e.Value).terminating()
 	if isHome {
 		h.terminating = deleting && !e.Deleted
 	}
+	isOwnDeletion := isHome || isWanted
 	switch {
-	case deleting && !h.deleted:
-		h.deleted, h.DeletedAt, h.Emptied, h.firstLoss = true, h.last, h.firstLoss, time.Time{}
-	case !deleting && !isHome && !h.terminating:
+	case isOwnDeletion && deleting && !h.deleted:
+		h.deleted = true
+		h.deletion = surroundings{anchor: l, created: h.created, lives: h.lives.recent}
+		h.emptying = surroundings{}
+	case isWanted && !deleting && !isHome && !h.terminating:
 		h.deleted = false
+	case isInside && begins && !h.deleted && l.deliberate() && !generated(r.Resource):
+		h.emptying = surroundings{anchor: l, created: h.created}
+	}
+	if begins {
+		h.deletion.follow(h.lives.recent)
+		h.emptying.follow(h.lives.recent)
 	}
 }
 
-// generated reports whether controllers create and delete the objects of a resource as they need them.
-func generated(resource string) bool {
-	switch resource {
-	case pods, jobs, "replicasets", "controllerrevisions", "endpoints", "endpointslices":
-		return true
+// instant is a revision with the time of its receipt.
+type instant struct {
+	revision int64
+	time     time.Time
+	// separate is true if a recovery time can select the revision before this one.
+	separate bool
+}
+
+func (i instant) happened() bool { return i.revision > 0 }
+
+// before returns the recovery target that ends just before the revision.
+func (i instant) before() checkpoint.Moment {
+	if i.separate {
+		return checkpoint.Moment{RecoveryTime: checkpoint.FormatTime(i.time.Add(-time.Nanosecond))}
 	}
-	return resources.TreatmentOf(resource) == resources.LeftAlone
+	return checkpoint.Moment{RecoveryRevision: i.revision - 1}
 }

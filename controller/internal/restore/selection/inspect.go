@@ -36,6 +36,8 @@ type Findings struct {
 	// Left has the keys that are selected and differ, but must not be written. Values replace those of the snapshot.
 	Left   map[string]bool
 	Values map[string][]byte
+	// Remainder is what an undelete does not bring back.
+	Remainder checkpoint.Remainder
 }
 
 // change is one key on both sides of the restore.
@@ -47,7 +49,7 @@ type change struct {
 	selected, written bool
 	// differs is true if the key is not as in the snapshot now, and restored if it is written whenever it differs.
 	differs, restored, decided bool
-	// then is the object in the snapshot. It is set only for a Namespace.
+	// then is the object in the snapshot. It is set only for a Namespace, a CRD that differs, and any key that differs in an undelete.
 	then *object
 }
 
@@ -80,6 +82,7 @@ type inspection struct {
 	planner
 	needs
 	undeleteChecks
+	remainders
 }
 
 // Inspect compares all keys of the snapshot with all live keys. writes reports whether the restore would write a key if it differed.
@@ -96,9 +99,10 @@ func (f *Filter) inspect(then, now iter.Seq2[keyspace.Entry, error], writes func
 		found: Findings{Left: map[string]bool{}, Values: map[string][]byte{}},
 		planner: planner{
 			byUID: map[string]*change{}, replaced: map[family]bool{}, withheld: map[string]bool{}, spared: map[string]bool{},
-			ranges: map[string]bool{},
+			ranges: map[string]bool{}, harmful: map[string]bool{},
 		},
-		needs: newNeeds(),
+		needs:      newNeeds(),
+		remainders: remainders{returning: map[string]bool{}},
 	}
 	neverSame := func(_, _ keyspace.Entry) (bool, error) { return false, nil }
 	for key, err := range keyspace.Compare(then, now, neverSame) {
@@ -134,6 +138,7 @@ func (in *inspection) conclude() (found Findings) {
 		in.concludeUndelete()
 		found.Refusal = cmp.Or(in.checkNamespaces(), in.refusal, in.checkDefinitions(), in.checkVersions(), in.checkDisks(false))
 		found.Hazard = in.hazard
+		found.Remainder = in.found.Remainder
 	}
 	found.Left, found.Values, found.Warnings = in.found.Left, in.found.Values, append(found.Warnings, in.effectWarnings()...)
 	return found
@@ -156,7 +161,7 @@ func tooLarge() *checkpoint.Refusal {
 		"Recreate single objects with 'kubectl cozy-etcd get', or restore the whole control plane")
 }
 
-// read decodes only the values that the control plane has before or after the restore, and Namespaces.
+// read decodes only the values that the control plane has before or after the restore, and those that change.then keeps.
 func (in *inspection) read(key keyspace.Change, writes bool) (err error) {
 	c := &change{ref: refOf(key.Key[len(in.prefix):]), restored: writes}
 	c.selected = in.selects(c.ref)
@@ -176,13 +181,17 @@ func (in *inspection) read(key keyspace.Change, writes bool) (err error) {
 	if c.written = writes && c.differs; c.written {
 		c.key = string(key.Key)
 	}
-	if key.Verdict != keyspace.Vanishes && (c.written || c.isNamespace()) {
+	differsInUndelete := c.differs && in.Undeletes()
+	changedDefinition := c.differs && c.Resource == definitions && !in.whole
+	keepsThen := c.isNamespace() || changedDefinition || differsInUndelete
+	needsThen := c.written || keepsThen
+	if key.Verdict != keyspace.Vanishes && needsThen {
 		c.then = decode(c.Resource, then)
 	}
 	if c.on[after] = c.on[before]; c.written {
 		c.on[after] = c.then
 	}
-	if !c.isNamespace() {
+	if !keepsThen {
 		c.then = nil
 	}
 	if c.written && c.on[after] != nil && c.treatment() == resources.Scheduled {
@@ -211,6 +220,7 @@ func (in *inspection) add(c *change) {
 	in.graph.add(c)
 	if in.Undeletes() {
 		in.checkUndelete(c)
+		in.collectRemainder(c)
 	}
 	is := c.on[after]
 	if kept := in.objects[c.Resource]; kept != nil {

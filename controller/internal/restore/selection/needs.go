@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
@@ -58,7 +57,7 @@ func addressesOf(service *object) (all []wanted) {
 
 // collectNeeds notes an object that exists after the restore.
 func (in *inspection) collectNeeds(c *change) {
-	is, custom := c.on[after], strings.Contains(c.Resource, ".") && !resources.IsBuiltIn(c.Resource)
+	is := c.on[after]
 	in.mark(in.nonEmpty, namespaces+" "+c.Namespace)
 	if !c.written {
 		in.opaqueServices = in.opaqueServices || (is.opaque && c.Resource == services)
@@ -76,7 +75,7 @@ func (in *inspection) collectNeeds(c *change) {
 	for _, address := range addressesOf(is) {
 		in.want(c, address)
 	}
-	if custom {
+	if isCustom(c.Resource) {
 		in.want(c, wanted{kind: checkpoint.NeedDefinition, name: c.Resource, version: strings.TrimPrefix(path.Base(is.apiVersion), ".")})
 	}
 	if is.volumeName != "" {
@@ -157,7 +156,7 @@ func presentOutside(selected bool) string {
 
 func (in *inspection) ownerState(w wanted) string {
 	e := in.graph.edge(w.namespace, w.owner)
-	switch n := in.graph.find(after, e[:]...); {
+	switch n := in.graph.findOwner(after, e); {
 	case n == nil:
 		return checkpoint.NeedMissing
 	case n.opaque && !n.written && (!n.selected || in.addOnly):
@@ -174,7 +173,7 @@ func (in *inspection) definitionState(w wanted) string {
 	switch is := c.on[after]; {
 	case is.unreadable():
 		return checkpoint.NeedUnknown
-	case is == nil || (w.version != "" && !slices.Contains(is.versions, w.version)):
+	case is == nil:
 		return checkpoint.NeedMissing
 	case is.terminating():
 		return checkpoint.NeedTerminating
@@ -202,10 +201,11 @@ func (in *inspection) volumeState(w wanted) (state, holder string) {
 var consequences = []struct{ kind, format string }{
 	{checkpoint.NeedOwner, "restored objects are garbage-collected unless they have another owner, because these owners are gone, " +
 		"recreated or being deleted: %s. Restore the owners first, or in the same selection"},
-	{checkpoint.NeedDefinition, "restored objects cannot be read, or are deleted again, because their CRDs are missing, being deleted " +
-		"or lack the stored version: %s. Restore or install the CRDs first"},
+	{checkpoint.NeedDefinition, "restored objects cannot be read, or are deleted again, because their CRDs are missing or being " +
+		"deleted: %s. Restore or install the CRDs first"},
 	{checkpoint.NeedVolume, "restored claims are Lost or will be, because their PersistentVolumes are gone, being deleted or bound to " +
-		"another claim: %s. A restore does not bring back the data on a disk"},
+		"another claim: %s. A restore does not bring back the data on a disk. To start with an empty one, delete the claim and its Pod, " +
+		"and create the claim again unless a StatefulSet does"},
 	{checkpoint.NeedServiceIP, "other Services now have these cluster IPs: %s. Recreate the restored Services, which then get new ones"},
 	{checkpoint.NeedNodePort, "other Services now have these node ports: %s. Recreate the restored Services with other ports"},
 }

@@ -38,7 +38,7 @@ func TestNeedsFromOutsideTheSelection(t *testing.T) {
 		{"a CRD", "shop", objects{w}, objects{crd}, "Present" + crdNeed, ""},
 		{"no CRD", "shop", objects{w, crd}, nil, "Missing" + crdNeed, "CRDs are missing"},
 		{"a CRD in the selection", "- crd,wd", objects{w, crd}, nil, "", ""},
-		{"a CRD without the version", "shop", objects{w}, objects{definition("a.io", "v2")}, "Missing" + crdNeed, "stored version"},
+		{"a CRD without the version", "shop", objects{w}, objects{definition("a.io", "v2")}, "", "left out.*version.*: widgets.a.io shop/w"},
 		{"a volume", "shop", objects{data}, objects{volume("pv", "data", "Retain", "Released")},
 			"Present PersistentVolume pv for persistentvolumeclaims shop/data", ""},
 		{"no volume", "shop", objects{data}, nil, "Missing PersistentVolume pv for persistentvolumeclaims shop/data", "Lost"},

@@ -22,6 +22,12 @@ const (
 // protobufMagic starts each value that an API server wrote as protobuf.
 const protobufMagic = "k8s\x00"
 
+// The field number and a value of a Service's spec.type.
+const (
+	serviceSpecType         = 4
+	serviceTypeLoadBalancer = "LoadBalancer"
+)
+
 // object is what the checks read of a stored object.
 type object struct {
 	// opaque is true if the value is encrypted at rest, or is not an object in protobuf or JSON. Nothing else is set then.
@@ -40,6 +46,7 @@ type object struct {
 	volumeName string
 	// Of a Service.
 	clusterIPs, nodePorts []string
+	loadBalancer          bool
 	// Of an IPAddress: where the object is that it is allocated to, unless that has an API group.
 	parent     keyspace.Place
 	parentName string
@@ -52,6 +59,7 @@ type object struct {
 	maxReplicas int64
 	// Of a CustomResourceDefinition.
 	versions []string
+	kind     string
 	// Of a StatefulSet: its reclaim policy for scaled-down claims, and its range of ordinals.
 	whenScaled      string
 	start, replicas int64
@@ -74,7 +82,7 @@ func (o *object) size() int {
 	if o == nil {
 		return 0
 	}
-	n := 300 + len(o.uid+o.apiVersion+o.claim+o.claimUID+o.reclaimPolicy+o.phase+o.volumeName+o.whenScaled+o.parentName+o.target)
+	n := 300 + len(o.uid+o.apiVersion+o.claim+o.claimUID+o.reclaimPolicy+o.phase+o.volumeName+o.whenScaled+o.parentName+o.target+o.kind)
 	for _, owner := range o.owners {
 		n += 80 + len(owner.APIVersion) + len(owner.Kind) + len(owner.Name) + len(owner.UID)
 	}
@@ -154,6 +162,7 @@ func (o *object) readProtobuf(resource string, m message) bool {
 			o.addNodePort(port.integer(5))
 		}
 		o.addNodePort(spec.integer(12))
+		o.loadBalancer = spec.text(serviceSpecType) == serviceTypeLoadBalancer
 	}
 	return m != nil
 }
@@ -173,6 +182,7 @@ type jsonSpec struct {
 	ReclaimPolicy string `json:"persistentVolumeReclaimPolicy"`
 	VolumeName    string `json:"volumeName"`
 
+	Type       string   `json:"type"`
 	ClusterIP  string   `json:"clusterIP"`
 	ClusterIPs []string `json:"clusterIPs"`
 	Ports      []struct {
@@ -194,6 +204,9 @@ type jsonSpec struct {
 	Versions []struct {
 		Name string `json:"name"`
 	} `json:"versions"`
+	Names struct {
+		Kind string `json:"kind"`
+	} `json:"names"`
 
 	Replicas int32 `json:"replicas"`
 	Ordinals struct {
@@ -247,6 +260,8 @@ func (o *object) readJSONSpec(value []byte) bool {
 	o.reclaimPolicy, o.phase, o.volumeName = s.ReclaimPolicy, typed.Status.Phase, s.VolumeName
 	o.whenScaled, o.start, o.replicas = s.ClaimRetention.WhenScaled, int64(s.Ordinals.Start), int64(s.Replicas)
 	o.podCIDRs, o.parentName = s.PodCIDRs, s.ParentRef.Name
+	o.loadBalancer = s.Type == serviceTypeLoadBalancer
+	o.kind = s.Names.Kind
 	if s.Target.Kind == "StatefulSet" {
 		o.target, o.maxReplicas = s.Target.Name, s.MaxReplicas
 	}

@@ -25,6 +25,8 @@ type planner struct {
 	replaced map[family]bool
 	// withheld has the UIDs that only the snapshot has and that stay absent, and spared those that it lacks and that stay.
 	withheld, spared map[string]bool
+	// harmful has the withheld UIDs that would do harm, and those of their dependents.
+	harmful map[string]bool
 	// ranges are the Pod CIDRs of the existing Nodes.
 	ranges map[string]bool
 }
@@ -50,7 +52,8 @@ func (in *inspection) plan(c *change, inSnapshot bool) {
 		}
 	}
 	owned := slices.ContainsFunc(c.on[:], func(o *object) bool { return o != nil && len(o.owners) > 0 })
-	if !c.written || in.replaces || (!owned && c.treatment() == resources.Restored) {
+	independent := !owned && c.treatment() == resources.Restored && !in.mayDoHarm(c)
+	if !c.written || in.replaces || independent {
 		in.add(c)
 		return
 	}
@@ -62,8 +65,14 @@ func (in *inspection) plan(c *change, inSnapshot bool) {
 	}
 }
 
-// decideAll settles the pending changes. IPAddresses come last, because they depend on all Services.
+// decideAll settles the pending changes. CRDs come first, because their objects need their versions. IPAddresses come last, because they
+// depend on all Services.
 func (in *inspection) decideAll() {
+	for _, c := range in.pending {
+		if c.Resource == definitions {
+			in.decide(c, 0)
+		}
+	}
 	for _, last := range []bool{false, true} {
 		for _, c := range in.pending {
 			if last == (c.Resource == ipAddresses) {
@@ -82,7 +91,7 @@ func (in *inspection) decide(c *change, depth int) {
 	for _, uid := range slices.Concat(was.parents(), is.parents()) {
 		in.decide(in.byUID[uid], depth+1)
 	}
-	if in.leaves(c) {
+	if harm := in.harmOf(c); harm != "" || in.leaves(c) {
 		if is != nil && !c.sameObject() {
 			in.withheld[is.uid] = true
 		}
@@ -91,7 +100,7 @@ func (in *inspection) decide(c *change, depth int) {
 		}
 		c.written, c.restored, c.on[after] = false, false, was
 		in.found.Left[c.key] = true
-		in.note(warnLeft, c)
+		in.noteWithheld(c, is, harm)
 	}
 	in.add(c)
 }

@@ -3,8 +3,8 @@ package selection
 import (
 	"fmt"
 	"slices"
+	"strings"
 
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/version"
 
@@ -13,6 +13,7 @@ import (
 )
 
 // resolveUndelete returns the Filter for one object with its dependents and its missing Namespace, or for a Namespace and its contents.
+// The objects of a CRD count as its dependents.
 func resolveUndelete(o checkpoint.Object, snapshot Snapshot, prefix string) (*Filter, *checkpoint.Refusal, error) {
 	d, refusal, err := resolveType(o, snapshot, prefix)
 	if d == nil {
@@ -45,15 +46,23 @@ func (f *Filter) findOwned(snapshot Snapshot, owners map[string]bool) error {
 			return err
 		}
 		r := refOf(e.Key[len(f.prefix):])
-		if r.home() != f.undeleted.Namespace || generated(r.Resource) {
+		inReach := r.home() == f.undeleted.Namespace || f.undeletesDefinition()
+		if !inReach || generated(r.Resource) {
 			continue
 		}
 		value, err := e.Value()
 		if err != nil {
 			return err
 		}
-		if o := decode("", value); len(o.uid) <= maxText && slices.ContainsFunc(o.owners, func(o owner) bool { return owners[o.UID] }) {
-			f.owned[r], owners[o.uid] = true, true
+		o := decode("", value)
+		switch {
+		case len(o.uid) > maxText || len(owners) > 2*maxNames:
+			continue
+		case f.definedByUndeleted(r):
+			owners[o.uid] = true
+		case slices.ContainsFunc(o.owners, func(o owner) bool { return owners[o.UID] }):
+			f.owned[r] = true
+			owners[o.uid] = true
 		}
 	}
 	return nil
@@ -62,13 +71,23 @@ func (f *Filter) findOwned(snapshot Snapshot, owners map[string]bool) error {
 // Undeletes reports whether the Filter is that of an undelete. It may be nil.
 func (f *Filter) Undeletes() bool { return f != nil && f.undeleted != nil }
 
+func (f *Filter) undeletesDefinition() bool {
+	return f.Undeletes() && f.undeleted.Resource == definitions
+}
+
+// definedByUndeleted reports whether an object is of the type whose CRD is undeleted.
+func (f *Filter) definedByUndeleted(r ref) bool {
+	return f.undeletesDefinition() && r.Resource == f.undeleted.name
+}
+
 func refuseExisting(r ref, o *object) *checkpoint.Refusal {
 	name := printable(r.Resource + " " + r.path())
 	if o.terminating() {
 		return refuse(backupsv1alpha1.ReasonNotDeleted, "%s is still being deleted. Wait until it is gone; its finalizers say what it waits for",
 			name)
 	}
-	return refuse(backupsv1alpha1.ReasonNotDeleted, "%s exists, and an undelete replaces nothing. For its earlier content, use a restore", name)
+	return refuse(backupsv1alpha1.ReasonNotDeleted, "%s exists, and an undelete replaces nothing. For its earlier content, "+
+		"restore its namespace or type to an earlier time: see 'kubectl cozy-etcd restore --help'", name)
 }
 
 // undeleteChecks are the checks that only an undelete has.
@@ -85,10 +104,11 @@ func (in *inspection) checkUndelete(c *change) {
 	case named && was != nil && !c.isNamespace():
 		in.refusal = refuseExisting(c.ref, was)
 	case named && was != nil:
-		in.hazard = fmt.Sprintf("namespace %s exists again, so running controllers would create new Pods and claims in it before "+
-			"the deleted ones are back", printable(c.name))
-	case named && !c.written:
-		in.refusal = refuse(backupsv1alpha1.ReasonNotDeleted, "a controller has replaced %s, or has run it", printable(c.Resource+" "+c.path()))
+		in.hazard = fmt.Sprintf("namespace %s %s, so running controllers would create new Pods and claims in it before "+
+			"the deleted ones are back", printable(c.name), existence(c))
+	case named && !c.written && in.refusal == nil:
+		in.refusal = refuse(backupsv1alpha1.ReasonNotDeleted, "a controller has replaced %s, or has run it. "+
+			"Use its successor, or create a copy from 'kubectl cozy-etcd get'", printable(c.String()))
 	case !c.written:
 	case c.Resource == services && (is.opaque || is.apiVersion != ""):
 		in.refusal = refuse(backupsv1alpha1.ReasonSelectionUnchecked, "Service %s is encrypted at rest or not stored as protobuf, so its "+
@@ -102,26 +122,45 @@ func (in *inspection) checkUndelete(c *change) {
 	}
 }
 
+// existence tells a Namespace that was recreated from the one in the snapshot.
+func existence(namespace *change) string {
+	if namespace.then != nil && namespace.then.uid == namespace.on[before].uid {
+		return "exists"
+	}
+	return "exists again"
+}
+
 // concludeUndelete runs the checks that need all keys.
 func (in *inspection) concludeUndelete() {
 	if !in.Undeletes() {
 		return
 	}
+	in.concludeRemainder()
 	if in.refusal == nil && len(in.filled) == 0 {
-		in.refusal = refuse(backupsv1alpha1.ReasonNotDeleted, "namespace %s exists, and has all its objects", printable(in.undeleted.name))
+		in.refusal = in.refuseNothingToCreate()
 	}
 	// The garbage collector watches the newest version of a type. For a reference to another, it trusts its memory of deleted owners.
-	newest := map[string]string{}
-	for name, crd := range in.objects[definitions] {
-		if is := crd.on[after]; is != nil && len(is.versions) > 0 {
-			newest[name] = slices.MaxFunc(is.versions, version.CompareKubeAwareVersionStrings)
-		}
-	}
+	crds := in.definitionsByKind()
 	for w, d := range in.wanted {
-		resource, _ := meta.UnsafeGuessKindToResource(schema.FromAPIVersionAndKind(w.owner.APIVersion, w.owner.Kind))
-		if v := newest[resource.GroupResource().String()]; v != "" && v != resource.Version && in.graph.staying(w.owner.UID) == nil {
+		reference := schema.FromAPIVersionAndKind(w.owner.APIVersion, w.owner.Kind)
+		crd := crds[reference.GroupKind()]
+		if crd == nil || len(crd.versions) == 0 || in.graph.staying(w.owner.UID) != nil {
+			continue
+		}
+		if reference.Version != slices.MaxFunc(crd.versions, version.CompareKubeAwareVersionStrings) {
 			in.hazard = fmt.Sprintf("%s refers to its owner through %s, which is not the newest version, so a running garbage collector "+
 				"would delete it", printable(d.first), printable(w.owner.APIVersion))
 		}
 	}
+}
+
+// refuseNothingToCreate refuses the undelete of an existing namespace. A refused job has no warnings, so the message repeats them.
+func (in *inspection) refuseNothingToCreate() *checkpoint.Refusal {
+	name := printable(in.undeleted.name)
+	if warnings := in.effectWarnings(); len(warnings) > 0 {
+		return refuse(backupsv1alpha1.ReasonNotDeleted, "namespace %s exists, and none of its objects can be created: %s",
+			name, strings.Join(warnings, "; "))
+	}
+	return refuse(backupsv1alpha1.ReasonNotDeleted, "namespace %s exists, and has all its objects of the restored state. "+
+		"For objects that were deleted before that, choose an earlier spec.options.recoveryTime", name)
 }

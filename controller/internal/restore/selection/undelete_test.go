@@ -43,7 +43,7 @@ func TestHistoryFindsTheStartOfTheLastDeletion(t *testing.T) {
 	} {
 		d, _, err := LookUp(c.of, keys{}, prefix)
 		require.NoError(t, err)
-		h := d.History()
+		h := d.History(time.Time{})
 		for range 2 { // a mirror repeats the revisions
 			for i, s := range c.log {
 				e := changelog.Event{Key: []byte(prefix + s.key), Deleted: s.object == nil}
@@ -54,20 +54,13 @@ func TestHistoryFindsTheStartOfTheLastDeletion(t *testing.T) {
 				require.NoError(t, h.Add(changelog.Revision{Number: int64(i + 1), Events: []changelog.Event{e, neighbour}}))
 			}
 		}
-		require.Equal(t, c.deletedAt, h.DeletedAt, name)
+		var deletedAt int64
+		if deletion := h.Deletion(); deletion != nil {
+			deletedAt = deletion.Revision + 1
+		}
+		require.Equal(t, c.deletedAt, deletedAt, name)
 		require.Equal(t, c.endsDeleted, h.EndsDeleted(), name)
 	}
-}
-
-func TestHistoryNoticesThatANamespaceWasEmptiedFirst(t *testing.T) {
-	d, _, err := LookUp(theShop, keys{}, prefix)
-	require.NoError(t, err)
-	h, seconds := d.History(), []int64{1, 100, 101, 102, 150, 200}
-	for i, key := range []string{"secrets/shop/a", "pods/shop/a", "secrets/blog/a", "secrets/shop/b", "secrets/shop/c", "namespaces/shop"} {
-		events := []changelog.Event{{Key: []byte(prefix + key), Deleted: true}}
-		require.NoError(t, h.Add(changelog.Revision{Number: seconds[i], Received: time.Unix(seconds[i], 0), Events: events}))
-	}
-	require.Equal(t, time.Unix(102, 0), h.Emptied)
 }
 
 func TestChecksOfAnUndelete(t *testing.T) {

@@ -41,6 +41,7 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 		e.Verified.Minor = cmp.Or(e.Verified.Minor, database.MinorOf(version))
 		found := report.NewFindings(e.Facts, report.Live{Member: e.Member, Revision: e.Revision})
 		found.Scope = &e.Scope
+		found.Remainder = e.Remainder
 		err = reviewer.Review(ctx, e.Facts, found)
 		found.Warnings = append(found.Warnings, e.Warnings...)
 		return func(cp *checkpoint.Checkpoint) { cp.Verified, cp.Findings = &e.Verified, found }, err
@@ -49,6 +50,9 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 
 // check returns why the verified snapshot cannot be written into the running etcd.
 func check(_ context.Context, rc *steps.Context) (*observed.Problem, error) {
+	if refusal := rc.Checkpoint.SearchRefusal; refusal != nil {
+		return &observed.Problem{Reason: refusal.Reason, Message: refusal.Message}, nil
+	}
 	if f := rc.Checkpoint.Findings; f != nil && f.Scope != nil && f.Scope.Reason != "" {
 		return &observed.Problem{Reason: f.Scope.Reason, Message: f.Scope.Message}, nil
 	}

@@ -223,6 +223,9 @@ func partWrittenOutcome(cp *state.Checkpoint, later string) state.Outcome {
 	if cp.Undeletes() {
 		format = "%s of %s is back as %s. It was written in %dms, and no existing object was changed%s"
 	}
+	if cp.Undeletes() && cp.Incomplete {
+		format = "%s of %s is only partly back as %s. It was written in %dms, and no existing object was changed%s"
+	}
 	return state.Outcome{Succeeded: true, Resume: true, Reason: backupsv1alpha1.ReasonSucceeded,
 		Message: fmt.Sprintf(format, cp.Objects(), cp.Subject(), cp.RestoredState(), cp.Written.Milliseconds, later)}
 }

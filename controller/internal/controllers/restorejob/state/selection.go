@@ -9,10 +9,10 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
-// maxSelected bounds each list of a selection, which the checkpoint and the messages repeat.
-const maxSelected = 100
+const maxSelected = checkpoint.MaxSelected
 
 func decodeOnlyNamespaces(o *decoded, value json.RawMessage) (err error) {
 	o.OnlyNamespaces, err = selectionList(value, "namespaces of the control plane", validation.IsDNS1123Label)

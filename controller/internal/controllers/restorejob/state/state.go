@@ -135,6 +135,8 @@ type Checkpoint struct {
 	Keys      int64    // in the snapshot
 	StagedKey string   // of the planned or stored staged snapshot, until it is deleted
 	Warnings  []string // of the report
+	// Incomplete is true if an undelete does not bring back all of its deletion.
+	Incomplete bool
 	// FromMirror says from which mirror the snapshot or its change log was read, and why. It is empty if only the primary store was used.
 	FromMirror string
 	// Target is the time and revision of the resolved recovery target, or empty.

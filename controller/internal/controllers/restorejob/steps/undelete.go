@@ -75,9 +75,12 @@ func takeWindow(w logstate.Window, until time.Time, backups map[string]*backupsv
 
 // candidate is a state that may be the last one with the deleted object.
 type candidate struct {
-	revision int64     // in the change log, or 0 for the Backup itself
-	exact    bool      // the next revision deletes the object
-	emptied  time.Time // see selection.History
+	backup *backupsv1alpha1.Backup
+	source location.Source
+	// revision is in the change log, or 0 for the Backup itself.
+	revision int64
+	// deletion begins after the revision. It is nil if no change log has it.
+	deletion *selection.Deletion
 }
 
 // deletionSearch goes back from the job's Backup to the last state in which an object was not being deleted.
@@ -87,6 +90,8 @@ type deletionSearch struct {
 	object   *selection.Deleted
 	searched int
 	warning  string
+	// emptied is the state before the latest deletion inside a Namespace that exists, or nil.
+	emptied *candidate
 }
 
 // run replaces the checkpoint's source with the state before the deletion.
@@ -100,6 +105,7 @@ func (s *deletionSearch) run(ctx context.Context) (_ func(*checkpoint.Checkpoint
 		return nil, err
 	}
 	s.searched = 0
+	s.emptied = nil
 	since, remedy := s.cp.TakenAt, ""
 	for _, p := range periodsOf(backups, s.windows(backups), s.cp.TakenAt.Time) {
 		if s.searched >= maxSearched {
@@ -115,13 +121,16 @@ func (s *deletionSearch) run(ctx context.Context) (_ func(*checkpoint.Checkpoint
 		}
 		since = p.backup.Spec.TakenAt
 	}
+	if s.emptied != nil {
+		return s.refuseEmptied(ctx)
+	}
 	if s.warning != "" {
 		remedy += ". Note that " + s.warning
 	}
 	if s.object.Exists() {
 		return nil, fault.Terminalf(backupsv1alpha1.ReasonNotDeleted, "%s exists, and no deletion of it is recorded since %s. "+
-			"For what it lacks, use 'kubectl cozy-etcd restore BACKUP --add-only --only-namespace NAME'%s",
-			s.cp.Undelete, checkpoint.FormatTime(since.Time), remedy)
+			"For what a Backup has and it lacks, use 'kubectl cozy-etcd restore BACKUP --add-only --only-namespace %s'%s",
+			s.cp.Undelete, checkpoint.FormatTime(since.Time), s.cp.Undelete.Name, remedy)
 	}
 	return nil, fault.Terminalf(backupsv1alpha1.ReasonSelectionNotFound,
 		"no Backup or change log since %s has %s in %s. Check its name and namespace%s",
@@ -139,83 +148,127 @@ func (s *deletionSearch) search(ctx context.Context, p period) (func(*checkpoint
 		return nil, err
 	}
 	for _, c := range candidates {
-		apply, err := s.choose(ctx, p.backup, source, c)
+		apply, err := s.choose(ctx, c)
 		if err != nil {
 			return nil, err
 		}
 		trial := s.cp
 		apply(&trial)
-		switch found, err := s.hasObject(ctx, trial.Source, c); {
-		case err != nil:
+		presence, assessment, err := s.examine(ctx, trial.Source, c)
+		if err != nil {
 			return nil, fmt.Errorf("search Backup %q: %w", p.backup.Name, err)
-		case found:
-			return apply, nil
 		}
+		neverDeleted := presence.Current && c.deletion == nil
+		if !presence.Intact || neverDeleted {
+			continue
+		}
+		if presence.Current && s.emptied != nil {
+			// The deletion of the Namespace was undone, so the user means the later one inside it.
+			return s.refuseEmptied(ctx)
+		}
+		return withAssessment(apply, assessment), nil
 	}
 	return nil, nil
 }
 
+// refuseEmptied refuses to undelete a Namespace that has only lost objects. A dry run continues with the state before that, so that its
+// report shows what the suggested restore creates.
+func (s *deletionSearch) refuseEmptied(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
+	assessment := s.emptied.deletion.Refuse()
+	if !s.cp.DryRun {
+		return nil, fault.Terminalf(assessment.Refusal.Reason, "%s", assessment.Refusal.Message)
+	}
+	apply, err := s.choose(ctx, *s.emptied)
+	if err != nil {
+		return nil, err
+	}
+	return withAssessment(apply, assessment), nil
+}
+
+func withAssessment(apply func(*checkpoint.Checkpoint), a selection.Assessment) func(*checkpoint.Checkpoint) {
+	return func(cp *checkpoint.Checkpoint) {
+		apply(cp)
+		cp.Remainder = a.Remainder
+		cp.SearchRefusal = a.Refusal
+		cp.RecoveryWarnings = append(cp.RecoveryWarnings, a.Warnings...)
+	}
+}
+
 // candidates reads the change log of a period, and returns its candidates, newest first.
 func (s *deletionSearch) candidates(ctx context.Context, p period, source location.Source) (all []candidate, _ error) {
-	if p.end.IsZero() {
-		return []candidate{{}}, nil
+	at := func(revision int64, deletion *selection.Deletion) candidate {
+		return candidate{backup: p.backup, source: source, revision: revision, deletion: deletion}
 	}
-	history := s.object.History()
+	if p.end.IsZero() {
+		return []candidate{at(0, nil)}, nil
+	}
+	base, _ := logstate.BaseOf(p.backup) // A period with an end is that of a base.
+	history := s.object.History(base.Start)
 	end, err := s.ChangeLogs.Resolve(ctx, s.cp.Job.Namespace, source, p.end, s.head, history.Add)
 	switch {
 	case errors.Is(err, changelog.ErrDamaged), errors.Is(err, changelog.ErrNoLog), errors.Is(err, changelog.ErrUntrusted):
-		if s.warning = fmt.Sprintf("the change log of Backup %q was not searched", p.backup.Name); s.cp.ControlPlaneUID == "" {
+		s.warning = fmt.Sprintf("the change log of Backup %q was not searched", p.backup.Name)
+		if s.cp.ControlPlaneUID == "" {
 			s.warning += ": " + status.Brief(err.Error())
 		}
-		return []candidate{{}}, nil
+		return []candidate{at(0, nil)}, nil
 	case err != nil:
 		return nil, err
 	case !p.continued && !history.EndsDeleted():
-		all = append(all, candidate{revision: end.Revision})
+		all = append(all, at(end.Revision, nil))
 	}
-	if history.DeletedAt > 0 {
-		all = append(all, candidate{revision: history.DeletedAt - 1, exact: true, emptied: history.Emptied})
+	if deletion := history.Deletion(); deletion != nil {
+		all = append(all, at(deletion.Revision, deletion))
+	}
+	if emptying := history.Emptying(); emptying != nil && s.emptied == nil && s.object.Exists() {
+		s.emptied = new(at(emptying.Revision, emptying))
 	}
 	return all, nil
 }
 
 // choose returns the change that makes a checkpoint restore a candidate.
-func (s *deletionSearch) choose(
-	ctx context.Context, backup *backupsv1alpha1.Backup, source location.Source, c candidate,
-) (_ func(*checkpoint.Checkpoint), err error) {
+func (s *deletionSearch) choose(ctx context.Context, c candidate) (_ func(*checkpoint.Checkpoint), err error) {
 	pin := func(*checkpoint.Checkpoint) {}
 	if c.revision > 0 {
 		r := s.resolver
-		r.backup, r.target = backup.Name, changelog.Target{Revision: c.revision}
-		setBackup(&r.cp, backup, source, s.cluster)
+		r.backup = c.backup.Name
+		r.target = changelog.Target{Revision: c.revision}
+		setBackup(&r.cp, c.backup, c.source, s.cluster)
 		if pin, err = r.resolve(ctx); err != nil {
 			return nil, err
 		}
 	}
 	return func(cp *checkpoint.Checkpoint) {
-		setBackup(cp, backup, source, s.cluster)
-		cp.FoundBackup, cp.RecoveryRevision = backup.Name, c.revision
+		setBackup(cp, c.backup, c.source, s.cluster)
+		cp.FoundBackup = c.backup.Name
+		cp.RecoveryRevision = c.revision
 		pin(cp)
 		if s.warning != "" {
 			cp.RecoveryWarnings = append(cp.RecoveryWarnings, s.warning)
 		}
-		if !c.emptied.IsZero() {
-			cp.RecoveryWarnings = append(cp.RecoveryWarnings, "objects that were deleted shortly before their namespace do not return. "+
-				"To include them, set spec.options.recoveryTime to "+checkpoint.FormatTime(c.emptied.Add(-time.Millisecond)))
-		}
-		if !c.exact {
+		if c.deletion == nil {
 			cp.RecoveryWarnings = append(cp.RecoveryWarnings, fmt.Sprintf(
 				"no change log has the deletion, so changes between %s and the deletion are not restored", checkpoint.FormatTime(cp.DataAt())))
 		}
 	}, nil
 }
 
-func (s *deletionSearch) hasObject(ctx context.Context, source location.Source, c candidate) (bool, error) {
+// examine looks for the object in the state of a candidate, and for the parts of the deletion that an undelete of that state leaves out.
+func (s *deletionSearch) examine(ctx context.Context, source location.Source, c candidate) (
+	presence selection.Presence, assessment selection.Assessment, err error,
+) {
 	s.searched++
 	opened, err := s.KeySync.Opener.Open(ctx, s.cp.Job.Namespace, source, s.cp.Prefix)
 	if err != nil {
-		return false, err
+		return presence, assessment, err
 	}
-	intact, current, err := s.object.In(opened.Keys)
-	return intact && (c.exact || !current), errors.Join(err, opened.Close())
+	defer func() { err = errors.Join(err, opened.Close()) }()
+	presence, err = s.object.In(opened.Keys)
+	if err != nil {
+		return presence, assessment, err
+	}
+	if presence.Intact && c.deletion != nil {
+		assessment, err = c.deletion.Assess(opened.Keys, presence)
+	}
+	return presence, assessment, err
 }

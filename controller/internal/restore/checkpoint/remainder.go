@@ -1,0 +1,83 @@
+package checkpoint
+
+import (
+	"slices"
+	"strconv"
+)
+
+// Moment is a recovery target. The zero value stands for the Backup itself.
+type Moment struct {
+	RecoveryTime     string `json:"recoveryTime,omitempty"`
+	RecoveryRevision int64  `json:"recoveryRevision,omitempty"`
+}
+
+// Option describes the option that selects the moment, with its value.
+func (m Moment) Option() string {
+	if m.RecoveryRevision > 0 {
+		return "spec.options.recoveryRevision " + strconv.FormatInt(m.RecoveryRevision, 10)
+	}
+	return "spec.options.recoveryTime " + m.RecoveryTime
+}
+
+// MaxSelected bounds each list of a selection, which the checkpoint and the messages repeat.
+const MaxSelected = 100
+
+// Extent is where some objects are, and of which types. Each list stops at one more than MaxSelected.
+type Extent struct {
+	Namespaces []string `json:"namespaces,omitempty"`
+	Resources  []string `json:"resources,omitempty"`
+	// ClusterScoped is true if one of the objects is in no namespace.
+	ClusterScoped bool `json:"clusterScoped,omitempty"`
+}
+
+// Add adds an object. The namespace of a Namespace is its name, and that of a cluster-scoped object is empty.
+func (e *Extent) Add(resource, namespace string) {
+	e.Resources = insertBounded(e.Resources, resource)
+	if namespace == "" {
+		e.ClusterScoped = true
+		return
+	}
+	e.Namespaces = insertBounded(e.Namespaces, namespace)
+}
+
+func (e *Extent) merge(other Extent) {
+	for _, resource := range other.Resources {
+		e.Resources = insertBounded(e.Resources, resource)
+	}
+	for _, namespace := range other.Namespaces {
+		e.Namespaces = insertBounded(e.Namespaces, namespace)
+	}
+	e.ClusterScoped = e.ClusterScoped || other.ClusterScoped
+}
+
+func insertBounded(sorted []string, name string) []string {
+	i, found := slices.BinarySearch(sorted, name)
+	if found || len(sorted) > MaxSelected {
+		return sorted
+	}
+	return slices.Insert(sorted, i, name)
+}
+
+// Remainder is the part of a deletion that an undelete does not bring back.
+type Remainder struct {
+	// Before is the moment before the first step of the deletion. Only the change log shows it.
+	Before Moment `json:"before,omitzero"`
+	// Extent covers the deleted objects.
+	Extent Extent `json:"extent,omitzero"`
+	// Incomplete is true if a warning names objects of the snapshot that do not return.
+	Incomplete bool `json:"incomplete,omitempty"`
+	// Missing is true if some of them stay absent, and a wider selection would create them.
+	Missing bool `json:"missing,omitempty"`
+	// Replaced is true if other objects have taken their names in the undeleted namespace.
+	Replaced bool `json:"replaced,omitempty"`
+	// Releases covers the records of Helm releases that stay marked as uninstalled.
+	Releases Extent `json:"releases,omitzero"`
+	// Terminating are the first few objects that are left out because their own deletion had begun.
+	Terminating []Object `json:"terminating,omitempty"`
+}
+
+// LeavesRemainder reports whether an undelete is known not to bring back all of its deletion.
+func (cp *Checkpoint) LeavesRemainder() bool {
+	inspected := cp.Findings != nil && cp.Findings.Remainder.Incomplete
+	return inspected || cp.Remainder.Missing || cp.Remainder.Replaced
+}

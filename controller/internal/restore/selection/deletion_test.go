@@ -1,0 +1,272 @@
+package selection
+
+import (
+	"maps"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+)
+
+func clusterRole(name string) stored {
+	return at("clusterroles", name, stored{object: &rbacv1.ClusterRole{}})
+}
+
+func helmRelease(status string) stored {
+	return at("secrets", "shop/sh.helm.release.v1.shop.v1", stored{object: &corev1.Secret{}}).with(func(o metav1.Object) {
+		o.SetLabels(map[string]string{"owner": "helm", "status": status})
+	})
+}
+
+// recording is a fake change log. Its clock starts at the Unix epoch, and moves by a second with each revision.
+type recording struct {
+	t         *testing.T
+	asJSON    bool
+	now       time.Time
+	revisions []changelog.Revision
+	// states has the keys after each revision, beginning with those of the base.
+	states []keys
+}
+
+func (r *recording) live() keys { return r.states[len(r.states)-1] }
+
+func (r *recording) add(e changelog.Event) {
+	state := maps.Clone(r.live())
+	state[string(e.Key)] = e.Value
+	if e.Deleted {
+		delete(state, string(e.Key))
+	}
+	r.now = r.now.Add(time.Second)
+	r.revisions = append(r.revisions, changelog.Revision{Number: int64(len(r.states)), Received: r.now, Events: []changelog.Event{e}})
+	r.states = append(r.states, state)
+}
+
+func (r *recording) put(all ...stored) *recording {
+	for _, s := range all {
+		e := changelog.Event{Key: []byte(prefix + s.key), Value: encode(r.t, r.asJSON, objects{s})[prefix+s.key], Version: 1}
+		if r.live()[prefix+s.key] != nil {
+			e.Version = 2
+		}
+		r.add(e)
+	}
+	return r
+}
+
+func (r *recording) remove(all ...stored) *recording {
+	for _, s := range all {
+		r.add(changelog.Event{Key: []byte(prefix + s.key), Deleted: true})
+	}
+	return r
+}
+
+func (r *recording) wait(d time.Duration) *recording {
+	r.now = r.now.Add(d)
+	return r
+}
+
+// deleteNamespace marks the namespace shop, and then removes its contents and itself.
+func (r *recording) deleteNamespace(contents ...stored) *recording {
+	return r.put(namespace("shop").terminating()).wait(10 * time.Second).remove(contents...).remove(namespace("shop"))
+}
+
+func (r *recording) history(of checkpoint.Object) (*Deleted, *History) {
+	d, refusal, err := LookUp(of, r.live(), prefix)
+	require.NoError(r.t, err)
+	require.Nil(r.t, refusal)
+	h := d.History(time.Unix(0, 0))
+	for _, revision := range r.revisions {
+		require.NoError(r.t, h.Add(revision))
+	}
+	return d, h
+}
+
+func record(t *testing.T, asJSON bool, base objects) *recording {
+	return &recording{t: t, asJSON: asJSON, now: time.Unix(0, 0), states: []keys{encode(t, asJSON, append(objects{namespace("shop")}, base...))}}
+}
+
+// suggested returns the options of the suggestions, with the times shortened to their minutes and seconds.
+func suggested(of checkpoint.Object, a Assessment, found Findings) string {
+	cp := &checkpoint.Checkpoint{Remainder: a.Remainder, Findings: &checkpoint.Findings{Remainder: found.Remainder}}
+	cp.Undelete = of
+	var all []string
+	for _, s := range cp.Suggestions() {
+		all = append(all, s.Options())
+	}
+	return strings.NewReplacer(`"`, "", "recoveryTime", "after", "1970-01-01T00:", "", ".999999999Z", "").Replace(strings.Join(all, " "))
+}
+
+func TestADeletionBeginsWithItsFirstStep(t *testing.T) {
+	var (
+		shop, blog = namespace("shop"), namespace("blog")
+		cm, other  = configMap("shop/settings", ""), configMap("shop/other", "")
+		far, hook  = configMap("blog/far", ""), configMap("shop/hook", "")
+		rootCA     = configMap("shop/kube-root-ca.crt", "")
+		data, role = claim("shop/data", ""), clusterRole("reader")
+		release    = helmRelease("deployed")
+		pod        = at(pods, "shop/bare", stored{object: &corev1.Pod{}})
+		crd, blue  = definition("a.io", "v1"), widget("a.io", "shop/blue")
+		theCRD     = checkpoint.Object{Type: definitions, Name: "widgets.a.io"}
+	)
+	const wholeShop = "{after:00:00,undelete:namespaces/shop}"
+	for name, c := range map[string]struct {
+		of       checkpoint.Object
+		base     objects
+		accident func(*recording)
+		// revision is the state that is restored by default.
+		revision           int64
+		suggested, warning string
+	}{
+		"a namespace alone": {
+			of: theShop, base: objects{cm, rootCA},
+			accident: func(r *recording) { r.deleteNamespace(cm, rootCA) },
+		},
+		"a claim with a finalizer, and then its namespace": {
+			of: theShop, base: objects{data},
+			accident: func(r *recording) { r.put(data.terminating()).remove(data).wait(30 * time.Second).deleteNamespace() },
+			revision: 2, suggested: wholeShop, warning: "also took persistentvolumeclaims shop/data",
+		},
+		"an object that is still being deleted when its namespace is": {
+			of: theShop, base: objects{cm},
+			accident: func(r *recording) { r.put(cm.terminating()).deleteNamespace(cm) },
+			warning:  "already being deleted when its own deletion began",
+		},
+		"an object that has been terminating for long": {
+			of: theShop, base: objects{cm},
+			accident: func(r *recording) { r.put(cm.terminating()).wait(time.Hour).deleteNamespace(cm) },
+			revision: 1, suggested: "{undelete:configmaps/shop/settings}", warning: "left out.*being deleted.*: configmaps shop/settings",
+		},
+		"a slow Helm uninstall with a hook, and then the namespace": {
+			of: theShop, base: objects{release, cm},
+			accident: func(r *recording) {
+				r.put(helmRelease("uninstalling")).remove(cm).put(hook).wait(5*time.Minute).remove(hook, release).deleteNamespace()
+			},
+			revision: 5, suggested: wholeShop, warning: "also took secrets shop/sh.helm.release.v1.shop.v1, configmaps shop/settings, which",
+		},
+		"a Helm release with a ClusterRole": {
+			of: settings, base: objects{release, cm, role},
+			accident: func(r *recording) {
+				r.put(helmRelease("uninstalling")).remove(cm).wait(time.Minute).remove(role, release)
+			},
+			revision: 1, warning: "clusterroles reader",
+			suggested: "{after:00:00,onlyNamespaces:[shop],onlyResources:[clusterroles,configmaps,secrets],addOnly:true}",
+		},
+		"a Helm uninstall that keeps its history": {
+			of: settings, base: objects{release, cm},
+			accident: func(r *recording) { r.put(helmRelease("uninstalling")).remove(cm).put(helmRelease("uninstalled")) },
+			revision: 1, suggested: "{after:00:00,onlyNamespaces:[shop],onlyResources:[secrets]}", warning: "Helm has marked",
+		},
+		"a burst in two namespaces": {
+			of: settings, base: objects{blog, cm, far},
+			accident:  func(r *recording) { r.remove(cm, far) },
+			suggested: "{after:00:00,onlyNamespaces:[blog,shop],addOnly:true}", warning: "also took configmaps blog/far",
+		},
+		"a burst that begins with a Pod without an owner": {
+			of: settings, base: objects{cm, pod},
+			accident: func(r *recording) { r.put(pod.terminating()).remove(pod, cm) },
+			revision: 2, suggested: wholeShop, warning: "also took pods shop/bare",
+		},
+		"one object of a deleted namespace": {
+			of: settings, base: objects{cm, other},
+			accident:  func(r *recording) { r.deleteNamespace(cm, other) },
+			suggested: wholeShop, warning: "also took configmaps shop/other, which",
+		},
+		"a foreground deletion": {
+			of: settings, base: objects{cm, other.ownedBy(cm)},
+			accident: func(r *recording) { r.put(cm.terminating()).remove(other, cm) },
+		},
+		"a CRD with its objects": {
+			of: theCRD, base: objects{crd, blue},
+			accident: func(r *recording) {
+				r.put(crd.terminating()).remove(blue, crd, stored{key: "apiregistration.k8s.io/apiservices/v1.a.io"})
+			},
+		},
+		"unrelated deletions": {
+			of: settings, base: objects{blog, cm, other, far},
+			accident: func(r *recording) {
+				r.remove(other).wait(2 * time.Minute).remove(far).wait(10 * time.Second).remove(cm)
+			},
+			revision: 2,
+		},
+		"a deletion before the object was created": {
+			of: settings, base: objects{other},
+			accident: func(r *recording) { r.remove(other).put(cm).remove(cm) },
+			revision: 2,
+		},
+		"a deletion before another deleted object was created": {
+			of: theShop, base: objects{other},
+			accident: func(r *recording) { r.remove(other).put(cm).deleteNamespace(cm) },
+			revision: 2,
+		},
+		"a prune, after which the tool recreates the namespace": {
+			of: theShop, base: objects{cm, other},
+			accident: func(r *recording) {
+				r.remove(cm).deleteNamespace(other).wait(time.Hour).put(shop.recreated(), cm.recreated())
+			},
+			revision: 1, suggested: "{after:00:00,onlyNamespaces:[shop]}", warning: "configmaps shop/settings, whose names other objects have",
+		},
+		"a deletion that was undone": {
+			of: theShop, base: objects{cm, other},
+			accident: func(r *recording) { r.deleteNamespace(cm, other).put(cm, shop) },
+			warning:  "already undone",
+		},
+	} {
+		for encoding, asJSON := range map[string]bool{"protobuf": false, "JSON": true} {
+			t.Run(name+"/"+encoding, func(t *testing.T) {
+				r := record(t, asJSON, c.base)
+				c.accident(r)
+				deleted, history := r.history(c.of)
+				deletion := history.Deletion()
+				require.NotNil(t, deletion)
+				require.Equal(t, c.revision, deletion.Revision)
+				assert.Nil(t, history.Emptying())
+
+				state := r.states[deletion.Revision]
+				presence, err := deleted.In(state)
+				require.NoError(t, err)
+				assessment, err := deletion.Assess(state, presence)
+				require.NoError(t, err)
+				found := run(t, checkpoint.Selection{Undelete: c.of, AddOnly: true}, state, r.live(), maxMemory)
+				require.Equal(t, "passed", refusalOf(found))
+				assert.Equal(t, c.suggested, suggested(c.of, assessment, found))
+				warnings := strings.Join(append(assessment.Warnings, found.Warnings...), "\n")
+				if c.warning == "" {
+					assert.Empty(t, warnings)
+				}
+				assert.Regexp(t, c.warning, warnings)
+			})
+		}
+	}
+}
+
+func TestDeletionsInsideAnExistingNamespaceAreNamedWithTheirMoment(t *testing.T) {
+	cm, other, rootCA := configMap("shop/settings", ""), configMap("shop/other", ""), configMap("shop/kube-root-ca.crt", "")
+	owned := configMap("shop/owned", "").ownedBy(cm)
+	r := record(t, false, objects{cm, other, rootCA})
+	r.deleteNamespace(cm, other, rootCA).put(cm, other, rootCA, namespace("shop")).wait(time.Minute)
+	r.put(configMap("shop/settings", "edited")).remove(other, rootCA).put(rootCA.recreated()).remove(cm)
+	r.wait(time.Hour).put(owned).remove(owned)
+
+	_, history := r.history(theShop)
+	emptying := history.Emptying()
+	require.NotNil(t, emptying)
+	assert.Contains(t, string(r.states[emptying.Revision][prefix+cm.key]), "edited")
+	assessment := emptying.Refuse()
+	assert.Regexp(t, "took configmaps shop/settings, configmaps shop/other. .*recoveryTime 1970-01-01T00:01:20.9", assessment.Refusal.Message)
+	assert.Equal(t, "{after:01:20,undelete:namespaces/shop}", suggested(theShop, assessment, Findings{}))
+}
+
+func TestARevisionIsSuggestedWhereATimeWouldLoseChanges(t *testing.T) {
+	cm, other := configMap("shop/settings", ""), configMap("shop/other", "")
+	r := record(t, false, objects{cm, other})
+	r.put(configMap("shop/other", "edited")).wait(-time.Second).remove(other, cm)
+	_, history := r.history(settings)
+	assert.Equal(t, checkpoint.Moment{RecoveryRevision: 1}, history.Deletion().remainder().Before)
+}
