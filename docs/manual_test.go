@@ -51,12 +51,12 @@ func TestFlagsAreDocumented(t *testing.T) {
 
 func TestMetricsAndAlertsAreDocumented(t *testing.T) {
 	metrics := sourceStrings(t, "../controller/internal/domain/metrics/metrics.go", `(?:gauge\(|counter\(|namespace, Name: )"([^"]+)"`)
-	for _, file := range []string{"clusters.go", "controlplanes.go", "requests.go"} {
+	for _, file := range []string{"clusters.go", "collector.go", "controlplanes.go", "jobs.go", "requests.go"} {
 		metrics = append(metrics, sourceStrings(t, "../controller/internal/domain/metrics/state/"+file, `newDesc\("([^"]+)"`)...)
 	}
 	metrics = append(metrics, sourceStrings(t, "../controller/internal/backup/logwriter/merger.go", `gauge\("([^"]+)"`)...)
 	assert.ElementsMatch(t, prefixed("cozy_etcd_", metrics), firstColumn(t, "Metric", "reference/metrics.md"))
-	alerts := sourceStrings(t, "../charts/etcd-controller/files/alerts.yaml", `- alert: (\w+)`)
+	alerts := slices.Compact(sourceStrings(t, "../charts/etcd-controller/files/alerts.yaml", `- alert: (\w+)`))
 	assert.ElementsMatch(t, alerts, sourceStrings(t, "reference/alerts.md", `(?m)^### (\w+)$`), "each alert has a runbook")
 	for _, file := range []string{"alerts.yaml", "dashboards/fleet.yaml", "dashboards/tenant.yaml"} {
 		used := sourceStrings(t, "../charts/etcd-controller/files/"+file, `cozy_etcd_(\w+?)(?:_bucket)?\b`)

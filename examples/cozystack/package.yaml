@@ -34,6 +34,8 @@ spec:
         - cozystack.etcd-operator
         - cozystack.backup-controller # the backup CRDs, and Plans
         - cozystack.backupstrategy-controller # the strategy cozy-default-etcd, its CRD and its credentials
+        - cozystack.prometheus-operator-crds # ServiceMonitor and PrometheusRule
+        - cozystack.grafana-operator # GrafanaDashboard
       components:
         - name: etcd-controller
           path: etcd-controller
@@ -64,3 +66,10 @@ spec:
           parameters:
             changeLog.enabled: "true"
             retention.maxAge: 14d
+        serviceMonitor:
+          enabled: true
+        prometheusRule:
+          enabled: true
+        dashboards:
+          grafanaOperator: true
+          namespace: tenant-root # only its Grafana has the controller's metrics

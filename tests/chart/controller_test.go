@@ -165,7 +165,8 @@ func TestControllerServiceMonitorAndDisruptionBudget(t *testing.T) {
 	require.NotContains(t, selectorOf(t, monitor), "app.kubernetes.io/instance", "Argo CD overwrites this label on the Service")
 	endpoints, _, err := unstructured.NestedSlice(monitor.Object, "spec", "endpoints")
 	require.NoError(t, err)
-	require.Equal(t, []any{map[string]any{"port": "metrics", "honorLabels": true}}, endpoints, "the namespace label must name the tenant")
+	require.Len(t, endpoints, 1)
+	require.Subset(t, endpoints[0], map[string]any{"port": "metrics", "honorLabels": true}, "the namespace label must name the tenant")
 	budget := find(t, objects, "PodDisruptionBudget", "etcd-etcd-controller")
 	policy, _, err := unstructured.NestedString(budget.Object, "spec", "unhealthyPodEvictionPolicy")
 	require.NoError(t, err)
@@ -195,8 +196,10 @@ func TestControllerAlerts(t *testing.T) {
 		alert := r.(map[string]any)
 		alerts[alert["alert"].(string)], _ = alert["expr"].(string)
 	}
-	require.Equal(t, "cozy_etcd_backups_damaged > 0", alerts["EtcdBackupDamaged"])
-	require.Contains(t, alerts["EtcdRestoreFailed"], "unless cozy_etcd_restorejobs_total")
+	require.Contains(t, alerts["EtcdBackupDamaged"], "cozy_etcd_backups_damaged > 0")
+	for name, expr := range alerts {
+		require.NotRegexp(t, `cozy_etcd_\w+_total`, expr, "%s reads a counter, which a restart resets", name)
+	}
 }
 
 func selectorOf(t *testing.T, object *unstructured.Unstructured) map[string]string {

@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"sigs.k8s.io/yaml"
 )
 
 // ruleFiles returns the PrometheusRules of both charts, by the file names that the unit tests use.
@@ -21,6 +20,32 @@ func ruleFiles(t *testing.T) map[string][]*unstructured.Unstructured {
 		"etcd-controller.yaml": controllerChart(t, "platform")["PrometheusRule"],
 		"etcd.yaml":            tenantChart(t, "tenant-a")["PrometheusRule"],
 	}
+}
+
+type ruleFile struct {
+	Groups []ruleGroup `json:"groups"`
+}
+
+type ruleGroup struct {
+	Name  string `json:"name"`
+	Rules []rule `json:"rules"`
+}
+
+type rule struct {
+	Alert       string            `json:"alert"`
+	Expr        string            `json:"expr"`
+	For         string            `json:"for,omitempty"`
+	Labels      map[string]string `json:"labels"`
+	Annotations map[string]string `json:"annotations"`
+}
+
+// rulesOf returns the rules of the only PrometheusRule in a list.
+func rulesOf(t *testing.T, objects []*unstructured.Unstructured) (rules []rule) {
+	t.Helper()
+	for _, group := range specOf[ruleFile](t, objects).Groups {
+		rules = append(rules, group.Rules...)
+	}
+	return rules
 }
 
 func unitTests(t *testing.T, dir string) []string {
@@ -48,35 +73,21 @@ func TestAlertRules(t *testing.T) {
 
 func TestEachAlertIsTestedFiringAndNotFiring(t *testing.T) {
 	var alerts []string
-	for _, rule := range ruleFiles(t) {
-		for _, group := range specOf[struct {
-			Groups []struct{ Rules []struct{ Alert string } }
-		}](t, rule).Groups {
-			for _, r := range group.Rules {
-				alerts = append(alerts, r.Alert)
-			}
+	for _, objects := range ruleFiles(t) {
+		for _, r := range rulesOf(t, objects) {
+			alerts = append(alerts, r.Alert)
 		}
 	}
 	tested := map[bool]map[string]bool{true: {}, false: {}} // by whether the alert is expected
 	for _, file := range unitTests(t, "testdata") {
-		var content struct {
-			Tests []struct {
-				Checks []struct {
-					Alert    string `json:"alertname"`
-					Expected []any  `json:"exp_alerts"`
-				} `json:"alert_rule_test"`
-			}
-		}
-		raw, err := os.ReadFile(file)
-		require.NoError(t, err)
-		require.NoError(t, yaml.Unmarshal(raw, &content))
-		for _, test := range content.Tests {
+		for _, test := range readUnitTests(t, file).Tests {
 			for _, check := range test.Checks {
 				tested[len(check.Expected) > 0][check.Alert] = true
 			}
 		}
 	}
 	require.NotEmpty(t, alerts)
+	alerts = slices.Compact(alerts) // an alert can have several rules
 	assert.ElementsMatch(t, alerts, slices.Collect(maps.Keys(tested[true])), "each alert needs a test in which it fires")
 	assert.ElementsMatch(t, alerts, slices.Collect(maps.Keys(tested[false])), "each alert needs a test in which it does not fire")
 }

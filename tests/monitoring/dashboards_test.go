@@ -114,8 +114,9 @@ func checkAlerts(ctx context.Context, c *assert.CollectT, prometheus promv1.API)
 	}
 	assert.Subset(c, pendingOrFiring, []string{
 		"EtcdBackupDamaged tenant-a", "EtcdBackupMuchSmaller tenant-a", "EtcdControlPlaneScaledToZero tenant-a",
-		"EtcdGitOpsFailed tenant-b", "EtcdOpsRequestFailed tenant-a", "EtcdRestoreFailed tenant-a", "EtcdMirrorUnhealthy ",
+		"EtcdGitOpsFailed tenant-b", "EtcdOpsRequestFailed tenant-a", "EtcdMirrorUnhealthy ",
 	})
+	assert.NotContains(c, pendingOrFiring, "EtcdRestoreFailed tenant-a", "its restore was refused, and changed nothing")
 }
 
 // choice has a value for each variable.

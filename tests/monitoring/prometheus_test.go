@@ -35,6 +35,17 @@ type target struct {
 type endpoint struct {
 	Port        string
 	HonorLabels bool
+	Relabelings []struct{ TargetLabel, Replacement string }
+}
+
+// job returns the label job of the targets behind a Service.
+func (e endpoint) job(service string) string {
+	for _, r := range e.Relabelings {
+		if r.TargetLabel == "job" {
+			return r.Replacement
+		}
+	}
+	return service
 }
 
 // controllerScrape is the job that the Prometheus operator makes of the chart's ServiceMonitor.
@@ -45,7 +56,7 @@ func controllerScrape(t *testing.T, c *harness.Controller) scrapeConfig {
 	require.Len(t, endpoints, 1)
 	require.Len(t, objects["Service"], 1)
 	service := objects["Service"][0].GetName()
-	return scrapeConfig{Job: service, HonorLabels: endpoints[0].HonorLabels, Targets: []target{{
+	return scrapeConfig{Job: endpoints[0].job(service), HonorLabels: endpoints[0].HonorLabels, Targets: []target{{
 		Addresses: []string{strings.TrimPrefix(c.Metrics, "http://")},
 		Labels: map[string]string{
 			"namespace": harness.SystemNamespace, "service": service, "pod": "etcd-controller-0", "endpoint": endpoints[0].Port,

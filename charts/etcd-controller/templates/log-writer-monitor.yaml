@@ -30,6 +30,9 @@ spec:
       app.kubernetes.io/name: etcd-change-log-writer
   endpoints:
     - port: metrics
+      # The etcd alerts of Cozystack and kube-prometheus take each target whose job contains "etcd" for a member.
+      relabelings:
+        - {action: replace, targetLabel: job, replacement: cozy-datastore-log-writer}
       # The writer is the controller's program, so it also serves some of the controller's metrics, as zeros.
       metricRelabelings:
         - {action: keep, sourceLabels: [__name__], regex: (cozy_etcd_change_log_merge|process|go)_.*}

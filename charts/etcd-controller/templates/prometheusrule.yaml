@@ -12,9 +12,31 @@ spec:
   groups:
     - name: cozy-etcd
       rules:
-        {{- $rules := .Files.Get "files/alerts.yaml" | replace "cozy-etcd-system" .Release.Namespace | fromYamlArray }}
-        {{- range $rules }}
-        {{- $_ := set .annotations "runbook_url" (print "https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#" (lower .alert)) }}
+        {{- /*
+        A failed scrape ends the series at once. If the scraper stops, queries return the last samples for five minutes, so the range notices
+        that earlier. A new leader needs some time to read all Backups, mirrors and change logs.
+        */}}
+        {{- $leaderSince := "cozy_etcd_leader_since_timestamp_seconds" }}
+        {{- $controllerIsScraped := printf "time() - max(%s and count_over_time(%s[90s])) > 180" $leaderSince $leaderSince }}
+        {{- range .Files.Get "files/alerts.yaml" | replace "cozy-etcd-system" .Release.Namespace | fromYamlArray }}
+        {{- $by := join ", " .by }}
+        {{- $active := list (printf "alertname=%q" .alert) .keep | compact | join ", " }}
+        {{- $evidence := .evidence | default $controllerIsScraped }}
+        {{- $current := printf "max by (%s) (\n%s\n)" $by (trim .expr | indent 2) }}
+        {{- $kept := printf "max by (%s) (ALERTS{%s}) unless on () (%s)" $by $active $evidence }}
+        {{- $rule := pick . "alert" "for" "labels" "annotations" }}
+        {{- $_ := set $rule "expr" (printf "%s\nor (%s)\n" $current $kept) }}
+
+        {{- /* Alerta merges the alerts that have the same name and exported_instance, and closes them together. */}}
+        {{- $resource := list }}
+        {{- range .by }}
+        {{- $resource = append $resource (printf "{{ $labels.%s }}" .) }}
         {{- end }}
-        {{- toYaml $rules | nindent 8 }}
+        {{- $_ = set $rule.labels "exported_instance" (join "/" $resource | default "etcd-controller") }}
+        {{- $_ = set $rule.labels "service" "cozy-etcd" }}
+
+        {{- $runbooks := "https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md" }}
+        {{- $_ = set $rule.annotations "runbook_url" (print $runbooks "#" (lower .alert)) }}
+        {{- list $rule | toYaml | nindent 8 }}
+        {{- end }}
 {{- end }}

@@ -19,4 +19,7 @@ spec:
       # The namespace label names the tenant. If Prometheus overwrote it, one tenant's recent backup would hide the missing backups of
       # all others.
       honorLabels: true
+      # The etcd alerts of Cozystack and kube-prometheus take each target whose job contains "etcd" for a member.
+      relabelings:
+        - {action: replace, targetLabel: job, replacement: cozy-datastore-controller}
 {{- end }}

@@ -48,9 +48,9 @@ tests:
     template: alerts.yaml
     set: {replicas: 5}
     asserts:
-      - equal: {path: "spec.groups[0].rules[0].expr", value: '(count(up{job="tenant-a-b/etcd-pod-scrape"} == 1) or 0 * count(max_over_time(up{job="tenant-a-b/etcd-pod-scrape"}[7d]))) < 3'}
-      - equal: {path: "spec.groups[0].rules[1].expr", value: '(count(up{job="tenant-a-b/etcd-pod-scrape"} == 1) or 0 * count(max_over_time(up{job="tenant-a-b/etcd-pod-scrape"}[7d]))) < 5'}
-      - equal: {path: "spec.groups[0].rules[2].annotations.summary", value: "etcd of tenant-a-b: member {{ $labels.pod }} has no leader"}
+      - matchRegex: {path: "spec.groups[0].rules[0].expr", pattern: 'sum\(up\{job="tenant-a-b/etcd-pod-scrape"\}\).* < 3\)'}
+      - matchRegex: {path: "spec.groups[0].rules[1].expr", pattern: 'sum\(up\{job="tenant-a-b/etcd-pod-scrape"\}\).* < 5\)'}
+      - equal: {path: "spec.groups[0].rules[3].annotations.summary", value: "etcd of tenant-a-b: member {{ $labels.pod }} has no leader, but others have"}
   - it: omits alert rules for a cluster that is scaled to zero
     template: alerts.yaml
     set: {replicas: 0}

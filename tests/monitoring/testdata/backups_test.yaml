@@ -5,6 +5,7 @@ tests:
   - name: an etcd alerts from 26 hours after its creation until its first backup, unless it is scaled to zero
     interval: 5m
     input_series:
+      - &leader {series: cozy_etcd_leader_since_timestamp_seconds, values: '-3600x400'} # it started before the test
       - {series: 'cozy_etcd_cluster_created_timestamp_seconds{namespace="a", application="etcd"}', values: '0x400'}
       - {series: 'cozy_etcd_cluster_created_timestamp_seconds{namespace="backed-up", application="etcd"}', values: '0x400'}
       - {series: 'cozy_etcd_cluster_created_timestamp_seconds{namespace="zero", application="etcd"}', values: '0x400'}
@@ -18,7 +19,7 @@ tests:
       - alertname: EtcdNeverBackedUp
         eval_time: 27h
         exp_alerts:
-          - exp_labels: {severity: warning, namespace: a, application: etcd}
+          - exp_labels: {severity: warning, namespace: a, application: etcd, service: cozy-etcd, exported_instance: a/etcd}
             exp_annotations:
               summary: etcd a/etcd has no usable Backup
               runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdneverbackedup
@@ -27,6 +28,7 @@ tests:
   - name: an old backup alerts until the next one, across a change of the leader
     interval: 5m
     input_series:
+      - *leader
       - {series: 'cozy_etcd_last_successful_backup_timestamp_seconds{namespace="a", application="etcd", pod="old"}', values: '0x322 stale'}
       - series: 'cozy_etcd_last_successful_backup_timestamp_seconds{namespace="a", application="etcd", pod="new"}'
         values: '_x323 0x12 100800x10'
@@ -36,39 +38,35 @@ tests:
       - alertname: EtcdBackupTooOld
         eval_time: 27h
         exp_alerts:
-          - exp_labels: {severity: warning, namespace: a, application: etcd}
+          - exp_labels: {severity: warning, namespace: a, application: etcd, service: cozy-etcd, exported_instance: a/etcd}
             exp_annotations:
               summary: etcd a/etcd has had no backup for more than 26 hours
               runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdbackuptooold
       - {alertname: EtcdBackupTooOld, eval_time: 28h1m}
 
-  - name: the first failed job and each later one alert for an hour
+  - name: a failed job alerts until a later one succeeds
     interval: 1m
     input_series:
-      - {series: 'cozy_etcd_backupjobs_total{namespace="a", result="failed"}', values: '_x10 1x109 2x100'}
-      - {series: 'cozy_etcd_backupjobs_total{namespace="b", result="succeeded"}', values: '0+1x220'}
+      - *leader
+      - {series: 'cozy_etcd_last_failed_backup_timestamp_seconds{namespace="a", application="etcd"}', values: '_x10 600x89 stale'}
+      - {series: 'cozy_etcd_last_successful_backup_timestamp_seconds{namespace="a", application="etcd"}', values: '60x99 6000x10'}
+      - {series: 'cozy_etcd_last_failed_backup_timestamp_seconds{namespace="b", application="etcd"}', values: '0x110'}
+      - {series: 'cozy_etcd_last_successful_backup_timestamp_seconds{namespace="b", application="etcd"}', values: '60x110'}
     alert_rule_test:
       - {alertname: EtcdBackupFailed, eval_time: 9m}
       - alertname: EtcdBackupFailed
-        eval_time: 11m
+        eval_time: 90m
         exp_alerts:
-          - exp_labels: {severity: warning, namespace: a, result: failed}
+          - exp_labels: {severity: warning, namespace: a, application: etcd, service: cozy-etcd, exported_instance: a/etcd}
             exp_annotations:
-              summary: A BackupJob in a failed in the last hour
+              summary: "The last BackupJob of etcd a/etcd failed"
               runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdbackupfailed
-      - {alertname: EtcdBackupFailed, eval_time: 80m}
-      - alertname: EtcdBackupFailed
-        eval_time: 121m
-        exp_alerts:
-          - exp_labels: {severity: warning, namespace: a, result: failed}
-            exp_annotations:
-              summary: A BackupJob in a failed in the last hour
-              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdbackupfailed
-      - {alertname: EtcdBackupFailed, eval_time: 190m}
+      - {alertname: EtcdBackupFailed, eval_time: 101m}
 
   - name: less than half the size alerts until the next Backup, except for a tiny or a first one
     interval: 1m
     input_series:
+      - *leader
       - {series: 'cozy_etcd_last_backup_size_bytes{namespace="a", application="etcd"}', values: '1e7x30'}
       - {series: 'cozy_etcd_previous_backup_size_bytes{namespace="a", application="etcd"}', values: '1e8x19 1e7x10'}
       - {series: 'cozy_etcd_last_backup_size_bytes{namespace="half", application="etcd"}', values: '5e7x30'}
@@ -80,65 +78,64 @@ tests:
       - alertname: EtcdBackupMuchSmaller
         eval_time: 10m
         exp_alerts:
-          - exp_labels: {severity: warning, namespace: a, application: etcd}
+          - exp_labels: {severity: warning, namespace: a, application: etcd, service: cozy-etcd, exported_instance: a/etcd}
             exp_annotations:
-              summary: The newest Backup of etcd a/etcd has 10% of the size of the previous one
+              summary: The newest Backup of etcd a/etcd has less than half the size of the previous one
               runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdbackupmuchsmaller
       - {alertname: EtcdBackupMuchSmaller, eval_time: 21m}
 
   - name: a damaged Backup alerts until it is gone
     interval: 1m
     input_series:
+      - *leader
       - {series: 'cozy_etcd_backups_damaged{namespace="a", application="etcd"}', values: '2x5 stale'}
     alert_rule_test:
       - alertname: EtcdBackupDamaged
         eval_time: 1m
         exp_alerts:
-          - exp_labels: {severity: warning, namespace: a, application: etcd}
+          - exp_labels: {severity: warning, namespace: a, application: etcd, service: cozy-etcd, exported_instance: a/etcd}
             exp_annotations:
               summary: etcd a/etcd has Backups whose snapshot is missing or corrupt
               runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdbackupdamaged
       - {alertname: EtcdBackupDamaged, eval_time: 7m}
 
-  - name: blocked verifications alert until one succeeds
-    interval: 1m
-    input_series:
-      - {series: 'cozy_etcd_backup_proofs_total{pod="p", result="hindered"}', values: '1+1x60'}
-      - {series: 'cozy_etcd_backup_proofs_total{pod="p", result="Verified"}', values: '5x29 6x30'}
-    alert_rule_test:
-      - alertname: EtcdBackupsNotProven
-        eval_time: 20m
-        exp_alerts:
-          - exp_labels: {severity: warning, pod: p, result: hindered}
-            exp_annotations:
-              summary: Verification of Backups is blocked, and none was verified in the last day
-              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdbackupsnotproven
-      - {alertname: EtcdBackupsNotProven, eval_time: 31m}
-
-  - name: the first lost run and each later one alert for a day
+  - name: blocked verifications alert after six hours, until one succeeds
     interval: 5m
     input_series:
-      - {series: 'cozy_etcd_plan_runs_skipped_total{namespace="a", plan="daily", reason="RunMissed"}', values: '1x311 2x10'}
+      - *leader
+      - {series: 'cozy_etcd_backups_awaiting_verification{namespace="a", application="etcd"}', values: '1+1x74 stale'}
+      - {series: 'cozy_etcd_backups_awaiting_verification{namespace="b", application="etcd"}', values: '1x30 stale'}
+    alert_rule_test:
+      - {alertname: EtcdBackupsNotProven, eval_time: 5h}
+      - alertname: EtcdBackupsNotProven
+        eval_time: 6h5m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: a, application: etcd, service: cozy-etcd, exported_instance: a/etcd}
+            exp_annotations:
+              summary: "The newest Backups of etcd a/etcd have waited 6 hours for their verification"
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdbackupsnotproven
+      - {alertname: EtcdBackupsNotProven, eval_time: 6h16m}
+
+  - name: a lost run alerts until the next one starts
+    interval: 1m
+    input_series:
+      - *leader
+      - {series: 'cozy_etcd_plan_last_run_lost{namespace="a", plan="daily", reason="RunMissed"}', values: '1x9 stale'}
     alert_rule_test:
       - alertname: EtcdPlanRunsLost
         eval_time: 1m
         exp_alerts:
-          - exp_labels: {severity: warning, namespace: a, plan: daily, reason: RunMissed}
+          - exp_labels: {severity: warning, namespace: a, plan: daily, reason: RunMissed,
+              service: cozy-etcd, exported_instance: a/daily/RunMissed}
             exp_annotations:
-              summary: "A run of Plan a/daily created no BackupJob in the last day: RunMissed"
+              summary: "The last run of Plan a/daily created no BackupJob: RunMissed"
               runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdplanrunslost
-      - {alertname: EtcdPlanRunsLost, eval_time: 25h}
-      - alertname: EtcdPlanRunsLost
-        eval_time: 26h1m
-        exp_alerts:
-          - exp_labels: {severity: warning, namespace: a, plan: daily, reason: RunMissed}
-            exp_annotations:
-              summary: "A run of Plan a/daily created no BackupJob in the last day: RunMissed"
-              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdplanrunslost
+      - {alertname: EtcdPlanRunsLost, eval_time: 11m}
 
   - name: a mirror that lags by six hours alerts until it has caught up
     interval: 1m
     input_series:
+      - *leader
       - {series: 'cozy_etcd_mirror_lag_seconds{mirror="m", namespace="a", application="etcd", pod="p"}', values: '21000+60x30 0x10'}
       - {series: 'cozy_etcd_mirror_lag_seconds{mirror="m", namespace="b", application="etcd", pod="p"}', values: '0x41'}
     alert_rule_test:
@@ -146,7 +143,7 @@ tests:
       - alertname: EtcdMirrorLagging
         eval_time: 25m
         exp_alerts:
-          - exp_labels: {severity: warning, mirror: m, namespace: a, application: etcd}
+          - exp_labels: {severity: warning, mirror: m, namespace: a, application: etcd, service: cozy-etcd, exported_instance: a/etcd/m}
             exp_annotations:
               summary: A Backup or the change log of etcd a/etcd has waited more than 6 hours for its copy in BackupMirror m
               runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdmirrorlagging
@@ -155,6 +152,7 @@ tests:
   - name: a damaged copy alerts, but credentials that cannot delete do not
     interval: 1m
     input_series:
+      - *leader
       - {series: 'cozy_etcd_mirror_condition{mirror="m", condition="Ready", pod="p"}', values: '1x40'}
       - {series: 'cozy_etcd_mirror_condition{mirror="m", condition="Checked", pod="p"}', values: '0x40'}
       - {series: 'cozy_etcd_mirror_condition{mirror="m", condition="Pruned", pod="p"}', values: '0x40'}
@@ -163,7 +161,7 @@ tests:
       - alertname: EtcdMirrorUnhealthy
         eval_time: 40m
         exp_alerts:
-          - exp_labels: {severity: warning, mirror: m, condition: Checked}
+          - exp_labels: {severity: warning, mirror: m, condition: Checked, service: cozy-etcd, exported_instance: m/Checked}
             exp_annotations:
               summary: Condition Checked of BackupMirror m has not been True for 30 minutes
               runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdmirrorunhealthy

@@ -5,6 +5,7 @@ tests:
   - name: a failed request alerts until it is resolved, across a gap and a change of the leader
     interval: 1m
     input_series:
+      - &leader {series: cozy_etcd_leader_since_timestamp_seconds, values: '-3600x400'} # it started before the test
       - series: >-
           cozy_etcd_opsrequest_failed{namespace="a", application="etcd", type="UpdateVersion", request="up", reason="MemberNotBack",
           pod="old"}
@@ -18,7 +19,8 @@ tests:
       - alertname: EtcdOpsRequestFailed
         eval_time: 12m
         exp_alerts:
-          - exp_labels: {severity: warning, namespace: a, application: etcd, type: UpdateVersion, request: up, reason: MemberNotBack}
+          - exp_labels: {severity: warning, namespace: a, application: etcd, type: UpdateVersion, request: up, reason: MemberNotBack,
+              service: cozy-etcd, exported_instance: a/etcd/UpdateVersion/up/MemberNotBack}
             exp_annotations:
               summary: "EtcdOpsRequest a/up (UpdateVersion) failed: MemberNotBack"
               runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdopsrequestfailed
@@ -27,6 +29,7 @@ tests:
   - name: a denial that is lifted at once does not alert
     interval: 1m
     input_series:
+      - *leader
       - series: >-
           cozy_etcd_opsrequest_failed{namespace="a", application="etcd", type="UpdateVersion", request="up", reason="OthersNotHealthy"}
         values: '1 stale'
@@ -37,6 +40,7 @@ tests:
   - name: a request alerts after an hour without progress, until it continues
     interval: 1m
     input_series:
+      - *leader
       - series: 'cozy_etcd_opsrequest_progress_timestamp_seconds{namespace="a", application="etcd", type="UpdateVersion", request="up"}'
         values: '0x69 4200x10'
       - series: 'cozy_etcd_opsrequest_progress_timestamp_seconds{namespace="a", application="etcd", type="UpdateVersion", request="busy"}'
@@ -46,7 +50,8 @@ tests:
       - alertname: EtcdOpsRequestStuck
         eval_time: 62m
         exp_alerts:
-          - exp_labels: {severity: warning, namespace: a, application: etcd, type: UpdateVersion, request: up}
+          - exp_labels: {severity: warning, namespace: a, application: etcd, type: UpdateVersion, request: up,
+              service: cozy-etcd, exported_instance: a/etcd/UpdateVersion/up}
             exp_annotations:
               summary: EtcdOpsRequest a/up (UpdateVersion) has made no progress for an hour
               runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdopsrequeststuck
@@ -55,6 +60,7 @@ tests:
   - name: a request alerts after a day without approval, and is not stuck when it is approved
     interval: 5m
     input_series:
+      - *leader
       - series: 'cozy_etcd_opsrequest_proposed_timestamp_seconds{namespace="a", application="etcd", type="UpdateVersion", request="up"}'
         values: '0x311 stale'
       - series: 'cozy_etcd_opsrequest_progress_timestamp_seconds{namespace="a", application="etcd", type="UpdateVersion", request="up"}'
@@ -64,7 +70,8 @@ tests:
       - alertname: EtcdOpsRequestAwaitingApproval
         eval_time: 25h
         exp_alerts:
-          - exp_labels: {severity: warning, namespace: a, application: etcd, type: UpdateVersion, request: up}
+          - exp_labels: {severity: warning, namespace: a, application: etcd, type: UpdateVersion, request: up,
+              service: cozy-etcd, exported_instance: a/etcd/UpdateVersion/up}
             exp_annotations:
               summary: EtcdOpsRequest a/up (UpdateVersion) has awaited approval for more than a day
               runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdopsrequestawaitingapproval
@@ -74,6 +81,7 @@ tests:
   - name: a failed rollout alerts until a commit corrects it, across a retry
     interval: 1m
     input_series:
+      - *leader
       - series: 'cozy_etcd_gitops_status{namespace="a", application="etcd", status="Failed", reason="RequestFailed"}'
         values: '1x9 stale 1x9 stale'
       - {series: 'cozy_etcd_gitops_status{namespace="a", application="etcd", status="Current", reason="Current"}', values: '_x21 1x10'}
@@ -83,7 +91,8 @@ tests:
       - alertname: EtcdGitOpsFailed
         eval_time: 12m
         exp_alerts:
-          - exp_labels: {severity: warning, namespace: a, application: etcd, reason: RequestFailed}
+          - exp_labels: {severity: warning, namespace: a, application: etcd, reason: RequestFailed,
+              service: cozy-etcd, exported_instance: a/etcd/RequestFailed}
             exp_annotations:
               summary: "The spec of Etcd a/etcd was not rolled out: RequestFailed"
               runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdgitopsfailed
@@ -92,6 +101,7 @@ tests:
   - name: a rollout alerts after waiting for an hour, unless it waits for a request
     interval: 1m
     input_series:
+      - *leader
       - series: 'cozy_etcd_gitops_status{namespace="a", application="etcd", status="InProgress", reason="WaitingForMembers"}'
         values: '1x69 stale'
       - {series: 'cozy_etcd_gitops_status{namespace="b", application="etcd", status="Pending", reason="WaitingForRequest"}', values: '1x80'}
@@ -101,7 +111,8 @@ tests:
       - alertname: EtcdGitOpsStuck
         eval_time: 61m
         exp_alerts:
-          - exp_labels: {severity: warning, namespace: a, application: etcd, reason: WaitingForMembers}
+          - exp_labels: {severity: warning, namespace: a, application: etcd, reason: WaitingForMembers,
+              service: cozy-etcd, exported_instance: a/etcd/WaitingForMembers}
             exp_annotations:
               summary: "The rollout of Etcd a/etcd has waited for an hour: WaitingForMembers"
               runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdgitopsstuck

@@ -5,6 +5,7 @@ tests:
   - name: lasting errors of any of our controllers alert, and those of other operators do not
     interval: 1m
     input_series:
+      - {series: cozy_etcd_leader_since_timestamp_seconds, values: '-3600x400'} # it started before the test
       - {series: 'leader_election_master_status{name="etcd-controller.cozy-etcd.io", job="ours", instance="a"}', values: '1x80'}
       - {series: 'controller_runtime_reconcile_errors_total{controller="drift", job="ours", instance="a"}', values: '0+1x40 40x40'}
       - {series: 'controller_runtime_reconcile_errors_total{controller="added-later", job="ours", instance="a"}', values: '0+1x40 40x40'}
@@ -19,11 +20,11 @@ tests:
       - alertname: EtcdControllerErrors
         eval_time: 35m
         exp_alerts:
-          - exp_labels: {severity: warning, controller: drift}
+          - exp_labels: {severity: warning, controller: drift, service: cozy-etcd, exported_instance: drift}
             exp_annotations:
               summary: Reconciles of the etcd-controller's drift controller have been failing for 30 minutes
               runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdcontrollererrors
-          - exp_labels: {severity: warning, controller: added-later}
+          - exp_labels: {severity: warning, controller: added-later, service: cozy-etcd, exported_instance: added-later}
             exp_annotations:
               summary: Reconciles of the etcd-controller's added-later controller have been failing for 30 minutes
               runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdcontrollererrors
@@ -34,13 +35,14 @@ tests:
     input_series:
       - {series: 'leader_election_master_status{name="etcd-controller.cozy-etcd.io", job="ours", instance="a"}', values: '1x19 stale'}
       - {series: 'leader_election_master_status{name="etcd-controller.cozy-etcd.io", job="ours", instance="b"}', values: '0x39 1x10'}
+      - {series: 'up{job="ours", instance="b"}', values: '1x50'}
       - {series: 'leader_election_master_status{name="other", job="other", instance="c"}', values: '1x50'}
     alert_rule_test:
       - {alertname: EtcdControllerAbsent, eval_time: 25m}
       - alertname: EtcdControllerAbsent
         eval_time: 31m
         exp_alerts:
-          - exp_labels: {severity: critical}
+          - exp_labels: {severity: critical, service: cozy-etcd, exported_instance: etcd-controller}
             exp_annotations:
               summary: No replica of the etcd-controller is the leader, so no backup, restore or rolling update runs
               runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdcontrollerabsent
@@ -50,6 +52,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'leader_election_master_status{name="other", job="other", instance="c"}', values: '1x20'}
+      - {series: 'up{job="other"}', values: '1x20'}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 20m, exp_samples: []}
 
@@ -57,6 +60,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'leader_election_master_status{name="etcd-controller.cozy-etcd.io", job="ours", instance="a"}', values: '1x5 stale'}
+      - {series: 'up{job="other"}', values: '1x120'}
     promql_expr_test:
       - {expr: 'count(ALERTS{alertname="EtcdControllerAbsent", alertstate="firing"})', eval_time: 2h, exp_samples: [{value: 1}]}
 
@@ -64,6 +68,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'kube_deployment_spec_replicas{namespace="platform", deployment="etcd-controller"}', values: '0x20'}
+      - {series: 'up{job="kube-state-metrics"}', values: '1x20'}
     promql_expr_test:
       - {expr: 'count(ALERTS{alertname="EtcdControllerAbsent", alertstate="firing"})', eval_time: 20m, exp_samples: [{value: 1}]}
 
@@ -71,6 +76,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'kube_pod_status_ready{namespace="platform", pod="etcd-controller-1", condition="true"}', values: '0x19 1x5'}
+      - {series: 'kube_deployment_spec_replicas{namespace="platform", deployment="etcd-controller"}', values: '2x25'}
       - {series: 'kube_pod_status_ready{namespace="platform", pod="etcd-controller-evicted", condition="true"}', values: '0x25'}
       - {series: 'kube_pod_status_phase{namespace="platform", pod="etcd-controller-evicted", phase="Failed"}', values: '1x25'}
       - {series: 'kube_pod_status_ready{namespace="platform", pod="other-1", condition="true"}', values: '0x25'}
@@ -80,7 +86,8 @@ tests:
       - alertname: EtcdControllerNotReady
         eval_time: 16m
         exp_alerts:
-          - exp_labels: {severity: warning, namespace: platform, pod: etcd-controller-1, condition: "true"}
+          - exp_labels: {severity: warning, namespace: platform, pod: etcd-controller-1,
+              service: cozy-etcd, exported_instance: platform/etcd-controller-1}
             exp_annotations:
               summary: Pod platform/etcd-controller-1 of the etcd-controller is not ready
               runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdcontrollernotready

@@ -5,7 +5,8 @@ tests:
   - name: an unhealthy etcd alerts after 15 minutes, unless that is expected or has its own alert
     interval: 1m
     input_series:
-      - {series: 'cozy_etcd_problem{namespace="a", application="etcd", area="Service", reason="ControlPlaneDown", warning="false"}', values: '1x19 stale'}
+      - &leader {series: cozy_etcd_leader_since_timestamp_seconds, values: '-3600x400'} # it started before the test
+      - {series: 'cozy_etcd_problem{namespace="a", application="etcd", area="Service", reason="Degraded", warning="false"}', values: '1x19 stale'}
       - {series: 'cozy_etcd_problem{namespace="b", application="etcd", area="Service", reason="Degraded", warning="true"}', values: '1x30'}
       - {series: 'cozy_etcd_problem{namespace="c", application="etcd", area="Service", reason="RequestFailed", warning="false"}', values: '1x30'}
     alert_rule_test:
@@ -13,14 +14,16 @@ tests:
       - alertname: EtcdUnhealthy
         eval_time: 16m
         exp_alerts:
-          - exp_labels: {severity: warning, namespace: a, application: etcd, reason: ControlPlaneDown}
+          - exp_labels: {severity: warning, namespace: a, application: etcd, reason: Degraded,
+              service: cozy-etcd, exported_instance: a/etcd/Degraded}
             exp_annotations:
-              summary: "etcd a/etcd has been unhealthy for 15 minutes: ControlPlaneDown"
+              summary: "etcd a/etcd has been unhealthy for 15 minutes: Degraded"
               runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdunhealthy
       - {alertname: EtcdUnhealthy, eval_time: 22m}
   - name: an unprotected etcd alerts after an hour, unless it was never backed up
     interval: 1m
     input_series:
+      - *leader
       - {series: 'cozy_etcd_protection_status{namespace="a", application="etcd", health="Healthy", protection="Overdue"}', values: '1x70'}
       - {series: 'cozy_etcd_last_successful_backup_timestamp_seconds{namespace="a", application="etcd"}', values: '0x70'}
       - {series: 'cozy_etcd_protection_status{namespace="b", application="etcd", health="Healthy", protection="NoBackup"}', values: '1x70'}
@@ -31,7 +34,187 @@ tests:
       - alertname: EtcdUnprotected
         eval_time: 61m
         exp_alerts:
-          - exp_labels: {severity: warning, namespace: a, application: etcd, protection: Overdue}
+          - exp_labels: {severity: warning, namespace: a, application: etcd, protection: Overdue,
+              service: cozy-etcd, exported_instance: a/etcd/Overdue}
             exp_annotations:
               summary: "etcd a/etcd has been unprotected for an hour: Overdue"
               runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdunprotected
+
+  - name: an unavailable etcd pages, unless an operation explains that
+    interval: 1m
+    input_series:
+      - *leader
+      - series: 'cozy_etcd_problem{namespace="a", application="etcd", area="Service", reason="Unavailable", warning="false"}'
+        values: '1x7 stale'
+      - series: 'cozy_etcd_problem{namespace="b", application="etcd", area="Service", reason="Unavailable", warning="true"}'
+        values: '1x13'
+    alert_rule_test:
+      - {alertname: EtcdUnavailable, eval_time: 2m}
+      - alertname: EtcdUnavailable
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: a, application: etcd, service: cozy-etcd, exported_instance: a/etcd}
+            exp_annotations:
+              summary: "etcd a/etcd is unavailable, so its control planes are down"
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdunavailable
+      - {alertname: EtcdUnavailable, eval_time: 9m}
+
+  - name: a control plane that is down pages
+    interval: 1m
+    input_series:
+      - *leader
+      - series: 'cozy_etcd_problem{namespace="a", application="etcd", area="Service", reason="ControlPlaneDown", warning="false"}'
+        values: '1x19 stale'
+    alert_rule_test:
+      - {alertname: EtcdControlPlaneDown, eval_time: 14m}
+      - alertname: EtcdControlPlaneDown
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: a, application: etcd, service: cozy-etcd, exported_instance: a/etcd}
+            exp_annotations:
+              summary: "A control plane on etcd a/etcd has been down for 15 minutes"
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdcontrolplanedown
+      - {alertname: EtcdUnhealthy, eval_time: 16m}
+      - {alertname: EtcdControlPlaneDown, eval_time: 21m}
+
+  - name: a blocked network path only warns, and not that the etcd is down
+    interval: 1m
+    input_series:
+      - *leader
+      - series: 'cozy_etcd_problem{namespace="a", application="etcd", area="Service", reason="Unreachable", warning="false"}'
+        values: '1x20'
+      - {series: 'cozy_etcd_protection_status{namespace="a", application="etcd", health="Unknown", protection="Protected"}', values: '1x20'}
+    alert_rule_test:
+      - {alertname: EtcdUnreachable, eval_time: 14m}
+      - alertname: EtcdUnreachable
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: a, application: etcd, service: cozy-etcd, exported_instance: a/etcd}
+            exp_annotations:
+              summary: "The controller cannot reach etcd a/etcd, although its Pods are ready"
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdunreachable
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname!="EtcdUnreachable"}', eval_time: 16m, exp_samples: []}
+
+  - name: health without evidence warns
+    interval: 1m
+    input_series:
+      - *leader
+      - series: 'cozy_etcd_protection_status{namespace="a", application="etcd", health="Unknown", protection="Protected"}'
+        values: '1x19 stale'
+    alert_rule_test:
+      - {alertname: EtcdHealthUnknown, eval_time: 14m}
+      - alertname: EtcdHealthUnknown
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: a, application: etcd, service: cozy-etcd, exported_instance: a/etcd}
+            exp_annotations:
+              summary: "The health of etcd a/etcd could not be checked for 15 minutes"
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdhealthunknown
+      - {alertname: EtcdHealthUnknown, eval_time: 21m}
+
+  - name: an overdue certificate warns, also while the problem is only a warning
+    interval: 1m
+    input_series:
+      - *leader
+      - series: 'cozy_etcd_problem{namespace="a", application="etcd", area="Certificates", reason="CertificateOverdue", warning="true"}'
+        values: '1x19 stale'
+    alert_rule_test:
+      - {alertname: EtcdCertificateOverdue, eval_time: 14m}
+      - alertname: EtcdCertificateOverdue
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: a, application: etcd, service: cozy-etcd, exported_instance: a/etcd}
+            exp_annotations:
+              summary: "A certificate of etcd a/etcd is past its renewal time"
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdcertificateoverdue
+      - {alertname: EtcdCertificateOverdue, eval_time: 21m}
+
+  - name: an unfinished CA renewal warns after an hour
+    interval: 1m
+    input_series:
+      - *leader
+      - series: 'cozy_etcd_problem{namespace="a", application="etcd", area="Certificates", reason="OldCATrusted", warning="false"}'
+        values: '1x64 stale'
+    alert_rule_test:
+      - {alertname: EtcdOldCATrusted, eval_time: 59m}
+      - alertname: EtcdOldCATrusted
+        eval_time: 61m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: a, application: etcd, service: cozy-etcd, exported_instance: a/etcd}
+            exp_annotations:
+              summary: "Members or API servers of etcd a/etcd still trust a CA certificate from before its renewal"
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdoldcatrusted
+      - {alertname: EtcdOldCATrusted, eval_time: 66m}
+
+  - name: a Backup that cannot be restored warns, unless its version is the cause
+    interval: 1m
+    input_series:
+      - *leader
+      - series: 'cozy_etcd_protection_status{namespace="a", application="etcd", health="Healthy", protection="NotRestorable"}'
+        values: '1x19 stale'
+      - series: 'cozy_etcd_protection_status{namespace="b", application="etcd", health="Healthy", protection="NotRestorable"}'
+        values: '1x25'
+      - series: 'cozy_etcd_problem{namespace="b", application="etcd", area="Backups", reason="VersionUnsupported", warning="false"}'
+        values: '1x25'
+    alert_rule_test:
+      - {alertname: EtcdNotRestorable, eval_time: 14m}
+      - alertname: EtcdNotRestorable
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: a, application: etcd, service: cozy-etcd, exported_instance: a/etcd}
+            exp_annotations:
+              summary: "The newest good Backup of etcd a/etcd cannot be restored"
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdnotrestorable
+      - {alertname: EtcdNotRestorable, eval_time: 21m}
+
+  - name: a version that the operator cannot restore warns
+    interval: 1m
+    input_series:
+      - *leader
+      - series: 'cozy_etcd_problem{namespace="a", application="etcd", area="Backups", reason="VersionUnsupported", warning="false"}'
+        values: '1x19 stale'
+    alert_rule_test:
+      - {alertname: EtcdVersionUnsupported, eval_time: 14m}
+      - alertname: EtcdVersionUnsupported
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: a, application: etcd, service: cozy-etcd, exported_instance: a/etcd}
+            exp_annotations:
+              summary: "The etcd-operator cannot restore the version of etcd a/etcd"
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdversionunsupported
+      - {alertname: EtcdVersionUnsupported, eval_time: 21m}
+
+  - name: protection without evidence warns after an hour
+    interval: 1m
+    input_series:
+      - *leader
+      - series: 'cozy_etcd_protection_status{namespace="a", application="etcd", health="Healthy", protection="Unknown"}'
+        values: '1x64 stale'
+    alert_rule_test:
+      - {alertname: EtcdProtectionUnknown, eval_time: 59m}
+      - alertname: EtcdProtectionUnknown
+        eval_time: 61m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: a, application: etcd, service: cozy-etcd, exported_instance: a/etcd}
+            exp_annotations:
+              summary: "The Backups of etcd a/etcd could not be checked for an hour"
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdprotectionunknown
+      - {alertname: EtcdProtectionUnknown, eval_time: 66m}
+
+  - name: a reinstalled etcd that is not restored warns after an hour
+    interval: 1m
+    input_series:
+      - *leader
+      - series: 'cozy_etcd_problem{namespace="a", application="etcd", area="Backups", reason="EarlierLineage", warning="false"}'
+        values: '1x64 stale'
+    alert_rule_test:
+      - {alertname: EtcdEarlierLineage, eval_time: 59m}
+      - alertname: EtcdEarlierLineage
+        eval_time: 61m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: a, application: etcd, service: cozy-etcd, exported_instance: a/etcd}
+            exp_annotations:
+              summary: "etcd a/etcd lacks data that the Backups of an earlier cluster have"
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdearlierlineage
+      - {alertname: EtcdEarlierLineage, eval_time: 66m}

@@ -45,7 +45,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	return errors.Join(ratelimit.Complete(b, controller.Options{}, r, r.Wrap), r.setupCopies(mgr))
 }
 
-// Reconcile labels one job and its snapshot. A failed job stays cached while its snapshot is unfinished, as it has to delete it.
+// Reconcile labels one job and its snapshot, unless it is the last failure of its etcd.
 func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.Result, error) {
 	job := &backupsv1alpha1.BackupJob{}
 	if err := r.Get(ctx, request.NamespacedName, job); err != nil {
@@ -57,19 +57,31 @@ func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.
 	if wait := remainingGrace(job, r.Now()); wait > 0 {
 		return ctrl.Result{RequeueAfter: wait}, nil
 	}
+	keep, err := r.replaceLastFailure(ctx, job)
+	if err != nil {
+		return ctrl.Result{}, err
+	}
+	if keep {
+		return ctrl.Result{}, nil
+	}
+	return ctrl.Result{}, r.exclude(ctx, job)
+}
+
+// exclude labels a finished job and its snapshot. A failed job stays cached while its snapshot is unfinished, as it has to delete it.
+func (r *Reconciler) exclude(ctx context.Context, job *backupsv1alpha1.BackupJob) error {
 	snapshot := &etcdv1alpha2.EtcdSnapshot{}
 	err := r.Get(ctx, snapshotOf(job), snapshot)
 	if apierrors.IsNotFound(err) { // it may be excluded from the cache
 		err = r.Reader.Get(ctx, snapshotOf(job), snapshot)
 	}
 	if client.IgnoreNotFound(err) != nil {
-		return ctrl.Result{}, err
+		return err
 	}
 	ours := err == nil && metav1.IsControlledBy(snapshot, job)
 	if ours && !ended(snapshot) {
-		return ctrl.Result{}, nil
+		return nil
 	}
-	return ctrl.Result{}, markFinished(ctx, r.Client, job, ours)
+	return markFinished(ctx, r.Client, job, ours)
 }
 
 func ended(s *etcdv1alpha2.EtcdSnapshot) bool {

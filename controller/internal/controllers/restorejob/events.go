@@ -34,7 +34,7 @@ func (r *Reconciler) emitEvents(before, after *backupsv1alpha1.RestoreJob, rc *s
 			"a RestoreJob runs once, and this one has ended: its phase was reset. To restore again, create another RestoreJob")
 	case d.Verb == statemachine.Succeed:
 		metrics.RestoreJobs.WithLabelValues(rc.Job.Namespace, metrics.Succeeded).Inc()
-	case backupsv1alpha1.IsDelegateName(after.Name) && (rc.Checkpoint == nil || len(rc.Checkpoint.Steps) == 0):
+	case metrics.EffectOfFailedRestore(after) == metrics.NothingChanged:
 		metrics.RestoreJobs.WithLabelValues(rc.Job.Namespace, metrics.Refused).Inc()
 	default:
 		metrics.RestoreJobs.WithLabelValues(rc.Job.Namespace, metrics.Failed).Inc()

@@ -28,6 +28,7 @@ const (
 type tenant struct {
 	postponed map[types.UID]time.Time
 	damaged   damagedGauge
+	awaiting  awaitingGauge
 }
 
 // setupQueues adds the controller that downloads snapshots. Its requests name a namespace, and the empty one is for the backfill.
@@ -35,6 +36,8 @@ func (r *Reconciler) setupQueues(mgr ctrl.Manager) error {
 	enqueue := handler.EnqueueRequestsFromMapFunc(func(_ context.Context, o client.Object) []reconcile.Request {
 		switch level := o.GetLabels()[backupsv1alpha1.LabelProof]; {
 		case o.GetAnnotations()[backupsv1alpha1.AnnotationNextProof] != "" || level == backupsv1alpha1.ProofFailed:
+			return []reconcile.Request{{NamespacedName: client.ObjectKey{Namespace: o.GetNamespace()}}}
+		case level == backupsv1alpha1.ProofPending: // for the metric of Backups that await their verification
 			return []reconcile.Request{{NamespacedName: client.ObjectKey{Namespace: o.GetNamespace()}}}
 		case level == "" && o.GetLabels()[backupsv1alpha1.LabelBackupJobNamespace] != "":
 			return []reconcile.Request{{}}
@@ -58,6 +61,7 @@ func (r *Reconciler) verifyNext(ctx context.Context, request reconcile.Request) 
 	}
 	known, _ := r.tenants.LoadOrStore(request.Namespace, &tenant{postponed: map[types.UID]time.Time{}})
 	t, _ := known.(*tenant)
+	t.awaiting.update(all, r.Now())
 	if t.damaged.update(all); len(all) == 0 {
 		r.tenants.Delete(request.Namespace)
 		return reconcile.Result{}, nil

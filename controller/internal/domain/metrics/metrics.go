@@ -18,7 +18,7 @@ const namespace = "cozy_etcd"
 const (
 	Succeeded = "succeeded"
 	Failed    = "failed"
-	// Refused is the result of a Kubernetes application's restore that changed nothing. A tenant's typo must not page the etcd's owner.
+	// Refused is the result of a restore that failed before it changed anything.
 	Refused = "refused"
 	// Blocked is the result of a verification that could not be carried out.
 	Blocked = "hindered"
@@ -62,6 +62,9 @@ var (
 	// DamagedBackups is the number of Backups whose snapshot is missing or corrupt.
 	DamagedBackups = gauge("backups_damaged",
 		"Backups that cannot be restored because their snapshot is missing or corrupt.", "namespace", "application")
+	// BackupsAwaitingVerification is the number of Backups that are due for their first verification, and newer than all verified ones.
+	BackupsAwaitingVerification = gauge("backups_awaiting_verification",
+		"Backups that are due for their first verification, and newer than the newest verified one.", "namespace", "application")
 	// UnmanagedBackups is the number of Backups that no retention rule can delete.
 	UnmanagedBackups = gauge("backups_unmanaged",
 		"Backups that no retention rule can delete, by reason.", "namespace", "application", "reason")

@@ -1,5 +1,5 @@
-// Package state exports the state of clusters, EtcdOpsRequests, GitOps Etcds and control planes as metrics. They are computed from the
-// cache for each scrape, so they need no API calls, survive a restart, and disappear with their objects.
+// Package state exports the state of clusters, jobs, Plans, requests, GitOps Etcds and control planes as metrics. They are computed from
+// the cache for each scrape, so they need no API calls, survive a restart, and disappear with their objects.
 //
 // The label for an etcd's name is "application", as in the backup metrics. Monitoring stacks use "cluster" for the Kubernetes cluster.
 package state
@@ -31,6 +31,9 @@ const (
 	readTimeout = 10 * time.Second
 )
 
+// leaderSince tells the alert rules whether a missing series means that its problem has ended. It is absent whenever the others are.
+var leaderSince = newDesc("leader_since_timestamp_seconds", "When this leader began to export the state of its objects.")
+
 // Collector is a prometheus.Collector, and a manager.Runnable that registers it while the process is the leader.
 type Collector struct {
 	Cache    client.Reader
@@ -41,6 +44,7 @@ type Collector struct {
 	Kamaji metadata.Interface
 
 	controlPlanes toolscache.Store
+	registeredAt  time.Time
 }
 
 // Start implements manager.Runnable. It registers the collector once the cache has synced, so that no scrape waits for that.
@@ -55,6 +59,7 @@ func (c *Collector) Start(ctx context.Context) error {
 	if wait.Interrupted(wait.PollUntilContextCancel(ctx, syncRetry, true, synced)) {
 		return nil
 	}
+	c.registeredAt = time.Now()
 	if err := c.Registry.Register(c); err != nil {
 		return fmt.Errorf("register the state metrics: %w", err)
 	}
@@ -67,7 +72,7 @@ func (c *Collector) Start(ctx context.Context) error {
 func (*Collector) Describe(descriptions chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		clusterCreated, membersDesired, membersReady, requestCount, requestFailed, requestProposed, requestProgress, gitOpsStatus, scaledToZero,
-		autoscalerShortage, protectionStatus, problem,
+		autoscalerShortage, protectionStatus, problem, lastFailedBackup, lastFailedRestore, planLastRunLost, leaderSince,
 	} {
 		descriptions <- d
 	}
@@ -89,7 +94,11 @@ func (c *Collector) Collect(metrics chan<- prometheus.Metric) {
 		}
 		metrics <- m
 	}
+	emit(leaderSince, c.registeredAt.Unix())
 	o.collectClusters(emit)
+	o.collectFailedBackups(emit)
+	o.collectFailedRestores(emit)
+	o.collectLostRuns(emit)
 	o.collectRequests(emit)
 	o.collectGitOps(emit)
 	o.collectAutoscalers(emit)
@@ -107,6 +116,8 @@ func newDesc(name, help string, labels ...string) *prometheus.Desc {
 // objects share their memory with the cache, and must not be modified.
 type objects struct {
 	clusters      unstructured.UnstructuredList
+	plans         backupsv1alpha1.PlanList
+	backupJobs    backupsv1alpha1.BackupJobList
 	restores      backupsv1alpha1.RestoreJobList
 	requests      opsv1alpha1.EtcdOpsRequestList
 	etcds         gitopsv1alpha1.EtcdList
@@ -123,7 +134,7 @@ func (c *Collector) read(ctx context.Context) (*objects, error) {
 	}
 	for list, served := range map[client.ObjectList]bool{
 		&o.clusters: true, &o.restores: true, &o.requests: c.Ops, &o.etcds: c.GitOps, &o.autoscalers: c.Autoscalers,
-		&o.protections: c.Protections,
+		&o.protections: c.Protections, &o.plans: true, &o.backupJobs: true,
 	} {
 		if !served {
 			continue
