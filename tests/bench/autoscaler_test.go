@@ -27,7 +27,7 @@ import (
 // memory, and counts the API writes until each etcd has been checked twice.
 func BenchmarkAutoscalers(b *testing.B) {
 	n := envInt(b, "BENCH_APPLICATIONS", 2_000)
-	g := newLargePlatform(b, n)
+	g := newLargePlatform(b, n, nil)
 	g.Variables = []string{chartLimit}
 	g.each(b, n, g.commit)
 	c := g.start(b)

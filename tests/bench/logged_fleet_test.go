@@ -53,7 +53,9 @@ func BenchmarkLoggedEtcds(b *testing.B) {
 		awaitReconciles(b, c, name, n)
 	}
 	awaitReconciles(b, c, "mirror-change-log", n/perTenant)
+	f.awaitChecked(b, c)
 	atStart := f.awaitQuiet(b, c)
+	f.measureChecks(b, c)
 	leasesAtStart, _ := f.apiWrites(b)
 	reads := sum(b, c.Metrics, `rest_client_requests_total\{.*method="GET"\}`)
 	tick := time.NewTicker(time.Minute / time.Duration(n))
@@ -70,8 +72,45 @@ func BenchmarkLoggedEtcds(b *testing.B) {
 	report(b, float64(others-atStart-n*minutes), "idle-writes", "0")
 	report(b, float64(leases-leasesAtStart)/float64(minutes), "lease-writes/min", "about 40, for any number of etcds")
 	report(b, float64(sum(b, c.Metrics, `rest_client_requests_total\{.*method="GET"\}`)-reads)/float64(minutes), "idle-reads/min", "none")
-	f.awaitMirrored(b, c) // it has not saved memory or writes by giving up
+	// It has not saved memory or writes by giving up.
+	f.awaitMirrored(b, c)
+	require.Equal(b, n, sum(b, c.Metrics, `cozy_etcd_protection_status\{.*health="Healthy".*protection="Protected".*\}`))
 	c.Stop(time.Minute)
+}
+
+const (
+	servingChecks = `cozy_etcd_health_checks_total\{result="Serving"\}`
+	storeChecks   = `cozy_etcd_backup_probes_total\{.*\}`
+)
+
+// awaitChecked waits for the controller's first round of health checks, which also inspects all certificates.
+func (f *loggedFleet) awaitChecked(b *testing.B, c *harness.Controller) {
+	b.Helper()
+	require.Eventually(b, func() bool { return sum(b, c.Metrics, servingChecks) >= f.applications }, 10*time.Minute, 5*time.Second)
+}
+
+// measureChecks reports the cost of one minute in which no head moves, so that the controller does little but check. The CPU time is that
+// of the whole process. The minute has no inspection of certificates, which adds three reads of Secrets for each etcd in ten minutes.
+func (f *loggedFleet) measureChecks(b *testing.B, c *harness.Controller) {
+	b.Helper()
+	apiServer, err := rest.HTTPClientFor(f.Config)
+	require.NoError(b, err)
+	type counts struct{ checks, secrets, heads, cpu int }
+	count := func() counts {
+		return counts{
+			checks:  sum(b, c.Metrics, servingChecks),
+			secrets: sumWith(b, apiServer, f.Config.Host, `apiserver_request_total\{.*resource="secrets".*verb="GET".*\}`),
+			heads:   sum(b, c.Metrics, storeChecks),
+			cpu:     sum(b, c.Metrics, `process_cpu_seconds_total`),
+		}
+	}
+	before := count()
+	time.Sleep(time.Minute)
+	after := count()
+	report(b, float64(after.checks-before.checks), "checks/min", "at most one for each etcd")
+	report(b, float64(after.cpu-before.cpu), "check-cpu-s/min", "none")
+	report(b, float64(after.secrets-before.secrets), "secret-reads/min", "none")
+	report(b, float64(after.heads-before.heads), "store-reads/min", "none")
 }
 
 // apiWrites returns how many requests of all clients have written Leases so far, and how many anything else.
@@ -106,7 +145,7 @@ type openLog struct {
 func newLoggedFleet(b *testing.B, n int) *loggedFleet {
 	b.Helper()
 	ctx := b.Context()
-	f := &loggedFleet{largePlatform: newLargePlatform(b, n), b: b, logs: make([]openLog, n)}
+	f := &loggedFleet{largePlatform: newLargePlatform(b, n, chartTLS), b: b, logs: make([]openLog, n)}
 	f.Variables = []string{chartLimit}
 	f.snapshot = snapshots.ReadFile(b, snapshots.Take(b, snapshots.V36, snapshots.Plain))
 	f.bucket = s3.New(s3.Config{

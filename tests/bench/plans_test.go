@@ -19,7 +19,7 @@ import (
 func BenchmarkPlans(b *testing.B) {
 	const atOnce = 5
 	plans := envInt(b, "BENCH_PLANS", 300)
-	g := newLargePlatform(b, plans)
+	g := newLargePlatform(b, plans, nil)
 	g.snapshotTime = time.Second
 	g.runFakeOperator(b)
 	class := &backupsv1alpha1.BackupClass{}

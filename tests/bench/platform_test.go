@@ -24,6 +24,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/certmanager"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
@@ -38,18 +39,25 @@ const (
 type largePlatform struct {
 	*harness.Platform
 	applications int
+	tls          *etcdv1alpha2.TLSSpec
 	resolve      string
 	snapshotTime time.Duration // how long each snapshot takes
 	running      atomic.Int32  // snapshots in progress
 	maxRunning   atomic.Int32
 }
 
-func newLargePlatform(b *testing.B, applications int) *largePlatform {
+// newLargePlatform starts a platform whose etcds have this spec.tls: nil or chartTLS.
+func newLargePlatform(b *testing.B, applications int, tls *etcdv1alpha2.TLSSpec) *largePlatform {
 	b.Helper()
 	stage.Silence()
 	ctx := b.Context()
+	root, err := env.Root()
+	require.NoError(b, err)
+	certManagerCRDs, err := certmanager.CRDs(ctx, root)
+	require.NoError(b, err)
 	e, err := env.Start(ctx, env.Options{
 		Name: "scale", APIServerHeap: "8GiB", NoOperator: true, NoFlux: true, NoKamaji: true, NoCertManager: true,
+		CRDDirs: append(env.CRDDirs(root), certManagerCRDs),
 	})
 	require.NoError(b, err)
 	b.Cleanup(e.Stop)
@@ -62,7 +70,7 @@ func newLargePlatform(b *testing.B, applications int) *largePlatform {
 	server, err := etcdserver.Start(ctx, binaries[0], filepath.Join(b.TempDir(), "data"))
 	require.NoError(b, err)
 	b.Cleanup(server.Stop)
-	g := &largePlatform{Platform: p, applications: applications, resolve: "--etcd-resolve=*=" + server.Address}
+	g := &largePlatform{Platform: p, applications: applications, tls: tls, resolve: "--etcd-resolve=*=" + server.Address}
 	g.each(b, (applications+perTenant-1)/perTenant, func(ctx context.Context, i int) error {
 		if err := e.Namespace(ctx, tenantOf(i*perTenant)); err != nil {
 			return err
@@ -71,6 +79,9 @@ func newLargePlatform(b *testing.B, applications int) *largePlatform {
 		secret.StringData = map[string]string{etcdv1alpha2.AccessKeyIDKey: "id", etcdv1alpha2.SecretAccessKeyKey: "key"}
 		return p.Client.Create(ctx, secret)
 	})
+	if tls != nil {
+		g.resolve = "--etcd-resolve=*=" + g.issueCertificates(b, server.Address)
+	}
 	g.each(b, applications, g.install)
 	return g
 }
@@ -97,6 +108,8 @@ func (g *largePlatform) install(ctx context.Context, i int) error {
 	cluster := &etcdv1alpha2.EtcdCluster{
 		ObjectMeta: metav1.ObjectMeta{Namespace: tenantOf(i), Name: nameOf(i)}, Spec: etcdv1alpha2.EtcdClusterSpec{Version: "3.6.11"},
 	}
+	cluster.Spec.Replicas = new(int32(1))
+	cluster.Spec.TLS = g.tls
 	// Stands in for the metadata that a chart, Helm and Flux add.
 	cluster.Annotations = map[string]string{"example.com/values": strings.Repeat("x", 4<<10)}
 	if err := g.Client.Create(ctx, cluster); err != nil {
@@ -119,6 +132,21 @@ func (g *largePlatform) install(ctx context.Context, i int) error {
 	pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(member, etcdv1alpha2.GroupVersion.WithKind("EtcdMember"))}
 	pod.Spec.Containers = []corev1.Container{{Name: "etcd", Image: "etcd:v3.6.11", Resources: memberResources}}
 	if err := g.Client.Create(ctx, pod); err != nil {
+		return err
+	}
+	pod.Status.Phase = corev1.PodRunning
+	pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+	running := corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: metav1.Now()}}
+	pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "etcd", Ready: true, State: running}}
+	if err := g.Client.Status().Update(ctx, pod); err != nil {
+		return err
+	}
+	cluster.Status.ClusterID = "1"
+	cluster.Status.ReadyMembers = 1
+	meta.SetStatusCondition(&cluster.Status.Conditions, metav1.Condition{
+		Type: etcdv1alpha2.ConditionAvailable, Status: metav1.ConditionTrue, Reason: "QuorumHealthy",
+	})
+	if err := g.Client.Status().Update(ctx, cluster); err != nil {
 		return err
 	}
 	member.Status.IsVoter = true

@@ -24,7 +24,7 @@ const chartLimit = "GOMEMLIMIT=512MiB"
 // first job after a start, and jobs per second.
 func BenchmarkScale(b *testing.B) {
 	finished := envInt(b, "BENCH_FINISHED", 20_000)
-	g := newLargePlatform(b, envInt(b, "BENCH_APPLICATIONS", 2_000))
+	g := newLargePlatform(b, envInt(b, "BENCH_APPLICATIONS", 2_000), nil)
 	g.Variables = []string{chartLimit}
 	g.runFakeOperator(b)
 

@@ -309,8 +309,8 @@ func TestOptionalRBACPermissions(t *testing.T) {
 	}{
 		{"", "secrets", []any{"get"}},
 		{"controller: {credentialsSource: a/b}", "secrets", []any{"get", "create", "patch"}},
-		{"", "certificates", []any{"get", "patch"}},
-		{"controller: {mendCertificates: false}", "certificates", nil},
+		{"", "certificates", []any{"get", "get", "patch"}},
+		{"controller: {mendCertificates: false}", "certificates", []any{"get"}},
 	} {
 		objects, err := controller(Request{Release: "etcd-controller", Values: c.values})
 		require.NoError(t, err)
@@ -321,10 +321,10 @@ func TestOptionalRBACPermissions(t *testing.T) {
 			rule := rule.(map[string]any)
 			if slices.Contains(rule["resources"].([]any), any(c.resource)) {
 				verbs = append(verbs, rule["verbs"].([]any)...)
-				require.Equal(t, len(verbs) > 1, rule["resourceNames"] != nil)
+				require.Equal(t, len(rule["verbs"].([]any)) > 1, rule["resourceNames"] != nil)
 			}
 		}
-		require.Equal(t, c.want, verbs, "%s of %q", c.resource, c.values)
+		require.ElementsMatch(t, c.want, verbs, "%s of %q", c.resource, c.values)
 		require.Greater(t, len(rules), 20)
 	}
 }

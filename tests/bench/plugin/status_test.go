@@ -59,7 +59,8 @@ func BenchmarkStatus(b *testing.B) {
 		peak := memory.Anonymous(cmd.Process.Pid)
 		err = cmd.Wait()
 		status, kib = min(status, time.Since(began)), max(kib, peak())
-		require.NoError(b, err, "%.1000s", &output)
+		// No controller runs, so the plugin reads all objects, and reports the health as unknown.
+		require.Equal(b, 3, cmd.ProcessState.ExitCode(), "%v: %.1000s", err, &output)
 		require.Equal(b, tenants, strings.Count(output.String(), " Protected "))
 		cpu = min(cpu, cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime())
 	}
