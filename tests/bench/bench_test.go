@@ -95,7 +95,7 @@ func BenchmarkBackupJob(b *testing.B) {
 	time.Sleep(idle)
 	quiet, _, err := readCalls(t.AuditLog, offset)
 	require.NoError(b, err)
-	report(b, float64(quiet.total()), "idle-calls", "0")
+	report(b, float64(quiet.total()), "idle-calls", "two reads of Secrets a minute, for the health check")
 	b.Logf("%s idle with %d finished jobs: %d calls (%s), %d Lease calls, %d watches opened", idle, jobs, quiet.total(), quiet,
 		quiet.leases, quiet.watches)
 }

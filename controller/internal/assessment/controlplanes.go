@@ -50,7 +50,12 @@ func controlPlaneOf(p *kamajiv1alpha1.TenantControlPlane) controlPlane {
 // hasNoAPIServer reports whether no API server is ready, although the control plane has had time to start. passed compares a deadline
 // with the clock.
 func (c controlPlane) hasNoAPIServer(passed func(deadline time.Time) bool) bool {
-	return c.state == "NotReady" && passed(c.startDeadline)
+	// Kamaji reports Provisioning until it has created the Deployment, which it never does if it cannot set up the storage.
+	neverStarted := c.state == "Provisioning" && !c.startDeadline.IsZero()
+	if c.state != "NotReady" && !neverStarted {
+		return false
+	}
+	return passed(c.startDeadline)
 }
 
 // controlPlaneProblems finds the control planes that are down, although no operation that has started explains that.

@@ -34,6 +34,8 @@ type Etcd struct {
 	now, created       time.Time
 	evidence           Evidence
 	unknownCause       string // why the health is unknown
+	notChecked         bool   // it is unknown only because there is no check
+	operatorSeesAll    bool   // the operator reports all members as ready
 	outageCause        string // what a check has found, if etcd does not serve
 	disrupted          bool   // a request or a restore of the whole etcd has started, and may take members and API servers down
 	bootstrapped       bool
@@ -52,9 +54,10 @@ type Etcd struct {
 // restore is a RestoreJob that is running or has changed the etcd. Once it has finished, Since is when it did.
 type restore struct {
 	protectionv1alpha1.Operation
-	uid              types.UID
-	fenced, finished bool
-	reason           string
+	uid       types.UID
+	replacing bool // it has begun to delete the cluster
+	finished  bool
+	reason    string
 }
 
 // Values of Operation.Type, beside the types of EtcdOpsRequests.
@@ -62,6 +65,9 @@ const (
 	typeBackup  = "Backup"
 	typeRestore = "Restore"
 )
+
+// WhyNotInspected returns why the assessment lacks the controller's inspection of the certificates, or "" if nothing is known to prevent it.
+func (e *Etcd) WhyNotInspected() string { return e.evidence.WhyNotStored }
 
 // NeedsAttention reports whether the etcd has a problem.
 func (e *Etcd) NeedsAttention() bool { return len(e.Attention) > 0 }
@@ -108,9 +114,9 @@ func (e *Etcd) concludeOperations() {
 	slices.SortFunc(e.PendingApprovals, compareOperations)
 }
 
-// beingReplaced reports whether a restore is replacing the cluster. A dry run, or a restore that is still being checked, sets no fence.
+// beingReplaced reports whether a restore is replacing the cluster, or restarting its API servers afterwards.
 func (e *Etcd) beingReplaced() bool {
-	return slices.ContainsFunc(e.restores, func(r restore) bool { return r.fenced && !r.finished })
+	return slices.ContainsFunc(e.restores, func(r restore) bool { return r.replacing && !r.finished })
 }
 
 func compareOperations(a, b protectionv1alpha1.Operation) int {

@@ -87,15 +87,25 @@ func Summarize(all []MemberObservation) protectionv1alpha1.HealthCheck {
 	switch {
 	case len(probes[etcd.ProbeServed]) > 0:
 		check.Result = protectionv1alpha1.CheckServing
+		if refusals := probes[etcd.ProbeRefused]; len(refusals) > 0 {
+			check.RefusingMembers = len(refusals)
+			check.Message = refusals[0].Cause
+		}
+	case voters == 0:
+		check.Result = protectionv1alpha1.CheckNoQuorum
+		check.Message = "it has no members"
 	case running < majority:
 		check.Result = protectionv1alpha1.CheckNoQuorum
 		check.Message = fmt.Sprintf("%d of %d members run, which is no quorum", running, voters)
 	case len(probes[etcd.ProbeRefused]) > 0:
 		check.Result = protectionv1alpha1.CheckRefused
 		check.Message = "a new client cannot connect, because " + probes[etcd.ProbeRefused][0].Cause
-	case len(probes[etcd.ProbeNoRead]) >= majority:
+	case len(probes[etcd.ProbeNoLeader]) >= majority:
 		check.Result = protectionv1alpha1.CheckNoQuorum
 		check.Message = "the members answer, but have no quorum"
+	case len(probes[etcd.ProbeNoLeader])+len(probes[etcd.ProbeNoRead]) >= majority:
+		check.Result = protectionv1alpha1.CheckNoRead
+		check.Message = "the members answer, but none has completed a read in time. They may be overloaded, or have slow disks"
 	case check.ReadyMembers < majority:
 		check.Result = protectionv1alpha1.CheckNotReady
 		check.Message = NotReadyMessage

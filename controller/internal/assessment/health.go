@@ -37,6 +37,7 @@ func HealthOf(c *etcdv1alpha2.EtcdCluster) protectionv1alpha1.Health {
 
 // concludeHealth starts from the operator's view, which may be out of date, and weighs the evidence and the operations against it.
 func (e *Etcd) concludeHealth() {
+	e.operatorSeesAll = e.Health == protectionv1alpha1.Healthy
 	switch e.Health {
 	case protectionv1alpha1.Healthy, protectionv1alpha1.Degraded:
 		e.applyEvidence()
@@ -45,8 +46,8 @@ func (e *Etcd) concludeHealth() {
 			e.applyEvidence()
 		}
 	}
-	serving := e.Health == protectionv1alpha1.Degraded || !e.Health.Bad()
-	if !serving && e.beingReplaced() {
+	mayBeDown := e.Health.Bad() && e.Health != protectionv1alpha1.Degraded
+	if mayBeDown && e.beingReplaced() {
 		e.Health = protectionv1alpha1.Restoring
 	}
 	if e.Health == protectionv1alpha1.Starting && e.failedRestore() != nil {
@@ -81,6 +82,8 @@ func (e *Etcd) applyEvidence() {
 		if observed {
 			e.Health = protectionv1alpha1.Alarm
 		}
+	case check.RefusingMembers > 0:
+		e.Health = protectionv1alpha1.Degraded
 	case e.Health != protectionv1alpha1.Healthy || e.ReadyMembers < e.Replicas:
 		e.Health = protectionv1alpha1.Degraded
 	}
@@ -93,6 +96,7 @@ func (e *Etcd) concludeWithoutEvidence(check *protectionv1alpha1.HealthCheck) {
 		return
 	case check == nil:
 		e.setHealthUnknown(cmp.Or(e.evidence.WhyNotStored, "the controller has not checked it recently"))
+		e.notChecked = true
 	case check.Result == protectionv1alpha1.CheckUnreachable:
 		e.Health = protectionv1alpha1.HealthUnknown // unreachableProblems explains it
 	default:
@@ -127,6 +131,9 @@ func (e *Etcd) healthProblems() []problem {
 		p.Message = "etcd is unavailable: " + cmp.Or(e.outageCause, operatorsCause) + "."
 	case protectionv1alpha1.Degraded:
 		p.Message = fmt.Sprintf("%d of %d members are ready.", e.ReadyMembers, e.Replicas)
+		if e.outageCause != "" {
+			p.Message += " A new client cannot connect to some of them, because " + e.outageCause + "."
+		}
 		p.Warning = e.disrupted
 		p.Command = []string{"why", "etcdcluster/" + e.Name}
 	case protectionv1alpha1.Starting:
@@ -145,6 +152,7 @@ func (e *Etcd) healthProblems() []problem {
 			return nil
 		}
 		p.Message = "Its health is unknown, because " + e.unknownCause + "."
+		p.Warning = e.notChecked // as right after an upgrade, or without the optional CRDs
 	default:
 		return nil
 	}

@@ -208,10 +208,11 @@ func (l *loader) addBackupJob(j *backupsv1alpha1.BackupJob) {
 // addRestore keeps a restore that is running, has succeeded, or has failed after it changed the etcd.
 func (l *loader) addRestore(j *backupsv1alpha1.RestoreJob) {
 	fenced := status.Find(j.Status.Conditions, backupsv1alpha1.ConditionFenced)
+	deleting := meta.FindStatusCondition(j.Status.Conditions, backupsv1alpha1.ConditionDeleted) != nil
 	r := restore{
 		Operation: operation("RestoreJob", j, typeRestore, string(j.Status.Phase), j.Status.Message),
 		uid:       j.UID,
-		fenced:    fenced.Status == metav1.ConditionTrue,
+		replacing: fenced.Status == metav1.ConditionTrue || deleting,
 		finished:  j.Status.Phase.Terminal(),
 		reason:    status.Find(j.Status.Conditions, backupsv1alpha1.ConditionReady).Reason,
 	}
@@ -219,7 +220,7 @@ func (l *loader) addRestore(j *backupsv1alpha1.RestoreJob) {
 		r.Since = ptr.Deref(j.Status.CompletedAt, r.Since)
 	}
 	changed := r.reason == backupsv1alpha1.ReasonSucceeded || r.reason == backupsv1alpha1.ReasonControlPlaneNotReady ||
-		fenced.Type != "" || meta.FindStatusCondition(j.Status.Conditions, backupsv1alpha1.ConditionDeleted) != nil
+		fenced.Type != "" || deleting
 	if backup := (client.ObjectKey{Namespace: j.Namespace, Name: j.Spec.BackupRef.Name}); !r.finished || changed {
 		l.restores[backup] = append(l.restores[backup], r)
 	}

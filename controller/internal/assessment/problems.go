@@ -86,7 +86,7 @@ func (e *Etcd) changeProblems() (found []problem) {
 	}
 	c := e.membersCurrent
 	waitsForMember := c != nil && c.Reason == opsv1alpha1.ReasonWaitingForMember
-	unexplained := e.Health == protectionv1alpha1.Healthy && !e.disrupted
+	unexplained := e.operatorSeesAll && !e.disrupted
 	if waitsForMember && unexplained && e.passed(c.LastTransitionTime.Add(maxWait)) {
 		found = append(found, because(protectionv1alpha1.ProblemMemberMissing, "Not all members run", c.Message, "etcdcluster/"+e.Name))
 	}

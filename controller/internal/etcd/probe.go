@@ -31,9 +31,11 @@ const (
 	ProbeNoAnswer ProbeOutcome = iota + 1
 	// ProbeRefused means that the client or the member rejected the other's certificate.
 	ProbeRefused
-	// ProbeUnauthorized means that etcd does not know the user, or does not let it read.
+	// ProbeUnauthorized means that the client has no credentials with which etcd lets it read.
 	ProbeUnauthorized
-	// ProbeNoRead means that the member answered, but served no linearizable read. It has no quorum, or is a learner.
+	// ProbeNoLeader means that the member answered, and has no leader.
+	ProbeNoLeader
+	// ProbeNoRead means that the member has a leader, but served no linearizable read in time. It is slow, or a learner.
 	ProbeNoRead
 	// ProbeServed means that the member served a linearizable read.
 	ProbeServed
@@ -94,7 +96,7 @@ func (d NetDialer) Probe(ctx context.Context, target Target) ProbeResult {
 	}
 	result := ProbeResult{Status: new(statusOf(response))}
 	if response.Leader == 0 {
-		result.Outcome = ProbeNoRead
+		result.Outcome = ProbeNoLeader
 		result.Cause = "the member has no leader"
 		return result
 	}

@@ -168,9 +168,9 @@ spec:
                           description: Secret is the name of the Secret.
                           type: string
                         since:
-                          description: Since is when it replaced an earlier CA certificate
-                            in the Secret. A member that started before then still
-                            trusts the earlier one.
+                          description: |-
+                            Since is when it replaced an earlier CA certificate in the Secret. A member that started before then may still trust the earlier one.
+                            It is removed once all members and API servers have restarted.
                           format: date-time
                           type: string
                       type: object
@@ -268,15 +268,20 @@ spec:
                     description: ClusterUID is the EtcdCluster that was checked.
                     type: string
                   message:
-                    description: Message is the cause of any result other than Serving.
+                    description: Message is the cause of any result other than Serving,
+                      or of RefusingMembers.
                     type: string
                   readyMembers:
                     description: ReadyMembers is the number of voting members whose
                       Pod exists and is ready.
                     type: integer
+                  refusingMembers:
+                    description: RefusingMembers is the number of members that reject
+                      a new connection, while another member serves.
+                    type: integer
                   result:
-                    description: Result is Serving, NoQuorum, NotReady, Refused, Unreachable
-                      or NoCredentials.
+                    description: Result is Serving, NoQuorum, NoRead, NotReady, Refused,
+                      Unreachable or NoCredentials.
                     type: string
                 type: object
               conditions:

@@ -10,12 +10,14 @@ import (
 type HealthCheck struct {
 	// ClusterUID is the EtcdCluster that was checked.
 	ClusterUID types.UID `json:"clusterUID"`
-	// Result is Serving, NoQuorum, NotReady, Refused, Unreachable or NoCredentials.
+	// Result is Serving, NoQuorum, NoRead, NotReady, Refused, Unreachable or NoCredentials.
 	Result CheckResult `json:"result"`
-	// Message is the cause of any result other than Serving.
+	// Message is the cause of any result other than Serving, or of RefusingMembers.
 	Message string `json:"message,omitempty"`
 	// ReadyMembers is the number of voting members whose Pod exists and is ready.
 	ReadyMembers int `json:"readyMembers"`
+	// RefusingMembers is the number of members that reject a new connection, while another member serves.
+	RefusingMembers int `json:"refusingMembers,omitempty"`
 	// Alarms are the types of etcd's active alarms.
 	Alarms []string `json:"alarms,omitempty"`
 }
@@ -27,8 +29,10 @@ type CheckResult string
 const (
 	// CheckServing means that a new connection got a linearizable read.
 	CheckServing CheckResult = "Serving"
-	// CheckNoQuorum means that most members do not run, or answer but cannot serve a read.
+	// CheckNoQuorum means that most members do not run, or have no leader.
 	CheckNoQuorum CheckResult = "NoQuorum"
+	// CheckNoRead means that most members answer, but that none has completed a read in time.
+	CheckNoRead CheckResult = "NoRead"
 	// CheckNotReady means that most members run but fail their readiness probes, and none has said why.
 	CheckNotReady CheckResult = "NotReady"
 	// CheckRefused means that a member was reached, but a certificate was rejected.
@@ -58,6 +62,7 @@ type TrustedCA struct {
 	Secret string `json:"secret"`
 	// NotAfter is when the CA certificate expires.
 	NotAfter metav1.Time `json:"notAfter"`
-	// Since is when it replaced an earlier CA certificate in the Secret. A member that started before then still trusts the earlier one.
+	// Since is when it replaced an earlier CA certificate in the Secret. A member that started before then may still trust the earlier one.
+	// It is removed once all members and API servers have restarted.
 	Since metav1.Time `json:"since,omitzero"`
 }

@@ -95,6 +95,29 @@ func (s Source) Load(ctx context.Context, namespace string, omitted *command.Omi
 	return s.complete(ctx, assessed)
 }
 
+// Reassess assesses again the namespaces of the etcds in s.Observed, and returns all etcds with those that need attention first. An etcd
+// stays as it is if the user may not read its objects.
+func (s Source) Reassess(ctx context.Context, etcds []*Etcd) []*Etcd {
+	namespaces := map[string]bool{}
+	for key := range s.Observed {
+		namespaces[key.Namespace] = true
+	}
+	again := map[client.ObjectKey]*Etcd{}
+	for namespace := range namespaces {
+		loaded, _ := s.Load(ctx, namespace, &command.Omissions{})
+		for _, e := range loaded {
+			again[client.ObjectKey{Namespace: e.Namespace, Name: e.Name}] = e
+		}
+	}
+	for i, e := range etcds {
+		if newer := again[client.ObjectKey{Namespace: e.Namespace, Name: e.Name}]; newer != nil && !newer.Incomplete {
+			etcds[i] = newer
+		}
+	}
+	slices.SortFunc(etcds, compare)
+	return etcds
+}
+
 func (s Source) each(ctx context.Context, empty client.ObjectList, visit func(runtime.Object), opts ...client.ListOption) error {
 	return command.Each(ctx, s.Reader, empty, visit, opts...)
 }

@@ -2,7 +2,6 @@ package fleet_test
 
 import (
 	"fmt"
-	"maps"
 	"testing"
 	"time"
 
@@ -57,9 +56,8 @@ func TestFailedProbesRevealAnAlarmBeforeTheOperatorDoes(t *testing.T) {
 		require.NoError(t, err)
 		observed, err := source.ReadProbes(t.Context()).Observations(t.Context(), etcds)
 		require.NoError(t, err)
-		maps.Copy(source.Observed, observed)
-		etcds, err = source.Load(t.Context(), "", &command.Omissions{})
-		require.NoError(t, err)
+		source.Observed = observed
+		etcds = source.Reassess(t.Context(), etcds)
 		require.Equal(t, c.first, fmt.Sprintf("%s %s %d", etcds[0].Namespace, etcds[0].Health, etcds[0].ReadyMembers), name)
 		require.Equal(t, protectionv1alpha1.Healthy, etcds[1].Health, name)
 	}

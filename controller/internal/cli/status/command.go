@@ -93,12 +93,7 @@ func runAll(ctx context.Context, env *command.Env, o options) error {
 	if err := omitted.Tolerate(recent, err); err != nil && ctx.Err() == nil {
 		env.Notef("Not shown: %s: %s\n", recent, err)
 	}
-	if len(source.Observed) > 0 {
-		// The result above does not know of the failed probes yet. It stays if the user may not assess the etcds again.
-		if again, err := source.Load(ctx, "", &omitted); err == nil && !slices.ContainsFunc(again, fleet.IsIncomplete) {
-			etcds = again
-		}
-	}
+	etcds = source.Reassess(ctx, etcds)
 	if o.output == "" {
 		printAll(env.Terminal, etcds, source.Now)
 	} else if err := env.PrintAs(o.output, map[string]any{"items": append([]*fleet.Etcd{}, etcds...)}); err != nil {

@@ -135,6 +135,9 @@ func (r *reader) read(ctx context.Context, env *command.Env, source fleet.Source
 		return nil, err
 	}
 	r.omitted.Add(omitted.List()...)
+	if why := s.WhyNotInspected(); why != "" && s.Health != protectionv1alpha1.HealthUnknown {
+		r.errors = append(r.errors, "problems with certificates: "+why)
+	}
 	r.readControlPlanes(ctx, s)
 	r.readKeyCounts(ctx, s)
 	r.readSizes(ctx, s)
@@ -202,6 +205,7 @@ func newMember(m specdiff.Member, podsKnown bool, now time.Time) *member {
 	}
 	if _, running := pods.RunningSince(m.Pod, "etcd"); running {
 		found.pod = m.Pod.Name
+		found.Ready = pods.Serving(m.Pod)
 	} else {
 		found.setDown(cmp.Or(pods.Diagnose(m.Pod, now), "etcd is not running; its Pod is "+string(m.Pod.Status.Phase)))
 	}

@@ -75,7 +75,8 @@ func TestStatusWithoutMembers(t *testing.T) {
 func TestTheMembersAnswersDecide(t *testing.T) {
 	type answer = *etcd.ProbeResult
 	led := &etcd.ProbeResult{Outcome: etcd.ProbeServed, Status: &etcd.Status{Leader: 1}}
-	leaderless := &etcd.ProbeResult{Outcome: etcd.ProbeNoRead, Status: &etcd.Status{}}
+	leaderless := &etcd.ProbeResult{Outcome: etcd.ProbeNoLeader, Status: &etcd.Status{}}
+	slow := &etcd.ProbeResult{Outcome: etcd.ProbeNoRead, Status: &etcd.Status{Leader: 1}}
 	corrupt := &etcd.ProbeResult{Outcome: etcd.ProbeServed, Status: &etcd.Status{Leader: 1, Errors: []string{"memberID:11 alarm:CORRUPT "}}}
 	large := &etcd.ProbeResult{Outcome: etcd.ProbeServed, Status: &etcd.Status{Leader: 1, DBSize: 90}}
 	refused := &etcd.ProbeResult{Outcome: etcd.ProbeRefused, Cause: "it has expired"}
@@ -91,6 +92,7 @@ func TestTheMembersAnswersDecide(t *testing.T) {
 		{[]answer{leaderless, leaderless, leaderless}, protectionv1alpha1.NoQuorum, "no quorum"},
 		{[]answer{corrupt, corrupt, corrupt}, protectionv1alpha1.Alarm, "replace-member b"},
 		{[]answer{led, led, large}, protectionv1alpha1.Healthy, "Member c is near its quota"},
+		{[]answer{slow, slow, slow}, protectionv1alpha1.Unavailable, "none has completed a read in time"},
 		{[]answer{refused, refused, refused}, protectionv1alpha1.Unavailable, "a new client cannot connect, because it has expired"},
 	} {
 		s := &report{Etcd: fleet.New("a", "etcd")}

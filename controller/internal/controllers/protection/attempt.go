@@ -19,7 +19,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -82,57 +81,68 @@ func (c *checker) readPods(ctx context.Context, cluster client.ObjectKey) ([]mem
 		pod := &list.Items[i]
 		startedAt, running := pods.RunningSince(pod, "etcd")
 		if running && memberOf(pod) != "" {
-			ready := kamaji.PodReady(pod) && pod.DeletionTimestamp.IsZero()
-			found = append(found, memberPod{member: memberOf(pod), ready: ready, startedAt: startedAt})
+			found = append(found, memberPod{member: memberOf(pod), ready: pods.Serving(pod), startedAt: startedAt})
 		}
 	}
 	return found, nil
 }
 
-// attempt connects to one member, and to the others only if that one serves no read. A TLS handshake with the chart's default keys costs
-// more than the rest of the check. It also returns the number of voters.
-func (c *checker) attempt(
-	ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster, owned []etcdv1alpha2.EtcdMember, state checkState,
-) (check protectionv1alpha1.HealthCheck, voters int) {
-	owned = slices.DeleteFunc(owned, func(m etcdv1alpha2.EtcdMember) bool { return !m.Status.IsVoter || m.Spec.Dormant })
-	slices.SortFunc(owned, func(a, b etcdv1alpha2.EtcdMember) int { return cmp.Compare(a.Name, b.Name) })
-	observations := make([]assessment.MemberObservation, len(owned))
-	var running, ready []int // indexes of members
+// votersOf returns the members that count for the quorum, ordered by name.
+func votersOf(owned []etcdv1alpha2.EtcdMember) (voters []*etcdv1alpha2.EtcdMember) {
 	for i := range owned {
+		if owned[i].Status.IsVoter && !owned[i].Spec.Dormant {
+			voters = append(voters, &owned[i])
+		}
+	}
+	slices.SortFunc(voters, func(a, b *etcdv1alpha2.EtcdMember) int { return cmp.Compare(a.Name, b.Name) })
+	return voters
+}
+
+// attempt makes one attempt to check a cluster.
+func (c *checker) attempt(
+	ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster, voters []*etcdv1alpha2.EtcdMember, state checkState,
+) protectionv1alpha1.HealthCheck {
+	observations := make([]assessment.MemberObservation, len(voters))
+	var running []runningMember
+	for i, voter := range voters {
 		observations[i].Voter = true
-		at := slices.IndexFunc(state.pods, func(p memberPod) bool { return p.member == owned[i].UID })
+		at := slices.IndexFunc(state.pods, func(p memberPod) bool { return p.member == voter.UID })
 		if at < 0 {
 			continue
 		}
 		observations[i].Running = true
-		running = append(running, i)
-		if state.pods[at].ready {
-			observations[i].Ready = true
-			ready = append(ready, i)
-		}
+		observations[i].Ready = state.pods[at].ready
+		running = append(running, runningMember{host: voter.Host(), MemberObservation: &observations[i]})
 	}
-
 	if len(running) > 0 {
-		probe := c.newProbe(ctx, reader, cluster)
-		others := running
-		servedBefore := state.check == nil || state.check.Result == protectionv1alpha1.CheckServing
-		if len(ready) > 0 && servedBefore {
-			chosen := ready[state.turn%len(ready)]
-			observations[chosen].Probe = probe(owned[chosen].Host())
-			others = slices.DeleteFunc(others, func(i int) bool { return i == chosen })
-			if observations[chosen].Probe.Outcome == etcd.ProbeServed {
-				others = nil
-			}
-		}
-		members.InParallel(len(others), func(n int) {
-			i := others[n]
-			observations[i].Probe = probe(owned[i].Host())
-		})
+		probeMembers(running, c.newProbe(ctx, reader, cluster), state)
 	}
-	check = assessment.Summarize(observations)
+	check := assessment.Summarize(observations)
 	check.ClusterUID = cluster.UID
 	check.Message = status.Brief(check.Message)
-	return check, len(owned)
+	return check
+}
+
+type runningMember struct {
+	*assessment.MemberObservation
+	host string
+}
+
+// probeMembers connects to one member while all is well, because a TLS handshake with the chart's default keys costs more than the rest of
+// a check. If that member serves no read, or the previous attempt has failed, it connects to all.
+func probeMembers(running []runningMember, probe func(host string) etcd.ProbeResult, state checkState) {
+	chosen := running[state.turn%len(running)]
+	if !state.lastAttemptFailed() {
+		chosen.Probe = probe(chosen.host)
+		if chosen.Probe.Outcome == etcd.ProbeServed {
+			return
+		}
+	}
+	members.InParallel(len(running), func(i int) {
+		if m := running[i]; m.Probe.Outcome == 0 {
+			m.Probe = probe(m.host)
+		}
+	})
 }
 
 // newProbe returns a function that probes a member with the credentials that the cluster's Secrets have now.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"reflect"
+	"slices"
 	"sync"
 	"time"
 
@@ -26,7 +27,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
-// An outage shows after checkInterval, confirmDelay and four times probeTimeout at most. That must stay below two minutes.
+// An outage shows after checkInterval, confirmDelay and three times probeTimeout at most. That must stay below two minutes.
 const (
 	checkInterval = time.Minute
 	// confirmDelay is the time until a failed attempt is repeated. Only the second failure changes the result.
@@ -47,7 +48,7 @@ type checker struct {
 	// controlPlanes returns those that use an etcd, from the cache.
 	controlPlanes func(context.Context, client.ObjectKey) ([]*kamajiv1alpha1.TenantControlPlane, error)
 	// notify is called when the evidence of an etcd in a namespace has changed.
-	notify func(ctx context.Context, namespace string)
+	notify func(namespace string)
 
 	mu        sync.Mutex
 	states    map[client.ObjectKey]checkState
@@ -72,8 +73,9 @@ type checkState struct {
 	versions string
 	pods     []memberPod // nil until they are read
 
-	certificates protectionv1alpha1.Certificates
-	inspectedAt  time.Time
+	certificates         protectionv1alpha1.Certificates
+	inspectedAt          time.Time
+	inspectionFailsSince time.Time
 }
 
 // Reconcile implements reconcile.Reconciler. It does nothing unless a check is due or a Pod has changed.
@@ -118,28 +120,34 @@ func (c *checker) Reconcile(ctx context.Context, request reconcile.Request) (rec
 	}
 	began := c.now()
 	reader := newSecretsOnce(c.reader)
-	attempt, voters := c.attempt(ctx, reader, cluster, owned, state)
-	if ctx.Err() != nil {
-		return reconcile.Result{}, ctx.Err()
+	if specdiff.Replicas(cluster.Spec) == 0 {
+		state.check = nil
+		state.due = began.Add(checkInterval)
+	} else {
+		voters := votersOf(owned)
+		attempt := c.attempt(ctx, reader, cluster, voters, state)
+		if ctx.Err() != nil {
+			return reconcile.Result{}, ctx.Err()
+		}
+		metrics.HealthChecks.WithLabelValues(string(attempt.Result)).Inc()
+		state.record(attempt, len(voters), began)
 	}
-	metrics.HealthChecks.WithLabelValues(string(attempt.Result)).Inc()
-	state.record(attempt, voters, began)
-	if state.inspectionIsDue(began) && specdiff.Replicas(cluster.Spec) > 0 {
+	c.save(key, state) // a slow inspection must not delay the result
+	if state.inspectionIsDue(began) {
 		c.inspect(ctx, reader, cluster, &state)
+		c.save(key, state)
 	}
-	c.save(ctx, key, state)
 	return reconcile.Result{RequeueAfter: max(state.due.Sub(c.now()), time.Second)}, nil
 }
 
 // record takes the result of an attempt, unless it is a new failure that a second attempt has to confirm.
 func (s *checkState) record(attempt protectionv1alpha1.HealthCheck, voters int, now time.Time) {
 	s.turn++
-	failed := attempt.Result != protectionv1alpha1.CheckServing
-	known := s.check != nil && s.check.Result == attempt.Result
+	known := s.check != nil && sameFailure(s.check, &attempt)
 	// The kubelet marks a Pod as not ready only after several failed probes.
 	confirmedByPods := attempt.ReadyMembers < quorum.Of(voters)
 	confirmed := known || confirmedByPods || s.secondAttemptIsDue(now)
-	if failed && !confirmed {
+	if failed(&attempt) && !confirmed {
 		if !s.unconfirmed {
 			s.unconfirmed = true
 			s.due = now.Add(confirmDelay)
@@ -156,12 +164,27 @@ func (s *checkState) record(attempt protectionv1alpha1.HealthCheck, voters int, 
 	s.due = now.Add(checkInterval)
 }
 
+func failed(check *protectionv1alpha1.HealthCheck) bool {
+	return check.Result != protectionv1alpha1.CheckServing || check.RefusingMembers > 0
+}
+
+func sameFailure(a, b *protectionv1alpha1.HealthCheck) bool {
+	return a.Result == b.Result && a.RefusingMembers == b.RefusingMembers
+}
+
+func (s *checkState) lastAttemptFailed() bool {
+	if s.unconfirmed {
+		return true
+	}
+	return s.check != nil && failed(s.check)
+}
+
 // secondAttemptIsDue is false for an attempt that a Pod's change has caused right after the first failure, as during a leader election.
 func (s *checkState) secondAttemptIsDue(now time.Time) bool {
 	return s.unconfirmed && !now.Before(s.due)
 }
 
-// inspectionIsDue is true at each check while something is wrong, so that a cause and a repair both show at once.
+// inspectionIsDue is true at each check while there is a problem with a certificate, so that a cause and a repair both show at once.
 func (s *checkState) inspectionIsDue(now time.Time) bool {
 	refused := s.check != nil && s.check.Result == protectionv1alpha1.CheckRefused
 	if refused || len(s.certificates.Problems) > 0 {
@@ -170,22 +193,40 @@ func (s *checkState) inspectionIsDue(now time.Time) bool {
 	return now.Sub(s.inspectedAt) >= inspectInterval
 }
 
-// inspect updates the state's certificates. After an error the previous result stays, and the next check tries again.
+// notInspected is the problem of an etcd whose certificates could not be inspected twice in a row.
+var notInspected = protectionv1alpha1.Problem{
+	Area:    protectionv1alpha1.AreaCertificates,
+	Reason:  string(protectionv1alpha1.HealthUnknown),
+	Message: "The controller cannot inspect its certificates. The controller's log has the cause.",
+}
+
+// inspect updates the state's certificates. After an error the previous findings stay, and the next check tries again.
 func (c *checker) inspect(ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster, state *checkState) {
-	subject := certificates.Etcd{Cluster: cluster, OldestStart: oldestStart(state.pods), Previous: state.certificates}
-	var err error
-	if subject.ControlPlanes, err = c.controlPlanes(ctx, client.ObjectKeyFromObject(cluster)); err != nil {
-		log.FromContext(ctx).Error(err, "cannot list the control planes to inspect their certificates")
-		return
+	subject := certificates.Etcd{
+		Cluster:     cluster,
+		OldestStart: oldestStart(state.pods),
+		Previous:    state.certificates,
+		ControlPlanes: func(ctx context.Context) ([]*kamajiv1alpha1.TenantControlPlane, error) {
+			return c.controlPlanes(ctx, client.ObjectKeyFromObject(cluster))
+		},
 	}
 	result, err := certificates.Inspect(ctx, reader, subject, c.now())
-	if err != nil {
-		log.FromContext(ctx).Error(err, "cannot inspect the certificates")
+	if err == nil {
+		result.Problems = first(result.Problems)
+		state.certificates = result
+		state.inspectedAt = c.now()
+		state.inspectionFailsSince = time.Time{}
 		return
 	}
-	result.Problems = first(result.Problems)
-	state.certificates = result
-	state.inspectedAt = c.now()
+	log.FromContext(ctx).Error(err, "cannot inspect the certificates")
+	if state.inspectionFailsSince.IsZero() {
+		state.inspectionFailsSince = c.now()
+	}
+	problems := state.certificates.Problems
+	reported := slices.ContainsFunc(problems, func(p protectionv1alpha1.Problem) bool { return p.Reason == notInspected.Reason })
+	if !reported && c.now().Sub(state.inspectionFailsSince) >= confirmDelay {
+		state.certificates.Problems = append(slices.Clone(problems), notInspected)
+	}
 }
 
 // stateOf returns the state of a cluster. It starts a new one from the EtcdProtection, so that the stored result stands until the cluster's
@@ -239,13 +280,13 @@ func (c *checker) turnInFirstRound(ctx context.Context) (time.Time, error) {
 	return turn, nil
 }
 
-func (c *checker) save(ctx context.Context, key client.ObjectKey, state checkState) {
+func (c *checker) save(key client.ObjectKey, state checkState) {
 	c.mu.Lock()
 	previous := c.states[key]
 	c.states[key] = state
 	c.mu.Unlock()
 	if !reflect.DeepEqual(previous.check, state.check) || !reflect.DeepEqual(previous.certificates, state.certificates) {
-		c.notify(ctx, key.Namespace)
+		c.notify(key.Namespace)
 	}
 }
 
@@ -256,7 +297,7 @@ func (c *checker) forget(key client.ObjectKey) {
 }
 
 // dropOldResults removes the results that no check has confirmed for maxCheckAge, so that the health becomes unknown.
-func (c *checker) dropOldResults(ctx context.Context) {
+func (c *checker) dropOldResults() {
 	var namespaces []string
 	c.mu.Lock()
 	for key, state := range c.states {
@@ -268,7 +309,7 @@ func (c *checker) dropOldResults(ctx context.Context) {
 	}
 	c.mu.Unlock()
 	for _, namespace := range namespaces {
-		c.notify(ctx, namespace)
+		c.notify(namespace)
 	}
 }
 

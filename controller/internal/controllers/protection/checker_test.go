@@ -1,7 +1,9 @@
 package protection
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -14,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	coordinationac "k8s.io/client-go/applyconfigurations/coordination/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -36,9 +39,10 @@ type checkedFixture struct {
 	*fixture
 	pods []*corev1.Pod
 
-	mu     sync.Mutex
-	answer etcd.ProbeResult
-	asked  []string
+	mu      sync.Mutex
+	answer  etcd.ProbeResult
+	refuser string // the host of a member that refuses, whatever the others answer
+	asked   []string
 }
 
 func newCheckedFixture(t *testing.T, others ...client.Object) *checkedFixture {
@@ -67,6 +71,9 @@ func newCheckedFixture(t *testing.T, others ...client.Object) *checkedFixture {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		f.asked = append(f.asked, target.Host)
+		if target.Host == f.refuser {
+			return refused
+		}
 		return f.answer
 	}
 	f.restart()
@@ -74,7 +81,7 @@ func newCheckedFixture(t *testing.T, others ...client.Object) *checkedFixture {
 }
 
 // restart forgets what the controller has in memory.
-func (f *checkedFixture) restart() { f.r.checker = f.r.newChecker(func(context.Context, string) {}) }
+func (f *checkedFixture) restart() { f.r.checker = f.r.newChecker(func(string) {}) }
 
 // after lets time pass and both controllers run. It returns the stored verdict.
 func (f *checkedFixture) after(d time.Duration) string {
@@ -104,7 +111,7 @@ func TestAnEtcdIsHealthyOnlyAfterACheck(t *testing.T) {
 	require.Equal(t, healthy, f.after(0))
 
 	f.now = f.now.Add(maxCheckAge + time.Second)
-	f.r.checker.dropOldResults(t.Context())
+	f.r.checker.dropOldResults()
 	require.Equal(t, "Unknown False Unknown", f.verdict(), "the checks have fallen behind")
 }
 
@@ -143,7 +150,7 @@ func TestOnlyASecondFailureChangesTheVerdict(t *testing.T) {
 		f.answer = served
 		require.Equal(t, healthy, f.after(checkInterval))
 	}
-	require.Less(t, checkInterval+confirmDelay+4*probeTimeout+coalesce, 2*time.Minute)
+	require.Less(t, checkInterval+confirmDelay+3*probeTimeout+coalesce, 2*time.Minute)
 }
 
 func TestMissingPodsShowAtOnceWhileTheOperatorIsDown(t *testing.T) {
@@ -155,6 +162,37 @@ func TestMissingPodsShowAtOnceWhileTheOperatorIsDown(t *testing.T) {
 	require.NoError(t, f.Delete(t.Context(), f.pods[2]))
 	require.Equal(t, "Unavailable False Unavailable", f.after(time.Second))
 	require.Contains(t, f.message(), "0 of 3 members run")
+}
+
+func TestAMemberThatRefusesNewClientsDegradesTheEtcd(t *testing.T) {
+	f := newCheckedFixture(t)
+	f.refuser = "etcd-1.etcd.a.svc"
+	require.Equal(t, healthy, f.after(0))
+	require.Equal(t, healthy, f.after(checkInterval))
+	require.Equal(t, "Degraded False Degraded", f.after(confirmDelay))
+	require.Contains(t, f.message(), refused.Cause)
+	require.Equal(t, "Degraded False Degraded", f.after(checkInterval), "it is another member's turn")
+	f.refuser = ""
+	require.Equal(t, healthy, f.after(checkInterval))
+}
+
+func TestCertificatesThatCannotBeInspectedAreReported(t *testing.T) {
+	f := newCheckedFixture(t)
+	cluster := &etcdv1alpha2.EtcdCluster{}
+	require.NoError(t, f.Get(t.Context(), etcdKey, cluster))
+	cluster.Spec.TLS = &etcdv1alpha2.TLSSpec{Peer: &etcdv1alpha2.PeerTLS{SecretRef: &corev1.LocalObjectReference{Name: "peer"}}}
+	require.NoError(t, f.Update(t.Context(), cluster))
+	failure := errors.New("forbidden")
+	f.r.checker.reader = interceptor.NewClient(f.Client.(client.WithWatch), interceptor.Funcs{
+		Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, o client.Object, _ ...client.GetOption) error {
+			return cmp.Or(failure, c.Get(ctx, key, o))
+		},
+	})
+	require.Equal(t, healthy, f.after(0))
+	require.Equal(t, "Healthy False Unknown", f.after(checkInterval))
+	require.Contains(t, f.message(), "cannot inspect its certificates")
+	failure = nil
+	require.Equal(t, healthy, f.after(checkInterval))
 }
 
 func TestAnAlarmIsNamed(t *testing.T) {
@@ -258,6 +296,7 @@ func TestOnlyAnOperationThatHasStartedExcusesAnOutage(t *testing.T) {
 		"a request that has started":  {operation: request(new(metav1.NewTime(fleettest.Now))), want: healthy},
 		"a restore that is checked":   {operation: restore(), want: down},
 		"a restore of the etcd":       {operation: restore(fleettest.True(backupsv1alpha1.ConditionFenced)...), want: healthy},
+		"a restore after its fence":   {operation: restore(fleettest.True(backupsv1alpha1.ConditionDeleted)...), want: healthy},
 		"a restore that stopped it":   {operation: restore(), stoppedBy: "job", want: healthy},
 		"another job left it stopped": {operation: restore(), stoppedBy: "gone", want: down},
 		"a restore that scales it up": {
@@ -279,6 +318,10 @@ func TestANewControlPlaneGetsTimeToStart(t *testing.T) {
 	_, wait := f.reconcile()
 	require.Equal(t, 9*time.Minute+time.Second, wait)
 	require.Equal(t, "ControlPlaneDown False ControlPlaneDown", f.after(wait))
+
+	store, controlPlane = controlPlaneWithoutAPIServer(time.Hour)
+	controlPlane.Status.Kubernetes.Version.Status = "Provisioning"
+	require.Equal(t, "ControlPlaneDown False ControlPlaneDown", newCheckedFixture(t, store, controlPlane).after(0))
 
 	store, controlPlane = controlPlaneWithoutAPIServer(time.Minute)
 	controlPlane.Status.Kubernetes.Version.Version = "v1.34.0" // it has been ready

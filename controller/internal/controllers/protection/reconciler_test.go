@@ -72,7 +72,7 @@ func newFixture(t *testing.T, a *fleettest.Tenant) *fixture {
 		},
 		pending: map[string]time.Time{}, backups: map[string]*assessment.BackupCache{}, failed: sets.New[string](),
 	}
-	f.r.checker = f.r.newChecker(func(context.Context, string) {})
+	f.r.checker = f.r.newChecker(func(string) {})
 	return f
 }
 

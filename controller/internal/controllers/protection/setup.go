@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -40,8 +41,9 @@ import (
 // coalesce is how long a namespace waits after a change. The changes that follow within that time share its reconcile.
 const coalesce = 2 * time.Second
 
-// maxChecks is the number of health checks that can run at once. It lets a round of 2,000 etcds end in time even if none of them answers.
-const maxChecks = 192
+// maxChecks is the number of health checks that can run at once. If 2,000 etcds stop answering together, the two attempts that each needs
+// take two minutes in all.
+const maxChecks = 256
 
 type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
 
@@ -50,10 +52,9 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	r.unserved, r.pending, r.backups = map[string]error{}, map[string]time.Time{}, map[string]*assessment.BackupCache{}
 	r.failed = sets.New[string]()
 	enqueue := handler.Funcs{
-		CreateFunc:  func(ctx context.Context, e event.CreateEvent, q queue) { r.changed(ctx, q, e.Object) },
-		UpdateFunc:  func(ctx context.Context, e event.UpdateEvent, q queue) { r.changed(ctx, q, e.ObjectOld, e.ObjectNew) },
-		DeleteFunc:  func(ctx context.Context, e event.DeleteEvent, q queue) { r.changed(ctx, q, e.Object) },
-		GenericFunc: func(ctx context.Context, e event.GenericEvent, q queue) { r.changed(ctx, q, e.Object) },
+		CreateFunc: func(ctx context.Context, e event.CreateEvent, q queue) { r.changed(ctx, q, e.Object) },
+		UpdateFunc: func(ctx context.Context, e event.UpdateEvent, q queue) { r.changed(ctx, q, e.ObjectOld, e.ObjectNew) },
+		DeleteFunc: func(ctx context.Context, e event.DeleteEvent, q queue) { r.changed(ctx, q, e.Object) },
 	}
 	b := ctrl.NewControllerManagedBy(mgr).Named("protection").WatchesMetadata(&backupsv1alpha1.Backup{}, enqueue)
 	for _, o := range []client.Object{
@@ -82,18 +83,23 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		}
 	}
 	options := controller.Options{ReconciliationTimeout: time.Minute} // a list that hangs would stop all assessments
-	checked := make(chan event.GenericEvent, maxChecks)
-	b.WatchesRawSource(source.Channel(checked, enqueue))
-	r.checker = r.newChecker(func(ctx context.Context, namespace string) {
-		select {
-		case checked <- event.GenericEvent{Object: &protectionv1alpha1.EtcdProtection{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}}}:
-		case <-ctx.Done():
+	// The checker enqueues a namespace when it has a new result. Until the queue exists it need not, because all namespaces start in it.
+	var notify atomic.Pointer[func(namespace string)]
+	b.WatchesRawSource(source.Func(func(ctx context.Context, q queue) error {
+		notify.Store(new(func(namespace string) {
+			r.changed(ctx, q, &protectionv1alpha1.EtcdProtection{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}})
+		}))
+		return nil
+	}))
+	r.checker = r.newChecker(func(namespace string) {
+		if enqueue := notify.Load(); enqueue != nil {
+			(*enqueue)(namespace)
 		}
 	})
 	return errors.Join(ratelimit.Complete(b, options, r), r.checker.setupWithManager(mgr), mgr.Add(manager.RunnableFunc(r.renewLease)))
 }
 
-func (r *Reconciler) newChecker(notify func(ctx context.Context, namespace string)) *checker {
+func (r *Reconciler) newChecker(notify func(namespace string)) *checker {
 	return &checker{
 		cache:         r.Cache,
 		reader:        r.Reader,
@@ -124,7 +130,7 @@ func (c *checker) setupWithManager(mgr ctrl.Manager) error {
 		WatchesMetadata(&corev1.Pod{}, byCluster)
 	options := controller.Options{MaxConcurrentReconciles: maxChecks, ReconciliationTimeout: time.Minute}
 	dropOldResults := func(ctx context.Context) error {
-		wait.UntilWithContext(ctx, c.dropOldResults, renewInterval)
+		wait.Until(c.dropOldResults, renewInterval, ctx.Done())
 		return nil
 	}
 	return errors.Join(ratelimit.Complete(b, options, c), mgr.Add(manager.RunnableFunc(dropOldResults)))

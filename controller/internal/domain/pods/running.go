@@ -18,3 +18,16 @@ func RunningSince(pod *corev1.Pod, container string) (started time.Time, running
 	}
 	return time.Time{}, false
 }
+
+// Serving reports whether a Pod passes its readiness probes, and is not being deleted.
+func Serving(pod *corev1.Pod) bool {
+	if !pod.DeletionTimestamp.IsZero() {
+		return false
+	}
+	for _, c := range pod.Status.Conditions {
+		if c.Type == corev1.PodReady {
+			return c.Status == corev1.ConditionTrue
+		}
+	}
+	return false
+}

@@ -41,8 +41,8 @@ type Etcd struct {
 	Cluster *etcdv1alpha2.EtcdCluster
 	// OldestStart is when the member that has run for longest started. It is zero if none runs.
 	OldestStart time.Time
-	// ControlPlanes are those that keep their data in this etcd.
-	ControlPlanes []*kamajiv1alpha1.TenantControlPlane
+	// ControlPlanes returns those that keep their data in this etcd. It is called only after the renewal of a CA.
+	ControlPlanes func(context.Context) ([]*kamajiv1alpha1.TenantControlPlane, error)
 	// Previous is the result of the last inspection.
 	Previous protectionv1alpha1.Certificates
 }

@@ -1,6 +1,7 @@
 package certificates
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -26,11 +27,12 @@ var installed = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // fixture is an etcd in a fake cluster. Its CA lasts 900 days, and its server certificate 90.
 type fixture struct {
-	t       *testing.T
-	etcd    Etcd
-	now     time.Time
-	ca      *testca.Certificate
-	objects map[string]client.Object
+	t             *testing.T
+	etcd          Etcd
+	now           time.Time
+	ca            *testca.Certificate
+	controlPlanes []*kamajiv1alpha1.TenantControlPlane
+	objects       map[string]client.Object
 }
 
 func newFixture(t *testing.T) *fixture {
@@ -38,6 +40,7 @@ func newFixture(t *testing.T) *fixture {
 	f.etcd.Cluster = &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "etcd"}}
 	f.etcd.Cluster.Spec.TLS = &etcdv1alpha2.TLSSpec{Client: &etcdv1alpha2.ClientTLS{ServerSecretRef: &corev1.LocalObjectReference{Name: "server"}}}
 	f.certManagerObject("Issuer", "issuer", "spec", map[string]any{"ca": map[string]any{"secretName": "ca"}})
+	f.etcd.ControlPlanes = func(context.Context) ([]*kamajiv1alpha1.TenantControlPlane, error) { return f.controlPlanes, nil }
 	f.renewCA()
 	f.renewLeaf()
 	f.etcd.OldestStart = f.now
@@ -84,7 +87,7 @@ func (f *fixture) startAPIServer() {
 	name := metav1.ObjectMeta{Namespace: "child", Name: "private", UID: "uid", Labels: map[string]string{"app": "private"}}
 	controlPlane := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: name}
 	controlPlane.Status.Storage.Certificate.SecretName = "datastore-certificate"
-	f.etcd.ControlPlanes = []*kamajiv1alpha1.TenantControlPlane{controlPlane}
+	f.controlPlanes = []*kamajiv1alpha1.TenantControlPlane{controlPlane}
 	deployment := &appsv1.Deployment{ObjectMeta: name}
 	deployment.OwnerReferences = []metav1.OwnerReference{{Kind: "TenantControlPlane", UID: "uid", Controller: new(true)}}
 	deployment.Spec.Selector = &metav1.LabelSelector{MatchLabels: name.Labels}
@@ -150,14 +153,15 @@ func TestARenewedCAIsFollowedToEveryProgram(t *testing.T) {
 	require.NotRegexp(t, "child|private", problems)
 
 	f.renewLeaf()
-	require.Regexp(t, "^OldCATrusted: A member started before Secret server got.*\n.*An API server.*\n$", f.after(time.Minute))
+	require.Regexp(t, "^OldCATrusted: .*a member started before Secret server was reissued.*\n.*An API server.*\n$", f.after(time.Minute))
 	f.etcd.OldestStart = f.now
 	require.Regexp(t, "^OldCATrusted: An API server.*\n$", f.after(time.Minute))
 	f.startAPIServer()
 	require.Empty(t, f.after(59*day))
 
 	f.renewLeaf()
-	require.Empty(t, f.after(day), "a later renewal of the leaf needs no restart")
+	f.updateControlPlaneSecret()
+	require.Empty(t, f.after(day), "later renewals of leaves need no restart")
 }
 
 func TestARenewalFromBeforeTheFirstInspectionIsFound(t *testing.T) {
@@ -169,5 +173,5 @@ func TestARenewalFromBeforeTheFirstInspectionIsFound(t *testing.T) {
 	f.etcd.Previous.CAs = nil
 	f.renewCA()
 	f.renewLeaf()
-	require.Contains(t, f.after(0), "A member started before")
+	require.Contains(t, f.after(0), "a member started before")
 }

@@ -29,7 +29,6 @@ func (in *inspection) checkCA(ctx context.Context, leaf *secret) error {
 		return nil
 	}
 	trusted := in.trackCA(leaf)
-	in.result.CAs = append(in.result.CAs, trusted)
 	issuer, err := in.readIssuersSecret(ctx, leaf)
 	if err != nil {
 		return err
@@ -45,6 +44,7 @@ func (in *inspection) checkCA(ctx context.Context, leaf *secret) error {
 		}
 	}
 
+	problemsBefore := len(in.result.Problems)
 	secretIsOutdated := newestExpiry.After(leaf.ca.NotAfter)
 	memberIsOutdated := !in.OldestStart.IsZero() && in.OldestStart.Before(trusted.Since.Time)
 	switch {
@@ -54,15 +54,29 @@ func (in *inspection) checkCA(ctx context.Context, leaf *secret) error {
 				"Renew the leaf certificates, and then restart the members. %s", issuer.Name, leaf.Name, format(leaf.ca.NotAfter), procedure))
 	case memberIsOutdated:
 		in.report(protectionv1alpha1.ProblemOldCATrusted, fmt.Sprintf(
-			"A member started before Secret %s got the renewed CA certificate at %s, so it still trusts the previous one. "+
-				"Restart the members before that expires. %s", leaf.Name, format(trusted.Since.Time), procedure))
+			"The CA was renewed, and a member started before Secret %s was reissued at %s, so it may still trust the previous CA "+
+				"certificate. Restart the members before that expires. %s", leaf.Name, format(trusted.Since.Time), procedure))
 	}
 
 	wasRenewed := secretIsOutdated || !trusted.Since.IsZero()
-	if !wasRenewed || leaf.Name != in.Cluster.ServerSecret() {
-		return nil
+	if wasRenewed && leaf.Name == in.Cluster.ServerSecret() {
+		if err := in.checkControlPlanes(ctx, newestExpiry); err != nil {
+			return err
+		}
 	}
-	for _, controlPlane := range in.ControlPlanes {
+	if len(in.result.Problems) == problemsBefore {
+		trusted.Since = metav1.Time{} // the renewal has reached everyone, so later inspections need not follow it
+	}
+	in.result.CAs = append(in.result.CAs, trusted)
+	return nil
+}
+
+func (in *inspection) checkControlPlanes(ctx context.Context, newestExpiry time.Time) error {
+	controlPlanes, err := in.ControlPlanes(ctx)
+	if err != nil {
+		return fmt.Errorf("list the control planes: %w", err)
+	}
+	for _, controlPlane := range controlPlanes {
 		if err := in.checkAPIServers(ctx, controlPlane, newestExpiry); err != nil {
 			return err
 		}
