@@ -164,3 +164,20 @@ func TestAnUndeleteWarnsIfTheWriterDoesNotFlush(t *testing.T) {
 	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
 	require.Contains(t, job.Status.Message, "its writer did not flush in time")
 }
+
+func TestAnUndeleteNamesTheDiskToSaveWithoutWaitingForTheLog(t *testing.T) {
+	t.Parallel()
+	in := newPartialIncident(t)
+	in.put("persistentvolumeclaims/ns/data", `{"metadata":{"uid":"c","deletionTimestamp":"2026-12-24T14:02:30Z"},"spec":{"volumeName":"disk"}}`)
+	in.put("persistentvolumes/disk", `{"metadata":{"uid":"v"},`+
+		`"spec":{"persistentVolumeReclaimPolicy":"Delete","claimRef":{"namespace":"ns","name":"data","uid":"c"}}}`)
+	in.startFakeLog()
+	in.start(`"undelete":"pvc/ns/data"`)
+	job := in.run("r", func(j *backupsv1alpha1.RestoreJob) bool {
+		require.NotEqual(t, "False/"+backupsv1alpha1.ReasonWaitingForChangeLog, condition(j, backupsv1alpha1.ConditionReady))
+		return Finished(j)
+	})
+	require.Equal(t, "False/"+backupsv1alpha1.ReasonVolumeAtRisk, condition(job, backupsv1alpha1.ConditionReady))
+	require.Contains(t, job.Status.Message, "kubectl patch pv disk -p")
+	require.Zero(t, in.opens.Load())
+}

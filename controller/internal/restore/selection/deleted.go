@@ -16,17 +16,28 @@ type Deleted struct {
 }
 
 // LookUp resolves an object's type with the current CRDs. It refuses an object that exists, except for a Namespace, which may have been
-// recreated empty.
+// recreated empty. It also refuses while the deletion is still running.
 func LookUp(o checkpoint.Object, live Snapshot, prefix string) (*Deleted, *checkpoint.Refusal, error) {
 	d, refusal, err := resolveType(o, live, prefix)
 	if d == nil {
 		return nil, refusal, err
 	}
 	found, current, err := d.find(live)
-	if d.current = current; d.Exists() && !found.isNamespace() {
+	if err != nil {
+		return nil, nil, err
+	}
+	d.current = current
+	refusal, err = d.checkUnfinished(found, live)
+	if err != nil {
+		return nil, nil, err
+	}
+	if refusal != nil {
+		return nil, refusal, nil
+	}
+	if d.Exists() && !found.isNamespace() {
 		return nil, refuseExisting(found, current), nil
 	}
-	return d, nil, err
+	return d, nil, nil
 }
 
 func resolveType(o checkpoint.Object, snapshot Snapshot, prefix string) (*Deleted, *checkpoint.Refusal, error) {

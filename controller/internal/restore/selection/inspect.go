@@ -38,6 +38,9 @@ type Findings struct {
 	Values map[string][]byte
 	// Remainder is what an undelete does not bring back.
 	Remainder checkpoint.Remainder
+
+	// doomed is set only for a whole restore.
+	doomed []doomedVolume
 }
 
 // change is one key on both sides of the restore.
@@ -79,6 +82,9 @@ type inspection struct {
 	versions map[storedVersion]string // an object of each
 	effects  map[string]*effect
 	found    Findings
+	// undeletedIsTerminating is true if the object of an undelete is still being deleted.
+	undeletedIsTerminating bool
+
 	planner
 	needs
 	undeleteChecks
@@ -128,6 +134,7 @@ func (f *Filter) inspect(then, now iter.Seq2[keyspace.Entry, error], writes func
 // conclude runs the checks. A whole restore is the last resort, so only the loss of an existing disk refuses it.
 func (in *inspection) conclude() (found Findings) {
 	if in.whole {
+		found.doomed = in.doomedVolumes()
 		if found.Refusal = in.checkDisks(true); found.Refusal == nil {
 			if r := in.checkDisks(false); r != nil {
 				found.Warnings = []string{r.Message}
@@ -139,6 +146,7 @@ func (in *inspection) conclude() (found Findings) {
 		found.Refusal = cmp.Or(in.checkNamespaces(), in.refusal, in.checkDefinitions(), in.checkVersions(), in.checkDisks(false))
 		found.Hazard = in.hazard
 		found.Remainder = in.found.Remainder
+		found.Refusal = cmp.Or(in.checkUnfinishedDeletions(), found.Refusal)
 	}
 	found.Left, found.Values, found.Warnings = in.found.Left, in.found.Values, append(found.Warnings, in.effectWarnings()...)
 	return found
@@ -218,6 +226,7 @@ func (in *inspection) keepSchedule(c *change, then, now []byte) {
 
 func (in *inspection) add(c *change) {
 	in.graph.add(c)
+	in.noteUnfinished(c)
 	if in.Undeletes() {
 		in.checkUndelete(c)
 		in.collectRemainder(c)
