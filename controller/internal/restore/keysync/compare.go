@@ -174,10 +174,19 @@ func (s *Syncer) skips(owner []byte) bool { return slices.Contains(s.skipped, st
 func (s *Syncer) changes(then, now iter.Seq2[keyspace.Entry, error], same keyspace.Same) iter.Seq2[keyspace.Change, error] {
 	return func(yield func(keyspace.Change, error) bool) {
 		for c, err := range keyspace.Compare(s.desired(then), now, same) {
-			if err == nil && (s.kept(c) || s.left[string(c.Key)]) {
+			if err != nil {
+				yield(c, err)
+				return
+			}
+			if s.kept(c) || s.left[string(c.Key)] {
 				continue
 			}
-			if !yield(c, err) {
+			differs, err := s.restartPod(&c)
+			if err != nil {
+				yield(c, err)
+				return
+			}
+			if differs && !yield(c, nil) {
 				return
 			}
 		}

@@ -54,6 +54,8 @@ type object struct {
 	podCIDRs []string
 	// Of a Job.
 	finished bool
+	// Of a Pod in protobuf: a kubelet has started it, and it has not ended.
+	unfinishedPod bool
 	// Of a HorizontalPodAutoscaler that scales a StatefulSet.
 	target      string
 	maxReplicas int64
@@ -131,6 +133,8 @@ func (o *object) readProtobuf(resource string, m message) bool {
 	}
 	o.finalizers = metadata.child(14) != nil
 	switch resource {
+	case pods:
+		o.unfinishedPod = isUnfinished(m)
 	case nodes:
 		for _, cidr := range spec.children(7) {
 			o.podCIDRs = append(o.podCIDRs, string(cidr))

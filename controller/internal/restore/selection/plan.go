@@ -87,6 +87,10 @@ func (in *inspection) decide(c *change, depth int) {
 		return
 	}
 	c.decided = true
+	if in.leaveToItsJob(c, depth) {
+		in.add(c)
+		return
+	}
 	was, is := c.on[before], c.on[after]
 	for _, uid := range slices.Concat(was.parents(), is.parents()) {
 		in.decide(in.byUID[uid], depth+1)
