@@ -2,6 +2,7 @@ package keysync
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
@@ -18,13 +19,36 @@ func (s *Syncer) move(f *artifact.Facts, from string) {
 	old, root := strings.Trim(from, "/"), strings.Trim(string(s.prefix), "/")
 	f.Roots, f.MoreRoots, f.Kubernetes = map[string]int64{root: f.Roots[old]}, false, []string{root}
 	f.Encryption = map[string][]database.EncryptionKey{root: f.Encryption[old]}
-	// After Kamaji has deleted the keys, the API server writes a few again until it stops. A whole cluster has ConfigMaps here.
-	marker := []byte(string(s.prefix) + "configmaps/kube-system/")
-	for range s.snapshot.Range(marker, rangeEnd(marker)) {
+	if s.hasWholeControlPlane() {
 		return
 	}
 	s.unresolved = &checkpoint.Refusal{Reason: backupsv1alpha1.ReasonPrefixNotFound, Message: fmt.Sprintf(
 		"the keys below %s are only what the deletion of a control plane has left. Choose a Backup or a time before that", printable(from))}
+}
+
+// republished are the ConfigMaps in kube-system that a running API server or controller manager writes again as soon as they are deleted.
+var republished = []string{
+	"extension-apiserver-authentication", "kube-apiserver-legacy-service-account-token-tracking", "kube-root-ca.crt",
+}
+
+// hasWholeControlPlane tells a control plane from the few keys that its Pods write between Kamaji's deletion of all keys and their own
+// end. It looks for an object that they would not have written again: the ClusterRole that an API server creates only when it starts, or
+// another ConfigMap in kube-system.
+func (s *Syncer) hasWholeControlPlane() bool {
+	role := string(s.prefix) + "clusterroles/cluster-admin"
+	for range s.snapshot.Range([]byte(role), []byte(role+"\x00")) {
+		return true
+	}
+	configMaps := []byte(string(s.prefix) + "configmaps/kube-system/")
+	for e, err := range s.snapshot.Range(configMaps, rangeEnd(configMaps)) {
+		if err != nil {
+			return true // The comparison fails with the same error.
+		}
+		if !slices.Contains(republished, string(e.Key[len(configMaps):])) {
+			return true
+		}
+	}
+	return false
 }
 
 // admitsNewNodes reports whether a key is a successor's bootstrap token. Its new machines join with that, and nothing would recreate it.

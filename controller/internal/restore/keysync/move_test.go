@@ -12,6 +12,28 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
 
+func TestWhatADyingAPIServerWritesIsNoControlPlane(t *testing.T) {
+	s := snapshots.Start(t, snapshots.V36, filepath.Join(t.TempDir(), "data"))
+	put := func(key string) {
+		_, err := s.Put(t.Context(), key, "x")
+		require.NoError(t, err)
+	}
+	for _, prefix := range []string{"/deleted/", "/bare/", "/kubeadm/"} {
+		put(prefix + "namespaces/kube-system")
+		put(prefix + "configmaps/kube-system/extension-apiserver-authentication")
+		put(prefix + "configmaps/kube-system/kube-apiserver-legacy-service-account-token-tracking")
+		put(prefix + "configmaps/kube-system/kube-root-ca.crt")
+		put(prefix + "clusterroles/view")
+	}
+	put("/bare/clusterroles/cluster-admin")
+	put("/kubeadm/configmaps/kube-system/kubeadm-config")
+	for prefix, whole := range map[string]bool{"/deleted/": false, "/bare/": true, "/kubeadm/": true} {
+		syncer := New(nil, openBelow(t, s, prefix), "/successor/")
+		syncer.move(&artifact.Facts{}, prefix)
+		require.Equal(t, whole, syncer.unresolved == nil, prefix)
+	}
+}
+
 func TestKeysAreWrittenBelowANewPrefix(t *testing.T) {
 	s := snapshots.Start(t, snapshots.V36, filepath.Join(t.TempDir(), "data"))
 	for _, key := range []string{

@@ -43,6 +43,7 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 		found.Scope = &e.Scope
 		found.Remainder = e.Remainder
 		err = reviewer.Review(ctx, e.Facts, found)
+		refuseDeletedPredecessor(ctx, reviewer, found)
 		found.Warnings = append(found.Warnings, e.Warnings...)
 		return func(cp *checkpoint.Checkpoint) { cp.Verified, cp.Findings = &e.Verified, found }, err
 	})

@@ -1,0 +1,70 @@
+package restorejob
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
+)
+
+// fakeLogOfDeletion is a change log in which the control plane below /old/ is deleted.
+type fakeLogOfDeletion struct{}
+
+// Resolve implements ChangeLogs.
+func (fakeLogOfDeletion) Resolve(
+	_ context.Context, _ string, _ location.Source, _ changelog.Target, _ verifier.Heads, each func(changelog.Revision) error,
+) (location.LogPoint, error) {
+	point := location.LogPoint{Point: changelog.Point{LogID: "a", Revision: 20, Time: now.Add(time.Minute)}}
+	if each == nil {
+		return point, nil
+	}
+	deletion := []changelog.Event{{Key: []byte("/old/namespaces/kube-system"), Deleted: true}}
+	return point, each(changelog.Revision{Number: 10, Received: now, Events: deletion})
+}
+
+func TestTheRemainsOfADeletedControlPlaneAreRefusedWithAnEarlierState(t *testing.T) {
+	t.Parallel()
+	in := newIncident(t)
+	for _, key := range []string{"namespaces/kube-system", "configmaps/kube-system/extension-apiserver-authentication"} {
+		_, err := in.keys.Put(t.Context(), "/old/"+key, `{"metadata":{"uid":"1"}}`)
+		require.NoError(t, err)
+	}
+	in.keys.snapshot = snapshots.Of(t, in.keys.Server)
+	in.changeLogs = fakeLogOfDeletion{}
+	createEarlierBackup := func(name string, age time.Duration, annotations map[string]string) {
+		b := newBackup()
+		b.Name = name
+		b.Annotations = annotations
+		b.Spec.TakenAt = metav1.NewTime(now.Add(-age))
+		b.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = backupstrategy.EncodeControlPlanes(
+			[]backupstrategy.ManifestControlPlane{{Namespace: in.controlPlaneNS, Name: "kube", DataStoreSchema: "old"}})
+		in.create(b)
+	}
+	refusal := func(options string) string {
+		in.start(`"fromPrefix":"old"` + options)
+		job := in.finish("r")
+		require.Equal(t, "False/"+backupsv1alpha1.ReasonPrefixNotFound, condition(job, "Ready"), job.Status.Message)
+		require.NoError(t, in.admin.Delete(t.Context(), job))
+		return job.Status.Message
+	}
+
+	require.Contains(t, refusal(`,"recoveryTime":"latest","includeControlPlanes":"kube"`), "deleted after 2027-01-15T07:59:59.999Z")
+
+	createEarlierBackup("manual", 2*time.Hour, nil)
+	require.Contains(t, refusal(""), `Backup "manual" of 2027-01-15T06:00:00Z is the last`)
+
+	base := logstate.Base{LogID: "a", Revision: 5, Start: now.Add(-time.Hour)}
+	createEarlierBackup("base", time.Hour, map[string]string{backupsv1alpha1.AnnotationChangeLog: base.Annotation()})
+	require.Contains(t, refusal(""), `deleted after 2027-01-15T07:59:59.999Z: restore Backup "base"`)
+	require.Equal(t, 300, in.keys.count(t, "bad"))
+}
