@@ -165,6 +165,7 @@ contract: tools ## The operator's contract against a real operator (KUBECONFIG=â
 
 # The suite disrupts the cluster, so a KUBECONFIG from the environment does not count.
 CLUSTER_SETTINGS := CONTEXT BACKUP_CLASS CREDENTIALS CLUSTER_DOMAIN KUBERNETES_VERSION NODE STOP_NODE START_NODE LOCAL_CLASS KEEP CHARTS
+CLUSTER_SETTINGS += JOIN_WORKER REMOVE_WORKER WORKER_IMAGE
 CLUSTER_SETTINGS += LOCAL_ADDRESS MIRROR_ENDPOINT MIRROR_BUCKET MIRROR_CA MIRROR_CREDENTIALS PERCENT RATE
 CLUSTER_SETTINGS += OPERATOR BLOCK_CONTROLLER UNBLOCK_CONTROLLER
 CLUSTER_TEST_main := TestMainJob
@@ -179,6 +180,7 @@ CLUSTER_TEST_recover := TestRecover
 CLUSTER_TEST_new-prefix := TestNewPrefix
 CLUSTER_TEST_undelete := TestUndelete$$/$(OPERATION)
 CLUSTER_TEST_undelete-incident := TestUndeleteIncident/$(OPERATION)
+CLUSTER_TEST_undelete-tenant := TestUndeleteAsATenant/$(OPERATION)
 CLUSTER_TEST_workloads := TestWorkloadsAfterARestore
 CLUSTER_TEST_good-state := TestGoodState
 CLUSTER_TEST_admission := TestAdmission

@@ -99,22 +99,31 @@ func (p controlPlane) apiServer(ctx context.Context) (*corev1.Pod, error) {
 	return &pods[i], nil
 }
 
-// connect returns a client of a ready API server, with the administrator's kubeconfig. The caller must call done.
-func (p controlPlane) connect(ctx context.Context) (clients kubernetes.Interface, done func(), err error) {
+// restConfig reaches a ready API server with the administrator's kubeconfig.
+func (p controlPlane) restConfig(ctx context.Context) (*rest.Config, error) {
 	pod, err := p.apiServer(ctx)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	secret := &corev1.Secret{}
 	if err := p.Get(ctx, p.key(p.name+"-admin-kubeconfig"), secret); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	config, err := clientcmd.RESTConfigFromKubeConfig(secret.Data["admin.conf"])
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	config.Dial = func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return portforward.Dial(ctx, p.config, p.key(pod.Name), 6443)
+	}
+	return config, nil
+}
+
+// connect returns a client of a ready API server, with the administrator's kubeconfig. The caller must call done.
+func (p controlPlane) connect(ctx context.Context) (clients kubernetes.Interface, done func(), err error) {
+	config, err := p.restConfig(ctx)
+	if err != nil {
+		return nil, nil, err
 	}
 	httpClient, err := rest.HTTPClientFor(config)
 	if err != nil {

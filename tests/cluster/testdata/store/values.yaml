@@ -1,0 +1,3 @@
+# An image whose program runs until it is stopped.
+image: ""
+greeting: hello
