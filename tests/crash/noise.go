@@ -30,6 +30,8 @@ var noise = []struct {
 	{regexp.MustCompile(`\b(kube|kube-api-access)-[b-df-hj-np-tv-z0-9]{5}\b`), "$1-<pod>"},
 	{regexp.MustCompile(`\betcd-worker-[a-z2-7]{10}\b`), "etcd-worker-<job>"},
 	{regexp.MustCompile(`\betcd-[b-df-hj-np-tv-z0-9]{5}\b`), "etcd-<member>"},
+	// The state of a change log is named after the namespace, and each run has its own.
+	{regexp.MustCompile(`\bchange-log-[a-z0-9-]+-[0-9a-f]{16}\b`), "change-log-<etcd>"},
 	{regexp.MustCompile(`\b[0-9a-f]{12,16}\b`), "<id>"},
 	{regexp.MustCompile(`-[0-9a-f]{8}\b`), "-<id>"},
 	{regexp.MustCompile(`127\.0\.0\.1:[0-9]+`), "<address>"},

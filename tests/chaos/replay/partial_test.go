@@ -45,26 +45,3 @@ func TestOneNamespaceDisturbedAtEachWrite(t *testing.T) {
 		"/registry/configmaps/blog/a": storedObject("later"), "/registry/configmaps/blog/b": storedObject("newer"),
 	})
 }
-
-// undelete starts from a Backup that lacks the namespace.
-var undelete = scenario{
-	name: "undelete",
-	prepare: func(ctx context.Context, s *session) {
-		livePart.prepare(ctx, s)
-		stage.Backup(s.t, s.tenant, "without")
-	},
-	create: func(ctx context.Context, s *session) error {
-		_, err := s.tenant.Restore(ctx, "r", "without", map[string]any{"controlPlane": "kube", "undelete": "ns/shop"})
-		return err
-	},
-	await: restore.await,
-}
-
-// A controller that takes over restores the Backup that the search has found.
-func TestUndeleteDisturbedAtEachWrite(t *testing.T) {
-	end := acquire(t).replay(t, undelete, 1)
-	require.Subset(t, end.keys, harness.Keys{
-		"/registry/namespaces/shop": storedObject("1"), "/registry/configmaps/shop/a": storedObject("2"),
-		"/registry/configmaps/blog/a": storedObject("later"),
-	})
-}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -92,6 +93,19 @@ func TestATenantUndeletesBesideRunningControllers(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, edited.Data, back.Data)
 	}
+
+	t.Log("an object that the garbage collector deletes again is not called back")
+	owner := metav1.OwnerReference{APIVersion: "v1", Kind: "ConfigMap", Name: "gone", UID: "gone"}
+	orphan := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "orphan", OwnerReferences: []metav1.OwnerReference{owner}}}
+	_, err = configMaps.Create(ctx, orphan, metav1.CreateOptions{})
+	require.NoError(t, err)
+	eventually(t, "the orphan is deleted", func() bool {
+		_, err := configMaps.Get(ctx, "orphan", metav1.GetOptions{})
+		return apierrors.IsNotFound(err)
+	})
+	output = plugin(0, confirm, "undelete cm/orphan")
+	require.Regexp(t, `\nwarning: 1 object was deleted again \(configmaps default/orphan\).*\n$`, output)
+	require.NotContains(t, output, "is back")
 
 	t.Log("a namespace that exists again needs a pause, which only a confirmation allows")
 	shop.Delete()

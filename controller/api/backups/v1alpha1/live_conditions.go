@@ -13,6 +13,20 @@ const (
 	ReasonWaking               = "Waking" // control planes are being scaled back up
 )
 
+// ConditionObjectsPresent of a RestoreJob says whether the objects that it wrote beside running API servers were intact a few seconds
+// later. It is absent after any other restore.
+const ConditionObjectsPresent = "ObjectsPresent"
+
+// Reasons of ConditionObjectsPresent.
+const (
+	ReasonObjectsPresent = "ObjectsPresent"
+	ReasonDeletedAgain   = "DeletedAgain" // some were deleted again, or are being deleted
+	ReasonNotReadBack    = "NotReadBack"  // some could not be read
+)
+
+// ReasonReadingBack means that all keys are written, and that the restore is about to read them again.
+const ReasonReadingBack = "ReadingBack"
+
 // ReasonControlPlaneNotReady fails a RestoreJob that has restored the data, if an API server that it restarted does not become ready.
 const ReasonControlPlaneNotReady = "ControlPlaneNotReady"
 

@@ -126,6 +126,15 @@ func (s *session) printSuccess(ctx context.Context, o client.Object) {
 			s.Notef("%s not all API servers were restarted, and they still cache what the restore undid: %s\n",
 				terminal.Yellow("warning:"), c.Message)
 		}
+		s.printLostObjects(o)
+	}
+}
+
+// printLostObjects warns if the written objects were not all intact afterwards. It must be the last line of a restore's output.
+func (s *session) printLostObjects(job *backupsv1alpha1.RestoreJob) {
+	c := kinds.Condition(job.Status.Conditions, backupsv1alpha1.ConditionObjectsPresent)
+	if c.Type != "" && c.Status != metav1.ConditionTrue {
+		s.say("%s %s.\n", terminal.Yellow("warning:"), c.Message)
 	}
 }
 

@@ -71,6 +71,7 @@ var restorePhases = map[string]string{
 	backupsv1alpha1.ReasonDefragmenting:         "Defragmenting",
 	backupsv1alpha1.ReasonSleeping:              "Scaling the control plane to zero",
 	backupsv1alpha1.ReasonWriting:               "Writing the keys",
+	backupsv1alpha1.ReasonReadingBack:           "Checking the result",
 	backupsv1alpha1.ReasonWaking:                "Scaling the control plane back up",
 	backupsv1alpha1.ReasonResuming:              "Resuming the HelmRelease",
 	backupsv1alpha1.ReasonUninstalling:          "Waiting for Flux to uninstall",

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -123,6 +124,24 @@ func TestADescendantSeesWhatItsJobIsDoing(t *testing.T) {
 		require.Contains(t, job.Status.Message, c.want)
 		require.NotContains(t, fmt.Sprint(job.Status), "neighbor")
 	}
+}
+
+func TestADescendantLearnsWhichObjectsDidNotStay(t *testing.T) {
+	f := newFixture(t)
+	job := f.restore("r", `{"undelete":"ns/shop"}`)
+	delegate := &f.delegates()[0]
+	const lost = "1 object was deleted again (secrets shop/token)"
+	delegate.Status.Phase = backupsv1alpha1.RestoreJobSucceeded
+	delegate.Status.Message = lost
+	conditionsOf(delegate).Done(backupsv1alpha1.ReasonSucceeded, lost)
+	conditionsOf(delegate).Set(backupsv1alpha1.ConditionObjectsPresent, metav1.ConditionFalse, backupsv1alpha1.ReasonDeletedAgain, lost)
+	require.NoError(t, f.Status().Update(t.Context(), delegate))
+	f.reconcile(job)
+	require.Equal(t, lost, job.Status.Message)
+	copied := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionObjectsPresent)
+	require.NotNil(t, copied)
+	require.Equal(t, metav1.ConditionFalse, copied.Status)
+	require.Equal(t, lost, copied.Message)
 }
 
 func TestADeletedDelegateIsNotCreatedAgain(t *testing.T) {

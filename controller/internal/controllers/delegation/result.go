@@ -11,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -81,6 +82,7 @@ func (v view) message(reason, message string) string {
 func (r *restoreJobs) follow(ctx context.Context, job, delegate *backupsv1alpha1.RestoreJob) (progress, error) {
 	conditionsOf(job).Set(backupsv1alpha1.ConditionDelegated, metav1.ConditionTrue, backupsv1alpha1.ReasonDelegated,
 		"to RestoreJob %s", client.ObjectKeyFromObject(delegate))
+	copyObjectsPresent(job, delegate)
 	v := view{job, delegate, map[string]string{}}
 	reason := cmp.Or(status.ReadyReason(delegate.Status.Conditions), backupsv1alpha1.ReasonProgressing)
 	if !ended(delegate) {
@@ -111,6 +113,13 @@ func progressSummary(job *backupsv1alpha1.RestoreJob, reason string) string {
 		return "the dry run is in progress"
 	}
 	return "the restore is in progress"
+}
+
+// copyObjectsPresent repeats the condition that names the written objects that did not stay. They are all in the job's own control plane.
+func copyObjectsPresent(job, delegate *backupsv1alpha1.RestoreJob) {
+	if c := meta.FindStatusCondition(delegate.Status.Conditions, backupsv1alpha1.ConditionObjectsPresent); c != nil {
+		conditionsOf(job).Set(c.Type, c.Status, c.Reason, "%s", c.Message)
+	}
 }
 
 // nameBackups fills in the names of a view, and creates the reference for the safety snapshot.

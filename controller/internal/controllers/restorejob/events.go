@@ -54,7 +54,7 @@ func (r *Reconciler) emitConditionEvent(rc *steps.Context, now metav1.Condition,
 	switch now.Reason {
 	case backupsv1alpha1.ReasonControlPlanesLost, backupsv1alpha1.ReasonConsumersNotRestarted, backupsv1alpha1.ReasonReportHasWarnings,
 		backupsv1alpha1.ReasonPrimaryUnusable, backupsv1alpha1.ReasonTargetRounded, backupsv1alpha1.ReasonLogEndUnverified,
-		backupsv1alpha1.ReasonPhaseOverwritten:
+		backupsv1alpha1.ReasonPhaseOverwritten, backupsv1alpha1.ReasonDeletedAgain, backupsv1alpha1.ReasonNotReadBack:
 		kind = corev1.EventTypeWarning
 	}
 	r.Events.Eventf(rc.Job, nil, kind, now.Reason, "Restore", "%s", text.Truncate(now.Type+": "+now.Message, maxEventNote))
@@ -74,7 +74,7 @@ func (r *Reconciler) emitConditionEvent(rc *steps.Context, now metav1.Condition,
 // reportsInitialFalse reports whether a condition gets an event even if it starts as False.
 func reportsInitialFalse(c metav1.Condition) bool {
 	return c.Type == backupsv1alpha1.ConditionReady || c.Type == backupsv1alpha1.ConditionRolledBack ||
-		c.Reason == backupsv1alpha1.ReasonSafetySnapshotSkipped
+		c.Type == backupsv1alpha1.ConditionObjectsPresent || c.Reason == backupsv1alpha1.ReasonSafetySnapshotSkipped
 }
 
 // maxEventNote is the length in bytes to which the message of a condition is cut in an event.

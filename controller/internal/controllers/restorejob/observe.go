@@ -133,6 +133,8 @@ func observeCheckpoint(rc *steps.Context) {
 	f.DeleteAt = cp.Steps[checkpoint.StepDelete].Time
 	f.ScaleDownIntended, f.WriteIntended = cp.HasIntent(checkpoint.StepScaleDown), cp.HasIntent(checkpoint.StepWrite)
 	f.WriteAt, f.Written = cp.Steps[checkpoint.StepWrite].Time, cp.Written
+	f.WritesPlanned = cp.PlannedWrites != nil
+	f.ReadBack = cp.ReadBack
 	f.ScaleDownAt, f.StoppedAt = cp.Steps[checkpoint.StepScaleDown].Time, cp.StoppedAt.Time
 	f.DowntimeSeconds, f.StoppedFor = cp.DowntimeSeconds, time.Duration(cp.StoppedMilliseconds)*time.Millisecond
 	if cp.GraceUntil != nil {

@@ -32,7 +32,7 @@ var Table = statemachine.Table[state.Observed, *steps.Context, steps.Detail]{
 	)},
 	// 3, for Live. Stop the control planes and write the keys.
 	{Name: "method Live", When: isLive, Rules: slices.Concat(
-		live.LoadRules, live.ScaleDownRules, live.FinalSafetyRules, live.RecheckRules, live.WriteRules,
+		live.ReadBackRules, live.LoadRules, live.ScaleDownRules, live.FinalSafetyRules, live.RecheckRules, live.WriteRules,
 	)},
 	// 3, for Replace. Keep Flux from creating an empty cluster, then delete the cluster and recreate it.
 	{Name: "before the deletion", When: state.Reversible, Rules: slices.Concat(

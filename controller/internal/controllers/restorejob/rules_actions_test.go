@@ -49,6 +49,7 @@ const (
 	actionResetFieldOwners      = "ResetFieldOwners"
 	actionResetProgressDeadline = "ResetProgressDeadline"
 	actionLookUp                = "LookUp"
+	actionReadBack              = "ReadBack"
 	actionRequestFlush          = "RequestFlush"
 	actionResolveTarget         = "ResolveTarget"
 	actionResume                = "Resume"

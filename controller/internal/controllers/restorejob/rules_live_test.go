@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/live"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
@@ -60,6 +62,13 @@ func liveCases() []decideCase {
 		s.Live.ControlPlanes[0].OwnerSuspended, s.Live.ControlPlanes[0].OwnerSuspendedByJob = false, false
 	}
 	halfInBackup := func(s *state.Observed) { s.Live.HalfInBackup = []string{"a/kube"} }
+	writtenAgo := func(d time.Duration) func(*state.Observed) {
+		return func(s *state.Observed) {
+			s.Working = false
+			s.Checkpoint.WritesPlanned = true
+			s.Checkpoint.Written = &checkpoint.WriteResult{Keys: 7, At: metav1.NewTime(now.Add(-d))}
+		}
+	}
 	late := now.Add(2 * time.Hour)
 	return []decideCase{
 		at("RefuseNotRunning", "no cluster to write to", statemachine.Fail, "", backupsv1alpha1.ReasonNotRunning, validRequest(),
@@ -120,6 +129,13 @@ func liveCases() []decideCase {
 			s.Live.Writing, s.Job.Deleting = false, true
 		}),
 		at("AwaitWrite", "in progress", statemachine.Wait, "", "", writing(), func(*state.Observed) {}),
+		at("AwaitControllers", "just written", statemachine.Wait, "", backupsv1alpha1.ReasonReadingBack, writing(), writtenAgo(time.Second)),
+		at("AwaitReadBack", "in progress", statemachine.Wait, "", "", with(writing(), writtenAgo(time.Minute)),
+			func(s *state.Observed) { s.Working = true }),
+		at("ReadBack", "the delay is over", statemachine.Do, actionReadBack, "", writing(), writtenAgo(time.Minute)),
+		at("ReadBack", "the previous leader's clock was ahead", statemachine.Do, actionReadBack, "", writing(), writtenAgo(-time.Hour)),
+		at("Written", "read back", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonSucceeded,
+			with(writing(), writtenAgo(time.Minute)), func(s *state.Observed) { s.Checkpoint.ReadBack = &checkpoint.ReadBack{Unread: 1} }),
 		at("Written", "done", statemachine.Persist, actionRecordOutcome, backupsv1alpha1.ReasonSucceeded, writing(),
 			func(s *state.Observed) { s.Checkpoint.Written = &checkpoint.WriteResult{Keys: 7} }),
 		at("ExtendWriting", "no controller was running", statemachine.Persist, actionExtendDeadline, "", writing(),

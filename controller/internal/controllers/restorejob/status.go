@@ -7,6 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/live"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
@@ -116,6 +117,7 @@ func setConditions(rc *steps.Context, c status.Conditions) {
 	reportedCondition(rc, c)
 	apiServersCondition(rc, c)
 	fencedCondition(rc, c)
+	live.SetReadBackCondition(rc.Checkpoint, c)
 	if !s.Checkpoint.DeleteIntended {
 		meta.RemoveStatusCondition(c.List, backupsv1alpha1.ConditionDeleted) // the intent was cancelled
 		return

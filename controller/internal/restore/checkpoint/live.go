@@ -19,6 +19,9 @@ type LiveState struct {
 	ScaledBy string `json:"scaledBy,omitempty"`
 	// Attempt is the long step that was started and has not succeeded yet.
 	Attempt Attempt `json:"attempt,omitzero"`
+	// PlannedWrites is nil unless objects are written beside running API servers. ReadBack is set once they were read again.
+	PlannedWrites *PlannedWrites `json:"plannedWrites,omitempty"`
+	ReadBack      *ReadBack      `json:"readBack,omitempty"`
 }
 
 // Attempt records the start of a long step, so that the next controller knows if the previous one died in it.

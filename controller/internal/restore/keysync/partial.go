@@ -145,7 +145,9 @@ func (r *Runner) Recheck(job types.UID) {
 }
 
 // awaitStart waits for StartWriting, and serves Recheck until then. It returns the warnings of that check.
-func (c *connection) awaitStart(ctx context.Context, t *task, s *Syncer, rechecked func()) (warnings []string, err error) {
+func (c *connection) awaitStart(
+	ctx context.Context, t *task, s *Syncer, rechecked func(*checkpoint.PlannedWrites),
+) (warnings []string, err error) {
 	for recheck := t.recheck; ; recheck = nil {
 		select {
 		case <-t.begin:
@@ -154,17 +156,24 @@ func (c *connection) awaitStart(ctx context.Context, t *task, s *Syncer, recheck
 			return nil, ctx.Err()
 		case <-recheck:
 		}
+		var planned *checkpoint.PlannedWrites
 		err = c.retry(ctx, c.firstAttempt, func(space etcd.KeySpace) error {
 			s.space = space
 			found, err := c.inspect(ctx, s)
 			if warnings = found.Warnings; found.Refusal != nil {
 				return fault.Terminalf(found.Refusal.Reason, "%s", found.Refusal.Message)
 			}
+			if err != nil {
+				return err
+			}
+			if c.request.KeepRunning {
+				planned, err = s.planWrites(ctx)
+			}
 			return err
 		})
 		if err != nil {
 			return nil, err
 		}
-		rechecked()
+		rechecked(planned)
 	}
 }

@@ -50,6 +50,8 @@ type Progress struct {
 	Loaded, Writing bool
 	// Rechecking is true once Recheck was called, and Rechecked once that check has passed.
 	Rechecking, Rechecked bool
+	// PlannedWrites is what that check has found to write beside running API servers, or nil.
+	PlannedWrites *checkpoint.PlannedWrites
 	// LastError is the last error that was, or is being, retried.
 	LastError string
 }
@@ -134,7 +136,13 @@ func (r *Runner) Run(ctx context.Context, req Request, changed func()) (*checkpo
 			return err
 		}
 		update(func() { t.Loaded, t.LastError = true, "" })
-		warnings, err := c.awaitStart(ctx, t, s, func() { update(func() { t.Rechecked, t.LastError = true, "" }) })
+		warnings, err := c.awaitStart(ctx, t, s, func(planned *checkpoint.PlannedWrites) {
+			update(func() {
+				t.Rechecked = true
+				t.PlannedWrites = planned
+				t.LastError = ""
+			})
+		})
 		if err != nil {
 			return err
 		}

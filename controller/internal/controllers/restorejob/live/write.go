@@ -32,6 +32,9 @@ var LoadRules = []steps.Rule{
 	{Name: "Written",
 		When: func(s state.Observed) bool { return s.Checkpoint.Written != nil },
 		Then: func(s state.Observed) steps.Decision {
+			if readBack := s.Checkpoint.ReadBack; readBack != nil && !readBack.Confirmed() {
+				return steps.RecordOutcome(unconfirmedOutcome(s.Checkpoint))
+			}
 			written, later := s.Checkpoint.Written, ""
 			if written.ChangedSince > 0 {
 				later = fmt.Sprintf("; running controllers have changed %s again since", text.Count(written.ChangedSince, "object"))
@@ -168,6 +171,11 @@ func retryNote(s state.Observed) string {
 }
 
 func beginWrite(ctx context.Context, rc *steps.Context) error {
+	progress := rc.KeySync.Progress(rc.Job.UID)
+	if !progress.Rechecked {
+		return fault.Conflictf(backupsv1alpha1.ReasonPreparing, "the background work has ended since it was observed")
+	}
+	rc.Checkpoint.PlannedWrites = progress.PlannedWrites
 	rc.Checkpoint.SetIntent(checkpoint.StepWrite, rc.Now())
 	setStoppedAt(rc)
 	return rc.SaveCheckpoint(ctx)

@@ -152,6 +152,10 @@ type Checkpoint struct {
 	StoppedFor      time.Duration // how long they were kept from starting; 0 until they may
 	DowntimeSeconds int64         // 0 until they serve again
 
+	// WritesPlanned reports that the written objects are read again. ReadBack is the result, or nil until then.
+	WritesPlanned bool
+	ReadBack      *checkpoint.ReadBack
+
 	Outcome *Outcome
 	// Superseded names the checkpoint of an earlier restore that this one's success has made obsolete.
 	Superseded string

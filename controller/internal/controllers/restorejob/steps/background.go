@@ -40,6 +40,7 @@ const (
 	stepVerifySafety backgroundStep = "ProveSafety"
 	StepStageSafety  backgroundStep = "PrepareSafety"
 	StepSyncKeys     backgroundStep = "WriteBack"
+	StepReadBack     backgroundStep = "ReadBack"
 )
 
 type backgroundWork = statemachine.Work[*checkpoint.Checkpoint]

@@ -1,0 +1,36 @@
+package checkpoint
+
+// PlannedWrites are the objects that a restore creates or updates beside running API servers. They are saved with the intent to write,
+// because a controller that takes over could not tell which of them its predecessor has written.
+type PlannedWrites struct {
+	Objects []PlannedWrite `json:"objects,omitempty"`
+	// Unlisted counts the objects for which the checkpoint has no space.
+	Unlisted int `json:"unlisted,omitempty"`
+}
+
+// PlannedWrite is one object of PlannedWrites.
+type PlannedWrite struct {
+	// Key is relative to the restore's prefix. It need not be valid UTF-8.
+	Key []byte `json:"key"`
+	// UID is empty if the object is encrypted at rest.
+	UID string `json:"uid,omitempty"`
+}
+
+// Count returns the number of listed and unlisted objects.
+func (p *PlannedWrites) Count() int { return len(p.Objects) + p.Unlisted }
+
+// ReadBack is what has become of the PlannedWrites shortly after the write.
+type ReadBack struct {
+	// Deleted are gone, or another object has their name.
+	Deleted Names `json:"deleted,omitzero"`
+	// Terminating are being deleted.
+	Terminating Names `json:"terminating,omitzero"`
+	// Unread counts the objects whose state is unknown.
+	Unread int `json:"unread,omitempty"`
+}
+
+// Lost reports whether an object was deleted again or is being deleted.
+func (r *ReadBack) Lost() bool { return r.Deleted.Count+r.Terminating.Count > 0 }
+
+// Confirmed reports whether every object was found intact.
+func (r *ReadBack) Confirmed() bool { return !r.Lost() && r.Unread == 0 }
