@@ -117,7 +117,7 @@ func NewBackup(r BackupRequest) (*backupsv1alpha1.Backup, error) {
 	if halfRestored := HalfRestored(controlPlanes); len(halfRestored) > 0 {
 		backup.Status.Conditions = append(backup.Status.Conditions, metav1.Condition{
 			Type: backupsv1alpha1.ConditionHalfRestored, Status: metav1.ConditionTrue, Reason: backupsv1alpha1.ReasonWriteUnfinished,
-			Message: "This Backup does not replace older ones in retention, because it contains half-restored control planes: " +
+			Message: "These control planes are half restored in this Backup, so retention keeps their last complete one: " +
 				strings.Join(halfRestored[:min(len(halfRestored), maxListedControlPlanes)], ", "),
 			LastTransitionTime: stored,
 		})

@@ -21,7 +21,8 @@ type Flaw string
 const (
 	// Safety is the state that a user decided to leave with a restore.
 	Safety Flaw = "safety"
-	// HalfRestored has a control plane of which a restore had written only some keys.
+	// HalfRestored has only control planes of which a restore had written some keys, but not all. A state that also has a
+	// complete control plane has no flaw.
 	HalfRestored Flaw = "half-restored"
 )
 
@@ -41,26 +42,45 @@ type State struct {
 	Flaw Flaw
 	// ControlPlanes has the UID of each control plane whose data it holds, by namespace/name. It is nil if they were not recorded.
 	ControlPlanes map[string]string
+	// HalfRestored names those of ControlPlanes for which the state is not good, in sorted order.
+	HalfRestored []string
 }
 
 // New describes a snapshot from the fields of its manifest.
 func New(name string, at time.Time, safetyFor string, controlPlanes []backupstrategy.ManifestControlPlane) State {
 	s := State{Name: name, Time: at}
-	switch {
-	case safetyFor != "":
-		s.Flaw = Safety
-	case len(backupstrategy.HalfRestored(controlPlanes)) > 0:
-		s.Flaw = HalfRestored
-	}
 	if controlPlanes != nil {
 		s.ControlPlanes = make(map[string]string, len(controlPlanes))
 	}
 	for _, p := range controlPlanes {
-		if !p.Deleting {
-			s.ControlPlanes[p.Namespace+"/"+p.Name] = p.UID
+		if p.Deleting {
+			continue
+		}
+		controlPlane := p.Namespace + "/" + p.Name
+		s.ControlPlanes[controlPlane] = p.UID
+		if p.HalfRestored {
+			s.HalfRestored = append(s.HalfRestored, controlPlane)
 		}
 	}
+	slices.Sort(s.HalfRestored)
+	switch {
+	case safetyFor != "":
+		s.Flaw = Safety
+	case s.OnlyHalfRestored():
+		s.Flaw = HalfRestored
+	}
 	return s
+}
+
+// OnlyHalfRestored reports whether the state has control planes, and all of them are half restored.
+func (s State) OnlyHalfRestored() bool {
+	return len(s.HalfRestored) > 0 && len(s.HalfRestored) == len(s.ControlPlanes)
+}
+
+// hasComplete reports whether the state holds all the data of a control plane.
+func (s State) hasComplete(controlPlane string) bool {
+	_, listed := s.ControlPlanes[controlPlane]
+	return listed && !slices.Contains(s.HalfRestored, controlPlane)
 }
 
 // OfBackup describes a Backup, under its name.
@@ -80,12 +100,15 @@ type Loss struct {
 
 // Choice is the result of Choose.
 type Choice struct {
-	// Newest is the newest state without a flaw, or nil. It is good for all control planes but the lost ones.
+	// Newest is the newest state without a flaw, or nil. It is good for all control planes but the lost and the
+	// half-restored ones.
 	Newest *State
 	// PassedOver are the states after it, newest first.
 	PassedOver []State
 	// Lost are the control planes whose deletion may be an accident, the most recent first.
 	Lost []Loss
+	// HalfRestored are the control planes that are half restored in the newest state, and complete in an earlier one.
+	HalfRestored []Fallback
 }
 
 // Choose judges the intact states of one lineage, which may be in any order.
@@ -93,10 +116,11 @@ type Choice struct {
 // A deleted control plane is lost until two later states have other control planes, one of them a Grace after its own last state. So the
 // last control planes of an etcd stay lost, however many snapshots of the emptied etcd follow.
 func Choose(states []State) Choice {
-	var c Choice
+	states = slices.SortedFunc(slices.Values(states), newestFirst)
+	c := Choice{HalfRestored: fallbacks(states)}
 	var current map[string]string // the newest record of control planes
 	var served []time.Time        // the times of the states so far that have control planes
-	for _, s := range slices.SortedFunc(slices.Values(states), newestFirst) {
+	for _, s := range states {
 		switch {
 		case s.Flaw != "" && c.Newest == nil:
 			c.PassedOver = append(c.PassedOver, s)
@@ -124,6 +148,9 @@ func newestFirst(a, b State) int { return cmp.Or(b.Time.Compare(a.Time), cmp.Com
 func (c *Choice) addLosses(s State, current map[string]string) {
 	known := len(c.Lost)
 	for name, uid := range s.ControlPlanes {
+		if !s.hasComplete(name) {
+			continue
+		}
 		now, exists := current[name]
 		same := exists && (now == uid || now == "" || uid == "") // earlier releases recorded no UID
 		if !same && !slices.ContainsFunc(c.Lost[:known], func(l Loss) bool { return l.ControlPlane == name && l.Last.ControlPlanes[name] == uid }) {
@@ -133,9 +160,11 @@ func (c *Choice) addLosses(s State, current map[string]string) {
 	slices.SortFunc(c.Lost[known:], func(a, b Loss) int { return cmp.Compare(a.ControlPlane, b.ControlPlane) })
 }
 
-// Needs reports whether a state is the newest good one, of the etcd or of a lost control plane. Retention must keep it.
+// Needs reports whether a state is the newest good one: of the etcd, of a lost control plane or of a half-restored one.
+// Retention must keep it.
 func (c Choice) Needs(name string) bool {
-	return c.Newest != nil && c.Newest.Name == name || c.LostIn(name) != ""
+	isNewest := c.Newest != nil && c.Newest.Name == name
+	return isNewest || c.LostIn(name) != "" || c.FallbackIn(name) != ""
 }
 
 // LostIn returns a lost control plane whose newest good state has this name, or "".

@@ -19,7 +19,7 @@ func on(day int, controlPlanes ...string) goodstate.State {
 	for _, p := range controlPlanes {
 		name, uid, _ := strings.Cut(strings.TrimRight(p, "!~"), ":")
 		listed = append(listed, backupstrategy.ManifestControlPlane{
-			Namespace: "t", Name: name, UID: uid, Deleting: strings.HasSuffix(p, "!"), HalfRestored: strings.HasSuffix(p, "~"),
+			Namespace: "t", Name: name, UID: uid, Deleting: strings.Contains(p, "!"), HalfRestored: strings.Contains(p, "~"),
 		})
 	}
 	return goodstate.New(fmt.Sprint(day), time.Date(2026, 1, day, 0, 0, 0, 0, time.UTC), "", listed)
@@ -47,6 +47,21 @@ func TestNewestGoodState(t *testing.T) {
 		"an earlier release has no UID":    {[]goodstate.State{on(1, "a"), on(2, "a:1")}, "2"},
 		"no record is not a deletion":      {[]goodstate.State{on(1, "a"), unrecorded}, "unrecorded"},
 		"and does not hide one":            {[]goodstate.State{on(1, "a"), on(2), unrecorded}, "unrecorded, t/a in 1"},
+
+		"a neighbor is half restored": {
+			[]goodstate.State{on(1, "a", "b"), on(2, "a~", "b"), on(50, "a~", "b"), on(90, "a~", "b")},
+			"90, half-restored t/a in 1",
+		},
+		"two neighbors, one after the other": {
+			[]goodstate.State{on(1, "a", "b", "c"), on(2, "a~", "b", "c"), on(3, "a~", "b~", "c")},
+			"3, half-restored t/a in 1, half-restored t/b in 2",
+		},
+		"the neighbor is repaired": {[]goodstate.State{on(1, "a", "b"), on(2, "a~", "b"), on(3, "a", "b")}, "3"},
+		"the neighbor is deleted":  {[]goodstate.State{on(1, "a", "b"), on(2, "a~", "b"), on(3, "b")}, "3, t/a in 1"},
+		"the neighbor may be in an unrecorded state": {
+			[]goodstate.State{unrecorded, on(10, "a~", "b")}, "10, half-restored t/a in unrecorded",
+		},
+		"half restored and being deleted": {[]goodstate.State{on(1, "a"), on(2, "a~!")}, "2, t/a in 1"},
 	} {
 		choice, got := goodstate.Choose(c.states), ""
 		if choice.Newest != nil {
@@ -60,6 +75,10 @@ func TestNewestGoodState(t *testing.T) {
 		for _, l := range choice.Lost {
 			got += ", " + map[bool]string{true: "recreated "}[l.Recreated] + l.ControlPlane + " in " + l.Last.Name
 			require.True(t, choice.Needs(l.Last.Name), name)
+		}
+		for _, f := range choice.HalfRestored {
+			got += ", half-restored " + f.ControlPlane + " in " + f.Last.Name
+			require.True(t, choice.Needs(f.Last.Name), name)
 		}
 		require.Equal(t, c.want, got, name)
 	}

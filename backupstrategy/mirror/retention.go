@@ -5,6 +5,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -47,14 +49,39 @@ func Expired(entries []Entry, r Retention, now time.Time) []Entry {
 	for l := range states {
 		good[l] = goodstate.Choose(states[l])
 	}
+	fallbacks := fallbacksOf(entries)
 	var expired []Entry
 	for _, e := range entries {
 		old := now.Sub(e.Name.Time) > r.MaxAge && now.Sub(e.Written) > max(day, r.Lock)
-		if l := lineageOf(e); old && newest[l].Name != e.Name && !good[l].Needs(e.Name.String()) {
+		l := lineageOf(e)
+		needed := newest[l].Name == e.Name || good[l].Needs(e.Name.String()) || fallbacks[e.Name]
+		if old && !needed {
 			expired = append(expired, e)
 		}
 	}
 	return expired
+}
+
+// fallbacksOf returns the copies that may hold the newest good state of a control plane that is still half restored.
+// A summary names no control plane. So these are the last copies before each change of the half-restored ones, back to
+// the newest copy that has none.
+func fallbacksOf(entries []Entry) map[Name]bool {
+	fallbacks := map[Name]bool{}
+	halfRestoredInNewer := map[lineageKey]string{}
+	for _, e := range slices.SortedFunc(slices.Values(entries), newestFirst) {
+		if !e.Complete || e.state().ControlPlanes == nil {
+			continue
+		}
+		lineage := lineageOf(e)
+		newer, hasNewer := halfRestoredInNewer[lineage]
+		if hasNewer && newer == "" {
+			continue
+		}
+		_, halfRestored, _ := strings.Cut(e.Summary, summarySeparator)
+		fallbacks[e.Name] = hasNewer && halfRestored != newer
+		halfRestoredInNewer[lineage] = halfRestored
+	}
+	return fallbacks
 }
 
 type lineageKey [3]string
@@ -64,7 +91,10 @@ func lineageOf(e Entry) lineageKey {
 }
 
 // A summary is what retention knows of a copy without a private key: its flaw, one of these values, or a hash of its control planes.
+// If some of those are half restored, the separator and a hash of their names follow.
 const (
+	summarySeparator = "+"
+
 	summaryEmpty   = "empty"
 	summaryUnknown = "unknown"
 )
@@ -79,7 +109,11 @@ func summaryOf(m backupstrategy.Manifest) string {
 		return summaryEmpty
 	default:
 		sorted, _ := json.Marshal(s.ControlPlanes) //nolint:errchkjson // strings always encode
-		return shortHash(string(sorted))
+		summary := shortHash(string(sorted))
+		if len(s.HalfRestored) > 0 {
+			summary += summarySeparator + shortHash(strings.Join(s.HalfRestored, " "))
+		}
+		return summary
 	}
 }
 

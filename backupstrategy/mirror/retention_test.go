@@ -112,3 +112,33 @@ func TestRetentionKeepsTheCopyThatARecoveryNeeds(t *testing.T) {
 		require.Equal(t, earlier, entries)
 	}
 }
+
+func TestRetentionKeepsOnlyTheLastCompleteCopyOfAHalfRestoredControlPlane(t *testing.T) {
+	identity, err := age.GenerateX25519Identity()
+	require.NoError(t, err)
+	bucket := mirror.Bucket{Store: storetest.NewMemory()}
+	retention := mirror.Retention{MaxAge: 7 * day}
+	// Each entry has the control planes that are half restored in one copy, oldest first. The copies are ten days apart.
+	for i, halfRestored := range []string{"", "", "a", "a", "ab", "ab", "ab"} {
+		var manifest backupstrategy.Manifest
+		for _, name := range []string{"a", "b", "c"} {
+			manifest.ControlPlanes = append(manifest.ControlPlanes,
+				backupstrategy.ManifestControlPlane{Name: name, HalfRestored: strings.Contains(halfRestored, name)})
+		}
+		_, err := bucket.Write(t.Context(), mirror.Request{
+			Name: entry(fmt.Sprintf("%016d", i), 100-10*i).Name, Snapshot: strings.NewReader("x"), SizeBytes: 1,
+			Checksum: "sha256:" + strings.Repeat("0", 64), Backup: manifest, Recipients: []age.Recipient{identity.Recipient()},
+		})
+		require.NoError(t, err)
+	}
+	entries, err := bucket.List(t.Context(), "")
+	require.NoError(t, err)
+	for i := range entries {
+		entries[i].Written = entries[i].Name.Time
+	}
+	require.NoError(t, bucket.Summarize(t.Context(), entries, nil, retention, created))
+
+	// The list starts with the newest copy. The last complete copies of b and a are at 3 and 5.
+	want := []mirror.Entry{entries[1], entries[2], entries[4], entries[6]}
+	require.Equal(t, want, mirror.Expired(entries, retention, created))
+}

@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
@@ -144,7 +145,7 @@ func (s *backups) conclude() {
 
 // describe returns nil unless a Backup is usable and of the lineage of the cluster, which may be nil.
 func describe(b *backupsv1alpha1.Backup, cluster *unstructured.Unstructured) *protectionv1alpha1.Backup {
-	if !deletionmark.IsUsable(b) || meta.IsStatusConditionTrue(b.Status.Conditions, backupsv1alpha1.ConditionHalfRestored) ||
+	if !deletionmark.IsUsable(b) || isOnlyHalfRestored(b) ||
 		cluster != nil && lineage.OfBackup(b, cluster) != lineage.OfCluster(cluster) {
 		return nil
 	}
@@ -155,6 +156,12 @@ func describe(b *backupsv1alpha1.Backup, cluster *unstructured.Unstructured) *pr
 		found.SizeBytes = b.Status.Artifact.SizeBytes
 	}
 	return found
+}
+
+// isOnlyHalfRestored reports whether a Backup has no complete control plane. The condition saves decoding most lists.
+func isOnlyHalfRestored(b *backupsv1alpha1.Backup) bool {
+	return meta.IsStatusConditionTrue(b.Status.Conditions, backupsv1alpha1.ConditionHalfRestored) &&
+		goodstate.OfBackup(b).OnlyHalfRestored()
 }
 
 func storeError(b *backupsv1alpha1.Backup) string {

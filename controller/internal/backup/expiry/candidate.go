@@ -33,7 +33,9 @@ func (s Scope) CandidateOf(b *backupsv1alpha1.Backup, restores []backupsv1alpha1
 	c.Usable, c.Verified, c.HeldUntil = deletionmark.IsUsable(b), deletionmark.IsVerified(b), offsite.HoldUntil(b)
 	c.Good = deletionmark.CanReplaceOlder(b) && s.current(b) // a released lineage can be deleted, but never displaces the current one
 	if c.Good {
-		c.ControlPlanes = goodstate.OfBackup(b).ControlPlanes
+		state := goodstate.OfBackup(b)
+		c.ControlPlanes = state.ControlPlanes
+		c.HalfRestored = state.HalfRestored
 	}
 	if ready := meta.FindStatusCondition(b.Status.Conditions, backupsv1alpha1.ConditionReady); ready != nil &&
 		ready.Status == metav1.ConditionFalse {

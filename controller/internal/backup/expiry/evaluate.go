@@ -37,8 +37,9 @@ type Candidate struct {
 	MarkedBy  string    // the Plan that marked it for deletion; Evaluate ignores it
 	// NeededByLog means that it is a base within changeLog.retention, or the newest one before that.
 	NeededByLog bool
-	// ControlPlanes are those of its goodstate.State, if it is good.
+	// ControlPlanes and HalfRestored are those of its goodstate.State, if it is good.
 	ControlPlanes map[string]string
+	HalfRestored  []string
 }
 
 // Evaluation is the result of applying a retention policy.
@@ -89,7 +90,9 @@ func newestGood(candidates []Candidate, now time.Time) goodstate.Choice {
 	var states []goodstate.State
 	for _, c := range candidates {
 		if c.Good && !c.TakenAt.After(now) {
-			states = append(states, goodstate.State{Name: c.Name, Time: c.TakenAt, ControlPlanes: c.ControlPlanes})
+			states = append(states, goodstate.State{
+				Name: c.Name, Time: c.TakenAt, ControlPlanes: c.ControlPlanes, HalfRestored: c.HalfRestored,
+			})
 		}
 	}
 	return goodstate.Choose(states)
@@ -123,6 +126,8 @@ func (w *walk) next(c Candidate) Verdict {
 		v = Verdict{Reason: "newest good Backup"}
 	case w.successor == "":
 		v = Verdict{Reason: "no newer good Backup"}
+	case w.good.FallbackIn(c.Name) != "" && !v.Expires.IsZero():
+		v = Verdict{Reason: "newest good Backup of half-restored control plane " + w.good.FallbackIn(c.Name)}
 	case w.good.Needs(c.Name) && !v.Expires.IsZero():
 		v = Verdict{Reason: "newest good Backup of deleted control plane " + w.good.LostIn(c.Name)}
 	case c.Good && c.Verified && !w.newerVerified:

@@ -53,7 +53,7 @@ func (v *Inventory) choose(items []*Item) []*Item {
 		case v.Newest > 0 && item.SafetyFor != "":
 			return "safety snapshot of a restore; omit --newest to import it"
 		case v.Newest > 0 && !item.Usable():
-			return "contains half-restored control planes; omit --newest to import it"
+			return "contains only half-restored control planes; omit --newest to import it"
 		}
 		return v.count(counts, strings.Join([]string{item.Namespace, item.Application, item.Lineage}, "/"))
 	})

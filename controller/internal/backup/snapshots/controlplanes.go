@@ -83,6 +83,9 @@ func (m Manager) markDeleting(ctx context.Context, recorded string) string {
 // halfRestored reports whether a control plane is annotated as half restored, or was left scaled to zero by a job that has ended.
 // The latter is the only trace that earlier releases leave of an unfinished write.
 func (m Manager) halfRestored(ctx context.Context, namespace string, p *kamajiv1alpha1.TenantControlPlane) (bool, error) {
+	if !p.DeletionTimestamp.IsZero() { // it is recorded as being deleted, and no restore will complete it
+		return false, nil
+	}
 	if _, annotated := p.Annotations[backupsv1alpha1.AnnotationHalfRestored]; annotated {
 		return true, nil
 	}

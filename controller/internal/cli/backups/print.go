@@ -46,7 +46,7 @@ func (b item) verification() any {
 	case b.Verification == backupsv1alpha1.ProofFailed:
 		return terminal.Red(b.Verification)
 	case b.HalfRestored:
-		return terminal.Yellow(b.Verification + ", half restored")
+		return terminal.Yellow(b.Verification + ", has a half-restored control plane")
 	case b.Verification == backupsv1alpha1.ProofVerified || b.Verification == backupsv1alpha1.ProofRestorable:
 		return terminal.Green(b.Verification)
 	}

@@ -105,7 +105,8 @@ func (s *Set) windows() []logstate.Window {
 	for i := range windows {
 		covered := false
 		windows[i].Bases = slices.DeleteFunc(windows[i].Bases, func(b logstate.Base) bool {
-			flawed := goodstate.OfBackup(s.Backup(b.Backup)).Flaw != ""
+			state := goodstate.OfBackup(s.Backup(b.Backup))
+			flawed := state.Flaw != "" || len(state.HalfRestored) > 0
 			covered = covered || !flawed
 			return flawed && covered
 		})

@@ -111,6 +111,7 @@ func (s *session) checkState(ctx context.Context, t *tenant) error {
 	}
 	until, after := t.history()
 	s.warnOfNewer(t, after)
+	t.warnOfHalfRestored(until)
 	// "snapshot" is also the way around a damaged log, so it does not accept an etcd without any control plane.
 	emptied := len(until[0].State().ControlPlanes) == 0
 	accept := "--to " + toLatest
@@ -148,6 +149,16 @@ func (s *session) warnOfNewer(t *tenant, after []*importer.Item) {
 	if len(judge(after).PassedOver) > 0 && s.backup == "" && s.target.Time.IsZero() {
 		t.warnf("Backup %[1]s of %[2]s is newer, but it is %[3]s. To recover that one, use --backup %[1]s",
 			after[0].Backup, moment.Format(after[0].TakenAt), after[0].State().Flaw.Describe())
+	}
+}
+
+// warnOfHalfRestored names the last complete state of each control plane that is half restored in the recovered one.
+func (t *tenant) warnOfHalfRestored(snapshots []*importer.Item) {
+	for _, fallback := range judge(snapshots).HalfRestored {
+		last := snapshots[slices.IndexFunc(snapshots, func(i *importer.Item) bool { return i.Key == fallback.Last.Name })]
+		t.warnf("control plane %[1]s is half restored in this state. Its last complete state is Backup %[2]s of %[3]s: "+
+			"import that afterwards and restore only this control plane, or recover all of them with --backup %[2]s",
+			fallback.ControlPlane, last.Backup, moment.Format(last.TakenAt))
 	}
 }
 

@@ -157,6 +157,18 @@ func TestFlawedSnapshotsAreNotPassedOverInSilence(t *testing.T) {
 		f.run(0, options{dryRun: true}, "").stderr.String())
 }
 
+func TestAHalfRestoredControlPlaneDoesNotSetItsNeighborsBack(t *testing.T) {
+	f := newFixture(t)
+	f.installed("a")
+	both := withControlPlane(withControlPlane(none, "a", "kube", "{}"), "a", "neighbor", "{}")
+	f.store("a", "complete", "l1", 1, both)
+	f.store("a", "newest", "l1", 2, both, func(m *backupstrategy.Manifest) { m.ControlPlanes[0].HalfRestored = true })
+
+	plan := f.run(0, options{dryRun: true}, "").stderr.String()
+	require.NotContains(t, plan, "is newer")
+	require.Regexp(t, "Warning: +control plane a/kube is half restored in this state. .* is Backup complete of", plan)
+}
+
 func TestKeysAndSpecsAreThoseOfTheTarget(t *testing.T) {
 	l := newLogged(t)
 	l.hosts("first", plane("kube", "1"))

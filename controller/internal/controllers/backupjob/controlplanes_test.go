@@ -67,6 +67,10 @@ func TestBackupAndManifestRecordHalfRestoredControlPlanes(t *testing.T) {
 	s.tenantControlPlane("paused", 0, s.scaledDownBy("running", backupsv1alpha1.RestoreJobRunning))
 	s.tenantControlPlane("scaled-up-manually", 2, failed)
 	s.tenantControlPlane("zero", 0, nil)
+	terminating := s.tenantControlPlane("terminating", 0, map[string]string{backupsv1alpha1.AnnotationHalfRestored: "true"})
+	terminating.Finalizers = []string{"finalizer.kamaji.clastix.io/datastore"}
+	require.NoError(t, s.Update(t.Context(), terminating))
+	require.NoError(t, s.Delete(t.Context(), terminating))
 	j := s.job("nightly")
 	s.converge(j)
 	require.NoError(t, s.Delete(t.Context(), annotated), "what counts is the state when the snapshot was requested")
@@ -78,7 +82,7 @@ func TestBackupAndManifestRecordHalfRestoredControlPlanes(t *testing.T) {
 	require.True(t, meta.IsStatusConditionTrue(b.Status.Conditions, backupsv1alpha1.ConditionHalfRestored))
 	manifest := backupstrategy.NewManifest(b, "nightly.db", nil)
 	require.Equal(t, b.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterUID], manifest.Lineage)
-	require.Len(t, manifest.ControlPlanes, 6)
+	require.Len(t, manifest.ControlPlanes, 7)
 	require.Equal(t, backupstrategy.ManifestControlPlane{
 		Namespace: s.namespace, Name: "annotated", UID: string(annotated.UID), DataStore: s.namespace, DataStoreSchema: "annotated",
 		KubernetesVersion: "v1.34.0", HalfRestored: true, Deleting: true,

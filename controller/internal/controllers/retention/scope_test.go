@@ -182,6 +182,23 @@ func TestAHalfRestoredBackupDisplacesNoOther(t *testing.T) {
 	require.Equal(t, []string{"b0", "half"}, s.converge())
 }
 
+func TestAHalfRestoredControlPlaneKeepsOnlyItsLastCompleteBackup(t *testing.T) {
+	s := newFixture(t, keepOne)
+	run := func(name string, daysAgo int, halfRestored bool) {
+		s.run(name, s.now.AddDate(0, 0, -daysAgo), func(r *backupstrategy.BackupRequest) {
+			r.Facts.ControlPlanes = backupstrategy.EncodeControlPlanes([]backupstrategy.ManifestControlPlane{
+				{Name: "kube", HalfRestored: halfRestored}, {Name: "neighbor"},
+			})
+		})
+	}
+	run("older", 40, false)
+	run("complete", 30, false)
+	run("half-1", 20, true)
+	run("half-2", 10, true)
+	run("half-3", 1, true)
+	require.ElementsMatch(t, []string{"older", "half-1", "half-2"}, s.enforce())
+}
+
 func TestTheBackupsOfARenamedPlanAreCounted(t *testing.T) {
 	s := newFixture(t, keepOne)
 	s.backups(3)
