@@ -21,6 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/delegation"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/protection"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/unpause"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
@@ -92,8 +93,9 @@ func (w *wiring) setup(watches *watchHealth) (err error) {
 	w.setupRestores()
 	if w.serves(kamajiKind) {
 		w.add("the jobs of Kubernetes applications", &delegation.Controllers{
-			Client: w.client, Reader: w.live, Metadata: w.mgr.GetCache(), Now: time.Now, Wrap: w.guard.Wrap,
+			Client: w.client, Reader: w.live, Metadata: w.mgr.GetCache(), Events: w.events, Now: time.Now, Wrap: w.guard.Wrap,
 		})
+		w.add("the deletion of paused control planes", &unpause.Reconciler{Client: w.client, Reader: w.live})
 	}
 	return w.err
 }

@@ -227,6 +227,9 @@ func (s *session) finalized(ctx context.Context) bool {
 		if client.IgnoreNotFound(err) != nil || controllerutil.ContainsFinalizer(job, backupsv1alpha1.RestoreFinalizer) {
 			return false
 		}
+		if controllerutil.ContainsFinalizer(job, backupsv1alpha1.ResultFinalizer) {
+			return false
+		}
 	}
 	return true
 }

@@ -170,6 +170,9 @@ func (f *family) replaceChild() {
 	restore := "restore --safety-snapshot=false " + source.Name + " --control-plane "
 	require.Contains(t, f.asParent(3, "", restore+"kubernetes-neighbor --from-prefix first"), "still has the prefix")
 
+	// The tenant can delete its application also as an unfinished restore leaves it.
+	require.NoError(t, platform.Client.Patch(ctx, f.prod, client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"annotations":{
+		"kamaji.clastix.io/paused":"cozy-etcd.io","cozy-etcd.io/asleep-for":"gone","cozy-etcd.io/half-restored":"gone"}}}`))))
 	f.createProd("second")
 	f.awaitGone(mine.DeepCopy())
 	mine.ObjectMeta = metav1.ObjectMeta{Namespace: "child", Name: "kept", Labels: mine.Labels}

@@ -69,6 +69,10 @@ const (
 // RestoreFinalizer blocks the deletion of a RestoreJob, and of the HelmRelease that it suspended, until the restore has ended.
 const RestoreFinalizer = "cozy-etcd.io/restore"
 
+// ResultFinalizer blocks the deletion of a Kubernetes application's RestoreJob, and of its delegate, until the
+// application has the result of the restore.
+const ResultFinalizer = "cozy-etcd.io/restore-result"
+
 // UninstallFinalizer blocks the deletion of a HelmRelease that a failed restore left suspended, until Flux has uninstalled it.
 const UninstallFinalizer = "cozy-etcd.io/uninstall"
 

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/serializer"
 	"k8s.io/apimachinery/pkg/util/uuid"
 	clienttesting "k8s.io/client-go/testing"
+	"k8s.io/client-go/tools/events"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
@@ -51,7 +52,7 @@ func newFixture(t *testing.T) *fixture {
 	tracker := clienttesting.NewObjectTracker(scheme, serializer.NewCodecFactory(scheme).UniversalDecoder()) // managed fields are slow
 	c := fake.NewClientBuilder().WithScheme(scheme).WithObjectTracker(tracker).WithInterceptorFuncs(interceptor.Funcs{Create: f.stamp}).
 		WithStatusSubresource(&backupsv1alpha1.BackupJob{}, &backupsv1alpha1.RestoreJob{}).Build()
-	f.Controllers = &Controllers{Client: c, Reader: c, Metadata: c, Now: func() time.Time { return f.now }}
+	f.Controllers = &Controllers{Client: c, Reader: c, Metadata: c, Events: &events.FakeRecorder{}, Now: func() time.Time { return f.now }}
 	f.apply(`{apiVersion: v1, kind: Namespace, metadata: {name: child, labels: {namespace.cozystack.io/etcd: parent}}}`,
 		`{apiVersion: kamaji.clastix.io/v1alpha1, kind: DataStore, metadata: {name: parent},
 		spec: {driver: etcd, endpoints: ["etcd.parent.svc:2379"]}}`,

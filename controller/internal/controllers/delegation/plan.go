@@ -1,12 +1,14 @@
 package delegation
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -91,11 +93,14 @@ func (c *Controllers) delegatePlan(ctx context.Context, plan *backupsv1alpha1.Pl
 	conditions := status.Conditions{List: &plan.Status.Conditions, Generation: plan.Generation}
 	a, err := c.resolve(ctx, plan.Namespace, plan.Spec.ApplicationRef.Name)
 	delegate, owner := a.shared, "the Plan of "+a.etcd.Namespace
-	if err == nil && a.shared != nil {
+	switch {
+	case err == nil && a.shared != nil:
 		err = c.deleteDelegateOf(ctx, plan)
-	} else if err == nil {
-		delegate, err = c.applyDelegateOf(ctx, plan, a)
+	case err == nil:
+		delegate, err = c.applyDelegateOf(ctx, plan, a.etcdRef())
 		owner = fmt.Sprintf("Plan %q", delegate.Name)
+	case fault.ClassOf(err) == fault.Terminal:
+		err = cmp.Or(c.updateExistingDelegate(ctx, plan), err)
 	}
 	switch {
 	case fault.ClassOf(err) == fault.Terminal:
@@ -123,11 +128,27 @@ func (c *Controllers) delegateOf(ctx context.Context, namespace, plan string) (*
 	return delegate, client.IgnoreNotFound(c.Get(ctx, client.ObjectKeyFromObject(delegate), delegate))
 }
 
-func (c *Controllers) applyDelegateOf(ctx context.Context, plan *backupsv1alpha1.Plan, a application) (*backupsv1alpha1.Plan, error) {
+// updateExistingDelegate passes on the edits of a Plan whose application is gone. Its delegate stays with the same etcd,
+// so that the change log continues, and may still share that etcd with descendants.
+func (c *Controllers) updateExistingDelegate(ctx context.Context, plan *backupsv1alpha1.Plan) error {
+	delegate, err := c.delegateOf(ctx, plan.Namespace, plan.Name)
+	if err != nil {
+		return err
+	}
+	if !metav1.IsControlledBy(delegate, plan) {
+		return nil
+	}
+	_, err = c.applyDelegateOf(ctx, plan, delegate.Spec.ApplicationRef)
+	return err
+}
+
+func (c *Controllers) applyDelegateOf(
+	ctx context.Context, plan *backupsv1alpha1.Plan, etcd corev1.TypedLocalObjectReference,
+) (*backupsv1alpha1.Plan, error) {
 	delegate, err := c.delegateOf(ctx, plan.Namespace, plan.Name)
 	before := delegate.DeepCopy()
 	delegate.Spec, delegate.Annotations = plan.Spec, maps.Clone(plan.Annotations)
-	delegate.Spec.ApplicationRef = a.etcdRef()
+	delegate.Spec.ApplicationRef = etcd
 	maps.DeleteFunc(delegate.Annotations, func(name, _ string) bool { return !strings.HasPrefix(name, spelling.Prefix) })
 	switch {
 	case err != nil:

@@ -5,8 +5,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"k8s.io/apimachinery/pkg/api/meta"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 )
 
 func TestADescendantCannotSetTheRetentionOfTheOwnersLog(t *testing.T) {
@@ -20,4 +22,33 @@ func TestADescendantCannotSetTheRetentionOfTheOwnersLog(t *testing.T) {
 	require.True(t, meta.IsStatusConditionTrue(plan.Status.Conditions, backupsv1alpha1.ConditionDelegated), plan.Status.Conditions)
 	require.NoError(t, f.List(ctx, &after))
 	require.Equal(t, before.Items, after.Items, "no Plan of the etcd gets the annotations")
+}
+
+func TestEditsReachTheDelegateAfterTheApplicationIsDeleted(t *testing.T) {
+	const sharing = "cozy-etcd.io/descendants.enabled"
+	f := newFixture(t)
+	ctx := t.Context()
+	f.apply(`{apiVersion: kamaji.clastix.io/v1alpha1, kind: TenantControlPlane,
+		metadata: {namespace: parent, name: kubernetes-own}, status: {storage: {dataStoreName: parent}}}`)
+	plan := &backupsv1alpha1.Plan{}
+	plan.Namespace = "parent"
+	plan.Name = "own"
+	plan.UID = "own"
+	plan.Spec.ApplicationRef.Name = "own"
+	plan.Spec.BackupClassName = "shared"
+	plan.Annotations = map[string]string{sharing: "true"}
+	require.NoError(t, f.delegatePlan(ctx, plan))
+
+	require.NoError(t, f.DeleteAllOf(ctx, &kamajiv1alpha1.TenantControlPlane{}, client.InNamespace("parent")))
+	plan.Spec.BackupClassName = "unshared"
+	plan.Annotations[sharing] = "false"
+	require.NoError(t, f.delegatePlan(ctx, plan))
+
+	delegate, err := f.delegateOf(ctx, "parent", "own")
+	require.NoError(t, err)
+	require.Equal(t, "unshared", delegate.Spec.BackupClassName)
+	require.Equal(t, "false", delegate.Annotations[sharing])
+	require.Equal(t, applicationRef("Etcd", "etcd"), delegate.Spec.ApplicationRef)
+	delegated := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionDelegated)
+	require.Equal(t, backupsv1alpha1.ReasonApplicationNotFound, delegated.Reason)
 }

@@ -4,11 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -26,9 +27,6 @@ import (
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=restorejobs,verbs=get;list;watch;create;patch;delete
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=restorejobs/status,verbs=patch
-
-// keepDelegate is how long a delegate remains after its end.
-const keepDelegate = 24 * time.Hour
 
 type restoreJobs struct{ *Controllers }
 
@@ -100,20 +98,32 @@ func (r *restoreJobs) Started(ctx context.Context, key types.NamespacedName) (cl
 // Reconcile implements reconcile.Reconciler.
 func (r *restoreJobs) Reconcile(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
 	job := &backupsv1alpha1.RestoreJob{}
-	if err := r.Get(ctx, req.NamespacedName, job); err != nil || !job.DeletionTimestamp.IsZero() {
+	if err := r.Get(ctx, req.NamespacedName, job); err != nil {
 		return reconcile.Result{}, client.IgnoreNotFound(err)
 	}
 	if requester, ok := requesterOf(job); ok {
 		return requeue(r.collect(ctx, job, requester))
 	}
-	if isNew, err := r.isNew(ctx, job); !isNew && (!job.IsDelegated() || ended(job)) {
-		return reconcile.Result{}, err
+	if job.IsDelegated() && ended(job) {
+		return reconcile.Result{}, r.finish(ctx, job)
+	}
+	if isDeleted(job) && !awaitsResult(job) {
+		return reconcile.Result{}, nil
+	}
+	isNew, err := r.isNew(ctx, job)
+	if err != nil {
+		return reconcile.Result{}, fmt.Errorf("read Backup %q: %w", job.Spec.BackupRef.Name, err)
+	}
+	if !isNew && !job.IsDelegated() {
+		return reconcile.Result{}, nil
 	}
 	if err := r.claim(ctx, job); err != nil {
 		return reconcile.Result{}, err
 	}
-	before, s := job.DeepCopy(), &job.Status
+	before := job.DeepCopy()
 	p, err := r.step(ctx, job)
+	job.ObjectMeta.DeepCopyInto(&before.ObjectMeta) // the step may have added the finalizer
+	s := &job.Status
 	err = r.record(job, statemachine.Status{
 		Phase: (*string)(&s.Phase), StartedAt: &s.StartedAt, CompletedAt: &s.CompletedAt, Message: &s.Message, Conditions: &s.Conditions,
 	}, p, err)
@@ -154,34 +164,41 @@ func (r *restoreJobs) claim(ctx context.Context, job *backupsv1alpha1.RestoreJob
 	return r.Patch(ctx, job, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
 }
 
-// collect deletes a delegate with its requester, which aborts it unless it has begun to write, or once it is old.
-func (r *restoreJobs) collect(ctx context.Context, delegate *backupsv1alpha1.RestoreJob, key client.ObjectKey) (time.Duration, error) {
-	job := &backupsv1alpha1.RestoreJob{}
-	switch found, err := r.fetch(ctx, key, job); {
-	case err != nil:
-		return 0, err
-	case !found || !requestedBy(delegate, job) || !job.DeletionTimestamp.IsZero():
-	case !ended(job) || delegate.Status.CompletedAt == nil:
-		return 0, nil
-	case r.Now().Sub(delegate.Status.CompletedAt.Time) < keepDelegate:
-		return keepDelegate - r.Now().Sub(delegate.Status.CompletedAt.Time), nil
+// delegateOfJob returns the delegate of a job, or nil. For a deleted job it confirms a cache miss, which ends that job.
+func (r *restoreJobs) delegateOfJob(ctx context.Context, job *backupsv1alpha1.RestoreJob) (*backupsv1alpha1.RestoreJob, error) {
+	keys, err := r.delegateKeys(ctx, job)
+	if err != nil {
+		return nil, err
 	}
-	return 0, r.delete(ctx, delegate)
+	for _, key := range keys {
+		delegate := &backupsv1alpha1.RestoreJob{}
+		err := r.Get(ctx, key, delegate)
+		if apierrors.IsNotFound(err) && isDeleted(job) {
+			err = r.Reader.Get(ctx, key, delegate)
+		}
+		if client.IgnoreNotFound(err) != nil {
+			return nil, fmt.Errorf("read RestoreJob %s: %w", key, err)
+		}
+		if err == nil && requestedBy(delegate, job) {
+			return delegate, nil
+		}
+	}
+	return nil, nil
 }
 
 func (r *restoreJobs) step(ctx context.Context, job *backupsv1alpha1.RestoreJob) (progress, error) {
-	keys, err := r.delegateKeys(ctx, job)
+	delegate, err := r.delegateOfJob(ctx, job)
 	if err != nil {
 		return progress{}, err
 	}
-	for _, key := range keys {
-		if delegate := (&backupsv1alpha1.RestoreJob{}); r.Get(ctx, key, delegate) == nil && requestedBy(delegate, job) {
-			return r.follow(ctx, job, delegate)
-		}
+	if delegate != nil {
+		return r.follow(ctx, job, delegate)
 	}
 	if meta.IsStatusConditionTrue(job.Status.Conditions, backupsv1alpha1.ConditionDelegated) {
-		return progress{}, fault.Terminalf(backupsv1alpha1.ReasonAborted,
-			"the owner of the etcd deleted the restore, so its result is unknown. Check the data, and create another RestoreJob")
+		return progress{}, fault.Terminalf(backupsv1alpha1.ReasonAborted, "%s", resultUnknown)
+	}
+	if isDeleted(job) {
+		return progress{}, fault.Terminalf(backupsv1alpha1.ReasonAborted, "%s", neverStarted)
 	}
 	if r.isQueued(ctx, job) {
 		return progress{pending, backupsv1alpha1.ReasonWaitingForLock, "waiting for earlier RestoreJobs of this namespace", poll}, nil
@@ -209,9 +226,14 @@ func (r *restoreJobs) start(ctx context.Context, job *backupsv1alpha1.RestoreJob
 		return progress{}, err
 	}
 	delegate, err := newDelegate(job, a, o, reference, sources)
-	if err == nil {
-		err = r.Create(ctx, delegate)
+	if err != nil {
+		return progress{}, err
 	}
+	if err := r.addFinalizer(ctx, job); err != nil {
+		return progress{}, err
+	}
+	delegate.Finalizers = []string{backupsv1alpha1.ResultFinalizer}
+	err = r.Create(ctx, delegate)
 	return progress{pending, backupsv1alpha1.ReasonProgressing, "starting the restore", poll}, client.IgnoreAlreadyExists(err)
 }
 

@@ -151,18 +151,19 @@ func TestADeletedDelegateIsNotCreatedAgain(t *testing.T) {
 	require.NoError(t, f.Delete(t.Context(), &f.delegates()[0]))
 	f.reconcile(job)
 	require.Equal(t, backupsv1alpha1.ReasonAborted, reasonOf(job))
+	f.settle()
 	require.Empty(t, f.delegates())
 }
 
 func TestADelegateIsDeletedWithItsRequesterOrAfterADay(t *testing.T) {
 	f := newFixture(t)
 	require.NoError(t, f.Delete(t.Context(), f.restore("r", "{}")))
-	f.reconcile(&f.delegates()[0])
+	f.settle()
 	require.Empty(t, f.delegates())
 
-	job := f.restore("r", "{}")
+	f.restore("r", "{}")
 	f.fail(backupsv1alpha1.ReasonFailed, "")
-	f.reconcile(job)
+	f.settle()
 	for _, left := range []int{1, 0} {
 		f.now = f.now.Add(keepDelegate / 2)
 		f.reconcile(&f.delegates()[0])

@@ -37,6 +37,12 @@ var ownReasons = sets.New(
 	backupsv1alpha1.ReasonBackupHalfRestored, backupsv1alpha1.ReasonControlPlaneNotReady, backupsv1alpha1.ReasonControlPlaneNotInBackup,
 )
 
+// The messages of a job whose delegate was deleted without a result.
+const (
+	neverStarted  = "the restore was deleted before it started: nothing was changed"
+	resultUnknown = "the owner of the etcd deleted the restore, so its result is unknown. Check the data, and create another RestoreJob"
+)
+
 const membersDown = "the etcd is unavailable: ask its owner to bring the members back. "
 
 // summaries replace the messages that a descendant has to act on, but may not see.
@@ -85,23 +91,95 @@ func (r *restoreJobs) follow(ctx context.Context, job, delegate *backupsv1alpha1
 	copyObjectsPresent(job, delegate)
 	v := view{job, delegate, map[string]string{}}
 	reason := cmp.Or(status.ReadyReason(delegate.Status.Conditions), backupsv1alpha1.ReasonProgressing)
-	if !ended(delegate) {
+	if !ended(delegate) && !abandoned(delegate) {
 		message := progressSummary(job, reason)
 		if job.Namespace == delegate.Namespace {
 			message = cmp.Or(v.rename(delegate.Status.Message), message)
 		}
 		return progress{phase: running, reason: reason, message: message}, nil
 	}
+	if err := r.copyResult(ctx, v); err != nil {
+		return progress{}, err
+	}
+	if ended(delegate) {
+		return progress{phase: string(delegate.Status.Phase), reason: reason, message: v.message(reason, delegate.Status.Message)}, nil
+	}
+	// A restore sets this annotation before it changes anything.
+	if delegate.Annotations[backupsv1alpha1.AnnotationRunAs] == "" {
+		return progress{}, fault.Terminalf(backupsv1alpha1.ReasonAborted, "%s", neverStarted)
+	}
+	return progress{}, fault.Terminalf(backupsv1alpha1.ReasonAborted, "%s", resultUnknown)
+}
+
+// restoredApplication returns the application of a namespace that a delegate has restored, or nil if it is gone. The
+// result is the application's even if the owner has stopped sharing the etcd in the meantime.
+func (r *restoreJobs) restoredApplication(
+	ctx context.Context, delegate *backupsv1alpha1.RestoreJob, namespace string,
+) (*application, error) {
 	var o struct{ ControlPlane, ControlPlaneUID string }
 	_ = json.Unmarshal(ptr.Deref(delegate.Spec.Options, runtime.RawExtension{}).Raw, &o) // an edited delegate names no application
-	a, err := r.resolve(ctx, job.Namespace, strings.TrimPrefix(path.Base(o.ControlPlane), releasePrefix))
-	if err == nil && string(a.controlPlane.UID) == o.ControlPlaneUID {
-		err = cmp.Or(r.nameBackups(ctx, v, a), r.copyReport(ctx, v, a))
+	a, err := r.resolve(ctx, namespace, strings.TrimPrefix(path.Base(o.ControlPlane), releasePrefix))
+	if err != nil && fault.ClassOf(err) != fault.Terminal {
+		return nil, err
 	}
-	if fault.ClassOf(err) == fault.Terminal || apierrors.IsForbidden(err) { // the outcome is reported without them
-		err = nil
+	exists := err == nil || fault.ReasonOf(err, "") == backupsv1alpha1.ReasonEtcdNotShared
+	if !exists || a.etcd.Namespace != delegate.Namespace || string(a.controlPlane.UID) != o.ControlPlaneUID {
+		return nil, nil
 	}
-	return progress{phase: string(delegate.Status.Phase), reason: reason, message: v.message(reason, delegate.Status.Message)}, err
+	return &a, nil
+}
+
+// copyResult gives the application the safety Backup and the report.
+func (r *restoreJobs) copyResult(ctx context.Context, v view) error {
+	a, err := r.restoredApplication(ctx, v.delegate, v.job.Namespace)
+	if err != nil {
+		return err
+	}
+	if a == nil {
+		return nil
+	}
+	if err := ignoreRefusal(r.nameBackups(ctx, v, *a)); err != nil {
+		return err
+	}
+	return ignoreRefusal(r.copyReport(ctx, v, *a))
+}
+
+// leaveSafetyBackup gives the application the safety Backup of a restore whose requester is gone.
+func (r *restoreJobs) leaveSafetyBackup(ctx context.Context, delegate *backupsv1alpha1.RestoreJob, namespace string) error {
+	a, err := r.restoredApplication(ctx, delegate, namespace)
+	if err != nil {
+		return err
+	}
+	if a == nil {
+		return nil
+	}
+	sources, err := r.sources(ctx, *a)
+	if err != nil {
+		return err
+	}
+	safety := safetyBackupOf(delegate, sources)
+	if safety == nil {
+		return nil
+	}
+	return ignoreRefusal(client.IgnoreAlreadyExists(r.Create(ctx, newReference(*a, safety))))
+}
+
+// ignoreRefusal drops an error that a retry would not change, such as that of a namespace that is being deleted.
+func ignoreRefusal(err error) error {
+	if fault.ClassOf(err) == fault.Terminal || apierrors.IsForbidden(err) {
+		return nil
+	}
+	return err
+}
+
+// safetyBackupOf returns the safety snapshot of a delegate, or nil.
+func safetyBackupOf(delegate *backupsv1alpha1.RestoreJob, sources []backupsv1alpha1.Backup) *backupsv1alpha1.Backup {
+	isSafety := func(b *backupsv1alpha1.Backup) bool {
+		return backupstrategy.SafetyFor(b) == delegate.Name && !b.CreationTimestamp.Before(&delegate.CreationTimestamp)
+	}
+	// Of two safety snapshots, the one with the job's name has every write.
+	final := first(sources, func(b *backupsv1alpha1.Backup) bool { return isSafety(b) && b.Name == delegate.Name })
+	return cmp.Or(final, first(sources, isSafety))
 }
 
 // progressSummary describes a running job without its delegate's message.
@@ -133,12 +211,7 @@ func (r *restoreJobs) nameBackups(ctx context.Context, v view, a application) er
 	if source := first(sources, sourceOf(named)); source != nil {
 		v.names[source.Name] = named.Name
 	}
-	isSafety := func(b *backupsv1alpha1.Backup) bool {
-		return backupstrategy.SafetyFor(b) == v.delegate.Name && !b.CreationTimestamp.Before(&v.delegate.CreationTimestamp)
-	}
-	// Of two safety snapshots, the one with the job's name has every write.
-	safety := cmp.Or(first(sources, func(b *backupsv1alpha1.Backup) bool { return isSafety(b) && b.Name == v.delegate.Name }),
-		first(sources, isSafety))
+	safety := safetyBackupOf(v.delegate, sources)
 	if safety == nil {
 		return nil
 	}

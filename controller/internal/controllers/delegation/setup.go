@@ -8,6 +8,7 @@ import (
 	"errors"
 	"time"
 
+	"k8s.io/client-go/tools/events"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -26,6 +27,7 @@ type Controllers struct {
 	client.Client               // reads from the cache, except for Backups
 	Reader        client.Reader // uncached
 	Metadata      client.Reader // a cache of the metadata of Backups and Namespaces
+	Events        events.EventRecorder
 	Now           func() time.Time
 	// Wrap is optional middleware around the reconcilers.
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler

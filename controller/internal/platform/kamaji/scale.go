@@ -80,6 +80,9 @@ func (p *ControlPlane) ScaledDownFor() types.UID {
 	return types.UID(p.object.GetAnnotations()[backupsv1alpha1.AnnotationAsleepFor])
 }
 
+// Deleting reports whether the deletion of the control plane has begun.
+func (p *ControlPlane) Deleting() bool { return p.object.GetDeletionTimestamp() != nil }
+
 // Get reads a control plane by namespace/name. It returns nil if there is none.
 func (s Scaler) Get(ctx context.Context, name string) (*ControlPlane, error) {
 	namespace, objectName, _ := strings.Cut(name, "/")
@@ -207,6 +210,16 @@ func (s Scaler) ScaleUp(ctx context.Context, p *ControlPlane) error {
 		format = "let %s start with the replicas that it has now"
 	}
 	return s.act(ctx, actionlog.ScaleUp, format, p.object, annotations, spec)
+}
+
+// HasOwnPause reports whether this controller has paused Kamaji's reconciliation of a TenantControlPlane.
+func HasOwnPause(controlPlane metav1.Object) bool {
+	return controlPlane.GetAnnotations()[kamajiPaused] == ownPause
+}
+
+// Unpause lifts our pause and changes nothing else, so the control plane stays at zero replicas.
+func (s Scaler) Unpause(ctx context.Context, p *ControlPlane) error {
+	return s.act(ctx, actionlog.Resume, "resumed %s", p.object, map[string]any{kamajiPaused: nil}, nil)
 }
 
 // ResumeOwner undoes PauseOwner.

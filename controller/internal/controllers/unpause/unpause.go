@@ -1,0 +1,136 @@
+// Package unpause lifts this controller's pause from TenantControlPlanes that are being deleted. Kamaji does not run the
+// finalizers of a paused control plane, and the job that left it paused may be long gone.
+package unpause
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
+)
+
+// recheckOperation is the polling interval while an operation still needs the pause.
+const recheckOperation = 5 * time.Second
+
+// Reconciler reconciles TenantControlPlanes that are being deleted.
+type Reconciler struct {
+	Client client.Client
+	Reader client.Reader // uncached
+}
+
+// SetupWithManager starts the watch.
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+	b := ctrl.NewControllerManagedBy(mgr).Named("unpause").
+		For(&kamajiv1alpha1.TenantControlPlane{}, builder.WithPredicates(predicate.NewPredicateFuncs(deletedWhilePaused)))
+	return ratelimit.Complete(b, controller.Options{}, r)
+}
+
+func deletedWhilePaused(o client.Object) bool {
+	return o.GetDeletionTimestamp() != nil && kamaji.HasOwnPause(o)
+}
+
+// Reconcile lifts the pause once no operation needs it.
+func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+	cached := &kamajiv1alpha1.TenantControlPlane{}
+	if err := r.Client.Get(ctx, req.NamespacedName, cached); err != nil {
+		return ctrl.Result{}, client.IgnoreNotFound(err)
+	}
+	if !deletedWhilePaused(cached) {
+		return ctrl.Result{}, nil
+	}
+	busy, err := r.hasOperation(ctx, cached)
+	if err != nil {
+		return ctrl.Result{}, err
+	}
+	if busy {
+		return ctrl.Result{RequeueAfter: recheckOperation}, nil
+	}
+	return ctrl.Result{}, r.unpause(ctx, req.String())
+}
+
+func (r *Reconciler) unpause(ctx context.Context, name string) error {
+	// With RestoredAll, the scaler takes over what any job has left.
+	scaler := kamaji.Scaler{Client: r.Client, Reader: r.Reader, Job: "none", RestoredAll: true}
+	controlPlane, err := scaler.Get(ctx, name)
+	if err != nil {
+		return err
+	}
+	if controlPlane == nil || !controlPlane.Deleting() || !controlPlane.Observed.OwnPause {
+		return nil
+	}
+	ctx = actionlog.WithCause(ctx, "the control plane is being deleted, and Kamaji deletes it only if it is not paused")
+	// The owner comes first, because nothing leads to it once the control plane is gone.
+	if controlPlane.Observed.OwnerSuspendedByJob {
+		if err := scaler.ResumeOwner(ctx, controlPlane); err != nil {
+			return err
+		}
+	}
+	return scaler.Unpause(ctx, controlPlane)
+}
+
+// hasOperation reports whether a restore or a request may still be working on the control plane. It would pause the
+// control plane again, and the keys that it writes after Kamaji's cleanup would stay in etcd forever.
+func (r *Reconciler) hasOperation(ctx context.Context, controlPlane *kamajiv1alpha1.TenantControlPlane) (bool, error) {
+	store := &kamajiv1alpha1.DataStore{}
+	err := r.Client.Get(ctx, client.ObjectKey{Name: controlPlane.Status.Storage.DataStoreName}, store)
+	if apierrors.IsNotFound(err) {
+		return false, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("read the DataStore: %w", err)
+	}
+	namespace := kamaji.ClusterOf(store).Namespace
+	if namespace == "" {
+		return false, nil
+	}
+
+	restores := &backupsv1alpha1.RestoreJobList{}
+	if err := r.Reader.List(ctx, restores, client.InNamespace(namespace)); err != nil {
+		return false, fmt.Errorf("list RestoreJobs: %w", err)
+	}
+	for i := range restores.Items {
+		if mayRestore(&restores.Items[i], controlPlane) {
+			return true, nil
+		}
+	}
+
+	requests := &opsv1alpha1.EtcdOpsRequestList{}
+	if err := r.Reader.List(ctx, requests, client.InNamespace(namespace)); err != nil && !meta.IsNoMatchError(err) {
+		return false, fmt.Errorf("list EtcdOpsRequests: %w", err)
+	}
+	stoppedBy := controlPlane.Annotations[backupsv1alpha1.AnnotationAsleepFor]
+	return slices.ContainsFunc(requests.Items, func(request opsv1alpha1.EtcdOpsRequest) bool {
+		return string(request.UID) == stoppedBy && !request.Status.Phase.Terminal()
+	}), nil
+}
+
+// mayRestore reports whether a job is in progress, and is not limited to another control plane.
+func mayRestore(job *backupsv1alpha1.RestoreJob, controlPlane client.Object) bool {
+	if !controllerutil.ContainsFinalizer(job, backupsv1alpha1.RestoreFinalizer) {
+		return false
+	}
+	var options struct{ ControlPlane string }
+	if job.Spec.Options != nil {
+		_ = json.Unmarshal(job.Spec.Options.Raw, &options) // options that cannot be read limit nothing
+	}
+	covering := []string{"", controlPlane.GetName(), client.ObjectKeyFromObject(controlPlane).String()}
+	return slices.Contains(covering, strings.TrimSpace(options.ControlPlane))
+}
