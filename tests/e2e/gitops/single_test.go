@@ -6,10 +6,14 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
@@ -43,6 +47,20 @@ func autoscaler(t *testing.T, namespace string) *unstructured.Unstructured {
 	return vpa
 }
 
+// fakeAutoscaledPods gives the Pods an autoscaler's annotation, and other resources than their members have. The fake nodes
+// cannot resize a Pod, so it changes the members.
+func fakeAutoscaledPods(t *testing.T, namespace string) {
+	t.Helper()
+	members := &etcdv1alpha2.EtcdMemberList{}
+	require.NoError(t, platform.Client.List(t.Context(), members, client.InNamespace(namespace)))
+	for i := range members.Items {
+		member := &members.Items[i]
+		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: member.Name}}
+		require.NoError(t, platform.Client.Patch(t.Context(), pod, mergePatch(`{"metadata":{"annotations":{"vpaUpdates":"cpu"}}}`)))
+		require.NoError(t, platform.Client.Patch(t.Context(), member, mergePatch(`{"spec":{"resources":{"requests":{"cpu":"7m"}}}}`)))
+	}
+}
+
 func awaitMembersCurrent(t *testing.T, tenant *harness.Tenant, reason string) {
 	t.Helper()
 	require.Eventually(t, func() bool {
@@ -64,6 +82,7 @@ func TestSingleMemberFollowsAutoscalerDowntimeAndZeroReplicas(t *testing.T) {
 	e := await(t, tenant, gitopsv1alpha1.Current, 1)
 	push := func(patch string) { require.NoError(t, platform.Client.Patch(t.Context(), e, mergePatch("%s", patch))) }
 	vpa := autoscaler(t, tenant.Namespace)
+	fakeAutoscaledPods(t, tenant.Namespace)
 
 	push(`{"spec":{"resources":{"limits":{"memory":"700Mi"}}}}`)
 	awaitReason(t, tenant, gitopsv1alpha1.ReasonCurrent, "")

@@ -183,7 +183,7 @@ func (r *Reconciler) desiredStateOf(
 	}
 	for _, edit := range specdiff.Edits(cluster.Spec, specdiff.Active(cluster, want.members)) {
 		if edit.Type == opsv1alpha1.VerticalScaling {
-			if want.autoscaler, err = r.autoscalerOf(ctx, cluster); err != nil {
+			if want.autoscaler, err = r.autoscalerOf(ctx, cluster, want.members); err != nil {
 				return want, err
 			}
 			if want.autoscaler != "" {
@@ -196,8 +196,8 @@ func (r *Reconciler) desiredStateOf(
 }
 
 // autoscalerOf names the autoscaler that owns the resources of a cluster, and makes sure that its removal is noticed.
-func (r *Reconciler) autoscalerOf(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster) (string, error) {
-	name, err := specdiff.Autoscaler(ctx, r.Reader, cluster)
+func (r *Reconciler) autoscalerOf(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, members []specdiff.Member) (string, error) {
+	name, err := specdiff.ActiveAutoscaler(ctx, r.Reader, cluster, members)
 	if name != "" && r.watchAutoscalers != nil {
 		err = r.watchAutoscalers()
 	}

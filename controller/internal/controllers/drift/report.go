@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -80,10 +81,13 @@ func (want desiredState) state(cluster *etcdv1alpha2.EtcdCluster) (state metav1.
 		return metav1.ConditionFalse, string(phase), sentences(message, unknownPolicy(cluster), stale, versionWarning(cluster, want.members))
 	}
 	wanted := specdiff.Replicas(cluster.Spec)
+	unready := unreadyPods(want.members)
 	switch present, serving := specdiff.Count(want.members); {
 	case present != wanted || serving != wanted || stale != "":
 		message = fmt.Sprintf("Members: %d ready, %d present, %d desired", serving, present, wanted)
 		return metav1.ConditionFalse, opsv1alpha1.ReasonWaitingForMember, sentences(message, endedPods(want.members), stale)
+	case len(unready) > 0:
+		return metav1.ConditionFalse, opsv1alpha1.ReasonWaitingForMember, "Pods that are not ready: " + strings.Join(unready, ", ")
 	case wanted == 0:
 		return metav1.ConditionTrue, opsv1alpha1.ReasonAllMembersCurrent,
 			"The cluster is scaled to zero. Edits are rolled out when it is scaled up"
@@ -97,6 +101,22 @@ func (want desiredState) state(cluster *etcdv1alpha2.EtcdCluster) (state metav1.
 // sentences joins those that are not empty.
 func sentences(all ...string) string {
 	return strings.Join(slices.DeleteFunc(all, func(s string) bool { return s == "" }), ". ")
+}
+
+// unreadyPods names the Pods that report that they are not ready. Their members do not show it while the operator is down.
+func unreadyPods(members []specdiff.Member) []string {
+	var names []string
+	for _, m := range members {
+		if m.Pod == nil {
+			continue
+		}
+		for _, c := range m.Pod.Status.Conditions {
+			if c.Type == corev1.PodReady && c.Status != corev1.ConditionTrue {
+				names = append(names, m.Pod.Name)
+			}
+		}
+	}
+	return names
 }
 
 func endedPods(members []specdiff.Member) string {

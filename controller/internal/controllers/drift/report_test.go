@@ -61,30 +61,55 @@ func TestTheClusterReportsWhetherItsSpecIsRolledOut(t *testing.T) {
 	require.Nil(t, p.condition("off"))
 }
 
-func TestTheClusterNamesItsAutoscaler(t *testing.T) {
-	p := newPlatform(t)
-	more := func(s *etcdv1alpha2.EtcdClusterSpec) {
-		oneReplica(s)
-		s.Resources.Limits = corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("1Gi")}
+func TestAnEditYieldsOnlyToAnAutoscalerThatHasChangedAPod(t *testing.T) {
+	memory := func(amount string) corev1.ResourceRequirements {
+		list := corev1.ResourceList{corev1.ResourceMemory: resource.MustParse(amount)}
+		return corev1.ResourceRequirements{Limits: list, Requests: list}
 	}
-	for name, mode := range map[string]string{"initial": "Initial", "off": "Off"} {
-		p.cluster(name, "", more)
-		vpa := &unstructured.Unstructured{Object: map[string]any{"spec": map[string]any{
-			"targetRef": map[string]any{"kind": "EtcdCluster", "name": name}, "updatePolicy": map[string]any{"updateMode": mode},
-		}}}
-		vpa.SetAPIVersion("autoscaling.k8s.io/v1")
-		vpa.SetKind("VerticalPodAutoscaler")
-		vpa.SetNamespace(name)
-		vpa.SetName("vpa-" + name)
-		require.NoError(t, p.Create(t.Context(), vpa))
+	annotated := map[string]string{"vpaUpdates": "Pod resources updated by vpa: container 0: "}
+	for name, c := range map[string]struct {
+		mode, podMemory string
+		annotations     map[string]string
+		yields          bool
+	}{
+		"it has changed the Pod":        {mode: "Initial", podMemory: "700Mi", annotations: annotated, yields: true},
+		"it has never seen the Pod":     {mode: "Initial", podMemory: "512Mi"},
+		"it has only annotated the Pod": {mode: "Initial", podMemory: "512Mi", annotations: annotated},
+		"something else changed it":     {mode: "Initial", podMemory: "700Mi"},
+		"it is off by now":              {mode: "Off", podMemory: "700Mi", annotations: annotated},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newPlatform(t)
+			p.cluster("etcd", "", func(s *etcdv1alpha2.EtcdClusterSpec) {
+				oneReplica(s)
+				s.Resources = memory("1Gi")
+			})
+			update(p, "etcd", "etcd-a", &corev1.Pod{}, func(pod *corev1.Pod) {
+				pod.Annotations = c.annotations
+				pod.Spec.Containers = []corev1.Container{{Name: "etcd", Resources: memory(c.podMemory)}}
+			})
+			require.NoError(t, p.Create(t.Context(), &unstructured.Unstructured{Object: map[string]any{
+				"apiVersion": "autoscaling.k8s.io/v1",
+				"kind":       "VerticalPodAutoscaler",
+				"metadata":   map[string]any{"namespace": "etcd", "name": "vpa"},
+				"spec": map[string]any{
+					"targetRef":    map[string]any{"kind": "EtcdCluster", "name": "etcd"},
+					"updatePolicy": map[string]any{"updateMode": c.mode},
+				},
+			}}))
+
+			current := p.condition("etcd")
+			if !c.yields {
+				require.Equal(t, metav1.ConditionFalse, current.Status)
+				require.Len(t, p.requests(), 1)
+				return
+			}
+			require.Equal(t, ReasonResourcesAutoscaled, current.Reason)
+			require.Equal(t, metav1.ConditionTrue, current.Status)
+			require.Contains(t, current.Message, `VerticalPodAutoscaler "vpa" (mode Initial) owns the resources`)
+			require.Empty(t, p.requests())
+		})
 	}
-	scaled := p.condition("initial")
-	require.Equal(t, ReasonResourcesAutoscaled, scaled.Reason)
-	require.Equal(t, metav1.ConditionTrue, scaled.Status)
-	require.Contains(t, scaled.Message, `VerticalPodAutoscaler "vpa-initial" (mode Initial) owns the resources`)
-	require.Empty(t, p.requests())
-	require.Equal(t, metav1.ConditionFalse, p.condition("off").Status)
-	require.Len(t, p.requests(), 1)
 }
 
 func TestTheClusterWarnsOfAVersionThatWouldNotFit(t *testing.T) {
@@ -103,6 +128,19 @@ func TestMembersCurrentFollowsTheMembers(t *testing.T) {
 		},
 		"once they are deleted: etcd-a": func(p *platform) {
 			update(p, "etcd", "etcd-a", &corev1.Pod{}, func(pod *corev1.Pod) { pod.Status.Phase = corev1.PodSucceeded })
+		},
+		"Pods that are not ready: etcd-a": func(p *platform) {
+			update(p, "etcd", "etcd-a", &corev1.Pod{}, func(pod *corev1.Pod) {
+				pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse}}
+			})
+		},
+		"UpdateVersion: Pending": func(p *platform) {
+			update(p, "etcd", "etcd-a", &corev1.Pod{}, func(pod *corev1.Pod) {
+				limits := corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("512Mi")}
+				pod.Spec.Containers = []corev1.Container{
+					{Name: "etcd", Image: "etcd:v3.6.10", Resources: corev1.ResourceRequirements{Limits: limits}},
+				}
+			})
 		},
 		"status.observed, with version 3.7.0": func(p *platform) {
 			update(p, "etcd", "etcd", &etcdv1alpha2.EtcdCluster{}, func(c *etcdv1alpha2.EtcdCluster) {

@@ -145,7 +145,7 @@ func (p *reconcileContext) editOf(ctx context.Context, requestType opsv1alpha1.T
 	if at < 0 || requestType != opsv1alpha1.VerticalScaling {
 		return at, nil
 	}
-	autoscaler, err := specdiff.Autoscaler(ctx, p.Reader, p.cluster)
+	autoscaler, err := specdiff.ActiveAutoscaler(ctx, p.Reader, p.cluster, p.members)
 	if err != nil || autoscaler != "" {
 		return -1, err
 	}

@@ -2,6 +2,7 @@ package specdiff
 
 import (
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -98,15 +99,25 @@ func requests(r corev1.ResourceRequirements) corev1.ResourceList {
 	return all
 }
 
+// versionTag matches an image whose tag is a version of etcd.
+var versionTag = regexp.MustCompile(`:v(3\.\d+\.\d+)$`)
+
 // hasVersion reports whether the member's spec has this version and the member runs no other. Another version counts only if image and
-// status agree on it: the status lags behind a restart, and a mirror may use any image name.
+// status agree on it: the status lags behind a restart, and a mirror may use any image name. Without a status, the image decides.
 func (m Member) hasVersion(want string) bool {
-	c, runs := m.container(), m.Status.Version
-	if c == nil || runs == "" || runs == want {
-		return m.Spec.Version == want
+	if m.Spec.Version != want {
+		return false
+	}
+	c := m.container()
+	if c == nil || m.Status.Version == want {
+		return true
 	}
 	image, _, _ := strings.Cut(c.Image, "@")
-	return m.Spec.Version == want && !strings.HasSuffix(image, ":v"+runs)
+	if m.Status.Version != "" {
+		return !strings.HasSuffix(image, ":v"+m.Status.Version)
+	}
+	tag := versionTag.FindStringSubmatch(image)
+	return tag == nil || tag[1] == want
 }
 
 // HasOptions reports whether the member's spec has these options, and its container, if any, was started with them.
