@@ -103,10 +103,11 @@ func (r *release) stampMetadata(data []byte, digest v1.Hash) ([]byte, error) {
 
 var imageBlock = regexp.MustCompile(`(?m)^image:\r?\n(?:  .*\n)+`)
 
-// setImage replaces two lines, so that helm show values keeps the comments.
+// setImage replaces single lines, so that helm show values keeps the comments.
 func setImage(values []byte, repository, digest string) ([]byte, error) {
 	block := imageBlock.Find(values)
-	for key, value := range map[string]string{"repository": repository, "digest": digest} {
+	for _, entry := range [][2]string{{"repository", repository}, {"digest", digest}, {"packagedDigest", digest}} {
+		key, value := entry[0], entry[1]
 		line := regexp.MustCompile(`(?m)^  ` + key + `:.*$`)
 		if !line.Match(block) {
 			return nil, errors.New("no line for image." + key)

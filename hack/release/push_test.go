@@ -187,7 +187,7 @@ func TestPushFailsBeforeBuilding(t *testing.T) {
 }
 
 func TestImageValuesKeepTheirComments(t *testing.T) {
-	const values = "other:\n  digest: a\nimage:\n  # Where.\n  repository: %s\n  digest: %s\nnext:\n  repository: b\n"
+	const values = "other:\n  digest: a\nimage:\n  # Where.\n  repository: %s\n  digest: %s\n  packagedDigest: %[2]s\nnext:\n  repository: b\n"
 	got, err := setImage(fmt.Appendf(nil, values, "old", `""`), "[::1]:5000/c", "sha256:d")
 	require.NoError(t, err)
 	assert.Equal(t, fmt.Sprintf(values, `"[::1]:5000/c"`, `"sha256:d"`), string(got))

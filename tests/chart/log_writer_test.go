@@ -60,7 +60,6 @@ func TestTheWriterHasItsDefaultsWithoutValues(t *testing.T) {
 	}
 	pinned := "image: {digest: 'sha256:" + strings.Repeat("a", 64) + "'}\n"
 	assert.Len(t, writers(t, pinned), 1)
-	assert.Empty(t, writers(t, pinned+"changeLogWriter: null"), "the image is the older release's too")
 }
 
 func TestTheWriterCanBeSwitchedOff(t *testing.T) {

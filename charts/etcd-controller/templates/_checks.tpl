@@ -4,6 +4,7 @@
 {{- include "etcd-controller.check.durations" . -}}
 {{- include "etcd-controller.check.labels" . -}}
 {{- include "etcd-controller.check.image" . -}}
+{{- include "etcd-controller.check.reused" . -}}
 {{- include "etcd-controller.check.memory" . -}}
 {{- include "etcd-controller.check.volume" . -}}
 {{- include "etcd-controller.check.extras" . -}}
@@ -41,6 +42,19 @@
 {{- $part := "[a-z0-9]+(([.]|_|__|-+)[a-z0-9]+)*" -}}
 {{- if not (regexMatch (printf "^([A-Za-z0-9]([-A-Za-z0-9.]*[A-Za-z0-9])?(:[0-9]+)?/)?%s(/%s)*$" $part $part) .Values.image.repository) -}}
   {{- fail (printf "image.repository: %q is not REGISTRY/NAME in lower case; leave out https://, and write a tag into image.tag and a digest into image.digest" .Values.image.repository) -}}
+{{- end -}}
+{{- end }}
+
+{{- /*
+With --reuse-values, Helm replaces this chart's defaults with those of the installed one, whose image.digest would keep the previous
+controller running. image.packagedDigest tells that from a digest that the user has set: only this chart's defaults have the right one.
+*/}}
+{{- define "etcd-controller.check.reused" -}}
+{{- $image := .Values.image -}}
+{{- $own := index .Chart.Annotations "cozy-etcd.io/image-digest" | default "" -}}
+{{- $ownDefaults := and (hasKey $image "packagedDigest") (eq (toString $image.packagedDigest) $own) -}}
+{{- if and $image.digest (ne $image.digest $own) (not $ownDefaults) -}}
+  {{- fail (printf "image.digest: %s comes with the values of another version of this chart, so the controller would not be upgraded; replace --reuse-values with --reset-then-reuse-values, or remove image.digest and image.packagedDigest from your values" $image.digest) -}}
 {{- end -}}
 {{- end }}
 

@@ -2,9 +2,6 @@
 {{- define "etcd-controller.writer" -}}
 {{- $given := deepCopy (.Values.changeLogWriter | default dict) -}}
 {{- $enabled := or (kindIs "invalid" $given.enabled) (has (toString $given.enabled | lower) (list "true" "yes" "on")) -}}
-{{- /* Such an upgrade also keeps the previous release's image digest, and that image has no writer. */ -}}
-{{- $digest := .Values.image.digest | default "" -}}
-{{- if and (not $given) $digest (ne $digest (index .Chart.Annotations "cozy-etcd.io/image-digest")) }}{{ $enabled = false }}{{ end -}}
 {{- $resources := $given.resources | default (dict "requests" (dict "cpu" "10m" "memory" "64Mi") "limits" (dict "memory" "256Mi")) -}}
 {{- range $which, $amounts := pick $resources "limits" "requests" -}}
   {{- include "etcd-controller.normalize.size" (list ($amounts | default dict) "memory") -}}

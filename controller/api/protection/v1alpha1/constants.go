@@ -7,6 +7,9 @@ const LeaseName = "cozy-etcd-protection"
 // that has any, it lists the UID of one, separated by spaces. It has no names, because tenants must not learn of other namespaces.
 const AnnotationOutdated = Group + "/outdated"
 
+// AnnotationControllerVersion on that Lease is the version of the program that renews it.
+const AnnotationControllerVersion = Group + "/controller-version"
+
 // Health is the state of an etcd's members.
 type Health string
 

@@ -105,27 +105,32 @@ func findOperator(ctx context.Context, r client.Reader, controller *appsv1.Deplo
 	return d, nil
 }
 
-func controllerVersion(d *appsv1.Deployment) string {
-	return cmp.Or(d.Labels["app.kubernetes.io/version"], "unknown")
-}
-
 func checkAvailable(r *result, d *appsv1.Deployment) {
 	if d.Status.AvailableReplicas == 0 {
 		r.failf("Deployment %s/%s has no available replica. See: kubectl -n %[1]s describe deployment %[2]s", d.Namespace, d.Name)
 	}
 }
 
-func (c *checker) checkController(_ context.Context, r *result) error {
+func (c *checker) checkController(ctx context.Context, r *result) error {
 	d, err := c.controller()
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case d == nil:
-		r.failf("No Deployment has the label %s=%s. %s.", etcdv1alpha2.LabelName, controllerName, upgradeChart)
-	default:
-		checkAvailable(r, d)
-		r.Summary = fmt.Sprintf("%s/%s, version %s, is available", d.Namespace, d.Name, controllerVersion(d))
 	}
+	if d == nil {
+		r.failf("No Deployment has the label %s=%s. %s.", etcdv1alpha2.LabelName, controllerName, upgradeChart)
+		return nil
+	}
+	checkAvailable(r, d)
+	running, err := controllerVersion(ctx, c, d.Namespace, c.now)
+	if err != nil {
+		return err
+	}
+	// A label cannot hold the + of a version.
+	chart := strings.ReplaceAll(d.Labels["app.kubernetes.io/version"], "_", "+")
+	if chart != "" && chart != running {
+		running += " (chart " + chart + ")"
+	}
+	r.Summary = fmt.Sprintf("%s/%s, version %s, is available", d.Namespace, d.Name, running)
 	return nil
 }
 

@@ -4,10 +4,17 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	coordinationv1 "k8s.io/api/coordination/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/version"
@@ -71,13 +78,35 @@ func (v *versions) readCluster(ctx context.Context, env *command.Env) error {
 		return err
 	}
 	if controller != nil {
-		v.Controller = controllerVersion(controller)
+		if v.Controller, err = controllerVersion(ctx, c, controller.Namespace, time.Now()); err != nil {
+			return err
+		}
 	}
 	operator, err := findOperator(ctx, c, controller)
 	if operator != nil {
 		v.Operator = cmp.Or(etcdoperator.ImageTag(operator), "unknown")
 	}
 	return err
+}
+
+// controllerVersion returns the version that the leading controller reports on its Lease, or "unknown". The labels of its
+// Deployment show only the chart's version, whatever image runs.
+func controllerVersion(ctx context.Context, r client.Reader, namespace string, now time.Time) (string, error) {
+	const unknown = "unknown"
+	lease := &coordinationv1.Lease{}
+	err := r.Get(ctx, client.ObjectKey{Namespace: namespace, Name: protectionv1alpha1.LeaseName}, lease)
+	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {
+		return unknown, nil
+	}
+	if err != nil {
+		return "", fmt.Errorf("read the controller's version: %w", err)
+	}
+	duration := time.Duration(ptr.Deref(lease.Spec.LeaseDurationSeconds, 0)) * time.Second
+	if lease.Spec.RenewTime == nil || now.Sub(lease.Spec.RenewTime.Time).Abs() > duration {
+		return unknown, nil
+	}
+	reported := lease.Annotations[protectionv1alpha1.AnnotationControllerVersion]
+	return cmp.Or(strings.TrimPrefix(reported, "v"), unknown), nil
 }
 
 func (v *versions) print(env *command.Env, output command.Output) error {

@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/version"
 )
 
 // +kubebuilder:rbac:groups=coordination.k8s.io,resources=leases,resourceNames=cozy-etcd-protection,namespace=system,verbs=patch
@@ -85,6 +86,7 @@ func (r *Reconciler) applyLease(ctx context.Context, spec *coordinationac.LeaseS
 	ctx, cancel := context.WithTimeout(ctx, leaseTimeout)
 	defer cancel()
 	lease := coordinationac.Lease(protectionv1alpha1.LeaseName, r.Namespace).WithSpec(spec.WithLeaseDurationSeconds(leaseSeconds))
+	lease.WithAnnotations(map[string]string{protectionv1alpha1.AnnotationControllerVersion: version.String()})
 	err := r.markOutdated(ctx, lease)
 	if err == nil {
 		err = r.Writer.Apply(ctx, lease, client.FieldOwner(protectionv1alpha1.LeaseName), client.ForceOwnership)

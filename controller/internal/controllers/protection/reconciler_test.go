@@ -266,6 +266,7 @@ func TestAFailedWriteAffectsOnlyItsNamespace(t *testing.T) {
 			lease := &coordinationv1.Lease{}
 			require.NoError(t, f.Get(ctx, client.ObjectKey{Namespace: "system", Name: protectionv1alpha1.LeaseName}, lease))
 			require.Regexp(t, `^([-0-9a-f]{36})?$`, lease.Annotations[protectionv1alpha1.AnnotationOutdated])
+			require.NotEmpty(t, lease.Annotations[protectionv1alpha1.AnnotationControllerVersion])
 
 			f.refusal = nil
 			f.reconcile()
