@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os/exec"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -38,8 +39,8 @@ func TestUndeleteAsATenant(t *testing.T) {
 	c.needKamaji(t)
 	parent := c.install(t, map[string]any{"replicas": 3})
 	s := newTenantUser(parent.newChild(), parent)
+	s.connectShop() // A control plane that starts after the first base would cause a second one during the timed runs.
 	stage.Plan(t, parent, parent.key(release), "Etcd", setting("BACKUP_CLASS", "etcd-s3"), "changeLog.enabled=true", "descendants.enabled=true")
-	s.connectShop()
 	parent.awaitBaseOtherThan("")
 
 	t.Run("timed", func(t *testing.T) { s.in(t).timeUndeletes() })
@@ -87,20 +88,28 @@ func (s *selfService) timeUndeletes() {
 	s.shop.Delete() // Its Pods have no image that a worker could run.
 }
 
-// suggestedTime returns the time that the dry run of an undelete suggests for a deletion that began before that of the namespace.
-func (s *selfService) suggestedTime(namespace string) string {
-	output, err := s.as("undelete", "namespace/"+namespace, "--dry-run", "-o", "json")
+// suggestedUndelete returns the command that the dry run of an undelete suggests for a deletion that began before that of the namespace.
+// The suggestion has a revision in place of a time if the writer was behind.
+func (s *selfService) suggestedUndelete(namespace string) []string {
+	object := "namespaces/" + namespace
+	output, err := s.as("undelete", object, "--dry-run", "-o", "json")
 	require.NoError(s.t, err)
 	var report struct {
 		Scope struct {
-			Suggestions []struct{ RecoveryTime string }
+			Suggestions []struct {
+				RecoveryTime     string
+				RecoveryRevision int64
+			}
 		}
 	}
 	require.NoError(s.t, json.Unmarshal([]byte(output), &report))
 	require.NotEmpty(s.t, report.Scope.Suggestions, output)
-	at := report.Scope.Suggestions[0].RecoveryTime
-	require.NotEmpty(s.t, at, output)
-	return at
+	suggestion := report.Scope.Suggestions[0]
+	if suggestion.RecoveryRevision > 0 {
+		return []string{"restore", "--undelete=" + object, "--to-revision=" + strconv.FormatInt(suggestion.RecoveryRevision, 10)}
+	}
+	require.NotEmpty(s.t, suggestion.RecoveryTime, output)
+	return []string{"undelete", object, "--to=" + suggestion.RecoveryTime}
 }
 
 func (s *selfService) undeleteHelmRelease() {
@@ -127,7 +136,7 @@ func (s *selfService) undeleteHelmRelease() {
 		return unless(apierrors.IsNotFound(err), "it still exists (%v)", err)
 	})
 
-	output, err := s.as("undelete", "namespace/"+storeName, "--to="+s.suggestedTime(storeName), "--yes")
+	output, err := s.as(append(s.suggestedUndelete(storeName), "--yes")...)
 	t.Log(output)
 	require.NoError(t, err)
 	require.Contains(t, output, "is back")
