@@ -38,6 +38,8 @@ type backups struct {
 	newestPending       *protectionv1alpha1.Backup
 	windows             []protectionv1alpha1.Window
 	controllerNamespace string
+	restorability       restorability
+	lineages            lineages
 
 	// These are set only while the Backups are listed.
 	bases   []logstate.Base
@@ -74,6 +76,9 @@ func (l *loader) addBackup(c *BackupCache, b *backupsv1alpha1.Backup) {
 		etcd.Name = b.Spec.ApplicationRef.Name
 		c.etcds[etcd] = cmp.Or(c.etcds[etcd], &backups{})
 		c.etcds[etcd].add(b, describe(b, l.clusters[etcd]))
+		if cluster := l.clusters[etcd]; cluster != nil {
+			c.etcds[etcd].lineages.add(b, cluster)
+		}
 	}
 	if key := client.ObjectKeyFromObject(b); l.restores[key] != nil {
 		c.restored[key] = etcd.Name
@@ -85,6 +90,7 @@ func (l *loader) applyBackups(c *BackupCache) {
 	defer l.mu.Unlock()
 	for key, s := range c.etcds {
 		e := l.etcd(key.Namespace, key.Name)
+		e.backups = *s
 		e.NewestBackup, e.NewestVerifiedBackup, e.Mirror, e.ControllerNamespace = s.newest, s.verified, s.mirror, s.controllerNamespace
 		if s.newestPending != nil {
 			e.newestPending = s.newestPending.Name
@@ -104,10 +110,13 @@ func (l *loader) applyBackups(c *BackupCache) {
 
 // add counts a Backup. usable describes it if a restore could use it for the running cluster.
 func (s *backups) add(b *backupsv1alpha1.Backup, usable *protectionv1alpha1.Backup) {
-	if base, ok := logstate.UsableBase(b); ok {
+	if base, ok := logstate.OfferedBase(b); ok {
 		s.bases = append(s.bases, base)
 	}
 	s.newest = newer(s.newest, usable)
+	if usable != nil {
+		s.restorability.add(b, usable)
+	}
 	if deletionmark.IsVerified(b) {
 		s.verified = newer(s.verified, usable)
 	}
@@ -150,7 +159,8 @@ func describe(b *backupsv1alpha1.Backup, cluster *unstructured.Unstructured) *pr
 		return nil
 	}
 	found := &protectionv1alpha1.Backup{
-		Name: b.Name, TakenAt: b.Spec.TakenAt, Verification: b.Labels[backupsv1alpha1.LabelProof], StoreError: storeError(b),
+		Name: b.Name, TakenAt: b.Spec.TakenAt, Verification: b.Labels[backupsv1alpha1.LabelProof],
+		StoreError: storeFailure(b).Message,
 	}
 	if b.Status.Artifact != nil {
 		found.SizeBytes = b.Status.Artifact.SizeBytes
@@ -162,16 +172,4 @@ func describe(b *backupsv1alpha1.Backup, cluster *unstructured.Unstructured) *pr
 func isOnlyHalfRestored(b *backupsv1alpha1.Backup) bool {
 	return meta.IsStatusConditionTrue(b.Status.Conditions, backupsv1alpha1.ConditionHalfRestored) &&
 		goodstate.OfBackup(b).OnlyHalfRestored()
-}
-
-func storeError(b *backupsv1alpha1.Backup) string {
-	for _, c := range b.Status.Conditions {
-		switch c.Reason {
-		case backupsv1alpha1.ReasonObjectForbidden, backupsv1alpha1.ReasonBucketNotFound, backupsv1alpha1.ReasonListBucketForbidden,
-			backupsv1alpha1.ReasonCredentialsRejected, backupsv1alpha1.ReasonCredentialsSecretInvalid, backupsv1alpha1.ReasonStoreUnavailable,
-			backupsv1alpha1.ReasonStoreUntrusted, backupsv1alpha1.ReasonStoreRefused:
-			return c.Message
-		}
-	}
-	return ""
 }

@@ -45,6 +45,8 @@ type Etcd struct {
 	requests           []*opsv1alpha1.EtcdOpsRequest // oldest first
 	restores           []restore
 	lastRestore        *restore
+	backups            backups
+	protectionHidden   bool      // the user may not list Backups or Plans
 	newestPending      string    // the newest Backup that waits for its off-site copy
 	logSince           time.Time // of the status of the Plan's ChangeLog condition
 	controlPlanes      []controlPlane

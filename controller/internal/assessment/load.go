@@ -150,10 +150,7 @@ func (l *loader) conclude(healthKnown, protectionKnown bool) []*Etcd {
 		}
 		e.concludeOperations()
 		e.concludeHealth()
-		e.concludeProtection()
-		if !protectionKnown {
-			e.Protection = protectionv1alpha1.ProtectionUnknown
-		}
+		e.concludeProtection(protectionKnown)
 		e.Attention = e.problems()
 	}
 	return slices.Collect(maps.Values(l.etcds))

@@ -3,7 +3,6 @@ package assessment
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -21,17 +20,21 @@ type Plan struct {
 
 	problem  string // why it starts no runs
 	schedule cron.Schedule
-	created  time.Time
+	runs     dueRuns
+	// releasedLineages is the value of AnnotationReleaseLineages.
+	releasedLineages string
 }
-
-// grace is how long after its scheduled time a run must have left a Backup. A daily Plan is then overdue when EtcdBackupTooOld fires.
-const grace = 2 * time.Hour
 
 func (l *loader) addPlan(p *backupsv1alpha1.Plan) {
 	if !backupstrategy.IsEtcdApplication(p.Spec.ApplicationRef) || !p.DeletionTimestamp.IsZero() {
 		return
 	}
-	plan := Plan{Name: p.Name, Class: p.Spec.BackupClassName, created: p.CreationTimestamp.Time}
+	plan := Plan{
+		Name:             p.Name,
+		Class:            p.Spec.BackupClassName,
+		runs:             dueRunsOf(p),
+		releasedLineages: p.Annotations[backupsv1alpha1.AnnotationReleaseLineages],
+	}
 	var err error
 	if plan.schedule, err = cron.Parse(p.Spec.Schedule); err != nil {
 		plan.problem = err.Error()
@@ -43,7 +46,9 @@ func (l *loader) addPlan(p *backupsv1alpha1.Plan) {
 	e.addChangeLogOf(p)
 }
 
-func (e *Etcd) concludeProtection() {
+// concludeProtection needs the health. listed means that both the Backups and the Plans could be listed.
+func (e *Etcd) concludeProtection(listed bool) {
+	e.protectionHidden = !listed
 	overdue, running := false, e.Health != protectionv1alpha1.ScaledToZero // otherwise its data cannot change
 	for _, p := range e.Plans {
 		if p.problem != "" || !running {
@@ -56,8 +61,12 @@ func (e *Etcd) concludeProtection() {
 	}
 	e.concludeChangeLog()
 	switch {
+	case e.protectionHidden:
+		e.Protection = protectionv1alpha1.ProtectionUnknown
 	case e.NewestBackup == nil:
 		e.Protection = protectionv1alpha1.NoBackup
+	case len(e.versionProblems()) > 0:
+		e.Protection = protectionv1alpha1.NotRestorable
 	case len(e.Plans) == 0 && running:
 		e.Protection = protectionv1alpha1.NoPlan
 	case e.NextRun == nil && running:
@@ -68,26 +77,19 @@ func (e *Etcd) concludeProtection() {
 		e.Protection = protectionv1alpha1.MirrorBehind
 	case e.ChangeLog != nil && e.ChangeLog.Behind:
 		e.Protection = protectionv1alpha1.ChangeLogBehind
+	case len(e.storeProblems()) > 0:
+		e.Protection = protectionv1alpha1.ProtectionUnknown
 	default:
 		e.Protection = protectionv1alpha1.Protected
 	}
 }
 
-// missedRun reports whether the Plan's first run after the newest Backup should have finished. A job may wait for hours in its
-// schedule.window, so one in progress excuses one run.
-func (e *Etcd) missedRun(p Plan) bool {
-	due := p.schedule.After(slices.MaxFunc([]time.Time{e.NewestBackup.TakenAt.Time, p.created}, time.Time.Compare))
-	if slices.ContainsFunc(e.Operations, func(o protectionv1alpha1.Operation) bool { return o.Type == typeBackup }) {
-		due = p.schedule.After(due)
-	}
-	return e.passed(due.Add(grace))
-}
-
 // backupProblems explains the protection. It adds a missing or broken Plan also if the protection has another value.
 func (e *Etcd) backupProblems() (found []problem) {
-	switch e.Protection {
-	case protectionv1alpha1.ProtectionUnknown:
+	if e.protectionHidden {
 		return []problem{newProblem(e.Protection, "Its protection is unknown, because you may not list Backups and Plans.")}
+	}
+	switch e.Protection {
 	case protectionv1alpha1.NoBackup:
 		found = []problem{newProblem(e.Protection, "No usable Backup has its data.", e.Select("backup", "--wait")...)}
 		found[0].Warning = len(e.Plans) > 0 // as before a new Plan's first run
@@ -107,9 +109,8 @@ func (e *Etcd) backupProblems() (found []problem) {
 			found = append(found, newProblem(protectionv1alpha1.PlanNotReady, "Plan "+p.Name+" starts no runs: "+p.problem))
 		}
 	}
-	if b := e.NewestBackup; b != nil && b.StoreError != "" {
-		what := "The controller cannot read Backup " + b.Name
-		found = append(found, because(protectionv1alpha1.ProblemStoreUnreadable, what, b.StoreError, "backup/"+b.Name))
-	}
-	return found
+	return slices.Concat(e.lineageProblems(), e.versionProblems(), found, e.storeProblems())
 }
+
+// ProtectionHidden reports whether the protection is unknown because the user may not read what it follows from.
+func (e *Etcd) ProtectionHidden() bool { return e.protectionHidden }

@@ -107,7 +107,7 @@ type backupFields struct {
 	Status struct {
 		Phase      backupsv1alpha1.BackupPhase
 		Artifact   *backupsv1alpha1.BackupArtifact
-		Conditions []struct{ Type, Status, Reason, Message string }
+		Conditions []struct{ Type, Status, Reason, Message, LastTransitionTime string }
 	}
 }
 
@@ -119,8 +119,9 @@ func (f *backupFields) backup() *backupsv1alpha1.Backup {
 	b.Spec.TakenAt.Time, _ = time.Parse(time.RFC3339, strings.ToUpper(f.Spec.TakenAt))
 	b.Status.Phase, b.Status.Artifact = f.Status.Phase, f.Status.Artifact
 	for _, c := range f.Status.Conditions {
-		b.Status.Conditions = append(b.Status.Conditions,
-			metav1.Condition{Type: c.Type, Status: metav1.ConditionStatus(c.Status), Reason: c.Reason, Message: c.Message})
+		condition := metav1.Condition{Type: c.Type, Status: metav1.ConditionStatus(c.Status), Reason: c.Reason, Message: c.Message}
+		condition.LastTransitionTime.Time, _ = time.Parse(time.RFC3339, strings.ToUpper(c.LastTransitionTime))
+		b.Status.Conditions = append(b.Status.Conditions, condition)
 	}
 	return b
 }

@@ -504,8 +504,8 @@ spec:
                   type: object
                 type: array
               protection:
-                description: Protection is Protected, NoBackup, NoPlan, PlanNotReady,
-                  Overdue, MirrorBehind or ChangeLogBehind.
+                description: Protection is Protected, NoBackup, NotRestorable, NoPlan,
+                  PlanNotReady, Overdue, MirrorBehind, ChangeLogBehind or Unknown.
                 type: string
               readyMembers:
                 description: ReadyMembers is the number of members that are ready,

@@ -51,6 +51,11 @@ const (
 	ConditionLastRun = "LastRun"
 	// ConditionNextRun means that a run is scheduled for its lastTransitionTime.
 	ConditionNextRun = "NextRun"
+	// ConditionScheduleApplied means that runs are due by the current schedule only after its lastTransitionTime. It is absent until the
+	// Plan is edited, or its etcd is missing or scaled to zero.
+	ConditionScheduleApplied = "ScheduleApplied"
+	// ConditionEarlierRun has the last run that was due before then as its lastTransitionTime.
+	ConditionEarlierRun = "EarlierRun"
 	// ConditionRetentionPolicy has the retention rules as its reason, such as "maxCount:3,maxAge:2d". They apply from its lastTransitionTime.
 	ConditionRetentionPolicy = "RetentionPolicy"
 )

@@ -89,6 +89,13 @@ const (
 // AnnotationNextProof on a Backup is the time of its next verification. A value that is not a time requests one now.
 const AnnotationNextProof = "cozy-etcd.io/next-proof"
 
+// AnnotationRestorableMinors on a Backup lists the etcd minor versions that the running operator can restore, separated by commas. It is
+// kept current only on an etcd's newest Backup.
+const AnnotationRestorableMinors = "cozy-etcd.io/restorable-minors"
+
+// AnnotationGeneratedJob marks a RestoreJob that an EtcdOpsRequest has created. Its value is the job's name, so it is void on a copy.
+const AnnotationGeneratedJob = "cozy-etcd.io/generated-job"
+
 // AnnotationDataBytes on a verified Backup is the size of its snapshot's live keys and values, in total and by key prefix, as JSON.
 const AnnotationDataBytes = "cozy-etcd.io/data-bytes"
 

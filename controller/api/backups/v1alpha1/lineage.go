@@ -38,6 +38,7 @@ const ConditionUnmanagedBackups = "UnmanagedBackups"
 // Reasons why no retention rule can delete a Backup.
 const (
 	ReasonEarlierLineage = "EarlierLineage"
+	ReasonFailedRestore  = "FailedRestore"
 	ReasonNotAdopted     = "NotAdopted"
 	ReasonPlanNotFound   = "PlanNotFound"
 )

@@ -63,7 +63,7 @@ type Assessment struct {
 	ReadySince metav1.Time `json:"readySince,omitzero"`
 	// Version is the etcd version in the EtcdCluster's spec.
 	Version string `json:"version,omitempty"`
-	// Protection is Protected, NoBackup, NoPlan, PlanNotReady, Overdue, MirrorBehind or ChangeLogBehind.
+	// Protection is Protected, NoBackup, NotRestorable, NoPlan, PlanNotReady, Overdue, MirrorBehind, ChangeLogBehind or Unknown.
 	Protection Protection `json:"protection"`
 	// NewestBackup is the newest usable Backup of the running cluster's lineage.
 	NewestBackup *Backup `json:"newestBackup,omitempty"`

@@ -1,7 +1,10 @@
 package cron
 
 import (
+	"time"
+
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -20,4 +23,13 @@ func NewJob(plan *backupsv1alpha1.Plan, name string) *backupsv1alpha1.BackupJob 
 			BackupClassName: plan.Spec.BackupClassName,
 		},
 	}
+}
+
+// LastDueRun returns the last scheduled time that a Plan has handled. It is zero if no run was due then, because the etcd was scaled to zero.
+func LastDueRun(conditions []metav1.Condition) time.Time {
+	last := meta.FindStatusCondition(conditions, backupsv1alpha1.ConditionLastRun)
+	if last == nil || last.Reason == backupsv1alpha1.ReasonClusterParked {
+		return time.Time{}
+	}
+	return last.LastTransitionTime.Time
 }

@@ -75,14 +75,19 @@ func joins(b *backupsv1alpha1.Backup, running *unstructured.Unstructured) bool {
 	if running == nil || running.GetNamespace() != b.Namespace || running.GetName() != b.Spec.ApplicationRef.Name {
 		return false
 	}
-	_, restored, _ := unstructured.NestedFieldNoCopy(running.Object, "spec", "bootstrap", "restore")
-	if _, stamped := running.GetAnnotations()[backupsv1alpha1.AnnotationRestoredLineage]; restored && !stamped {
+	if _, stamped := running.GetAnnotations()[backupsv1alpha1.AnnotationRestoredLineage]; IsRestored(running) && !stamped {
 		return true // an earlier release restored it, and did not record from which lineage
 	}
 	if uid := b.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterUID]; uid != "" {
 		return uid == string(running.GetUID())
 	}
 	return !running.GetCreationTimestamp().After(b.Spec.TakenAt.Time)
+}
+
+// IsRestored reports whether a cluster started from a snapshot.
+func IsRestored(cluster *unstructured.Unstructured) bool {
+	_, restored, _ := unstructured.NestedFieldNoCopy(cluster.Object, "spec", "bootstrap", "restore")
+	return restored
 }
 
 // snapshotOf returns the key of the S3 object that a cluster bootstraps from, or "".

@@ -21,13 +21,17 @@ func Matches(input, lineage string) bool {
 	return input == lineage || len(input) >= shortLength && strings.HasPrefix(lineage, input)
 }
 
+// Lists reports whether a value of AnnotationReleaseLineages names a lineage.
+func Lists(annotation, lineage string) bool {
+	return slices.ContainsFunc(spelling.List(annotation), func(input string) bool { return Matches(input, lineage) })
+}
+
 // Released reports whether any Plan of an application has released a lineage to the retention rules.
 func Released(plans []backupsv1alpha1.Plan, application, lineage string) bool {
 	for i := range plans {
 		ref := plans[i].Spec.ApplicationRef
-		listed := spelling.List(plans[i].Annotations[backupsv1alpha1.AnnotationReleaseLineages])
-		if backupstrategy.IsEtcdApplication(ref) && ref.Name == application &&
-			slices.ContainsFunc(listed, func(input string) bool { return Matches(input, lineage) }) {
+		listed := Lists(plans[i].Annotations[backupsv1alpha1.AnnotationReleaseLineages], lineage)
+		if backupstrategy.IsEtcdApplication(ref) && ref.Name == application && listed {
 			return true
 		}
 	}

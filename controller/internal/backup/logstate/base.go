@@ -49,6 +49,10 @@ type Base struct {
 	Expires time.Time `json:"expires,omitzero"`
 	// Controller is the namespace that has the public keys.
 	Controller string `json:"controller,omitempty"`
+	// Key is the ID of the key that signed the base record. Earlier releases recorded none.
+	Key string `json:"key,omitempty"`
+	// Untrusted means that the controller no longer has that public key, so it cannot read the log from the primary store.
+	Untrusted bool `json:"untrusted,omitempty"`
 }
 
 // Annotation encodes the base.
@@ -78,6 +82,13 @@ func BaseOf(backup metav1.Object) (Base, bool) {
 func UsableBase(backup metav1.Object) (Base, bool) {
 	b, ok := BaseOf(backup)
 	return b, ok && Intact(backup) && b.Audit != AuditMismatch && b.Expires.IsZero()
+}
+
+// OfferedBase is UsableBase for a Backup whose window is shown as restorable. An untrusted base is not, but it is kept and a restore may
+// still try it: its key can be put back, and a mirror has its own copy of the keys.
+func OfferedBase(backup metav1.Object) (Base, bool) {
+	b, usable := UsableBase(backup)
+	return b, usable && !b.Untrusted
 }
 
 // CandidateOf returns the annotation of a Backup that may still become a base. Its revision is 0 until the snapshot has been read.

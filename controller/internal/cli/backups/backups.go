@@ -150,7 +150,7 @@ func newItem(b *backupsv1alpha1.Backup, cluster *unstructured.Unstructured, verd
 	if b.Status.Artifact != nil {
 		found.SizeBytes = b.Status.Artifact.SizeBytes
 	}
-	if r, ok := logstate.BaseOf(b); ok && r.Expires.IsZero() {
+	if r, ok := logstate.BaseOf(b); ok && r.Expires.IsZero() && !r.Untrusted {
 		found.Base = &base{LogID: r.LogID, Revision: r.Revision, Start: r.Start.UTC(), End: r.End.UTC(), Audit: r.Audit}
 	}
 	if cluster != nil {

@@ -48,8 +48,9 @@ With -A, and if you may not read all of an etcd's objects, the result comes from
 within seconds. If the controller's Lease does not show that they are current, the plugin reads the objects instead.
 
 The exit code is 3 if an etcd needs attention: it is unhealthy or unprotected, or that is unknown; a certificate needs attention; a control
-plane is down; a request has failed or is stuck; a commit is refused; or its autoscaler cannot grow what it needs. It is protected if it has a
-usable Backup of the running cluster's lineage, a Plan whose last run is not more than 2 hours overdue, no BackupMirror that lags
+plane is down; a request has failed or is stuck; a commit is refused; or its autoscaler cannot grow what it needs. It is protected if this
+installation could restore its newest good Backup: the controller has recently found the object in the store, and the etcd-operator
+supports the version. It also needs a Plan whose last run is not more than 2 hours overdue, no BackupMirror that lags
 by more than 6 hours, and no change log that is behind. A tenant sees the lag of the change log only when it is too long.`,
 		Example: `  kubectl cozy-etcd status -n tenant-a
   kubectl cozy-etcd status -A

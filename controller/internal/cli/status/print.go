@@ -163,7 +163,7 @@ func (s *report) printSummary(t *terminal.Terminal, now time.Time) {
 		table.Row("Autoscaler:", autoscaler(s.Autoscaler))
 	}
 	table.Row("Protection:", protection(s.Protection))
-	if s.Protection != protectionv1alpha1.ProtectionUnknown {
+	if !s.ProtectionHidden() {
 		if !ptr.Equal(s.NewestBackup, s.NewestVerifiedBackup) {
 			table.Row("Newest Backup:", backup(s.NewestBackup))
 		}

@@ -223,8 +223,9 @@ func (r *Reconciler) save(ctx context.Context, e *etcd, s logstate.State) error 
 // signingKey is shared by all etcds.
 type signingKey struct {
 	sync.Mutex
-	signer *changelog.Signer
-	read   time.Time
+	signer  *changelog.Signer
+	trusted changelog.Keys // read after the signer, so they include its key
+	read    time.Time
 }
 
 func (r *Reconciler) signer(ctx context.Context) (*changelog.Signer, error) {
@@ -235,7 +236,23 @@ func (r *Reconciler) signer(ctx context.Context) (*changelog.Signer, error) {
 		if err != nil {
 			return nil, err
 		}
-		r.key.signer, r.key.read = signer, now
+		trusted, err := logstate.TrustedKeys(ctx, r.Reader, r.Namespace)
+		if err != nil {
+			return nil, err
+		}
+		r.key.signer = signer
+		r.key.trusted = trusted
+		r.key.read = now
 	}
 	return r.key.signer, nil
+}
+
+// trusts reports whether the controller has the public key with an ID.
+func (r *Reconciler) trusts(ctx context.Context, keyID string) (bool, error) {
+	if _, err := r.signer(ctx); err != nil {
+		return false, err
+	}
+	r.key.Lock()
+	defer r.key.Unlock()
+	return r.key.trusted[keyID] != nil, nil
 }

@@ -82,7 +82,7 @@ func (r *Reconciler) recordBase(ctx context.Context, e *etcd, o *metav1.PartialO
 		return err
 	}
 	return r.annotate(ctx, o, &logstate.Base{
-		LogID: l.ID(), Revision: c.Revision, Start: record.TakenBy, Controller: r.Namespace,
+		LogID: l.ID(), Revision: c.Revision, Start: record.TakenBy, Controller: r.Namespace, Key: signer.ID(),
 		Retained: e.state.Ledger.Retention.Duration > 0 && !isSharedRun(b),
 	})
 }
@@ -114,10 +114,12 @@ func logOf(s logstate.State, b *backupsv1alpha1.Backup, source location.Source, 
 	return logstate.Log{}, false
 }
 
-// updateWindows writes the end of each base's window into its annotation, for readers who cannot see the state.
+// updateWindows writes the end of each base's window into its annotation, and whether its key is still trusted, for readers who cannot
+// see the state.
 func (r *Reconciler) updateWindows(ctx context.Context, e *etcd) error {
 	usable := bases(e.backups, logstate.UsableBase)
 	var errs []error
+	var keysErr error
 	for i := range e.backups {
 		b, ok := logstate.BaseOf(&e.backups[i])
 		if !ok {
@@ -125,11 +127,18 @@ func (r *Reconciler) updateWindows(ctx context.Context, e *etcd) error {
 		}
 		// Only the newest base shows the lag, so that an outage of the writer costs one write per etcd.
 		newest := len(usable) > 0 && usable[len(usable)-1].Backup == b.Backup
-		if updated := withEnd(b, e.state, newest && e.lagging()); updated.Annotation() != b.Annotation() {
+		updated := withEnd(b, e.state, newest && e.lagging())
+		if b.Key != "" && keysErr == nil {
+			var trusted bool
+			if trusted, keysErr = r.trusts(ctx, b.Key); keysErr == nil {
+				updated.Untrusted = !trusted
+			}
+		}
+		if updated.Annotation() != b.Annotation() {
 			errs = append(errs, r.annotate(ctx, &e.backups[i], &updated))
 		}
 	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, keysErr)...)
 }
 
 // withEnd returns a base with the end of its window, as the state has it.

@@ -157,7 +157,7 @@ func holeAfter(b logstate.Base, s logstate.State) (logstate.Hole, bool) {
 func (e *etcd) recentHole() (logstate.Hole, bool) {
 	for _, h := range slices.Backward(e.state.Ledger.Holes) {
 		before := func(b logstate.Base) bool { return b.LogID == h.LogID && b.Revision < h.To }
-		if e.now.Sub(h.Found) < holeAlarm && slices.ContainsFunc(bases(e.backups, logstate.UsableBase), before) {
+		if e.now.Sub(h.Found) < holeAlarm && slices.ContainsFunc(bases(e.backups, logstate.OfferedBase), before) {
 			return h, true
 		}
 	}

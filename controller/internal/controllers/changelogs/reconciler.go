@@ -168,7 +168,7 @@ func bases(backups []metav1.PartialObjectMetadata, read func(metav1.Object) (log
 
 // hasBase reports whether a restore can reach the end of the log from one of its bases.
 func (e *etcd) hasBase(logID string) bool {
-	return slices.ContainsFunc(bases(e.backups, logstate.UsableBase), func(b logstate.Base) bool {
+	return slices.ContainsFunc(bases(e.backups, logstate.OfferedBase), func(b logstate.Base) bool {
 		return b.LogID == logID && !logstate.Interrupted(b.Cause)
 	})
 }

@@ -30,7 +30,7 @@ type health struct {
 
 // health includes the error of a step, unless that only lost a race.
 func (e *etcd) health(failure error) health {
-	h := health{windows: logstate.Windows(bases(e.backups, logstate.UsableBase), time.Time{})}
+	h := health{windows: logstate.Windows(bases(e.backups, logstate.OfferedBase), time.Time{})}
 	h.reason, h.message = e.diagnose()
 	if failure != nil && !apierrors.IsConflict(failure) && !apierrors.IsAlreadyExists(failure) {
 		h.message += ". Retrying after an error: " + status.Brief(failure.Error())
@@ -41,6 +41,10 @@ func (e *etcd) health(failure error) health {
 	audited := slices.DeleteFunc(bases(e.backups, logstate.BaseOf), func(b logstate.Base) bool { return b.Audit == "" })
 	if n := len(audited); n > 0 && audited[n-1].Audit == logstate.AuditSkipped {
 		h.message += fmt.Sprintf(". The last audit was skipped: see the events of Backup %q", audited[n-1].Backup)
+	}
+	if slices.ContainsFunc(bases(e.backups, logstate.UsableBase), func(b logstate.Base) bool { return b.Untrusted }) {
+		h.message += ". Some windows are left out, because ConfigMap " + logstate.KeysConfigMap + " has lost the key that signed them. " +
+			"Put that key back, or restore from a mirror"
 	}
 	h.message += e.describeRetention() + ". Restorable: " + logstate.Describe(h.windows)
 	return h

@@ -91,7 +91,7 @@ func (e *etcd) lastChange(l *logstate.Log) time.Time {
 
 // hasBaseAfter reports whether a base was begun after a change. A job lists the control planes when it starts, not when it ends.
 func (e *etcd) hasBaseAfter(changed time.Time, l *logstate.Log, jobs []backupsv1alpha1.BackupJob) bool {
-	return slices.ContainsFunc(bases(e.backups, logstate.UsableBase), func(b logstate.Base) bool {
+	return slices.ContainsFunc(bases(e.backups, logstate.OfferedBase), func(b logstate.Base) bool {
 		return b.LogID == l.ID() && b.Start.After(changed) && !slices.ContainsFunc(jobs, func(j backupsv1alpha1.BackupJob) bool {
 			ofBase := j.Name == b.Backup || j.Status.BackupRef != nil && j.Status.BackupRef.Name == b.Backup
 			return ofBase && j.Status.StartedAt != nil && !j.Status.StartedAt.After(changed)

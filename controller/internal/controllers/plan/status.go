@@ -9,6 +9,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/cron"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -32,8 +33,9 @@ func onActionError(s Observed, _ *reconcileContext, d Decision, err error) (Deci
 }
 
 // updateStatus records the handled tick in the LastRun condition, and the next one in NextRun.
-func updateStatus(_ *backupsv1alpha1.Plan, _ Observed, _ *reconcileContext, d Decision, conditions status.Conditions) {
+func updateStatus(_ *backupsv1alpha1.Plan, s Observed, _ *reconcileContext, d Decision, conditions status.Conditions) {
 	*conditions.List = legacy.Runs(*conditions.List)
+	restartSchedule(s, d, conditions)
 	run := d.Detail
 	if run.Next.IsZero() || d.Err != nil {
 		conditions.Set(backupsv1alpha1.ConditionNextRun, metav1.ConditionFalse, backupsv1alpha1.ReasonNotScheduled, "%s", d.Message)
@@ -48,6 +50,28 @@ func updateStatus(_ *backupsv1alpha1.Plan, _ Observed, _ *reconcileContext, d De
 		outcome = metav1.ConditionFalse
 	}
 	conditions.SetAt(run.Tick, backupsv1alpha1.ConditionLastRun, outcome, run.Reason, run.Tick.UTC().Format(time.RFC3339)+" "+run.Message)
+}
+
+// restartSchedule records that the schedule says nothing about the time until now: the Plan was edited, or its etcd was missing or scaled
+// to zero. The assessment would otherwise expect Backups of runs that were never due.
+func restartSchedule(s Observed, d Decision, conditions status.Conditions) {
+	previous := status.Find(*conditions.List, status.Ready)
+	edited := previous.Type != "" && previous.ObservedGeneration != conditions.Generation
+	returned := previous.Reason == backupsv1alpha1.ReasonApplicationNotFound && !s.Gone
+	skipped := d.Detail.Reason == backupsv1alpha1.ReasonClusterParked
+	if !edited && !returned && !skipped {
+		return
+	}
+	conditions.SetAt(s.Now, backupsv1alpha1.ConditionScheduleApplied, metav1.ConditionTrue, backupsv1alpha1.ReasonScheduled,
+		"the schedule applies from "+s.Now.UTC().Format(time.RFC3339))
+	lastDue := cron.LastDueRun(*conditions.List)
+	if !skipped {
+		lastDue = later(lastDue, d.Detail.Tick)
+	}
+	if !lastDue.IsZero() {
+		conditions.SetAt(lastDue, backupsv1alpha1.ConditionEarlierRun, metav1.ConditionTrue, backupsv1alpha1.ReasonScheduled,
+			"before then, the last run was due at "+lastDue.UTC().Format(time.RFC3339))
+	}
 }
 
 // report emits the events and metrics for a changed status.

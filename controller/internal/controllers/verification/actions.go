@@ -72,6 +72,7 @@ func (p *reconcileContext) checkStored(ctx context.Context) error {
 		return err
 	}
 	p.level = backupsv1alpha1.ProofStored
+	p.recordMinors(ctx)
 	_, recorded := logstate.BaseOf(p.backup)
 	candidate := !recorded && p.MayBeBase != nil && p.MayBeBase(ctx, p.backup)
 	if candidate {

@@ -30,6 +30,9 @@ type Observed struct {
 	// LocationProblem explains why the strategy does not lead to the object. It is nil if the object was located.
 	LocationProblem *observed.Problem
 
+	// Probed means that a periodic probe has found something that the Backup does not say yet.
+	Probed bool
+
 	// Dequeued means that this reconcile may download the snapshot. Only then are the following fields complete.
 	Dequeued  bool
 	Requested bool // a user requested the verification, or the Backup has failed

@@ -59,19 +59,26 @@ type Reconciler struct {
 	SelectMirrors func(context.Context, client.ObjectKey) error
 	// MayBeBase, if set, reports whether a change log needs the revision of a new Backup. It is then verified whatever its parameters.
 	MayBeBase func(context.Context, *backupsv1alpha1.Backup) bool
-	Events    events.EventRecorder
-	Now       func() time.Time
+	// NewestBackups, if set, names the Backups of a namespace that its EtcdProtections show as the newest.
+	NewestBackups func(ctx context.Context, namespace string) ([]string, error)
+	// RestorableMinors, if set, returns the etcd minor versions that the running operator can restore.
+	RestorableMinors func(context.Context) ([]string, error)
+	Events           events.EventRecorder
+	Now              func() time.Time
 	// Concurrency applies to the first check of new Backups.
 	Concurrency int
 	// Wrap, if set, wraps each reconciler.
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 
 	tenants  sync.Map // *tenant by namespace
+	rounds   sync.Map // *rounds by namespace
 	backfill backfill
+	minors   minorsCache
 
-	once                     sync.Once
-	firstCheck, verification operation
+	once                                sync.Once
+	firstCheck, verification, recording operation
 }
+
 type operation = statemachine.Operation[*backupsv1alpha1.Backup, Observed, *reconcileContext, struct{}]
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backups,verbs=get;list;watch;patch
@@ -89,7 +96,9 @@ func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.
 }
 
 func (r *Reconciler) initOperations() {
-	r.firstCheck, r.verification = r.newOperation(r.observeNew), r.newOperation(r.observeDequeued)
+	r.firstCheck = r.newOperation(r.observeNew)
+	r.verification = r.newOperation(r.observeDequeued)
+	r.recording = r.newOperation(r.observeProbed)
 }
 
 func (r *Reconciler) newOperation(observe func(context.Context, *backupsv1alpha1.Backup) (Observed, *reconcileContext, error)) operation {
@@ -105,12 +114,13 @@ func (r *Reconciler) newOperation(observe func(context.Context, *backupsv1alpha1
 	}
 }
 
-// SetupWithManager adds two controllers that watch the metadata of Backups: one for new Backups, and one that downloads snapshots.
+// SetupWithManager adds three controllers that watch the metadata of Backups: one for new Backups, one that downloads snapshots, and one
+// that probes whether their objects still exist.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	pending := builder.WithPredicates(predicate.NewPredicateFuncs(func(o client.Object) bool {
 		return o.GetLabels()[backupsv1alpha1.LabelProof] == backupsv1alpha1.ProofPending && o.GetDeletionTimestamp().IsZero()
 	}))
 	b := ctrl.NewControllerManagedBy(mgr).Named("verify").For(&backupsv1alpha1.Backup{}, builder.OnlyMetadata, pending)
 	return errors.Join(ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}, r, r.Wrap),
-		r.setupQueues(mgr))
+		r.setupQueues(mgr), r.setupProbes(mgr))
 }

@@ -39,6 +39,9 @@ var Table = statemachine.Table[Observed, *reconcileContext, struct{}]{
 	{Name: "new", When: Observed.pending, Rules: []rule{
 		statemachine.On("CheckStored", Observed.pending, run("CheckStored", (*reconcileContext).checkStored)),
 	}},
+	{Name: "probed", When: func(s Observed) bool { return s.Probed }, Rules: []rule{
+		statemachine.On("RecordProbe", func(s Observed) bool { return s.Probed }, run("RecordProbe", (*reconcileContext).recordProbe)),
+	}},
 	{Name: "dequeued", When: func(s Observed) bool { return s.Dequeued }, Rules: []rule{
 		statemachine.On("Abandon", func(s Observed) bool { return s.Interrupted >= maxInterruptions }, abandon),
 		statemachine.On("TestRestore", Observed.needsTestRestore, run("TestRestore", (*reconcileContext).testRestore)),

@@ -40,6 +40,7 @@ func TestDecide(t *testing.T) {
 			s.LocationProblem, s.Level = &observed.Problem{Reason: "DestinationMismatch", Message: "x"}, backupsv1alpha1.ProofFailed
 		}},
 		"new":                 {"CheckStored", "CheckStored", fresh(), func(*Observed) {}},
+		"probed":              {"RecordProbe", "RecordProbe", fresh(), func(s *Observed) { s.Level, s.Probed = backupsv1alpha1.ProofStored, true }},
 		"up to date":          {"UpToDate", "", fresh(), func(s *Observed) { s.Level = backupsv1alpha1.ProofStored }},
 		"the newest":          {"TestRestore", "TestRestore", due(), func(*Observed) {}},
 		"interrupted once":    {"TestRestore", "TestRestore", due(), func(s *Observed) { s.Interrupted = 1 }},

@@ -40,8 +40,12 @@ func (p *reconcileContext) decideAfterError(s Observed, err error) Decision {
 	if s.Level == backupsv1alpha1.ProofFailed { // keep the reason of the failure
 		return retryAfter(s.retryInterval())
 	}
+	retry := s.retryInterval()
+	if status.Find(p.backup.Status.Conditions, p.condition).Status != metav1.ConditionUnknown {
+		retry = min(retry, secondAttempt) // before the assessment counts the failure
+	}
 	p.setCondition(p.condition, metav1.ConditionUnknown, reason, err.Error())
-	return staysReady().Requeue(s.retryInterval())
+	return staysReady().Requeue(retry)
 }
 
 // recheckAfter returns the pause before a failed Backup is checked again. It grows with the time since the failure. Looking for a

@@ -73,13 +73,17 @@ func (p *reconcileContext) runVerification(ctx context.Context, withTestRestore 
 	return nil
 }
 
-// catchUp writes the manifest and sealed keys of a Backup whose object was missing at the first check.
+// catchUp looks for an object that was missing, so that no worker is started for nothing. If it was missing at the first check, it also
+// writes the manifest and sealed keys.
 func (p *reconcileContext) catchUp(ctx context.Context) error {
 	conditions := p.backup.Status.Conditions
 	keys := meta.FindStatusCondition(conditions, backupsv1alpha1.ConditionKeysSealed)
 	described := keys != nil && keys.Reason != backupsv1alpha1.ReasonSealingFailed
-	if described || !meta.IsStatusConditionFalse(conditions, backupsv1alpha1.ConditionStored) {
+	if !meta.IsStatusConditionFalse(conditions, backupsv1alpha1.ConditionStored) {
 		return nil
+	}
+	if described {
+		return p.head(ctx, p.backup.Namespace, p.source)
 	}
 	return p.checkObject(ctx)
 }

@@ -59,6 +59,8 @@ var (
 	HealthChecks = counter("health_checks_total", "Attempts to check the health of an etcd, by result.", "result")
 	// BackupVerifications counts verifications of Backups by result.
 	BackupVerifications = counter("backup_proofs_total", "Verifications of Backups, by result.", "result")
+	// BackupProbes counts the requests that look for the object of an existing Backup.
+	BackupProbes = counter("backup_probes_total", "HEAD requests that check whether a Backup's object still exists, by result.", "result")
 	// DamagedBackups is the number of Backups whose snapshot is missing or corrupt.
 	DamagedBackups = gauge("backups_damaged",
 		"Backups that cannot be restored because their snapshot is missing or corrupt.", "namespace", "application")

@@ -4,6 +4,7 @@ package etcdoperator
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -73,6 +74,11 @@ func (c Capabilities) RestorableMinors(ctx context.Context) ([]string, error) {
 		return nil, fmt.Errorf("look for the kind %s: %w", markerKind.Kind, err)
 	}
 	return minorsOfImages, nil
+}
+
+// CanRestore reports whether an operator that restores these minor versions can start a cluster of an etcd version from a snapshot.
+func CanRestore(minors []string, etcdVersion string) bool {
+	return slices.ContainsFunc(minors, func(minor string) bool { return strings.HasPrefix(etcdVersion, minor+".") })
 }
 
 // deployment returns nil if no Deployment is configured or found.

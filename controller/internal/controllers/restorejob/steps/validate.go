@@ -1,12 +1,12 @@
 package steps
 
 import (
-	"slices"
 	"strings"
 	"time"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 )
 
 // ValidateRules refuse a job before it has changed anything but its own status and finalizer, so there is nothing to undo. Rules about the
@@ -176,5 +176,5 @@ func refuseZeroReplicas(state.Observed) Decision {
 
 // versionRestorable reports whether the operator can restore the minor version of the cluster.
 func versionRestorable(s state.Observed) bool {
-	return slices.ContainsFunc(s.Request.Restorable, func(minor string) bool { return strings.HasPrefix(s.Request.Version, minor+".") })
+	return etcdoperator.CanRestore(s.Request.Restorable, s.Request.Version)
 }

@@ -1,0 +1,190 @@
+package verification
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+)
+
+// fakeBucket has one object for each Backup, under its name. It also fakes the order in which the Backups were created, because
+// the API server records only seconds.
+type fakeBucket struct {
+	*fixture
+	client.Reader
+	backups map[string]*backupsv1alpha1.Backup
+	order   map[string]int
+	errs    map[string]error
+	heads   map[string]int
+	minors  []string
+}
+
+func (f *fakeBucket) Source(_ context.Context, b *backupsv1alpha1.Backup) (location.Source, error) {
+	return location.Source{S3Object: backupstrategy.S3Object{Key: b.Name}}, nil
+}
+
+func (f *fakeBucket) CheckExists(_ context.Context, _ string, source location.Source, _ verifier.StagedSnapshot) error {
+	f.heads[source.Key]++
+	return f.errs[source.Key]
+}
+
+func (f *fakeBucket) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
+	err := f.Reader.List(ctx, list, opts...)
+	items := list.(*metav1.PartialObjectMetadataList).Items
+	for i := range items {
+		items[i].CreationTimestamp = metav1.Unix(int64(f.order[items[i].Name]), 0)
+	}
+	return err
+}
+
+// newFakeBucket creates checked Backups, oldest first, and lets the controller see their namespace.
+func newFakeBucket(t *testing.T, names ...string) *fakeBucket {
+	t.Helper()
+	w := newFixture(t)
+	f := &fakeBucket{
+		fixture: w, Reader: w.r.Backups, minors: []string{"3.6"},
+		backups: map[string]*backupsv1alpha1.Backup{}, order: map[string]int{}, errs: map[string]error{}, heads: map[string]int{},
+	}
+	w.r.Sources, w.r.Objects, w.r.Backups = f, f, f
+	w.r.RestorableMinors = func(context.Context) ([]string, error) { return f.minors, nil }
+	for i, name := range names {
+		f.order[name] = i
+		f.backups[name] = w.stored(name)
+	}
+	clear(f.heads)
+	w.writes.Store(0)
+	f.step()
+	require.Empty(t, f.heads, "a start of the controller causes no request")
+	return f
+}
+
+// step reconciles the namespace, and moves the clock to its next reconcile.
+func (f *fakeBucket) step() {
+	f.t.Helper()
+	result, err := f.r.probeNamespace(f.t.Context(), f.request())
+	require.NoError(f.t, err)
+	f.now = f.now.Add(result.RequeueAfter)
+}
+
+func (f *fakeBucket) runFor(period time.Duration) {
+	f.t.Helper()
+	for end := f.now.Add(period); f.now.Before(end); {
+		f.step()
+	}
+	for _, b := range f.backups {
+		f.read(b)
+	}
+}
+
+func (f *fakeBucket) level(name string) string {
+	return f.backups[name].Labels[backupsv1alpha1.LabelProof]
+}
+
+func TestProbesOfPresentObjectsWriteNothing(t *testing.T) {
+	f := newFakeBucket(t, "old", "assessed", "new")
+	f.r.NewestBackups = func(context.Context, string) ([]string, error) { return []string{"assessed"}, nil }
+	f.runFor(2 * roundInterval)
+	f.now = f.now.Add(24*time.Hour - 3*roundInterval) // the last round of the day makes up for those before it
+	f.step()
+	require.Equal(t, map[string]int{"old": 1, "assessed": 3, "new": 3}, f.heads)
+	require.Zero(t, f.writes.Load())
+}
+
+func TestAnOlderBackupWhoseObjectExpiredFailsWithinADay(t *testing.T) {
+	f := newFakeBucket(t, "old", "new")
+	f.errs["old"] = store.Failed("HEAD", store.ErrNotFound, "")
+	f.now = f.now.Add(24 * time.Hour)
+	f.runFor(roundInterval)
+	require.Equal(t, backupsv1alpha1.BackupFailed, f.backups["old"].Status.Phase)
+	require.Equal(t, "Stored", f.level("new"))
+}
+
+func TestAnEmptiedBucketFailsAllBackupsAndCausesOneRetake(t *testing.T) {
+	f := newFakeBucket(t, "b1", "b2", "b3")
+	plan := &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: f.namespace, Name: "nightly"}}
+	plan.Spec.ApplicationRef, plan.Spec.BackupClassName = f.backups["b1"].Spec.ApplicationRef, "class"
+	require.NoError(t, f.r.Create(t.Context(), plan))
+	for name := range f.backups {
+		f.errs[name] = store.Failed("HEAD", store.ErrNotFound, "")
+	}
+	f.runFor(2 * confirmAfter)
+	require.Equal(t, []string{"Failed", "Failed", "Failed"}, []string{f.level("b1"), f.level("b2"), f.level("b3")})
+	var jobs backupsv1alpha1.BackupJobList
+	require.NoError(t, f.r.List(t.Context(), &jobs, client.InNamespace(f.namespace)))
+	require.Len(t, jobs.Items, 1)
+
+	f.dequeue(f.backups["b1"])
+	require.Zero(t, f.reads, "no worker is started for an object that is still missing")
+}
+
+func TestOneFailedProbeChangesNothing(t *testing.T) {
+	for _, failure := range []error{store.ErrUnavailable, store.ErrNotFound} {
+		f := newFakeBucket(t, "b")
+		f.errs["b"] = store.Failed("HEAD", failure, "")
+		f.step()
+		require.Equal(t, 1, f.heads["b"])
+		clear(f.errs)
+		f.runFor(2 * roundInterval)
+		require.Zero(t, f.writes.Load())
+	}
+}
+
+func TestAnOutageOfTheStoreIsWrittenOnceAndClearedOnce(t *testing.T) {
+	f := newFakeBucket(t, "old", "new")
+	for port := range 4 {
+		f.errs["new"] = store.Failed("HEAD", store.ErrUnavailable, fmt.Sprint("connection from port ", port))
+		f.errs["old"] = f.errs["new"]
+		f.runFor(roundInterval)
+	}
+	f.requireState(f.backups["new"], "Stored", "Ready", map[string]string{"Ready": good, "Stored": "Unknown StoreUnavailable"})
+	require.EqualValues(t, 1, f.writes.Load())
+
+	clear(f.errs)
+	f.r.rounds.Clear() // as after a restart
+	f.runFor(2 * roundInterval)
+	f.requireState(f.backups["new"], "Stored", "Ready", map[string]string{"Ready": good, "Stored": good})
+	require.EqualValues(t, 2, f.writes.Load())
+}
+
+func TestTheNewestBackupFollowsTheOperatorsVersions(t *testing.T) {
+	f := newFakeBucket(t, "old", "new")
+	require.Equal(t, "3.6", f.backups["new"].Annotations[backupsv1alpha1.AnnotationRestorableMinors])
+	f.minors = []string{"3.5", "3.6"}
+	f.runFor(3 * roundInterval)
+	require.Equal(t, "3.5,3.6", f.backups["new"].Annotations[backupsv1alpha1.AnnotationRestorableMinors])
+	require.EqualValues(t, 1, f.writes.Load())
+}
+
+func TestRoundsAreSpreadOverTheirInterval(t *testing.T) {
+	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	perSecond := map[time.Duration]int{}
+	for i := range 2000 {
+		_, next := roundOf(fmt.Sprint("tenant-", i), start)
+		require.WithinRange(t, next, start.Add(time.Millisecond), start.Add(roundInterval))
+		perSecond[next.Sub(start).Truncate(time.Second)]++
+	}
+	for second, rounds := range perSecond {
+		require.LessOrEqual(t, rounds, 25, second)
+	}
+}
+
+func TestRoundsThatWereSkippedKeepTheirTurns(t *testing.T) {
+	turns := 0
+	for last := int64(0); last < roundsPerDay; last += 3 {
+		if hasTurn(types.UID("uid"), last, last+3) {
+			turns++
+		}
+	}
+	require.Equal(t, 1, turns)
+}
