@@ -25,7 +25,8 @@ func NewJob(plan *backupsv1alpha1.Plan, name string) *backupsv1alpha1.BackupJob 
 	}
 }
 
-// LastDueRun returns the last scheduled time that a Plan has handled. It is zero if no run was due then, because the etcd was scaled to zero.
+// LastDueRun returns the last scheduled time that a Plan has handled. It is zero if no run was due then, because the etcd was
+// scaled to zero.
 func LastDueRun(conditions []metav1.Condition) time.Time {
 	last := meta.FindStatusCondition(conditions, backupsv1alpha1.ConditionLastRun)
 	if last == nil || last.Reason == backupsv1alpha1.ReasonClusterParked {

@@ -64,6 +64,9 @@ func (s Scope) protection(b *backupsv1alpha1.Backup, restores []backupsv1alpha1.
 	if pinned(b) {
 		return "pinned"
 	}
+	if job := FailedRestoreOf(b, restores); job != "" {
+		return "failed RestoreJob " + job + " keeps it until that job is deleted"
+	}
 	for i := range restores {
 		if mayNeed(&restores[i], b) {
 			return "RestoreJob " + restores[i].Name + " may need it"
@@ -79,6 +82,16 @@ func (s Scope) protection(b *backupsv1alpha1.Backup, restores []backupsv1alpha1.
 	default:
 		return "Plan " + e.Subject + " no longer exists"
 	}
+}
+
+// FailedRestoreOf names a RestoreJob that has ended in failure and keeps a Backup from retention, or returns "".
+func FailedRestoreOf(b *backupsv1alpha1.Backup, restores []backupsv1alpha1.RestoreJob) string {
+	for i := range restores {
+		if j := &restores[i]; mayNeed(j, b) && !deletionmark.RestoreInProgress(j) {
+			return j.Name
+		}
+	}
+	return ""
 }
 
 // pinned reports whether a user wants a Backup kept. A misspelling of the annotation counts, because a deletion cannot be undone.

@@ -90,6 +90,9 @@ func (r *Reconciler) reconcile(ctx context.Context, key client.ObjectKey) (reche
 	if err := r.deleteObsolete(ctx, cluster, existing.Items, want); err != nil {
 		return 0, err
 	}
+	if err := r.trimHistory(ctx, cluster, existing.Items, want); err != nil {
+		return 0, err
+	}
 	if err := r.create(ctx, want.requests); err != nil {
 		return 0, err
 	}

@@ -122,6 +122,10 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	if r.Leases != nil {
 		b = b.WatchesRawSource(source.Kind[client.Object](r.Leases, &coordinationv1.Lease{}, waiting))
 	}
+	sweep := statemachine.Every(historyInterval, "delete the old RestoreJobs of EtcdOpsRequests", r.deleteOldRestoreJobs)
+	if err := mgr.Add(sweep); err != nil {
+		return err
+	}
 	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: concurrency}, r)
 }
 

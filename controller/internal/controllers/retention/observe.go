@@ -152,7 +152,11 @@ func (p *reconcileContext) backups(ctx context.Context) ([]backupInfo, error) {
 			return nil
 		}
 		if p.unmanaged != nil {
-			p.unmanaged.add(b, p.scope.ExemptionOf(b))
+			exemption := p.scope.ExemptionOf(b)
+			if job := expiry.FailedRestoreOf(b, restores.Items); job != "" && exemption.Reason == "" {
+				exemption = expiry.Exemption{Reason: backupsv1alpha1.ReasonFailedRestore, Subject: job}
+			}
+			p.unmanaged.add(b, exemption)
 		}
 		f := backupInfo{Candidate: c, target: targetOf(b)}
 		if c.Usable {

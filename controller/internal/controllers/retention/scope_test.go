@@ -219,3 +219,19 @@ func TestTheBackupsOfARenamedPlanAreCounted(t *testing.T) {
 	require.NoError(t, s.r.census(t.Context(), s.namespace))
 	require.Zero(t, s.counted(backupsv1alpha1.ReasonPlanNotFound))
 }
+
+func TestThePlanNamesTheFailedRestoreJobThatKeepsABackup(t *testing.T) {
+	s := newFixture(t, keepOne)
+	s.backups(2)
+	job := &backupsv1alpha1.RestoreJob{ObjectMeta: s.meta("attempt")}
+	job.Spec.BackupRef.Name = s.get("b1").Name
+	require.NoError(t, s.Create(t.Context(), job))
+	job.Status.Phase = backupsv1alpha1.RestoreJobFailed
+	require.NoError(t, s.Status().Update(t.Context(), job))
+	require.Empty(t, s.enforce())
+	require.Contains(t, s.unmanaged(), `FailedRestore: No retention rule applies to 1 Backup: 1 kept for the failed RestoreJob "attempt"`)
+
+	require.NoError(t, s.Delete(t.Context(), job))
+	require.Equal(t, []string{"b1"}, s.converge())
+	require.Empty(t, s.unmanaged())
+}

@@ -41,6 +41,8 @@ func explain(e expiry.Exemption) string {
 	switch e.Reason {
 	case backupsv1alpha1.ReasonNotAdopted:
 		return fmt.Sprintf("imported (to adopt a Backup, remove its label %s)", backupsv1alpha1.LabelImported)
+	case backupsv1alpha1.ReasonFailedRestore:
+		return fmt.Sprintf("kept for the failed RestoreJob %q (delete that job once the failure is resolved)", e.Subject)
 	case backupsv1alpha1.ReasonEarlierLineage:
 		return fmt.Sprintf("of an earlier lineage (if its data is no longer needed, annotate this Plan with %s=%s)",
 			backupsv1alpha1.AnnotationReleaseLineages, e.Subject)

@@ -13,6 +13,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 )
@@ -22,8 +23,8 @@ const debounce = 5 * time.Second
 
 type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
 
-// watchScope enqueues requests when Backups, Plans or EtcdClusters change in a way that affects which rules apply to which Backup.
-// With initial, it also does so for the objects that exist at startup.
+// watchScope enqueues requests when Backups, Plans, RestoreJobs or EtcdClusters change in a way that affects which rules apply to which
+// Backup. With initial, it also does so for the objects that exist at startup.
 func watchScope(b *builder.Builder, initial bool, requests handler.MapFunc) {
 	later := func(ctx context.Context, o client.Object, q queue) {
 		for _, request := range requests(ctx, o) {
@@ -53,6 +54,10 @@ func watchScope(b *builder.Builder, initial bool, requests handler.MapFunc) {
 	b.Watches(&backupsv1alpha1.Plan{}, on(func(before, after client.Object) bool {
 		const release = backupsv1alpha1.AnnotationReleaseLineages
 		return before.GetGeneration() != after.GetGeneration() || before.GetAnnotations()[release] != after.GetAnnotations()[release]
+	}))
+	b.Watches(&backupsv1alpha1.RestoreJob{}, on(func(before, after client.Object) bool {
+		return deletionmark.RestoreInProgress(before.(*backupsv1alpha1.RestoreJob)) !=
+			deletionmark.RestoreInProgress(after.(*backupsv1alpha1.RestoreJob))
 	}))
 	b.Watches(etcdv1alpha2.WholeCluster(), on(func(before, after client.Object) bool { return before.GetUID() != after.GetUID() }))
 }

@@ -68,6 +68,7 @@ func createRestoreJob(ctx context.Context, h *handler.Context, options map[strin
 		ObjectMeta: metav1.ObjectMeta{Namespace: h.Request.Namespace, Name: name, Finalizers: []string{backupsv1alpha1.RestoreFinalizer}},
 		Spec:       backupsv1alpha1.RestoreJobSpec{BackupRef: corev1.LocalObjectReference{Name: name}, Options: raw},
 	}
+	job.Annotations = map[string]string{backupsv1alpha1.AnnotationGeneratedJob: name}
 	err = h.Client.Create(ctx, job)
 	if apierrors.IsAlreadyExists(err) {
 		return nil
