@@ -21,7 +21,7 @@ rules:
     resources: [etcdclusters, etcdmembers]
     verbs: [get, list, watch]
   - apiGroups: [protection.cozy-etcd.io]
-    resources: [etcdprotections, etcdrestorereports]
+    resources: [etcdprotections, etcdrestorereports, kubernetesprotections]
     verbs: [get, list, watch]
   - apiGroups: [autoscaling.cozy-etcd.io]
     resources: [etcdautoscalers]

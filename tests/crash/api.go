@@ -188,8 +188,9 @@ func isWrite(r *http.Request) bool {
 		!strings.Contains(path, "/authorization.k8s.io/") && (r.Method != http.MethodPatch || !finishedLabelTargets.MatchString(path))
 }
 
-// assessmentTargets matches EtcdProtections and their Lease. They are written at unpredictable times, and no operation depends on them.
-var assessmentTargets = regexp.MustCompile(`/etcdprotections(/|$)|/leases/cozy-etcd-protection$`)
+// assessmentTargets matches EtcdProtections, KubernetesProtections and their Lease. They are written at unpredictable times, and no
+// operation depends on them.
+var assessmentTargets = regexp.MustCompile(`/(etcd|kubernetes)protections(/|$)|/leases/cozy-etcd-protection$`)
 
 // finishedLabelTargets matches the objects that are labelled 30 seconds after a job ends. Those writes occur at unpredictable times here,
 // and have their own tests.

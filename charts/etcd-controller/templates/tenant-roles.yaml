@@ -13,7 +13,7 @@ rules:
     resources: [backupjobs, backups, plans, restorejobs]
     verbs: [get, list, watch]
   - apiGroups: [protection.cozy-etcd.io]
-    resources: [etcdprotections, etcdrestorereports]
+    resources: [etcdprotections, etcdrestorereports, kubernetesprotections]
     verbs: [get, list, watch]
   - apiGroups: [etcd-operator.cozystack.io]
     resources: [etcdclusters, etcdmembers, etcdsnapshots]

@@ -86,7 +86,7 @@ func TestUndecodableObjectDoesNotFailTheList(t *testing.T) {
 		require.Equal(t, 2, items.Len(), kind)
 		require.Equal(t, `status "soon" cannot be read: write an object`, readable.Problem(items.Index(0).Addr().Interface().(metav1.Object)))
 	}
-	require.Equal(t, 15, tried)
+	require.Equal(t, 16, tried)
 }
 
 func listOf(kind schema.GroupVersionKind) string {

@@ -29,5 +29,5 @@ var otherNames = []string{
 	"restored-by", "restored-lineage", "restorejob", "revalidate", "revision", "rotated-by", "run-as-uid", "safety-for", "scheduled",
 	"strategy", "successor", "suspended-by", "tenant-chart", "under-way", "uninstall", "uninstall-since", "unreadable",
 	"verification-attempts", "volume-reader", "pod-missing", "wrapper", "overridden", "requester", "requester-uid", "source-namespace",
-	"source-proof", "source-uid", "worker", "restore-result", "restorable-minors", "generated-job",
+	"source-proof", "source-uid", "automatic", "worker", "restore-result", "restorable-minors", "generated-job",
 }

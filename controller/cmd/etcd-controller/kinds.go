@@ -57,12 +57,14 @@ var (
 	mirrorKind     = mirrorv1alpha1.GroupVersion.WithKind(mirrorv1alpha1.Kind)
 	protectionKind = protectionv1alpha1.GroupVersion.WithKind("EtcdProtection")
 	kamajiKind     = kamajiv1alpha1.GroupVersion.WithKind("TenantControlPlane")
+
+	kubernetesProtectionKind = protectionv1alpha1.GroupVersion.WithKind("KubernetesProtection")
 )
 
 // optionalKinds are used only if they are served when the process starts.
 var optionalKinds = []schema.GroupVersionKind{
 	fluxv2.GroupVersion.WithKind("HelmRelease"), location.ApplicationKind,
-	opsKind, gitopsKind, autoscalerKind, mirrorKind, protectionKind, kamajiKind,
+	opsKind, gitopsKind, autoscalerKind, mirrorKind, protectionKind, kubernetesProtectionKind, kamajiKind,
 }
 
 // missingKinds returns the kinds that the API server does not serve.

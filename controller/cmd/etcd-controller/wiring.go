@@ -89,19 +89,33 @@ func (w *wiring) setup(watches *watchHealth) (err error) {
 	w.setupOps()
 	w.setupGitOps()
 	w.setupVerification()
-	w.setupReports()
+	applications := w.setupApplications()
+	w.setupReports(applications)
 	w.setupRestores()
-	if w.serves(kamajiKind) {
-		w.add("the jobs of Kubernetes applications", &delegation.Controllers{
-			Client: w.client, Reader: w.live, Metadata: w.mgr.GetCache(), Events: w.events, Now: time.Now, Wrap: w.guard.Wrap,
-		})
-		w.add("the deletion of paused control planes", &unpause.Reconciler{Client: w.client, Reader: w.live})
-	}
 	return w.err
 }
 
+// setupApplications adds the controllers of Kubernetes applications. It returns nil without Kamaji.
+func (w *wiring) setupApplications() *delegation.Controllers {
+	if !w.serves(kamajiKind) {
+		return nil
+	}
+	backups, err := assessment.NewBackupStream(w.mgr.GetConfig())
+	if err != nil {
+		w.collect(fmt.Errorf("set up Kubernetes applications: %w", err))
+		return nil
+	}
+	applications := &delegation.Controllers{
+		Client: w.client, Reader: w.live, Metadata: w.mgr.GetCache(), Events: w.events, Now: time.Now, Wrap: w.guard.Wrap,
+		EachBackup: backups.Each, Verdicts: w.serves(protectionKind) && w.serves(kubernetesProtectionKind), Namespace: w.namespace,
+	}
+	w.add("the jobs of Kubernetes applications", applications)
+	w.add("the deletion of paused control planes", &unpause.Reconciler{Client: w.client, Reader: w.live})
+	return applications
+}
+
 // setupReports adds the metrics that are computed from the cache and, if their kind is served, the controller of EtcdProtections.
-func (w *wiring) setupReports() {
+func (w *wiring) setupReports(applications *delegation.Controllers) {
 	c := &state.Collector{
 		Cache: w.mgr.GetCache(), Registry: ctrlmetrics.Registry,
 		Ops: w.serves(opsKind), GitOps: w.serves(gitopsKind), Autoscalers: w.serves(autoscalerKind), Protections: w.serves(protectionKind),
@@ -118,7 +132,7 @@ func (w *wiring) setupReports() {
 		w.collect(fmt.Errorf("set up EtcdProtections: %w", err))
 		return
 	}
-	w.add("EtcdProtections", &protection.Reconciler{
+	protections := &protection.Reconciler{
 		Writer:     w.client,
 		Cache:      w.mgr.GetCache(),
 		Reader:     w.live,
@@ -126,7 +140,11 @@ func (w *wiring) setupReports() {
 		EachBackup: backups.Each,
 		Namespace:  w.namespace,
 		Now:        time.Now,
-	})
+	}
+	if applications != nil && applications.Verdicts {
+		protections.OutdatedApplications = applications.OutdatedVerdicts
+	}
+	w.add("EtcdProtections", protections)
 }
 
 // add registers a controller with the manager.

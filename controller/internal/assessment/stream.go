@@ -11,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
 
@@ -95,12 +96,14 @@ func within(d *json.Decoder, read func() error) error {
 type backupFields struct {
 	Metadata struct {
 		Name, Namespace     string
+		UID                 types.UID
 		Labels, Annotations map[string]string
 		CreationTimestamp   metav1.Time
 		DeletionTimestamp   *metav1.Time
 	}
 	Spec struct {
 		ApplicationRef corev1.TypedLocalObjectReference
+		StrategyRef    corev1.TypedLocalObjectReference
 		TakenAt        string
 		DriverMetadata map[string]string
 	}
@@ -115,6 +118,8 @@ func (f *backupFields) backup() *backupsv1alpha1.Backup {
 	b, m := &backupsv1alpha1.Backup{}, f.Metadata
 	b.Name, b.Namespace, b.Labels, b.Annotations, b.DeletionTimestamp = m.Name, m.Namespace, m.Labels, m.Annotations, m.DeletionTimestamp
 	b.CreationTimestamp = m.CreationTimestamp
+	b.UID = m.UID
+	b.Spec.StrategyRef = f.Spec.StrategyRef
 	b.Spec.ApplicationRef, b.Spec.DriverMetadata = f.Spec.ApplicationRef, f.Spec.DriverMetadata
 	b.Spec.TakenAt.Time, _ = time.Parse(time.RFC3339, strings.ToUpper(f.Spec.TakenAt))
 	b.Status.Phase, b.Status.Artifact = f.Status.Phase, f.Status.Artifact

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -19,6 +20,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
@@ -107,6 +109,7 @@ func TestJobsOfKubernetesApplications(t *testing.T) {
 	f.put("first", "old")
 
 	f.share()
+	f.followOwner()
 	f.restoreChild()
 	require.NotRegexp(t, "neighbor|s3://|example/", stage.Visible(t, platform.Client, "child"))
 	f.replaceChild()
@@ -133,6 +136,48 @@ func (f *family) share() {
 	require.Eventually(t, func() bool { return len(f.backups("child")) == 1 }, time.Minute, harness.Poll)
 }
 
+// setState reports the state of the child's control plane, which the fake Kamaji leaves empty.
+func (f *family) setState(state string) {
+	patch := fmt.Appendf(nil, `{"status":{"kubernetesResources":{"version":{"version":"v1.34.0","status":%q}}}}`, state)
+	require.NoError(f.t, platform.Client.Status().Patch(f.t.Context(), f.prod, client.RawPatch(types.MergePatchType, patch)))
+}
+
+// awaitVerdict waits for the child's health and protection, and for a Lease that shows them as current.
+func (f *family) awaitVerdict(want string) {
+	f.t.Helper()
+	p := &protectionv1alpha1.KubernetesProtection{}
+	require.NoError(f.t, f.child.Await(f.t.Context(), "prod", p, 2*time.Minute, func() bool {
+		return fmt.Sprint(p.Status.Health, " ", p.Status.Protection) == want
+	}), "%+v", p)
+	require.Eventually(f.t, func() bool {
+		lease := &coordinationv1.Lease{}
+		key := client.ObjectKey{Namespace: p.Status.ControllerNamespace, Name: protectionv1alpha1.LeaseName}
+		return platform.Client.Get(f.t.Context(), key, lease) == nil && lease.Spec.RenewTime != nil
+	}, time.Minute, harness.Poll)
+}
+
+// followOwner requires that a child without a Plan sees the owner's newer Backup, and the end of the sharing.
+func (f *family) followOwner() {
+	t := f.t
+	require.NoError(t, platform.Client.Delete(t.Context(), f.awaitPlan(f.child, "prod", "Scheduled")))
+	f.asParent(0, "", "backup --wait --etcd etcd --name for-neighbor")
+	require.Eventually(t, func() bool { return len(f.backups("child")) == 2 }, time.Minute, harness.Poll)
+	f.setState("Ready")
+	f.awaitVerdict("Healthy Protected")
+	newest := f.backups("child")[1].Name
+	require.Regexp(t, `(?s)Health: +Healthy.*Protected.*`+newest+`.*Change log: +off`, f.asChild(0, "status"))
+
+	own := f.awaitPlan(f.parent, "neighbor", "Scheduled")
+	f.annotate(own, "descendants.enabled", "false")
+	f.awaitVerdict("Healthy NotRestorable")
+	require.Contains(t, f.asChild(3, "status"), "descendants.enabled=true")
+
+	f.annotate(own, "descendants.enabled", "true")
+	f.awaitVerdict("Healthy Protected")
+	stage.Plan(t, platform.Client, client.ObjectKey{Namespace: "child", Name: "prod"}, "Kubernetes", "clusters")
+	f.awaitPlan(f.child, "prod", "Scheduled")
+}
+
 func (f *family) restoreChild() {
 	t := f.t
 	_, err := f.etcd.Delete(t.Context(), "/first"+noteKey)
@@ -157,6 +202,7 @@ func (f *family) restoreChild() {
 	f.annotate(safety, "remove", "true")
 	f.awaitGone(safety)
 	require.Len(t, f.backups("parent"), sources)
+	f.awaitVerdict("Healthy Protected")
 	f.asChild(0, "status")
 	require.Contains(t, f.asChild(0, "backups"), "mine")
 }

@@ -92,6 +92,7 @@ func Start(ctx context.Context, o env.Options) (*Platform, error) {
 	for _, name := range []string{
 		"etcdopsrequests.ops.cozy-etcd.io", "etcds.gitops.cozy-etcd.io", "etcdautoscalers.autoscaling.cozy-etcd.io",
 		"backupmirrors.mirror.cozy-etcd.io", "etcdprotections.protection.cozy-etcd.io", "etcdrestorereports.protection.cozy-etcd.io",
+		"kubernetesprotections.protection.cozy-etcd.io",
 	} {
 		if err := e.Client.Delete(ctx, &apiextensionsv1.CustomResourceDefinition{ObjectMeta: metav1.ObjectMeta{Name: name}}); err != nil {
 			e.Stop()

@@ -53,14 +53,14 @@ func WideningFlags(controlPlane, prefix string) []string {
 	}
 }
 
-// Visible returns all Plans, jobs, Backups, reports and Events of a namespace, as JSON.
+// Visible returns all Plans, jobs, Backups, reports, verdicts and Events of a namespace, as JSON.
 func Visible(t *testing.T, c client.Client, namespace string) string {
 	t.Helper()
 	reports := &unstructured.UnstructuredList{}
 	reports.SetGroupVersionKind(protectionv1alpha1.GroupVersion.WithKind("EtcdRestoreReportList"))
 	lists := []client.ObjectList{
 		&backupsv1alpha1.PlanList{}, &backupsv1alpha1.BackupJobList{}, &backupsv1alpha1.BackupList{}, &backupsv1alpha1.RestoreJobList{},
-		reports, &corev1.EventList{},
+		reports, &protectionv1alpha1.KubernetesProtectionList{}, &corev1.EventList{},
 	}
 	for _, list := range lists {
 		require.NoError(t, c.List(t.Context(), list, client.InNamespace(namespace)))

@@ -33,6 +33,8 @@ const (
 	LabelSourceUID       = "cozy-etcd.io/source-uid"
 	// LabelSourceProof is the LabelProof of the source.
 	LabelSourceProof = "cozy-etcd.io/source-proof"
+	// LabelAutomatic is "true" on a reference that no job has asked for. Newer ones replace it.
+	LabelAutomatic = "cozy-etcd.io/automatic"
 )
 
 // These annotations identify the job of a Kubernetes application for which an object was created.

@@ -1,5 +1,5 @@
-// Package v1alpha1 contains the protection.cozy-etcd.io API: EtcdProtection, the health and the backups of one etcd, and
-// EtcdRestoreReport.
+// Package v1alpha1 contains the protection.cozy-etcd.io API: EtcdProtection, the health and the backups of one etcd,
+// KubernetesProtection, those of one Kubernetes application, and EtcdRestoreReport.
 // +kubebuilder:object:generate=true
 // +kubebuilder:validation:Optional
 // +groupName=protection.cozy-etcd.io
@@ -25,6 +25,7 @@ var (
 
 func addKnownTypes(s *runtime.Scheme) error {
 	s.AddKnownTypes(GroupVersion, &EtcdProtection{}, &EtcdProtectionList{}, &EtcdRestoreReport{}, &EtcdRestoreReportList{})
+	s.AddKnownTypes(GroupVersion, &KubernetesProtection{}, &KubernetesProtectionList{})
 	metav1.AddToGroupVersion(s, GroupVersion)
 	return nil
 }

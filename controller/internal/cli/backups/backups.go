@@ -98,9 +98,13 @@ func run(ctx context.Context, env *command.Env, o options) error {
 		switch ref := b.Spec.ApplicationRef; {
 		case !o.target.Matches(ref):
 		case backupstrategy.IsReference(b):
+			kept := "as long as the etcd's Backup"
+			if b.Labels[backupsv1alpha1.LabelAutomatic] == "true" {
+				kept = "until newer automatic Backups replace it"
+			}
 			items = append(items, item{
 				Namespace: b.Namespace, Name: b.Name, Kubernetes: ref.Name, TakenAt: b.Spec.TakenAt.UTC(),
-				Verification: b.Labels[backupsv1alpha1.LabelSourceProof], Retention: &expiry.Verdict{Reason: "as long as the etcd's Backup"},
+				Verification: b.Labels[backupsv1alpha1.LabelSourceProof], Retention: &expiry.Verdict{Reason: kept},
 			})
 		case backupstrategy.IsEtcdApplication(ref):
 			key := client.ObjectKey{Namespace: b.Namespace, Name: ref.Name}

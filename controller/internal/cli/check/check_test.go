@@ -134,6 +134,7 @@ func TestEachFaultIsFound(t *testing.T) {
 		change                  func(in)
 	}{
 		{"CRDs", failed, "EtcdSnapshot. Install the etcd-operator", func(i in) { i.missingKind = "EtcdSnapshot" }},
+		{"CRDs", warning, "KubernetesProtection", func(i in) { i.missingKind = "KubernetesProtection" }},
 		{"CRDs", warning, "crds.ops=true", func(i in) { i.missingKind = "EtcdOpsRequest" }},
 		{"Controller", failed, "Install or upgrade", func(i in) { i.controller.Name = "" }},
 		{"Controller", failed, "kubectl -n system describe", func(i in) { i.controller.Status.AvailableReplicas = 0 }},
@@ -155,6 +156,8 @@ func TestEachFaultIsFound(t *testing.T) {
 		{"Policies", failed, "options.cozy-etcd.io is missing", func(i in) { i.takeOver("true").policies["etcd-restore-options"].Name = "" }},
 		{"RBAC", failed, "may not create pods/eviction", func(i in) { i.denied = "pods" }},
 		{"RBAC", failed, "may not create etcdprotections", func(i in) { i.denied = "etcdprotections" }},
+		{"RBAC", failed, "may not create kubernetesprotections", func(i in) { i.denied = "kubernetesprotections" }},
+		{"RBAC", passed, "has all", func(i in) { i.denied, i.missingKind = "kubernetesprotections", "KubernetesProtection" }},
 		{"RBAC", passed, "has all", func(i in) { i.denied, i.missingKind = "etcdprotections", "EtcdProtection" }},
 		{"RBAC", skipped, "needs the controller's Deployment", func(i in) { i.controller.Name = "" }},
 		{"Store", failed, "No BackupClass", func(i in) { i.class.Name = "" }},

@@ -19,6 +19,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
@@ -47,6 +48,8 @@ func (c *checker) checkCRDs(_ context.Context, r *result) error {
 		{strategyv1alpha1.GroupVersion, []string{strategyv1alpha1.EtcdKind}, r.failf, upgradeChart + " with crds.install=true"},
 		{etcdv1alpha2.GroupVersion, []string{"EtcdCluster", "EtcdMember", "EtcdSnapshot"}, r.failf, "Install the etcd-operator"},
 		{opsv1alpha1.GroupVersion, []string{"EtcdOpsRequest"}, r.warnf, upgradeChart + " with crds.ops=true to get rolling updates"},
+		{protectionv1alpha1.GroupVersion, []string{"EtcdProtection", "KubernetesProtection"}, r.warnf,
+			upgradeChart + " with crds.ops=true to let tenants see their health and protection"},
 	} {
 		var missing []string
 		for _, kind := range group.kinds {

@@ -72,6 +72,9 @@ func (c *checker) checkRBAC(ctx context.Context, r *result) error {
 			return p.Group == protectionv1alpha1.Group || p.Resource == "datastores" && p.Verb == "watch"
 		})
 	}
+	if _, err := c.IsObjectNamespaced(&protectionv1alpha1.KubernetesProtection{}); meta.IsNoMatchError(err) {
+		required = slices.DeleteFunc(required, func(p authorizationv1.ResourceAttributes) bool { return p.Resource == "kubernetesprotections" })
+	}
 	account := cmp.Or(d.Spec.Template.Spec.ServiceAccountName, "default")
 	allowed := make([]bool, len(required))
 	group, ctx := errgroup.WithContext(ctx)

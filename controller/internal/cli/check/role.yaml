@@ -347,6 +347,7 @@ rules:
   - protection.cozy-etcd.io
   resources:
   - etcdprotections
+  - kubernetesprotections
   verbs:
   - create
   - delete

@@ -14,6 +14,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 )
 
@@ -95,7 +96,8 @@ func (t Target) References(ctx context.Context, r client.Reader, namespace strin
 	return all, err
 }
 
-// kubernetesNames returns the applications that have a Backup or a Plan of ours.
+// kubernetesNames returns the applications that have a Backup or a Plan of ours. If there are none, it returns all that the
+// controller has assessed.
 func kubernetesNames(ctx context.Context, r client.Reader, namespace string) ([]string, error) {
 	names := sets.New[string]()
 	references, err := Target{}.References(ctx, r, namespace)
@@ -107,5 +109,11 @@ func kubernetesNames(ctx context.Context, r client.Reader, namespace string) ([]
 			names.Insert(p.Spec.ApplicationRef.Name)
 		}
 	}, client.InNamespace(namespace)))
+	if err == nil && len(names) == 0 {
+		// The kind may be missing, or the user's Role may predate it.
+		_ = Each(ctx, r, &protectionv1alpha1.KubernetesProtectionList{}, func(p *protectionv1alpha1.KubernetesProtection) {
+			names.Insert(p.Name)
+		}, client.InNamespace(namespace))
+	}
 	return sets.List(names), err
 }

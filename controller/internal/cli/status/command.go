@@ -40,7 +40,10 @@ Leader, sizes, alarms and key counts come from the members themselves, through a
 Healthy means that a new connection got a linearizable read: the plugin's own, or else that of the controller's last check.
 The control planes' shares are bytes of live keys and values, as counted in the newest verified Backup.
 
-For a Kubernetes application, it shows only the newest Backup and the conditions of its Plans.
+For a Kubernetes application, it shows the health, protection, newest Backup, restorable windows and problems from its KubernetesProtection,
+and the conditions of its Plans. If the controller's Lease does not show that this is current, health and protection are Unknown. The exit
+code is 3 if there is a problem.
+
 With -A, each etcd gets one line from the API server alone, and those that need attention come first. An alarm then shows as Unavailable,
 from the first failed readiness probes.
 
@@ -170,7 +173,7 @@ func runOne(ctx context.Context, env *command.Env, o options) error {
 	}
 	name := o.target.Etcd
 	if name == "" {
-		return runKubernetes(ctx, env, c, namespace, o)
+		return runKubernetes(ctx, env, namespace, o)
 	}
 	source, err := fleet.NewSource(env)
 	if err != nil {

@@ -9,13 +9,14 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
@@ -45,6 +46,13 @@ func applicationRef(kind, name string) corev1.TypedLocalObjectReference {
 
 func (a application) etcdRef() corev1.TypedLocalObjectReference {
 	return applicationRef(backupsv1alpha1.EtcdApplicationKind, a.etcd.Name)
+}
+
+// ownerReferences makes the control plane own an object, so that a successor does not find it.
+func (a application) ownerReferences() []metav1.OwnerReference {
+	return []metav1.OwnerReference{{
+		APIVersion: kamajiv1alpha1.GroupVersion.String(), Kind: "TenantControlPlane", Name: a.controlPlane.Name, UID: a.controlPlane.UID,
+	}}
 }
 
 // resolve follows an application to its etcd, through objects that its tenant cannot write. A terminal error may be shown to the tenant.
@@ -124,15 +132,15 @@ func (c *Controllers) routes(ctx context.Context, class string) bool {
 	return routed
 }
 
-// sources returns the Backups of the etcd that record the UID of the application's control plane, newest first. No other is ever served.
+// sources returns the Backups of the etcd that record the UID and the DataStore of the application's control plane, newest first.
+// No other is ever served.
 func (c *Controllers) sources(ctx context.Context, a application) ([]backupsv1alpha1.Backup, error) {
 	list := &backupsv1alpha1.BackupList{}
 	if err := c.Reader.List(ctx, list, client.InNamespace(a.etcd.Namespace)); err != nil {
 		return nil, fmt.Errorf("list Backups: %w", err)
 	}
 	found := slices.DeleteFunc(list.Items, func(b backupsv1alpha1.Backup) bool {
-		return !backupstrategy.HoldsSnapshot(&b) || b.Spec.ApplicationRef.Name != a.etcd.Name ||
-			!backupstrategy.RecordsControlPlane(&b, string(a.controlPlane.UID))
+		return !assessment.IsSource(&b, a.etcd.Name, a.controlPlane)
 	})
 	slices.SortStableFunc(found, func(a, b backupsv1alpha1.Backup) int { return b.Spec.TakenAt.Compare(a.Spec.TakenAt.Time) })
 	return found, nil
@@ -140,8 +148,7 @@ func (c *Controllers) sources(ctx context.Context, a application) ([]backupsv1al
 
 // canRestore reports whether a source has a complete state of the application.
 func (a application) canRestore(source *backupsv1alpha1.Backup) bool {
-	listed, _ := backupstrategy.ControlPlanesOf(source)
-	return deletionmark.IsUsable(source) && !slices.Contains(backupstrategy.HalfRestored(listed), kamaji.QualifiedName(a.controlPlane))
+	return assessment.CanRestore(source, a.etcd.Name, a.controlPlane)
 }
 
 // first returns the first Backup that matches, or nil.

@@ -86,7 +86,7 @@ func (f *fixture) source(name, uid, labels string) {
 	f.t.Helper()
 	f.now = f.now.Add(time.Second)
 	f.apply(fmt.Sprintf(`{%s, kind: Backup, metadata: {namespace: parent, name: %s, uid: %[2]s, labels: {%s}}, status: {phase: Ready},
-		spec: {%s, %s, takenAt: %q, driverMetadata: {%s: '[{"namespace":"child","name":"kubernetes-prod","uid":%q}]'}}}`,
+		spec: {%s, %s, takenAt: %q, driverMetadata: {%s: '[{"namespace":"child","name":"kubernetes-prod","uid":%q,"dataStore":"parent"}]'}}}`,
 		group, name, labels, ofEtcd, strategy, f.now.Format(time.RFC3339), backupsv1alpha1.MetadataControlPlanes, uid))
 }
 

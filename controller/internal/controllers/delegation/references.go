@@ -9,15 +9,13 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -36,25 +34,30 @@ func etcdNamespaceOf(_ context.Context, o client.Object) []reconcile.Request {
 	return []reconcile.Request{{NamespacedName: client.ObjectKey{Namespace: namespace}}}
 }
 
-// newReference returns an application's Backup for a source. The control plane owns it, so that a successor does not find it.
+// newReference returns an application's Backup for a source.
 func newReference(a application, source *backupsv1alpha1.Backup) *backupsv1alpha1.Backup {
+	return referenceTo(a, assessment.DescribeSource(source))
+}
+
+func referenceTo(a application, source assessment.SourceBackup) *backupsv1alpha1.Backup {
 	b := &backupsv1alpha1.Backup{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: a.Namespace, Name: fmt.Sprintf("%s-%s-%.4s", a.Name, source.Spec.TakenAt.UTC().Format("20060102-150405"), source.UID),
+			Namespace: a.Namespace,
+			Name:      fmt.Sprintf("%s-%s-%.4s", a.Name, source.TakenAt.UTC().Format("20060102-150405"), source.UID),
 			Labels: map[string]string{
 				backupsv1alpha1.LabelDriver:          backupsv1alpha1.LabelDriverUs,
-				backupsv1alpha1.LabelSourceNamespace: source.Namespace, backupsv1alpha1.LabelSourceUID: string(source.UID),
+				backupsv1alpha1.LabelSourceNamespace: a.etcd.Namespace,
+				backupsv1alpha1.LabelSourceUID:       string(source.UID),
 			},
-			OwnerReferences: []metav1.OwnerReference{{
-				APIVersion: kamajiv1alpha1.GroupVersion.String(), Kind: "TenantControlPlane", Name: a.controlPlane.Name, UID: a.controlPlane.UID,
-			}},
+			OwnerReferences: a.ownerReferences(),
 		},
 		Spec: backupsv1alpha1.BackupSpec{
-			ApplicationRef: applicationRef(backupsv1alpha1.KubernetesApplicationKind, a.Name), StrategyRef: source.Spec.StrategyRef,
-			TakenAt: source.Spec.TakenAt,
+			ApplicationRef: applicationRef(backupsv1alpha1.KubernetesApplicationKind, a.Name),
+			StrategyRef:    source.Strategy,
+			TakenAt:        metav1.NewTime(source.TakenAt),
 		},
 	}
-	setVerification(b, source.Labels[backupsv1alpha1.LabelProof])
+	setVerification(b, source.Verification)
 	return b
 }
 
@@ -82,7 +85,7 @@ func (c *Controllers) reconcileReferences(ctx context.Context, req reconcile.Req
 	if err != nil {
 		return reconcile.Result{}, err
 	}
-	levels, covered := map[string]string{}, sets.New[types.UID]()
+	levels := map[string]string{}
 	for i := range sources {
 		levels[string(sources[i].UID)] = sources[i].Labels[backupsv1alpha1.LabelProof]
 	}
@@ -93,11 +96,8 @@ func (c *Controllers) reconcileReferences(ctx context.Context, req reconcile.Req
 		if !exists || level != o.Labels[backupsv1alpha1.LabelSourceProof] {
 			err = errors.Join(err, c.updateReference(ctx, o, level, exists))
 		}
-		if exists && level != backupsv1alpha1.ProofFailed && len(o.OwnerReferences) > 0 {
-			covered.Insert(o.OwnerReferences[0].UID)
-		}
 	}
-	return reconcile.Result{}, errors.Join(err, c.addFirstReferences(ctx, req.Namespace, covered))
+	return reconcile.Result{}, err
 }
 
 // updateReference copies the verification of its source, or deletes it with its BackupJob if the source is gone.
@@ -119,40 +119,4 @@ func (c *Controllers) updateReference(ctx context.Context, cached client.Object,
 		}
 	}
 	return c.delete(ctx, b)
-}
-
-// addFirstReferences gives each served application that has no Backup one for the newest source. A RestoreJob has to name a Backup, also
-// if it reads the change log, and an undelete must not wait for a snapshot.
-func (c *Controllers) addFirstReferences(ctx context.Context, namespace string, covered sets.Set[types.UID]) error {
-	served, errs := c.servedBy(ctx, namespace)
-	for _, key := range served {
-		a, err := c.resolve(ctx, key.Namespace, key.Name)
-		if err != nil || a.etcd.Namespace != namespace || covered.Has(a.controlPlane.UID) {
-			continue
-		}
-		sources, err := c.sources(ctx, a)
-		if source := first(sources, a.canRestore); source != nil {
-			err = client.IgnoreAlreadyExists(c.Create(ctx, newReference(a, source)))
-		}
-		errs = errors.Join(errs, err)
-	}
-	return errs
-}
-
-// servedBy returns the applications that the Plans of a namespace name, and those that they share their etcds with.
-func (c *Controllers) servedBy(ctx context.Context, namespace string) (served []client.ObjectKey, _ error) {
-	plans := &backupsv1alpha1.PlanList{}
-	err := c.List(ctx, plans, client.InNamespace(namespace))
-	for i := range plans.Items {
-		p := &plans.Items[i]
-		if p.IsDelegated() {
-			served = append(served, client.ObjectKey{Namespace: namespace, Name: p.Spec.ApplicationRef.Name})
-		}
-		for _, descendant := range c.sharedWith(ctx, p) {
-			for _, controlPlane := range enqueue.All(ctx, c, &kamajiv1alpha1.TenantControlPlaneList{}, client.InNamespace(descendant)) {
-				served = append(served, client.ObjectKey{Namespace: descendant, Name: strings.TrimPrefix(controlPlane.Name, releasePrefix)})
-			}
-		}
-	}
-	return served, err
 }

@@ -1,6 +1,6 @@
 // Package delegation serves the Plans and jobs of Kubernetes applications. It follows an application to its etcd, creates a Plan or job
 // of kind Etcd there, the delegate, and copies back only what concerns the application. The application's Backups are references to
-// Backups of the etcd, their sources.
+// Backups of the etcd, their sources. The package also stores each application's verdicts in a KubernetesProtection.
 package delegation
 
 import (
@@ -31,6 +31,14 @@ type Controllers struct {
 	Now           func() time.Time
 	// Wrap is optional middleware around the reconcilers.
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
+	// EachBackup lists the Backups of a namespace from the API server.
+	EachBackup func(ctx context.Context, namespace string, visit func(*backupsv1alpha1.Backup)) error
+	// Verdicts means that EtcdProtections and KubernetesProtections are served.
+	Verdicts bool
+	// Namespace is the controller's own.
+	Namespace string
+
+	tracker tracker
 }
 
 // SetupWithManager adds the controllers. Each has one worker, so the limits for descendants need no lock.
@@ -49,7 +57,7 @@ func (c *Controllers) SetupWithManager(mgr ctrl.Manager) error {
 			Watches(&kamajiv1alpha1.TenantControlPlane{}, each(c.plansAffectedBy)), reconcile.Func(c.reconcilePlan)),
 		add(named("backupjob").For(&backupsv1alpha1.BackupJob{}).Watches(class, each(c.backupJobsOfClass)), backupJobs{c}),
 		add(named("restorejob").Watches(&backupsv1alpha1.RestoreJob{}, each(c.relatedRestoreJobs)), &restoreJobs{c}),
-		add(named("backup").WatchesMetadata(backup, each(etcdNamespaceOf)).Watches(&backupsv1alpha1.Plan{}, each(etcdNamespaceOf)),
-			reconcile.Func(c.reconcileReferences)),
+		add(named("backup").WatchesMetadata(backup, each(etcdNamespaceOf)), reconcile.Func(c.reconcileReferences)),
+		add(c.watchApplications(named("application")), reconcile.Func(c.reconcileApplication)),
 	)
 }

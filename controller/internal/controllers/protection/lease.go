@@ -87,6 +87,7 @@ func (r *Reconciler) applyLease(ctx context.Context, spec *coordinationac.LeaseS
 	defer cancel()
 	lease := coordinationac.Lease(protectionv1alpha1.LeaseName, r.Namespace).WithSpec(spec.WithLeaseDurationSeconds(leaseSeconds))
 	lease.WithAnnotations(map[string]string{protectionv1alpha1.AnnotationControllerVersion: version.String()})
+	r.markOutdatedApplications(ctx, lease)
 	err := r.markOutdated(ctx, lease)
 	if err == nil {
 		err = r.Writer.Apply(ctx, lease, client.FieldOwner(protectionv1alpha1.LeaseName), client.ForceOwnership)

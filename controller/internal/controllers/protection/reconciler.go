@@ -51,6 +51,9 @@ type Reconciler struct {
 	Probe func(context.Context, etcd.Target) etcd.ProbeResult
 	// EachBackup lists Backups from the API server. Only their metadata is cached.
 	EachBackup func(ctx context.Context, namespace string, visit func(*backupsv1alpha1.Backup)) error
+	// OutdatedApplications is set if KubernetesProtections are maintained. It returns the UIDs of those that are not current, given the
+	// namespaces whose EtcdProtections are not.
+	OutdatedApplications func(ctx context.Context, outdatedEtcds []string) ([]string, error)
 	// Namespace is the controller's own.
 	Namespace string
 	Now       func() time.Time

@@ -1,0 +1,249 @@
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    controller-gen.kubebuilder.io/version: v0.21.0
+  name: kubernetesprotections.protection.cozy-etcd.io
+spec:
+  group: protection.cozy-etcd.io
+  names:
+    kind: KubernetesProtection
+    listKind: KubernetesProtectionList
+    plural: kubernetesprotections
+    shortNames:
+    - k8sprot
+    singular: kubernetesprotection
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .status.health
+      name: Health
+      type: string
+    - jsonPath: .status.protection
+      name: Protection
+      type: string
+    - jsonPath: .status.newestBackup.takenAt
+      name: Last Backup
+      type: date
+    - jsonPath: .status.changeLog.reason
+      name: Change Log
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - jsonPath: .status.attention[0].reason
+      name: Attention
+      type: string
+    - jsonPath: .status.attention[0].message
+      name: Message
+      priority: 1
+      type: string
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: |-
+          KubernetesProtection reports the health and the backups of the Kubernetes application with the same name. It is in the application's
+          namespace, and has nothing about other control planes on its etcd. The controller maintains it while the TenantControlPlane exists.
+        properties:
+          apiVersion:
+            description: |-
+              APIVersion defines the versioned schema of this representation of an object.
+              Servers should convert recognized schemas to the latest internal value, and
+              may reject unrecognized values.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
+            type: string
+          kind:
+            description: |-
+              Kind is a string value representing the REST resource this object represents.
+              Servers may infer this from the endpoint the client submits requests to.
+              Cannot be updated.
+              In CamelCase.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
+            type: string
+          metadata:
+            type: object
+          status:
+            description: Status is the assessment. It is not a subresource, so the
+              object is complete from its creation.
+            properties:
+              attention:
+                description: Attention lists what needs attention, starting with the
+                  health.
+                items:
+                  description: Problem is something that needs attention.
+                  properties:
+                    area:
+                      description: Area is Service, Certificates, Autoscaler, Backups
+                        or ChangeLog.
+                      type: string
+                    command:
+                      description: Command has the arguments of a "kubectl cozy-etcd"
+                        command that explains or fixes it, without the namespace.
+                      items:
+                        type: string
+                      type: array
+                    message:
+                      description: Message gives the cause, for people.
+                      type: string
+                    reason:
+                      description: |-
+                        Reason identifies the problem. It is a value of health or protection, or one of RestoreFailed, CommitRefused, RequestFailed,
+                        RequestStuck, MemberMissing, Unreachable, CertificateOverdue, OldCATrusted, AutoscalerBlocked and StoreUnreadable.
+                      type: string
+                    warning:
+                      description: Warning marks what may be intended, or is expected
+                        to pass.
+                      type: boolean
+                  type: object
+                type: array
+              changeLog:
+                description: |-
+                  ChangeLog has the state of the etcd's change log, and the windows in which this application can be restored. It has no plan and no
+                  message, and is not set if the application may not use the etcd's Backups.
+                properties:
+                  behind:
+                    description: Behind means that the log is enabled, but cannot
+                      be relied on.
+                    type: boolean
+                  message:
+                    description: Message is that of the Plan's ChangeLog condition.
+                    type: string
+                  plan:
+                    description: Plan is the Plan that reports on the log. It is empty
+                      if only bases remain.
+                    type: string
+                  reason:
+                    description: Reason is that of the Plan's ChangeLog condition.
+                    type: string
+                  through:
+                    description: Through is the time up to which the open log is stored.
+                      An EtcdProtection has it only while the log lags.
+                    format: date-time
+                    type: string
+                  windows:
+                    description: Windows are the restorable periods, oldest first.
+                      A gap lies between each two.
+                    items:
+                      description: Window is a period in which any moment can be restored.
+                      properties:
+                        bases:
+                          description: Bases counts the Backups from which a restore
+                            into the window can start.
+                          type: integer
+                        cause:
+                          description: Cause is why it ends. It is empty while the
+                            window is open and current.
+                          type: string
+                        end:
+                          description: End is the last restorable second. An EtcdProtection
+                            omits it while the window is open and current.
+                          format: date-time
+                          type: string
+                        start:
+                          description: Start is the first restorable second.
+                          format: date-time
+                          type: string
+                      type: object
+                    type: array
+                type: object
+              conditions:
+                description: Conditions has Ready, which is True if nothing needs
+                  attention.
+                items:
+                  description: Condition contains details for one aspect of the current
+                    state of this API Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: |-
+                        lastTransitionTime is the last time the condition transitioned from one status to another.
+                        This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      type: string
+                    message:
+                      description: |-
+                        message is a human readable message indicating details about the transition.
+                        This may be an empty string.
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      description: |-
+                        observedGeneration represents the .metadata.generation that the condition was set based upon.
+                        For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date
+                        with respect to the current state of the instance.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    reason:
+                      description: |-
+                        reason contains a programmatic identifier indicating the reason for the condition's last transition.
+                        Producers of specific condition types may define expected values and meanings for this field,
+                        and whether the values are considered a guaranteed API.
+                        The value should be a CamelCase string.
+                        This field may not be empty.
+                      maxLength: 1024
+                      minLength: 1
+                      pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      enum:
+                      - "True"
+                      - "False"
+                      - Unknown
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      maxLength: 316
+                      pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              controllerNamespace:
+                description: ControllerNamespace holds the Lease cozy-etcd-protection,
+                  which shows whether the status is current.
+                type: string
+              health:
+                description: Health is Healthy, ScaledToZero, Starting, Restoring,
+                  ControlPlaneDown or Unknown, or Degraded or Unavailable if its etcd
+                  is.
+                type: string
+              newestBackup:
+                description: NewestBackup is the application's newest Backup that
+                  can be restored.
+                properties:
+                  name:
+                    description: Name is the name of the Backup in the application's
+                      namespace.
+                    type: string
+                  takenAt:
+                    description: TakenAt is when its snapshot was taken.
+                    format: date-time
+                    type: string
+                  verification:
+                    description: Verification is the deepest verification that its
+                      snapshot has passed.
+                    type: string
+                type: object
+              nextRun:
+                description: NextRun is the time of the etcd's next scheduled backup.
+                format: date-time
+                type: string
+              protection:
+                description: Protection is Protected, NoBackup, NotRestorable, NoPlan,
+                  PlanNotReady, Overdue, MirrorBehind, ChangeLogBehind or Unknown.
+                type: string
+            type: object
+        type: object
+    served: true
+    storage: true
+    subresources: {}

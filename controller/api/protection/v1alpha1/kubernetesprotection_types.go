@@ -1,0 +1,75 @@
+package v1alpha1
+
+import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+// AnnotationOutdatedKubernetes is set on the Lease by a controller that maintains KubernetesProtections. It lists the UIDs of those that
+// are not current, separated by spaces. Without it none is current, because earlier releases renew the Lease too.
+const AnnotationOutdatedKubernetes = Group + "/outdated-kubernetes"
+
+// ProblemMigrating means that Kamaji is moving the control plane to another DataStore.
+const ProblemMigrating = "Migrating"
+
+// KubernetesProtection reports the health and the backups of the Kubernetes application with the same name. It is in the application's
+// namespace, and has nothing about other control planes on its etcd. The controller maintains it while the TenantControlPlane exists.
+// +kubebuilder:object:root=true
+// +kubebuilder:resource:shortName=k8sprot
+// +kubebuilder:printcolumn:name="Health",type=string,JSONPath=`.status.health`
+// +kubebuilder:printcolumn:name="Protection",type=string,JSONPath=`.status.protection`
+// +kubebuilder:printcolumn:name="Last Backup",type=date,JSONPath=`.status.newestBackup.takenAt`
+// +kubebuilder:printcolumn:name="Change Log",type=string,JSONPath=`.status.changeLog.reason`
+// +kubebuilder:printcolumn:name="Ready",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].status`
+// +kubebuilder:printcolumn:name="Attention",type=string,JSONPath=`.status.attention[0].reason`
+// +kubebuilder:printcolumn:name="Message",type=string,JSONPath=`.status.attention[0].message`,priority=1
+type KubernetesProtection struct {
+	metav1.TypeMeta   `json:",inline"`
+	metav1.ObjectMeta `json:"metadata,omitempty"`
+
+	// Status is the assessment. It is not a subresource, so the object is complete from its creation.
+	Status KubernetesProtectionStatus `json:"status,omitzero"`
+}
+
+// KubernetesProtectionList is a list of KubernetesProtection.
+// +kubebuilder:object:root=true
+type KubernetesProtectionList struct {
+	metav1.TypeMeta `json:",inline"`
+	metav1.ListMeta `json:"metadata,omitempty"`
+	Items           []KubernetesProtection `json:"items"`
+}
+
+// KubernetesProtectionStatus is the assessment of an application as the controller stores it.
+type KubernetesProtectionStatus struct {
+	ApplicationAssessment `json:",inline"`
+	// ControllerNamespace holds the Lease cozy-etcd-protection, which shows whether the status is current.
+	ControllerNamespace string `json:"controllerNamespace,omitempty"`
+	// Conditions has Ready, which is True if nothing needs attention.
+	// +listType=map
+	// +listMapKey=type
+	Conditions []metav1.Condition `json:"conditions,omitempty"`
+}
+
+// ApplicationAssessment is the state of one Kubernetes application. It stays the same while nothing happens.
+type ApplicationAssessment struct {
+	// Health is Healthy, ScaledToZero, Starting, Restoring, ControlPlaneDown or Unknown, or Degraded or Unavailable if its etcd is.
+	Health Health `json:"health"`
+	// Protection is Protected, NoBackup, NotRestorable, NoPlan, PlanNotReady, Overdue, MirrorBehind, ChangeLogBehind or Unknown.
+	Protection Protection `json:"protection"`
+	// NewestBackup is the application's newest Backup that can be restored.
+	NewestBackup *ApplicationBackup `json:"newestBackup,omitempty"`
+	// NextRun is the time of the etcd's next scheduled backup.
+	NextRun metav1.Time `json:"nextRun,omitzero"`
+	// ChangeLog has the state of the etcd's change log, and the windows in which this application can be restored. It has no plan and no
+	// message, and is not set if the application may not use the etcd's Backups.
+	ChangeLog *ChangeLog `json:"changeLog,omitempty"`
+	// Attention lists what needs attention, starting with the health.
+	Attention []Problem `json:"attention,omitempty"`
+}
+
+// ApplicationBackup describes the Backup of a Kubernetes application.
+type ApplicationBackup struct {
+	// Name is the name of the Backup in the application's namespace.
+	Name string `json:"name"`
+	// TakenAt is when its snapshot was taken.
+	TakenAt metav1.Time `json:"takenAt"`
+	// Verification is the deepest verification that its snapshot has passed.
+	Verification string `json:"verification,omitempty"`
+}
