@@ -135,7 +135,8 @@ func CanonicalEndpoint(s string) (string, error) {
 		return "", fmt.Errorf("%q is not a valid URL", s)
 	}
 	if u.Path != "" && u.Path != "/" {
-		return "", fmt.Errorf("%q has the path %q, which is not supported: put a prefix into key instead", s, u.Path)
+		return "", fmt.Errorf("%q has the path %q, which is not supported: remove it from the endpoint, "+
+			"because the bucket and the key prefix are set separately", s, u.Path)
 	}
 	host, err := canonicalHost(u, map[string]string{"http": "80", "https": "443"}[scheme])
 	if err != nil {

@@ -30,6 +30,7 @@ func TestValidateEndpoint(t *testing.T) {
 		{in: "s3.example.internal:9000", advice: "http://s3.example.internal:9000"},
 		{in: "s3://s3.example.internal", advice: "only http and https"},
 		{in: "https://s3.example.internal/store/", advice: "path"},
+		{in: "https://s3.example.internal/backups", advice: "remove it from the endpoint"},
 		{in: "https://s3.example.internal//", advice: "path"},
 		{in: "https://s3.example.internal ", advice: "spaces"},
 		{in: " https://s3.example.internal", advice: "spaces"},

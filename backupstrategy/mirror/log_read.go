@@ -144,7 +144,7 @@ func (d *decrypted) explain(err error) error {
 }
 
 // WriteKeys stores public signing keys. It writes each again after a day, so that neither the end of its lock nor a lifecycle rule of the
-// bucket removes a key before the segments that it signed.
+// bucket removes a key before the segments that it signed. If the store refuses to overwrite a key, the stored one serves.
 func (b Bucket) WriteKeys(ctx context.Context, keys changelog.Keys, lock store.Lock, now time.Time) error {
 	if !lock.Until.IsZero() {
 		lock.Until = lock.Until.Add(2 * day)
@@ -152,8 +152,17 @@ func (b Bucket) WriteKeys(ctx context.Context, keys changelog.Keys, lock store.L
 	for _, id := range slices.Sorted(maps.Keys(keys)) {
 		key := b.root() + keysDir + id + ".pem"
 		info, err := b.Store.Head(ctx, key)
-		if errors.Is(err, store.ErrNotFound) || err == nil && now.Sub(info.Modified) > day {
-			_, err = b.write(ctx, key, bytes.NewBuffer(changelog.Keys{id: keys[id]}.PEM()), lock)
+		if err != nil && !errors.Is(err, store.ErrNotFound) {
+			return err
+		}
+		isStored := err == nil
+		if isStored && now.Sub(info.Modified) <= day {
+			continue
+		}
+		_, err = b.write(ctx, key, bytes.NewBuffer(changelog.Keys{id: keys[id]}.PEM()), lock)
+		refused := errors.Is(err, store.ErrForbidden) || errors.Is(err, store.ErrRefused)
+		if isStored && refused {
+			continue
 		}
 		if err != nil {
 			return err

@@ -23,6 +23,9 @@ func (b Bucket) Open(ctx context.Context, n Name, version string, identities []a
 		return m, err
 	}
 	for listed, listErr := range b.Store.ListVersions(ctx, key) {
+		if listErr != nil && fault.ClassOf(listErr) != fault.Terminal {
+			return Manifest{}, listErr
+		}
 		if listErr != nil || listed.Key != key || listed.Version == "" || listed.Version == version {
 			continue // the first error says more than one from a store that lists no versions
 		}

@@ -10,7 +10,6 @@ import (
 	"io"
 	"strconv"
 	"strings"
-	"time"
 
 	"filippo.io/age"
 	"github.com/klauspost/compress/zstd"
@@ -52,8 +51,8 @@ type Request struct {
 	Replace bool
 }
 
-// Write stores a copy in bounded memory. If the copy already exists, it is adopted, and the snapshot is not read. Write deletes nothing,
-// and can be repeated after any interruption.
+// Write stores a copy in bounded memory. If the copy already exists, it is adopted, and the snapshot is not read. Write deletes nothing
+// but an upload of its own that it could not lock, and can be repeated after any interruption.
 func (b Bucket) Write(ctx context.Context, r Request) (Stored, error) {
 	if _, err := ParseName(r.Name.String()); err != nil {
 		return Stored{}, err
@@ -81,24 +80,6 @@ func (b Bucket) Write(ctx context.Context, r Request) (Stored, error) {
 	return Stored{Name: r.Name, Data: data, Manifest: manifest}, nil
 }
 
-// probeLock tries the lock on an empty object if an earlier attempt could not confirm it. The store may lock what it does not confirm, and
-// each retry would then leave a whole snapshot that cannot be deleted.
-func (b Bucket) probeLock(ctx context.Context, r Request) error {
-	if r.Lock.Until.IsZero() {
-		return nil
-	}
-	info, err := b.Store.Head(ctx, b.DataKey(r.Name))
-	if errors.Is(err, store.ErrNotFound) {
-		return nil
-	}
-	if err == nil && info.LockedUntil.IsZero() {
-		_, err = b.upload(ctx, b.DataKey(r.Name), newDigest(), store.Upload{
-			Body: strings.NewReader(""), Metadata: map[string]string{metadataAttempt: rand.Text()}, Lock: r.Lock,
-		})
-	}
-	return err
-}
-
 func (b Bucket) writeData(ctx context.Context, r Request, attempt string) (Object, error) {
 	body, w := io.Pipe()
 	sum, done := newDigest(), make(chan struct{})
@@ -112,9 +93,14 @@ func (b Bucket) writeData(ctx context.Context, r Request, attempt string) (Objec
 		_ = body.Close()
 		<-done // the caller may close the snapshot next
 	}()
-	return b.upload(ctx, b.DataKey(r.Name), sum, store.Upload{
+	key := b.DataKey(r.Name)
+	data, err := b.upload(ctx, key, sum, store.Upload{
 		Body: io.TeeReader(body, sum), Metadata: map[string]string{metadataAttempt: attempt}, Lock: r.Lock,
 	})
+	if unlocked, ok := errors.AsType[*lockFailedError](err); ok {
+		b.discardUnlocked(ctx, key, unlocked.version)
+	}
+	return data, err
 }
 
 // encode compresses and encrypts the snapshot.
@@ -177,9 +163,9 @@ func (b Bucket) upload(ctx context.Context, key string, sum *digest, u store.Upl
 	case info.Size != sum.size:
 		return Object{}, store.Failed("HEAD "+key, store.ErrUnavailable,
 			fmt.Sprintf("the object has %d bytes, but %d were uploaded", info.Size, sum.size))
-	case info.LockedUntil.Before(u.Lock.Until.Truncate(time.Second)):
-		return Object{}, store.Failed("PUT "+key, store.ErrRefused, "it does not confirm the lock: "+
-			"enable Object Lock on the bucket and grant s3:GetObjectRetention, or remove the mirror's lock period")
+	}
+	if err := b.ensureLock(ctx, key, info, u.Lock); err != nil {
+		return Object{}, err
 	}
 	return Object{Version: info.Version, SizeBytes: sum.size, Checksum: sum.checksum()}, nil
 }

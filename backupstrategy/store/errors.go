@@ -21,6 +21,14 @@ var (
 	ErrRefused        = errors.New("the store rejected the request")
 )
 
+// ErrMissingKeyDenied accompanies ErrNotFound if only a listing showed that the key is missing. The operator's snapshot Job
+// does not list, so it fails with such credentials.
+var ErrMissingKeyDenied = errors.New("the store answers 403 instead of 404 for a missing key, although listing is allowed")
+
+// MissingKeyDeniedAdvice is the remedy for ErrMissingKeyDenied, where the operator has to write.
+const MissingKeyDeniedAdvice = "the etcd operator needs a 404 before it uploads a snapshot: " +
+	"give the tenant a bucket of its own, or grant s3:ListBucket without a condition on s3:prefix"
+
 // kinds maps each sentinel to its class and reason. Only an outage is worth retrying.
 var kinds = map[error]struct {
 	class  fault.Class
@@ -53,6 +61,8 @@ func Failed(what string, sentinel error, detail string) error {
 func CheckListBucket(ctx context.Context, r Reader, absent string) error {
 	_, err := r.Head(ctx, absent)
 	switch {
+	case errors.Is(err, ErrMissingKeyDenied):
+		return fault.Terminalf(backupsv1alpha1.ReasonListBucketForbidden, "%w; %s", err, MissingKeyDeniedAdvice)
 	case err == nil, errors.Is(err, ErrNotFound):
 		return nil
 	case errors.Is(err, ErrForbidden):

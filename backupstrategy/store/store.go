@@ -55,7 +55,7 @@ type Content struct {
 
 // Purger is implemented by stores whose bucket may be versioned, where Delete only hides the latest version.
 type Purger interface {
-	// Purge deletes all versions of an object, if it exists. It returns a HiddenError if the object is hidden but a version remains.
+	// Purge deletes all versions of an object, if it exists. It returns a HiddenError if the store refuses to delete a version.
 	Purge(ctx context.Context, key string) error
 }
 

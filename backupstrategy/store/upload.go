@@ -39,6 +39,14 @@ type Uploader interface {
 	Upload(ctx context.Context, key string, u Upload) (Info, error)
 }
 
+// Locker is implemented by stores that can lock a version after its upload.
+type Locker interface {
+	// LockVersion sets or extends the lock of a version. A store may ignore it: see Info.LockedUntil.
+	LockVersion(ctx context.Context, key, version string, lock Lock) error
+	// DeleteVersion permanently deletes a version. A missing version is not an error.
+	DeleteVersion(ctx context.Context, key, version string) error
+}
+
 // Versions reads the versions of objects. A bucket that keeps none has one version of each object, with an empty ID.
 type Versions interface {
 	// HeadVersion is Head for a version. An empty ID means the current version.

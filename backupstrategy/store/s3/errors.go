@@ -22,6 +22,12 @@ import (
 
 const maxStoreMessage = 200
 
+// These stand for requests in messages. They need other permissions than the GET and PUT of an object.
+const (
+	verbList = "LIST"
+	verbLock = "LOCK"
+)
+
 // S3 error codes.
 const (
 	codeMalformedAuth = "AuthorizationHeaderMalformed" // the wrong region, or an unparsable access key
@@ -163,6 +169,11 @@ func needsErrorBody(err error) bool {
 	return status >= http.StatusMultipleChoices && status < http.StatusInternalServerError && status != http.StatusTooManyRequests
 }
 
+// isRefusal reports whether a converted error is the store's final answer to a request, as opposed to an outage.
+func isRefusal(err error) bool {
+	return errors.Is(err, store.ErrForbidden) || errors.Is(err, store.ErrRefused)
+}
+
 // isNotFound reports whether the object does not exist. A 404 alone is not enough: some stores return it for an unknown access key, and an
 // ingress returns it, without an error code, for an unknown host.
 func isNotFound(err error) bool {
@@ -237,9 +248,12 @@ func classifyStatus(verb string, status int, code string) (advice string, sentin
 	case status == http.StatusForbidden && verb == http.MethodPut:
 		return "the credentials lack s3:PutObject, or the bucket policy requires a header that is not sent: " +
 			"use the bucket's default encryption instead of per-request encryption", store.ErrForbidden
+	case status == http.StatusForbidden && verb == verbLock:
+		return "the credentials lack s3:PutObjectRetention", store.ErrForbidden
+	case status == http.StatusForbidden && verb == verbList:
+		return "the credentials lack s3:ListBucket for this prefix, or s3:ListBucketVersions to list versions", store.ErrForbidden
 	case status == http.StatusForbidden:
-		return "the credentials lack s3:GetObject; or the object does not exist and they lack s3:ListBucket, which S3 requires to report that",
-			store.ErrForbidden
+		return "the credentials lack s3:GetObject", store.ErrForbidden
 	case status == http.StatusNotFound && isNotFoundCode(code):
 		return "", store.ErrNotFound
 	case status == http.StatusPreconditionFailed, status == http.StatusRequestedRangeNotSatisfiable:

@@ -28,7 +28,7 @@ func (s *Store) KeepsVersions(ctx context.Context, key string) (bool, error) {
 }
 
 // Purge implements store.Purger. It deletes the current version of the key until none is left, including delete markers, which may hide
-// versions from an earlier Delete. If a version cannot be deleted, it hides the object and returns a HiddenError.
+// versions from an earlier Delete. If the store refuses to delete a version, it hides the object and returns a HiddenError.
 func (s *Store) Purge(ctx context.Context, key string) error {
 	err := s.purge(ctx, key)
 	if err == nil || errors.As(err, new(*store.HiddenError)) {
@@ -64,16 +64,18 @@ func (s *Store) purge(ctx context.Context, key string) error {
 		case version == "":
 			return s.Delete(ctx, key)
 		}
-		_, err = s.client.DeleteObject(ctx, &awss3.DeleteObjectInput{Bucket: &s.config.Bucket, Key: &key, VersionId: &version})
-		if err == nil || isNotFound(err) {
+		err = s.DeleteVersion(ctx, key, version)
+		if err == nil {
 			continue
+		}
+		if !isRefusal(err) {
+			return err
 		}
 		if !hidden {
 			if err := s.Delete(ctx, key); err != nil {
 				return err
 			}
 		}
-		err = s.convertError(ctx, http.MethodDelete, key, err)
 		return &store.HiddenError{Err: fmt.Errorf("the bucket keeps versions, and version %s is only hidden: %w", version, err)}
 	}
 	return store.Failed(s.describeRequest(http.MethodDelete, key), store.ErrRefused,
@@ -82,34 +84,54 @@ func (s *Store) purge(ctx context.Context, key string) error {
 
 // currentVersion returns the ID of the latest version or delete marker. It is empty if the bucket is not versioned.
 func (s *Store) currentVersion(ctx context.Context, key string) (version string, hidden bool, err error) {
-	out, err := s.client.HeadObject(ctx, &awss3.HeadObjectInput{Bucket: &s.config.Bucket, Key: &key}, s.withReadRetryer)
+	out, failure := s.sendHead(ctx, key, "")
+	if failure == nil {
+		return aws.ToString(out.VersionId), false, nil
+	}
+	if marker := deleteMarkerOf(failure); marker != "" {
+		return marker, true, nil
+	}
+	out, err = s.resolveFailedHead(ctx, key, "", failure)
 	if err == nil {
 		return aws.ToString(out.VersionId), false, nil
 	}
-	var response *smithyhttp.ResponseError
-	if errors.As(err, &response) && response.Response != nil && response.Response.StatusCode == http.StatusNotFound {
-		marker := response.Response.Header.Get("X-Amz-Version-Id")
-		if marker == "" {
-			marker = s.findDeleteMarker(ctx, key)
-		}
-		if marker != "" {
-			return marker, true, nil
-		}
+	if !errors.Is(err, store.ErrNotFound) {
+		return "", false, err
 	}
-	_, err = s.Head(ctx, key) // Head classifies the error
-	return "", false, err
+	marker, listErr := s.findDeleteMarker(ctx, key)
+	if listErr != nil {
+		return "", false, listErr
+	}
+	if marker == "" {
+		return "", false, err
+	}
+	return marker, true, nil
 }
 
-// findDeleteMarker is for stores that omit the marker from HEAD, such as versitygw. It returns "" if there is none or listing fails.
-func (s *Store) findDeleteMarker(ctx context.Context, key string) string {
+// deleteMarkerOf returns the ID of the delete marker that a 404 names, if any.
+func deleteMarkerOf(err error) string {
+	response, ok := errors.AsType[*smithyhttp.ResponseError](err)
+	if !ok || response.Response == nil || response.Response.StatusCode != http.StatusNotFound {
+		return ""
+	}
+	return response.Response.Header.Get("X-Amz-Version-Id")
+}
+
+// findDeleteMarker is for stores that omit the marker from HEAD, such as versitygw. It returns "" if there is none, or if the store or the
+// credentials do not list versions.
+func (s *Store) findDeleteMarker(ctx context.Context, key string) (string, error) {
 	out, err := s.client.ListObjectVersions(ctx, &awss3.ListObjectVersionsInput{Bucket: &s.config.Bucket, Prefix: &key}, s.withReadRetryer)
 	if err != nil {
-		return ""
+		err = s.convertError(ctx, verbList, key, err)
+		if isRefusal(err) || errors.Is(err, store.ErrNotFound) {
+			return "", nil
+		}
+		return "", err
 	}
 	for _, m := range out.DeleteMarkers {
 		if aws.ToString(m.Key) == key && aws.ToBool(m.IsLatest) {
-			return aws.ToString(m.VersionId)
+			return aws.ToString(m.VersionId), nil
 		}
 	}
-	return ""
+	return "", nil
 }

@@ -24,6 +24,8 @@ const (
 	abortTimeout = 30 * time.Second
 	// assemblyTimeout is how long a store may take to assemble the parts of an object.
 	assemblyTimeout = 10 * time.Minute
+	// writeCheckSuffix keeps the byte that Takes may store from being mistaken for the object that the caller will write.
+	writeCheckSuffix = ".write-check"
 )
 
 // Put implements store.Store. It streams each part from the caller's body without buffering it. The SDK's upload managers are not used:
@@ -69,6 +71,7 @@ func (s *Store) waitUntilReadable(ctx context.Context, key string, isUpload func
 
 // Takes checks that an object could be written, without storing one. It sends a wrong checksum, which stores reject only after they have
 // checked permissions, policies and quotas. If a store ignores the checksum, the object is deleted again, so the key must be unused.
+// If the response does not clearly blame the checksum, a real write decides.
 func (s *Store) Takes(ctx context.Context, key string) error {
 	sum, err := contentMD5(strings.NewReader("another body"))
 	if err != nil {
@@ -81,10 +84,25 @@ func (s *Store) Takes(ctx context.Context, key string) error {
 	if err == nil {
 		return s.Delete(ctx, key)
 	}
-	if _, code, _ := parseResponse(err); code == codeBadDigest {
+	status, code, _ := parseResponse(err)
+	if code == codeBadDigest {
 		return nil
 	}
-	return s.convertError(ctx, http.MethodPut, key, err)
+	if status == 0 {
+		return s.convertError(ctx, http.MethodPut, key, err)
+	}
+	return s.writeAndPurge(ctx, key+writeCheckSuffix)
+}
+
+// writeAndPurge stores one byte and deletes it again. The byte remains if the store refuses to delete it.
+func (s *Store) writeAndPurge(ctx context.Context, key string) error {
+	if err := s.Put(ctx, key, store.Content{Body: strings.NewReader("x"), Size: 1}); err != nil {
+		return err
+	}
+	if err := s.purge(ctx, key); !isRefusal(err) {
+		return err
+	}
+	return nil
 }
 
 func (s *Store) putOne(ctx context.Context, key string, c store.Content, lock store.Lock) error {

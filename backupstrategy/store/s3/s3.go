@@ -14,7 +14,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"iter"
 	"net/http"
 	"net/url"
 	"strings"
@@ -152,33 +151,6 @@ func isRetryable(err error) aws.Ternary {
 	return aws.UnknownTernary
 }
 
-// Head implements store.Reader. A rejected HEAD has no body, so Head then requests the first byte to learn the cause.
-func (s *Store) Head(ctx context.Context, key string) (store.Info, error) {
-	return s.HeadVersion(ctx, key, "")
-}
-
-// HeadVersion implements store.Versions.
-func (s *Store) HeadVersion(ctx context.Context, key, version string) (store.Info, error) {
-	in := &awss3.HeadObjectInput{Bucket: &s.config.Bucket, Key: &key, VersionId: optional(version)}
-	out, err := s.client.HeadObject(ctx, in, s.withReadRetryer)
-	if err != nil {
-		if needsErrorBody(err) {
-			if _, cause := s.get(ctx, key, &awss3.GetObjectInput{Range: aws.String("bytes=0-0"), VersionId: in.VersionId}); cause != nil {
-				err = cause
-			}
-		}
-		return store.Info{}, s.convertError(ctx, http.MethodHead, key, err)
-	}
-	if out.ETag == nil && strings.HasPrefix(aws.ToString(out.ContentType), "text/html") {
-		// A login page responds to every request, and its size would make a good backup look truncated.
-		return store.Info{}, store.Failed(s.describeRequest(http.MethodHead, key), store.ErrRefused, "a web page ("+notS3+")")
-	}
-	return store.Info{
-		Size: aws.ToInt64(out.ContentLength), ETag: aws.ToString(out.ETag), Modified: aws.ToTime(out.LastModified),
-		Metadata: lowercaseKeys(out.Metadata), Version: versionID(out.VersionId), LockedUntil: aws.ToTime(out.ObjectLockRetainUntilDate),
-	}, nil
-}
-
 // Get implements store.Reader.
 func (s *Store) Get(ctx context.Context, key string, r store.Range) (io.ReadCloser, error) {
 	in := &awss3.GetObjectInput{VersionId: optional(r.Version)}
@@ -190,7 +162,7 @@ func (s *Store) Get(ctx context.Context, key string, r store.Range) (io.ReadClos
 	out, err := s.get(bodyCtx, key, in)
 	if err != nil {
 		cancel(nil)
-		return nil, s.convertError(ctx, http.MethodGet, key, err)
+		return nil, s.convertReadError(ctx, http.MethodGet, key, r.Version, err)
 	}
 	content := newBody(ctx, cancel, s, key, r.Offset, out.Body)
 	if r.Offset > 0 && !strings.HasPrefix(aws.ToString(out.ContentRange), fmt.Sprintf("bytes %d-", r.Offset)) {
@@ -241,34 +213,4 @@ func lowercaseKeys(m map[string]string) map[string]string {
 		out[strings.ToLower(k)] = v
 	}
 	return out
-}
-
-var (
-	_ store.Lister      = (*Store)(nil)
-	_ store.AfterLister = (*Store)(nil)
-)
-
-// List implements store.Lister.
-func (s *Store) List(ctx context.Context, prefix string) iter.Seq2[store.Listed, error] {
-	return s.ListAfter(ctx, prefix, "")
-}
-
-// ListAfter implements store.AfterLister.
-func (s *Store) ListAfter(ctx context.Context, prefix, after string) iter.Seq2[store.Listed, error] {
-	return func(yield func(store.Listed, error) bool) {
-		in := &awss3.ListObjectsV2Input{Bucket: &s.config.Bucket, Prefix: &prefix, StartAfter: optional(after)}
-		pages := awss3.NewListObjectsV2Paginator(s.client, in)
-		for pages.HasMorePages() {
-			page, err := pages.NextPage(ctx, s.withReadRetryer)
-			if err != nil {
-				yield(store.Listed{}, s.convertError(ctx, http.MethodGet, prefix, err))
-				return
-			}
-			for _, o := range page.Contents {
-				if !yield(store.Listed{Key: aws.ToString(o.Key), Size: aws.ToInt64(o.Size), Modified: aws.ToTime(o.LastModified)}, nil) {
-					return
-				}
-			}
-		}
-	}
 }

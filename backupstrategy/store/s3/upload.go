@@ -34,7 +34,7 @@ func (s *Store) Upload(ctx context.Context, key string, u store.Upload) (store.I
 		return s.waitUntilReadable(ctx, key, isUpload)
 	}
 	err = s.convertError(ctx, http.MethodPut, key, err)
-	if !u.Lock.Until.IsZero() && (errors.Is(err, store.ErrRefused) || errors.Is(err, store.ErrForbidden)) {
+	if !u.Lock.Until.IsZero() && isRefusal(err) {
 		err = fmt.Errorf("%w. Object Lock must be enabled on the bucket, and needs s3:PutObjectRetention", err)
 	}
 	return store.Info{}, err

@@ -4,7 +4,6 @@ import (
 	"context"
 	"iter"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -52,12 +51,10 @@ func (s *Store) ListDirectories(ctx context.Context, prefix string, versions boo
 
 // readDirectory returns the versions and the directories directly under a prefix.
 func (s *Store) readDirectory(ctx context.Context, prefix string) (objects []store.Listed, below directories, _ error) {
-	in := &awss3.ListObjectVersionsInput{Bucket: &s.config.Bucket, Prefix: &prefix, Delimiter: aws.String("/")}
 	below, paged := directories{}, false
-	for pages := awss3.NewListObjectVersionsPaginator(s.client, in); pages.HasMorePages(); {
-		page, err := pages.NextPage(ctx, s.withReadRetryer)
+	for page, err := range s.versionPages(ctx, prefix) {
 		if err != nil {
-			return nil, nil, s.convertError(ctx, http.MethodGet, prefix, err)
+			return nil, nil, err
 		}
 		paged = paged || aws.ToBool(page.IsTruncated)
 		for _, p := range page.CommonPrefixes {
@@ -78,11 +75,9 @@ func (s *Store) readDirectory(ctx context.Context, prefix string) (objects []sto
 }
 
 func (s *Store) addCurrentDirectories(ctx context.Context, prefix string, to directories) error {
-	in := &awss3.ListObjectsV2Input{Bucket: &s.config.Bucket, Prefix: &prefix, Delimiter: aws.String("/")}
-	for pages := awss3.NewListObjectsV2Paginator(s.client, in); pages.HasMorePages(); {
-		page, err := pages.NextPage(ctx, s.withReadRetryer)
+	for page, err := range s.objectPages(ctx, awss3.ListObjectsV2Input{Prefix: &prefix, Delimiter: aws.String("/")}) {
 		if err != nil {
-			return s.convertError(ctx, http.MethodGet, prefix, err)
+			return err
 		}
 		for _, p := range page.CommonPrefixes {
 			to.add(prefix, aws.ToString(p.Prefix))

@@ -85,6 +85,9 @@ func (m Manager) diagnoseStore(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot
 	defer cancel()
 	object := location.Snapshot(d, s.Name)
 	err := m.Store.CheckExists(ctx, s.Namespace, object, verifier.StagedSnapshot{Key: object.Key})
+	if errors.Is(err, store.ErrMissingKeyDenied) {
+		return fmt.Sprintf("; %v; %s", store.ErrMissingKeyDenied, store.MissingKeyDeniedAdvice)
+	}
 	if errors.Is(err, store.ErrNotFound) && s.Status.Phase == etcdv1alpha2.SnapshotFailed { // a running Pod may be writing the object
 		err = m.Store.CheckWritable(ctx, s.Namespace, object)
 	}

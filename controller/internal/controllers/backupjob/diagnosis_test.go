@@ -1,6 +1,7 @@
 package backupjob
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -111,6 +112,17 @@ func TestReadOnlyStoreIsReported(t *testing.T) {
 	s.setPhase(s.snapshot(j), etcdv1alpha2.SnapshotFailed, etcdv1alpha2.ReasonJobFailed, "snapshot job failed")
 	s.converge(j)
 	s.requireFailed(j, backupsv1alpha1.ReasonSnapshotFailed, "PUT s3://backups/x: access is denied: status 403 AccessDenied")
+}
+
+func TestDenialOfMissingKeysIsReported(t *testing.T) {
+	s := newFixture(t)
+	j := s.job("nightly")
+	s.converge(j)
+	s.readErr = errors.Join(store.Failed("HEAD s3://backups/x", store.ErrNotFound, ""), store.ErrMissingKeyDenied)
+	s.jobPod(s.snapshot(j), "agent", terminated(1, "Error"))
+	s.setPhase(s.snapshot(j), etcdv1alpha2.SnapshotFailed, etcdv1alpha2.ReasonJobFailed, "snapshot job failed")
+	s.converge(j)
+	s.requireFailed(j, backupsv1alpha1.ReasonSnapshotFailed, "a bucket of its own")
 }
 
 // Editing a snapshot must not make the controller call an arbitrary endpoint and report the response (SSRF).

@@ -177,6 +177,11 @@ func (rc *Context) checkCanStore(ctx context.Context, namespace string, target l
 	ctx, cancel := context.WithTimeout(ctx, staging.ConfirmTimeout)
 	defer cancel()
 	err := rc.Artifacts.CheckExists(ctx, namespace, target, verifier.StagedSnapshot{Key: target.Key})
+	if errors.Is(err, store.ErrMissingKeyDenied) {
+		return fault.Terminalf(backupsv1alpha1.ReasonListBucketForbidden,
+			"no safety snapshot can be stored with these credentials, because %s; or set spec.options.safetySnapshot to false: %w",
+			store.MissingKeyDeniedAdvice, err)
+	}
 	if !errors.Is(err, store.ErrForbidden) {
 		return nil
 	}
