@@ -18,6 +18,8 @@ type Evidence struct {
 	Stored *protectionv1alpha1.HealthCheck
 	// WhyNotStored may explain why Stored is nil.
 	WhyNotStored string
+	// ControllerDown means that no controller is known to run, so nothing looks for the objects of Backups either.
+	ControllerDown bool
 	// Observed is what the plugin has just found itself. It is newer than Stored.
 	Observed *protectionv1alpha1.HealthCheck
 	// CertificateProblems are those of the controller's last inspection.

@@ -77,7 +77,7 @@ func (e *Etcd) concludeProtection(listed bool) {
 		e.Protection = protectionv1alpha1.MirrorBehind
 	case e.ChangeLog != nil && e.ChangeLog.Behind:
 		e.Protection = protectionv1alpha1.ChangeLogBehind
-	case len(e.storeProblems()) > 0:
+	case len(e.storeProblems()) > 0, e.evidence.ControllerDown:
 		e.Protection = protectionv1alpha1.ProtectionUnknown
 	default:
 		e.Protection = protectionv1alpha1.Protected
@@ -99,6 +99,9 @@ func (e *Etcd) backupProblems() (found []problem) {
 		// If only the change log waits, no Backup is pending.
 		backup := cmp.Or(e.newestPending, e.NewestBackup.Name)
 		found = []problem{newProblem(e.Protection, "Its newest Backups have no off-site copy.", "why", "backup/"+backup)}
+	}
+	if e.Protection == protectionv1alpha1.ProtectionUnknown && e.evidence.ControllerDown {
+		found = append(found, newProblem(e.Protection, "Its protection is unknown, because "+e.evidence.WhyNotStored+".", "check"))
 	}
 	running := e.Health != protectionv1alpha1.ScaledToZero
 	if running && len(e.Plans) == 0 {

@@ -92,7 +92,7 @@ func (s Source) readEvidence(ctx context.Context, namespace string) func(client.
 		byEtcd[client.ObjectKeyFromObject(p)] = p
 	}
 	return func(etcd client.ObjectKey) assessment.Evidence {
-		evidence := assessment.Evidence{WhyNotStored: whyNotStored, Observed: s.Observed[etcd]}
+		evidence := assessment.Evidence{WhyNotStored: whyNotStored, ControllerDown: errors.Is(err, ErrStale), Observed: s.Observed[etcd]}
 		if p := byEtcd[etcd]; p != nil {
 			evidence.Stored = p.Status.Check
 			evidence.CertificateProblems = p.Status.Certificates.Problems

@@ -249,11 +249,11 @@ func TestThePluginUsesTheControllersCheckOnlyWhileTheLeaseIsRenewed(t *testing.T
 	load := func() string {
 		etcds, err := source.Load(t.Context(), "a", &command.Omissions{})
 		require.NoError(t, err)
-		return fmt.Sprint(etcds[0].Health, etcds[0].Attention)
+		return fmt.Sprintf("%s %s %v", etcds[0].Health, etcds[0].Protection, etcds[0].Attention)
 	}
-	require.Regexp(t, "^Unknown.*does not renew Lease", load())
+	require.Regexp(t, "^Unknown Unknown .*health is unknown.*does not renew Lease.*protection is unknown", load())
 	f.r.applyLease(t.Context(), coordinationac.LeaseSpec().WithRenewTime(metav1.NewMicroTime(f.now)))
-	require.Equal(t, "Healthy[]", load())
+	require.Equal(t, "Healthy Protected []", load())
 
 	f.answer = noAnswer
 	f.after(checkInterval)
