@@ -79,6 +79,10 @@ func (e *Etcd) controlPlaneProblems() (found []problem) {
 			p.Message += " is half restored. Restore it again to finish."
 		case c.stoppedBy != "":
 			p.Message += ` was left scaled to zero. See "Failures" in docs/guides/control-plane-restore.md.`
+		case c.hasNoAPIServer(e.passed) && e.Health == protectionv1alpha1.Missing:
+			p.Message += " has no ready API server, because its etcd is missing."
+		case c.hasNoAPIServer(e.passed) && e.Health == protectionv1alpha1.ScaledToZero:
+			p.Message += " has no ready API server, because its etcd is scaled to zero."
 		case c.hasNoAPIServer(e.passed) && e.ReadyMembers > 0 && !waking:
 			p.Message += " has no ready API server. Read the log of its Pods."
 		default:
