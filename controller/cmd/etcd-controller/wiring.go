@@ -119,6 +119,7 @@ func (w *wiring) setupReports(applications *delegation.Controllers) {
 	c := &state.Collector{
 		Cache: w.mgr.GetCache(), Registry: ctrlmetrics.Registry,
 		Ops: w.serves(opsKind), GitOps: w.serves(gitopsKind), Autoscalers: w.serves(autoscalerKind), Protections: w.serves(protectionKind),
+		RunsPlans: w.plans,
 	}
 	if w.serves(kamajiKind) {
 		c.Kamaji = metadata.NewForConfigOrDie(w.mgr.GetConfig()) // the manager has made its own clients from it

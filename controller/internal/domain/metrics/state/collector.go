@@ -40,6 +40,8 @@ type Collector struct {
 	Registry prometheus.Registerer
 	// These report whether EtcdOpsRequests, GitOps Etcds, EtcdAutoscalers and EtcdProtections are served.
 	Ops, GitOps, Autoscalers, Protections bool
+	// RunsPlans reports whether this controller schedules Plans. Otherwise nothing updates their LastRun condition.
+	RunsPlans bool
 	// Kamaji reads TenantControlPlanes. It is nil if they are not served.
 	Kamaji metadata.Interface
 
@@ -134,7 +136,7 @@ func (c *Collector) read(ctx context.Context) (*objects, error) {
 	}
 	for list, served := range map[client.ObjectList]bool{
 		&o.clusters: true, &o.restores: true, &o.requests: c.Ops, &o.etcds: c.GitOps, &o.autoscalers: c.Autoscalers,
-		&o.protections: c.Protections, &o.plans: true, &o.backupJobs: true,
+		&o.protections: c.Protections, &o.plans: c.RunsPlans, &o.backupJobs: true,
 	} {
 		if !served {
 			continue

@@ -83,7 +83,15 @@ func scrape(t *testing.T, metric string, objects ...client.Object) (series []str
 			require.NoError(t, controlPlanes.Add(&metav1.PartialObjectMetadata{ObjectMeta: p.ObjectMeta}))
 		}
 	}
-	collector := &Collector{Cache: fakeCache, Ops: true, GitOps: true, Autoscalers: true, Protections: true, controlPlanes: controlPlanes}
+	collector := &Collector{
+		Cache:         fakeCache,
+		Ops:           true,
+		GitOps:        true,
+		Autoscalers:   true,
+		Protections:   true,
+		RunsPlans:     true,
+		controlPlanes: controlPlanes,
+	}
 	require.NoError(t, registry.Register(collector))
 	families, err := registry.Gather()
 	require.NoError(t, err)

@@ -3,11 +3,15 @@ package state
 import (
 	"testing"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
@@ -92,4 +96,19 @@ func TestALostRunIsReportedFromThePlansStatus(t *testing.T) {
 		plan("scaled-to-zero", metav1.ConditionFalse, backupsv1alpha1.ReasonClusterParked),
 		&backupsv1alpha1.Plan{ObjectMeta: named("new", 1)},
 	))
+}
+
+func TestALostRunIsNotReportedWhileAnotherControllerRunsPlans(t *testing.T) {
+	plan := &backupsv1alpha1.Plan{ObjectMeta: named("missed", 1)}
+	plan.Status.Conditions = []metav1.Condition{
+		{Type: backupsv1alpha1.ConditionLastRun, Status: metav1.ConditionFalse, Reason: backupsv1alpha1.ReasonRunMissed},
+	}
+	fakeCache := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(plan).Build()
+	registry := prometheus.NewPedanticRegistry()
+	require.NoError(t, registry.Register(&Collector{Cache: fakeCache}))
+	families, err := registry.Gather()
+	require.NoError(t, err)
+	for _, family := range families {
+		assert.NotEqual(t, "cozy_etcd_plan_last_run_lost", family.GetName())
+	}
 }
