@@ -2,16 +2,20 @@
 # templates/prometheusrule.yaml replaces cozy-etcd-system with the release's namespace, and turns these extra fields into PromQL:
 #
 #   by        The labels that identify an alert. All others are dropped, so that a new leader does not start another alert.
-#   evidence  Optional. A query that is empty while the input of expr is missing. An alert that is pending or firing keeps its state
-#             meanwhile. By default, this is while the controller is not scraped, and in its first three minutes.
+#   evidence  Optional. A query that is empty while the input of expr is missing. A firing alert keeps its state meanwhile, and so
+#             does a pending one that waits ten minutes or more. By default, this is while the controller is not scraped.
+#   warmUp    Optional. Set it if expr needs a metric from outside package metrics/state, which a new leader exports only after a while.
+#             The alert then also keeps its state in a leader's first three minutes.
 #   keep      Optional. Label matchers that select which of those alerts keep their state.
 #
 # A rule about an etcd reads gauges that follow from stored objects, and never a counter, which a restart resets.
 
 # Health and protection, from the EtcdProtections
-- alert: EtcdUnavailable
+- alert: EtcdUnavailable # after a failed restore, the problem has the reason RestoreFailed, so only the health shows the outage
   by: [namespace, application]
-  expr: cozy_etcd_problem{area="Service", warning="false", reason="Unavailable"}
+  expr: |
+    cozy_etcd_problem{area="Service", warning="false", reason="Unavailable"}
+      or cozy_etcd_protection_status{health="Unavailable"}
   for: 3m
   labels: {severity: critical}
   annotations:
@@ -55,6 +59,13 @@
   labels: {severity: warning}
   annotations:
     summary: "A certificate of etcd {{ $labels.namespace }}/{{ $labels.application }} is past its renewal time"
+- alert: EtcdCertificatesUnknown
+  by: [namespace, application]
+  expr: cozy_etcd_problem{area="Certificates", reason="Unknown"}
+  for: 1h
+  labels: {severity: warning}
+  annotations:
+    summary: "The certificates of etcd {{ $labels.namespace }}/{{ $labels.application }} could not be inspected for an hour"
 - alert: EtcdOldCATrusted # the hour leaves time for the restarts that follow a renewal
   by: [namespace, application]
   expr: cozy_etcd_problem{area="Certificates", reason="OldCATrusted"}
@@ -65,6 +76,7 @@
       Members or API servers of etcd {{ $labels.namespace }}/{{ $labels.application }} still trust a CA certificate from before its renewal
 - alert: EtcdUnprotected # the second metric is absent if the etcd was never backed up, is scaled to zero or is uninstalled
   by: [namespace, application, protection]
+  warmUp: true
   expr: |
     cozy_etcd_protection_status{health!="Missing", protection=~"NoBackup|NoPlan|PlanNotReady|Overdue"}
       and on (namespace, application) cozy_etcd_last_successful_backup_timestamp_seconds
@@ -106,6 +118,7 @@
 # Backups
 - alert: EtcdNeverBackedUp # a new etcd has as long as EtcdBackupTooOld allows
   by: [namespace, application]
+  warmUp: true
   expr: |
     time() - (cozy_etcd_cluster_created_timestamp_seconds and cozy_etcd_cluster_members_desired > 0) > 26 * 3600
       unless on (namespace, application) cozy_etcd_last_successful_backup_timestamp_seconds
@@ -115,6 +128,7 @@
     summary: "etcd {{ $labels.namespace }}/{{ $labels.application }} has no usable Backup"
 - alert: EtcdBackupTooOld # for daily Plans
   by: [namespace, application]
+  warmUp: true
   expr: time() - max by (namespace, application) (cozy_etcd_last_successful_backup_timestamp_seconds) > 26 * 3600
   for: 15m
   labels: {severity: warning}
@@ -130,6 +144,7 @@
     summary: "The last BackupJob of etcd {{ $labels.namespace }}/{{ $labels.application }} failed"
 - alert: EtcdBackupMuchSmaller # below 1 MiB, a few pages halve the size
   by: [namespace, application]
+  warmUp: true
   expr: cozy_etcd_last_backup_size_bytes / (cozy_etcd_previous_backup_size_bytes > 1024 * 1024) < 0.5
   for: 5m
   labels: {severity: warning}
@@ -137,12 +152,14 @@
     summary: "The newest Backup of etcd {{ $labels.namespace }}/{{ $labels.application }} has less than half the size of the previous one"
 - alert: EtcdBackupDamaged
   by: [namespace, application]
+  warmUp: true
   expr: cozy_etcd_backups_damaged > 0
   labels: {severity: warning}
   annotations:
     summary: "etcd {{ $labels.namespace }}/{{ $labels.application }} has Backups whose snapshot is missing or corrupt"
 - alert: EtcdBackupsNotProven # after a nightly run of many Plans, a Backup can wait for hours in the workers' queue
   by: [namespace, application]
+  warmUp: true
   expr: cozy_etcd_backups_awaiting_verification > 0
   for: 6h
   labels: {severity: warning}
@@ -150,6 +167,7 @@
     summary: "The newest Backups of etcd {{ $labels.namespace }}/{{ $labels.application }} have waited 6 hours for their verification"
 - alert: EtcdMirrorLagging
   by: [namespace, application, mirror]
+  warmUp: true
   expr: cozy_etcd_mirror_lag_seconds > 6 * 3600
   for: 5m
   labels: {severity: warning}
@@ -159,6 +177,7 @@
       BackupMirror {{ $labels.mirror }}
 - alert: EtcdMirrorUnhealthy # Pruned is False by design with credentials that cannot delete
   by: [mirror, condition]
+  warmUp: true
   expr: cozy_etcd_mirror_condition{condition!="Pruned"} == 0
   for: 30m
   labels: {severity: warning}
@@ -174,6 +193,7 @@
 # Change log
 - alert: EtcdChangeLogLagging
   by: [namespace, application]
+  warmUp: true
   expr: cozy_etcd_change_log_status{reason="ChangeLogLagging"} == 1
   for: 2m
   labels: {severity: warning}
@@ -181,6 +201,7 @@
     summary: The change log of etcd {{ $labels.namespace }}/{{ $labels.application }} is behind, so its latest writes cannot be restored
 - alert: EtcdChangeLogNotReady
   by: [namespace, application]
+  warmUp: true
   expr: cozy_etcd_change_log_status{reason=~"ChangeLogStarting|WaitingForBase|ChangeLogInvalid"} == 1
   for: 30m
   labels: {severity: warning}
@@ -188,6 +209,7 @@
     summary: The change log of etcd {{ $labels.namespace }}/{{ $labels.application }} has not started, has no base, or has invalid settings
 - alert: EtcdChangeLogGap # the other causes follow from what a user did
   by: [namespace, application, cause]
+  warmUp: true
   expr: |
     time() - cozy_etcd_change_log_last_gap_timestamp_seconds{cause!~"SwitchedOff|DestinationChanged|ClusterChanged|AuthChanged"} < 3600
   labels: {severity: warning}
@@ -195,6 +217,7 @@
     summary: "The change log of etcd {{ $labels.namespace }}/{{ $labels.application }} had a gap in the last hour: {{ $labels.cause }}"
 - alert: EtcdChangeLogMismatch
   by: [namespace, application]
+  warmUp: true
   expr: cozy_etcd_change_log_audit_failed == 1
   labels: {severity: warning}
   annotations:
@@ -233,6 +256,7 @@
     summary: "Control plane {{ $labels.namespace }}/{{ $labels.control_plane }} was scaled to zero and is still down: {{ $labels.state }}"
 - alert: EtcdRestoreRecordOrphaned
   by: []
+  warmUp: true
   expr: cozy_etcd_restore_records_orphaned > 0
   for: 3h
   labels: {severity: warning}
@@ -240,6 +264,7 @@
     summary: A restore checkpoint has no RestoreJob, and may hold the only copy of a cluster's spec
 - alert: EtcdRestoreCopyLeft
   by: []
+  warmUp: true
   expr: cozy_etcd_restore_copies_left > 0
   for: 1d
   labels: {severity: warning}
@@ -300,6 +325,7 @@
 # The controller
 - alert: EtcdControllerErrors # other operators export the same metric: the Lease's name identifies our Pods
   by: [controller]
+  warmUp: true
   expr: |
     rate(controller_runtime_reconcile_errors_total[15m]) > 0
       and on (job, instance) leader_election_master_status{name="etcd-controller.cozy-etcd.io"}
@@ -309,10 +335,12 @@
     summary: "Reconciles of the etcd-controller's {{ $labels.controller }} controller have been failing for 30 minutes"
 # Each VMAlert of Cozystack loads all rules, so this one needs a store that knows of the controller. A store without any series "up"
 # scrapes nothing, which says nothing about the controller. The leader's series may be the first to end then, so "pending" is not kept.
+# A leader counts only after three minutes, or each start of a crash-looping controller would restart the wait.
 - alert: EtcdControllerAbsent
   by: []
   expr: |
-    absent(leader_election_master_status{name="etcd-controller.cozy-etcd.io"} == 1)
+    absent(leader_election_master_status{name="etcd-controller.cozy-etcd.io"} == 1
+        and on () (time() - max(cozy_etcd_leader_since_timestamp_seconds) > 180))
       and on () (max_over_time(leader_election_master_status{name="etcd-controller.cozy-etcd.io"}[1d])
         or kube_deployment_spec_replicas{namespace="cozy-etcd-system", deployment=~"(.+-)?etcd-controller"})
       and on () count(up)

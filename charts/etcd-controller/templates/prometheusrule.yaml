@@ -17,11 +17,16 @@ spec:
         that earlier. A new leader needs some time to read all Backups, mirrors and change logs.
         */}}
         {{- $leaderSince := "cozy_etcd_leader_since_timestamp_seconds" }}
-        {{- $controllerIsScraped := printf "time() - max(%s and count_over_time(%s[90s])) > 180" $leaderSince $leaderSince }}
+        {{- $controllerIsScraped := printf "max(%s and count_over_time(%s[90s]))" $leaderSince $leaderSince }}
+        {{- $controllerIsWarm := printf "time() - %s > 180" $controllerIsScraped }}
         {{- range .Files.Get "files/alerts.yaml" | replace "cozy-etcd-system" .Release.Namespace | fromYamlArray }}
         {{- $by := join ", " .by }}
-        {{- $active := list (printf "alertname=%q" .alert) .keep | compact | join ", " }}
-        {{- $evidence := .evidence | default $controllerIsScraped }}
+
+        {{- /* A gap could fill a wait of under ten minutes, so that one scrape raises an alert. A longer wait must survive restarts. */}}
+        {{- $waitsBriefly := regexMatch "^[0-9]m$" (.for | default "") }}
+        {{- $state := ternary `alertstate="firing"` "" $waitsBriefly }}
+        {{- $active := list (printf "alertname=%q" .alert) $state .keep | compact | join ", " }}
+        {{- $evidence := .evidence | default (ternary $controllerIsWarm $controllerIsScraped (.warmUp | default false)) }}
         {{- $current := printf "max by (%s) (\n%s\n)" $by (trim .expr | indent 2) }}
         {{- $kept := printf "max by (%s) (ALERTS{%s}) unless on () (%s)" $by $active $evidence }}
         {{- $rule := pick . "alert" "for" "labels" "annotations" }}

@@ -55,9 +55,11 @@ spec:
       rules:
         {{- range $rules }}
         {{- $by := .by | default "" }}
-        {{- $active := printf "max by (%s) (ALERTS{alertname=%q, namespace=%q})" $by .alert $namespace }}
+        {{- /* A gap could fill a wait of under ten minutes, so that one scrape raises an alert. Such an alert is kept only once it fires. */}}
+        {{- $state := ternary `, alertstate="firing"` "" (regexMatch "^[0-9]m$" .for) }}
+        {{- $active := printf "max by (%s) (ALERTS{alertname=%q, namespace=%q%s})" $by .alert $namespace $state }}
         - alert: {{ .alert }}
-          {{- /* An alert that is pending or firing keeps its state during a gap, and while the scrapes of its member fail. */}}
+          {{- /* An active alert keeps its state during a gap, and while the scrapes of its member fail. */}}
           expr: |
             max by ({{ $by }}) ({{ .expr }})
             or ({{ $active }} and on () {{ .gap }})

@@ -35,6 +35,8 @@ tests:
     input_series:
       - {series: 'leader_election_master_status{name="etcd-controller.cozy-etcd.io", job="ours", instance="a"}', values: '1x19 stale'}
       - {series: 'leader_election_master_status{name="etcd-controller.cozy-etcd.io", job="ours", instance="b"}', values: '0x39 1x10'}
+      - {series: 'cozy_etcd_leader_since_timestamp_seconds{instance="a"}', values: '-3600x19 stale'}
+      - {series: 'cozy_etcd_leader_since_timestamp_seconds{instance="b"}', values: '_x40 2400x10'}
       - {series: 'up{job="ours", instance="b"}', values: '1x50'}
       - {series: 'leader_election_master_status{name="other", job="other", instance="c"}', values: '1x50'}
     alert_rule_test:
@@ -46,7 +48,17 @@ tests:
             exp_annotations:
               summary: No replica of the etcd-controller is the leader, so no backup, restore or rolling update runs
               runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdcontrollerabsent
-      - {alertname: EtcdControllerAbsent, eval_time: 41m}
+      - {alertname: EtcdControllerAbsent, eval_time: 44m}
+
+  - name: a controller that leads only briefly between its crashes alerts
+    interval: 1m
+    input_series:
+      - {series: 'leader_election_master_status{name="etcd-controller.cozy-etcd.io"}', values: '1 stale _x4 1 stale _x4 1 stale _x4 1'}
+      - {series: 'cozy_etcd_leader_since_timestamp_seconds', values: '0 stale _x4 360 stale _x4 720 stale _x4 1080'}
+      - {series: 'up{job="other"}', values: '1x20'}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="EtcdControllerAbsent", alertstate="firing"})', eval_time: 11m, exp_samples: [{value: 1}]}
+      - {expr: 'count(ALERTS{alertname="EtcdControllerAbsent", alertstate="firing"})', eval_time: 18m, exp_samples: [{value: 1}]}
 
   - name: all rules are silent in a store that does not know of the controller
     interval: 1m

@@ -62,6 +62,28 @@ tests:
     interval: 1m
     input_series:
       - {series: 'leader_election_master_status{name="etcd-controller.cozy-etcd.io"}', values: '1x10'}
+      - {series: 'cozy_etcd_leader_since_timestamp_seconds', values: '-3600x10'}
       - {series: 'up{job="other"}', values: '1x11'}
     promql_expr_test:
       - {expr: 'ALERTS', eval_time: 40m, exp_samples: []}
+
+  - name: a problem that one scrape saw does not page because the leader changes
+    interval: 1m
+    input_series:
+      - {series: 'cozy_etcd_leader_since_timestamp_seconds{pod="old"}', values: '-3600x10 stale'}
+      - {series: 'cozy_etcd_leader_since_timestamp_seconds{pod="new"}', values: '_x13 780x10'}
+      - series: 'cozy_etcd_problem{namespace="a", application="etcd", area="Service", reason="Unavailable", warning="false"}'
+        values: '_x10 1 stale'
+      - {series: 'cozy_etcd_autoscaler_shortage{namespace="a", application="etcd", resource="storage"}', values: '_x10 1 stale'}
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS{alertstate="firing"}[20m])', eval_time: 20m, exp_samples: []}
+
+  - name: the first scrape of a new leader resolves an alert that follows from the state metrics
+    interval: 1m
+    input_series:
+      - {series: 'cozy_etcd_leader_since_timestamp_seconds', values: '-3600x9 600x10'}
+      - series: 'cozy_etcd_problem{namespace="a", application="etcd", area="Service", reason="Unavailable", warning="false"}'
+        values: '1x9 stale'
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 9m, exp_samples: [{value: 1}]}
+      - {expr: 'ALERTS', eval_time: 10m, exp_samples: []}

@@ -40,13 +40,13 @@ tests:
               summary: "etcd a/etcd has been unprotected for an hour: Overdue"
               runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdunprotected
 
-  - name: an unavailable etcd pages, unless an operation explains that
+  - name: an unavailable etcd pages
     interval: 1m
     input_series:
       - *leader
       - series: 'cozy_etcd_problem{namespace="a", application="etcd", area="Service", reason="Unavailable", warning="false"}'
         values: '1x7 stale'
-      - series: 'cozy_etcd_problem{namespace="b", application="etcd", area="Service", reason="Unavailable", warning="true"}'
+      - series: 'cozy_etcd_protection_status{namespace="b", application="etcd", health="Restoring", protection="Protected"}'
         values: '1x13'
     alert_rule_test:
       - {alertname: EtcdUnavailable, eval_time: 2m}
@@ -218,3 +218,30 @@ tests:
               summary: "etcd a/etcd lacks data that the Backups of an earlier cluster have"
               runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdearlierlineage
       - {alertname: EtcdEarlierLineage, eval_time: 66m}
+
+  - name: an unavailable etcd pages although its problem blames a restore
+    interval: 1m
+    input_series:
+      - *leader
+      - {series: 'cozy_etcd_protection_status{namespace="a", application="etcd", health="Unavailable", protection="Protected"}', values: '1x9'}
+      - {series: 'cozy_etcd_problem{namespace="a", application="etcd", area="Service", reason="RestoreFailed", warning="false"}', values: '1x9'}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="EtcdUnavailable", alertstate="firing"})', eval_time: 4m, exp_samples: [{value: 1}]}
+
+  - name: certificates that cannot be inspected warn after an hour
+    interval: 1m
+    input_series:
+      - *leader
+      - series: 'cozy_etcd_problem{namespace="a", application="etcd", area="Certificates", reason="Unknown", warning="false"}'
+        values: '1x64 stale'
+      - {series: 'cozy_etcd_problem{namespace="b", application="etcd", area="Service", reason="Unknown", warning="false"}', values: '1x70'}
+    alert_rule_test:
+      - {alertname: EtcdCertificatesUnknown, eval_time: 59m}
+      - alertname: EtcdCertificatesUnknown
+        eval_time: 61m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: a, application: etcd, service: cozy-etcd, exported_instance: a/etcd}
+            exp_annotations:
+              summary: "The certificates of etcd a/etcd could not be inspected for an hour"
+              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdcertificatesunknown
+      - {alertname: EtcdCertificatesUnknown, eval_time: 66m}
