@@ -1,6 +1,9 @@
 package goodstate
 
-import "slices"
+import (
+	"maps"
+	"slices"
+)
 
 // Fallback is the newest good state of a control plane that is half restored in the newest state of its etcd.
 type Fallback struct {
@@ -38,4 +41,38 @@ func (c Choice) FallbackIn(name string) string {
 		}
 	}
 	return ""
+}
+
+// trackUnfinished is called for each state, newest first. It records of each deleted control plane whether its good
+// state is still to be found.
+func (c *Choice) trackUnfinished(unfinished map[string]bool, s State, current map[string]string) {
+	if current == nil {
+		return
+	}
+	for _, name := range s.HalfRestored {
+		uid := s.ControlPlanes[name]
+		if !stillExists(name, uid, current) && !c.isLost(name, uid) {
+			unfinished[name] = true
+		}
+	}
+	if s.Flaw == "" {
+		maps.DeleteFunc(unfinished, func(name string, _ bool) bool { return s.hasComplete(name) })
+	}
+}
+
+// addUnfinishedLosses adds the control planes that were deleted recently, but had been half restored for longer.
+// Deleting one is a way to start its restore over, so its fallback must last through the Grace.
+func (c *Choice) addUnfinishedLosses(older []State, unfinished map[string]bool, current map[string]string) {
+	for _, s := range older {
+		if s.Flaw != "" {
+			continue
+		}
+		found := maps.Clone(unfinished)
+		maps.DeleteFunc(found, func(name string, _ bool) bool { return !s.hasComplete(name) })
+		for _, name := range slices.Sorted(maps.Keys(found)) {
+			delete(unfinished, name)
+			_, exists := current[name]
+			c.Lost = append(c.Lost, Loss{ControlPlane: name, Last: s, Recreated: exists})
+		}
+	}
 }

@@ -109,28 +109,37 @@ type Choice struct {
 	Lost []Loss
 	// HalfRestored are the control planes that are half restored in the newest state, and complete in an earlier one.
 	HalfRestored []Fallback
+	// Settled is the time of the newest state that is old enough for the deletion of its control planes to count as
+	// intended. It is zero if there is none.
+	Settled time.Time
 }
 
 // Choose judges the intact states of one lineage, which may be in any order.
 //
 // A deleted control plane is lost until two later states have other control planes, one of them a Grace after its own last state. So the
-// last control planes of an etcd stay lost, however many snapshots of the emptied etcd follow.
+// last control planes of an etcd stay lost, however many snapshots of the emptied etcd follow. Its last state may be a
+// half-restored one.
 func Choose(states []State) Choice {
 	states = slices.SortedFunc(slices.Values(states), newestFirst)
 	c := Choice{HalfRestored: fallbacks(states)}
-	var current map[string]string // the newest record of control planes
-	var served []time.Time        // the times of the states so far that have control planes
-	for _, s := range states {
-		switch {
-		case s.Flaw != "" && c.Newest == nil:
-			c.PassedOver = append(c.PassedOver, s)
-			continue
-		case s.Flaw != "":
-			continue
-		case c.Newest == nil:
-			c.Newest = &s
-		case len(served) > 1 && served[0].Sub(s.Time) > Grace:
+	var current map[string]string   // the newest record of control planes
+	var served []time.Time          // the times of the states so far that have control planes
+	unfinished := map[string]bool{} // deleted while half restored, and not complete in any state so far
+	for i, s := range states {
+		if len(served) > 1 && served[0].Sub(s.Time) > Grace {
+			c.Settled = s.Time
+			c.addUnfinishedLosses(states[i:], unfinished, current)
 			return c
+		}
+		c.trackUnfinished(unfinished, s, current)
+		if s.Flaw != "" {
+			if c.Newest == nil {
+				c.PassedOver = append(c.PassedOver, s)
+			}
+			continue
+		}
+		if c.Newest == nil {
+			c.Newest = &s
 		}
 		if current == nil {
 			current = s.ControlPlanes
@@ -151,13 +160,26 @@ func (c *Choice) addLosses(s State, current map[string]string) {
 		if !s.hasComplete(name) {
 			continue
 		}
-		now, exists := current[name]
-		same := exists && (now == uid || now == "" || uid == "") // earlier releases recorded no UID
-		if !same && !slices.ContainsFunc(c.Lost[:known], func(l Loss) bool { return l.ControlPlane == name && l.Last.ControlPlanes[name] == uid }) {
+		_, exists := current[name]
+		if !stillExists(name, uid, current) && !c.isLost(name, uid) {
 			c.Lost = append(c.Lost, Loss{ControlPlane: name, Last: s, Recreated: exists})
 		}
 	}
 	slices.SortFunc(c.Lost[known:], func(a, b Loss) int { return cmp.Compare(a.ControlPlane, b.ControlPlane) })
+}
+
+// isLost reports whether Lost has a control plane already.
+func (c *Choice) isLost(name, uid string) bool {
+	return slices.ContainsFunc(c.Lost, func(l Loss) bool { return l.ControlPlane == name && l.Last.ControlPlanes[name] == uid })
+}
+
+// stillExists reports whether a control plane is among the current ones.
+func stillExists(name, uid string, current map[string]string) bool {
+	now, exists := current[name]
+	if !exists {
+		return false
+	}
+	return now == uid || now == "" || uid == "" // earlier releases recorded no UID
 }
 
 // Needs reports whether a state is the newest good one: of the etcd, of a lost control plane or of a half-restored one.

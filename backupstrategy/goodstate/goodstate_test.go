@@ -62,6 +62,22 @@ func TestNewestGoodState(t *testing.T) {
 			[]goodstate.State{unrecorded, on(10, "a~", "b")}, "10, half-restored t/a in unrecorded",
 		},
 		"half restored and being deleted": {[]goodstate.State{on(1, "a"), on(2, "a~!")}, "2, t/a in 1"},
+		"half restored for weeks, then deleted": {
+			[]goodstate.State{on(1, "a", "b"), on(2, "a~", "b"), on(20, "a~", "b"), on(21, "b"), on(27, "b")},
+			"27, t/a in 1",
+		},
+		"and a week has passed since": {
+			[]goodstate.State{on(1, "a", "b"), on(2, "a~", "b"), on(20, "a~", "b"), on(21, "b"), on(28, "b")},
+			"28",
+		},
+		"the only one is half restored for weeks, then recreated": {
+			[]goodstate.State{on(1, "a:1"), on(2, "a:1~"), on(20, "a:1~"), on(21, "a:2"), on(22, "a:2")},
+			"22, recreated t/a in 1",
+		},
+		"repaired, then deleted": {
+			[]goodstate.State{on(1, "a", "b"), on(19, "a~", "b"), on(20, "a", "b"), on(21, "b"), on(22, "b")},
+			"22, t/a in 20",
+		},
 	} {
 		choice, got := goodstate.Choose(c.states), ""
 		if choice.Newest != nil {

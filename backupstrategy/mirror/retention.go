@@ -49,7 +49,7 @@ func Expired(entries []Entry, r Retention, now time.Time) []Entry {
 	for l := range states {
 		good[l] = goodstate.Choose(states[l])
 	}
-	fallbacks := fallbacksOf(entries)
+	fallbacks := fallbacksOf(entries, good)
 	var expired []Entry
 	for _, e := range entries {
 		old := now.Sub(e.Name.Time) > r.MaxAge && now.Sub(e.Written) > max(day, r.Lock)
@@ -62,26 +62,39 @@ func Expired(entries []Entry, r Retention, now time.Time) []Entry {
 	return expired
 }
 
-// fallbacksOf returns the copies that may hold the newest good state of a control plane that is still half restored.
-// A summary names no control plane. So these are the last copies before each change of the half-restored ones, back to
-// the newest copy that has none.
-func fallbacksOf(entries []Entry) map[Name]bool {
+// fallbacksOf returns the copies that may hold the newest good state of a control plane that is half restored, or was so
+// until a recent deletion. A summary names no control plane. So these are the last copies before each change of the
+// half-restored ones, back to a copy that has none.
+func fallbacksOf(entries []Entry, good map[lineageKey]goodstate.Choice) map[Name]bool {
 	fallbacks := map[Name]bool{}
 	halfRestoredInNewer := map[lineageKey]string{}
 	for _, e := range slices.SortedFunc(slices.Values(entries), newestFirst) {
-		if !e.Complete || e.state().ControlPlanes == nil {
+		halfRestored, known := e.halfRestored()
+		if !known {
 			continue
 		}
 		lineage := lineageOf(e)
-		newer, hasNewer := halfRestoredInNewer[lineage]
-		if hasNewer && newer == "" {
+		newer := halfRestoredInNewer[lineage]
+		if newer == "" && !e.Name.Time.After(good[lineage].Settled) {
 			continue
 		}
-		_, halfRestored, _ := strings.Cut(e.Summary, summarySeparator)
-		fallbacks[e.Name] = hasNewer && halfRestored != newer
+		fallbacks[e.Name] = newer != "" && halfRestored != newer
 		halfRestoredInNewer[lineage] = halfRestored
 	}
 	return fallbacks
+}
+
+// halfRestored returns a value that stands for the half-restored control planes of a copy, or "" if it has none.
+func (e Entry) halfRestored() (value string, known bool) {
+	if !e.Complete {
+		return "", false
+	}
+	s := e.state()
+	if s.Flaw == goodstate.HalfRestored {
+		return e.Summary, true
+	}
+	_, value, _ = strings.Cut(e.Summary, summarySeparator)
+	return value, s.ControlPlanes != nil
 }
 
 type lineageKey [3]string

@@ -142,3 +142,26 @@ func TestRetentionKeepsOnlyTheLastCompleteCopyOfAHalfRestoredControlPlane(t *tes
 	want := []mirror.Entry{entries[1], entries[2], entries[4], entries[6]}
 	require.Equal(t, want, mirror.Expired(entries, retention, created))
 }
+
+func TestTheLastCompleteCopyOutlastsTheDeletionOfAHalfRestoredControlPlane(t *testing.T) {
+	summarized := func(id string, days int, summary string) mirror.Entry {
+		e := entry(id, days)
+		e.Summary = summary
+		return e
+	}
+	retention := mirror.Retention{MaxAge: 7 * day}
+	for _, halfRestored := range []string{"before+hash", "half-restored"} {
+		complete := summarized("complete", 40, "before")
+		entries := []mirror.Entry{
+			summarized("second", 18, "after"),
+			summarized("first", 19, "after"),
+			summarized("last-half", 20, halfRestored),
+			summarized("first-half", 39, halfRestored),
+			complete,
+		}
+		require.NotContains(t, mirror.Expired(entries, retention, created), complete, halfRestored)
+
+		entries = append(entries, summarized("a-week-later", 12, "after"))
+		require.Contains(t, mirror.Expired(entries, retention, created), complete, halfRestored)
+	}
+}

@@ -52,6 +52,7 @@ func (m Manager) controlPlanes(ctx context.Context, namespace, cluster string) (
 		}
 		entry := recovery.Describe(p)
 		entry.UID, entry.HalfRestored = string(p.UID), half
+		entry.Deleting = !p.DeletionTimestamp.IsZero() // markDeleting may fail, and it must not look complete then
 		entry.KubernetesVersion = cmp.Or(p.Status.Kubernetes.Version.Version, p.Spec.Kubernetes.Version)
 		controlPlanes = append(controlPlanes, entry)
 	}

@@ -125,7 +125,7 @@ func (s *session) checkState(ctx context.Context, t *tenant) error {
 	for n, l := range losses {
 		if !l.at.IsZero() && !secondBefore(l.at).Before(t.position.base.TakenBy) {
 			losses[n].intact = secondBefore(l.at)
-		} else if l.at.IsZero() && !accepted { // the last snapshot may be from the minute of the control plane's creation
+		} else if l.at.IsZero() && !accepted && !l.wasHalfRestored(until) { // the last snapshot may be from the minute of the control plane's creation
 			losses[n].intact = s.searchLog(ctx, t, l, until)
 		}
 	}
@@ -197,6 +197,14 @@ func (l loss) end(snapshots []*importer.Item) (end time.Time) {
 		}
 	}
 	return end
+}
+
+// wasHalfRestored reports whether the control plane is half restored in a snapshot after its last good one. The moment
+// before its deletion is then no state to go back to.
+func (l loss) wasHalfRestored(snapshots []*importer.Item) bool {
+	return slices.ContainsFunc(snapshots[:slices.Index(snapshots, l.last)], func(i *importer.Item) bool {
+		return slices.Contains(i.State().HalfRestored, l.controlPlane)
+	})
 }
 
 var errFound = errors.New("found")

@@ -336,3 +336,18 @@ func TestADiskAtRiskDoesNotBlockTheRecoveryOfAnEtcdThatHasData(t *testing.T) {
 	l.run(0, options{yes: true, overwrite: true}, "")
 	require.Equal(t, []string{`{"allowVolumeDeletion":true,"method":"Replace"}`}, l.jobOptions())
 }
+
+func TestNoTimeIsAdvisedAtWhichADeletedControlPlaneWasHalfRestored(t *testing.T) {
+	l := newLogged(t)
+	l.hosts("ca", plane("kube", "1"), plane("neighbor", "2"))
+	l.snapshot("complete", true)
+	l.write()
+	l.write()
+	l.controlPlanes[0].HalfRestored = true
+	l.snapshot("half", true)
+	l.write()
+	l.write(deletes("kube"))
+	l.hosts("ca", plane("neighbor", "2"))
+	l.snapshot("deleted", true)
+	require.Regexp(t, "Refused:.*a/kube was deleted.*To get that back, use --backup complete", l.plan(command.ExitFailed, options{}))
+}
