@@ -132,5 +132,7 @@ func mayRestore(job *backupsv1alpha1.RestoreJob, controlPlane client.Object) boo
 		_ = json.Unmarshal(job.Spec.Options.Raw, &options) // options that cannot be read limit nothing
 	}
 	covering := []string{"", controlPlane.GetName(), client.ObjectKeyFromObject(controlPlane).String()}
-	return slices.Contains(covering, strings.TrimSpace(options.ControlPlane))
+	// A restore ignores surplus slashes.
+	parts := strings.FieldsFunc(strings.TrimSpace(options.ControlPlane), func(r rune) bool { return r == '/' })
+	return slices.Contains(covering, strings.Join(parts, "/"))
 }

@@ -44,6 +44,7 @@ func TestThePauseIsLiftedFromADeletedControlPlane(t *testing.T) {
 		"it is not deleted":          {pause: ours, kept: true},
 		"a user has paused it":       {pause: "maintenance"},
 		"it is being restored":       {pause: ours, operation: runningRestore("{controlPlane: child/kube}")},
+		"its name has more slashes":  {pause: ours, operation: runningRestore("{controlPlane: /child/kube/}")},
 		"the whole etcd is restored": {pause: ours, operation: runningRestore("{}")},
 		"a request has stopped it":   {pause: ours, operation: runningRequest},
 	} {
