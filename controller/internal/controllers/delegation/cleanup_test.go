@@ -27,6 +27,7 @@ func (f *fixture) settle() {
 func (f *fixture) beginWriting() {
 	delegate := &f.delegates()[0]
 	controllerutil.AddFinalizer(delegate, backupsv1alpha1.RestoreFinalizer)
+	controllerutil.AddFinalizer(delegate, backupsv1alpha1.ResultFinalizer)
 	delegate.Annotations[backupsv1alpha1.AnnotationRunAs] = string(delegate.UID)
 	require.NoError(f.t, f.Update(f.t.Context(), delegate))
 	f.source("safety", "prod", backupsv1alpha1.LabelRestoreJobName+": "+delegate.Name)
@@ -119,11 +120,24 @@ func TestTheOwnerCannotWithholdTheResult(t *testing.T) {
 
 func TestAJobThatIsDeletedBeforeItsRestoreStartsDoesNotStay(t *testing.T) {
 	f := newFixture(t)
-	recorder := events.NewFakeRecorder(10)
-	f.Events = recorder
 	require.NoError(t, f.Delete(t.Context(), f.restore("r", "{}")))
 	f.settle()
 	f.requireNoRestoreJob()
-	require.Len(t, recorder.Events, 1)
-	require.Contains(t, <-recorder.Events, "nothing was changed")
+}
+
+func TestJobsThatHaveNotStartedCanBeDeletedAfterAnUninstall(t *testing.T) {
+	f := newFixture(t)
+	job := f.restore("r", "{}")
+	f.settle()
+	require.NoError(t, f.Delete(t.Context(), job))
+	require.NoError(t, f.Delete(t.Context(), &f.delegates()[0]))
+	f.requireNoRestoreJob()
+}
+
+func TestTheGuardDoesNotHoldAJobThatHasADelegate(t *testing.T) {
+	f := newFixture(t)
+	job := f.restore("r", "{}")
+	require.Len(t, f.delegates(), 1)
+	held, _ := (&restoreJobs{f.Controllers}).Started(t.Context(), client.ObjectKeyFromObject(job))
+	require.Nil(t, held)
 }

@@ -87,10 +87,19 @@ func (r *restoreJobs) isNew(ctx context.Context, job *backupsv1alpha1.RestoreJob
 
 // Started returns a job that the Cozystack guard has to check before it gets a delegate, or nil.
 func (r *restoreJobs) Started(ctx context.Context, key types.NamespacedName) (client.Object, cozystack.JobOwner) {
-	if job := (&backupsv1alpha1.RestoreJob{}); r.Get(ctx, key, job) == nil {
-		if isNew, err := r.isNew(ctx, job); isNew || awaitsDelegate(job) || err != nil {
-			return job, cozystack.Unclaimed
+	job := &backupsv1alpha1.RestoreJob{}
+	if err := r.Get(ctx, key, job); err != nil {
+		return nil, cozystack.Unclaimed
+	}
+	if awaitsDelegate(job) {
+		// Its status may not show the delegate yet. An uninstall waits for the result, so the guard must not hold the job.
+		if delegate, _ := r.delegateOfJob(ctx, job); delegate != nil {
+			return nil, cozystack.Unclaimed
 		}
+		return job, cozystack.Unclaimed
+	}
+	if isNew, err := r.isNew(ctx, job); isNew || err != nil {
+		return job, cozystack.Unclaimed
 	}
 	return nil, cozystack.Unclaimed
 }
@@ -192,6 +201,12 @@ func (r *restoreJobs) step(ctx context.Context, job *backupsv1alpha1.RestoreJob)
 		return progress{}, err
 	}
 	if delegate != nil {
+		// A delegate gets its finalizer when it starts. An uninstall does not wait for the jobs that have not started.
+		if awaitsResult(delegate) && !isDeleted(job) {
+			if err := r.addFinalizer(ctx, job); err != nil {
+				return progress{}, err
+			}
+		}
 		return r.follow(ctx, job, delegate)
 	}
 	if meta.IsStatusConditionTrue(job.Status.Conditions, backupsv1alpha1.ConditionDelegated) {
@@ -229,10 +244,6 @@ func (r *restoreJobs) start(ctx context.Context, job *backupsv1alpha1.RestoreJob
 	if err != nil {
 		return progress{}, err
 	}
-	if err := r.addFinalizer(ctx, job); err != nil {
-		return progress{}, err
-	}
-	delegate.Finalizers = []string{backupsv1alpha1.ResultFinalizer}
 	err = r.Create(ctx, delegate)
 	return progress{pending, backupsv1alpha1.ReasonProgressing, "starting the restore", poll}, client.IgnoreAlreadyExists(err)
 }

@@ -165,6 +165,9 @@ func (h HandBack) inProgress(ctx context.Context) ([]string, error) {
 		case h.wouldBeMisread(ctx, job):
 			others = append(others, name+" (delete it: Cozystack's built-in driver would replace the whole etcd named etcd)")
 		case RestoreJobOwner(job) != ThisController:
+			if slices.Contains(job.Finalizers, backupsv1alpha1.ResultFinalizer) {
+				others = append(others, name+" (its result must reach its Kubernetes application)")
+			}
 		case meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionDeleted) != nil && !job.Status.Phase.Terminal():
 			deleted = append(deleted, name+" (it has deleted its EtcdCluster and must recreate it)")
 		default:

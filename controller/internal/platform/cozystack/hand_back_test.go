@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 )
 
@@ -57,4 +58,14 @@ func TestHandBackLeavesNoJobThatTheBuiltInDriverWouldMisread(t *testing.T) {
 			WithIndex(&coordinationv1.Lease{}, "metadata.name", func(o client.Object) []string { return []string{o.GetName()} }).Build()
 		require.Equal(t, c.waits, strings.Contains(HandBack{Reader: reader}.poll(t.Context()), "RestoreJob a/r (delete it"), c)
 	}
+}
+
+func TestHandBackWaitsUntilAnApplicationHasItsResult(t *testing.T) {
+	job := &backupsv1alpha1.RestoreJob{}
+	job.Namespace = "a"
+	job.Name = "r"
+	job.Finalizers = []string{backupsv1alpha1.ResultFinalizer}
+	job.Status.Phase = backupsv1alpha1.RestoreJobSucceeded
+	reader := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(job).Build()
+	require.Contains(t, HandBack{Reader: reader}.poll(t.Context()), "RestoreJob a/r")
 }

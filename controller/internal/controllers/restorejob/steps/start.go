@@ -98,6 +98,11 @@ func decideUnlock(state.Observed) Decision {
 func addFinalizer(ctx context.Context, rc *Context) error {
 	before := rc.Job.DeepCopy()
 	controllerutil.AddFinalizer(rc.Job, backupsv1alpha1.RestoreFinalizer)
+	requester := rc.Job.Annotations[backupsv1alpha1.AnnotationRequester]
+	isDelegate := requester != "" && rc.Job.Name == backupsv1alpha1.DelegateName(requester)
+	if isDelegate && rc.Job.DeletionTimestamp.IsZero() {
+		controllerutil.AddFinalizer(rc.Job, backupsv1alpha1.ResultFinalizer) // package delegation removes it
+	}
 	metav1.SetMetaDataLabel(&rc.Job.ObjectMeta, backupsv1alpha1.LabelDriver, backupsv1alpha1.LabelDriverUs)
 	if !rc.Request.Options.DryRun {
 		metav1.SetMetaDataAnnotation(&rc.Job.ObjectMeta, backupsv1alpha1.AnnotationRunAs, string(rc.Job.UID))
