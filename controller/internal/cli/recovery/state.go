@@ -125,7 +125,8 @@ func (s *session) checkState(ctx context.Context, t *tenant) error {
 	for n, l := range losses {
 		if !l.at.IsZero() && !secondBefore(l.at).Before(t.position.base.TakenBy) {
 			losses[n].intact = secondBefore(l.at)
-		} else if l.at.IsZero() && !accepted && !l.wasHalfRestored(until) { // the last snapshot may be from the minute of the control plane's creation
+		} else if l.at.IsZero() && !accepted && !l.wasHalfRestored(until) {
+			// The last snapshot may be from the minute of the control plane's creation.
 			losses[n].intact = s.searchLog(ctx, t, l, until)
 		}
 	}
