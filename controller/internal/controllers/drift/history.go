@@ -49,7 +49,9 @@ func beyondHistory(cluster *etcdv1alpha2.EtcdCluster, existing []opsv1alpha1.Etc
 	succeeded := sets.New[opsv1alpha1.Type]()
 	for newer, o := range finished {
 		superseded := succeeded.Has(o.Spec.Type) || o.Status.Phase == opsv1alpha1.Skipped
-		if newer >= historyLimit && superseded {
+		// The autoscaler does not repeat a raise of memory that took a member down, until a user has deleted its request.
+		stopsAutoscaler := o.Spec.Type == opsv1alpha1.VerticalScaling && o.Status.Phase == opsv1alpha1.Failed
+		if newer >= historyLimit && superseded && !stopsAutoscaler {
 			old = append(old, o)
 		}
 		if o.Status.Phase == opsv1alpha1.Successful {

@@ -39,8 +39,9 @@ func TestOnlySupersededRequestsOfTheControllerLeaveTheHistory(t *testing.T) {
 			cluster := p.cluster("a", opsv1alpha1.ChangesManual, c.edit)
 			p.finished(nil, "of-a-user", opsv1alpha1.VerticalScaling, opsv1alpha1.Successful)
 			p.finished(cluster, "unresolved", opsv1alpha1.RotateAuth, opsv1alpha1.Failed)
+			p.finished(cluster, "resolved", opsv1alpha1.UpdateVersion, opsv1alpha1.Failed)
 			p.finished(cluster, "last-of-its-type", opsv1alpha1.UpdateVersion, opsv1alpha1.Successful)
-			p.finished(cluster, "resolved", opsv1alpha1.VerticalScaling, opsv1alpha1.Failed)
+			p.finished(cluster, "stops-the-autoscaler", opsv1alpha1.VerticalScaling, opsv1alpha1.Failed)
 			for i := range historyLimit + 2 {
 				p.finished(cluster, fmt.Sprint("scaled-", i), opsv1alpha1.VerticalScaling, opsv1alpha1.Successful)
 			}
