@@ -73,7 +73,7 @@ func (w *wiring) setupVerification() {
 	r := &verification.Reconciler{
 		Client: w.client, Reader: w.live, Backups: w.mgr.GetCache(), Sources: w.sources, Objects: &cached, Verifier: &cached,
 		Events: w.events, Now: time.Now, Concurrency: w.concurrency, Wrap: w.guard.Wrap, MayBeBase: logs.MayBeBase,
-		RestorableMinors: w.operator.RestorableMinors,
+		RestorableMinors: w.operator.RestorableMinors, RefreshCredentials: w.copier.Refresh, UncachedObjects: v,
 	}
 	if w.serves(protectionKind) {
 		r.NewestBackups = verification.NewestInProtections(w.mgr.GetCache())

@@ -186,7 +186,7 @@ func (r *Reconciler) runRound(ctx context.Context, namespace string, oldestFirst
 		}
 		// A store that cannot be read says nothing about an older Backup, and the newest one reports it.
 		relevant := newest[k.uid] || failedBefore || result.finding != unreadable
-		if !probed || !relevant {
+		if !probed || !relevant || result.knownMissing() {
 			continue
 		}
 		if result.finding != present {
@@ -222,8 +222,11 @@ func (r *Reconciler) probeDue(
 		return result.finding
 	}
 	for _, k := range oldestFirst {
-		if newest[k.uid] {
-			found[probe(k)] = true
+		if !newest[k.uid] {
+			continue
+		}
+		if result := probe(k); !results[k.uid].knownMissing() {
+			found[result] = true
 		}
 	}
 	for _, k := range oldestFirst {

@@ -7,14 +7,19 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 )
 
@@ -87,6 +92,14 @@ func (f *fakeBucket) runFor(period time.Duration) {
 	}
 }
 
+func (f *fakeBucket) createPlan(of *backupsv1alpha1.Backup) {
+	f.t.Helper()
+	plan := &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: f.namespace, Name: "nightly"}}
+	plan.Spec.ApplicationRef = of.Spec.ApplicationRef
+	plan.Spec.BackupClassName = "class"
+	require.NoError(f.t, f.r.Create(f.t.Context(), plan))
+}
+
 func (f *fakeBucket) level(name string) string {
 	return f.backups[name].Labels[backupsv1alpha1.LabelProof]
 }
@@ -112,9 +125,7 @@ func TestAnOlderBackupWhoseObjectExpiredFailsWithinADay(t *testing.T) {
 
 func TestAnEmptiedBucketFailsAllBackupsAndCausesOneRetake(t *testing.T) {
 	f := newFakeBucket(t, "b1", "b2", "b3")
-	plan := &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: f.namespace, Name: "nightly"}}
-	plan.Spec.ApplicationRef, plan.Spec.BackupClassName = f.backups["b1"].Spec.ApplicationRef, "class"
-	require.NoError(t, f.r.Create(t.Context(), plan))
+	f.createPlan(f.backups["b1"])
 	for name := range f.backups {
 		f.errs[name] = store.Failed("HEAD", store.ErrNotFound, "")
 	}
@@ -126,6 +137,81 @@ func TestAnEmptiedBucketFailsAllBackupsAndCausesOneRetake(t *testing.T) {
 
 	f.dequeue(f.backups["b1"])
 	require.Zero(t, f.reads, "no worker is started for an object that is still missing")
+}
+
+// recordCopy gives a Backup a copy in a mirror, which may have been deleted since.
+func (f *fakeBucket) recordCopy(name string, mirrorExists bool) {
+	f.t.Helper()
+	b := f.backups[name]
+	f.read(b)
+	record := offsite.Record{Mirror: "offsite", State: mirrorv1alpha1.StateCopied}
+	record.Stored.Name = mirror.Name{
+		Namespace: f.namespace, Application: "etcd", Lineage: "0b7a1f0e-0000-4000-8000-000000000000",
+		Time: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), ID: "0123456789abcdef",
+	}
+	offsite.SetRecords(b, []offsite.Record{record}, func(string) bool { return mirrorExists })
+	require.NoError(f.t, f.r.Update(f.t.Context(), b))
+	require.Len(f.t, offsite.CopiesOf(b), 1)
+}
+
+func TestBackupsWithACopyStayUsableWhenTheBucketIsEmptied(t *testing.T) {
+	f := newFakeBucket(t, "old", "new")
+	f.createPlan(f.backups["new"])
+	for name := range f.backups {
+		f.recordCopy(name, true)
+		f.errs[name] = store.Failed("HEAD", store.ErrNotFound, "")
+	}
+	f.runFor(2 * roundInterval)
+	for name, b := range f.backups {
+		require.True(t, deletionmark.IsUsable(b), "a restore to a time and an undelete can choose Backup %s", name)
+		f.requireState(b, "Stored", "Ready", map[string]string{
+			"Ready": good, "Stored": "Unknown ObjectNotFound", "Mirrored": "True Copied",
+		})
+	}
+	var jobs backupsv1alpha1.BackupJobList
+	require.NoError(t, f.r.List(t.Context(), &jobs, client.InNamespace(f.namespace)))
+	require.Len(t, jobs.Items, 1, "the newest is retaken")
+
+	f.writes.Store(0)
+	clear(f.heads)
+	f.runFor(4 * roundInterval)
+	require.Zero(t, f.writes.Load())
+	require.LessOrEqual(t, f.heads["old"], 1, "only its daily probe")
+
+	f.recordCopy("old", false)
+	delete(f.errs, "new")
+	f.now = f.now.Add(24 * time.Hour)
+	f.runFor(3 * roundInterval)
+	require.Equal(t, "Failed", f.level("old"), "its mirror is gone")
+	f.requireState(f.backups["new"], "Stored", "Ready", map[string]string{"Ready": good, "Stored": good, "Mirrored": "True Copied"})
+}
+
+func TestARotationOfTheCredentialsChangesNoBackup(t *testing.T) {
+	f := newFakeBucket(t, "b")
+	f.r.UncachedObjects = f
+	refreshes := 0
+	f.r.RefreshCredentials = func(context.Context, string, backupstrategy.Destination) error {
+		refreshes++
+		clear(f.errs)
+		return nil
+	}
+	f.errs["b"] = store.Failed("HEAD", store.ErrUnauthorized, "")
+	f.runFor(3 * roundInterval)
+	require.Zero(t, f.writes.Load())
+	require.Equal(t, 1, refreshes)
+}
+
+func TestAMissingObjectIsLookedForShortlyBeforeRetentionMayDeleteItsBackup(t *testing.T) {
+	f := newFakeBucket(t, "b")
+	b := f.backups["b"]
+	f.errs["b"] = store.Failed("HEAD", store.ErrNotFound, "")
+	f.runFor(2 * confirmAfter)
+	failedAt := meta.FindStatusCondition(b.Status.Conditions, backupsv1alpha1.ConditionReady).LastTransitionTime.Time
+	f.now = failedAt.Add(13 * time.Hour)
+	f.dequeue(b)
+	next, err := time.Parse(time.RFC3339, b.Annotations[backupsv1alpha1.AnnotationNextProof])
+	require.NoError(t, err)
+	require.WithinRange(t, next, failedAt.Add(22*time.Hour), failedAt.Add(24*time.Hour))
 }
 
 func TestOneFailedProbeChangesNothing(t *testing.T) {

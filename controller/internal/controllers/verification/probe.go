@@ -14,8 +14,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -53,6 +55,9 @@ type probeResult struct {
 	changed bool
 }
 
+// knownMissing reports whether the Backup already says that only a mirror has it.
+func (r probeResult) knownMissing() bool { return r.finding == missing && !r.changed }
+
 // probe looks for the object of a Backup, and writes nothing. The error is not the store's: that is a finding.
 func (r *Reconciler) probe(ctx context.Context, key client.ObjectKey, newest bool) (probeResult, error) {
 	b := &backupsv1alpha1.Backup{}
@@ -71,6 +76,8 @@ func (r *Reconciler) probe(ctx context.Context, key client.ObjectKey, newest boo
 	}
 	result := probeResult{finding: findingOf(err)}
 	stored := status.Find(b.Status.Conditions, backupsv1alpha1.ConditionStored)
+	// The message is not compared, because it may differ with each attempt.
+	recorded := stored.Status == metav1.ConditionUnknown && stored.Reason == fault.ReasonOf(err, stored.Reason)
 	switch result.finding {
 	case present:
 		result.changed = stored.Status == metav1.ConditionUnknown
@@ -78,11 +85,9 @@ func (r *Reconciler) probe(ctx context.Context, key client.ObjectKey, newest boo
 			result.changed = true
 		}
 	case missing:
-		result.changed = true
+		result.changed = !recorded || !hasCopy(b)
 	case unreadable:
-		// The message is not compared, because it may differ with each attempt.
-		sameReason := stored.Reason == fault.ReasonOf(err, stored.Reason)
-		result.changed = stored.Status != metav1.ConditionUnknown || !sameReason
+		result.changed = !recorded
 	}
 	return result, nil
 }
@@ -91,12 +96,32 @@ func (r *Reconciler) probe(ctx context.Context, key client.ObjectKey, newest boo
 func (r *Reconciler) head(ctx context.Context, namespace string, source location.Source) error {
 	limited, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	err := r.Objects.CheckExists(limited, namespace, source, verifier.StagedSnapshot{Key: source.Key, SizeBytes: source.SizeBytes})
+	err := r.checkExists(limited, namespace, source)
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
 		err = store.Failed("HEAD "+source.Key, store.ErrUnavailable, "no answer within "+probeTimeout.String())
 	}
 	metrics.BackupProbes.WithLabelValues(string(findingOf(err))).Inc()
 	return err
+}
+
+// checkExists tries again with fresh credentials if the request is refused. After a rotation, the namespace's copy of them is stale until
+// its next backup or restore.
+func (r *Reconciler) checkExists(ctx context.Context, namespace string, source location.Source) error {
+	wanted := verifier.StagedSnapshot{Key: source.Key, SizeBytes: source.SizeBytes}
+	err := r.Objects.CheckExists(ctx, namespace, source, wanted)
+	refused := findingOf(err) == unreadable && fault.ClassOf(err) == fault.Terminal
+	if !refused || r.RefreshCredentials == nil {
+		return err
+	}
+	if err := r.RefreshCredentials(ctx, namespace, source.Folder()); err != nil {
+		log.FromContext(ctx).Info("cannot refresh the S3 credentials in a namespace", "cause", err.Error())
+	}
+	return r.UncachedObjects.CheckExists(ctx, namespace, source, wanted)
+}
+
+// hasCopy reports whether a restore can read a Backup from a mirror. The label is absent once all its mirrors have been deleted.
+func hasCopy(b *backupsv1alpha1.Backup) bool {
+	return b.Labels[mirrorv1alpha1.LabelMirror] != "" && len(offsite.CopiesOf(b)) > 0
 }
 
 // observeProbed observes a Backup whose probe has found something new.
@@ -108,7 +133,14 @@ func (r *Reconciler) observeProbed(ctx context.Context, b *backupsv1alpha1.Backu
 
 // recordProbe looks for the object once more. onActionError records a failure.
 func (p *reconcileContext) recordProbe(ctx context.Context) error {
-	if err := p.head(ctx, p.backup.Namespace, p.source); err != nil {
+	err := p.head(ctx, p.backup.Namespace, p.source)
+	if findingOf(err) == missing && hasCopy(p.backup) {
+		// A failed Backup is never chosen for a restore to a time, an undelete or a Kubernetes application, but all can use the copy.
+		p.setCondition(backupsv1alpha1.ConditionStored, metav1.ConditionUnknown, fault.ReasonOf(err, backupsv1alpha1.ReasonObjectNotFound),
+			err.Error()+". A restore reads the copy in a BackupMirror, and needs its private key")
+		return p.retake(ctx)
+	}
+	if err != nil {
 		return err
 	}
 	if status.Find(p.backup.Status.Conditions, backupsv1alpha1.ConditionStored).Status == metav1.ConditionUnknown {

@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
@@ -59,6 +60,10 @@ type Reconciler struct {
 	SelectMirrors func(context.Context, client.ObjectKey) error
 	// MayBeBase, if set, reports whether a change log needs the revision of a new Backup. It is then verified whatever its parameters.
 	MayBeBase func(context.Context, *backupsv1alpha1.Backup) bool
+	// RefreshCredentials, if set, updates a namespace's copy of the S3 credentials, as a restore does before it reads.
+	RefreshCredentials func(ctx context.Context, namespace string, to backupstrategy.Destination) error
+	// UncachedObjects is like Objects, but sees the refreshed credentials at once. RefreshCredentials requires it.
+	UncachedObjects Objects
 	// NewestBackups, if set, names the Backups of a namespace that its EtcdProtections show as the newest.
 	NewestBackups func(ctx context.Context, namespace string) ([]string, error)
 	// RestorableMinors, if set, returns the etcd minor versions that the running operator can restore.

@@ -48,6 +48,10 @@ func (p *reconcileContext) decideAfterError(s Observed, err error) Decision {
 	return staysReady().Requeue(retry)
 }
 
+// lastRecheckInGrace is shortly before retention may delete a failed Backup, which is a day after the failure. A store that has lost its
+// objects for some hours has then not cost a weekly or monthly Backup.
+const lastRecheckInGrace = 23 * time.Hour
+
 // recheckAfter returns the pause before a failed Backup is checked again. It grows with the time since the failure. Looking for a
 // missing object costs one request, while any other check downloads the snapshot, so those pauses are longer.
 func (p *reconcileContext) recheckAfter(now time.Time, reason string) time.Duration {
@@ -56,7 +60,11 @@ func (p *reconcileContext) recheckAfter(now time.Time, reason string) time.Durat
 		failedFor = min(now.Sub(ready.LastTransitionTime.Time), longestRecheck)
 	}
 	if reason == backupsv1alpha1.ReasonObjectNotFound {
-		return min(max(failedFor, minRetry), 24*time.Hour)
+		pause := min(failedFor, 24*time.Hour)
+		if failedFor < lastRecheckInGrace {
+			pause = min(pause, lastRecheckInGrace-failedFor)
+		}
+		return max(pause, minRetry)
 	}
 	return min(max(4*failedFor, 5*time.Minute), longestRecheck)
 }
