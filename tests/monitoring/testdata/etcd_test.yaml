@@ -167,11 +167,11 @@ tests:
     alert_rule_test:
       - {alertname: EtcdDatabaseNearlyFull, eval_time: 16m}
 
-  - name: an election that one scrape saw does not page as a missing leader after the Pods are gone
+  - name: an election that one scrape saw does not page as a missing leader while the next scrapes fail
     interval: 1m
     input_series:
       - *victoriaMetrics
-      - {series: 'up{job="tenant-a/etcd-pod-scrape", pod="m1"}', values: '1x10 stale'}
+      - {series: 'up{job="tenant-a/etcd-pod-scrape", pod="m1"}', values: '1x10 0x5'}
       - {series: 'etcd_server_has_leader{job="tenant-a/etcd-pod-scrape", pod="m1"}', values: '1x9 0 stale'}
     promql_expr_test:
-      - {expr: 'ALERTS{alertname="EtcdNoLeader"}', eval_time: 20m, exp_samples: []}
+      - {expr: 'ALERTS{alertname="EtcdNoLeader"}', eval_time: 12m, exp_samples: []}
