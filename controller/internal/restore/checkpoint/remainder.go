@@ -79,5 +79,6 @@ type Remainder struct {
 // LeavesRemainder reports whether an undelete is known not to bring back all of its deletion.
 func (cp *Checkpoint) LeavesRemainder() bool {
 	inspected := cp.Findings != nil && cp.Findings.Remainder.Incomplete
-	return inspected || cp.Remainder.Missing || cp.Remainder.Replaced
+	staysUninstalled := len(cp.Remainder.Releases.Namespaces) > 0
+	return inspected || staysUninstalled || cp.Remainder.Missing || cp.Remainder.Replaced
 }

@@ -27,12 +27,14 @@ func (s Suggestion) Options() string {
 
 const (
 	purposeWhole    = "To bring back everything that this deletion took"
-	purposeReplaced = "To put the deleted objects in place of those that have their names now. This also deletes what is newer in the " +
-		"namespace, so first set the volumes of new claims to Retain"
-	purposeReleases = "To mark the Helm release as deployed again. This reverts all objects of that type in its namespace"
+	purposeReplaced = "To put the deleted objects in place of those that have their names now. This also reverts all later changes in the " +
+		"namespace and deletes its newer objects, so first set the volumes of new claims to Retain"
+	purposeReleases = "To mark the Helm release as deployed again. This reverts all objects of that type in its namespace, " +
+		"and deletes the newer ones"
 )
 
-// Suggestions returns the restores that complete an undelete, in the order in which to run them.
+// Suggestions returns the restores that complete an undelete, in the order in which to run them. One that only creates
+// comes first, so that nobody has to overwrite a namespace for objects that are merely missing.
 func (cp *Checkpoint) Suggestions() []Suggestion {
 	if !cp.Undeletes() || cp.Findings == nil {
 		return nil
@@ -49,7 +51,7 @@ func (cp *Checkpoint) Suggestions() []Suggestion {
 	switch {
 	case missing && !inOneNamespace:
 		all = append(all, Suggestion{Purpose: purposeWhole, Moment: moment, Selection: addOnly(extent)})
-	case missing && !replaced:
+	case missing:
 		namespace := Object{Type: "namespaces", Name: extent.Namespaces[0]}
 		all = append(all, Suggestion{Purpose: purposeWhole, Moment: moment, Selection: Selection{Undelete: namespace}})
 	}

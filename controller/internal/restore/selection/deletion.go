@@ -29,6 +29,9 @@ type Deletion struct {
 	anchor, first *life
 	last          instant
 	members       []*life
+	// earlier are the steps in the anchor's namespace that are near enough, but precede the creation of another deleted object.
+	// The oldest is last.
+	earlier []*life
 }
 
 // newDeletion returns nil for surroundings without an anchor.
@@ -41,12 +44,16 @@ func newDeletion(of *Deleted, s surroundings) *Deletion {
 	d.extendForward(s.lives, steps)
 	d.extendBackward(s, steps)
 	d.collectMembers(s.lives, steps)
-	d.Revision = d.lastIntactRevision()
+	d.Revision = d.lastIntactRevision(s.lives)
 	return d
 }
 
+func (d *Deletion) sharesNamespace(l *life) bool {
+	return l.home() != "" && l.home() == d.anchor.home()
+}
+
 func (d *Deletion) longestPause(l *life) time.Duration {
-	if l.home() != "" && l.home() == d.anchor.home() {
+	if d.sharesNamespace(l) {
 		return pauseInNamespace
 	}
 	return pauseElsewhere
@@ -94,11 +101,15 @@ func (d *Deletion) extendBackward(s surroundings, steps map[*life]bool) {
 		precedes := l.began.revision < d.first.began.revision && d.anchor.began.time.Sub(l.began.time) <= maxSpan
 		isNear := d.first.began.time.Sub(l.lastStep().time) <= d.longestPause(l)
 		allExisted := l.uninstalled || l.began.revision > newest
-		if !precedes || !isNear || !allExisted || !l.deliberate() || l.began.revision <= s.created {
+		if !precedes || !isNear || !l.deliberate() || l.began.revision <= s.created {
 			continue
 		}
-		d.addStep(l, steps)
-		require(l)
+		if allExisted {
+			d.addStep(l, steps)
+			require(l)
+		} else if d.sharesNamespace(l) {
+			d.earlier = append(d.earlier, l)
+		}
 	}
 }
 
@@ -148,15 +159,21 @@ func duringUninstall(l *life, releases []*life) bool {
 }
 
 // lastIntactRevision returns the revision before the anchor. For a Namespace, it goes further back while an object in it has a
-// deletionTimestamp, because that object would be deleted again.
-func (d *Deletion) lastIntactRevision() int64 {
+// deletionTimestamp, because that object would be deleted again. It stops where it would lose an object that was created later.
+func (d *Deletion) lastIntactRevision(all []*life) int64 {
 	revision := d.anchor.began.revision - 1
 	if !d.of.is(d.anchor.ref) || !d.anchor.isNamespace() {
 		return revision
 	}
+	var newest int64
+	for _, l := range all {
+		if l.withNamespace == d.anchor && !l.automatic && l.created <= revision {
+			newest = max(newest, l.created)
+		}
+	}
 	for _, l := range slices.Backward(d.members) {
 		terminating := l.began.revision <= revision && l.remainsAt(revision) && !l.uninstalled
-		if terminating && l.deliberate() && l.Namespace == d.anchor.name {
+		if terminating && l.deliberate() && l.Namespace == d.anchor.name && l.began.revision > newest {
 			revision = l.began.revision - 1
 		}
 	}

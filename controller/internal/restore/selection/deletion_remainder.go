@@ -53,6 +53,7 @@ func (d *Deletion) Assess(snapshot Snapshot, presence Presence) (Assessment, err
 	warn(missing, "the same deletion also took %s, which this undelete does not bring back. For the state before its first step, use %s")
 	warn(replaced, "the same deletion also took %s, whose names other objects have now. For the old ones, restore the namespace with %s")
 	warn(releases, "Helm has marked %s as uninstalled, so helm upgrade fails. For the earlier record, restore that type with %s")
+	a.Warnings = append(a.Warnings, d.earlierWarnings()...)
 	if d.Revision < d.anchor.began.revision-1 {
 		a.Warnings = append(a.Warnings, "objects in the namespace were already being deleted when its own deletion began, so the state "+
 			"before the first of them is restored")
@@ -64,29 +65,67 @@ func (d *Deletion) Assess(snapshot Snapshot, presence Presence) (Assessment, err
 	return a, nil
 }
 
+// earlierWarnings names what was deleted just before the deletion, but cannot return from the same moment as its members.
+func (d *Deletion) earlierWarnings() []string {
+	var (
+		names  []string
+		oldest *life
+	)
+	for _, l := range d.earlier {
+		// Helm's mark can move the first step to before such an object.
+		if l.began.revision < d.first.began.revision && !l.recreated {
+			names = append(names, l.String())
+			oldest = l
+		}
+	}
+	if oldest == nil {
+		return nil
+	}
+	return []string{fmt.Sprintf("an earlier deletion took %s, shortly before other deleted objects were created, so no moment has "+
+		"them all. For the earlier ones, undelete their namespace again with %s", list(names), oldest.began.before().Option())}
+}
+
 // Refuse describes a deletion inside a Namespace that still exists. An undelete does not choose it unless it is given that moment.
 func (d *Deletion) Refuse() Assessment {
 	a := Assessment{Remainder: d.remainder()}
 	a.Remainder.Missing = true
-	var names []string
 	for _, l := range d.members {
 		if d.staysUninstalled(l) {
 			a.Remainder.Releases.Add(l.Resource, l.Namespace)
 		}
+	}
+	a.Refusal = refuse(backupsv1alpha1.ReasonNotDeleted, "namespace %s exists, but a deletion that began at %s took %s. "+
+		"To bring back what the namespace had before, use %s",
+		printable(d.of.wanted.name), checkpoint.FormatTime(d.first.began.time), list(d.names()), a.Remainder.Before.Option())
+	return a
+}
+
+// WarnAsLater describes a deletion inside a recreated Namespace, for an undelete that has chosen the deletion of its predecessor.
+func (d *Deletion) WarnAsLater() string {
+	return fmt.Sprintf("this is the state of an earlier namespace of that name. A later deletion, which began at %s, took %s. "+
+		"To undo that one instead, use %s",
+		checkpoint.FormatTime(d.first.began.time), list(d.names()), d.first.began.before().Option())
+}
+
+// names returns the members that no controller deleted.
+func (d *Deletion) names() []string {
+	var names []string
+	for _, l := range d.members {
 		if !l.automatic {
 			names = append(names, l.String())
 		}
 	}
-	a.Refusal = refuse(backupsv1alpha1.ReasonNotDeleted, "namespace %s exists, but a deletion that began at %s took %s. "+
-		"To bring back what the namespace had before, use %s",
-		printable(d.of.wanted.name), checkpoint.FormatTime(d.first.began.time), list(names), a.Remainder.Before.Option())
-	return a
+	return names
 }
 
 func (d *Deletion) remainder() checkpoint.Remainder {
 	r := checkpoint.Remainder{Before: d.first.began.before()}
 	for _, l := range d.members {
 		addToExtent(&r.Extent, l.Resource, l.selectedBy)
+		if l.Resource == volumes {
+			// The namespace of its claim selects a volume only if the restore also names its type.
+			r.Extent.ClusterScoped = true
+		}
 	}
 	return r
 }

@@ -2,6 +2,8 @@ package selection
 
 import (
 	"maps"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -203,7 +205,14 @@ func TestADeletionBeginsWithItsFirstStep(t *testing.T) {
 		"a deletion before another deleted object was created": {
 			of: theShop, base: objects{other},
 			accident: func(r *recording) { r.remove(other).put(cm).deleteNamespace(cm) },
-			revision: 2,
+			revision: 2, warning: "an earlier deletion took configmaps shop/other, .*recoveryTime 1970-01-01T00:00:00.9",
+		},
+		"an object that is created while one of a Helm release is being deleted": {
+			of: theShop, base: objects{release, cm},
+			accident: func(r *recording) {
+				r.put(helmRelease("uninstalling"), cm.terminating()).remove(release).put(other).deleteNamespace(cm, other)
+			},
+			revision: 4, suggested: wholeShop + " {undelete:configmaps/shop/settings}", warning: "left out.*: configmaps shop/settings",
 		},
 		"a prune, after which the tool recreates the namespace": {
 			of: theShop, base: objects{cm, other},
@@ -261,6 +270,61 @@ func TestDeletionsInsideAnExistingNamespaceAreNamedWithTheirMoment(t *testing.T)
 	assessment := emptying.Refuse()
 	assert.Regexp(t, "took configmaps shop/settings, configmaps shop/other. .*recoveryTime 1970-01-01T00:01:20.9", assessment.Refusal.Message)
 	assert.Equal(t, "{after:01:20,undelete:namespaces/shop}", suggested(theShop, assessment, Findings{}))
+	assert.Regexp(t, "took configmaps shop/settings, configmaps shop/other. .*recoveryTime 1970-01-01T00:01:20.9", emptying.WarnAsLater())
+}
+
+func TestASuggestionThatOnlyCreatesPrecedesOneThatOverwrites(t *testing.T) {
+	cm, other := configMap("shop/settings", ""), configMap("shop/other", "")
+	r := record(t, false, objects{cm, other})
+	r.remove(cm, other).put(other.recreated())
+
+	_, history := r.history(theShop)
+	emptying := history.Emptying()
+	found := run(t, checkpoint.Selection{Undelete: theShop, AddOnly: true}, r.states[emptying.Revision], r.live(), maxMemory)
+	assert.Equal(t, "{after:00:00,undelete:namespaces/shop} {after:00:00,onlyNamespaces:[shop]}", suggested(theShop, emptying.Refuse(), found))
+}
+
+func TestASuggestionCreatesADeletedVolumeWhoseDiskWasRetained(t *testing.T) {
+	data := claim("shop/data", "pv")
+	retained := volume("pv", "data", "Retain", "Bound")
+	r := record(t, false, objects{data, retained})
+	r.put(retained.terminating(), data.terminating()).remove(data, retained).deleteNamespace()
+
+	_, history := r.history(theShop)
+	deletion := history.Deletion()
+	assessment, err := deletion.Assess(r.states[deletion.Revision], Presence{Intact: true})
+	require.NoError(t, err)
+	cp := &checkpoint.Checkpoint{Remainder: assessment.Remainder, Findings: &checkpoint.Findings{}}
+	cp.Undelete = theShop
+	suggestions := cp.Suggestions()
+	require.Len(t, suggestions, 1)
+	selected := suggestions[0].Selection
+	selected.AddOnly = true
+	_, written := created(t, selected, r.states[0], r.live())
+	assert.Equal(t, "shop data pv", written)
+}
+
+func TestABusyLogDoesNotHideTheEndOfAHelmUninstall(t *testing.T) {
+	cm, release := configMap("shop/settings", ""), helmRelease("deployed")
+	r := record(t, false, objects{cm, release})
+	r.put(helmRelease("uninstalling")).remove(cm, release)
+	for i := range maxLives {
+		creation := changelog.Event{Key: []byte(prefix + "configmaps/blog/" + strconv.Itoa(i)), Version: 1}
+		r.revisions[0].Events = append(r.revisions[0].Events, creation)
+	}
+	slices.Reverse(r.revisions[0].Events)
+
+	_, history := r.history(settings)
+	deletion := history.Deletion()
+	assessment, err := deletion.Assess(r.states[deletion.Revision], Presence{Intact: true})
+	require.NoError(t, err)
+	assert.Equal(t, "{after:00:00,undelete:namespaces/shop}", suggested(settings, assessment, Findings{}))
+}
+
+func TestAMarkedHelmReleaseLeavesAnUndeleteIncomplete(t *testing.T) {
+	cp := &checkpoint.Checkpoint{}
+	cp.Remainder.Releases.Add("secrets", "shop")
+	assert.True(t, cp.LeavesRemainder())
 }
 
 func TestARevisionIsSuggestedWhereATimeWouldLoseChanges(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
 )
 
-// maxLives bounds the objects that a History knows, and its recent deletions.
+// maxLives bounds the recent deletions of a History, and the objects that it knows besides those.
 const maxLives = 20_000
 
 // life is what a change log shows of one object, from its creation to its removal.
@@ -112,7 +112,7 @@ func (all *lives) create(r ref, o *object, at instant) {
 func (all *lives) track(r ref, o *object) *life {
 	l := &life{ref: r, selectedBy: r.home()}
 	l.describe(o)
-	if _, known := all.byRef[r]; known || len(all.byRef) < maxLives {
+	if _, known := all.byRef[r]; known || len(all.byRef) < maxLives+len(all.recent) {
 		all.byRef[r] = l
 	}
 	return l
@@ -120,6 +120,8 @@ func (all *lives) track(r ref, o *object) *life {
 
 func (all *lives) begin(l *life, at instant) {
 	l.began = at
+	// The later steps of a deletion must find its life, however many objects are known. It is forgotten with the recent deletions.
+	all.byRef[l.ref] = l
 	namespace := all.byRef[ref{Place: keyspace.Place{Resource: namespaces}, name: l.Namespace}]
 	if namespace != nil && namespace.began.happened() && !namespace.removed.happened() {
 		l.withNamespace = namespace

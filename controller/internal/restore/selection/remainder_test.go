@@ -1,8 +1,6 @@
 package selection
 
 import (
-	"maps"
-	"slices"
 	"strings"
 	"testing"
 
@@ -26,8 +24,10 @@ func created(t *testing.T, s checkpoint.Selection, then, now keys) (Findings, st
 	f, _, err := Resolve(s, then, prefix)
 	require.NoError(t, err)
 	var written []string
-	for _, key := range slices.Sorted(maps.Keys(then)) {
-		if now[key] == nil && !found.Left[key] && f.Writes(keyspace.Change{Key: []byte(key), Verdict: keyspace.Appears}) {
+	for e, err := range f.below(then, "") {
+		require.NoError(t, err)
+		key := string(e.Key)
+		if now[key] == nil && !found.Left[key] && f.Writes(keyspace.Change{Key: e.Key, Then: e, Verdict: keyspace.Appears}) {
 			written = append(written, key[strings.LastIndexByte(key, '/')+1:])
 		}
 	}

@@ -166,6 +166,9 @@ func (s *deletionSearch) search(ctx context.Context, p period) (func(*checkpoint
 			// The deletion of the Namespace was undone, so the user means the later one inside it.
 			return s.refuseEmptied(ctx)
 		}
+		if s.emptied != nil {
+			assessment.Warnings = append(assessment.Warnings, s.emptied.deletion.WarnAsLater())
+		}
 		return withAssessment(apply, assessment), nil
 	}
 	return nil, nil
