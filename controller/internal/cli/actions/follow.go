@@ -126,6 +126,9 @@ func (s *session) printSuccess(ctx context.Context, o client.Object) {
 			s.Notef("%s not all API servers were restarted, and they still cache what the restore undid: %s\n",
 				terminal.Yellow("warning:"), c.Message)
 		}
+		if len(s.nextSteps) > 0 { // Only the dry run has searched the change log, so the job's message may not say this.
+			s.say("%s what was deleted is only partly back. Follow the steps above for the rest.\n", terminal.Yellow("warning:"))
+		}
 		s.printLostObjects(o)
 	}
 }

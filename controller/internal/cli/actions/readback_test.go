@@ -1,6 +1,8 @@
 package actions
 
 import (
+	"fmt"
+	"io"
 	"strings"
 	"testing"
 
@@ -8,6 +10,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 )
 
 func TestObjectsThatDidNotStayAreTheLastLineOfARestore(t *testing.T) {
@@ -27,4 +32,19 @@ func TestObjectsThatDidNotStayAreTheLastLineOfARestore(t *testing.T) {
 		require.Zero(t, code, output)
 		require.True(t, strings.HasSuffix(output, "\n"+lastLine+"\n"), output)
 	}
+}
+
+// The restore of a confirmed revision does not search the change log, so only its dry run knows what else the deletion took.
+func TestTheLastLineOfAnUndeleteSaysThatStepsRemain(t *testing.T) {
+	var stdout strings.Builder
+	s := session{
+		Env:       &command.Env{Terminal: terminal.New(strings.NewReader(""), io.Discard, io.Discard)},
+		say:       func(format string, args ...any) { fmt.Fprintf(&stdout, format, args...) },
+		nextSteps: []hint.Step{{Text: "Restore the rest."}},
+	}
+	job := &backupsv1alpha1.RestoreJob{ObjectMeta: named("r")}
+	job.Status.Phase = backupsv1alpha1.RestoreJobSucceeded
+	job.Status.Message = "namespaces/shop is back"
+	s.printSuccess(t.Context(), job)
+	require.Regexp(t, `only partly back[^\n]*\n$`, stdout.String())
 }

@@ -181,3 +181,15 @@ func TestAnUndeleteNamesTheDiskToSaveWithoutWaitingForTheLog(t *testing.T) {
 	require.Contains(t, job.Status.Message, "kubectl patch pv disk -p")
 	require.Zero(t, in.opens.Load())
 }
+
+func TestAFailedSearchSaysThatTheWriterDidNotFlush(t *testing.T) {
+	t.Parallel()
+	in := newPartialIncident(t)
+	in.startFakeLog()
+	in.start(`"undelete":"cm/ns/unrecorded"`)
+	in.runUntilReason("r", backupsv1alpha1.ReasonWaitingForChangeLog)
+	in.clockOffset = 6 * time.Minute
+	job := in.finish("r")
+	require.Contains(t, job.Status.Message, "no Backup or change log")
+	require.Contains(t, job.Status.Message, "its writer did not flush in time")
+}

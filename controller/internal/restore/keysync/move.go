@@ -1,6 +1,7 @@
 package keysync
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -22,9 +23,31 @@ func (s *Syncer) move(f *artifact.Facts, from string) {
 	if s.hasWholeControlPlane() {
 		return
 	}
-	s.unresolved = &checkpoint.Refusal{Reason: backupsv1alpha1.ReasonPrefixNotFound, Message: fmt.Sprintf(
-		"the keys below %s are only what the deletion of a control plane has left. Choose a Backup or a time before that", printable(from))}
+	s.unresolved = refuseRemains(from)
 }
+
+// checkRemains refuses to replace a whole control plane with what the deletion of a predecessor has left below the same prefix.
+func (s *Syncer) checkRemains(ctx context.Context) (*checkpoint.Refusal, error) {
+	if s.allPrefixes || s.filter != nil || s.hasWholeControlPlane() {
+		return nil, nil
+	}
+	_, liveIsWhole, err := readKey(ctx, s.space, []byte(string(s.prefix)+adminRole))
+	if err != nil {
+		return nil, err
+	}
+	if !liveIsWhole {
+		return nil, nil
+	}
+	return refuseRemains(string(s.prefix)), nil
+}
+
+func refuseRemains(prefix string) *checkpoint.Refusal {
+	return &checkpoint.Refusal{Reason: backupsv1alpha1.ReasonPrefixNotFound, Message: fmt.Sprintf(
+		"the keys below %s are only what the deletion of a control plane has left. Choose a Backup or a time before that", printable(prefix))}
+}
+
+// adminRole is the key of a ClusterRole that an API server creates only when it starts.
+const adminRole = "clusterroles/cluster-admin"
 
 // republished are the ConfigMaps in kube-system that a running API server or controller manager writes again as soon as they are deleted.
 var republished = []string{
@@ -35,7 +58,7 @@ var republished = []string{
 // end. It looks for an object that they would not have written again: the ClusterRole that an API server creates only when it starts, or
 // another ConfigMap in kube-system.
 func (s *Syncer) hasWholeControlPlane() bool {
-	role := string(s.prefix) + "clusterroles/cluster-admin"
+	role := string(s.prefix) + adminRole
 	for range s.snapshot.Range([]byte(role), []byte(role+"\x00")) {
 		return true
 	}

@@ -8,7 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
 
@@ -62,4 +64,33 @@ func TestKeysAreWrittenBelowANewPrefix(t *testing.T) {
 	require.NoError(t, err)
 	got, _ := dump(t, s)
 	require.Equal(t, want, got)
+}
+
+func TestTheRemainsOfADeletionDoNotReplaceAControlPlaneWithTheSamePrefix(t *testing.T) {
+	ctx := t.Context()
+	server := snapshots.Start(t, snapshots.V36, filepath.Join(t.TempDir(), "data"))
+	put := func(key string) {
+		_, err := server.Put(ctx, prefix+key, "x")
+		require.NoError(t, err)
+	}
+	put("configmaps/kube-system/extension-apiserver-authentication")
+	remains := open(t, server)
+	refusal := func(snapshot *keyspace.Snapshot, request Request) *checkpoint.Refusal {
+		syncer := New(dial(t, server), snapshot, prefix)
+		require.NoError(t, syncer.limitTo(request.Selection))
+		c := &connection{request: request}
+		found, err := c.inspect(ctx, syncer)
+		require.NoError(t, err)
+		return found.Refusal
+	}
+
+	put("configmaps/shop/settings")
+	require.Nil(t, refusal(remains, Request{}), "no API server has started with the live keys")
+
+	put("clusterroles/cluster-admin")
+	require.NotNil(t, refusal(remains, Request{}))
+	require.Equal(t, backupsv1alpha1.ReasonPrefixNotFound, refusal(remains, Request{}).Reason)
+	require.Nil(t, refusal(remains, Request{Selection: checkpoint.Selection{AddOnly: true}}), "nothing is deleted")
+	require.Nil(t, refusal(remains, Request{Resumed: true}), "keys may have been written")
+	require.Nil(t, refusal(open(t, server), Request{}), "the snapshot is whole")
 }

@@ -69,6 +69,12 @@ func (c *connection) inspect(ctx context.Context, s *Syncer) (all selection.Find
 	if s.unresolved != nil {
 		return selection.Findings{Refusal: s.unresolved}, nil
 	}
+	if !c.request.Resumed {
+		all.Refusal, err = s.checkRemains(ctx)
+		if err != nil {
+			return all, err
+		}
+	}
 	s.left, s.values = map[string]bool{}, map[string][]byte{}
 	for _, prefix := range s.controlPlanes {
 		from, to := []byte(prefix), rangeEnd([]byte(prefix))
@@ -117,12 +123,15 @@ func (s *Syncer) merge(all *selection.Findings, prefix string, found selection.F
 	if s.allPrefixes {
 		where = "below " + printable(prefix) + ", "
 	}
-	switch r := found.Refusal; {
-	case r == nil:
-	case r.Reason == backupsv1alpha1.ReasonVolumeAtRisk && allowVolumeDeletion:
-		all.Warnings = slices.Insert(all.Warnings, 0, where+r.Message)
-	case all.Refusal == nil:
-		all.Refusal = &checkpoint.Refusal{Reason: r.Reason, Message: where + r.Message}
+	for _, r := range []*checkpoint.Refusal{found.Refusal, found.Displaced} {
+		if r == nil {
+			continue
+		}
+		if r.Reason == backupsv1alpha1.ReasonVolumeAtRisk && allowVolumeDeletion {
+			all.Warnings = slices.Insert(all.Warnings, 0, where+r.Message)
+		} else if all.Refusal == nil {
+			all.Refusal = &checkpoint.Refusal{Reason: r.Reason, Message: where + r.Message}
+		}
 	}
 	for _, warning := range found.Warnings {
 		all.Warnings = append(all.Warnings, where+warning)

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
@@ -74,4 +75,30 @@ func TestOwnersAreWrittenFirstWhileControllersRun(t *testing.T) {
 	order := slices.SortedFunc(maps.Keys(revisions), func(a, b string) int { return int(revisions[a] - revisions[b]) })
 	require.Equal(t, "y.io/stacks/shop/stack x.io/apps/shop/app deployments/shop/web pods/shop/web secrets/shop/tls "+
 		"z.io/cycles/shop/a z.io/cycles/shop/b", strings.ReplaceAll(" "+strings.Join(order, " "), " "+prefix, " ")[1:])
+}
+
+func TestAllowingVolumeDeletionStillRefusesATerminatingNamespace(t *testing.T) {
+	ctx := t.Context()
+	server := snapshots.Start(t, snapshots.V36, filepath.Join(t.TempDir(), "data"))
+	put := func(key, value string) {
+		_, err := server.Put(ctx, prefix+key, value)
+		require.NoError(t, err)
+	}
+	put("namespaces/shop", `{"metadata":{"uid":"n"}}`)
+	put("persistentvolumeclaims/shop/data", `{"metadata":{"uid":"c"},"spec":{"volumeName":"disk"}}`)
+	put("persistentvolumes/disk", `{"metadata":{"uid":"v"},`+
+		`"spec":{"persistentVolumeReclaimPolicy":"Delete","claimRef":{"namespace":"shop","name":"data","uid":"c"}}}`)
+	snapshot := open(t, server)
+	put("namespaces/shop", `{"metadata":{"uid":"n","deletionTimestamp":"2026-12-24T14:02:30Z"}}`)
+
+	for allow, reason := range map[bool]string{false: backupsv1alpha1.ReasonVolumeAtRisk, true: backupsv1alpha1.ReasonNamespaceTerminating} {
+		syncer := New(dial(t, server), snapshot, prefix)
+		require.NoError(t, syncer.limitTo(checkpoint.Selection{OnlyNamespaces: []string{"shop"}}))
+		syncer.findControlPlanes(nil)
+		c := &connection{request: Request{AllowVolumeDeletion: allow}}
+		found, err := c.inspect(ctx, syncer)
+		require.NoError(t, err)
+		require.NotNil(t, found.Refusal, reason)
+		require.Equal(t, reason, found.Refusal.Reason)
+	}
 }

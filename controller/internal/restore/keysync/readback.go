@@ -18,7 +18,7 @@ const (
 	maxNamedBytes = 1200
 )
 
-// planWrites lists the objects that Write would create or update now. It returns nil if there are none.
+// planWrites lists the objects that Write would create or update now, and that have to stay. It returns nil if there are none.
 func (s *Syncer) planWrites(ctx context.Context) (*checkpoint.PlannedWrites, error) {
 	planned := &checkpoint.PlannedWrites{}
 	size := 0
@@ -34,6 +34,9 @@ func (s *Syncer) planWrites(ctx context.Context) (*checkpoint.PlannedWrites, err
 			return nil, err
 		}
 		key := c.Key[len(s.prefix):]
+		if s.filter.IsTransient(key, value) {
+			continue
+		}
 		uid := keyspace.UIDOf(value)
 		fits := len(planned.Objects) < maxChangesWhileRunning && size+len(key)+len(uid) <= maxPlannedBytes
 		if !fits || len(uid) > maxUID {

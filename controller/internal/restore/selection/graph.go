@@ -53,6 +53,7 @@ type presence struct {
 	firstOwner, owners int32
 	own                outcome // without regard to its owners; undecided if the object does not exist
 	final              outcome
+	finished           bool // of a Job
 }
 
 // edge has the hashes of an owner reference. Its paths are the name in the dependent's namespace, and in none.
@@ -114,7 +115,7 @@ func (g *graph) add(c *change) {
 
 //nolint:gosec // the memory budget keeps the number of edges far below MaxInt32
 func (g *graph) presenceOf(r ref, o *object) presence {
-	p := presence{firstOwner: int32(len(g.edges)), owners: int32(len(o.owners)), own: stays}
+	p := presence{firstOwner: int32(len(g.edges)), owners: int32(len(o.owners)), own: stays, finished: o.finished}
 	if o.terminating() {
 		p.own = deleted
 	}
@@ -138,6 +139,12 @@ func (g *graph) staying(uid string) *node {
 		return n
 	}
 	return nil
+}
+
+// endsFinished reports whether the Job with a UID exists after the restore, and has finished.
+func (g *graph) endsFinished(uid string) bool {
+	n := g.find(after, maphash.String(g.seed, uid))
+	return n != nil && n.on[after].finished
 }
 
 // outcomeOf returns the outcome of an object that was added. Call it only when the graph is complete.

@@ -26,6 +26,8 @@ const entryBytes = 150
 type Findings struct {
 	// Refusal is set if the restore must not be written.
 	Refusal *checkpoint.Refusal
+	// Displaced is the refusal that a more urgent Refusal has taken the place of. It applies if the user accepts that risk.
+	Displaced *checkpoint.Refusal
 	// Hazard is why an undelete is unsafe while API servers run, or "".
 	Hazard string
 	// Needs are sorted with the unmet ones first. UnlistedNeeds counts those beyond the limit.
@@ -84,6 +86,8 @@ type inspection struct {
 	found    Findings
 	// undeletedIsTerminating is true if the object of an undelete is still being deleted.
 	undeletedIsTerminating bool
+	// terminating has the objects that are being deleted now, by their IDs.
+	terminating map[uint64]ref
 
 	planner
 	needs
@@ -107,8 +111,9 @@ func (f *Filter) inspect(then, now iter.Seq2[keyspace.Entry, error], writes func
 			byUID: map[string]*change{}, replaced: map[family]bool{}, withheld: map[string]bool{}, spared: map[string]bool{},
 			ranges: map[string]bool{}, harmful: map[string]bool{},
 		},
-		needs:      newNeeds(),
-		remainders: remainders{returning: map[string]bool{}},
+		needs:       newNeeds(),
+		terminating: map[uint64]ref{},
+		remainders:  remainders{returning: map[string]bool{}},
 	}
 	neverSame := func(_, _ keyspace.Entry) (bool, error) { return false, nil }
 	for key, err := range keyspace.Compare(then, now, neverSame) {
@@ -146,7 +151,10 @@ func (in *inspection) conclude() (found Findings) {
 		found.Refusal = cmp.Or(in.checkNamespaces(), in.refusal, in.checkDefinitions(), in.checkVersions(), in.checkDisks(false))
 		found.Hazard = in.hazard
 		found.Remainder = in.found.Remainder
-		found.Refusal = cmp.Or(in.checkUnfinishedDeletions(), found.Refusal)
+		if urgent := in.checkUnfinishedDeletions(); urgent != nil {
+			found.Displaced = found.Refusal
+			found.Refusal = urgent
+		}
 	}
 	found.Left, found.Values, found.Warnings = in.found.Left, in.found.Values, append(found.Warnings, in.effectWarnings()...)
 	return found
@@ -184,6 +192,9 @@ func (in *inspection) read(key keyspace.Change, writes bool) (err error) {
 		if then, err = key.Then.Value(); err != nil {
 			return err
 		}
+	}
+	if writes && c.Resource == jobs {
+		then = in.restartDeadline(key.Key, then, now)
 	}
 	c.differs = key.Verdict != keyspace.Changes || !bytes.Equal(then, now)
 	if c.written = writes && c.differs; c.written {

@@ -53,6 +53,34 @@ func (m message) integer(number protowire.Number) int64 {
 	return int64(value) //nolint:gosec // protobuf encodes negative integers as their two's complement
 }
 
+// hasInteger tells a field that is 0 from one that is missing.
+func (m message) hasInteger(number protowire.Number) (found bool) {
+	m.each(number, protowire.VarintType, func([]byte) bool {
+		found = true
+		return false
+	})
+	return found
+}
+
+// without returns a copy that lacks a field.
+func (m message) without(number protowire.Number) (out message) {
+	for len(m) > 0 {
+		foundNumber, foundKind, tag := protowire.ConsumeTag(m)
+		if tag < 0 || foundKind == protowire.StartGroupType {
+			break
+		}
+		size := protowire.ConsumeFieldValue(foundNumber, foundKind, m[tag:])
+		if size < 0 {
+			break
+		}
+		if foundNumber != number {
+			out = append(out, m[:tag+size]...)
+		}
+		m = m[tag+size:]
+	}
+	return out
+}
+
 // edit returns a copy in which change has replaced the encoded value of each field of a number and type. Unknown fields are kept.
 func (m message) edit(number protowire.Number, kind protowire.Type, change func(encoded []byte) []byte) (out message) {
 	for len(m) > 0 {

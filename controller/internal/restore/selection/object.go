@@ -53,7 +53,7 @@ type object struct {
 	// Of a Node.
 	podCIDRs []string
 	// Of a Job.
-	finished bool
+	finished, hasTTL bool
 	// Of a Pod in protobuf: a kubelet has started it, and it has not ended.
 	unfinishedPod bool
 	// Of a HorizontalPodAutoscaler that scales a StatefulSet.
@@ -141,6 +141,7 @@ func (o *object) readProtobuf(resource string, m message) bool {
 		}
 	case jobs:
 		o.finished = slices.ContainsFunc(m.child(3).children(1), func(c message) bool { return ends(c.text(1), c.text(2)) })
+		o.hasTTL = spec.hasInteger(jobSpecTTLSecondsAfterFinished)
 	case autoscalers:
 		if target := spec.child(1); target.text(1) == "StatefulSet" {
 			o.target, o.maxReplicas = target.text(2), spec.integer(3)
@@ -201,6 +202,8 @@ type jsonSpec struct {
 	} `json:"parentRef"`
 
 	PodCIDRs []string `json:"podCIDRs"`
+
+	TTLSecondsAfterFinished *int32 `json:"ttlSecondsAfterFinished"`
 
 	Target      owner `json:"scaleTargetRef"`
 	MaxReplicas int64 `json:"maxReplicas"`
@@ -266,6 +269,7 @@ func (o *object) readJSONSpec(value []byte) bool {
 	o.podCIDRs, o.parentName = s.PodCIDRs, s.ParentRef.Name
 	o.loadBalancer = s.Type == serviceTypeLoadBalancer
 	o.kind = s.Names.Kind
+	o.hasTTL = s.TTLSecondsAfterFinished != nil
 	if s.Target.Kind == "StatefulSet" {
 		o.target, o.maxReplicas = s.Target.Name, s.MaxReplicas
 	}

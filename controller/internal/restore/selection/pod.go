@@ -60,7 +60,11 @@ func (in *inspection) leaveToItsJob(c *change, depth int) bool {
 	c.restored = false
 	c.on[after] = nil
 	in.found.Left[c.key] = true
-	in.note(warnJobPods, c)
+	if in.graph.endsFinished(pod.controller) {
+		in.note(warnLeft, c)
+	} else {
+		in.note(warnJobPods, c)
+	}
 	return true
 }
 

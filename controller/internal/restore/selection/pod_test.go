@@ -39,3 +39,14 @@ func TestAJobReplacesItsDeletedPodsThatHadNotFinished(t *testing.T) {
 		require.Contains(t, found.Warnings, warnJobPods+": pods shop/running", name)
 	}
 }
+
+func TestAJobThatHasFinishedSinceStartsNoPod(t *testing.T) {
+	job := at(jobs, "shop/import", stored{object: &batchv1.Job{}})
+	finished := at(jobs, "shop/import", stored{object: &batchv1.Job{Status: batchv1.JobStatus{
+		Conditions: []batchv1.JobCondition{{Type: batchv1.JobComplete, Status: corev1.ConditionTrue}},
+	}}})
+	pod := at(pods, "shop/running", stored{object: &corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodRunning}}})
+	then := encode(t, false, objects{namespace("shop"), job, pod.controlledBy(job)})
+	found := run(t, only("shop"), then, encode(t, false, objects{namespace("shop"), finished}), maxMemory)
+	require.Equal(t, []string{warnLeft + ": jobs shop/import, pods shop/running"}, found.Warnings)
+}

@@ -2,6 +2,7 @@ package selection
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -64,4 +65,68 @@ func TestTheCommandThatSavesManyDisksIsNotCutOff(t *testing.T) {
 	named := strings.Count(refusal.Message, "(claim ")
 	require.Contains(t, refusal.Message, fmt.Sprintf("and %d more", 200-named))
 	require.Less(t, len(refusal.Message), status.MaxMessage)
+}
+
+func TestTheUndeleteOfANamespaceNamesTheDisksThatItsTerminatingObjectsHold(t *testing.T) {
+	const saveBoth = `^VolumeAtRisk: .*kubectl patch pv pv-data pv-logs -p`
+	shop := namespace("shop")
+	cm := configMap("shop/settings", "")
+	data := claim("shop/data", "pv-data")
+	logs := claim("shop/logs", "pv-logs")
+	dataVolume := volume("pv-data", "data", corev1.PersistentVolumeReclaimDelete, corev1.VolumeBound)
+	logsVolume := volume("pv-logs", "logs", corev1.PersistentVolumeReclaimDelete, corev1.VolumeBound)
+	retained := volume("pv-data", "data", corev1.PersistentVolumeReclaimRetain, corev1.VolumeBound)
+	then := encode(t, false, objects{shop, cm, configMap("shop/deleted", ""), data, logs, dataVolume, logsVolume})
+	for name, c := range map[string]struct {
+		now  objects
+		want string
+	}{
+		"it exists":          {objects{shop, data.terminating(), logs.terminating(), dataVolume, logsVolume}, saveBoth},
+		"it was forced away": {objects{data.terminating(), logs.terminating(), dataVolume, logsVolume}, saveBoth},
+		"one claim stays":    {objects{shop, data.terminating(), logs, dataVolume, logsVolume}, `^VolumeAtRisk: .*patch pv pv-data -p`},
+		"a retained volume":  {objects{shop, data.terminating(), logs, retained, logsVolume}, "^passed"},
+	} {
+		now := encode(t, false, c.now)
+		_, refusal, err := LookUp(theShop, now, prefix)
+		require.NoError(t, err)
+		assert.Regexp(t, c.want, refusalOf(Findings{Refusal: refusal}), "%s, from the running etcd alone", name)
+
+		found := run(t, checkpoint.Selection{Undelete: theShop, AddOnly: true}, then, now, maxMemory)
+		assert.Regexp(t, c.want, refusalOf(found), "%s, with a recovery target", name)
+	}
+
+	now := encode(t, false, objects{shop, cm.terminating(), data.ownedBy(cm), logs, dataVolume, logsVolume})
+	found := run(t, checkpoint.Selection{Undelete: theShop, AddOnly: true}, then, now, maxMemory)
+	assert.Regexp(t, `^VolumeAtRisk: act now: configmaps shop/settings .*patch pv pv-data -p`, refusalOf(found), "an owner of a claim")
+}
+
+func TestADeletionIsBlamedOnlyForTheClaimsThatItReaches(t *testing.T) {
+	const onlyData = `^VolumeAtRisk: .*kubectl patch pv pv-data -p`
+	cm := configMap("shop/settings", "")
+	crd := definition("x.io", "v1")
+	instance := widget("x.io", "shop/db")
+	data := claim("shop/data", "pv-data")
+	theClaim := checkpoint.Object{Type: "pvc", Namespace: "shop", Name: "data"}
+	theCRD := checkpoint.Object{Type: "crd", Name: "widgets.x.io"}
+	for name, c := range map[string]struct {
+		of   checkpoint.Object
+		now  objects
+		want string
+	}{
+		"a claim":              {theClaim, objects{data.terminating()}, onlyData},
+		"an owner":             {settings, objects{cm.terminating(), data.ownedBy(cm)}, onlyData},
+		"an unrelated object":  {settings, objects{cm.terminating(), data}, "^NotDeleted"},
+		"a CRD":                {theCRD, objects{crd.terminating(), instance.terminating(), data.ownedBy(instance)}, onlyData},
+		"an owner that's gone": {theCRD, objects{crd.terminating(), data.ownedBy(instance).terminating()}, onlyData},
+	} {
+		now := slices.Concat(c.now, objects{
+			namespace("shop"),
+			claim("shop/logs", "pv-logs").terminating(),
+			volume("pv-data", "data", corev1.PersistentVolumeReclaimDelete, corev1.VolumeBound),
+			volume("pv-logs", "logs", corev1.PersistentVolumeReclaimDelete, corev1.VolumeBound),
+		})
+		_, refusal, err := LookUp(c.of, encode(t, false, now), prefix)
+		require.NoError(t, err)
+		assert.Regexp(t, c.want, refusalOf(Findings{Refusal: refusal}), name)
+	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -132,10 +133,13 @@ func (rc *Context) warnIfUnflushed(search backgroundWork) backgroundWork {
 	if head == nil || !head.Through.Before(beganBy(rc.Checkpoint)) {
 		return search
 	}
-	warning := fmt.Sprintf("the change log ends at %s, because its writer did not flush in time. "+
-		"If the object returned and was deleted again since, this is its earlier state", checkpoint.FormatTime(head.Through))
+	unflushed := fmt.Sprintf("the change log ends at %s, because its writer did not flush in time", checkpoint.FormatTime(head.Through))
+	warning := unflushed + ". If the object returned and was deleted again since, this is its earlier state"
 	return func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
 		apply, err := search(ctx)
+		if fault.ClassOf(err) == fault.Terminal {
+			return nil, fault.Terminalf(fault.ReasonOf(err, ""), "%w. Note that %s", err, unflushed)
+		}
 		if err != nil {
 			return nil, err
 		}
