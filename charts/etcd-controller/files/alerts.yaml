@@ -84,15 +84,6 @@
   labels: {severity: warning}
   annotations:
     summary: "etcd {{ $labels.namespace }}/{{ $labels.application }} has been unprotected for an hour: {{ $labels.protection }}"
-- alert: EtcdNotRestorable
-  by: [namespace, application]
-  expr: |
-    cozy_etcd_protection_status{protection="NotRestorable"}
-      unless on (namespace, application) cozy_etcd_problem{reason="VersionUnsupported"}
-  for: 15m
-  labels: {severity: warning}
-  annotations:
-    summary: "The newest good Backup of etcd {{ $labels.namespace }}/{{ $labels.application }} cannot be restored"
 - alert: EtcdVersionUnsupported
   by: [namespace, application]
   expr: cozy_etcd_problem{reason="VersionUnsupported"}

@@ -147,27 +147,6 @@ tests:
               runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdoldcatrusted
       - {alertname: EtcdOldCATrusted, eval_time: 66m}
 
-  - name: a Backup that cannot be restored warns, unless its version is the cause
-    interval: 1m
-    input_series:
-      - *leader
-      - series: 'cozy_etcd_protection_status{namespace="a", application="etcd", health="Healthy", protection="NotRestorable"}'
-        values: '1x19 stale'
-      - series: 'cozy_etcd_protection_status{namespace="b", application="etcd", health="Healthy", protection="NotRestorable"}'
-        values: '1x25'
-      - series: 'cozy_etcd_problem{namespace="b", application="etcd", area="Backups", reason="VersionUnsupported", warning="false"}'
-        values: '1x25'
-    alert_rule_test:
-      - {alertname: EtcdNotRestorable, eval_time: 14m}
-      - alertname: EtcdNotRestorable
-        eval_time: 16m
-        exp_alerts:
-          - exp_labels: {severity: warning, namespace: a, application: etcd, service: cozy-etcd, exported_instance: a/etcd}
-            exp_annotations:
-              summary: "The newest good Backup of etcd a/etcd cannot be restored"
-              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdnotrestorable
-      - {alertname: EtcdNotRestorable, eval_time: 21m}
-
   - name: a version that the operator cannot restore warns
     interval: 1m
     input_series:
