@@ -240,7 +240,7 @@ ci: ## Everything that a change must pass
 
 .PHONY: verify
 verify: generate lint ## Generated files are current, lint is clean, the released Go API is intact
-	hack/check-api.sh d325007 f25a9c6 730a147
+	hack/check-api.sh d325007 f25a9c6 730a147 ae5e8c8a
 	@git diff --exit-code --stat || { echo "generated files are not current: commit what 'make generate' wrote"; exit 1; }
 	@test -z "$$(git status --porcelain --untracked-files=normal)" || { git status --short; echo "uncommitted or ungenerated files"; exit 1; }
 
