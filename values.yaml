@@ -15,3 +15,5 @@ install:
   # charts/etcd-controller, one per Kubernetes cluster.
   # @required
   controller: true
+  # Do not change it. It is missing from values that were reused from an older version of the chart, and so reveals them.
+  currentDefaults: true

@@ -5,3 +5,11 @@
 {{- fail (printf "install.etcd: false deletes the running EtcdCluster and its data; set it to true, or, if that is wanted, first: kubectl -n %s delete etcdcluster etcd" .Release.Namespace) }}
 {{- end }}
 {{- end }}
+{{- /* With --reuse-values, a subchart still gets its own new defaults, so the controller's chart cannot see that its image.digest is old. */}}
+{{- $controller := index .Subcharts "etcd-controller" }}
+{{- if and $controller (not .Values.install.currentDefaults) }}
+{{- $digest := $controller.Values.image.digest }}
+{{- if and $digest (ne $digest (index $controller.Chart.Annotations "cozy-etcd.io/image-digest")) }}
+{{- fail (printf "etcd-controller.image.digest: %s comes with the values of another version of this chart, so the controller would not be upgraded; replace --reuse-values with --reset-then-reuse-values" $digest) }}
+{{- end }}
+{{- end }}

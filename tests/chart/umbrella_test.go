@@ -105,3 +105,14 @@ func TestUmbrellaNulls(t *testing.T) {
 		Values: "etcd: {storageClass: null, affinity: null, quotaBackendBytes: null, resources: {cpu: null}}"})
 	require.NoError(t, err)
 }
+
+// --reuse-values replaces this chart's defaults with the values of the installed release. Null simulates an older one.
+func TestUmbrellaRefusesTheImageOfReusedValues(t *testing.T) {
+	pinned := "etcd-controller: {image: {digest: 'sha256:" + strings.Repeat("a", 64) + "'}}\n"
+	_, err := Render(Request{Chart: ".", Values: pinned})
+	require.NoError(t, err)
+	_, err = Render(Request{Chart: ".", Values: pinned + "install: {currentDefaults: null}"})
+	require.ErrorContains(t, err, "replace --reuse-values with --reset-then-reuse-values")
+	_, err = Render(Request{Chart: ".", Values: pinned + "install: {currentDefaults: null, controller: false}"})
+	require.NoError(t, err)
+}
