@@ -169,7 +169,7 @@ func (s *selfService) restoreAndRefuse() {
 	s.neighbor.put("note", "later")
 	s.mustRun("restore", "mine", "--yes", s.user)
 	require.Equal(t, []string{"", "later"}, []string{s.prod.get("note"), s.neighbor.get("note")})
-	s.mustRun("status", "--kubernetes=prod", s.user)
+	s.awaitStatus(0, "") // the verdict follows the end of the restore within seconds
 	s.mustRun("backups", "--kubernetes=prod", s.user)
 	for _, flag := range stage.WideningFlags(s.owner.namespace+"/kubernetes-neighbor", "/"+s.neighbor.schema()) {
 		_, err := s.as("restore", "mine", "--yes", flag)

@@ -62,6 +62,7 @@ var sharedProblemMessages = map[string]string{
 	protectionv1alpha1.ProblemUnreachable:        "The controller cannot connect to its etcd, which may still be up." + askOwner,
 	protectionv1alpha1.ProblemCertificateOverdue: "A certificate of its etcd is overdue for renewal." + askOwner,
 	protectionv1alpha1.ProblemStoreUnreadable:    "The controller cannot read the newest Backup of its etcd." + askOwner,
+	protectionv1alpha1.ProblemEarlierLineage:     "Its etcd started empty, and lacks the data of an earlier one." + askOwner,
 	protectionv1alpha1.ProblemVersionUnsupported: "The etcd-operator does not support the etcd version of the newest Backup." + askOwner,
 }
 
@@ -121,7 +122,7 @@ func (a Application) etcdHealth() (protectionv1alpha1.Health, []problem) {
 	case protectionv1alpha1.Healthy, protectionv1alpha1.ControlPlaneDown: // the latter may be a neighbor's, and the members are healthy
 		return protectionv1alpha1.Healthy, nil
 	case protectionv1alpha1.Degraded:
-		return verdict(protectionv1alpha1.Degraded, "A member of its etcd is down, but the etcd still serves requests.")
+		return verdict(protectionv1alpha1.Degraded, "A member of its etcd is down or refuses clients, but the etcd still serves requests.")
 	case protectionv1alpha1.Restoring:
 		return passingVerdict(protectionv1alpha1.Restoring, "Its etcd is being restored, and is unavailable until that ends.")
 	case protectionv1alpha1.Unavailable, protectionv1alpha1.NoQuorum, protectionv1alpha1.Alarm,
@@ -144,7 +145,7 @@ func (a Application) controlPlaneHealth(clock *Etcd) (protectionv1alpha1.Health,
 		return verdict(protectionv1alpha1.ControlPlaneDown, "Its control plane has no ready API server.")
 	case c.state == "Sleeping":
 		return protectionv1alpha1.ScaledToZero, nil
-	case c.state == "" || c.state == "NotReady": // a new control plane, which is not down yet
+	case c.state == "" || c.state == "Provisioning" || c.state == "NotReady": // a new control plane, which is not down yet
 		return passingVerdict(protectionv1alpha1.Starting, "Its control plane has not started yet.")
 	case c.state == kamajiv1alpha1.VersionMigrating:
 		moving := newProblem(protectionv1alpha1.ProblemMigrating, "Its control plane is moving to another DataStore, and refuses writes.")

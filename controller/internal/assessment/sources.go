@@ -81,7 +81,8 @@ type Sources struct {
 // sourceState is kept for each Backup and control plane, so it must stay small.
 type sourceState struct {
 	uid        types.UID
-	takenAt    int64 // Unix seconds
+	lineage    string // empty if the Backup records none
+	takenAt    int64  // Unix seconds
 	restorable bool
 }
 
@@ -106,6 +107,12 @@ func (s Sources) RestorableAt(uid types.UID) time.Time {
 		return time.Time{}
 	}
 	return time.Unix(source.takenAt, 0)
+}
+
+// LineageOf returns the lineage that the source with this UID records, or "".
+func (s Sources) LineageOf(uid types.UID) string {
+	source, _ := s.find(uid)
+	return source.lineage
 }
 
 // SourceIndex has the Sources of all control planes on the etcds of one namespace.
@@ -145,7 +152,12 @@ func IndexSources(eachBackup func(visit func(*backupsv1alpha1.Backup)) error) (*
 }
 
 func (s *Sources) add(b *backupsv1alpha1.Backup, restorable bool) {
-	s.all = append(s.all, sourceState{uid: b.UID, takenAt: b.Spec.TakenAt.Unix(), restorable: restorable})
+	s.all = append(s.all, sourceState{
+		uid:        b.UID,
+		lineage:    backupstrategy.RecordedLineage(b),
+		takenAt:    b.Spec.TakenAt.Unix(),
+		restorable: restorable,
+	})
 	if !restorable {
 		return
 	}

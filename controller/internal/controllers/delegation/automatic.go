@@ -22,7 +22,8 @@ import (
 
 // +kubebuilder:rbac:groups=kamaji.clastix.io,resources=tenantcontrolplanes,verbs=get
 
-// keptAutomatic is how many automatic references an application keeps. The previous one remains, because a user may have just chosen it.
+// keptAutomatic is how many automatic references an application keeps of each lineage. The previous one remains, because a user may have
+// just chosen it.
 const keptAutomatic = 2
 
 // cachedReference is the metadata of a reference. It shares its maps with the cache, and must not be modified.
@@ -118,7 +119,16 @@ func (c *Controllers) deleteOldAutomaticReferences(
 	slices.SortFunc(automatic, func(x, y cachedReference) int {
 		return cmp.Or(sources.RestorableAt(sourceUID(&y)).Compare(sources.RestorableAt(sourceUID(&x))), cmp.Compare(y.Name, x.Name))
 	})
-	old := automatic[min(keptAutomatic, len(automatic)):]
+	// Lineages are counted separately, so that the snapshots of an etcd that started empty do not displace the last ones with data.
+	var old []cachedReference
+	counts := map[string]int{}
+	for _, r := range automatic {
+		lineage := sources.LineageOf(sourceUID(&r))
+		counts[lineage]++
+		if counts[lineage] > keptAutomatic {
+			old = append(old, r)
+		}
+	}
 	for _, reader := range []client.Reader{c.Client, c.Reader} { // the API server confirms what the cache allows
 		if len(old) == 0 {
 			return nil

@@ -225,6 +225,15 @@ func TestVerdictOfAnApplicationWithoutAPlan(t *testing.T) {
 		"the etcd is unreachable": {func(f *verdictFixture) {
 			f.setEtcd(`{"health":"Unknown","attention":[{"area":"Service","reason":"Unreachable","message":"neighbor"}]}`)
 		}, "Unknown Protected [Unknown Unreachable]"},
+		"the etcd started empty": {func(f *verdictFixture) {
+			f.setEtcd(`{"attention":[{"area":"Backups","reason":"EarlierLineage","message":"Backup of-neighbor","warning":true}]}`)
+		}, "Healthy Protected [EarlierLineage]"},
+		"a certificate of the etcd is overdue": {func(f *verdictFixture) {
+			f.setEtcd(`{"attention":[{"area":"Certificates","reason":"CertificateOverdue","message":"neighbor"}]}`)
+		}, "Healthy Protected [CertificateOverdue]"},
+		"the etcd is degraded and not restorable": {func(f *verdictFixture) {
+			f.setEtcd(`{"health":"Degraded","protection":"NotRestorable"}`)
+		}, "Degraded NotRestorable [Degraded NotRestorable]"},
 		"the etcd has new verdicts": {
 			func(f *verdictFixture) { f.setEtcd(`{"health":"New","protection":"New"}`) }, "Unknown Unknown [Unknown Unknown]",
 		},
@@ -252,13 +261,29 @@ func TestVerdictOfAnApplicationWithoutAPlan(t *testing.T) {
 }
 
 func TestNewApplicationGetsTimeToStart(t *testing.T) {
+	for _, state := range []string{"Provisioning", "NotReady"} {
+		t.Run(state, func(t *testing.T) {
+			f := newVerdictFixture(t)
+			f.patchControlPlane(fmt.Sprintf(`{"status":{"kubernetesResources":{"version":{"version":null,"status":%q}}}}`, state))
+			require.Equal(t, "Starting Protected [Starting]", f.summary())
+			result, err := f.reconcileApplication(t.Context(), reconcile.Request{NamespacedName: prodKey})
+			require.NoError(t, err)
+			f.now = f.now.Add(result.RequeueAfter)
+			require.Equal(t, "ControlPlaneDown Protected [ControlPlaneDown]", f.summary())
+		})
+	}
+}
+
+func TestSnapshotsOfAnEmptyEtcdDoNotReplaceTheEarlierAutomaticBackups(t *testing.T) {
 	f := newVerdictFixture(t)
-	f.patchControlPlane(`{"status":{"kubernetesResources":{"version":{"version":null,"status":"NotReady"}}}}`)
-	require.Equal(t, "Starting Protected [Starting]", f.summary())
-	result, err := f.reconcileApplication(t.Context(), reconcile.Request{NamespacedName: prodKey})
-	require.NoError(t, err)
-	f.now = f.now.Add(result.RequeueAfter)
-	require.Equal(t, "ControlPlaneDown Protected [ControlPlaneDown]", f.summary())
+	f.verdict()
+	for _, name := range []string{"first", "second", "third"} {
+		f.snapshot(name, func(b *backupsv1alpha1.Backup, _ *backupstrategy.ManifestControlPlane) {
+			b.Spec.DriverMetadata[backupsv1alpha1.MetadataLineage] = "reinstalled"
+		})
+		f.verdict()
+	}
+	require.Equal(t, []types.UID{"of-neighbor", "second", "third"}, f.referenced())
 }
 
 func TestAutomaticBackupFollowsTheNewestGoodSnapshot(t *testing.T) {

@@ -76,19 +76,44 @@ func (r resolver) head(logID string) *changelog.Head {
 	return nil
 }
 
-// backups returns the application's Backups in the restored lineage, and with controlPlaneUID only those that record it.
+// backups returns the application's Backups in the restored lineage, and with controlPlaneUID only those that hold its data.
 func (r resolver) backups(ctx context.Context) ([]backupsv1alpha1.Backup, error) {
 	backups := &backupsv1alpha1.BackupList{}
 	if err := r.Reader.List(ctx, backups, client.InNamespace(r.cp.Job.Namespace)); err != nil {
 		return nil, fmt.Errorf("list Backups: %w", err)
 	}
+	if r.cp.ControlPlaneUID != "" {
+		backups.Items = r.holdingControlPlane(backups.Items)
+	}
 	return slices.DeleteFunc(backups.Items, func(b backupsv1alpha1.Backup) bool {
-		if uid := r.cp.ControlPlaneUID; uid != "" && !backupstrategy.RecordsControlPlane(&b, uid) {
-			return true
-		}
 		ref := b.Spec.ApplicationRef
 		return !backupstrategy.IsEtcdApplication(ref) || ref.Name != r.cp.Application || lineage.OfBackup(&b, r.cluster) != r.cp.Lineage
 	}), nil
+}
+
+// holdingControlPlane keeps the Backups that record the control plane, and on the same DataStore as the job's Backup does. A snapshot that
+// was taken while Kamaji copied the keys to this etcd records the previous DataStore, and may have only some of them.
+func (r resolver) holdingControlPlane(backups []backupsv1alpha1.Backup) []backupsv1alpha1.Backup {
+	uid := r.cp.ControlPlaneUID
+	dataStore := ""
+	if i := slices.IndexFunc(backups, func(b backupsv1alpha1.Backup) bool { return b.Name == r.backup }); i >= 0 {
+		dataStore = recordedDataStore(&backups[i], uid)
+	}
+	return slices.DeleteFunc(backups, func(b backupsv1alpha1.Backup) bool {
+		elsewhere := dataStore != "" && recordedDataStore(&b, uid) != dataStore
+		return elsewhere || !backupstrategy.RecordsControlPlane(&b, uid)
+	})
+}
+
+// recordedDataStore returns the DataStore that a Backup records for the control plane with this UID, or "".
+func recordedDataStore(b *backupsv1alpha1.Backup, uid string) string {
+	listed, _ := backupstrategy.ControlPlanesOf(b)
+	for _, p := range listed {
+		if p.UID == uid {
+			return p.DataStore
+		}
+	}
+	return ""
 }
 
 func (r resolver) windows(backups []backupsv1alpha1.Backup) []logstate.Window {
