@@ -83,14 +83,14 @@ const (
 	storeChecks   = `cozy_etcd_backup_probes_total\{.*\}`
 )
 
-// awaitChecked waits for the controller's first round of health checks, which also inspects all certificates.
+// awaitChecked waits for the controller's first round of health checks.
 func (f *loggedFleet) awaitChecked(b *testing.B, c *harness.Controller) {
 	b.Helper()
 	require.Eventually(b, func() bool { return sum(b, c.Metrics, servingChecks) >= f.applications }, 10*time.Minute, 5*time.Second)
 }
 
 // measureChecks reports the cost of one minute in which no head moves, so that the controller does little but check. The CPU time is that
-// of the whole process. The minute has no inspection of certificates, which adds three reads of Secrets for each etcd in ten minutes.
+// of the whole process. The minute includes the inspection of the certificates of a tenth of the etcds.
 func (f *loggedFleet) measureChecks(b *testing.B, c *harness.Controller) {
 	b.Helper()
 	apiServer, err := rest.HTTPClientFor(f.Config)
@@ -268,6 +268,11 @@ func (f *loggedFleet) awaitMirrored(b *testing.B, c *harness.Controller) {
 		for _, err := range offsite.List(b.Context(), "~changelog/segments/") {
 			require.NoError(b, err)
 			segments++
+		}
+		select {
+		case <-c.Done():
+			b.Fatalf("the controller exited: %v\n%s", c.Err(), c.LogTail(4096))
+		default:
 		}
 		if segments == n {
 			break

@@ -74,7 +74,7 @@ type checkState struct {
 	pods     []memberPod // nil until they are read
 
 	certificates         protectionv1alpha1.Certificates
-	inspectedAt          time.Time
+	inspectionDue        time.Time
 	inspectionFailsSince time.Time
 }
 
@@ -112,7 +112,9 @@ func (c *checker) Reconcile(ctx context.Context, request reconcile.Request) (rec
 			return reconcile.Result{}, err
 		}
 		state.versions = versions
-		state.inspectedAt = time.Time{}
+	}
+	if podsChanged {
+		state.inspectionDue = time.Time{}
 	}
 	cluster, err := readableCluster(cached)
 	if err != nil {
@@ -190,7 +192,7 @@ func (s *checkState) inspectionIsDue(now time.Time) bool {
 	if refused || len(s.certificates.Problems) > 0 {
 		return true
 	}
-	return now.Sub(s.inspectedAt) >= inspectInterval
+	return !now.Before(s.inspectionDue)
 }
 
 // notInspected is the problem of an etcd whose certificates could not be inspected twice in a row.
@@ -214,7 +216,7 @@ func (c *checker) inspect(ctx context.Context, reader client.Reader, cluster *et
 	if err == nil {
 		result.Problems = first(result.Problems)
 		state.certificates = result
-		state.inspectedAt = c.now()
+		state.inspectionDue = c.now().Add(inspectInterval)
 		state.inspectionFailsSince = time.Time{}
 		return
 	}
@@ -249,6 +251,8 @@ func (c *checker) stateOf(ctx context.Context, cluster client.Object, versions s
 		if state.due, err = c.turnInFirstRound(ctx); err != nil {
 			return checkState{}, err
 		}
+		// An inspection makes ten more reads than a check, so the first ones are spread over their own, longer interval.
+		state.inspectionDue = c.now().Add(state.due.Sub(c.now()) * (inspectInterval / checkInterval))
 	}
 	if check := stored.Status.Check; check != nil && check.ClusterUID == state.cluster {
 		state.check = check

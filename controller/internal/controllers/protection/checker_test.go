@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -326,4 +328,26 @@ func TestANewControlPlaneGetsTimeToStart(t *testing.T) {
 	store, controlPlane = controlPlaneWithoutAPIServer(time.Minute)
 	controlPlane.Status.Kubernetes.Version.Version = "v1.34.0" // it has been ready
 	require.Equal(t, "ControlPlaneDown False ControlPlaneDown", newCheckedFixture(t, store, controlPlane).after(0))
+}
+
+func TestChecksShareAFewRequestsToTheAPIServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var open atomic.Int32
+		answer := make(chan struct{})
+		reader := newLimitedReader(interceptor.NewClient(nil, interceptor.Funcs{
+			Get: func(context.Context, client.WithWatch, client.ObjectKey, client.Object, ...client.GetOption) error {
+				open.Add(1)
+				<-answer
+				return nil
+			},
+		}))
+		for range maxChecks {
+			go func() { _ = reader.Get(context.Background(), etcdKey, &corev1.Secret{}) }()
+		}
+		synctest.Wait()
+		require.EqualValues(t, maxReads, open.Load())
+		close(answer)
+		synctest.Wait()
+		require.EqualValues(t, maxChecks, open.Load())
+	})
 }

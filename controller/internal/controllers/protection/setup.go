@@ -102,7 +102,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 func (r *Reconciler) newChecker(notify func(namespace string)) *checker {
 	return &checker{
 		cache:         r.Cache,
-		reader:        r.Reader,
+		reader:        newLimitedReader(r.Reader),
 		probe:         r.Probe,
 		now:           r.Now,
 		controlPlanes: r.controlPlanesOn,

@@ -1,0 +1,40 @@
+package protection
+
+import (
+	"context"
+
+	"golang.org/x/sync/semaphore"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+)
+
+// maxReads is the number of requests that all health checks together have open at the API server. Hundreds of checks may wait for members
+// at once. If they could also wait for a slow API server, they would slow it further, until the controller lost its leader's Lease.
+const maxReads = 4
+
+// limitedReader makes at most maxReads requests at once.
+type limitedReader struct {
+	reader client.Reader
+	slots  *semaphore.Weighted
+}
+
+func newLimitedReader(reader client.Reader) limitedReader {
+	return limitedReader{reader: reader, slots: semaphore.NewWeighted(maxReads)}
+}
+
+// Get implements client.Reader.
+func (l limitedReader) Get(ctx context.Context, key client.ObjectKey, object client.Object, options ...client.GetOption) error {
+	if err := l.slots.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer l.slots.Release(1)
+	return l.reader.Get(ctx, key, object, options...)
+}
+
+// List implements client.Reader.
+func (l limitedReader) List(ctx context.Context, list client.ObjectList, options ...client.ListOption) error {
+	if err := l.slots.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer l.slots.Release(1)
+	return l.reader.List(ctx, list, options...)
+}
