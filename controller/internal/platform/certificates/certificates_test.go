@@ -175,3 +175,12 @@ func TestARenewalFromBeforeTheFirstInspectionIsFound(t *testing.T) {
 	f.renewLeaf()
 	require.Contains(t, f.after(0), "a member started before")
 }
+
+func TestACAThatWasIssuedTwiceDuringTheInstallIsNoRenewal(t *testing.T) {
+	f := newFixture(t)
+	require.Empty(t, f.after(5*time.Second))
+	f.renewCA()
+	require.Empty(t, f.after(59*day))
+	f.renewLeaf()
+	require.Empty(t, f.after(day))
+}

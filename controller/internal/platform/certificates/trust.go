@@ -17,6 +17,10 @@ import (
 // firstIssuance is how long after the creation of a Secret a CA certificate still counts as its first. Charts create empty Secrets ahead.
 const firstIssuance = time.Hour
 
+// outlasts reports whether a CA certificate that expires at newer is a renewal of one that expires at older. During an install,
+// cert-manager sometimes issues a CA twice within seconds, and it does not matter which of the two a program trusts.
+func outlasts(newer, older time.Time) bool { return newer.Sub(older) > 30*time.Second }
+
 // kamajiCertificateKey holds the client certificate in the Secret with which an API server connects to its DataStore.
 const kamajiCertificateKey = "server.crt"
 
@@ -45,7 +49,7 @@ func (in *inspection) checkCA(ctx context.Context, leaf *secret) error {
 	}
 
 	problemsBefore := len(in.result.Problems)
-	secretIsOutdated := newestExpiry.After(leaf.ca.NotAfter)
+	secretIsOutdated := outlasts(newestExpiry, leaf.ca.NotAfter)
 	memberIsOutdated := !in.OldestStart.IsZero() && in.OldestStart.Before(trusted.Since.Time)
 	switch {
 	case secretIsOutdated:
@@ -92,7 +96,8 @@ func (in *inspection) trackCA(leaf *secret) protectionv1alpha1.TrustedCA {
 		if previous.Secret != leaf.Name {
 			continue
 		}
-		if previous.NotAfter.Time.Equal(leaf.ca.NotAfter) {
+		if !outlasts(leaf.ca.NotAfter, previous.NotAfter.Time) {
+			previous.NotAfter = metav1.NewTime(leaf.ca.NotAfter)
 			return previous
 		}
 		renewed = true
@@ -131,7 +136,7 @@ func (in *inspection) checkAPIServers(ctx context.Context, controlPlane *kamajiv
 	if controlPlane.Namespace == in.Cluster.Namespace {
 		name = "control plane " + kamaji.QualifiedName(controlPlane)
 	}
-	if s.ca.NotAfter.Before(newestExpiry) {
+	if outlasts(newestExpiry, s.ca.NotAfter) {
 		in.report(protectionv1alpha1.ProblemOldCATrusted, fmt.Sprintf(
 			"Kamaji has not given the renewed CA certificate to %s. The previous one expires at %s. %s", name, format(s.ca.NotAfter), procedure))
 		return nil
