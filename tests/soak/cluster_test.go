@@ -117,7 +117,11 @@ func (c *cluster) cleanUp() {
 	for _, kind := range []client.Object{&admissionv1.ValidatingAdmissionPolicyBinding{}, &admissionv1.ValidatingAdmissionPolicy{}} {
 		require.NoError(c.t, c.Client.DeleteAllOf(ctx, kind, client.HasLabels{policyLabel}))
 	}
-	for _, namespace := range tenantNames {
+	var children []string
+	for _, parent := range tenantNames {
+		children = append(children, childNamespace(parent))
+	}
+	for _, namespace := range slices.Concat(children, tenantNames) {
 		gone := func() bool {
 			return c.removeControlPlanes(ctx, namespace) && removeTenant(ctx, c.Client, namespace) == nil
 		}
@@ -228,6 +232,8 @@ func (c *cluster) PassTime(context.Context, time.Duration) (end func() error, er
 	return nil, nil
 }
 
+func (c *cluster) RunsRelease() bool { return false }
+
 func (c *cluster) Upgrade(context.Context, time.Duration) error {
 	return errors.New("only the local environment can upgrade")
 }
@@ -263,6 +269,33 @@ func (c *cluster) StopMember(ctx context.Context, namespace, member string) (sta
 	}
 	return start, restart(`{"nodeAffinity":{"requiredDuringSchedulingIgnoredDuringExecution":
 		{"nodeSelectorTerms":[{"matchExpressions":[{"key":"example.org/no-such-node","operator":"Exists"}]}]}}}`)
+}
+
+// StopOperator scales the operator's Deployment to zero. It finds that by the labels of the operator's chart.
+func (c *cluster) StopOperator(ctx context.Context) (start func() error, err error) {
+	labels := client.MatchingLabels{"app.kubernetes.io/name": "etcd-operator", "control-plane": "controller-manager"}
+	list := &appsv1.DeploymentList{}
+	if err := c.Client.List(ctx, list, labels); err != nil {
+		return nil, err
+	}
+	if len(list.Items) != 1 {
+		return nil, fmt.Errorf("%d Deployments have the labels %v of the etcd-operator, want 1", len(list.Items), labels)
+	}
+	operator := &list.Items[0]
+	scaleUp := mergePatch(`{"spec":{"replicas":%d}}`, *operator.Spec.Replicas)
+	start = func() error { return c.Client.Patch(context.WithoutCancel(ctx), operator, scaleUp) }
+	if err := c.Client.Patch(ctx, operator, mergePatch(`{"spec":{"replicas":0}}`)); err != nil {
+		return nil, err
+	}
+	err = poll(ctx, func() bool {
+		pods := &corev1.PodList{}
+		err := c.Client.List(ctx, pods, client.InNamespace(operator.Namespace), labels)
+		return err == nil && len(pods.Items) == 0
+	})
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("wait for the operator's Pods to be deleted: %w", err), start())
+	}
+	return start, nil
 }
 
 // EraseVolume deletes the claim. The operator creates an empty one.

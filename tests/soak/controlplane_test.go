@@ -198,7 +198,7 @@ apiVersion: kamaji.clastix.io/v1alpha1
 kind: TenantControlPlane
 metadata: {namespace: %[1]s, name: %[2]s}
 spec:
-  dataStore: %[1]s
+  dataStore: %[5]s
   dataStoreSchema: %[4]s
   kubernetes: {version: v1.34.3, kubelet: {}}
   networkProfile: {port: 6443}
@@ -208,7 +208,8 @@ spec:
 // createControlPlane creates it unless it exists, and starts its client. Existing Secrets keep their keys.
 func (r *run) createControlPlane(c *controlPlane) {
 	tcp, began := c.object(), time.Now()
-	manifest, err := harness.Parse(fmt.Sprintf(controlPlaneManifest, c.tenant.Namespace, c.name, r.env.APIServers(), c.schema))
+	text := fmt.Sprintf(controlPlaneManifest, c.tenant.Namespace, c.name, r.env.APIServers(), c.schema, c.tenant.dataStore)
+	manifest, err := harness.Parse(text)
 	r.must(err)
 	// Kamaji's webhook refuses a control plane until it has seen the DataStore.
 	r.await(settles, func() error { return client.IgnoreAlreadyExists(c.tenant.Client.Create(r.ctx, manifest[0])) })

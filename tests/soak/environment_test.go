@@ -37,6 +37,8 @@ type environment interface {
 	KillWorker(ctx context.Context, pod *corev1.Pod) error
 	StopMember(ctx context.Context, namespace, member string) (start func() error, err error)
 	EraseVolume(ctx context.Context, namespace, member string) error
+	// StopOperator returns when the etcd-operator has stopped. Its Pods and Jobs keep running. start also works after ctx has ended.
+	StopOperator(ctx context.Context) (start func() error, err error)
 
 	SlowStore() (end func() error)
 	StopStore() (end func() error)
@@ -56,6 +58,8 @@ type environment interface {
 	StartRetention(ctx context.Context, plan client.ObjectKey) error
 	// PassTime puts the clock of both retentions ahead until end is called. If this controller has no such clock, end is nil.
 	PassTime(ctx context.Context, d time.Duration) (end func() error, err error)
+	// RunsRelease reports whether the programs are those of an earlier release.
+	RunsRelease() bool
 	// Upgrade replaces the programs of a release with the current ones.
 	Upgrade(ctx context.Context, downtime time.Duration) error
 }

@@ -165,7 +165,8 @@ func (r *run) failedRestores(t *tenant) int {
 }
 
 // deletions counts the control planes that were deleted or lost.
-func (t *tenant) deletions() (n int) {
+func (t *tenant) deletions() int {
+	n := t.deletedChildren
 	for _, c := range t.controlPlanes {
 		for _, change := range c.cas {
 			if len(change.result) == 0 {

@@ -117,6 +117,8 @@ func (l *local) Kill(ctx context.Context, p program, downtime time.Duration) err
 	return l.start(ctx, p)
 }
 
+func (l *local) RunsRelease() bool { return l.upgrade != nil }
+
 func (l *local) Upgrade(ctx context.Context, downtime time.Duration) error {
 	if l.upgrade == nil {
 		return errors.New("the current programs run already: name a release with COMMIT=…")
@@ -184,6 +186,11 @@ func (l *local) StopMember(_ context.Context, namespace, member string) (start f
 	_ = count(1)
 	_ = l.Operator.KillMember(namespace, member) // it may be down already
 	return func() error { return count(-1) }, nil
+}
+
+func (l *local) StopOperator(ctx context.Context) (start func() error, err error) {
+	l.Operator.Crash()
+	return func() error { return l.Operator.Recover(ctx) }, nil
 }
 
 func (l *local) EraseVolume(ctx context.Context, namespace, member string) error {

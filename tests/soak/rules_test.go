@@ -44,6 +44,7 @@ func (r *run) settle() {
 	ended := time.Now()
 	for _, t := range r.tenants {
 		s := r.awaitSettled(t, ended)
+		r.checkVerdictGood(t)
 		r.checkData(t)
 		r.checkWindowsKept(t, s)
 		r.checkWindows(t, s)
@@ -146,9 +147,12 @@ func mentions(messages []string, text string) bool {
 	return strings.Contains(strings.Join(messages, "\n"), text)
 }
 
-// checkClients fails if a client has found that etcd lacks its last acknowledged write.
+// checkClients fails if a client has found that etcd lacks its last acknowledged write, or that a good verdict is wrong.
 func (r *run) checkClients() {
 	for _, t := range r.tenants {
+		if err := t.falseHealth.Load(); err != nil {
+			r.broke(statusIsTrue, "%v", *err)
+		}
 		for _, c := range t.controlPlanes {
 			if err := c.lost.Load(); err != nil {
 				r.broke(nothingIsLost, "%v", *err)

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -40,6 +41,9 @@ type run struct {
 	mu        sync.Mutex
 	faultErr  error
 	baselines map[program]usage
+
+	// controllerRestart is when the controller was last stopped or started, in Unix nanoseconds.
+	controllerRestart atomic.Int64
 }
 
 func TestSoak(t *testing.T) {
@@ -83,6 +87,7 @@ func TestSoak(t *testing.T) {
 }
 
 // generate returns endless rounds: up to two faults, one or two other steps that the faults then disturb, and the step "settle".
+// Some are followed by a round with an outage.
 func generate(seed uint64) iter.Seq[line] {
 	var faults, others []step
 	for _, s := range steps {
@@ -94,6 +99,8 @@ func generate(seed uint64) iter.Seq[line] {
 	}
 	return func(yield func(line) bool) {
 		random := rand.New(rand.NewPCG(seed, 0))
+		// Outages have their own source, so that they do not change the other rounds of a seed.
+		outageRandom := rand.New(rand.NewPCG(seed, 1))
 		for {
 			var round []step
 			for range random.IntN(3) {
@@ -115,7 +122,24 @@ func generate(seed uint64) iter.Seq[line] {
 					return
 				}
 			}
+			for _, l := range outageRound(outageRandom) {
+				if !yield(l) {
+					return
+				}
+			}
 		}
+	}
+}
+
+// outageRound returns an outage and the step "settle" in one of five calls, and otherwise nothing.
+func outageRound(random *rand.Rand) []line {
+	if random.IntN(5) != 0 {
+		return nil
+	}
+	target := pick(random, tenantNames[:2])
+	return []line{
+		{step: pick(random, outages), tenant: target, seed: random.Uint64N(1e6)},
+		{step: "settle", tenant: target, seed: random.Uint64N(1e6)},
 	}
 }
 
@@ -285,4 +309,16 @@ func TestASeedFixesTheStepsAndSparesTheBystander(t *testing.T) {
 	for _, s := range steps {
 		require.Equal(t, s.name != "upgrade", chosen[s.name], s.name)
 	}
+}
+
+// .ci/run relies on this round.
+func TestTheSeedOfTheShortRunRestoresAndAppliesRetention(t *testing.T) {
+	var round []string
+	for l := range generate(3346) {
+		round = append(round, l.step)
+		if l.step == "settle" {
+			break
+		}
+	}
+	require.Equal(t, []string{"restore-replace", "pass-days", "settle"}, round)
 }

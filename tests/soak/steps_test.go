@@ -66,13 +66,20 @@ var steps = []step{
 	{"lose-namespace", 2, restarts, func(r *run, t *tenant) { r.loseNamespace(t, false) }},
 	{"lose-bucket", 2, restarts, func(r *run, t *tenant) { r.loseNamespace(t, true) }},
 
+	{"expire-certificate", 0, fault, expireCertificate},
+	{"stop-operator", 0, sharedFault, stopOperator},
+	{"withdraw-sharing", 0, harmless, withdrawSharing},
+
 	{"undelete", 0, harmless, undelete},
 	{"restore-application", 0, harmless, restoreApplication},
 	{"restore-predecessor", 0, harmless, restorePredecessor},
 	{"kill-workers", 0, fault, killWorkers},
 	{"upgrade", 0, sharedFault, upgrade},
-	{"settle", 0, harmless, func(r *run, _ *tenant) { r.settle() }},
+	{"settle", 0, harmless, settleAndDryRun},
 }
+
+// outages are the steps that last until the status shows them. Each gets a round of its own.
+var outages = []string{"expire-certificate", "stop-operator", "withdraw-sharing"}
 
 // variants replace a step whose seed is odd, except in a run of a release. So a seed keeps the steps that found a fault of that release.
 var variants = map[string]string{
@@ -114,6 +121,12 @@ func (r *run) operate(t *tenant, from source, args ...string) (name string) {
 
 // jobName returns a name that no other step uses.
 func (r *run) jobName() string { return fmt.Sprint("step-", len(r.done.lines)) }
+
+// settleAndDryRun settles all tenants. A dry run takes seconds, so only the round's tenant gets one.
+func settleAndDryRun(r *run, t *tenant) {
+	r.settle()
+	r.checkRestorable(t)
+}
 
 func backUp(r *run, t *tenant) {
 	began := time.Now()
@@ -260,7 +273,13 @@ func rotateCredentials(r *run, t *tenant) {
 // kill kills a program during one of the next steps, and starts it again up to 15 seconds later.
 func (r *run) kill(p program) {
 	downtime := r.upTo(15 * time.Second)
-	r.after(r.upTo(8*time.Second), func() error { return r.env.Kill(r.ctx, p, downtime) })
+	restart := func() error { return r.env.Kill(r.ctx, p, downtime) }
+	r.after(r.upTo(8*time.Second), func() error {
+		if p == controller {
+			return r.restartController(restart)
+		}
+		return restart()
+	})
 }
 
 func killMember(r *run, t *tenant) {

@@ -37,6 +37,7 @@ var controlPlaneNames = []string{"kubernetes-" + applicationName, "dev"}
 // tenant is a namespace with an etcd and two control planes, and what the model knows of it.
 type tenant struct {
 	*harness.Tenant
+	dataStore     string         // of its control planes
 	values        map[string]any // as committed
 	committed     time.Time
 	etcd          atomic.Pointer[clientv3.Client]
@@ -54,6 +55,10 @@ type tenant struct {
 	orphans     []string  // the stored objects whose Backups were lost with the namespace
 	// firstBases has the lowest revision that a base of each change log was seen with.
 	firstBases map[string]string
+	// deletedChildren counts the control planes of other namespaces that were deleted from its etcd.
+	deletedChildren int
+	// falseHealth is set if its EtcdProtection has stayed good while no new client could connect.
+	falseHealth atomic.Pointer[error]
 }
 
 // source is a Backup or a moment in the change log. Its data are those of some moment of the period.
@@ -88,7 +93,7 @@ func (t *tenant) named(name string) metav1.ObjectMeta {
 
 func (r *run) installTenants() {
 	for i, name := range tenantNames {
-		t := &tenant{values: harness.Quick([]int{3, 1, 1}[i]), firstBases: map[string]string{}}
+		t := &tenant{dataStore: name, values: harness.Quick([]int{3, 1, 1}[i]), firstBases: map[string]string{}}
 		t.values["changes"], t.values["allowDowntime"], t.values["quotaBackendBytes"] = "Automatic", true, "8Mi"
 		t.values["autoCompactionRetention"] = "5m"
 		t.values["gitops"] = map[string]any{"enabled": true}
@@ -110,6 +115,7 @@ func (r *run) installTenants() {
 			go c.keepWriting(r.ctx)
 		}
 		r.createPlan(t)
+		go r.watchHealth(t)
 	}
 	r.settle()
 }

@@ -102,7 +102,7 @@ func upgrade(r *run, _ *tenant) {
 		before[t] = awaitRuns(t, maxCount+1)
 	}
 	began := time.Now()
-	r.must(r.env.Upgrade(r.ctx, 40*time.Second))
+	r.must(r.restartController(func() error { return r.env.Upgrade(r.ctx, 40*time.Second) }))
 	for _, t := range r.tenants {
 		after := awaitRuns(t, len(before[t])+2)
 		if first := before[t][0]; after[0] != first || after[len(after)-1]-first != int64(len(after)-1) {
