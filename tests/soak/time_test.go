@@ -103,6 +103,7 @@ func upgrade(r *run, _ *tenant) {
 	}
 	began := time.Now()
 	r.must(r.restartController(func() error { return r.env.Upgrade(r.ctx, 40*time.Second) }))
+	clear(r.baselines) // the new programs have other controllers, and so other goroutines
 	for _, t := range r.tenants {
 		after := awaitRuns(t, len(before[t])+2)
 		if first := before[t][0]; after[0] != first || after[len(after)-1]-first != int64(len(after)-1) {
