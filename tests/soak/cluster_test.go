@@ -197,6 +197,11 @@ func (c *cluster) IssueKeys(ctx context.Context, tcp *kamajiv1alpha1.TenantContr
 	return err
 }
 
+// ReportStarted does nothing, because Kamaji reports the state itself.
+func (c *cluster) ReportStarted(context.Context, *kamajiv1alpha1.TenantControlPlane) error {
+	return nil
+}
+
 func deploymentOf(p program) *appsv1.Deployment {
 	return &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: harness.SystemNamespace, Name: deployments[p]}}
 }

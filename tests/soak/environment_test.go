@@ -30,6 +30,8 @@ type environment interface {
 	APIServers() int
 	// IssueKeys succeeds once a control plane has its Secrets NAME-ca and NAME-sa-certificate.
 	IssueKeys(ctx context.Context, tcp *kamajiv1alpha1.TenantControlPlane) error
+	// ReportStarted makes sure that the status of a control plane will show that it has started.
+	ReportStarted(ctx context.Context, tcp *kamajiv1alpha1.TenantControlPlane) error
 
 	// Kill returns when the program runs again.
 	Kill(ctx context.Context, p program, downtime time.Duration) error

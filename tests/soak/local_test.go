@@ -176,6 +176,11 @@ func (l *local) IssueKeys(ctx context.Context, tcp *kamajiv1alpha1.TenantControl
 	return nil
 }
 
+// ReportStarted writes the state that the fake Kamaji leaves out.
+func (l *local) ReportStarted(ctx context.Context, tcp *kamajiv1alpha1.TenantControlPlane) error {
+	return l.Client.Status().Patch(ctx, tcp, mergePatch(`{"status":{"kubernetesResources":{"version":{"status":"Ready"}}}}`))
+}
+
 func (l *local) StopMember(_ context.Context, namespace, member string) (start func() error, err error) {
 	count := func(n int) error {
 		l.mu.Lock()

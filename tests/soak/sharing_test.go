@@ -74,6 +74,7 @@ func (r *run) createChildApplication(parent *tenant) *controlPlane {
 	child.etcd.Store(parent.etcd.Load())
 	c := &controlPlane{tenant: child, name: controlPlaneNames[0], schema: r.jobName(), privateKeys: map[string]string{}}
 	r.createControlPlane(c)
+	r.must(r.env.ReportStarted(r.ctx, c.object()))
 	r.writeNow(c, c.next)
 	return c
 }
