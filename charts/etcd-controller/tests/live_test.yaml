@@ -34,7 +34,7 @@ tests:
     set: {crds: {install: false}}
     kubernetesProvider: *provider
     asserts:
-      - hasDocuments: {count: 6} # those of the groups that end in cozy-etcd.io, which only this chart installs
+      - hasDocuments: {count: 7} # those of the groups that end in cozy-etcd.io, which only this chart installs
   - it: updates the release's own CRDs
     template: templates/crds.yaml
     kubernetesProvider:
@@ -42,7 +42,7 @@ tests:
       objects:
         - {apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: plans.backups.cozystack.io, annotations: {meta.helm.sh/release-name: etcd-controller, meta.helm.sh/release-namespace: cozy-etcd-system}}}
     asserts:
-      - hasDocuments: {count: 12}
+      - hasDocuments: {count: 13}
       - equal: {path: 'metadata.annotations["helm.sh/resource-policy"]', value: keep}
       - equal: {path: 'metadata.annotations["argocd.argoproj.io/sync-options"]', value: Prune=false}
   - it: rejects a second release
