@@ -33,7 +33,7 @@ func TestMissingRequiredKindFailsReadiness(t *testing.T) {
 		mapper.Add(kind, meta.RESTScopeNamespace)
 	}
 	require.NoError(t, kindsServed(mapper)(nil))
-	require.Len(t, missingKinds(mapper, optionalKinds), 8)
+	require.Len(t, missingKinds(mapper, optionalKinds), 9)
 	require.NoError(t, (&kindWatcher{mapper: mapper}).Start(t.Context()), "nothing is waited for")
 }
 
