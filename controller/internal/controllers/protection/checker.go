@@ -252,7 +252,9 @@ func (c *checker) stateOf(ctx context.Context, cluster client.Object, versions s
 			return checkState{}, err
 		}
 		// An inspection makes ten more reads than a check, so the first ones are spread over their own, longer interval.
-		state.inspectionDue = c.now().Add(state.due.Sub(c.now()) * (inspectInterval / checkInterval))
+		const checksPerInspection = float64(inspectInterval / checkInterval)
+		untilFirstCheck := state.due.Sub(c.now())
+		state.inspectionDue = c.now().Add(time.Duration(checksPerInspection * float64(untilFirstCheck)))
 	}
 	if check := stored.Status.Check; check != nil && check.ClusterUID == state.cluster {
 		state.check = check

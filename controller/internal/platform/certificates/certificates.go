@@ -141,7 +141,7 @@ func stringField(object map[string]any, path ...string) string {
 }
 
 // report adds a problem, unless it is listed already.
-func (in *inspection) report(reason, message string, command ...string) {
+func (in *inspection) report(reason, message string) {
 	for _, p := range in.result.Problems {
 		if p.Message == message {
 			return
@@ -151,7 +151,6 @@ func (in *inspection) report(reason, message string, command ...string) {
 		Area:    protectionv1alpha1.AreaCertificates,
 		Reason:  reason,
 		Message: message,
-		Command: command,
 	})
 }
 
