@@ -5,6 +5,8 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -37,12 +39,13 @@ const (
 // BenchmarkLoggedEtcds runs the controller on many etcds, each with a Plan, a change log with a retention, one base, and a copy of both in
 // a mirror. A first controller records the bases and makes the copies. The one that is measured starts on that state, and runs while the
 // heads move once a minute, as the writer moves those of idle etcds. The default time includes one turn of the mirror's five-minute timer.
+// BENCH_MIRROR=0 leaves out the mirror, whose first copies take most of the time.
 func BenchmarkLoggedEtcds(b *testing.B) {
 	n, minutes := envInt(b, "BENCH_APPLICATIONS", 2_000), envInt(b, "BENCH_IDLE_MINUTES", 6)
 	f := newLoggedFleet(b, n)
 	began := time.Now()
 	c := f.start(b)
-	f.awaitMirrored(b, c)
+	f.awaitCurrent(b, c)
 	before := f.awaitQuiet(b, c)
 	b.Logf("the first controller recorded and copied %d bases in %s", n, time.Since(began).Round(time.Second))
 	report(b, peak(b, c), "backfill-MiB", "none")
@@ -52,7 +55,9 @@ func BenchmarkLoggedEtcds(b *testing.B) {
 	for _, name := range []string{"change-log", "change-log-retention", "change-log-segments"} {
 		awaitReconciles(b, c, name, n)
 	}
-	awaitReconciles(b, c, "mirror-change-log", n/perTenant)
+	if f.mirrored {
+		awaitReconciles(b, c, "mirror-change-log", n/perTenant)
+	}
 	f.awaitChecked(b, c)
 	atStart := f.awaitQuiet(b, c)
 	f.measureChecks(b, c)
@@ -73,7 +78,7 @@ func BenchmarkLoggedEtcds(b *testing.B) {
 	report(b, float64(leases-leasesAtStart)/float64(minutes), "lease-writes/min", "about 40, for any number of etcds")
 	report(b, float64(sum(b, c.Metrics, `rest_client_requests_total\{.*method="GET"\}`)-reads)/float64(minutes), "idle-reads/min", "none")
 	// It has not saved memory or writes by giving up.
-	f.awaitMirrored(b, c)
+	f.awaitCurrent(b, c)
 	require.Equal(b, n, sum(b, c.Metrics, `cozy_etcd_protection_status\{.*health="Healthy".*protection="Protected".*\}`))
 	c.Stop(time.Minute)
 }
@@ -133,6 +138,7 @@ type loggedFleet struct {
 	snapshot []byte
 	bucket   *s3.Store
 	logs     []openLog
+	mirrored bool
 }
 
 // openLog is the writer's part of a state.
@@ -146,6 +152,7 @@ func newLoggedFleet(b *testing.B, n int) *loggedFleet {
 	b.Helper()
 	ctx := b.Context()
 	f := &loggedFleet{largePlatform: newLargePlatform(b, n, chartTLS), b: b, logs: make([]openLog, n)}
+	f.mirrored = os.Getenv("BENCH_MIRROR") != "0"
 	f.Variables = []string{chartLimit}
 	f.snapshot = snapshots.ReadFile(b, snapshots.Take(b, snapshots.V36, snapshots.Plain))
 	f.bucket = s3.New(s3.Config{
@@ -175,6 +182,9 @@ func newLoggedFleet(b *testing.B, n int) *loggedFleet {
 			Encryption: mirrorv1alpha1.Encryption{Recipients: []mirrorv1alpha1.Recipient{mirrorv1alpha1.Recipient(key.Recipient().String())}},
 		}},
 	} {
+		if _, isMirror := o.(*mirrorv1alpha1.BackupMirror); isMirror && !f.mirrored {
+			continue
+		}
 		require.NoError(b, f.Client.Create(ctx, o))
 	}
 	f.each(b, n, f.addLog)
@@ -255,7 +265,7 @@ func (f *loggedFleet) moveHead(ctx context.Context, i int) error {
 	return f.Client.Patch(ctx, stateOf(i), client.RawPatch(types.MergePatchType, patch))
 }
 
-// awaitMirrored waits until the mirror has the segment of each log, and each Plan reports a current log.
+// awaitMirrored waits until the mirror has the segment of each log.
 func (f *loggedFleet) awaitMirrored(b *testing.B, c *harness.Controller) {
 	b.Helper()
 	offsite := s3.New(s3.Config{
@@ -282,10 +292,24 @@ func (f *loggedFleet) awaitMirrored(b *testing.B, c *harness.Controller) {
 		}
 		require.True(b, time.Now().Before(end), "the mirror has %d of %d segments. The controller's log:\n%s", segments, n, c.LogTail(4096))
 	}
-	plans := &backupsv1alpha1.PlanList{}
-	require.NoError(b, f.Client.List(b.Context(), plans))
-	for _, p := range plans.Items {
-		require.True(b, meta.IsStatusConditionTrue(p.Status.Conditions, backupsv1alpha1.ConditionChangeLog), "%v", p.Status.Conditions)
+}
+
+// awaitCurrent waits until each Plan reports a current log, and the mirror has its copies.
+func (f *loggedFleet) awaitCurrent(b *testing.B, c *harness.Controller) {
+	b.Helper()
+	if f.mirrored {
+		f.awaitMirrored(b, c)
+	}
+	notCurrent := func(p backupsv1alpha1.Plan) bool {
+		return !meta.IsStatusConditionTrue(p.Status.Conditions, backupsv1alpha1.ConditionChangeLog)
+	}
+	for end := time.Now().Add(15 * time.Minute); ; time.Sleep(20 * time.Second) {
+		plans := &backupsv1alpha1.PlanList{}
+		require.NoError(b, f.Client.List(b.Context(), plans))
+		if !slices.ContainsFunc(plans.Items, notCurrent) {
+			return
+		}
+		require.True(b, time.Now().Before(end), "not all logs are current. The controller's log:\n%s", c.LogTail(4096))
 	}
 }
 
