@@ -47,7 +47,7 @@
 
 {{- /*
 With --reuse-values, Helm replaces this chart's defaults with those of the installed one, whose image.digest would keep the previous
-controller running. image.packagedDigest tells that from a digest that the user has set: only this chart's defaults have the right one.
+controller running. image.packagedDigest distinguishes that from a digest that the user has set: only this chart's defaults have the right one.
 */}}
 {{- define "etcd-controller.check.reused" -}}
 {{- $image := .Values.image -}}

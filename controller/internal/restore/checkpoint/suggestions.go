@@ -34,7 +34,7 @@ const (
 )
 
 // Suggestions returns the restores that complete an undelete, in the order in which to run them. One that only creates
-// comes first, so that nobody has to overwrite a namespace for objects that are merely missing.
+// comes first, so that users need not overwrite a namespace for objects that are merely missing.
 func (cp *Checkpoint) Suggestions() []Suggestion {
 	if !cp.Undeletes() || cp.Findings == nil {
 		return nil

@@ -137,7 +137,7 @@ func addToExtent(e *checkpoint.Extent, resource, namespace string) {
 	}
 }
 
-// covers reports whether the undelete selects an object, whoever owns it.
+// covers reports whether the undelete selects an object, regardless of its owner.
 func (d *Deletion) covers(r ref) bool {
 	wanted := d.of.wanted
 	switch {

@@ -145,7 +145,7 @@ func (l *life) describe(o *object) {
 	case resources.TreatmentOf(l.Resource) == resources.CreatedOnly:
 		l.unwanted = true
 	case l.isNamespace():
-		// Whoever deleted it, its contents belong to the deletion.
+		// Its contents belong to the deletion, regardless of what deleted it.
 		l.automatic = false
 	case o == nil:
 		// Jobs are often declared by users. Other generated objects nearly always have an owner.
