@@ -45,6 +45,10 @@ func (r *runner) runEntrypoint(c corev1.Container, env map[string]string, status
 		switch flag, value, hasValue := strings.Cut(arg, "="); {
 		case flag == "--listen":
 			arg = flag + "=" + ports.Join(port)
+		case flag == "--scratch-limit":
+			// With a limit, a worker refuses a disk that is close to a kubelet's eviction threshold. This node evicts nothing, and
+			// no test may depend on how full the host's disk is.
+			arg = flag + "=0"
 		case value == c.TerminationMessagePath:
 			arg = flag + "=" + r.terminationLog(c.Name)
 		case hasValue:
