@@ -110,6 +110,7 @@ func (g *largePlatform) install(ctx context.Context, i int) error {
 	}
 	cluster.Spec.Replicas = new(int32(1))
 	cluster.Spec.TLS = g.tls
+	cluster.Spec.Resources = memberResources // any other value would be an edit, which gets an EtcdOpsRequest
 	// Stands in for the metadata that a chart, Helm and Flux add.
 	cluster.Annotations = map[string]string{"example.com/values": strings.Repeat("x", 4<<10)}
 	if err := g.Client.Create(ctx, cluster); err != nil {
