@@ -22,7 +22,7 @@ const (
 	// largeHeap is the live heap above which garbage is collected at largeHeapGCPercent. Go's default lets the heap grow to twice its live
 	// size, which for thousands of etcds is a third of the process's memory.
 	largeHeap          = 48 << 20
-	largeHeapGCPercent = 50
+	largeHeapGCPercent = 40
 )
 
 // memoryCheck warns before the process reaches its memory limit. An OOM kill would stop backups and restores for all tenants.

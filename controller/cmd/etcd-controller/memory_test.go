@@ -30,6 +30,6 @@ func TestALargeHeapIsCollectedEarlierUnlessGOGCIsSet(t *testing.T) {
 		return debug.SetGCPercent(100)
 	}
 	require.Equal(t, 100, percent("", largeHeap))
-	require.Equal(t, 50, percent("", largeHeap+1))
+	require.Equal(t, 40, percent("", largeHeap+1))
 	require.Equal(t, 100, percent("100", largeHeap+1))
 }
