@@ -11,81 +11,104 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 )
 
-// A restore may lack capacity that no preemption frees. These intervals let the background tasks finish all the same.
+// A restore may lack capacity that no preemption can free. It therefore preempts the background tasks only at
+// intervals, so that they can still finish.
 const (
+	// preemptJobsInterval is the time before a namespace preempts the Jobs again, after doing so in vain.
 	preemptJobsInterval = 30 * time.Minute
-	reclaimInterval     = time.Minute
+	// preemptLocalInterval is the time between two preemptions of the tasks in the controller.
+	preemptLocalInterval = time.Minute
 	// reclaimTime is how long the tasks in the controller get to free their space.
 	reclaimTime = 5 * time.Second
 )
 
+// closeIdleInterval is how often a restore that waits for scratch space closes what idle restores keep there.
+const closeIdleInterval = time.Second
+
 func lacksCapacity(err error) bool { return errors.As(err, new(*CapacityError)) }
 
-// launch does without ExtraScratchBytes if the limits or the cluster cannot provide them.
-func (q *Queue) launch(ctx context.Context, n Needs, restore bool) (Process, error) {
+// launch starts a worker outside the controller. The worker also gets the ExtraScratchBytes, unless the limits or the
+// cluster cannot provide them.
+func (q *Queue) launch(ctx context.Context, needs Needs, forRestore bool) (Process, error) {
+	// During downtime, a restore does not wait for capacity, because it can fall back on the controller.
 	launch := q.Launcher.Launch
-	if restore && ctx.Value(downtimeKey{}) == nil {
-		launch = q.launchFirst
+	if forRestore && !isDuringDowntime(ctx) {
+		launch = q.launchWithPriority
 	}
-	larger := n
-	if larger.ScratchBytes = n.allScratchBytes(); larger != n && q.Check(larger) == nil {
-		if p, err := launch(ctx, larger); !lacksCapacity(err) {
-			return p, err
+
+	withExtraSpace := needs
+	withExtraSpace.ScratchBytes = needs.allScratchBytes()
+	if needs.ExtraScratchBytes != 0 && q.Check(withExtraSpace) == nil {
+		process, err := launch(ctx, withExtraSpace)
+		if !lacksCapacity(err) {
+			return process, err
 		}
 	}
-	return launch(ctx, n)
+	return launch(ctx, needs)
 }
 
-// launchFirst keeps the order of the queue in a cluster that holds fewer than MaxJobs workers. A restore then preempts the background
-// tasks and the idle Jobs, and waits for other restores.
-func (q *Queue) launchFirst(ctx context.Context, n Needs) (Process, error) {
-	p, err := q.Launcher.Launch(ctx, n)
-	_, inVain := q.preempted.Get(n.Namespace)
-	if lacksCapacity(err) && !inVain {
-		found, resume := q.jobs.pause()
-		if found {
-			q.preempted.Set(n.Namespace, true, preemptJobsInterval)
-			p, err = q.Launcher.Launch(ctx, n)
+// launchWithPriority starts the worker of a restore. A cluster may have capacity for fewer than MaxJobs workers, so
+// that a restore has a slot but its Job cannot start. To go first all the same, the restore then preempts the
+// background tasks and the idle Jobs, and waits for other restores to end.
+func (q *Queue) launchWithPriority(ctx context.Context, needs Needs) (Process, error) {
+	process, err := q.Launcher.Launch(ctx, needs)
+
+	_, preemptedInVain := q.preemptedInVain.Get(needs.Namespace)
+	mayPreempt := !preemptedInVain
+	if lacksCapacity(err) && mayPreempt {
+		preemptedAny, resume := q.jobs.pauseBackground()
+		if preemptedAny {
+			// The preemption counts as in vain until a launch succeeds.
+			q.preemptedInVain.Set(needs.Namespace, true, preemptJobsInterval)
+			process, err = q.Launcher.Launch(ctx, needs)
 		}
 		resume()
 	}
+
 	for lacksCapacity(err) {
-		if !q.jobs.awaitEnd(ctx, !inVain) {
+		if !q.jobs.awaitWorkerEnd(ctx, mayPreempt) {
 			return nil, cmp.Or(ctx.Err(), err)
 		}
-		p, err = q.Launcher.Launch(ctx, n)
+		process, err = q.Launcher.Launch(ctx, needs)
 	}
+
 	if err == nil {
-		q.preempted.Delete(n.Namespace)
+		q.preemptedInVain.Delete(needs.Namespace)
 	}
-	return p, err
+	return process, err
 }
 
-// Workspace opens a workspace in the controller for a restore. If space is short, background tasks and idle restores give theirs up.
+// Workspace opens a workspace in the controller for a restore. If scratch space is short, background tasks and idle
+// restores have to give up their space.
 func (q *Queue) Workspace(ctx context.Context, need int64) (*scratch.Workspace, error) {
-	now, cancel := context.WithCancel(context.Background())
+	// With a cancelled context, Open succeeds if the space is free now, and otherwise returns context.Canceled.
+	cancelled, cancel := context.WithCancel(context.Background())
 	cancel()
-	w, err := q.Local.Scratch.Open(now, need) //nolint:contextcheck // this attempt must not wait
+	space, err := q.Local.Scratch.Open(cancelled, need) //nolint:contextcheck // this attempt must not wait
 	if !errors.Is(err, context.Canceled) {
-		return w, err
+		return space, err
 	}
-	waiting, stop := context.WithCancel(ctx)
+
+	whileWaiting, stop := context.WithCancel(ctx)
 	defer stop()
-	go wait.UntilWithContext(waiting, func(context.Context) { q.dropIdle(inController) }, time.Second)
-	go wait.UntilWithContext(waiting, q.preemptLocalTasks, reclaimInterval)
+	go wait.UntilWithContext(whileWaiting, func(context.Context) { q.closeIdle(usesLocalScratch) }, closeIdleInterval)
+	go wait.UntilWithContext(whileWaiting, q.preemptLocalTasks, preemptLocalInterval)
 	return q.Local.Scratch.Open(ctx, need)
 }
 
-func inController(_ idleKey, i *idler) bool {
-	w, isWorker := i.Closer.(*Worker)
+// usesLocalScratch reports whether an idle entry takes up scratch space in the controller. Open keys always do.
+func usesLocalScratch(_ idleKey, entry *idleEntry) bool {
+	w, isWorker := entry.value.(*Worker)
 	return !isWorker || w.InController()
 }
 
+// preemptLocalTasks cancels the background tasks in the controller, and keeps them from starting again for a while.
 func (q *Queue) preemptLocalTasks(ctx context.Context) {
-	_, resumeSmall := q.small.pause()
+	_, resumeSmall := q.small.pauseBackground()
 	defer resumeSmall()
-	_, resumeLarge := q.large.pause()
+	_, resumeLarge := q.large.pauseBackground()
 	defer resumeLarge()
+
 	select {
 	case <-time.After(reclaimTime):
 	case <-ctx.Done():

@@ -9,114 +9,148 @@ import (
 )
 
 const (
-	// idleLimit is how long a restore keeps something without using it.
+	// idleLimit is how long a restore may keep a worker or open keys without using them.
 	idleLimit = 10 * time.Minute
-	// idleGrace is how long other restores cannot take an idle Job that has a snapshot. Its next step usually follows within seconds.
+	// idleGrace is how long an idle Job that has a snapshot is safe from other restores. The next step of its own
+	// restore usually follows within seconds.
 	idleGrace = 30 * time.Second
 )
 
-// A restore keeps at most one of each kind.
+// idleKind is a kind of thing that a restore keeps. A restore keeps at most one thing of each kind.
+type idleKind int
+
 const (
-	idleWorker = iota
+	idleWorker idleKind = iota
 	idleKeys
 )
 
 type idleKey struct {
 	restore types.UID
-	kind    int
+	kind    idleKind
 }
 
-// idler is what a restore keeps between two steps, so that it need not download its snapshot again.
-type idler struct {
-	io.Closer
+// idleEntry is what a restore keeps between two steps, so that it need not download its snapshot again.
+type idleEntry struct {
+	value  io.Closer // a *Worker, or the open keys of a snapshot
 	timers []*time.Timer
 }
 
+// idleFilter selects entries of Queue.idle.
+type idleFilter func(idleKey, *idleEntry) bool
+
 type restoreKey struct{}
 
-// ForRestore returns a context whose tasks belong to a RestoreJob. Without one, nothing is kept between steps.
+// ForRestore returns a context whose tasks belong to a RestoreJob. With any other context, the Queue keeps nothing
+// between steps.
 func ForRestore(ctx context.Context, job types.UID) context.Context {
 	return context.WithValue(ctx, restoreKey{}, job)
 }
 
-// Keep holds a worker for the restore's next Acquire. It closes one that is broken, or that is local and has no snapshot.
+// Keep holds a worker for the restore's next Acquire. It closes the worker instead if the worker is broken, or if it
+// runs in the controller and has no snapshot, because such a worker is cheap to replace.
 func (q *Queue) Keep(ctx context.Context, w *Worker) {
-	if w.closed || w.local() != nil && w.Holds == "" {
+	cheapToReplace := w.InController() && w.Holds == ""
+	if w.closed || cheapToReplace {
 		_ = w.Close()
 		return
 	}
-	grace := time.Duration(0)
-	if w.local() == nil && w.Holds != "" {
-		grace = idleGrace
-	}
-	q.keep(ctx, idleWorker, w, func(key idleKey, i *idler, drop func()) {
-		i.timers = append(i.timers, time.AfterFunc(grace, func() {
-			q.mu.Lock()
-			defer q.mu.Unlock()
-			if q.idle[key] == i {
-				w.slot.setPreempt(func() { go drop() })
-			}
-		}))
-	})
+	q.keepIdle(ctx, idleWorker, w)
 }
 
 // KeepKeys holds the open keys of a snapshot for the restore's next TakeKeys.
-func (q *Queue) KeepKeys(ctx context.Context, keys io.Closer) {
-	q.keep(ctx, idleKeys, keys, func(idleKey, *idler, func()) {})
-}
+func (q *Queue) KeepKeys(ctx context.Context, keys io.Closer) { q.keepIdle(ctx, idleKeys, keys) }
 
-// TakeKeys returns what KeepKeys got, or nil.
-func (q *Queue) TakeKeys(ctx context.Context) io.Closer { return q.take(ctx, idleKeys) }
+// TakeKeys returns the keys that the restore passed to KeepKeys, or nil if the Queue does not have them.
+func (q *Queue) TakeKeys(ctx context.Context) io.Closer { return q.takeIdle(ctx, idleKeys) }
 
-// Forget closes all that a restore has kept.
+// Forget closes everything that a restore has kept.
 func (q *Queue) Forget(job types.UID) {
-	q.dropIdle(func(key idleKey, _ *idler) bool { return key.restore == job })
+	q.closeIdle(func(key idleKey, _ *idleEntry) bool { return key.restore == job })
 }
 
-// keep calls kept with the lock held, unless it closes the value at once.
-func (q *Queue) keep(ctx context.Context, kind int, value io.Closer, kept func(key idleKey, i *idler, drop func())) {
-	job, ok := ctx.Value(restoreKey{}).(types.UID)
-	if !ok || ctx.Err() != nil {
+// keepIdle stores a value for the restore of the context, in place of the previous value of that kind. It closes the
+// value instead if the context has ended or belongs to no restore.
+func (q *Queue) keepIdle(ctx context.Context, kind idleKind, value io.Closer) {
+	job, forRestore := ctx.Value(restoreKey{}).(types.UID)
+	if !forRestore || ctx.Err() != nil {
 		_ = value.Close()
 		return
 	}
-	if previous := q.take(ctx, kind); previous != nil {
+	if previous := q.takeIdle(ctx, kind); previous != nil {
 		_ = previous.Close()
 	}
-	key, i := idleKey{job, kind}, &idler{Closer: value}
-	drop := func() { q.dropIdle(func(_ idleKey, other *idler) bool { return other == i }) }
+
+	key := idleKey{restore: job, kind: kind}
+	entry := &idleEntry{value: value}
+
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.idle[key], i.timers = i, []*time.Timer{time.AfterFunc(idleLimit, drop)}
-	kept(key, i, drop)
-}
-
-func (q *Queue) take(ctx context.Context, kind int) io.Closer {
-	job, _ := ctx.Value(restoreKey{}).(types.UID)
-	for _, value := range q.removeIdle(func(key idleKey, _ *idler) bool { return key == idleKey{job, kind} }) {
-		return value
+	q.idle[key] = entry
+	expiry := time.AfterFunc(idleLimit, func() { q.closeIdleEntry(entry) })
+	entry.timers = []*time.Timer{expiry}
+	if w, isWorker := value.(*Worker); isWorker {
+		grace := time.AfterFunc(gracePeriod(w), func() { q.allowPreemption(key, entry, w) })
+		entry.timers = append(entry.timers, grace)
 	}
-	return nil
 }
 
-func (q *Queue) dropIdle(matches func(idleKey, *idler) bool) {
+// gracePeriod returns how long an idle worker is safe from other restores.
+func gracePeriod(w *Worker) time.Duration {
+	if w.InController() || w.Holds == "" {
+		return 0
+	}
+	return idleGrace
+}
+
+// allowPreemption lets other restores take the slot of a worker, unless the worker is no longer idle.
+func (q *Queue) allowPreemption(key idleKey, entry *idleEntry, w *Worker) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.idle[key] != entry {
+		return
+	}
+	// The pool calls this function with its lock held, and closing a worker needs that lock.
+	w.slot.setPreempt(func() { go q.closeIdleEntry(entry) })
+}
+
+// takeIdle removes and returns the value of a kind that the restore of the context has kept, or nil.
+func (q *Queue) takeIdle(ctx context.Context, kind idleKind) io.Closer {
+	job, _ := ctx.Value(restoreKey{}).(types.UID)
+	wanted := idleKey{restore: job, kind: kind}
+
+	removed := q.removeIdle(func(key idleKey, _ *idleEntry) bool { return key == wanted })
+	if len(removed) == 0 {
+		return nil
+	}
+	return removed[0]
+}
+
+// closeIdleEntry closes the value of an entry, unless its restore has already taken the value back.
+func (q *Queue) closeIdleEntry(entry *idleEntry) {
+	q.closeIdle(func(_ idleKey, other *idleEntry) bool { return other == entry })
+}
+
+func (q *Queue) closeIdle(matches idleFilter) {
 	for _, value := range q.removeIdle(matches) {
 		_ = value.Close()
 	}
 }
 
-func (q *Queue) removeIdle(matches func(idleKey, *idler) bool) (removed []io.Closer) {
+// removeIdle removes the matching entries, stops their timers, and returns their values.
+func (q *Queue) removeIdle(matches idleFilter) []io.Closer {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for key, i := range q.idle {
-		if !matches(key, i) {
+
+	var removed []io.Closer
+	for key, entry := range q.idle {
+		if !matches(key, entry) {
 			continue
 		}
 		delete(q.idle, key)
-		for _, timer := range i.timers {
+		for _, timer := range entry.timers {
 			timer.Stop()
 		}
-		removed = append(removed, i.Closer)
+		removed = append(removed, entry.value)
 	}
 	return removed
 }

@@ -9,34 +9,48 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
 )
 
-// pool hands out a fixed number of slots. Restores go first, owners take turns, and no owner gets more than half of the slots.
+// pool hands out a fixed number of slots. Restores go first, owners take turns, and no owner gets more than half of
+// the slots.
 type pool struct {
 	name     string
 	capacity int
 
-	mu               sync.Mutex
-	running, waiting []*slot
-	ended            chan struct{} // see awaitEnd
-	wantIdle         int           // the callers of awaitEnd that may end an idle worker
-	pauses           int
+	mu      sync.Mutex
+	running []*slot // in the order in which they were granted
+	waiting []*slot
+	// workerEnded is closed and reset to nil when a worker ends. awaitWorkerEnd creates it.
+	workerEnded chan struct{}
+	// idleReclaimers counts the callers of awaitWorkerEnd for which an idle worker may be preempted.
+	idleReclaimers int
+	// pauses counts the calls of pauseBackground that have not been resumed.
+	pauses int
 }
 
-// slot is a place in a pool.
+// slot is a place in a pool, or the request for such a place. The lock of the pool guards the fields that change.
 type slot struct {
-	pool    *pool
-	owner   string
-	restore bool
-	granted chan struct{}
-	// preempt, if set, makes the holder release the slot soon. It must not block.
-	preempt   func()
-	preempted bool
-	started   bool // its worker runs
+	pool       *pool
+	owner      string
+	forRestore bool
+	granted    chan struct{} // closed when the slot is granted
+	// preempt makes the holder release the slot soon, and must not block. It is nil if the slot cannot be preempted.
+	// A background task can always be preempted, a restore only while its worker is idle or its read takes long.
+	preempt func()
+	// preempted means that preempt was called, so the slot is about to become free.
+	preempted     bool
+	workerStarted bool
 }
 
-// acquire waits for a slot. A restore has no preempt function.
+// acquire waits for a slot. A background task passes the function that preempts it, and a restore passes nil.
 func (p *pool) acquire(ctx context.Context, owner string, preempt func()) (*slot, error) {
-	s := &slot{pool: p, owner: owner, restore: preempt == nil, granted: make(chan struct{}), preempt: preempt}
-	p.change(func() { p.waiting = append(p.waiting, s) })
+	s := &slot{
+		pool:       p,
+		owner:      owner,
+		forRestore: preempt == nil,
+		granted:    make(chan struct{}),
+		preempt:    preempt,
+	}
+	p.update(func() { p.waiting = append(p.waiting, s) })
+
 	if err := scratch.Await(ctx, s.granted); err != nil {
 		s.release()
 		return nil, err
@@ -44,8 +58,8 @@ func (p *pool) acquire(ctx context.Context, owner string, preempt func()) (*slot
 	return s, nil
 }
 
-// run holds the slot of a restore during a function.
-func (p *pool) run(ctx context.Context, owner string, do func(*slot) error) error {
+// withRestoreSlot waits for a slot with the priority of a restore, and holds the slot while do runs.
+func (p *pool) withRestoreSlot(ctx context.Context, owner string, do func(*slot) error) error {
 	s, err := p.acquire(ctx, owner, nil)
 	if err != nil {
 		return err
@@ -54,107 +68,187 @@ func (p *pool) run(ctx context.Context, owner string, do func(*slot) error) erro
 	return do(s)
 }
 
-// release may be repeated.
+// release frees a slot, or withdraws the request for it. It is safe to call more than once.
 func (s *slot) release() {
-	p, isSelf := s.pool, func(other *slot) bool { return other == s }
-	p.change(func() {
-		p.running, p.waiting = slices.DeleteFunc(p.running, isSelf), slices.DeleteFunc(p.waiting, isSelf)
-		if s.started && p.ended != nil {
-			close(p.ended)
-			p.ended = nil
+	p := s.pool
+	isSelf := func(other *slot) bool { return other == s }
+	p.update(func() {
+		p.running = slices.DeleteFunc(p.running, isSelf)
+		p.waiting = slices.DeleteFunc(p.waiting, isSelf)
+		if s.workerStarted && p.workerEnded != nil {
+			close(p.workerEnded)
+			p.workerEnded = nil
 		}
-		s.started = false
+		s.workerStarted = false
 	})
 }
 
-// awaitEnd waits until a worker has ended, and optionally ends an idle one for that. It reports false if no restore has a worker, or if the
-// context ends.
-func (p *pool) awaitEnd(ctx context.Context, preemptIdle bool) bool {
-	var ended chan struct{}
-	p.change(func() {
-		if p.ended == nil {
-			p.ended = make(chan struct{})
-		}
-		if slices.ContainsFunc(p.running, func(s *slot) bool { return s.started && s.restore }) {
-			ended = p.ended
-		}
-	})
-	if ended != nil && preemptIdle {
-		p.change(func() { p.wantIdle++ })
-		defer p.change(func() { p.wantIdle-- })
-	}
-	return ended != nil && scratch.Await(ctx, ended) == nil
-}
-
-// setPreempt lets restores take the slot, or with nil ends that.
+// setPreempt lets restores take the slot by calling preempt. With nil, it protects the slot again.
 func (s *slot) setPreempt(preempt func()) {
-	s.pool.change(func() { s.preempt, s.preempted = preempt, false })
+	s.pool.update(func() {
+		s.preempt = preempt
+		s.preempted = false
+	})
 }
 
-// change applies an edit, grants the free slots, and preempts one holder if a restore still waits.
-func (p *pool) change(edit func()) {
+// awaitWorkerEnd waits until any worker of the pool has ended, and then returns true. With preemptIdle, it has an idle
+// worker ended for that purpose. It returns false if no restore has a worker to wait for, or if the context ends.
+func (p *pool) awaitWorkerEnd(ctx context.Context, preemptIdle bool) bool {
+	var ended chan struct{}
+	p.update(func() {
+		if p.workerEnded == nil {
+			p.workerEnded = make(chan struct{})
+		}
+		if p.hasRestoreWorker() {
+			ended = p.workerEnded
+		}
+	})
+	if ended == nil {
+		return false
+	}
+
+	if preemptIdle {
+		p.update(func() { p.idleReclaimers++ })
+		defer p.update(func() { p.idleReclaimers-- })
+	}
+	return scratch.Await(ctx, ended) == nil
+}
+
+// pauseBackground preempts every holder that allows it, and reports whether there was such a holder. No background
+// task starts until resume is called.
+func (p *pool) pauseBackground() (preemptedAny bool, resume func()) {
+	p.update(func() {
+		p.pauses++
+		for _, s := range p.running {
+			if s.preempt != nil {
+				s.preempted = true
+				s.preempt()
+				preemptedAny = true
+			}
+		}
+	})
+
+	resume = func() {
+		p.update(func() { p.pauses-- })
+	}
+	return preemptedAny, resume
+}
+
+// update runs edit with the lock held. It then grants the free slots, and preempts one holder if a restore still
+// waits. Every change to the pool goes through update. The methods below it expect the lock to be held.
+func (p *pool) update(edit func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	edit()
-	next := p.next()
-	for ; next != nil && len(p.running) < p.capacity; next = p.next() {
+
+	next := p.nextWaiter()
+	for next != nil && len(p.running) < p.capacity {
 		p.grant(next)
+		next = p.nextWaiter()
 	}
-	needsSlot := next != nil && next.restore
-	if (needsSlot || p.wantIdle > 0 && p.ended != nil) && !slices.ContainsFunc(p.running, func(s *slot) bool { return s.preempted }) {
-		for _, s := range slices.Backward(p.running) { // the newest loses the least work
-			if s.preempted = s.preempt != nil && (needsSlot || s.restore); s.preempted {
-				s.preempt()
-				break
-			}
-		}
-	}
+
+	restoreNeedsSlot := next != nil && next.forRestore
+	p.preemptForRestore(restoreNeedsSlot)
+
 	metrics.WorkerTasks.WithLabelValues(p.name, "running").Set(float64(len(p.running)))
 	metrics.WorkerTasks.WithLabelValues(p.name, "waiting").Set(float64(len(p.waiting)))
 }
 
-// next returns the first waiter whose owner is below its share. For a restore, the slots that it could preempt do not count.
-func (p *pool) next() *slot {
-	for _, restores := range []bool{true, false} {
-		held := map[string]int{}
-		for _, s := range p.running {
-			if !restores || s.preempt == nil {
-				held[s.owner]++
-			}
+// preemptForRestore preempts at most one holder. A restore that needs a slot may take that of any holder that allows
+// it. A restore that has its slot, and waits in awaitWorkerEnd, may end only the idle worker of another restore.
+func (p *pool) preemptForRestore(restoreNeedsSlot bool) {
+	restoreAwaitsIdleWorker := p.idleReclaimers > 0 && p.workerEnded != nil
+	if !restoreNeedsSlot && !restoreAwaitsIdleWorker {
+		return
+	}
+	if p.preemptionInProgress() {
+		return
+	}
+
+	// The newest holder loses the least work.
+	for _, s := range slices.Backward(p.running) {
+		if s.preempt == nil {
+			continue
 		}
-		for _, s := range p.waiting {
-			if s.restore == restores && (restores || p.pauses == 0) && held[s.owner] < max(p.capacity/2, 1) {
-				return s
-			}
+		if restoreNeedsSlot || s.forRestore {
+			s.preempted = true
+			s.preempt()
+			return
+		}
+	}
+}
+
+func (p *pool) preemptionInProgress() bool {
+	return slices.ContainsFunc(p.running, func(s *slot) bool { return s.preempted })
+}
+
+func (p *pool) hasRestoreWorker() bool {
+	return slices.ContainsFunc(p.running, func(s *slot) bool { return s.workerStarted && s.forRestore })
+}
+
+// nextWaiter returns the waiter that gets the next free slot, or nil if no waiter may have it.
+func (p *pool) nextWaiter() *slot {
+	if restore := p.nextRestore(); restore != nil {
+		return restore
+	}
+	if p.pauses != 0 {
+		return nil
+	}
+	return p.nextBackgroundTask()
+}
+
+// nextRestore returns the first waiting restore whose owner is below its share. Slots that can be preempted do not
+// count towards the share, so that an owner's background tasks do not hold up its restores.
+func (p *pool) nextRestore() *slot {
+	heldByOwner := map[string]int{}
+	for _, s := range p.running {
+		if s.preempt == nil {
+			heldByOwner[s.owner]++
+		}
+	}
+
+	for _, s := range p.waiting {
+		if s.forRestore && heldByOwner[s.owner] < p.ownerShare() {
+			return s
 		}
 	}
 	return nil
 }
 
-// grant also moves the owner's other waiters to the end of the queue.
-func (p *pool) grant(granted *slot) {
-	var others, own []*slot
+// nextBackgroundTask returns the first waiting background task whose owner is below its share.
+func (p *pool) nextBackgroundTask() *slot {
+	heldByOwner := map[string]int{}
+	for _, s := range p.running {
+		heldByOwner[s.owner]++
+	}
+
 	for _, s := range p.waiting {
-		if s.owner != granted.owner {
-			others = append(others, s)
-		} else if s != granted {
-			own = append(own, s)
+		if !s.forRestore && heldByOwner[s.owner] < p.ownerShare() {
+			return s
 		}
 	}
-	p.running, p.waiting = append(p.running, granted), append(others, own...)
-	close(granted.granted)
+	return nil
 }
 
-// pause preempts every holder that allows it, and reports whether there was one. No background task starts until resume is called.
-func (p *pool) pause() (found bool, resume func()) {
-	p.change(func() {
-		p.pauses++
-		for _, s := range p.running {
-			if s.preempted = s.preempt != nil; s.preempted {
-				s.preempt()
-				found = true
-			}
+// ownerShare returns how many slots one owner may hold.
+func (p *pool) ownerShare() int { return max(p.capacity/2, 1) }
+
+// grant gives a waiter its slot. The other waiters of the same owner move to the end of the queue, so that owners
+// take turns.
+func (p *pool) grant(waiter *slot) {
+	var otherOwners, sameOwner []*slot
+	for _, s := range p.waiting {
+		if s == waiter {
+			continue
 		}
-	})
-	return found, func() { p.change(func() { p.pauses-- }) }
+		if s.owner == waiter.owner {
+			sameOwner = append(sameOwner, s)
+		} else {
+			otherOwners = append(otherOwners, s)
+		}
+	}
+
+	p.running = append(p.running, waiter)
+	p.waiting = append(otherOwners, sameOwner...)
+	close(waiter.granted)
 }

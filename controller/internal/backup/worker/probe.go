@@ -10,57 +10,77 @@ import (
 )
 
 const (
-	// probeTimeout bounds a probe's wait in the queue and for its worker, and probeLifetime the age of its result.
-	probeTimeout  = 6 * time.Minute
-	probeLifetime = time.Minute
+	// probeTimeout bounds how long a probe waits, in the queue and for its worker to start.
+	probeTimeout = 6 * time.Minute
+	// probeResultLifetime is how long the result of a probe is kept if no caller collects it.
+	probeResultLifetime = time.Minute
 )
 
+// probe is an attempt to start a worker, only to find out whether that works.
 type probe struct {
 	done chan struct{}
-	err  error
+	err  error // read after done is closed
 }
 
-// Probe checks that a restore would get such a worker now, and that the snapshot fits into the controller's scratch space. The check
-// outlives the context, so a caller that cannot wait gets a waiting fault, and the result at a later call.
-func (q *Queue) Probe(ctx context.Context, n Needs) error {
-	q.mu.Lock()
-	p := q.probes[n.Namespace]
-	forget := func() {
-		q.mu.Lock()
-		defer q.mu.Unlock()
-		if q.probes[n.Namespace] == p {
-			delete(q.probes, n.Namespace)
-		}
-	}
-	if p == nil {
-		p = &probe{done: make(chan struct{})}
-		q.probes[n.Namespace] = p
-		go func() {
-			p.err = q.probe(context.WithoutCancel(ctx), n)
-			close(p.done)
-			time.AfterFunc(probeLifetime, forget)
-		}()
-	}
-	q.mu.Unlock()
+// Probe checks that a restore would get a worker with these needs now, and that the snapshot fits into the controller's
+// scratch space. The check continues after the context has ended. A caller that cannot wait gets a waiting error, and
+// gets the result from a later call.
+func (q *Queue) Probe(ctx context.Context, needs Needs) error {
+	p := q.findOrStartProbe(ctx, needs)
+
 	select {
 	case <-p.done:
-		if forget(); !errors.Is(p.err, context.DeadlineExceeded) {
+		q.forgetProbe(needs.Namespace, p)
+		if !errors.Is(p.err, context.DeadlineExceeded) {
 			return p.err
 		}
 	case <-ctx.Done():
 	}
-	return fault.Waitingf(backupsv1alpha1.ReasonWaitingForSlot, "waiting until a worker has started, or other restores have freed one")
+
+	// The caller or the probe has run out of time, so the result is still unknown.
+	return fault.Waitingf(backupsv1alpha1.ReasonWaitingForSlot,
+		"waiting until a worker has started, or other restores have freed one")
 }
 
-func (q *Queue) probe(ctx context.Context, n Needs) error {
+// findOrStartProbe returns the probe of a namespace. It starts a probe if the namespace has none.
+func (q *Queue) findOrStartProbe(ctx context.Context, needs Needs) *probe {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if existing := q.probes[needs.Namespace]; existing != nil {
+		return existing
+	}
+
+	p := &probe{done: make(chan struct{})}
+	q.probes[needs.Namespace] = p
+	go func() {
+		p.err = q.runProbe(context.WithoutCancel(ctx), needs)
+		close(p.done)
+		time.AfterFunc(probeResultLifetime, func() { q.forgetProbe(needs.Namespace, p) })
+	}()
+	return p
+}
+
+// forgetProbe removes a probe, unless a newer probe has replaced it.
+func (q *Queue) forgetProbe(namespace string, p *probe) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.probes[namespace] == p {
+		delete(q.probes, namespace)
+	}
+}
+
+// runProbe acquires scratch space and then a worker, and gives each back at once.
+func (q *Queue) runProbe(ctx context.Context, needs Needs) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	space, err := q.Workspace(ctx, n.SnapshotBytes)
+
+	space, err := q.Workspace(ctx, needs.SnapshotBytes)
 	if err != nil {
 		return err
 	}
 	_ = space.Close()
-	w, err := q.start(ctx, q.poolOf(n), n.Namespace, n, nil)
+
+	w, err := q.startWorker(ctx, q.poolFor(needs), needs.Namespace, needs, nil)
 	if err != nil {
 		return err
 	}

@@ -1,11 +1,20 @@
-// Package worker runs the heavy tasks on snapshots. A worker holds one snapshot in its scratch space. It runs in the controller's process
-// if the snapshot is small, and otherwise wherever a Launcher starts it. Both kinds serve the same protocol.
+// Package worker runs the heavy tasks on snapshots. A worker holds one snapshot in its scratch space. It runs in the
+// controller's process if the snapshot is small, and otherwise wherever a Launcher starts it, which is a Kubernetes
+// Job. Both kinds of worker serve the same protocol.
 //
-//   - queue.go and pool.go decide who gets a worker, and which kind. idle.go keeps a restore's worker between its steps.
-//   - capacity.go puts restores first when nodes or scratch space are short, and probe.go checks that a worker would start.
+// A worker serves either a restore or a background task, such as the verification of a Backup. Restores go first, and
+// may preempt a background task: the task is cancelled, and later starts over. The owner of a task is the party among
+// which workers are shared fairly, usually a tenant's namespace.
+//
+//   - queue.go and pool.go decide who gets a worker, and which kind. idle.go keeps a restore's worker between steps.
+//   - capacity.go puts restores first when nodes or scratch space are short.
+//   - probe.go checks that a worker would start.
 //   - reads.go limits what restores read in the controller itself.
-//   - worker.go and keys.go are the controller's side of the protocol, and serve.go is the worker's.
+//   - worker.go is the controller's side of the protocol, and serve.go is the worker's. errors.go carries the error
+//     of a task from the worker to the controller.
+//   - launcher.go is the interface to workers outside the controller, and local.go runs a worker inside it.
 //   - tasks.go and testrestore.go do the work, on the objects that remote.go describes.
+//   - keys.go reads the keys of a worker's snapshot. livekeys.go sends the keys of a running etcd to a worker.
 package worker
 
 import (
@@ -31,131 +40,198 @@ const smallSlots = 4
 
 var errPreempted = errors.New("a restore needs the worker")
 
+// wasPreempted reports whether the context of an attempt has ended because a restore needed its slot.
+func wasPreempted(attempt context.Context) bool {
+	return errors.Is(context.Cause(attempt), errPreempted)
+}
+
 // Options configures a Queue.
 type Options struct {
-	// Local is for the workers in the controller. The Queue limits their number, so its scratch folder should not.
+	// Local is the environment of the workers in the controller. The Queue limits their number, so the scratch folder
+	// should not limit it too.
 	Local Environment
-	// Launcher starts the workers for large snapshots. Without one, they run in the controller too, one at a time.
+	// Launcher starts the workers for large snapshots. If it is nil, they run in the controller too, one at a time.
 	Launcher Launcher
-	MaxJobs  int
-	// SmallBytes is the size up to which a snapshot is small. If it is negative, none is.
+	// MaxJobs is how many workers the Launcher may run at once.
+	MaxJobs int
+	// SmallBytes is the size up to which a snapshot is small. If it is negative, no snapshot is small.
 	SmallBytes int64
 }
 
 // Queue hands out workers.
 type Queue struct {
 	Options
-	// small and large are for workers in the controller. reading and longReading are for what the controller reads itself. Their holders
-	// never wait for scratch space, so they may hold some.
-	small, large, jobs, reading, longReading pool
-	// preempted has the namespaces whose restores have recently preempted the background Jobs, and have not got a worker since.
-	preempted *cache.Expiring
+
+	// small and large have the slots for workers in the controller, and jobs has those for workers outside it.
+	small, large, jobs pool
+	// reading and longReading have the slots for what the controller reads itself. The holder of such a slot never
+	// waits for scratch space, so a caller that already holds scratch space can wait for a slot without a deadlock.
+	reading, longReading pool
+	// preemptedInVain has the namespaces whose restores have recently preempted the background Jobs, and have not got
+	// a worker since.
+	preemptedInVain *cache.Expiring
 
 	mu     sync.Mutex
-	idle   map[idleKey]*idler
+	idle   map[idleKey]*idleEntry
 	probes map[string]*probe // by namespace
 }
 
 // NewQueue returns an empty Queue.
 func NewQueue(o Options) *Queue {
-	o.MaxJobs, o.SmallBytes = cmp.Or(o.MaxJobs, DefaultMaxJobs), cmp.Or(o.SmallBytes, DefaultSmallBytes)
+	o.MaxJobs = cmp.Or(o.MaxJobs, DefaultMaxJobs)
+	o.SmallBytes = cmp.Or(o.SmallBytes, DefaultSmallBytes)
 	return &Queue{
-		Options: o, idle: map[idleKey]*idler{}, probes: map[string]*probe{},
-		small: pool{name: "small", capacity: smallSlots}, large: pool{name: "large", capacity: 1},
-		jobs: pool{name: "jobs", capacity: o.MaxJobs}, reading: pool{name: "reading", capacity: smallSlots},
-		longReading: pool{name: "long-reading", capacity: smallSlots / 2}, preempted: cache.NewExpiring(),
+		Options:         o,
+		small:           pool{name: "small", capacity: smallSlots},
+		large:           pool{name: "large", capacity: 1},
+		jobs:            pool{name: "jobs", capacity: o.MaxJobs},
+		reading:         pool{name: "reading", capacity: smallSlots},
+		longReading:     pool{name: "long-reading", capacity: smallSlots / 2},
+		preemptedInVain: cache.NewExpiring(),
+		idle:            map[idleKey]*idleEntry{},
+		probes:          map[string]*probe{},
 	}
 }
 
-func (q *Queue) poolOf(n Needs) *pool {
+func (q *Queue) poolFor(needs Needs) *pool {
 	switch {
-	case q.Launches(n):
+	case q.Launches(needs):
 		return &q.jobs
-	case n.SnapshotBytes > q.SmallBytes:
+	case needs.SnapshotBytes > q.SmallBytes:
 		return &q.large
+	default:
+		return &q.small
 	}
-	return &q.small
 }
 
-// Launches reports whether such a worker runs outside the controller.
-func (q *Queue) Launches(n Needs) bool { return q.Launcher != nil && n.SnapshotBytes > q.SmallBytes }
+// Launches reports whether a worker with these needs runs outside the controller.
+func (q *Queue) Launches(needs Needs) bool {
+	return q.Launcher != nil && needs.SnapshotBytes > q.SmallBytes
+}
 
-// Check returns a terminal error if such a worker can never have enough scratch space.
-func (q *Queue) Check(n Needs) error {
-	if q.Launches(n) {
-		return q.Launcher.Check(n)
+// Check returns a terminal error if a worker with these needs can never have enough scratch space.
+func (q *Queue) Check(needs Needs) error {
+	if q.Launches(needs) {
+		return q.Launcher.Check(needs)
 	}
-	return q.Local.Scratch.Check(n.ScratchBytes)
+	return q.Local.Scratch.Check(needs.ScratchBytes)
 }
 
 type downtimeKey struct{}
 
-// DuringDowntime returns a context for a restore whose clients are stopped. If no Job starts for it, it uses the controller.
+// DuringDowntime returns a context for a restore that has stopped etcd's clients. If no Job starts for such a restore,
+// it gets a worker in the controller, instead of waiting for capacity.
 func DuringDowntime(ctx context.Context) context.Context {
 	return context.WithValue(ctx, downtimeKey{}, true)
 }
 
-// Acquire returns a worker for a restore: the one that it has kept if that fits, and otherwise a new one.
-func (q *Queue) Acquire(ctx context.Context, n Needs) (*Worker, error) {
-	if w, ok := q.take(ctx, idleWorker).(*Worker); ok {
-		fits := w.slot.pool == &q.large || w.slot.pool == q.poolOf(n) && q.Check(n) == nil
-		if has := w.needs.allScratchBytes(); fits && n.allScratchBytes() <= has+has/16 { // a Job's volume has more to spare
-			w.slot.setPreempt(nil)
-			return w, nil
+func isDuringDowntime(ctx context.Context) bool { return ctx.Value(downtimeKey{}) != nil }
+
+// Acquire returns a worker for a restore. It reuses the worker that the restore has kept if that worker meets the
+// needs, and otherwise starts a new worker.
+func (q *Queue) Acquire(ctx context.Context, needs Needs) (*Worker, error) {
+	if kept, ok := q.takeIdle(ctx, idleWorker).(*Worker); ok {
+		if q.canReuse(kept, needs) {
+			kept.slot.setPreempt(nil)
+			return kept, nil
 		}
-		_ = w.Close()
+		_ = kept.Close()
 	}
-	w, err := q.start(ctx, q.poolOf(n), n.Namespace, n, nil)
-	unavailable := fault.ReasonOf(err, "") == backupsv1alpha1.ReasonWorkerUnavailable
-	if unavailable && ctx.Value(downtimeKey{}) != nil && q.Local.Scratch.Check(n.ScratchBytes) == nil {
-		return q.start(ctx, &q.large, n.Namespace, n, nil)
+
+	w, err := q.startWorker(ctx, q.poolFor(needs), needs.Namespace, needs, nil)
+	if err == nil {
+		return w, nil
 	}
-	return w, err
+
+	jobUnavailable := fault.ReasonOf(err, "") == backupsv1alpha1.ReasonWorkerUnavailable
+	if jobUnavailable && q.canFallBackOnController(ctx, needs) {
+		return q.startWorker(ctx, &q.large, needs.Namespace, needs, nil)
+	}
+	return nil, err
 }
 
-// Background runs a task that restores may preempt, and repeats it after each preemption. Owners take turns.
-func (q *Queue) Background(ctx context.Context, owner string, n Needs, do func(context.Context, *Worker) error) error {
+// canReuse reports whether the worker that a restore has kept meets the needs of the restore's next step.
+func (q *Queue) canReuse(kept *Worker, needs Needs) bool {
+	// A worker in the large pool may stand in for a Job that did not start, so it suits a snapshot of any size.
+	if kept.slot.pool != &q.large {
+		if kept.slot.pool != q.poolFor(needs) {
+			return false
+		}
+		if q.Check(needs) != nil {
+			return false
+		}
+	}
+
+	// A Job's volume is larger than requested, so a slightly higher need still fits.
+	requested := kept.needs.allScratchBytes()
+	tolerance := requested / 16
+	return needs.allScratchBytes() <= requested+tolerance
+}
+
+// canFallBackOnController reports whether a restore whose Job does not start may use a worker in the controller.
+func (q *Queue) canFallBackOnController(ctx context.Context, needs Needs) bool {
+	return isDuringDowntime(ctx) && q.Local.Scratch.Check(needs.ScratchBytes) == nil
+}
+
+// Background runs a task that restores may preempt, and repeats the task after each preemption. Owners take turns.
+func (q *Queue) Background(
+	ctx context.Context, owner string, needs Needs, do func(context.Context, *Worker) error,
+) error {
 	for {
 		attempt, cancel := context.WithCancelCause(ctx)
-		w, err := q.start(attempt, q.poolOf(n), owner, n, func() { cancel(errPreempted) })
+		preempt := func() { cancel(errPreempted) }
+
+		w, err := q.startWorker(attempt, q.poolFor(needs), owner, needs, preempt)
 		if err == nil {
 			err = do(attempt, w)
 			_ = w.Close()
 		}
-		if cancel(nil); err == nil || !errors.Is(context.Cause(attempt), errPreempted) {
+		cancel(nil)
+
+		if err == nil {
+			return nil
+		}
+		if !wasPreempted(attempt) {
 			return err
 		}
 	}
 }
 
-func (q *Queue) start(ctx context.Context, from *pool, owner string, n Needs, preempt func()) (*Worker, error) {
-	if err := q.Check(n); err != nil {
+// startWorker waits for a slot in a pool, and starts a worker in that slot. A background task passes the function that
+// preempts it, and a restore passes nil.
+func (q *Queue) startWorker(
+	ctx context.Context, from *pool, owner string, needs Needs, preempt func(),
+) (*Worker, error) {
+	if err := q.Check(needs); err != nil {
 		return nil, err
 	}
 	s, err := from.acquire(ctx, owner, preempt)
 	if err != nil {
 		return nil, err
 	}
-	var p Process
+
+	var process Process
 	if from == &q.jobs {
-		p, err = q.launch(ctx, n, s.restore)
+		process, err = q.launch(ctx, needs, s.forRestore)
 	} else {
-		p, err = q.startLocal(ctx, n, s.restore)
+		process, err = q.startLocal(ctx, needs, s.forRestore)
 	}
 	if err != nil {
 		s.release()
 		return nil, err
 	}
-	from.change(func() { s.started = true })
-	return newWorker(p, s, n), nil
+
+	from.update(func() { s.workerStarted = true })
+	return newWorker(process, s, needs), nil
 }
 
-func (q *Queue) startLocal(ctx context.Context, n Needs, restore bool) (Process, error) {
-	open := q.Local.Scratch.Open
-	if restore {
-		open = q.Workspace
+// startLocal starts a worker in the controller. Only a restore may take scratch space away from other tasks.
+func (q *Queue) startLocal(ctx context.Context, needs Needs, forRestore bool) (Process, error) {
+	openWorkspace := q.Local.Scratch.Open
+	if forRestore {
+		openWorkspace = q.Workspace
 	}
-	space, err := open(ctx, n.ScratchBytes)
+	space, err := openWorkspace(ctx, needs.ScratchBytes)
 	if err != nil {
 		return nil, err
 	}

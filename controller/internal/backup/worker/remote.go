@@ -8,6 +8,7 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/overlay"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
@@ -17,20 +18,24 @@ import (
 
 // Bucket is a bucket with its credentials.
 type Bucket struct {
-	Config s3.Config // its Roots are ignored
+	// Config describes the bucket. Its field Roots is ignored, because Open derives the roots from CABundle.
+	Config s3.Config
 	// CABundle has the private CAs in PEM.
 	CABundle []byte
 }
 
-// Open sends no request.
-func (b Bucket) Open() (_ *s3.Store, err error) {
-	if b.Config.Roots, err = s3.RootsWith(b.CABundle); err != nil {
+// Open returns a client for the bucket. It sends no request.
+func (b Bucket) Open() (*s3.Store, error) {
+	roots, err := s3.RootsWith(b.CABundle)
+	if err != nil {
 		return nil, err
 	}
-	return s3.New(b.Config), nil
+	config := b.Config
+	config.Roots = roots
+	return s3.New(config), nil
 }
 
-// GobEncode uses JSON, because gob cannot describe the type of Roots.
+// GobEncode implements gob.GobEncoder. It uses JSON, because gob cannot describe the type of Roots.
 func (b Bucket) GobEncode() ([]byte, error) {
 	b.Config.Roots = nil
 	return json.Marshal(b)
@@ -42,24 +47,30 @@ func (b *Bucket) GobDecode(text []byte) error { return json.Unmarshal(text, b) }
 // Object is a snapshot in the primary store, or a copy in a mirror.
 type Object struct {
 	Bucket Bucket
-	// Key is the snapshot's key, or the mirror's prefix.
+	// Key is the snapshot's key in the primary store, or the prefix of the mirror.
 	Key string
-	// Copy is nil in the primary store.
+	// Copy is nil for a snapshot in the primary store.
 	Copy *Copy
 	// SizeBytes and Checksum are what the snapshot must have, if they are known.
 	SizeBytes int64
 	Checksum  string
 }
 
-// Copy locates and decrypts a copy. Data and Snapshot are from its manifest, and its change log does not need them.
+// expectedSums returns the size and checksum that a download is checked against.
+func (o Object) expectedSums() artifact.Record {
+	return artifact.Record{SizeBytes: o.SizeBytes, Checksum: o.Checksum}
+}
+
+// Copy is what a worker needs to find and decrypt a copy in a mirror.
 type Copy struct {
-	Name           mirror.Name
+	Name mirror.Name
+	// Data and Snapshot come from the copy's manifest. They are not needed to read only the change log.
 	Data, Snapshot mirror.Object
-	// Identities is an identity file of age.
+	// Identities has the private keys that decrypt the copy, as the text of an age identity file.
 	Identities string
 }
 
-// IdentityFile returns the text of parsed private keys.
+// IdentityFile turns parsed private keys back into the text of an age identity file.
 func IdentityFile(identities []age.Identity) string {
 	var text strings.Builder
 	for _, identity := range identities {
@@ -68,37 +79,43 @@ func IdentityFile(identities []age.Identity) string {
 	return text.String()
 }
 
-func (c *Copy) identities() ([]age.Identity, error) {
+func (c *Copy) parseIdentities() ([]age.Identity, error) {
 	if c.Identities == "" {
 		return nil, nil
 	}
 	return sealing.Identities(strings.NewReader(c.Identities))
 }
 
-// ChangeLog opens the change logs beside the object.
+// ChangeLog opens the change logs that are stored beside the object.
 func (o Object) ChangeLog() (changelog.Archive, error) {
-	from, err := o.Bucket.Open()
+	bucket, err := o.Bucket.Open()
 	if err != nil {
 		return nil, err
 	}
 	if o.Copy == nil {
-		return changelog.Beside(from, o.Key), nil
+		return changelog.Beside(bucket, o.Key), nil
 	}
-	identities, err := o.Copy.identities()
-	return mirror.Bucket{Store: from, Prefix: o.Key}.ChangeLog(o.Copy.Name, identities), err
+
+	identities, err := o.Copy.parseIdentities()
+	mirrorBucket := mirror.Bucket{Store: bucket, Prefix: o.Key}
+	return mirrorBucket.ChangeLog(o.Copy.Name, identities), err
 }
 
-// Log is a stretch of the change log beside an object.
+// Log is the part of a change log between a base and a target.
 type Log struct {
+	// Beside is the object beside which the log is stored.
 	Beside    Object
 	Namespace string
-	Keys      changelog.Keys
-	Base      changelog.Base
-	Head      *changelog.Head
-	Target    changelog.Target
+	// Keys verify the signatures of the log.
+	Keys changelog.Keys
+	// Base describes the snapshot at which this part of the log starts.
+	Base changelog.Base
+	// Head is the end of the log as its writer has recorded it, or nil.
+	Head   *changelog.Head
+	Target changelog.Target
 }
 
-// Revisions returns a reader of the stretch.
+// Revisions returns a function that reads the revisions from the base to the target.
 func (l Log) Revisions(ctx context.Context) overlay.Log {
 	return func(each func(changelog.Revision) error) (changelog.Point, error) {
 		archive, err := l.Beside.ChangeLog()
@@ -109,7 +126,7 @@ func (l Log) Revisions(ctx context.Context) overlay.Log {
 	}
 }
 
-// AuditedLog is the change log between two bases. To is the revision of the second.
+// AuditedLog is the change log between two bases. Base is the first base, and To is the revision of the second.
 type AuditedLog struct {
 	Keys   changelog.Keys
 	Base   changelog.Base

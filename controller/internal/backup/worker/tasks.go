@@ -20,29 +20,46 @@ import (
 )
 
 func init() {
-	for _, task := range []Task{
-		Download{}, ApplyLog{}, Inspect{}, CheckPassword{}, RunTestRestore{}, Prepare{}, Upload{}, WriteCopy{}, Audit{}, addLiveKeys{}, readKeys{},
-	} {
+	tasks := []Task{
+		Download{},
+		ApplyLog{},
+		Inspect{},
+		CheckPassword{},
+		RunTestRestore{},
+		Prepare{},
+		Upload{},
+		WriteCopy{},
+		Audit{},
+		addLiveKeys{},
+		readKeys{},
+	}
+	for _, task := range tasks {
 		gob.Register(task)
 	}
 }
 
-// Result has a field for each task that returns something.
+// Result is what a task returns. Each task sets only its own fields.
 type Result struct {
-	Sums        artifact.Sums // Inspect
-	Facts       artifact.Facts
+	// Inspect sets Sums and Facts.
+	Sums  artifact.Sums
+	Facts artifact.Facts
+	// RunTestRestore sets TestRestore.
 	TestRestore TestRestoreResult
-	Prepared    artifact.Prepared
-	Stored      mirror.Stored // WriteCopy
-	Finding     string        // Audit; empty if no key differs
-	Entries     []Entry       // readKeys
-	NextKey     []byte
+	// Prepare sets Prepared.
+	Prepared artifact.Prepared
+	// WriteCopy sets Stored.
+	Stored mirror.Stored
+	// Audit sets Finding, which is empty if no key differs.
+	Finding string
+	// readKeys sets Entries and NextKey. NextKey is the start of the next batch, or nil after the last batch.
+	Entries []Entry
+	NextKey []byte
 }
 
-// Download replaces the worker's snapshot, and checks its size and checksums.
+// Download replaces the worker's snapshot, and checks the size and checksums of the new snapshot.
 type Download struct {
 	Object Object
-	// Reserve is the scratch space without which the download is pointless.
+	// Reserve is the scratch space that this task and those after it need. Without that space, nothing is downloaded.
 	Reserve int64
 }
 
@@ -57,53 +74,60 @@ func (t Download) run(ctx context.Context, s *session, _ *Result) error {
 	if err != nil {
 		return err
 	}
+
 	var from store.Reader = bucket
-	if s.name = t.Object.Key; t.Object.Copy != nil {
-		c := t.Object.Copy
-		identities, err := c.identities()
+	s.snapshotName = t.Object.Key
+	if mirrorCopy := t.Object.Copy; mirrorCopy != nil {
+		identities, err := mirrorCopy.parseIdentities()
 		if err != nil {
 			return err
 		}
-		manifest := mirror.Manifest{Name: c.Name, Data: c.Data, Snapshot: c.Snapshot}
-		plain := mirror.Bucket{Store: bucket, Prefix: t.Object.Key}.Read(ctx, manifest, identities)
-		defer func() { _ = plain.Close() }()
-		from, s.name = plain, c.Name.String()
+		manifest := mirror.Manifest{Name: mirrorCopy.Name, Data: mirrorCopy.Data, Snapshot: mirrorCopy.Snapshot}
+		mirrorBucket := mirror.Bucket{Store: bucket, Prefix: t.Object.Key}
+		decrypted := mirrorBucket.Read(ctx, manifest, identities)
+		defer func() { _ = decrypted.Close() }()
+
+		from = decrypted
+		s.snapshotName = mirrorCopy.Name.String()
 	}
-	s.file, err = artifact.Fetch(ctx, from, s.name, t.Object.record(), s.space)
+
+	s.snapshot, err = artifact.Fetch(ctx, from, s.snapshotName, t.Object.expectedSums(), s.space)
 	return err
 }
 
-func (o Object) record() artifact.Record {
-	return artifact.Record{SizeBytes: o.SizeBytes, Checksum: o.Checksum}
-}
-
-// ApplyLog replaces the snapshot with the state at the log's target. If it fails, the snapshot is unchanged.
+// ApplyLog replaces the snapshot with the state at the log's target. If the task fails, the snapshot is unchanged.
 type ApplyLog struct{ Log Log }
 
 func (t ApplyLog) run(ctx context.Context, s *session, _ *Result) error {
-	file, _, err := overlay.Apply(ctx, s.file, t.Log.Revisions(ctx), s.space)
-	if err == nil {
-		s.file = file
+	atTarget, _, err := overlay.Apply(ctx, s.snapshot, t.Log.Revisions(ctx), s.space)
+	if err != nil {
+		return err
 	}
-	return err
+	s.snapshot = atTarget
+	return nil
 }
 
-// Inspect reads every page and entry of the snapshot, and compares it with the keys of AddLiveKeys if there are any.
+// Inspect reads every page and entry of the snapshot. After AddLiveKeys, it also compares the snapshot with those keys.
 type Inspect struct {
-	// ToStage makes it fail early if there is not enough space for Prepare.
+	// ToStage means that Prepare will follow. Inspect then fails early if there is not enough space for Prepare.
 	ToStage bool
 }
 
-func (t Inspect) run(ctx context.Context, s *session, r *Result) (err error) {
+func (t Inspect) run(ctx context.Context, s *session, result *Result) error {
 	if t.ToStage {
-		if err := s.space.Need(artifact.PrepareNeed(s.file.Sums.Size)); err != nil {
+		if err := s.space.Need(artifact.PrepareNeed(s.snapshot.Sums.Size)); err != nil {
 			return err
 		}
 	}
-	if s.facts, err = s.file.Inspect(ctx, artifact.Options{Compare: s.liveKeys.all()}); err != nil {
-		return fmt.Errorf("%s: %w", s.name, err)
+
+	var err error
+	s.facts, err = s.snapshot.Inspect(ctx, artifact.Options{Compare: s.liveKeys.all()})
+	if err != nil {
+		return fmt.Errorf("%s: %w", s.snapshotName, err)
 	}
-	r.Sums, r.Facts = s.file.Sums, s.facts
+
+	result.Sums = s.snapshot.Sums
+	result.Facts = s.facts
 	return nil
 }
 
@@ -114,119 +138,141 @@ func (t CheckPassword) run(_ context.Context, s *session, _ *Result) error {
 	return s.facts.Auth.CheckPassword(t.User, t.Password)
 }
 
-// largeChild allows a process one child at a time that may use all the memory that it can spare.
-var largeChild = semaphore.NewWeighted(1)
+// largeChildProcess is held while a task runs a child process that may use all spare memory: an etcd, or an etcdutl on
+// a large snapshot. The workers in the controller share their memory, so only one such child may run at a time.
+var largeChildProcess = semaphore.NewWeighted(1)
 
 // RunTestRestore starts an etcd from the inspected snapshot.
 type RunTestRestore struct {
-	// Interruptions is how often the controller was killed during it. Each halves the memory that the etcd may use.
+	// Interruptions is how often the controller was killed during earlier attempts. Each interruption halves the memory
+	// that the etcd may use.
 	Interruptions int
 }
 
-func (t RunTestRestore) run(ctx context.Context, s *session, r *Result) (err error) {
-	if err := largeChild.Acquire(ctx, 1); err != nil {
+func (t RunTestRestore) run(ctx context.Context, s *session, result *Result) error {
+	if err := largeChildProcess.Acquire(ctx, 1); err != nil {
 		return err
 	}
-	defer largeChild.Release(1)
+	defer largeChildProcess.Release(1)
+
 	test := TestRestore{Tools: s.Tools, Dialer: etcd.NetDialer{}, Memory: s.TestRestoreMemory >> t.Interruptions}
-	r.TestRestore, err = test.Run(ctx, s.space, s.file, s.facts)
+	var err error
+	result.TestRestore, err = test.Run(ctx, s.space, s.snapshot, s.facts)
 	return err
 }
 
-// Prepare replaces the snapshot with its staged copy. The facts must be the snapshot's.
+// Prepare replaces the snapshot with its staged copy, from which a restored cluster starts.
 type Prepare struct {
+	// Facts must describe the worker's snapshot.
 	Facts artifact.Facts
-	Bump  int64
+	// Bump is added to the snapshot's revision.
+	Bump int64
+	// Minor is the etcd minor version, such as 3.6.
 	Minor string
 }
 
-func (t Prepare) run(ctx context.Context, s *session, r *Result) (err error) {
-	if s.file.Sums.Size > DefaultSmallBytes {
-		if err := largeChild.Acquire(ctx, 1); err != nil {
+func (t Prepare) run(ctx context.Context, s *session, result *Result) error {
+	if s.snapshot.Sums.Size > DefaultSmallBytes {
+		if err := largeChildProcess.Acquire(ctx, 1); err != nil {
 			return err
 		}
-		defer largeChild.Release(1)
+		defer largeChildProcess.Release(1)
 	}
-	s.prepared, err = artifact.Prepare(ctx, s.file, t.Facts, artifact.PrepareOptions{
-		Workspace: s.space, Tools: s.Tools, Bump: t.Bump, Minor: t.Minor,
-	})
-	r.Prepared = s.prepared
+
+	options := artifact.PrepareOptions{Workspace: s.space, Tools: s.Tools, Bump: t.Bump, Minor: t.Minor}
+	prepared, err := artifact.Prepare(ctx, s.snapshot, t.Facts, options)
+	s.prepared = prepared
+	result.Prepared = prepared
 	return errors.Join(err, s.removeSnapshot())
 }
 
-// Upload stores the staged copy, and removes it from the worker. Owner is the RestoreJob's UID.
+// Upload stores the staged copy, and removes it from the worker.
 type Upload struct {
-	Bucket     Bucket
-	Key, Owner string
+	Bucket Bucket
+	Key    string
+	// Owner is the RestoreJob's UID.
+	Owner string
 }
 
 func (t Upload) run(ctx context.Context, s *session, _ *Result) error {
 	defer func() { _ = os.Remove(s.prepared.Path) }()
-	to, err := t.Bucket.Open()
+
+	bucket, err := t.Bucket.Open()
 	if err != nil {
 		return err
 	}
-	return artifact.Upload(ctx, to, t.Key, t.Owner, s.prepared)
+	return artifact.Upload(ctx, bucket, t.Key, t.Owner, s.prepared)
 }
 
-// WriteCopy encrypts the snapshot into a mirror.
+// WriteCopy encrypts the snapshot, and writes the result to a mirror.
 type WriteCopy struct {
 	Bucket     Bucket
 	Prefix     string
 	Recipients []string
-	// Request is a mirror.Request in JSON, the format that its manifest is stored in.
+	// Request is a mirror.Request. It is sent as JSON, the format in which the copy's manifest is stored.
 	Request []byte
 }
 
-func (t WriteCopy) run(ctx context.Context, s *session, r *Result) error {
+func (t WriteCopy) run(ctx context.Context, s *session, result *Result) error {
 	var request mirror.Request
-	err := json.Unmarshal(t.Request, &request)
-	if err != nil {
+	if err := json.Unmarshal(t.Request, &request); err != nil {
 		return fmt.Errorf("decode the request for a copy: %w", err)
 	}
-	if request.Recipients, err = mirror.Recipients(t.Recipients); err != nil {
-		return err
-	}
-	to, err := t.Bucket.Open()
+	recipients, err := mirror.Recipients(t.Recipients)
 	if err != nil {
 		return err
 	}
-	file, err := os.Open(s.file.Path)
+	bucket, err := t.Bucket.Open()
+	if err != nil {
+		return err
+	}
+	snapshot, err := os.Open(s.snapshot.Path)
 	if err != nil {
 		return scratch.Failed(err)
 	}
-	defer func() { _ = file.Close() }()
-	request.Snapshot = file
-	r.Stored, err = mirror.Bucket{Store: to, Prefix: t.Prefix}.Write(ctx, request)
+	defer func() { _ = snapshot.Close() }()
+
+	request.Recipients = recipients
+	request.Snapshot = snapshot
+	mirrorBucket := mirror.Bucket{Store: bucket, Prefix: t.Prefix}
+	result.Stored, err = mirrorBucket.Write(ctx, request)
 	return err
 }
 
-// Audit downloads two bases from the primary store, and compares the first plus the log with the second.
+// Audit checks that a change log is complete. It downloads two bases from the primary store, applies the log to the
+// first base, and compares the result with the second base. A base is a snapshot to which a change log can be applied.
 type Audit struct {
 	Bases  [2]Object
 	Log    Log
 	Filter changelog.FilterVersion
 }
 
-func (t Audit) run(ctx context.Context, s *session, r *Result) (err error) {
+func (t Audit) run(ctx context.Context, s *session, result *Result) error {
 	var files [2]*os.File
 	for i, base := range t.Bases {
-		if files[i], err = os.Create(s.space.Path(fmt.Sprintf("base-%d.db", i))); err != nil {
+		file, err := os.Create(s.space.Path(fmt.Sprintf("base-%d.db", i)))
+		if err != nil {
 			return scratch.Failed(err)
 		}
-		defer func() { _ = files[i].Close() }()
-		from, err := base.Bucket.Open()
+		defer func() { _ = file.Close() }()
+		files[i] = file
+
+		bucket, err := base.Bucket.Open()
 		if err != nil {
 			return err
 		}
-		if err := artifact.Download(ctx, from, base.Key, base.record(), files[i]); err != nil {
+		if err := artifact.Download(ctx, bucket, base.Key, base.expectedSums(), file); err != nil {
 			return err
 		}
 	}
+
 	options := overlay.Options{SpillDir: s.space.Dir, Reserve: s.space.Need, Filter: t.Filter}
 	difference, err := overlay.Audit(ctx, files[0], files[1], t.Log.Revisions(ctx), options)
-	if err == nil && !difference.Equal() {
-		r.Finding = difference.String()
+	if err != nil {
+		return err
 	}
-	return err
+	if !difference.Equal() {
+		result.Finding = difference.String()
+	}
+	return nil
 }

@@ -14,17 +14,22 @@ import (
 )
 
 const (
-	dataName = "test-restore"
+	// dataDirName is the name of etcd's data directory in the workspace.
+	dataDirName = "test-restore"
 	// etcd gets startTimeout to start, plus startTimeoutPerGiB to build its index.
 	startTimeout       = time.Minute
 	startTimeoutPerGiB = time.Minute
+	// A starting etcd is asked for its status every statusInterval, and has statusTimeout to answer.
+	statusInterval = 100 * time.Millisecond
+	statusTimeout  = time.Second
 )
 
-// TestRestore starts a snapshot in a temporary etcd on loopback and reads it back.
+// TestRestore starts a temporary etcd on loopback from a snapshot, and reads the data back.
 type TestRestore struct {
 	Tools  artifact.Tools
 	Dialer etcd.Dialer
-	// Memory is the limit for that etcd in bytes, or 0 for none. Mapped files do not count, because the kernel can reclaim them.
+	// Memory is the memory limit for that etcd in bytes, or 0 for no limit. Mapped files do not count, because the
+	// kernel can reclaim them.
 	Memory int64
 }
 
@@ -33,76 +38,107 @@ type TestRestoreResult struct {
 	Version  string
 	Revision int64
 	Keys     int64
-	Hash     uint32 // of the key space; the same on every member of a cluster with this data
+	// Hash is the hash of the key space. It is the same on every member of a cluster with this data.
+	Hash uint32
 }
 
-// Run starts a verified snapshot and compares what etcd reports with the facts of the file. The reasons DataMismatch and BootstrapFailed
-// mean that the snapshot itself is damaged.
-func (d TestRestore) Run(ctx context.Context, w *artifact.Workspace, file artifact.File, facts artifact.Facts) (TestRestoreResult, error) {
-	if err := d.checkMemory(ctx, file); err != nil {
+// Run starts an etcd from a verified snapshot, and compares what that etcd reports with the facts of the file. An error
+// with the reason DataMismatch or BootstrapFailed means that the snapshot itself is damaged.
+func (t TestRestore) Run(
+	ctx context.Context, space *artifact.Workspace, file artifact.File, facts artifact.Facts,
+) (TestRestoreResult, error) {
+	if err := t.checkMemory(ctx, file); err != nil {
 		return TestRestoreResult{}, err
 	}
-	if err := w.Need(artifact.PrepareNeed(file.Sums.Size)); err != nil {
+	if err := space.Need(artifact.PrepareNeed(file.Sums.Size)); err != nil {
 		return TestRestoreResult{}, err
 	}
 	minor := facts.Minor()
-	binary, err := d.Tools.Etcd(minor)
+	binary, err := t.Tools.Etcd(minor)
 	if err != nil {
 		return TestRestoreResult{}, err
 	}
-	defer func() { _ = os.RemoveAll(w.Path(dataName)) }()
-	if err := artifact.Unpack(ctx, w, file, d.Tools, minor, dataName); err != nil {
+
+	defer func() { _ = os.RemoveAll(space.Path(dataDirName)) }()
+	if err := artifact.Unpack(ctx, space, file, t.Tools, minor, dataDirName); err != nil {
 		return TestRestoreResult{}, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, startTimeout+time.Duration(file.Sums.Size>>30)*startTimeoutPerGiB)
+
+	sizeGiB := file.Sums.Size >> 30
+	ctx, cancel := context.WithTimeout(ctx, startTimeout+time.Duration(sizeGiB)*startTimeoutPerGiB)
 	defer cancel()
-	ctx, exceeded := context.WithCancelCause(ctx)
-	defer exceeded(nil)
-	s, err := startEtcd(ctx, binary, w.Dir, memoryLimit{bytes: d.Memory, exceeded: exceeded})
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	server, err := startEtcd(ctx, binary, space.Dir, memoryLimit{bytes: t.Memory, onExceeded: abort})
 	if err != nil {
 		return TestRestoreResult{}, err
 	}
-	defer s.stop()
-	got, err := d.read(ctx, s)
+	defer server.stop()
+
+	reported, err := t.queryEtcd(ctx, server)
+	// If etcd was stopped at its memory limit, an error of the query is only a consequence.
 	if cause := context.Cause(ctx); fault.ReasonOf(cause, "") == backupsv1alpha1.ReasonMemoryTooSmall {
-		return got, cause
+		return reported, cause
 	}
 	if err != nil {
-		return got, err
+		return reported, err
 	}
-	if got.Keys != facts.Keys.Keys || got.Revision != facts.Revision {
-		return got, fault.Terminalf(backupsv1alpha1.ReasonDataMismatch,
-			"etcd %s started from the snapshot has %s at revision %d, but the file has %d at revision %d",
-			got.Version, text.Count(got.Keys, "key"), got.Revision, facts.Keys.Keys, facts.Revision)
-	}
-	return got, nil
+	return reported, checkAgainstFile(reported, facts)
 }
 
-// read waits until etcd has a leader, then counts and hashes its keys.
-func (d TestRestore) read(ctx context.Context, s *server) (TestRestoreResult, error) {
-	reader, err := d.Dialer.Dial(s.target)
+// checkAgainstFile returns an error if etcd reports other data than the inspection found in the snapshot file.
+func checkAgainstFile(reported TestRestoreResult, facts artifact.Facts) error {
+	if reported.Keys == facts.Keys.Keys && reported.Revision == facts.Revision {
+		return nil
+	}
+	return fault.Terminalf(backupsv1alpha1.ReasonDataMismatch,
+		"etcd %s started from the snapshot has %s at revision %d, but the file has %d at revision %d",
+		reported.Version, text.Count(reported.Keys, "key"), reported.Revision, facts.Keys.Keys, facts.Revision)
+}
+
+// queryEtcd waits until etcd has a leader, then counts and hashes its keys.
+func (t TestRestore) queryEtcd(ctx context.Context, server *etcdProcess) (TestRestoreResult, error) {
+	reader, err := t.Dialer.Dial(server.target)
 	if err != nil {
 		return TestRestoreResult{}, err
 	}
 	defer func() { _ = reader.Close() }()
-	var status etcd.Status
-	for err != nil || status.Leader == 0 {
-		select {
-		case <-s.ended:
-			return TestRestoreResult{}, s.failure()
-		case <-ctx.Done():
-			return TestRestoreResult{}, fmt.Errorf("the etcd of the test restore did not become ready: %w: %q", ctx.Err(), s.output)
-		case <-time.After(100 * time.Millisecond):
-		}
-		statusCtx, cancel := context.WithTimeout(ctx, time.Second)
-		status, err = reader.Status(statusCtx)
-		cancel()
+
+	status, err := awaitLeader(ctx, server, reader)
+	if err != nil {
+		return TestRestoreResult{}, err
 	}
-	got := TestRestoreResult{Version: status.Version, Revision: status.Revision}
-	if got.Keys, err = reader.CountKeys(ctx, 0); err != nil {
-		return got, err
+
+	reported := TestRestoreResult{Version: status.Version, Revision: status.Revision}
+	reported.Keys, err = reader.CountKeys(ctx, 0)
+	if err != nil {
+		return reported, err
 	}
 	hash, err := reader.HashKV(ctx, 0)
-	got.Hash = hash.Hash
-	return got, err
+	reported.Hash = hash.Hash
+	return reported, err
+}
+
+// awaitLeader returns the first status that names a leader. Failed requests are repeated, because etcd is starting.
+func awaitLeader(ctx context.Context, server *etcdProcess, reader etcd.Reader) (etcd.Status, error) {
+	for {
+		select {
+		case <-server.ended:
+			return etcd.Status{}, server.exitError()
+		case <-ctx.Done():
+			return etcd.Status{}, fmt.Errorf("the etcd of the test restore did not become ready: %w: %q",
+				ctx.Err(), server.output)
+		case <-time.After(statusInterval):
+		}
+
+		statusCtx, cancel := context.WithTimeout(ctx, statusTimeout)
+		status, err := reader.Status(statusCtx)
+		cancel()
+		if err != nil {
+			continue
+		}
+		if status.Leader != 0 {
+			return status, nil
+		}
+	}
 }

@@ -43,7 +43,7 @@ func TestEtcdIsStoppedWhenItExceedsItsMemory(t *testing.T) {
 	require.NoError(t, err)
 	ctx, exceeded := context.WithCancelCause(t.Context())
 	defer exceeded(nil)
-	s, err := startEtcd(ctx, binary, t.TempDir(), memoryLimit{bytes: 1 << 20, exceeded: exceeded})
+	s, err := startEtcd(ctx, binary, t.TempDir(), memoryLimit{bytes: 1 << 20, onExceeded: exceeded})
 	require.NoError(t, err)
 	defer s.stop()
 	<-s.ended

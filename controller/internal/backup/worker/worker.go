@@ -4,84 +4,106 @@ import (
 	"cmp"
 	"context"
 	"encoding/gob"
-	"errors"
 	"fmt"
 	"io"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-// maxResponse bounds what a worker can make the controller hold in memory.
-const maxResponse = 64 << 20
+// maxResponseBytes bounds what a worker can make the controller hold in memory.
+const maxResponseBytes = 64 << 20
 
-// Worker is the controller's handle of a worker. One goroutine uses it at a time.
+// Worker is the controller's handle for a worker. Only one goroutine may use it at a time.
 type Worker struct {
-	// Holds identifies the verified snapshot that the worker has. Its user maintains it.
+	// Holds identifies the verified snapshot that the worker has, and is empty if it has none. The code that runs the
+	// tasks keeps this field up to date.
 	Holds string
 
-	process Process
-	slot    *slot
-	needs   Needs
-	limit   *io.LimitedReader
-	in      *gob.Decoder
-	out     *gob.Encoder
-	closed  bool
+	process       Process
+	slot          *slot
+	needs         Needs
+	responseLimit *io.LimitedReader
+	responses     *gob.Decoder
+	requests      *gob.Encoder
+	closed        bool
 }
 
-func newWorker(p Process, s *slot, n Needs) *Worker {
-	limit := &io.LimitedReader{R: p}
-	return &Worker{process: p, slot: s, needs: n, limit: limit, in: gob.NewDecoder(limit), out: gob.NewEncoder(p)}
+func newWorker(process Process, s *slot, needs Needs) *Worker {
+	responseLimit := &io.LimitedReader{R: process}
+	return &Worker{
+		process:       process,
+		slot:          s,
+		needs:         needs,
+		responseLimit: responseLimit,
+		responses:     gob.NewDecoder(responseLimit),
+		requests:      gob.NewEncoder(process),
+	}
 }
 
-// local returns nil for a worker outside the controller.
+// local returns the process of a worker in the controller. It returns nil for a worker outside the controller.
 func (w *Worker) local() *localProcess {
-	p, _ := w.process.(*localProcess)
-	return p
+	process, _ := w.process.(*localProcess)
+	return process
 }
 
 // InController reports whether the worker runs in the controller's process.
 func (w *Worker) InController() bool { return w.local() != nil }
 
-// Do runs a task. If the context ends or the connection breaks, it closes the worker.
+// Do runs a task. If the context ends or the connection breaks, Do closes the worker. If only the task fails, the
+// worker stays usable.
 func (w *Worker) Do(ctx context.Context, task Task) (Result, error) {
 	if w.closed {
 		return Result{}, fmt.Errorf("the worker has ended: %w", cmp.Or(ctx.Err(), io.ErrClosedPipe))
 	}
-	stop := context.AfterFunc(ctx, func() { _ = w.process.Close() })
-	var r response
-	w.limit.N = maxResponse
-	err := w.out.Encode(&task)
-	if err == nil {
-		err = w.in.Decode(&r)
+
+	answer, err := w.exchange(ctx, task)
+	if err != nil {
+		_ = w.Close()
+		return Result{}, err
 	}
-	switch {
-	case !stop():
-		err = fmt.Errorf("the task was cancelled: %w", ctx.Err())
-	case err != nil:
-		err = cmp.Or(w.process.Cause(ctx), fmt.Errorf("the connection to the worker broke: %v", err)) //nolint:errorlint // must not match io.EOF
-	case r.Err != nil:
-		return Result{}, &fault.Error{Class: r.Err.Class, Reason: r.Err.Reason, Err: r.Err}
-	default:
-		return r.Result, nil
+	if answer.Err != nil {
+		return Result{}, &fault.Error{Class: answer.Err.Class, Reason: answer.Err.Reason, Err: answer.Err}
 	}
-	_ = w.Close()
-	return Result{}, err
+	return answer.Result, nil
 }
 
-// Yield lets others have the slot of a worker in the controller that only reads its files from now on. It must then be closed, not kept.
+// exchange sends a task and waits for the response. After an error, the connection cannot be used again.
+func (w *Worker) exchange(ctx context.Context, task Task) (response, error) {
+	// Closing the process is the only way to interrupt a read or a write.
+	stopWatching := context.AfterFunc(ctx, func() { _ = w.process.Close() })
+
+	var answer response
+	w.responseLimit.N = maxResponseBytes
+	err := w.requests.Encode(&task)
+	if err == nil {
+		err = w.responses.Decode(&answer)
+	}
+
+	if cancelled := !stopWatching(); cancelled {
+		return response{}, fmt.Errorf("the task was cancelled: %w", ctx.Err())
+	}
+	if err != nil {
+		if cause := w.process.Cause(ctx); cause != nil {
+			return response{}, cause
+		}
+		// The error is not wrapped, because callers must not take it for io.EOF.
+		return response{}, fmt.Errorf("the connection to the worker broke: %v", err) //nolint:errorlint // see above
+	}
+	return answer, nil
+}
+
+// Yield gives up the slot of a worker in the controller, so that other tasks can start. From then on the worker may
+// only read its files, and it must be closed instead of kept. Yield does nothing to a worker outside the controller.
 func (w *Worker) Yield() {
-	if p := w.local(); p != nil {
-		p.space.Keep()
+	if process := w.local(); process != nil {
+		process.space.Keep()
 		w.slot.release()
 	}
 }
 
-// Close ends the worker and frees its slot. It may be repeated.
+// Close ends the worker and frees its slot. It is safe to call more than once.
 func (w *Worker) Close() error {
 	w.closed = true
 	defer w.slot.release()
 	return w.process.Close()
 }
-
-// IsTaskError reports whether a task returned the error, and not the worker or its connection.
-func IsTaskError(err error) bool { return errors.As(err, new(*remoteError)) }
