@@ -19,41 +19,43 @@ import (
 )
 
 const (
-	// pendingLimit is how long a Pod may be refused or unschedulable. Other workers that end may make space for it.
+	// pendingLimit is how long a Pod may be refused or unschedulable. In that time, other workers may end and make
+	// space for it.
 	pendingLimit = time.Minute
-	// startLimit bounds every other delay, such as a slow pull or a new node.
+	// startLimit bounds every other delay of a start, such as a slow image pull or the wait for a new node.
 	startLimit = 5 * time.Minute
 	// statusDelay is how long a kubelet may take to report why a worker has ended.
 	statusDelay = 10 * time.Second
+	// statusPollInterval is how often the Pod is read during statusDelay.
+	statusPollInterval = 2 * fastPollInterval
 )
 
 // imageFailures are the kubelet's reasons for an image that it cannot use.
 var imageFailures = []string{"ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull"}
 
-// taint matches a taint in the scheduler's message. That of a dedicated node may name another tenant.
-var taint = regexp.MustCompile(` \{[^}]*\}`)
+// taintPattern matches a taint in the scheduler's message.
+var taintPattern = regexp.MustCompile(` \{[^}]*\}`)
 
-// startFailure returns nil while it is worth waiting for the Pod, which is nil if there is none.
+// startFailure returns why the worker will not start, or nil while it is worth waiting. pod is nil if the Job has none.
 func (p *process) startFailure(ctx context.Context, pod *corev1.Pod, waited time.Duration) error {
 	if pod == nil {
-		return p.missingPod(ctx, waited)
+		return p.missingPodFailure(ctx, waited)
 	}
 	p.hadPod = true
-	switch scheduled := condition(pod, corev1.PodScheduled); {
-	case !pod.DeletionTimestamp.IsZero() || pods.Ended(pod):
-		return p.unavailable("ended before it was used: %s", p.ending(pod))
-	case slices.ContainsFunc(slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses), lacksImage):
-		return p.unavailable("cannot pull its image: %s. Check image and imagePullSecrets of the controller's chart", p.launcher.diagnose(pod))
-	case scheduled.Reason == corev1.PodReasonUnschedulable && waited > pendingLimit && !p.expectsNode(ctx, pod):
-		requests := pod.Spec.Containers[0].Resources.Requests
-		return &worker.CapacityError{Err: p.unavailable("cannot be scheduled with %s of memory and %d MiB of scratch space: %s "+
-			"Add capacity, or change the nodeSelector, tolerations or affinity in workers of the controller's chart",
-			requests.Memory(), roundUp(p.needs.ScratchBytes)>>20, p.launcher.diagnose(pod))}
+
+	if endedOrDeleted(pod) {
+		return p.unavailable("ended before it was used: %s", p.explainEnd(pod))
 	}
-	return nil
+	containers := slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses)
+	if slices.ContainsFunc(containers, lacksImage) {
+		return p.unavailable("cannot pull its image: %s. Check image and imagePullSecrets of the controller's chart",
+			p.launcher.diagnose(pod))
+	}
+	return p.schedulingFailure(ctx, pod, waited)
 }
 
-func (p *process) missingPod(ctx context.Context, waited time.Duration) error {
+// missingPodFailure is startFailure for a Job without a Pod.
+func (p *process) missingPodFailure(ctx context.Context, waited time.Duration) error {
 	if p.hadPod {
 		return p.unavailable("ended before it was used: its Pod was deleted")
 	}
@@ -66,24 +68,54 @@ func (p *process) missingPod(ctx context.Context, waited time.Duration) error {
 	return nil
 }
 
+// schedulingFailure returns an error if the Pod has been unschedulable for too long, and no node is on its way.
+func (p *process) schedulingFailure(ctx context.Context, pod *corev1.Pod, waited time.Duration) error {
+	unschedulable := podCondition(pod, corev1.PodScheduled).Reason == corev1.PodReasonUnschedulable
+	if !unschedulable || waited <= pendingLimit {
+		return nil
+	}
+	if p.expectsNode(ctx, pod) {
+		return nil
+	}
+
+	requests := pod.Spec.Containers[0].Resources.Requests
+	return &worker.CapacityError{Err: p.unavailable(
+		"cannot be scheduled with %s of memory and %d MiB of scratch space: %s "+
+			"Add capacity, or change the nodeSelector, tolerations or affinity in workers of the controller's chart",
+		requests.Memory(), roundUpToMiB(p.needs.ScratchBytes)>>20, p.launcher.diagnose(pod))}
+}
+
+func endedOrDeleted(pod *corev1.Pod) bool {
+	return !pod.DeletionTimestamp.IsZero() || pods.Ended(pod)
+}
+
 func lacksImage(c corev1.ContainerStatus) bool {
 	return c.State.Waiting != nil && slices.Contains(imageFailures, c.State.Waiting.Reason)
 }
 
-// expectsNode reports whether the scheduler is freeing a node for the Pod, or the Cluster Autoscaler or Karpenter is adding one.
+// expectsNode reports whether the scheduler is freeing a node for the Pod, or an autoscaler is adding a node for it.
 func (p *process) expectsNode(ctx context.Context, pod *corev1.Pod) bool {
-	return pod.Status.NominatedNodeName != "" || p.lastEvent(ctx, pod, "TriggeredScaleUp", "Nominated") != nil
+	if pod.Status.NominatedNodeName != "" {
+		return true
+	}
+	// The Cluster Autoscaler reports TriggeredScaleUp, and Karpenter reports Nominated.
+	return p.lastEvent(ctx, pod, "TriggeredScaleUp", "Nominated") != nil
 }
 
-// lastEvent returns an object's newest Event with one of the reasons. It returns nil if there is none, or Events cannot be read.
-func (p *process) lastEvent(ctx context.Context, o client.Object, reasons ...string) *corev1.Event {
+// lastEvent returns an object's newest Event with one of the reasons. It returns nil if there is no such Event, or if
+// Events cannot be read.
+func (p *process) lastEvent(ctx context.Context, object client.Object, reasons ...string) *corev1.Event {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	list, ofObject := &corev1.EventList{}, client.MatchingFields{"involvedObject.uid": string(o.GetUID())}
-	if p.launcher.Reader.List(ctx, list, client.InNamespace(o.GetNamespace()), ofObject) != nil {
+
+	list := &corev1.EventList{}
+	ofObject := client.MatchingFields{"involvedObject.uid": string(object.GetUID())}
+	if err := p.launcher.Reader.List(ctx, list, client.InNamespace(object.GetNamespace()), ofObject); err != nil {
 		return nil
 	}
-	for _, event := range slices.Backward(list.Items) { // their names end with the time
+
+	// The list is sorted by name, and the name of an Event ends with its time.
+	for _, event := range slices.Backward(list.Items) {
 		if slices.Contains(reasons, event.Reason) {
 			return &event
 		}
@@ -91,57 +123,75 @@ func (p *process) lastEvent(ctx context.Context, o client.Object, reasons ...str
 	return nil
 }
 
-// Cause implements worker.Process.
+// Cause implements worker.Process. It waits up to statusDelay for Kubernetes to report what has happened to the Pod.
 func (p *process) Cause(ctx context.Context) error {
-	var last *corev1.Pod
+	var lastSeen *corev1.Pod
 	var cause error
-	_ = wait.PollUntilContextTimeout(ctx, 2*fastPoll, statusDelay, true, func(ctx context.Context) (bool, error) {
-		if pod, err := p.pod(ctx); err == nil {
-			last, cause = pod, p.reportedCause(ctx, pod)
+	causeIsKnown := func(ctx context.Context) (bool, error) {
+		if pod, err := p.findPod(ctx); err == nil {
+			lastSeen = pod
+			cause = p.reportedCause(ctx, pod)
 		}
 		return cause != nil, nil
-	})
-	switch {
-	case cause != nil:
+	}
+	_ = wait.PollUntilContextTimeout(ctx, statusPollInterval, statusDelay, true, causeIsKnown)
+
+	if cause != nil {
 		return cause
-	case last == nil:
+	}
+	if lastSeen == nil {
 		return p.unavailable("lost its connection, and its Pod cannot be read")
 	}
-	// Kubernetes takes longer to notice a lost node than the connection does.
-	return p.unavailable("lost its connection: %s",
-		cmp.Or(p.launcher.diagnose(last), fmt.Sprintf("node %q is down, or the network to it was interrupted", last.Spec.NodeName)))
+	// The Pod still appears to run. Kubernetes takes longer than the connection to notice that a node is lost.
+	lostNode := fmt.Sprintf("node %q is down, or the network to it was interrupted", lastSeen.Spec.NodeName)
+	return p.unavailable("lost its connection: %s", cmp.Or(p.launcher.diagnose(lastSeen), lostNode))
 }
 
-// reportedCause returns nil while the Pod and its node appear to run.
+// reportedCause returns why the worker has ended according to Kubernetes, or nil while the Pod and its node appear to
+// run. pod is nil if the Job has none.
 func (p *process) reportedCause(ctx context.Context, pod *corev1.Pod) error {
 	switch {
 	case pod == nil:
 		return p.unavailable("has ended: its Pod was deleted")
-	case slices.ContainsFunc(pod.Status.ContainerStatuses, outOfMemory):
-		return p.memoryTooSmall()
-	// The kubelet sets this condition if the node is short of a resource, but not if the Pod exceeds its own storage limit.
-	case pod.Status.Reason == "Evicted" && condition(pod, corev1.DisruptionTarget).Status != corev1.ConditionTrue:
-		return fault.Terminalf(backupsv1alpha1.ReasonScratchTooSmall, "worker Job %s was evicted because it used more than %d MiB of scratch "+
-			"space. Raise workers.maxScratchSize of the controller's chart", p.job.Name, p.launcher.MaxScratch>>20)
-	case !pod.DeletionTimestamp.IsZero() || pods.Ended(pod):
-		return p.unavailable("has ended: %s", p.ending(pod))
+	case slices.ContainsFunc(pod.Status.ContainerStatuses, wasOOMKilled):
+		return p.outOfMemoryError()
+	case exceededStorageLimit(pod):
+		return fault.Terminalf(backupsv1alpha1.ReasonScratchTooSmall,
+			"worker Job %s was evicted because it used more than %d MiB of scratch space. "+
+				"Raise workers.maxScratchSize of the controller's chart",
+			p.job.Name, p.launcher.MaxScratch>>20)
+	case endedOrDeleted(pod):
+		return p.unavailable("has ended: %s", p.explainEnd(pod))
 	}
+
+	// What would keep a Pod from terminating, such as a node that is not ready, also explains a lost connection.
 	if problem, _ := pods.StuckTerminating(ctx, p.launcher.Reader, pod, p.launcher.Now()); problem != "" {
 		return p.unavailable("lost its connection: %s", problem)
 	}
 	return nil
 }
 
-func outOfMemory(c corev1.ContainerStatus) bool {
+func wasOOMKilled(c corev1.ContainerStatus) bool {
 	return c.State.Terminated != nil && c.State.Terminated.Reason == "OOMKilled"
 }
 
-// memoryTooSmall is terminal only for a test restore. Other tasks have bounded memory, so their node has run out of it.
-func (p *process) memoryTooSmall() error {
-	limit, remedy := p.launcher.memoryLimit(p.needs), "Check whether its node ran out of memory"
+// exceededStorageLimit reports whether a Pod was evicted for exceeding its own storage limit. The kubelet sets the
+// condition DisruptionTarget if the node is short of a resource, but not in that case.
+func exceededStorageLimit(pod *corev1.Pod) bool {
+	evicted := pod.Status.Reason == "Evicted"
+	disrupted := podCondition(pod, corev1.DisruptionTarget).Status == corev1.ConditionTrue
+	return evicted && !disrupted
+}
+
+// outOfMemoryError returns the error for a worker that was OOMKilled. It is terminal only for a test restore. The other
+// tasks use a bounded amount of memory, so for them it is the node that has run out.
+func (p *process) outOfMemoryError() error {
+	limit := p.launcher.memoryLimit(p.needs)
+	remedy := "Check whether its node ran out of memory"
 	if p.needs.TestRestore && limit == p.launcher.MaxMemory {
 		remedy = "Raise workers.maxMemory of the controller's chart"
 	}
+
 	err := p.unavailable("ran out of memory (OOMKilled), with a limit of %d MiB. %s", limit>>20, remedy)
 	if p.needs.TestRestore {
 		return fault.Terminalf(backupsv1alpha1.ReasonMemoryTooSmall, "%s", err)
@@ -149,10 +199,12 @@ func (p *process) memoryTooSmall() error {
 	return err
 }
 
-// ending explains why a Pod has ended or is being deleted. It leaves out the message of a preemption, which may name another tenant's Pod.
-func (p *process) ending(pod *corev1.Pod) string {
-	if c := condition(pod, corev1.DisruptionTarget); c.Status == corev1.ConditionTrue && c.Reason != corev1.PodReasonTerminationByKubelet {
-		return "its Pod was evicted (" + c.Reason + ")"
+// explainEnd explains why a Pod has ended or is being deleted. For a disruption that does not come from the kubelet, it
+// gives only the reason, because the message of a preemption may name another tenant's Pod.
+func (p *process) explainEnd(pod *corev1.Pod) string {
+	disruption := podCondition(pod, corev1.DisruptionTarget)
+	if disruption.Status == corev1.ConditionTrue && disruption.Reason != corev1.PodReasonTerminationByKubelet {
+		return "its Pod was evicted (" + disruption.Reason + ")"
 	}
 	if !pod.DeletionTimestamp.IsZero() {
 		return "its Pod was deleted"
@@ -160,23 +212,28 @@ func (p *process) ending(pod *corev1.Pod) string {
 	return cmp.Or(p.launcher.diagnose(pod), "its process exited")
 }
 
+// diagnose explains why a Pod does not run, or returns "". It removes the taints from the scheduler's message, because
+// the taint of a dedicated node may name another tenant.
 func (l *Launcher) diagnose(pod *corev1.Pod) string {
-	return taint.ReplaceAllString(pods.Diagnose(pod, l.Now()), "")
+	return taintPattern.ReplaceAllString(pods.Diagnose(pod, l.Now()), "")
 }
 
-func condition(pod *corev1.Pod, kind corev1.PodConditionType) corev1.PodCondition {
+// podCondition returns a condition of a Pod, or the zero value if the Pod lacks it.
+func podCondition(pod *corev1.Pod, conditionType corev1.PodConditionType) corev1.PodCondition {
 	for _, c := range pod.Status.Conditions {
-		if c.Type == kind {
+		if c.Type == conditionType {
 			return c
 		}
 	}
 	return corev1.PodCondition{}
 }
 
+// unavailable returns a WorkerUnavailable error whose message starts with the name of the Job.
 func (p *process) unavailable(format string, args ...any) error {
 	return unavailable("worker Job %s %s", p.job.Name, fmt.Sprintf(format, args...))
 }
 
+// unavailable returns a transient error with the reason WorkerUnavailable.
 func unavailable(format string, args ...any) error {
 	return fault.Transientf(backupsv1alpha1.ReasonWorkerUnavailable, format, args...)
 }

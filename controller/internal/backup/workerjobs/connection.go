@@ -20,24 +20,28 @@ import (
 const (
 	// dialTimeout is short, because the network may drop packets to a Pod that has just started.
 	dialTimeout = 2 * time.Second
-	// silenceLimit is how long the other side's node may be silent.
+	// silenceLimit is how long the node on the other side may be silent before the connection counts as broken.
 	silenceLimit = 30 * time.Second
-	// tcpUserTimeout is Linux's socket option TCP_USER_TIMEOUT.
+	// tcpUserTimeout is the number of Linux's socket option TCP_USER_TIMEOUT.
 	tcpUserTimeout = 18
 )
 
+// keepAlive ends an idle connection after silenceLimit, which is the sum of the idle time and the four intervals.
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: silenceLimit / 3, Interval: silenceLimit / 6, Count: 4}
 
-// connection is the controller's end. The worker begins by sending how many bytes its disk can spare.
+// connection is the controller's end of the connection to a worker.
 type connection struct {
 	net.Conn
-	spare int64
+	// spareBytes is how much the worker may write to its disk. The worker sends this number first, as its greeting.
+	spareBytes int64
 }
 
-// dial connects to a worker's Pod, which may be nil. It does not wait for the phase Running, which the kubelet reports a second late.
-func (l *Launcher) dial(ctx context.Context, pod *corev1.Pod) (*connection, error) {
+// dialPod connects to a worker's Pod, which is nil if the Job has none. It does not wait for the phase Running, which
+// the kubelet reports a second late.
+func (l *Launcher) dialPod(ctx context.Context, pod *corev1.Pod) (*connection, error) {
 	if pod == nil {
-		return nil, errors.New("it has no Pod: the Job was deleted or suspended, or kube-controller-manager is not running")
+		return nil, errors.New(
+			"it has no Pod: the Job was deleted or suspended, or kube-controller-manager is not running")
 	}
 	if pod.Status.PodIP == "" || podtls.PublicKey(pod) == "" {
 		return nil, errors.New(cmp.Or(l.diagnose(pod), "its Pod is pending"))
@@ -46,47 +50,60 @@ func (l *Launcher) dial(ctx context.Context, pod *corev1.Pod) (*connection, erro
 	if err != nil {
 		return nil, err
 	}
-	conn, err := dial(ctx, l.Resolve.Address(net.JoinHostPort(pod.Status.PodIP, port)), config)
+
+	address := l.Resolve.Address(net.JoinHostPort(pod.Status.PodIP, port))
+	conn, err := dial(ctx, address, config)
 	if err != nil {
-		return nil, errors.New(cmp.Or(l.diagnose(pod), fmt.Sprintf("the controller cannot reach its port %s: %v. "+
-			"Network policies must allow connections to Pods with the label %s", port, err, labelWorker)))
+		unreachable := fmt.Sprintf("the controller cannot reach its port %s: %v. "+
+			"Network policies must allow connections to Pods with the label %s", port, err, labelWorker)
+		return nil, errors.New(cmp.Or(l.diagnose(pod), unreachable))
 	}
 	return conn, nil
 }
 
-// dial returns once the worker has written. In TLS 1.3, the client's handshake ends before the server has checked its key.
+// dial connects to a worker, and waits for its greeting. Only the greeting shows that the worker has accepted the
+// controller: in TLS 1.3, the client's handshake ends before the server has checked the client's key.
 func dial(ctx context.Context, address string, config *tls.Config) (*connection, error) {
 	dialer := net.Dialer{Timeout: dialTimeout, KeepAliveConfig: keepAlive, Control: limitRetransmission}
 	raw, err := dialer.DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}
+
 	conn := &connection{Conn: tls.Client(raw, config)}
-	return conn, greet(ctx, raw, func() error { return binary.Read(conn, binary.BigEndian, &conn.spare) })
+	readGreeting := func() error { return binary.Read(conn, binary.BigEndian, &conn.spareBytes) }
+	return conn, greet(ctx, raw, readGreeting)
 }
 
-// limitRetransmission covers what keepalive does not: a node that is lost while a task is being sent to it. Only the controller sets
-// it, because it also ends a connection whose receiver stops reading, as the controller does while it writes keys to etcd.
-func limitRetransmission(_, _ string, c syscall.RawConn) error {
+// limitRetransmission ends a connection whose sent data stay unacknowledged. That covers a case that keepalive does
+// not: a node that is lost while a task is being sent to it.
+//
+// Only the controller sets this option. It also ends a connection whose receiver stops reading, and the controller
+// stops reading while it writes keys to etcd.
+func limitRetransmission(_, _ string, conn syscall.RawConn) error {
 	if runtime.GOOS != "linux" {
 		return nil
 	}
-	return c.Control(func(fd uintptr) {
-		_ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpUserTimeout, int(silenceLimit.Milliseconds())) // a sandbox may lack it
+	return conn.Control(func(fd uintptr) {
+		// The error is ignored, because a sandbox may lack this option.
+		_ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpUserTimeout, int(silenceLimit.Milliseconds()))
 	})
 }
 
-// accept returns the first connection that authenticates, and closes the listener. No other connection can delay or end the wait.
-func accept(ctx context.Context, listener net.Listener, config *tls.Config, spare int64) (net.Conn, error) {
+// accept is the worker's side of dial. It returns the first connection that authenticates, and closes the listener.
+// Each handshake has its own goroutine, so that no other client can delay or end the wait.
+func accept(ctx context.Context, listener net.Listener, config *tls.Config, spareBytes int64) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer func() {
 		cancel()
 		_ = listener.Close()
 	}()
+
 	authenticated := make(chan net.Conn)
 	handshake := func(raw net.Conn) {
 		conn := tls.Server(raw, config)
-		if greet(ctx, raw, func() error { return binary.Write(conn, binary.BigEndian, spare) }) != nil {
+		writeGreeting := func() error { return binary.Write(conn, binary.BigEndian, spareBytes) }
+		if err := greet(ctx, raw, writeGreeting); err != nil {
 			return
 		}
 		select {
@@ -102,6 +119,7 @@ func accept(ctx context.Context, listener net.Listener, config *tls.Config, spar
 			}
 		}
 	}()
+
 	select {
 	case conn := <-authenticated:
 		return conn, nil
@@ -110,13 +128,15 @@ func accept(ctx context.Context, listener net.Listener, config *tls.Config, spar
 	}
 }
 
-// greet runs the first read or write, which includes the handshake. It closes the connection if that fails or takes too long.
-func greet(ctx context.Context, raw net.Conn, first func() error) error {
+// greet reads or writes the greeting, which includes the TLS handshake. It closes the connection if that fails or takes
+// too long.
+func greet(ctx context.Context, raw net.Conn, transferGreeting func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
-	err := first()
-	if !stop() {
+
+	stopWatching := context.AfterFunc(ctx, func() { _ = raw.Close() })
+	err := transferGreeting()
+	if interrupted := !stopWatching(); interrupted {
 		return ctx.Err()
 	}
 	if err != nil {

@@ -1,11 +1,9 @@
 package workerjobs
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"math"
-	"slices"
 	"syscall"
 	"time"
 
@@ -17,14 +15,15 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-// evictionPercents are the free shares of a disk below which a kubelet evicts Pods: by default the first, or the second if images have
-// a disk of their own. A kubelet that has admitted a Pod below one of them does not apply it.
+// evictionPercents are a kubelet's default thresholds: it evicts Pods when less than this share of a disk is free. The
+// first applies normally, and the second if images have a disk of their own.
 var evictionPercents = []int64{15, 10}
 
 const (
-	// evictionMargin covers what a node writes in one diskPoll.
+	// evictionMargin covers what a node writes during one diskPoll.
 	evictionMargin = 512 << 20
-	diskPoll       = 250 * time.Millisecond
+	// diskPoll is how often a worker checks the free space.
+	diskPoll = 250 * time.Millisecond
 	// maxFullNodes is how many nodes one launch tries.
 	maxFullNodes = 16
 
@@ -33,63 +32,94 @@ const (
 
 var errDiskFull = errors.New("the node has run out of disk space to spare. " + diskAdvice)
 
-// disk returns the size of a file system and its free space, in bytes.
-type disk func() (capacity, free int64)
+// diskReader returns the size of a file system and its free space, in bytes.
+type diskReader func() (capacity, free int64)
 
-func diskOf(dir string) disk {
+// diskOf returns the diskReader for the file system of a directory.
+func diskOf(dir string) diskReader {
 	return func() (capacity, free int64) {
-		var s syscall.Statfs_t
-		if syscall.Statfs(dir, &s) != nil {
-			return 0, math.MaxInt64 // the scratch folder reports the error
+		var stats syscall.Statfs_t
+		if err := syscall.Statfs(dir, &stats); err != nil {
+			// The disk counts as empty. The scratch folder runs into the same error, and reports it.
+			return 0, math.MaxInt64
 		}
-		block := int64(s.Bsize) //nolint:unconvert // the type differs by platform
-		return int64(s.Blocks) * block, int64(s.Bavail) * block
+		blockSize := int64(stats.Bsize) //nolint:unconvert // the type differs by platform
+		return int64(stats.Blocks) * blockSize, int64(stats.Bavail) * blockSize
 	}
 }
 
-// diskGuard ends a worker before it causes evictions. The scheduler counts requests and not files, so it may put workers on a full node.
-// The kubelet would then first evict the Pods without a request, such as etcd members.
+// diskGuard ends a worker before it causes evictions. The scheduler counts requests and not files, so it may put a
+// worker on a full node. The kubelet would then first evict the Pods without a request, such as etcd members.
 type diskGuard struct {
-	read  disk
-	limit int64 // of the worker's files
-	end   context.CancelCauseFunc
+	read diskReader
+	// limit is the maximum size of the worker's files.
+	limit int64
+	// end ends the worker.
+	end context.CancelCauseFunc
 }
 
-// start returns how much the worker may write. It ends the worker when that is used up, which others may do too.
+// start returns how many bytes the worker may write. It then watches the disk, and ends the worker when that space is
+// used up, whether by the worker or by other Pods.
 func (g diskGuard) start(ctx context.Context) (spare int64) {
 	capacity, free := g.read()
-	floor := int64(evictionMargin)
-	if i := slices.IndexFunc(evictionPercents, func(percent int64) bool { return free >= capacity/100*percent }); i >= 0 {
-		floor += capacity / 100 * evictionPercents[i]
-	}
-	if free <= floor {
+	minFree := evictionThreshold(capacity, free) + evictionMargin
+	if free <= minFree {
 		return 0
 	}
+
 	go wait.UntilWithContext(ctx, func(context.Context) {
-		if _, free := g.read(); free < floor {
+		if _, freeNow := g.read(); freeNow < minFree {
 			g.end(errDiskFull)
 		}
 	}, diskPoll)
-	return free - floor
+	return free - minFree
 }
 
-// taskFailed keeps a lack of space from being final if the node may be the cause.
+// evictionThreshold estimates the free space below which the node's kubelet evicts Pods. If the disk is already below
+// one of the default thresholds, the kubelet does not use that threshold, or it would not have admitted this Pod.
+func evictionThreshold(capacity, free int64) int64 {
+	for _, percent := range evictionPercents {
+		if threshold := capacity / 100 * percent; free >= threshold {
+			return threshold
+		}
+	}
+	return 0
+}
+
+// taskFailed ends the worker if a task ran out of space, and the node's disk may be the cause. The controller then sees
+// a lost worker and tries again, whereas the task's own error would be terminal.
 func (g diskGuard) taskFailed(err error) {
-	if _, free := g.read(); free < g.limit && fault.ReasonOf(err, "") == backupsv1alpha1.ReasonScratchTooSmall {
+	_, free := g.read()
+	nodeMayBeTheCause := free < g.limit
+	outOfSpace := fault.ReasonOf(err, "") == backupsv1alpha1.ReasonScratchTooSmall
+	if outOfSpace && nodeMayBeTheCause {
 		g.end(errDiskFull)
 	}
 }
 
-// excludeNode adds a requirement, because the spreading of workers would outweigh a preference.
+// excludeNode keeps a Pod off a node. It uses a required affinity, because the spreading of workers over the nodes
+// would outweigh a preferred affinity.
 func excludeNode(spec *corev1.PodSpec, name string) {
-	spec.Affinity = cmp.Or(spec.Affinity, &corev1.Affinity{})
-	spec.Affinity.NodeAffinity = cmp.Or(spec.Affinity.NodeAffinity, &corev1.NodeAffinity{})
-	required := &spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution
-	*required = cmp.Or(*required, &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{}}})
-	terms := (*required).NodeSelectorTerms
+	if spec.Affinity == nil {
+		spec.Affinity = &corev1.Affinity{}
+	}
+	if spec.Affinity.NodeAffinity == nil {
+		spec.Affinity.NodeAffinity = &corev1.NodeAffinity{}
+	}
+	affinity := spec.Affinity.NodeAffinity
+	if affinity.RequiredDuringSchedulingIgnoredDuringExecution == nil {
+		affinity.RequiredDuringSchedulingIgnoredDuringExecution = &corev1.NodeSelector{
+			NodeSelectorTerms: []corev1.NodeSelectorTerm{{}},
+		}
+	}
+
+	// The terms are alternatives, so each of them has to exclude the node.
+	terms := affinity.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms
 	for i := range terms {
 		terms[i].MatchFields = append(terms[i].MatchFields, corev1.NodeSelectorRequirement{
-			Key: metav1.ObjectNameField, Operator: corev1.NodeSelectorOpNotIn, Values: []string{name},
+			Key:      metav1.ObjectNameField,
+			Operator: corev1.NodeSelectorOpNotIn,
+			Values:   []string{name},
 		})
 	}
 }

@@ -86,7 +86,7 @@ func newFixture(t *testing.T, values string) *fixture {
 	restricted := `{"metadata":{"labels":{"pod-security.kubernetes.io/enforce":"restricted"}}}`
 	require.NoError(t, e.Client.Patch(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}},
 		client.RawPatch(client.Merge.Type(), []byte(restricted))))
-	names := []string{policy, "etcd-controller", "etcd-controller-workers"}
+	names := []string{policyName, "etcd-controller", "etcd-controller-workers"}
 	for _, o := range objects {
 		if o.GetKind() != "Deployment" && slices.Contains(names, o.GetName()) {
 			require.NoError(t, e.Client.Apply(t.Context(), client.ApplyConfigurationFromUnstructured(o), client.FieldOwner("test")))
@@ -106,7 +106,7 @@ func newFixture(t *testing.T, values string) *fixture {
 		},
 	})
 	l.Now = func() time.Time { return time.Now().Add(time.Duration(f.ahead.Load())) }
-	require.Eventually(t, func() bool { return l.checkPolicy(t.Context(), l.job(needs)) == nil }, patience, tick)
+	require.Eventually(t, func() bool { return l.checkPolicy(t.Context(), l.newJob(needs)) == nil }, patience, tick)
 	return f
 }
 

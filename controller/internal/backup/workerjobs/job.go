@@ -34,12 +34,15 @@ const (
 	port          = "9443"
 	keyVolume     = "worker-key"
 	keyMount      = "/run/worker"
+	keyFileFlag   = "--key-file=" + keyMount + "/key"
 	scratchVolume = "scratch"
 	scratchMount  = "/scratch"
-	// lifetime ends a Job that nothing else has ended.
-	lifetime = 24 * time.Hour
-	// keepFinished is how long the Pod of a dead worker can still explain its end.
+	// jobLifetime ends a Job that nothing else has ended.
+	jobLifetime = 24 * time.Hour
+	// keepFinished is how long a finished Job stays, so that its Pod can still explain why the worker has ended.
 	keepFinished = 10 * time.Minute
+	// nameSuffixLength is the number of random characters in the name of a Job.
+	nameSuffixLength = 10
 )
 
 // Command is the subcommand of the controller's binary that a worker Job runs.
@@ -49,117 +52,170 @@ const Command = "worker"
 const BaseMemory = 512 << 20
 
 const (
+	// baseMemoryRequest is the memory request of a worker without a test restore.
 	baseMemoryRequest = 128 << 20
-	// etcdutlMemory is left to the etcdutl that stages a snapshot.
+	// etcdutlMemory is the part of the limit that is left to the etcdutl that stages a snapshot.
 	etcdutlMemory = 176 << 20
-	// During a test restore, the worker's own process has ownMemory, of which ownHeap is for the Go runtime. etcd has the rest.
+	// During a test restore, the worker's own process has ownMemory, of which ownHeap is for the Go runtime. The
+	// temporary etcd has the rest of the limit.
 	ownMemory = 192 << 20
 	ownHeap   = 160 << 20
-	// indexFactor bounds etcd's index by the size of the snapshot. It is reached only if the values are tiny.
+	// etcd's index is at most indexFactor times the size of the snapshot. It gets that large only if values are tiny.
 	indexFactor = 4
-	// volumeMargin and an eighth of the files' size cover a file system's own data, and what the scratch folder leaves free.
+	// volumeMargin is the fixed part of the space that a volume needs beyond the worker's files.
 	volumeMargin = 256 << 20
 )
 
 // ParseTemplate reads the Pod template that the chart renders.
-func ParseTemplate(text string) (template corev1.PodTemplateSpec, err error) {
+func ParseTemplate(text string) (corev1.PodTemplateSpec, error) {
+	var template corev1.PodTemplateSpec
 	if err := yaml.Unmarshal([]byte(text), &template); err != nil {
 		return template, err
 	}
-	if s := template.Spec; len(s.Containers) != 1 || len(s.Volumes) == 0 || s.Volumes[0].Name != scratchVolume {
+
+	volumes := template.Spec.Volumes
+	scratchComesFirst := len(volumes) > 0 && volumes[0].Name == scratchVolume
+	if len(template.Spec.Containers) != 1 || !scratchComesFirst {
 		return template, errors.New("it must have one container, and its first volume must be named " + scratchVolume)
 	}
 	return template, nil
 }
 
-// Check implements worker.Launcher. Only a worker can tell whether the memory suffices for a test restore.
-func (l *Launcher) Check(n worker.Needs) error {
-	if n.ScratchBytes > l.MaxScratch {
-		return fault.Terminalf(backupsv1alpha1.ReasonScratchTooSmall, "the snapshot needs %d MiB of scratch space, and a worker may use %d MiB. "+
-			"Raise workers.maxScratchSize of the controller's chart", roundUp(n.ScratchBytes)>>20, l.MaxScratch>>20)
+// Check implements worker.Launcher. It checks only the scratch space, because only a worker that has read the snapshot
+// can tell whether the memory suffices for a test restore.
+func (l *Launcher) Check(needs worker.Needs) error {
+	if needs.ScratchBytes > l.MaxScratch {
+		return fault.Terminalf(backupsv1alpha1.ReasonScratchTooSmall,
+			"the snapshot needs %d MiB of scratch space, and a worker may use %d MiB. "+
+				"Raise workers.maxScratchSize of the controller's chart",
+			roundUpToMiB(needs.ScratchBytes)>>20, l.MaxScratch>>20)
 	}
 	return nil
 }
 
-func (l *Launcher) memoryLimit(n worker.Needs) int64 {
-	if !n.TestRestore {
+func (l *Launcher) memoryLimit(needs worker.Needs) int64 {
+	if !needs.TestRestore {
 		return BaseMemory
 	}
-	return min(BaseMemory+indexFactor*roundUp(n.SnapshotBytes), l.MaxMemory)
+	largestIndex := indexFactor * roundUpToMiB(needs.SnapshotBytes)
+	return min(BaseMemory+largestIndex, l.MaxMemory)
 }
 
-// job returns a new Job. Its name is random, because messages that name it may reach several tenants.
-func (l *Launcher) job(n worker.Needs) *batchv1.Job {
-	pod := l.Template.DeepCopy()
-	labels := map[string]string{labelWorker: l.instance(), labelNamespace: n.Namespace, labelPurpose: n.Purpose}
-	for name, value := range labels {
-		metav1.SetMetaDataLabel(&pod.ObjectMeta, name, value)
-	}
-	spec := &pod.Spec
-	spec.RestartPolicy, spec.AutomountServiceAccountToken, spec.EnableServiceLinks = corev1.RestartPolicyNever, new(false), new(false)
-	spec.Volumes = append(spec.Volumes, corev1.Volume{
-		Name: keyVolume, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}},
-	})
-
-	c, keyFlag := &spec.Containers[0], "--key-file="+keyMount+"/key"
-	c.TerminationMessagePolicy = corev1.TerminationMessageFallbackToLogsOnError
-	c.Args = []string{Command, keyFlag, "--listen=:" + port, "--client-key=" + l.identity.Public(), "--scratch-dir=" + scratchMount}
-	l.sizeMemory(c, n)
-	l.sizeScratch(c, &spec.Volumes[0], n)
-	mounts := []corev1.VolumeMount{{Name: keyVolume, MountPath: keyMount}, {Name: scratchVolume, MountPath: scratchMount}}
-	c.VolumeMounts = append(c.VolumeMounts, mounts...)
-
-	key := c.DeepCopy()
-	key.Name, key.Env, key.VolumeMounts = "create-key", nil, slices.Clone(mounts[:1])
-	key.Args = []string{Command, keyFlag, "--public-key-file=" + corev1.TerminationMessagePathDefault}
-	spec.InitContainers = []corev1.Container{*key}
-
+// newJob builds the Job of a worker. Its name is random, because messages that name the Job may reach several tenants.
+func (l *Launcher) newJob(needs worker.Needs) *batchv1.Job {
+	pod := l.newPodTemplate(needs)
 	return &batchv1.Job{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: l.Namespace, Name: "etcd-worker-" + strings.ToLower(rand.Text()[:10]),
-			Labels: maps.Clone(pod.Labels), OwnerReferences: slices.Clone(l.Owners),
+			Namespace:       l.Namespace,
+			Name:            "etcd-worker-" + strings.ToLower(rand.Text()[:nameSuffixLength]),
+			Labels:          maps.Clone(pod.Labels),
+			OwnerReferences: slices.Clone(l.Owners),
 		},
 		Spec: batchv1.JobSpec{
-			Template: *pod, BackoffLimit: new(int32(0)),
-			ActiveDeadlineSeconds: new(int64(lifetime.Seconds())), TTLSecondsAfterFinished: new(int32(keepFinished.Seconds())),
+			Template:                *pod,
+			BackoffLimit:            new(int32(0)),
+			ActiveDeadlineSeconds:   new(int64(jobLifetime.Seconds())),
+			TTLSecondsAfterFinished: new(int32(keepFinished.Seconds())),
 		},
 	}
 }
 
-func (l *Launcher) sizeMemory(c *corev1.Container, n worker.Needs) {
-	limit := l.memoryLimit(n)
+// newPodTemplate completes the chart's Pod template for one worker.
+func (l *Launcher) newPodTemplate(needs worker.Needs) *corev1.PodTemplateSpec {
+	pod := l.Template.DeepCopy()
+	metav1.SetMetaDataLabel(&pod.ObjectMeta, labelWorker, l.instanceID())
+	metav1.SetMetaDataLabel(&pod.ObjectMeta, labelNamespace, needs.Namespace)
+	metav1.SetMetaDataLabel(&pod.ObjectMeta, labelPurpose, needs.Purpose)
+
+	spec := &pod.Spec
+	spec.RestartPolicy = corev1.RestartPolicyNever
+	spec.AutomountServiceAccountToken = new(false)
+	spec.EnableServiceLinks = new(false)
+	spec.Volumes = append(spec.Volumes, corev1.Volume{
+		Name:         keyVolume,
+		VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}},
+	})
+
+	container := &spec.Containers[0]
+	container.TerminationMessagePolicy = corev1.TerminationMessageFallbackToLogsOnError
+	container.Args = []string{
+		Command,
+		keyFileFlag,
+		"--listen=:" + port,
+		"--client-key=" + l.identity.Public(),
+		"--scratch-dir=" + scratchMount,
+	}
+	l.sizeMemory(container, needs)
+	l.sizeScratch(container, &spec.Volumes[0], needs)
+	container.VolumeMounts = append(container.VolumeMounts,
+		corev1.VolumeMount{Name: keyVolume, MountPath: keyMount},
+		corev1.VolumeMount{Name: scratchVolume, MountPath: scratchMount},
+	)
+
+	spec.InitContainers = []corev1.Container{createKeyContainer(container)}
+	return pod
+}
+
+// createKeyContainer returns the init container that creates the worker's TLS key. The public key becomes its
+// termination message, which the controller reads from the Pod's status.
+func createKeyContainer(workerContainer *corev1.Container) corev1.Container {
+	container := workerContainer.DeepCopy()
+	container.Name = "create-key"
+	container.Env = nil
+	container.VolumeMounts = []corev1.VolumeMount{{Name: keyVolume, MountPath: keyMount}}
+	container.Args = []string{Command, keyFileFlag, "--public-key-file=" + corev1.TerminationMessagePathDefault}
+	return *container
+}
+
+// sizeMemory sets the container's memory, and divides it between the worker's own process and its child process.
+func (l *Launcher) sizeMemory(container *corev1.Container, needs worker.Needs) {
+	limit := l.memoryLimit(needs)
+	// The limit allows for the largest possible index. The request assumes an index of the snapshot's own size.
+	request := baseMemoryRequest + (limit-BaseMemory)/indexFactor
+	setResource(&container.Resources.Requests, corev1.ResourceMemory, request)
+	setResource(&container.Resources.Limits, corev1.ResourceMemory, limit)
+
 	heap := limit - etcdutlMemory
-	if n.TestRestore {
+	if needs.TestRestore {
 		heap = ownHeap
 	}
-	set(&c.Resources.Requests, corev1.ResourceMemory, baseMemoryRequest+(limit-BaseMemory)/indexFactor)
-	set(&c.Resources.Limits, corev1.ResourceMemory, limit)
-	c.Env = append(c.Env, corev1.EnvVar{Name: "GOMEMLIMIT", Value: strconv.FormatInt(heap, 10)})
-	c.Args = append(c.Args, fmt.Sprint("--test-restore-memory=", limit-ownMemory))
+	container.Env = append(container.Env, corev1.EnvVar{Name: "GOMEMLIMIT", Value: strconv.FormatInt(heap, 10)})
+	container.Args = append(container.Args, fmt.Sprint("--test-restore-memory=", limit-ownMemory))
 }
 
-// sizeScratch requests the estimate, and allows the maximum: a change log can make a snapshot grow.
-func (l *Launcher) sizeScratch(c *corev1.Container, volume *corev1.Volume, n worker.Needs) {
-	if e := volume.Ephemeral; e != nil && e.VolumeClaimTemplate != nil {
-		requests := &e.VolumeClaimTemplate.Spec.Resources.Requests
-		set(requests, corev1.ResourceStorage, max(requests.Storage().Value(), roundUp(n.ScratchBytes+n.ScratchBytes/8+volumeMargin)))
-		c.Args = append(c.Args, "--scratch-limit=0")
+// sizeScratch sizes the scratch volume. If the chart gives each worker a volume of its own, sizeScratch enlarges that
+// volume as needed. Otherwise the worker gets an emptyDir on the node's disk.
+func (l *Launcher) sizeScratch(container *corev1.Container, volume *corev1.Volume, needs worker.Needs) {
+	if volume.Ephemeral != nil && volume.Ephemeral.VolumeClaimTemplate != nil {
+		// The overhead covers the file system's own data, and the space that the scratch folder leaves free.
+		overhead := needs.ScratchBytes/8 + volumeMargin
+		needed := roundUpToMiB(needs.ScratchBytes + overhead)
+		requests := &volume.Ephemeral.VolumeClaimTemplate.Spec.Resources.Requests
+		setResource(requests, corev1.ResourceStorage, max(requests.Storage().Value(), needed))
+		container.Args = append(container.Args, "--scratch-limit=0")
 		return
 	}
-	c.Args = append(c.Args, fmt.Sprint("--scratch-limit=", l.MaxScratch))
-	volume.VolumeSource = corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{
-		SizeLimit: resource.NewQuantity(l.MaxScratch, resource.BinarySI),
-	}}
-	set(&c.Resources.Requests, corev1.ResourceEphemeralStorage, min(roundUp(n.ScratchBytes), l.MaxScratch))
-	set(&c.Resources.Limits, corev1.ResourceEphemeralStorage, l.MaxScratch)
+
+	container.Args = append(container.Args, fmt.Sprint("--scratch-limit=", l.MaxScratch))
+	volume.VolumeSource = corev1.VolumeSource{
+		EmptyDir: &corev1.EmptyDirVolumeSource{SizeLimit: resource.NewQuantity(l.MaxScratch, resource.BinarySI)},
+	}
+	// The Pod requests only the estimate, but may use the maximum, because a change log can make a snapshot grow.
+	estimate := min(roundUpToMiB(needs.ScratchBytes), l.MaxScratch)
+	setResource(&container.Resources.Requests, corev1.ResourceEphemeralStorage, estimate)
+	setResource(&container.Resources.Limits, corev1.ResourceEphemeralStorage, l.MaxScratch)
 }
 
-func set(list *corev1.ResourceList, name corev1.ResourceName, bytes int64) {
+func setResource(list *corev1.ResourceList, name corev1.ResourceName, bytes int64) {
 	if *list == nil {
 		*list = corev1.ResourceList{}
 	}
 	(*list)[name] = *resource.NewQuantity(bytes, resource.BinarySI)
 }
 
-// roundUp rounds to whole MiB.
-func roundUp(bytes int64) int64 { return (bytes + 1<<20 - 1) >> 20 << 20 }
+// roundUpToMiB rounds a number of bytes up to a whole number of MiB. The result is in bytes too.
+func roundUpToMiB(bytes int64) int64 {
+	const mib = 1 << 20
+	wholeMiB := (bytes + mib - 1) >> 20
+	return wholeMiB * mib
+}

@@ -30,7 +30,7 @@ func TestSizes(t *testing.T) {
 	} {
 		n := worker.Needs{SnapshotBytes: c.snapshot, ScratchBytes: 3 * c.snapshot, TestRestore: c.testRestore}
 		require.NoError(t, l.Check(n))
-		spec := l.job(n).Spec.Template.Spec
+		spec := l.newJob(n).Spec.Template.Spec
 		resources := spec.Containers[0].Resources
 		assert.Equal(t, []string{c.request, c.limit}, []string{resources.Requests.Memory().String(), resources.Limits.Memory().String()})
 		assert.Contains(t, spec.Containers[0].Args, "--test-restore-memory="+c.etcd)
@@ -41,7 +41,7 @@ func TestSizes(t *testing.T) {
 
 	_, l = render(t, "system", ephemeral)
 	for scratch, want := range map[int64]string{1 << 30: "2Gi", 8 << 30: "9472Mi"} {
-		spec := l.job(worker.Needs{ScratchBytes: scratch}).Spec.Template.Spec
+		spec := l.newJob(worker.Needs{ScratchBytes: scratch}).Spec.Template.Spec
 		assert.Equal(t, want, spec.Volumes[0].Ephemeral.VolumeClaimTemplate.Spec.Resources.Requests.Storage().String())
 		assert.NotContains(t, spec.Containers[0].Resources.Requests, corev1.ResourceEphemeralStorage)
 	}
@@ -64,7 +64,7 @@ workers: {nodeSelector: {role: worker}}
 
 func TestAWorkerReachesTheStoreAsTheControllerDoes(t *testing.T) {
 	_, l := render(t, "system", customized)
-	pod := l.job(needs).Spec.Template
+	pod := l.newJob(needs).Spec.Template
 	c := pod.Spec.Containers[0]
 	assert.Equal(t, "a.example/c:v1", c.Image)
 	assert.Equal(t, []corev1.LocalObjectReference{{Name: "registry"}}, pod.Spec.ImagePullSecrets)
@@ -83,7 +83,7 @@ func TestAWorkerReachesTheStoreAsTheControllerDoes(t *testing.T) {
 
 func TestThePolicyAdmitsOnlyWorkers(t *testing.T) {
 	f, ctx := newFixture(t, customized), t.Context()
-	job := f.job(needs)
+	job := f.newJob(needs)
 	job.Spec.Template.Spec.Containers[0].Image = "b.example/c:v1"
 	require.NoError(t, f.controller.Create(ctx, job, client.DryRunAll))
 
@@ -113,14 +113,14 @@ func TestThePolicyAdmitsOnlyWorkers(t *testing.T) {
 		"a Secret volume":   volume(corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "private"}}),
 		"a host path":       volume(corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/data"}}),
 	} {
-		job := f.job(needs)
+		job := f.newJob(needs)
 		change(job, &job.Spec.Template.Spec)
 		err := f.controller.Create(ctx, job, client.DryRunAll)
-		assert.True(t, cozystack.DeniedByPolicy(err, policy), "%s: %v", name, err)
+		assert.True(t, cozystack.DeniedByPolicy(err, policyName), "%s: %v", name, err)
 	}
 
-	other := f.job(needs)
+	other := f.newJob(needs)
 	delete(other.Labels, labelWorker)
 	require.NoError(t, f.admin.Create(ctx, other))
-	require.ErrorContains(t, f.delete(ctx, other.Name), "only Jobs with the label")
+	require.ErrorContains(t, f.deleteJob(ctx, other.Name), "only Jobs with the label")
 }

@@ -1,4 +1,11 @@
-// Package workerjobs runs workers as Kubernetes Jobs in the controller's namespace. It also has the program in those Jobs.
+// Package workerjobs runs workers as Kubernetes Jobs in the controller's namespace. It also has the program that runs
+// in those Jobs.
+//
+//   - launcher.go creates and deletes the Jobs, and job.go builds them.
+//   - process.go waits for the Pod of a Job, and connection.go has both ends of the connection to that Pod.
+//   - causes.go explains why a worker did not start, or has ended.
+//   - disk.go keeps a worker from filling the disk of its node.
+//   - program.go is the program in the Job.
 package workerjobs
 
 import (
@@ -23,19 +30,18 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/podtls"
 )
 
-// The permissions for Jobs and Events have no RBAC marker: the chart grants them only together with the policy that confines them.
-const policy = "etcd-worker.cozy-etcd.io"
+// policyName names the ValidatingAdmissionPolicy that confines the controller to creating worker Jobs. The permissions
+// for Jobs and Events have no RBAC marker, because the chart grants them only together with that policy.
+const policyName = "etcd-worker.cozy-etcd.io"
 
 const (
-	// A starting worker is polled at fastPoll for fastPeriod, in which most start, and then at slowPoll.
-	fastPoll   = 100 * time.Millisecond
-	fastPeriod = 15 * time.Second
-	slowPoll   = time.Second
 	// callTimeout bounds a request to the API server, and a TLS handshake.
 	callTimeout = 10 * time.Second
-	// A failed deletion is repeated at deleteRetry, for deleteLimit.
-	deleteRetry = 2 * time.Second
-	deleteLimit = 10 * time.Minute
+	// A failed deletion is repeated every deleteRetryInterval, until deleteRetryLimit has passed.
+	deleteRetryInterval = 2 * time.Second
+	deleteRetryLimit    = 10 * time.Minute
+	// instanceIDLength is how many characters of the controller's public key identify its process.
+	instanceIDLength = 16
 )
 
 // Options configure a Launcher.
@@ -44,7 +50,7 @@ type Options struct {
 	Reader    client.Reader // uncached
 	Namespace string
 	Template  corev1.PodTemplateSpec // from ParseTemplate
-	// Owners has the controller's Pod, if it runs in one. Uninstalling then deletes the Jobs too.
+	// Owners has the controller's Pod, if the controller runs in a Pod. Uninstalling then deletes the Jobs too.
 	Owners []metav1.OwnerReference
 	// MaxMemory and MaxScratch limit one worker, in bytes. MaxMemory is at least BaseMemory.
 	MaxMemory, MaxScratch int64
@@ -58,19 +64,20 @@ type Launcher struct {
 	identity podtls.Identity
 }
 
-// New returns a Launcher with a new key.
+// New returns a Launcher with a new TLS key.
 func New(o Options) (*Launcher, error) {
-	i, err := podtls.NewIdentity()
-	return &Launcher{Options: o, identity: i}, err
+	identity, err := podtls.NewIdentity()
+	return &Launcher{Options: o, identity: identity}, err
 }
 
-// instance tells this process's Jobs from those of its predecessors.
-func (l *Launcher) instance() string { return l.identity.Public()[:16] }
+// instanceID returns the label value that distinguishes the Jobs of this process from those of previous leaders.
+func (l *Launcher) instanceID() string { return l.identity.Public()[:instanceIDLength] }
 
-// Start implements manager.Runnable. A new leader deletes the Jobs of its predecessors, whose workers accept no other key.
+// Start implements manager.Runnable. It deletes the Jobs of previous leaders, and retries until that succeeds. A new
+// leader cannot use those Jobs, because a worker accepts only the key of the process that created it.
 func (l *Launcher) Start(ctx context.Context) error {
 	_ = wait.PollUntilContextCancel(ctx, callTimeout, true, func(ctx context.Context) (bool, error) {
-		err := l.deleteOthers(ctx)
+		err := l.deleteJobsOfPreviousLeaders(ctx)
 		if err != nil && ctx.Err() == nil {
 			log.FromContext(ctx).Error(err, "cannot delete the workers of previous leaders")
 		}
@@ -79,101 +86,123 @@ func (l *Launcher) Start(ctx context.Context) error {
 	return nil
 }
 
-func (l *Launcher) deleteOthers(ctx context.Context) error {
+func (l *Launcher) deleteJobsOfPreviousLeaders(ctx context.Context) error {
 	jobs := &batchv1.JobList{}
 	if err := l.Reader.List(ctx, jobs, client.InNamespace(l.Namespace), client.HasLabels{labelWorker}); err != nil {
 		return err
 	}
 	for _, job := range jobs.Items {
-		if job.Labels[labelWorker] == l.instance() {
+		if job.Labels[labelWorker] == l.instanceID() {
 			continue
 		}
-		if err := l.delete(ctx, job.Name); err != nil {
+		if err := l.deleteJob(ctx, job.Name); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// Launch implements worker.Launcher. If the disk of a node turns out to be full, it tries the others.
-func (l *Launcher) Launch(ctx context.Context, n worker.Needs) (worker.Process, error) {
-	if err := l.Check(n); err != nil {
+// Launch implements worker.Launcher. Only a running worker can tell how much disk space its node has. If that is too
+// little, Launch deletes the worker and tries another node.
+func (l *Launcher) Launch(ctx context.Context, needs worker.Needs) (worker.Process, error) {
+	if err := l.Check(needs); err != nil {
 		return nil, err
 	}
+
 	var fullNodes []string
-	var full error
+	var fullNodeErr error
 	for range maxFullNodes {
-		p, err := l.start(ctx, n, fullNodes)
-		switch {
-		case full != nil && errors.As(err, new(*worker.CapacityError)):
-			return nil, full
-		case err != nil:
+		p, err := l.startJob(ctx, needs, fullNodes)
+		if err != nil {
+			noOtherNode := fullNodeErr != nil && errors.As(err, new(*worker.CapacityError))
+			if noOtherNode {
+				// The full disk explains more than the scheduler's refusal does.
+				return nil, fullNodeErr
+			}
 			return nil, err
-		case p.spare >= n.ScratchBytes:
+		}
+		if p.spareBytes >= needs.ScratchBytes {
 			return p, nil
 		}
+
 		_ = p.Close()
 		fullNodes = append(fullNodes, p.node)
-		full = &worker.CapacityError{Err: p.unavailable("needs %d MiB, and node %q has only %d MiB of disk space to spare. %s",
-			roundUp(n.ScratchBytes)>>20, p.node, p.spare>>20, diskAdvice)}
+		fullNodeErr = &worker.CapacityError{Err: p.unavailable(
+			"needs %d MiB, and node %q has only %d MiB of disk space to spare. %s",
+			roundUpToMiB(needs.ScratchBytes)>>20, p.node, p.spareBytes>>20, diskAdvice)}
 	}
-	return nil, full
+	return nil, fullNodeErr
 }
 
-func (l *Launcher) start(ctx context.Context, n worker.Needs, fullNodes []string) (*process, error) {
-	job := l.job(n)
+// startJob creates a Job that avoids the given nodes, and connects to its worker.
+func (l *Launcher) startJob(ctx context.Context, needs worker.Needs, fullNodes []string) (*process, error) {
+	job := l.newJob(needs)
 	for _, name := range fullNodes {
 		excludeNode(&job.Spec.Template.Spec, name)
 	}
 	if err := l.checkPolicy(ctx, job); err != nil {
 		return nil, cmp.Or(ctx.Err(), err)
 	}
-	p := &process{launcher: l, job: job, needs: n, remove: sync.OnceFunc(func() { l.remove(context.WithoutCancel(ctx), job.Name) })}
-	err := l.Client.Create(ctx, job)
-	if err != nil {
-		err = unavailable("cannot create a worker Job: %v", err)
-	} else {
-		err = p.connect(ctx)
+
+	p := &process{
+		launcher:  l,
+		job:       job,
+		needs:     needs,
+		deleteJob: sync.OnceFunc(func() { l.deleteJobEventually(context.WithoutCancel(ctx), job.Name) }),
 	}
-	if err != nil {
-		p.remove() // a creation that returned an error may have succeeded
+	if err := l.Client.Create(ctx, job); err != nil {
+		p.deleteJob() // a creation that returned an error may still have succeeded
+		return nil, cmp.Or(ctx.Err(), unavailable("cannot create a worker Job: %v", err))
+	}
+	if err := p.connect(ctx); err != nil {
+		p.deleteJob()
 		return nil, cmp.Or(ctx.Err(), err)
 	}
-	log.FromContext(ctx).V(1).Info("started worker Job "+job.Name, "purpose", n.Purpose)
+
+	log.FromContext(ctx).V(1).Info("started worker Job "+job.Name, "purpose", needs.Purpose)
 	return p, nil
 }
 
-// checkPolicy succeeds if a dry run shows that the policy rejects another image.
+// checkPolicy checks that the admission policy is active. It creates the Job with another image in a dry run, which
+// the policy has to reject.
 func (l *Launcher) checkPolicy(ctx context.Context, job *batchv1.Job) error {
 	probe := job.DeepCopy()
 	probe.Spec.Template.Spec.Containers[0].Image = "policy-probe.invalid/none"
-	switch err := l.Client.Create(ctx, probe, client.DryRunAll); {
-	case err == nil:
-		return unavailable("the controller creates no worker Jobs while ValidatingAdmissionPolicy %s is not active: upgrade its chart", policy)
-	case !cozystack.DeniedByPolicy(err, policy):
+
+	err := l.Client.Create(ctx, probe, client.DryRunAll)
+	if err == nil {
+		return unavailable("the controller creates no worker Jobs while ValidatingAdmissionPolicy %s is not active: "+
+			"upgrade its chart", policyName)
+	}
+	if !cozystack.DeniedByPolicy(err, policyName) {
 		return unavailable("cannot create a worker Job: %v", err)
 	}
 	return nil
 }
 
-// remove deletes a Job. If that fails, it continues in the background.
-func (l *Launcher) remove(ctx context.Context, name string) {
-	err := l.delete(ctx, name)
-	if err == nil {
+// deleteJobEventually deletes a Job. If the first attempt fails, it keeps trying in the background.
+func (l *Launcher) deleteJobEventually(ctx context.Context, name string) {
+	firstErr := l.deleteJob(ctx, name)
+	if firstErr == nil {
 		return
 	}
+
+	tryAgain := func(ctx context.Context) (bool, error) {
+		deleted := l.deleteJob(ctx, name) == nil
+		return deleted, nil
+	}
 	go func() {
-		if wait.PollUntilContextTimeout(ctx, deleteRetry, deleteLimit, false, func(ctx context.Context) (bool, error) {
-			return l.delete(ctx, name) == nil, nil
-		}) != nil {
-			log.FromContext(ctx).Error(err, "a worker Job remains until it has expired")
+		err := wait.PollUntilContextTimeout(ctx, deleteRetryInterval, deleteRetryLimit, false, tryAgain)
+		if err != nil {
+			log.FromContext(ctx).Error(firstErr, "a worker Job remains until it has expired")
 		}
 	}()
 }
 
-func (l *Launcher) delete(ctx context.Context, name string) error {
+func (l *Launcher) deleteJob(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+
 	job := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: name}}
 	// By default, deleting a Job orphans its Pods.
 	err := l.Client.Delete(ctx, job, client.PropagationPolicy(metav1.DeletePropagationBackground), actionlog.Quiet)
@@ -181,69 +210,4 @@ func (l *Launcher) delete(ctx context.Context, name string) error {
 		return fmt.Errorf("delete Job %s: %w", name, err)
 	}
 	return nil
-}
-
-// process implements worker.Process.
-type process struct {
-	*connection
-	launcher *Launcher
-	job      *batchv1.Job
-	needs    worker.Needs
-	node     string
-	hadPod   bool
-	remove   func()
-}
-
-// Close implements worker.Process.
-func (p *process) Close() error {
-	_ = p.Conn.Close() // fails if the worker is gone
-	p.remove()
-	return nil
-}
-
-// connect waits until the Job's Pod accepts the connection, or will not start.
-func (p *process) connect(ctx context.Context) error {
-	l := p.launcher
-	started := l.Now()
-	for {
-		pod, err := p.pod(ctx)
-		waited := l.Now().Sub(started)
-		if err == nil {
-			if failure := p.startFailure(ctx, pod, waited); failure != nil {
-				return failure
-			}
-			if p.connection, err = l.dial(ctx, pod); err == nil {
-				p.node = pod.Spec.NodeName
-				return nil
-			}
-		}
-		if waited > startLimit {
-			return p.unavailable("did not start within %s: %v", startLimit, err)
-		}
-		interval := fastPoll
-		if waited > fastPeriod {
-			interval = slowPoll
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(interval):
-		}
-	}
-}
-
-// pod returns the Job's Pod, or nil. The Job creates only one.
-func (p *process) pod(ctx context.Context) (*corev1.Pod, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	list, ofJob := &corev1.PodList{}, client.MatchingLabels{batchv1.ControllerUidLabel: string(p.job.UID)}
-	if err := p.launcher.Reader.List(ctx, list, client.InNamespace(p.job.Namespace), ofJob); err != nil {
-		return nil, fmt.Errorf("cannot read its Pod: %w", err)
-	}
-	for i := range list.Items {
-		if metav1.IsControlledBy(&list.Items[i], p.job) {
-			return &list.Items[i], nil
-		}
-	}
-	return nil, nil
 }

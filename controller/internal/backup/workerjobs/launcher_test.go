@@ -228,12 +228,12 @@ func testLeftovers(t *testing.T, f *fixture) {
 	f.requireNoJob()
 	previous, err := New(f.Options)
 	require.NoError(t, err)
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: f.Namespace, Name: "controller"}, Spec: f.job(needs).Spec.Template.Spec}
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: f.Namespace, Name: "controller"}, Spec: f.newJob(needs).Spec.Template.Spec}
 	require.NoError(t, f.admin.Create(ctx, pod))
 	f.Owners = []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: pod.Name, UID: pod.UID}}
 	defer func() { f.Owners = nil }()
-	own := f.job(needs)
-	for _, job := range []*batchv1.Job{own, previous.job(needs)} {
+	own := f.newJob(needs)
+	for _, job := range []*batchv1.Job{own, previous.newJob(needs)} {
 		require.NoError(t, f.controller.Create(ctx, job))
 	}
 	require.NoError(t, f.Start(ctx))
@@ -254,7 +254,7 @@ func testLeftovers(t *testing.T, f *fixture) {
 
 	previous.Client = f.admin // to whom the policy does not apply
 	_, err = previous.Launch(ctx, needs)
-	requireFault(t, err, backupsv1alpha1.ReasonWorkerUnavailable, policy+" is not active")
+	requireFault(t, err, backupsv1alpha1.ReasonWorkerUnavailable, policyName+" is not active")
 	require.Empty(t, f.jobs())
 }
 
