@@ -17,60 +17,85 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
-// Task describes work that waits behind restores. It starts over if a restore takes its worker.
+// manifestTimeout bounds the download of a copy's manifest.
+const manifestTimeout = 10 * time.Minute
+
+// Task has the settings for work in the background. Such work waits behind restores, and starts over if a restore takes
+// its worker.
 type Task struct {
-	// Started, if set, is called whenever the task has got a worker, before any download. It gets the Interruptions to save in case the
-	// controller is killed. An attempt in a Job adds none, because it cannot be the cause.
+	// Started, if set, is called each time that the task has got a worker, before any download. It should save its
+	// argument, which is the value of Interruptions for the next attempt in case the controller is killed now. An
+	// attempt in a Job does not raise that value, because a Job cannot kill the controller.
 	Started func(ctx context.Context, interruptions int) error
-	// Timeout counts from then, and 0 means none. The error wraps context.DeadlineExceeded.
+	// Timeout limits an attempt once it has a worker, and 0 means no limit. The error of a timeout wraps
+	// context.DeadlineExceeded.
 	Timeout time.Duration
-	// Interruptions counts the earlier attempts during which the controller was killed. The task then counts as large: it runs in a
-	// Job, or else one at a time, so that a task that kills the controller does not interrupt the same others again.
+	// Interruptions counts the earlier attempts during which the controller was killed. After an interruption, the task
+	// is treated as if its snapshot were large: it runs in a Job, or without Jobs one at a time. That keeps a task that
+	// kills the controller from interrupting the same other tasks again.
 	Interruptions int
 }
 
-func (v *Verifier) inBackground(
-	ctx context.Context, owner string, n worker.Needs, t Task, do func(context.Context, *worker.Worker) error,
-) error {
-	run := func(ctx context.Context, w *worker.Worker) error {
-		if t.Started != nil {
-			interruptions := t.Interruptions
-			if w.InController() {
-				interruptions++
-			}
-			if err := t.Started(ctx, interruptions); err != nil {
-				return err
-			}
+// runAttempt runs do once on a worker, with the task's callback and timeout.
+func (t Task) runAttempt(ctx context.Context, w *worker.Worker, do func(context.Context, *worker.Worker) error) error {
+	if t.Started != nil {
+		interruptionsIfKilled := t.Interruptions
+		if w.InController() {
+			interruptionsIfKilled++
 		}
-		if t.Timeout > 0 {
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(ctx, t.Timeout)
-			defer cancel()
-		}
-		err := do(ctx, w)
-		if err != nil && ctx.Err() != nil {
-			return ctx.Err() // whatever failed, it says nothing about the snapshot
-		}
-		return err
-	}
-	large := n
-	large.SnapshotBytes = max(n.SnapshotBytes, v.Workers.SmallBytes+1)
-	if t.Interruptions == 0 {
-		err := v.Workers.Background(ctx, owner, n, run)
-		if v.Workers.Launches(n) || !v.Workers.Launches(large) || fault.ReasonOf(err, "") != backupsv1alpha1.ReasonMemoryTooSmall {
+		if err := t.Started(ctx, interruptionsIfKilled); err != nil {
 			return err
 		}
 	}
-	return v.Workers.Background(ctx, owner, large, run)
+	if t.Timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, t.Timeout)
+		defer cancel()
+	}
+
+	err := do(ctx, w)
+	if err != nil && ctx.Err() != nil {
+		// After the context has ended, a failure says nothing about the snapshot.
+		return ctx.Err()
+	}
+	return err
+}
+
+// inBackground waits for a worker, and runs do on it. If a worker in the controller has too little memory, inBackground
+// repeats the work in a Job.
+func (v *Verifier) inBackground(
+	ctx context.Context, owner string, needs worker.Needs, task Task, do func(context.Context, *worker.Worker) error,
+) error {
+	attempt := func(ctx context.Context, w *worker.Worker) error { return task.runAttempt(ctx, w, do) }
+	asIfLarge := needs
+	asIfLarge.SnapshotBytes = max(needs.SnapshotBytes, v.Workers.SmallBytes+1)
+	if task.Interruptions != 0 {
+		return v.Workers.Background(ctx, owner, asIfLarge, attempt)
+	}
+
+	err := v.Workers.Background(ctx, owner, needs, attempt)
+
+	lackedMemory := fault.ReasonOf(err, "") == backupsv1alpha1.ReasonMemoryTooSmall
+	canMoveToJob := !v.Workers.Launches(needs) && v.Workers.Launches(asIfLarge)
+	if lackedMemory && canMoveToJob {
+		return v.Workers.Background(ctx, owner, asIfLarge, attempt)
+	}
+	return err
 }
 
 // backgroundNeeds sizes the worker of a task on one snapshot.
 func backgroundNeeds(namespace, purpose string, size int64, testRestore bool) worker.Needs {
-	n := worker.Needs{Namespace: namespace, Purpose: purpose, SnapshotBytes: size, ScratchBytes: size, TestRestore: testRestore}
-	if testRestore {
-		n.ScratchBytes += artifact.PrepareNeed(size)
+	needs := worker.Needs{
+		Namespace:     namespace,
+		Purpose:       purpose,
+		SnapshotBytes: size,
+		ScratchBytes:  size,
+		TestRestore:   testRestore,
 	}
-	return n
+	if testRestore {
+		needs.ScratchBytes += artifact.PrepareNeed(size)
+	}
+	return needs
 }
 
 // Outcome is the result of a verification that passed. The test restore may still have failed.
@@ -80,89 +105,116 @@ type Outcome struct {
 	TestRestoreErr error
 }
 
-// VerifyInBackground checks the primary object as Verify does, and optionally runs a test restore.
+// VerifyInBackground checks the primary object as Verify does, and optionally runs a test restore. A failure of the
+// test restore is returned in the Outcome, and not as the error.
 func (v *Verifier) VerifyInBackground(
-	ctx context.Context, namespace string, source location.Source, testRestore bool, t Task,
+	ctx context.Context, namespace string, source location.Source, testRestore bool, task Task,
 ) (Outcome, error) {
-	var o *Outcome // it outlives a second attempt that gets no worker
-	n := backgroundNeeds(namespace, "verification", v.sizeOf(ctx, namespace, source), testRestore)
-	err := v.inBackground(ctx, namespace, n, t, func(ctx context.Context, w *worker.Worker) error {
-		o = nil
-		r, err := v.checkPrimary(ctx, w, namespace, source)
+	// outcome is set once the snapshot has passed the verification. It stays set if the test restore has to be repeated
+	// but gets no worker, so that the verification still counts.
+	var outcome *Outcome
+	needs := backgroundNeeds(namespace, "verification", v.sizeOf(ctx, namespace, source), testRestore)
+	err := v.inBackground(ctx, namespace, needs, task, func(ctx context.Context, w *worker.Worker) error {
+		outcome = nil
+		inspected, err := v.checkPrimaryObject(ctx, w, namespace, source)
 		if err != nil {
 			return err
 		}
-		if o = (&Outcome{Facts: r.Facts}); testRestore {
-			o.TestRestore, err = v.testRestore(ctx, w, t)
+
+		outcome = &Outcome{Facts: inspected.Facts}
+		if !testRestore {
+			return nil
 		}
+		outcome.TestRestore, err = v.runTestRestore(ctx, w, task)
 		return err
 	})
-	if o == nil || ctx.Err() != nil {
+
+	if outcome == nil || ctx.Err() != nil {
 		return Outcome{}, cmp.Or(err, ctx.Err())
 	}
-	o.TestRestoreErr = err
-	return *o, nil
+	outcome.TestRestoreErr = err
+	return *outcome, nil
 }
 
-func (v *Verifier) testRestore(ctx context.Context, w *worker.Worker, t Task) (worker.TestRestoreResult, error) {
-	if v.Workers.Launcher != nil { // an interrupted task runs in a Job, which cannot kill the controller
-		t.Interruptions = 0
+func (v *Verifier) runTestRestore(ctx context.Context, w *worker.Worker, task Task) (worker.TestRestoreResult, error) {
+	// Each interruption halves the memory of the test restore, to protect the controller. With a Launcher that is not
+	// needed, because an interrupted task runs in a Job.
+	interruptions := task.Interruptions
+	if v.Workers.Launcher != nil {
+		interruptions = 0
 	}
-	r, err := w.Do(ctx, worker.RunTestRestore{Interruptions: t.Interruptions})
-	return r.TestRestore, err
+	result, err := w.Do(ctx, worker.RunTestRestore{Interruptions: interruptions})
+	return result.TestRestore, err
 }
 
-func (v *Verifier) checkPrimary(ctx context.Context, w *worker.Worker, namespace string, source location.Source) (worker.Result, error) {
-	object, err := v.object(ctx, namespace, source)
+func (v *Verifier) checkPrimaryObject(
+	ctx context.Context, w *worker.Worker, namespace string, source location.Source,
+) (worker.Result, error) {
+	object, err := v.primaryObject(ctx, namespace, source)
 	if err != nil {
 		return worker.Result{}, err
 	}
-	return check(ctx, w, object)
+	return checkObject(ctx, w, object)
 }
 
-// check downloads and inspects a snapshot, and refuses one that cannot be restored.
-func check(ctx context.Context, w *worker.Worker, object worker.Object) (r worker.Result, err error) {
+// checkObject has a worker download and inspect a snapshot. It returns an error if the snapshot cannot be restored.
+func checkObject(ctx context.Context, w *worker.Worker, object worker.Object) (worker.Result, error) {
 	if _, err := w.Do(ctx, worker.Download{Object: object}); err != nil {
-		return r, err
+		return worker.Result{}, err
 	}
-	if r, err = w.Do(ctx, worker.Inspect{}); err != nil {
-		return r, err
+	inspected, err := w.Do(ctx, worker.Inspect{})
+	if err != nil {
+		return inspected, err
 	}
-	if member := corruptMember(r.Facts.Alarms); member != "" {
-		return r, fault.Terminalf(backupsv1alpha1.ReasonCorruptAlarm,
+	if member := corruptMember(inspected.Facts.Alarms); member != "" {
+		return inspected, fault.Terminalf(backupsv1alpha1.ReasonCorruptAlarm,
 			"the snapshot was taken under a CORRUPT alarm of member %s, so it cannot be restored", member)
 	}
-	return r, nil
+	return inspected, nil
 }
 
-// Audit compares one base plus its change log with the next base, and returns how they differ, or "". It calls log once it has a worker.
+// Audit applies the change log to one base, and compares the result with the next base. It returns how the two differ,
+// or "" if they are equal. It calls describeLog only once it has a worker.
 func (v *Verifier) Audit(
-	ctx context.Context, namespace string, previous, next location.Source, t Task, log func(context.Context) (worker.AuditedLog, error),
+	ctx context.Context, namespace string, previous, next location.Source, task Task,
+	describeLog func(context.Context) (worker.AuditedLog, error),
 ) (finding string, err error) {
-	n := backgroundNeeds(namespace, "audit", max(previous.SizeBytes, next.SizeBytes), false)
-	n.ScratchBytes = previous.SizeBytes + 2*next.SizeBytes
-	err = v.inBackground(ctx, namespace, n, t, func(ctx context.Context, w *worker.Worker) error {
-		l, err := log(ctx)
+	needs := backgroundNeeds(namespace, "audit", max(previous.SizeBytes, next.SizeBytes), false)
+	needs.ScratchBytes = previous.SizeBytes + 2*next.SizeBytes
+
+	err = v.inBackground(ctx, namespace, needs, task, func(ctx context.Context, w *worker.Worker) error {
+		log, err := describeLog(ctx)
 		if err != nil {
 			return err
 		}
-		task := worker.Audit{Filter: l.Filter}
-		for i, source := range []location.Source{previous, next} {
-			if task.Bases[i], err = v.object(ctx, namespace, source); err != nil {
-				return err
-			}
+		previousObject, err := v.primaryObject(ctx, namespace, previous)
+		if err != nil {
+			return err
 		}
-		task.Log = worker.Log{
-			Beside: task.Bases[0], Namespace: namespace, Keys: l.Keys, Base: l.Base, Head: &l.Head, Target: changelog.Target{Revision: l.To},
+		nextObject, err := v.primaryObject(ctx, namespace, next)
+		if err != nil {
+			return err
 		}
-		r, err := w.Do(ctx, task)
-		finding = r.Finding
+
+		result, err := w.Do(ctx, worker.Audit{
+			Bases:  [2]worker.Object{previousObject, nextObject},
+			Filter: log.Filter,
+			Log: worker.Log{
+				Beside:    previousObject,
+				Namespace: namespace,
+				Keys:      log.Keys,
+				Base:      log.Base,
+				Head:      &log.Head,
+				Target:    changelog.Target{Revision: log.To},
+			},
+		})
+		finding = result.Finding
 		return err
 	})
 	return finding, err
 }
 
-// MirrorError is an error of a write to a mirror, as opposed to one of the primary store or the worker.
+// MirrorError is the error of a write to a mirror, as opposed to an error of the primary store or the worker.
 type MirrorError struct{ Err error }
 
 // Error implements error.
@@ -171,55 +223,67 @@ func (e *MirrorError) Error() string { return e.Err.Error() }
 // Unwrap returns the cause.
 func (e *MirrorError) Unwrap() error { return e.Err }
 
-// mirrorOwner gives each mirror its own share of the workers, so that a slow one cannot take them all. No namespace has such a name.
+// mirrorOwner returns the owner of a mirror's tasks in the workers' queue. Each mirror has its own share of the
+// workers, so that a slow mirror cannot take them all. The slash keeps the name apart from those of namespaces.
 func mirrorOwner(name string) string { return "mirror/" + name }
 
-// Copy verifies the primary object, and writes it to a mirror. In between, prepare returns the mirror and the request without its Snapshot
-// and Recipients. If the mirror is nil, nothing is written.
+// Copy verifies the primary object, and writes it to a mirror. Between these steps it calls prepare, which returns the
+// mirror and the request. The worker fills in the request's Snapshot and Recipients. If prepare returns no mirror,
+// nothing is written.
 func (v *Verifier) Copy(
-	ctx context.Context, namespace string, source location.Source, mirrorName string, t Task,
+	ctx context.Context, namespace string, source location.Source, mirrorName string, task Task,
 	prepare func(context.Context, Verified) (*offsite.Mirror, mirror.Request, error),
 ) (stored mirror.Stored, err error) {
-	n := backgroundNeeds(namespace, "copy", v.sizeOf(ctx, namespace, source), false)
-	err = v.inBackground(ctx, mirrorOwner(mirrorName), n, t, func(ctx context.Context, w *worker.Worker) error {
-		r, err := v.checkPrimary(ctx, w, namespace, source)
+	needs := backgroundNeeds(namespace, "copy", v.sizeOf(ctx, namespace, source), false)
+	err = v.inBackground(ctx, mirrorOwner(mirrorName), needs, task, func(ctx context.Context, w *worker.Worker) error {
+		inspected, err := v.checkPrimaryObject(ctx, w, namespace, source)
 		if err != nil {
 			return err
 		}
-		m, request, err := prepare(ctx, verifiedOf(r.Sums.Size, r.Sums.Checksum(), r.Facts))
-		if m == nil || err != nil {
+		verified := verifiedOf(inspected.Sums.Size, inspected.Sums.Checksum(), inspected.Facts)
+
+		destination, request, err := prepare(ctx, verified)
+		if err != nil {
 			return err
 		}
-		task := worker.WriteCopy{Bucket: bucketOf(m), Prefix: m.Bucket.Prefix, Recipients: m.RecipientKeys}
-		if task.Request, err = json.Marshal(request); err != nil {
+		if destination == nil {
+			return nil
+		}
+		requestJSON, err := json.Marshal(request)
+		if err != nil {
 			return fmt.Errorf("encode the request for copy %s: %w", request.Name, err)
 		}
-		if r, err = w.Do(ctx, task); worker.IsTaskError(err) {
-			err = &MirrorError{Err: err}
+
+		written, err := w.Do(ctx, worker.WriteCopy{
+			Bucket:     bucketOf(destination),
+			Prefix:     destination.Bucket.Prefix,
+			Recipients: destination.RecipientKeys,
+			Request:    requestJSON,
+		})
+		stored = written.Stored
+		if worker.IsTaskError(err) {
+			return &MirrorError{Err: err}
 		}
-		stored = r.Stored
 		return err
 	})
 	return stored, err
 }
 
 // TestRestoreCopy decrypts, verifies and test-restores a copy.
-func (v *Verifier) TestRestoreCopy(ctx context.Context, m *offsite.Mirror, stored mirror.Stored, t Task) error {
-	opening, cancel := context.WithTimeout(ctx, manifestTimeout)
+func (v *Verifier) TestRestoreCopy(ctx context.Context, m *offsite.Mirror, stored mirror.Stored, task Task) error {
+	manifestCtx, cancel := context.WithTimeout(ctx, manifestTimeout)
 	defer cancel()
-	object, err := copyObject(opening, m, stored.Name, stored.Manifest.Version)
+	object, err := describeCopy(manifestCtx, m, stored.Name, stored.Manifest.Version)
 	if err != nil {
 		return err
 	}
-	n := backgroundNeeds(stored.Name.Namespace, "copy-check", object.SizeBytes, true)
-	return v.inBackground(ctx, mirrorOwner(m.Name), n, t, func(ctx context.Context, w *worker.Worker) error {
-		if _, err := check(ctx, w, object); err != nil {
+
+	needs := backgroundNeeds(stored.Name.Namespace, "copy-check", object.SizeBytes, true)
+	return v.inBackground(ctx, mirrorOwner(m.Name), needs, task, func(ctx context.Context, w *worker.Worker) error {
+		if _, err := checkObject(ctx, w, object); err != nil {
 			return err
 		}
-		_, err := v.testRestore(ctx, w, t)
+		_, err := v.runTestRestore(ctx, w, task)
 		return err
 	})
 }
-
-// manifestTimeout bounds the download of a copy's manifest.
-const manifestTimeout = 10 * time.Minute

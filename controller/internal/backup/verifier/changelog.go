@@ -1,6 +1,7 @@
 package verifier
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,18 +14,19 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
-// logFailures are the reasons, beside primaryFailures, for which a mirror's change log can stand in for the primary one.
+// logFailures are the reasons, besides primaryFailures, for which a mirror's change log can stand in for the primary
+// change log. The values describe the cause for users.
 var logFailures = map[string]string{
-	backupsv1alpha1.ReasonChangeLogNotFound:  "is missing",
-	backupsv1alpha1.ReasonChangeLogDamaged:   "is damaged",
-	backupsv1alpha1.ReasonChangeLogUntrusted: "has an unknown signature",
-
+	backupsv1alpha1.ReasonChangeLogNotFound:         "is missing",
+	backupsv1alpha1.ReasonChangeLogDamaged:          "is damaged",
+	backupsv1alpha1.ReasonChangeLogUntrusted:        "has an unknown signature",
 	backupsv1alpha1.ReasonRecoveryTargetUnreachable: "does not reach the target",
 }
 
 type logFallbackKey struct{}
 
-// OnLogFallback returns a context that calls notify when a change log is read from a mirror, with the value for LogPoint.FromMirror.
+// OnLogFallback returns a context that calls notify when a change log was read from a mirror. The note is the value for
+// LogPoint.FromMirror.
 func OnLogFallback(ctx context.Context, notify func(note string)) context.Context {
 	return context.WithValue(ctx, logFallbackKey{}, notify)
 }
@@ -32,48 +34,65 @@ func OnLogFallback(ctx context.Context, notify func(note string)) context.Contex
 // Heads returns the recorded head of a change log, or nil.
 type Heads func(logID string) *changelog.Head
 
-// Resolve verifies the change log of a base up to a target, and returns the point that the target stands for. each may be
-// nil. It gets the revisions on the way, and gets them again if the read starts over.
+// Resolve verifies the change log of a base up to a target, and returns the point in the log that the target stands
+// for. onRevision, if not nil, gets each revision on the way. If the read starts over, it gets the revisions again.
 func (v *Verifier) Resolve(
 	ctx context.Context, namespace string, source location.Source, target changelog.Target, heads Heads,
-	each func(changelog.Revision) error,
+	onRevision func(changelog.Revision) error,
 ) (location.LogPoint, error) {
 	var point location.LogPoint
-	count := func(r changelog.Revision) error {
-		for _, e := range r.Events {
-			if size := int64(len(e.Key) + len(e.Value)); e.Version == 1 {
+	resolve := func(ctx context.Context) error {
+		return v.withLog(ctx, namespace, source, func(log storedLog) error {
+			log.Head = heads(log.Base.LogID)
+			log.Target = target
+			var err error
+			point, err = readToTarget(ctx, log, onRevision)
+
+			// A mirror lags behind the primary log, and a log that ends before its head counts as damaged.
+			mayEndBeforeHead := log.lastResort && log.Head != nil
+			if mayEndBeforeHead && errors.Is(err, changelog.ErrDamaged) {
+				log.Head = nil
+				point, err = readToTarget(ctx, log, onRevision)
+			}
+			return err
+		})
+	}
+
+	err := v.Workers.ReadLog(ctx, namespace, resolve)
+	return point, err
+}
+
+// readToTarget reads a change log once, and returns the point of its target with the size of the changes up to there.
+func readToTarget(
+	ctx context.Context, log storedLog, onRevision func(changelog.Revision) error,
+) (location.LogPoint, error) {
+	point := location.LogPoint{BaseRevision: log.Base.Revision}
+	countChanges := func(revision changelog.Revision) error {
+		for _, event := range revision.Events {
+			size := int64(len(event.Key) + len(event.Value))
+			if createsKey := event.Version == 1; createsKey {
 				point.CreatedBytes += size
 			} else {
 				point.UpdatedBytes += size
 			}
 		}
-		if each == nil {
+		if onRevision == nil {
 			return nil
 		}
-		return each(r)
+		return onRevision(revision)
 	}
-	read := func(ctx context.Context, l storedLog) (err error) {
-		point = location.LogPoint{BaseRevision: l.Base.Revision}
-		point.Point, err = l.Revisions(ctx)(count)
-		return err
-	}
-	err := v.Workers.ReadLog(ctx, namespace, func(ctx context.Context) error {
-		return v.withLog(ctx, namespace, source, func(l storedLog) error {
-			l.Head, l.Target = heads(l.Base.LogID), target
-			err := read(ctx, l)
-			if l.lastResort && l.Head != nil && errors.Is(err, changelog.ErrDamaged) { // a mirror lags behind the head
-				l.Head = nil
-				return read(ctx, l)
-			}
-			return err
-		})
-	})
+
+	readRevisions := log.Revisions(ctx)
+	reached, err := readRevisions(countChanges)
+	point.Point = reached
 	return point, err
 }
 
 // LogDirectory opens the change logs beside a snapshot, to record or delete a base.
-func (v *Verifier) LogDirectory(ctx context.Context, namespace string, source location.Source) (changelog.Directory, error) {
-	bucket, err := v.storeWithFreshCredentials(ctx, namespace, source)
+func (v *Verifier) LogDirectory(
+	ctx context.Context, namespace string, source location.Source,
+) (changelog.Directory, error) {
+	bucket, err := v.openStoreWithFreshCredentials(ctx, namespace, source)
 	if err != nil {
 		return nil, err
 	}
@@ -81,8 +100,10 @@ func (v *Verifier) LogDirectory(ctx context.Context, namespace string, source lo
 }
 
 // LogArchive opens the change logs beside a snapshot in the primary store, for reading.
-func (v *Verifier) LogArchive(ctx context.Context, namespace string, source location.Source) (changelog.Archive, error) {
-	object, err := v.object(ctx, namespace, source)
+func (v *Verifier) LogArchive(
+	ctx context.Context, namespace string, source location.Source,
+) (changelog.Archive, error) {
+	object, err := v.primaryObject(ctx, namespace, source)
 	if err != nil {
 		return nil, err
 	}
@@ -92,65 +113,96 @@ func (v *Verifier) LogArchive(ctx context.Context, namespace string, source loca
 // storedLog is the change log of a base in one store.
 type storedLog struct {
 	worker.Log
-	// lastResort is set for a mirror's log if the primary one is lost, and not just unavailable. Only then may it end before the head.
+	// lastResort is set for a mirror's log if the primary log is lost, and not just unavailable. Only then may the log
+	// end before the head.
 	lastResort bool
 }
 
-// withLog calls use with the primary change log, and then with that of each mirror while the log is what fails.
-func (v *Verifier) withLog(ctx context.Context, namespace string, source location.Source, use func(storedLog) error) error {
+// withLog calls use with the primary change log of a source. If that fails because of the log or its store, withLog
+// calls use with the log in each mirror, until one call succeeds.
+func (v *Verifier) withLog(
+	ctx context.Context, namespace string, source location.Source, use func(storedLog) error,
+) error {
 	if source.Checksum == "" {
-		return fault.Terminalf(backupsv1alpha1.ReasonChangeLogNotFound, "the Backup has no checksum, so no change log belongs to it")
+		return fault.Terminalf(backupsv1alpha1.ReasonChangeLogNotFound,
+			"the Backup has no checksum, so no change log belongs to it")
 	}
-	try := func(l storedLog) error {
-		archive, err := l.Beside.ChangeLog()
+	findBaseAndUse := func(log storedLog) error {
+		archive, err := log.Beside.ChangeLog()
 		if err != nil {
 			return err
 		}
-		l.Namespace = namespace
-		if l.Base, err = changelog.FindBase(ctx, archive, l.Keys, namespace, source.Checksum); err != nil {
+		log.Namespace = namespace
+		log.Base, err = changelog.FindBase(ctx, archive, log.Keys, namespace, source.Checksum)
+		if err != nil {
 			return err
 		}
-		return use(l)
+		return use(log)
 	}
-	primaryErr := v.withPrimaryLog(ctx, namespace, source, try)
+
+	primaryErr := v.withPrimaryLog(ctx, namespace, source, findBaseAndUse)
+	if primaryErr == nil {
+		return nil
+	}
+	return v.fallBackOnMirroredLogs(ctx, namespace, source, primaryErr, findBaseAndUse)
+}
+
+// fallBackOnMirroredLogs calls use with the change log in each mirror, until one call succeeds. It returns primaryErr
+// if the source has no copies, or if a mirror cannot help with that error.
+func (v *Verifier) fallBackOnMirroredLogs(
+	ctx context.Context, namespace string, source location.Source, primaryErr error, use func(storedLog) error,
+) error {
 	reason := fault.ReasonOf(primaryErr, "")
-	cause := logFailures[reason] + primaryFailures[reason]
-	if cause == "" || len(source.Copies) == 0 {
+	cause := cmp.Or(logFailures[reason], primaryFailures[reason])
+	mirrorCanHelp := cause != "" && len(source.Copies) > 0
+	if !mirrorCanHelp {
 		return primaryErr
 	}
-	var failures []error
-	tryMirror := func(l storedLog) error {
-		l.lastResort = fault.ClassOf(primaryErr) == fault.Terminal
-		return try(l)
+
+	primaryIsLost := fault.ClassOf(primaryErr) == fault.Terminal
+	useMirrored := func(log storedLog) error {
+		log.lastResort = primaryIsLost
+		return use(log)
 	}
+
+	var failures []error
 	for _, c := range source.Copies {
-		if err := v.withMirroredLog(ctx, namespace, c, tryMirror); err != nil {
-			failures = append(failures, fmt.Errorf("the change log in BackupMirror %q cannot be used: %w", c.Mirror, err))
+		if err := v.withMirroredLog(ctx, namespace, c, useMirrored); err != nil {
+			failure := fmt.Errorf("the change log in BackupMirror %q cannot be used: %w", c.Mirror, err)
+			failures = append(failures, failure)
 			continue
 		}
 		if notify, ok := ctx.Value(logFallbackKey{}).(func(string)); ok {
-			notify(fmt.Sprintf("the change log comes from BackupMirror %q, because the primary one %s (%s)", c.Mirror, cause, reason))
+			notify(fmt.Sprintf("the change log comes from BackupMirror %q, because the primary one %s (%s)",
+				c.Mirror, cause, reason))
 		}
 		return nil
 	}
-	return noLog(primaryErr, failures)
+	return noUsableLog(primaryErr, failures)
 }
 
-// noLog reports that no change log can be used. If an intact one does not reach the target, that is the reason.
-func noLog(primaryErr error, failures []error) error {
+// noUsableLog returns the error for a source whose change log can be used in no store. The reason is
+// RecoveryTargetUnreachable if an intact log ends before the target: either the primary log, or a mirror's log when the
+// primary log is missing or untrusted.
+func noUsableLog(primaryErr error, mirrorFailures []error) error {
 	if errors.Is(primaryErr, changelog.ErrUnreachable) {
 		return primaryErr
 	}
-	err := noUsableCopy(primaryErr, failures)
-	absent := errors.Is(primaryErr, changelog.ErrNoLog) || errors.Is(primaryErr, changelog.ErrUntrusted)
-	if absent && errors.Is(errors.Join(failures...), changelog.ErrUnreachable) {
+
+	err := noUsableCopy(primaryErr, mirrorFailures)
+	noPrimaryLog := errors.Is(primaryErr, changelog.ErrNoLog) || errors.Is(primaryErr, changelog.ErrUntrusted)
+	mirrorEndsEarly := errors.Is(errors.Join(mirrorFailures...), changelog.ErrUnreachable)
+	if noPrimaryLog && mirrorEndsEarly {
 		return fault.Terminalf(backupsv1alpha1.ReasonRecoveryTargetUnreachable, "%s", err)
 	}
 	return err
 }
 
-func (v *Verifier) withPrimaryLog(ctx context.Context, namespace string, source location.Source, use func(storedLog) error) error {
-	object, err := v.objectWithFreshCredentials(ctx, namespace, source)
+// withPrimaryLog calls use with the location and the trusted keys of the change log in the primary store.
+func (v *Verifier) withPrimaryLog(
+	ctx context.Context, namespace string, source location.Source, use func(storedLog) error,
+) error {
+	object, err := v.primaryObjectWithFreshCredentials(ctx, namespace, source)
 	if err != nil {
 		return err
 	}
@@ -161,7 +213,10 @@ func (v *Verifier) withPrimaryLog(ctx context.Context, namespace string, source 
 	return use(storedLog{Log: worker.Log{Beside: object, Keys: keys}})
 }
 
-func (v *Verifier) withMirroredLog(ctx context.Context, namespace string, c location.Copy, use func(storedLog) error) error {
+// withMirroredLog calls use with the location and the trusted keys of the change log beside a copy.
+func (v *Verifier) withMirroredLog(
+	ctx context.Context, namespace string, c location.Copy, use func(storedLog) error,
+) error {
 	m, err := v.openMirror(ctx, namespace, c)
 	if err != nil {
 		return err
@@ -171,8 +226,10 @@ func (v *Verifier) withMirroredLog(ctx context.Context, namespace string, c loca
 		return err
 	}
 	keys, err := m.SigningKeys(ctx)
-	if err == nil {
-		err = use(storedLog{Log: worker.Log{Beside: inMirror(m, c.Name, identities), Keys: keys}})
+	if err != nil {
+		return withKeyAdvice(m, err)
 	}
-	return withKeyAdvice(m, err)
+
+	log := worker.Log{Beside: locateCopy(m, c.Name, identities), Keys: keys}
+	return withKeyAdvice(m, use(storedLog{Log: log}))
 }

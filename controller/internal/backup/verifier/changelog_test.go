@@ -69,7 +69,7 @@ func verifierWithMirror(t *testing.T, key *age.X25519Identity) (*Verifier, locat
 func writeLog(t *testing.T, v *Verifier, source location.Source, key *age.X25519Identity) (l *changelogtest.Log, segments []string) {
 	t.Helper()
 	ctx, began := t.Context(), time.Now().Add(-time.Hour)
-	primary, err := v.store(ctx, "tenant", source)
+	primary, err := v.openStore(ctx, "tenant", source)
 	require.NoError(t, err)
 	m, err := v.Mirrors.Open(ctx, "offsite")
 	require.NoError(t, err)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"filippo.io/age"
@@ -17,74 +16,128 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
-// primaryFailures are the reasons for which a copy can stand in for the primary object, with a short cause for users.
+// primaryFailures are the reasons for which a copy can stand in for the primary object. The values describe the cause
+// for users.
 var primaryFailures = map[string]string{
-	backupsv1alpha1.ReasonObjectNotFound: "is missing", backupsv1alpha1.ReasonBucketNotFound: "is missing",
+	backupsv1alpha1.ReasonObjectNotFound: "is missing",
+	backupsv1alpha1.ReasonBucketNotFound: "is missing",
 
-	backupsv1alpha1.ReasonArtifactSizeMismatch: "is corrupt", backupsv1alpha1.ReasonArtifactTruncated: "is corrupt",
-	backupsv1alpha1.ReasonArtifactChecksumMismatch: "is corrupt", backupsv1alpha1.ReasonArtifactHashMismatch: "is corrupt",
-	backupsv1alpha1.ReasonArtifactPacked: "is corrupt", backupsv1alpha1.ReasonObjectChanged: "is corrupt",
+	backupsv1alpha1.ReasonArtifactSizeMismatch:     "is corrupt",
+	backupsv1alpha1.ReasonArtifactTruncated:        "is corrupt",
+	backupsv1alpha1.ReasonArtifactChecksumMismatch: "is corrupt",
+	backupsv1alpha1.ReasonArtifactHashMismatch:     "is corrupt",
+	backupsv1alpha1.ReasonArtifactPacked:           "is corrupt",
+	backupsv1alpha1.ReasonObjectChanged:            "is corrupt",
 
-	backupsv1alpha1.ReasonObjectForbidden: "cannot be read", backupsv1alpha1.ReasonCredentialsRejected: "cannot be read",
-	backupsv1alpha1.ReasonCredentialsSecretInvalid: "cannot be read", backupsv1alpha1.ReasonStoreUnavailable: "cannot be read",
-	backupsv1alpha1.ReasonStoreUntrusted: "cannot be read", backupsv1alpha1.ReasonStoreRefused: "cannot be read",
+	backupsv1alpha1.ReasonObjectForbidden:          "cannot be read",
+	backupsv1alpha1.ReasonCredentialsRejected:      "cannot be read",
+	backupsv1alpha1.ReasonCredentialsSecretInvalid: "cannot be read",
+	backupsv1alpha1.ReasonStoreUnavailable:         "cannot be read",
+	backupsv1alpha1.ReasonStoreUntrusted:           "cannot be read",
+	backupsv1alpha1.ReasonStoreRefused:             "cannot be read",
 }
 
 type fallbackKey struct{}
 
-// OnFallback returns a context that calls notify when a download first turns to a mirror, with the value for Source.FromMirror.
+// OnFallback returns a context that calls notify when a download first falls back on a mirror. The note is the value
+// for Source.FromMirror.
 func OnFallback(ctx context.Context, notify func(note string)) context.Context {
 	return context.WithValue(ctx, fallbackKey{}, notify)
 }
 
-// fetchAnywhere downloads the primary object, or else one of its copies. Once a restore has used a copy, it tries the copies first.
-func (v *Verifier) fetchAnywhere(ctx context.Context, namespace string, source location.Source, download func(worker.Object) error) error {
-	var failures []error
-	if source.FromMirror != "" {
-		if _, failures = v.fetchFirstCopy(ctx, namespace, source, download); failures == nil {
+// fetchPrimaryOrCopy calls download with the primary object, and with the copies if the primary object cannot be used.
+// Once a restore has used a copy, the copies are tried first.
+func (v *Verifier) fetchPrimaryOrCopy(
+	ctx context.Context, namespace string, source location.Source, download func(worker.Object) error,
+) error {
+	copiesFirst := source.FromMirror != ""
+	var copyFailures []error
+	if copiesFirst {
+		used, failures := v.fetchFirstUsableCopy(ctx, namespace, source, download)
+		if used != nil {
 			return nil
 		}
+		copyFailures = failures
 	}
-	primary, primaryErr := v.objectWithFreshCredentials(ctx, namespace, source)
+
+	primaryErr := v.fetchPrimary(ctx, namespace, source, download)
 	if primaryErr == nil {
-		primaryErr = download(primary)
+		return nil
 	}
 	reason := fault.ReasonOf(primaryErr, "")
-	if primaryFailures[reason] == "" || len(source.Copies) == 0 {
+	cause := primaryFailures[reason]
+	copyCanHelp := cause != "" && len(source.Copies) > 0
+	if !copyCanHelp {
 		return primaryErr
 	}
-	if failures != nil {
-		return noUsableCopy(primaryErr, failures)
+	if copiesFirst {
+		return noUsableCopy(primaryErr, copyFailures)
 	}
-	used, failures := v.fetchFirstCopy(ctx, namespace, source, download)
-	if failures != nil {
-		return noUsableCopy(primaryErr, failures)
+
+	used, copyFailures := v.fetchFirstUsableCopy(ctx, namespace, source, download)
+	if used == nil {
+		return noUsableCopy(primaryErr, copyFailures)
 	}
 	if notify, ok := ctx.Value(fallbackKey{}).(func(string)); ok {
-		notify(fmt.Sprintf("the snapshot comes from BackupMirror %q, because the primary object %s (%s)", used, primaryFailures[reason], reason))
+		notify(fmt.Sprintf("the snapshot comes from BackupMirror %q, because the primary object %s (%s)",
+			used.Mirror, cause, reason))
 	}
 	return nil
 }
 
-// fetchFirstCopy downloads the first usable copy and returns the name of its mirror, or else why each one failed.
-func (v *Verifier) fetchFirstCopy(
+func (v *Verifier) fetchPrimary(
 	ctx context.Context, namespace string, source location.Source, download func(worker.Object) error,
-) (mirrorName string, failures []error) {
-	failures = []error{} // not nil, even without copies
+) error {
+	primary, err := v.primaryObjectWithFreshCredentials(ctx, namespace, source)
+	if err != nil {
+		return err
+	}
+	return download(primary)
+}
+
+// fetchFirstUsableCopy tries the copies in order, and returns the first copy whose download succeeds. If there is no
+// such copy, it returns nil and the error of each copy.
+func (v *Verifier) fetchFirstUsableCopy(
+	ctx context.Context, namespace string, source location.Source, download func(worker.Object) error,
+) (used *location.Copy, failures []error) {
 	for _, c := range source.Copies {
 		err := v.fetchCopy(ctx, namespace, source, c, download)
 		if err == nil {
-			return c.Mirror, nil
+			return &c, nil
 		}
 		failures = append(failures, fmt.Errorf("the copy in BackupMirror %q cannot be used: %w", c.Mirror, err))
 	}
-	return "", failures
+	return nil, failures
 }
 
-// openMirror opens the mirror of a copy. Tenants can edit what a Backup says about a copy, so it must be of their own namespace.
+// fetchCopy calls download with a copy, after checking that it is a copy of the source's snapshot.
+func (v *Verifier) fetchCopy(
+	ctx context.Context, namespace string, source location.Source, c location.Copy, download func(worker.Object) error,
+) error {
+	m, err := v.openMirror(ctx, namespace, c)
+	if err != nil {
+		return err
+	}
+	object, err := describeCopy(ctx, m, c.Name, c.ManifestVersion)
+	if err != nil {
+		return withKeyAdvice(m, err)
+	}
+	if source.Checksum != "" && !strings.EqualFold(source.Checksum, object.Checksum) {
+		return fault.Terminalf(backupsv1alpha1.ReasonArtifactChecksumMismatch,
+			"%s is another snapshot than the Backup's, whose checksum is %s", c.Name, source.Checksum)
+	}
+
+	// The worker was sized for the size that the Backup records, so the copy has to have that size.
+	object.SizeBytes = source.SizeBytes
+	return download(object)
+}
+
+// openMirror opens the mirror of a copy. Tenants can edit what a Backup says about its copies, so openMirror refuses a
+// copy of another namespace.
 func (v *Verifier) openMirror(ctx context.Context, namespace string, c location.Copy) (*offsite.Mirror, error) {
 	if c.Name.Namespace != namespace {
-		return nil, fault.Terminalf(backupsv1alpha1.ReasonDestinationMismatch, "%s belongs to another namespace", c.Name)
+		return nil, fault.Terminalf(backupsv1alpha1.ReasonDestinationMismatch,
+			"%s belongs to another namespace", c.Name)
 	}
 	return v.Mirrors.Open(ctx, c.Mirror)
 }
@@ -93,25 +146,36 @@ func bucketOf(m *offsite.Mirror) worker.Bucket {
 	return worker.Bucket{Config: m.Config, CABundle: m.CABundle}
 }
 
-// inMirror locates a copy, which is enough to read its change log.
-func inMirror(m *offsite.Mirror, name mirror.Name, identities []age.Identity) worker.Object {
-	return worker.Object{Bucket: bucketOf(m), Key: m.Bucket.Prefix, Copy: &worker.Copy{Name: name, Identities: worker.IdentityFile(identities)}}
+// locateCopy describes a copy without reading its manifest. That is enough to read the change log beside the copy.
+func locateCopy(m *offsite.Mirror, name mirror.Name, identities []age.Identity) worker.Object {
+	return worker.Object{
+		Bucket: bucketOf(m),
+		Key:    m.Bucket.Prefix,
+		Copy:   &worker.Copy{Name: name, Identities: worker.IdentityFile(identities)},
+	}
 }
 
-// copyObject reads the manifest of a copy, so that a worker can download it.
-func copyObject(ctx context.Context, m *offsite.Mirror, name mirror.Name, version string) (worker.Object, error) {
+// describeCopy reads the manifest of a copy, and returns all that a worker needs to download the copy.
+func describeCopy(ctx context.Context, m *offsite.Mirror, name mirror.Name, version string) (worker.Object, error) {
 	identities, err := m.Identities(ctx)
 	if err != nil {
 		return worker.Object{}, err
 	}
 	manifest, err := m.Bucket.Open(ctx, name, version, identities)
-	object := inMirror(m, name, identities)
-	object.Copy.Data, object.Copy.Snapshot = manifest.Data, manifest.Snapshot
-	object.SizeBytes, object.Checksum = manifest.Snapshot.SizeBytes, manifest.Snapshot.Checksum
-	return object, err
+	if err != nil {
+		return worker.Object{}, err
+	}
+
+	object := locateCopy(m, name, identities)
+	object.Copy.Data = manifest.Data
+	object.Copy.Snapshot = manifest.Snapshot
+	object.SizeBytes = manifest.Snapshot.SizeBytes
+	object.Checksum = manifest.Snapshot.Checksum
+	return object, nil
 }
 
-// withKeyAdvice says how to supply a missing private key. It returns any other error unchanged.
+// withKeyAdvice turns the error for a missing private key into an error that says how to supply the key. It returns any
+// other error unchanged.
 func withKeyAdvice(m *offsite.Mirror, err error) error {
 	if errors.Is(err, mirror.ErrWrongKey) {
 		return fault.Terminalf(backupsv1alpha1.ReasonMirrorKeyRequired, "%w; %s", mirror.ErrWrongKey, m.KeyAdvice())
@@ -119,41 +183,35 @@ func withKeyAdvice(m *offsite.Mirror, err error) error {
 	return err
 }
 
-func (v *Verifier) fetchCopy(
-	ctx context.Context, namespace string, source location.Source, c location.Copy, download func(worker.Object) error,
-) error {
-	m, err := v.openMirror(ctx, namespace, c)
-	if err != nil {
-		return err
-	}
-	object, err := copyObject(ctx, m, c.Name, c.ManifestVersion)
-	if err != nil {
-		return withKeyAdvice(m, err)
-	}
-	if source.Checksum != "" && !strings.EqualFold(source.Checksum, object.Checksum) {
-		return fault.Terminalf(backupsv1alpha1.ReasonArtifactChecksumMismatch,
-			"%s is another snapshot than the Backup's, whose checksum is %s", c.Name, source.Checksum)
-	}
-	object.SizeBytes = source.SizeBytes // it has decided the size of the worker
-	return download(object)
-}
-
-// noUsableCopy reports that neither the primary object nor a copy can be used. Its class and reason are those of the failure that is
-// closest to a remedy: an outage is retried, and a missing key can be supplied.
-func noUsableCopy(primaryErr error, failures []error) error {
-	all := append([]error{primaryErr}, failures...)
-	decisive := slices.IndexFunc(all, func(err error) bool { return fault.ClassOf(err) != fault.Terminal })
-	if decisive < 0 {
-		decisive = max(0, slices.IndexFunc(all, func(err error) bool {
-			return fault.ReasonOf(err, "") == backupsv1alpha1.ReasonMirrorKeyRequired
-		}))
-	}
-	messages := make([]string, len(all))
-	for i, err := range all {
+// noUsableCopy returns the error for a source of which neither the primary object nor a copy can be used. The message
+// lists all failures. The class and reason are those of the failure that is easiest to remedy.
+func noUsableCopy(primaryErr error, copyFailures []error) error {
+	failures := append([]error{primaryErr}, copyFailures...)
+	messages := make([]string, len(failures))
+	for i, err := range failures {
 		messages[i] = err.Error()
 	}
+
+	decisive := easiestToRemedy(failures)
 	return &fault.Error{
-		Class: fault.ClassOf(all[decisive]), Reason: fault.ReasonOf(all[decisive], backupsv1alpha1.ReasonStoreUnavailable),
-		Err: errors.New(strings.Join(messages, "; ")),
+		Class:  fault.ClassOf(decisive),
+		Reason: fault.ReasonOf(decisive, backupsv1alpha1.ReasonStoreUnavailable),
+		Err:    errors.New(strings.Join(messages, "; ")),
 	}
+}
+
+// easiestToRemedy prefers a failure that is retried, such as an outage, and then a missing key, which a user can
+// supply. Otherwise it returns the first failure.
+func easiestToRemedy(failures []error) error {
+	for _, err := range failures {
+		if fault.ClassOf(err) != fault.Terminal {
+			return err
+		}
+	}
+	for _, err := range failures {
+		if fault.ReasonOf(err, "") == backupsv1alpha1.ReasonMirrorKeyRequired {
+			return err
+		}
+	}
+	return failures[0]
 }

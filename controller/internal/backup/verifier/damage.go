@@ -7,12 +7,22 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
+// damageReasons are the reasons of errors that blame the snapshot itself.
 var damageReasons = []string{
-	backupsv1alpha1.ReasonObjectNotFound, backupsv1alpha1.ReasonObjectChanged, backupsv1alpha1.ReasonArtifactInvalid,
-	backupsv1alpha1.ReasonArtifactTruncated, backupsv1alpha1.ReasonArtifactSizeMismatch, backupsv1alpha1.ReasonArtifactChecksumMismatch,
-	backupsv1alpha1.ReasonArtifactHashMismatch, backupsv1alpha1.ReasonArtifactBroken, backupsv1alpha1.ReasonArtifactPacked,
-	backupsv1alpha1.ReasonCorruptAlarm, backupsv1alpha1.ReasonDataMismatch, backupsv1alpha1.ReasonBootstrapFailed,
+	backupsv1alpha1.ReasonObjectNotFound,
+	backupsv1alpha1.ReasonObjectChanged,
+	backupsv1alpha1.ReasonArtifactInvalid,
+	backupsv1alpha1.ReasonArtifactTruncated,
+	backupsv1alpha1.ReasonArtifactSizeMismatch,
+	backupsv1alpha1.ReasonArtifactChecksumMismatch,
+	backupsv1alpha1.ReasonArtifactHashMismatch,
+	backupsv1alpha1.ReasonArtifactBroken,
+	backupsv1alpha1.ReasonArtifactPacked,
+	backupsv1alpha1.ReasonCorruptAlarm,
+	backupsv1alpha1.ReasonDataMismatch,
+	backupsv1alpha1.ReasonBootstrapFailed,
 }
 
-// IsDamage reports whether the snapshot itself is missing or damaged. All other errors only mean that it could not be checked.
+// IsDamage reports whether an error means that the snapshot itself is missing or damaged. All other errors only mean
+// that the snapshot could not be checked.
 func IsDamage(err error) bool { return slices.Contains(damageReasons, fault.ReasonOf(err, "")) }

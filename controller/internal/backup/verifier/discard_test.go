@@ -29,7 +29,7 @@ func TestDiscardDeletesAllVersions(t *testing.T) {
 	source := location.Source{S3Object: backupstrategy.S3Object{
 		Endpoint: front.URL, Bucket: "b", Key: "x.db", ForcePathStyle: true, CredentialsSecretName: "creds",
 	}}
-	to, err := v.store(t.Context(), "tenant", source)
+	to, err := v.openStore(t.Context(), "tenant", source)
 	require.NoError(t, err)
 	key := artifact.PreparedKey(source.Key, "u")
 	for range 2 { // as if a controller had been killed before it recorded the first upload

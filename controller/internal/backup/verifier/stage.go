@@ -12,58 +12,78 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
-// Stage creates the planned staged snapshot and uploads it. If the worker that verified the source is gone, it downloads the source
-// again, which must still have the verified sha256.
+// Stage creates the planned staged snapshot and uploads it. If the worker that verified the source is gone, Stage
+// downloads the source again, which must still have the verified sha256. owner is the RestoreJob's UID.
 func (v *Verifier) Stage(
 	ctx context.Context, namespace, owner string, source location.Source, verified Verified, plan StagedSnapshot,
 ) (StagedSnapshot, error) {
-	if source.Log == nil { // otherwise verified describes the result, which the base's checksum and the log's chain determine
-		source.SizeBytes, source.Checksum = verified.SizeBytes, verified.Checksum
+	// With a change log, verified describes the state after the log was applied, and not the object in the store. The
+	// base's checksum and the log's hash chain then guarantee that a second download has the same result.
+	if source.Log == nil {
+		source.SizeBytes = verified.SizeBytes
+		source.Checksum = verified.Checksum
 	}
-	w, n, err := v.acquire(ctx, namespace, source)
+
+	w, needs, err := v.acquireWorker(ctx, namespace, source)
 	if err != nil {
 		return plan, err
 	}
 	defer v.Workers.Keep(ctx, w)
-	if w.Holds == "" || w.Holds != verified.Checksum {
-		if err := v.download(ctx, w, n, source); err != nil {
+
+	hasVerifiedSnapshot := w.Holds != "" && w.Holds == verified.Checksum
+	if !hasVerifiedSnapshot {
+		if err := v.download(ctx, w, needs, source); err != nil {
 			return plan, err
 		}
 	}
-	w.Holds = ""
-	r, err := w.Do(ctx, worker.Prepare{Bump: plan.Bump, Minor: verified.Minor, Facts: artifact.Facts{
-		DatabaseBytes: verified.DatabaseBytes, InUseBytes: verified.InUseBytes, Revision: verified.Revision, Revisions: verified.Revisions,
-	}})
+
+	w.Holds = "" // Prepare replaces the worker's snapshot
+	result, err := w.Do(ctx, worker.Prepare{
+		Bump:  plan.Bump,
+		Minor: verified.Minor,
+		Facts: artifact.Facts{
+			DatabaseBytes: verified.DatabaseBytes,
+			InUseBytes:    verified.InUseBytes,
+			Revision:      verified.Revision,
+			Revisions:     verified.Revisions,
+		},
+	})
 	if err != nil {
 		return plan, err
 	}
-	to, err := v.object(ctx, namespace, source)
+
+	primary, err := v.primaryObject(ctx, namespace, source)
 	if err != nil {
 		return plan, err
 	}
 	w.Yield() // a slow object store must not block other restores
-	if _, err := w.Do(ctx, worker.Upload{Bucket: to.Bucket, Key: plan.Key, Owner: owner}); err != nil {
+	if _, err := w.Do(ctx, worker.Upload{Bucket: primary.Bucket, Key: plan.Key, Owner: owner}); err != nil {
 		return plan, err
 	}
-	p := r.Prepared
-	plan.Revision, plan.SizeBytes, plan.Checksum, plan.Etcdutl = p.Revision, p.SizeBytes, p.Checksum, p.Etcdutl
+
+	plan.Revision = result.Prepared.Revision
+	plan.SizeBytes = result.Prepared.SizeBytes
+	plan.Checksum = result.Prepared.Checksum
+	plan.Etcdutl = result.Prepared.Etcdutl
 	return plan, nil
 }
 
-// Discard deletes a staged snapshot and all its versions. It refuses a key that does not belong to the owner.
+// Discard deletes a staged snapshot and all its versions. It refuses a key that does not belong to the RestoreJob whose
+// UID is owner.
 func (v *Verifier) Discard(ctx context.Context, namespace, owner string, source location.Source, key string) error {
-	if uid, ok := artifact.PreparedFor(key); !ok || uid != owner {
+	stagedFor, isStaged := artifact.PreparedFor(key)
+	if !isStaged || stagedFor != owner {
 		return fmt.Errorf("%s is not a staged snapshot of RestoreJob %s", key, owner)
 	}
-	from, err := v.store(ctx, namespace, source)
+	bucket, err := v.openStore(ctx, namespace, source)
 	if err != nil {
 		return err
 	}
-	return store.Purge(ctx, from, key)
+	return store.Purge(ctx, bucket, key)
 }
 
-// StagedSnapshot is the copy of a snapshot from which the restored cluster starts. It is saved in the checkpoint before the upload, so that
-// the object can be found after a controller restart.
+// StagedSnapshot is the copy of a snapshot from which the restored cluster starts. It is saved in the checkpoint before
+// the upload, so that the object can be found after a controller restart.
 type StagedSnapshot struct {
 	Key string `json:"key"` // next to the source's key
 	// Bump is added to the revision. Live is the highest revision that a member reported, or 0.
@@ -82,7 +102,7 @@ type StagedSnapshot struct {
 }
 
 // Stored reports whether the upload has finished.
-func (p *StagedSnapshot) Stored() bool { return p != nil && p.Revision > 0 }
+func (s *StagedSnapshot) Stored() bool { return s != nil && s.Revision > 0 }
 
 // Pending reports whether the restore has not yet tried to delete the object.
-func (p *StagedSnapshot) Pending() bool { return p != nil && !p.Discarded && p.FailedAt == nil }
+func (s *StagedSnapshot) Pending() bool { return s != nil && !s.Discarded && s.FailedAt == nil }

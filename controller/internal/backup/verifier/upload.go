@@ -9,40 +9,45 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 )
 
-// streamedFile holds a snapshot between the member and the object store.
+// streamedFile holds a snapshot on its way from the member to the object store.
 const streamedFile = "streamed.db"
 
-// Store verifies a snapshot that a member streams, and uploads it as the source's object. owner is the UID of the requesting object. The
-// source's size is an estimate of the database size.
+// Store verifies a snapshot that a member streams, and uploads it as the source's object. owner is the UID of the
+// object that requested the snapshot. The source's size is only an estimate of the database size.
 func (v *Verifier) Store(
 	ctx context.Context, namespace, owner string, source location.Source, stream func(context.Context, io.Writer) error,
 ) (Verified, error) {
-	to, err := v.storeWithFreshCredentials(ctx, namespace, source)
+	bucket, err := v.openStoreWithFreshCredentials(ctx, namespace, source)
 	if err != nil {
 		return Verified{}, err
 	}
-	w, err := v.Workers.Workspace(ctx, source.SizeBytes)
+	space, err := v.Workers.Workspace(ctx, source.SizeBytes)
 	if err != nil {
 		return Verified{}, err
 	}
-	defer func() { _ = w.Close() }()
-	f, err := os.OpenFile(w.Path(streamedFile), os.O_CREATE|os.O_RDWR|os.O_TRUNC, 0o600)
+	defer func() { _ = space.Close() }()
+
+	file, err := os.OpenFile(space.Path(streamedFile), os.O_CREATE|os.O_RDWR|os.O_TRUNC, 0o600)
 	if err != nil {
 		return Verified{}, err
 	}
-	defer func() { _ = f.Close() }()
-	if err := stream(ctx, f); err != nil {
+	defer func() { _ = file.Close() }()
+	if err := stream(ctx, file); err != nil {
 		return Verified{}, err
 	}
-	var d artifact.Description
+
+	var description artifact.Description
 	err = v.Workers.Read(ctx, namespace, func() (err error) {
-		d, err = artifact.Describe(ctx, f, artifact.Record{}, w.Dir)
+		description, err = artifact.Describe(ctx, file, artifact.Record{}, space.Dir)
 		return err
 	})
 	if err != nil {
 		return Verified{}, err
 	}
-	w.Keep()
-	file := artifact.Prepared{Path: f.Name(), SizeBytes: d.SizeBytes, Checksum: d.Checksum}
-	return verifiedOf(d.SizeBytes, d.Checksum, d.Facts), artifact.Upload(ctx, to, source.Key, owner, file)
+
+	// The upload only reads the file, so the workspace gives up its slot and its reserved space.
+	space.Keep()
+	verified := verifiedOf(description.SizeBytes, description.Checksum, description.Facts)
+	upload := artifact.Prepared{Path: file.Name(), SizeBytes: description.SizeBytes, Checksum: description.Checksum}
+	return verified, artifact.Upload(ctx, bucket, source.Key, owner, upload)
 }

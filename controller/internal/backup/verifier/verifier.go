@@ -1,7 +1,12 @@
-// Package verifier has workers download and check snapshots for the controllers. It is their only access to the object store and to
-// workers, for which it reads the credentials.
+// Package verifier has workers download and check snapshots for the controllers. The controllers reach the object store
+// and the workers only through this package, which reads the credentials that both need.
+//
+// The primary object is a Backup's snapshot in the store of its strategy, and a copy is the same snapshot in a
+// BackupMirror. A base is a snapshot to which a change log can be applied, and the head is the recorded end of a log.
 //
 //   - verify.go checks the hashes and pages of a snapshot before a restore.
+//   - open.go makes the keys of a verified snapshot readable in the controller.
+//   - download.go gets a worker for a restore, and has it download the snapshot.
 //   - background.go verifies, test-restores, audits and copies snapshots at other times.
 //   - copies.go reads a snapshot from a mirror if its primary object cannot be used.
 //   - changelog.go resolves a recovery target, and reads the change log up to it.
@@ -9,6 +14,7 @@
 //   - stage.go uploads the staged snapshot from which a restored cluster starts.
 //   - upload.go stores a snapshot that a member streams.
 //   - objects.go checks, writes and deletes objects without downloading them.
+//   - damage.go tells damage to a snapshot from other errors.
 //
 // Package verification decides when each Backup is verified.
 package verifier
@@ -32,45 +38,53 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
-// Verifier reads and writes snapshots. Only those methods that download one need Workers.
+// Verifier reads and writes snapshots. Only the methods that download a snapshot need Workers.
 type Verifier struct {
 	Reader  client.Reader // uncached, for Secrets
 	Workers *worker.Queue
-	// Credentials, if set, copies the platform's S3 credentials into the namespace. The first restored member needs them too.
+	// Credentials, if set, copies the platform's S3 credentials into the tenant's namespace. The first member of a
+	// restored cluster needs them there too.
 	Credentials *credentials.Copier
 	// CABundle has the primary store's private CAs in PEM.
 	CABundle []byte
 	// Mirrors opens the mirrors that a restore falls back on.
 	Mirrors offsite.Opener
-	// Namespace is the controller's. It has the keys that verify change logs.
+	// Namespace is the controller's namespace, which has the keys that verify change logs.
 	Namespace string
 }
 
-func (v *Verifier) storeWithFreshCredentials(ctx context.Context, namespace string, source location.Source) (*s3.Store, error) {
+// openStoreWithFreshCredentials is openStore, but first updates the namespace's copy of the credentials.
+func (v *Verifier) openStoreWithFreshCredentials(
+	ctx context.Context, namespace string, source location.Source,
+) (*s3.Store, error) {
 	if err := v.Credentials.Refresh(ctx, namespace, source.Folder()); err != nil {
 		return nil, err
 	}
-	return v.store(ctx, namespace, source)
+	return v.openStore(ctx, namespace, source)
 }
 
-func (v *Verifier) store(ctx context.Context, namespace string, source location.Source) (*s3.Store, error) {
-	object, err := v.object(ctx, namespace, source)
+// openStore returns a client for the bucket of the primary object.
+func (v *Verifier) openStore(ctx context.Context, namespace string, source location.Source) (*s3.Store, error) {
+	object, err := v.primaryObject(ctx, namespace, source)
 	if err != nil {
 		return nil, err
 	}
 	return object.Bucket.Open()
 }
 
-func (v *Verifier) objectWithFreshCredentials(ctx context.Context, namespace string, source location.Source) (worker.Object, error) {
+// primaryObjectWithFreshCredentials is primaryObject, but first updates the namespace's copy of the credentials.
+func (v *Verifier) primaryObjectWithFreshCredentials(
+	ctx context.Context, namespace string, source location.Source,
+) (worker.Object, error) {
 	if err := v.Credentials.Refresh(ctx, namespace, source.Folder()); err != nil {
 		return worker.Object{}, err
 	}
-	return v.object(ctx, namespace, source)
+	return v.primaryObject(ctx, namespace, source)
 }
 
-// object returns the primary object with its credentials.
-func (v *Verifier) object(ctx context.Context, namespace string, source location.Source) (worker.Object, error) {
-	secret, err := v.secret(ctx, namespace, source.CredentialsSecretName,
+// primaryObject describes the primary object for a worker, with the credentials from the namespace's Secret.
+func (v *Verifier) primaryObject(ctx context.Context, namespace string, source location.Source) (worker.Object, error) {
+	secret, err := v.readSecret(ctx, namespace, source.CredentialsSecretName,
 		"create it again: it is needed to read and delete backups, and by the first member of a restored cluster")
 	if err != nil {
 		return worker.Object{}, err
@@ -79,30 +93,37 @@ func (v *Verifier) object(ctx context.Context, namespace string, source location
 		return worker.Object{}, fault.Terminalf(backupsv1alpha1.ReasonCredentialsSecretInvalid,
 			"Secret %q with the S3 credentials: key %s %s", secret.Name, key, problem)
 	}
+
 	config := location.StoreConfig(source.Folder(), secret.Data, fmt.Sprintf("Secret %q", secret.Name))
 	return worker.Object{
-		Bucket: worker.Bucket{Config: config, CABundle: v.CABundle}, Key: source.Key, SizeBytes: source.SizeBytes, Checksum: source.Checksum,
+		Bucket:    worker.Bucket{Config: config, CABundle: v.CABundle},
+		Key:       source.Key,
+		SizeBytes: source.SizeBytes,
+		Checksum:  source.Checksum,
 	}, nil
 }
 
-// sizeOf asks the store if the Backup records no size. If that fails, it returns 0, and the download reports why.
+// sizeOf returns the size of a snapshot, and asks the store if the Backup records no size. If that request fails,
+// sizeOf returns 0 and leaves it to the download to report the cause.
 func (v *Verifier) sizeOf(ctx context.Context, namespace string, source location.Source) int64 {
 	if source.SizeBytes > 0 {
 		return source.SizeBytes
 	}
-	from, err := v.storeWithFreshCredentials(ctx, namespace, source)
+	bucket, err := v.openStoreWithFreshCredentials(ctx, namespace, source)
 	if err != nil {
 		return 0
 	}
-	info, _ := from.Head(ctx, source.Key)
+	info, _ := bucket.Head(ctx, source.Key)
 	return info.Size
 }
 
-func (v *Verifier) secret(ctx context.Context, namespace, name, advice string) (*corev1.Secret, error) {
+// readSecret reads a Secret. If the Secret does not exist, the error is terminal and ends with the advice.
+func (v *Verifier) readSecret(ctx context.Context, namespace, name, advice string) (*corev1.Secret, error) {
 	secret := &corev1.Secret{}
 	err := v.Reader.Get(ctx, types.NamespacedName{Namespace: namespace, Name: name}, secret)
 	if apierrors.IsNotFound(err) {
-		return nil, fault.Terminalf(backupsv1alpha1.ReasonCredentialsSecretInvalid, "Secret %q was not found in this namespace: %s", name, advice)
+		return nil, fault.Terminalf(backupsv1alpha1.ReasonCredentialsSecretInvalid,
+			"Secret %q was not found in this namespace: %s", name, advice)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read Secret %q: %w", name, err)

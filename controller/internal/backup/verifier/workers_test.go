@@ -233,7 +233,7 @@ func TestASmallBaseWithALongLogIsLaunched(t *testing.T) {
 	f.Workers.SmallBytes = worker.DefaultSmallBytes
 	for updated, small := range map[int64]bool{1 << 20: true, 1 << 30: false} {
 		f.source.Log = &location.LogPoint{UpdatedBytes: updated}
-		w, _, err := f.acquire(t.Context(), "tenant", f.source)
+		w, _, err := f.acquireWorker(t.Context(), "tenant", f.source)
 		require.NoError(t, err)
 		require.Equal(t, small, w.InController())
 		require.NoError(t, w.Close())

@@ -1,0 +1,73 @@
+package verifier
+
+import (
+	"context"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
+)
+
+// RestoreNeeds sizes the worker that verifies and stages a snapshot.
+func RestoreNeeds(namespace string, size int64) worker.Needs {
+	return worker.Needs{
+		Namespace:     namespace,
+		Purpose:       "restore",
+		SnapshotBytes: size,
+		ScratchBytes:  size + artifact.PrepareNeed(size),
+	}
+}
+
+// acquireWorker returns a worker for the restore of a source, and the needs for which that worker was sized.
+func (v *Verifier) acquireWorker(
+	ctx context.Context, namespace string, source location.Source,
+) (*worker.Worker, worker.Needs, error) {
+	needs := RestoreNeeds(namespace, v.sizeOf(ctx, namespace, source))
+	if point := source.Log; point != nil {
+		// The keys that the change log creates may have been deleted again, so the space for them is optional.
+		withCreatedKeys := RestoreNeeds(namespace, needs.SnapshotBytes+point.CreatedBytes)
+		needs.ExtraScratchBytes = withCreatedKeys.ScratchBytes - needs.ScratchBytes
+		needs.SnapshotBytes += point.CreatedBytes + point.UpdatedBytes
+	}
+
+	w, err := v.Workers.Acquire(ctx, needs)
+	return w, needs, err
+}
+
+// workerWithSnapshot returns a worker that has downloaded the source.
+func (v *Verifier) workerWithSnapshot(
+	ctx context.Context, namespace string, source location.Source,
+) (*worker.Worker, error) {
+	w, needs, err := v.acquireWorker(ctx, namespace, source)
+	if err != nil {
+		return nil, err
+	}
+	if err := v.download(ctx, w, needs, source); err != nil {
+		v.Workers.Keep(ctx, w)
+		return nil, err
+	}
+	return w, nil
+}
+
+// download has a worker download the source's snapshot. If the source names a point in its change log, the worker also
+// applies the log, and then has the state at that point.
+func (v *Verifier) download(ctx context.Context, w *worker.Worker, needs worker.Needs, source location.Source) error {
+	w.Holds = ""
+	err := v.fetchPrimaryOrCopy(ctx, needs.Namespace, source, func(object worker.Object) error {
+		_, err := w.Do(ctx, worker.Download{Object: object, Reserve: needs.ScratchBytes})
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if source.Log == nil {
+		return nil
+	}
+
+	return v.withLog(ctx, needs.Namespace, source, func(log storedLog) error {
+		log.Target = changelog.Target{Pinned: &source.Log.Point}
+		_, err := w.Do(ctx, worker.ApplyLog{Log: log.Log})
+		return err
+	})
+}

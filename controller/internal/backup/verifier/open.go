@@ -1,0 +1,113 @@
+package verifier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
+)
+
+// OpenSnapshot is a verified snapshot whose keys stay in the controller's scratch directory until it is closed.
+type OpenSnapshot struct {
+	Verified Verified
+	Facts    artifact.Facts
+	// Keys are the keys below the requested prefix.
+	Keys *keyspace.Snapshot
+
+	// Release closes the keys, or keeps them for the restore's next Open.
+	Release func() error
+}
+
+// Close ends the use of the snapshot.
+func (o *OpenSnapshot) Close() error { return o.Release() }
+
+// keptSnapshot is an OpenSnapshot that a restore keeps between its steps. Its Close really closes the keys.
+type keptSnapshot struct {
+	OpenSnapshot
+	identity string // from identityOfKeys
+}
+
+// Open verifies a snapshot as Verify does, but without the login check, and makes the keys below a prefix readable.
+// Reading them needs no worker. If the restore has opened the same keys before, Open reuses them.
+func (v *Verifier) Open(
+	ctx context.Context, namespace string, source location.Source, prefix string,
+) (*OpenSnapshot, error) {
+	identity := identityOfKeys(source, prefix)
+	kept := v.takeKeptSnapshot(ctx, identity)
+	if kept == nil {
+		snapshot, err := v.downloadAndOpen(ctx, namespace, source, prefix)
+		if err != nil {
+			return nil, err
+		}
+		kept = &keptSnapshot{OpenSnapshot: snapshot, identity: identity}
+	}
+
+	// The caller gets a copy whose Close leaves the keys open for the restore's next step.
+	borrowed := kept.OpenSnapshot
+	borrowed.Release = func() error {
+		v.Workers.KeepKeys(ctx, kept)
+		return nil
+	}
+	return &borrowed, nil
+}
+
+// identityOfKeys returns a string that is equal for two calls of Open if they ask for the same keys.
+func identityOfKeys(source location.Source, prefix string) string {
+	identity := fmt.Sprintf("%q", []string{source.Endpoint, source.Bucket, source.Key, source.Checksum, prefix})
+	if source.Log != nil {
+		identity += fmt.Sprint(source.Log.Revision, source.Log.Chain)
+	}
+	return identity
+}
+
+// takeKeptSnapshot returns the snapshot that the restore has kept if it has the given identity, and otherwise nil. A
+// kept snapshot with another identity is closed.
+func (v *Verifier) takeKeptSnapshot(ctx context.Context, identity string) *keptSnapshot {
+	kept, _ := v.Workers.TakeKeys(ctx).(*keptSnapshot)
+	if kept == nil {
+		return nil
+	}
+	if kept.identity != identity {
+		_ = kept.Close()
+		return nil
+	}
+	return kept
+}
+
+func (v *Verifier) downloadAndOpen(
+	ctx context.Context, namespace string, source location.Source, prefix string,
+) (OpenSnapshot, error) {
+	w, err := v.workerWithSnapshot(ctx, namespace, source)
+	if err != nil {
+		return OpenSnapshot{}, err
+	}
+	inspected, err := w.Do(ctx, worker.Inspect{})
+	if err != nil {
+		return OpenSnapshot{}, errors.Join(err, w.Close())
+	}
+
+	keys, release, err := v.Workers.OpenKeys(ctx, w, prefix, estimateBytesBelow(prefix, inspected.Facts))
+	if err != nil {
+		return OpenSnapshot{}, err
+	}
+	return OpenSnapshot{
+		Verified: verifiedOf(inspected.Sums.Size, inspected.Sums.Checksum(), inspected.Facts),
+		Facts:    inspected.Facts,
+		Keys:     keys,
+		Release:  func() error { return errors.Join(keys.Close(), release()) },
+	}, nil
+}
+
+// estimateBytesBelow estimates the size of the keys below a prefix. The facts have a size for each root, which is the
+// first path segment of a key. If the prefix has no root, or the facts do not list all roots, all keys are counted.
+func estimateBytesBelow(prefix string, facts artifact.Facts) int64 {
+	root := artifact.Root([]byte(prefix))
+	if root == "" || facts.MoreRoots {
+		return facts.Keys.Bytes
+	}
+	return facts.RootBytes[root]
+}
