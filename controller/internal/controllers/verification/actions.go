@@ -18,6 +18,9 @@ import (
 
 const storedMessage = "the object exists and has the recorded size"
 
+// manifestTimeout is how long the upload of the manifest is retried before the Backup counts as stored without it.
+const manifestTimeout = maxRetry
+
 // reconcileContext holds the inputs and results of one reconcile.
 type reconcileContext struct {
 	*Reconciler
@@ -25,111 +28,148 @@ type reconcileContext struct {
 	source          location.Source
 	locationProblem *observed.Problem
 	policy          proving.Policy
-	newest          bool
+	// newest means that no later Backup of the application is good.
+	newest bool
 	// testRestoreDue is the time until which the test restore of another Backup of the application counts as recent.
 	testRestoreDue time.Time
 	// interrupted counts the earlier attempts during which the controller was killed.
 	interrupted int
-	condition   string // the condition that is being checked
-	// nextProof is the value of AnnotationNextProof that the rules decided on.
-	nextProof string
+	// condition is the type of the condition that is being checked. An error of the action is reported on it.
+	condition string
+	// observedNextProof is the value of AnnotationNextProof that the rules decided on.
+	observedNextProof string
 
-	// These are written with the next status patch. An empty level stays unchanged, and an empty annotation is removed.
-	updates     []metav1.Condition
-	level       string // the value of LabelProof
+	// The following fields are written with the next status patch.
+	conditionUpdates []metav1.Condition
+	// level is the new value of LabelProof. If it is empty, the label stays unchanged.
+	level string
+	// annotations has the annotations to set. An annotation with an empty value is removed.
 	annotations map[string]string
 }
 
-func (p *reconcileContext) setCondition(condition string, status metav1.ConditionStatus, reason, message string) {
-	p.updates = append(p.updates, metav1.Condition{Type: condition, Status: status, Reason: reason, Message: message})
+func (rc *reconcileContext) setCondition(condition string, status metav1.ConditionStatus, reason, message string) {
+	update := metav1.Condition{Type: condition, Status: status, Reason: reason, Message: message}
+	rc.conditionUpdates = append(rc.conditionUpdates, update)
 }
 
-// schedule sets the time of the next verification. Zero means that there is none.
-func (p *reconcileContext) schedule(at time.Time) {
-	p.annotations[backupsv1alpha1.AnnotationNextProof] = formatTime(at)
+// schedule sets the time of the next verification. The zero time means that there is no further verification.
+func (rc *reconcileContext) schedule(at time.Time) {
 	if at.IsZero() {
-		p.annotations[backupsv1alpha1.AnnotationNextProof] = ""
+		rc.annotations[backupsv1alpha1.AnnotationNextProof] = ""
+		return
 	}
+	rc.annotations[backupsv1alpha1.AnnotationNextProof] = formatTime(at)
 }
 
-func (p *reconcileContext) reportLocation(context.Context) error {
-	p.setCondition(p.condition, metav1.ConditionUnknown, p.locationProblem.Reason, p.locationProblem.Message)
+// alreadyFailed reports whether the Backup had failed verification before this reconcile.
+func (rc *reconcileContext) alreadyFailed() bool {
+	return levelOf(rc.backup) == backupsv1alpha1.ProofFailed
+}
+
+func (rc *reconcileContext) reportLocation(context.Context) error {
+	rc.setCondition(rc.condition, metav1.ConditionUnknown, rc.locationProblem.Reason, rc.locationProblem.Message)
 	return nil
 }
 
 // unschedule ends the verification of a Backup that has reached its required level.
-func (p *reconcileContext) unschedule(context.Context) error {
-	p.schedule(time.Time{})
+func (rc *reconcileContext) unschedule(context.Context) error {
+	rc.schedule(time.Time{})
 	return nil
 }
 
-// manifestTimeout is how long the manifest upload is retried before the Backup counts as stored without it.
-const manifestTimeout = maxRetry
-
-// checkStored checks that the object of a new Backup exists, and writes its manifest and sealed keys.
-func (p *reconcileContext) checkStored(ctx context.Context) error {
-	if err := p.checkObject(ctx); err != nil {
+// checkStored is the first check of a new Backup. It checks that the object exists, writes the manifest and the sealed
+// keys, and queues the Backup if its snapshot has to be read.
+func (rc *reconcileContext) checkStored(ctx context.Context) error {
+	if err := rc.checkObjectAndManifest(ctx); err != nil {
 		return err
 	}
-	p.level = backupsv1alpha1.ProofStored
-	p.recordMinors(ctx)
-	_, recorded := logstate.BaseOf(p.backup)
-	candidate := !recorded && p.MayBeBase != nil && p.MayBeBase(ctx, p.backup)
+	rc.level = backupsv1alpha1.ProofStored
+	rc.recordMinors(ctx)
+
+	candidate := rc.isBaseCandidate(ctx)
 	if candidate {
-		p.annotations[backupsv1alpha1.AnnotationChangeLog] = logstate.Base{}.Annotation()
+		// An empty Base marks the Backup as a candidate. The verification adds the revision.
+		rc.annotations[backupsv1alpha1.AnnotationChangeLog] = logstate.Base{}.Annotation()
 	}
-	if p.policy.Wants(backupsv1alpha1.ProofVerified) || awaitsCopy(p.backup) || candidate {
-		p.schedule(p.Now())
+
+	neededByOthers := awaitsCopy(rc.backup) || candidate
+	if rc.policy.Wants(backupsv1alpha1.ProofVerified) || neededByOthers {
+		rc.schedule(rc.Now())
 	}
 	return nil
 }
 
-// checkObject sets the Stored and KeysSealed conditions. Nothing is written for an imported Backup: the bucket may be another cluster's.
-func (p *reconcileContext) checkObject(ctx context.Context) error {
-	wanted := verifier.StagedSnapshot{Key: p.source.Key, SizeBytes: p.source.SizeBytes}
-	err := p.Objects.CheckExists(ctx, p.backup.Namespace, p.source, wanted)
-	if err != nil {
+// isBaseCandidate reports whether the Backup may become the base of a change log, and is not a base already.
+func (rc *reconcileContext) isBaseCandidate(ctx context.Context) bool {
+	if _, isBase := logstate.BaseOf(rc.backup); isBase {
+		return false
+	}
+	return rc.MayBeBase != nil && rc.MayBeBase(ctx, rc.backup)
+}
+
+// checkObjectAndManifest checks that the object exists, and writes the manifest and the sealed keys beside it. It sets
+// the Stored and KeysSealed conditions.
+func (rc *reconcileContext) checkObjectAndManifest(ctx context.Context) error {
+	wanted := verifier.StagedSnapshot{Key: rc.source.Key, SizeBytes: rc.source.SizeBytes}
+	if err := rc.Objects.CheckExists(ctx, rc.backup.Namespace, rc.source, wanted); err != nil {
 		return err
 	}
-	reason, message := backupsv1alpha1.ReasonSnapshotStored, storedMessage
-	if backupsv1alpha1.IsImported(p.backup) {
-		err = p.findSealedKeys(ctx, backupsv1alpha1.ReasonKeysMissing, "the imported snapshot has no encrypted keys of control planes")
-	} else if err = p.writeManifest(ctx); err == nil {
+
+	message := storedMessage
+	if backupsv1alpha1.IsImported(rc.backup) {
+		// Nothing is written for an imported Backup, because the bucket may belong to another cluster.
+		err := rc.findSealedKeys(ctx, backupsv1alpha1.ReasonKeysMissing,
+			"the imported snapshot has no encrypted keys of control planes")
+		if err != nil {
+			return rc.handleManifestFailure(err)
+		}
+	} else {
+		if err := rc.writeManifestAndKeys(ctx); err != nil {
+			return rc.handleManifestFailure(err)
+		}
 		message += ", and its manifest is stored"
 	}
-	if err != nil {
-		p.setCondition(backupsv1alpha1.ConditionKeysSealed, metav1.ConditionFalse, backupsv1alpha1.ReasonSealingFailed, err.Error())
-		if p.Now().Sub(p.backup.CreationTimestamp.Time) < manifestTimeout {
-			return &manifestError{err}
-		}
-		reason, message = backupsv1alpha1.ReasonManifestMissing, "the object exists, but its manifest or sealed keys are missing: "+err.Error()
-	}
-	p.setCondition(backupsv1alpha1.ConditionStored, metav1.ConditionTrue, reason, message)
+
+	rc.setCondition(backupsv1alpha1.ConditionStored, metav1.ConditionTrue,
+		backupsv1alpha1.ReasonSnapshotStored, message)
 	return nil
 }
 
-// failed reports whether the Backup had failed verification before this reconcile.
-func (p *reconcileContext) failed() bool {
-	return p.backup.Labels[backupsv1alpha1.LabelProof] == backupsv1alpha1.ProofFailed
+// handleManifestFailure handles an error of the manifest or the sealed keys. Until the Backup is manifestTimeout old,
+// it returns the error, so that the check is repeated. After that, the Backup counts as stored without these files.
+func (rc *reconcileContext) handleManifestFailure(err error) error {
+	rc.setCondition(backupsv1alpha1.ConditionKeysSealed, metav1.ConditionFalse,
+		backupsv1alpha1.ReasonSealingFailed, err.Error())
+
+	age := rc.Now().Sub(rc.backup.CreationTimestamp.Time)
+	if age < manifestTimeout {
+		return &manifestError{error: err}
+	}
+
+	rc.setCondition(backupsv1alpha1.ConditionStored, metav1.ConditionTrue, backupsv1alpha1.ReasonManifestMissing,
+		"the object exists, but its manifest or sealed keys are missing: "+err.Error())
+	return nil
 }
 
-// manifestError concerns only the manifest or the sealed keys, not the snapshot.
+// manifestError is an error that concerns only the manifest or the sealed keys. It never counts as damage to the
+// snapshot.
 type manifestError struct{ error }
 
 // Unwrap returns the cause.
-func (u *manifestError) Unwrap() error { return u.error }
+func (e *manifestError) Unwrap() error { return e.error }
 
-func (p *reconcileContext) writeManifest(ctx context.Context) error {
-	controlPlanes, err := recovery.ControlPlanesOf(ctx, p.Reader, p.backup)
+func (rc *reconcileContext) writeManifestAndKeys(ctx context.Context) error {
+	controlPlanes, err := recovery.ControlPlanesOf(ctx, rc.Reader, rc.backup)
 	if err != nil {
 		return err
 	}
-	text, err := backupstrategy.NewManifest(p.backup, p.source.Key, controlPlanes).Encode()
+	manifest, err := backupstrategy.NewManifest(rc.backup, rc.source.Key, controlPlanes).Encode()
 	if err != nil {
 		return err
 	}
-	if err := p.Objects.PutIfAbsent(ctx, p.backup.Namespace, p.source, backupstrategy.ManifestSuffix, text); err != nil {
+	err = rc.Objects.PutIfAbsent(ctx, rc.backup.Namespace, rc.source, backupstrategy.ManifestSuffix, manifest)
+	if err != nil {
 		return err
 	}
-	return p.seal(ctx)
+	return rc.sealKeys(ctx)
 }

@@ -26,54 +26,82 @@ func interruptions(b *backupsv1alpha1.Backup) int {
 	return max(n, 0)
 }
 
-// read verifies the snapshot once, and returns when that began. It counts the attempt as soon as it has a worker, so that the next leader
-// knows if this one is killed during it. The counter is removed after any result.
-func (p *reconcileContext) read(ctx context.Context, withTestRestore bool) (outcome verifier.Outcome, began time.Time, err error) {
-	outcome, err = p.Verifier.VerifyInBackground(ctx, p.backup.Namespace, p.source, withTestRestore, verifier.Task{
-		Interruptions: p.interrupted,
+// attemptVerification verifies the snapshot once. began is the time at which the attempt got its worker.
+//
+// At that time, the attempt is counted in an annotation of the Backup. Any result removes the counter again. So if the
+// next leader finds the counter, it knows that the controller was killed during the attempt.
+func (rc *reconcileContext) attemptVerification(
+	ctx context.Context, withTestRestore bool,
+) (outcome verifier.Outcome, began time.Time, err error) {
+	task := verifier.Task{
+		Interruptions: rc.interrupted,
 		Started: func(ctx context.Context, interruptions int) error {
-			began = p.Now()
-			return p.saveAttempts(ctx, strconv.Quote(strconv.Itoa(interruptions)))
+			began = rc.Now()
+			return rc.patchAttemptCounter(ctx, strconv.Quote(strconv.Itoa(interruptions)))
 		},
-	})
+	}
+	outcome, err = rc.Verifier.VerifyInBackground(ctx, rc.backup.Namespace, rc.source, withTestRestore, task)
 	if began.IsZero() {
+		// The attempt got no worker, so it has set no counter.
 		return outcome, began, err
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
+
+	cleanupCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
-	return outcome, began, cmp.Or(p.saveAttempts(ctx, "null"), err)
+	cleanupErr := rc.patchAttemptCounter(cleanupCtx, "null")
+	return outcome, began, cmp.Or(cleanupErr, err)
 }
 
-// saveAttempts sets the counter to a JSON value, and continues with the Backup as it is now. Mirrors, change logs and users edit it while
-// a verification waits or runs. Only an edit that may change the result is a conflict.
-func (p *reconcileContext) saveAttempts(ctx context.Context, value string) error {
-	old := p.backup
+// patchAttemptCounter sets the counter to a JSON value, of which null removes it. It then replaces rc.backup with the
+// Backup as it is now, because mirrors, change logs and users edit a Backup while its verification waits or runs. It
+// returns a conflict only for an edit that may change the result.
+func (rc *reconcileContext) patchAttemptCounter(ctx context.Context, jsonValue string) error {
+	old := rc.backup
 	current := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: old.Namespace, Name: old.Name}}
-	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%s}}}`, backupsv1alpha1.AnnotationVerificationAttempts, value)
-	if err := p.Patch(ctx, current, client.RawPatch(types.MergePatchType, patch)); client.IgnoreNotFound(err) != nil {
+	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%s}}}`,
+		backupsv1alpha1.AnnotationVerificationAttempts, jsonValue)
+	// If the Backup is gone, current has no UID, and the check below reports the conflict.
+	if err := rc.Patch(ctx, current, client.RawPatch(types.MergePatchType, patch)); client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("record the verification attempt of Backup %q: %w", old.Name, err)
 	}
-	if current.UID != old.UID || deleting(current) || current.Status.Phase != old.Status.Phase ||
-		current.Labels[backupsv1alpha1.LabelProof] != old.Labels[backupsv1alpha1.LabelProof] ||
-		!equality.Semantic.DeepEqual(current.Spec, old.Spec) || !equality.Semantic.DeepEqual(current.Status.Artifact, old.Status.Artifact) {
-		return fault.Conflictf(backupsv1alpha1.ReasonRetrying, "Backup %q was changed or deleted during its verification", old.Name)
+	if !resultStillApplies(old, current) {
+		return fault.Conflictf(backupsv1alpha1.ReasonRetrying,
+			"Backup %q was changed or deleted during its verification", old.Name)
 	}
-	current.Generation = 0 // see observe
-	*p.backup = *current
+
+	current.Generation = 0 // for the same reason as in observe
+	*rc.backup = *current
 	return nil
 }
 
+// resultStillApplies reports whether a verification that began on the old Backup is valid for the current Backup.
+func resultStillApplies(old, current *backupsv1alpha1.Backup) bool {
+	gone := current.UID != old.UID || deleting(current)
+	if gone {
+		return false
+	}
+	sameVerdict := current.Status.Phase == old.Status.Phase && levelOf(current) == levelOf(old)
+	sameSnapshot := equality.Semantic.DeepEqual(current.Spec, old.Spec) &&
+		equality.Semantic.DeepEqual(current.Status.Artifact, old.Status.Artifact)
+	return sameVerdict && sameSnapshot
+}
+
 // abandon stops verifying a Backup that may be what kills the controller. A user can request a new verification.
-func (p *reconcileContext) abandon(context.Context) error {
-	p.annotations[backupsv1alpha1.AnnotationVerificationAttempts] = "" // reset together with the result
-	if p.failed() {
-		p.schedule(p.Now().Add(longestRecheck))
+func (rc *reconcileContext) abandon(context.Context) error {
+	// The counter is removed in the same patch that saves the result.
+	rc.annotations[backupsv1alpha1.AnnotationVerificationAttempts] = ""
+	if rc.alreadyFailed() {
+		rc.schedule(rc.Now().Add(longestRecheck))
 		return nil
 	}
-	p.setCondition(p.condition, metav1.ConditionUnknown, backupsv1alpha1.ReasonVerificationInterrupted, fmt.Sprintf(
-		"the controller was killed %d times while it verified this Backup, and has stopped trying. The Backup is unchanged. "+
-			"If the controller ran out of memory, raise resources.limits.memory of its chart. Then annotate the Backup with %s=now",
-		p.interrupted, backupsv1alpha1.AnnotationNextProof))
-	p.schedule(time.Time{})
+
+	message := fmt.Sprintf(
+		"the controller was killed %d times while it verified this Backup, and has stopped trying. "+
+			"The Backup is unchanged. "+
+			"If the controller ran out of memory, raise resources.limits.memory of its chart. "+
+			"Then annotate the Backup with %s=now",
+		rc.interrupted, backupsv1alpha1.AnnotationNextProof)
+	rc.setCondition(rc.condition, metav1.ConditionUnknown, backupsv1alpha1.ReasonVerificationInterrupted, message)
+	rc.schedule(time.Time{})
 	return nil
 }

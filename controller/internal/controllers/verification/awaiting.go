@@ -11,10 +11,10 @@ import (
 
 // awaitingGauge maintains the metric of Backups that await their verification, for one namespace.
 type awaitingGauge struct {
-	exported map[types.NamespacedName]int
+	exported map[types.NamespacedName]int // by application
 }
 
-func (g *awaitingGauge) update(all []entry, now time.Time) {
+func (g *awaitingGauge) update(all []backupSummary, now time.Time) {
 	counts := countAwaiting(all, now)
 	for application := range g.exported {
 		if counts[application] == 0 {
@@ -27,25 +27,39 @@ func (g *awaitingGauge) update(all []entry, now time.Time) {
 	g.exported = counts
 }
 
-// countAwaiting counts the Backups of each application that are due for their first verification. It leaves out those that are older than
-// a verified one, because verification works again then. It also leaves out imported Backups, which are new objects for old snapshots.
-func countAwaiting(all []entry, now time.Time) map[types.NamespacedName]int {
+// countAwaiting counts the Backups of each application that are due for their first verification. It leaves out Backups
+// that are older than a verified Backup, which shows that verification works again. It also leaves out imported
+// Backups, which are new objects for old snapshots.
+func countAwaiting(all []backupSummary, now time.Time) map[types.NamespacedName]int {
 	newestVerified := map[types.NamespacedName]time.Time{}
 	for _, backup := range all {
-		verified := backup.level == backupsv1alpha1.ProofVerified || backup.level == backupsv1alpha1.ProofRestorable
-		if verified && !backup.imported && backup.created.After(newestVerified[backup.application]) {
+		if backup.imported || !backup.verified() {
+			continue
+		}
+		if backup.created.After(newestVerified[backup.application]) {
 			newestVerified[backup.application] = backup.created
 		}
 	}
+
 	counts := map[types.NamespacedName]int{}
 	for _, backup := range all {
-		if backup.imported || !backup.created.After(newestVerified[backup.application]) {
+		superseded := !backup.created.After(newestVerified[backup.application])
+		if backup.imported || superseded {
 			continue
 		}
-		due := backup.level == backupsv1alpha1.ProofStored && backup.scheduled && !backup.next.After(now)
-		if due || backup.level == backupsv1alpha1.ProofPending {
+		if backup.awaitsFirstVerification(now) {
 			counts[backup.application]++
 		}
 	}
 	return counts
+}
+
+// awaitsFirstVerification reports whether the Backup has not had its first check, or is due to be read for the first
+// time.
+func (b *backupSummary) awaitsFirstVerification(now time.Time) bool {
+	if b.level == backupsv1alpha1.ProofPending {
+		return true
+	}
+	due := b.scheduled && !b.dueAt.After(now)
+	return b.unverified() && due
 }

@@ -13,8 +13,8 @@ import (
 func TestBackupsAwaitVerificationUntilANewerOneIsVerified(t *testing.T) {
 	now := time.Unix(100, 0)
 	etcd := types.NamespacedName{Namespace: "a", Name: "etcd"}
-	backup := func(level string, created int64) entry {
-		return entry{application: etcd, level: level, created: time.Unix(created, 0), scheduled: true, next: now}
+	backup := func(level string, created int64) backupSummary {
+		return backupSummary{application: etcd, level: level, created: time.Unix(created, 0), scheduled: true, dueAt: now}
 	}
 	unchecked := backup(backupsv1alpha1.ProofPending, 20)
 	due := backup(backupsv1alpha1.ProofStored, 30)
@@ -22,7 +22,7 @@ func TestBackupsAwaitVerificationUntilANewerOneIsVerified(t *testing.T) {
 	notSampled.scheduled = false
 	imported := backup(backupsv1alpha1.ProofPending, 50)
 	imported.imported = true
-	all := []entry{backup(backupsv1alpha1.ProofVerified, 10), unchecked, due, notSampled, imported}
+	all := []backupSummary{backup(backupsv1alpha1.ProofVerified, 10), unchecked, due, notSampled, imported}
 
 	assert.Equal(t, map[types.NamespacedName]int{etcd: 2}, countAwaiting(all, now))
 	assert.Empty(t, countAwaiting(append(all, backup(backupsv1alpha1.ProofRestorable, 60)), now))

@@ -9,73 +9,93 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
-// backfillInterval limits the backfill, which is not urgent and downloads each snapshot.
-const backfillInterval = time.Minute
+const (
+	// backfillInterval is the pause after each Backup. The backfill is not urgent, and downloads each snapshot.
+	backfillInterval = time.Minute
+	// backfillSkipPause is the pause after a Backup that turned out not to be verifiable.
+	backfillSkipPause = time.Second
+)
 
-// backfill starts the verification of Backups from releases that had none. It picks only the newest of a namespace in which no Backup is
-// verified: all of them could be years of downloads, and an alert for each object that the bucket has expired.
+// backfill starts the verification of Backups from releases that did not verify Backups. In each namespace where no
+// Backup is subject to verification, it picks only the newest Backup. Verifying them all could mean downloading years
+// of snapshots, and an alert for each object that the bucket has expired.
 type backfill struct {
-	next    time.Time
-	skipped map[types.UID]bool // Backups of another strategy, and incomplete ones
+	// nextAt is the earliest time for the next Backup.
+	nextAt time.Time
+	// skipped has the Backups that turned out to be incomplete, or to belong to another strategy.
+	skipped map[types.UID]bool
 }
 
-// backfillNext labels one Backup for verification, and returns when to look for the next.
+// backfillNext labels one Backup for verification, and returns how long to wait before looking for the next Backup.
 func (r *Reconciler) backfillNext(ctx context.Context) (time.Duration, error) {
 	now := r.Now()
-	if wait := r.backfill.next.Sub(now); wait > 0 {
+	if wait := r.backfill.nextAt.Sub(now); wait > 0 {
 		return wait, nil
 	}
-	all, err := apis.CachedMetadata(ctx, r.Backups, backupsv1alpha1.GroupVersion.WithKind("Backup"))
+	all, err := r.listMetadata(ctx)
 	if err != nil {
 		return 0, err
 	}
-	newest := r.backfill.newest(all)
-	if newest == nil {
+	candidate := r.backfill.newestCandidate(all)
+	if candidate == nil {
 		return maxRetry, nil
 	}
+
+	// The metadata does not show the strategy and the phase.
 	b := &backupsv1alpha1.Backup{}
-	if err := r.Get(ctx, client.ObjectKeyFromObject(newest), b); err != nil {
+	if err := r.Get(ctx, client.ObjectKeyFromObject(candidate), b); err != nil {
 		return cacheLag, client.IgnoreNotFound(err)
 	}
-	if !backupstrategy.HoldsSnapshot(b) || b.Status.Phase != backupsv1alpha1.BackupReady {
-		r.backfill.skipped[newest.UID] = true
-		return time.Second, nil
+	if !isReadySnapshot(b) {
+		r.backfill.skipped[candidate.UID] = true
+		return backfillSkipPause, nil
 	}
-	r.backfill.next = now.Add(backfillInterval)
-	before := b.DeepCopy()
-	metav1.SetMetaDataLabel(&b.ObjectMeta, backupsv1alpha1.LabelProof, backupsv1alpha1.ProofPending)
-	if name := b.Spec.ApplicationRef.Name; len(validation.IsValidLabelValue(name)) == 0 {
-		metav1.SetMetaDataLabel(&b.ObjectMeta, backupsv1alpha1.LabelApplication, name)
-	}
-	return backfillInterval, r.Patch(ctx, b, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
+
+	r.backfill.nextAt = now.Add(backfillInterval)
+	return backfillInterval, r.labelAsNew(ctx, b)
 }
 
-// newest returns the newest candidate from the namespaces in which no Backup is verified.
-func (l *backfill) newest(all []metav1.PartialObjectMetadata) *metav1.PartialObjectMetadata {
-	known, passed := map[string]bool{}, map[types.UID]bool{} // rebuilt to drop deleted Backups
+// labelAsNew gives a Backup the labels of a new Backup, which starts its first check.
+func (r *Reconciler) labelAsNew(ctx context.Context, b *backupsv1alpha1.Backup) error {
+	before := b.DeepCopy()
+	metav1.SetMetaDataLabel(&b.ObjectMeta, backupsv1alpha1.LabelProof, backupsv1alpha1.ProofPending)
+	if application := b.Spec.ApplicationRef.Name; len(validation.IsValidLabelValue(application)) == 0 {
+		metav1.SetMetaDataLabel(&b.ObjectMeta, backupsv1alpha1.LabelApplication, application)
+	}
+	return r.Patch(ctx, b, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
+}
+
+// newestCandidate returns the newest Backup from the namespaces in which no Backup is subject to verification, or nil.
+// It also removes the Backups that no longer exist from f.skipped.
+func (f *backfill) newestCandidate(all []metav1.PartialObjectMetadata) *metav1.PartialObjectMetadata {
+	coveredNamespaces := map[string]bool{}
+	stillSkipped := map[types.UID]bool{}
 	for i := range all {
-		_, wanted := entryOf(&all[i])
-		known[all[i].Namespace] = known[all[i].Namespace] || wanted
-		if l.skipped[all[i].UID] {
-			passed[all[i].UID] = true
+		backup := &all[i]
+		if _, tracked := summarize(backup); tracked {
+			coveredNamespaces[backup.Namespace] = true
+		}
+		if f.skipped[backup.UID] {
+			stillSkipped[backup.UID] = true
 		}
 	}
-	l.skipped = passed
-	var first *metav1.PartialObjectMetadata
+	f.skipped = stillSkipped
+
+	var newest *metav1.PartialObjectMetadata
 	for i := range all {
-		o := &all[i]
-		ours := o.Labels[backupsv1alpha1.LabelBackupJobNamespace] != ""
-		if !ours || known[o.Namespace] || passed[o.UID] || !o.DeletionTimestamp.IsZero() || backupsv1alpha1.ToRemove(o) {
+		backup := &all[i]
+		if coveredNamespaces[backup.Namespace] || f.skipped[backup.UID] {
 			continue
 		}
-		if first == nil || first.CreationTimestamp.Before(&o.CreationTimestamp) {
-			first = o
+		if !fromBackupJob(backup) || deleting(backup) {
+			continue
+		}
+		if newest == nil || newest.CreationTimestamp.Before(&backup.CreationTimestamp) {
+			newest = backup
 		}
 	}
-	return first
+	return newest
 }

@@ -33,11 +33,11 @@ func TestBackfillPicksTheNewestBackup(t *testing.T) {
 		made("b", "b-old", "", 2*time.Hour), made("b", "b-new", "", time.Hour), foreign, marked,
 	}
 	l := &backfill{skipped: map[types.UID]bool{"gone": true}}
-	require.Equal(t, "b-new", l.newest(all).Name)
+	require.Equal(t, "b-new", l.newestCandidate(all).Name)
 	require.Empty(t, l.skipped)
 	l.skipped["b-new"] = true
-	require.Equal(t, "b-old", l.newest(all).Name)
-	require.Nil(t, l.newest(all[:2]), "one verified Backup per namespace is enough")
+	require.Equal(t, "b-old", l.newestCandidate(all).Name)
+	require.Nil(t, l.newestCandidate(all[:2]), "one verified Backup per namespace is enough")
 }
 
 // After an upgrade, the Backup that a tenant would restore today is verified automatically.

@@ -20,63 +20,94 @@ import (
 const (
 	// cacheLag is how long the cache may take to show a write.
 	cacheLag = 5 * time.Second
-	// namespacesAtOnce is how many namespaces may have a verification running or waiting for a worker. The workers' queue limits the load.
+	// errorPause is how long a Backup is postponed, at least, if its reconcile returns an error.
+	errorPause = time.Minute
+	// namespacesAtOnce is how many namespaces may have a verification that runs or waits for a worker. It can be high,
+	// because the workers' queue limits the load.
 	namespacesAtOnce = 128
 )
 
-// tenant is what the controller remembers about a namespace. One reconcile uses it at a time.
-type tenant struct {
-	postponed map[types.UID]time.Time
-	damaged   damagedGauge
-	awaiting  awaitingGauge
+// queueState is what the controller remembers about the queue of a namespace. Only one reconcile uses it at a time.
+type queueState struct {
+	// postponedUntil has the Backups that were just reconciled, and the time at which each may be dequeued again.
+	postponedUntil map[types.UID]time.Time
+	damaged        damagedGauge
+	awaiting       awaitingGauge
 }
 
-// setupQueues adds the controller that downloads snapshots. Its requests name a namespace, and the empty one is for the backfill.
+// setupQueues adds the controller that downloads snapshots. Its requests name only a namespace. The request with an
+// empty namespace is for the backfill.
 func (r *Reconciler) setupQueues(mgr ctrl.Manager) error {
-	enqueue := handler.EnqueueRequestsFromMapFunc(func(_ context.Context, o client.Object) []reconcile.Request {
-		switch level := o.GetLabels()[backupsv1alpha1.LabelProof]; {
-		case o.GetAnnotations()[backupsv1alpha1.AnnotationNextProof] != "" || level == backupsv1alpha1.ProofFailed:
-			return []reconcile.Request{{NamespacedName: client.ObjectKey{Namespace: o.GetNamespace()}}}
-		case level == backupsv1alpha1.ProofPending: // for the metric of Backups that await their verification
-			return []reconcile.Request{{NamespacedName: client.ObjectKey{Namespace: o.GetNamespace()}}}
-		case level == "" && o.GetLabels()[backupsv1alpha1.LabelBackupJobNamespace] != "":
-			return []reconcile.Request{{}}
-		}
-		return nil
-	})
-	b := ctrl.NewControllerManagedBy(mgr).Named("verify-turns").WatchesMetadata(&backupsv1alpha1.Backup{}, enqueue)
-	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: namespacesAtOnce}, reconcile.Func(r.verifyNext), r.Wrap)
+	b := ctrl.NewControllerManagedBy(mgr).
+		Named("verify-turns").
+		WatchesMetadata(&backupsv1alpha1.Backup{}, handler.EnqueueRequestsFromMapFunc(queueRequestsFor))
+	options := controller.Options{MaxConcurrentReconciles: namespacesAtOnce}
+	return ratelimit.Complete(b, options, reconcile.Func(r.verifyNext), r.Wrap)
 }
 
-// verifyNext verifies the next Backup of a namespace. One that returns an error is postponed, so that it does not block the others.
-func (r *Reconciler) verifyNext(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
-	r.once.Do(r.initOperations)
-	if request.Namespace == "" {
-		again, err := r.backfillNext(ctx)
-		return reconcile.Result{RequeueAfter: again}, err
+// queueRequestsFor returns the requests for verifyNext that a change of a Backup causes.
+func queueRequestsFor(_ context.Context, backup client.Object) []reconcile.Request {
+	level := levelOf(backup)
+	annotated := backup.GetAnnotations()[backupsv1alpha1.AnnotationNextProof] != ""
+	scheduled := annotated || level == backupsv1alpha1.ProofFailed
+	// A pending Backup is not in the queue yet, but counts in the metric of Backups that await their verification.
+	if scheduled || level == backupsv1alpha1.ProofPending {
+		return []reconcile.Request{namespaceRequest(backup.GetNamespace())}
 	}
-	all, err := r.entries(ctx, request.Namespace)
+	if predatesVerification(backup) {
+		backfillRequest := namespaceRequest("")
+		return []reconcile.Request{backfillRequest}
+	}
+	return nil
+}
+
+func namespaceRequest(namespace string) reconcile.Request {
+	return reconcile.Request{NamespacedName: client.ObjectKey{Namespace: namespace}}
+}
+
+// verifyNext verifies the next Backup of a namespace, and updates the namespace's metrics.
+func (r *Reconciler) verifyNext(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
+	r.initOnce.Do(r.initOperations)
+	if request.Namespace == "" {
+		requeueAfter, err := r.backfillNext(ctx)
+		return reconcile.Result{RequeueAfter: requeueAfter}, err
+	}
+
+	all, err := r.listSummaries(ctx, request.Namespace)
 	if err != nil {
 		return reconcile.Result{}, err
 	}
-	known, _ := r.tenants.LoadOrStore(request.Namespace, &tenant{postponed: map[types.UID]time.Time{}})
-	t, _ := known.(*tenant)
-	t.awaiting.update(all, r.Now())
-	if t.damaged.update(all); len(all) == 0 {
-		r.tenants.Delete(request.Namespace)
+	queue := r.queueStateOf(request.Namespace)
+	queue.awaiting.update(all, r.Now())
+	queue.damaged.update(all)
+	if len(all) == 0 {
+		r.queueStates.Delete(request.Namespace)
 		return reconcile.Result{}, nil
 	}
+
 	now := r.Now()
-	maps.DeleteFunc(t.postponed, func(_ types.UID, until time.Time) bool { return !until.After(now) })
-	k, wait := nextInQueue(all, t.postponed, now)
-	if k == nil {
+	maps.DeleteFunc(queue.postponedUntil, func(_ types.UID, until time.Time) bool { return !until.After(now) })
+	next, wait := nextInQueue(all, queue.postponedUntil, now)
+	if next == nil {
 		return reconcile.Result{RequeueAfter: wait}, nil
 	}
-	result, err := r.verification.Reconcile(ctx, reconcile.Request{NamespacedName: k.key})
+
+	// The error of one Backup is not returned. Only that Backup is postponed, so that it does not block the others.
+	result, err := r.verification.Reconcile(ctx, reconcile.Request{NamespacedName: next.key})
+	// Until the cache shows the result, the Backup still appears to be due.
+	pause := max(result.RequeueAfter, cacheLag)
 	if err != nil && ctx.Err() == nil {
-		log.FromContext(ctx).Error(err, "cannot verify a Backup yet", "backup", k.key)
-		result.RequeueAfter = max(result.RequeueAfter, time.Minute)
+		log.FromContext(ctx).Error(err, "cannot verify a Backup yet", "backup", next.key)
+		pause = max(pause, errorPause)
 	}
-	t.postponed[k.uid] = r.Now().Add(max(result.RequeueAfter, cacheLag))
+	queue.postponedUntil[next.uid] = r.Now().Add(pause)
+
+	// The next Backup of the namespace follows at once.
 	return reconcile.Result{RequeueAfter: time.Millisecond}, nil
+}
+
+func (r *Reconciler) queueStateOf(namespace string) *queueState {
+	value, _ := r.queueStates.LoadOrStore(namespace, &queueState{postponedUntil: map[types.UID]time.Time{}})
+	state, _ := value.(*queueState)
+	return state
 }

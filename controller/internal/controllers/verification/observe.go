@@ -5,6 +5,8 @@ import (
 	"hash/fnv"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -20,104 +22,195 @@ import (
 type Observed struct {
 	Now          time.Time
 	CreatedAt    time.Time
-	EtcdStrategy bool   // the Etcd strategy created it
-	Deleting     bool   // it is being deleted or marked for deletion
-	Ready        bool   // its phase is Ready
+	EtcdStrategy bool   // the Etcd strategy created the Backup
+	Deleting     bool   // the Backup is being deleted or marked for deletion
+	Ready        bool   // the Backup's phase is Ready
 	Level        string // the value of LabelProof
-	AwaitsCopy   bool   // a mirror selects it, and has no copy yet
-	// AwaitsRevision means that it may become the base of a change log, and its snapshot has not been read yet.
+	AwaitsCopy   bool   // a mirror selects the Backup, and has no copy of it yet
+	// AwaitsRevision means that the Backup may become the base of a change log, and its snapshot has not been read yet.
 	AwaitsRevision bool
 	// LocationProblem explains why the strategy does not lead to the object. It is nil if the object was located.
 	LocationProblem *observed.Problem
 
-	// Probed means that a periodic probe has found something that the Backup does not say yet.
+	// Probed means that a periodic probe has found something that the Backup's status does not show yet.
 	Probed bool
 
 	// Dequeued means that this reconcile may download the snapshot. Only then are the following fields complete.
-	Dequeued  bool
-	Requested bool // a user requested the verification, or the Backup has failed
-	// VerifyEnabled and TestRestoreEnabled come from the class. Sampled means that the Backup is in the share that is verified.
-	VerifyEnabled, TestRestoreEnabled, Sampled bool
-	// VerifyEvery is the interval between verifications. 0 means only once.
+	Dequeued bool
+	// Requested means that a user requested the verification, or that the Backup has failed and is checked again.
+	Requested bool
+	// VerifyEnabled and TestRestoreEnabled come from the parameters of the BackupClass.
+	VerifyEnabled, TestRestoreEnabled bool
+	// Sampled means that the Backup is in the share of Backups that the class has verified.
+	Sampled bool
+	// VerifyEvery is the interval between verifications. 0 means that the Backup is verified only once.
 	VerifyEvery time.Duration
-	// Newest means that no later Backup of the application is good. TestRestoreDue means that none had a recent test restore.
-	Newest, TestRestoreDue bool
+	// Newest means that no later Backup of the application is good.
+	Newest bool
+	// TestRestoreDue means that no other Backup of the application had a recent test restore.
+	TestRestoreDue bool
 	// Interrupted counts the attempts in a row during which the controller was killed.
 	Interrupted int
 }
 
-// retryInterval is short for a new Backup and long for an old one.
+// retryInterval returns the pause after a check that was blocked. It is a quarter of the Backup's age, within bounds.
 func (s Observed) retryInterval() time.Duration {
-	return min(max(s.Now.Sub(s.CreatedAt)/4, minRetry), maxRetry)
+	age := s.Now.Sub(s.CreatedAt)
+	return min(max(age/4, minRetry), maxRetry)
 }
 
 func (s Observed) pending() bool { return s.Level == backupsv1alpha1.ProofPending }
 
-// usable reports whether the Backup is complete enough to be verified. A failed one qualifies, because it may have been repaired.
-func (s Observed) usable() bool { return s.Ready || s.Level == backupsv1alpha1.ProofFailed }
+func (s Observed) failed() bool { return s.Level == backupsv1alpha1.ProofFailed }
+
+// usable reports whether the Backup is complete enough to be verified. A Backup that failed verification qualifies,
+// because its object may have been repaired since.
+func (s Observed) usable() bool { return s.Ready || s.failed() }
 
 func (s Observed) needsTestRestore() bool {
-	return s.TestRestoreEnabled && (s.Requested || s.Newest && s.TestRestoreDue)
+	if !s.TestRestoreEnabled {
+		return false
+	}
+	periodicallyDue := s.Newest && s.TestRestoreDue
+	return s.Requested || periodicallyDue
 }
 
 func (s Observed) needsVerification() bool {
+	if s.Requested || s.AwaitsRevision {
+		return true
+	}
+
+	// A Backup is copied to a mirror only after its verification.
 	unverified := s.Level == backupsv1alpha1.ProofStored
-	return s.Requested || s.AwaitsRevision || s.AwaitsCopy && unverified || s.VerifyEnabled && s.Sampled && (unverified || s.VerifyEvery > 0)
+	if s.AwaitsCopy && unverified {
+		return true
+	}
+
+	selectedByClass := s.VerifyEnabled && s.Sampled
+	if !selectedByClass {
+		return false
+	}
+	verifiedRepeatedly := s.VerifyEvery > 0
+	return unverified || verifiedRepeatedly
 }
 
 // observeNew observes a Backup for its first check.
 func (r *Reconciler) observeNew(ctx context.Context, b *backupsv1alpha1.Backup) (Observed, *reconcileContext, error) {
-	return r.observe(ctx, b, b.Labels[backupsv1alpha1.LabelProof] == backupsv1alpha1.ProofPending)
+	needsSource := levelOf(b) == backupsv1alpha1.ProofPending
+	return r.observe(ctx, b, needsSource)
 }
 
-func (r *Reconciler) observe(ctx context.Context, b *backupsv1alpha1.Backup, wanted bool) (Observed, *reconcileContext, error) {
-	// The status is not a subresource, so each write increments the generation. Reporting it would cause another write.
+// observe collects the facts that all three controllers need. With needsSource, it also reads the policy and locates
+// the object, unless the Backup cannot be verified at all.
+func (r *Reconciler) observe(
+	ctx context.Context, b *backupsv1alpha1.Backup, needsSource bool,
+) (Observed, *reconcileContext, error) {
+	// A Backup's status is not a subresource, so each write increments the generation. If the conditions reported the
+	// generation, each write would cause another write.
 	b.Generation = 0
-	p := &reconcileContext{Reconciler: r, backup: b, condition: backupsv1alpha1.ConditionStored, annotations: map[string]string{}}
-	p.nextProof = b.Annotations[backupsv1alpha1.AnnotationNextProof]
+
+	rc := &reconcileContext{
+		Reconciler:        r,
+		backup:            b,
+		condition:         backupsv1alpha1.ConditionStored,
+		observedNextProof: b.Annotations[backupsv1alpha1.AnnotationNextProof],
+		annotations:       map[string]string{},
+	}
 	s := Observed{
-		Now: r.Now(), CreatedAt: b.CreationTimestamp.Time, EtcdStrategy: backupstrategy.HoldsSnapshot(b),
-		Deleting: deleting(b), Ready: b.Status.Phase == backupsv1alpha1.BackupReady,
-		Level: b.Labels[backupsv1alpha1.LabelProof], AwaitsCopy: awaitsCopy(b), AwaitsRevision: awaitsRevision(b),
+		Now:            r.Now(),
+		CreatedAt:      b.CreationTimestamp.Time,
+		EtcdStrategy:   backupstrategy.HoldsSnapshot(b),
+		Deleting:       deleting(b),
+		Ready:          b.Status.Phase == backupsv1alpha1.BackupReady,
+		Level:          levelOf(b),
+		AwaitsCopy:     awaitsCopy(b),
+		AwaitsRevision: awaitsRevision(b),
 	}
-	if !s.EtcdStrategy || s.Deleting || !s.usable() || !wanted {
-		return s, p, nil
+	verifiable := s.EtcdStrategy && !s.Deleting && s.usable()
+	if !verifiable || !needsSource {
+		return s, rc, nil
 	}
-	p.policy, _ = proving.PolicyOf(proving.ParametersOf(b)) // the strategy's condition reports invalid parameters
-	s.VerifyEnabled = p.policy.Wants(backupsv1alpha1.ProofVerified)
-	s.TestRestoreEnabled = p.policy.Wants(backupsv1alpha1.ProofRestorable) && p.policy.DrillEvery > 0
-	s.VerifyEvery = p.policy.VerifyEvery
-	var err error
-	s.LocationProblem, err = p.findSource(ctx)
-	return s, p, err
+
+	// The error is ignored, because a condition of the strategy reports invalid parameters.
+	rc.policy, _ = proving.PolicyOf(proving.ParametersOf(b))
+	s.VerifyEnabled = rc.policy.Wants(backupsv1alpha1.ProofVerified)
+	s.TestRestoreEnabled = testRestoresEnabled(rc.policy)
+	s.VerifyEvery = rc.policy.VerifyEvery
+
+	err := rc.findSource(ctx)
+	s.LocationProblem = rc.locationProblem
+	return s, rc, err
 }
 
-// observeDequeued also observes what a download needs.
-func (r *Reconciler) observeDequeued(ctx context.Context, b *backupsv1alpha1.Backup) (Observed, *reconcileContext, error) {
-	s, p, err := r.observe(ctx, b, true)
+// observeDequeued observes a Backup that is next in its namespace's queue. It adds the facts that decide whether the
+// snapshot is downloaded.
+func (r *Reconciler) observeDequeued(
+	ctx context.Context, b *backupsv1alpha1.Backup,
+) (Observed, *reconcileContext, error) {
+	s, rc, err := r.observe(ctx, b, true)
 	if err != nil {
-		return s, p, err
+		return s, rc, err
 	}
-	all, err := r.entries(ctx, b.Namespace)
+	all, err := r.listSummaries(ctx, b.Namespace)
 	if err != nil {
-		return s, p, err
+		return s, rc, err
 	}
-	p.condition = backupsv1alpha1.ConditionVerified
-	p.newest, p.testRestoreDue = compareWithSiblings(all, b.UID)
-	p.interrupted = interruptions(b)
-	s.Interrupted = p.interrupted
+
+	rc.condition = backupsv1alpha1.ConditionVerified
+	rc.newest, rc.testRestoreDue = compareWithSiblings(all, b.UID)
+	rc.interrupted = interruptions(b)
+
+	s.Newest = rc.newest
+	s.TestRestoreDue = !rc.testRestoreDue.After(s.Now)
+	s.Interrupted = rc.interrupted
+	s.Sampled = inSample(b, rc.policy.Sample)
+
+	// The queue works from the cache, which may be stale. So the Backup itself has to show that it is due.
+	nextProof, annotated := b.Annotations[backupsv1alpha1.AnnotationNextProof]
+	dueAt, parseErr := spelling.Clock{}.Time(nextProof)
+	scheduled := annotated || s.failed()
+	s.Dequeued = scheduled && !dueAt.After(s.Now)
+	s.Requested = parseErr != nil || s.failed()
+	return s, rc, nil //nolint:nilerr // an annotation that is not a time, such as "now", requests a verification
+}
+
+// inSample reports whether a Backup is in a sample of the given percentage. The answer for a Backup never changes.
+func inSample(b *backupsv1alpha1.Backup, percent int) bool {
+	return int(stableHash(string(b.UID))%100) < percent
+}
+
+// stableHash returns a non-negative number that is the same for a text in every process.
+func stableHash(text string) int64 {
 	sum := fnv.New32a()
-	_, _ = sum.Write([]byte(b.UID))
-	text, wanted := b.Annotations[backupsv1alpha1.AnnotationNextProof]
-	at, invalid := spelling.Clock{}.Time(text)
-	s.Dequeued = (wanted || p.failed()) && !at.After(s.Now) // false if the cache is stale
-	s.Requested, s.Sampled = invalid != nil || s.Level == backupsv1alpha1.ProofFailed, int(sum.Sum32()%100) < p.policy.Sample
-	s.Newest, s.TestRestoreDue = p.newest, !p.testRestoreDue.After(s.Now)
-	return s, p, nil //nolint:nilerr // an annotation that is not a time, such as "now", requests a verification
+	_, _ = sum.Write([]byte(text))
+	return int64(sum.Sum32())
 }
 
-func deleting(b *backupsv1alpha1.Backup) bool {
-	return !b.DeletionTimestamp.IsZero() || backupsv1alpha1.ToRemove(b)
+func testRestoresEnabled(policy proving.Policy) bool {
+	return policy.Wants(backupsv1alpha1.ProofRestorable) && policy.DrillEvery > 0
+}
+
+// levelOf returns how far a Backup has been verified, as its label says. It is "" if the Backup has no such label.
+func levelOf(backup metav1.Object) string { return backup.GetLabels()[backupsv1alpha1.LabelProof] }
+
+// deleting reports whether a Backup is being deleted or marked for deletion.
+func deleting(backup metav1.Object) bool {
+	return !backup.GetDeletionTimestamp().IsZero() || backupsv1alpha1.ToRemove(backup)
+}
+
+// isReadySnapshot reports whether a Backup comes from the Etcd strategy and is in phase Ready.
+func isReadySnapshot(b *backupsv1alpha1.Backup) bool {
+	return backupstrategy.HoldsSnapshot(b) && b.Status.Phase == backupsv1alpha1.BackupReady
+}
+
+// fromBackupJob reports whether a Backup has the label that names the namespace of its BackupJob.
+func fromBackupJob(backup metav1.Object) bool {
+	return backup.GetLabels()[backupsv1alpha1.LabelBackupJobNamespace] != ""
+}
+
+// predatesVerification reports whether a Backup was created by a release that did not verify Backups.
+func predatesVerification(backup metav1.Object) bool {
+	return levelOf(backup) == "" && fromBackupJob(backup)
 }
 
 func awaitsCopy(b *backupsv1alpha1.Backup) bool {
@@ -125,17 +218,21 @@ func awaitsCopy(b *backupsv1alpha1.Backup) bool {
 }
 
 func awaitsRevision(b *backupsv1alpha1.Backup) bool {
-	c, ok := logstate.CandidateOf(b)
-	return ok && c.Revision == 0
+	base, isCandidate := logstate.CandidateOf(b)
+	return isCandidate && base.Revision == 0
 }
 
-// findSource locates the object through the strategy. A terminal error is returned as a Problem.
-func (p *reconcileContext) findSource(ctx context.Context) (*observed.Problem, error) {
-	source, err := p.Sources.Source(ctx, p.backup)
+// findSource locates the object through the strategy, and sets rc.source. A terminal error is not returned, but stored
+// in rc.locationProblem, so that the rules can report it.
+func (rc *reconcileContext) findSource(ctx context.Context) error {
+	source, err := rc.Sources.Source(ctx, rc.backup)
 	if fault.ClassOf(err) == fault.Terminal {
-		p.locationProblem = &observed.Problem{Reason: fault.ReasonOf(err, backupsv1alpha1.ReasonBackupUnreadable), Message: err.Error()}
-		return p.locationProblem, nil
+		rc.locationProblem = &observed.Problem{
+			Reason:  fault.ReasonOf(err, backupsv1alpha1.ReasonBackupUnreadable),
+			Message: err.Error(),
+		}
+		return nil
 	}
-	p.source = source
-	return nil, err
+	rc.source = source
+	return err
 }

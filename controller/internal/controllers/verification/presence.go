@@ -3,7 +3,6 @@ package verification
 import (
 	"context"
 	"fmt"
-	"hash/fnv"
 	"maps"
 	"slices"
 	"time"
@@ -23,143 +22,169 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
-// This file decides when the object of each Backup is looked for again. probe.go looks for one.
+// This file decides when the controller looks for the object of each Backup again, and probe.go looks for one object.
+//
+// Each namespace is probed in rounds. Every round probes the newest Backup of each etcd. An older Backup has its turn
+// in one round a day. A failed probe is repeated between the rounds.
 
 const (
 	// roundInterval is how often the newest Backup of each etcd is probed.
 	roundInterval = 5 * time.Minute
-	// roundsPerDay spreads the older Backups, each of which is probed in one of these rounds.
+	// roundsPerDay is the number of rounds over which the older Backups are spread.
 	roundsPerDay = int64(24 * time.Hour / roundInterval)
-	// secondAttempt is the pause after the first failure.
-	secondAttempt = 30 * time.Second
-	// confirmAfter is how long a probe has to keep failing before the Backup's status says so.
+	// firstRetryPause is the pause after the first failure of a probe or another check.
+	firstRetryPause = 30 * time.Second
+	// confirmAfter is how long a probe has to keep failing before the Backup's status shows the failure.
 	confirmAfter = time.Minute
-	// probesAtOnce lets a round of 2,000 namespaces end in eight minutes if every request runs into probeTimeout.
+	// probesAtOnce lets a round of 2,000 namespaces end in eight minutes, even if every request runs into probeTimeout.
 	probesAtOnce = 64
 )
 
-// rounds is what the controller remembers about the probes of a namespace. One reconcile uses it at a time. It is never stored, so
-// a probe that finds nothing new writes nothing.
-type rounds struct {
-	last int64 // the number of the last round
-	// failingSince has the Backups whose last probe failed.
+// probeState is what the controller remembers about the probes of a namespace. Only one reconcile uses it at a time. It
+// is kept only in memory, so that a probe that finds nothing new writes nothing.
+type probeState struct {
+	lastRound int64
+	// failingSince has the Backups whose last probe failed, and the time of their first failure in a row.
 	failingSince map[types.UID]time.Time
-	retryAt      time.Time
+	// retryAt is when the failed probes are repeated.
+	retryAt time.Time
 }
 
-// setupProbes adds the controller that looks for the objects of existing Backups. Its requests name a namespace.
+// setupProbes adds the controller that looks for the objects of existing Backups. Its requests name only a namespace.
 func (r *Reconciler) setupProbes(mgr ctrl.Manager) error {
-	enqueue := handler.EnqueueRequestsFromMapFunc(func(_ context.Context, o client.Object) []reconcile.Request {
-		return []reconcile.Request{{NamespacedName: client.ObjectKey{Namespace: o.GetNamespace()}}}
+	enqueue := handler.EnqueueRequestsFromMapFunc(func(_ context.Context, backup client.Object) []reconcile.Request {
+		return []reconcile.Request{namespaceRequest(backup.GetNamespace())}
 	})
-	// A namespace's timer runs from its first Backup to its last.
+	// A namespace requeues itself from the creation of its first Backup until the deletion of its last Backup, so
+	// updates need not trigger a reconcile.
 	noUpdates := builder.WithPredicates(predicate.Funcs{UpdateFunc: func(event.UpdateEvent) bool { return false }})
-	b := ctrl.NewControllerManagedBy(mgr).Named("verify-presence").WatchesMetadata(&backupsv1alpha1.Backup{}, enqueue, noUpdates)
-	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: probesAtOnce}, reconcile.Func(r.probeNamespace), r.Wrap)
+
+	b := ctrl.NewControllerManagedBy(mgr).
+		Named("verify-presence").
+		WatchesMetadata(&backupsv1alpha1.Backup{}, enqueue, noUpdates)
+	options := controller.Options{MaxConcurrentReconciles: probesAtOnce}
+	return ratelimit.Complete(b, options, reconcile.Func(r.probeNamespace), r.Wrap)
 }
 
-// roundOf returns the number of a namespace's current round, and when the next begins. Each namespace has a fixed offset, so the rounds
-// are spread evenly, also after a restart.
+// roundOf returns the number of a namespace's current round, and when its next round begins. Each namespace has a fixed
+// offset, so that the rounds of all namespaces are spread evenly, also after a restart.
 func roundOf(namespace string, now time.Time) (number int64, next time.Time) {
-	offset := time.Duration(hash(namespace)%roundInterval.Milliseconds()) * time.Millisecond
-	number = now.Add(-offset).UnixMilli() / roundInterval.Milliseconds()
-	return number, time.UnixMilli((number + 1) * roundInterval.Milliseconds()).Add(offset)
+	intervalMillis := roundInterval.Milliseconds()
+	offset := time.Duration(stableHash(namespace)%intervalMillis) * time.Millisecond
+	number = now.Add(-offset).UnixMilli() / intervalMillis
+	next = time.UnixMilli((number + 1) * intervalMillis).Add(offset)
+	return number, next
 }
 
-func hash(text string) int64 {
-	sum := fnv.New32a()
-	_, _ = sum.Write([]byte(text))
-	return int64(sum.Sum32())
-}
-
-// probeNamespace runs a round of probes if one has begun, and otherwise repeats the failed ones if that is due.
+// probeNamespace runs the probes of a namespace if a new round has begun, or if failed probes are due to be repeated.
 func (r *Reconciler) probeNamespace(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
-	r.once.Do(r.initOperations)
+	r.initOnce.Do(r.initOperations)
 	namespace := request.Namespace
-	all, err := apis.CachedMetadata(ctx, r.Backups, backupsv1alpha1.GroupVersion.WithKind("Backup"), client.InNamespace(namespace))
+	all, err := r.listMetadata(ctx, client.InNamespace(namespace))
 	if err != nil {
 		return reconcile.Result{}, err
 	}
 	if len(all) == 0 {
-		r.rounds.Delete(namespace)
+		r.probeStates.Delete(namespace)
 		return reconcile.Result{}, nil
 	}
+
 	now := r.Now()
-	round, next := roundOf(namespace, now)
-	known, _ := r.rounds.LoadOrStore(namespace, &rounds{last: round, failingSince: map[types.UID]time.Time{}})
-	memory, _ := known.(*rounds)
-	retryDue := len(memory.failingSince) > 0 && !now.Before(memory.retryAt)
-	if round != memory.last || retryDue {
-		if err := r.runRound(ctx, namespace, probeTargets(all), memory, round); err != nil {
+	round, nextRoundAt := roundOf(namespace, now)
+	state := r.probeStateOf(namespace, round)
+	roundHasBegun := round != state.lastRound
+	retryDue := len(state.failingSince) > 0 && !now.Before(state.retryAt)
+	if roundHasBegun || retryDue {
+		if err := r.runRound(ctx, namespace, probeTargets(all), state, round); err != nil {
 			return reconcile.Result{}, err
 		}
 	}
-	if len(memory.failingSince) > 0 && memory.retryAt.Before(next) {
-		next = memory.retryAt
+
+	wakeAt := nextRoundAt
+	if len(state.failingSince) > 0 && state.retryAt.Before(wakeAt) {
+		wakeAt = state.retryAt
 	}
-	return reconcile.Result{RequeueAfter: max(next.Sub(r.Now()), time.Millisecond)}, nil
+	return reconcile.Result{RequeueAfter: max(wakeAt.Sub(r.Now()), time.Millisecond)}, nil
 }
 
-// probeTargets returns the Backups that are offered for a restore from the primary store, oldest first. New and failed ones are left to
-// the other two controllers, which repeat their own checks.
-func probeTargets(all []metav1.PartialObjectMetadata) []entry {
-	var targets []entry
+// probeStateOf returns the state of a namespace. For a new namespace, the current round counts as done.
+func (r *Reconciler) probeStateOf(namespace string, currentRound int64) *probeState {
+	initial := &probeState{lastRound: currentRound, failingSince: map[types.UID]time.Time{}}
+	value, _ := r.probeStates.LoadOrStore(namespace, initial)
+	state, _ := value.(*probeState)
+	return state
+}
+
+// probeTargets returns the Backups that are offered for a restore from the primary store, oldest first.
+func probeTargets(all []metav1.PartialObjectMetadata) []backupSummary {
+	var targets []backupSummary
 	for i := range all {
-		o := &all[i]
-		k, tracked := entryOf(o)
-		predatesVerification := k.level == "" && o.Labels[backupsv1alpha1.LabelBackupJobNamespace] != ""
-		if !tracked && !predatesVerification {
+		backup := &all[i]
+		summary, tracked := summarize(backup)
+		if !tracked && !predatesVerification(backup) {
 			continue
 		}
-		if k.level != backupsv1alpha1.ProofPending && k.level != backupsv1alpha1.ProofFailed && !offsite.OnlyInMirror(o) {
-			targets = append(targets, k)
+		// The other two controllers repeat their own checks of new and failed Backups.
+		if summary.level == backupsv1alpha1.ProofPending || summary.level == backupsv1alpha1.ProofFailed {
+			continue
 		}
+		if offsite.OnlyInMirror(backup) {
+			continue
+		}
+		targets = append(targets, summary)
 	}
-	slices.SortFunc(targets, func(a, b entry) int { return a.created.Compare(b.created) })
+	slices.SortFunc(targets, func(a, b backupSummary) int { return a.created.Compare(b.created) })
 	return targets
 }
 
 // +kubebuilder:rbac:groups=protection.cozy-etcd.io,resources=etcdprotections,verbs=list;watch
 
-// NewestInProtections returns a function for Reconciler.NewestBackups. Only the assessment knows which Backup is the newest good one,
-// because the cache has no more than their metadata.
+// NewestInProtections returns a function for Reconciler.NewestBackups. The cache has only the metadata of Backups,
+// which does not show which is the newest good Backup. The assessment knows that, and stores it in the EtcdProtection.
 func NewestInProtections(cache client.Reader) func(context.Context, string) ([]string, error) {
-	return func(ctx context.Context, namespace string) (names []string, _ error) {
+	return func(ctx context.Context, namespace string) ([]string, error) {
 		var list protectionv1alpha1.EtcdProtectionList
-		if err := cache.List(ctx, &list, client.InNamespace(namespace), client.UnsafeDisableDeepCopy); err != nil { // they are only read
+		// The objects are only read, so they need not be copied.
+		if err := cache.List(ctx, &list, client.InNamespace(namespace), client.UnsafeDisableDeepCopy); err != nil {
 			return nil, fmt.Errorf("list EtcdProtections: %w", err)
 		}
+
+		var names []string
 		for i := range list.Items {
-			if b := list.Items[i].Status.NewestBackup; b != nil {
-				names = append(names, b.Name)
+			if newest := list.Items[i].Status.NewestBackup; newest != nil {
+				names = append(names, newest.Name)
 			}
 		}
 		return names, nil
 	}
 }
 
-// newestOf returns the Backups on which the protection of a namespace's etcds rests. The one that was created last stands in where no
-// EtcdProtection names one, or that is not checked yet.
-func (r *Reconciler) newestOf(ctx context.Context, namespace string, oldestFirst []entry) (map[types.UID]bool, error) {
-	var assessed []string
+// newestBackupUIDs returns the Backups on which the protection of a namespace's etcds rests. These are the Backups that
+// the EtcdProtections name, and the last created Backup of each etcd. The latter covers an etcd whose EtcdProtection
+// names no Backup, or names a Backup that has not had its first check.
+func (r *Reconciler) newestBackupUIDs(
+	ctx context.Context, namespace string, oldestFirst []backupSummary,
+) (map[types.UID]bool, error) {
+	var namedByProtections []string
 	if r.NewestBackups != nil {
-		var err error
-		if assessed, err = r.NewestBackups(ctx, namespace); err != nil {
+		names, err := r.NewestBackups(ctx, namespace)
+		if err != nil {
 			return nil, err
 		}
+		namedByProtections = names
 	}
+
 	newest := map[types.UID]bool{}
-	createdLast := map[client.ObjectKey]types.UID{}
-	for _, k := range oldestFirst {
-		if k.level != "" {
-			createdLast[k.application] = k.uid
+	createdLast := map[client.ObjectKey]types.UID{} // by application
+	for _, backup := range oldestFirst {
+		if backup.level != "" {
+			createdLast[backup.application] = backup.uid
 		}
-		if slices.Contains(assessed, k.key.Name) {
-			newest[k.uid] = true
+		if slices.Contains(namedByProtections, backup.key.Name) {
+			newest[backup.uid] = true
 		}
 	}
 	for _, uid := range createdLast {
@@ -168,92 +193,112 @@ func (r *Reconciler) newestOf(ctx context.Context, namespace string, oldestFirst
 	return newest, nil
 }
 
-// runRound probes the newest Backups, those that failed last time, and the older ones whose turn has come since the last round.
-func (r *Reconciler) runRound(ctx context.Context, namespace string, oldestFirst []entry, memory *rounds, round int64) error {
-	newest, err := r.newestOf(ctx, namespace, oldestFirst)
+// runRound probes the Backups that are due, saves the confirmed changes in their status, and updates the state.
+func (r *Reconciler) runRound(
+	ctx context.Context, namespace string, oldestFirst []backupSummary, state *probeState, round int64,
+) error {
+	newest, err := r.newestBackupUIDs(ctx, namespace, oldestFirst)
 	if err != nil {
 		return err
 	}
 	now := r.Now()
-	results := r.probeDue(ctx, oldestFirst, newest, memory, round)
+	results := r.probeDueBackups(ctx, oldestFirst, newest, state, round)
+
+	// The oldest Backup is saved first. In the opposite order, each missing Backup in turn would be the newest good
+	// Backup, and would be retaken.
 	failingSince := map[types.UID]time.Time{}
-	// The oldest is recorded first. Otherwise each missing Backup in turn would be the newest good one, and be retaken.
-	for _, k := range oldestFirst {
-		result, probed := results[k.uid]
-		since, failedBefore := memory.failingSince[k.uid]
+	for _, backup := range oldestFirst {
+		result, probed := results[backup.uid]
+		if !probed || result.knownMissing() {
+			continue
+		}
+		since, failedBefore := state.failingSince[backup.uid]
 		if !failedBefore {
 			since = now
 		}
-		// A store that cannot be read says nothing about an older Backup, and the newest one reports it.
-		relevant := newest[k.uid] || failedBefore || result.finding != unreadable
-		if !probed || !relevant || result.knownMissing() {
+		// A store that cannot be read says nothing about an older Backup. The newest Backup reports that problem.
+		watchedClosely := newest[backup.uid] || failedBefore
+		if result.finding == unreadable && !watchedClosely {
 			continue
 		}
+
 		if result.finding != present {
-			failingSince[k.uid] = since
+			failingSince[backup.uid] = since
 		}
 		confirmed := result.finding == present || now.Sub(since) >= confirmAfter
 		if result.changed && confirmed {
-			r.record(ctx, k.key)
+			r.saveProbeResult(ctx, backup.key)
 		}
 	}
-	memory.last = round
-	memory.failingSince = failingSince
+
+	state.lastRound = round
+	state.failingSince = failingSince
 	if len(failingSince) > 0 {
-		latest := slices.MaxFunc(slices.Collect(maps.Values(failingSince)), time.Time.Compare)
-		memory.retryAt = now.Add(max(now.Sub(latest), secondAttempt))
+		// The pause is as long as the most recent failure has lasted, so it doubles with each retry.
+		mostRecent := slices.MaxFunc(slices.Collect(maps.Values(failingSince)), time.Time.Compare)
+		state.retryAt = now.Add(max(now.Sub(mostRecent), firstRetryPause))
 	}
 	return nil
 }
 
-// probeDue returns the results of the Backups that it has probed.
-func (r *Reconciler) probeDue(
-	ctx context.Context, oldestFirst []entry, newest map[types.UID]bool, memory *rounds, round int64,
+// probeDueBackups probes the newest Backups, the Backups whose last probe failed, and the older Backups whose turn has
+// come since the last round. It returns the result of each probe that could be run.
+func (r *Reconciler) probeDueBackups(
+	ctx context.Context, oldestFirst []backupSummary, newest map[types.UID]bool, state *probeState, round int64,
 ) map[types.UID]probeResult {
 	results := map[types.UID]probeResult{}
-	found := map[finding]bool{}
-	probe := func(k entry) finding {
-		result, err := r.probe(ctx, k.key, newest[k.uid])
+	probe := func(backup backupSummary) probeResult {
+		result, err := r.probeBackup(ctx, backup.key, newest[backup.uid])
 		if err != nil {
-			log.FromContext(ctx).Info("cannot look for the object of a Backup", "backup", k.key, "cause", err.Error())
-			return unreadable
+			log.FromContext(ctx).Info("cannot look for the object of a Backup",
+				"backup", backup.key, "cause", err.Error())
+			return probeResult{finding: unreadable}
 		}
-		results[k.uid] = result
-		return result.finding
+		results[backup.uid] = result
+		return result
 	}
-	for _, k := range oldestFirst {
-		if !newest[k.uid] {
+
+	var newestIsMissing, storeIsUnreadable bool
+	for _, backup := range oldestFirst {
+		if !newest[backup.uid] {
 			continue
 		}
-		if result := probe(k); !results[k.uid].knownMissing() {
-			found[result] = true
+		result := probe(backup)
+		if result.finding == missing && !result.knownMissing() {
+			newestIsMissing = true
+		}
+		if result.finding == unreadable {
+			storeIsUnreadable = true
 		}
 	}
-	for _, k := range oldestFirst {
-		_, failedBefore := memory.failingSince[k.uid]
-		// If the newest is missing, an older one is about to take its place, and may be missing too.
-		due := found[missing] || hasTurn(k.uid, memory.last, round)
-		if newest[k.uid] {
+
+	for _, backup := range oldestFirst {
+		if newest[backup.uid] {
 			continue
 		}
-		if failedBefore {
-			probe(k)
-		} else if due && !found[unreadable] {
-			found[unreadable] = probe(k) == unreadable
+		if _, failedBefore := state.failingSince[backup.uid]; failedBefore {
+			probe(backup)
+			continue
+		}
+		// If the newest Backup is missing, an older Backup is about to take its place, and may be missing too.
+		due := newestIsMissing || hasTurn(backup.uid, state.lastRound, round)
+		if due && !storeIsUnreadable {
+			storeIsUnreadable = probe(backup).finding == unreadable
 		}
 	}
 	return results
 }
 
-// hasTurn reports whether the daily probe of an older Backup falls into a round after the last one, up to the current one.
-func hasTurn(uid types.UID, last, current int64) bool {
-	roundsSinceTurn := (current + hash(string(uid))) % roundsPerDay
-	return roundsSinceTurn < current-last
+// hasTurn reports whether the daily probe of an older Backup falls into a round after lastRound, up to currentRound.
+func hasTurn(uid types.UID, lastRound, currentRound int64) bool {
+	roundsSinceTurn := (currentRound + stableHash(string(uid))) % roundsPerDay
+	return roundsSinceTurn < currentRound-lastRound
 }
 
-// record has the rules probe a Backup once more, and store the result. If that fails, the next probe finds the same difference.
-func (r *Reconciler) record(ctx context.Context, key client.ObjectKey) {
-	if _, err := r.recording.Reconcile(ctx, reconcile.Request{NamespacedName: key}); err != nil {
+// saveProbeResult has the rules probe a Backup once more, and save the result in its status. A failure is only logged,
+// because the next probe finds the same difference.
+func (r *Reconciler) saveProbeResult(ctx context.Context, key client.ObjectKey) {
+	if _, err := r.probeRecording.Reconcile(ctx, reconcile.Request{NamespacedName: key}); err != nil {
 		log.FromContext(ctx).Info("cannot record the probe of a Backup", "backup", key, "cause", err.Error())
 	}
 }

@@ -237,7 +237,7 @@ func TestAnOutageOfTheStoreIsWrittenOnceAndClearedOnce(t *testing.T) {
 	require.EqualValues(t, 1, f.writes.Load())
 
 	clear(f.errs)
-	f.r.rounds.Clear() // as after a restart
+	f.r.probeStates.Clear() // as after a restart
 	f.runFor(2 * roundInterval)
 	f.requireState(f.backups["new"], "Stored", "Ready", map[string]string{"Ready": good, "Stored": good})
 	require.EqualValues(t, 2, f.writes.Load())

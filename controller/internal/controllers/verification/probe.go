@@ -3,15 +3,12 @@ package verification
 import (
 	"context"
 	"errors"
-	"strings"
-	"sync"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
@@ -23,19 +20,16 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-const (
-	// probeTimeout bounds one probe, including the retries of the store's client.
-	probeTimeout = 15 * time.Second
-	// minorsInterval is how long the versions that the operator can restore are remembered.
-	minorsInterval = time.Minute
-)
+// probeTimeout bounds one probe, including the retries of the store's client.
+const probeTimeout = 15 * time.Second
 
-// finding is what a probe has learned about the object of a Backup. The values are those of a metric's label.
+// finding is what a probe has learned about the object of a Backup. The values are used as a label of a metric.
 type finding string
 
 const (
-	present    finding = "present"
-	missing    finding = "missing" // or it has another size
+	present finding = "present"
+	// missing also covers an object that has another size than the Backup records.
+	missing    finding = "missing"
 	unreadable finding = "unreadable"
 )
 
@@ -51,61 +45,72 @@ func findingOf(err error) finding {
 
 type probeResult struct {
 	finding finding
-	// changed means that the Backup does not say this yet.
+	// changed means that the Backup does not show this result yet, and has to be updated.
 	changed bool
 }
 
-// knownMissing reports whether the Backup already says that only a mirror has it.
+// knownMissing reports whether the object is missing, and the Backup's status already shows that only a mirror has it.
 func (r probeResult) knownMissing() bool { return r.finding == missing && !r.changed }
 
-// probe looks for the object of a Backup, and writes nothing. The error is not the store's: that is a finding.
-func (r *Reconciler) probe(ctx context.Context, key client.ObjectKey, newest bool) (probeResult, error) {
+// probeBackup looks for the object of a Backup, and writes nothing. A problem of the store or the strategy is returned
+// as a finding. An error means that the probe could not be run. A Backup that needs no probe counts as present.
+func (r *Reconciler) probeBackup(ctx context.Context, key client.ObjectKey, newest bool) (probeResult, error) {
 	b := &backupsv1alpha1.Backup{}
 	if err := r.Get(ctx, key, b); err != nil {
 		return probeResult{finding: present}, client.IgnoreNotFound(err)
 	}
-	if !backupstrategy.HoldsSnapshot(b) || deleting(b) || b.Status.Phase != backupsv1alpha1.BackupReady {
+	if !isReadySnapshot(b) || deleting(b) {
 		return probeResult{finding: present}, nil
 	}
-	source, err := r.Sources.Source(ctx, b)
-	if err != nil && fault.ClassOf(err) != fault.Terminal {
-		return probeResult{}, err
+
+	source, problem := r.Sources.Source(ctx, b)
+	if problem == nil {
+		problem = r.lookForObject(ctx, b.Namespace, source)
+	} else if fault.ClassOf(problem) != fault.Terminal {
+		return probeResult{}, problem
 	}
-	if err == nil {
-		err = r.head(ctx, b.Namespace, source)
-	}
-	result := probeResult{finding: findingOf(err)}
-	stored := status.Find(b.Status.Conditions, backupsv1alpha1.ConditionStored)
-	// The message is not compared, because it may differ with each attempt.
-	recorded := stored.Status == metav1.ConditionUnknown && stored.Reason == fault.ReasonOf(err, stored.Reason)
-	switch result.finding {
-	case present:
-		result.changed = stored.Status == metav1.ConditionUnknown
-		if newest && r.minorsChanged(ctx, b) {
-			result.changed = true
-		}
-	case missing:
-		result.changed = !recorded || !hasCopy(b)
-	case unreadable:
-		result.changed = !recorded
-	}
-	return result, nil
+	return r.compareWithStatus(ctx, b, problem, newest), nil
 }
 
-// head asks the store whether it has the object with the recorded size.
-func (r *Reconciler) head(ctx context.Context, namespace string, source location.Source) error {
-	limited, cancel := context.WithTimeout(ctx, probeTimeout)
+// compareWithStatus returns the result of a probe. problem is what the probe has run into, or nil.
+func (r *Reconciler) compareWithStatus(
+	ctx context.Context, b *backupsv1alpha1.Backup, problem error, newest bool,
+) probeResult {
+	stored := status.Find(b.Status.Conditions, backupsv1alpha1.ConditionStored)
+	showsAProblem := stored.Status == metav1.ConditionUnknown
+	// Only the reason is compared, because the message may differ with each attempt.
+	showsThisProblem := showsAProblem && stored.Reason == fault.ReasonOf(problem, stored.Reason)
+
+	result := probeResult{finding: findingOf(problem)}
+	switch result.finding {
+	case present:
+		minorsOutdated := newest && r.minorsChanged(ctx, b)
+		result.changed = showsAProblem || minorsOutdated
+	case missing:
+		// Without a copy, the Backup has to fail, even if its status already shows the problem.
+		result.changed = !showsThisProblem || !hasCopy(b)
+	case unreadable:
+		result.changed = !showsThisProblem
+	}
+	return result
+}
+
+// lookForObject asks the store whether it has the object with the recorded size, and counts the request in a metric.
+func (r *Reconciler) lookForObject(ctx context.Context, namespace string, source location.Source) error {
+	probeCtx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	err := r.checkExists(limited, namespace, source)
-	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+
+	err := r.checkExists(probeCtx, namespace, source)
+	probeTimedOut := errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil
+	if probeTimedOut {
 		err = store.Failed("HEAD "+source.Key, store.ErrUnavailable, "no answer within "+probeTimeout.String())
 	}
 	metrics.BackupProbes.WithLabelValues(string(findingOf(err))).Inc()
 	return err
 }
 
-// checkExists tries again with fresh credentials if the request is refused. After a rotation, the namespace's copy of them is stale until
-// its next backup or restore.
+// checkExists checks that the object exists. If the request is refused, it tries again with fresh credentials: after a
+// rotation, the namespace's copy of the credentials is stale until its next backup or restore.
 func (r *Reconciler) checkExists(ctx context.Context, namespace string, source location.Source) error {
 	wanted := verifier.StagedSnapshot{Key: source.Key, SizeBytes: source.SizeBytes}
 	err := r.Objects.CheckExists(ctx, namespace, source, wanted)
@@ -113,79 +118,49 @@ func (r *Reconciler) checkExists(ctx context.Context, namespace string, source l
 	if !refused || r.RefreshCredentials == nil {
 		return err
 	}
+
 	if err := r.RefreshCredentials(ctx, namespace, source.Folder()); err != nil {
 		log.FromContext(ctx).Info("cannot refresh the S3 credentials in a namespace", "cause", err.Error())
 	}
 	return r.UncachedObjects.CheckExists(ctx, namespace, source, wanted)
 }
 
-// hasCopy reports whether a restore can read a Backup from a mirror. The label is absent once all its mirrors have been deleted.
+// hasCopy reports whether a restore can read a Backup from a mirror. The label is absent once all mirrors of the Backup
+// have been deleted.
 func hasCopy(b *backupsv1alpha1.Backup) bool {
 	return b.Labels[mirrorv1alpha1.LabelMirror] != "" && len(offsite.CopiesOf(b)) > 0
 }
 
 // observeProbed observes a Backup whose probe has found something new.
-func (r *Reconciler) observeProbed(ctx context.Context, b *backupsv1alpha1.Backup) (Observed, *reconcileContext, error) {
-	s, p, err := r.observe(ctx, b, true)
+func (r *Reconciler) observeProbed(
+	ctx context.Context, b *backupsv1alpha1.Backup,
+) (Observed, *reconcileContext, error) {
+	s, rc, err := r.observe(ctx, b, true)
 	s.Probed = s.Ready && !s.pending()
-	return s, p, err
+	return s, rc, err
 }
 
-// recordProbe looks for the object once more. onActionError records a failure.
-func (p *reconcileContext) recordProbe(ctx context.Context) error {
-	err := p.head(ctx, p.backup.Namespace, p.source)
-	if findingOf(err) == missing && hasCopy(p.backup) {
-		// A failed Backup is never chosen for a restore to a time, an undelete or a Kubernetes application, but all can use the copy.
-		p.setCondition(backupsv1alpha1.ConditionStored, metav1.ConditionUnknown, fault.ReasonOf(err, backupsv1alpha1.ReasonObjectNotFound),
-			err.Error()+". A restore reads the copy in a BackupMirror, and needs its private key")
-		return p.retake(ctx)
+// recordProbe looks for the object once more, and records the result. If it returns an error, onActionError records it.
+func (rc *reconcileContext) recordProbe(ctx context.Context) error {
+	err := rc.lookForObject(ctx, rc.backup.Namespace, rc.source)
+	onlyInMirror := findingOf(err) == missing && hasCopy(rc.backup)
+	if onlyInMirror {
+		// The Backup stays Ready. A restore to a time, an undelete and the restore of a Kubernetes application can all
+		// use the copy, but they never choose a failed Backup.
+		reason := fault.ReasonOf(err, backupsv1alpha1.ReasonObjectNotFound)
+		message := err.Error() + ". A restore reads the copy in a BackupMirror, and needs its private key"
+		rc.setCondition(backupsv1alpha1.ConditionStored, metav1.ConditionUnknown, reason, message)
+		return rc.retake(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	if status.Find(p.backup.Status.Conditions, backupsv1alpha1.ConditionStored).Status == metav1.ConditionUnknown {
-		p.setCondition(backupsv1alpha1.ConditionStored, metav1.ConditionTrue, backupsv1alpha1.ReasonSnapshotStored, storedMessage)
+
+	stored := status.Find(rc.backup.Status.Conditions, backupsv1alpha1.ConditionStored)
+	if stored.Status == metav1.ConditionUnknown {
+		rc.setCondition(backupsv1alpha1.ConditionStored, metav1.ConditionTrue,
+			backupsv1alpha1.ReasonSnapshotStored, storedMessage)
 	}
-	p.recordMinors(ctx)
+	rc.recordMinors(ctx)
 	return nil
-}
-
-// recordMinors notes on the Backup which etcd versions the operator can restore. A tenant may not read the operator's Deployment.
-func (p *reconcileContext) recordMinors(ctx context.Context) {
-	if minors := p.restorableMinors(ctx); minors != "" {
-		p.annotations[backupsv1alpha1.AnnotationRestorableMinors] = minors
-	}
-}
-
-func (r *Reconciler) minorsChanged(ctx context.Context, b *backupsv1alpha1.Backup) bool {
-	minors := r.restorableMinors(ctx)
-	return minors != "" && minors != b.Annotations[backupsv1alpha1.AnnotationRestorableMinors]
-}
-
-// minorsCache is shared by all Backups.
-type minorsCache struct {
-	sync.Mutex
-	value  string
-	readAt time.Time
-}
-
-// restorableMinors returns the value for AnnotationRestorableMinors. It is empty if that is not known, and the recorded one then stays.
-func (r *Reconciler) restorableMinors(ctx context.Context) string {
-	if r.RestorableMinors == nil {
-		return ""
-	}
-	r.minors.Lock()
-	defer r.minors.Unlock()
-	if r.Now().Sub(r.minors.readAt) < minorsInterval {
-		return r.minors.value
-	}
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	minors, err := r.RestorableMinors(ctx)
-	if err != nil {
-		log.FromContext(ctx).Info("cannot find out which etcd versions the operator restores", "cause", err.Error())
-	}
-	r.minors.value = strings.Join(minors, ",")
-	r.minors.readAt = r.Now()
-	return r.minors.value
 }

@@ -15,104 +15,149 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
-// entry summarizes the metadata of a Backup. Only metadata is cached, because there may be years of Backups.
-type entry struct {
+// backupSummary is what the metadata of a Backup says about its verification. Only the metadata is cached, because
+// there may be years of Backups.
+type backupSummary struct {
 	uid         types.UID
 	key         client.ObjectKey
 	application client.ObjectKey
 	created     time.Time
 	level       string
 	imported    bool
-	// scheduled means that a verification is due at next. requested means that a user set a value that is not a time, such as "now".
-	scheduled, requested bool
-	next                 time.Time
+	// scheduled means that a verification is due at dueAt.
+	scheduled bool
+	dueAt     time.Time
+	// requested means that a user has set the annotation next-proof to a value that is not a time, such as "now".
+	requested bool
 }
 
-func entryOf(o *metav1.PartialObjectMetadata) (entry, bool) {
-	k := entry{
-		uid: o.UID, key: client.ObjectKeyFromObject(o),
-		application: client.ObjectKey{Namespace: o.Namespace, Name: o.Labels[backupsv1alpha1.LabelApplication]},
-		created:     o.CreationTimestamp.Time, level: o.Labels[backupsv1alpha1.LabelProof],
-		imported: backupsv1alpha1.IsImported(o),
+// summarize returns the summary of a Backup, and whether that Backup is subject to verification.
+func summarize(backup *metav1.PartialObjectMetadata) (summary backupSummary, tracked bool) {
+	level := levelOf(backup)
+	nextProof, annotated := backup.Annotations[backupsv1alpha1.AnnotationNextProof]
+	dueAt, parseErr := spelling.Clock{}.Time(nextProof)
+	application := client.ObjectKey{Namespace: backup.Namespace, Name: backup.Labels[backupsv1alpha1.LabelApplication]}
+
+	summary = backupSummary{
+		uid:         backup.UID,
+		key:         client.ObjectKeyFromObject(backup),
+		application: application,
+		created:     backup.CreationTimestamp.Time,
+		level:       level,
+		imported:    backupsv1alpha1.IsImported(backup),
+		// A failed Backup may lack the annotation, because earlier releases did not check such a Backup again.
+		scheduled: annotated || level == backupsv1alpha1.ProofFailed,
+		dueAt:     dueAt,
+		requested: annotated && parseErr != nil,
 	}
-	text, wanted := o.Annotations[backupsv1alpha1.AnnotationNextProof]
-	next, err := spelling.Clock{}.Time(text)
-	// Earlier releases planned no further check of a failed Backup.
-	k.scheduled, k.next, k.requested = wanted || k.level == backupsv1alpha1.ProofFailed, next, wanted && err != nil
-	return k, (k.level != "" || wanted) && o.DeletionTimestamp.IsZero() && !backupsv1alpha1.ToRemove(o) && !offsite.OnlyInMirror(o)
+
+	markedForVerification := level != "" || annotated
+	if !markedForVerification || deleting(backup) {
+		return summary, false
+	}
+	return summary, !offsite.OnlyInMirror(backup)
 }
 
-// entries returns the Backups of a namespace that are subject to verification.
-func (r *Reconciler) entries(ctx context.Context, namespace string) ([]entry, error) {
-	items, err := apis.CachedMetadata(ctx, r.Backups, backupsv1alpha1.GroupVersion.WithKind("Backup"), client.InNamespace(namespace))
+// unverified reports whether the object of the Backup was found, but its snapshot has not been read.
+func (b *backupSummary) unverified() bool { return b.level == backupsv1alpha1.ProofStored }
+
+// verified reports whether the snapshot was read and found intact.
+func (b *backupSummary) verified() bool {
+	return b.level == backupsv1alpha1.ProofVerified || b.level == backupsv1alpha1.ProofRestorable
+}
+
+// good reports whether the Backup has passed its first check, and has not failed since.
+func (b *backupSummary) good() bool { return b.unverified() || b.verified() }
+
+// listMetadata returns the metadata of Backups from the cache.
+func (r *Reconciler) listMetadata(
+	ctx context.Context, options ...client.ListOption,
+) ([]metav1.PartialObjectMetadata, error) {
+	return apis.CachedMetadata(ctx, r.Backups, backupsv1alpha1.GroupVersion.WithKind("Backup"), options...)
+}
+
+// listSummaries returns the Backups of a namespace that are subject to verification.
+func (r *Reconciler) listSummaries(ctx context.Context, namespace string) ([]backupSummary, error) {
+	items, err := r.listMetadata(ctx, client.InNamespace(namespace))
 	if err != nil {
 		return nil, err
 	}
-	found := make([]entry, 0, len(items))
+	summaries := make([]backupSummary, 0, len(items))
 	for i := range items {
-		if k, ok := entryOf(&items[i]); ok {
-			found = append(found, k)
+		if summary, tracked := summarize(&items[i]); tracked {
+			summaries = append(summaries, summary)
 		}
 	}
-	return found, nil
+	return summaries, nil
 }
 
-// nextInQueue returns the Backup to verify now, or else how long to wait. Requested Backups come first, then unverified ones (newest
-// first), then those that have been due the longest.
-func nextInQueue(all []entry, postponed map[types.UID]time.Time, now time.Time) (*entry, time.Duration) {
-	var first *entry
+// nextInQueue returns the Backup to verify now. If no Backup is due, it returns nil and how long to wait.
+func nextInQueue(
+	all []backupSummary, postponedUntil map[types.UID]time.Time, now time.Time,
+) (*backupSummary, time.Duration) {
+	var first *backupSummary
 	wait := maxRetry
 	for i := range all {
-		k := &all[i]
-		if !k.scheduled || k.level == backupsv1alpha1.ProofPending {
+		backup := &all[i]
+		if !backup.scheduled || backup.level == backupsv1alpha1.ProofPending {
 			continue
 		}
-		at := k.next
-		if until := postponed[k.uid]; until.After(at) {
-			at = until
+
+		dueAt := backup.dueAt
+		if until := postponedUntil[backup.uid]; until.After(dueAt) {
+			dueAt = until
 		}
-		if left := at.Sub(now); left > 0 {
-			wait = min(wait, left)
-		} else if first == nil || k.before(first) {
-			first = k
+		if dueIn := dueAt.Sub(now); dueIn > 0 {
+			wait = min(wait, dueIn)
+			continue
+		}
+		if first == nil || backup.comesBefore(first) {
+			first = backup
 		}
 	}
 	return first, wait
 }
 
-func (k *entry) before(other *entry) bool {
-	if k.requested != other.requested {
-		return k.requested
+// comesBefore defines the order of the queue. Requested Backups come first, then unverified Backups with the newest
+// first, and then the Backups that have been due the longest.
+func (b *backupSummary) comesBefore(other *backupSummary) bool {
+	if b.requested != other.requested {
+		return b.requested
 	}
-	fresh, otherFresh := k.level == backupsv1alpha1.ProofStored, other.level == backupsv1alpha1.ProofStored
-	switch {
-	case fresh != otherFresh:
-		return fresh
-	case fresh:
-		return k.created.After(other.created)
+	if b.unverified() != other.unverified() {
+		return b.unverified()
 	}
-	return k.next.Before(other.next)
+	if b.unverified() {
+		return b.created.After(other.created)
+	}
+	return b.dueAt.Before(other.dueAt)
 }
 
-// compareWithSiblings reports whether a Backup is the newest good one of its application, and until when the test restore of another counts
-// as recent.
-func compareWithSiblings(all []entry, self types.UID) (newest bool, testRestoreDue time.Time) {
-	index := slices.IndexFunc(all, func(k entry) bool { return k.uid == self })
+// compareWithSiblings compares a Backup with the other Backups of its application. newest means that no later sibling
+// is good. testRestoreDue is the time until which the test restore of a sibling counts as recent.
+func compareWithSiblings(all []backupSummary, uid types.UID) (newest bool, testRestoreDue time.Time) {
+	index := slices.IndexFunc(all, func(b backupSummary) bool { return b.uid == uid })
 	if index < 0 {
 		return false, time.Time{}
 	}
-	me, newest := &all[index], true
+	self := &all[index]
+
+	newest = true
 	for i := range all {
-		k := &all[i]
-		if k.uid == self || k.application != me.application || k.imported && !me.imported { // an import creates Backups of old snapshots
+		sibling := &all[i]
+		if sibling.uid == uid || sibling.application != self.application {
 			continue
 		}
-		good := k.level == backupsv1alpha1.ProofStored || k.level == backupsv1alpha1.ProofVerified || k.level == backupsv1alpha1.ProofRestorable
-		if good && k.created.After(me.created) {
+		// An import creates new Backups for old snapshots, so they do not count against a Backup that was taken here.
+		if sibling.imported && !self.imported {
+			continue
+		}
+
+		if sibling.good() && sibling.created.After(self.created) {
 			newest = false
 		}
-		if k.level == backupsv1alpha1.ProofRestorable && k.next.After(testRestoreDue) {
-			testRestoreDue = k.next
+		if sibling.level == backupsv1alpha1.ProofRestorable && sibling.dueAt.After(testRestoreDue) {
+			testRestoreDue = sibling.dueAt
 		}
 	}
 	return newest, testRestoreDue

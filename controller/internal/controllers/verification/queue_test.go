@@ -13,7 +13,7 @@ import (
 
 var now = time.Date(2026, 1, 2, 2, 0, 0, 0, time.UTC)
 
-func backup(uid, proof string, age time.Duration, next string) entry {
+func backup(uid, proof string, age time.Duration, next string) backupSummary {
 	o := &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{
 		Namespace: "a", Name: uid, UID: types.UID(uid), CreationTimestamp: metav1.NewTime(now.Add(-age)),
 		Labels: map[string]string{backupsv1alpha1.LabelProof: proof, backupsv1alpha1.LabelApplication: "etcd"},
@@ -21,13 +21,13 @@ func backup(uid, proof string, age time.Duration, next string) entry {
 	if next != "" {
 		o.Annotations = map[string]string{backupsv1alpha1.AnnotationNextProof: next}
 	}
-	k, _ := entryOf(o)
+	k, _ := summarize(o)
 	return k
 }
 
 func TestQueueOrder(t *testing.T) {
 	past, future := formatTime(now.Add(-time.Hour)), formatTime(now.Add(time.Minute))
-	all := []entry{
+	all := []backupSummary{
 		backup("never", "Verified", time.Hour, ""), backup("pending", "Pending", 0, past), backup("later", "Verified", time.Hour, future),
 		backup("old", "Restorable", 48*time.Hour, past), backup("first", "Stored", time.Hour, past), backup("newer", "Stored", time.Minute, past),
 		backup("asked", "Verified", 72*time.Hour, "now"),
@@ -48,7 +48,7 @@ func TestQueueOrder(t *testing.T) {
 
 func TestCompareWithSiblings(t *testing.T) {
 	future := formatTime(now.Add(time.Hour))
-	all := []entry{
+	all := []backupSummary{
 		backup("old", "Restorable", 24*time.Hour, future), backup("good", "Verified", time.Hour, ""), backup("bad", "Failed", time.Minute, ""),
 		backup("new", "Pending", time.Second, ""),
 	}

@@ -1,6 +1,17 @@
-// Package verification verifies Backups in the background, at three levels: the object exists (Stored), its content is intact (Verified),
-// and etcd starts from it (Restorable). It also writes each snapshot's manifest and sealed keys. This package decides what to check and
-// when, and package verifier does the checking.
+// Package verification verifies Backups in the background, at three levels: the object exists (Stored), its content is
+// intact (Verified), and etcd starts from it (Restorable). It also writes each snapshot's manifest and its sealed keys,
+// which are the encrypted CA and service-account keys of the control planes. This package decides what to check and
+// when, and package verifier does the checking. STATES.md defines the terms and lists the rules.
+//
+// Three controllers share the table of rules in rules.go:
+//
+//   - The first check of a new Backup looks for its object, and writes the manifest and the sealed keys
+//     (reconciler.go, actions.go, seal.go).
+//   - Each namespace has a queue of Backups whose snapshots are downloaded and verified, one at a time
+//     (queue.go, dequeue.go, verify.go, attempts.go).
+//   - Probes keep checking that the objects of existing Backups are still there (presence.go, probe.go).
+//
+// The released names of labels and annotations call a verification a proof.
 package verification
 
 import (
@@ -35,16 +46,17 @@ type Sources interface {
 type Objects interface {
 	// CheckExists checks that an object exists and has the expected size.
 	CheckExists(ctx context.Context, namespace string, source location.Source, wanted verifier.StagedSnapshot) error
-	// PutIfAbsent writes an object whose key is that of the source plus the suffix, unless it exists.
+	// PutIfAbsent writes an object whose key is the source's key plus the suffix, unless that object exists.
 	PutIfAbsent(ctx context.Context, namespace string, source location.Source, suffix string, text []byte) error
-	// Exists reports whether the store has an object whose key is that of the source plus the suffix.
+	// Exists reports whether the store has an object whose key is the source's key plus the suffix.
 	Exists(ctx context.Context, namespace string, source location.Source, suffix string) (bool, error)
 }
 
 // Verifier waits for a worker, which downloads and checks a snapshot.
 type Verifier interface {
-	VerifyInBackground(ctx context.Context, namespace string, source location.Source, testRestore bool, t verifier.Task) (
-		verifier.Outcome, error)
+	VerifyInBackground(
+		ctx context.Context, namespace string, source location.Source, testRestore bool, task verifier.Task,
+	) (verifier.Outcome, error)
 }
 
 // Reconciler verifies Backups.
@@ -56,42 +68,50 @@ type Reconciler struct {
 	Sources  Sources
 	Objects  Objects
 	Verifier Verifier
-	// SelectMirrors, if set, labels a Backup that is to be copied. It is then verified whatever its parameters.
+	// SelectMirrors, if set, labels a Backup that is to be copied to a mirror. Such a Backup is verified even if its
+	// class parameters do not ask for that.
 	SelectMirrors func(context.Context, client.ObjectKey) error
-	// MayBeBase, if set, reports whether a change log needs the revision of a new Backup. It is then verified whatever its parameters.
+	// MayBeBase, if set, reports whether a new Backup may become the base of a change log: the snapshot from which the
+	// log is replayed. The log needs the snapshot's revision, so such a Backup is verified whatever its parameters.
 	MayBeBase func(context.Context, *backupsv1alpha1.Backup) bool
 	// RefreshCredentials, if set, updates a namespace's copy of the S3 credentials, as a restore does before it reads.
 	RefreshCredentials func(ctx context.Context, namespace string, to backupstrategy.Destination) error
 	// UncachedObjects is like Objects, but sees the refreshed credentials at once. RefreshCredentials requires it.
 	UncachedObjects Objects
-	// NewestBackups, if set, names the Backups of a namespace that its EtcdProtections show as the newest.
+	// NewestBackups, if set, names the Backups that the EtcdProtections of a namespace show as the newest.
 	NewestBackups func(ctx context.Context, namespace string) ([]string, error)
 	// RestorableMinors, if set, returns the etcd minor versions that the running operator can restore.
 	RestorableMinors func(context.Context) ([]string, error)
 	Events           events.EventRecorder
 	Now              func() time.Time
-	// Concurrency applies to the first check of new Backups.
+	// Concurrency is how many new Backups get their first check at once.
 	Concurrency int
 	// Wrap, if set, wraps each reconciler.
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 
-	tenants  sync.Map // *tenant by namespace
-	rounds   sync.Map // *rounds by namespace
-	backfill backfill
-	minors   minorsCache
+	queueStates sync.Map // *queueState by namespace
+	probeStates sync.Map // *probeState by namespace
+	backfill    backfill
+	minors      minorsCache
 
-	once                                sync.Once
-	firstCheck, verification, recording operation
+	// Each of the three controllers has an operation. They apply the same rules, but observe different facts.
+	initOnce       sync.Once
+	firstCheck     operation
+	verification   operation
+	probeRecording operation
 }
 
-type operation = statemachine.Operation[*backupsv1alpha1.Backup, Observed, *reconcileContext, struct{}]
+type (
+	operation   = statemachine.Operation[*backupsv1alpha1.Backup, Observed, *reconcileContext, struct{}]
+	observeFunc = func(context.Context, *backupsv1alpha1.Backup) (Observed, *reconcileContext, error)
+)
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backups,verbs=get;list;watch;patch
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backups/status,verbs=patch
 
 // Reconcile runs the first check of a new Backup, which downloads nothing.
 func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.Result, error) {
-	r.once.Do(r.initOperations)
+	r.initOnce.Do(r.initOperations)
 	if r.SelectMirrors != nil {
 		if err := r.SelectMirrors(ctx, request.NamespacedName); err != nil {
 			return ctrl.Result{}, err
@@ -103,29 +123,43 @@ func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.
 func (r *Reconciler) initOperations() {
 	r.firstCheck = r.newOperation(r.observeNew)
 	r.verification = r.newOperation(r.observeDequeued)
-	r.recording = r.newOperation(r.observeProbed)
+	r.probeRecording = r.newOperation(r.observeProbed)
 }
 
-func (r *Reconciler) newOperation(observe func(context.Context, *backupsv1alpha1.Backup) (Observed, *reconcileContext, error)) operation {
+func (r *Reconciler) newOperation(observe observeFunc) operation {
 	return operation{
-		Client: status.WithoutSubresource(r.Client), Now: r.Now, Table: Table, Observe: observe,
-		New: func() *backupsv1alpha1.Backup { return &backupsv1alpha1.Backup{} },
+		Client:  status.WithoutSubresource(r.Client),
+		Now:     r.Now,
+		Table:   Table,
+		Observe: observe,
+		New:     func() *backupsv1alpha1.Backup { return &backupsv1alpha1.Backup{} },
 		Status: func(b *backupsv1alpha1.Backup) statemachine.Status {
 			return statemachine.Status{Conditions: &b.Status.Conditions}
 		},
 		Hooks: statemachine.Hooks[*backupsv1alpha1.Backup, Observed, *reconcileContext, struct{}]{
-			OnActionError: onActionError, Message: statusMessage, UpdateStatus: updateStatus, AfterStatusPatch: r.recordFailure,
+			OnActionError:    onActionError,
+			Message:          statusMessage,
+			UpdateStatus:     updateStatus,
+			AfterStatusPatch: r.reportFirstFailure,
 		},
 	}
 }
 
-// SetupWithManager adds three controllers that watch the metadata of Backups: one for new Backups, one that downloads snapshots, and one
-// that probes whether their objects still exist.
+// SetupWithManager adds three controllers that watch the metadata of Backups. The first checks new Backups, the second
+// downloads and verifies snapshots, and the third probes whether their objects still exist.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	pending := builder.WithPredicates(predicate.NewPredicateFuncs(func(o client.Object) bool {
-		return o.GetLabels()[backupsv1alpha1.LabelProof] == backupsv1alpha1.ProofPending && o.GetDeletionTimestamp().IsZero()
-	}))
-	b := ctrl.NewControllerManagedBy(mgr).Named("verify").For(&backupsv1alpha1.Backup{}, builder.OnlyMetadata, pending)
-	return errors.Join(ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}, r, r.Wrap),
-		r.setupQueues(mgr), r.setupProbes(mgr))
+	return errors.Join(r.setupFirstChecks(mgr), r.setupQueues(mgr), r.setupProbes(mgr))
+}
+
+func (r *Reconciler) setupFirstChecks(mgr ctrl.Manager) error {
+	onlyNew := builder.WithPredicates(predicate.NewPredicateFuncs(awaitsFirstCheck))
+	b := ctrl.NewControllerManagedBy(mgr).
+		Named("verify").
+		For(&backupsv1alpha1.Backup{}, builder.OnlyMetadata, onlyNew)
+	options := controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}
+	return ratelimit.Complete(b, options, r, r.Wrap)
+}
+
+func awaitsFirstCheck(backup client.Object) bool {
+	return levelOf(backup) == backupsv1alpha1.ProofPending && backup.GetDeletionTimestamp().IsZero()
 }

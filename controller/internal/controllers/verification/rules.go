@@ -39,38 +39,44 @@ var Table = statemachine.Table[Observed, *reconcileContext, struct{}]{
 	{Name: "new", When: Observed.pending, Rules: []rule{
 		statemachine.On("CheckStored", Observed.pending, run("CheckStored", (*reconcileContext).checkStored)),
 	}},
-	{Name: "probed", When: func(s Observed) bool { return s.Probed }, Rules: []rule{
-		statemachine.On("RecordProbe", func(s Observed) bool { return s.Probed }, run("RecordProbe", (*reconcileContext).recordProbe)),
+	{Name: "probed", When: isProbed, Rules: []rule{
+		statemachine.On("RecordProbe", isProbed, run("RecordProbe", (*reconcileContext).recordProbe)),
 	}},
-	{Name: "dequeued", When: func(s Observed) bool { return s.Dequeued }, Rules: []rule{
+	{Name: "dequeued", When: isDequeued, Rules: []rule{
 		statemachine.On("Abandon", func(s Observed) bool { return s.Interrupted >= maxInterruptions }, abandon),
 		statemachine.On("TestRestore", Observed.needsTestRestore, run("TestRestore", (*reconcileContext).testRestore)),
 		statemachine.On("Verify", Observed.needsVerification, run("Verify", (*reconcileContext).verify)),
-		statemachine.On("Unschedule", func(s Observed) bool { return s.Dequeued }, run("Unschedule", (*reconcileContext).unschedule)),
+		statemachine.On("Unschedule", isDequeued, run("Unschedule", (*reconcileContext).unschedule)),
 	}},
 	{Name: "checked", Rules: []rule{
 		statemachine.On("UpToDate", func(s Observed) bool { return !s.pending() }, idle),
 	}},
 }
 
+func isProbed(s Observed) bool { return s.Probed }
+
+func isDequeued(s Observed) bool { return s.Dequeued }
+
 func idle(Observed) Decision { return decide.Idle() }
 
 // staysReady keeps the Backup in phase Ready. statusMessage supplies the message.
 func staysReady() Decision { return decide.Succeed(backupsv1alpha1.ReasonSnapshotStored, "") }
 
-// retryAfter leaves the status unchanged.
+// retryAfter reconciles the Backup again after an interval, and leaves its status unchanged.
 func retryAfter(interval time.Duration) Decision {
 	return decide.Wait(interval, "", "").WithoutStatus()
 }
 
+// run returns a rule's decision to run an action. The Backup is Ready if the action succeeds, and otherwise
+// onActionError decides.
 func run(name string, do func(*reconcileContext, context.Context) error) func(Observed) Decision {
 	return func(Observed) Decision { return staysReady().WithAction(action{Name: name, Do: do}) }
 }
 
-// abandon leaves the Backup in its phase.
+// abandon stops the verification, and leaves the Backup in its current phase.
 func abandon(s Observed) Decision {
 	d := staysReady()
-	if s.Level == backupsv1alpha1.ProofFailed {
+	if s.failed() {
 		d = decide.Fail(backupsv1alpha1.ReasonVerificationInterrupted,
 			"the Backup failed verification, and the controller was killed while it checked it again")
 	}
@@ -79,8 +85,9 @@ func abandon(s Observed) Decision {
 
 // locationUnknown reports why the object cannot be located. A failed Backup keeps its status.
 func locationUnknown(s Observed) Decision {
-	if s.Level == backupsv1alpha1.ProofFailed {
+	if s.failed() {
 		return retryAfter(s.retryInterval())
 	}
-	return staysReady().WithAction(action{Name: "ReportLocation", Do: (*reconcileContext).reportLocation}).Requeue(s.retryInterval())
+	report := action{Name: "ReportLocation", Do: (*reconcileContext).reportLocation}
+	return staysReady().WithAction(report).Requeue(s.retryInterval())
 }

@@ -16,23 +16,27 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// seal stores the encrypted recovery document with the snapshot, and sets the KeysSealed condition. Only the strategy names the
-// recipients: a Backup's author could name their own key, and control planes of other tenants may use the same etcd.
-func (p *reconcileContext) seal(ctx context.Context) error {
+// sealKeys stores the encrypted recovery document beside the snapshot, and sets the KeysSealed condition.
+//
+// The recipients come only from the strategy, never from the Backup. The author of a Backup could name their own key,
+// and the same etcd may have control planes of other tenants.
+func (rc *reconcileContext) sealKeys(ctx context.Context) error {
+	strategyName := rc.backup.Spec.StrategyRef.Name
 	strategy := &strategyv1alpha1.Etcd{}
-	if err := p.Get(ctx, client.ObjectKey{Name: p.backup.Spec.StrategyRef.Name}, strategy); client.IgnoreNotFound(err) != nil {
-		return fmt.Errorf("read strategy %q: %w", p.backup.Spec.StrategyRef.Name, err)
+	if err := rc.Get(ctx, client.ObjectKey{Name: strategyName}, strategy); client.IgnoreNotFound(err) != nil {
+		return fmt.Errorf("read strategy %q: %w", strategyName, err)
 	}
 	recipients, err := sealing.Recipients(strategy.Annotations)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case len(recipients) == 0:
-		return p.findSealedKeys(ctx, backupsv1alpha1.ReasonNoRecipients, fmt.Sprintf(
-			"no CA and service-account keys are stored: strategy %q has no annotation %s",
-			p.backup.Spec.StrategyRef.Name, sealing.AnnotationRecipients))
 	}
-	built, err := recovery.Build(ctx, p.Reader, p.backup)
+	if len(recipients) == 0 {
+		message := fmt.Sprintf("no CA and service-account keys are stored: strategy %q has no annotation %s",
+			strategyName, sealing.AnnotationRecipients)
+		return rc.findSealedKeys(ctx, backupsv1alpha1.ReasonNoRecipients, message)
+	}
+
+	built, err := recovery.Build(ctx, rc.Reader, rc.backup)
 	if err != nil {
 		return err
 	}
@@ -41,37 +45,48 @@ func (p *reconcileContext) seal(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := p.Objects.PutIfAbsent(ctx, p.backup.Namespace, p.source, backupstrategy.SecretsSuffix, sealed); err != nil {
+		err = rc.Objects.PutIfAbsent(ctx, rc.backup.Namespace, rc.source, backupstrategy.SecretsSuffix, sealed)
+		if err != nil {
 			return err
 		}
 	}
-	stored := "the CA and service-account keys of " + text.Count(built.WithKeys, "control plane") + " are stored, encrypted"
+
+	message := "the CA and service-account keys of " + text.Count(built.WithKeys, "control plane") +
+		" are stored, encrypted"
 	switch {
 	case len(built.Missing) > 0:
-		p.setCondition(backupsv1alpha1.ConditionKeysSealed, metav1.ConditionFalse, backupsv1alpha1.ReasonKeysMissing,
-			stored+". Missing: "+strings.Join(built.Missing, ", ")+". Fix the cause and take a new backup")
+		rc.setKeysSealed(metav1.ConditionFalse, backupsv1alpha1.ReasonKeysMissing,
+			message+". Missing: "+strings.Join(built.Missing, ", ")+". Fix the cause and take a new backup")
 	case built.WithKeys == 0:
-		p.setCondition(backupsv1alpha1.ConditionKeysSealed, metav1.ConditionFalse, backupsv1alpha1.ReasonNoControlPlanes,
+		rc.setKeysSealed(metav1.ConditionFalse, backupsv1alpha1.ReasonNoControlPlanes,
 			"no control plane used this etcd, so there are no keys to store")
 	default:
-		p.setCondition(backupsv1alpha1.ConditionKeysSealed, metav1.ConditionTrue, backupsv1alpha1.ReasonSealed, stored)
+		rc.setKeysSealed(metav1.ConditionTrue, backupsv1alpha1.ReasonSealed, message)
 	}
 	return nil
 }
 
-// findSealedKeys sets the KeysSealed condition when there is nothing to seal now. Keys may have been stored earlier, or by another
-// cluster; otherwise the condition gets the reason and the message.
-func (p *reconcileContext) findSealedKeys(ctx context.Context, reason, message string) error {
-	exists, err := p.Objects.Exists(ctx, p.backup.Namespace, p.source, backupstrategy.SecretsSuffix)
-	controlPlanes, recorded := backupstrategy.ControlPlanesOf(p.backup)
-	switch {
-	case err != nil:
+// findSealedKeys sets the KeysSealed condition when there is nothing to seal now. The condition is True if keys were
+// stored earlier, or by another cluster. Otherwise it is False, with the given reason and message.
+func (rc *reconcileContext) findSealedKeys(ctx context.Context, reason, message string) error {
+	documentExists, err := rc.Objects.Exists(ctx, rc.backup.Namespace, rc.source, backupstrategy.SecretsSuffix)
+	if err != nil {
 		return err
-	case exists && (!recorded || len(controlPlanes) > 0): // without control planes, the document has only the release
-		p.setCondition(backupsv1alpha1.ConditionKeysSealed, metav1.ConditionTrue, backupsv1alpha1.ReasonSealed,
-			"encrypted keys of control planes were already stored with the snapshot")
-	default:
-		p.setCondition(backupsv1alpha1.ConditionKeysSealed, metav1.ConditionFalse, reason, message)
 	}
+
+	// Without control planes, the document describes only the Helm release, and has no keys.
+	controlPlanes, recorded := backupstrategy.ControlPlanesOf(rc.backup)
+	hadNoControlPlanes := recorded && len(controlPlanes) == 0
+	if !documentExists || hadNoControlPlanes {
+		rc.setKeysSealed(metav1.ConditionFalse, reason, message)
+		return nil
+	}
+
+	rc.setKeysSealed(metav1.ConditionTrue, backupsv1alpha1.ReasonSealed,
+		"encrypted keys of control planes were already stored with the snapshot")
 	return nil
+}
+
+func (rc *reconcileContext) setKeysSealed(status metav1.ConditionStatus, reason, message string) {
+	rc.setCondition(backupsv1alpha1.ConditionKeysSealed, status, reason, message)
 }

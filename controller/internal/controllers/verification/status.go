@@ -18,107 +18,154 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// onActionError fails the Backup if it is damaged, and otherwise leaves its phase unchanged. In both cases it is checked again.
-func onActionError(s Observed, p *reconcileContext, d Decision, err error) (Decision, bool) {
-	next := p.decideAfterError(s, err)
+// onActionError fails the Backup if the error shows damage, and otherwise leaves its phase unchanged. In both cases the
+// Backup is checked again.
+func onActionError(s Observed, rc *reconcileContext, d Decision, err error) (Decision, bool) {
+	next := rc.decideAfterError(s, err)
 	next.Rule = d.Rule
 	return next, true
 }
 
-func (p *reconcileContext) decideAfterError(s Observed, err error) Decision {
+func (rc *reconcileContext) decideAfterError(s Observed, err error) Decision {
 	reason := fault.ReasonOf(err, backupsv1alpha1.ReasonRetrying)
-	if verifier.IsDamage(err) && !errors.As(err, new(*manifestError)) {
-		p.level = backupsv1alpha1.ProofFailed
-		p.failConditions(reason, err)
-		p.schedule(s.Now.Add(p.recheckAfter(s.Now, reason)))
+
+	onlyManifest := errors.As(err, new(*manifestError))
+	if verifier.IsDamage(err) && !onlyManifest {
+		rc.level = backupsv1alpha1.ProofFailed
+		rc.failConditions(reason, err)
+		rc.schedule(s.Now.Add(rc.recheckAfter(s.Now, reason)))
 		return decide.Fail(reason, "%v", err).WithAction(action{Name: "Retake", Do: (*reconcileContext).retake})
 	}
+
 	if fault.ClassOf(err) == fault.Conflict || errors.Is(err, context.Canceled) {
 		return retryAfter(cacheLag)
 	}
+
+	// Something other than the snapshot has blocked the check, such as the object store or a worker.
 	metrics.BackupVerifications.WithLabelValues(metrics.Blocked).Inc()
-	if s.Level == backupsv1alpha1.ProofFailed { // keep the reason of the failure
-		return retryAfter(s.retryInterval())
-	}
 	retry := s.retryInterval()
-	if status.Find(p.backup.Status.Conditions, p.condition).Status != metav1.ConditionUnknown {
-		retry = min(retry, secondAttempt) // before the assessment counts the failure
+	if s.failed() {
+		// The status keeps the reason for which the Backup failed.
+		return retryAfter(retry)
 	}
-	p.setCondition(p.condition, metav1.ConditionUnknown, reason, err.Error())
+	blockedBefore := status.Find(rc.backup.Status.Conditions, rc.condition).Status == metav1.ConditionUnknown
+	if !blockedBefore {
+		// The first retry comes soon, before the assessment counts the failure as a problem.
+		retry = min(retry, firstRetryPause)
+	}
+	rc.setCondition(rc.condition, metav1.ConditionUnknown, reason, err.Error())
 	return staysReady().Requeue(retry)
 }
 
-// lastRecheckInGrace is shortly before retention may delete a failed Backup, which is a day after the failure. A store that has lost its
-// objects for some hours has then not cost a weekly or monthly Backup.
-const lastRecheckInGrace = 23 * time.Hour
+const (
+	// lastRecheckInGrace is shortly before retention may delete a failed Backup, which is a day after the failure. With
+	// a check at that time, a store that loses its objects for some hours does not cost a weekly or monthly Backup.
+	lastRecheckInGrace = 23 * time.Hour
+	// longestMissingRecheck is the longest interval between two checks of a Backup whose object is missing.
+	longestMissingRecheck = 24 * time.Hour
+	// After any other damage, the pause is damageRecheckFactor times the time since the failure, and at least
+	// shortestDamageRecheck.
+	damageRecheckFactor   = 4
+	shortestDamageRecheck = 5 * time.Minute
+)
 
-// recheckAfter returns the pause before a failed Backup is checked again. It grows with the time since the failure. Looking for a
-// missing object costs one request, while any other check downloads the snapshot, so those pauses are longer.
-func (p *reconcileContext) recheckAfter(now time.Time, reason string) time.Duration {
-	var failedFor time.Duration
-	if ready := meta.FindStatusCondition(p.backup.Status.Conditions, backupsv1alpha1.ConditionReady); ready != nil && p.failed() {
-		failedFor = min(now.Sub(ready.LastTransitionTime.Time), longestRecheck)
+// recheckAfter returns the pause before a failed Backup is checked again. The pause grows with the time since the
+// failure. It is shorter for a missing object, because looking for an object costs one request, while any other check
+// downloads the snapshot.
+func (rc *reconcileContext) recheckAfter(now time.Time, reason string) time.Duration {
+	failedFor := rc.timeSinceFailure(now)
+	if reason != backupsv1alpha1.ReasonObjectNotFound {
+		pause := max(damageRecheckFactor*failedFor, shortestDamageRecheck)
+		return min(pause, longestRecheck)
 	}
-	if reason == backupsv1alpha1.ReasonObjectNotFound {
-		pause := min(failedFor, 24*time.Hour)
-		if failedFor < lastRecheckInGrace {
-			pause = min(pause, lastRecheckInGrace-failedFor)
-		}
-		return max(pause, minRetry)
+
+	pause := min(failedFor, longestMissingRecheck)
+	if failedFor < lastRecheckInGrace {
+		pause = min(pause, lastRecheckInGrace-failedFor)
 	}
-	return min(max(4*failedFor, 5*time.Minute), longestRecheck)
+	return max(pause, minRetry)
 }
 
-// failConditions sets the current condition to False, and also the existing conditions that depend on it.
-func (p *reconcileContext) failConditions(reason string, err error) {
-	ended := reason == backupsv1alpha1.ReasonObjectNotFound
-	for _, condition := range []string{
-		backupsv1alpha1.ConditionStored, backupsv1alpha1.ConditionVerified, backupsv1alpha1.ConditionRestorable,
-	} {
-		ended = ended || condition == p.condition
-		if ended && (condition == p.condition || meta.FindStatusCondition(p.backup.Status.Conditions, condition) != nil) {
-			p.setCondition(condition, metav1.ConditionFalse, reason, err.Error())
+// timeSinceFailure returns how long the Backup has been failed, up to longestRecheck. It is 0 for a new failure.
+func (rc *reconcileContext) timeSinceFailure(now time.Time) time.Duration {
+	ready := meta.FindStatusCondition(rc.backup.Status.Conditions, backupsv1alpha1.ConditionReady)
+	if ready == nil || !rc.alreadyFailed() {
+		return 0
+	}
+	return min(now.Sub(ready.LastTransitionTime.Time), longestRecheck)
+}
+
+// failConditions sets the condition that is being checked to False. Each level builds on the level before it, so the
+// conditions of the higher levels become False too, if the Backup has them. A missing object affects all levels.
+func (rc *reconcileContext) failConditions(reason string, err error) {
+	lowestFirst := []string{
+		backupsv1alpha1.ConditionStored,
+		backupsv1alpha1.ConditionVerified,
+		backupsv1alpha1.ConditionRestorable,
+	}
+
+	affected := reason == backupsv1alpha1.ReasonObjectNotFound
+	for _, condition := range lowestFirst {
+		if condition == rc.condition {
+			affected = true
+			rc.setCondition(condition, metav1.ConditionFalse, reason, err.Error())
+			continue
+		}
+		exists := meta.FindStatusCondition(rc.backup.Status.Conditions, condition) != nil
+		if affected && exists {
+			rc.setCondition(condition, metav1.ConditionFalse, reason, err.Error())
 		}
 	}
 }
 
 // statusMessage returns the message of the Ready condition.
-func statusMessage(_ Observed, p *reconcileContext, d Decision) string {
-	if a := p.backup.Status.Artifact; d.Verb == statemachine.Succeed && a != nil {
-		return backupstrategy.StoredAs(*a)
+func statusMessage(_ Observed, rc *reconcileContext, d Decision) string {
+	artifact := rc.backup.Status.Artifact
+	if d.Verb == statemachine.Succeed && artifact != nil {
+		return backupstrategy.StoredAs(*artifact)
 	}
 	return d.Message
 }
 
 // updateStatus writes the conditions, the label, the annotations and the phase.
-func updateStatus(b *backupsv1alpha1.Backup, _ Observed, p *reconcileContext, d Decision, c status.Conditions) {
-	for _, f := range p.updates {
-		c.Set(f.Type, f.Status, f.Reason, "%s", f.Message)
+func updateStatus(
+	b *backupsv1alpha1.Backup, _ Observed, rc *reconcileContext, d Decision, conditions status.Conditions,
+) {
+	for _, update := range rc.conditionUpdates {
+		conditions.Set(update.Type, update.Status, update.Reason, "%s", update.Message)
 	}
-	if p.level != "" {
-		metav1.SetMetaDataLabel(&b.ObjectMeta, backupsv1alpha1.LabelProof, p.level)
+	if rc.level != "" {
+		metav1.SetMetaDataLabel(&b.ObjectMeta, backupsv1alpha1.LabelProof, rc.level)
 	}
-	if b.Annotations[backupsv1alpha1.AnnotationNextProof] != p.nextProof { // a request that arrived during the verification
-		delete(p.annotations, backupsv1alpha1.AnnotationNextProof)
+
+	// A user's request that arrived during the verification must not be overwritten.
+	requestedMeanwhile := b.Annotations[backupsv1alpha1.AnnotationNextProof] != rc.observedNextProof
+	if requestedMeanwhile {
+		delete(rc.annotations, backupsv1alpha1.AnnotationNextProof)
 	}
-	for name, value := range p.annotations {
+	for name, value := range rc.annotations {
 		if value == "" {
 			delete(b.Annotations, name)
 		} else {
 			metav1.SetMetaDataAnnotation(&b.ObjectMeta, name, value)
 		}
 	}
+
 	b.Status.Phase = backupsv1alpha1.BackupReady
 	if d.Verb == statemachine.Fail {
 		b.Status.Phase = backupsv1alpha1.BackupFailed
 	}
 }
 
-// recordFailure emits the event and counts the metric when a Backup first fails.
-func (r *Reconciler) recordFailure(_, after *backupsv1alpha1.Backup, p *reconcileContext, d Decision, changed bool) {
-	if changed && d.Verb == statemachine.Fail && !p.failed() {
-		metrics.BackupVerifications.WithLabelValues(metrics.Failed).Inc()
-		r.Events.Eventf(after, nil, corev1.EventTypeWarning, d.Reason, "Verify", "%s",
-			statemachine.EventNote("Verification failed and will be repeated: "+d.Message))
+// reportFirstFailure emits an event and counts the failure when a Backup fails. A failed recheck is not reported again.
+func (r *Reconciler) reportFirstFailure(
+	_, after *backupsv1alpha1.Backup, rc *reconcileContext, d Decision, changed bool,
+) {
+	failureWasSaved := changed && d.Verb == statemachine.Fail
+	if !failureWasSaved || rc.alreadyFailed() {
+		return
 	}
+	metrics.BackupVerifications.WithLabelValues(metrics.Failed).Inc()
+	r.Events.Eventf(after, nil, corev1.EventTypeWarning, d.Reason, "Verify", "%s",
+		statemachine.EventNote("Verification failed and will be repeated: "+d.Message))
 }

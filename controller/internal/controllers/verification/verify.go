@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/datasize"
@@ -18,92 +19,126 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// workerRetry follows a test restore that lost its worker.
+// workerRetry is the pause before a test restore is repeated if it lost its worker, or got none.
 const workerRetry = 10 * time.Minute
 
-func (p *reconcileContext) verify(ctx context.Context) error { return p.runVerification(ctx, false) }
-
-func (p *reconcileContext) testRestore(ctx context.Context) error {
-	return p.runVerification(ctx, true)
+func (rc *reconcileContext) verify(ctx context.Context) error {
+	return rc.runVerification(ctx, false)
 }
 
-// runVerification reads the snapshot and optionally runs a test restore. Damage counts only if a second read confirms it, because a
-// download can be corrupted in transit.
-func (p *reconcileContext) runVerification(ctx context.Context, withTestRestore bool) error {
-	if err := p.catchUp(ctx); err != nil {
+func (rc *reconcileContext) testRestore(ctx context.Context) error {
+	return rc.runVerification(ctx, true)
+}
+
+// runVerification reads the snapshot, optionally runs a test restore, and schedules the next verification.
+func (rc *reconcileContext) runVerification(ctx context.Context, withTestRestore bool) error {
+	if err := rc.recheckMissingObject(ctx); err != nil {
 		return err
 	}
-	outcome, began, err := p.read(ctx, withTestRestore)
+
+	outcome, began, err := rc.attemptVerification(ctx, withTestRestore)
 	if verifier.IsDamage(cmp.Or(err, outcome.TestRestoreErr)) {
-		outcome, began, err = p.read(ctx, withTestRestore)
+		// Damage counts only if a second read confirms it, because a download can be corrupted in transit.
+		outcome, began, err = rc.attemptVerification(ctx, withTestRestore)
 	}
 	if err != nil {
 		return err
 	}
-	facts, result, testErr := outcome.Facts, outcome.TestRestore, outcome.TestRestoreErr
-	p.setCondition(backupsv1alpha1.ConditionStored, metav1.ConditionTrue, backupsv1alpha1.ReasonSnapshotStored, storedMessage)
-	p.setCondition(backupsv1alpha1.ConditionVerified, metav1.ConditionTrue, backupsv1alpha1.ReasonSucceeded, fmt.Sprintf(
-		"verified at %s: the sha256, etcd's own hash and all pages are intact; etcd %s, revision %d, %s",
-		formatTime(began), facts.Minor(), facts.Revision, text.Count(facts.Keys.Keys, "key")))
-	metrics.BackupVerifications.WithLabelValues(backupsv1alpha1.ProofVerified).Inc()
-	p.level, p.annotations[backupsv1alpha1.AnnotationDataBytes] = backupsv1alpha1.ProofVerified, datasize.Annotation(facts)
-	if awaitsRevision(p.backup) { // a compaction can remove the deletions at the end of the history
-		p.annotations[backupsv1alpha1.AnnotationChangeLog] = logstate.Base{Revision: max(facts.Revision, facts.CompactedRevision)}.Annotation()
+	rc.markVerified(outcome.Facts, began)
+
+	// The snapshot is intact, so an error from here on concerns only the condition Restorable.
+	rc.condition = backupsv1alpha1.ConditionRestorable
+	if withTestRestore {
+		if verifier.IsDamage(outcome.TestRestoreErr) {
+			return outcome.TestRestoreErr
+		}
+		rc.recordTestRestore(outcome, began)
 	}
-	p.condition = backupsv1alpha1.ConditionRestorable
-	switch {
-	case !withTestRestore:
-	case verifier.IsDamage(testErr):
-		return testErr
-	case testErr != nil:
-		p.setCondition(p.condition, metav1.ConditionUnknown, fault.ReasonOf(testErr, backupsv1alpha1.ReasonRetrying), testErr.Error())
-		metrics.BackupVerifications.WithLabelValues(metrics.Blocked).Inc()
-	default:
-		p.setCondition(p.condition, metav1.ConditionTrue, backupsv1alpha1.ReasonSucceeded, fmt.Sprintf(
-			"etcd %s started from the snapshot at %s and has %s at revision %d, hash %d",
-			result.Version, formatTime(began), text.Count(result.Keys, "key"), result.Revision, result.Hash))
-		metrics.BackupVerifications.WithLabelValues(backupsv1alpha1.ProofRestorable).Inc()
-		p.level = backupsv1alpha1.ProofRestorable
+
+	next := rc.nextVerification(began, withTestRestore)
+	lackedWorker := fault.ReasonOf(outcome.TestRestoreErr, "") == backupsv1alpha1.ReasonWorkerUnavailable
+	retryAt := rc.Now().Add(workerRetry)
+	if lackedWorker && retryAt.Before(next) {
+		next = retryAt
 	}
-	next := p.nextVerification(began, withTestRestore)
-	if retry := p.Now().Add(workerRetry); fault.ReasonOf(testErr, "") == backupsv1alpha1.ReasonWorkerUnavailable && retry.Before(next) {
-		next = retry
-	}
-	p.schedule(next)
+	rc.schedule(next)
 	return nil
 }
 
-// catchUp looks for an object that was missing, so that no worker is started for nothing. If it was missing at the first check, it also
-// writes the manifest and sealed keys.
-func (p *reconcileContext) catchUp(ctx context.Context) error {
-	conditions := p.backup.Status.Conditions
-	keys := meta.FindStatusCondition(conditions, backupsv1alpha1.ConditionKeysSealed)
-	described := keys != nil && keys.Reason != backupsv1alpha1.ReasonSealingFailed
+// recheckMissingObject looks for the object if an earlier check did not find it, so that no worker is started for
+// nothing. If the object was already missing at the first check, the manifest and the sealed keys are written now.
+func (rc *reconcileContext) recheckMissingObject(ctx context.Context) error {
+	conditions := rc.backup.Status.Conditions
 	if !meta.IsStatusConditionFalse(conditions, backupsv1alpha1.ConditionStored) {
 		return nil
 	}
-	if described {
-		return p.head(ctx, p.backup.Namespace, p.source)
+
+	keysSealed := meta.FindStatusCondition(conditions, backupsv1alpha1.ConditionKeysSealed)
+	manifestWasHandled := keysSealed != nil && keysSealed.Reason != backupsv1alpha1.ReasonSealingFailed
+	if manifestWasHandled {
+		return rc.lookForObject(ctx, rc.backup.Namespace, rc.source)
 	}
-	return p.checkObject(ctx)
+	return rc.checkObjectAndManifest(ctx)
+}
+
+// markVerified records that the snapshot is intact, and what the verification has learned about it.
+func (rc *reconcileContext) markVerified(facts artifact.Facts, began time.Time) {
+	message := fmt.Sprintf(
+		"verified at %s: the sha256, etcd's own hash and all pages are intact; etcd %s, revision %d, %s",
+		formatTime(began), facts.Minor(), facts.Revision, text.Count(facts.Keys.Keys, "key"))
+	rc.setCondition(backupsv1alpha1.ConditionStored, metav1.ConditionTrue,
+		backupsv1alpha1.ReasonSnapshotStored, storedMessage)
+	rc.setCondition(backupsv1alpha1.ConditionVerified, metav1.ConditionTrue, backupsv1alpha1.ReasonSucceeded, message)
+	metrics.BackupVerifications.WithLabelValues(backupsv1alpha1.ProofVerified).Inc()
+
+	rc.level = backupsv1alpha1.ProofVerified
+	rc.annotations[backupsv1alpha1.AnnotationDataBytes] = datasize.Annotation(facts)
+	if awaitsRevision(rc.backup) {
+		// If the last changes were deletions, a compaction can remove them from the history. The compacted revision is
+		// then higher than that of any entry.
+		base := logstate.Base{Revision: max(facts.Revision, facts.CompactedRevision)}
+		rc.annotations[backupsv1alpha1.AnnotationChangeLog] = base.Annotation()
+	}
+}
+
+// recordTestRestore records a test restore that has passed, or that could not be run.
+func (rc *reconcileContext) recordTestRestore(outcome verifier.Outcome, began time.Time) {
+	if err := outcome.TestRestoreErr; err != nil {
+		reason := fault.ReasonOf(err, backupsv1alpha1.ReasonRetrying)
+		rc.setCondition(backupsv1alpha1.ConditionRestorable, metav1.ConditionUnknown, reason, err.Error())
+		metrics.BackupVerifications.WithLabelValues(metrics.Blocked).Inc()
+		return
+	}
+
+	result := outcome.TestRestore
+	message := fmt.Sprintf("etcd %s started from the snapshot at %s and has %s at revision %d, hash %d",
+		result.Version, formatTime(began), text.Count(result.Keys, "key"), result.Revision, result.Hash)
+	rc.setCondition(backupsv1alpha1.ConditionRestorable, metav1.ConditionTrue, backupsv1alpha1.ReasonSucceeded, message)
+	metrics.BackupVerifications.WithLabelValues(backupsv1alpha1.ProofRestorable).Inc()
+	rc.level = backupsv1alpha1.ProofRestorable
 }
 
 func formatTime(at time.Time) string { return at.UTC().Format(time.RFC3339) }
 
-// nextVerification returns when the Backup is verified again or, for the newest one, gets its next test restore. Zero means never.
-func (p *reconcileContext) nextVerification(now time.Time, testRestored bool) time.Time {
+// nextVerification returns when the Backup is verified again. For the newest Backup, that may be earlier because a test
+// restore is due. The zero time means never.
+func (rc *reconcileContext) nextVerification(now time.Time, testRestored bool) time.Time {
 	var next time.Time
-	if p.policy.VerifyEvery > 0 {
-		next = now.Add(p.policy.VerifyEvery)
+	if rc.policy.VerifyEvery > 0 {
+		next = now.Add(rc.policy.VerifyEvery)
 	}
-	if p.policy.Wants(backupsv1alpha1.ProofRestorable) && p.policy.DrillEvery > 0 && p.newest {
-		again := now.Add(p.policy.DrillEvery)
-		if !testRestored && p.testRestoreDue.After(now) {
-			again = p.testRestoreDue
-		}
-		if next.IsZero() || again.Before(next) {
-			next = again
-		}
+	getsTestRestores := testRestoresEnabled(rc.policy) && rc.newest
+	if !getsTestRestores {
+		return next
+	}
+
+	nextTestRestore := now.Add(rc.policy.DrillEvery)
+	coveredBySibling := !testRestored && rc.testRestoreDue.After(now)
+	if coveredBySibling {
+		nextTestRestore = rc.testRestoreDue
+	}
+	if next.IsZero() || nextTestRestore.Before(next) {
+		return nextTestRestore
 	}
 	return next
 }
