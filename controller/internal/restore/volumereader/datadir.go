@@ -1,5 +1,9 @@
-// Package volumereader reads the data directory of a member that does not respond, through a short-lived Pod on the member's node. Run is
-// the program in that Pod, and Readers is the controller's side.
+// Package volumereader reads the data directory of a member that does not respond. It does so through a reader, which
+// is a short-lived Pod that mounts the member's volume.
+//
+//   - Readers is the controller's side: readers.go manages the Pods, pod.go builds them, and client.go calls them.
+//   - Run is the program in the Pod: server.go serves the requests, datadir.go reads the database, and wal.go reads the
+//     write-ahead log.
 package volumereader
 
 import (
@@ -37,85 +41,108 @@ var errChanged = errors.New("the database changed while it was read: an etcd is 
 // dataDir is the path of etcd's data directory.
 type dataDir string
 
-func (d dataDir) database() string { return filepath.Join(string(d), "member", "snap", "db") }
-func (d dataDir) log() string      { return filepath.Join(string(d), "member", "wal") }
+func (d dataDir) databasePath() string { return filepath.Join(string(d), "member", "snap", "db") }
 
-// hash returns the size and the sha256 of the database's pages. It opens the file each time, because etcd may replace it.
-func (d dataDir) hash() (size int64, sum string, err error) {
-	f, err := os.Open(d.database())
+func (d dataDir) walPath() string { return filepath.Join(string(d), "member", "wal") }
+
+// hashDatabase returns the size and the sha256 of the database's pages. It opens the file each time, because etcd may
+// replace the file.
+func (d dataDir) hashDatabase() (size int64, sum string, err error) {
+	file, err := os.Open(d.databasePath())
 	if err != nil {
 		return 0, "", err
 	}
-	defer func() { _ = f.Close() }()
-	info, err := f.Stat()
+	defer func() { _ = file.Close() }()
+
+	info, err := file.Stat()
 	if err != nil {
 		return 0, "", err
 	}
-	if size, err = database.UsedSize(f, info.Size()); err != nil {
+	size, err = database.UsedSize(file, info.Size())
+	if err != nil {
 		return 0, "", err
 	}
-	h := sha256.New()
-	if _, err := io.CopyN(h, f, size); err != nil {
-		return 0, "", fmt.Errorf("read %s: %w", f.Name(), err)
+
+	hash := sha256.New()
+	if _, err := io.CopyN(hash, file, size); err != nil {
+		return 0, "", fmt.Errorf("read %s: %w", file.Name(), err)
 	}
-	return size, hex.EncodeToString(h.Sum(nil)), nil
+	return size, hex.EncodeToString(hash.Sum(nil)), nil
 }
 
-// A member without quorum writes to its database only when it starts, so a few attempts are enough even if it crashes repeatedly.
+// A member without quorum writes to its database only when it starts. So a few attempts to read the database are
+// enough, even if the member crashes and restarts repeatedly.
 const (
 	maxAttempts  = 10
 	attemptPause = time.Second
 )
 
-// report verifies every page of the database, and compares it with the log.
+// report verifies every page of the database, and compares the database with the write-ahead log.
 func (d dataDir) report(ctx context.Context) Report {
-	r, err := d.inspectUnchanged(ctx)
-	for attempt := 1; errors.Is(err, errChanged) && attempt < maxAttempts; attempt++ {
+	report, err := d.inspectUnchanged(ctx)
+	for attempt := 1; attempt < maxAttempts && errors.Is(err, errChanged); attempt++ {
 		backoff.Sleep(ctx, attemptPause)
-		r, err = d.inspectUnchanged(ctx)
+		report, err = d.inspectUnchanged(ctx)
 	}
-	switch {
-	case errors.Is(err, fs.ErrNotExist), err == nil && r.RaftIndex == 0:
+
+	if errors.Is(err, fs.ErrNotExist) {
 		return Report{Problem: NoData}
-	case err != nil:
+	}
+	if err != nil {
 		return Report{Problem: err.Error()}
 	}
-	return r
+	if report.RaftIndex == 0 {
+		// etcd has created the database, but has not applied any entry to it.
+		return Report{Problem: NoData}
+	}
+	return report
 }
 
-// inspectUnchanged returns errChanged rather than a result or an error that a concurrent write may have caused.
+// inspectUnchanged inspects the data directory, and returns errChanged if the database has changed meanwhile. A
+// concurrent write may cause a wrong result or a false error, so neither is returned in that case.
 func (d dataDir) inspectUnchanged(ctx context.Context) (Report, error) {
-	size, before, err := d.hash()
+	size, hashBefore, err := d.hashDatabase()
 	if err != nil {
 		return Report{}, err
 	}
-	r, err := d.inspect(ctx, size)
-	if _, after, hashErr := d.hash(); hashErr != nil || after != before {
+
+	report, inspectErr := d.inspect(ctx, size)
+
+	_, hashAfter, err := d.hashDatabase()
+	if err != nil {
+		// The database could be hashed a moment ago, so this error also means that it has changed.
 		return Report{}, errChanged
 	}
-	return r, err
+	if hashAfter != hashBefore {
+		return Report{}, errChanged
+	}
+	return report, inspectErr
 }
 
+// inspect reads the first size bytes of the database, and then the write-ahead log.
 func (d dataDir) inspect(ctx context.Context, size int64) (Report, error) {
-	f, err := os.Open(d.database())
+	file, err := os.Open(d.databasePath())
 	if err != nil {
 		return Report{}, err
 	}
-	defer func() { _ = f.Close() }()
-	facts, err := database.Peek(ctx, f, size)
+	defer func() { _ = file.Close() }()
+
+	facts, err := database.Peek(ctx, file, size)
 	if err != nil {
 		return Report{}, err
 	}
-	r := Report{Revision: max(facts.Revision, facts.CompactedRevision), RaftIndex: facts.ConsistentIndex}
-	err = database.RevisionsOfFile(ctx, f, size, func(revision database.Revision) error {
-		r.Revision = max(r.Revision, revision.Main)
+	report := Report{Revision: max(facts.Revision, facts.CompactedRevision), RaftIndex: facts.ConsistentIndex}
+	err = database.RevisionsOfFile(ctx, file, size, func(revision database.Revision) error {
+		report.Revision = max(report.Revision, revision.Main)
 		return nil
 	})
 	if err != nil {
 		return Report{}, err
 	}
-	if r.Log, err = readLog(d.log(), r.RaftIndex); err != nil {
-		r.LogProblem = err.Error()
+
+	report.Log, err = readLog(d.walPath(), report.RaftIndex)
+	if err != nil {
+		report.LogProblem = err.Error()
 	}
-	return r, nil
+	return report, nil
 }

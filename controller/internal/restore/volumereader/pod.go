@@ -17,11 +17,13 @@ import (
 
 // The chart's policy etcd-volume-reader admits only the Pod that this file builds. Change them together.
 const (
-	port      = "2379"
-	dataMount = "/var/lib/etcd"
-	keyMount  = "/run/reader"
-	// lifetime ends a reader whose controller is gone.
-	lifetime = time.Hour
+	port       = "2379"
+	dataVolume = "data"
+	dataMount  = "/var/lib/etcd"
+	keyVolume  = "key"
+	keyMount   = "/run/reader"
+	// podLifetime ends a reader whose controller is gone.
+	podLifetime = time.Hour
 	// operatorUser is the user and group of the members that the operator creates.
 	operatorUser = 65532
 )
@@ -29,7 +31,8 @@ const (
 // Container is the name of the container that serves the volume.
 const Container = "reader"
 
-// annotationSubPath names the data directory within the volume of a member that was adopted from the previous generation of the operator.
+// annotationSubPath is set on a member that was adopted from the previous generation of the operator. It names the data
+// directory within the member's volume.
 const annotationSubPath = "etcd-operator.cozystack.io/data-dir-subpath"
 
 var validSubPath = regexp.MustCompile(`^[a-zA-Z0-9][-a-zA-Z0-9._]*$`)
@@ -39,115 +42,167 @@ func PodName(request *opsv1alpha1.EtcdOpsRequest, member string) string {
 	return fmt.Sprintf("%s-reader-%.8s", member, request.UID)
 }
 
-// pod returns a reader. It has none of the member's labels, so no Service, disruption budget or operator selects it.
-func (r *Readers) pod(request *opsv1alpha1.EtcdOpsRequest, m specdiff.Member) *corev1.Pod {
-	dir := dataMount
-	if sub := m.Annotations[annotationSubPath]; validSubPath.MatchString(sub) {
-		dir = path.Join(dir, sub)
-	}
-	key := r.container("create-key", "--public-key-file="+corev1.TerminationMessagePathDefault)
-	reader := r.container(Container, "--listen=:"+port, "--data-dir="+dir, r.clientKeyFlag())
-	// Only the mount is read-only. A driver may fail to mount the source read-only while the member has it mounted for writing.
-	reader.VolumeMounts = append(reader.VolumeMounts, corev1.VolumeMount{Name: "data", MountPath: dataMount, ReadOnly: true})
-	pod := &corev1.Pod{
+// newPod builds the reader of a member. The reader has none of the member's labels, so no Service, disruption budget or
+// operator selects it.
+func (r *Readers) newPod(request *opsv1alpha1.EtcdOpsRequest, member specdiff.Member) *corev1.Pod {
+	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: request.Namespace, Name: PodName(request, m.Name),
-			// The policy admits no sidecar.
-			Labels:      map[string]string{opsv1alpha1.LabelVolumeReader: string(request.UID), "sidecar.istio.io/inject": "false"},
+			Namespace: request.Namespace,
+			Name:      PodName(request, member.Name),
+			// The reader opts out of Istio's and Linkerd's sidecars, because the policy admits no sidecar.
+			Labels: map[string]string{
+				opsv1alpha1.LabelVolumeReader: string(request.UID),
+				"sidecar.istio.io/inject":     "false",
+			},
 			Annotations: map[string]string{"linkerd.io/inject": "disabled"},
 			OwnerReferences: []metav1.OwnerReference{{
-				APIVersion: opsv1alpha1.GroupVersion.String(), Kind: "EtcdOpsRequest", Name: request.Name, UID: request.UID, Controller: new(true),
+				APIVersion: opsv1alpha1.GroupVersion.String(),
+				Kind:       "EtcdOpsRequest",
+				Name:       request.Name,
+				UID:        request.UID,
+				Controller: new(true),
 			}},
 		},
-		Spec: corev1.PodSpec{
-			InitContainers: []corev1.Container{key}, Containers: []corev1.Container{reader},
-			Volumes: []corev1.Volume{
-				{Name: "key", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}}},
-				{Name: "data", VolumeSource: corev1.VolumeSource{
-					PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: m.Claim.Name},
-				}},
-			},
-			RestartPolicy: corev1.RestartPolicyNever, ActiveDeadlineSeconds: new(int64(lifetime.Seconds())),
-			// It has nothing to save. A graceful deletion would hang on a dead node, and keep the claim from being deleted.
-			TerminationGracePeriodSeconds: new(int64(0)),
-			AutomountServiceAccountToken:  new(false), EnableServiceLinks: new(false),
-			SecurityContext: securityContext(m.Pod), ImagePullSecrets: r.pullSecrets(m),
-			Tolerations: []corev1.Toleration{{Key: corev1.TaintNodeUnschedulable, Operator: corev1.TolerationOpExists}},
-		},
+		Spec: r.newPodSpec(member),
 	}
-	// Only the member's node can mount a ReadWriteOnce volume that is in use. If it has none, the scheduler finds one for the volume.
-	if m.Pod != nil {
-		pod.Spec.NodeName, pod.Spec.Tolerations = m.Pod.Spec.NodeName, append(pod.Spec.Tolerations, m.Pod.Spec.Tolerations...)
-	}
-	return pod
 }
 
-// Probe returns a Pod with a reader's image and restrictions. A dry run of it shows whether admission rewrites that image.
+func (r *Readers) newPodSpec(member specdiff.Member) corev1.PodSpec {
+	createKey := newContainer("create-key", r.Image, "--public-key-file="+corev1.TerminationMessagePathDefault)
+
+	reader := newContainer(Container, r.Image, "--listen=:"+port, "--data-dir="+dataDirOf(member), r.clientKeyFlag())
+	// Only the mount is read-only, and not the volume's source. A storage driver may fail to mount the source read-only
+	// while the member has it mounted for writing.
+	reader.VolumeMounts = append(reader.VolumeMounts,
+		corev1.VolumeMount{Name: dataVolume, MountPath: dataMount, ReadOnly: true})
+
+	inMemory := &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}
+	memberClaim := &corev1.PersistentVolumeClaimVolumeSource{ClaimName: member.Claim.Name}
+	spec := corev1.PodSpec{
+		InitContainers: []corev1.Container{createKey},
+		Containers:     []corev1.Container{reader},
+		Volumes: []corev1.Volume{
+			{Name: keyVolume, VolumeSource: corev1.VolumeSource{EmptyDir: inMemory}},
+			{Name: dataVolume, VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: memberClaim}},
+		},
+		RestartPolicy:         corev1.RestartPolicyNever,
+		ActiveDeadlineSeconds: new(int64(podLifetime.Seconds())),
+		// A reader has nothing to save. A graceful deletion would hang on a dead node, and keep the claim from being
+		// deleted.
+		TerminationGracePeriodSeconds: new(int64(0)),
+		AutomountServiceAccountToken:  new(false),
+		EnableServiceLinks:            new(false),
+		SecurityContext:               securityContext(member.Pod),
+		ImagePullSecrets:              r.pullSecrets(member),
+		Tolerations: []corev1.Toleration{
+			{Key: corev1.TaintNodeUnschedulable, Operator: corev1.TolerationOpExists},
+		},
+	}
+
+	// Only the member's node can mount a ReadWriteOnce volume that is in use. If the member has no node, the scheduler
+	// finds a node for the volume.
+	if member.Pod != nil {
+		spec.NodeName = member.Pod.Spec.NodeName
+		spec.Tolerations = append(spec.Tolerations, member.Pod.Spec.Tolerations...)
+	}
+	return spec
+}
+
+// dataDirOf returns the path of a member's data directory in its reader.
+func dataDirOf(member specdiff.Member) string {
+	if subPath := member.Annotations[annotationSubPath]; validSubPath.MatchString(subPath) {
+		return path.Join(dataMount, subPath)
+	}
+	return dataMount
+}
+
+// Probe returns a Pod with a reader's image and restrictions. Creating that Pod in a dry run shows whether admission
+// rewrites the image.
 func Probe(namespace, image string) *corev1.Pod {
-	c := (&Readers{Options: Options{Image: image}}).container(Container)
-	c.VolumeMounts = nil
+	container := newContainer(Container, image)
+	container.VolumeMounts = nil
 	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, GenerateName: "cozy-etcd-dry-run-"},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{c}, SecurityContext: securityContext(nil)},
+		Spec:       corev1.PodSpec{Containers: []corev1.Container{container}, SecurityContext: securityContext(nil)},
 	}
 }
 
 func (r *Readers) clientKeyFlag() string { return "--client-key=" + r.identity.Public() }
 
-func (r *Readers) container(name string, args ...string) corev1.Container {
+// newContainer returns a container that runs Command with the reader's key file and further arguments.
+func newContainer(name, image string, args ...string) corev1.Container {
 	return corev1.Container{
-		Name: name, Image: r.Image, ImagePullPolicy: corev1.PullIfNotPresent,
-		Args:         append([]string{Command, "--key-file=" + keyMount + "/key"}, args...),
-		VolumeMounts: []corev1.VolumeMount{{Name: "key", MountPath: keyMount}},
+		Name:            name,
+		Image:           image,
+		ImagePullPolicy: corev1.PullIfNotPresent,
+		Args:            append([]string{Command, "--key-file=" + keyMount + "/key"}, args...),
+		VolumeMounts:    []corev1.VolumeMount{{Name: keyVolume, MountPath: keyMount}},
 		Resources: corev1.ResourceRequirements{
-			Requests: corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("10m"), corev1.ResourceMemory: resource.MustParse("64Mi")},
-			Limits:   corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("1"), corev1.ResourceMemory: resource.MustParse("256Mi")},
+			Requests: corev1.ResourceList{
+				corev1.ResourceCPU:    resource.MustParse("10m"),
+				corev1.ResourceMemory: resource.MustParse("64Mi"),
+			},
+			Limits: corev1.ResourceList{
+				corev1.ResourceCPU:    resource.MustParse("1"),
+				corev1.ResourceMemory: resource.MustParse("256Mi"),
+			},
 		},
 		SecurityContext: &corev1.SecurityContext{
-			AllowPrivilegeEscalation: new(false), ReadOnlyRootFilesystem: new(true),
-			Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
+			AllowPrivilegeEscalation: new(false),
+			ReadOnlyRootFilesystem:   new(true),
+			Capabilities:             &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
 		},
 		TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
 	}
 }
 
-// securityContext returns the member's user and groups, unless that user is root. It has no fsGroup, with which the kubelet would change
-// the files' ownership.
-func securityContext(member *corev1.Pod) *corev1.PodSecurityContext {
-	c := &corev1.PodSecurityContext{
-		RunAsNonRoot: new(true), RunAsUser: new(int64(operatorUser)), RunAsGroup: new(int64(operatorUser)),
+// securityContext gives a reader the user and groups of the member's Pod, so that it can read the member's files. A
+// reader never runs as root. If memberPod is nil, the reader runs as the operator's default user.
+func securityContext(memberPod *corev1.Pod) *corev1.PodSecurityContext {
+	reader := &corev1.PodSecurityContext{
+		RunAsNonRoot:   new(true),
+		RunAsUser:      new(int64(operatorUser)),
+		RunAsGroup:     new(int64(operatorUser)),
 		SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 	}
-	if member == nil {
-		return c
+	if memberPod == nil {
+		return reader
 	}
-	adopt := func(user, group *int64) {
-		if user != nil && *user != 0 {
-			c.RunAsUser = user
-		}
-		if group != nil {
-			c.RunAsGroup = group
-		}
-	}
-	if own := member.Spec.SecurityContext; own != nil {
-		adopt(own.RunAsUser, own.RunAsGroup)
-		if own.FSGroup != nil {
-			c.SupplementalGroups = []int64{*own.FSGroup}
+
+	if ofPod := memberPod.Spec.SecurityContext; ofPod != nil {
+		adoptUserAndGroup(reader, ofPod.RunAsUser, ofPod.RunAsGroup)
+		// The reader gets no fsGroup, because the kubelet would then change the ownership of the files.
+		if ofPod.FSGroup != nil {
+			reader.SupplementalGroups = []int64{*ofPod.FSGroup}
 		}
 	}
-	for _, container := range member.Spec.Containers {
-		if own := container.SecurityContext; own != nil && container.Name == "etcd" {
-			adopt(own.RunAsUser, own.RunAsGroup)
+
+	// The settings of the etcd container take precedence over those of its Pod.
+	for _, container := range memberPod.Spec.Containers {
+		if container.Name == "etcd" && container.SecurityContext != nil {
+			adoptUserAndGroup(reader, container.SecurityContext.RunAsUser, container.SecurityContext.RunAsGroup)
 		}
 	}
-	return c
+	return reader
 }
 
-// pullSecrets returns the member's Secrets, and those named like the controller's. Their content is never copied to a tenant.
-func (r *Readers) pullSecrets(m specdiff.Member) []corev1.LocalObjectReference {
-	secrets := slices.Clone(m.Spec.ImagePullSecrets)
+// adoptUserAndGroup sets the user and the group that are not nil. It ignores the user root.
+func adoptUserAndGroup(reader *corev1.PodSecurityContext, user, group *int64) {
+	if user != nil && *user != 0 {
+		reader.RunAsUser = user
+	}
+	if group != nil {
+		reader.RunAsGroup = group
+	}
+}
+
+// pullSecrets returns the member's image pull Secrets, and the names of the controller's. Such a name works only if the
+// tenant's namespace has a Secret of that name, because the controller never copies its own Secrets to a tenant.
+func (r *Readers) pullSecrets(member specdiff.Member) []corev1.LocalObjectReference {
+	secrets := slices.Clone(member.Spec.ImagePullSecrets)
 	for _, name := range r.PullSecrets {
-		if secret := (corev1.LocalObjectReference{Name: name}); !slices.Contains(secrets, secret) {
+		secret := corev1.LocalObjectReference{Name: name}
+		if !slices.Contains(secrets, secret) {
 			secrets = append(secrets, secret)
 		}
 	}

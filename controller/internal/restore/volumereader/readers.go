@@ -23,131 +23,202 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/podtls"
 )
 
-// The permission to create Pods has no RBAC marker: the chart grants it in the template of the policy that confines it.
-const policy = "etcd-volume-reader.cozy-etcd.io"
+// policyName names the ValidatingAdmissionPolicy that confines the controller to creating readers. The permission to
+// create Pods has no RBAC marker, because the chart grants it only together with that policy.
+const policyName = "etcd-volume-reader.cozy-etcd.io"
 
-// startLimit is how long a reader may take to be scheduled, to pull its image and to respond.
-const startLimit = 3 * time.Minute
-
-// scheduleLimit is shorter, because a local volume whose node is lost would otherwise delay every recovery by startLimit.
-const scheduleLimit = 20 * time.Second
+const (
+	// startLimit is how long a reader may take to be scheduled, to pull its image and to respond.
+	startLimit = 3 * time.Minute
+	// scheduleLimit is how long a reader may be unschedulable. It is short, because a local volume whose node is lost
+	// would otherwise delay every recovery by startLimit.
+	scheduleLimit = 20 * time.Second
+)
 
 // Options configure Readers.
 type Options struct {
 	Client      client.Client
 	Reader      client.Reader // uncached
-	Image       string        // the controller's
-	PullSecrets []string      // the names of the controller's
+	Image       string        // the controller's image
+	PullSecrets []string      // the names of the controller's image pull Secrets
 	Resolve     etcd.Resolver
 	Now         func() time.Time
 }
 
-// Readers creates reader Pods and connects to them. A tenant's network policies admit connections from the controller, but none to it.
+// Readers creates reader Pods and connects to them. The controller opens the connection, because a tenant's network
+// policies admit connections from the controller, but none to it.
 type Readers struct {
 	Options
 	identity podtls.Identity
 }
 
-// New returns Readers with a new key. They replace the Pods that were created for another key.
+// New returns Readers with a new TLS key. A reader accepts only the key that it was created for, so the Readers replace
+// the Pods of an earlier process.
 func New(o Options) (*Readers, error) {
-	i, err := podtls.NewIdentity()
-	return &Readers{Options: o, identity: i}, err
+	identity, err := podtls.NewIdentity()
+	return &Readers{Options: o, identity: identity}, err
 }
 
-// List returns the readers of a request.
+// List returns the readers of a request, except those that are being deleted.
 func (r *Readers) List(ctx context.Context, request *opsv1alpha1.EtcdOpsRequest) ([]corev1.Pod, error) {
 	list := &corev1.PodList{}
 	labels := client.MatchingLabels{opsv1alpha1.LabelVolumeReader: string(request.UID)}
 	if err := r.Reader.List(ctx, list, client.InNamespace(request.Namespace), labels); err != nil {
 		return nil, fmt.Errorf("list the reader Pods: %w", err)
 	}
-	return slices.DeleteFunc(list.Items, func(p corev1.Pod) bool {
-		return !metav1.IsControlledBy(&p, request) || !p.DeletionTimestamp.IsZero()
-	}), nil
+
+	foreignOrDeleted := func(pod corev1.Pod) bool {
+		return !metav1.IsControlledBy(&pod, request) || !pod.DeletionTimestamp.IsZero()
+	}
+	return slices.DeleteFunc(list.Items, foreignOrDeleted), nil
 }
 
 // Delete deletes a reader.
 func (r *Readers) Delete(ctx context.Context, pod *corev1.Pod) error {
-	if err := r.Client.Delete(ctx, pod, client.Preconditions{UID: &pod.UID}, actionlog.Quiet); client.IgnoreNotFound(err) != nil {
+	err := r.Client.Delete(ctx, pod, client.Preconditions{UID: &pod.UID}, actionlog.Quiet)
+	if client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("delete Pod %s: %w", pod.Name, err)
 	}
 	return nil
 }
 
-// Report describes a member's volume. It returns a waiting fault until the reader has finished, and a terminal one if it never will.
-func (r *Readers) Report(ctx context.Context, request *opsv1alpha1.EtcdOpsRequest, m specdiff.Member) (Report, error) {
-	pod, e, err := r.connect(ctx, request, m)
+// Report describes a member's volume, and starts a reader for that if there is none. It returns a waiting error until
+// the reader has finished, and a terminal error if the reader never will.
+func (r *Readers) Report(
+	ctx context.Context, request *opsv1alpha1.EtcdOpsRequest, member specdiff.Member,
+) (Report, error) {
+	pod, err := r.ensureRunningPod(ctx, request, member)
 	if err != nil {
 		return Report{}, err
 	}
-	report, err := e.report(ctx)
-	switch {
-	case err != nil:
-		return Report{}, r.waiting(pod, startLimit, fmt.Sprintf("the controller cannot reach its port %s: %v", port, err))
-	case report == nil:
-		return Report{}, r.waiting(pod, lifetime, "it is still reading")
+	reader, err := r.endpointOf(pod)
+	if err != nil {
+		return Report{}, err
+	}
+
+	report, err := reader.fetchReport(ctx)
+	if err != nil {
+		cause := fmt.Sprintf("the controller cannot reach its port %s: %v", port, err)
+		return Report{}, r.waitOrGiveUp(pod, startLimit, cause)
+	}
+	if report == nil {
+		return Report{}, r.waitOrGiveUp(pod, podLifetime, "it is still reading")
 	}
 	return *report, nil
 }
 
-// Open begins to copy the database on a member's volume. The faults are those of Report.
-func (r *Readers) Open(ctx context.Context, request *opsv1alpha1.EtcdOpsRequest, m specdiff.Member) (*Database, error) {
-	pod, e, err := r.connect(ctx, request, m)
+// Open begins to copy the database on a member's volume. While no reader runs, it returns the same errors as Report.
+func (r *Readers) Open(
+	ctx context.Context, request *opsv1alpha1.EtcdOpsRequest, member specdiff.Member,
+) (*Database, error) {
+	pod, err := r.ensureRunningPod(ctx, request, member)
 	if err != nil {
 		return nil, err
 	}
-	database, err := e.open(ctx)
+	reader, err := r.endpointOf(pod)
+	if err != nil {
+		return nil, err
+	}
+
+	database, err := reader.openDatabase(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("read the database from Pod %s: %w", pod.Name, err)
 	}
 	return database, nil
 }
 
-// connect takes the next step towards a running reader.
-func (r *Readers) connect(ctx context.Context, request *opsv1alpha1.EtcdOpsRequest, m specdiff.Member) (*corev1.Pod, endpoint, error) {
-	pod, name := &corev1.Pod{}, PodName(request, m.Name)
-	starting := fault.Waitingf(opsv1alpha1.ReasonReadingVolumes, "starting Pod %s", name)
-	switch err := r.Reader.Get(ctx, client.ObjectKey{Namespace: request.Namespace, Name: name}, pod); {
-	case apierrors.IsNotFound(err):
-		return nil, endpoint{}, cmp.Or(r.create(ctx, r.pod(request, m)), starting)
-	case err != nil:
-		return nil, endpoint{}, fmt.Errorf("read Pod %s: %w", name, err)
-	case !metav1.IsControlledBy(pod, request):
-		return nil, endpoint{}, unreadable("Pod %s exists and does not belong to this request", name)
-	case !pod.DeletionTimestamp.IsZero():
-		return nil, endpoint{}, r.waiting(pod, startLimit, "it is terminating")
-	case !slices.Contains(pod.Spec.Containers[0].Args, r.clientKeyFlag()): // the controller has restarted
-		return nil, endpoint{}, cmp.Or(r.Delete(ctx, pod), starting)
-	case pods.Ended(pod):
-		return nil, endpoint{}, unreadable("Pod %s has ended: %s", name, cmp.Or(pods.Diagnose(pod, r.Now()), string(pod.Status.Phase)))
-	case slices.ContainsFunc(pod.Status.Conditions, unschedulable):
-		return nil, endpoint{}, r.waiting(pod, scheduleLimit, pods.Diagnose(pod, r.Now()))
-	case pod.Status.Phase != corev1.PodRunning || pod.Status.PodIP == "" || podtls.PublicKey(pod) == "":
-		return nil, endpoint{}, r.waiting(pod, startLimit, cmp.Or(pods.Diagnose(pod, r.Now()), "it has not started"))
+// ensureRunningPod returns the reader of a member if it runs. Otherwise it takes the next step towards a running
+// reader, and returns an error that says what is missing.
+func (r *Readers) ensureRunningPod(
+	ctx context.Context, request *opsv1alpha1.EtcdOpsRequest, member specdiff.Member,
+) (*corev1.Pod, error) {
+	name := PodName(request, member.Name)
+	errStarting := fault.Waitingf(opsv1alpha1.ReasonReadingVolumes, "starting Pod %s", name)
+
+	pod := &corev1.Pod{}
+	err := r.Reader.Get(ctx, client.ObjectKey{Namespace: request.Namespace, Name: name}, pod)
+	if apierrors.IsNotFound(err) {
+		if err := r.createPod(ctx, r.newPod(request, member)); err != nil {
+			return nil, err
+		}
+		return nil, errStarting
 	}
-	config, err := r.identity.ClientConfig(pod)
 	if err != nil {
-		return nil, endpoint{}, err
+		return nil, fmt.Errorf("read Pod %s: %w", name, err)
 	}
-	return pod, endpoint{address: r.Resolve.Address(net.JoinHostPort(pod.Status.PodIP, port)), config: config}, nil
+
+	if !metav1.IsControlledBy(pod, request) {
+		return nil, unreadable("Pod %s exists and does not belong to this request", name)
+	}
+	if !pod.DeletionTimestamp.IsZero() {
+		return nil, r.waitOrGiveUp(pod, startLimit, "it is terminating")
+	}
+	acceptsOurKey := slices.Contains(pod.Spec.Containers[0].Args, r.clientKeyFlag())
+	if !acceptsOurKey {
+		// The controller has restarted since it created the Pod. A later call creates a new Pod.
+		if err := r.Delete(ctx, pod); err != nil {
+			return nil, err
+		}
+		return nil, errStarting
+	}
+
+	if err := r.checkRunning(pod); err != nil {
+		return nil, err
+	}
+	return pod, nil
+}
+
+// checkRunning returns nil if the controller can connect to a reader, and otherwise a waiting or terminal error.
+func (r *Readers) checkRunning(pod *corev1.Pod) error {
+	if pods.Ended(pod) {
+		cause := cmp.Or(pods.Diagnose(pod, r.Now()), string(pod.Status.Phase))
+		return unreadable("Pod %s has ended: %s", pod.Name, cause)
+	}
+	if slices.ContainsFunc(pod.Status.Conditions, unschedulable) {
+		return r.waitOrGiveUp(pod, scheduleLimit, pods.Diagnose(pod, r.Now()))
+	}
+
+	hasAddressAndKey := pod.Status.PodIP != "" && podtls.PublicKey(pod) != ""
+	if pod.Status.Phase != corev1.PodRunning || !hasAddressAndKey {
+		return r.waitOrGiveUp(pod, startLimit, cmp.Or(pods.Diagnose(pod, r.Now()), "it has not started"))
+	}
+	return nil
 }
 
 func unschedulable(c corev1.PodCondition) bool {
 	return c.Type == corev1.PodScheduled && c.Reason == corev1.PodReasonUnschedulable
 }
 
-// create creates a reader, if a dry run shows that the policy rejects another image.
-func (r *Readers) create(ctx context.Context, pod *corev1.Pod) error {
+func (r *Readers) endpointOf(pod *corev1.Pod) (endpoint, error) {
+	config, err := r.identity.ClientConfig(pod)
+	if err != nil {
+		return endpoint{}, err
+	}
+	address := r.Resolve.Address(net.JoinHostPort(pod.Status.PodIP, port))
+	return endpoint{address: address, config: config}, nil
+}
+
+// createPod creates a reader, but only while the admission policy is active. To find that out, it first creates the Pod
+// with another image in a dry run, which the policy has to reject.
+func (r *Readers) createPod(ctx context.Context, pod *corev1.Pod) error {
 	probe := pod.DeepCopy()
 	probe.Spec.Containers[0].Image = "policy-probe.invalid/none"
 	err := r.Client.Create(ctx, probe, client.DryRunAll)
-	switch {
-	case err == nil:
-		return unreadable("the controller creates no Pods while ValidatingAdmissionPolicy %s is not active: upgrade its chart", policy)
-	case cozystack.DeniedByPolicy(err, policy):
-		err = r.Client.Create(ctx, pod)
+	if err == nil {
+		return unreadable("the controller creates no Pods while ValidatingAdmissionPolicy %s is not active: "+
+			"upgrade its chart", policyName)
 	}
-	if apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) {
+	if !cozystack.DeniedByPolicy(err, policyName) {
+		return classifyCreateError(pod, err)
+	}
+
+	return classifyCreateError(pod, r.Client.Create(ctx, pod))
+}
+
+// classifyCreateError returns a terminal error if the API server has rejected a reader, and nil if the reader exists.
+func classifyCreateError(pod *corev1.Pod, err error) error {
+	rejected := apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err)
+	if rejected {
 		return unreadable("the API server rejects its reader: %v", err)
 	}
 	if client.IgnoreAlreadyExists(err) != nil {
@@ -156,14 +227,15 @@ func (r *Readers) create(ctx context.Context, pod *corev1.Pod) error {
 	return nil
 }
 
-// waiting returns a waiting fault, or a terminal one once the Pod is older than the limit.
-func (r *Readers) waiting(pod *corev1.Pod, limit time.Duration, cause string) error {
-	if r.Now().Sub(pod.CreationTimestamp.Time) > limit {
+// waitOrGiveUp returns a waiting error, or a terminal error once the Pod is older than the limit.
+func (r *Readers) waitOrGiveUp(pod *corev1.Pod, limit time.Duration, cause string) error {
+	if age := r.Now().Sub(pod.CreationTimestamp.Time); age > limit {
 		return unreadable("Pod %s did not respond within %s: %s", pod.Name, limit, cause)
 	}
 	return fault.Waitingf(opsv1alpha1.ReasonReadingVolumes, "waiting for Pod %s: %s", pod.Name, cause)
 }
 
+// unreadable returns a terminal error with the reason VolumeUnreadable.
 func unreadable(format string, args ...any) error {
 	return fault.Terminalf(opsv1alpha1.ReasonVolumeUnreadable, format, args...)
 }

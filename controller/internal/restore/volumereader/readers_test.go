@@ -32,7 +32,7 @@ func member() specdiff.Member {
 func TestTheReaderRunsWhereAndAsTheMemberDoes(t *testing.T) {
 	r := &Readers{Options: Options{PullSecrets: []string{"platform", "both"}}, identity: key(t)}
 	m := member()
-	pod := r.pod(request, m)
+	pod := r.newPod(request, m)
 	require.Empty(t, pod.Spec.NodeName)
 	require.EqualValues(t, operatorUser, *pod.Spec.SecurityContext.RunAsUser)
 
@@ -43,7 +43,7 @@ func TestTheReaderRunsWhereAndAsTheMemberDoes(t *testing.T) {
 		SecurityContext: &corev1.PodSecurityContext{RunAsUser: new(int64(1)), RunAsGroup: new(int64(2)), FSGroup: new(int64(3))},
 		Containers:      []corev1.Container{{Name: "etcd", SecurityContext: &corev1.SecurityContext{RunAsUser: new(int64(4))}}},
 	}}
-	spec := r.pod(request, m).Spec
+	spec := r.newPod(request, m).Spec
 	require.Equal(t, "node2", spec.NodeName)
 	require.Contains(t, spec.Tolerations, corev1.Toleration{Key: "dedicated"})
 	c := spec.SecurityContext
@@ -52,14 +52,14 @@ func TestTheReaderRunsWhereAndAsTheMemberDoes(t *testing.T) {
 	require.Equal(t, []corev1.LocalObjectReference{{Name: "both"}, {Name: "platform"}}, spec.ImagePullSecrets)
 
 	m.Annotations[annotationSubPath] = "../other" // which the operator ignores too
-	require.Contains(t, r.pod(request, m).Spec.Containers[0].Args, "--data-dir=/var/lib/etcd")
+	require.Contains(t, r.newPod(request, m).Spec.Containers[0].Args, "--data-dir=/var/lib/etcd")
 }
 
 func TestAReaderThatDoesNotRun(t *testing.T) {
 	forbidden := func(cause string) error {
 		return apierrors.NewForbidden(corev1.Resource("pods"), "p", errors.New(cause))
 	}
-	denied := forbidden("ValidatingAdmissionPolicy '" + policy + "' denied request")
+	denied := forbidden("ValidatingAdmissionPolicy '" + policyName + "' denied request")
 	pulling := func(p *corev1.Pod) {
 		p.Status.InitContainerStatuses = []corev1.ContainerStatus{
 			{State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff"}}},
@@ -79,7 +79,7 @@ func TestAReaderThatDoesNotRun(t *testing.T) {
 		pods          int
 	}{
 		"it is created":      {probe: denied, class: fault.Waiting, message: "starting", pods: 1},
-		"there is no policy": {class: fault.Terminal, message: policy + " is not active"},
+		"there is no policy": {class: fault.Terminal, message: policyName + " is not active"},
 		"a quota is full":    {probe: denied, create: forbidden("exceeded quota"), class: fault.Terminal, message: "exceeded quota"},
 		"the probe fails":    {probe: errors.New("timeout"), class: fault.Transient, message: "timeout"},
 		"the pull fails":     {existing: pulling, class: fault.Waiting, message: "ImagePullBackOff", pods: 1},
@@ -109,7 +109,7 @@ func TestAReaderThatDoesNotRun(t *testing.T) {
 			},
 		})
 		if c.existing != nil {
-			pod := r.pod(request, member())
+			pod := r.newPod(request, member())
 			pod.CreationTimestamp = metav1.NewTime(now)
 			c.existing(pod)
 			api.WithObjects(pod)

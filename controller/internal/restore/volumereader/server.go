@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -20,18 +21,22 @@ const Command = "read-volume"
 
 // The protocol between the controller and a reader.
 const (
-	reportPath   = "/report"   // a Report, or status 202 while the volume is being read
-	databasePath = "/database" // the database's pages
+	// reportURLPath returns a Report, or status 202 while the volume is being read.
+	reportURLPath = "/report"
+	// databaseURLPath returns the database's pages, with the following headers and trailer.
+	databaseURLPath = "/database"
 
 	sizeHeader       = "Database-Size"
 	hashBeforeHeader = "Sha256-Before"
 	hashAfterTrailer = "Sha256-After"
 )
 
-// reportWait is how long a request waits for the report. Most take less, and the controller asks again.
+// reportWait is how long a request waits for the report. Most reports take less, and otherwise the controller asks
+// again.
 const reportWait = 2 * time.Second
 
-// Run runs Command with its arguments. It serves a data directory until the context ends.
+// Run runs Command with its arguments. In the init container, it creates the reader's key. Otherwise it serves a data
+// directory until the context ends.
 func Run(ctx context.Context, args []string) error {
 	fs := flag.NewFlagSet("etcd-controller "+Command, flag.ExitOnError)
 	keyFile := fs.String("key-file", "", "`file` with the reader's private key")
@@ -39,69 +44,87 @@ func Run(ctx context.Context, args []string) error {
 	listen := fs.String("listen", "", "`address` to listen on")
 	dir := fs.String("data-dir", "", "etcd's data `directory`")
 	clientKey := fs.String("client-key", "", "the Ed25519 public `key` of the only client, in hex")
-	switch err := fs.Parse(args); {
-	case err != nil:
+	if err := fs.Parse(args); err != nil {
 		return err
-	case *keyFile != "" && *publicKeyFile != "":
+	}
+
+	if *keyFile != "" && *publicKeyFile != "" {
 		return podtls.CreateKey(*keyFile, *publicKeyFile)
-	case *keyFile == "" || *listen == "" || *dir == "" || *clientKey == "":
+	}
+	required := []string{*keyFile, *listen, *dir, *clientKey}
+	if slices.Contains(required, "") {
 		return errors.New(Command + " needs --key-file, --listen, --data-dir and --client-key. " +
 			"The controller runs it for an EtcdOpsRequest of type RecoverFromQuorumLoss")
 	}
+
 	config, err := podtls.ServerConfig(*keyFile, *clientKey)
 	if err != nil {
 		return err
 	}
-	server := &http.Server{Addr: *listen, Handler: newHandler(ctx, dataDir(*dir)), TLSConfig: config, ReadHeaderTimeout: callTimeout}
-	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
+	server := &http.Server{
+		Addr:              *listen,
+		Handler:           newHandler(ctx, dataDir(*dir)),
+		TLSConfig:         config,
+		ReadHeaderTimeout: callTimeout,
+	}
+	stopWatching := context.AfterFunc(ctx, func() { _ = server.Close() })
+	defer stopWatching()
+
 	if err := server.ListenAndServeTLS("", ""); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
 	return nil
 }
 
-func newHandler(ctx context.Context, d dataDir) http.Handler {
+// newHandler serves a data directory. The first request for the report starts to read the directory in the background,
+// and all later requests get the same report.
+func newHandler(ctx context.Context, dir dataDir) http.Handler {
 	var report Report
-	reported := make(chan struct{})
-	start := sync.OnceFunc(func() {
+	reportReady := make(chan struct{})
+	startReport := sync.OnceFunc(func() {
 		go func() {
-			report = d.report(ctx)
-			close(reported)
+			report = dir.report(ctx)
+			close(reportReady)
 		}()
 	})
+
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET "+reportPath, func(w http.ResponseWriter, _ *http.Request) {
-		start()
+	mux.HandleFunc("GET "+reportURLPath, func(w http.ResponseWriter, _ *http.Request) {
+		startReport()
 		select {
-		case <-reported:
-			_ = json.NewEncoder(w).Encode(report) // the controller asks again
+		case <-reportReady:
+			_ = json.NewEncoder(w).Encode(report) // if this fails, the controller asks again
 		case <-time.After(reportWait):
 			w.WriteHeader(http.StatusAccepted)
 		}
 	})
-	mux.HandleFunc("GET "+databasePath, d.serveDatabase)
+	mux.HandleFunc("GET "+databaseURLPath, dir.serveDatabase)
 	return mux
 }
 
-// serveDatabase sends the database between two hashes of it. If it fails midway, the second one is missing.
+// serveDatabase sends the database. It hashes the file before and after sending it, so that the controller can tell
+// whether the file has changed meanwhile. If the transfer fails midway, the second hash is missing.
 func (d dataDir) serveDatabase(w http.ResponseWriter, _ *http.Request) {
-	size, before, err := d.hash()
-	var f *os.File
-	if err == nil {
-		f, err = os.Open(d.database())
-	}
+	size, hashBefore, err := d.hashDatabase()
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
-	defer func() { _ = f.Close() }()
-	w.Header().Set(sizeHeader, strconv.FormatInt(size, 10))
-	w.Header().Set(hashBeforeHeader, before)
-	w.Header().Set("Trailer", hashAfterTrailer)
-	if _, err := io.CopyN(w, f, size); err != nil {
+	file, err := os.Open(d.databasePath())
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
-	if _, after, err := d.hash(); err == nil {
-		w.Header().Set(hashAfterTrailer, after)
+	defer func() { _ = file.Close() }()
+
+	w.Header().Set(sizeHeader, strconv.FormatInt(size, 10))
+	w.Header().Set(hashBeforeHeader, hashBefore)
+	w.Header().Set("Trailer", hashAfterTrailer)
+	if _, err := io.CopyN(w, file, size); err != nil {
+		return
+	}
+
+	if _, hashAfter, err := d.hashDatabase(); err == nil {
+		w.Header().Set(hashAfterTrailer, hashAfter)
 	}
 }

@@ -35,7 +35,7 @@ func killedMember(t *testing.T, version string) (d dataDir, earlier string, clus
 		require.NoError(t, err)
 	}
 	write(3)
-	content, err := os.ReadFile(d.database())
+	content, err := os.ReadFile(d.databasePath())
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(earlier, content, 0o600))
 	write(5)
@@ -49,18 +49,18 @@ func TestReport(t *testing.T) {
 		r := d.report(t.Context())
 		require.Equal(t, Report{Revision: 9, RaftIndex: r.RaftIndex, Log: Log{ClusterID: clusterID}}, r, version)
 
-		require.NoError(t, os.Rename(earlier, d.database()))
+		require.NoError(t, os.Rename(earlier, d.databasePath()))
 		r = d.report(t.Context())
 		require.EqualValues(t, 4, r.Revision)
 		require.EqualValues(t, 5, r.Log.Committed+r.Log.Uncommitted, "%+v", r)
 		require.LessOrEqual(t, r.Log.Uncommitted, uint64(1), "etcd writes the commit index with the next entry")
 
-		require.NoError(t, os.RemoveAll(d.log()))
+		require.NoError(t, os.RemoveAll(d.walPath()))
 		r = d.report(t.Context())
 		require.EqualValues(t, 4, r.Revision, "the database is usable without the log")
 		require.NotEmpty(t, r.LogProblem)
 
-		require.NoError(t, os.Truncate(d.database(), 3*4096))
+		require.NoError(t, os.Truncate(d.databasePath(), 3*4096))
 		require.Contains(t, d.report(t.Context()).Problem, "truncated")
 		require.NoError(t, os.RemoveAll(string(d)))
 		require.Equal(t, Report{Problem: NoData}, d.report(t.Context()))
@@ -93,16 +93,16 @@ func serve(t *testing.T, reader, client podtls.Identity, handler http.Handler) f
 func TestBothSidesAuthenticate(t *testing.T) {
 	reader, controller, other := key(t), key(t), key(t)
 	connect := serve(t, reader, controller, newHandler(t.Context(), dataDir(t.TempDir())))
-	_, err := connect(controller, reader).open(t.Context())
+	_, err := connect(controller, reader).openDatabase(t.Context())
 	require.ErrorContains(t, err, "no such file")
 
-	_, err = connect(other, reader).open(t.Context())
+	_, err = connect(other, reader).openDatabase(t.Context())
 	require.ErrorContains(t, err, "bad certificate")
 	anonymous := connect(controller, reader)
 	anonymous.config.Certificates = nil
-	_, err = anonymous.open(t.Context())
+	_, err = anonymous.openDatabase(t.Context())
 	require.ErrorContains(t, err, "certificate required")
-	_, err = connect(controller, other).open(t.Context())
+	_, err = connect(controller, other).openDatabase(t.Context())
 	require.ErrorContains(t, err, "the peer does not have the expected key")
 }
 
@@ -124,7 +124,7 @@ func TestOnlyACopyOfAnUnchangedDatabaseIsAccepted(t *testing.T) {
 		connect := serve(t, reader, controller, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			d.serveDatabase(interrupted{w, sync.OnceFunc(change)}, r)
 		}))
-		database, err := connect(controller, reader).open(t.Context())
+		database, err := connect(controller, reader).openDatabase(t.Context())
 		require.NoError(t, err)
 		defer func() { _ = database.Close() }()
 		var copied bytes.Buffer
@@ -144,7 +144,7 @@ func TestOnlyACopyOfAnUnchangedDatabaseIsAccepted(t *testing.T) {
 	require.EqualValues(t, 9, facts.Revision)
 	require.Less(t, len(snapshot), 1<<20, "the space that etcd has allocated in advance is left out")
 
-	partial, err := copyWhile(func() { _ = os.Rename(earlier, d.database()) })
+	partial, err := copyWhile(func() { _ = os.Rename(earlier, d.databasePath()) })
 	require.ErrorIs(t, err, errChanged)
 	require.Len(t, partial, len(snapshot)-sha256.Size)
 }

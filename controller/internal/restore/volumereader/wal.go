@@ -16,14 +16,17 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Log describes what the write-ahead log has beyond the database. It counts only entries that can change data.
+// Log describes the entries of the write-ahead log that the database does not have yet. It counts only entries that can
+// change data.
 type Log struct {
-	ClusterID   uint64 `json:"clusterID"`
-	Committed   uint64 `json:"committed"`
-	Uncommitted uint64 `json:"uncommitted"` // as far as this member knows
+	ClusterID uint64 `json:"clusterID"`
+	Committed uint64 `json:"committed"`
+	// Uncommitted counts the entries that this member does not know to be committed.
+	Uncommitted uint64 `json:"uncommitted"`
 }
 
-// readLog decodes the log record by record, without a lock. wal.ReadAll would keep all entries in memory.
+// readLog counts the entries after the index that the database has applied. It decodes the log record by record, and
+// takes no lock. wal.ReadAll would keep all entries in memory.
 func readLog(dir string, applied uint64) (Log, error) {
 	names, err := segmentsAfter(dir, applied)
 	if err != nil {
@@ -31,25 +34,30 @@ func readLog(dir string, applied uint64) (Log, error) {
 	}
 	var segments []fileutil.FileReader
 	for _, name := range names {
-		f, err := os.Open(filepath.Join(dir, name))
+		file, err := os.Open(filepath.Join(dir, name))
 		if err != nil {
 			return Log{}, err
 		}
-		defer func() { _ = f.Close() }()
-		segments = append(segments, fileutil.NewFileReader(f))
+		defer func() { _ = file.Close() }()
+		segments = append(segments, fileutil.NewFileReader(file))
 	}
-	s := logScan{decoder: wal.NewDecoder(segments...), applied: applied}
-	for err == nil {
-		err = s.next()
-	}
-	if !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) { // a power cut may tear the last record
+
+	scan := logScan{decoder: wal.NewDecoder(segments...), appliedIndex: applied}
+	if err := scan.readAll(); err != nil {
 		return Log{}, err
 	}
-	commit := max(s.commit, applied) // etcd does not sync a new commit index, so the database may be ahead of it
-	return Log{ClusterID: s.clusterID, Committed: s.changes(applied, commit), Uncommitted: s.changes(commit, max(commit, s.last))}, nil
+
+	// etcd does not sync a new commit index to disk, so the database may be ahead of the index in the log.
+	committed := max(scan.commitIndex, applied)
+	last := max(scan.lastIndex, committed)
+	return Log{
+		ClusterID:   scan.clusterID,
+		Committed:   scan.countChanges(applied, committed),
+		Uncommitted: scan.countChanges(committed, last),
+	}, nil
 }
 
-// segmentsAfter returns the files of the log, in order, from the one that has the entry after this index.
+// segmentsAfter returns the names of the log's files in order, starting with the file that has the entry after index.
 func segmentsAfter(dir string, index uint64) ([]string, error) {
 	names, err := fileutil.ReadDir(dir, fileutil.WithExt(".wal"))
 	if err != nil {
@@ -58,35 +66,56 @@ func segmentsAfter(dir string, index uint64) ([]string, error) {
 	if len(names) == 0 {
 		return nil, fmt.Errorf("%s has no log files", dir)
 	}
-	from := 0
+
+	start := 0
 	for i, name := range names {
-		var sequence, first uint64
-		if _, err := fmt.Sscanf(name, "%016x-%016x.wal", &sequence, &first); err != nil {
+		var sequence, firstIndex uint64
+		if _, err := fmt.Sscanf(name, "%016x-%016x.wal", &sequence, &firstIndex); err != nil {
 			return nil, fmt.Errorf("%q is not the name of a log file: %w", name, err)
 		}
-		if first <= index+1 {
-			from = i
+		if firstIndex <= index+1 {
+			start = i
 		}
 	}
-	return names[from:], nil
+	return names[start:], nil
 }
 
+// logScan is the state of one pass over the write-ahead log.
 type logScan struct {
-	decoder               wal.Decoder
-	clusterID             uint64
-	applied, commit, last uint64
-	// inert are the sorted indexes of the unapplied entries that change no data.
-	inert []uint64
+	decoder   wal.Decoder
+	clusterID uint64
+	// appliedIndex comes from the database. commitIndex and lastIndex come from the records that were read so far.
+	appliedIndex, commitIndex, lastIndex uint64
+	// inertIndexes are the sorted indexes of the unapplied entries that change no data.
+	inertIndexes []uint64
 }
 
-func (s *logScan) next() error {
+// readAll reads the records up to the end of the log.
+func (s *logScan) readAll() error {
+	for {
+		err := s.readRecord()
+		// A power cut may leave the last record incomplete.
+		atEnd := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+		if atEnd {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// readRecord reads the next record, and updates the state from it.
+func (s *logScan) readRecord() error {
 	record := &walpb.Record{}
 	if err := s.decoder.Decode(record); err != nil {
 		return err
 	}
+
 	var err error
 	switch record.GetType() {
-	case wal.CrcType: // each file continues the checksum of the previous one
+	case wal.CrcType:
+		// Each file starts with the checksum at which the previous file ended.
 		if crc := s.decoder.LastCRC(); crc != 0 {
 			err = record.Validate(crc)
 		}
@@ -98,42 +127,53 @@ func (s *logScan) next() error {
 	case wal.StateType:
 		state := &raftpb.HardState{}
 		err = proto.Unmarshal(record.Data, state)
-		s.commit = state.GetCommit()
+		s.commitIndex = state.GetCommit()
 	case wal.EntryType:
 		entry := &raftpb.Entry{}
 		err = proto.Unmarshal(record.Data, entry)
-		s.add(entry)
+		s.addEntry(entry)
 	}
 	return err
 }
 
-// add handles an entry, which replaces any earlier one with the same or a higher index.
-func (s *logScan) add(entry *raftpb.Entry) {
-	s.last = entry.GetIndex()
-	kept, _ := slices.BinarySearch(s.inert, s.last)
-	s.inert = s.inert[:kept]
-	if s.last > s.applied && !changesData(entry) {
-		s.inert = append(s.inert, s.last)
+// addEntry makes an entry the last entry of the log. It replaces all earlier entries with the same or a higher index,
+// as happens when a new leader overwrites uncommitted entries.
+func (s *logScan) addEntry(entry *raftpb.Entry) {
+	index := entry.GetIndex()
+	s.lastIndex = index
+
+	kept, _ := slices.BinarySearch(s.inertIndexes, index)
+	s.inertIndexes = s.inertIndexes[:kept]
+	if index > s.appliedIndex && !changesData(entry) {
+		s.inertIndexes = append(s.inertIndexes, index)
 	}
 }
 
-// changes counts the entries in (after, through] that can change data.
-func (s *logScan) changes(after, through uint64) uint64 {
-	from, _ := slices.BinarySearch(s.inert, after+1)
-	to, _ := slices.BinarySearch(s.inert, through+1)
-	return through - after - uint64(to-from)
+// countChanges counts the entries with after < index ≤ through that can change data.
+func (s *logScan) countChanges(after, through uint64) uint64 {
+	from, _ := slices.BinarySearch(s.inertIndexes, after+1)
+	to, _ := slices.BinarySearch(s.inertIndexes, through+1)
+	entries := through - after
+	inertEntries := uint64(to - from)
+	return entries - inertEntries
 }
 
-// changesData is false for elections, changes of membership, logins and reads. The database does not record that most of these were
-// applied, so they would look like lost writes.
+// changesData reports whether an entry can change data. Elections, changes of membership, logins and reads cannot. For
+// most of these, the database does not record that they were applied, so they would otherwise look like lost writes.
 func changesData(entry *raftpb.Entry) bool {
-	if entry.GetType() != raftpb.EntryType_EntryNormal || len(entry.Data) == 0 {
+	changesMembership := entry.GetType() != raftpb.EntryType_EntryNormal
+	marksElection := len(entry.Data) == 0
+	if changesMembership || marksElection {
 		return false
 	}
-	r := &etcdserverpb.InternalRaftRequest{}
-	if proto.Unmarshal(entry.Data, r) != nil {
+
+	request := &etcdserverpb.InternalRaftRequest{}
+	if err := proto.Unmarshal(entry.Data, request); err != nil {
+		// An entry that cannot be decoded may be a write.
 		return true
 	}
-	listsAlarms := r.Alarm != nil && r.Alarm.Action == etcdserverpb.AlarmRequest_GET
-	return !listsAlarms && r.Range == nil && r.Authenticate == nil && r.AuthStatus == nil
+	listsAlarms := request.Alarm != nil && request.Alarm.Action == etcdserverpb.AlarmRequest_GET
+	isRead := request.Range != nil || request.AuthStatus != nil || listsAlarms
+	isLogin := request.Authenticate != nil
+	return !isRead && !isLogin
 }
