@@ -18,23 +18,29 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
-// OriginalReclaimPolicy returns a volume's reclaim policy from before any restore retained it. An earlier restore that ended before
-// the deletion may have left its metadata on a volume of the live cluster.
+// OriginalReclaimPolicy returns the reclaim policy that a volume had before any restore retained it. The current policy
+// may differ even on a volume of the running cluster: an earlier restore may have retained the volume, and then ended
+// before it deleted the cluster.
 func OriginalReclaimPolicy(pv *corev1.PersistentVolume) string {
-	if policy := pv.Annotations[backupsv1alpha1.AnnotationPriorPolicy]; policy != "" && pv.Labels[backupsv1alpha1.LabelKeptBy] != "" {
-		return policy
+	retained := pv.Labels[backupsv1alpha1.LabelKeptBy] != ""
+	priorPolicy := pv.Annotations[backupsv1alpha1.AnnotationPriorPolicy]
+	if retained && priorPolicy != "" {
+		return priorPolicy
 	}
 	return string(pv.Spec.PersistentVolumeReclaimPolicy)
 }
 
-// Release removes our label and annotations, and restores the reclaim policy if the volume still belongs to the previous claim. A
-// volume that was bound to another claim keeps its policy.
+// Release ends the retention of a volume. It removes our label and annotations, and sets the reclaim policy back if the
+// volume still belongs to the claim that it was retained for. A volume that was bound to another claim keeps its
+// current policy.
 func Release(ctx context.Context, c client.Client, pv *corev1.PersistentVolume) error {
 	before := pv.DeepCopy()
-	if claim := pv.Spec.ClaimRef; claim != nil && string(claim.UID) == pv.Annotations[backupsv1alpha1.AnnotationKeptClaim] {
-		if policy := corev1.PersistentVolumeReclaimPolicy(pv.Annotations[backupsv1alpha1.AnnotationPriorPolicy]); policy != "" {
-			pv.Spec.PersistentVolumeReclaimPolicy = policy
-		}
+
+	claim := pv.Spec.ClaimRef
+	hasSameClaim := claim != nil && string(claim.UID) == pv.Annotations[backupsv1alpha1.AnnotationKeptClaim]
+	priorPolicy := pv.Annotations[backupsv1alpha1.AnnotationPriorPolicy]
+	if hasSameClaim && priorPolicy != "" {
+		pv.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimPolicy(priorPolicy)
 	}
 	delete(pv.Labels, backupsv1alpha1.LabelKeptBy)
 	delete(pv.Annotations, backupsv1alpha1.AnnotationKeptUntil)
@@ -43,11 +49,14 @@ func Release(ctx context.Context, c client.Client, pv *corev1.PersistentVolume) 
 	if err := Patch(ctx, c, pv, before); err != nil {
 		return err
 	}
+
+	// A change of the policy is logged as a disruptive action, because Kubernetes now deletes the volume if its claim
+	// is gone.
 	if policy := pv.Spec.PersistentVolumeReclaimPolicy; policy != before.Spec.PersistentVolumeReclaimPolicy {
-		// Kubernetes now deletes a volume whose claim is gone.
 		target := actionlog.Object("PersistentVolume", pv)
-		actionlog.Log(ctx, actionlog.ReleaseVolume, target, fmt.Sprintf("set the reclaim policy of %s back to %s", target, policy),
-			"claim", pv.Spec.ClaimRef.Namespace+"/"+pv.Spec.ClaimRef.Name)
+		message := fmt.Sprintf("set the reclaim policy of %s back to %s", target, policy)
+		claimName := pv.Spec.ClaimRef.Namespace + "/" + pv.Spec.ClaimRef.Name
+		actionlog.Log(ctx, actionlog.ReleaseVolume, target, message, "claim", claimName)
 	}
 	return nil
 }
@@ -56,42 +65,51 @@ func Release(ctx context.Context, c client.Client, pv *corev1.PersistentVolume) 
 func Patch(ctx context.Context, c client.Client, pv, before *corev1.PersistentVolume) error {
 	patch := client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})
 	err := c.Patch(ctx, pv, patch, client.FieldOwner(fieldmanager.Restore))
-	return statemachine.ClassifyAPIError(err, backupsv1alpha1.ReasonVolumesNotKept, fmt.Sprintf("patch PersistentVolume %q", pv.Name))
+	return statemachine.ClassifyAPIError(err, backupsv1alpha1.ReasonVolumesNotKept,
+		fmt.Sprintf("patch PersistentVolume %q", pv.Name))
 }
 
-// SweepInterval is short compared with the retention, which lasts hours or days.
+// SweepInterval is the time between two sweeps. It is short compared with the retention, which lasts hours or days.
 const SweepInterval = 5 * time.Minute
 
-// Sweeper releases volumes whose retention has expired. It reads only the volume's metadata, so it needs neither job nor checkpoint.
+// Sweeper releases the volumes whose retention has expired. It decides from each volume's own label and annotations, so
+// it needs neither the RestoreJob nor its checkpoint.
 type Sweeper struct {
 	Client client.Client
 	Reader client.Reader // uncached
 	Now    func() time.Time
 }
 
-// Sweep processes all retained volumes once. An error in one does not stop the others.
+// Sweep processes all retained volumes once. An error with one volume does not stop the others, and Sweep returns the
+// last such error.
 func (s *Sweeper) Sweep(ctx context.Context) error {
 	retained := &corev1.PersistentVolumeList{}
 	if err := s.Reader.List(ctx, retained, client.HasLabels{backupsv1alpha1.LabelKeptBy}); err != nil {
 		return fmt.Errorf("list retained PersistentVolumes: %w", err)
 	}
-	var failed error
+
+	var lastErr error
 	for i := range retained.Items {
 		pv := &retained.Items[i]
-		until, err := spelling.Clock{}.Time(pv.Annotations[backupsv1alpha1.AnnotationKeptUntil])
+		expiry, err := spelling.Clock{}.Time(pv.Annotations[backupsv1alpha1.AnnotationKeptUntil])
 		if err != nil {
-			log.FromContext(ctx).Info("a retained volume has no valid expiry: remove its label or set its annotation", "volume", pv.Name,
-				"label", backupsv1alpha1.LabelKeptBy, "annotation", backupsv1alpha1.AnnotationKeptUntil)
+			log.FromContext(ctx).Info("a retained volume has no valid expiry: remove its label or set its annotation",
+				"volume", pv.Name,
+				"label", backupsv1alpha1.LabelKeptBy,
+				"annotation", backupsv1alpha1.AnnotationKeptUntil)
 			continue
 		}
-		if s.Now().Before(until) {
+		if s.Now().Before(expiry) {
 			continue
 		}
+
 		cause := fmt.Sprintf("the RestoreJob with UID %s retained it until %s",
-			pv.Labels[backupsv1alpha1.LabelKeptBy], until.Format(time.RFC3339))
-		if err := Release(actionlog.WithCause(ctx, cause), s.Client, pv); err != nil && fault.ClassOf(err) != fault.Conflict {
-			failed = err
+			pv.Labels[backupsv1alpha1.LabelKeptBy], expiry.Format(time.RFC3339))
+		err = Release(actionlog.WithCause(ctx, cause), s.Client, pv)
+		// After a conflict, the next sweep tries again with the current volume.
+		if err != nil && fault.ClassOf(err) != fault.Conflict {
+			lastErr = err
 		}
 	}
-	return failed
+	return lastErr
 }
