@@ -1,7 +1,9 @@
-// Package podtls authenticates the controller and a Pod that it has created to each other, with mutual TLS on pinned keys.
+// Package podtls secures the connection between the controller and a Pod that it has created. It uses mutual TLS, in
+// which each side accepts exactly one public key.
 //
-// They learn each other's public key from the API server: the controller's is in the Pod's spec, and an init container reports the
-// Pod's in its termination message. So there is no secret that a tenant could read.
+// The two sides learn each other's public key through the API server. The controller's public key is in the Pod's spec.
+// An init container creates the Pod's key, and reports the public key in its termination message. Neither private key
+// is stored in the API server, so there is no secret that a tenant could read.
 package podtls
 
 import (
@@ -20,23 +22,26 @@ import (
 // Identity is a private key that never leaves its Pod.
 type Identity struct{ key ed25519.PrivateKey }
 
-// NewIdentity returns a new key.
+// NewIdentity returns an Identity with a new key.
 func NewIdentity() (Identity, error) {
 	_, key, err := ed25519.GenerateKey(nil)
-	return Identity{key}, err
+	return Identity{key: key}, err
 }
 
-// CreateKey writes a new key and its public part to files. A Pod's init container calls it.
+// CreateKey writes a new private key and its public key to files. A Pod's init container calls it.
 func CreateKey(keyFile, publicKeyFile string) error {
-	i, err := NewIdentity()
+	identity, err := NewIdentity()
 	if err != nil {
 		return err
 	}
-	return errors.Join(os.WriteFile(keyFile, i.key, 0o600), os.WriteFile(publicKeyFile, []byte(i.Public()), 0o600))
+	keyErr := os.WriteFile(keyFile, identity.key, 0o600)
+	publicKeyErr := os.WriteFile(publicKeyFile, []byte(identity.Public()), 0o600)
+	return errors.Join(keyErr, publicKeyErr)
 }
 
-// ServerConfig returns the configuration of a Pod that has the key from CreateKey, and accepts only the client with this public key.
-func ServerConfig(keyFile, client string) (*tls.Config, error) {
+// ServerConfig returns the TLS configuration of a Pod. The Pod uses the key that CreateKey has written, and accepts
+// only the client with the given public key.
+func ServerConfig(keyFile, clientPublicKey string) (*tls.Config, error) {
 	key, err := os.ReadFile(keyFile)
 	if err != nil {
 		return nil, err
@@ -44,45 +49,54 @@ func ServerConfig(keyFile, client string) (*tls.Config, error) {
 	if len(key) != ed25519.PrivateKeySize {
 		return nil, fmt.Errorf("--key-file %s is not a key: create one with --public-key-file", keyFile)
 	}
-	return Identity{key}.Config(client)
+	return Identity{key: key}.Config(clientPublicKey)
 }
 
-// PublicKey returns what the Pod's init container has reported, or an empty string.
+// PublicKey returns the public key that a Pod's init container has reported, or "" if it has not reported a key yet.
 func PublicKey(pod *corev1.Pod) string {
-	for _, c := range pod.Status.InitContainerStatuses {
-		if t := c.State.Terminated; t != nil && t.ExitCode == 0 {
-			return t.Message
+	for _, container := range pod.Status.InitContainerStatuses {
+		terminated := container.State.Terminated
+		if terminated != nil && terminated.ExitCode == 0 {
+			return terminated.Message
 		}
 	}
 	return ""
 }
 
 // Public returns the public key in hex.
-func (i Identity) Public() string { return hex.EncodeToString(i.key[ed25519.SeedSize:]) }
+func (i Identity) Public() string {
+	// An Ed25519 private key consists of the seed, followed by the public key.
+	return hex.EncodeToString(i.key[ed25519.SeedSize:])
+}
 
-// ClientConfig returns a configuration that accepts only this Pod.
+// ClientConfig returns a TLS configuration for the controller that accepts only this Pod.
 func (i Identity) ClientConfig(pod *corev1.Pod) (*tls.Config, error) {
 	config, err := i.Config(PublicKey(pod))
 	if err != nil {
 		return nil, err
 	}
-	config.ServerName = pod.Name + "." + pod.Namespace + ".pod" // not verified; a proxy of --etcd-resolve routes by it
+	// The name is not verified. It lets a proxy that --etcd-resolve points to route the connection.
+	config.ServerName = pod.Name + "." + pod.Namespace + ".pod"
 	return config, nil
 }
 
-// Config returns a configuration, for a client or a server, that accepts only the peer with this public key.
-func (i Identity) Config(peer string) (*tls.Config, error) {
+// Config returns a TLS configuration, for a client or a server, that accepts only the peer with this public key.
+func (i Identity) Config(peerPublicKey string) (*tls.Config, error) {
+	// The peer looks only at the key, so the certificate needs no other content.
 	template := &x509.Certificate{}
 	certificate, err := x509.CreateCertificate(rand.Reader, template, template, i.key.Public(), i.key)
 	if err != nil {
 		return nil, fmt.Errorf("create a certificate: %w", err)
 	}
+
 	return &tls.Config{
-		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{{Certificate: [][]byte{certificate}, PrivateKey: i.key}},
+		MinVersion:         tls.VersionTLS13,
+		Certificates:       []tls.Certificate{{Certificate: [][]byte{certificate}, PrivateKey: i.key}},
 		ClientAuth:         tls.RequireAnyClientCert,
 		InsecureSkipVerify: true, //nolint:gosec // VerifyConnection checks the key, instead of a name and a CA
 		VerifyConnection: func(state tls.ConnectionState) error {
-			if key, ok := state.PeerCertificates[0].PublicKey.(ed25519.PublicKey); !ok || hex.EncodeToString(key) != peer {
+			key, isEd25519 := state.PeerCertificates[0].PublicKey.(ed25519.PublicKey)
+			if !isEd25519 || hex.EncodeToString(key) != peerPublicKey {
 				return errors.New("the peer does not have the expected key")
 			}
 			return nil
