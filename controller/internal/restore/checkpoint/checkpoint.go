@@ -1,10 +1,19 @@
-// Package checkpoint persists the state of a restore: facts that are lost when its cluster is deleted, and the intent to take steps
-// that must not run twice.
+// Package checkpoint persists the state of a restore: facts that are lost when its cluster is deleted, and the intent
+// to take steps that must not run twice.
 //
-// A checkpoint is one ConfigMap per RestoreJob UID in the controller's namespace. It has no owner and tenants cannot access it, so
-// neither a foreground deletion nor an edit of their objects affects it. An EtcdCluster only refers to Secrets, so a ConfigMap is
-// enough; S3 credentials go into a separate Secret. The captured cluster is compressed, because managed fields are large and
-// repetitive and a ConfigMap is limited to 1 MiB.
+// A checkpoint is one ConfigMap per RestoreJob UID in the controller's namespace. It has no owner and tenants cannot
+// access it, so neither a foreground deletion nor an edit of their objects affects it. An EtcdCluster holds no secret
+// data but only refers to Secrets, so a ConfigMap is enough. S3 credentials go into a separate Secret. The captured
+// cluster is compressed, because managed fields are large and repetitive and a ConfigMap is limited to 1 MiB.
+//
+// The package uses these terms:
+//
+//   - The captured cluster is the copy of the EtcdCluster from which a restore recreates the cluster.
+//   - A staged snapshot is a copy of a snapshot with a higher revision. The recreated cluster starts from it, so that
+//     clients never see the revision go backwards.
+//   - The safety snapshot holds the data from just before the restore, for a rollback.
+//   - A lineage is an EtcdCluster and the clusters that were restored from it.
+//   - A control plane is half restored if a restore has written some of its keys, but not all.
 package checkpoint
 
 import (
@@ -27,13 +36,17 @@ type Step string
 
 // Steps of a restore, in order.
 const (
-	StepSuspend       Step = "Suspend"     // the HelmRelease is about to be suspended
-	StepRetainVolumes Step = "KeepVolumes" // the cluster's volumes are about to be retained
-	StepDelete        Step = "Delete"      // the cluster is about to be deleted; deleting the RestoreJob no longer cancels it
-	StepRollback      Step = "Rollback"    // the restored cluster failed and is about to be replaced from the safety snapshot
+	// StepSuspend means that the HelmRelease is about to be suspended.
+	StepSuspend Step = "Suspend"
+	// StepRetainVolumes means that the cluster's volumes are about to be retained.
+	StepRetainVolumes Step = "KeepVolumes"
+	// StepDelete means that the cluster is about to be deleted. Deleting the RestoreJob no longer cancels the restore.
+	StepDelete Step = "Delete"
+	// StepRollback means that the restored cluster has failed, and is about to be replaced from the safety snapshot.
+	StepRollback Step = "Rollback"
 )
 
-// Sources of a captured spec.
+// The places that a captured cluster can come from. They are the values of Checkpoint.SpecFrom.
 const (
 	FromLive       = "LiveCluster"
 	FromCheckpoint = "OlderRecord"
@@ -43,10 +56,11 @@ const (
 
 // Checkpoint is the persisted state of a restore.
 type Checkpoint struct {
-	FormatVersion int         `json:"formatVersion"`
-	Job           Job         `json:"job"`
-	Application   string      `json:"application"` // name of the application and of its EtcdCluster, in the job's namespace
-	CreatedAt     metav1.Time `json:"createdAt"`
+	FormatVersion int `json:"formatVersion"`
+	Job           Job `json:"job"`
+	// Application is the name of the application and of its EtcdCluster, in the job's namespace.
+	Application string      `json:"application"`
+	CreatedAt   metav1.Time `json:"createdAt"`
 	// BeganAt is CreatedAt with its fraction of a second. It is zero in checkpoints of earlier releases.
 	BeganAt metav1.MicroTime `json:"beganAt,omitzero"`
 
@@ -55,23 +69,26 @@ type Checkpoint struct {
 
 	// BackupUID identifies the restored Backup. It is empty in checkpoints of earlier releases.
 	BackupUID types.UID `json:"backupUID,omitempty"`
-	// FoundBackup is the Backup that an undelete has chosen in place of the job's. Source and the fields that describe it are of this one.
+	// FoundBackup is the Backup that an undelete has chosen in place of the one that the job names. If it is set,
+	// Source and the fields that describe the snapshot refer to FoundBackup.
 	FoundBackup string `json:"foundBackup,omitempty"`
-	// AwaitsFlush means that an undelete has looked up its object in the running etcd, and searches the change log after the next flush.
+	// AwaitsFlush means that an undelete has looked up its object in the running etcd. The undelete searches the
+	// change log after the log's next flush.
 	AwaitsFlush bool `json:"awaitsFlush,omitempty"`
-	// Lineage is that of the restored Backup, and PreviousLineage that of the replaced cluster, which a rollback continues.
-	// Both are empty in checkpoints of earlier releases.
+	// Lineage is the lineage of the restored Backup. PreviousLineage is the lineage of the replaced cluster, which a
+	// rollback continues. Both are empty in checkpoints of earlier releases.
 	Lineage         string `json:"lineage,omitempty"`
 	PreviousLineage string `json:"previousLineage,omitempty"`
 	// Source is the object in S3 that is restored.
 	Source location.Source `json:"source"`
 	// Revision is a lower bound of the snapshot's revision, or 0 if unknown.
 	Revision int64 `json:"revision,omitempty"`
-	// RecoveryWarnings are saved together with Source.Log.
+	// RecoveryWarnings are the warnings about the recovery target. They are saved together with Source.Log.
 	RecoveryWarnings []string `json:"recoveryWarnings,omitempty"`
 	// Remainder is what the change log shows of the deletion beyond what an undelete brings back.
 	Remainder Remainder `json:"remainder,omitzero"`
-	// SearchRefusal refuses the dry run of an undelete, which continues only to report what the suggested restore would create.
+	// SearchRefusal is why the search for a deletion has refused the dry run of an undelete. The dry run continues
+	// only to report what the suggested restore would create.
 	SearchRefusal *Refusal `json:"searchRefusal,omitempty"`
 	// EtcdVersion is the version that took the snapshot, if the Backup has it.
 	EtcdVersion string `json:"etcdVersion,omitempty"`
@@ -103,23 +120,25 @@ type Checkpoint struct {
 	// Volumes are retained until RetainedUntil. Both are set together with StepRetainVolumes.
 	Volumes       []Volume     `json:"volumes,omitempty"`
 	RetainedUntil *metav1.Time `json:"keptUntil,omitempty"`
-	// WaitedSeconds is the time spent waiting for other jobs to unpack their snapshots. It does not count against the timeout.
+	// WaitedSeconds is the time spent waiting for other jobs to unpack their snapshots. It does not count against the
+	// timeout.
 	WaitedSeconds int64 `json:"waitedSeconds,omitempty"`
-	// GraceUntil extends the deadline if a controller took over after it had passed. It is set once, and once more for a rollback.
+	// GraceUntil is the new deadline if a controller took over after the original deadline had passed. It is set once,
+	// and once more for a rollback.
 	GraceUntil *metav1.Time `json:"graceUntil,omitempty"`
 
 	// Written is set after the last write of a live restore.
 	Written *WriteResult `json:"written,omitempty"`
 	// DowntimeSeconds is how long the control plane had no API server. It is 0 until one is ready again.
 	DowntimeSeconds int64 `json:"sleptSeconds,omitempty"`
-	// StoppedAt is when all API servers had stopped. StoppedMilliseconds is how long the restore then kept them stopped, or 0 until
-	// it scales them up. The rest of the downtime is their own shutdown and startup.
+	// StoppedAt is when all API servers had stopped. StoppedMilliseconds is how long the restore then kept them
+	// stopped, or 0 until it scales them up. The rest of the downtime is their own shutdown and startup.
 	StoppedAt           metav1.MicroTime `json:"asleepAt,omitzero"`
 	StoppedMilliseconds int64            `json:"keptMilliseconds,omitempty"`
 
-	// SpecFrom is the source of Cluster.
+	// SpecFrom says where Cluster came from, such as FromLive.
 	SpecFrom string `json:"specFrom"`
-	// SHA256 of Cluster as stored, in hex.
+	// SHA256 is the digest of the JSON form of Cluster, in hex.
 	SHA256 string `json:"sha256"`
 	// PreviousUID and PreviousClusterID identify the replaced cluster, if there was one.
 	PreviousUID       types.UID `json:"oldUID,omitempty"`
@@ -138,14 +157,15 @@ type Checkpoint struct {
 
 	// UninstallLeftovers describes the objects that remained when the wait for an uninstall timed out.
 	UninstallLeftovers string `json:"left,omitempty"`
-	// CleanupOnly means that the checkpoint is only needed to delete its staged snapshots, and is deleted after them.
+	// CleanupOnly means that the checkpoint is only needed to delete its staged snapshots. It is deleted after them.
 	CleanupOnly bool `json:"copiesOnly,omitempty"`
 
 	// Cluster is the captured EtcdCluster without the fields that the API server sets.
 	Cluster map[string]any `json:"-"`
 
+	// resourceVersion and configMapUID come from the ConfigMap. They are empty until it is saved or read.
 	resourceVersion string
-	uid             types.UID // of the ConfigMap
+	configMapUID    types.UID
 }
 
 // Job identifies the RestoreJob.
@@ -159,7 +179,7 @@ type Job struct {
 type Release struct {
 	Name string    `json:"name"`
 	UID  types.UID `json:"uid"`
-	// Suspend is the prior spec.suspend; nil means absent.
+	// Suspend is the previous value of spec.suspend. It is nil if that field was not set.
 	Suspend *bool `json:"suspend,omitempty"`
 }
 
@@ -178,35 +198,39 @@ type Outcome struct {
 	At             metav1.Time `json:"at"`
 }
 
-// ClusterRecreated reports whether the restore ends with a cluster whose revisions its clients have not followed.
+// ClusterRecreated reports whether the restore has succeeded or was rolled back. In both cases it ends with a cluster
+// whose revisions the clients have not followed.
 func (o *Outcome) ClusterRecreated() bool {
 	return o.Succeeded || o.Reason == backupsv1alpha1.ReasonRolledBack
 }
 
 // HoldsSpecSince returns since when the checkpoint may hold the only copy of the cluster's spec, or the zero time.
 func (cp *Checkpoint) HoldsSpecSince() time.Time {
-	switch {
-	case cp.CleanupOnly:
-	case cp.Outcome == nil:
+	if cp.CleanupOnly {
+		return time.Time{}
+	}
+	if cp.Outcome == nil {
+		// The time is zero until the restore saves the intent to delete the cluster.
 		return cp.Steps[StepDelete].Time
-	case cp.Outcome.KeepCheckpoint:
+	}
+	if cp.Outcome.KeepCheckpoint {
 		return cp.Outcome.At.Time
 	}
 	return time.Time{}
 }
 
 // HasIntent reports whether the intent to take a step was saved.
-func (cp *Checkpoint) HasIntent(s Step) bool {
-	_, ok := cp.Steps[s]
+func (cp *Checkpoint) HasIntent(step Step) bool {
+	_, ok := cp.Steps[step]
 	return ok
 }
 
 // SetIntent notes the intent to take a step. The caller saves the checkpoint.
-func (cp *Checkpoint) SetIntent(s Step, at time.Time) {
+func (cp *Checkpoint) SetIntent(step Step, at time.Time) {
 	if cp.Steps == nil {
 		cp.Steps = map[Step]metav1.Time{}
 	}
-	cp.Steps[s] = metav1.NewTime(at)
+	cp.Steps[step] = metav1.NewTime(at)
 }
 
 // Name returns the name of a RestoreJob's checkpoint.

@@ -15,13 +15,15 @@ import (
 )
 
 const (
+	// documentKey and clusterKey are the keys of the ConfigMap. The document holds everything but the captured cluster.
 	documentKey = "record.json"
 	clusterKey  = "cluster.json.gz"
 	// maxClusterBytes bounds the decompressed cluster. The API server's limit for an object is about a tenth of it.
 	maxClusterBytes = 16 << 20
 )
 
-// Labels and annotations of a checkpoint. The namespace is a label so that it can be selected on. A job's name may be too long for one.
+// Labels and annotations of a checkpoint. The namespace is a label, so that checkpoints can be selected by it. The job
+// is an annotation, because its name may be too long for a label.
 const (
 	LabelKind             = "cozy-etcd.io/record"
 	KindRestore           = "restore"
@@ -30,18 +32,21 @@ const (
 	AnnotationApplication = "cozy-etcd.io/application"
 )
 
-// These versions mark a checkpoint that earlier releases must refuse after a downgrade: they would ignore some of its options, and write
-// more than was asked for.
+// These versions mark a checkpoint that earlier releases must refuse after a downgrade. Such a release would ignore
+// some of the options, and write more than was asked for.
 const (
-	formatVersionNarrowed    = 2
+	// formatVersionNarrowed is for partial restores and for restores with a recovery target.
+	formatVersionNarrowed = 2
+	// formatVersionSelfService is for undeletes and for the options ControlPlaneUID and FromPrefix.
 	formatVersionSelfService = 3
 )
 
+// formatVersion returns the lowest version of the format that has all options of the checkpoint.
 func (cp *Checkpoint) formatVersion() int {
 	switch {
-	case cp.Undeletes() || cp.ControlPlaneUID != "" || cp.FromPrefix != "":
+	case cp.Undeletes(), cp.ControlPlaneUID != "", cp.FromPrefix != "":
 		return formatVersionSelfService
-	case cp.Partial() || cp.HasRecoveryTarget():
+	case cp.Partial(), cp.HasRecoveryTarget():
 		return formatVersionNarrowed
 	}
 	return FormatVersion
@@ -53,81 +58,99 @@ func (cp *Checkpoint) SetCluster(object map[string]any) error {
 	if err != nil {
 		return fmt.Errorf("encode the captured cluster: %w", err)
 	}
-	cp.Cluster, cp.SHA256 = object, digest(raw)
+	cp.Cluster = object
+	cp.SHA256 = sha256Hex(raw)
 	return nil
 }
 
-func digest(raw []byte) string {
+func sha256Hex(raw []byte) string {
 	sum := sha256.Sum256(raw)
 	return hex.EncodeToString(sum[:])
 }
 
+// encode returns the checkpoint as a ConfigMap in the given namespace.
 func (cp *Checkpoint) encode(namespace string) (*corev1.ConfigMap, error) {
 	document, err := json.MarshalIndent(cp, "", "  ")
 	if err != nil {
 		return nil, err
 	}
-	raw, err := json.Marshal(cp.Cluster)
+
+	cluster, err := json.Marshal(cp.Cluster)
 	if err != nil {
 		return nil, err
 	}
-	var compressed bytes.Buffer
-	w := gzip.NewWriter(&compressed)
-	if _, err := w.Write(raw); err != nil {
+	compressedCluster, err := compress(cluster)
+	if err != nil {
 		return nil, err
 	}
-	if err := w.Close(); err != nil {
-		return nil, err
-	}
+
 	return &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: namespace, Name: Name(cp.Job.UID), ResourceVersion: cp.resourceVersion,
-			Labels: map[string]string{LabelKind: KindRestore, LabelNamespace: cp.Job.Namespace},
+			Namespace:       namespace,
+			Name:            Name(cp.Job.UID),
+			ResourceVersion: cp.resourceVersion,
+			Labels:          map[string]string{LabelKind: KindRestore, LabelNamespace: cp.Job.Namespace},
 			Annotations: map[string]string{
 				AnnotationRestoreJob:  cp.Job.Namespace + "/" + cp.Job.Name,
 				AnnotationApplication: cp.Job.Namespace + "/" + cp.Application,
 			},
 		},
 		Data:       map[string]string{documentKey: string(document)},
-		BinaryData: map[string][]byte{clusterKey: compressed.Bytes()},
+		BinaryData: map[string][]byte{clusterKey: compressedCluster},
 	}, nil
 }
 
+// decode reads a checkpoint from its ConfigMap. It refuses an unknown format, and a captured cluster that was modified.
 func decode(cm *corev1.ConfigMap) (*Checkpoint, error) {
 	cp := &Checkpoint{}
 	if err := json.Unmarshal([]byte(cm.Data[documentKey]), cp); err != nil {
 		return nil, fmt.Errorf("checkpoint %s: data[%q]: %w", cm.Name, documentKey, err)
 	}
 	if cp.FormatVersion < FormatVersion || cp.FormatVersion > formatVersionSelfService {
-		return nil, fmt.Errorf("checkpoint %s: format version %d, but this controller supports only %d to %d: run the version that wrote it",
-			cm.Name, cp.FormatVersion, FormatVersion, formatVersionSelfService)
+		return nil, fmt.Errorf("checkpoint %s: format version %d, but this controller supports only %d to %d: "+
+			"run the version that wrote it", cm.Name, cp.FormatVersion, FormatVersion, formatVersionSelfService)
 	}
-	raw, err := gunzip(cm.BinaryData[clusterKey])
+
+	cluster, err := decompress(cm.BinaryData[clusterKey])
 	if err != nil {
 		return nil, fmt.Errorf("checkpoint %s: binaryData[%q]: %w", cm.Name, clusterKey, err)
 	}
-	if got := digest(raw); got != cp.SHA256 {
-		return nil, fmt.Errorf("checkpoint %s: the captured cluster has sha256 %s, but %s was saved: the ConfigMap was modified",
-			cm.Name, got, cp.SHA256)
+	if digest := sha256Hex(cluster); digest != cp.SHA256 {
+		return nil, fmt.Errorf("checkpoint %s: the captured cluster has sha256 %s, but %s was saved: "+
+			"the ConfigMap was modified", cm.Name, digest, cp.SHA256)
 	}
-	if err := utiljson.Unmarshal(raw, &cp.Cluster); err != nil {
+	if err := utiljson.Unmarshal(cluster, &cp.Cluster); err != nil {
 		return nil, fmt.Errorf("checkpoint %s: captured cluster: %w", cm.Name, err)
 	}
-	cp.resourceVersion, cp.uid = cm.ResourceVersion, cm.UID
+
+	cp.resourceVersion = cm.ResourceVersion
+	cp.configMapUID = cm.UID
 	return cp, nil
 }
 
-func gunzip(compressed []byte) ([]byte, error) {
-	z, err := gzip.NewReader(bytes.NewReader(compressed))
+func compress(raw []byte) ([]byte, error) {
+	var compressed bytes.Buffer
+	writer := gzip.NewWriter(&compressed)
+	if _, err := writer.Write(raw); err != nil {
+		return nil, err
+	}
+	if err := writer.Close(); err != nil {
+		return nil, err
+	}
+	return compressed.Bytes(), nil
+}
+
+func decompress(compressed []byte) ([]byte, error) {
+	reader, err := gzip.NewReader(bytes.NewReader(compressed))
 	if err != nil {
 		return nil, err
 	}
-	raw, err := io.ReadAll(io.LimitReader(z, maxClusterBytes+1))
+	raw, err := io.ReadAll(io.LimitReader(reader, maxClusterBytes+1))
 	if err != nil {
 		return nil, err
 	}
 	if len(raw) > maxClusterBytes {
 		return nil, fmt.Errorf("more than %d bytes", maxClusterBytes)
 	}
-	return raw, z.Close()
+	return raw, reader.Close()
 }

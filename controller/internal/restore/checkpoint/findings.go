@@ -2,9 +2,11 @@ package checkpoint
 
 import "slices"
 
-// Findings are the changes that a restore would make. They are collected during verification, while the snapshot is on disk.
+// Findings are the changes that a restore would make. They are collected during verification, while the snapshot is on
+// disk.
 type Findings struct {
-	DatabaseBytes int64 `json:"databaseBytes"` // keys and values of live keys
+	// DatabaseBytes is the size of the snapshot's current keys and their values, without their history.
+	DatabaseBytes int64 `json:"databaseBytes"`
 
 	// LiveMember is the member that was queried. If none responded it is empty, and LiveError has the cause.
 	LiveMember   string `json:"liveMember,omitempty"`
@@ -12,7 +14,7 @@ type Findings struct {
 	LiveKeys     int64  `json:"liveKeys,omitempty"`
 	LiveError    string `json:"liveError,omitempty"`
 
-	// Deleted and Created are nil if nothing was compared.
+	// Deleted and Created count the keys that the restore deletes and creates. They are nil if nothing was compared.
 	Deleted *KeyCounts `json:"vanish,omitempty"`
 	Created *KeyCounts `json:"appear,omitempty"`
 
@@ -57,15 +59,18 @@ type Overrides struct {
 	IncludeControlPlanes []string `json:"includeControlPlanes,omitempty"`
 }
 
-// Origin is what the Backup says about the source of its snapshot. It is copied because the Backup may be deleted during the restore.
+// Origin is what the Backup says about the source of its snapshot. It is copied because the Backup may be deleted
+// during the restore.
 type Origin struct {
 	// ControlPlanes used the etcd at the time of the backup. Nil means that the Backup does not list them.
 	ControlPlanes []OriginControlPlane `json:"controlPlanes,omitzero"`
-	// SameLineage is true if the running cluster continues the history of the Backup. It is false in a disaster recovery.
+	// SameLineage is true if the running cluster continues the history of the Backup. It is false in a disaster
+	// recovery.
 	SameLineage bool `json:"sameLineage,omitempty"`
 	// SafetySnapshot is true if restoring the Backup rolls an earlier restore back.
 	SafetySnapshot bool `json:"safetySnapshot,omitempty"`
-	// OtherCluster is true if the running cluster was created after the backup, so that their revisions cannot be compared.
+	// OtherCluster is true if the running cluster was created after the backup. The revisions of that cluster cannot
+	// be compared with those of the Backup.
 	OtherCluster bool `json:"otherCluster,omitempty"`
 }
 
@@ -79,7 +84,8 @@ type OriginControlPlane struct {
 	HalfRestored bool   `json:"halfRestored,omitempty"`
 }
 
-// Review is the result of comparing a snapshot with the control planes that exist now. It is empty in checkpoints of earlier releases.
+// Review is the result of comparing a snapshot with the control planes that exist now. It is empty in checkpoints of
+// earlier releases.
 type Review struct {
 	// Refusal is set if the snapshot must not be restored.
 	Refusal *Refusal `json:"refusal,omitempty"`
@@ -108,10 +114,13 @@ type Names struct {
 	Names []string `json:"names,omitempty"`
 }
 
-// AcceptsVolumeDeletion reports whether a disk at risk is only a warning: on request, and in a rollback or disaster recovery.
+// AcceptsVolumeDeletion reports whether a disk that Kubernetes would delete after the restore causes only a warning,
+// and no refusal.
 func (cp *Checkpoint) AcceptsVolumeDeletion() bool {
-	return cp.AllowVolumeDeletion || (cp.Origin.SafetySnapshot && !cp.Partial()) || (!cp.Live() && !cp.Origin.SameLineage)
+	undoesEarlierRestore := cp.Origin.SafetySnapshot && !cp.Partial()
+	disasterRecovery := !cp.Live() && !cp.Origin.SameLineage
+	return cp.AllowVolumeDeletion || undoesEarlierRestore || disasterRecovery
 }
 
-// Skips reports whether a live restore leaves the keys below a prefix unchanged. Findings may be nil.
+// Skips reports whether a live restore leaves the keys below a prefix unchanged. The receiver may be nil.
 func (f *Findings) Skips(prefix string) bool { return f != nil && slices.Contains(f.Skipped, prefix) }

@@ -6,28 +6,32 @@ import (
 
 // Steps of a live restore, in order.
 const (
-	StepScaleDown Step = "Sleep" // the control plane is about to be scaled to zero
-	StepWrite     Step = "Write" // the first key is about to be written; deleting the RestoreJob no longer cancels it
+	// StepScaleDown means that the control plane is about to be scaled to zero.
+	StepScaleDown Step = "Sleep"
+	// StepWrite means that the first key is about to be written. Deleting the RestoreJob no longer cancels the restore.
+	StepWrite Step = "Write"
 )
 
 // LiveState is the part of a checkpoint about control planes and long steps.
 type LiveState struct {
-	// HalfRestored names the control planes that were half restored when the Backup was taken or at the recovery target, as
-	// namespace/name.
+	// HalfRestored names the control planes that were half restored when the Backup was taken or at the recovery
+	// target, as namespace/name.
 	HalfRestored []string `json:"halfRestored,omitempty"`
 	// ScaledBy is a field manager that set the replicas of a control plane back during the restore.
 	ScaledBy string `json:"scaledBy,omitempty"`
 	// Attempt is the long step that was started and has not succeeded yet.
 	Attempt Attempt `json:"attempt,omitzero"`
-	// PlannedWrites is nil unless objects are written beside running API servers. ReadBack is set once they were read again.
+	// PlannedWrites is nil unless objects are written while the API servers run. ReadBack is set once these objects
+	// were read again.
 	PlannedWrites *PlannedWrites `json:"plannedWrites,omitempty"`
 	ReadBack      *ReadBack      `json:"readBack,omitempty"`
 }
 
-// Attempt records the start of a long step, so that the next controller knows if the previous one died in it.
+// Attempt records the start of a long step, so that the next controller knows if its predecessor died during the step.
 type Attempt struct {
 	Step string `json:"step"`
-	// Process identifies the controller process by the time of its first reconcile, in nanoseconds. It is 0 after a clean shutdown.
+	// Process identifies the controller process by the time of its first reconcile, in nanoseconds. It is 0 after a
+	// clean shutdown.
 	Process int64 `json:"process"`
 	// Interruptions counts the earlier processes that were killed during the step.
 	Interruptions int `json:"interruptions,omitempty"`
@@ -43,7 +47,8 @@ type Scope struct {
 	Unlisted int64   `json:"rest,omitempty"`
 	// Bytes is the size of the keys and values to write.
 	Bytes int64 `json:"bytes"`
-	// Needs are what a partial restore needs from outside its selection, unmet ones first. UnlistedNeeds counts all others.
+	// Needs are what a partial restore needs from outside its selection, with the unmet needs first. UnlistedNeeds
+	// counts the needs that the list has no space for.
 	Needs         []Need `json:"needs,omitempty"`
 	UnlistedNeeds int    `json:"moreNeeds,omitempty"`
 	// Reason and Message are set if the restore is refused.
@@ -70,6 +75,6 @@ type WriteResult struct {
 	Milliseconds int64 `json:"milliseconds"`
 	// ChangedSince counts the objects that running controllers have changed again.
 	ChangedSince int64 `json:"changedSince,omitempty"`
-	// Warnings are those of the last check of a partial restore. They are stored in the Findings.
+	// Warnings come from the last check before a partial restore writes. They are stored in the Findings.
 	Warnings []string `json:"-"`
 }

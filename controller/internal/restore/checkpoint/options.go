@@ -11,7 +11,8 @@ type Options struct {
 	// RecoveryTime (RFC 3339 or RecoveryLatest) or RecoveryRevision is how far the Backup's change log is applied.
 	RecoveryTime     string `json:"recoveryTime,omitempty"`
 	RecoveryRevision int64  `json:"recoveryRevision,omitempty"`
-	// SkipAPIServerRestart leaves the tenant API servers running afterwards. It is the RestoreJob option restartConsumers: false.
+	// SkipAPIServerRestart leaves the tenant API servers running afterwards. It is the RestoreJob option
+	// restartConsumers: false.
 	SkipAPIServerRestart bool `json:"keepConsumers,omitempty"`
 	// SkipSafetySnapshot disables the safety snapshot.
 	SkipSafetySnapshot bool `json:"noSafety,omitempty"`
@@ -21,16 +22,19 @@ type Options struct {
 	Prefix string `json:"prefix,omitempty"`
 	// ControlPlane is the control plane that uses Prefix, as namespace/name, if it is known.
 	ControlPlane string `json:"controlPlane,omitempty"`
-	// ControlPlaneUID restricts the restore to data that were recorded for this UID, and keeps other control planes and the store out of
-	// its warnings.
+	// ControlPlaneUID restricts the restore to data that were recorded for this UID. The warnings of such a restore
+	// mention neither other control planes nor the store.
 	ControlPlaneUID string `json:"controlPlaneUID,omitempty"`
-	// FromPrefix is where the snapshot has the keys that are written below Prefix, if that differs. It has both slashes.
+	// FromPrefix is where the snapshot has the keys that are written below Prefix, if the two differ. It starts and
+	// ends with a slash.
 	FromPrefix string `json:"fromPrefix,omitempty"`
-	// KeepRunning leaves the control plane running during a live restore. It is the RestoreJob option pauseControlPlane: false.
+	// KeepRunning leaves the control plane running during a live restore. It is the RestoreJob option
+	// pauseControlPlane: false.
 	KeepRunning bool `json:"awake,omitempty"`
 	// RequireUnmodified fails the restore before the deletion if etcd was modified after the backup.
 	RequireUnmodified bool `json:"unwritten,omitempty"`
-	// StorageClassName and StorageSize, like TLS (in JSON), replace the values of the recreated cluster unless they are empty.
+	// StorageClassName, StorageSize and TLS replace these values in the recreated cluster, unless they are empty.
+	// TLS is in JSON.
 	StorageClassName string `json:"storageClassName,omitempty"`
 	StorageSize      string `json:"storageSize,omitempty"`
 	TLS              string `json:"tls,omitempty"`
@@ -47,9 +51,11 @@ func (o Options) Live() bool { return o.Prefix != "" || o.ControlPlane != "" }
 // AllControlPlanes reports whether a live restore covers all control planes.
 func (o Options) AllControlPlanes() bool { return o.Prefix == RootPrefix }
 
-// ScalesDown reports whether control planes are scaled to zero during the restore. Other clients of etcd cannot be.
+// ScalesDown reports whether control planes are scaled to zero during the restore. A prefix that belongs to another
+// client of etcd has nothing that the restore could scale.
 func (o Options) ScalesDown() bool {
-	return !o.KeepRunning && (o.ControlPlane != "" || o.AllControlPlanes())
+	restoresControlPlanes := o.ControlPlane != "" || o.AllControlPlanes()
+	return restoresControlPlanes && !o.KeepRunning
 }
 
 // Subject describes the target of a live restore for messages.

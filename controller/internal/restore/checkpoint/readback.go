@@ -1,7 +1,7 @@
 package checkpoint
 
-// PlannedWrites are the objects that a restore creates or updates beside running API servers. They are saved with the intent to write,
-// because a controller that takes over could not tell which of them its predecessor has written.
+// PlannedWrites are the objects that a restore creates or updates while the API servers run. They are saved with the
+// intent to write, because a controller that takes over could not tell which of them its predecessor has written.
 type PlannedWrites struct {
 	Objects []PlannedWrite `json:"objects,omitempty"`
 	// Unlisted counts the objects for which the checkpoint has no space.
@@ -21,9 +21,9 @@ func (p *PlannedWrites) Count() int { return len(p.Objects) + p.Unlisted }
 
 // ReadBack is what has become of the PlannedWrites shortly after the write.
 type ReadBack struct {
-	// Deleted are gone, or another object has their name.
+	// Deleted names the objects that are gone, or whose name another object has taken.
 	Deleted Names `json:"deleted,omitzero"`
-	// Terminating are being deleted.
+	// Terminating names the objects that are being deleted.
 	Terminating Names `json:"terminating,omitzero"`
 	// Unread counts the objects whose state is unknown.
 	Unread int `json:"unread,omitempty"`

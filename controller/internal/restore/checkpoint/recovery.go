@@ -34,10 +34,11 @@ func (cp *Checkpoint) DataAt() time.Time {
 	return cp.TakenAt.Time
 }
 
-// FormatTime formats the time of a recovery target for messages. It keeps the fraction, so that it can be given as recoveryTime.
+// FormatTime formats the time of a recovery target for messages. It keeps the fraction of a second, so that a user can
+// pass the result as recoveryTime.
 func FormatTime(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 
-// Warnings returns those about the recovery target, and then those of the review.
+// Warnings returns the warnings about the recovery target, followed by the warnings of the review.
 func (cp *Checkpoint) Warnings() []string {
 	if cp.Findings == nil {
 		return cp.RecoveryWarnings
@@ -47,11 +48,16 @@ func (cp *Checkpoint) Warnings() []string {
 
 // MirrorNote says what was read from a mirror, and why. It is empty if only the primary store was used.
 func (cp *Checkpoint) MirrorNote() string {
-	notes := []string{cp.Source.FromMirror}
-	if cp.Source.Log != nil {
+	var notes []string
+	if cp.Source.FromMirror != "" {
+		notes = append(notes, cp.Source.FromMirror)
+	}
+	if cp.Source.Log != nil && cp.Source.Log.FromMirror != "" {
 		notes = append(notes, cp.Source.Log.FromMirror)
 	}
-	if notes = slices.DeleteFunc(notes, func(note string) bool { return note == "" }); len(notes) > 0 && cp.ControlPlaneUID != "" {
+
+	// The restore of a Kubernetes application must not reveal details of the stores.
+	if len(notes) > 0 && cp.ControlPlaneUID != "" {
 		return "the data were read from a mirror"
 	}
 	return strings.Join(notes, "; ")

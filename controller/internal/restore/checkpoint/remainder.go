@@ -22,7 +22,8 @@ func (m Moment) Option() string {
 // MaxSelected bounds each list of a selection, which the checkpoint and the messages repeat.
 const MaxSelected = 100
 
-// Extent is where some objects are, and of which types. Each list stops at one more than MaxSelected.
+// Extent describes a set of objects by their namespaces and types. Each list is sorted, and stops at one entry more
+// than MaxSelected, so that a reader can tell that it is too long for a selection.
 type Extent struct {
 	Namespaces []string `json:"namespaces,omitempty"`
 	Resources  []string `json:"resources,omitempty"`
@@ -30,7 +31,8 @@ type Extent struct {
 	ClusterScoped bool `json:"clusterScoped,omitempty"`
 }
 
-// Add adds an object. The namespace of a Namespace is its name, and that of a cluster-scoped object is empty.
+// Add adds an object to the extent. For a Namespace, pass its name as the namespace. For any other cluster-scoped
+// object, pass an empty namespace.
 func (e *Extent) Add(resource, namespace string) {
 	e.Resources = insertBounded(e.Resources, resource)
 	if namespace == "" {
@@ -50,6 +52,7 @@ func (e *Extent) merge(other Extent) {
 	e.ClusterScoped = e.ClusterScoped || other.ClusterScoped
 }
 
+// insertBounded adds a name to a sorted list, unless the list has the name or is already longer than MaxSelected.
 func insertBounded(sorted []string, name string) []string {
 	i, found := slices.BinarySearch(sorted, name)
 	if found || len(sorted) > MaxSelected {
@@ -66,9 +69,9 @@ type Remainder struct {
 	Extent Extent `json:"extent,omitzero"`
 	// Incomplete is true if a warning names objects of the snapshot that do not return.
 	Incomplete bool `json:"incomplete,omitempty"`
-	// Missing is true if some of them stay absent, and a wider selection would create them.
+	// Missing is true if some deleted objects stay absent, and a wider selection would create them.
 	Missing bool `json:"missing,omitempty"`
-	// Replaced is true if other objects have taken their names in the undeleted namespace.
+	// Replaced is true if other objects have taken the names of deleted objects in the undeleted namespace.
 	Replaced bool `json:"replaced,omitempty"`
 	// Releases covers the records of Helm releases that stay marked as uninstalled.
 	Releases Extent `json:"releases,omitzero"`
@@ -78,7 +81,8 @@ type Remainder struct {
 
 // LeavesRemainder reports whether an undelete is known not to bring back all of its deletion.
 func (cp *Checkpoint) LeavesRemainder() bool {
-	inspected := cp.Findings != nil && cp.Findings.Remainder.Incomplete
+	warnedAboutObjects := cp.Findings != nil && cp.Findings.Remainder.Incomplete
 	staysUninstalled := len(cp.Remainder.Releases.Namespaces) > 0
-	return inspected || staysUninstalled || cp.Remainder.Missing || cp.Remainder.Replaced
+	logShowsMoreObjects := cp.Remainder.Missing || cp.Remainder.Replaced
+	return warnedAboutObjects || staysUninstalled || logShowsMoreObjects
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 )
 
-// SafetySnapshot is the snapshot of the live cluster that a restore can roll back to. It is saved before anything is created.
+// SafetySnapshot is the snapshot of the live cluster that a restore can roll back to. The restore saves this
+// description before it creates the EtcdSnapshot.
 type SafetySnapshot struct {
 	// ClusterUID identifies the live cluster, if there was one.
 	ClusterUID types.UID `json:"clusterUID,omitempty"`
@@ -21,7 +22,7 @@ type SafetySnapshot struct {
 	// Snapshot and Backup are the names of the EtcdSnapshot and of its Backup.
 	Snapshot string `json:"snapshot,omitempty"`
 	Backup   string `json:"backup,omitempty"`
-	// Source is the snapshot's object in S3, next to the one that is restored.
+	// Source is the snapshot's object in S3, next to the snapshot that is restored.
 	Source location.Source `json:"source"`
 	// Verified is the result of verifying Source. It is nil until verification has passed.
 	Verified *verifier.Verified `json:"proof,omitempty"`
@@ -31,7 +32,8 @@ type SafetySnapshot struct {
 	ReadyAt *metav1.Time `json:"readyAt,omitempty"`
 	// Retakes counts the earlier snapshots that were outdated by the time the cluster could be deleted.
 	Retakes int `json:"renewed,omitempty"`
-	// Final marks the snapshot that a live restore takes after its control planes have stopped. It is verified later, like any Backup.
+	// Final marks the snapshot that a live restore takes after its control planes have stopped. It is verified later,
+	// like any Backup.
 	Final bool `json:"final,omitempty"`
 }
 
@@ -40,22 +42,25 @@ func (s *SafetySnapshot) Wanted() bool { return s != nil && s.Skipped == "" }
 
 // Ready reports whether a cluster could start from the safety snapshot.
 func (s *SafetySnapshot) Ready() bool {
-	return s.Wanted() && s.Verified != nil && s.Staged.Stored() && !s.Staged.Discarded
+	if !s.Wanted() || s.Verified == nil {
+		return false
+	}
+	return s.Staged.Stored() && !s.Staged.Discarded
 }
 
 // Rollback describes the replacement of a failed restored cluster with one that starts from the safety snapshot.
 type Rollback struct {
 	// At is when the rollback was decided. Its deadline counts from then.
 	At metav1.Time `json:"at"`
-	// FailedUID and FailedClusterID identify the cluster that failed. The ID is empty where no quorum ever formed.
+	// FailedUID and FailedClusterID identify the cluster that failed. The ID is empty if no quorum ever formed.
 	FailedUID       types.UID `json:"failedUID"`
 	FailedClusterID string    `json:"failedClusterID,omitempty"`
 	// Cause describes the failure.
 	Cause string `json:"cause"`
 }
 
-// MemberConfig is what the members of the captured cluster ran with. Edits of an EtcdCluster apply to new members only, so its spec
-// may have values that were never used.
+// MemberConfig is what the members of the captured cluster ran with. Edits of an EtcdCluster apply to new members only,
+// so its spec may have values that were never used.
 type MemberConfig struct {
 	Version   string                      `json:"version"`
 	Resources corev1.ResourceRequirements `json:"resources,omitzero"`
@@ -65,64 +70,69 @@ type MemberConfig struct {
 type Volume struct {
 	Name     string    `json:"name"`
 	ClaimUID types.UID `json:"claimUID"`
-	// Policy is its previous reclaim policy.
+	// Policy is the reclaim policy that the volume had before the restore.
 	Policy string `json:"policy"`
 }
 
-// bootstrap is a snapshot that the recreated cluster can start from.
-type bootstrap struct {
+// bootstrapSnapshot is a snapshot that the recreated cluster can start from.
+type bootstrapSnapshot struct {
 	source   location.Source
 	revision int64
 	verified *verifier.Verified
 	staged   *verifier.StagedSnapshot
 }
 
-// current returns the Backup's snapshot, or the safety snapshot during a rollback.
-func (cp *Checkpoint) current() bootstrap {
-	if cp.Rollback != nil && cp.Safety != nil {
-		return bootstrap{source: cp.Safety.Source, verified: cp.Safety.Verified, staged: cp.Safety.Staged}
+// rollsBackToSafety reports whether the recreated cluster starts from the safety snapshot.
+func (cp *Checkpoint) rollsBackToSafety() bool { return cp.Rollback != nil && cp.Safety != nil }
+
+// snapshotToStartFrom returns the Backup's snapshot, or the safety snapshot during a rollback.
+func (cp *Checkpoint) snapshotToStartFrom() bootstrapSnapshot {
+	if cp.rollsBackToSafety() {
+		return bootstrapSnapshot{source: cp.Safety.Source, verified: cp.Safety.Verified, staged: cp.Safety.Staged}
 	}
-	return bootstrap{source: cp.Source, revision: cp.Revision, verified: cp.Verified, staged: cp.Staged}
+	return bootstrapSnapshot{source: cp.Source, revision: cp.Revision, verified: cp.Verified, staged: cp.Staged}
 }
 
 // BootstrapVerified returns the verification result of the snapshot that the cluster starts from, or nil.
-func (cp *Checkpoint) BootstrapVerified() *verifier.Verified { return cp.current().verified }
+func (cp *Checkpoint) BootstrapVerified() *verifier.Verified {
+	return cp.snapshotToStartFrom().verified
+}
 
 // BootstrapSource returns the object that the cluster starts from, which is the staged snapshot once that is uploaded.
 func (cp *Checkpoint) BootstrapSource() location.Source {
-	b := cp.current()
-	s := b.source
-	if b.staged.Stored() {
-		s.Key, s.SizeBytes, s.Checksum = b.staged.Key, b.staged.SizeBytes, b.staged.Checksum
+	snapshot := cp.snapshotToStartFrom()
+	source := snapshot.source
+	if snapshot.staged.Stored() {
+		source.Key = snapshot.staged.Key
+		source.SizeBytes = snapshot.staged.SizeBytes
+		source.Checksum = snapshot.staged.Checksum
 	}
-	return s
+	return source
 }
 
 // BootstrapRevision returns a lower bound of the recreated cluster's revision, or 0 if unknown.
 func (cp *Checkpoint) BootstrapRevision() int64 {
-	b := cp.current()
-	if b.staged.Stored() {
-		return b.staged.Revision
+	snapshot := cp.snapshotToStartFrom()
+	if snapshot.staged.Stored() {
+		return snapshot.staged.Revision
 	}
-	return b.revision
+	return snapshot.revision
 }
 
-// HighestRevision returns the highest revision that this restore knows of. The safety snapshot counts only in a rollback.
+// HighestRevision returns the highest revision that this restore knows of. The safety snapshot counts only in a
+// rollback.
 func (cp *Checkpoint) HighestRevision() int64 {
 	highest := max(cp.HighWater, cp.Revision)
-	staged := []*verifier.StagedSnapshot{cp.Staged}
-	if cp.Rollback != nil && cp.Safety != nil {
-		staged = append(staged, cp.Safety.Staged)
+	if cp.Staged != nil {
+		highest = max(highest, cp.Staged.Live, cp.Staged.Revision)
 	}
-	for _, p := range staged {
-		if p != nil {
-			highest = max(highest, p.Live, p.Revision)
-		}
+	if cp.rollsBackToSafety() && cp.Safety.Staged != nil {
+		highest = max(highest, cp.Safety.Staged.Live, cp.Safety.Staged.Revision)
 	}
 	return highest
 }
 
-// ClusterToDelete identifies the captured cluster, or the failed one during a rollback.
+// ClusterToDelete identifies the captured cluster, or the failed cluster during a rollback.
 func (cp *Checkpoint) ClusterToDelete() (uid types.UID, clusterID string) {
 	if cp.Rollback != nil {
 		return cp.Rollback.FailedUID, cp.Rollback.FailedClusterID
@@ -136,5 +146,7 @@ func (cp *Checkpoint) StagedSnapshots() []*verifier.StagedSnapshot {
 	if cp.Safety != nil {
 		all = append(all, cp.Safety.Staged)
 	}
-	return slices.DeleteFunc(all, func(p *verifier.StagedSnapshot) bool { return p == nil || p.Discarded })
+	return slices.DeleteFunc(all, func(staged *verifier.StagedSnapshot) bool {
+		return staged == nil || staged.Discarded
+	})
 }

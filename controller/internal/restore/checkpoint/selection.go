@@ -15,7 +15,8 @@ type Selection struct {
 	OnlyResources []string `json:"onlyResources,omitempty"`
 	// AddOnly creates what is missing, and neither updates nor deletes.
 	AddOnly bool `json:"addOnly,omitempty"`
-	// Undelete selects one object, or a Namespace with its contents. It implies AddOnly, and excludes the two lists.
+	// Undelete selects one object, or a Namespace with its contents. It implies AddOnly, and cannot be combined with
+	// OnlyNamespaces or OnlyResources.
 	Undelete Object `json:"undelete,omitzero"`
 }
 
@@ -23,7 +24,7 @@ type Selection struct {
 type Object struct {
 	// Type is in any of kubectl's spellings.
 	Type string `json:"type"`
-	// Namespace is empty for a cluster-scoped object, and may be for one in the namespace default.
+	// Namespace is empty for a cluster-scoped object. It may also be empty for an object in the namespace "default".
 	Namespace string `json:"namespace,omitempty"`
 	Name      string `json:"name"`
 }
@@ -35,13 +36,17 @@ func (o Object) String() string { return path.Join(o.Type, o.Namespace, o.Name) 
 func (s Selection) Undeletes() bool { return s.Undelete.Name != "" }
 
 // Partial reports whether the restore leaves a part of its control plane unchanged.
-func (s Selection) Partial() bool { return len(s.OnlyNamespaces)+len(s.OnlyResources) > 0 || s.AddOnly }
+func (s Selection) Partial() bool {
+	filtered := len(s.OnlyNamespaces) > 0 || len(s.OnlyResources) > 0
+	return filtered || s.AddOnly
+}
 
 // Objects describes the selected objects for messages, such as "configmaps, secrets in namespace shop".
 func (s Selection) Objects() string {
 	if s.Undeletes() {
 		return s.Undelete.String()
 	}
+
 	what := "all objects"
 	if len(s.OnlyResources) > 0 {
 		what = strings.Join(s.OnlyResources, ", ")
@@ -55,7 +60,8 @@ func (s Selection) Objects() string {
 	return what + " in namespaces " + strings.Join(s.OnlyNamespaces, ", ")
 }
 
-// Part encodes the selection as the options that repeat it. It is empty for a whole control plane.
+// Part encodes the selection as the JSON options with which another restore would select the same objects. It is empty
+// for a whole control plane.
 func (s Selection) Part() string {
 	if !s.Partial() {
 		return ""
@@ -63,7 +69,7 @@ func (s Selection) Part() string {
 	if s.Undeletes() {
 		return fmt.Sprintf(`{"undelete":%q}`, s.Undelete)
 	}
-	encoded, _ := json.Marshal(s) // strings and a boolean always encode
+	encoded, _ := json.Marshal(s) // Strings and a boolean always encode.
 	return string(encoded)
 }
 
@@ -71,12 +77,12 @@ func (s Selection) Part() string {
 type Need struct {
 	Type string `json:"type"`
 	Name string `json:"name"`
-	// UID is that of an owner, and Version the one of a CRD in which the objects are stored.
+	// UID is set if the need is an owner. Version is set for a CRD, and is the version in which the objects are stored.
 	UID     string `json:"uid,omitempty"`
 	Version string `json:"version,omitempty"`
 	State   string `json:"state"`
 	TakenBy string `json:"takenBy,omitempty"`
-	// NeededBy is the first object that refers to it, and Others counts the rest.
+	// NeededBy is the first object that has this need. Others counts the other objects that have it.
 	NeededBy string `json:"neededBy"`
 	Others   int    `json:"others,omitempty"`
 }
@@ -96,5 +102,5 @@ const (
 	NeedMissing     = "Missing"
 	NeedTerminating = "Terminating"
 	NeedTaken       = "Taken"
-	NeedUnknown     = "Unknown" // it is encrypted at rest
+	NeedUnknown     = "Unknown" // The needed object is encrypted at rest.
 )

@@ -20,9 +20,11 @@ import (
 
 // Store reads and writes checkpoints. Reads are uncached, because a stale checkpoint could repeat a step.
 type Store struct {
-	Client    client.Client
-	Reader    client.Reader // uncached
-	Namespace string        // the controller's own
+	Client client.Client
+	// Reader must bypass the cache.
+	Reader client.Reader
+	// Namespace is the controller's own namespace.
+	Namespace string
 }
 
 // ErrChanged means that the checkpoint was modified after it was read.
@@ -41,13 +43,15 @@ func (s *Store) Get(ctx context.Context, job types.UID) (*Checkpoint, error) {
 	return decode(cm)
 }
 
-// Save creates the checkpoint or updates it with an optimistic lock. ErrChanged, of class Conflict, means that nothing was written.
+// Save creates the checkpoint, or updates it with an optimistic lock. If the stored checkpoint has changed meanwhile,
+// Save writes nothing and returns ErrChanged, with the class Conflict.
 func (s *Store) Save(ctx context.Context, cp *Checkpoint) error {
 	cp.FormatVersion = cp.formatVersion()
 	cm, err := cp.encode(s.Namespace)
 	if err != nil {
 		return fmt.Errorf("encode the restore's checkpoint: %w", err)
 	}
+
 	if cp.resourceVersion == "" {
 		err = s.Client.Create(ctx, cm)
 	} else {
@@ -59,7 +63,9 @@ func (s *Store) Save(ctx context.Context, cp *Checkpoint) error {
 	case err != nil:
 		return fmt.Errorf("save the restore's checkpoint: %w", err)
 	}
-	cp.resourceVersion, cp.uid = cm.ResourceVersion, cm.UID
+
+	cp.resourceVersion = cm.ResourceVersion
+	cp.configMapUID = cm.UID
 	return nil
 }
 
@@ -72,48 +78,84 @@ func (s *Store) Delete(ctx context.Context, name string) error {
 	return nil
 }
 
-// FindWithSpec returns the newest checkpoint of another job that may hold the only copy of an application's spec, or nil. It was
-// either kept on purpose, or its job was force-deleted after the intent to delete the cluster. The caller holds the lock, so that job
-// is no longer running.
+// FindWithSpec returns the newest checkpoint of another job that may hold the only copy of an application's spec, or
+// nil. Such a checkpoint was either kept on purpose, or its job was force-deleted after the intent to delete the
+// cluster. The caller holds the lock, so the other job is no longer running.
 func (s *Store) FindWithSpec(ctx context.Context, namespace, application string, job types.UID) (*Checkpoint, error) {
-	return s.findOther(ctx, namespace, application, job, func(cp *Checkpoint) bool { return !cp.HoldsSpecSince().IsZero() })
-}
-
-// FindSuperseded returns the newest checkpoint of another job that was kept for the application before by ended, or nil. The
-// checkpoint that by took its spec from always counts, regardless of timestamps.
-func (s *Store) FindSuperseded(ctx context.Context, by *Checkpoint) (*Checkpoint, error) {
-	return s.findOther(ctx, by.Job.Namespace, by.Application, by.Job.UID, func(cp *Checkpoint) bool {
-		outOfDate := cp.Outcome != nil && cp.Outcome.KeepCheckpoint && !cp.Outcome.At.After(by.Outcome.At.Time)
-		return !cp.CleanupOnly && (outOfDate || Name(cp.Job.UID) == by.Supersedes)
-	})
-}
-
-// findOther returns the newest matching checkpoint of another job of the application, or nil.
-func (s *Store) findOther(
-	ctx context.Context, namespace, application string, job types.UID, match func(*Checkpoint) bool,
-) (*Checkpoint, error) {
-	checkpoints, err := s.List(ctx, client.MatchingLabels{LabelKind: KindRestore, LabelNamespace: namespace})
-	for _, cp := range checkpoints {
-		if cp.Job.Namespace == namespace && cp.Application == application && cp.Job.UID != job && match(cp) {
-			return cp, nil
+	others, err := s.listOfOtherJobs(ctx, namespace, application, job)
+	if err != nil {
+		return nil, err
+	}
+	for _, other := range others {
+		if !other.HoldsSpecSince().IsZero() {
+			return other, nil
 		}
 	}
-	return nil, err
+	return nil, nil
 }
 
-// List returns the readable checkpoints, newest first.
+// FindSuperseded returns the newest checkpoint of another job that the ended restore has made obsolete, or nil.
+func (s *Store) FindSuperseded(ctx context.Context, ended *Checkpoint) (*Checkpoint, error) {
+	others, err := s.listOfOtherJobs(ctx, ended.Job.Namespace, ended.Application, ended.Job.UID)
+	if err != nil {
+		return nil, err
+	}
+	for _, other := range others {
+		if ended.makesObsolete(other) {
+			return other, nil
+		}
+	}
+	return nil, nil
+}
+
+// makesObsolete reports whether the other checkpoint was kept before this restore ended. The checkpoint that this
+// restore took its spec from always counts, regardless of timestamps.
+func (cp *Checkpoint) makesObsolete(other *Checkpoint) bool {
+	if other.CleanupOnly {
+		return false
+	}
+	keptEarlier := other.keptOnPurpose() && !other.Outcome.At.After(cp.Outcome.At.Time)
+	suppliedSpec := Name(other.Job.UID) == cp.Supersedes
+	return keptEarlier || suppliedSpec
+}
+
+// keptOnPurpose reports whether the restore has ended and left its checkpoint for a later restore.
+func (cp *Checkpoint) keptOnPurpose() bool { return cp.Outcome != nil && cp.Outcome.KeepCheckpoint }
+
+// listOfOtherJobs returns the checkpoints of an application, newest first, without the checkpoint of the given job.
+func (s *Store) listOfOtherJobs(
+	ctx context.Context, namespace, application string, job types.UID,
+) ([]*Checkpoint, error) {
+	checkpoints, err := s.List(ctx, client.MatchingLabels{LabelKind: KindRestore, LabelNamespace: namespace})
+	if err != nil {
+		return nil, err
+	}
+	var others []*Checkpoint
+	for _, cp := range checkpoints {
+		sameApplication := cp.Job.Namespace == namespace && cp.Application == application
+		if sameApplication && cp.Job.UID != job {
+			others = append(others, cp)
+		}
+	}
+	return others, nil
+}
+
+// List returns the checkpoints with the given labels, newest first. It skips those that cannot be decoded.
 func (s *Store) List(ctx context.Context, labels client.MatchingLabels) ([]*Checkpoint, error) {
 	list := &corev1.ConfigMapList{}
 	if err := s.Reader.List(ctx, list, client.InNamespace(s.Namespace), labels); err != nil {
 		return nil, fmt.Errorf("list restore checkpoints: %w", err)
 	}
+
 	checkpoints := make([]*Checkpoint, 0, len(list.Items))
 	for i := range list.Items {
 		if cp, err := decode(&list.Items[i]); err == nil {
 			checkpoints = append(checkpoints, cp)
 		}
 	}
-	sort.SliceStable(checkpoints, func(i, j int) bool { return checkpoints[j].CreatedAt.Before(&checkpoints[i].CreatedAt) })
+	sort.SliceStable(checkpoints, func(i, j int) bool {
+		return checkpoints[j].CreatedAt.Before(&checkpoints[i].CreatedAt)
+	})
 	return checkpoints, nil
 }
 
@@ -135,14 +177,19 @@ func (s *Store) Credentials(ctx context.Context, cp *Checkpoint) (map[string][]b
 
 // SaveCredentials stores S3 credentials in a Secret that the checkpoint's ConfigMap owns.
 func (s *Store) SaveCredentials(ctx context.Context, cp *Checkpoint, data map[string][]byte) error {
+	name := Name(cp.Job.UID)
+	owner := metav1.OwnerReference{APIVersion: "v1", Kind: "ConfigMap", Name: name, UID: cp.configMapUID}
 	secret := &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: s.Namespace, Name: Name(cp.Job.UID), Labels: map[string]string{LabelNamespace: cp.Job.Namespace},
+			Namespace:       s.Namespace,
+			Name:            name,
+			Labels:          map[string]string{LabelNamespace: cp.Job.Namespace},
 			Annotations:     map[string]string{AnnotationRestoreJob: cp.Job.Namespace + "/" + cp.Job.Name},
-			OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "ConfigMap", Name: Name(cp.Job.UID), UID: cp.uid}},
+			OwnerReferences: []metav1.OwnerReference{owner},
 		},
 		Data: data,
 	}
+
 	err := s.Client.Create(ctx, secret)
 	if apierrors.IsAlreadyExists(err) {
 		err = s.Client.Update(ctx, secret)
@@ -153,7 +200,7 @@ func (s *Store) SaveCredentials(ctx context.Context, cp *Checkpoint, data map[st
 	return nil
 }
 
-// DeleteCredentials deletes that Secret if it exists.
+// DeleteCredentials deletes the Secret with the saved credentials, if it exists.
 func (s *Store) DeleteCredentials(ctx context.Context, cp *Checkpoint) error {
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace, Name: Name(cp.Job.UID)}}
 	if err := client.IgnoreNotFound(s.Client.Delete(ctx, secret, actionlog.Quiet)); err != nil {

@@ -9,7 +9,8 @@ import (
 type Suggestion struct {
 	// Purpose is the start of a sentence, such as "To bring back the whole deletion".
 	Purpose string `json:"purpose"`
-	// Moment is zero for the Backup of the report. An undelete searches for its own moment then.
+	// Moment is the recovery target. The zero value stands for the Backup that the report names. If the suggestion is
+	// itself an undelete, it then searches for its own moment.
 	Moment
 	Selection Selection `json:"selection"`
 }
@@ -27,49 +28,46 @@ func (s Suggestion) Options() string {
 
 const (
 	purposeWhole    = "To bring back everything that this deletion took"
-	purposeReplaced = "To put the deleted objects in place of those that have their names now. This also reverts all later changes in the " +
-		"namespace and deletes its newer objects, so first set the volumes of new claims to Retain"
-	purposeReleases = "To mark the Helm release as deployed again. This reverts all objects of that type in its namespace, " +
-		"and deletes the newer ones"
+	purposeReplaced = "To put the deleted objects in place of those that have their names now. " +
+		"This also reverts all later changes in the namespace and deletes its newer objects, " +
+		"so first set the volumes of new claims to Retain"
+	purposeReleases = "To mark the Helm release as deployed again. " +
+		"This reverts all objects of that type in its namespace, and deletes the newer ones"
 )
 
-// Suggestions returns the restores that complete an undelete, in the order in which to run them. One that only creates
-// comes first, so that users need not overwrite a namespace for objects that are merely missing.
+// Suggestions returns the restores that complete an undelete, in the order in which to run them. A restore that only
+// creates objects comes first, so that users need not overwrite a namespace for objects that are merely missing.
 func (cp *Checkpoint) Suggestions() []Suggestion {
 	if !cp.Undeletes() || cp.Findings == nil {
 		return nil
 	}
-	logged := cp.Remainder
-	inspected := cp.Findings.Remainder
-	moment := cmp.Or(logged.Before, cp.restoredMoment())
-	extent := cp.deletionExtent()
-	missing := logged.Missing || inspected.Missing
-	replaced := logged.Replaced || inspected.Replaced
-	inOneNamespace := len(extent.Namespaces) == 1 && !extent.ClusterScoped
+	inLog := cp.Remainder
+	inSnapshot := cp.Findings.Remainder
+	moment := cmp.Or(inLog.Before, cp.restoredMoment())
 
-	var all []Suggestion
+	var suggestions []Suggestion
+	if inLog.Missing || inSnapshot.Missing {
+		selection := selectMissing(cp.deletionExtent())
+		suggestions = append(suggestions, Suggestion{Purpose: purposeWhole, Moment: moment, Selection: selection})
+	}
+
 	switch {
-	case missing && !inOneNamespace:
-		all = append(all, Suggestion{Purpose: purposeWhole, Moment: moment, Selection: addOnly(extent)})
-	case missing:
-		namespace := Object{Type: "namespaces", Name: extent.Namespaces[0]}
-		all = append(all, Suggestion{Purpose: purposeWhole, Moment: moment, Selection: Selection{Undelete: namespace}})
-	}
-	switch releases := logged.Releases; {
-	case replaced:
+	case inLog.Replaced || inSnapshot.Replaced:
 		selection := Selection{OnlyNamespaces: []string{cp.Undelete.Name}}
-		all = append(all, Suggestion{Purpose: purposeReplaced, Moment: moment, Selection: selection})
-	case len(releases.Namespaces) > 0:
-		selection := Selection{OnlyNamespaces: releases.Namespaces, OnlyResources: releases.Resources}
-		all = append(all, Suggestion{Purpose: purposeReleases, Moment: moment, Selection: selection})
+		suggestions = append(suggestions, Suggestion{Purpose: purposeReplaced, Moment: moment, Selection: selection})
+	case len(inLog.Releases.Namespaces) > 0:
+		selection := Selection{OnlyNamespaces: inLog.Releases.Namespaces, OnlyResources: inLog.Releases.Resources}
+		suggestions = append(suggestions, Suggestion{Purpose: purposeReleases, Moment: moment, Selection: selection})
 	}
-	for _, object := range inspected.Terminating {
+
+	for _, object := range inSnapshot.Terminating {
 		purpose := "To bring back " + object.String() + " from before its own deletion"
-		all = append(all, Suggestion{Purpose: purpose, Selection: Selection{Undelete: object}})
+		suggestions = append(suggestions, Suggestion{Purpose: purpose, Selection: Selection{Undelete: object}})
 	}
-	return all
+	return suggestions
 }
 
+// restoredMoment returns the recovery target with which another restore would reach the same state as this restore.
 func (cp *Checkpoint) restoredMoment() Moment {
 	switch {
 	case cp.Source.Log == nil:
@@ -80,36 +78,44 @@ func (cp *Checkpoint) restoredMoment() Moment {
 	return Moment{RecoveryRevision: cp.Source.Log.Revision}
 }
 
-// deletionExtent also covers what the undelete itself creates, so that a suggestion can be run in its place.
+// deletionExtent returns the extent of the whole deletion. It also covers what the undelete itself creates, so that a
+// user can run a suggestion in place of the undelete.
 func (cp *Checkpoint) deletionExtent() Extent {
 	var extent Extent
 	extent.merge(cp.Remainder.Extent)
 	extent.merge(cp.Findings.Remainder.Extent)
+
 	searchedInLog := cp.Remainder.Before != Moment{}
 	if searchedInLog || cp.Findings.Scope == nil {
 		return extent
 	}
-	for _, g := range cp.Findings.Scope.Groups {
-		// A Namespace returns with the objects in it.
-		if g.Resource != "namespaces" {
-			extent.Add(g.Resource, g.Namespace)
+	for _, group := range cp.Findings.Scope.Groups {
+		// A Namespace needs no entry, because it returns with the objects in it.
+		if group.Resource != "namespaces" {
+			extent.Add(group.Resource, group.Namespace)
 		}
 	}
 	return extent
 }
 
-// addOnly returns the narrowest selection that creates the missing objects of an extent. A list that is too long is left out.
-func addOnly(e Extent) Selection {
-	s := Selection{AddOnly: true}
-	tooManyResources := len(e.Resources) > MaxSelected
-	if e.ClusterScoped && tooManyResources {
-		return s
+// selectMissing returns the narrowest selection that creates the missing objects of an extent. A list that is too long
+// for a selection is left out, which widens the selection.
+func selectMissing(extent Extent) Selection {
+	inOneNamespace := len(extent.Namespaces) == 1 && !extent.ClusterScoped
+	if inOneNamespace {
+		return Selection{Undelete: Object{Type: "namespaces", Name: extent.Namespaces[0]}}
 	}
-	if e.ClusterScoped {
-		s.OnlyResources = e.Resources
+
+	selection := Selection{AddOnly: true}
+	tooManyResources := len(extent.Resources) > MaxSelected
+	if extent.ClusterScoped && tooManyResources {
+		return selection
 	}
-	if len(e.Namespaces) <= MaxSelected {
-		s.OnlyNamespaces = e.Namespaces
+	if extent.ClusterScoped {
+		selection.OnlyResources = extent.Resources
 	}
-	return s
+	if len(extent.Namespaces) <= MaxSelected {
+		selection.OnlyNamespaces = extent.Namespaces
+	}
+	return selection
 }

@@ -16,10 +16,12 @@ import (
 // SweepInterval is long, because an orphaned checkpoint is harmless and only needs to be noticed.
 const SweepInterval = time.Hour
 
-// Sweeper reports checkpoints whose RestoreJob is gone. It deletes none, because one may hold the only copy of a cluster's spec.
+// Sweeper reports checkpoints whose RestoreJob is gone. It never deletes them, because such a checkpoint may hold the
+// only copy of a cluster's spec.
 type Sweeper struct {
 	Store *Store
-	Jobs  client.Reader // uncached
+	// Jobs reads RestoreJobs, and must bypass the cache.
+	Jobs client.Reader
 }
 
 // Sweep logs and counts the orphaned checkpoints.
@@ -28,24 +30,42 @@ func (s *Sweeper) Sweep(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	orphans := 0
 	for _, cp := range checkpoints {
 		if cp.CleanupOnly {
-			continue // it is deleted with its staged snapshots
-		}
-		job := &backupsv1alpha1.RestoreJob{}
-		err := s.Jobs.Get(ctx, types.NamespacedName{Namespace: cp.Job.Namespace, Name: cp.Job.Name}, job)
-		if err != nil && !apierrors.IsNotFound(err) {
-			return err
-		}
-		if err == nil && job.UID == cp.Job.UID {
+			// Package staging deletes this checkpoint together with its staged snapshots.
 			continue
 		}
+		exists, err := s.jobExists(ctx, cp.Job)
+		if err != nil {
+			return err
+		}
+		if exists {
+			continue
+		}
+
 		orphans++
-		log.FromContext(ctx).Info("a restore's checkpoint has no RestoreJob", "record", s.Store.Namespace+"/"+Name(cp.Job.UID),
-			"restorejob", cp.Job.Namespace+"/"+cp.Job.Name, "kept", cp.Outcome != nil && cp.Outcome.KeepCheckpoint, "remedy",
-			"restore the application again with a new RestoreJob, or delete the ConfigMap if the cluster exists")
+		log.FromContext(ctx).Info("a restore's checkpoint has no RestoreJob",
+			"record", s.Store.Namespace+"/"+Name(cp.Job.UID),
+			"restorejob", cp.Job.Namespace+"/"+cp.Job.Name,
+			"kept", cp.keptOnPurpose(),
+			"remedy", "restore the application again with a new RestoreJob, "+
+				"or delete the ConfigMap if the cluster exists")
 	}
 	metrics.OrphanedCheckpoints.Set(float64(orphans))
 	return nil
+}
+
+// jobExists reports whether a RestoreJob still exists. A newer job with the same name does not count.
+func (s *Sweeper) jobExists(ctx context.Context, wanted Job) (bool, error) {
+	job := &backupsv1alpha1.RestoreJob{}
+	err := s.Jobs.Get(ctx, types.NamespacedName{Namespace: wanted.Namespace, Name: wanted.Name}, job)
+	if apierrors.IsNotFound(err) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	return job.UID == wanted.UID, nil
 }
