@@ -1,5 +1,5 @@
-// Package staging cleans up staged snapshots, the copies in S3 that restored clusters start from. Each holds all of a tenant's data,
-// so none may remain for long.
+// Package staging cleans up staged snapshots, the copies in S3 that restored clusters start from. Each copy holds all
+// of a tenant's data, so none may remain for long.
 package staging
 
 import (
@@ -34,16 +34,24 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
-// Artifacts reads and writes the S3 objects of a restore. A terminal error names the byte or field that is wrong.
+// Artifacts reads and writes the S3 objects of a restore. A terminal error from its methods names the byte or field
+// that is wrong.
 type Artifacts interface {
 	// Verify reads and verifies the whole source.
-	Verify(ctx context.Context, namespace string, source location.Source, login verifier.Login) (verifier.Verified, error)
-	// Examine verifies the source and compares its keys with live, unless that is nil. It passes the verified keys to read.
-	Examine(ctx context.Context, namespace string, source location.Source, login verifier.Login,
-		live iter.Seq2[[]byte, error], read func(verifier.Keys, artifact.Facts)) (verifier.Verified, artifact.Facts, error)
+	Verify(
+		ctx context.Context, namespace string, source location.Source, login verifier.Login,
+	) (verifier.Verified, error)
+	// Examine verifies the source and compares its keys with the live keys, unless live is nil. It then calls read
+	// with the verified keys.
+	Examine(
+		ctx context.Context, namespace string, source location.Source, login verifier.Login,
+		live iter.Seq2[[]byte, error], read func(verifier.Keys, artifact.Facts),
+	) (verifier.Verified, artifact.Facts, error)
 	// Stage creates and uploads the planned staged snapshot. owner is the RestoreJob's UID.
-	Stage(ctx context.Context, namespace, owner string, source location.Source,
-		verified verifier.Verified, plan verifier.StagedSnapshot) (verifier.StagedSnapshot, error)
+	Stage(
+		ctx context.Context, namespace, owner string, source location.Source,
+		verified verifier.Verified, plan verifier.StagedSnapshot,
+	) (verifier.StagedSnapshot, error)
 	// CheckExists checks that a staged snapshot still exists and is readable.
 	CheckExists(ctx context.Context, namespace string, source location.Source, staged verifier.StagedSnapshot) error
 	// CheckWritable checks that an object could be written at the source's key, which must be unused.
@@ -58,12 +66,22 @@ const ConfirmTimeout = 10 * time.Second
 // deleteTimeout bounds one attempt to delete a staged snapshot.
 const deleteTimeout = 30 * time.Second
 
-// Cleaner deletes staged snapshots. A restore deletes its own when it ends, and a periodic sweep retries those that remain. The
-// checkpoints list them; the bucket is never listed.
+// RetryPeriod is how long a failed deletion is retried. After that the saved credentials are deleted, while the
+// checkpoint and the metric remain.
+const RetryPeriod = 7 * day
+
+const day = 24 * time.Hour
+
+// SweepInterval is how often failed deletions are retried.
+const SweepInterval = 5 * time.Minute
+
+// Cleaner deletes staged snapshots. A restore deletes its own when it ends, and a periodic sweep retries those that
+// remain. The Cleaner finds them in the checkpoints, and never lists the bucket.
 type Cleaner struct {
 	Checkpoints *checkpoint.Store
-	Reader      client.Reader // uncached
-	Artifacts   Artifacts
+	// Reader must bypass the cache.
+	Reader    client.Reader
+	Artifacts Artifacts
 	// Background runs the uploads of staged snapshots.
 	Background *statemachine.Background[*checkpoint.Checkpoint]
 	// Finished reports whether a RestoreJob has ended and completed its cleanup.
@@ -72,25 +90,33 @@ type Cleaner struct {
 	Now      func() time.Time
 }
 
-// SaveCredentials copies the S3 credentials next to the checkpoint before an upload, because the tenant's Secret may be deleted
-// before the staged snapshot is. New credentials replace the saved ones only if they can read a staged snapshot, as they may be for
-// another store. If the API server refuses the Secret, the restore continues.
+// SaveCredentials copies the tenant's S3 credentials into a Secret next to the checkpoint. A restore calls it before an
+// upload, because the tenant's Secret may be deleted before the staged snapshot is. If the API server refuses the copy,
+// the restore continues without it.
 func (c *Cleaner) SaveCredentials(ctx context.Context, cp *checkpoint.Checkpoint) error {
 	secret := &corev1.Secret{}
-	err := c.Reader.Get(ctx, types.NamespacedName{Namespace: cp.Job.Namespace, Name: cp.Source.CredentialsSecretName}, secret)
-	if err != nil {
-		return client.IgnoreNotFound(err) // the step that needs the Secret reports that it is missing
+	secretKey := types.NamespacedName{Namespace: cp.Job.Namespace, Name: cp.Source.CredentialsSecretName}
+	if err := c.Reader.Get(ctx, secretKey, secret); err != nil {
+		// If the Secret is missing, the step that needs it reports that.
+		return client.IgnoreNotFound(err)
 	}
-	current := map[string][]byte{}
-	for _, key := range []string{etcdv1alpha2.AccessKeyIDKey, etcdv1alpha2.SecretAccessKeyKey} {
-		if current[key] = secret.Data[key]; backupstrategy.CredentialProblem(current[key]) != "" {
-			return nil
-		}
+	current, valid := credentialsIn(secret)
+	if !valid {
+		return nil
 	}
+
 	saved, err := c.Checkpoints.Credentials(ctx, cp)
-	if err != nil || maps.EqualFunc(saved, current, bytes.Equal) || (saved != nil && !c.readable(ctx, cp)) {
+	if err != nil {
 		return err
 	}
+	if maps.EqualFunc(saved, current, bytes.Equal) {
+		return nil
+	}
+	// New credentials may be for another store, so they replace the saved ones only if they can read a staged snapshot.
+	if saved != nil && !c.tenantCanReadStaged(ctx, cp) {
+		return nil
+	}
+
 	err = c.Checkpoints.SaveCredentials(ctx, cp, current)
 	if apierrors.IsForbidden(err) || apierrors.IsInvalid(err) {
 		log.FromContext(ctx).Error(err, "the restore's staged snapshots can only be deleted with the tenant's Secret",
@@ -100,21 +126,37 @@ func (c *Cleaner) SaveCredentials(ctx context.Context, cp *checkpoint.Checkpoint
 	return err
 }
 
-// readable reports whether the tenant's Secret can read one of the staged snapshots.
-func (c *Cleaner) readable(ctx context.Context, cp *checkpoint.Checkpoint) bool {
+// credentialsIn returns the two S3 credentials in a Secret, and whether both are well-formed.
+func credentialsIn(secret *corev1.Secret) (map[string][]byte, bool) {
+	credentials := map[string][]byte{}
+	for _, key := range []string{etcdv1alpha2.AccessKeyIDKey, etcdv1alpha2.SecretAccessKeyKey} {
+		value := secret.Data[key]
+		if backupstrategy.CredentialProblem(value) != "" {
+			return nil, false
+		}
+		credentials[key] = value
+	}
+	return credentials, true
+}
+
+// tenantCanReadStaged reports whether the credentials in the tenant's Secret can read one of the staged snapshots.
+func (c *Cleaner) tenantCanReadStaged(ctx context.Context, cp *checkpoint.Checkpoint) bool {
 	ctx, cancel := context.WithTimeout(ctx, ConfirmTimeout)
 	defer cancel()
-	for _, p := range cp.StagedSnapshots() {
-		if p.Stored() && c.Artifacts.CheckExists(ctx, cp.Job.Namespace, cp.Source, *p) == nil {
+	for _, staged := range cp.StagedSnapshots() {
+		if !staged.Stored() {
+			continue
+		}
+		if err := c.Artifacts.CheckExists(ctx, cp.Job.Namespace, cp.Source, *staged); err == nil {
 			return true
 		}
 	}
 	return false
 }
 
-// Delete deletes a staged snapshot. The log line names the job, because the sweep runs outside its reconciles.
+// Delete deletes a staged snapshot. The log line names the job, because the sweep runs outside the job's reconciles.
 func (c *Cleaner) Delete(ctx context.Context, cp *checkpoint.Checkpoint, key string) error {
-	if err := c.discard(ctx, cp, key); err != nil {
+	if err := c.deleteObject(ctx, cp, key); err != nil {
 		return err
 	}
 	ctx = actionlog.WithCause(ctx, fmt.Sprintf("RestoreJob %s/%s no longer needs it", cp.Job.Namespace, cp.Job.Name))
@@ -123,17 +165,22 @@ func (c *Cleaner) Delete(ctx context.Context, cp *checkpoint.Checkpoint, key str
 	return nil
 }
 
-// discard uses the tenant's credentials, or the saved ones if those are missing or invalid.
-func (c *Cleaner) discard(ctx context.Context, cp *checkpoint.Checkpoint, key string) error {
+// deleteObject deletes an object in S3 with the tenant's credentials. If they are missing or invalid, it tries again
+// with the saved credentials.
+func (c *Cleaner) deleteObject(ctx context.Context, cp *checkpoint.Checkpoint, key string) error {
 	ctx, cancel := context.WithTimeout(ctx, deleteTimeout)
 	defer cancel()
+
 	owner := string(cp.Job.UID)
-	err := c.Artifacts.Discard(ctx, cp.Job.Namespace, owner, cp.Source, key)
-	if fault.ClassOf(err) != fault.Terminal {
-		return err
+	tenantErr := c.Artifacts.Discard(ctx, cp.Job.Namespace, owner, cp.Source, key)
+	if fault.ClassOf(tenantErr) != fault.Terminal {
+		return tenantErr
 	}
-	if saved, readErr := c.Checkpoints.Credentials(ctx, cp); saved == nil {
-		return errors.Join(err, readErr)
+
+	saved, err := c.Checkpoints.Credentials(ctx, cp)
+	if saved == nil {
+		// No credentials were saved, or they could not be read.
+		return errors.Join(tenantErr, err)
 	}
 	source := cp.Source
 	source.CredentialsSecretName = checkpoint.Name(cp.Job.UID)
@@ -142,80 +189,101 @@ func (c *Cleaner) discard(ctx context.Context, cp *checkpoint.Checkpoint, key st
 
 // LeftoverMessage describes a staged snapshot that could not be deleted.
 func LeftoverMessage(cp *checkpoint.Checkpoint, staged *verifier.StagedSnapshot, err error) string {
-	return statemachine.EventNote(fmt.Sprintf("the staged snapshot s3://%s/%s could not be deleted; retrying for %d days: %v",
-		cp.Source.Bucket, staged.Key, int(RetryPeriod.Hours()/24), err))
+	message := fmt.Sprintf("the staged snapshot s3://%s/%s could not be deleted; retrying for %d days: %v",
+		cp.Source.Bucket, staged.Key, int(RetryPeriod/day), err)
+	return statemachine.EventNote(message)
 }
 
-// RetryPeriod is how long a failed deletion is retried. After that the saved credentials are deleted, while the checkpoint and the
-// metric remain.
-const RetryPeriod = 7 * 24 * time.Hour
-
-// SweepInterval is how often failed deletions are retried.
-const SweepInterval = 5 * time.Minute
-
-// Sweep processes all checkpoints once. An error in one does not stop the others.
+// Sweep processes all checkpoints once. An error in one checkpoint does not stop the others.
 func (c *Cleaner) Sweep(ctx context.Context) error {
 	checkpoints, err := c.Checkpoints.List(ctx, client.MatchingLabels{checkpoint.LabelKind: checkpoint.KindRestore})
 	if err != nil {
 		return err
 	}
-	left, failures := 0, []error(nil)
+
+	leftovers := 0
+	var failures []error
 	for _, cp := range checkpoints {
-		inProgress, err := c.inProgress(ctx, cp)
-		switch {
-		case err != nil:
-		case !inProgress:
-			err = c.cleanUp(ctx, cp)
-			left += len(cp.StagedSnapshots())
-		case len(cp.StagedSnapshots()) > 0:
-			err = c.SaveCredentials(ctx, cp) // the tenant may have rotated them
-		}
+		left, err := c.sweepCheckpoint(ctx, cp)
 		if err != nil {
 			failures = append(failures, fmt.Errorf("checkpoint %s: %w", checkpoint.Name(cp.Job.UID), err))
 		}
+		leftovers += left
 	}
-	metrics.StagedSnapshots.Set(float64(left))
+	metrics.StagedSnapshots.Set(float64(leftovers))
 	return errors.Join(failures...)
 }
 
-// inProgress reports whether the RestoreJob exists and is still responsible for its staged snapshots.
-func (c *Cleaner) inProgress(ctx context.Context, cp *checkpoint.Checkpoint) (bool, error) {
+// sweepCheckpoint cleans up after a finished restore, or refreshes the saved credentials of a running restore. It
+// returns how many staged snapshots a finished restore has left, even if the cleanup fails.
+func (c *Cleaner) sweepCheckpoint(ctx context.Context, cp *checkpoint.Checkpoint) (int, error) {
+	inProgress, err := c.jobInProgress(ctx, cp)
+	if err != nil {
+		return 0, err
+	}
+	if !inProgress {
+		err := c.cleanUp(ctx, cp)
+		return len(cp.StagedSnapshots()), err
+	}
+	if len(cp.StagedSnapshots()) > 0 {
+		// The tenant may have rotated the credentials.
+		return 0, c.SaveCredentials(ctx, cp)
+	}
+	return 0, nil
+}
+
+// jobInProgress reports whether the RestoreJob exists and is still responsible for its staged snapshots.
+func (c *Cleaner) jobInProgress(ctx context.Context, cp *checkpoint.Checkpoint) (bool, error) {
 	job := &backupsv1alpha1.RestoreJob{}
 	err := c.Reader.Get(ctx, types.NamespacedName{Namespace: cp.Job.Namespace, Name: cp.Job.Name}, job)
 	if apierrors.IsNotFound(err) {
 		return false, nil
 	}
-	return job.UID == cp.Job.UID && !c.Finished(job), err
+	if err != nil {
+		return false, err
+	}
+	return job.UID == cp.Job.UID && !c.Finished(job), nil
 }
 
-// cleanUp deletes the staged snapshots of a finished restore, except one that a cluster may still start from. It then deletes the
-// checkpoint if nothing else needs it.
+// cleanUp deletes the staged snapshots of a finished restore, except a snapshot that a cluster may still start from.
+// It then deletes the saved credentials or the whole checkpoint, if nothing needs them any more.
 func (c *Cleaner) cleanUp(ctx context.Context, cp *checkpoint.Checkpoint) error {
-	c.Background.Stop(cp.Job.UID) // a force-deleted job could still be uploading
-	inUse, err := c.keyInUse(ctx, cp)
+	// A force-deleted job could still be uploading.
+	c.Background.Stop(cp.Job.UID)
+
+	keyInUse, err := c.keyInUse(ctx, cp)
 	if err != nil {
 		return err
 	}
-	changed, needed := false, false
-	for _, p := range cp.StagedSnapshots() {
+
+	checkpointChanged := false
+	retryLater := false
+	for _, staged := range cp.StagedSnapshots() {
 		switch {
-		case p.Key == inUse:
-			needed = true
-		case p.FailedAt == nil || c.Now().Before(p.FailedAt.Add(RetryPeriod)):
-			needed = !c.tryDelete(ctx, cp, p) || needed
-			changed = true
+		case staged.Key == keyInUse:
+			retryLater = true
+		case c.retryPeriodOver(staged):
+			log.FromContext(ctx).Info(
+				"a staged snapshot remains in the bucket: delete it manually, then its checkpoint",
+				"bucket", cp.Source.Bucket,
+				"key", staged.Key,
+				"record", c.Checkpoints.Namespace+"/"+checkpoint.Name(cp.Job.UID))
 		default:
-			log.FromContext(ctx).Info("a staged snapshot remains in the bucket: delete it manually, then its checkpoint",
-				"bucket", cp.Source.Bucket, "key", p.Key, "record", c.Checkpoints.Namespace+"/"+checkpoint.Name(cp.Job.UID))
+			deleted := c.tryDelete(ctx, cp, staged)
+			if !deleted {
+				retryLater = true
+			}
+			checkpointChanged = true
 		}
 	}
-	if changed {
+	if checkpointChanged {
 		if err := c.Checkpoints.Save(ctx, cp); err != nil {
 			return err
 		}
 	}
+
 	switch {
-	case needed:
+	case retryLater:
 		return c.SaveCredentials(ctx, cp)
 	case cp.CleanupOnly && len(cp.StagedSnapshots()) == 0:
 		return c.Checkpoints.Delete(ctx, checkpoint.Name(cp.Job.UID))
@@ -223,28 +291,42 @@ func (c *Cleaner) cleanUp(ctx context.Context, cp *checkpoint.Checkpoint) error 
 	return c.Checkpoints.DeleteCredentials(ctx, cp)
 }
 
-// tryDelete reports whether the staged snapshot is gone. The event is on the checkpoint, as the tenant's namespace may be deleted.
-func (c *Cleaner) tryDelete(ctx context.Context, cp *checkpoint.Checkpoint, p *verifier.StagedSnapshot) bool {
-	err := c.Delete(ctx, cp, p.Key)
+// retryPeriodOver reports whether the deletion of a staged snapshot has been failing for RetryPeriod.
+func (c *Cleaner) retryPeriodOver(staged *verifier.StagedSnapshot) bool {
+	return staged.FailedAt != nil && !c.Now().Before(staged.FailedAt.Add(RetryPeriod))
+}
+
+// tryDelete deletes a staged snapshot, and reports whether that worked. It notes the result in staged, which the caller
+// saves with the checkpoint.
+func (c *Cleaner) tryDelete(ctx context.Context, cp *checkpoint.Checkpoint, staged *verifier.StagedSnapshot) bool {
+	err := c.Delete(ctx, cp, staged.Key)
 	if err == nil {
-		p.Discarded = true
+		staged.Discarded = true
 		return true
 	}
-	log.FromContext(ctx).Error(err, "a staged snapshot could not be deleted", "bucket", cp.Source.Bucket, "key", p.Key)
-	if p.FailedAt == nil {
-		p.FailedAt = new(metav1.NewTime(c.Now()))
-		configMap := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: c.Checkpoints.Namespace, Name: checkpoint.Name(cp.Job.UID)}}
+
+	log.FromContext(ctx).Error(err, "a staged snapshot could not be deleted",
+		"bucket", cp.Source.Bucket, "key", staged.Key)
+	if staged.FailedAt == nil {
+		staged.FailedAt = new(metav1.NewTime(c.Now()))
+		// The event is about the checkpoint's ConfigMap, because the tenant's namespace may have been deleted.
+		configMap := &corev1.ConfigMap{
+			ObjectMeta: metav1.ObjectMeta{Namespace: c.Checkpoints.Namespace, Name: checkpoint.Name(cp.Job.UID)},
+		}
 		c.Events.Eventf(configMap, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonPreparedObjectLeft, "Restore",
-			"%s", LeftoverMessage(cp, p, err))
+			"%s", LeftoverMessage(cp, staged, err))
 	}
 	return false
 }
 
 // keyInUse returns the S3 key that the application's cluster may still read, or "".
 func (c *Cleaner) keyInUse(ctx context.Context, cp *checkpoint.Checkpoint) (string, error) {
-	u, err := lineage.RunningCluster(ctx, c.Reader, cp.Job.Namespace, cp.Application)
-	if u == nil {
+	cluster, err := lineage.RunningCluster(ctx, c.Reader, cp.Job.Namespace, cp.Application)
+	if err != nil {
 		return "", err
 	}
-	return clusterspec.PendingBootstrapKey(u), nil
+	if cluster == nil {
+		return "", nil
+	}
+	return clusterspec.PendingBootstrapKey(cluster), nil
 }
