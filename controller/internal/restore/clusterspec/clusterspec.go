@@ -1,20 +1,16 @@
-// Package clusterspec captures an EtcdCluster before a restore and builds its replacement, with the same spec, metadata and field
-// ownership.
+// Package clusterspec captures an EtcdCluster before a restore and builds its replacement, with the same spec, metadata
+// and field ownership.
 package clusterspec
 
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 
-	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
@@ -28,44 +24,65 @@ const defaultDeadlineSeconds = 600
 // Kind is the GroupVersionKind of EtcdCluster.
 var Kind = etcdv1alpha2.GroupVersion.WithKind("EtcdCluster")
 
-// Capture returns an EtcdCluster's spec, labels, annotations, owners and managed fields. It omits what the API server or an earlier
-// restore added.
+// Capture returns an EtcdCluster's spec, labels, annotations, owners and managed fields. It omits what the API server
+// or an earlier restore added.
 func Capture(live *unstructured.Unstructured) map[string]any {
-	u := live.DeepCopy()
-	metadata := map[string]any{"name": u.GetName(), "namespace": u.GetNamespace()}
-	annotations := u.GetAnnotations()
+	cluster := live.DeepCopy()
+	annotations := cluster.GetAnnotations()
 	delete(annotations, backupsv1alpha1.AnnotationRestoredBy)
 	delete(annotations, backupsv1alpha1.AnnotationRestoredLineage)
-	u.SetAnnotations(annotations)
+	cluster.SetAnnotations(annotations)
+
+	metadata := map[string]any{"name": cluster.GetName(), "namespace": cluster.GetNamespace()}
 	for _, field := range []string{"labels", "annotations", "ownerReferences", "managedFields"} {
-		if value, found, err := unstructured.NestedFieldNoCopy(u.Object, "metadata", field); found && err == nil && value != nil {
+		// The value is nil if the field is missing or cannot be read.
+		value, _, _ := unstructured.NestedFieldNoCopy(cluster.Object, "metadata", field)
+		if value != nil {
 			metadata[field] = value
 		}
 	}
-	return map[string]any{"apiVersion": u.GetAPIVersion(), "kind": u.GetKind(), "metadata": metadata, "spec": u.Object["spec"]}
+
+	return map[string]any{
+		"apiVersion": cluster.GetAPIVersion(),
+		"kind":       cluster.GetKind(),
+		"metadata":   metadata,
+		"spec":       cluster.Object["spec"],
+	}
 }
 
-// MatchesCapture reports whether a live cluster is unchanged since its capture. It ignores managed fields, which change with each
-// status update.
+// MatchesCapture reports whether a live cluster is unchanged since its capture. It ignores managed fields, which change
+// with each status update.
 func MatchesCapture(live *unstructured.Unstructured, captured map[string]any) bool {
-	current, previous := Capture(live), runtime.DeepCopyJSON(captured)
+	current := Capture(live)
+	previous := runtime.DeepCopyJSON(captured)
 	unstructured.RemoveNestedField(current, "metadata", "managedFields")
 	unstructured.RemoveNestedField(previous, "metadata", "managedFields")
-	// In JSON, a number is the same whether it was decoded as an integer or not.
-	a, errA := json.Marshal(current)
-	b, errB := json.Marshal(previous)
-	return errA == nil && errB == nil && bytes.Equal(a, b)
+
+	// The clusters are compared as JSON, where a number is the same whether it was decoded as an integer or a float.
+	currentJSON, err := json.Marshal(current)
+	if err != nil {
+		return false
+	}
+	previousJSON, err := json.Marshal(previous)
+	if err != nil {
+		return false
+	}
+	return bytes.Equal(currentJSON, previousJSON)
 }
 
-// WithChanges returns the captured cluster with the TLS and storage changes of the options. A rollback applies none.
+// WithChanges returns a copy of the captured cluster with the TLS and storage changes that the options ask for. In a
+// rollback, the copy has no changes.
 func WithChanges(cp *checkpoint.Checkpoint) map[string]any {
 	cluster := runtime.DeepCopyJSON(cp.Cluster)
 	if cp.Rollback != nil {
 		return cluster
 	}
-	var tls map[string]any
-	if cp.TLS != "" && utiljson.Unmarshal([]byte(cp.TLS), &tls) == nil {
-		setSpecField(cluster, tls, "tls")
+
+	if cp.TLS != "" {
+		var tls map[string]any
+		if err := utiljson.Unmarshal([]byte(cp.TLS), &tls); err == nil {
+			setSpecField(cluster, tls, "tls")
+		}
 	}
 	if cp.StorageClassName != "" {
 		setSpecField(cluster, cp.StorageClassName, "storage", "storageClassName")
@@ -81,50 +98,63 @@ func setSpecField(cluster map[string]any, value any, path ...string) {
 	_ = unstructured.SetNestedField(cluster, value, append([]string{"spec"}, path...)...)
 }
 
-// Recreated returns the EtcdCluster that replaces the captured one. It adds the bootstrap source, our annotations and, if needed, a
-// longer progress deadline.
+// Recreated returns the EtcdCluster that replaces the captured cluster. It adds the bootstrap source, our annotations
+// and, if needed, a longer progress deadline.
 func Recreated(cp *checkpoint.Checkpoint) *unstructured.Unstructured {
-	u := &unstructured.Unstructured{Object: WithChanges(cp)}
-	u.SetGroupVersionKind(Kind)
-	u.SetNamespace(cp.Job.Namespace)
-	u.SetName(cp.Application)
-	u.SetManagedFields(nil)
-	annotations := labels.Merge(u.GetAnnotations(), labels.Set{backupsv1alpha1.AnnotationRestoredBy: string(cp.Job.UID)})
+	cluster := &unstructured.Unstructured{Object: WithChanges(cp)}
+	cluster.SetGroupVersionKind(Kind)
+	cluster.SetNamespace(cp.Job.Namespace)
+	cluster.SetName(cp.Application)
+	cluster.SetManagedFields(nil)
+
+	restoredBy := labels.Set{backupsv1alpha1.AnnotationRestoredBy: string(cp.Job.UID)}
+	annotations := labels.Merge(cluster.GetAnnotations(), restoredBy)
 	if cp.TLS != "" {
-		delete(annotations, backupsv1alpha1.AnnotationAllowTLSDowngrade) // it approves one change only
+		// The annotation approves only one change of spec.tls.
+		delete(annotations, backupsv1alpha1.AnnotationAllowTLSDowngrade)
 	}
-	u.SetAnnotations(annotations)
-	spec, ok := u.Object["spec"].(map[string]any)
+	cluster.SetAnnotations(annotations)
+
+	spec, ok := cluster.Object["spec"].(map[string]any)
 	if !ok {
 		spec = map[string]any{}
-		u.Object["spec"] = spec
+		cluster.Object["spec"] = spec
 	}
-	spec["bootstrap"] = map[string]any{"restore": map[string]any{"source": map[string]any{"s3": s3Location(cp.BootstrapSource())}}}
+	spec["bootstrap"] = map[string]any{
+		"restore": map[string]any{
+			"source": map[string]any{"s3": s3Location(cp.BootstrapSource())},
+		},
+	}
 	if cp.Rollback != nil {
-		lineage.Stamp(u, cp.PreviousLineage)
+		lineage.Stamp(cluster, cp.PreviousLineage)
 	} else {
-		lineage.Stamp(u, cp.Lineage)
+		lineage.Stamp(cluster, cp.Lineage)
 	}
+
 	if deadline, raised := raisedDeadline(cp); raised {
 		spec["progressDeadlineSeconds"] = deadline
 	}
 	if cp.Rollback != nil && cp.MemberConfig != nil {
 		ApplyMemberConfig(spec, cp.MemberConfig)
 	}
-	return u
+	return cluster
 }
 
-func s3Location(s location.Source) map[string]any {
-	location := map[string]any{
-		"endpoint": s.Endpoint, "bucket": s.Bucket, "key": s.Key, "credentialsSecretRef": map[string]any{"name": s.CredentialsSecretName},
+// s3Location returns a source in the form of the EtcdCluster's spec.bootstrap.restore.source.s3.
+func s3Location(source location.Source) map[string]any {
+	fields := map[string]any{
+		"endpoint":             source.Endpoint,
+		"bucket":               source.Bucket,
+		"key":                  source.Key,
+		"credentialsSecretRef": map[string]any{"name": source.CredentialsSecretName},
 	}
-	if s.Region != "" {
-		location["region"] = s.Region
+	if source.Region != "" {
+		fields["region"] = source.Region
 	}
-	if s.ForcePathStyle {
-		location["forcePathStyle"] = true
+	if source.ForcePathStyle {
+		fields["forcePathStyle"] = true
 	}
-	return location
+	return fields
 }
 
 // CapturedDeadline returns the captured spec.progressDeadlineSeconds.
@@ -132,8 +162,9 @@ func CapturedDeadline(cp *checkpoint.Checkpoint) (seconds int64, set bool) {
 	return NestedInt(cp.Cluster, "spec", "progressDeadlineSeconds")
 }
 
-// raisedDeadline returns the progress deadline for the duration of the restore. The operator permanently gives up on a seed member
-// that it has not discovered in time.
+// raisedDeadline returns the progress deadline that the cluster needs during the restore, and whether it is longer than
+// the captured deadline. The operator permanently gives up on a first member that it has not discovered in time, so
+// its deadline must not be shorter than the restore's timeout.
 func raisedDeadline(cp *checkpoint.Checkpoint) (seconds int64, raised bool) {
 	captured, set := CapturedDeadline(cp)
 	if !set {
@@ -144,9 +175,12 @@ func raisedDeadline(cp *checkpoint.Checkpoint) (seconds int64, raised bool) {
 
 // DeadlineRaised reports whether a cluster still has the deadline that this restore set.
 func DeadlineRaised(live *unstructured.Unstructured, cp *checkpoint.Checkpoint) bool {
-	want, raised := raisedDeadline(cp)
-	got, set := NestedInt(live.Object, "spec", "progressDeadlineSeconds")
-	return raised && set && got == want
+	wanted, raised := raisedDeadline(cp)
+	if !raised {
+		return false
+	}
+	current, set := NestedInt(live.Object, "spec", "progressDeadlineSeconds")
+	return set && current == wanted
 }
 
 // NestedInt returns an integer field, and whether it is set.
@@ -155,43 +189,12 @@ func NestedInt(object map[string]any, path ...string) (int64, bool) {
 	return n, set
 }
 
-// PendingBootstrapKey returns the S3 key of the snapshot that an EtcdCluster may still read, or "" once it has a cluster ID.
+// PendingBootstrapKey returns the S3 key of the snapshot that an EtcdCluster may still read. It returns "" once the
+// cluster has a cluster ID.
 func PendingBootstrapKey(cluster *unstructured.Unstructured) string {
 	if id, _, _ := unstructured.NestedString(cluster.Object, "status", "clusterID"); id != "" {
 		return ""
 	}
 	key, _, _ := unstructured.NestedString(cluster.Object, "spec", "bootstrap", "restore", "source", "s3", "key")
 	return key
-}
-
-// ApplyMemberConfig reverts the edits that the previous members never ran with, because a missing image or too much memory may be why
-// the restored cluster failed. A different minor version is kept, since the operator may be unable to restore the previous one. No
-// field is added or removed, so ownership is unchanged.
-func ApplyMemberConfig(spec map[string]any, config *checkpoint.MemberConfig) {
-	if version, _ := spec["version"].(string); database.MinorOf(version) == database.MinorOf(config.Version) {
-		spec["version"] = config.Version
-	}
-	resources, _ := spec["resources"].(map[string]any)
-	requests, _ := resources["requests"].(map[string]any)
-	limits, _ := resources["limits"].(map[string]any)
-	for name := range requests {
-		amount, set := config.Resources.Requests[corev1.ResourceName(name)]
-		if !set { // the request defaults to the limit
-			amount, set = config.Resources.Limits[corev1.ResourceName(name)]
-		}
-		if set {
-			requests[name] = amount.String()
-		}
-	}
-	for name, limit := range limits {
-		amount, set := config.Resources.Limits[corev1.ResourceName(name)]
-		if !set { // no Pod may request more than its limit
-			amount, set = config.Resources.Requests[corev1.ResourceName(name)]
-			wanted, err := resource.ParseQuantity(fmt.Sprint(limit))
-			set = set && err == nil && wanted.Cmp(amount) < 0
-		}
-		if set {
-			limits[name] = amount.String()
-		}
-	}
 }

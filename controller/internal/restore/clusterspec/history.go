@@ -2,7 +2,6 @@ package clusterspec
 
 import (
 	"encoding/json"
-	"maps"
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -17,73 +16,97 @@ import (
 // MaxHistory bounds the restore history.
 const MaxHistory = 50
 
-// HistoryEntry is a successful restore, stored in an annotation of the EtcdCluster so that it outlives its RestoreJob. It omits most
-// options: changing one in Git is not a request to restore old data again.
+// HistoryEntry is a successful restore. It is stored in an annotation of the EtcdCluster, so that it outlives its
+// RestoreJob. It omits most options, because changing an option in Git is not a request to restore old data again.
 type HistoryEntry struct {
 	Job       string      `json:"job"`
 	BackupUID types.UID   `json:"backupUID"`
 	At        metav1.Time `json:"at"`
-	// ControlPlaneUID and FromPrefix are those options of the job.
+	// ControlPlaneUID and FromPrefix are the job's options of the same names.
 	ControlPlaneUID string `json:"controlPlaneUID,omitempty"`
 	FromPrefix      string `json:"fromPrefix,omitempty"`
 }
 
-// Same reports whether two entries have the same job name and Backup. The Backup of a Kubernetes application's job is chosen again each
-// time, so its control plane counts instead.
+// Same reports whether two entries have the same job name and Backup. For the job of a Kubernetes application, the
+// control plane counts instead of the Backup, because the etcd's Backup is chosen again each time.
 func (entry HistoryEntry) Same(other HistoryEntry) bool {
-	return entry.Job == other.Job && entry.ControlPlaneUID == other.ControlPlaneUID &&
-		(entry.ControlPlaneUID != "" || entry.BackupUID == other.BackupUID)
+	if entry.Job != other.Job || entry.ControlPlaneUID != other.ControlPlaneUID {
+		return false
+	}
+	ofKubernetesApplication := entry.ControlPlaneUID != ""
+	return ofKubernetesApplication || entry.BackupUID == other.BackupUID
 }
 
 // History returns the restore history of a cluster. An invalid annotation counts as empty.
 func History(cluster *unstructured.Unstructured) []HistoryEntry {
-	var list []HistoryEntry
-	if json.Unmarshal([]byte(cluster.GetAnnotations()[backupsv1alpha1.AnnotationRestored]), &list) != nil {
+	annotation := cluster.GetAnnotations()[backupsv1alpha1.AnnotationRestored]
+	var history []HistoryEntry
+	if json.Unmarshal([]byte(annotation), &history) != nil {
 		return nil
 	}
-	return list
+	return history
 }
 
-// entryOf returns the entry for a restore, or nil if its outcome or its Backup's UID is unknown.
-func entryOf(cp *checkpoint.Checkpoint) *HistoryEntry {
+// historyEntryOf returns the entry for a restore, or nil if its outcome or its Backup's UID is unknown.
+func historyEntryOf(cp *checkpoint.Checkpoint) *HistoryEntry {
 	if cp.BackupUID == "" || cp.Outcome == nil {
 		return nil
 	}
 	return &HistoryEntry{
-		Job: cp.Job.Name, BackupUID: cp.BackupUID, At: cp.Outcome.At, ControlPlaneUID: cp.ControlPlaneUID, FromPrefix: cp.FromPrefix,
+		Job:             cp.Job.Name,
+		BackupUID:       cp.BackupUID,
+		At:              cp.Outcome.At,
+		ControlPlaneUID: cp.ControlPlaneUID,
+		FromPrefix:      cp.FromPrefix,
 	}
 }
 
 // InHistory reports whether the restore is already in the cluster's history, or has no entry to add.
 func InHistory(cluster *unstructured.Unstructured, cp *checkpoint.Checkpoint) bool {
-	entry := entryOf(cp)
-	return entry == nil || slices.ContainsFunc(History(cluster), func(old HistoryEntry) bool {
-		return old.Same(*entry) && old.At.Equal(&entry.At)
-	})
+	entry := historyEntryOf(cp)
+	if entry == nil {
+		return true
+	}
+	for _, old := range History(cluster) {
+		if old.Same(*entry) && old.At.Equal(&entry.At) {
+			return true
+		}
+	}
+	return false
 }
 
-// AddToHistory adds a successful restore to the cluster's history.
+// AddToHistory adds a successful restore to the cluster's history, in place of earlier entries of the same job and
+// Backup. The checkpoint must have an outcome and the UID of its Backup.
 func AddToHistory(cluster *unstructured.Unstructured, cp *checkpoint.Checkpoint) error {
-	entry := entryOf(cp)
-	list := append(slices.DeleteFunc(History(cluster), entry.Same), *entry)
-	raw, err := json.Marshal(trim(list))
+	entry := historyEntryOf(cp)
+	history := slices.DeleteFunc(History(cluster), entry.Same)
+	history = append(history, *entry)
+
+	raw, err := json.Marshal(trimHistory(history))
 	if err != nil {
 		return err
 	}
-	cluster.SetAnnotations(labels.Merge(cluster.GetAnnotations(), labels.Set{backupsv1alpha1.AnnotationRestored: string(raw)}))
+	annotation := labels.Set{backupsv1alpha1.AnnotationRestored: string(raw)}
+	cluster.SetAnnotations(labels.Merge(cluster.GetAnnotations(), annotation))
 	return nil
 }
 
-// trim drops the oldest entries of the requester with the most, so that one application cannot displace the owner's or a neighbor's.
-func trim(list []HistoryEntry) []HistoryEntry {
-	for len(list) > MaxHistory {
-		counts := map[string]int{}
-		for _, entry := range list {
-			counts[entry.ControlPlaneUID]++
+// trimHistory shortens a history to MaxHistory. It always drops the oldest entry of the requester with the most
+// entries, so that one Kubernetes application cannot displace the entries of the etcd's owner or of a neighbor.
+// ControlPlaneUID identifies the requester, and is empty for the owner.
+func trimHistory(history []HistoryEntry) []HistoryEntry {
+	for len(history) > MaxHistory {
+		entriesByRequester := map[string]int{}
+		mostEntries := 0
+		for _, entry := range history {
+			entriesByRequester[entry.ControlPlaneUID]++
+			mostEntries = max(mostEntries, entriesByRequester[entry.ControlPlaneUID])
 		}
-		most := slices.Max(slices.Collect(maps.Values(counts)))
-		i := slices.IndexFunc(list, func(entry HistoryEntry) bool { return counts[entry.ControlPlaneUID] == most })
-		list = slices.Delete(list, i, i+1)
+
+		oldest := slices.IndexFunc(history, func(entry HistoryEntry) bool {
+			return entriesByRequester[entry.ControlPlaneUID] == mostEntries
+		})
+		history = slices.Delete(history, oldest, oldest+1)
 	}
-	return list
+	return history
 }

@@ -24,85 +24,109 @@ var addedFields = [][]string{
 	{"f:metadata", "f:annotations", "f:" + backupsv1alpha1.AnnotationRestoredLineage},
 }
 
-// DesiredManagedFields returns the managed fields that a recreated cluster should have: the previous managers own what they owned
-// before, and the restore owns only what it added. The creator of an object owns all of it, which would keep a server-side apply of
-// the chart from ever removing a field.
+// DesiredManagedFields returns the managed fields that a recreated cluster should have: the previous managers own what
+// they owned before, and the restore owns only what it added. Without this correction the restore would own all fields,
+// as the creator of the object. A server-side apply of the chart could then never remove a field.
 //
 // Entries of subresources, and of managers that appeared after the recreation, are unchanged.
 func DesiredManagedFields(live *unstructured.Unstructured, cp *checkpoint.Checkpoint) []metav1.ManagedFieldsEntry {
-	captured := (&unstructured.Unstructured{Object: cp.Cluster}).GetManagedFields()
 	var desired []metav1.ManagedFieldsEntry
-	restored := map[string]bool{}
-	for _, entry := range captured {
+
+	// The previous managers get their entries back from the captured cluster.
+	captured := &unstructured.Unstructured{Object: cp.Cluster}
+	takenFromCapture := map[string]bool{}
+	for _, entry := range captured.GetManagedFields() {
 		if entry.Subresource != "" || entry.Manager == fieldmanager.Restore {
 			continue
 		}
-		restored[fieldsKey(entry)] = true
-		desired = append(desired, mapFields(entry, func(fields map[string]any) {
-			for _, ours := range addedFields {
-				unstructured.RemoveNestedField(fields, ours...)
-			}
-		}))
+		takenFromCapture[entryKey(entry)] = true
+		desired = append(desired, editFields(entry, removeAddedFields))
 	}
-	keep := slices.Clone(addedFields)
+
+	// The restore's own entry shrinks to what the restore has added.
+	ownFields := slices.Clone(addedFields)
 	if DeadlineRaised(live, cp) {
-		keep = append(keep, []string{"f:spec", "f:progressDeadlineSeconds"})
+		ownFields = append(ownFields, []string{"f:spec", "f:progressDeadlineSeconds"})
 	}
+	keepOwnFields := func(fields map[string]any) { keepOnly(fields, ownFields) }
 	for _, entry := range live.GetManagedFields() {
 		switch {
 		case entry.Subresource == "" && entry.Manager == fieldmanager.Restore:
-			desired = append(desired, mapFields(entry, func(fields map[string]any) { keepOnly(fields, keep) }))
-		case !restored[fieldsKey(entry)]:
+			desired = append(desired, editFields(entry, keepOwnFields))
+		case !takenFromCapture[entryKey(entry)]:
 			desired = append(desired, entry)
 		}
 	}
 	return desired
 }
 
-// HasDesiredManagedFields compares the managed fields without their timestamps, which the API server sets.
+// HasDesiredManagedFields reports whether a recreated cluster has the DesiredManagedFields. It ignores their
+// timestamps, which the API server sets.
 func HasDesiredManagedFields(live *unstructured.Unstructured, cp *checkpoint.Checkpoint) bool {
 	return reflect.DeepEqual(FieldSets(live.GetManagedFields()), FieldSets(DesiredManagedFields(live, cp)))
 }
 
-func fieldsKey(e metav1.ManagedFieldsEntry) string {
-	return string(e.Operation) + " " + e.Manager + " " + e.APIVersion + " " + e.Subresource
+// entryKey identifies an entry among the managed fields of an object.
+func entryKey(entry metav1.ManagedFieldsEntry) string {
+	return string(entry.Operation) + " " + entry.Manager + " " + entry.APIVersion + " " + entry.Subresource
 }
 
 // FieldSets returns the fields of each manager, without timestamps and order.
 func FieldSets(entries []metav1.ManagedFieldsEntry) map[string]any {
 	sets := map[string]any{}
-	for _, e := range entries {
-		if fields := DecodeFields(e); len(fields) > 0 {
-			sets[fieldsKey(e)] = fields
+	for _, entry := range entries {
+		if fields := DecodeFields(entry); len(fields) > 0 {
+			sets[entryKey(entry)] = fields
 		}
 	}
 	return sets
 }
 
-// DecodeFields returns the fields of an entry as a tree, or nil if they are invalid.
-func DecodeFields(e metav1.ManagedFieldsEntry) map[string]any {
+// DecodeFields returns the fields of an entry as a tree, or nil if they are missing or invalid.
+func DecodeFields(entry metav1.ManagedFieldsEntry) map[string]any {
+	if entry.FieldsV1 == nil {
+		return nil
+	}
 	var fields map[string]any
-	if e.FieldsV1 == nil || json.Unmarshal(e.FieldsV1.GetRawBytes(), &fields) != nil {
+	if json.Unmarshal(entry.FieldsV1.GetRawBytes(), &fields) != nil {
 		return nil
 	}
 	return fields
 }
 
-// mapFields edits an entry and returns it in the form that the API server stores, which has {} in place of {".":{}}.
-func mapFields(e metav1.ManagedFieldsEntry, change func(map[string]any)) metav1.ManagedFieldsEntry {
-	fields := DecodeFields(e)
+// editFields returns an entry whose fields were changed by edit. An entry with invalid fields is returned unchanged.
+func editFields(entry metav1.ManagedFieldsEntry, edit func(map[string]any)) metav1.ManagedFieldsEntry {
+	fields := DecodeFields(entry)
 	if fields == nil {
-		return e
+		return entry
 	}
-	change(fields)
+	edit(fields)
+
+	stored, err := encodeFields(fields)
+	if err != nil {
+		return entry
+	}
+	entry.FieldsV1 = metav1.NewFieldsV1(string(stored))
+	return entry
+}
+
+// encodeFields returns a tree of fields in the form that the API server stores, which has {} in place of {".":{}}.
+func encodeFields(fields map[string]any) ([]byte, error) {
+	raw, err := json.Marshal(fields)
+	if err != nil {
+		return nil, err
+	}
 	var set fieldpath.Set
-	if raw, err := json.Marshal(fields); err != nil || set.FromJSON(bytes.NewReader(raw)) != nil {
-		return e
+	if err := set.FromJSON(bytes.NewReader(raw)); err != nil {
+		return nil, err
 	}
-	if raw, err := set.ToJSON(); err == nil {
-		e.FieldsV1 = metav1.NewFieldsV1(string(raw))
+	return set.ToJSON()
+}
+
+func removeAddedFields(fields map[string]any) {
+	for _, path := range addedFields {
+		unstructured.RemoveNestedField(fields, path...)
 	}
-	return e
 }
 
 // keepOnly removes all fields but those at or below the given paths.
@@ -111,7 +135,8 @@ func keepOnly(fields map[string]any, paths [][]string) {
 	clear(fields)
 	for _, path := range paths {
 		if value, found, _ := unstructured.NestedFieldNoCopy(all, path...); found {
-			_ = unstructured.SetNestedField(fields, value, path...) // cannot fail: no path is a prefix of another
+			// This cannot fail, because no path is a prefix of another.
+			_ = unstructured.SetNestedField(fields, value, path...)
 		}
 	}
 }

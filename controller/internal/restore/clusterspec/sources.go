@@ -14,23 +14,32 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
+// sniffBytes is how far the decoder reads ahead to tell JSON from YAML.
+const sniffBytes = 4096
+
 // FromManifest returns the named EtcdCluster in a Helm manifest, or nil.
 func FromManifest(manifest, name string) (map[string]any, error) {
-	documents := utilyaml.NewYAMLOrJSONDecoder(strings.NewReader(manifest), 4096)
+	documents := utilyaml.NewYAMLOrJSONDecoder(strings.NewReader(manifest), sniffBytes)
 	for {
 		var raw json.RawMessage
-		var object map[string]any
 		err := documents.Decode(&raw)
 		if errors.Is(err, io.EOF) {
 			return nil, nil
 		}
-		if err == nil && len(raw) > 0 {
-			err = utiljson.Unmarshal(raw, &object) // decodes integers as int64, as in any unstructured object
-		}
 		if err != nil {
 			return nil, fmt.Errorf("manifest: %w", err)
 		}
-		if u := (&unstructured.Unstructured{Object: object}); u.GroupVersionKind() == Kind && u.GetName() == name {
+		if len(raw) == 0 {
+			continue
+		}
+
+		// Package utiljson decodes integers as int64, which is what an unstructured object must hold.
+		var object map[string]any
+		if err := utiljson.Unmarshal(raw, &object); err != nil {
+			return nil, fmt.Errorf("manifest: %w", err)
+		}
+		document := &unstructured.Unstructured{Object: object}
+		if document.GroupVersionKind() == Kind && document.GetName() == name {
 			return object, nil
 		}
 	}
@@ -38,8 +47,9 @@ func FromManifest(manifest, name string) (map[string]any, error) {
 
 // SpecFromBackup returns the cluster spec that is stored in a Backup, or nil if it is missing or invalid.
 func SpecFromBackup(backup *backupsv1alpha1.Backup) map[string]any {
+	stored := backup.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterSpec]
 	var spec map[string]any
-	if err := utiljson.Unmarshal([]byte(backup.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterSpec]), &spec); err != nil {
+	if err := utiljson.Unmarshal([]byte(stored), &spec); err != nil {
 		return nil
 	}
 	delete(spec, "bootstrap")

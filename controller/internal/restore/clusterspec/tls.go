@@ -1,38 +1,52 @@
 package clusterspec
 
 import (
-	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
-// protections lists what spec.tls provides, each with the references that turn it on in either of the operator's layouts.
-var protections = []struct {
+// tlsProtections lists what spec.tls can provide. Each protection is turned on by either of two references: one to a
+// Secret, or one to an issuer of cert-manager.
+var tlsProtections = []struct {
 	name string
 	refs []string
 }{
-	{"client TLS", []string{"client.serverSecretRef", "client.certManager.serverIssuerRef"}},
-	{"client certificate authentication", []string{"client.operatorClientSecretRef", "client.certManager.operatorClientIssuerRef"}},
-	{"peer TLS", []string{"peer.secretRef", "peer.certManager.issuerRef"}},
+	{
+		name: "client TLS",
+		refs: []string{"client.serverSecretRef", "client.certManager.serverIssuerRef"},
+	},
+	{
+		name: "client certificate authentication",
+		refs: []string{"client.operatorClientSecretRef", "client.certManager.operatorClientIssuerRef"},
+	},
+	{
+		name: "peer TLS",
+		refs: []string{"peer.secretRef", "peer.certManager.issuerRef"},
+	},
 }
 
-// DroppedTLS returns the protections that one EtcdCluster has and another lacks, each with the field that is missing.
-// Field names are compared exactly, as the API server drops a misspelled one.
+// DroppedTLS returns the protections that the EtcdCluster from has and the EtcdCluster to lacks, each with the field
+// that is missing. Field names are compared exactly, because the API server drops a misspelled field.
 func DroppedTLS(from, to map[string]any) []string {
 	var dropped []string
-	for _, p := range protections {
-		had := slices.IndexFunc(p.refs, hasRef(from))
-		if had >= 0 && !slices.ContainsFunc(p.refs, hasRef(to)) {
-			dropped = append(dropped, p.name+" ("+p.refs[had]+")")
+	for _, protection := range tlsProtections {
+		before := firstSetRef(from, protection.refs)
+		after := firstSetRef(to, protection.refs)
+		if before != "" && after == "" {
+			dropped = append(dropped, protection.name+" ("+before+")")
 		}
 	}
 	return dropped
 }
 
-func hasRef(cluster map[string]any) func(string) bool {
-	return func(ref string) bool {
-		name, _, _ := unstructured.NestedString(cluster, strings.Split("spec.tls."+ref+".name", ".")...)
-		return name != ""
+// firstSetRef returns the first of the references below spec.tls that names an object, or "".
+func firstSetRef(cluster map[string]any, refs []string) string {
+	for _, ref := range refs {
+		path := strings.Split("spec.tls."+ref+".name", ".")
+		if name, _, _ := unstructured.NestedString(cluster, path...); name != "" {
+			return ref
+		}
 	}
+	return ""
 }
