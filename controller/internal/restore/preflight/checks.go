@@ -1,9 +1,8 @@
-// Package preflight checks that the successors of Pods could start, before those are evicted or deleted. It covers admission, quotas,
-// storage and scheduling.
+// Package preflight checks that the successors of Pods could start, before the Pods are evicted or deleted. It covers
+// admission, quotas, storage and scheduling.
 package preflight
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -12,7 +11,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -25,7 +23,8 @@ import (
 
 // Checks runs the preflight checks.
 type Checks struct {
-	Reader client.Reader // uncached
+	// Reader must bypass the cache.
+	Reader client.Reader
 	// Writer creates Pods in dry runs. Without it, only ResourceQuotas and LimitRanges are checked.
 	Writer client.Writer
 	// Images, if set, returns the images that the operator uses. Otherwise they are taken from running members.
@@ -34,12 +33,13 @@ type Checks struct {
 
 // +kubebuilder:rbac:groups="",resources=resourcequotas;limitranges,verbs=list
 
-// For returns the checks without dry runs if the annotations of an EtcdCluster turn those off.
+// For returns the checks for an EtcdCluster with these annotations. An annotation can turn the dry runs of Pods off.
 func (c *Checks) For(annotations map[string]string) *Checks {
-	if !strings.EqualFold(strings.TrimSpace(annotations[opsv1alpha1.AnnotationSkipPodDryRun]), "true") {
-		return c
+	skipDryRuns := strings.TrimSpace(annotations[opsv1alpha1.AnnotationSkipPodDryRun])
+	if strings.EqualFold(skipDryRuns, "true") {
+		return c.withoutDryRuns()
 	}
-	return c.withoutDryRuns()
+	return c
 }
 
 func (c *Checks) withoutDryRuns() *Checks { return &Checks{Reader: c.Reader, Images: c.Images} }
@@ -49,164 +49,205 @@ func IsRefusal(err error) bool {
 	return fault.ReasonOf(err, "") == backupsv1alpha1.ReasonMembersNotAdmitted
 }
 
-// CheckRecreation checks that a cluster could be restored after its current members are gone. live is true if the EtcdCluster exists,
-// and size is that of the largest snapshot that it may have to start from.
+// CheckRecreation checks that a cluster could be restored after its current members are gone. live is true if the
+// EtcdCluster exists. size is the size of the largest snapshot that the cluster may have to start from.
 func (c *Checks) CheckRecreation(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, live bool, size int64) error {
-	s, err := c.recreation(ctx, cluster, live)
+	recreation, err := c.planRecreation(ctx, cluster, live)
 	if err != nil {
 		return err
 	}
+
+	checks := c.For(cluster.Annotations)
 	if !live {
 		// Nothing is taken down, and without a running Pod the images may be a guess that a policy refuses.
-		c = c.withoutDryRuns()
+		checks = checks.withoutDryRuns()
 	}
-	verdicts, err := c.For(cluster.Annotations).admit(ctx, change{cluster.Namespace, "new members", []step{s}})
-	if err != nil || len(verdicts) == 0 {
+	verdicts, err := checks.checkAdmission(ctx, plannedChange{
+		namespace:    cluster.Namespace,
+		subject:      "new members",
+		replacements: []replacement{recreation},
+	})
+	if err != nil {
 		return err
 	}
+	if len(verdicts) == 0 {
+		return nil
+	}
+
+	// Only the first member unpacks the snapshot.
 	if problem := memoryProblem(&verdicts[0].pod, size); problem != "" {
 		return fault.Terminalf(backupsv1alpha1.ReasonMemoryTooSmall, "%s", problem)
 	}
 	return nil
 }
 
-func (c *Checks) recreation(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, live bool) (step, error) {
-	pods, claims, members := &corev1.PodList{}, &corev1.PersistentVolumeClaimList{}, &etcdv1alpha2.EtcdMemberList{}
+// planRecreation returns the objects that the cluster has now, and the objects that it would have after a restore.
+func (c *Checks) planRecreation(
+	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, live bool,
+) (replacement, error) {
+	pods := &corev1.PodList{}
+	claims := &corev1.PersistentVolumeClaimList{}
+	members := &etcdv1alpha2.EtcdMemberList{}
 	for _, list := range []client.ObjectList{pods, claims, members} {
 		if err := c.Reader.List(ctx, list, inCluster(cluster.Namespace, cluster.Name)...); err != nil {
-			return step{}, fmt.Errorf("list %T: %w", list, err)
+			return replacement{}, fmt.Errorf("list %T: %w", list, err)
 		}
 	}
+
 	old := Objects{
-		Pods:   slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool { return !ownedByMember(&p, cluster.Name) }),
-		Claims: slices.DeleteFunc(claims.Items, func(c corev1.PersistentVolumeClaim) bool { return !ownedByMember(&c, cluster.Name) }),
+		Pods:   keepMemberPods(pods.Items, cluster.Name),
+		Claims: keepMemberClaims(claims.Items, cluster.Name),
 	}
 	if live {
 		old.Counts = objectCounts(len(members.Items))
 	}
-	t, err := c.templateOf(ctx, cluster.Spec.Storage, old)
-	return step{old, t.restored(cluster)}, err
+
+	template, err := c.templateOf(ctx, cluster.Spec.Storage, old)
+	if err != nil {
+		return replacement{}, err
+	}
+	return replacement{old: old, successors: template.restoredCluster(cluster)}, nil
 }
 
-// CheckRestart checks that members could be restarted in the given order. Their specs are those of their next Pods.
-func (c *Checks) CheckRestart(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, members ...specdiff.Member) error {
-	t, err := c.podTemplateOf(ctx, objectsOf(members...).Pods)
+// CheckRestart checks that members could be restarted in the given order. The spec of each member must describe its
+// next Pod.
+func (c *Checks) CheckRestart(
+	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, members ...specdiff.Member,
+) error {
+	template, err := c.podTemplateOf(ctx, objectsOf(members...).Pods)
 	if err != nil {
 		return err
 	}
-	ch := change{namespace: cluster.Namespace, subject: "restarted members"}
-	for _, m := range members {
-		ch.steps = append(ch.steps, step{Objects{Pods: objectsOf(m).Pods}, Objects{Pods: []corev1.Pod{t.pod(m.EtcdMember)}}})
+
+	change := plannedChange{namespace: cluster.Namespace, subject: "restarted members"}
+	for _, member := range members {
+		change.replacements = append(change.replacements, replacement{
+			old:        Objects{Pods: objectsOf(member).Pods},
+			successors: Objects{Pods: []corev1.Pod{template.pod(member.EtcdMember)}},
+		})
 	}
-	_, err = c.For(cluster.Annotations).admit(ctx, ch)
+	_, err = c.For(cluster.Annotations).checkAdmission(ctx, change)
 	return err
 }
 
 // CheckResources checks that the members could be restarted with other resources.
 func (c *Checks) CheckResources(
-	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, members []specdiff.Member, resources corev1.ResourceRequirements,
+	ctx context.Context,
+	cluster *etcdv1alpha2.EtcdCluster,
+	members []specdiff.Member,
+	resources corev1.ResourceRequirements,
 ) error {
 	var changed []specdiff.Member
-	for _, m := range members {
-		if !m.HasResources(resources) {
-			m.EtcdMember = m.DeepCopy()
-			m.Spec.Resources, m.Spec.AdditionalMetadata = resources, cluster.Spec.AdditionalMetadata // the restart copies both
-			changed = append(changed, m)
+	for _, member := range members {
+		if member.HasResources(resources) {
+			continue
 		}
+		// The restart gives the member both the resources and the cluster's additional metadata.
+		member.EtcdMember = member.DeepCopy()
+		member.Spec.Resources = resources
+		member.Spec.AdditionalMetadata = cluster.Spec.AdditionalMetadata
+		changed = append(changed, member)
 	}
 	return c.CheckRestart(ctx, cluster, changed...)
 }
 
-// CheckNewMembers checks that n members could be added to the existing ones, after those that leave are gone.
+// CheckNewMembers checks that n members could be added to the existing members, after the leaving members are gone.
 func (c *Checks) CheckNewMembers(
-	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, existing []specdiff.Member, n int, leaving ...specdiff.Member,
+	ctx context.Context,
+	cluster *etcdv1alpha2.EtcdCluster,
+	existing []specdiff.Member,
+	n int,
+	leaving ...specdiff.Member,
 ) error {
-	t, err := c.templateOf(ctx, cluster.Spec.Storage, objectsOf(existing...))
+	template, err := c.templateOf(ctx, cluster.Spec.Storage, objectsOf(existing...))
 	if err != nil {
 		return err
 	}
-	s := step{objectsOf(leaving...), t.members(etcdoperator.NewMember(cluster), n)}
-	s.old.Counts = map[corev1.ResourceName]int64{memberCount: int64(len(leaving))}
-	_, err = c.For(cluster.Annotations).admit(ctx, change{cluster.Namespace, "new members", []step{s}})
+
+	old := objectsOf(leaving...)
+	old.Counts = map[corev1.ResourceName]int64{memberCountResource: int64(len(leaving))}
+	successors := template.members(etcdoperator.NewMember(cluster), n)
+	_, err = c.For(cluster.Annotations).checkAdmission(ctx, plannedChange{
+		namespace:    cluster.Namespace,
+		subject:      "new members",
+		replacements: []replacement{{old: old, successors: successors}},
+	})
 	return err
 }
 
 // ExplainMissingPod returns why the operator cannot create a member's Pod, or "" if no cause is known.
-func (c *Checks) ExplainMissingPod(ctx context.Context, m *etcdv1alpha2.EtcdMember) (string, error) {
-	existing, err := c.listObjects(ctx, m.Namespace, client.MatchingLabels{etcdv1alpha2.LabelCluster: m.Spec.ClusterName})
+func (c *Checks) ExplainMissingPod(ctx context.Context, member *etcdv1alpha2.EtcdMember) (string, error) {
+	ofCluster := client.MatchingLabels{etcdv1alpha2.LabelCluster: member.Spec.ClusterName}
+	existing, err := c.listObjects(ctx, member.Namespace, ofCluster)
 	if err != nil {
 		return "", err
 	}
-	t, err := c.templateOf(ctx, m.Spec.Storage, existing)
+	template, err := c.templateOf(ctx, member.Spec.Storage, existing)
 	if err != nil {
 		return "", err
 	}
-	wanted := t.members(m, 1)
-	wanted.Counts = nil
-	if slices.ContainsFunc(existing.Claims, func(c corev1.PersistentVolumeClaim) bool { return metav1.IsControlledBy(&c, m) }) {
-		wanted.Claims = nil
+
+	// The EtcdMember exists already, and its claim may too. The quotas must not count them twice.
+	missing := template.members(member, 1)
+	missing.Counts = nil
+	hasClaim := slices.ContainsFunc(existing.Claims, func(claim corev1.PersistentVolumeClaim) bool {
+		return metav1.IsControlledBy(&claim, member)
+	})
+	if hasClaim {
+		missing.Claims = nil
 	}
-	verdicts, err := c.admit(ctx, change{m.Namespace, "its Pod", []step{{successors: wanted}}})
-	const next = "; it starts automatically once the cause is gone"
-	switch {
-	case IsRefusal(err):
-		return err.Error() + next, nil
-	case err == nil && verdicts[0].outcome == overQuota: // there is no old Pod to discount
-		return verdicts[0].message + next, nil
+
+	const outlook = "; it starts automatically once the cause is gone"
+	verdicts, err := c.checkAdmission(ctx, plannedChange{
+		namespace:    member.Namespace,
+		subject:      "its Pod",
+		replacements: []replacement{{successors: missing}},
+	})
+	if IsRefusal(err) {
+		return err.Error() + outlook, nil
 	}
-	return "", err
+	if err != nil {
+		return "", err
+	}
+	// The member has no old Pod that the quota still counts, so the API server's denial is final.
+	if verdicts[0].outcome == overQuota {
+		return verdicts[0].message + outlook, nil
+	}
+	return "", nil
 }
 
-// Refusal returns why the limits would not admit the members of a restored cluster after the current ones are gone, or "".
-func (c *Checks) Refusal(ctx context.Context, limits Limits, cluster *etcdv1alpha2.EtcdCluster, live bool) (string, error) {
-	if len(limits.Quotas)+len(limits.Ranges) == 0 {
+// Refusal returns why the limits would not admit the members of a restored cluster after the current members are gone,
+// or "".
+func (c *Checks) Refusal(
+	ctx context.Context, limits Limits, cluster *etcdv1alpha2.EtcdCluster, live bool,
+) (string, error) {
+	if len(limits.Quotas) == 0 && len(limits.Ranges) == 0 {
 		return "", nil
 	}
-	s, err := c.recreation(ctx, cluster, live)
+	recreation, err := c.planRecreation(ctx, cluster, live)
 	if err != nil {
 		return "", err
 	}
-	all, err := c.listObjects(ctx, cluster.Namespace)
-	return limits.Refusal(s.successors, s.old, all.without(s.old)), err
+	existing, err := c.listObjects(ctx, cluster.Namespace)
+	if err != nil {
+		return "", err
+	}
+	return limits.Refusal(recreation.successors, recreation.old, existing.without(recreation.old)), nil
 }
 
-// LimitsOf returns the limits of a namespace. A Forbidden error is ignored, so that an older RBAC role blocks no restore.
+// LimitsOf returns the limits of a namespace. It ignores a Forbidden error, so that an older RBAC role blocks no
+// restore.
 func (c *Checks) LimitsOf(ctx context.Context, namespace string) (Limits, error) {
-	quotas, ranges := &corev1.ResourceQuotaList{}, &corev1.LimitRangeList{}
+	quotas := &corev1.ResourceQuotaList{}
+	ranges := &corev1.LimitRangeList{}
 	for _, list := range []client.ObjectList{quotas, ranges} {
-		if err := c.Reader.List(ctx, list, client.InNamespace(namespace)); err != nil && !apierrors.IsForbidden(err) {
+		err := c.Reader.List(ctx, list, client.InNamespace(namespace))
+		if apierrors.IsForbidden(err) {
+			continue
+		}
+		if err != nil {
 			return Limits{}, fmt.Errorf("list %T: %w", list, err)
 		}
 	}
 	return Limits{Quotas: quotas.Items, Ranges: ranges.Items}, nil
-}
-
-// podTemplateOf finds what a member's spec does not say about its Pod.
-func (c *Checks) podTemplateOf(ctx context.Context, running []corev1.Pod) (t template, err error) {
-	if c.Images != nil {
-		t.images, err = c.Images(ctx)
-	}
-	if len(running) > 0 {
-		t.priority = running[0].Spec.PriorityClassName
-		t.images.EtcdRepository = cmp.Or(t.images.EtcdRepository, etcdoperator.Repository(&running[0]))
-	}
-	return t, err
-}
-
-// templateOf also finds the class of a new claim.
-func (c *Checks) templateOf(ctx context.Context, storage etcdv1alpha2.StorageSpec, existing Objects) (template, error) {
-	t, err := c.podTemplateOf(ctx, existing.Pods)
-	if t.class = ptr.Deref(storage.StorageClassName, ""); err == nil && storage.StorageClassName == nil && storage.Medium == "" {
-		t.class, err = c.defaultClass(ctx, classOf(existing.Claims))
-	}
-	return t, err
-}
-
-func ownedByMember(o metav1.Object, cluster string) bool {
-	owner := metav1.GetControllerOf(o)
-	return owner != nil && owner.Kind == "EtcdMember" && o.GetLabels()[etcdv1alpha2.LabelCluster] == cluster
-}
-
-func inCluster(namespace, name string) []client.ListOption {
-	return []client.ListOption{client.InNamespace(namespace), client.MatchingLabels{etcdv1alpha2.LabelCluster: name}}
 }

@@ -16,42 +16,46 @@ import (
 )
 
 const (
-	// ownPolicy confines the Pods that the controller creates. It exempts dry runs with dryRunName as their generateName.
+	// ownPolicy is the admission policy that confines the Pods that the controller creates. It exempts dry runs that
+	// have dryRunName as their generateName.
 	ownPolicy  = "etcd-volume-reader.cozy-etcd.io"
 	dryRunName = "cozy-etcd-dry-run-"
 )
 
-// outcome is the result of a dry run.
-type outcome int
+// dryRunOutcome is the result of creating a Pod in a dry run.
+type dryRunOutcome int
 
 const (
-	// untried means that the controller could not ask: the dry run is turned off, or its chart is older than the program.
-	untried outcome = iota
+	// untried means that the controller could not ask: the dry run is turned off, or the controller's chart is older
+	// than the program and does not permit it.
+	untried dryRunOutcome = iota
 	// admitted means that the API server returned the Pod as it would store it.
 	admitted
-	// overQuota means that the Pod passed everything but a quota's limit. Quotas come last, and still count the Pod that is to be replaced.
+	// overQuota means that the Pod passed everything but a quota's limit. The API server checks quotas last, and still
+	// counts the Pod that is to be replaced.
 	overQuota
 	// refused means that a policy, a webhook, a LimitRange or validation rejects the Pod.
 	refused
-	// notNow is a refusal that ends without a change to the Pod, such as a webhook that does not respond.
-	notNow
+	// temporarilyRefused is a refusal that ends without a change to the Pod, such as a webhook that does not respond.
+	temporarilyRefused
 )
 
-// verdict is what admission does with a Pod.
-type verdict struct {
-	outcome outcome
-	// pod is the Pod after admission. Unless it was admitted, that is an estimate.
+// podVerdict is what admission does with a Pod.
+type podVerdict struct {
+	outcome dryRunOutcome
+	// pod is the Pod after admission. It is only an estimate unless the outcome is admitted.
 	pod corev1.Pod
-	// message is the API server's.
+	// message is the API server's error, if there was one.
 	message string
 }
 
-// The API server reports these causes only as text.
+// These patterns match the API server's error messages, because it reports these facts only as text.
 var (
 	generatedName = regexp.MustCompile(dryRunName + `[a-z0-9]*`)
 	quotaRequest  = regexp.MustCompile(`exceeded quota: \S+, requested: (\S+), used: `)
 	noPermission  = regexp.MustCompile(`cannot create resource "pods"`)
-	newNamespace  = regexp.MustCompile(`status unknown for quota|error looking up service account`)
+	// newNamespace matches the refusals in a namespace whose quota status or ServiceAccount is not there yet.
+	newNamespace = regexp.MustCompile(`status unknown for quota|error looking up service account`)
 )
 
 // RefusedByQuota reports whether err is a denial by a ResourceQuota.
@@ -60,56 +64,81 @@ func RefusedByQuota(err error) bool {
 }
 
 // dryRun asks the API server what it would do with a Pod. It stores nothing.
-func (c *Checks) dryRun(ctx context.Context, limits Limits, pod *corev1.Pod) (verdict, error) {
-	v := verdict{pod: limits.Defaulted(*pod)}
+func (c *Checks) dryRun(ctx context.Context, limits Limits, pod *corev1.Pod) (podVerdict, error) {
+	verdict := podVerdict{outcome: untried, pod: limits.Defaulted(*pod)}
 	if c.Writer == nil {
-		return v, nil
+		return verdict, nil
 	}
+
 	sent := pod.DeepCopy()
-	sent.Name, sent.GenerateName = "", dryRunName
-	sent.Spec.PriorityClassName = "" // the operator sets none, and the default may have changed since the old Pod started
+	sent.Name = ""
+	sent.GenerateName = dryRunName
+	// The operator sets no PriorityClass, and the default may have changed since the old Pod started.
+	sent.Spec.PriorityClassName = ""
 	err := c.Writer.Create(ctx, sent, client.DryRunAll)
 	if err == nil {
-		return verdict{outcome: admitted, pod: limits.Defaulted(*sent)}, nil
+		return podVerdict{outcome: admitted, pod: limits.Defaulted(*sent)}, nil
 	}
-	v.message = generatedName.ReplaceAllString(err.Error(), dryRunName+"pod") // the same cause gives the same text
+
+	// Without the random part of the Pod's name, the same cause always gives the same message.
+	verdict.message = generatedName.ReplaceAllString(err.Error(), dryRunName+"pod")
+	lacksPermission := apierrors.IsForbidden(err) && noPermission.MatchString(verdict.message)
 	switch {
-	case cozystack.DeniedByPolicy(err, ownPolicy), apierrors.IsForbidden(err) && noPermission.MatchString(v.message):
+	case cozystack.DeniedByPolicy(err, ownPolicy), lacksPermission:
+		verdict.outcome = untried
 	case RefusedByQuota(err):
-		v.outcome = overQuota
-		raiseToRequested(&v.pod, v.message)
-	case apierrors.IsInternalError(err), newNamespace.MatchString(v.message):
-		v.outcome = notNow
+		verdict.outcome = overQuota
+		raiseToRequested(&verdict.pod, verdict.message)
+	case apierrors.IsInternalError(err), newNamespace.MatchString(verdict.message):
+		verdict.outcome = temporarilyRefused
 	case apierrors.IsForbidden(err), apierrors.IsInvalid(err), apierrors.IsBadRequest(err):
-		v.outcome = refused
+		verdict.outcome = refused
 	default:
-		return v, fmt.Errorf("create a Pod in a dry run: %w", err)
+		return verdict, fmt.Errorf("create a Pod in a dry run: %w", err)
 	}
-	return v, nil
+	return verdict, nil
 }
 
-// raiseToRequested adds to a Pod what admission has added to it. A quota's denial has no Pod, but it names the Pod's amount of each
-// resource that is scarce.
+// raiseToRequested corrects the estimate of a Pod that a quota has denied. The API server then returns no Pod, so what
+// admission has added is unknown. But for each resource that is scarce, the denial names the amount that the Pod asked
+// for after admission, as in "requested: limits.cpu=2,requests.memory=1Gi".
 func raiseToRequested(pod *corev1.Pod, denial string) {
-	found := quotaRequest.FindStringSubmatch(denial)
-	if found == nil {
+	match := quotaRequest.FindStringSubmatch(denial)
+	if match == nil {
 		return
 	}
-	for item := range strings.SplitSeq(found[1], ",") {
+	for item := range strings.SplitSeq(match[1], ",") {
 		name, value, _ := strings.Cut(item, "=")
-		missing, err := resource.ParseQuantity(value)
-		amount := missing.DeepCopy()
-		if missing.Sub(chargePod(pod)[corev1.ResourceName(name)]); err != nil || missing.Sign() <= 0 {
+		requested, err := resource.ParseQuantity(value)
+		if err != nil {
 			continue
 		}
-		list, short := pod.Spec.Containers[0].Resources.Requests, strings.TrimPrefix(name, "requests.")
-		if rest, isLimit := strings.CutPrefix(name, "limits."); isLimit {
-			list, short = pod.Spec.Containers[0].Resources.Limits, rest
-		}
-		if slices.ContainsFunc(pod.Spec.InitContainers, func(c corev1.Container) bool { return c.RestartPolicy == nil }) {
-			list[corev1.ResourceName(short)] = amount // the Pod is charged the larger of init container and container
-		} else {
-			add(list, corev1.ResourceList{corev1.ResourceName(short): missing})
-		}
+		raiseCharge(pod, corev1.ResourceName(name), requested)
 	}
+}
+
+// raiseCharge changes a Pod's first container, so that a quota charges the Pod at least the given amount.
+func raiseCharge(pod *corev1.Pod, quotaName corev1.ResourceName, amount resource.Quantity) {
+	shortfall := amount.DeepCopy()
+	shortfall.Sub(chargePod(pod)[quotaName])
+	if shortfall.Sign() <= 0 {
+		return
+	}
+
+	name, isLimit := splitQuotaName(quotaName)
+	amounts := pod.Spec.Containers[0].Resources.Requests
+	if isLimit {
+		amounts = pod.Spec.Containers[0].Resources.Limits
+	}
+
+	// An init container with a restart policy is a sidecar.
+	hasPlainInitContainer := slices.ContainsFunc(pod.Spec.InitContainers, func(c corev1.Container) bool {
+		return c.RestartPolicy == nil
+	})
+	if hasPlainInitContainer {
+		// The Pod is charged the larger of its init container and its container, so adding the shortfall may not do.
+		amounts[name] = amount
+		return
+	}
+	addAmounts(amounts, corev1.ResourceList{name: shortfall})
 }

@@ -38,7 +38,7 @@ func TestADryRunDoesNotBlockARestoreThatTakesNothingDown(t *testing.T) {
 
 func TestADryRunLeavesThePriorityClassToAdmission(t *testing.T) {
 	checks := fakeAdmission(func(p *corev1.Pod) bool { return p.Spec.PriorityClassName != "" })
-	v, err := checks.dryRun(t.Context(), Limits{}, new(template{priority: "deleted"}.pod(etcdoperator.NewMember(ofClass("fast")))))
+	v, err := checks.dryRun(t.Context(), Limits{}, new(memberTemplate{priorityClass: "deleted"}.pod(etcdoperator.NewMember(ofClass("fast")))))
 	require.NoError(t, err)
 	require.Equal(t, admitted, v.outcome)
 }

@@ -1,7 +1,6 @@
 package preflight
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -18,16 +17,8 @@ type Limits struct {
 	Ranges []corev1.LimitRange
 }
 
-// Objects are the objects that quotas and ranges apply to.
-type Objects struct {
-	Pods   []corev1.Pod
-	Claims []corev1.PersistentVolumeClaim
-	// Counts are the numbers of other objects, by their quota resource names.
-	Counts map[corev1.ResourceName]int64
-}
-
-// Refusal returns why the limits would refuse the added objects after the removed ones are gone, with a remedy, or "". It reproduces
-// the API server's logic without a dry run, and so knows nothing of policies and webhooks.
+// Refusal returns why the limits would refuse the added objects after the removed objects are gone, with a remedy, or
+// "". It reproduces the API server's logic without a dry run, and so knows nothing of policies and webhooks.
 func (l Limits) Refusal(added, removed, remaining Objects) string {
 	added.Pods = slices.Clone(added.Pods)
 	for i := range added.Pods {
@@ -39,30 +30,42 @@ func (l Limits) Refusal(added, removed, remaining Objects) string {
 	return l.capacityProblem(added, removed, remaining)
 }
 
-// podProblem returns why the limits refuse a Pod however much quota is free.
+// podProblem returns why the limits refuse a Pod however much quota is free, or "".
 func (l Limits) podProblem(pod *corev1.Pod) string {
-	problem := l.outOfRange(pod)
-	for i := range l.Quotas {
-		problem = cmp.Or(problem, missingResource(&l.Quotas[i], pod))
+	if problem := l.podRangeProblem(pod); problem != "" {
+		return problem
 	}
-	return problem
+	for i := range l.Quotas {
+		if problem := missingResourceProblem(&l.Quotas[i], pod); problem != "" {
+			return problem
+		}
+	}
+	return ""
 }
 
-// capacityProblem checks what no dry run of a Pod shows: the sizes of claims, and quotas after the removed objects are gone.
-func (l Limits) capacityProblem(added, removed, remaining Objects) (problem string) {
+// capacityProblem checks what no dry run of a Pod shows: the sizes of claims, and the quotas after the removed objects
+// are gone. It returns the first problem, or "".
+func (l Limits) capacityProblem(added, removed, remaining Objects) string {
 	for i := range added.Claims {
-		problem = cmp.Or(problem, l.claimOutOfRange(&added.Claims[i]))
+		if problem := l.claimRangeProblem(&added.Claims[i]); problem != "" {
+			return problem
+		}
 	}
 	for i := range l.Quotas {
-		problem = cmp.Or(problem, exceeded(&l.Quotas[i], added, removed, remaining))
+		if problem := exceededQuotaProblem(&l.Quotas[i], added, removed, remaining); problem != "" {
+			return problem
+		}
 	}
-	return problem
+	return ""
 }
 
-// sorted makes the choice of the first problem deterministic.
-func sorted(list corev1.ResourceList) []corev1.ResourceName { return slices.Sorted(maps.Keys(list)) }
+// sortedNames returns the names in a list in a fixed order, so that a check always reports the same problem first.
+func sortedNames(list corev1.ResourceList) []corev1.ResourceName {
+	return slices.Sorted(maps.Keys(list))
+}
 
-func add(sum, more corev1.ResourceList) {
+// addAmounts adds each amount in more to the amount of the same name in sum.
+func addAmounts(sum, more corev1.ResourceList) {
 	for name, amount := range more {
 		total := sum[name].DeepCopy()
 		total.Add(amount)
@@ -70,28 +73,43 @@ func add(sum, more corev1.ResourceList) {
 	}
 }
 
-func count(n int64) resource.Quantity { return *resource.NewQuantity(n, resource.DecimalSI) }
+func quantityOf(n int64) resource.Quantity { return *resource.NewQuantity(n, resource.DecimalSI) }
 
-// Unpacking a snapshot needs baseMemory, including the download, plus 1/memoryDivisor of its size for the page list. Without the
-// download, etcdutl 3.6 uses 47 MiB for 2464 MiB and 93 MiB for 6156 MiB.
+// describeContainer names a container in a message.
+func describeContainer(container *corev1.Container) string {
+	if container.Name == etcdoperator.RestoreContainer {
+		return fmt.Sprintf("the etcd-operator's init container %q", container.Name)
+	}
+	return fmt.Sprintf("container %q", container.Name)
+}
+
+const mebibyte = 1 << 20
+
+// Unpacking a snapshot needs baseMemory, which includes the download, plus 1/memoryDivisor of the snapshot's size for
+// the list of its pages. Without the download, etcdutl 3.6 uses 47 MiB for 2464 MiB and 93 MiB for 6156 MiB.
 const (
-	baseMemory    = 64 << 20
+	baseMemory    = 64 * mebibyte
 	memoryDivisor = 64
 )
 
-// memoryProblem returns why the init container of a Pod would be OOM-killed while restoring size bytes, or "". Its only limit is a
-// default that admission adds.
+// memoryProblem returns why the init container of a Pod would be OOM-killed while it restores a snapshot of the given
+// size, or "". The operator gives that container no limit, so any limit is a default that admission has added.
 func memoryProblem(pod *corev1.Pod, size int64) string {
-	c := etcdoperator.RestoreAgent.ContainerOf(pod)
-	if c == nil {
+	container := etcdoperator.RestoreAgent.ContainerOf(pod)
+	if container == nil {
 		return ""
 	}
-	limit, limited := c.Resources.Limits[corev1.ResourceMemory]
-	need := resource.NewQuantity((baseMemory+size/memoryDivisor)>>20<<20, resource.BinarySI)
-	if !limited || limit.Cmp(*need) >= 0 {
+	limit, limited := container.Resources.Limits[corev1.ResourceMemory]
+	if !limited {
 		return ""
 	}
-	return fmt.Sprintf("a LimitRange or a policy gives %s %s of memory by default, but unpacking %d bytes takes about %s, "+
-		"so it would be OOM-killed repeatedly: raise default.memory there",
-		describe(c), limit.String(), size, need.String())
+
+	neededMebibytes := (baseMemory + size/memoryDivisor) / mebibyte
+	needed := resource.NewQuantity(neededMebibytes*mebibyte, resource.BinarySI)
+	if limit.Cmp(*needed) >= 0 {
+		return ""
+	}
+	return fmt.Sprintf("a LimitRange or a policy gives %s %s of memory by default, "+
+		"but unpacking %d bytes takes about %s, so it would be OOM-killed repeatedly: raise default.memory there",
+		describeContainer(container), limit.String(), size, needed.String())
 }

@@ -24,30 +24,51 @@ import (
 // A cluster without quorum is not checked: any member that starts is an improvement.
 func (c *Checks) CheckNodes(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, readyMembers int64) error {
 	replicas := specdiff.Replicas(cluster.Spec)
-	if int(readyMembers) <= replicas/2 {
+	hasQuorum := int(readyMembers) > replicas/2
+	if !hasQuorum {
 		return nil
 	}
 	pod, err := c.modelPod(ctx, cluster)
-	if pod == nil {
+	if err != nil {
 		return err
 	}
-	nodes := &corev1.NodeList{}
-	fromWatchCache := &client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: "0"}}
-	if err := c.Reader.List(ctx, nodes, fromWatchCache); apierrors.IsForbidden(err) {
-		return nil // the role predates this permission
-	} else if err != nil {
-		return fmt.Errorf("list Nodes: %w", err)
-	}
-	if !slices.ContainsFunc(nodes.Items, func(n corev1.Node) bool { return n.Name == pod.Spec.NodeName }) {
+	if pod == nil {
 		return nil
 	}
+
+	nodes := &corev1.NodeList{}
+	fromWatchCache := &client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: "0"}}
+	err = c.Reader.List(ctx, nodes, fromWatchCache)
+	if apierrors.IsForbidden(err) {
+		// An older RBAC role lacks this permission, which must not block a restore.
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("list Nodes: %w", err)
+	}
+
+	// A list that lacks even the node of a running member cannot show where Pods would run.
+	currentNodeListed := slices.ContainsFunc(nodes.Items, func(node corev1.Node) bool {
+		return node.Name == pod.Spec.NodeName
+	})
+	if !currentNodeListed {
+		return nil
+	}
+	return checkPlacement(pod, replicas, nodes.Items)
+}
+
+// checkPlacement simulates the scheduler for copies of a Pod. It places them one by one, because each copy affects the
+// affinity and the topology spread of the next.
+func checkPlacement(pod *corev1.Pod, replicas int, nodes []corev1.Node) error {
 	candidate := pods.Candidate{Pod: pod}
 	for placed := range replicas {
-		node := candidate.FirstFit(nodes.Items)
+		node := candidate.FirstFit(nodes)
 		if node == "" {
 			return fault.Terminalf(backupsv1alpha1.ReasonMembersUnschedulable,
-				"only %d of %d new members could be scheduled: %s. Make a node available (if it is cordoned, uncordon it), "+
-					"or relax the affinity or topology spread constraints", placed, replicas, candidate.Unschedulable(nodes.Items))
+				"only %d of %d new members could be scheduled: %s. "+
+					"Make a node available (if it is cordoned, uncordon it), "+
+					"or relax the affinity or topology spread constraints",
+				placed, replicas, candidate.Unschedulable(nodes))
 		}
 		peer := pod.DeepCopy()
 		peer.Spec.NodeName = node
@@ -56,22 +77,28 @@ func (c *Checks) CheckNodes(ctx context.Context, cluster *etcdv1alpha2.EtcdClust
 	return nil
 }
 
-// modelPod returns a scheduled member's Pod, which shows what admission adds, with the cluster's current placement and resources.
-// It returns nil if no member is scheduled.
+// modelPod returns a Pod that stands for a new member, or nil if no member is scheduled. It starts from a scheduled
+// member's Pod, which shows what admission adds, and takes the placement and the resources from the cluster's spec.
 func (c *Checks) modelPod(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster) (*corev1.Pod, error) {
 	running, err := c.memberPods(ctx, cluster.Namespace, cluster.Name)
-	i := slices.IndexFunc(running, func(p corev1.Pod) bool { return p.Spec.NodeName != "" })
-	if i < 0 {
+	if err != nil {
 		return nil, err
 	}
-	pod := &running[i]
-	pod.Spec.Affinity, pod.Spec.TopologySpreadConstraints = cluster.Spec.Affinity, cluster.Spec.TopologySpreadConstraints
+	scheduled := slices.IndexFunc(running, func(pod corev1.Pod) bool { return pod.Spec.NodeName != "" })
+	if scheduled < 0 {
+		return nil, nil
+	}
+
+	pod := &running[scheduled]
+	pod.Spec.Affinity = cluster.Spec.Affinity
+	pod.Spec.TopologySpreadConstraints = cluster.Spec.TopologySpreadConstraints
 	pod.Spec.Containers = []corev1.Container{{Resources: cluster.Spec.Resources}}
 	return pod, nil
 }
 
-// CheckPodsCanTerminate looks for member Pods that would outlive the deletion, as those on a dead node do until a user intervenes.
-// The recreation would have to wait for them, while the other members could have kept serving.
+// CheckPodsCanTerminate returns an error if a member's Pod would outlive the deletion of the cluster. A Pod on a dead
+// node does that until a user intervenes. The recreation would have to wait for that Pod, whereas without the deletion
+// the other members could have kept serving.
 func (c *Checks) CheckPodsCanTerminate(ctx context.Context, namespace, cluster string, now time.Time) error {
 	running, err := c.memberPods(ctx, namespace, cluster)
 	if err != nil {
@@ -85,8 +112,10 @@ func (c *Checks) CheckPodsCanTerminate(ctx context.Context, namespace, cluster s
 		}
 		if why != "" {
 			return fault.Transientf(backupsv1alpha1.ReasonMemberPodStuck,
-				"Pod %s would block the recreation of the cluster, because %s. Bring the node back, or make sure that it is off and run "+
-					"\"kubectl -n %s delete pod %s --force\"", pod.Name, why, namespace, pod.Name)
+				"Pod %s would block the recreation of the cluster, because %s. "+
+					"Bring the node back, or make sure that it is off and run "+
+					"\"kubectl -n %s delete pod %s --force\"",
+				pod.Name, why, namespace, pod.Name)
 		}
 	}
 	return nil
@@ -97,5 +126,5 @@ func (c *Checks) memberPods(ctx context.Context, namespace, cluster string) ([]c
 	if err := c.Reader.List(ctx, list, inCluster(namespace, cluster)...); err != nil {
 		return nil, fmt.Errorf("list member Pods: %w", err)
 	}
-	return slices.DeleteFunc(list.Items, func(p corev1.Pod) bool { return !ownedByMember(&p, cluster) }), nil
+	return keepMemberPods(list.Items, cluster), nil
 }

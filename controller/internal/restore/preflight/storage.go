@@ -22,48 +22,67 @@ import (
 
 // +kubebuilder:rbac:groups=storage.k8s.io,resources=storageclasses,verbs=get;list
 
-// CheckStorageClass checks that the class of new claims exists, or else a manually created volume of that class. retain is true if
-// the volumes of the running members will be retained.
+// NoProvisioner is the provisioner of a StorageClass whose volumes are created manually or discovered on the nodes.
+const NoProvisioner = "kubernetes.io/no-provisioner"
+
+// CheckStorageClass checks that the class of new claims exists, or else a manually created volume of that class. retain
+// is true if the volumes of the running members will be retained.
 func (c *Checks) CheckStorageClass(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, retain bool) error {
-	switch storage := cluster.Spec.Storage; {
-	case storage.Medium != "":
+	storage := cluster.Spec.Storage
+	if !usesVolumes(storage) {
 		return nil
-	case storage.StorageClassName != nil:
-		return c.checkClass(ctx, cluster, *storage.StorageClassName, retain)
 	}
-	return c.checkDefaultClass(ctx, cluster, retain)
+	if storage.StorageClassName == nil {
+		return c.checkDefaultClass(ctx, cluster, retain)
+	}
+	return c.checkClass(ctx, cluster, *storage.StorageClassName, retain)
 }
 
+// checkClass checks that new members could get volumes of the named class.
 func (c *Checks) checkClass(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, name string, retain bool) error {
-	class := &storagev1.StorageClass{}
-	if name == "" { // no class, as opposed to the default class
+	if name == "" {
+		// An empty name asks for volumes without a class. It does not stand for the default class.
 		return c.checkStaticVolumes(ctx, cluster, name, retain)
 	}
+
+	class := &storagev1.StorageClass{}
 	err := c.Reader.Get(ctx, types.NamespacedName{Name: name}, class)
-	switch {
-	case apierrors.IsForbidden(err): // an older RBAC role must not block a restore
+	if apierrors.IsForbidden(err) {
+		// An older RBAC role lacks this permission, which must not block a restore.
 		return nil
-	case err == nil && class.Provisioner == NoProvisioner:
-		return c.checkStaticVolumes(ctx, cluster, name, retain)
-	case err == nil:
-		return nil
-	case !apierrors.IsNotFound(err):
+	}
+	if apierrors.IsNotFound(err) {
+		return c.checkMissingClass(ctx, name)
+	}
+	if err != nil {
 		return fmt.Errorf("read StorageClass %q: %w", name, err)
 	}
-	if free, err := c.freeVolume(ctx, name); free || err != nil {
+
+	if class.Provisioner == NoProvisioner {
+		return c.checkStaticVolumes(ctx, cluster, name, retain)
+	}
+	return nil
+}
+
+// checkMissingClass accepts a StorageClass that does not exist only if a volume of that class is available.
+func (c *Checks) checkMissingClass(ctx context.Context, name string) error {
+	available, err := c.hasAvailableVolume(ctx, name)
+	if err != nil {
 		return err
+	}
+	if available {
+		return nil
 	}
 	return fault.Terminalf(backupsv1alpha1.ReasonStorageClassNotFound,
 		"spec.storage.storageClassName is %q, but neither that StorageClass nor an available volume of it exists: "+
 			"new members would wait for their volumes forever; recreate the class", name)
 }
 
-// NoProvisioner is the provisioner of a StorageClass whose volumes are created manually or discovered on the nodes.
-const NoProvisioner = "kubernetes.io/no-provisioner"
-
-// checkStaticVolumes counts the volumes available to new members without dynamic provisioning. Those of the running members become
-// available again after cleanup, unless they are retained.
-func (c *Checks) checkStaticVolumes(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, name string, retain bool) error {
+// checkStaticVolumes checks that a class without dynamic provisioning has enough volumes for the new members. The
+// volumes of the running members become available again after their cleanup, unless they are retained.
+func (c *Checks) checkStaticVolumes(
+	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, class string, retain bool,
+) error {
 	claims, err := c.memberClaims(ctx, cluster)
 	if err != nil {
 		return err
@@ -72,48 +91,67 @@ func (c *Checks) checkStaticVolumes(ctx context.Context, cluster *etcdv1alpha2.E
 	if err := c.Reader.List(ctx, volumes); err != nil {
 		return fmt.Errorf("list PersistentVolumes: %w", err)
 	}
-	wanted, available := specdiff.Replicas(cluster.Spec), 0
-	if len(claims) == 0 { // no data can be lost, and one member is enough to serve
-		wanted = 1
+
+	needed := specdiff.Replicas(cluster.Spec)
+	if len(claims) == 0 {
+		// No data can be lost, and one member is enough to serve.
+		needed = 1
 	}
+
+	available := 0
 	for i := range volumes.Items {
-		v := &volumes.Items[i]
-		reclaimed := !retain && v.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimRetain &&
-			slices.ContainsFunc(claims, func(c corev1.PersistentVolumeClaim) bool { return c.Spec.VolumeName == v.Name })
-		if v.Spec.StorageClassName == name && (v.Status.Phase == corev1.VolumeAvailable || reclaimed) {
+		volume := &volumes.Items[i]
+		if volume.Spec.StorageClassName != class {
+			continue
+		}
+		retained := retain || volume.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimRetain
+		freedByDeletion := !retained && isBoundToAny(volume, claims)
+		if volume.Status.Phase == corev1.VolumeAvailable || freedByDeletion {
 			available++
 		}
 	}
-	if available >= wanted {
+	if available >= needed {
 		return nil
 	}
 	return fault.Terminalf(backupsv1alpha1.ReasonVolumesMissing,
 		"volumes of class %q are not provisioned dynamically, and %d would be available where %d are needed: "+
 			"those of the running members are retained; create more, or, if released volumes are cleaned up, "+
-			"have them reclaimed and remove spec.options.keepOldVolumes", name, available, wanted)
+			"have them reclaimed and remove spec.options.keepOldVolumes", class, available, needed)
 }
 
-func (c *Checks) freeVolume(ctx context.Context, class string) (bool, error) {
+func isBoundToAny(volume *corev1.PersistentVolume, claims []corev1.PersistentVolumeClaim) bool {
+	return slices.ContainsFunc(claims, func(claim corev1.PersistentVolumeClaim) bool {
+		return claim.Spec.VolumeName == volume.Name
+	})
+}
+
+func (c *Checks) hasAvailableVolume(ctx context.Context, class string) (bool, error) {
 	volumes := &corev1.PersistentVolumeList{}
 	if err := c.Reader.List(ctx, volumes); err != nil {
 		return false, fmt.Errorf("list PersistentVolumes: %w", err)
 	}
-	return slices.ContainsFunc(volumes.Items, func(v corev1.PersistentVolume) bool {
-		return v.Spec.StorageClassName == class && v.Status.Phase == corev1.VolumeAvailable
-	}), nil
+	for i := range volumes.Items {
+		volume := &volumes.Items[i]
+		if volume.Spec.StorageClassName == class && volume.Status.Phase == corev1.VolumeAvailable {
+			return true, nil
+		}
+	}
+	return false, nil
 }
 
-// defaultClassKeys are the annotations that make a StorageClass the default one.
-var defaultClassKeys = []string{"storageclass.kubernetes.io/is-default-class", "storageclass.beta.kubernetes.io/is-default-class"}
-
-// checkDefaultClass checks that claims without a class still get one. The default class of the running members' claims may no longer
-// be the default. If those claims have no class either, volumes are provided in another way.
+// checkDefaultClass checks that new claims without a class still get a volume. The class that was the default when the
+// running members got their claims may no longer be the default.
 func (c *Checks) checkDefaultClass(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, retain bool) error {
 	claims, err := c.memberClaims(ctx, cluster)
-	previous := classOf(claims)
-	if previous == "" || err != nil {
+	if err != nil {
 		return err
 	}
+	previous := storageClassOf(claims)
+	if previous == "" {
+		// No current claim has a class either, so volumes are provided in another way.
+		return nil
+	}
+
 	class, err := c.defaultClass(ctx, previous)
 	if err != nil {
 		return err
@@ -121,27 +159,40 @@ func (c *Checks) checkDefaultClass(ctx context.Context, cluster *etcdv1alpha2.Et
 	if class != "" {
 		return c.checkClass(ctx, cluster, class, retain)
 	}
-	if free, err := c.freeVolume(ctx, ""); free || err != nil {
+
+	// Without a default class, a claim can bind only to a volume that has no class.
+	available, err := c.hasAvailableVolume(ctx, "")
+	if err != nil {
 		return err
 	}
+	if available {
+		return nil
+	}
 	return fault.Terminalf(backupsv1alpha1.ReasonStorageClassNotFound,
-		"spec.storage.storageClassName is not set, and no StorageClass is the default any more: new members would wait for their "+
-			"volumes forever; mark one as the default, as %q was when the current volumes were created", previous)
+		"spec.storage.storageClassName is not set, and no StorageClass is the default any more: "+
+			"new members would wait for their volumes forever; "+
+			"mark one as the default, as %q was when the current volumes were created", previous)
 }
 
-// defaultClass returns the newest default StorageClass, or previous if listing classes is forbidden.
+// defaultClass returns the name of the newest default StorageClass, or "" if there is none. It returns previous if the
+// controller may not list classes.
 func (c *Checks) defaultClass(ctx context.Context, previous string) (string, error) {
 	classes := apis.MetadataList(storagev1.SchemeGroupVersion.WithKind("StorageClass"))
-	if err := c.Reader.List(ctx, classes); apierrors.IsForbidden(err) {
+	err := c.Reader.List(ctx, classes)
+	if apierrors.IsForbidden(err) {
 		return previous, nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return "", fmt.Errorf("list StorageClasses: %w", err)
 	}
+
 	var newest *metav1.PartialObjectMetadata
 	for i := range classes.Items {
 		class := &classes.Items[i]
-		isDefault := slices.ContainsFunc(defaultClassKeys, func(key string) bool { return class.Annotations[key] == "true" })
-		if isDefault && (newest == nil || newest.CreationTimestamp.Before(&class.CreationTimestamp)) {
+		if !isDefaultClass(class) {
+			continue
+		}
+		if newest == nil || newest.CreationTimestamp.Before(&class.CreationTimestamp) {
 			newest = class
 		}
 	}
@@ -151,7 +202,19 @@ func (c *Checks) defaultClass(ctx context.Context, previous string) (string, err
 	return newest.Name, nil
 }
 
-func classOf(claims []corev1.PersistentVolumeClaim) string {
+// Either of these annotations makes a StorageClass the default.
+const (
+	defaultClassAnnotation     = "storageclass.kubernetes.io/is-default-class"
+	betaDefaultClassAnnotation = "storageclass.beta.kubernetes.io/is-default-class"
+)
+
+func isDefaultClass(class *metav1.PartialObjectMetadata) bool {
+	annotations := class.Annotations
+	return annotations[defaultClassAnnotation] == "true" || annotations[betaDefaultClassAnnotation] == "true"
+}
+
+// storageClassOf returns the class of the first claim that has the field set, or "".
+func storageClassOf(claims []corev1.PersistentVolumeClaim) string {
 	for i := range claims {
 		if class := claims[i].Spec.StorageClassName; class != nil {
 			return *class
@@ -160,30 +223,41 @@ func classOf(claims []corev1.PersistentVolumeClaim) string {
 	return ""
 }
 
-func (c *Checks) memberClaims(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster) ([]corev1.PersistentVolumeClaim, error) {
+func (c *Checks) memberClaims(
+	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster,
+) ([]corev1.PersistentVolumeClaim, error) {
 	list := &corev1.PersistentVolumeClaimList{}
 	if err := c.Reader.List(ctx, list, inCluster(cluster.Namespace, cluster.Name)...); err != nil {
 		return nil, fmt.Errorf("list PersistentVolumeClaims: %w", err)
 	}
-	return slices.DeleteFunc(list.Items, func(c corev1.PersistentVolumeClaim) bool { return !ownedByMember(&c, cluster.Name) }), nil
+	return keepMemberClaims(list.Items, cluster.Name), nil
 }
 
 // NotExpandable explains why a volume cannot be expanded, or returns an empty string.
 func NotExpandable(ctx context.Context, reader client.Reader, claim *corev1.PersistentVolumeClaim) (string, error) {
-	if ptr.Deref(claim.Spec.StorageClassName, "") == "" {
-		return fmt.Sprintf("PersistentVolumeClaim %s has no StorageClass, so its volume cannot be expanded", claim.Name), nil
+	name := ptr.Deref(claim.Spec.StorageClassName, "")
+	if name == "" {
+		return fmt.Sprintf("PersistentVolumeClaim %s has no StorageClass, so its volume cannot be expanded",
+			claim.Name), nil
 	}
-	name, class := *claim.Spec.StorageClassName, &storagev1.StorageClass{}
+
+	class := &storagev1.StorageClass{}
 	err := reader.Get(ctx, client.ObjectKey{Name: name}, class)
-	switch {
-	case apierrors.IsNotFound(err):
-		return fmt.Sprintf("StorageClass %q of PersistentVolumeClaim %s does not exist, so its volume cannot be expanded", name, claim.Name), nil
-	case err != nil:
+	if apierrors.IsNotFound(err) {
+		return fmt.Sprintf("StorageClass %q of PersistentVolumeClaim %s does not exist, "+
+			"so its volume cannot be expanded", name, claim.Name), nil
+	}
+	if err != nil {
 		return "", fmt.Errorf("read StorageClass %q: %w", name, err)
-	case !ptr.Deref(class.AllowVolumeExpansion, false):
+	}
+
+	if !ptr.Deref(class.AllowVolumeExpansion, false) {
 		return fmt.Sprintf("StorageClass %q does not allow volume expansion (allowVolumeExpansion)", name), nil
-	case class.Provisioner == NoProvisioner: // even with allowVolumeExpansion
-		return fmt.Sprintf("volumes of StorageClass %q are provisioned manually (%s) and cannot be expanded", name, NoProvisioner), nil
+	}
+	if class.Provisioner == NoProvisioner {
+		// Such a class may set allowVolumeExpansion, but nothing would expand its volumes.
+		return fmt.Sprintf("volumes of StorageClass %q are provisioned manually (%s) and cannot be expanded",
+			name, NoProvisioner), nil
 	}
 	return "", nil
 }
