@@ -16,6 +16,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/fieldmanager"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
@@ -31,114 +32,179 @@ import (
 // stuckPodGrace is how long after its start a restore waits for a member's node to come back, before it is refused.
 const stuckPodGrace = time.Minute
 
-// Check returns why the verified snapshot cannot replace the captured cluster. Restores, dry runs and prechecks share these checks.
+// Check returns why the verified snapshot cannot replace the captured cluster, or nil. Restores, dry runs and prechecks
+// share these checks.
 func Check(ctx context.Context, rc *steps.Context) (*observed.Problem, error) {
-	if problem, err := CheckTLSChange(ctx, rc, rc.Checkpoint.Cluster, rc.Checkpoint.Options); problem != nil || err != nil {
-		return problem, err
+	cp := rc.Checkpoint
+	problem, err := CheckTLSChange(ctx, rc, cp.Cluster, cp.Options)
+	if err != nil {
+		return nil, err
 	}
+	if problem != nil {
+		return problem, nil
+	}
+
 	minors, err := rc.RestoreMinors(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if problem, err := checkFit(rc.Checkpoint, minors); problem != nil || err != nil {
-		return problem, err
+	problem, err = checkFit(cp, minors)
+	if err != nil {
+		return nil, err
 	}
-	// This check takes 16 requests and lists all Nodes, so it runs only before the staging, and just before the intent to delete.
-	if rc.Checkpoint.Staged == nil || rc.State.Gates.Fenced {
-		if problem, err := checkMembersCanStart(ctx, rc); problem != nil || err != nil {
-			return problem, err
+	if problem != nil {
+		return problem, nil
+	}
+
+	// This check takes 16 requests and lists all Nodes, so it does not run in every reconcile.
+	beforeStaging := cp.Staged == nil
+	aboutToDelete := rc.State.Gates.Fenced
+	if beforeStaging || aboutToDelete {
+		if err := checkMembersCanStart(ctx, rc); err != nil {
+			return terminalAsRefusal(err)
 		}
 	}
-	switch {
-	case rc.Checkpoint.DryRun:
+
+	if cp.DryRun {
 		return blockerAsRefusal(dryRunRecreate(ctx, rc))
-	case rc.State.Now.Sub(rc.State.Job.StartedAt) >= stuckPodGrace:
+	}
+	if rc.State.Now.Sub(rc.State.Job.StartedAt) >= stuckPodGrace {
 		return blockerAsRefusal(checkPodsCanTerminate(ctx, rc))
 	}
 	return nil, nil
 }
 
-// The admission policy that checks the author of a TLS change, and the name of the RestoreJob that it always refuses in a dry run.
 const (
+	// tlsChangePolicy is the admission policy that checks who asks for a change of spec.tls.
 	tlsChangePolicy = "etcd-authority.cozy-etcd.io"
-	tlsChangeProbe  = "authority-probe"
+	// tlsChangeProbe is the name of a RestoreJob that the policy always refuses in a dry run.
+	tlsChangeProbe = "authority-probe"
 )
 
-// CheckTLSChange returns why the options may not change spec.tls of a cluster; nil if they may, or leave it unchanged.
+// CheckTLSChange returns why the options may not change spec.tls of a cluster. It returns nil if they may, or if they
+// leave spec.tls unchanged.
 func CheckTLSChange(
 	ctx context.Context, rc *steps.Context, cluster map[string]any, options checkpoint.Options,
 ) (*observed.Problem, error) {
 	if options.TLS == "" {
 		return nil, nil
 	}
-	dropped := clusterspec.DroppedTLS(cluster, clusterspec.WithChanges(&checkpoint.Checkpoint{Cluster: cluster, Options: options}))
-	confirmation, _, _ := unstructured.NestedString(cluster, "metadata", "annotations", backupsv1alpha1.AnnotationAllowTLSDowngrade)
-	if len(dropped) > 0 && !strings.EqualFold(confirmation, "true") {
-		return &observed.Problem{Reason: backupsv1alpha1.ReasonTLSDowngrade, Message: fmt.Sprintf(
-			"the new tls replaces spec.tls as a whole, and would turn off %s. Nothing was changed. Add what is missing, "+
-				"or confirm the downgrade and try again: kubectl -n %s annotate etcdcluster %s %s=true",
-			strings.Join(dropped, " and "), rc.Job.Namespace, rc.Application(), backupsv1alpha1.AnnotationAllowTLSDowngrade)}, nil
+
+	changed := clusterspec.WithChanges(&checkpoint.Checkpoint{Cluster: cluster, Options: options})
+	dropped := clusterspec.DroppedTLS(cluster, changed)
+	if len(dropped) > 0 && !tlsDowngradeConfirmed(cluster) {
+		message := fmt.Sprintf("the new tls replaces spec.tls as a whole, and would turn off %s. Nothing was changed. "+
+			"Add what is missing, or confirm the downgrade and try again: "+
+			"kubectl -n %s annotate etcdcluster %s %s=true",
+			strings.Join(dropped, " and "),
+			rc.Job.Namespace, rc.Application(), backupsv1alpha1.AnnotationAllowTLSDowngrade)
+		return &observed.Problem{Reason: backupsv1alpha1.ReasonTLSDowngrade, Message: message}, nil
 	}
-	probe := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: rc.Job.Namespace, Name: tlsChangeProbe}}
-	probe.Spec.BackupRef.Name = tlsChangeProbe
-	switch err := rc.Client.Create(ctx, probe, client.DryRunAll); {
-	case cozystack.DeniedByPolicy(err, tlsChangePolicy):
-		return nil, nil
-	case err != nil && !apierrors.IsAlreadyExists(err):
-		return nil, fmt.Errorf("check ValidatingAdmissionPolicy %s: %w", tlsChangePolicy, err)
-	}
-	return &observed.Problem{Reason: backupsv1alpha1.ReasonAuthorityPolicyMissing, Message: fmt.Sprintf(
-		"spec.tls cannot be changed, because the API server does not check who asks for it. Nothing was changed. "+
-			"Install ValidatingAdmissionPolicy and ValidatingAdmissionPolicyBinding %s of the chart etcd-controller", tlsChangePolicy)}, nil
+	return checkTLSChangePolicy(ctx, rc)
 }
 
-// checkFit returns why the verified snapshot does not fit the captured cluster, given the minor versions that the operator can restore.
+func tlsDowngradeConfirmed(cluster map[string]any) bool {
+	value, _, _ := unstructured.NestedString(cluster,
+		"metadata", "annotations", backupsv1alpha1.AnnotationAllowTLSDowngrade)
+	return strings.EqualFold(value, "true")
+}
+
+// checkTLSChangePolicy returns a refusal unless the API server enforces tlsChangePolicy. It finds out by creating the
+// probe RestoreJob in a dry run, which the policy must deny.
+func checkTLSChangePolicy(ctx context.Context, rc *steps.Context) (*observed.Problem, error) {
+	probe := &backupsv1alpha1.RestoreJob{
+		ObjectMeta: metav1.ObjectMeta{Namespace: rc.Job.Namespace, Name: tlsChangeProbe},
+	}
+	probe.Spec.BackupRef.Name = tlsChangeProbe
+	err := rc.Client.Create(ctx, probe, client.DryRunAll)
+	if cozystack.DeniedByPolicy(err, tlsChangePolicy) {
+		return nil, nil
+	}
+	// AlreadyExists also means that admission has accepted the probe.
+	if client.IgnoreAlreadyExists(err) != nil {
+		return nil, fmt.Errorf("check ValidatingAdmissionPolicy %s: %w", tlsChangePolicy, err)
+	}
+
+	message := fmt.Sprintf("spec.tls cannot be changed, because the API server does not check who asks for it. "+
+		"Nothing was changed. "+
+		"Install ValidatingAdmissionPolicy and ValidatingAdmissionPolicyBinding %s of the chart etcd-controller",
+		tlsChangePolicy)
+	return &observed.Problem{Reason: backupsv1alpha1.ReasonAuthorityPolicyMissing, Message: message}, nil
+}
+
+// checkFit returns why the verified snapshot does not fit the captured cluster, or nil. minors are the minor versions
+// of etcd that the operator can restore.
 func checkFit(cp *checkpoint.Checkpoint, minors []string) (*observed.Problem, error) {
-	t, err := steps.FitTarget(cp, minors)
+	target, err := steps.FitTarget(cp, minors)
 	if err != nil {
-		return refusalOf(err)
+		return terminalAsRefusal(err)
 	}
-	p := cp.Verified
-	facts := artifact.Facts{InUseBytes: p.InUseBytes, StorageVersion: p.Minor, Auth: artifact.Auth{Enabled: p.AuthEnabled}}
-	if p.CorruptMember != "" && cp.PreviousUID != "" { // without a live cluster, such data are better than none
-		facts.Alarms = []artifact.Alarm{{MemberID: p.CorruptMember, Type: artifact.AlarmCorrupt}}
+
+	verified := cp.Verified
+	facts := artifact.Facts{
+		InUseBytes:     verified.InUseBytes,
+		StorageVersion: verified.Minor,
+		Auth:           artifact.Auth{Enabled: verified.AuthEnabled},
 	}
-	if err := artifact.Fit(facts, artifact.PreparedBytes(p.DatabaseBytes, p.InUseBytes), t); err != nil {
-		return &observed.Problem{Reason: fault.ReasonOf(err, backupsv1alpha1.ReasonVersionUnsupported), Message: err.Error()}, nil
+	// The alarm CORRUPT counts only if a live cluster would be replaced. Otherwise such data are better than none.
+	replacesLiveCluster := cp.PreviousUID != ""
+	if verified.CorruptMember != "" && replacesLiveCluster {
+		facts.Alarms = []artifact.Alarm{{MemberID: verified.CorruptMember, Type: artifact.AlarmCorrupt}}
+	}
+
+	if err := artifact.Fit(facts, stagedSize(verified), target); err != nil {
+		return refusalFromError(err, backupsv1alpha1.ReasonVersionUnsupported), nil
 	}
 	return nil, nil
 }
 
-// largestStagedSize returns the size of the larger of the staged snapshot and the staged safety snapshot, as far as known.
+// stagedSize returns the size that the staged copy of a verified snapshot will have.
+func stagedSize(verified *verifier.Verified) int64 {
+	return artifact.PreparedBytes(verified.DatabaseBytes, verified.InUseBytes)
+}
+
+// largestStagedSize returns the size of the staged snapshot, or of the staged safety snapshot if that is known to be
+// larger.
 func largestStagedSize(cp *checkpoint.Checkpoint) int64 {
-	size := artifact.PreparedBytes(cp.Verified.DatabaseBytes, cp.Verified.InUseBytes)
-	if s := cp.Safety; s != nil && s.Verified != nil {
-		size = max(size, artifact.PreparedBytes(s.Verified.DatabaseBytes, s.Verified.InUseBytes))
+	size := stagedSize(cp.Verified)
+	if cp.Safety != nil && cp.Safety.Verified != nil {
+		size = max(size, stagedSize(cp.Safety.Verified))
 	}
 	return size
 }
 
-// checkMembersCanStart returns why new members could not start. Running members have already read their Secrets and bound their volumes,
-// so they do not notice what is missing, and a rollback would fail in the same way.
-func checkMembersCanStart(ctx context.Context, rc *steps.Context) (*observed.Problem, error) {
-	cluster, err := etcdv1alpha2.ClusterOf(&unstructured.Unstructured{Object: clusterspec.WithChanges(rc.Checkpoint)})
+// checkMembersCanStart returns a terminal error if new members could not start. The running members prove nothing: they
+// have already read their Secrets and bound their volumes, so they do not notice what is missing. And a rollback would
+// fail in the same way as the restore.
+func checkMembersCanStart(ctx context.Context, rc *steps.Context) error {
+	cp := rc.Checkpoint
+	cluster, err := etcdv1alpha2.ClusterOf(&unstructured.Unstructured{Object: clusterspec.WithChanges(cp)})
 	if err != nil {
-		// returned as the problem
-		return &observed.Problem{Reason: backupsv1alpha1.ReasonRecreateRefused, Message: err.Error()}, nil //nolint:nilerr
+		return fault.Terminalf(backupsv1alpha1.ReasonRecreateRefused, "%w", err)
 	}
 	cluster.Namespace = rc.Job.Namespace
-	err = etcd.CheckMemberSecrets(ctx, rc.Reader, cluster, rc.State.Now)
-	if err == nil {
-		err = rc.Preflight().CheckStorageClass(ctx, cluster, rc.Checkpoint.KeepVolumesSeconds > 0)
+
+	if err := etcd.CheckMemberSecrets(ctx, rc.Reader, cluster, rc.State.Now); err != nil {
+		return err
 	}
-	if err == nil {
-		err = rc.Preflight().CheckRecreation(ctx, cluster, rc.Cluster != nil, largestStagedSize(rc.Checkpoint))
+	retainsVolumes := cp.KeepVolumesSeconds > 0
+	if err := rc.Preflight().CheckStorageClass(ctx, cluster, retainsVolumes); err != nil {
+		return err
 	}
-	// A Pod that would not terminate is reported first, and its node may still come back.
-	if err == nil && rc.Cluster != nil && checkPodsCanTerminate(ctx, rc) == nil {
-		err = rc.Preflight().CheckNodes(ctx, cluster, rc.State.Cluster.ReadyMembers)
+	clusterExists := rc.Cluster != nil
+	if err := rc.Preflight().CheckRecreation(ctx, cluster, clusterExists, largestStagedSize(cp)); err != nil {
+		return err
 	}
-	return refusalOf(err)
+	if !clusterExists {
+		return nil
+	}
+
+	// The nodes are not checked while a Pod would not terminate. Check reports that Pod first, and its node may still
+	// come back.
+	if checkPodsCanTerminate(ctx, rc) == nil {
+		return rc.Preflight().CheckNodes(ctx, cluster, rc.State.Cluster.ReadyMembers)
+	}
+	return nil
 }
 
 // dryRunRecreate checks that the cluster can be deleted and recreated now. It changes nothing.
@@ -154,16 +220,22 @@ func dryRunRecreate(ctx context.Context, rc *steps.Context) error {
 	if err := rc.StoreCA.PrepareRestore(ctx, rc.Job.Namespace, rc.Checkpoint.Source, rc.Checkpoint.DryRun); err != nil {
 		return err
 	}
-	err := rc.Client.Create(ctx, clusterspec.Recreated(rc.Checkpoint), client.DryRunAll, client.FieldOwner(fieldmanager.Restore))
+
+	recreated := clusterspec.Recreated(rc.Checkpoint)
+	err := rc.Client.Create(ctx, recreated, client.DryRunAll, client.FieldOwner(fieldmanager.Restore))
 	switch {
-	case apierrors.IsAlreadyExists(err): // admission and validation come first
+	case apierrors.IsAlreadyExists(err):
+		// The API server runs admission and validation before it looks for an existing object, so both have passed.
 		return nil
-	case refusedByFence(err) && !rc.State.Lock.Fenced: // the fence of an earlier restore, which this one replaces
+	case refusedByFence(err) && !rc.State.Lock.Fenced:
+		// The fence is from an earlier restore, and this restore will replace it.
 		return nil
-	case rc.Cluster != nil && preflight.RefusedByQuota(err): // quotas are checked last, and the deletion frees one cluster
+	case rc.Cluster != nil && preflight.RefusedByQuota(err):
+		// The API server checks quotas last, and the deletion will free the quota of one cluster.
 		return nil
 	case apierrors.IsForbidden(err):
-		return fault.Transientf(backupsv1alpha1.ReasonRecreateRefused, "the API server would refuse the recreated EtcdCluster: %w", err)
+		return fault.Transientf(backupsv1alpha1.ReasonRecreateRefused,
+			"the API server would refuse the recreated EtcdCluster: %w", err)
 	}
 	return classifyCreateError(err, "the API server would refuse the recreated EtcdCluster")
 }
@@ -175,19 +247,24 @@ func checkPodsCanTerminate(ctx context.Context, rc *steps.Context) error {
 	return rc.Preflight().CheckPodsCanTerminate(ctx, rc.Job.Namespace, rc.Application(), rc.State.Now)
 }
 
-// refusalOf turns a terminal error into a refusal. Any other stays an error.
-func refusalOf(err error) (*observed.Problem, error) {
+// terminalAsRefusal turns a terminal error into a refusal. Any other error stays an error.
+func terminalAsRefusal(err error) (*observed.Problem, error) {
 	if fault.ClassOf(err) == fault.Terminal {
-		return &observed.Problem{Reason: fault.ReasonOf(err, backupsv1alpha1.ReasonInternalError), Message: err.Error()}, nil
+		return refusalFromError(err, backupsv1alpha1.ReasonInternalError), nil
 	}
 	return nil, err
 }
 
-// blockerAsRefusal turns what a restore would wait for into a refusal. A failed read stays an error.
+// blockerAsRefusal turns an error that would stop or delay a restore into a refusal. A conflict stays an error, and so
+// does an error without a class, such as a failed read.
 func blockerAsRefusal(err error) (*observed.Problem, error) {
-	var known *fault.Error
-	if errors.As(err, &known) && known.Class != fault.Conflict {
-		return &observed.Problem{Reason: fault.ReasonOf(err, backupsv1alpha1.ReasonRecreateRefused), Message: err.Error()}, nil
+	var classified *fault.Error
+	if errors.As(err, &classified) && classified.Class != fault.Conflict {
+		return refusalFromError(err, backupsv1alpha1.ReasonRecreateRefused), nil
 	}
 	return nil, err
+}
+
+func refusalFromError(err error, fallbackReason string) *observed.Problem {
+	return &observed.Problem{Reason: fault.ReasonOf(err, fallbackReason), Message: err.Error()}
 }

@@ -8,64 +8,16 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
-
-// HalfRestoredRules stop the control planes that are half restored in the Backup, before the cluster is replaced with it.
-var HalfRestoredRules = []steps.Rule{
-	{Name: "StopHalfRestored", When: steps.AnyControlPlane(needsStop), Then: func(state.Observed) steps.Decision {
-		return steps.WithStatus(steps.Do("StopHalfRestored", steps.ForEachControlPlane(steps.Where(needsStop), kamaji.Scaler.Stop),
-			backupsv1alpha1.ReasonSleeping,
-			"stopping the control planes that are half restored in the Backup"))
-	}},
-	{Name: "AwaitHalfRestored",
-		When: func(s state.Observed) bool { return !steps.AllStopped(s) },
-		Then: steps.DecideAwaitScaleDown},
-}
-
-func needsStop(p observed.ControlPlane) bool {
-	return p.OwnerActive() || p.NeedsScaleDown() || p.NeedsPause()
-}
-
-// controlPlanesToScale returns those that are half restored in the Backup and, once the cluster is recreated, those that an
-// unfinished restore or a migration has left stopped.
-func controlPlanesToScale(ctx context.Context, rc *steps.Context) ([]string, error) {
-	cp, finder := rc.Checkpoint, rc.Finder()
-	// A tenant can write the Backup's list, so only control planes on this etcd count.
-	listed := func(p *kamajiv1alpha1.TenantControlPlane) bool {
-		return slices.Contains(cp.HalfRestored, p.Namespace+"/"+p.Name)
-	}
-	switch {
-	case steps.Replaced(cp) && (len(cp.HalfRestored) > 0 || searchesStoppedControlPlanes(rc.State)):
-		finder.AllowStale = steps.NeedsHistory(rc.State) // they were stopped before this restore, and a second search follows
-		// The restore ends even if the control planes cannot be listed.
-		names, _ := rc.ControlPlaneNames(ctx, finder, func(p *kamajiv1alpha1.TenantControlPlane) bool {
-			return listed(p) || metav1.HasAnnotation(p.ObjectMeta, backupsv1alpha1.AnnotationAsleepFor) ||
-				metav1.HasAnnotation(p.ObjectMeta, backupsv1alpha1.AnnotationHalfRestored)
-		})
-		return names, nil
-	case len(cp.HalfRestored) > 0 && (state.Reversible(rc.State) || state.Decided(rc.State)):
-		return rc.ControlPlaneNames(ctx, finder, listed)
-	}
-	return nil, nil
-}
-
-// searchesStoppedControlPlanes reports whether a successful Replace restore is at its first step after the outcome, or at the last before
-// it restarts API servers. Each search lists all control planes of the platform; the second covers a failure of the first.
-func searchesStoppedControlPlanes(s state.Observed) bool {
-	fenced := s.Lock.Mine && s.Lock.Fence
-	return steps.NeedsHistory(s) || !fenced && !s.APIServers.Listed
-}
 
 // +kubebuilder:rbac:groups=apps,resources=deployments;replicasets,verbs=get
 // +kubebuilder:rbac:groups="",resources=pods,verbs=list
@@ -79,155 +31,231 @@ const (
 	maxListErrors    = 100
 )
 
-// APIServerRules restart the tenant API servers one at a time, because their caches are from the previous cluster.
+// APIServerRules restart the tenant API servers one at a time, because their caches are from the previous cluster. Each
+// step has a time limit. The restart affects the result of the restore only if a replacement Pod does not become ready.
 var APIServerRules = []steps.Rule{
-	{Name: "ListAPIServers",
+	{
+		Name: "ListAPIServers",
 		When: func(s state.Observed) bool { return RestartsAPIServers(s) && !s.APIServers.Listed },
 		Then: func(state.Observed) steps.Decision {
 			return steps.Persist("ListAPIServers", listAPIServers, backupsv1alpha1.ReasonRestartingConsumers,
 				"the cluster is healthy; looking for the control planes that use it")
-		}},
-	{Name: "RecordAPIServers",
+		},
+	},
+	{
+		Name: "RecordAPIServers",
 		When: func(s state.Observed) bool { return RestartsAPIServers(s) && s.APIServers.Changed },
 		Then: func(state.Observed) steps.Decision {
-			return steps.Persist("RecordAPIServers", recordAPIServers, backupsv1alpha1.ReasonRestartingConsumers,
+			return steps.Persist("RecordAPIServers", saveRestartProgress, backupsv1alpha1.ReasonRestartingConsumers,
 				"the cluster is healthy; its control planes' API servers are being restarted")
-		}},
-	{Name: "ReportAPIServers",
+		},
+	},
+	{
+		Name: "ReportAPIServers",
 		When: func(s state.Observed) bool { return RestartsAPIServers(s) && !s.APIServers.Reported },
 		Then: func(state.Observed) steps.Decision {
-			return steps.Do("ReportAPIServers", reportAPIServers, backupsv1alpha1.ReasonRestartingConsumers,
+			return steps.Do("ReportAPIServers", reportRestartProgress, backupsv1alpha1.ReasonRestartingConsumers,
 				"the cluster is healthy; updating the report")
-		}},
-	{Name: "Evict",
+		},
+	},
+	{
+		Name: "Evict",
 		When: func(s state.Observed) bool { return RestartsAPIServers(s) && s.APIServers.Next != "" },
 		Then: func(s state.Observed) steps.Decision {
-			return steps.WithStatus(steps.Do("Evict", evict, backupsv1alpha1.ReasonRestartingConsumers,
+			return steps.WithStatus(steps.Do("Evict", evictNextAPIServer, backupsv1alpha1.ReasonRestartingConsumers,
 				"the cluster is healthy; evicting Pod %s", s.APIServers.Next))
-		}},
-	{Name: "AwaitAPIServers",
+		},
+	},
+	{
+		Name: "AwaitAPIServers",
 		When: func(s state.Observed) bool { return RestartsAPIServers(s) && s.APIServers.Waiting != "" },
 		Then: func(s state.Observed) steps.Decision {
-			return steps.Decide.Wait(recheckAPIServers, backupsv1alpha1.ReasonRestartingConsumers, "the cluster is healthy; %s",
-				s.APIServers.Waiting)
-		}},
+			return steps.Decide.Wait(recheckAPIServers, backupsv1alpha1.ReasonRestartingConsumers,
+				"the cluster is healthy; %s", s.APIServers.Waiting)
+		},
+	},
 }
 
-// RestartsAPIServers reports whether a restored or rolled back cluster is up, and its API servers are to be restarted. Each step has a
-// time limit. Only a replacement that does not become ready affects the result of the restore.
+// RestartsAPIServers reports whether a restored or rolled back cluster is up, and the tenant API servers that use it
+// are to be restarted.
 func RestartsAPIServers(s state.Observed) bool {
-	return state.Decided(s) && s.Checkpoint.Outcome.ClusterRecreated() && !s.Checkpoint.DryRun && !s.Checkpoint.SkipAPIServerRestart &&
-		s.Ours() && s.Bootstrapped() && !s.Job.Deleting && !s.Namespace.Terminating
+	if !state.Decided(s) || !s.Checkpoint.Outcome.ClusterRecreated() {
+		return false
+	}
+	if s.Checkpoint.DryRun || s.Checkpoint.SkipAPIServerRestart {
+		return false
+	}
+	if s.Job.Deleting || s.Namespace.Terminating {
+		return false
+	}
+	return s.Ours() && s.Bootstrapped()
 }
 
-// ObserveAPIServers reads how far the restart of the tenant API servers is.
+// ObserveAPIServers reads the progress of the restart of the tenant API servers.
 func ObserveAPIServers(ctx context.Context, rc *steps.Context) error {
-	cp := rc.Checkpoint
-	if cp == nil || cp.APIServerRestart == nil || state.Terminal(rc.State) || !RestartsAPIServers(rc.State) {
+	if rc.Checkpoint == nil || rc.Checkpoint.APIServerRestart == nil {
 		return nil
 	}
-	f := &rc.State.APIServers
-	f.Listed = true
+	if state.Terminal(rc.State) || !RestartsAPIServers(rc.State) {
+		return nil
+	}
+	saved := rc.Checkpoint.APIServerRestart
+
 	listPods := func(namespace, controlPlane string) ([]kamaji.Pod, error) {
 		pods, err := rc.Finder().APIServers(ctx, namespace, controlPlane, "")
-		now := make([]kamaji.Pod, 0, len(pods))
-		for i := range pods {
-			now = append(now, kamaji.Pod{UID: pods[i].UID, Ready: kamaji.PodReady(&pods[i]), Terminating: !pods[i].DeletionTimestamp.IsZero()})
-		}
-		return now, err
+		return podStates(pods), err
 	}
-	step := kamaji.AdvanceRestart(cp.APIServerRestart, listPods, rc.State.Now)
-	rc.APIServers = step.Restart
-	f.Changed, f.Next, f.Waiting = step.Changed, step.Next, status.Brief(step.Waiting)
-	for _, p := range cp.APIServerRestart.Pods {
-		if p.ReplacementFailed {
-			f.NotReady = append(f.NotReady, p.Namespace+"/"+p.ControlPlane)
+	progress := kamaji.AdvanceRestart(saved, listPods, rc.State.Now)
+	rc.APIServers = progress.Restart
+
+	servers := &rc.State.APIServers
+	servers.Listed = true
+	servers.Changed = progress.Changed
+	servers.Next = progress.Next
+	servers.Waiting = status.Brief(progress.Waiting)
+	for _, pod := range saved.Pods {
+		if pod.ReplacementFailed {
+			servers.NotReady = append(servers.NotReady, pod.Namespace+"/"+pod.ControlPlane)
 		}
 	}
-	count := report.SummarizeRestart(cp.APIServerRestart)
-	f.Reported = rc.Report == nil || count.Empty() || rc.Report.Annotations[backupsv1alpha1.AnnotationConsumers] == count.Progress()
+	servers.Reported = reportShowsProgress(rc.Report, saved)
 	return nil
 }
 
-// listAPIServers records the Pods to restart. It skips control planes that were started after the restore, as after a migration.
+// podStates reduces Pods to the facts that the restart decides from.
+func podStates(pods []corev1.Pod) []kamaji.Pod {
+	states := make([]kamaji.Pod, 0, len(pods))
+	for i := range pods {
+		pod := &pods[i]
+		states = append(states, kamaji.Pod{
+			UID:         pod.UID,
+			Ready:       kamaji.PodReady(pod),
+			Terminating: !pod.DeletionTimestamp.IsZero(),
+		})
+	}
+	return states
+}
+
+// reportShowsProgress reports whether the report's ConfigMap is up to date with the restart. That is also the case if
+// there is no report, or nothing to say in it.
+func reportShowsProgress(configMap *metav1.PartialObjectMetadata, restart *kamaji.Restart) bool {
+	summary := report.SummarizeRestart(restart)
+	if configMap == nil || summary.Empty() {
+		return true
+	}
+	return configMap.Annotations[backupsv1alpha1.AnnotationConsumers] == summary.Progress()
+}
+
+// listAPIServers saves the list of Pods to restart. An error of the listing is saved with it, and does not stop the
+// restore.
 func listAPIServers(ctx context.Context, rc *steps.Context) error {
-	list := &kamaji.Restart{StartedAt: metav1.NewTime(rc.State.Now)}
+	restart := &kamaji.Restart{StartedAt: metav1.NewTime(rc.State.Now)}
 	_, controlPlanes, err := rc.Finder().ControlPlanes(ctx, rc.Job.Namespace, rc.Checkpoint.Application)
 	if err != nil {
-		list.Errors = append(list.Errors, status.Brief(err.Error()))
+		restart.Errors = append(restart.Errors, status.Brief(err.Error()))
 	}
+
 	for i := range controlPlanes {
-		pods, err := rc.Finder().APIServers(ctx, controlPlanes[i].Namespace, controlPlanes[i].Name, controlPlanes[i].UID)
-		if err != nil && len(list.Errors) < maxListErrors {
-			list.Errors = append(list.Errors, status.Brief(fmt.Sprintf("%s/%s: %v",
-				controlPlanes[i].Namespace, controlPlanes[i].Name, err)))
+		controlPlane := &controlPlanes[i]
+		pods, err := rc.Finder().APIServers(ctx, controlPlane.Namespace, controlPlane.Name, controlPlane.UID)
+		if err != nil && len(restart.Errors) < maxListErrors {
+			message := fmt.Sprintf("%s/%s: %v", controlPlane.Namespace, controlPlane.Name, err)
+			restart.Errors = append(restart.Errors, status.Brief(message))
 		}
-		// A Pod that has ended has no cache to lose, and evicting it starts no replacement.
-		pods = slices.DeleteFunc(pods, func(p corev1.Pod) bool {
-			return p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
-		})
-		// Only whole control planes are skipped: a Pod that is not listed would count as the replacement of an evicted one.
-		if !slices.ContainsFunc(pods, func(p corev1.Pod) bool { return predatesRestore(rc.State, p) }) {
-			continue
-		}
-		for j := range pods {
-			if len(list.Pods) == maxAPIServerPods {
-				list.Omitted++
+
+		for _, pod := range podsToRestart(rc.State, pods) {
+			if len(restart.Pods) == maxAPIServerPods {
+				restart.Omitted++
 				continue
 			}
-			list.Pods = append(list.Pods, kamaji.APIServerPod{
-				Namespace: pods[j].Namespace, ControlPlane: controlPlanes[i].Name, Name: pods[j].Name, UID: pods[j].UID,
+			restart.Pods = append(restart.Pods, kamaji.APIServerPod{
+				Namespace:    pod.Namespace,
+				ControlPlane: controlPlane.Name,
+				Name:         pod.Name,
+				UID:          pod.UID,
 			})
 		}
 	}
-	rc.Checkpoint.APIServerRestart = list
+
+	rc.Checkpoint.APIServerRestart = restart
 	return rc.SaveCheckpoint(ctx)
 }
 
-// predatesRestore reports whether a Pod needs a restart. One that was created after the recreated cluster cannot have seen the previous
-// one; both timestamps are the API server's, so the controller's clock does not matter. One from before the outcome is still restarted,
-// since it may be in a crash loop.
+// podsToRestart chooses among the API servers of one control plane. It returns none if all of them were started after
+// the restore, as after a migration.
+func podsToRestart(s state.Observed, pods []corev1.Pod) []corev1.Pod {
+	// A Pod that has ended has no cache to lose, and evicting it starts no replacement.
+	running := slices.DeleteFunc(pods, func(pod corev1.Pod) bool {
+		return pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
+	})
+
+	// Either all Pods are restarted or none, because an unlisted Pod would count as the replacement of an evicted Pod.
+	for _, pod := range running {
+		if predatesRestore(s, pod) {
+			return running
+		}
+	}
+	return nil
+}
+
+// predatesRestore reports whether a Pod needs a restart.
 func predatesRestore(s state.Observed, pod corev1.Pod) bool {
 	created := pod.CreationTimestamp.Time
-	return !created.After(s.Cluster.CreatedAt) || created.Before(s.Checkpoint.Outcome.At.Time)
+	// Both timestamps are the API server's, so the controller's clock does not matter.
+	mayKnowPreviousCluster := !created.After(s.Cluster.CreatedAt)
+	// A Pod that started while the cluster was still being restored has no stale cache, but may be in a crash loop.
+	startedBeforeOutcome := created.Before(s.Checkpoint.Outcome.At.Time)
+	return mayKnowPreviousCluster || startedBeforeOutcome
 }
 
-// evict evicts one Pod by UID, so that a repeated request cannot hit its replacement. A refusal by a PodDisruptionBudget is retried later.
-// Success is not recorded here: the next reconcile sees the Pod terminating or gone.
-func evict(ctx context.Context, rc *steps.Context) error {
-	i := kamaji.NextPod(rc.Checkpoint.APIServerRestart)
-	if i < 0 {
+// evictNextAPIServer evicts one Pod by UID, so that a repeated request cannot hit its replacement. A refusal, as by a
+// PodDisruptionBudget, is saved and retried later. Success is not saved here: the next reconcile sees that the Pod is
+// terminating or gone.
+func evictNextAPIServer(ctx context.Context, rc *steps.Context) error {
+	next := kamaji.NextPod(rc.Checkpoint.APIServerRestart)
+	if next < 0 {
 		return nil
 	}
-	p := &rc.Checkpoint.APIServerRestart.Pods[i]
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name}}
-	uid := p.UID
-	err := rc.Client.SubResource("eviction").Create(ctx, pod, &policyv1.Eviction{
-		ObjectMeta:    metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name},
+	server := &rc.Checkpoint.APIServerRestart.Pods[next]
+
+	uid := server.UID
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: server.Namespace, Name: server.Name}}
+	eviction := &policyv1.Eviction{
+		ObjectMeta:    metav1.ObjectMeta{Namespace: server.Namespace, Name: server.Name},
 		DeleteOptions: &metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &uid}},
-	})
-	if err == nil || apierrors.IsNotFound(err) {
+	}
+	err := client.IgnoreNotFound(rc.Client.SubResource("eviction").Create(ctx, pod, eviction))
+	if err == nil {
 		return nil
 	}
+
 	now := metav1.NewTime(rc.State.Now)
-	p.TriedAt, p.Message = &now, status.Brief(err.Error())
-	if p.Since == nil {
-		p.Since = &now
+	server.TriedAt = &now
+	server.Message = status.Brief(err.Error())
+	if server.Since == nil {
+		server.Since = &now
 	}
 	return rc.SaveCheckpoint(ctx)
 }
 
-func reportAPIServers(ctx context.Context, rc *steps.Context) error {
-	count := report.SummarizeRestart(rc.Checkpoint.APIServerRestart)
-	err := rc.UpdateReport(ctx, map[string]string{backupsv1alpha1.AnnotationConsumers: count.Progress()},
-		func(r *report.Report) { r.APIServerRestart = &count })
-	if err != nil || rc.Checkpoint.ReportError == "" {
+// reportRestartProgress copies the progress of the restart from the checkpoint to the report.
+func reportRestartProgress(ctx context.Context, rc *steps.Context) error {
+	summary := report.SummarizeRestart(rc.Checkpoint.APIServerRestart)
+	annotations := map[string]string{backupsv1alpha1.AnnotationConsumers: summary.Progress()}
+	err := rc.UpdateReport(ctx, annotations, func(r *report.Report) { r.APIServerRestart = &summary })
+	if err != nil {
 		return err
 	}
-	return rc.SaveCheckpoint(ctx)
+
+	// If UpdateReport has given up on the report, it has put the cause into the checkpoint.
+	if rc.Checkpoint.ReportError != "" {
+		return rc.SaveCheckpoint(ctx)
+	}
+	return nil
 }
 
-func recordAPIServers(ctx context.Context, rc *steps.Context) error {
+// saveRestartProgress saves the progress that ObserveAPIServers has found.
+func saveRestartProgress(ctx context.Context, rc *steps.Context) error {
 	rc.Checkpoint.APIServerRestart = rc.APIServers
 	return rc.SaveCheckpoint(ctx)
 }

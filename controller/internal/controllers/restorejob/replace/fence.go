@@ -22,50 +22,68 @@ import (
 )
 
 const (
-	// FenceGrace is how long the API server may take to notice the Lease. After that the policy is reported as missing.
-	FenceGrace          = 10 * time.Second
+	// FenceGrace is how long the API server may take to notice the fence on the lock's Lease. After that, the admission
+	// policy is reported as missing.
+	FenceGrace = 10 * time.Second
+	// recheckFence and recheckMissingFence are the intervals of the probes, within FenceGrace and after it.
 	recheckFence        = 100 * time.Millisecond
 	recheckMissingFence = 5 * time.Second
 )
 
-// FenceRules make the API server refuse any EtcdCluster of the application that does not start from the staged snapshot.
+// FenceRules make the API server refuse any EtcdCluster of the application that does not start from the staged
+// snapshot.
 var FenceRules = []steps.Rule{
-	{Name: "Fence",
+	{
+		Name: "Fence",
 		When: func(s state.Observed) bool { return !s.Lock.Fenced },
-		Then: decideFence},
-	{Name: "AwaitFence",
+		Then: decideFence,
+	},
+	{
+		Name: "AwaitFence",
 		When: func(s state.Observed) bool { return !s.Gates.Fenced },
-		Then: func(s state.Observed) steps.Decision {
-			if s.Now.Sub(s.Lock.FencedAt) < FenceGrace {
-				return steps.Decide.Wait(recheckFence, backupsv1alpha1.ReasonFencing,
-					"waiting until the API server refuses an empty EtcdCluster")
-			}
-			return steps.Decide.Wait(recheckMissingFence, backupsv1alpha1.ReasonFenceMissing, "%s: nothing is deleted before that",
-				steps.FenceMissingMessage(s))
-		}},
+		Then: decideAwaitFence,
+	},
 }
 
 // RemoveFenceRules remove the fence once the outcome is recorded.
 var RemoveFenceRules = []steps.Rule{
-	{Name: "RemoveFence",
-		When: func(s state.Observed) bool { return s.Lock.Mine && s.Lock.Fence && steps.FenceUnneeded(s) },
+	{
+		Name: "RemoveFence",
+		When: func(s state.Observed) bool { return holdsLockWithFence(s) && steps.FenceUnneeded(s) },
 		Then: func(state.Observed) steps.Decision {
 			return steps.Do("RemoveFence", removeFence, backupsv1alpha1.ReasonResuming, "removing the fence")
-		}},
+		},
+	},
 }
+
+// holdsLockWithFence reports whether this job holds the lock and a fence is on, whichever restore has set it.
+func holdsLockWithFence(s state.Observed) bool { return s.Lock.Mine && s.Lock.Fence }
+
+// fenceGraceOver reports whether the API server has had enough time to notice the fence.
+func fenceGraceOver(s state.Observed) bool { return s.Now.Sub(s.Lock.FencedAt) >= FenceGrace }
 
 func decideFence(state.Observed) steps.Decision {
-	return steps.Do("Fence", setFence, backupsv1alpha1.ReasonFencing,
-		"blocking the creation of any EtcdCluster but the restored one").With(steps.Detail{Retry: steps.RetryLate})
+	decision := steps.Do("Fence", setFence, backupsv1alpha1.ReasonFencing,
+		"blocking the creation of any EtcdCluster but the restored one")
+	return decision.With(steps.Detail{Retry: steps.RetryLate})
 }
 
-// setFence also takes the lock if it is free.
+func decideAwaitFence(s state.Observed) steps.Decision {
+	if fenceGraceOver(s) {
+		return steps.Decide.Wait(recheckMissingFence, backupsv1alpha1.ReasonFenceMissing,
+			"%s: nothing is deleted before that", steps.FenceMissingMessage(s))
+	}
+	return steps.Decide.Wait(recheckFence, backupsv1alpha1.ReasonFencing,
+		"waiting until the API server refuses an empty EtcdCluster")
+}
+
+// setFence turns the fence on. It also takes the lock, unless another job holds it or is ahead in the queue.
 func setFence(ctx context.Context, rc *steps.Context) error {
 	if rc.State.Lock.Ahead == "" {
 		rc.Lock.Acquire(lock.RestoreClaim(rc.Job))
 	}
-	f := DesiredFence(rc, nil)
-	rc.Lock.Fence = &f
+	fence := DesiredFence(rc, nil)
+	rc.Lock.Fence = &fence
 	return rc.Locks.Save(ctx, rc.Lock)
 }
 
@@ -74,56 +92,77 @@ func removeFence(ctx context.Context, rc *steps.Context) error {
 	return rc.Locks.Save(ctx, rc.Lock)
 }
 
-// DesiredFence returns the fence that admits only the snapshot that this restore's cluster starts from.
+// DesiredFence returns the fence that admits only the snapshot that this restore's cluster starts from. If old is not
+// nil, the result takes its timestamp, so that the caller can compare the two fences.
 func DesiredFence(rc *steps.Context, old *lock.Fence) lock.Fence {
-	start := rc.Checkpoint.BootstrapSource()
-	f := lock.Fence{Job: rc.Job.Name, Source: fencedSource(start, start.Key)}
+	source := rc.Checkpoint.BootstrapSource()
+	fence := lock.Fence{Job: rc.Job.Name, Source: fencedSource(source, source.Key)}
 	switch {
 	case rc.Checkpoint.Release != nil:
-		f.Release = lock.ReleaseRef(rc.Checkpoint.Release.Name, rc.Checkpoint.Release.UID)
+		fence.Release = lock.ReleaseRef(rc.Checkpoint.Release.Name, rc.Checkpoint.Release.UID)
 	case rc.Release != nil:
-		f.Release = lock.ReleaseRef(rc.Release.Typed.Name, rc.Release.Typed.UID)
+		fence.Release = lock.ReleaseRef(rc.Release.Typed.Name, rc.Release.Typed.UID)
 	}
 	if old != nil {
-		f.Since = old.Since
+		fence.Since = old.Since
 	}
-	return f
+	return fence
 }
 
 // OwnsFence reports whether the fence on the lock names this restore's staged snapshot.
 func OwnsFence(rc *steps.Context) bool {
-	cp, fence := rc.Checkpoint, rc.Lock.Fence
-	return cp != nil && fence != nil && fence.Source == fencedSource(cp.Source, artifact.PreparedKey(cp.Source.Key, string(rc.Job.UID)))
+	fence := rc.Lock.Fence
+	if rc.Checkpoint == nil || fence == nil {
+		return false
+	}
+	source := rc.Checkpoint.Source
+	stagedKey := artifact.PreparedKey(source.Key, string(rc.Job.UID))
+	return fence.Source == fencedSource(source, stagedKey)
 }
 
-// fencedSource formats an object as the admission policy does. It includes the endpoint, since another one may have the same bucket and
-// key.
-func fencedSource(s location.Source, key string) string {
-	return s.Endpoint + "/" + s.Bucket + "/" + key
+// fencedSource formats the location of an object as the admission policy does. It includes the endpoint, since another
+// store may have the same bucket and key.
+func fencedSource(source location.Source, key string) string {
+	return source.Endpoint + "/" + source.Bucket + "/" + key
 }
 
-// ObserveFence probes the fence until the intent to delete. With --allow-missing-fence it probes until the end, for the status.
+// ObserveFence probes whether the API server enforces the fence.
 func ObserveFence(ctx context.Context, rc *steps.Context) error {
-	s := &rc.State
-	if s.Checkpoint == nil || state.Decided(*s) || !s.Lock.Fenced || (s.Checkpoint.DeleteIntended && !rc.MissingFence) {
+	if !needsFenceProbe(rc) {
 		return nil
 	}
-	works, err := probeFence(ctx, rc)
+	enforced, err := probeFence(ctx, rc)
 	if err != nil {
-		s.Lock.FenceError = err.Error()
+		rc.State.Lock.FenceError = err.Error()
 	}
-	s.Gates.Fenced = works || (rc.MissingFence && state.Reversible(*s) && s.Now.Sub(s.Lock.FencedAt) >= FenceGrace)
+
+	// With --allow-missing-fence, the restore waits only for FenceGrace, and then deletes the cluster without a fence.
+	waived := rc.MissingFence && state.Reversible(rc.State) && fenceGraceOver(rc.State)
+	rc.State.Gates.Fenced = enforced || waived
 	return nil //nolint:nilerr // a failed probe is part of the state
 }
 
-// probeFence creates an empty cluster in a dry run, and reports whether the fence refuses it. Admission runs before the check for an
-// existing object, so this also works while the cluster exists. Any other refusal is returned as an error.
+// needsFenceProbe reports whether the fence is on and the intent to delete is not saved yet. With --allow-missing-fence
+// the probes continue until the outcome, so that the status can say whether the fence works.
+func needsFenceProbe(rc *steps.Context) bool {
+	s := rc.State
+	inProgress := s.Checkpoint != nil && !state.Decided(s)
+	if !inProgress || !s.Lock.Fenced {
+		return false
+	}
+	return !s.Checkpoint.DeleteIntended || rc.MissingFence
+}
+
+// probeFence creates an empty cluster in a dry run, and reports whether the fence refuses it. Admission runs before the
+// check for an existing object, so this also works while the cluster exists. Any other refusal is returned as an error.
 func probeFence(ctx context.Context, rc *steps.Context) (bool, error) {
 	empty := clusterspec.Recreated(rc.Checkpoint)
 	unstructured.RemoveNestedField(empty.Object, "spec", "bootstrap")
+
 	err := rc.Client.Create(ctx, empty, client.DryRunAll, client.FieldOwner(fieldmanager.Restore))
 	switch {
-	case err == nil, apierrors.IsAlreadyExists(err), preflight.RefusedByQuota(err): // quotas come after all policies
+	case err == nil, apierrors.IsAlreadyExists(err), preflight.RefusedByQuota(err):
+		// No policy has refused the cluster. The API server checks quotas only after all policies.
 		return false, nil
 	case refusedByFence(err):
 		return true, nil
@@ -135,11 +174,15 @@ func refusedByFence(err error) bool {
 	return cozystack.DeniedByPolicy(err, steps.FencePolicy)
 }
 
-// requireFence probes the fence just before the deletion, since the policy may have been removed while no controller was running.
+// requireFence probes the fence just before the deletion, since the policy may have been removed while no controller
+// was running.
 func requireFence(ctx context.Context, rc *steps.Context) error {
-	works, err := probeFence(ctx, rc)
-	if err != nil || works || rc.MissingFence {
+	enforced, err := probeFence(ctx, rc)
+	if err != nil {
 		return err
+	}
+	if enforced || rc.MissingFence {
+		return nil
 	}
 	return fault.Transientf(backupsv1alpha1.ReasonFenceMissing, "%s", steps.FenceMissingMessage(rc.State))
 }

@@ -1,7 +1,6 @@
 package replace
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -9,12 +8,12 @@ import (
 	"slices"
 	"sort"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/types"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
@@ -28,112 +27,163 @@ import (
 
 // ObserveMembers reads the members of the recreated cluster until the outcome is recorded.
 func ObserveMembers(ctx context.Context, rc *steps.Context) error {
-	if !rc.State.Ours() || rc.State.Checkpoint == nil || rc.State.Checkpoint.Outcome != nil {
+	inProgress := rc.State.Checkpoint != nil && !state.Decided(rc.State)
+	if !inProgress || !rc.State.Ours() {
 		return nil
 	}
 	owned, err := members.Of(ctx, rc.Reader, rc.Cluster)
 	if err != nil {
 		return err
 	}
-	podless := map[types.UID]*etcdv1alpha2.EtcdMember{}
+
 	for i := range owned {
-		m := &owned[i]
-		podless[m.UID] = m
-		rc.State.Members = append(rc.State.Members, observed.Member{
-			Name: m.Name, Host: m.Host(), Voter: m.Status.IsVoter, Credentials: credentialsOf(rc, m),
-			Defragmented: slices.Contains(rc.Checkpoint.Defragmented, m.Name),
-			Ready:        m.DeletionTimestamp.IsZero() && meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady),
-		})
+		rc.State.Members = append(rc.State.Members, observeMember(rc, &owned[i]))
 	}
 	sort.Slice(rc.State.Members, func(i, j int) bool { return rc.State.Members[i].Name < rc.State.Members[j].Name })
-	if rc.State.Complete() || (rc.State.Bootstrapped() && (!rc.State.Job.Serving || !rc.State.AnyReady())) || rc.State.Expired() {
+
+	if needsMemberAnswers(rc.State) {
 		queryMembers(ctx, rc)
 	}
 	if rc.State.Complete() {
 		return nil
 	}
-	return observePods(ctx, rc, podless)
+	return observeMemberProblems(ctx, rc, owned)
 }
 
-// credentialsOf returns the Secret with which a member's first Pod read the snapshot.
-func credentialsOf(rc *steps.Context, m *etcdv1alpha2.EtcdMember) string {
-	if !m.Spec.Bootstrap {
+// observeMember returns what an EtcdMember and the checkpoint say about a member.
+func observeMember(rc *steps.Context, member *etcdv1alpha2.EtcdMember) observed.Member {
+	ready := meta.IsStatusConditionTrue(member.Status.Conditions, etcdv1alpha2.ConditionReady)
+	return observed.Member{
+		Name:         member.Name,
+		Host:         member.Host(),
+		Ready:        ready && member.DeletionTimestamp.IsZero(),
+		Voter:        member.Status.IsVoter,
+		Credentials:  credentialsOf(rc, member),
+		Defragmented: slices.Contains(rc.Checkpoint.Defragmented, member.Name),
+	}
+}
+
+// credentialsOf returns the name of the Secret with which the first member read the snapshot. It returns "" for any
+// other member.
+func credentialsOf(rc *steps.Context, member *etcdv1alpha2.EtcdMember) string {
+	if !member.Spec.Bootstrap {
 		return ""
 	}
-	name, _, _ := unstructured.NestedString(rc.Cluster.Object, "spec", "bootstrap", "restore", "source", "s3", "credentialsSecretRef",
-		"name")
+	name, _, _ := unstructured.NestedString(rc.Cluster.Object,
+		"spec", "bootstrap", "restore", "source", "s3", "credentialsSecretRef", "name")
 	return name
 }
 
-// observePods collects the problems of member Pods, and of members without a Pod.
-func observePods(ctx context.Context, rc *steps.Context, podless map[types.UID]*etcdv1alpha2.EtcdMember) error {
+// needsMemberAnswers reports whether a rule needs the members' own answers in this reconcile.
+func needsMemberAnswers(s state.Observed) bool {
+	// The answers decide the outcome once all members have joined, and at the deadline.
+	if s.Complete() || s.Expired() {
+		return true
+	}
+	if !s.Bootstrapped() {
+		return false
+	}
+	// Until then they show when the cluster begins to serve, and whether an alarm keeps all members unready.
+	return !s.Job.Serving || !s.AnyReady()
+}
+
+// observeMemberProblems collects the problems of the members' Pods, and of members without a Pod.
+func observeMemberProblems(ctx context.Context, rc *steps.Context, owned []etcdv1alpha2.EtcdMember) error {
 	list := &corev1.PodList{}
 	if err := rc.ListOfCluster(ctx, list); err != nil {
 		return fmt.Errorf("list member Pods: %w", err)
 	}
+
 	var problems []string
-	for i := range list.Items {
-		pod := &list.Items[i]
-		c := metav1.GetControllerOf(pod)
-		if c == nil || podless[c.UID] == nil {
-			continue
-		}
-		delete(podless, c.UID)
-		if detail := pods.Diagnose(pod, rc.State.Now); detail != "" {
-			message := fmt.Sprintf("Pod %s: %s", pod.Name, status.Brief(detail))
-			if log := pods.LogsCommand(pod); log != "" {
-				message += "; for the cause, see " + log
-			}
-			problems = append(problems, message)
+	for i := range owned {
+		if problem := memberProblem(ctx, rc, &owned[i], list.Items); problem != "" {
+			problems = append(problems, problem)
 		}
 	}
-	for _, m := range podless {
-		if rc.State.Now.Sub(m.CreationTimestamp.Time) > pods.SlowStart {
-			why, err := rc.Preflight().For(rc.Cluster.GetAnnotations()).ExplainMissingPod(ctx, m)
-			if err != nil { // a failed diagnosis must not delay the deadline or the rollback
-				why = status.Brief(err.Error())
-			}
-			why = cmp.Or(why, "the etcd-operator's log shows whether a ResourceQuota, a LimitRange or an admission policy rejects it")
-			problems = append(problems, fmt.Sprintf("EtcdMember %s: it has no Pod: %s", m.Name, why))
-		}
+
+	// The operator reports the cluster as unreachable during every start, until the first member answers.
+	cluster := rc.State.Cluster
+	unreachableForLong := cluster.Unreachable != "" && rc.State.Now.Sub(cluster.CreatedAt) > pods.SlowStart
+	if len(problems) == 0 && unreachableForLong {
+		problems = append(problems, "the etcd operator cannot reach it: "+cluster.Unreachable)
 	}
-	// The operator reports this during every start, until the first member answers.
-	if c := rc.State.Cluster; len(problems) == 0 && c.Unreachable != "" && rc.State.Now.Sub(c.CreatedAt) > pods.SlowStart {
-		problems = append(problems, "the etcd operator cannot reach it: "+c.Unreachable)
-	}
+
 	sort.Strings(problems)
 	rc.State.MemberProblems = strings.Join(problems, "; ")
 	return nil
 }
 
-// queryMembers asks the ready members, or all if none is ready, for their status. If the cluster is complete, it also asks for their
-// hashes at a common revision. A missing answer is part of the state, not an error.
+// memberProblem says what is wrong with a member's Pod, or why the member has none. It returns "" if nothing is known
+// to be wrong.
+func memberProblem(
+	ctx context.Context, rc *steps.Context, member *etcdv1alpha2.EtcdMember, clusterPods []corev1.Pod,
+) string {
+	for i := range clusterPods {
+		if pod := &clusterPods[i]; metav1.IsControlledBy(pod, member) {
+			return podProblem(pod, rc.State.Now)
+		}
+	}
+
+	podOverdue := rc.State.Now.Sub(member.CreationTimestamp.Time) > pods.SlowStart
+	if !podOverdue {
+		return ""
+	}
+	why, err := rc.Preflight().For(rc.Cluster.GetAnnotations()).ExplainMissingPod(ctx, member)
+	if err != nil {
+		// The error only becomes the explanation, because a failed diagnosis must not delay the deadline or a rollback.
+		why = status.Brief(err.Error())
+	}
+	if why == "" {
+		why = "the etcd-operator's log shows whether a ResourceQuota, a LimitRange or an admission policy rejects it"
+	}
+	return fmt.Sprintf("EtcdMember %s: it has no Pod: %s", member.Name, why)
+}
+
+func podProblem(pod *corev1.Pod, now time.Time) string {
+	diagnosis := pods.Diagnose(pod, now)
+	if diagnosis == "" {
+		return ""
+	}
+	problem := fmt.Sprintf("Pod %s: %s", pod.Name, status.Brief(diagnosis))
+	if command := pods.LogsCommand(pod); command != "" {
+		problem += "; for the cause, see " + command
+	}
+	return problem
+}
+
+// queryMembers asks the ready members for their status, or all members if none is ready. If the cluster is complete, it
+// also compares their data and reads a key. A missing answer is part of the state, not an error.
 func queryMembers(ctx context.Context, rc *steps.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 2*members.RequestTimeout)
 	defer cancel()
-	config, err := rc.TLS(ctx, rc.Cluster)
-	all, anyReady := rc.State.Members, rc.State.AnyReady()
+
+	config, tlsErr := rc.TLS(ctx, rc.Cluster)
+	all := rc.State.Members
+	anyReady := rc.State.AnyReady()
+	// readers has the open connection to each member, or nil.
 	readers := make([]etcd.Reader, len(all))
 	members.InParallel(len(all), func(i int) {
-		m := &all[i]
-		if !m.Ready && anyReady {
+		member := &all[i]
+		if anyReady && !member.Ready {
 			return
 		}
-		m.Etcd.Queried = true
-		if err != nil {
-			m.Etcd.Error = status.Brief(err.Error())
+		member.Etcd.Queried = true
+		if tlsErr != nil {
+			member.Etcd.Error = status.Brief(tlsErr.Error())
 			return
 		}
-		readers[i], m.Etcd = rc.Members().Status(ctx, members.MemberTarget(m.Host, config))
+		readers[i], member.Etcd = rc.Members().Status(ctx, members.MemberTarget(member.Host, config))
 	})
+
 	if rc.State.Complete() {
 		members.FetchHashes(ctx, all, readers)
 		if readers[0] != nil {
 			countKeys(ctx, rc, &all[0], readers[0])
-			checkRead(ctx, rc, members.MemberTarget(all[0].Host, config))
+			checkClientsCanRead(ctx, rc, members.MemberTarget(all[0].Host, config))
 		}
 	}
 	checkCompacted(ctx, rc, config)
+
 	for _, reader := range readers {
 		if reader != nil {
 			_ = reader.Close()
@@ -141,28 +191,44 @@ func queryMembers(ctx context.Context, rc *steps.Context) {
 	}
 }
 
-// countKeys counts the keys at the revision that the cluster started with, which excludes later writes. One member is enough, since the
-// hashes are compared. Keys cannot be counted with auth enabled, or after a further compaction.
-func countKeys(ctx context.Context, rc *steps.Context, m *observed.Member, reader etcd.Reader) {
+// answered reports whether a member was asked for its status, and has returned it.
+func answered(answer observed.MemberStatus) bool { return answer.Queried && answer.Error == "" }
+
+// countKeys counts the keys at the revision that the cluster started with, which excludes later writes. One member is
+// enough, since the members' hashes are compared. Keys cannot be counted with auth enabled, or after a further
+// compaction.
+func countKeys(ctx context.Context, rc *steps.Context, member *observed.Member, reader etcd.Reader) {
 	cp := rc.Checkpoint
-	verified, start := cp.BootstrapVerified(), cp.BootstrapRevision()
-	if verified == nil || verified.AuthEnabled || !cp.Staged.Stored() || m.Etcd.Error != "" || m.Etcd.Revision < start {
+	verified := cp.BootstrapVerified()
+	if verified == nil || verified.AuthEnabled {
 		return
 	}
+	// Only a staged snapshot tells the exact revision that the cluster started with.
+	if !cp.Staged.Stored() {
+		return
+	}
+	startRevision := cp.BootstrapRevision()
+	if member.Etcd.Error != "" || member.Etcd.Revision < startRevision {
+		return
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, members.RequestTimeout)
 	defer cancel()
-	n, err := reader.CountKeys(ctx, start)
-	switch {
-	case err == nil:
-		m.Etcd.Keys, m.Etcd.KeysKnown = n, true
-	case !errors.Is(err, etcd.ErrCompacted):
-		m.Etcd.Error = status.Brief(err.Error())
+	keys, err := reader.CountKeys(ctx, startRevision)
+	if errors.Is(err, etcd.ErrCompacted) {
+		return
 	}
+	if err != nil {
+		member.Etcd.Error = status.Brief(err.Error())
+		return
+	}
+	member.Etcd.Keys = keys
+	member.Etcd.KeysKnown = true
 }
 
-// checkRead reads a key with the CA, certificate and user of each DataStore, or as the operator if there is none. Members can agree while
-// a client fails, because the CA was reissued or the snapshot lacks its user.
-func checkRead(ctx context.Context, rc *steps.Context, member etcd.Target) {
+// checkClientsCanRead reads a key as the cluster's clients would, once no member reports an error. The members can
+// agree while a client fails, because the CA was reissued or the snapshot lacks the client's user.
+func checkClientsCanRead(ctx context.Context, rc *steps.Context, member etcd.Target) {
 	for i := range rc.State.Members {
 		if rc.State.Members[i].Etcd.Error != "" {
 			return
@@ -174,24 +240,31 @@ func checkRead(ctx context.Context, rc *steps.Context, member etcd.Target) {
 	}
 }
 
+// readAsClients reads a key with the CA, certificate and user of each DataStore, or as the operator if there is no
+// DataStore.
 func readAsClients(ctx context.Context, rc *steps.Context, member etcd.Target) error {
 	stores, err := rc.Finder().DataStores(ctx, rc.Job.Namespace, rc.Checkpoint.Application)
 	if err != nil {
 		return err
 	}
+	if len(stores) == 0 {
+		return readAsOperator(ctx, rc, member)
+	}
+
 	for i := range stores {
 		target, err := etcd.WithDataStoreLogin(ctx, rc.Reader, &stores[i], member)
 		if err != nil {
 			return err
 		}
 		if err := rc.Members().ReadOne(ctx, target); err != nil {
-			return fmt.Errorf("the client of DataStore %s cannot read: check its CA and certificate, and with auth on the user: %w",
-				stores[i].Name, err)
+			return fmt.Errorf("the client of DataStore %s cannot read: "+
+				"check its CA and certificate, and with auth on the user: %w", stores[i].Name, err)
 		}
 	}
-	if len(stores) > 0 {
-		return nil
-	}
+	return nil
+}
+
+func readAsOperator(ctx context.Context, rc *steps.Context, member etcd.Target) error {
 	target, err := rc.Members().AsRoot(ctx, rc.Cluster, member)
 	if err != nil {
 		return err
@@ -202,23 +275,32 @@ func readAsClients(ctx context.Context, rc *steps.Context, member etcd.Target) e
 	return nil
 }
 
-// checkCompacted asks the members whether they have finished the compaction that the staged snapshot schedules; until then their files
-// grow. It runs only if nothing else is wrong, or if a database is full.
+// checkCompacted asks the members whether they have finished the compaction that the staged snapshot schedules. Until
+// then their database files grow. It asks only if all members have answered without an error, or if a database is full.
 func checkCompacted(ctx context.Context, rc *steps.Context, config *tls.Config) {
 	if !rc.State.Read.Asked && !rc.State.Full() {
 		return
 	}
+	startRevision := rc.Checkpoint.BootstrapRevision()
+	awaitCompaction := func(ctx context.Context, backend etcd.Backend) error {
+		return backend.AwaitCompaction(ctx, startRevision)
+	}
+
 	members.InParallel(len(rc.State.Members), func(i int) {
-		m := &rc.State.Members[i]
-		if e := m.Etcd; !e.Queried || e.Error != "" || e.Learner || e.Revision < rc.Checkpoint.BootstrapRevision() {
+		member := &rc.State.Members[i]
+		caughtUp := !member.Etcd.Learner && member.Etcd.Revision >= startRevision
+		if !answered(member.Etcd) || !caughtUp {
 			return
 		}
-		err := rc.Members().WithBackend(ctx, members.MemberTarget(m.Host, config), func(ctx context.Context, u etcd.Backend) error {
-			return u.AwaitCompaction(ctx, rc.Checkpoint.BootstrapRevision())
-		})
-		m.Etcd.Compacted = err == nil
-		if err != nil && !errors.Is(err, context.DeadlineExceeded) {
-			m.Etcd.Error = status.Brief(err.Error())
+
+		err := rc.Members().WithBackend(ctx, members.MemberTarget(member.Host, config), awaitCompaction)
+		member.Etcd.Compacted = err == nil
+		if errors.Is(err, context.DeadlineExceeded) {
+			// The member is still compacting.
+			return
+		}
+		if err != nil {
+			member.Etcd.Error = status.Brief(err.Error())
 		}
 	})
 }

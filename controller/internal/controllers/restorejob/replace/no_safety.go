@@ -3,7 +3,6 @@ package replace
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -15,44 +14,68 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
-// skipSafety records that there is no safety snapshot. It refuses if the members are unready but still have all data.
+// skipSafety records that the restore continues without a safety snapshot. It refuses to do so if the members are
+// unready but still have all data, because the restore would destroy data that a user could easily bring back.
 func skipSafety(ctx context.Context, rc *steps.Context) error {
-	if full, err := databaseFull(ctx, rc); err != nil {
+	full, err := databaseFull(ctx, rc)
+	if err != nil {
 		return err
-	} else if full {
+	}
+	if full {
 		return fault.Terminalf(backupsv1alpha1.ReasonSafetySnapshotFailed, "no safety snapshot can be taken, "+
 			"because the database is full (alarm NOSPACE) and no member is ready. The members have all data. "+
-			"Raise spec.options.quotaBackendBytes of the EtcdCluster (chart value quotaBackendBytes), which also clears the alarm; "+
-			"or, to discard what the Backup does not have, "+
+			"Raise spec.options.quotaBackendBytes of the EtcdCluster (chart value quotaBackendBytes), "+
+			"which also clears the alarm; or, to discard what the Backup does not have, "+
 			"set spec.options.safetySnapshot to false. Then create a new RestoreJob")
 	}
 	if err := awaitIntactMembers(ctx, rc); err != nil {
 		return err
 	}
-	rc.Checkpoint.Safety = &checkpoint.SafetySnapshot{ClusterUID: rc.LiveUID(), Skipped: steps.SafetySkipReason(rc.State)}
+
+	rc.Checkpoint.Safety = &checkpoint.SafetySnapshot{
+		ClusterUID: rc.LiveUID(),
+		Skipped:    steps.SafetySkipReason(rc.State),
+	}
 	return rc.SaveCheckpoint(ctx)
 }
 
-// databaseFull reports whether a quorum answers, each member with only the alarm NOSPACE. Such members are not ready, but have all data.
+// databaseFull reports whether a quorum of members answers, and each has the alarm NOSPACE and no other. Such members
+// are not ready, but have all data.
 func databaseFull(ctx context.Context, rc *steps.Context) (bool, error) {
 	answers, quorum, err := liveAnswers(ctx, rc)
-	onlyNoSpace := func(a observed.MemberStatus) bool {
-		return len(a.Alarms) > 0 && !slices.ContainsFunc(a.Alarms,
-			func(alarm string) bool { return !strings.Contains(alarm, state.NoSpace) })
+	if err != nil {
+		return false, err
 	}
-	return quorum && !slices.ContainsFunc(answers, func(a observed.MemberStatus) bool { return !onlyNoSpace(a) }), err
+	if !quorum {
+		return false, nil
+	}
+	for _, answer := range answers {
+		if !onlyNoSpace(answer.Alarms) {
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+// onlyNoSpace reports whether there are alarms, and all of them are NOSPACE.
+func onlyNoSpace(alarms []string) bool {
+	for _, alarm := range alarms {
+		if !strings.Contains(alarm, state.NoSpace) {
+			return false
+		}
+	}
+	return len(alarms) > 0
 }
 
 // restartGrace is how long a restore waits for members whose Pods have ended, or were just recreated.
 const restartGrace = 2 * time.Minute
 
-// awaitIntactMembers keeps a restore from deleting a cluster without a safety snapshot while the cluster lacks nothing but new Pods,
-// as after a graceful node shutdown. The volumes of such members still have all data.
+// awaitIntactMembers returns an error while the cluster lacks nothing but new Pods, as after a graceful node shutdown.
+// The volumes of such members still have all data, so the restore must not delete them without a safety snapshot.
 func awaitIntactMembers(ctx context.Context, rc *steps.Context) error {
 	if rc.Cluster == nil {
 		return nil
@@ -61,33 +84,45 @@ func awaitIntactMembers(ctx context.Context, rc *steps.Context) error {
 	if err != nil {
 		return err
 	}
-	q := rc.State.Quorum
-	switch {
-	case len(ended)+starting == 0 || q.ReadyVoters+len(ended)+starting < q.Needed:
-		return nil
-	case rc.State.Now.Sub(rc.State.Job.StartedAt) < restartGrace:
-		return fault.Waitingf(backupsv1alpha1.ReasonWaitingForQuorum, "waiting for members whose Pods have ended or are starting")
-	case len(ended) == 0:
+
+	restartable := len(ended) + starting
+	quorumCanReturn := rc.State.Quorum.ReadyVoters+restartable >= rc.State.Quorum.Needed
+	if restartable == 0 || !quorumCanReturn {
 		return nil
 	}
-	return fault.Terminalf(backupsv1alpha1.ReasonSafetySnapshotFailed, "no safety snapshot can be taken, because member Pods have ended. "+
-		"Their volumes are intact: run \"kubectl -n %s delete pod %s\" to bring the cluster back with all its data. "+
-		"To restore without a safety snapshot, set spec.options.safetySnapshot to false in a new RestoreJob",
+	if rc.State.Now.Sub(rc.State.Job.StartedAt) < restartGrace {
+		return fault.Waitingf(backupsv1alpha1.ReasonWaitingForQuorum,
+			"waiting for members whose Pods have ended or are starting")
+	}
+	if len(ended) == 0 {
+		// The new Pods have had their time, and have not become ready.
+		return nil
+	}
+	return fault.Terminalf(backupsv1alpha1.ReasonSafetySnapshotFailed,
+		"no safety snapshot can be taken, because member Pods have ended. Their volumes are intact: "+
+			"run \"kubectl -n %s delete pod %s\" to bring the cluster back with all its data. "+
+			"To restore without a safety snapshot, set spec.options.safetySnapshot to false in a new RestoreJob",
 		rc.Job.Namespace, strings.Join(ended, " "))
 }
 
-// restartablePods returns the names of member Pods that have ended, and the number that were recreated recently and have not crashed.
-// Members that keep their data in memory do not count.
+// restartablePods returns the names of the members' Pods that have ended, and the number of Pods that were recreated
+// recently and have not crashed. Members that keep their data in memory do not count.
 func restartablePods(ctx context.Context, rc *steps.Context) (ended []string, starting int, err error) {
 	list := &corev1.PodList{}
 	if err := rc.ListOfCluster(ctx, list); err != nil {
 		return nil, 0, fmt.Errorf("list member Pods: %w", err)
 	}
 	medium, _, _ := unstructured.NestedString(rc.Cluster.Object, "spec", "storage", "medium")
+	if medium != "" {
+		return nil, 0, nil
+	}
+
 	for i := range list.Items {
 		pod := &list.Items[i]
-		switch owner := metav1.GetControllerOf(pod); {
-		case owner == nil || owner.Kind != "EtcdMember" || medium != "":
+		if !controlledByMember(pod) {
+			continue
+		}
+		switch {
 		case pods.Ended(pod):
 			ended = append(ended, pod.Name)
 		case recentlyRecreated(rc, pod):
@@ -97,7 +132,18 @@ func restartablePods(ctx context.Context, rc *steps.Context) (ended []string, st
 	return ended, starting, nil
 }
 
+func controlledByMember(object metav1.Object) bool {
+	owner := metav1.GetControllerOf(object)
+	return owner != nil && owner.Kind == "EtcdMember"
+}
+
+// recentlyRecreated reports whether a Pod was created after the restore began, has a node, and has not crashed.
 func recentlyRecreated(rc *steps.Context, pod *corev1.Pod) bool {
-	crashed := slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.RestartCount > 0 })
-	return pod.Spec.NodeName != "" && !crashed && pod.CreationTimestamp.After(rc.State.Job.StartedAt)
+	for _, container := range pod.Status.ContainerStatuses {
+		if container.RestartCount > 0 {
+			return false
+		}
+	}
+	scheduled := pod.Spec.NodeName != ""
+	return scheduled && pod.CreationTimestamp.After(rc.State.Job.StartedAt)
 }

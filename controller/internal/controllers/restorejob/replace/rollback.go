@@ -3,6 +3,7 @@ package replace
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -15,118 +16,173 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// RollbackRules give up a recreated cluster that has failed, and end the rollback. In between, DeleteRules and RecreateRules replace the
-// failed cluster with one from the safety snapshot.
+// RollbackRules give up a recreated cluster that has failed, and later end the rollback. In between, DeleteRules and
+// RecreateRules replace the failed cluster with a cluster that starts from the safety snapshot.
 var RollbackRules = []steps.Rule{
-	{Name: "RolledBack",
+	{
+		Name: "RolledBack",
 		When: func(s state.Observed) bool { return s.RollingBack() && s.Healthy() },
-		Then: func(s state.Observed) steps.Decision {
-			return steps.RecordOutcome(state.Outcome{Resume: true, Reason: backupsv1alpha1.ReasonRolledBack, Message: fmt.Sprintf(
-				"the restore of Backup %q failed (%s), and the cluster was rolled back: %s the data of Backup %q, "+
-					"taken before the restore. "+
-					"Remove the cause and create a new RestoreJob",
-				s.Checkpoint.Backup, s.Checkpoint.Cause, membersHold(s), s.Safety.Backup)})
-		}},
-	{Name: "RollbackFailed",
+		Then: decideRolledBack,
+	},
+	{
+		Name: "RollbackFailed",
 		When: func(s state.Observed) bool { return s.RollingBack() && clusterFailure(s) != "" },
 		Then: func(s state.Observed) steps.Decision {
 			return steps.RecordOutcome(RollbackFailedOutcome(s, clusterFailure(s)))
-		}},
-	{Name: "RolledBackIncomplete",
+		},
+	},
+	{
+		Name: "RolledBackIncomplete",
 		When: func(s state.Observed) bool { return s.RollingBack() && s.Expired() },
-		Then: func(s state.Observed) steps.Decision {
-			return steps.RecordOutcome(state.Outcome{Resume: s.Bootstrapped(), Reason: backupsv1alpha1.ReasonRolledBack,
-				Message: fmt.Sprintf(
-					"the restore of Backup %q failed (%s), and the cluster was rolled back to Backup %q, taken before the restore; "+
-						"it serves, but not all members are healthy after %s: %s%s%s. "+
-						"It is kept, and the operator continues to reconcile it", s.Checkpoint.Backup, s.Checkpoint.Cause, s.Safety.Backup,
-					s.Timeout(), s.Progress(), mismatchNote(s), problemsNote(s))})
-		}},
-	{Name: "RollBack",
+		Then: decideRolledBackIncomplete,
+	},
+	{
+		Name: "RollBack",
 		When: func(s state.Observed) bool { return canRollBack(s) && clusterFailure(s) != "" },
-		Then: func(s state.Observed) steps.Decision {
-			return steps.Persist("RollBack", beginRollback, backupsv1alpha1.ReasonRollingBack,
-				"%s: rolling back to Backup %q, the state before the restore", status.Brief(clusterFailure(s)),
-				s.Safety.Backup).With(steps.Detail{Retry: steps.RetryForever})
-		}},
+		Then: decideRollBack,
+	},
 }
 
+// canRollBack reports whether the safety snapshot is staged, and has not been used yet.
 func canRollBack(s state.Observed) bool { return !s.RollingBack() && s.Safety.Staged }
 
-// beginRollback records the failed cluster and the cause before the cluster is deleted.
-func beginRollback(ctx context.Context, rc *steps.Context) error {
-	at := metav1.NewTime(rc.Now())
-	rc.Checkpoint.Rollback = &checkpoint.Rollback{
-		At: at, FailedUID: rc.Cluster.GetUID(), FailedClusterID: rc.State.Cluster.ClusterID, Cause: status.Brief(clusterFailure(rc.State)),
+func decideRollBack(s state.Observed) steps.Decision {
+	decision := steps.Persist("RollBack", beginRollback, backupsv1alpha1.ReasonRollingBack,
+		"%s: rolling back to Backup %q, the state before the restore", status.Brief(clusterFailure(s)), s.Safety.Backup)
+	return decision.With(steps.Detail{Retry: steps.RetryForever})
+}
+
+func decideRolledBack(s state.Observed) steps.Decision {
+	return steps.RecordOutcome(state.Outcome{
+		Reason: backupsv1alpha1.ReasonRolledBack,
+		Resume: true,
+		Message: fmt.Sprintf("the restore of Backup %q failed (%s), and the cluster was rolled back: "+
+			"%s the data of Backup %q, taken before the restore. Remove the cause and create a new RestoreJob",
+			s.Checkpoint.Backup, s.Checkpoint.Cause, membersHoldPhrase(s), s.Safety.Backup),
+	})
+}
+
+func decideRolledBackIncomplete(s state.Observed) steps.Decision {
+	return steps.RecordOutcome(state.Outcome{
+		Reason: backupsv1alpha1.ReasonRolledBack,
+		Resume: s.Bootstrapped(),
+		Message: fmt.Sprintf("the restore of Backup %q failed (%s), "+
+			"and the cluster was rolled back to Backup %q, taken before the restore; "+
+			"it serves, but not all members are healthy after %s: %s%s%s. "+
+			"It is kept, and the operator continues to reconcile it",
+			s.Checkpoint.Backup, s.Checkpoint.Cause, s.Safety.Backup,
+			s.Timeout(), s.Progress(), mismatchNote(s), problemsNote(s)),
+	})
+}
+
+// RollbackFailedOutcome is the outcome of a restore whose rollback has failed too. It leaves the release suspended,
+// since no cluster has the wanted data.
+func RollbackFailedOutcome(s state.Observed, why string) state.Outcome {
+	return state.Outcome{
+		Reason:         backupsv1alpha1.ReasonRollbackFailed,
+		KeepCheckpoint: true,
+		Message: fmt.Sprintf("the restore of Backup %q failed (%s), "+
+			"and so did the rollback to Backup %q, the state before: %s. "+
+			"Remove the cause, delete the EtcdCluster if it exists, and create a new RestoreJob for either Backup; "+
+			"the captured spec is kept%s",
+			s.Checkpoint.Backup, s.Checkpoint.Cause, s.Safety.Backup, status.Brief(why), steps.SuspendedNote(s)),
 	}
+}
+
+// beginRollback saves which cluster has failed and why, before that cluster is deleted.
+func beginRollback(ctx context.Context, rc *steps.Context) error {
+	now := rc.Now()
+	rc.Checkpoint.Rollback = &checkpoint.Rollback{
+		At:              metav1.NewTime(now),
+		FailedUID:       rc.Cluster.GetUID(),
+		FailedClusterID: rc.State.Cluster.ClusterID,
+		Cause:           status.Brief(clusterFailure(rc.State)),
+	}
+	// The rollback has its own deadline, which may be extended once too.
 	rc.Checkpoint.GraceUntil = nil
-	rc.Checkpoint.SetIntent(checkpoint.StepRollback, at.Time)
+	rc.Checkpoint.SetIntent(checkpoint.StepRollback, now)
 	return rc.SaveCheckpoint(ctx)
 }
 
-// clusterFailure returns why the recreated cluster has failed, or "": it formed no quorum, or its data are wrong. Permanent failures count
-// immediately, the others at the deadline. A slow cluster with a quorum and the right data has not failed.
+// clusterFailure returns why the recreated cluster has failed, or "". It has failed if it formed no quorum, or if its
+// data are wrong. A slow cluster with a quorum and the right data has not failed.
 func clusterFailure(s state.Observed) string {
-	c := s.Cluster
-	switch {
-	case c.ClusterID == "" && c.BootstrapFailed != "":
-		return fmt.Sprintf("the operator permanently gave up on the first member: %s%s", c.BootstrapFailed, problemsNote(s))
-	case dataDefinitelyWrong(s):
+	// Permanent failures count immediately.
+	if !quorumFormed(s) && s.Cluster.BootstrapFailed != "" {
+		return fmt.Sprintf("the operator permanently gave up on the first member: %s%s",
+			s.Cluster.BootstrapFailed, problemsNote(s))
+	}
+	if dataDefinitelyWrong(s) {
 		return "the restored data are not as expected: " + s.DefiniteMismatch()
-	case !s.Expired():
+	}
+
+	// All other failures count only at the deadline.
+	if !s.Expired() {
 		return ""
-	case c.ClusterID == "":
+	}
+	if !quorumFormed(s) {
 		return fmt.Sprintf("no quorum formed within %s%s", s.Timeout(), problemsNote(s))
 	}
-	if wrong := DataMismatch(s); wrong != "" {
-		return fmt.Sprintf("the restored data are not as expected after %s: %s", s.Timeout(), wrong)
+	if mismatch := DataMismatch(s); mismatch != "" {
+		return fmt.Sprintf("the restored data are not as expected after %s: %s", s.Timeout(), mismatch)
 	}
 	return ""
 }
 
-// dataDefinitelyWrong reports whether all members of a complete cluster are behind the start revision, or its key count differs from the
-// snapshot's. Other mismatches get time until the deadline: one member can be replaced, a cluster ID or hash may be transient, and alarms
-// can be cleared.
+// dataDefinitelyWrong reports whether all members of a complete cluster are behind the start revision, or the cluster's
+// key count differs from the snapshot's. Other mismatches get time until the deadline: a single member can be replaced,
+// a wrong cluster ID or hash may be transient, and alarms can be cleared.
 func dataDefinitelyWrong(s state.Observed) bool {
 	if !s.Complete() {
 		return false
 	}
-	behind, miscounted := 0, false
-	for _, m := range s.Members {
-		e := m.Etcd
-		if !e.Queried || e.Error != "" || e.Learner || e.ClusterID != s.Cluster.ClusterID || e.ClusterID == s.Checkpoint.OldClusterID {
+
+	membersBehind := 0
+	wrongKeyCount := false
+	for _, member := range s.Members {
+		answer := member.Etcd
+		if !fromVoterOfNewCluster(s, answer) {
 			return false
 		}
-		if e.Revision < s.Checkpoint.Revision {
-			behind++
+		if answer.Revision < s.Checkpoint.Revision {
+			membersBehind++
 		}
-		miscounted = miscounted || (e.KeysKnown && e.Keys != s.Checkpoint.Keys)
+		if answer.KeysKnown && answer.Keys != s.Checkpoint.Keys {
+			wrongKeyCount = true
+		}
 	}
-	return behind == len(s.Members) || (behind == 0 && miscounted)
+
+	if membersBehind == len(s.Members) {
+		return true
+	}
+	return membersBehind == 0 && wrongKeyCount
 }
 
-// DataMismatch is DefiniteMismatch without the alarms that say nothing about the data, such as NOSPACE.
-func DataMismatch(s state.Observed) string {
-	members := make([]observed.Member, len(s.Members))
-	for i, m := range s.Members {
-		var alarms []string
-		for _, a := range m.Etcd.Alarms {
-			if strings.Contains(strings.ToUpper(a), "CORRUPT") {
-				alarms = append(alarms, a)
-			}
-		}
-		m.Etcd.Alarms = alarms
-		members[i] = m
+// fromVoterOfNewCluster reports whether a member has answered as a voter of the recreated cluster.
+func fromVoterOfNewCluster(s state.Observed, answer observed.MemberStatus) bool {
+	if !answered(answer) || answer.Learner {
+		return false
 	}
-	s.Members = members
+	return answer.ClusterID == s.Cluster.ClusterID && answer.ClusterID != s.Checkpoint.OldClusterID
+}
+
+// DataMismatch is like state.Observed.DefiniteMismatch, but ignores the alarms that say nothing about the data, such as
+// NOSPACE.
+func DataMismatch(s state.Observed) string {
+	// The members are copied, so that the caller's state keeps all alarms.
+	s.Members = slices.Clone(s.Members)
+	for i := range s.Members {
+		s.Members[i].Etcd.Alarms = corruptionAlarms(s.Members[i].Etcd.Alarms)
+	}
 	return s.DefiniteMismatch()
 }
 
-// RollbackFailedOutcome leaves the release suspended, since no cluster has the wanted data.
-func RollbackFailedOutcome(s state.Observed, why string) state.Outcome {
-	return state.Outcome{KeepCheckpoint: true, Reason: backupsv1alpha1.ReasonRollbackFailed, Message: fmt.Sprintf(
-		"the restore of Backup %q failed (%s), and so did the rollback to Backup %q, the state before: %s. Remove the cause, "+
-			"delete the EtcdCluster if it exists, and "+
-			"create a new RestoreJob for either Backup; the captured spec is kept%s",
-		s.Checkpoint.Backup, s.Checkpoint.Cause, s.Safety.Backup, status.Brief(why), steps.SuspendedNote(s))}
+func corruptionAlarms(alarms []string) []string {
+	var corruption []string
+	for _, alarm := range alarms {
+		if strings.Contains(strings.ToUpper(alarm), "CORRUPT") {
+			corruption = append(corruption, alarm)
+		}
+	}
+	return corruption
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -19,62 +20,155 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
 )
 
-const stagingMessage = "staging a copy of the snapshot"
+const (
+	// SafeRevisionDistance is how far the running cluster must be below the staged snapshot's revision when the restore
+	// decides to delete it. It is half of the margin that the staging adds to the live revision.
+	SafeRevisionDistance = 500_000
+	// MaxSafetyAge is how long a staged safety snapshot may wait for the deletion. It excludes the time to take and
+	// stage the snapshot, so that large or busy clusters can be restored too.
+	MaxSafetyAge = 2 * time.Minute
+)
 
-// StageRules store a copy of the snapshot with a revision above any that clients have seen. The new cluster starts from that copy.
-var StageRules = append([]steps.Rule{
-	{Name: "PlanStaging",
+// StageRules store a copy of the snapshot with a revision above any that clients have seen. The new cluster starts from
+// that copy.
+var StageRules = slices.Concat(
+	planStagingRules,
+	steps.BackgroundRules("AwaitStaging", "Stage",
+		needsStaging, stageSnapshot, backupsv1alpha1.ReasonPreparing, stagingMessage),
+)
+
+var planStagingRules = []steps.Rule{
+	{
+		Name: "PlanStaging",
 		When: func(s state.Observed) bool { return !s.Checkpoint.Live() && s.Checkpoint.StagedKey == "" },
 		Then: func(state.Observed) steps.Decision {
 			return steps.Persist("PlanStaging", planStaging, backupsv1alpha1.ReasonPreparing,
 				"asking the members for their revisions")
-		}},
-}, steps.BackgroundRules("AwaitStaging", "Stage",
-	func(s state.Observed) bool { return !s.Gates.Staged },
-	stageSnapshot, backupsv1alpha1.ReasonPreparing, func(state.Observed) string { return stagingMessage })...)
+		},
+	},
+}
 
-// planStaging records the key and the revision bump. The bump depends on the live members, which cannot be asked after the deletion.
+// StageSafetyRules stage the safety snapshot before the deletion, so that a rollback needs no further work that could
+// fail.
+var StageSafetyRules = steps.BackgroundRules("AwaitSafetyStaging", "StageSafety",
+	steps.NeedsSafety, steps.WithSafetyAdvice(stageSafety), backupsv1alpha1.ReasonPreparing, safetyStagingMessage)
+
+// DeleteStagedRules delete the staged snapshots of a job that has ended.
+var DeleteStagedRules = []steps.Rule{
+	{
+		Name: "DeleteStaged",
+		When: func(s state.Observed) bool { return state.Decided(s) && stagedObjectUnused(s, s.Checkpoint.StagedKey) },
+		Then: func(s state.Observed) steps.Decision {
+			return steps.Do("DeleteStaged", deleteStagedSnapshot, backupsv1alpha1.ReasonSucceeded,
+				"the staged snapshot %s is no longer needed", s.Checkpoint.StagedKey)
+		},
+	},
+	{
+		Name: "DeleteStagedSafety",
+		When: func(s state.Observed) bool { return state.Decided(s) && stagedObjectUnused(s, s.Safety.Key) },
+		Then: func(s state.Observed) steps.Decision {
+			return steps.Do("DeleteStagedSafety", deleteStagedSafety, backupsv1alpha1.ReasonSucceeded,
+				"the staged safety snapshot %s is no longer needed", s.Safety.Key)
+		},
+	},
+}
+
+func needsStaging(s state.Observed) bool { return !s.Gates.Staged }
+
+func stagingMessage(state.Observed) string { return "staging a copy of the snapshot" }
+
+func safetyStagingMessage(s state.Observed) string {
+	return fmt.Sprintf("staging the safety snapshot, Backup %q", s.Safety.Backup)
+}
+
+// planStaging saves the key of the staged snapshot, and how much its revision is raised. That amount depends on the
+// running members, which cannot be asked after the deletion.
 func planStaging(ctx context.Context, rc *steps.Context) error {
-	live, quorum, err := liveAnswers(ctx, rc)
+	answers, quorum, err := liveAnswers(ctx, rc)
 	if err != nil {
 		return err
 	}
 	cp := rc.Checkpoint
-	// The members of another lineage, such as an etcd that was installed again empty, know nothing of the lost cluster's last writes.
-	quorum = quorum && cp.PreviousLineage == cp.Lineage
-	cp.Staged = &verifier.StagedSnapshot{Key: artifact.PreparedKey(cp.Source.Key, string(rc.Job.UID)), Live: highestRevision(live)}
-	cp.Staged.Bump = artifact.Bump(artifact.Revisions{
-		Snapshot: cp.Verified.Revision, Live: []int64{cp.Staged.Live}, HighWater: cp.HighWater, Quorum: quorum,
+	liveRevision := highestRevision(answers)
+
+	// The running members may not continue the Backup's history, as when the etcd was installed again empty. They then
+	// know nothing of the lost cluster's last writes, so their quorum does not count.
+	sameLineage := cp.PreviousLineage == cp.Lineage
+	bump := artifact.Bump(artifact.Revisions{
+		Snapshot:  cp.Verified.Revision,
+		Live:      []int64{liveRevision},
+		HighWater: cp.HighWater,
+		Quorum:    quorum && sameLineage,
 	})
-	return rc.Checkpoints.Save(ctx, cp)
+
+	cp.Staged = &verifier.StagedSnapshot{
+		Key:  artifact.PreparedKey(cp.Source.Key, string(rc.Job.UID)),
+		Live: liveRevision,
+		Bump: bump,
+	}
+	return rc.SaveCheckpoint(ctx)
 }
 
+// stageSnapshot creates and uploads the planned staged snapshot in the background.
 func stageSnapshot(ctx context.Context, rc *steps.Context) error {
 	if err := rc.Staging().SaveCredentials(ctx, rc.Checkpoint); err != nil {
 		return err
 	}
-	namespace, owner, source, verified, plan := rc.Job.Namespace, string(rc.Job.UID), rc.Checkpoint.Source, *rc.Checkpoint.Verified,
-		*rc.Checkpoint.Staged
+
+	// The background work outlives this reconcile, so it gets copies of its inputs.
+	namespace := rc.Job.Namespace
+	owner := string(rc.Job.UID)
+	source := rc.Checkpoint.Source
+	plan := *rc.Checkpoint.Staged
+	verified := *rc.Checkpoint.Verified
 	verified.Minor = cmp.Or(verified.Minor, database.MinorOf(rc.EtcdVersion()))
-	return rc.RunUntilDeadline(ctx, steps.StepStage, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
+
+	stage := func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
 		staged, err := rc.Artifacts.Stage(ctx, namespace, owner, source, verified, plan)
+		if err != nil {
+			return nil, err
+		}
 		return func(cp *checkpoint.Checkpoint) {
 			cp.Staged = &staged
+			// The revision of the staged safety snapshot must stay above the new revision.
 			steps.PlanSafetyStaging(cp)
-		}, err
-	})
-}
-
-// highestRevision returns the highest revision in the answers, or 0.
-func highestRevision(answers []observed.MemberStatus) (highest int64) {
-	for _, a := range answers {
-		highest = max(highest, a.Revision)
+		}, nil
 	}
-	return highest
+	return rc.RunUntilDeadline(ctx, steps.StepStage, stage)
 }
 
-// liveAnswers returns the status of the members that answer. If they form a quorum, no client has seen a higher revision.
-func liveAnswers(ctx context.Context, rc *steps.Context) (live []observed.MemberStatus, quorum bool, err error) {
+// stageSafety creates and uploads the staged safety snapshot in the background.
+func stageSafety(ctx context.Context, rc *steps.Context) error {
+	if err := rc.Staging().SaveCredentials(ctx, rc.Checkpoint); err != nil {
+		return err
+	}
+
+	// The background work outlives this reconcile, so it gets copies of its inputs.
+	namespace := rc.Job.Namespace
+	owner := string(rc.Job.UID)
+	source := rc.Checkpoint.Safety.Source
+	plan := *rc.Checkpoint.Safety.Staged
+	verified := *rc.Checkpoint.Safety.Verified
+
+	stage := func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
+		staged, err := rc.Artifacts.Stage(ctx, namespace, owner, source, verified, plan)
+		if err != nil {
+			return nil, err
+		}
+		return func(cp *checkpoint.Checkpoint) {
+			cp.Safety.Staged = &staged
+			// Staging the same snapshot again does not make its data newer, so the first time stays.
+			if cp.Safety.ReadyAt == nil {
+				cp.Safety.ReadyAt = new(metav1.NewTime(rc.Now()))
+			}
+		}, nil
+	}
+	return rc.RunUntilDeadline(ctx, steps.StepStageSafety, stage)
+}
+
+// liveAnswers returns the status of the running cluster's members that answer, and whether they form a quorum. If they
+// do, no client has seen a higher revision than theirs.
+func liveAnswers(ctx context.Context, rc *steps.Context) (answers []observed.MemberStatus, quorum bool, err error) {
 	if rc.Cluster == nil {
 		return nil, false, nil
 	}
@@ -82,121 +176,109 @@ func liveAnswers(ctx context.Context, rc *steps.Context) (live []observed.Member
 	if err != nil {
 		return nil, false, err
 	}
+
 	voters := 0
-	for _, a := range rc.Members().Statuses(ctx, rc.Cluster, hosts) {
-		if a.Error != "" || a.ClusterID != rc.State.Cluster.ClusterID {
+	for _, answer := range rc.Members().Statuses(ctx, rc.Cluster, hosts) {
+		if answer.Error != "" || answer.ClusterID != rc.State.Cluster.ClusterID {
 			continue
 		}
-		live = append(live, a)
-		if !a.Learner {
+		answers = append(answers, answer)
+		if !answer.Learner {
 			voters++
 		}
 	}
-	return live, voters > max(len(hosts), int(rc.State.Cluster.Replicas))/2, nil
+	clusterSize := max(len(hosts), int(rc.State.Cluster.Replicas))
+	return answers, voters > clusterSize/2, nil
 }
 
-const (
-	// SafeRevisionDistance is half of the margin that the bump adds to the live revision.
-	SafeRevisionDistance = 500_000
-	// MaxSafetyAge is how long a staged safety snapshot may wait for the deletion. It excludes the time to take and stage one, so that
-	// large or busy clusters can be restored too.
-	MaxSafetyAge = 2 * time.Minute
-)
+// highestRevision returns the highest revision in the answers, or 0.
+func highestRevision(answers []observed.MemberStatus) int64 {
+	var highest int64
+	for _, answer := range answers {
+		highest = max(highest, answer.Revision)
+	}
+	return highest
+}
 
-// replanIfOutdated runs just before the intent to delete, since the restore may have waited for Flux, the fence or the operator. If too
-// much was written meanwhile, it plans the staged snapshot or the safety snapshot again, and returns true.
+// replanIfOutdated runs just before the intent to delete, since the restore may have waited for Flux, the fence or the
+// operator. If too much was written meanwhile, it has the snapshot staged again or the safety snapshot retaken, and
+// returns true.
 func replanIfOutdated(ctx context.Context, rc *steps.Context) (bool, error) {
-	live, quorum, err := liveAnswers(ctx, rc)
-	if err != nil || len(live) == 0 {
+	answers, quorum, err := liveAnswers(ctx, rc)
+	if err != nil {
 		return false, err
 	}
-	cp, highest := rc.Checkpoint, highestRevision(live)
-	switch {
-	case highest > cp.Staged.Revision-SafeRevisionDistance: // the cluster may pass the staged revision before it is deleted
+	if len(answers) == 0 {
+		return false, nil
+	}
+	cp := rc.Checkpoint
+	liveRevision := highestRevision(answers)
+
+	mayOvertakeStaged := liveRevision > cp.Staged.Revision-SafeRevisionDistance
+	if mayOvertakeStaged {
+		// Without a plan, StageRules start over.
 		cp.Staged = nil
-		return true, rc.Checkpoints.Save(ctx, cp)
-	case quorum && safetyOutdated(cp.Safety, highest, rc.Now()):
-		return true, renewSafety(ctx, rc)
+		return true, rc.SaveCheckpoint(ctx)
+	}
+	if quorum && safetyOutdated(cp.Safety, liveRevision, rc.Now()) {
+		return true, retakeSafety(ctx, rc)
 	}
 	return false, nil
 }
 
 // safetyOutdated reports whether a safety snapshot is older than MaxSafetyAge and lacks writes.
-func safetyOutdated(s *checkpoint.SafetySnapshot, live int64, now time.Time) bool {
-	return s.Ready() && live > s.Verified.Revision && (s.ReadyAt == nil || now.After(s.ReadyAt.Add(MaxSafetyAge)))
+func safetyOutdated(safety *checkpoint.SafetySnapshot, liveRevision int64, now time.Time) bool {
+	if !safety.Ready() {
+		return false
+	}
+	lacksWrites := liveRevision > safety.Verified.Revision
+	// Earlier releases did not save the time, so the age of their snapshots is unknown.
+	tooOld := safety.ReadyAt == nil || now.After(safety.ReadyAt.Add(MaxSafetyAge))
+	return lacksWrites && tooOld
 }
 
-// confirmStaged checks that the staged snapshots are still readable. A lifecycle rule or a user may have deleted them or the credentials.
+// retakeSafety plans another safety snapshot. The Backup of the previous safety snapshot stays, but its staged copy is
+// overwritten.
+func retakeSafety(ctx context.Context, rc *steps.Context) error {
+	previous := rc.Checkpoint.Safety
+	retakes := previous.Retakes + 1
+	return rc.PlanSafetySnapshot(ctx, &checkpoint.SafetySnapshot{
+		Retakes:  retakes,
+		Snapshot: steps.RetakeName(rc.Job, retakes),
+		Staged:   &verifier.StagedSnapshot{Key: previous.Staged.Key},
+	})
+}
+
+// confirmStaged checks that the staged snapshots are still readable. A lifecycle rule or a user may have deleted them
+// or the credentials.
 func confirmStaged(ctx context.Context, rc *steps.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, staging.ConfirmTimeout)
 	defer cancel()
+
 	if err := rc.Artifacts.CheckExists(ctx, rc.Job.Namespace, rc.Checkpoint.Source, *rc.Checkpoint.Staged); err != nil {
 		return fmt.Errorf("check the staged snapshot: %w", err)
 	}
-	if s := rc.Checkpoint.Safety; s.Ready() {
-		if err := rc.Artifacts.CheckExists(ctx, rc.Job.Namespace, s.Source, *s.Staged); err != nil {
+	if safety := rc.Checkpoint.Safety; safety.Ready() {
+		if err := rc.Artifacts.CheckExists(ctx, rc.Job.Namespace, safety.Source, *safety.Staged); err != nil {
 			return fmt.Errorf("check the staged safety snapshot: %w", err)
 		}
 	}
 	return nil
 }
 
-// StageSafetyRules stage the safety snapshot before the deletion, so that a rollback needs no further work that could fail.
-var StageSafetyRules = steps.BackgroundRules("AwaitSafetyStaging", "StageSafety", steps.NeedsSafety,
-	steps.WithSafetyAdvice(stageSafety), backupsv1alpha1.ReasonPreparing,
-	func(s state.Observed) string {
-		return fmt.Sprintf("staging the safety snapshot, Backup %q", s.Safety.Backup)
-	})
-
-func stageSafety(ctx context.Context, rc *steps.Context) error {
-	if err := rc.Staging().SaveCredentials(ctx, rc.Checkpoint); err != nil {
-		return err
-	}
-	s := rc.Checkpoint.Safety
-	namespace, owner, source, verified, plan := rc.Job.Namespace, string(rc.Job.UID), s.Source, *s.Verified, *s.Staged
-	return rc.RunUntilDeadline(ctx, steps.StepStageSafety, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
-		staged, err := rc.Artifacts.Stage(ctx, namespace, owner, source, verified, plan)
-		return func(cp *checkpoint.Checkpoint) {
-			cp.Safety.Staged = &staged
-			if cp.Safety.ReadyAt == nil { // staging it again does not make it newer
-				cp.Safety.ReadyAt = new(metav1.NewTime(rc.Now()))
-			}
-		}, err
-	})
+// stagedObjectUnused reports whether there is a staged snapshot at the key, and no cluster needs it. The key is empty
+// once the snapshot is deleted.
+func stagedObjectUnused(s state.Observed, key string) bool {
+	return key != "" && !BootstrapsFrom(s, key)
 }
 
-// renewSafety plans another safety snapshot. The previous Backup stays; its staged copy is replaced.
-func renewSafety(ctx context.Context, rc *steps.Context) error {
-	before := rc.Checkpoint.Safety
-	return rc.PlanSafetySnapshot(ctx, &checkpoint.SafetySnapshot{
-		Retakes: before.Retakes + 1, Snapshot: steps.RetakeName(rc.Job, before.Retakes+1),
-		Staged: &verifier.StagedSnapshot{Key: before.Staged.Key},
-	})
-}
-
-// DeleteStagedRules delete the staged snapshots of a job that has ended.
-var DeleteStagedRules = []steps.Rule{
-	{Name: "DeleteStaged",
-		When: func(s state.Observed) bool {
-			return state.Decided(s) && s.Checkpoint.StagedKey != "" && !BootstrapsFrom(s, s.Checkpoint.StagedKey)
-		},
-		Then: func(s state.Observed) steps.Decision {
-			return steps.Do("DeleteStaged", deleteStagedSnapshot, backupsv1alpha1.ReasonSucceeded,
-				"the staged snapshot %s is no longer needed", s.Checkpoint.StagedKey)
-		}},
-	{Name: "DeleteStagedSafety",
-		When: func(s state.Observed) bool {
-			return state.Decided(s) && s.Safety.Key != "" && !BootstrapsFrom(s, s.Safety.Key)
-		},
-		Then: func(s state.Observed) steps.Decision {
-			return steps.Do("DeleteStagedSafety", deleteStagedSafety, backupsv1alpha1.ReasonSucceeded,
-				"the staged safety snapshot %s is no longer needed", s.Safety.Key)
-		}},
-}
-
-// BootstrapsFrom reports whether a cluster without a cluster ID refers to a staged snapshot, which its first member may still need.
+// BootstrapsFrom reports whether a cluster without a cluster ID refers to a staged snapshot, which its first member may
+// still need.
 func BootstrapsFrom(s state.Observed, key string) bool {
-	return s.Cluster != nil && s.Cluster.ClusterID == "" && s.Cluster.SourceKey == key
+	if s.Cluster == nil {
+		return false
+	}
+	return s.Cluster.ClusterID == "" && s.Cluster.SourceKey == key
 }
 
 func deleteStagedSnapshot(ctx context.Context, rc *steps.Context) error {

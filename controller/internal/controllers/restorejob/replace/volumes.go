@@ -8,9 +8,9 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
@@ -23,41 +23,54 @@ import (
 
 // KeepVolumesRules retain the volumes of the live cluster, one at a time, for the option keepOldVolumes.
 var KeepVolumesRules = []steps.Rule{
-	{Name: "ListVolumes",
+	{
+		Name: "ListVolumes",
 		When: func(s state.Observed) bool { return s.Volumes.Wanted && !s.Volumes.Intended },
 		Then: func(state.Observed) steps.Decision {
 			return steps.Persist("ListVolumes", listVolumes, backupsv1alpha1.ReasonSuspending,
 				"listing the volumes to retain")
-		}},
-	{Name: "KeepVolume",
+		},
+	},
+	{
+		Name: "KeepVolume",
 		When: func(s state.Observed) bool { return len(s.Volumes.Pending) > 0 },
 		Then: func(s state.Observed) steps.Decision {
-			return steps.Do("KeepVolume", keepVolume, backupsv1alpha1.ReasonSuspending, "retaining volume %s",
-				s.Volumes.Pending[0])
-		}},
+			return steps.Do("KeepVolume", retainNextVolume, backupsv1alpha1.ReasonSuspending,
+				"retaining volume %s", s.Volumes.Pending[0])
+		},
+	},
 }
 
-// ReleaseVolumesRules undo that if the cluster is not deleted after all.
+// ReleaseVolumesRules give the retained volumes their previous reclaim policy back if the cluster is not deleted after
+// all.
 var ReleaseVolumesRules = []steps.Rule{
-	{Name: "ReleaseVolumes", When: volumesKeptNeedlessly, Then: func(s state.Observed) steps.Decision {
-		return steps.Do("ReleaseVolumes", releaseVolume, backupsv1alpha1.ReasonResuming,
-			"resetting the reclaim policy of the volumes: %s", strings.Join(s.Volumes.Kept, ", "))
-	}},
+	{
+		Name: "ReleaseVolumes",
+		When: volumesKeptNeedlessly,
+		Then: func(s state.Observed) steps.Decision {
+			return steps.Do("ReleaseVolumes", releaseNextVolume, backupsv1alpha1.ReasonResuming,
+				"resetting the reclaim policy of the volumes: %s", strings.Join(s.Volumes.Kept, ", "))
+		},
+	},
 }
 
 func volumesKeptNeedlessly(s state.Observed) bool {
-	return state.Decided(s) && !s.Checkpoint.DeleteIntended && len(s.Volumes.Kept) > 0
+	endedWithoutDeletion := state.Decided(s) && !s.Checkpoint.DeleteIntended
+	return endedWithoutDeletion && len(s.Volumes.Kept) > 0
 }
 
-// ObserveVolumes reads the recorded volumes, unless the cluster is being deleted or was.
+// ObserveVolumes reads the volumes that the checkpoint lists. It stops doing so with the intent to delete the cluster.
 func ObserveVolumes(ctx context.Context, rc *steps.Context) error {
-	f, cp := &rc.State.Volumes, rc.Checkpoint
-	f.Wanted, f.Intended = cp.KeepVolumesSeconds > 0 && cp.PreviousUID != "", cp.HasIntent(checkpoint.StepRetainVolumes)
-	if !f.Intended || cp.HasIntent(checkpoint.StepDelete) {
+	cp := rc.Checkpoint
+	progress := &rc.State.Volumes
+	progress.Wanted = cp.KeepVolumesSeconds > 0 && cp.PreviousUID != ""
+	progress.Intended = cp.HasIntent(checkpoint.StepRetainVolumes)
+	if !progress.Intended || cp.HasIntent(checkpoint.StepDelete) {
 		return nil
 	}
-	for _, v := range cp.Volumes {
-		pv, err := boundVolume(ctx, rc, v.Name, v.ClaimUID)
+
+	for _, listed := range cp.Volumes {
+		pv, err := boundVolume(ctx, rc, listed.Name, listed.ClaimUID)
 		if err != nil {
 			return err
 		}
@@ -65,21 +78,34 @@ func ObserveVolumes(ctx context.Context, rc *steps.Context) error {
 			continue
 		}
 		rc.Volumes = append(rc.Volumes, *pv)
-		if pv.Labels[backupsv1alpha1.LabelKeptBy] == string(rc.Job.UID) {
-			f.Kept = append(f.Kept, v.Name)
+
+		labeled := keptByJob(pv, rc.Job.UID)
+		retained := pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimRetain
+		if labeled {
+			progress.Kept = append(progress.Kept, listed.Name)
 		}
-		if pv.Labels[backupsv1alpha1.LabelKeptBy] != string(rc.Job.UID) ||
-			pv.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimRetain {
-			f.Pending = append(f.Pending, v.Name)
+		if !labeled || !retained {
+			progress.Pending = append(progress.Pending, listed.Name)
 		}
 	}
 	return nil
 }
 
+// keptByJob reports whether a volume's label says that the given RestoreJob has retained it.
+func keptByJob(pv *corev1.PersistentVolume, job types.UID) bool {
+	return pv.Labels[backupsv1alpha1.LabelKeptBy] == string(job)
+}
+
 // boundVolume returns a PersistentVolume, or nil if it is gone or no longer bound to the claim.
-func boundVolume(ctx context.Context, rc *steps.Context, name string, claim types.UID) (*corev1.PersistentVolume, error) {
+func boundVolume(
+	ctx context.Context, rc *steps.Context, name string, claim types.UID,
+) (*corev1.PersistentVolume, error) {
 	pv := &corev1.PersistentVolume{}
-	if err := rc.Reader.Get(ctx, types.NamespacedName{Name: name}, pv); client.IgnoreNotFound(err) != nil {
+	err := rc.Reader.Get(ctx, types.NamespacedName{Name: name}, pv)
+	if apierrors.IsNotFound(err) {
+		return nil, nil
+	}
+	if err != nil {
 		return nil, fmt.Errorf("read PersistentVolume %q: %w", name, err)
 	}
 	if pv.Spec.ClaimRef == nil || pv.Spec.ClaimRef.UID != claim {
@@ -88,50 +114,67 @@ func boundVolume(ctx context.Context, rc *steps.Context, name string, claim type
 	return pv, nil
 }
 
-// listVolumes records the members' volumes, their reclaim policies and the expiry.
+// listVolumes saves the intent to retain the members' volumes, with their reclaim policies and the end of the
+// retention.
 func listVolumes(ctx context.Context, rc *steps.Context) error {
 	claims := &corev1.PersistentVolumeClaimList{}
 	if err := rc.ListOfCluster(ctx, claims); err != nil {
 		return fmt.Errorf("list PersistentVolumeClaims: %w", err)
 	}
-	rc.Checkpoint.Volumes = nil
+
+	cp := rc.Checkpoint
+	cp.Volumes = nil
 	for i := range claims.Items {
 		claim := &claims.Items[i]
-		if c := metav1.GetControllerOf(claim); c == nil || c.Kind != "EtcdMember" || claim.Spec.VolumeName == "" {
+		if !controlledByMember(claim) || claim.Spec.VolumeName == "" {
 			continue
 		}
 		pv, err := boundVolume(ctx, rc, claim.Spec.VolumeName, claim.UID)
 		if err != nil {
 			return err
 		}
-		if pv != nil {
-			rc.Checkpoint.Volumes = append(rc.Checkpoint.Volumes,
-				checkpoint.Volume{Name: pv.Name, ClaimUID: claim.UID, Policy: volumes.OriginalReclaimPolicy(pv)})
+		if pv == nil {
+			continue
 		}
+		cp.Volumes = append(cp.Volumes, checkpoint.Volume{
+			Name:     pv.Name,
+			ClaimUID: claim.UID,
+			Policy:   volumes.OriginalReclaimPolicy(pv),
+		})
 	}
-	until := metav1.NewTime(rc.Now().Add(time.Duration(rc.Checkpoint.KeepVolumesSeconds) * time.Second))
-	rc.Checkpoint.RetainedUntil = &until
-	rc.Checkpoint.SetIntent(checkpoint.StepRetainVolumes, rc.Now())
+
+	retention := time.Duration(cp.KeepVolumesSeconds) * time.Second
+	cp.RetainedUntil = new(metav1.NewTime(rc.Now().Add(retention)))
+	cp.SetIntent(checkpoint.StepRetainVolumes, rc.Now())
 	return rc.SaveCheckpoint(ctx)
 }
 
-// keepVolume sets the policy, the expiry and the previous policy in one patch, so that the volume can be released without a checkpoint.
-func keepVolume(ctx context.Context, rc *steps.Context) error {
+// retainNextVolume sets the reclaim policy of one volume to Retain. The same patch stores the expiry and the previous
+// policy on the volume, so that the volume can be released without a checkpoint.
+func retainNextVolume(ctx context.Context, rc *steps.Context) error {
+	cp := rc.Checkpoint
 	name := rc.State.Volumes.Pending[0]
-	pv := &rc.Volumes[slices.IndexFunc(rc.Volumes, func(pv corev1.PersistentVolume) bool { return pv.Name == name })]
-	v := rc.Checkpoint.Volumes[slices.IndexFunc(rc.Checkpoint.Volumes, func(v checkpoint.Volume) bool { return v.Name == name })]
+
+	// ObserveVolumes took the name from the checkpoint and read the volume, so both searches succeed.
+	listedIndex := slices.IndexFunc(cp.Volumes, func(volume checkpoint.Volume) bool { return volume.Name == name })
+	listed := cp.Volumes[listedIndex]
+	pvIndex := slices.IndexFunc(rc.Volumes, func(pv corev1.PersistentVolume) bool { return pv.Name == name })
+	pv := &rc.Volumes[pvIndex]
+
 	before := pv.DeepCopy()
+	until := cp.RetainedUntil.UTC().Format(time.RFC3339)
 	metav1.SetMetaDataLabel(&pv.ObjectMeta, backupsv1alpha1.LabelKeptBy, string(rc.Job.UID))
-	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationKeptUntil, rc.Checkpoint.RetainedUntil.UTC().Format(time.RFC3339))
-	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationPriorPolicy, v.Policy)
-	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationKeptClaim, string(v.ClaimUID))
+	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationKeptUntil, until)
+	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationPriorPolicy, listed.Policy)
+	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationKeptClaim, string(listed.ClaimUID))
 	pv.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimRetain
 	return volumes.Patch(ctx, rc.Client, pv, before)
 }
 
-func releaseVolume(ctx context.Context, rc *steps.Context) error {
+// releaseNextVolume undoes retainNextVolume for one volume.
+func releaseNextVolume(ctx context.Context, rc *steps.Context) error {
 	for i := range rc.Volumes {
-		if pv := &rc.Volumes[i]; pv.Labels[backupsv1alpha1.LabelKeptBy] == string(rc.Job.UID) {
+		if pv := &rc.Volumes[i]; keptByJob(pv, rc.Job.UID) {
 			return volumes.Release(ctx, rc.Client, pv)
 		}
 	}

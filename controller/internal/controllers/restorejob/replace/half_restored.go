@@ -1,0 +1,84 @@
+package replace
+
+import (
+	"context"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+)
+
+// HalfRestoredRules stop the control planes that are half restored in the Backup, before the cluster is replaced with
+// that Backup. On such data, their controllers could delete disks.
+var HalfRestoredRules = []steps.Rule{
+	{Name: "StopHalfRestored", When: steps.AnyControlPlane(needsStop), Then: decideStopHalfRestored},
+	{Name: "AwaitHalfRestored", When: anyControlPlaneRuns, Then: steps.DecideAwaitScaleDown},
+}
+
+// needsStop reports whether one of the three steps that stop a control plane is due.
+func needsStop(controlPlane observed.ControlPlane) bool {
+	return controlPlane.OwnerActive() || controlPlane.NeedsScaleDown() || controlPlane.NeedsPause()
+}
+
+func anyControlPlaneRuns(s state.Observed) bool { return !steps.AllStopped(s) }
+
+func decideStopHalfRestored(state.Observed) steps.Decision {
+	stop := steps.ForEachControlPlane(steps.Where(needsStop), kamaji.Scaler.Stop)
+	return steps.WithStatus(steps.Do("StopHalfRestored", stop, backupsv1alpha1.ReasonSleeping,
+		"stopping the control planes that are half restored in the Backup"))
+}
+
+// controlPlanesToScale returns the control planes that are half restored in the Backup. Once the cluster is recreated,
+// it adds those that an unfinished restore or a migration has left stopped.
+func controlPlanesToScale(ctx context.Context, rc *steps.Context) ([]string, error) {
+	cp := rc.Checkpoint
+	finder := rc.Finder()
+
+	// A tenant can write the Backup's list, so the list only filters the control planes that use this etcd.
+	backupHasHalfRestored := len(cp.HalfRestored) > 0
+	halfRestoredInBackup := func(controlPlane *kamajiv1alpha1.TenantControlPlane) bool {
+		return slices.Contains(cp.HalfRestored, kamaji.QualifiedName(controlPlane))
+	}
+
+	if steps.Replaced(cp) {
+		if !backupHasHalfRestored && !searchesStoppedControlPlanes(rc.State) {
+			return nil, nil
+		}
+		// The first search may be stale: the control planes were stopped before this restore, and a second search
+		// follows.
+		finder.AllowStale = steps.NeedsHistory(rc.State)
+		// The error is ignored, because the restore must end even if the control planes cannot be listed.
+		names, _ := rc.ControlPlaneNames(ctx, finder, func(controlPlane *kamajiv1alpha1.TenantControlPlane) bool {
+			return halfRestoredInBackup(controlPlane) || leftStopped(controlPlane)
+		})
+		return names, nil
+	}
+
+	// Between the intent to delete and the outcome, no rule scales control planes.
+	mayScale := state.Reversible(rc.State) || state.Decided(rc.State)
+	if backupHasHalfRestored && mayScale {
+		return rc.ControlPlaneNames(ctx, finder, halfRestoredInBackup)
+	}
+	return nil, nil
+}
+
+// leftStopped reports whether an unfinished restore or a migration has left its annotation on a control plane.
+func leftStopped(controlPlane *kamajiv1alpha1.TenantControlPlane) bool {
+	return metav1.HasAnnotation(controlPlane.ObjectMeta, backupsv1alpha1.AnnotationAsleepFor) ||
+		metav1.HasAnnotation(controlPlane.ObjectMeta, backupsv1alpha1.AnnotationHalfRestored)
+}
+
+// searchesStoppedControlPlanes reports whether a successful restore looks for stopped control planes in this reconcile.
+// Each search lists all control planes of the platform, so the restore searches at only two steps. The second search
+// covers a failure of the first.
+func searchesStoppedControlPlanes(s state.Observed) bool {
+	firstStepAfterOutcome := steps.NeedsHistory(s)
+	lastStepBeforeRestart := !holdsLockWithFence(s) && !s.APIServers.Listed
+	return firstStepAfterOutcome || lastStepBeforeRestart
+}

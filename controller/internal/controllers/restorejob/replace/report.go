@@ -1,0 +1,75 @@
+package replace
+
+import (
+	"context"
+	"fmt"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
+)
+
+// addPastRestores adds the downtimes of the application's earlier successful restores to the report.
+func addPastRestores(ctx context.Context, rc *steps.Context, out *report.Report) error {
+	jobs := &backupsv1alpha1.RestoreJobList{}
+	if err := rc.Reader.List(ctx, jobs, client.InNamespace(rc.Job.Namespace)); err != nil {
+		return fmt.Errorf("list RestoreJobs: %w", err)
+	}
+
+	var past []report.PastRestore
+	for i := range jobs.Items {
+		job := &jobs.Items[i]
+		downtime, measured := downtimeOf(job)
+		if !measured {
+			continue
+		}
+		sameApplication, err := restoredApplication(ctx, rc, job, rc.Checkpoint.Application)
+		if err != nil {
+			return err
+		}
+		if sameApplication {
+			past = append(past, downtime)
+		}
+	}
+	out.Downtime = report.SummarizeDowntime(past)
+	return nil
+}
+
+// downtimeOf returns the time from a job's condition Deleted to its condition Serving. It returns false unless the job
+// has succeeded and both conditions are true.
+func downtimeOf(job *backupsv1alpha1.RestoreJob) (report.PastRestore, bool) {
+	if job.Status.Phase != backupsv1alpha1.RestoreJobSucceeded {
+		return report.PastRestore{}, false
+	}
+	deleted := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionDeleted)
+	if deleted == nil || deleted.Status != metav1.ConditionTrue {
+		return report.PastRestore{}, false
+	}
+	serving := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionServing)
+	if serving == nil || serving.Status != metav1.ConditionTrue {
+		return report.PastRestore{}, false
+	}
+	return report.PastRestore{
+		EndedAt:  serving.LastTransitionTime.Time,
+		Downtime: serving.LastTransitionTime.Sub(deleted.LastTransitionTime.Time),
+	}, true
+}
+
+// restoredApplication reports whether a job restored the given application. A job whose Backup is gone does not count.
+func restoredApplication(
+	ctx context.Context, rc *steps.Context, job *backupsv1alpha1.RestoreJob, application string,
+) (bool, error) {
+	backup := &backupsv1alpha1.Backup{}
+	err := rc.Reader.Get(ctx, types.NamespacedName{Namespace: job.Namespace, Name: job.Spec.BackupRef.Name}, backup)
+	if err != nil {
+		return false, client.IgnoreNotFound(err)
+	}
+	ref := backup.Spec.ApplicationRef
+	return backupstrategy.IsEtcdApplication(ref) && ref.Name == application, nil
+}

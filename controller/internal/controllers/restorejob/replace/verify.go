@@ -1,0 +1,227 @@
+package replace
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+)
+
+// verifySnapshot verifies the snapshot in the background, and compares its keys with those of the running cluster.
+func verifySnapshot(ctx context.Context, rc *steps.Context) error {
+	// The background work outlives this reconcile, so its inputs are read first.
+	namespace := rc.Job.Namespace
+	owner := string(rc.Job.UID)
+	source := rc.Checkpoint.Source
+	etcdVersion := rc.Checkpoint.EtcdVersion
+	requireUnmodified := rc.Checkpoint.RequireUnmodified
+	login := LoginOf(clusterspec.WithChanges(rc.Checkpoint))
+	cluster := rc.Cluster
+	reviewer := rc.NewReviewer()
+
+	verify := func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
+		if err := checkCanStage(ctx, rc, namespace, owner, source); err != nil {
+			return nil, err
+		}
+		listing := openListing(ctx, rc, cluster)
+		defer listing.close()
+
+		var objectReview checkpoint.Review
+		reviewKeys := func(keys verifier.Keys, facts artifact.Facts) {
+			objectReview = reviewObjects(ctx, reviewer, keys, facts.Kubernetes, listing.Live)
+		}
+		verified, facts, err := rc.Artifacts.Examine(ctx, namespace, source, login, listing.All(ctx), reviewKeys)
+		if err != nil {
+			return nil, err
+		}
+		verified.Minor = cmp.Or(verified.Minor, database.MinorOf(etcdVersion))
+		if requireUnmodified {
+			// The last check before the deletion needs this count if etcd has compacted its history by then.
+			verified.UnleasedKeys = new(facts.Keys.Keys - facts.LeasedKeys)
+		}
+
+		findings := report.NewFindings(facts, listing.Live)
+		if err := reviewer.Review(ctx, facts, findings); err != nil {
+			return nil, err
+		}
+		findings.Refusal = cmp.Or(findings.Refusal, objectReview.Refusal)
+		findings.Warnings = append(findings.Warnings, objectReview.Warnings...)
+
+		return func(cp *checkpoint.Checkpoint) {
+			cp.Verified = &verified
+			cp.Findings = findings
+		}, nil
+	}
+	return rc.RunUntilDeadline(ctx, steps.StepVerify, verify)
+}
+
+// checkCanStage checks that the primary store would accept the staged snapshot. It checks only if the Backup has a copy
+// on a mirror, because the verification could then pass while the primary store is down. A mirror cannot hold the
+// staged snapshot: the first member can read only plaintext, and has only the tenant's credentials.
+func checkCanStage(ctx context.Context, rc *steps.Context, namespace, owner string, source location.Source) error {
+	if len(source.Copies) == 0 {
+		return nil
+	}
+	source.Key = artifact.PreparedKey(source.Key, owner)
+	if err := rc.Artifacts.CheckWritable(ctx, namespace, source); err != nil {
+		return fmt.Errorf("the method Replace stages the snapshot in the primary store, "+
+			"which must be writable even if a mirror has a copy; "+
+			"repair that store, or use the method Live if etcd is running: %w", err)
+	}
+	return nil
+}
+
+// LoginOf returns how the operator logs in to an EtcdCluster.
+func LoginOf(cluster map[string]any) verifier.Login {
+	secret, _, _ := unstructured.NestedString(cluster, "spec", "tls", "client", "operatorClientSecretRef", "name")
+	_, usesCertManager, _ := unstructured.NestedFieldNoCopy(cluster, "spec", "tls", "client", "certManager")
+	return verifier.Login{
+		SecretName:            members.RootSecret(cluster),
+		CertificateSecretName: secret,
+		OwnCertificate:        usesCertManager,
+	}
+}
+
+// reviewObjects returns what Kubernetes would do to volumes, namespaces and Jobs after the restore. roots are the first
+// path segments of the Kubernetes clusters in the snapshot. If the review fails, the result is only a warning, because
+// the running etcd may be broken.
+func reviewObjects(
+	ctx context.Context, reviewer steps.Reviewer, snapshot verifier.Keys, roots []string, live report.Live,
+) checkpoint.Review {
+	if reviewer.Checkpoint.RequireUnmodified || len(roots) == 0 {
+		return checkpoint.Review{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, steps.ListTimeout)
+	defer cancel()
+
+	// liveKeys stays nil if the running etcd could not be listed.
+	var liveKeys etcd.KeySpace
+	if live.Error == "" {
+		var err error
+		liveKeys, err = reviewer.DialMember(ctx, live.Member)
+		if err != nil {
+			return objectsNotReviewed(err)
+		}
+		defer func() { _ = liveKeys.Close() }()
+	}
+
+	found, err := keysync.InspectReplace(ctx, snapshot, liveKeys, roots, reviewer.Checkpoint.AcceptsVolumeDeletion())
+	if err != nil {
+		return objectsNotReviewed(err)
+	}
+	return checkpoint.Review{Refusal: found.Refusal, Warnings: found.Warnings}
+}
+
+func objectsNotReviewed(err error) checkpoint.Review {
+	warning := "the volumes, namespaces and Jobs were not checked: " + status.Brief(err.Error())
+	return checkpoint.Review{Warnings: []string{warning}}
+}
+
+// keyListing lists the keys of one member of the running cluster. If the list is unavailable or ends early, the report
+// says so, and the verification does not fail.
+type keyListing struct {
+	// Live is what the report says about the running cluster.
+	Live report.Live
+	// Keys is nil if no member could be reached.
+	Keys etcd.Keys
+}
+
+// openListing connects to the member with the highest revision. It never fails: the listing says what is missing.
+func openListing(ctx context.Context, rc *steps.Context, cluster *unstructured.Unstructured) *keyListing {
+	if cluster == nil {
+		return unavailableListing("there is no live cluster")
+	}
+	hosts, err := rc.Members().MemberHosts(ctx, cluster)
+	if err != nil {
+		return unavailableListing(status.Brief(err.Error()))
+	}
+
+	answers := rc.Members().Statuses(ctx, cluster, hosts)
+	newest := indexOfNewestMember(answers, members.ClusterID(cluster))
+	if newest < 0 {
+		return unavailableListing(whyNoMemberAnswers(answers))
+	}
+	host := hosts[newest]
+
+	config, err := rc.TLS(ctx, cluster)
+	if err != nil {
+		return unavailableListing(status.Brief(err.Error()))
+	}
+	keys, err := rc.Dialer.DialKeys(members.MemberTarget(host, config))
+	if err != nil {
+		return unavailableListing(status.Brief(err.Error()))
+	}
+	memberName, _, _ := strings.Cut(host, ".")
+	return &keyListing{Live: report.Live{Member: memberName}, Keys: keys}
+}
+
+func unavailableListing(why string) *keyListing { return &keyListing{Live: report.Live{Error: why}} }
+
+// indexOfNewestMember returns the index of the answer with the highest revision in the given cluster, or -1.
+func indexOfNewestMember(answers []observed.MemberStatus, clusterID string) int {
+	newest := -1
+	for i, answer := range answers {
+		if answer.Error != "" || answer.ClusterID != clusterID {
+			continue
+		}
+		if newest < 0 || answer.Revision > answers[newest].Revision {
+			newest = i
+		}
+	}
+	return newest
+}
+
+func whyNoMemberAnswers(answers []observed.MemberStatus) string {
+	why := "the cluster has no members"
+	for _, answer := range answers {
+		if answer.Error != "" {
+			why = "no member answers; last error: " + answer.Error
+		}
+	}
+	return why
+}
+
+// All returns the keys, or nil if the listing is unavailable. An error ends the list and is recorded in Live.
+func (l *keyListing) All(ctx context.Context) iter.Seq2[[]byte, error] {
+	if l.Keys == nil {
+		return nil
+	}
+	return func(yield func([]byte, error) bool) {
+		ctx, cancel := context.WithTimeout(ctx, steps.ListTimeout)
+		defer cancel()
+		for key, err := range l.Keys.List(ctx) {
+			if err != nil {
+				l.Live.Error = status.Brief(fmt.Sprintf("the list of live keys ended early: %v", err))
+				return
+			}
+			l.Live.Keys++
+			if !yield(key, nil) {
+				return
+			}
+		}
+		l.Live.Revision = l.Keys.Revision()
+	}
+}
+
+func (l *keyListing) close() {
+	if l.Keys != nil {
+		_ = l.Keys.Close()
+	}
+}
