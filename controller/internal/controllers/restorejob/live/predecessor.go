@@ -8,17 +8,20 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
-// refuseDeletedPredecessor adds an earlier state to the refusal of a restore whose snapshot has no control plane below fromPrefix. That
-// refusal replaces the one that asks for includeControlPlanes, which would not help.
-func refuseDeletedPredecessor(ctx context.Context, reviewer steps.Reviewer, found *checkpoint.Findings) {
-	scope := found.Scope
+// refuseDeletedPredecessor improves the refusal of a restore whose snapshot has no control plane below the option
+// fromPrefix. The predecessor is the control plane that had its keys there. The refusal then names an earlier state
+// that still has the predecessor.
+func refuseDeletedPredecessor(ctx context.Context, reviewer steps.Reviewer, findings *checkpoint.Findings) {
+	scope := findings.Scope
 	if reviewer.Checkpoint.FromPrefix == "" || scope.Reason != backupsv1alpha1.ReasonPrefixNotFound {
 		return
 	}
 	if advice := reviewer.BeforePredecessorsDeletion(ctx); advice != "" {
 		scope.Message += ". " + advice
 	}
-	if found.Refusal != nil && found.Refusal.Reason == backupsv1alpha1.ReasonControlPlaneNotNamed {
-		found.Refusal = &checkpoint.Refusal{Reason: scope.Reason, Message: scope.Message}
+
+	// The review's own refusal asks for the option includeControlPlanes, which would not help here.
+	if findings.Refusal != nil && findings.Refusal.Reason == backupsv1alpha1.ReasonControlPlaneNotNamed {
+		findings.Refusal = &checkpoint.Refusal{Reason: scope.Reason, Message: scope.Message}
 	}
 }

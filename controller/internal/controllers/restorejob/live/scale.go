@@ -25,81 +25,197 @@ const (
 
 // ScaleDownRules stop the control planes of a live restore. They run after all slow steps.
 var ScaleDownRules = []steps.Rule{
-	{Name: "BeginScaleDown",
+	{
+		Name: "BeginScaleDown",
 		When: func(s state.Observed) bool { return !s.Checkpoint.ScaleDownIntended && s.Checkpoint.ScalesDown() },
 		Then: func(s state.Observed) steps.Decision {
-			return steps.Persist("BeginScaleDown", beginScaleDown, backupsv1alpha1.ReasonSleeping, "scaling %s to zero",
-				s.Checkpoint.Subject())
-		}},
-	{Name: "PauseOwner", When: steps.AnyControlPlane(observed.ControlPlane.OwnerActive), Then: func(s state.Observed) steps.Decision {
-		return steps.Do("PauseOwner", steps.ForEachControlPlane(steps.Where(observed.ControlPlane.OwnerActive), kamaji.Scaler.PauseOwner),
-			backupsv1alpha1.ReasonSleeping, "pausing the KamajiControlPlane of %s", s.Checkpoint.Subject())
-	}},
-	{Name: "ScaleDown", When: steps.AnyControlPlane(observed.ControlPlane.NeedsScaleDown), Then: func(s state.Observed) steps.Decision {
-		return steps.WithStatus(steps.Do("ScaleDown",
-			steps.ForEachControlPlane(steps.Where(observed.ControlPlane.NeedsScaleDown), kamaji.Scaler.ScaleToZero),
-			backupsv1alpha1.ReasonSleeping, "scaling %s to zero%s", s.Checkpoint.Subject(), steps.ConflictNote(s)))
-	}},
-	{Name: "Pause", When: steps.AnyControlPlane(observed.ControlPlane.NeedsPause), Then: func(s state.Observed) steps.Decision {
-		return steps.Do("Pause", steps.ForEachControlPlane(steps.Where(observed.ControlPlane.NeedsPause), kamaji.Scaler.Pause),
-			backupsv1alpha1.ReasonSleeping, "pausing Kamaji's reconciliation of %s", s.Checkpoint.Subject())
-	}},
-	{Name: "AwaitScaleDown",
+			return steps.Persist("BeginScaleDown", beginScaleDown, backupsv1alpha1.ReasonSleeping,
+				"scaling %s to zero", s.Checkpoint.Subject())
+		},
+	},
+	{Name: "PauseOwner", When: steps.AnyControlPlane(observed.ControlPlane.OwnerActive), Then: decidePauseOwner},
+	{Name: "ScaleDown", When: steps.AnyControlPlane(observed.ControlPlane.NeedsScaleDown), Then: decideScaleDown},
+	{Name: "Pause", When: steps.AnyControlPlane(observed.ControlPlane.NeedsPause), Then: decidePause},
+	{
+		Name: "AwaitScaleDown",
 		When: func(s state.Observed) bool { return !steps.AllStopped(s) },
-		Then: steps.DecideAwaitScaleDown},
+		Then: steps.DecideAwaitScaleDown,
+	},
 }
 
 // DowntimeLimitRules bound the downtime before the first write. They precede every rule that waits.
 var DowntimeLimitRules = []steps.Rule{
-	{Name: "ScaleDownTimedOut", When: scaleDownTimedOut, Then: func(s state.Observed) steps.Decision {
-		return steps.AbortWith(backupsv1alpha1.ReasonSleepRefused, "the API servers of %s did not stop within %s: %s. No key was written",
-			s.Checkpoint.Subject(), ScaleTimeout, steps.StopBlocker(s))
-	}},
-	{Name: "DowntimeExceeded", When: downtimeLimitReached, Then: func(s state.Observed) steps.Decision {
-		return steps.AbortWith(backupsv1alpha1.ReasonDeadlineExceeded,
-			"the write could not begin within %s of scaling %s to zero (last state: %s). "+
-				"If the safety snapshot takes that long, take a backup and restore with spec.options.safetySnapshot: false. "+
-				"No key was written",
-			MaxDowntime, s.Checkpoint.Subject(), s.Job.LastMessage)
-	}},
-	{Name: "StartedAgain",
-		When: func(s state.Observed) bool { return s.Live.FinalSafety && steps.AnyControlPlane(hasAPIServers)(s) },
+	{
+		Name: "ScaleDownTimedOut",
+		When: scaleDownTimedOut,
 		Then: func(s state.Observed) steps.Decision {
 			return steps.AbortWith(backupsv1alpha1.ReasonSleepRefused,
-				"an API server of %s was started again during the safety snapshot, which may lack "+
-					"its writes. Suspend what scales it or removes kamaji.clastix.io/paused, then create a new RestoreJob. "+
+				"the API servers of %s did not stop within %s: %s. No key was written",
+				s.Checkpoint.Subject(), ScaleTimeout, steps.StopBlocker(s))
+		},
+	},
+	{
+		Name: "DowntimeExceeded",
+		When: downtimeLimitReached,
+		Then: func(s state.Observed) steps.Decision {
+			return steps.AbortWith(backupsv1alpha1.ReasonDeadlineExceeded,
+				"the write could not begin within %s of scaling %s to zero (last state: %s). "+
+					"If the safety snapshot takes that long, "+
+					"take a backup and restore with spec.options.safetySnapshot: false. No key was written",
+				MaxDowntime, s.Checkpoint.Subject(), s.Job.LastMessage)
+		},
+	},
+	{
+		Name: "StartedAgain",
+		When: func(s state.Observed) bool { return s.Live.FinalSafety && anyHasAPIServers(s) },
+		Then: func(s state.Observed) steps.Decision {
+			return steps.AbortWith(backupsv1alpha1.ReasonSleepRefused,
+				"an API server of %s was started again during the safety snapshot, which may lack its writes. "+
+					"Suspend what scales it or removes kamaji.clastix.io/paused, then create a new RestoreJob. "+
 					"No key was written",
 				s.Checkpoint.Subject())
-		}},
+		},
+	},
 }
 
-// FinalSafetyRules plan a second safety snapshot once the control planes of a live restore have stopped; SafetyRules then take it. The
-// first one shows before any downtime that snapshots work, and is verified. Only the second has every acknowledged write.
+// FinalSafetyRules plan a second safety snapshot once the control planes have stopped, and steps.SafetyRules then take
+// it. The first safety snapshot shows before any downtime that snapshots work, and is verified. Only the second has
+// every acknowledged write.
 var FinalSafetyRules = []steps.Rule{
-	{Name: "PlanFinalSafety",
-		When: func(s state.Observed) bool {
-			return s.Checkpoint.ScalesDown() && !s.Safety.Off && !s.Live.FinalSafety && !s.Checkpoint.WriteIntended
-		},
+	{
+		Name: "PlanFinalSafety",
+		When: needsFinalSafety,
 		Then: func(s state.Observed) steps.Decision {
 			return steps.Persist("PlanFinalSafety", planFinalSafety, backupsv1alpha1.ReasonSnapshotRunning,
 				"taking a safety snapshot now that the API servers of %s have stopped", s.Checkpoint.Subject())
-		}},
+		},
+	},
 }
 
 // DowntimeRules wait until the control planes serve again, and record their downtime.
 var DowntimeRules = []steps.Rule{
-	{Name: "RecordStoppedTime", When: stoppedTimeUnrecorded, Then: func(s state.Observed) steps.Decision {
-		return steps.Persist("RecordStoppedTime", recordStoppedTime, backupsv1alpha1.ReasonWaking,
-			"recording how long %s was kept stopped", s.Checkpoint.Subject())
-	}},
-	{Name: "AwaitScaleUp", When: awaitsScaleUp, Then: func(s state.Observed) steps.Decision {
-		return steps.Decide.Wait(steps.RecheckPods, backupsv1alpha1.ReasonWaking, "waiting until an API server of %s is ready",
-			s.Checkpoint.Subject())
-	}},
-	{Name: "RecordDowntime", When: downtimeUnrecorded, Then: func(s state.Observed) steps.Decision {
-		return steps.Persist("RecordDowntime", recordDowntime, backupsv1alpha1.ReasonWaking, "recording the downtime of %s",
-			s.Checkpoint.Subject())
-	}},
+	{
+		Name: "RecordStoppedTime",
+		When: stoppedTimeUnrecorded,
+		Then: func(s state.Observed) steps.Decision {
+			return steps.Persist("RecordStoppedTime", recordStoppedTime, backupsv1alpha1.ReasonWaking,
+				"recording how long %s was kept stopped", s.Checkpoint.Subject())
+		},
+	},
+	{
+		Name: "AwaitScaleUp",
+		When: awaitsScaleUp,
+		Then: func(s state.Observed) steps.Decision {
+			return steps.Decide.Wait(steps.RecheckPods, backupsv1alpha1.ReasonWaking,
+				"waiting until an API server of %s is ready", s.Checkpoint.Subject())
+		},
+	},
+	{
+		Name: "RecordDowntime",
+		When: downtimeUnrecorded,
+		Then: func(s state.Observed) steps.Decision {
+			return steps.Persist("RecordDowntime", recordDowntime, backupsv1alpha1.ReasonWaking,
+				"recording the downtime of %s", s.Checkpoint.Subject())
+		},
+	},
+}
+
+func decidePauseOwner(s state.Observed) steps.Decision {
+	pauseOwner := steps.ForEachControlPlane(steps.Where(observed.ControlPlane.OwnerActive), kamaji.Scaler.PauseOwner)
+	return steps.Do("PauseOwner", pauseOwner, backupsv1alpha1.ReasonSleeping,
+		"pausing the KamajiControlPlane of %s", s.Checkpoint.Subject())
+}
+
+func decideScaleDown(s state.Observed) steps.Decision {
+	scaleDown := steps.ForEachControlPlane(steps.Where(observed.ControlPlane.NeedsScaleDown), kamaji.Scaler.ScaleToZero)
+	return steps.WithStatus(steps.Do("ScaleDown", scaleDown, backupsv1alpha1.ReasonSleeping,
+		"scaling %s to zero%s", s.Checkpoint.Subject(), steps.ConflictNote(s)))
+}
+
+func decidePause(s state.Observed) steps.Decision {
+	pause := steps.ForEachControlPlane(steps.Where(observed.ControlPlane.NeedsPause), kamaji.Scaler.Pause)
+	return steps.Do("Pause", pause, backupsv1alpha1.ReasonSleeping,
+		"pausing Kamaji's reconciliation of %s", s.Checkpoint.Subject())
+}
+
+// hasAPIServers reports whether a control plane has API servers, or a Deployment that would start them.
+func hasAPIServers(controlPlane observed.ControlPlane) bool {
+	return controlPlane.Deployed > 0 || controlPlane.Servers > 0
+}
+
+func anyHasAPIServers(s state.Observed) bool {
+	return slices.ContainsFunc(s.Live.ControlPlanes, hasAPIServers)
+}
+
+// anyStarting reports whether a control plane was scaled up and has no ready API server yet.
+func anyStarting(s state.Observed) bool {
+	return slices.ContainsFunc(s.Live.ControlPlanes, observed.ControlPlane.Starting)
+}
+
+func anyServing(s state.Observed) bool {
+	return slices.ContainsFunc(s.Live.ControlPlanes, func(controlPlane observed.ControlPlane) bool {
+		return controlPlane.Ready > 0
+	})
+}
+
+func scaleDownTimedOut(s state.Observed) bool {
+	return scaledDownFor(s, ScaleTimeout) && !steps.AllStopped(s)
+}
+
+func downtimeLimitReached(s state.Observed) bool { return scaledDownFor(s, MaxDowntime) }
+
+// scaledDownFor reports whether the scale-down began at least the given time ago, and the write has not begun.
+func scaledDownFor(s state.Observed, limit time.Duration) bool {
+	if !s.Checkpoint.ScaleDownIntended || s.Checkpoint.WriteIntended {
+		return false
+	}
+	// A controller that has taken over gets the full time, since no controller may have been running before.
+	since := later(s.Checkpoint.ScaleDownAt, s.ActiveSince)
+	return !s.Now.Before(since.Add(limit))
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}
+
+// needsFinalSafety reports whether the safety snapshot of the stopped control planes has yet to be planned.
+func needsFinalSafety(s state.Observed) bool {
+	wanted := s.Checkpoint.ScalesDown() && !s.Safety.Off
+	planned := s.Live.FinalSafety
+	if !wanted || planned {
+		return false
+	}
+	return !s.Checkpoint.WriteIntended
+}
+
+// stoppedTimeUnrecorded reports whether the API servers had stopped, and the checkpoint does not say for how long yet.
+func stoppedTimeUnrecorded(s state.Observed) bool {
+	hadStopped := steps.WasScaledDown(s) && !s.Checkpoint.StoppedAt.IsZero()
+	return hadStopped && s.Checkpoint.StoppedFor == 0
+}
+
+// awaitsScaleUp reports whether the job still waits for the first ready API server of a control plane that it has
+// scaled up. An aborted job does not wait for that.
+func awaitsScaleUp(s state.Observed) bool {
+	aborted := s.Job.Deleting && !s.Checkpoint.WriteIntended
+	if aborted || !steps.WasScaledDown(s) {
+		return false
+	}
+
+	// The timeout counts from the outcome, the scale-up or this controller's start, whichever is last.
+	scaledUpAt := s.Checkpoint.StoppedAt.Add(s.Checkpoint.StoppedFor)
+	since := later(s.Checkpoint.Outcome.At.Time, scaledUpAt)
+	since = later(since, s.ActiveSince)
+	return anyStarting(s) && s.Now.Before(since.Add(ScaleTimeout))
+}
+
+// downtimeUnrecorded reports whether all control planes serve again, and their downtime is not recorded yet.
+func downtimeUnrecorded(s state.Observed) bool {
+	allBack := anyServing(s) && !anyStarting(s)
+	return steps.WasScaledDown(s) && allBack
 }
 
 func beginScaleDown(ctx context.Context, rc *steps.Context) error {
@@ -110,63 +226,40 @@ func beginScaleDown(ctx context.Context, rc *steps.Context) error {
 func planFinalSafety(ctx context.Context, rc *steps.Context) error {
 	setStoppedAt(rc)
 	retakes := rc.Checkpoint.Safety.Retakes + 1
-	return rc.PlanSafetySnapshot(ctx, &checkpoint.SafetySnapshot{Final: true, Retakes: retakes,
-		Snapshot: steps.RetakeName(rc.Job, retakes)})
+	return rc.PlanSafetySnapshot(ctx, &checkpoint.SafetySnapshot{
+		Final:    true,
+		Retakes:  retakes,
+		Snapshot: steps.RetakeName(rc.Job, retakes),
+	})
 }
 
-func hasAPIServers(p observed.ControlPlane) bool { return p.Deployed > 0 || p.Servers > 0 }
-
-func scaleDownTimedOut(s state.Observed) bool {
-	return scaledDownFor(s, ScaleTimeout) && !steps.AllStopped(s)
-}
-
-func downtimeLimitReached(s state.Observed) bool { return scaledDownFor(s, MaxDowntime) }
-
-func scaledDownFor(s state.Observed, d time.Duration) bool {
-	since := s.Checkpoint.ScaleDownAt
-	if s.ActiveSince.After(since) { // no controller was running
-		since = s.ActiveSince
-	}
-	return s.Checkpoint.ScaleDownIntended && !s.Checkpoint.WriteIntended && !s.Now.Before(since.Add(d))
-}
-
-func stoppedTimeUnrecorded(s state.Observed) bool {
-	return steps.WasScaledDown(s) && !s.Checkpoint.StoppedAt.IsZero() && s.Checkpoint.StoppedFor == 0
-}
-
-// awaitsScaleUp reports whether a control plane was scaled up and has no ready API server yet. An aborted job does not wait for that.
-func awaitsScaleUp(s state.Observed) bool {
-	aborted := s.Job.Deleting && !s.Checkpoint.WriteIntended
-	scaledUp := s.Checkpoint.StoppedAt.Add(s.Checkpoint.StoppedFor)
-	since := slices.MaxFunc([]time.Time{s.Checkpoint.Outcome.At.Time, scaledUp, s.ActiveSince}, time.Time.Compare)
-	return steps.WasScaledDown(s) && !aborted && steps.AnyControlPlane(observed.ControlPlane.Starting)(s) &&
-		s.Now.Before(since.Add(ScaleTimeout))
-}
-
-// downtimeUnrecorded reports whether all control planes serve again, and their downtime is not recorded yet.
-func downtimeUnrecorded(s state.Observed) bool {
-	return steps.WasScaledDown(s) && steps.AnyControlPlane(func(p observed.ControlPlane) bool { return p.Ready > 0 })(s) &&
-		!steps.AnyControlPlane(observed.ControlPlane.Starting)(s)
-}
-
-// setStoppedAt sets the time at which all API servers had stopped. The caller saves it.
+// setStoppedAt notes that all API servers have stopped by now, unless the checkpoint already has that time. The caller
+// saves the checkpoint.
 func setStoppedAt(rc *steps.Context) {
 	if rc.Checkpoint.StoppedAt.IsZero() {
 		rc.Checkpoint.StoppedAt = metav1.NewMicroTime(rc.Now())
 	}
 }
 
+// recordStoppedTime saves how long the restore has kept the API servers stopped.
 func recordStoppedTime(ctx context.Context, rc *steps.Context) error {
-	rc.Checkpoint.StoppedMilliseconds = max(1, rc.Now().Sub(rc.Checkpoint.StoppedAt.Time).Milliseconds())
+	stoppedFor := rc.Now().Sub(rc.Checkpoint.StoppedAt.Time)
+	// The value 0 would mean that nothing is recorded yet.
+	rc.Checkpoint.StoppedMilliseconds = max(1, stoppedFor.Milliseconds())
 	return rc.SaveCheckpoint(ctx)
 }
 
-// recordDowntime also adds the downtime to the report, next to the estimate.
+// recordDowntime saves the downtime in the checkpoint, and adds it to the report next to the estimate.
 func recordDowntime(ctx context.Context, rc *steps.Context) error {
-	rc.Checkpoint.DowntimeSeconds = max(1, int64(rc.State.Now.Sub(rc.Checkpoint.Steps[checkpoint.StepScaleDown].Time).Seconds()))
+	cp := rc.Checkpoint
+	downtime := rc.State.Now.Sub(cp.Steps[checkpoint.StepScaleDown].Time)
+	// The value 0 would mean that nothing is recorded yet.
+	cp.DowntimeSeconds = max(1, int64(downtime.Seconds()))
+
 	err := rc.UpdateReport(ctx, nil, func(r *report.Report) {
 		if r.Scope != nil {
-			r.Scope.DowntimeSeconds, r.Scope.StoppedMilliseconds = rc.Checkpoint.DowntimeSeconds, rc.Checkpoint.StoppedMilliseconds
+			r.Scope.DowntimeSeconds = cp.DowntimeSeconds
+			r.Scope.StoppedMilliseconds = cp.StoppedMilliseconds
 		}
 	})
 	if err != nil {

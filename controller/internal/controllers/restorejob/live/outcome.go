@@ -1,0 +1,124 @@
+package live
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
+)
+
+// writtenOutcome describes a restore that has written all its keys.
+func writtenOutcome(cp *state.Checkpoint) state.Outcome {
+	if cp.ReadBack != nil && !cp.ReadBack.Confirmed() {
+		return unconfirmedOutcome(cp)
+	}
+
+	note := ""
+	if changed := cp.Written.ChangedSince; changed > 0 {
+		note = fmt.Sprintf("; running controllers have changed %s again since", text.Count(changed, "object"))
+	}
+	if cp.Partial() {
+		return partWrittenOutcome(cp, note)
+	}
+	return succeededOutcome(fmt.Sprintf("%s is as %s, except for existing Nodes: "+
+		"what differed below %s was written back in %dms, and no other key was changed%s",
+		cp.Subject(), cp.RestoredState(), cp.Prefix, cp.Written.Milliseconds, note))
+}
+
+// partWrittenOutcome describes a finished partial restore. The note is appended to the message.
+func partWrittenOutcome(cp *state.Checkpoint, note string) state.Outcome {
+	if slices.ContainsFunc(cp.OnlyResources, isNeverUpdated) {
+		note += ". Existing Nodes and CSINodes were kept as they are: a live restore only recreates deleted ones"
+	}
+
+	var format string
+	switch {
+	case cp.Undeletes() && cp.Incomplete:
+		format = "%s of %s is only partly back as %s. It was written in %dms, and no existing object was changed%s"
+	case cp.Undeletes():
+		format = "%s of %s is back as %s. It was written in %dms, and no existing object was changed%s"
+	case cp.AddOnly:
+		format = "%s of %s: what was missing is back as %s. It was written in %dms, and no existing key was changed%s"
+	default:
+		format = "%s of %s are as %s: what differed was written back in %dms, and no other key was changed%s"
+	}
+	message := fmt.Sprintf(format, cp.Objects(), cp.Subject(), cp.RestoredState(), cp.Written.Milliseconds, note)
+	return succeededOutcome(message)
+}
+
+// isNeverUpdated reports whether a live restore only creates objects of a type, given in any of kubectl's spellings.
+func isNeverUpdated(resource string) bool {
+	return resources.TreatmentOf(resources.BuiltIn(resource)) == resources.CreatedOnly
+}
+
+// unconfirmedOutcome describes a finished write whose objects were not all found intact afterwards.
+func unconfirmedOutcome(cp *state.Checkpoint) state.Outcome {
+	subject := cp.Subject()
+	if cp.Partial() {
+		subject = cp.Objects() + " of " + subject
+	}
+	return succeededOutcome(fmt.Sprintf("%s: the state %s was written in %dms, but %s",
+		subject, cp.RestoredState(), cp.Written.Milliseconds, describeReadBack(cp.ReadBack)))
+}
+
+func succeededOutcome(message string) state.Outcome {
+	return state.Outcome{Succeeded: true, Resume: true, Reason: backupsv1alpha1.ReasonSucceeded, Message: message}
+}
+
+// whyUnfinished says why the write cannot finish.
+func whyUnfinished(s state.Observed) string {
+	if !s.Bootstrapped() {
+		return "the EtcdCluster was deleted while it was written to"
+	}
+	why := fmt.Sprintf("not all keys were written within %s", s.Timeout())
+	if lastState := cmp.Or(s.Live.LastError, s.Job.LastMessage); lastState != "" {
+		why += fmt.Sprintf(" (last state: %s)", lastState)
+	}
+	return why
+}
+
+// unfinishedOutcome describes a restore that ends between its first and its last write, and says how to continue.
+func unfinishedOutcome(s state.Observed, why string) state.Outcome {
+	cp := s.Checkpoint
+	if cp.Undeletes() {
+		return state.Outcome{
+			Resume:  true,
+			Reason:  backupsv1alpha1.ReasonUndeleteUnfinished,
+			Message: why + ": only some objects may be back, and their Namespace may be missing. Repeat the undelete",
+		}
+	}
+
+	var staysStopped, scalesUp string
+	if cp.ScalesDown() {
+		staysStopped = " and stays scaled to zero, because its controllers could delete disks"
+		scalesUp = " and scales it back up"
+	}
+	options := "the same options"
+	if cp.RecoveryTime == checkpoint.RecoveryLatest {
+		// The change log now ends with this restore's own writes, so "latest" no longer means the same state.
+		options += fmt.Sprintf(", but recoveryRevision %d in place of recoveryTime", cp.Revision)
+	}
+
+	message := fmt.Sprintf("%s: %s may be half restored%s. "+
+		"Create another RestoreJob with %s: it writes what is missing%s%s",
+		why, cp.Subject(), staysStopped, options, scalesUp, rollbackAdvice(s))
+	return state.Outcome{Resume: true, Reason: backupsv1alpha1.ReasonWriteUnfinished, Message: message}
+}
+
+// rollbackAdvice says how to return to the state before the restore. It is empty without a verified safety snapshot.
+func rollbackAdvice(s state.Observed) string {
+	switch {
+	case !s.Safety.Verified:
+		return ""
+	case s.Checkpoint.Partial():
+		return fmt.Sprintf(". To go back, restore the whole control plane from Backup %q", s.Safety.Backup)
+	case s.Checkpoint.FromPrefix != "":
+		return fmt.Sprintf(". To go back, restore Backup %q without spec.options.fromPrefix", s.Safety.Backup)
+	}
+	return fmt.Sprintf("; with Backup %q it restores the previous state", s.Safety.Backup)
+}
