@@ -38,7 +38,7 @@ func TestBaseNamesAreRunsOfThePlanAndDiffer(t *testing.T) {
 	second := NextBaseName("nightly", first, now)
 	require.NotEqual(t, first, second)
 	for _, name := range []string{first, second, first + "-again"} {
-		require.True(t, IsBaseName(name) && scheduled(name, "nightly", now), name)
+		require.True(t, IsBaseName(name) && isPlanRun(name, "nightly", now), name)
 	}
 }
 

@@ -2,7 +2,7 @@ package expiry
 
 import (
 	"maps"
-	"slices"
+	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -10,103 +10,123 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// CandidateOf also reports whether the Backup is to be evaluated. Retention's own marks are ignored, so that the result does not depend
-// on earlier progress. A Backup that a user marked counts as deleted.
-func (s Scope) CandidateOf(b *backupsv1alpha1.Backup, restores []backupsv1alpha1.RestoreJob) (c Candidate, evaluated bool) {
-	if backupsv1alpha1.ToRemove(b) {
-		if c.MarkedBy = b.Annotations[backupsv1alpha1.AnnotationRemoveBy]; c.MarkedBy == "" {
-			return c, false
+// Candidate is what Evaluate needs to know about a Backup.
+type Candidate struct {
+	Name    string
+	TakenAt time.Time
+	// Plan is the name of the Plan that the Backup refers to, or "".
+	Plan string
+	// Manual means that the Backup refers to a Plan, but is not one of that Plan's runs.
+	Manual bool
+	// ExtraBase means that the Backup was taken outside the schedule, because a change log needed a base. It expires
+	// under the same rules as the scheduled runs, but displaces none of them.
+	ExtraBase bool
+	// Delegated means that the Backup was taken for Kubernetes applications. It is either a run that descendants
+	// share, or the safety snapshot of an application's restore.
+	Delegated bool
+	// Usable means that the Backup can be restored, as far as is known.
+	Usable bool
+	// Good means that the Backup can replace older Backups.
+	Good bool
+	// FailedAt is when the Backup's verification failed, or zero.
+	FailedAt time.Time
+	// Verified means that the Backup's snapshot passed verification.
+	Verified bool
+	// Protected says why no rule may delete the Backup: it is pinned or exempt, or a restore may need it. It is empty
+	// if the rules apply.
+	Protected string
+	// HeldUntil is the time until which the Backup waits for its copy in a mirror. It is zero if no copy is pending.
+	HeldUntil time.Time
+	// MarkedBy is the name of the Plan that has marked the Backup for deletion, or "". Evaluate ignores it.
+	MarkedBy string
+	// NeededByLog means that changeLog.retention needs the Backup as a base. The Backup is either within that period,
+	// or the newest base before the period.
+	NeededByLog bool
+	// ControlPlanes and HalfRestored come from the Backup's goodstate.State. They are set only for a good Backup.
+	ControlPlanes map[string]string
+	HalfRestored  []string
+}
+
+// CandidateOf collects the facts about a Backup. evaluated is false for a Backup that counts as deleted already,
+// because it is being deleted or a user has marked it for deletion.
+//
+// A mark that retention itself has set is ignored, so that the result does not depend on earlier progress.
+func (s Scope) CandidateOf(
+	backup *backupsv1alpha1.Backup, restores []backupsv1alpha1.RestoreJob,
+) (candidate Candidate, evaluated bool) {
+	markedBy := ""
+	if backupsv1alpha1.ToRemove(backup) {
+		markedBy = backup.Annotations[backupsv1alpha1.AnnotationRemoveBy]
+		if markedBy == "" { // Retention always names its Plan, so a user has set this mark.
+			return Candidate{}, false
 		}
-		unmarked := *b
-		unmarked.Annotations = maps.Clone(b.Annotations)
-		delete(unmarked.Annotations, backupsv1alpha1.AnnotationRemove)
-		b = &unmarked
+		backup = withoutDeletionMark(backup)
 	}
-	c.Name, c.TakenAt, c.Protected = b.Name, b.Spec.TakenAt.Time, s.protection(b, restores)
-	c.Usable, c.Verified, c.HeldUntil = deletionmark.IsUsable(b), deletionmark.IsVerified(b), offsite.HoldUntil(b)
-	c.Good = deletionmark.CanReplaceOlder(b) && s.current(b) // a released lineage can be deleted, but never displaces the current one
-	if c.Good {
-		state := goodstate.OfBackup(b)
-		c.ControlPlanes = state.ControlPlanes
-		c.HalfRestored = state.HalfRestored
+
+	candidate = Candidate{
+		Name:      backup.Name,
+		TakenAt:   timeTaken(backup),
+		Usable:    deletionmark.IsUsable(backup),
+		FailedAt:  timeFailed(backup),
+		Verified:  deletionmark.IsVerified(backup),
+		Protected: s.whyProtected(backup, restores),
+		HeldUntil: offsite.HoldUntil(backup),
+		MarkedBy:  markedBy,
 	}
-	if ready := meta.FindStatusCondition(b.Status.Conditions, backupsv1alpha1.ConditionReady); ready != nil &&
-		ready.Status == metav1.ConditionFalse {
-		c.FailedAt = ready.LastTransitionTime.Time
+	candidate.NeededByLog = candidate.Usable && RetainedByLog(backup)
+
+	// The Backups of a released lineage can be deleted, but never displace the Backups of the running cluster.
+	candidate.Good = deletionmark.CanReplaceOlder(backup) && s.inRunningLineage(backup)
+	if candidate.Good {
+		state := goodstate.OfBackup(backup)
+		candidate.ControlPlanes = state.ControlPlanes
+		candidate.HalfRestored = state.HalfRestored
 	}
-	if c.TakenAt.IsZero() {
-		c.TakenAt = b.CreationTimestamp.Time
+
+	if backup.Spec.PlanRef != nil {
+		candidate.Plan = backup.Spec.PlanRef.Name
+		candidate.Manual = !isPlanRun(backup.Name, candidate.Plan, candidate.TakenAt)
+		candidate.ExtraBase = IsBaseName(backup.Name)
 	}
-	if b.Spec.PlanRef != nil {
-		c.Plan, c.Manual = b.Spec.PlanRef.Name, !scheduled(b.Name, b.Spec.PlanRef.Name, c.TakenAt)
-		c.ExtraBase = IsBaseName(b.Name)
+	isApplicationSafetySnapshot := backupsv1alpha1.IsDelegateName(backupstrategy.SafetyFor(backup))
+	isRunForDescendants := candidate.ExtraBase && !candidate.Manual && IsSharedRun(backup.Name, candidate.Plan)
+	candidate.Delegated = isApplicationSafetySnapshot || isRunForDescendants
+
+	return candidate, backup.DeletionTimestamp.IsZero()
+}
+
+// withoutDeletionMark returns a shallow copy of a Backup that is not marked for deletion.
+func withoutDeletionMark(backup *backupsv1alpha1.Backup) *backupsv1alpha1.Backup {
+	unmarked := *backup
+	unmarked.Annotations = maps.Clone(backup.Annotations)
+	delete(unmarked.Annotations, backupsv1alpha1.AnnotationRemove)
+	return &unmarked
+}
+
+// timeTaken returns when a Backup was taken, or when it was created if it does not record that.
+func timeTaken(backup *backupsv1alpha1.Backup) time.Time {
+	if backup.Spec.TakenAt.Time.IsZero() {
+		return backup.CreationTimestamp.Time
 	}
-	c.Delegated = backupsv1alpha1.IsDelegateName(backupstrategy.SafetyFor(b)) || c.ExtraBase && !c.Manual && IsSharedRun(b.Name, c.Plan)
-	c.NeededByLog = c.Usable && RetainedByLog(b)
-	return c, b.DeletionTimestamp.IsZero()
+	return backup.Spec.TakenAt.Time
+}
+
+// timeFailed returns when a Backup's Ready condition became False. It returns zero if the condition is not False.
+func timeFailed(backup *backupsv1alpha1.Backup) time.Time {
+	ready := meta.FindStatusCondition(backup.Status.Conditions, backupsv1alpha1.ConditionReady)
+	if ready == nil || ready.Status != metav1.ConditionFalse {
+		return time.Time{}
+	}
+	return ready.LastTransitionTime.Time
 }
 
 // RetainedByLog reports whether changeLog.retention needs a Backup as a base.
 func RetainedByLog(backup metav1.Object) bool {
 	base, _ := logstate.BaseOf(backup)
 	return base.Retained
-}
-
-// protection returns why no rule may delete a Backup, or "".
-func (s Scope) protection(b *backupsv1alpha1.Backup, restores []backupsv1alpha1.RestoreJob) string {
-	if pinned(b) {
-		return "pinned"
-	}
-	if job := FailedRestoreOf(b, restores); job != "" {
-		return "failed RestoreJob " + job + " keeps it until that job is deleted"
-	}
-	for i := range restores {
-		if mayNeed(&restores[i], b) {
-			return "RestoreJob " + restores[i].Name + " may need it"
-		}
-	}
-	switch e := s.ExemptionOf(b); e.Reason {
-	case "":
-		return ""
-	case backupsv1alpha1.ReasonNotAdopted:
-		return "imported"
-	case backupsv1alpha1.ReasonEarlierLineage:
-		return "earlier lineage"
-	default:
-		return "Plan " + e.Subject + " no longer exists"
-	}
-}
-
-// FailedRestoreOf names a RestoreJob that has ended in failure and keeps a Backup from retention, or returns "".
-func FailedRestoreOf(b *backupsv1alpha1.Backup, restores []backupsv1alpha1.RestoreJob) string {
-	for i := range restores {
-		if j := &restores[i]; mayNeed(j, b) && !deletionmark.RestoreInProgress(j) {
-			return j.Name
-		}
-	}
-	return ""
-}
-
-// pinned reports whether a user wants a Backup kept. A misspelling of the annotation counts, because a deletion cannot be undone.
-func pinned(b *backupsv1alpha1.Backup) bool {
-	return backupsv1alpha1.ToKeep(b) || slices.ContainsFunc(spelling.Annotations(b.Annotations), func(m spelling.Mistake) bool {
-		return spelling.Prefix+m.Meant == backupsv1alpha1.AnnotationRemove
-	})
-}
-
-// mayNeed reports whether a restore may need a Backup. A failed restore may be retried, but a descendant cannot pin the owner's
-// Backups with restores that wrote nothing.
-func mayNeed(j *backupsv1alpha1.RestoreJob, b *backupsv1alpha1.Backup) bool {
-	failed := j.Status.Phase != backupsv1alpha1.RestoreJobSucceeded
-	if backupsv1alpha1.IsDelegateName(j.Name) {
-		failed = status.ReadyReason(j.Status.Conditions) == backupsv1alpha1.ReasonWriteUnfinished
-	}
-	return deletionmark.RestoreUses(j, b) && (deletionmark.RestoreInProgress(j) || failed)
 }

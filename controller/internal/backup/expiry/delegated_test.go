@@ -31,6 +31,6 @@ func TestAFailedDelegateKeepsItsBackupOnlyAfterItWrote(t *testing.T) {
 		b, job := threeNights()[0], &backupsv1alpha1.RestoreJob{}
 		job.Name, job.Spec.BackupRef.Name, job.Status.Phase = backupsv1alpha1.DelegateName("child/r"), b.Name, backupsv1alpha1.RestoreJobFailed
 		job.Status.Conditions = []metav1.Condition{{Type: backupsv1alpha1.ConditionReady, Reason: reason}}
-		require.Equal(t, keeps, mayNeed(job, &b), reason)
+		require.Equal(t, keeps, restoreMayNeed(job, &b), reason)
 	}
 }

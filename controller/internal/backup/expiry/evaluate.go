@@ -1,10 +1,16 @@
-// Package expiry decides which Backups a retention policy expires, as pure functions. The controller acts on the result, and the plugin
-// shows it.
+// Package expiry decides which Backups a retention policy expires, as pure functions. The retention controller acts on
+// the result, and the plugin shows it.
+//
+// Scope.CandidateOf collects the facts about one Backup, and Evaluate decides from these facts. Forecast combines the
+// results of all Plans of an application.
+//
+// A Backup is "good" if it can replace older Backups: it is usable, belongs to the lineage of the running cluster, and
+// is not an import, a safety snapshot or entirely half restored. A "base" is a Backup to which a restore can apply the
+// change log.
 package expiry
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -14,215 +20,250 @@ import (
 )
 
 // failureGrace is how long a Backup stays after a failed verification. The verification is repeated and may pass,
-// and the Backup may be the only one of its week or month.
+// and the Backup may be the only Backup of its week or month.
 const failureGrace = 24 * time.Hour
 
-// delegatedMaxAge bounds what Kubernetes applications add to the store of an etcd's owner.
+// delegatedMaxAge is how long a Backup is kept that was taken for a Kubernetes application. It limits how much such
+// applications add to the store of the tenant that owns the etcd.
 const delegatedMaxAge = 7 * 24 * time.Hour
-
-// Candidate is what Evaluate needs to know about a Backup.
-type Candidate struct {
-	Name      string
-	TakenAt   time.Time
-	Plan      string    // the Plan that it refers to, if any
-	Manual    bool      // it names the Plan, but is not one of its scheduled runs
-	ExtraBase bool      // it was taken for a change log without a base; it expires with the scheduled runs, but displaces none
-	Delegated bool      // it is a run for descendants, or the safety snapshot of a Kubernetes application
-	Usable    bool      // it can be restored, as far as is known
-	Good      bool      // it can replace older Backups
-	FailedAt  time.Time // when its verification failed; zero if it has not
-	Verified  bool      // its object passed verification
-	Protected string    // why no rule may delete it, if so: a restore may need it, or it is pinned or exempt
-	HeldUntil time.Time // until when it waits for a copy in a mirror; zero if it waits for none
-	MarkedBy  string    // the Plan that marked it for deletion; Evaluate ignores it
-	// NeededByLog means that it is a base within changeLog.retention, or the newest one before that.
-	NeededByLog bool
-	// ControlPlanes and HalfRestored are those of its goodstate.State, if it is good.
-	ControlPlanes map[string]string
-	HalfRestored  []string
-}
 
 // Evaluation is the result of applying a retention policy.
 type Evaluation struct {
-	Expired []Candidate // oldest first
-	// Successor is the newest good Backup. The others may be deleted only while it exists.
+	// Expired are the Backups that are to be deleted now, oldest first.
+	Expired []Candidate
+	// Successor is the name of the newest good Backup. The expired Backups may be deleted only while it exists.
 	Successor string
-	// Next is when the next Backup expires by age, or zero.
+	// Next is when the next Backup expires by age. It is zero if no Backup will.
 	Next time.Time
 	// Verdicts has an entry for each candidate, by name.
 	Verdicts map[string]Verdict
 }
 
-// Verdict is what retention does with one Backup, unless newer Backups change it.
+// Verdict is what retention does with one Backup. The verdict may change when newer Backups are taken.
 type Verdict struct {
-	// Expires is when the Backup is deleted. It is the present for one that has expired, and zero for one that is kept.
+	// Expires is when the Backup is deleted. It is the current time if the Backup has expired already, and zero if
+	// the Backup is kept.
 	Expires time.Time `json:"expires,omitzero"`
-	// Reason names the rule that keeps or deletes it.
+	// Reason names the rule that keeps or deletes the Backup.
 	Reason string `json:"reason"`
 }
 
+// noRule is the reason for keeping a Backup that the policy does not cover.
 const noRule = "no rule applies"
 
-// Evaluate applies a Plan's policy to one application's Backups: the Plan's own, and manual ones. A Backup expires only if a newer one is
-// good, so the newest good ones and the last verified one always stay. Only good Backups displace others.
+// deletes reports whether the verdict deletes the Backup, now or later.
+func (v Verdict) deletes() bool { return !v.Expires.IsZero() }
+
+// overrides reports whether v wins over another verdict for the same Backup. Deleting wins over keeping, and an earlier
+// deletion wins over a later deletion. A verdict that keeps the Backup wins only over noRule.
+func (v Verdict) overrides(other Verdict) bool {
+	if !v.deletes() {
+		return other.Reason == noRule
+	}
+	if !other.deletes() {
+		return true
+	}
+	return v.Expires.Before(other.Expires)
+}
+
+// Evaluate applies a Plan's policy to the Backups of one application. The policy covers the Plan's own Backups and the
+// manual Backups.
+//
+// A Backup expires only if a newer Backup is good, and only good Backups count towards the limits of the policy. The
+// newest good Backup and the newest verified Backup always stay.
 func Evaluate(policy backupstrategy.Retention, plan string, candidates []Candidate, now time.Time) Evaluation {
 	candidates = slices.Clone(candidates)
-	slices.SortFunc(candidates, func(a, b Candidate) int { return cmp.Or(b.TakenAt.Compare(a.TakenAt), cmp.Compare(b.Name, a.Name)) })
-	result := Evaluation{Verdicts: make(map[string]Verdict, len(candidates))}
-	w := walk{policy: policy, plan: plan, now: now, periods: periodsOf(policy), good: newestGood(candidates, now)}
-	for _, c := range candidates {
-		v := w.next(c)
-		result.Verdicts[c.Name] = v
-		switch {
-		case v.Expires.IsZero():
-		case !v.Expires.After(now):
-			result.Expired = append(result.Expired, c)
-		case result.Next.IsZero() || v.Expires.Before(result.Next):
-			result.Next = v.Expires
-		}
+	slices.SortFunc(candidates, newestFirst)
+
+	e := evaluator{
+		policy:     policy,
+		plan:       plan,
+		now:        now,
+		goodStates: chooseGoodStates(candidates, now),
+		periods:    periodsOf(policy),
 	}
+	result := Evaluation{Verdicts: make(map[string]Verdict, len(candidates))}
+	for _, candidate := range candidates {
+		result.add(candidate, e.evaluateNext(candidate), now)
+	}
+
 	slices.Reverse(result.Expired)
-	result.Successor = w.successor
+	result.Successor = e.successor
 	return result
 }
 
-func newestGood(candidates []Candidate, now time.Time) goodstate.Choice {
+// add enters the verdict for one Backup into the result.
+func (e *Evaluation) add(candidate Candidate, verdict Verdict, now time.Time) {
+	e.Verdicts[candidate.Name] = verdict
+	if !verdict.deletes() {
+		return
+	}
+	if !verdict.Expires.After(now) {
+		e.Expired = append(e.Expired, candidate)
+		return
+	}
+	if e.Next.IsZero() || verdict.Expires.Before(e.Next) {
+		e.Next = verdict.Expires
+	}
+}
+
+func newestFirst(a, b Candidate) int {
+	return cmp.Or(b.TakenAt.Compare(a.TakenAt), cmp.Compare(b.Name, a.Name))
+}
+
+// chooseGoodStates finds the Backups that a recovery would start from, for the etcd and for each control plane.
+func chooseGoodStates(candidates []Candidate, now time.Time) goodstate.Choice {
 	var states []goodstate.State
-	for _, c := range candidates {
-		if c.Good && !c.TakenAt.After(now) {
-			states = append(states, goodstate.State{
-				Name: c.Name, Time: c.TakenAt, ControlPlanes: c.ControlPlanes, HalfRestored: c.HalfRestored,
-			})
+	for _, candidate := range candidates {
+		if !candidate.Good || candidate.TakenAt.After(now) {
+			continue
 		}
+		states = append(states, goodstate.State{
+			Name:          candidate.Name,
+			Time:          candidate.TakenAt,
+			ControlPlanes: candidate.ControlPlanes,
+			HalfRestored:  candidate.HalfRestored,
+		})
 	}
 	return goodstate.Choose(states)
 }
 
-// walk judges Backups from the newest to the oldest.
-type walk struct {
-	policy  backupstrategy.Retention
-	plan    string
-	now     time.Time
-	periods periods
-	good    goodstate.Choice
+// evaluator visits the Backups from the newest to the oldest, because each verdict depends on the newer Backups.
+type evaluator struct {
+	policy     backupstrategy.Retention
+	plan       string
+	now        time.Time
+	goodStates goodstate.Choice
 
-	successor     string // the newest good Backup so far
-	newerVerified bool   // a good Backup so far was verified
-	newerGood     int    // the Plan's own good Backups so far
+	// The other fields describe the Backups that were visited so far.
+
+	// periods has the days, weeks and months that do not have their Backup yet.
+	periods periods
+	// successor is the name of the newest good Backup.
+	successor string
+	// foundVerified means that one of the good Backups is verified.
+	foundVerified bool
+	// scheduledCount is the number of good Backups from the Plan's scheduled runs.
+	scheduledCount int
 }
 
-func (w *walk) next(c Candidate) Verdict {
-	if c.TakenAt.After(w.now) { // its age is unknown
+// evaluateNext returns the verdict for a Backup that is older than all Backups visited so far.
+func (e *evaluator) evaluateNext(candidate Candidate) Verdict {
+	if candidate.TakenAt.After(e.now) { // The age of such a Backup is unknown.
 		return Verdict{Reason: "dated in the future"}
 	}
-	v := w.byRules(c)
-	if limit := w.expires(c, delegatedMaxAge, "taken for an application"); c.Delegated && w.policy.On() && limit.overrides(v) {
-		v = limit
+
+	verdict := e.applyPolicy(candidate)
+	verdict = e.limitDelegated(candidate, verdict)
+	verdict = e.applyExceptions(candidate, verdict)
+
+	if candidate.Good && e.successor == "" {
+		e.successor = candidate.Name
 	}
-	switch {
-	case c.Protected != "":
-		v = Verdict{Reason: c.Protected}
-	case w.successor == "" && c.Good:
-		v = Verdict{Reason: "newest good Backup"}
-	case w.successor == "":
-		v = Verdict{Reason: "no newer good Backup"}
-	case w.good.FallbackIn(c.Name) != "" && !v.Expires.IsZero():
-		v = Verdict{Reason: "newest good Backup of half-restored control plane " + w.good.FallbackIn(c.Name)}
-	case w.good.Needs(c.Name) && !v.Expires.IsZero():
-		v = Verdict{Reason: "newest good Backup of deleted control plane " + w.good.LostIn(c.Name)}
-	case c.Good && c.Verified && !w.newerVerified:
-		v = Verdict{Reason: "newest verified Backup"}
-	case !v.Expires.IsZero() && c.NeededByLog:
-		v = Verdict{Reason: "base for changeLog.retention"}
-	case !v.Expires.IsZero() && c.HeldUntil.Equal(offsite.UntilCopied):
-		v = Verdict{Reason: "base of a change log that a mirror is copying"}
-	case !v.Expires.IsZero() && c.HeldUntil.After(v.Expires):
-		v = Verdict{c.HeldUntil, v.Reason + "; waits for its off-site copy"}
+	if candidate.Good && candidate.Verified {
+		e.foundVerified = true
 	}
-	if c.Good {
-		w.successor, w.newerVerified = cmp.Or(w.successor, c.Name), w.newerVerified || c.Verified
-	}
-	return v
+	return verdict
 }
 
-// byRules applies the policy alone, and counts the Backup against it.
-func (w *walk) byRules(c Candidate) Verdict {
-	own, policy := c.Plan == w.plan && !c.Manual, w.policy
-	newerGood := w.newerGood
-	if own && c.Good {
-		if rule := w.count(c); rule != "" {
-			return Verdict{Reason: rule}
+// applyPolicy returns the verdict of the policy's rules alone.
+func (e *evaluator) applyPolicy(candidate Candidate) Verdict {
+	isRunOfPlan := candidate.Plan == e.plan && !candidate.Manual
+	if isRunOfPlan {
+		return e.applyPolicyToRun(candidate)
+	}
+
+	// The remaining Backups are manual, or belong to another Plan, which has its own policy.
+	ofAnotherPlan := candidate.Plan != "" && candidate.Plan != e.plan
+	if e.policy.OthersMaxAge > 0 && !ofAnotherPlan {
+		return e.expireAtAge(candidate, e.policy.OthersMaxAge, "othersMaxAge")
+	}
+	return Verdict{Reason: noRule}
+}
+
+// applyPolicyToRun returns the verdict for one of the Plan's own runs, and counts the run towards the policy's limits.
+// A daily, weekly or monthly Backup is kept whatever maxCount and maxAge say.
+func (e *evaluator) applyPolicyToRun(candidate Candidate) Verdict {
+	newerRuns := e.scheduledCount
+	if candidate.Good {
+		if keptBy := e.countGoodRun(candidate); keptBy != "" {
+			return Verdict{Reason: keptBy}
 		}
 	}
+
 	switch {
-	case !own && policy.OthersMaxAge > 0 && (c.Plan == "" || c.Plan == w.plan):
-		return w.expires(c, policy.OthersMaxAge, "othersMaxAge")
-	case !own || !policy.OfPlans():
+	case !e.policy.OfPlans():
 		return Verdict{Reason: noRule}
-	case policy.MaxCount > 0 && newerGood >= policy.MaxCount:
-		return w.expires(c, 0, "maxCount")
-	case policy.MaxAge > 0:
-		return w.expires(c, policy.MaxAge, "maxAge")
-	case policy.MaxCount > 0:
+	case e.policy.MaxCount > 0 && newerRuns >= e.policy.MaxCount:
+		return e.expireAtAge(candidate, 0, "maxCount")
+	case e.policy.MaxAge > 0:
+		return e.expireAtAge(candidate, e.policy.MaxAge, "maxAge")
+	case e.policy.MaxCount > 0:
 		return Verdict{Reason: "within maxCount"}
-	}
-	return w.expires(c, 0, "not a daily, weekly or monthly one")
-}
-
-// count counts one of the Plan's good Backups, and returns the period that keeps it, if any.
-func (w *walk) count(c Candidate) string {
-	if c.ExtraBase {
-		return w.periods.cover(c.TakenAt)
-	}
-	w.newerGood++
-	return w.periods.keep(c.TakenAt)
-}
-
-func (w *walk) expires(c Candidate, age time.Duration, rule string) Verdict {
-	return Verdict{slices.MaxFunc([]time.Time{w.now, c.TakenAt.Add(age), c.FailedAt.Add(failureGrace)}, time.Time.Compare), rule}
-}
-
-// period keeps the newest Backup of each of its last days, weeks or months, in UTC. Units without a Backup do not count, so an outage does
-// not reduce the number of Backups kept.
-type period struct {
-	name string
-	left int
-	unit func(time.Time) string
-	last string
-}
-
-type periods []*period
-
-func periodsOf(policy backupstrategy.Retention) periods {
-	return periods{
-		{name: "daily", left: policy.Daily, unit: func(t time.Time) string { return t.Format(time.DateOnly) }},
-		{name: "weekly", left: policy.Weekly, unit: func(t time.Time) string {
-			year, week := t.ISOWeek()
-			return fmt.Sprint(year, "/", week)
-		}},
-		{name: "monthly", left: policy.Monthly, unit: func(t time.Time) string { return t.Format("2006-01") }},
+	default:
+		return e.expireAtAge(candidate, 0, "not a daily, weekly or monthly one")
 	}
 }
 
-// cover returns the shortest period of the policy if that has not reached its oldest unit before this time. It uses up no unit.
-func (p periods) cover(takenAt time.Time) string {
-	for _, each := range p {
-		switch {
-		case each.left > 0, each.last == each.unit(takenAt.UTC()):
-			return "base within " + each.name
-		case each.last != "":
-			return ""
-		}
+// countGoodRun counts one of the Plan's good Backups. It returns the daily, weekly or monthly rule that keeps the
+// Backup, or "". An extra base is not counted, so that it displaces no scheduled Backup.
+func (e *evaluator) countGoodRun(candidate Candidate) (keptBy string) {
+	if candidate.ExtraBase {
+		return e.periods.coverExtraBase(candidate.TakenAt)
 	}
-	return ""
+	e.scheduledCount++
+	return e.periods.claim(candidate.TakenAt)
 }
 
-// keep returns the longest period that keeps a Backup, if any. It must be called from the newest Backup to the oldest.
-func (p periods) keep(takenAt time.Time) (kept string) {
-	for _, each := range p {
-		if unit := each.unit(takenAt.UTC()); each.left > 0 && unit != each.last {
-			each.left, each.last, kept = each.left-1, unit, each.name
-		}
+// limitDelegated makes a Backup that was taken for a Kubernetes application expire after delegatedMaxAge at the latest.
+// The limit applies only if the Plan has retention at all.
+func (e *evaluator) limitDelegated(candidate Candidate, verdict Verdict) Verdict {
+	if !candidate.Delegated || !e.policy.On() {
+		return verdict
 	}
-	return kept
+	limit := e.expireAtAge(candidate, delegatedMaxAge, "taken for an application")
+	if limit.overrides(verdict) {
+		return limit
+	}
+	return verdict
+}
+
+// applyExceptions keeps a Backup that must not be deleted whatever the policy says, or postpones its deletion. If no
+// exception applies, it returns the policy's verdict.
+func (e *evaluator) applyExceptions(candidate Candidate, verdict Verdict) Verdict {
+	hasSuccessor := e.successor != ""
+	isNewestVerified := candidate.Good && candidate.Verified && !e.foundVerified
+	halfRestoredControlPlane := e.goodStates.FallbackIn(candidate.Name)
+
+	switch {
+	case candidate.Protected != "":
+		return Verdict{Reason: candidate.Protected}
+	case !hasSuccessor && candidate.Good:
+		return Verdict{Reason: "newest good Backup"}
+	case !hasSuccessor:
+		return Verdict{Reason: "no newer good Backup"}
+	case verdict.deletes() && halfRestoredControlPlane != "":
+		return Verdict{Reason: "newest good Backup of half-restored control plane " + halfRestoredControlPlane}
+	case verdict.deletes() && e.goodStates.Needs(candidate.Name):
+		return Verdict{Reason: "newest good Backup of deleted control plane " + e.goodStates.LostIn(candidate.Name)}
+	case isNewestVerified:
+		return Verdict{Reason: "newest verified Backup"}
+	case verdict.deletes() && candidate.NeededByLog:
+		return Verdict{Reason: "base for changeLog.retention"}
+	case verdict.deletes() && candidate.HeldUntil.Equal(offsite.UntilCopied):
+		return Verdict{Reason: "base of a change log that a mirror is copying"}
+	case verdict.deletes() && candidate.HeldUntil.After(verdict.Expires):
+		return Verdict{Expires: candidate.HeldUntil, Reason: verdict.Reason + "; waits for its off-site copy"}
+	default:
+		return verdict
+	}
+}
+
+// expireAtAge returns a verdict that deletes a Backup once it has reached an age. An age of 0 means at once. The time
+// of the deletion is never in the past, and never within failureGrace of a failed verification.
+func (e *evaluator) expireAtAge(candidate Candidate, age time.Duration, rule string) Verdict {
+	reachesAge := candidate.TakenAt.Add(age)
+	graceEnds := candidate.FailedAt.Add(failureGrace)
+	latest := slices.MaxFunc([]time.Time{e.now, reachesAge, graceEnds}, time.Time.Compare)
+	return Verdict{Expires: latest, Reason: rule}
 }

@@ -7,66 +7,87 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
-// Forecast predicts what the retention of all Plans of an application does with its Backups.
+// Forecast predicts what the retention policies of all Plans of an application will do with its Backups.
 type Forecast struct {
 	Scope
 	Restores []backupsv1alpha1.RestoreJob
-	// Policies has the policy of each Plan of the application that is not being deleted. An invalid policy is the zero value.
+	// Policies has the policy of each Plan of the application that is not being deleted, by the name of the Plan. An
+	// invalid policy is the zero value.
 	Policies map[string]backupstrategy.Retention
 	Now      time.Time
 }
 
-// Verdicts returns the verdict for each Backup, by name. It adds to Evaluate what holds a deletion back: a dry run, the notice period,
-// and a missing cluster.
+// Verdicts returns the verdict for each Backup, by name. Unlike Evaluate, it also considers what holds a deletion back:
+// a dry run, the notice period, and a missing cluster.
 func (f Forecast) Verdicts(backups []backupsv1alpha1.Backup) map[string]Verdict {
 	verdicts := make(map[string]Verdict, len(backups))
 	var candidates []Candidate
 	for i := range backups {
-		c, evaluated := f.CandidateOf(&backups[i], f.Restores)
-		_, reviewed := f.Policies[c.MarkedBy] // only the Plan that set a mark removes it
-		verdicts[backups[i].Name] = Verdict{Reason: noRule}
-		if !evaluated || c.MarkedBy != "" && !reviewed {
-			verdicts[backups[i].Name] = Verdict{f.Now, "marked for deletion"}
-		}
+		backup := &backups[i]
+		candidate, evaluated := f.CandidateOf(backup, f.Restores)
 		if evaluated {
-			candidates = append(candidates, c)
+			candidates = append(candidates, candidate)
+		}
+
+		if !evaluated || f.hasOrphanedMark(candidate) {
+			verdicts[backup.Name] = Verdict{Expires: f.Now, Reason: "marked for deletion"}
+		} else {
+			verdicts[backup.Name] = Verdict{Reason: noRule}
 		}
 	}
+
 	for i := range f.Plans {
-		if f.Policies[f.Plans[i].Name].On() {
-			f.apply(&f.Plans[i], candidates, verdicts)
+		plan := &f.Plans[i]
+		if f.Policies[plan.Name].On() {
+			f.addVerdictsOfPlan(plan, candidates, verdicts)
 		}
 	}
 	return verdicts
 }
 
-// apply adds the verdicts of one Plan. Any Plan may delete a Backup, so the earliest deletion wins.
-func (f Forecast) apply(plan *backupsv1alpha1.Plan, candidates []Candidate, verdicts map[string]Verdict) {
+// hasOrphanedMark reports whether a Backup was marked for deletion by a Plan that is gone. Only the Plan that set a
+// mark removes it, so such a Backup will be deleted.
+func (f Forecast) hasOrphanedMark(candidate Candidate) bool {
+	if candidate.MarkedBy == "" {
+		return false
+	}
+	_, planExists := f.Policies[candidate.MarkedBy]
+	return !planExists
+}
+
+// addVerdictsOfPlan merges the verdicts of one Plan into verdicts. Any Plan may delete a Backup, so the earliest
+// deletion wins.
+func (f Forecast) addVerdictsOfPlan(plan *backupsv1alpha1.Plan, candidates []Candidate, verdicts map[string]Verdict) {
 	policy := f.Policies[plan.Name]
-	from := EffectiveFrom(policy.String(), plan, f.Now)
-	own := Evaluate(policy, plan.Name, candidates, f.Now).Verdicts
-	for _, c := range candidates {
-		v := own[c.Name]
+	effectiveFrom := EffectiveFrom(policy.String(), plan, f.Now)
+	evaluation := Evaluate(policy, plan.Name, candidates, f.Now)
+
+	for _, candidate := range candidates {
+		verdict := evaluation.Verdicts[candidate.Name]
+		expiresLater := verdict.Expires.After(f.Now)
+		// The notice period does not delay a Backup that has expired, and that this Plan has marked already.
+		deletionStarted := candidate.MarkedBy == plan.Name && !expiresLater
+		waitsForNotice := verdict.Expires.Before(effectiveFrom) && !deletionStarted
+
 		switch {
 		case f.Cluster == nil:
-			v = Verdict{Reason: "the etcd does not exist"}
-		case v.Expires.IsZero():
-		case policy.DryRun && v.Expires.After(f.Now):
-			v = Verdict{Reason: "dry run"}
-		case policy.DryRun:
-			v = Verdict{Reason: "would be deleted, but for the dry run"}
-		case v.Expires.Before(from) && (c.MarkedBy != plan.Name || v.Expires.After(f.Now)):
-			v.Expires = from
+			verdict = Verdict{Reason: "the etcd does not exist"}
+		case verdict.deletes() && policy.DryRun:
+			verdict = dryRunVerdict(expiresLater)
+		case verdict.deletes() && waitsForNotice:
+			verdict.Expires = effectiveFrom
 		}
-		if v.overrides(verdicts[c.Name]) {
-			verdicts[c.Name] = v
+
+		if verdict.overrides(verdicts[candidate.Name]) {
+			verdicts[candidate.Name] = verdict
 		}
 	}
 }
 
-func (v Verdict) overrides(other Verdict) bool {
-	if v.Expires.IsZero() {
-		return other.Reason == noRule
+// dryRunVerdict keeps a Backup that the policy would delete, now or later, if it were not a dry run.
+func dryRunVerdict(expiresLater bool) Verdict {
+	if expiresLater {
+		return Verdict{Reason: "dry run"}
 	}
-	return other.Expires.IsZero() || v.Expires.Before(other.Expires)
+	return Verdict{Reason: "would be deleted, but for the dry run"}
 }

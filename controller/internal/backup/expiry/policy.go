@@ -2,7 +2,7 @@ package expiry
 
 import (
 	"errors"
-	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -16,37 +16,46 @@ import (
 // NoticePeriod is how long a new policy is announced before it takes effect, so that a mistake can be corrected.
 const NoticePeriod = time.Hour
 
-// PolicyOf returns the policy of a Plan's class with the Plan's overrides. The class is empty if it does not exist.
+// PolicyOf returns the policy of a Plan's class with the Plan's overrides. If the class does not exist, pass an empty
+// BackupClass.
 func PolicyOf(plan *backupsv1alpha1.Plan, class *backupsv1alpha1.BackupClass) (backupstrategy.Retention, error) {
-	entry, _ := backupstrategy.Resolve(class, plan.Spec.ApplicationRef) // without an entry there are no parameters
+	// If the class has no entry for the application, there are no parameters, and only the Plan's overrides apply.
+	entry, _ := backupstrategy.Resolve(class, plan.Spec.ApplicationRef)
 	return backupstrategy.ParseRetention(entry.Parameters, plan.Annotations)
 }
 
-// ReportedPolicyOf is PolicyOf for a reader without access to the class. It relies on what the controller has reported in the Plan.
+// ReportedPolicyOf is PolicyOf for a user who may not read the class. It relies on what the controller has reported in
+// the Plan's conditions.
 func ReportedPolicyOf(plan *backupsv1alpha1.Plan) (backupstrategy.Retention, error) {
 	parameters := map[string]string{}
-	if c := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionRetention); c != nil {
-		if c.Reason == backupsv1alpha1.ReasonRetentionInvalid {
-			return backupstrategy.Retention{}, errors.New(c.Message)
-		}
-		rules, _ := legacy.RetentionPolicy(plan.Status.Conditions)
-		for rule := range strings.SplitSeq(rules, ",") {
-			if name, value, found := strings.Cut(rule, ":"); found {
-				parameters["retention."+name] = value
-			}
-		}
-		parameters["retention.dryRun"] = fmt.Sprint(c.Reason == backupsv1alpha1.ReasonWouldRemove)
+	condition := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionRetention)
+	if condition == nil {
+		return backupstrategy.ParseRetention(parameters, plan.Annotations)
 	}
+	if condition.Reason == backupsv1alpha1.ReasonRetentionInvalid {
+		return backupstrategy.Retention{}, errors.New(condition.Message)
+	}
+
+	// The rules are in the format of PolicyReason, such as "maxCount:3,daily:7".
+	rules, _ := legacy.RetentionPolicy(plan.Status.Conditions)
+	for rule := range strings.SplitSeq(rules, ",") {
+		if name, value, found := strings.Cut(rule, ":"); found {
+			parameters["retention."+name] = value
+		}
+	}
+	parameters["retention.dryRun"] = strconv.FormatBool(condition.Reason == backupsv1alpha1.ReasonWouldRemove)
 	return backupstrategy.ParseRetention(parameters, plan.Annotations)
 }
 
-// EffectiveFrom returns when a policy takes effect: at the time that the Plan has announced for it, or else after the notice period.
+// EffectiveFrom returns when a policy takes effect. If the Plan has announced this policy, that is the announced time.
+// Otherwise, and at the latest, it is one notice period from now.
 func EffectiveFrom(policy string, plan *backupsv1alpha1.Plan, now time.Time) time.Time {
-	latest := now.Add(NoticePeriod)
-	if announced, from := legacy.RetentionPolicy(plan.Status.Conditions); announced == PolicyReason(policy) && from.Before(latest) {
-		return from
+	afterNotice := now.Add(NoticePeriod)
+	announcedPolicy, announcedTime := legacy.RetentionPolicy(plan.Status.Conditions)
+	if announcedPolicy == PolicyReason(policy) && announcedTime.Before(afterNotice) {
+		return announcedTime
 	}
-	return latest
+	return afterNotice
 }
 
 // PolicyReason returns a policy as the reason of the RetentionPolicy condition. A reason cannot contain "=".

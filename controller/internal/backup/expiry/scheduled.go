@@ -7,58 +7,85 @@ import (
 	"time"
 )
 
-// A scheduled run starts this long before or after its scheduled time at most. The first bound allows for clock skew,
-// the second for schedule.window, schedule.catchUp and the queue.
+// A run is a BackupJob that a controller creates for a Plan. The job and its Backup have the same name, which shows
+// the kind of run. MINUTE is the Unix time in minutes for which the run was scheduled or requested:
+//
+//	PLAN-MINUTE              a scheduled run
+//	PLAN-MINUTE-base         a run that takes a base for a change log
+//	PLAN-MINUTE-shared-base  a run that the descendants of the etcd's owner share
+//
+// The run that replaces a damaged Backup appends "-again" to the name of that Backup.
 const (
-	earliestStart = time.Hour
-	latestStart   = 31 * 24 * time.Hour
+	baseSuffix   = "-base"
+	sharedInfix  = "-shared"
+	retakeSuffix = "-again"
 )
 
-// baseSuffix ends the name of a run that takes the first base of a change log.
-const baseSuffix = "-base"
+const (
+	// earliestStart is how long before its scheduled time a run can start. It allows for clock skew.
+	earliestStart = time.Hour
+	// latestStart is how long after its scheduled time a run can start. It allows for schedule.window,
+	// schedule.catchUp and the queue.
+	latestStart = 31 * 24 * time.Hour
+)
 
-// NextBaseName returns the name for such a run. It differs from that of the previous one, also within the same minute.
+const secondsPerMinute = 60
+
+// NextBaseName returns the name for a run that takes a base for a change log. The name differs from that of the
+// previous such run, even within the same minute.
 func NextBaseName(plan, previous string, now time.Time) string {
-	minutes := now.Unix() / 60
-	if last, ok := minutesOf(previous, plan); ok && scheduled(previous, plan, now) {
-		minutes = max(minutes, last+1)
+	minute := now.Unix() / secondsPerMinute
+	previousMinute, parsed := minuteOfRun(previous, plan)
+	if parsed && isPlanRun(previous, plan, now) {
+		minute = max(minute, previousMinute+1)
 	}
-	return plan + "-" + strconv.FormatInt(minutes, 10) + baseSuffix
+	return plan + "-" + strconv.FormatInt(minute, 10) + baseSuffix
 }
 
-// sharedInfix marks the base that is taken for the descendants of an etcd's owner.
-const sharedInfix = "-shared"
-
-// SharedRunName returns the name for such a run.
+// SharedRunName returns the name for a run that the descendants of the etcd's owner share.
 func SharedRunName(plan string, at time.Time) string {
-	return fmt.Sprint(plan, "-", at.Unix()/60, sharedInfix, baseSuffix)
+	return fmt.Sprint(plan, "-", at.Unix()/secondsPerMinute, sharedInfix, baseSuffix)
 }
 
-// IsSharedRun reports whether a Backup is named like a run of a Plan that descendants share.
+// IsSharedRun reports whether a Backup is named like a run of the Plan that descendants share.
 func IsSharedRun(name, plan string) bool {
-	rest, ofPlan := strings.CutPrefix(name, plan)
-	return ofPlan && IsBaseName(name) && strings.Contains(rest, sharedInfix)
-}
-
-// IsBaseName reports whether a BackupJob or Backup is named like a run for a base.
-func IsBaseName(name string) bool {
-	return strings.HasSuffix(strings.TrimSuffix(name, "-again"), baseSuffix)
-}
-
-func minutesOf(name, plan string) (int64, bool) {
-	number, found := strings.CutPrefix(strings.TrimSuffix(strings.TrimSuffix(name, "-again"), baseSuffix), plan+"-")
-	minutes, err := strconv.ParseInt(strings.TrimSuffix(number, sharedInfix), 10, 32)
-	return minutes, found && err == nil
-}
-
-// scheduled reports whether a Backup comes from a scheduled run of a Plan, or from one for a base. Any BackupJob may set planRef, so
-// the name decides. This controller and Cozystack's both name a run <plan>-<scheduled Unix time in minutes>, and the run that replaces
-// a damaged Backup adds "-again". Unlike the job's owner reference, the name also survives in manifests and old Backups.
-func scheduled(backup, plan string, takenAt time.Time) bool {
-	minutes, ok := minutesOf(backup, plan)
-	if !ok {
+	afterPlan, ofPlan := strings.CutPrefix(name, plan)
+	if !ofPlan {
 		return false
 	}
-	delay := takenAt.Sub(time.Unix(minutes*60, 0))
+	return IsBaseName(name) && strings.Contains(afterPlan, sharedInfix)
+}
+
+// IsBaseName reports whether a BackupJob or Backup is named like a run that takes a base.
+func IsBaseName(name string) bool {
+	return strings.HasSuffix(strings.TrimSuffix(name, retakeSuffix), baseSuffix)
+}
+
+// minuteOfRun returns the MINUTE in the name of a run. It returns false if the name is not that of a run of the Plan.
+func minuteOfRun(name, plan string) (int64, bool) {
+	name = strings.TrimSuffix(name, retakeSuffix)
+	name = strings.TrimSuffix(name, baseSuffix)
+	afterPlan, ofPlan := strings.CutPrefix(name, plan+"-")
+	if !ofPlan {
+		return 0, false
+	}
+
+	minute, err := strconv.ParseInt(strings.TrimSuffix(afterPlan, sharedInfix), 10, 32)
+	if err != nil {
+		return 0, false
+	}
+	return minute, true
+}
+
+// isPlanRun reports whether a Backup comes from a run of the Plan, and not from a manual BackupJob.
+//
+// Any BackupJob may set planRef, so the name decides. This controller and Cozystack's name scheduled runs in the same
+// way. Unlike the job's owner reference, the name also survives in manifests and old Backups.
+func isPlanRun(backup, plan string, takenAt time.Time) bool {
+	minute, parsed := minuteOfRun(backup, plan)
+	if !parsed {
+		return false
+	}
+	delay := takenAt.Sub(time.Unix(minute*secondsPerMinute, 0))
 	return delay >= -earliestStart && delay <= latestStart
 }

@@ -1,8 +1,6 @@
 package expiry
 
 import (
-	"slices"
-
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -10,36 +8,55 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 )
 
-// Scope decides which Backups of one application the retention rules can reach.
+// Scope decides to which Backups of one application the retention rules apply.
 type Scope struct {
-	Cluster *unstructured.Unstructured // nil if the application has none
-	Plans   []backupsv1alpha1.Plan     // all Plans of the namespace
+	// Cluster is the application's EtcdCluster, or nil if there is none.
+	Cluster *unstructured.Unstructured
+	// Plans are all Plans of the namespace.
+	Plans []backupsv1alpha1.Plan
 }
 
-// Exemption is the reason why no rule can delete a Backup, with the lineage or Plan concerned. The zero value means that rules apply.
-type Exemption struct{ Reason, Subject string }
-
-// current reports whether a Backup belongs to the lineage of the running cluster.
-func (s Scope) current(b *backupsv1alpha1.Backup) bool {
-	return lineage.OfBackup(b, s.Cluster) == lineage.OfCluster(s.Cluster)
+// Exemption says why no retention rule applies to a Backup. The zero value means that the rules apply.
+type Exemption struct {
+	// Reason is a reason of the condition UnmanagedBackups.
+	Reason string
+	// Subject is the lineage, Plan or RestoreJob that the reason is about, if any.
+	Subject string
 }
 
-// ExemptionOf returns why no rule can delete a Backup, if that is so.
-func (s Scope) ExemptionOf(b *backupsv1alpha1.Backup) Exemption {
-	application, id := b.Spec.ApplicationRef.Name, lineage.OfBackup(b, s.Cluster)
-	switch {
-	case backupsv1alpha1.IsImported(b):
+// ExemptionOf returns why no retention rule applies to a Backup, or the zero value if the rules apply.
+func (s Scope) ExemptionOf(backup *backupsv1alpha1.Backup) Exemption {
+	if backupsv1alpha1.IsImported(backup) {
 		return Exemption{Reason: backupsv1alpha1.ReasonNotAdopted}
-	case s.Cluster != nil && !s.current(b) && !lineage.Released(s.Plans, application, id):
-		return Exemption{backupsv1alpha1.ReasonEarlierLineage, id}
-	case b.Spec.PlanRef != nil && !s.hasPlan(b.Spec.PlanRef.Name, application):
-		return Exemption{backupsv1alpha1.ReasonPlanNotFound, b.Spec.PlanRef.Name}
+	}
+
+	application := backup.Spec.ApplicationRef.Name
+	lineageID := lineage.OfBackup(backup, s.Cluster)
+	ofEarlierLineage := s.Cluster != nil && !s.inRunningLineage(backup)
+	if ofEarlierLineage && !lineage.Released(s.Plans, application, lineageID) {
+		return Exemption{Reason: backupsv1alpha1.ReasonEarlierLineage, Subject: lineageID}
+	}
+
+	planRef := backup.Spec.PlanRef
+	if planRef != nil && !s.hasPlan(planRef.Name, application) {
+		return Exemption{Reason: backupsv1alpha1.ReasonPlanNotFound, Subject: planRef.Name}
 	}
 	return Exemption{}
 }
 
+// inRunningLineage reports whether a Backup belongs to the lineage of the running cluster.
+func (s Scope) inRunningLineage(backup *backupsv1alpha1.Backup) bool {
+	return lineage.OfBackup(backup, s.Cluster) == lineage.OfCluster(s.Cluster)
+}
+
+// hasPlan reports whether the named Plan exists and backs up the application.
 func (s Scope) hasPlan(name, application string) bool {
-	return slices.ContainsFunc(s.Plans, func(p backupsv1alpha1.Plan) bool {
-		return p.Name == name && backupstrategy.IsEtcdApplication(p.Spec.ApplicationRef) && p.Spec.ApplicationRef.Name == application
-	})
+	for i := range s.Plans {
+		ref := s.Plans[i].Spec.ApplicationRef
+		ofApplication := backupstrategy.IsEtcdApplication(ref) && ref.Name == application
+		if s.Plans[i].Name == name && ofApplication {
+			return true
+		}
+	}
+	return false
 }

@@ -1,0 +1,74 @@
+package expiry
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+)
+
+// period is the rule daily, weekly or monthly. Its unit is a day, a week or a month, in UTC, and it keeps the newest
+// Backup in each of the most recent units. Units without a Backup do not count, so an outage does not reduce the number
+// of Backups kept.
+type period struct {
+	name string
+	// unitOf returns a string that is the same for all times in one unit.
+	unitOf func(time.Time) string
+	// unitsLeft is the number of Backups that the rule can still keep.
+	unitsLeft int
+	// lastUnit is the oldest unit so far in which the rule has kept a Backup, or "".
+	lastUnit string
+}
+
+// periods are ordered from the shortest unit to the longest. Their methods must be called with the Backups in order,
+// from the newest to the oldest.
+type periods []*period
+
+func periodsOf(policy backupstrategy.Retention) periods {
+	return periods{
+		{name: "daily", unitOf: dayOf, unitsLeft: policy.Daily},
+		{name: "weekly", unitOf: weekOf, unitsLeft: policy.Weekly},
+		{name: "monthly", unitOf: monthOf, unitsLeft: policy.Monthly},
+	}
+}
+
+func dayOf(t time.Time) string { return t.Format(time.DateOnly) }
+
+func weekOf(t time.Time) string {
+	year, week := t.ISOWeek()
+	return fmt.Sprint(year, "/", week)
+}
+
+func monthOf(t time.Time) string { return t.Format("2006-01") }
+
+// claim makes a Backup the daily, weekly and monthly Backup of its date, in each period that has no Backup for that
+// date yet and has units left. It returns the name of the longest such period, or "" if no period keeps the Backup.
+func (all periods) claim(takenAt time.Time) (keptBy string) {
+	for _, p := range all {
+		unit := p.unitOf(takenAt.UTC())
+		if p.unitsLeft > 0 && unit != p.lastUnit {
+			p.unitsLeft--
+			p.lastUnit = unit
+			keptBy = p.name
+		}
+	}
+	return keptBy
+}
+
+// coverExtraBase returns the reason to keep an extra base, or "". The base is kept if the shortest period that the
+// policy sets reaches back to its date. Unlike claim, it uses up no unit.
+func (all periods) coverExtraBase(takenAt time.Time) (keptBy string) {
+	for _, p := range all {
+		reachesBack := p.unitsLeft > 0 || p.lastUnit == p.unitOf(takenAt.UTC())
+		if reachesBack {
+			return "base within " + p.name
+		}
+
+		// A period without units left has either used them up, or is not set in the policy.
+		usedUp := p.lastUnit != ""
+		if usedUp {
+			return ""
+		}
+	}
+	return ""
+}

@@ -1,0 +1,79 @@
+package expiry
+
+import (
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+)
+
+// whyProtected returns why no rule may delete a Backup, or "" if the rules apply.
+func (s Scope) whyProtected(backup *backupsv1alpha1.Backup, restores []backupsv1alpha1.RestoreJob) string {
+	if pinned(backup) {
+		return "pinned"
+	}
+
+	if job := FailedRestoreOf(backup, restores); job != "" {
+		return "failed RestoreJob " + job + " keeps it until that job is deleted"
+	}
+	for i := range restores {
+		if restoreMayNeed(&restores[i], backup) {
+			return "RestoreJob " + restores[i].Name + " may need it"
+		}
+	}
+
+	exemption := s.ExemptionOf(backup)
+	switch exemption.Reason {
+	case "":
+		return ""
+	case backupsv1alpha1.ReasonNotAdopted:
+		return "imported"
+	case backupsv1alpha1.ReasonEarlierLineage:
+		return "earlier lineage"
+	default:
+		return "Plan " + exemption.Subject + " no longer exists"
+	}
+}
+
+// pinned reports whether a user has annotated a Backup to keep it. A misspelled name of the annotation counts too,
+// because a deletion cannot be undone.
+func pinned(backup *backupsv1alpha1.Backup) bool {
+	if backupsv1alpha1.ToKeep(backup) {
+		return true
+	}
+	for _, mistake := range spelling.Annotations(backup.Annotations) {
+		if spelling.Prefix+mistake.Meant == backupsv1alpha1.AnnotationRemove {
+			return true
+		}
+	}
+	return false
+}
+
+// FailedRestoreOf returns the name of a RestoreJob that has failed and therefore protects a Backup, or "".
+func FailedRestoreOf(backup *backupsv1alpha1.Backup, restores []backupsv1alpha1.RestoreJob) string {
+	for i := range restores {
+		job := &restores[i]
+		if restoreMayNeed(job, backup) && !deletionmark.RestoreInProgress(job) {
+			return job.Name
+		}
+	}
+	return ""
+}
+
+// restoreMayNeed reports whether a restore may still need a Backup. That includes a restore that has failed, because a
+// user may retry it.
+func restoreMayNeed(job *backupsv1alpha1.RestoreJob, backup *backupsv1alpha1.Backup) bool {
+	if !deletionmark.RestoreUses(job, backup) {
+		return false
+	}
+	if deletionmark.RestoreInProgress(job) {
+		return true
+	}
+
+	// The restore of a Kubernetes application protects the Backup only if it failed while it was writing. Otherwise a
+	// descendant could pin the Backups of the etcd's owner with restores that wrote nothing.
+	if backupsv1alpha1.IsDelegateName(job.Name) {
+		return status.ReadyReason(job.Status.Conditions) == backupsv1alpha1.ReasonWriteUnfinished
+	}
+	return job.Status.Phase != backupsv1alpha1.RestoreJobSucceeded
+}
