@@ -1,5 +1,6 @@
-// Package deletionmark marks Backups for deletion, and has the checks that retention and deletion share. A Backup is always marked first,
-// and the checks are repeated before it is deleted.
+// Package deletionmark marks Backups for deletion, and has the checks that retention and deletion share.
+//
+// The mark is a set of annotations. A Backup is always marked first, and the checks are repeated before it is deleted.
 package deletionmark
 
 import (
@@ -19,60 +20,85 @@ import (
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backups,verbs=patch
 
-// Marked returns the annotations of a Backup that a Plan's rules replace with a newer one.
+// Marked returns the annotations that mark a Backup for deletion. They name the Plan whose rules expire the Backup, and
+// the newer Backup that replaces it.
 func Marked(plan, successor string) map[string]any {
 	return map[string]any{
-		backupsv1alpha1.AnnotationRemove: "true", backupsv1alpha1.AnnotationRemoveBy: plan, backupsv1alpha1.AnnotationSuccessor: successor,
+		backupsv1alpha1.AnnotationRemove:    "true",
+		backupsv1alpha1.AnnotationRemoveBy:  plan,
+		backupsv1alpha1.AnnotationSuccessor: successor,
 	}
 }
 
 // Unmarked returns the patch values that remove the annotations of Marked.
 func Unmarked() map[string]any {
 	return map[string]any{
-		backupsv1alpha1.AnnotationRemove: nil, backupsv1alpha1.AnnotationRemoveBy: nil, backupsv1alpha1.AnnotationSuccessor: nil,
+		backupsv1alpha1.AnnotationRemove:    nil,
+		backupsv1alpha1.AnnotationRemoveBy:  nil,
+		backupsv1alpha1.AnnotationSuccessor: nil,
 	}
 }
 
-// Patch sets annotations on a Backup, and conflicts if its resource version has changed. A missing Backup is not an error.
-func Patch(ctx context.Context, c client.Client, backup types.NamespacedName, version string, annotations map[string]any) error {
-	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"resourceVersion": version, "annotations": annotations}})
+// Patch sets annotations on a Backup. It returns a conflict if the Backup no longer has the given resource version.
+// A missing Backup is not an error.
+func Patch(
+	ctx context.Context, c client.Client, backup types.NamespacedName, version string, annotations map[string]any,
+) error {
+	patch, err := json.Marshal(map[string]any{
+		"metadata": map[string]any{"resourceVersion": version, "annotations": annotations},
+	})
 	if err != nil {
 		return err
 	}
-	b := &backupsv1alpha1.Backup{}
-	b.Namespace, b.Name = backup.Namespace, backup.Name
-	if err := c.Patch(ctx, b, client.RawPatch(types.MergePatchType, patch)); client.IgnoreNotFound(err) != nil {
+
+	target := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: backup.Namespace, Name: backup.Name}}
+	err = c.Patch(ctx, target, client.RawPatch(types.MergePatchType, patch))
+	if client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("mark Backup %q: %w", backup.Name, err)
 	}
 	return nil
 }
 
 // IsUsable reports whether a Backup can be restored, as far as is known.
-func IsUsable(b *backupsv1alpha1.Backup) bool {
-	failed := meta.IsStatusConditionFalse(b.Status.Conditions, backupsv1alpha1.ConditionVerified) ||
-		meta.IsStatusConditionFalse(b.Status.Conditions, backupsv1alpha1.ConditionRestorable) ||
-		meta.IsStatusConditionFalse(b.Status.Conditions, backupsv1alpha1.ConditionReady)
-	return b.Status.Phase == backupsv1alpha1.BackupReady && !failed && b.DeletionTimestamp.IsZero() && !backupsv1alpha1.ToRemove(b)
+func IsUsable(backup *backupsv1alpha1.Backup) bool {
+	if backup.Status.Phase != backupsv1alpha1.BackupReady {
+		return false
+	}
+
+	conditions := backup.Status.Conditions
+	failedCheck := meta.IsStatusConditionFalse(conditions, backupsv1alpha1.ConditionVerified) ||
+		meta.IsStatusConditionFalse(conditions, backupsv1alpha1.ConditionRestorable) ||
+		meta.IsStatusConditionFalse(conditions, backupsv1alpha1.ConditionReady)
+	aboutToBeDeleted := !backup.DeletionTimestamp.IsZero() || backupsv1alpha1.ToRemove(backup)
+	return !failedCheck && !aboutToBeDeleted
 }
 
 // CanReplaceOlder reports whether a Backup can replace older Backups of its lineage, so that they may be deleted.
-func CanReplaceOlder(b *backupsv1alpha1.Backup) bool {
-	return IsUsable(b) && !backupsv1alpha1.IsImported(b) && goodstate.OfBackup(b).Flaw == ""
+func CanReplaceOlder(backup *backupsv1alpha1.Backup) bool {
+	if !IsUsable(backup) || backupsv1alpha1.IsImported(backup) {
+		return false
+	}
+	// A Backup has a flaw if it is a safety snapshot, or if all its control planes are half restored.
+	return goodstate.OfBackup(backup).Flaw == ""
 }
 
-// IsVerified reports whether a Backup's object was read and found intact.
-func IsVerified(b *backupsv1alpha1.Backup) bool {
-	return meta.IsStatusConditionTrue(b.Status.Conditions, backupsv1alpha1.ConditionVerified) ||
-		meta.IsStatusConditionTrue(b.Status.Conditions, backupsv1alpha1.ConditionRestorable)
+// IsVerified reports whether a Backup's snapshot was read and found intact.
+func IsVerified(backup *backupsv1alpha1.Backup) bool {
+	return meta.IsStatusConditionTrue(backup.Status.Conditions, backupsv1alpha1.ConditionVerified) ||
+		meta.IsStatusConditionTrue(backup.Status.Conditions, backupsv1alpha1.ConditionRestorable)
 }
 
-// RestoreUses reports whether a RestoreJob restores a Backup or created it as its safety snapshot.
-func RestoreUses(j *backupsv1alpha1.RestoreJob, backup metav1.Object) bool {
-	return backup.GetName() == j.Spec.BackupRef.Name || backup.GetName() == j.Name ||
-		backup.GetLabels()[backupsv1alpha1.LabelRestoreJobName] == j.Name
+// RestoreUses reports whether a RestoreJob restores a Backup, or has created the Backup as its safety snapshot.
+func RestoreUses(job *backupsv1alpha1.RestoreJob, backup metav1.Object) bool {
+	isSource := backup.GetName() == job.Spec.BackupRef.Name
+	namedAfterJob := backup.GetName() == job.Name
+	labeledWithJob := backup.GetLabels()[backupsv1alpha1.LabelRestoreJobName] == job.Name
+	isSafetySnapshot := namedAfterJob || labeledWithJob
+	return isSource || isSafetySnapshot
 }
 
-// RestoreInProgress reports whether a RestoreJob may still read its Backup.
-func RestoreInProgress(j *backupsv1alpha1.RestoreJob) bool {
-	return !j.Status.Phase.Terminal() || controllerutil.ContainsFinalizer(j, backupsv1alpha1.RestoreFinalizer)
+// RestoreInProgress reports whether a RestoreJob may still read its Backup. The phase alone does not show that, because
+// another client can write a final phase while the restore continues.
+func RestoreInProgress(job *backupsv1alpha1.RestoreJob) bool {
+	return !job.Status.Phase.Terminal() || controllerutil.ContainsFinalizer(job, backupsv1alpha1.RestoreFinalizer)
 }
