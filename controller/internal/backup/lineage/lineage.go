@@ -1,5 +1,8 @@
-// Package lineage identifies the history of data that an EtcdCluster or a Backup belongs to. A lineage consists of one EtcdCluster and
-// the clusters restored from it, and is named by the UID of that first cluster.
+// Package lineage identifies the history of data that an EtcdCluster or a Backup belongs to.
+//
+// A lineage consists of one EtcdCluster and the clusters restored from it, and is named by the UID of that first
+// cluster. An etcd that is reinstalled empty starts a new lineage. Retention keeps the Backups of an earlier lineage
+// until a user releases that lineage, with an annotation on a Plan.
 package lineage
 
 import (
@@ -8,6 +11,7 @@ import (
 	"encoding/json"
 	"fmt"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -19,69 +23,102 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 )
 
-// Unknown is the lineage of Backups that record neither a lineage nor a cluster UID, such as those of Cozystack's built-in driver.
+// Unknown is the lineage of Backups that record neither a lineage nor a cluster UID, such as the Backups of Cozystack's
+// built-in driver.
 const Unknown = "unknown"
 
-// stamp is the value of AnnotationRestoredLineage. It is valid only on a cluster that bootstraps from the snapshot that it names.
-// The operator's CRD makes spec.bootstrap immutable, so a stamp that is copied to an empty cluster never becomes valid.
+// stamp is the value of AnnotationRestoredLineage, with which a restore records the lineage that a new cluster
+// continues.
+//
+// A stamp is valid only on a cluster that bootstraps from the snapshot that the stamp names. The operator's CRD makes
+// spec.bootstrap immutable, so a stamp that is copied to an empty cluster never becomes valid.
 type stamp struct {
 	Lineage  string `json:"lineage"`
 	Snapshot string `json:"snapshot"`
 }
 
-// Stamp makes a cluster that is about to be created continue a lineage. Its spec.bootstrap must already be set.
-// An empty lineage removes the stamp.
+// Stamp makes a cluster that is about to be created continue a lineage. The cluster's spec.bootstrap must already be
+// set. An empty lineage removes the stamp.
 func Stamp(cluster *unstructured.Unstructured, lineage string) {
+	const name = backupsv1alpha1.AnnotationRestoredLineage
 	if lineage == "" {
-		unstructured.RemoveNestedField(cluster.Object, "metadata", "annotations", backupsv1alpha1.AnnotationRestoredLineage)
+		unstructured.RemoveNestedField(cluster.Object, "metadata", "annotations", name)
 		return
 	}
-	raw, _ := json.Marshal(stamp{Lineage: lineage, Snapshot: snapshotOf(cluster)}) //nolint:errchkjson // two strings always encode
+
+	value := stamp{Lineage: lineage, Snapshot: bootstrapSnapshotKey(cluster)}
+	raw, _ := json.Marshal(value) //nolint:errchkjson // two strings always encode
+
 	annotations := cluster.GetAnnotations()
 	if annotations == nil {
 		annotations = map[string]string{}
 	}
-	annotations[backupsv1alpha1.AnnotationRestoredLineage] = string(raw)
+	annotations[name] = string(raw)
 	cluster.SetAnnotations(annotations)
 }
 
-// OfCluster returns the lineage of an EtcdCluster: the one that a restore stamped on it, or else its own UID. It is empty for nil.
+// OfCluster returns the lineage of an EtcdCluster: the lineage that a restore has stamped on it, or else the cluster's
+// own UID. It returns "" for nil.
 func OfCluster(cluster *unstructured.Unstructured) string {
 	if cluster == nil {
 		return ""
 	}
-	var s stamp
-	err := json.Unmarshal([]byte(cluster.GetAnnotations()[backupsv1alpha1.AnnotationRestoredLineage]), &s)
-	if err == nil && s.Lineage != "" && s.Snapshot != "" && s.Snapshot == snapshotOf(cluster) {
-		return s.Lineage
+	if stamped := stampedLineage(cluster); stamped != "" {
+		return stamped
 	}
 	return string(cluster.GetUID())
 }
 
-// OfBackup returns the lineage of a Backup. Running is the current EtcdCluster of the Backup's own application, or nil.
-// It matters only for a Backup without a recorded lineage, which may join that cluster's.
-func OfBackup(b *backupsv1alpha1.Backup, running *unstructured.Unstructured) string {
-	if recorded := backupstrategy.RecordedLineage(b); recorded != "" {
-		return recorded
+// stampedLineage returns the lineage in a cluster's stamp, or "" if the cluster has no valid stamp.
+func stampedLineage(cluster *unstructured.Unstructured) string {
+	raw := cluster.GetAnnotations()[backupsv1alpha1.AnnotationRestoredLineage]
+	var value stamp
+	if err := json.Unmarshal([]byte(raw), &value); err != nil {
+		return ""
 	}
-	if joins(b, running) {
-		return OfCluster(running)
+
+	valid := value.Snapshot != "" && value.Snapshot == bootstrapSnapshotKey(cluster)
+	if !valid {
+		return ""
 	}
-	return cmp.Or(b.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterUID], Unknown)
+	return value.Lineage
 }
 
-// joins reports whether a Backup without a recorded lineage holds the data of the running cluster.
-func joins(b *backupsv1alpha1.Backup, running *unstructured.Unstructured) bool {
-	if running == nil || running.GetNamespace() != b.Namespace || running.GetName() != b.Spec.ApplicationRef.Name {
+// OfBackup returns the lineage of a Backup.
+//
+// running is the current EtcdCluster of the Backup's own application, or nil. It matters only for a Backup without a
+// recorded lineage, which gets the lineage of that cluster if it holds that cluster's data.
+func OfBackup(backup *backupsv1alpha1.Backup, running *unstructured.Unstructured) string {
+	if recorded := backupstrategy.RecordedLineage(backup); recorded != "" {
+		return recorded
+	}
+	if holdsDataOf(backup, running) {
+		return OfCluster(running)
+	}
+	return cmp.Or(backup.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterUID], Unknown)
+}
+
+// holdsDataOf reports whether a Backup without a recorded lineage holds the data of the running cluster.
+func holdsDataOf(backup *backupsv1alpha1.Backup, running *unstructured.Unstructured) bool {
+	if running == nil {
 		return false
 	}
-	if _, stamped := running.GetAnnotations()[backupsv1alpha1.AnnotationRestoredLineage]; IsRestored(running) && !stamped {
-		return true // an earlier release restored it, and did not record from which lineage
+	application := client.ObjectKey{Namespace: backup.Namespace, Name: backup.Spec.ApplicationRef.Name}
+	if client.ObjectKeyFromObject(running) != application {
+		return false
 	}
-	if uid := b.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterUID]; uid != "" {
+
+	// An earlier release restored clusters without a stamp. Such a cluster may come from any Backup of its application.
+	_, stamped := running.GetAnnotations()[backupsv1alpha1.AnnotationRestoredLineage]
+	if IsRestored(running) && !stamped {
+		return true
+	}
+
+	if uid := backup.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterUID]; uid != "" {
 		return uid == string(running.GetUID())
 	}
-	return !running.GetCreationTimestamp().After(b.Spec.TakenAt.Time)
+	// Without a UID only the time is left: the cluster must have existed when the Backup was taken.
+	return !running.GetCreationTimestamp().After(backup.Spec.TakenAt.Time)
 }
 
 // IsRestored reports whether a cluster started from a snapshot.
@@ -90,17 +127,20 @@ func IsRestored(cluster *unstructured.Unstructured) bool {
 	return restored
 }
 
-// snapshotOf returns the key of the S3 object that a cluster bootstraps from, or "".
-func snapshotOf(cluster *unstructured.Unstructured) string {
+// bootstrapSnapshotKey returns the key of the S3 object that a cluster bootstraps from, or "".
+func bootstrapSnapshotKey(cluster *unstructured.Unstructured) string {
 	key, _, _ := unstructured.NestedString(cluster.Object, "spec", "bootstrap", "restore", "source", "s3", "key")
 	return key
 }
 
 // RunningCluster reads the EtcdCluster of an application. It returns nil if there is none.
-func RunningCluster(ctx context.Context, reader client.Reader, namespace, application string) (*unstructured.Unstructured, error) {
+func RunningCluster(
+	ctx context.Context, reader client.Reader, namespace, application string,
+) (*unstructured.Unstructured, error) {
 	if !backupsv1alpha1.PossibleName(application) {
 		return nil, nil
 	}
+
 	cluster := etcdv1alpha2.WholeCluster()
 	err := reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: application}, cluster)
 	if apierrors.IsNotFound(err) {
@@ -112,15 +152,25 @@ func RunningCluster(ctx context.Context, reader client.Reader, namespace, applic
 	return cluster, nil
 }
 
-// NewestGood judges the usable Backups of an application in one lineage. The Backups are those of its namespace, and running is its
-// EtcdCluster, or nil.
-func NewestGood(backups []backupsv1alpha1.Backup, application, id string, running *unstructured.Unstructured) goodstate.Choice {
+// NewestGood chooses the newest good state among the usable Backups that an application has in one lineage. backups are
+// all Backups of the application's namespace, and running is the application's EtcdCluster, or nil.
+func NewestGood(
+	backups []backupsv1alpha1.Backup, application, lineage string, running *unstructured.Unstructured,
+) goodstate.Choice {
 	var states []goodstate.State
 	for i := range backups {
-		b, ref := &backups[i], backups[i].Spec.ApplicationRef
-		if backupstrategy.IsEtcdApplication(ref) && ref.Name == application && deletionmark.IsUsable(b) && OfBackup(b, running) == id {
-			states = append(states, goodstate.OfBackup(b))
+		backup := &backups[i]
+		if !refersToEtcd(backup.Spec.ApplicationRef, application) {
+			continue
+		}
+		if deletionmark.IsUsable(backup) && OfBackup(backup, running) == lineage {
+			states = append(states, goodstate.OfBackup(backup))
 		}
 	}
 	return goodstate.Choose(states)
+}
+
+// refersToEtcd reports whether a reference names the given etcd application.
+func refersToEtcd(ref corev1.TypedLocalObjectReference, application string) bool {
+	return backupstrategy.IsEtcdApplication(ref) && ref.Name == application
 }

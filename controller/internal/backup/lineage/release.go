@@ -1,10 +1,8 @@
 package lineage
 
 import (
-	"slices"
 	"strings"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 )
@@ -18,20 +16,29 @@ func Short(lineage string) string { return lineage[:min(len(lineage), shortLengt
 // Matches reports whether user input names a lineage: in full, or by at least its first eight characters.
 func Matches(input, lineage string) bool {
 	input = strings.ToLower(strings.TrimSpace(input))
-	return input == lineage || len(input) >= shortLength && strings.HasPrefix(lineage, input)
+	isAbbreviation := len(input) >= shortLength && strings.HasPrefix(lineage, input)
+	return input == lineage || isAbbreviation
 }
 
 // Lists reports whether a value of AnnotationReleaseLineages names a lineage.
 func Lists(annotation, lineage string) bool {
-	return slices.ContainsFunc(spelling.List(annotation), func(input string) bool { return Matches(input, lineage) })
+	for _, input := range spelling.List(annotation) {
+		if Matches(input, lineage) {
+			return true
+		}
+	}
+	return false
 }
 
-// Released reports whether any Plan of an application has released a lineage to the retention rules.
+// Released reports whether any Plan of an application has released a lineage, so that the retention rules apply to the
+// Backups of that lineage.
 func Released(plans []backupsv1alpha1.Plan, application, lineage string) bool {
 	for i := range plans {
-		ref := plans[i].Spec.ApplicationRef
-		listed := Lists(plans[i].Annotations[backupsv1alpha1.AnnotationReleaseLineages], lineage)
-		if backupstrategy.IsEtcdApplication(ref) && ref.Name == application && listed {
+		plan := &plans[i]
+		if !refersToEtcd(plan.Spec.ApplicationRef, application) {
+			continue
+		}
+		if Lists(plan.Annotations[backupsv1alpha1.AnnotationReleaseLineages], lineage) {
 			return true
 		}
 	}
