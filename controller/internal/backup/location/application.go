@@ -17,52 +17,90 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
-// ApplicationKind is what Cozystack's aggregated API serves.
+// ApplicationKind is the kind under which Cozystack's aggregated API serves etcd applications.
 var ApplicationKind = schema.GroupVersionKind{
-	Group: backupsv1alpha1.DefaultApplicationGroup, Version: backupsv1alpha1.DefaultApplicationVersion,
-	Kind: backupsv1alpha1.EtcdApplicationKind,
+	Group:   backupsv1alpha1.DefaultApplicationGroup,
+	Version: backupsv1alpha1.DefaultApplicationVersion,
+	Kind:    backupsv1alpha1.EtcdApplicationKind,
 }
 
-// Applications reads the application object for strategy templates. Cozystack serves only the applications that were created through its
-// API. For those installed with plain Flux the object is built from the HelmRelease.
+// Applications reads the application object that a strategy's templates refer to. Cozystack serves only the
+// applications that were created through its API. For an application that was installed with plain Flux, the object is
+// built from the HelmRelease.
 type Applications struct {
-	Cached client.Reader // for unstructured HelmReleases
-	Reader client.Reader // uncached
-	// Apps and Flux report whether Cozystack's applications and HelmReleases are served.
-	Apps, Flux bool
+	// Cached reads HelmReleases, as unstructured objects.
+	Cached client.Reader
+	// Reader reads Cozystack's applications, without a cache.
+	Reader client.Reader
+	// Apps means that the API server serves Cozystack's applications.
+	Apps bool
+	// Flux means that the API server serves HelmReleases.
+	Flux bool
 }
 
-// Get returns the application, or nil if neither it nor a HelmRelease exists.
-func (a Applications) Get(ctx context.Context, ref corev1.TypedLocalObjectReference, key client.ObjectKey) (map[string]any, error) {
-	return a.get(ctx, ApplicationKind, ref, key)
+// Get returns an etcd application. It returns nil if neither the application nor its HelmRelease exists.
+func (a Applications) Get(
+	ctx context.Context, ref corev1.TypedLocalObjectReference, key client.ObjectKey,
+) (map[string]any, error) {
+	return a.getOfKind(ctx, ApplicationKind, ref, key)
 }
 
-func (a Applications) get(
+// getOfKind is Get for an application of any kind.
+func (a Applications) getOfKind(
 	ctx context.Context, kind schema.GroupVersionKind, ref corev1.TypedLocalObjectReference, key client.ObjectKey,
 ) (map[string]any, error) {
 	if a.Apps {
-		u := apis.Unstructured(kind)
-		err := a.Reader.Get(ctx, key, u)
+		application := apis.Unstructured(kind)
+		err := a.Reader.Get(ctx, key, application)
 		if err == nil {
-			return u.Object, nil
+			return application.Object, nil
 		}
-		if !apierrors.IsNotFound(err) && !meta.IsNoMatchError(err) {
+		if !isMissing(err) {
 			return nil, fmt.Errorf("read application %s: %w", key, err)
 		}
 	}
+
 	if !a.Flux {
 		return nil, nil
 	}
+	return a.fromHelmRelease(ctx, ref, key)
+}
+
+// fromHelmRelease builds the application object from the values of its HelmRelease. It returns nil if there is no such
+// HelmRelease.
+func (a Applications) fromHelmRelease(
+	ctx context.Context, ref corev1.TypedLocalObjectReference, key client.ObjectKey,
+) (map[string]any, error) {
 	release := fluxv2.WholeRelease()
-	if err := a.Cached.Get(ctx, key, release); apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
+	err := a.Cached.Get(ctx, key, release)
+	if isMissing(err) {
 		return nil, nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, fmt.Errorf("read HelmRelease %s: %w", key, err)
 	}
-	given, _, err := unstructured.NestedFieldNoCopy(release.Object, "spec", "values")
-	values, fits := given.(map[string]any)
-	if err != nil || given != nil && !fits {
+
+	values, valid := valuesOf(release)
+	if !valid {
 		return nil, fmt.Errorf("HelmRelease %s: spec.values is not an object", key)
 	}
 	return backupstrategy.Application(ref, key.Namespace, values), nil
+}
+
+// valuesOf returns the spec.values of a HelmRelease. They are valid if they are an object, or are not set.
+func valuesOf(release *unstructured.Unstructured) (values map[string]any, valid bool) {
+	field, _, err := unstructured.NestedFieldNoCopy(release.Object, "spec", "values")
+	if err != nil {
+		return nil, false
+	}
+	if field == nil {
+		return nil, true
+	}
+	values, valid = field.(map[string]any)
+	return values, valid
+}
+
+// isMissing reports whether a read failed because the object does not exist, or because its kind is not served.
+func isMissing(err error) bool {
+	return apierrors.IsNotFound(err) || meta.IsNoMatchError(err)
 }

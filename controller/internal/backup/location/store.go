@@ -7,15 +7,21 @@ import (
 )
 
 // Snapshot returns the object that the named snapshot has in a destination.
-func Snapshot(d backupstrategy.Destination, name string) Source {
-	return Source{S3Object: d.Object(d.ObjectKey(name))}
+func Snapshot(destination backupstrategy.Destination, name string) Source {
+	return Source{S3Object: destination.Object(destination.ObjectKey(name))}
 }
 
-// StoreConfig returns the configuration for a destination's bucket. credentials is the data of a Secret, and from names it in messages.
-func StoreConfig(d backupstrategy.Destination, credentials map[string][]byte, from string) s3.Config {
+// StoreConfig returns the configuration of an S3 client for a destination's bucket. credentials is the data of a
+// Secret, and from is how error messages refer to that Secret.
+func StoreConfig(destination backupstrategy.Destination, credentials map[string][]byte, from string) s3.Config {
 	return s3.Config{
-		Endpoint: d.Endpoint, Bucket: d.Bucket, Region: d.Region, ForcePathStyle: d.ForcePathStyle,
-		AccessKeyID: string(credentials[etcdv1alpha2.AccessKeyIDKey]), SecretAccessKey: string(credentials[etcdv1alpha2.SecretAccessKeyKey]),
-		CredentialsFrom: from, TrustAdvice: "add that CA to store.caBundle of the chart etcd-controller",
+		Endpoint:        destination.Endpoint,
+		Bucket:          destination.Bucket,
+		Region:          destination.Region,
+		ForcePathStyle:  destination.ForcePathStyle,
+		AccessKeyID:     string(credentials[etcdv1alpha2.AccessKeyIDKey]),
+		SecretAccessKey: string(credentials[etcdv1alpha2.SecretAccessKeyKey]),
+		CredentialsFrom: from,
+		TrustAdvice:     "add that CA to store.caBundle of the chart etcd-controller",
 	}
 }
