@@ -12,69 +12,95 @@ import (
 // cacheTTL is how long a cached Secret is used.
 const cacheTTL = time.Minute
 
-// SecretCache shares Secrets between jobs, so that many jobs that wait for one application cause one read. The zero value is ready.
+// SecretCache shares Secrets between jobs, so that many jobs that wait for one application cause only one read. The
+// zero value is ready to use.
 type SecretCache struct {
-	secrets sync.Map // cachedSecret by client.ObjectKey
+	// secrets maps a client.ObjectKey to a cachedSecret.
+	secrets sync.Map
 }
 
 type cachedSecret struct {
 	secret *corev1.Secret
-	at     time.Time
+	readAt time.Time
 }
 
-// CachedReader reads for one job. It uses a cached Secret only if that was read after the job was created, so a job that a user creates
-// after fixing a Secret sees the fix.
+// CachedReader is the reader of one job. It uses a cached Secret only if that Secret was read after the job was
+// created. So if a user fixes a Secret and then creates a job, the job sees the fix.
 type CachedReader struct {
-	client.Reader // uncached
-	cache         *SecretCache
-	created, now  time.Time
-	read          map[client.ObjectKey]cachedSecret
+	// Reader reads from the API server, without a cache.
+	client.Reader
+
+	cache      *SecretCache
+	jobCreated time.Time
+	now        time.Time
+	// fetched has the Secrets that this reader has read from the API server. Share adds them to the cache.
+	fetched map[client.ObjectKey]cachedSecret
 }
 
 // NewReader returns the reader for a job that was created at the given time.
-func (l *SecretCache) NewReader(reader client.Reader, created, now time.Time) *CachedReader {
-	return &CachedReader{reader, l, created, now, map[client.ObjectKey]cachedSecret{}}
+func (c *SecretCache) NewReader(reader client.Reader, created, now time.Time) *CachedReader {
+	return &CachedReader{
+		Reader:     reader,
+		cache:      c,
+		jobCreated: created,
+		now:        now,
+		fetched:    map[client.ObjectKey]cachedSecret{},
+	}
 }
 
-// Get implements client.Reader.
-func (l *CachedReader) Get(ctx context.Context, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
-	secret, ok := o.(*corev1.Secret)
-	if !ok {
-		return l.Reader.Get(ctx, key, o, opts...)
+// Get implements client.Reader. Only Secrets are cached.
+func (r *CachedReader) Get(ctx context.Context, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
+	secret, isSecret := o.(*corev1.Secret)
+	if !isSecret {
+		return r.Reader.Get(ctx, key, o, opts...)
 	}
-	cached, _ := l.cache.secrets.Load(key)
-	if known, found := cached.(cachedSecret); found && l.isFresh(known) {
-		known.secret.DeepCopyInto(secret)
+
+	entry, _ := r.cache.secrets.Load(key)
+	cached, found := entry.(cachedSecret)
+	if found && r.isFresh(cached) {
+		cached.secret.DeepCopyInto(secret)
 		return nil
 	}
-	err := l.Reader.Get(ctx, key, secret, opts...)
-	if err == nil {
-		l.read[key] = cachedSecret{secret, l.now}
+
+	if err := r.Reader.Get(ctx, key, secret, opts...); err != nil {
+		return err
 	}
-	return err
+	r.fetched[key] = cachedSecret{secret: secret, readAt: r.now}
+	return nil
 }
 
-// isFresh allows for creation timestamps, which are truncated to seconds.
-func (l *CachedReader) isFresh(by cachedSecret) bool {
-	return !by.at.Before(l.created.Add(time.Second)) && l.now.Sub(by.at) < cacheTTL
+// isFresh reports whether this reader's job may use a cached Secret.
+func (r *CachedReader) isFresh(cached cachedSecret) bool {
+	// A creation timestamp is truncated to seconds, so the job may have been created up to a second later.
+	createdBy := r.jobCreated.Add(time.Second)
+	readAfterCreation := !cached.readAt.Before(createdBy)
+	return readAfterCreation && !r.isExpired(cached)
 }
 
-// Share adds the Secrets that were read to the cache. Call it only if they were valid.
-func (l *CachedReader) Share() {
-	for key, cached := range l.cache.secrets.Range {
-		if known, _ := cached.(cachedSecret); l.now.Sub(known.at) >= cacheTTL {
-			l.cache.secrets.CompareAndDelete(key, cached)
+func (r *CachedReader) isExpired(cached cachedSecret) bool {
+	return r.now.Sub(cached.readAt) >= cacheTTL
+}
+
+// Share adds the Secrets that this reader has read to the cache, and drops the expired entries. Call it only if the
+// Secrets were valid.
+func (r *CachedReader) Share() {
+	for key, entry := range r.cache.secrets.Range {
+		cached, _ := entry.(cachedSecret)
+		if r.isExpired(cached) {
+			r.cache.secrets.CompareAndDelete(key, entry)
 		}
 	}
-	for key, secret := range l.read {
-		l.cache.secrets.Store(key, secret)
+	for key, secret := range r.fetched {
+		r.cache.secrets.Store(key, secret)
 	}
 }
 
-// RecentReader caches Secrets for a minute. Use it only for work that deletes nothing and is retried if a Secret was wrong.
+// RecentReader caches Secrets for a minute. Use it only for work that deletes nothing, and that is retried if a Secret
+// was out of date.
 type RecentReader struct {
-	client.Reader // uncached
-	Now           func() time.Time
+	// Reader reads from the API server, without a cache.
+	client.Reader
+	Now func() time.Time
 
 	cache SecretCache
 }

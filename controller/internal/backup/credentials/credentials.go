@@ -1,5 +1,6 @@
-// Package credentials copies the platform's S3 credentials into the namespaces whose jobs need them. The copy has the same name, label and
-// keys as that of Cozystack's built-in driver, because the drivers of other applications read it too.
+// Package credentials copies the platform's S3 credentials into the namespaces whose jobs need them. The copy has the
+// same name, label and keys as the copy that Cozystack's built-in driver creates, because the drivers of other
+// applications read it too.
 package credentials
 
 import (
@@ -29,7 +30,8 @@ const SecretName = "cozy-backups-creds" //nolint:gosec // a name, not a credenti
 
 const fieldManager = "cozy-etcd-credentials"
 
-// noVersion is older than any object. An apply with it creates the Secret, or conflicts if another client created it first.
+// noVersion is a resource version that is older than any object. An apply with this version creates the Secret, or
+// conflicts if another client has created the Secret first.
 const noVersion = "1"
 
 // Keys of the source Secret, as in Cozystack's bucket credentials.
@@ -41,10 +43,11 @@ const (
 	keyRegion   = "region"
 )
 
-// Copier creates and refreshes the copies. A nil Copier, or one without a Source, does nothing.
+// Copier creates and refreshes the copies. It does nothing if it is nil or has no Source.
 type Copier struct {
 	Client client.Client
-	Reader client.Reader // uncached
+	// Reader reads from the API server, without a cache.
+	Reader client.Reader
 	// Source is the administrator's Secret.
 	Source types.NamespacedName
 }
@@ -53,30 +56,41 @@ type Copier struct {
 // +kubebuilder:rbac:groups="",resources=secrets,verbs=get
 // +kubebuilder:rbac:groups="",resources=secrets,resourceNames=cozy-backups-creds,verbs=create;patch
 
-// Refresh updates the copy in a namespace, if the destination uses it.
+// Refresh creates or updates the copy in a namespace, if the destination uses that copy.
 func (c *Copier) Refresh(ctx context.Context, namespace string, to backupstrategy.Destination) error {
-	if !c.copies(to) {
+	if !c.providesSecretFor(to) {
 		return nil
 	}
+
 	existing := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: SecretName}}
-	if err := c.Reader.Get(ctx, client.ObjectKeyFromObject(existing), existing); client.IgnoreNotFound(err) != nil {
+	err := c.Reader.Get(ctx, client.ObjectKeyFromObject(existing), existing)
+	if client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("read Secret %q: %w", SecretName, err)
 	}
 	return c.RefreshSecret(ctx, c.Reader, existing, to)
 }
 
-// RefreshSecret is Refresh for a Secret that has already been read. One without a resource version does not exist.
+// RefreshSecret is Refresh for a caller that has already read the copy. If the copy does not exist, existing must have
+// no resource version.
 //
-// A Secret without the managed-by label belongs to a user and is not changed. A failure to refresh an existing copy is only logged, because
-// a restore does not need the source. Copies are never deleted: other drivers and the Pods of restored members read them.
-func (c *Copier) RefreshSecret(ctx context.Context, reader client.Reader, existing *corev1.Secret, to backupstrategy.Destination) error {
-	missing := existing.ResourceVersion == ""
-	if !c.copies(to) || !missing && existing.Labels[backupsv1alpha1.LabelManagedBy] != backupsv1alpha1.LabelManagedByCozystackBackup {
+// A Secret without the managed-by label belongs to a user, and is not changed. A failure to refresh an existing copy is
+// only logged, because a restore does not need the source. Copies are never deleted, because other drivers and the Pods
+// of restored members read them.
+func (c *Copier) RefreshSecret(
+	ctx context.Context, reader client.Reader, existing *corev1.Secret, to backupstrategy.Destination,
+) error {
+	exists := existing.ResourceVersion != ""
+	if !c.providesSecretFor(to) {
 		return nil
 	}
-	if err := c.copy(ctx, reader, existing, to); err != nil {
+	managed := existing.Labels[backupsv1alpha1.LabelManagedBy] == backupsv1alpha1.LabelManagedByCozystackBackup
+	if exists && !managed {
+		return nil
+	}
+
+	if err := c.writeCopy(ctx, reader, existing, to); err != nil {
 		err = fmt.Errorf("copy Secret %s to %s/%s: %w", c.Source, existing.Namespace, SecretName, err)
-		if missing {
+		if !exists {
 			return err
 		}
 		log.FromContext(ctx).Error(err, "cannot refresh the S3 credentials in a namespace")
@@ -84,54 +98,89 @@ func (c *Copier) RefreshSecret(ctx context.Context, reader client.Reader, existi
 	return nil
 }
 
-func (c *Copier) copies(to backupstrategy.Destination) bool {
-	return c != nil && c.Source.Name != "" && to.CredentialsSecretName == SecretName
+// providesSecretFor reports whether copying is configured, and the destination takes its credentials from the copy.
+func (c *Copier) providesSecretFor(to backupstrategy.Destination) bool {
+	configured := c != nil && c.Source.Name != ""
+	return configured && to.CredentialsSecretName == SecretName
 }
 
-func (c *Copier) copy(ctx context.Context, reader client.Reader, existing *corev1.Secret, to backupstrategy.Destination) error {
+// writeCopy reads the source, and writes the copy if its data differs. It then updates existing to match.
+func (c *Copier) writeCopy(
+	ctx context.Context, reader client.Reader, existing *corev1.Secret, to backupstrategy.Destination,
+) error {
 	source := &corev1.Secret{}
 	if err := reader.Get(ctx, c.Source, source); err != nil {
 		return err
 	}
 	data, err := secretData(source.Data, to)
-	if err != nil || maps.EqualFunc(data, existing.Data, bytes.Equal) {
+	if err != nil {
 		return err
 	}
-	wanted := corev1ac.Secret(SecretName, existing.Namespace).WithResourceVersion(cmp.Or(existing.ResourceVersion, noVersion)).
+	if maps.EqualFunc(data, existing.Data, bytes.Equal) {
+		return nil
+	}
+
+	wanted := corev1ac.Secret(SecretName, existing.Namespace).
+		WithResourceVersion(cmp.Or(existing.ResourceVersion, noVersion)).
 		WithLabels(map[string]string{backupsv1alpha1.LabelManagedBy: backupsv1alpha1.LabelManagedByCozystackBackup}).
-		WithType(corev1.SecretTypeOpaque).WithData(data)
+		WithType(corev1.SecretTypeOpaque).
+		WithData(data)
 	if err := c.Client.Apply(ctx, wanted, client.FieldOwner(fieldManager), client.ForceOwnership); err != nil {
 		return err
 	}
-	existing.ResourceVersion, existing.Data = *wanted.ResourceVersion, wanted.Data
+
+	existing.ResourceVersion = *wanted.ResourceVersion
+	existing.Data = wanted.Data
 	return nil
 }
 
-// secretData returns the credentials in the formats of all applications' operators. The strategy supplies what the source lacks.
+// secretData returns the credentials in the formats that the operators of all applications expect. If the source lacks
+// the endpoint or the region, they are taken from the destination.
 func secretData(source map[string][]byte, to backupstrategy.Destination) (map[string][]byte, error) {
 	for _, key := range []string{keyID, keySecret} {
 		if problem := backupstrategy.CredentialProblem(source[key]); problem != "" {
 			return nil, fmt.Errorf("key %s %s", key, problem)
 		}
 	}
-	or := func(key, fallback string) string { return cmp.Or(string(source[key]), fallback) }
-	id, secret, endpoint := string(source[keyID]), string(source[keySecret]), or(keyEndpoint, to.Endpoint)
-	host := strings.TrimSuffix(strings.TrimPrefix(strings.TrimPrefix(endpoint, "https://"), "http://"), "/")
-	blob, err := json.Marshal(map[string]any{"accounts": map[string]any{host: map[string]string{"api_key": id, "secret": secret}}})
+	id := string(source[keyID])
+	secret := string(source[keySecret])
+	host := hostOf(cmp.Or(string(source[keyEndpoint]), to.Endpoint))
+
+	account := map[string]string{"api_key": id, "secret": secret}
+	blobCredentials, err := json.Marshal(map[string]any{"accounts": map[string]any{host: account}})
 	if err != nil {
 		return nil, err
 	}
+
 	data := map[string][]byte{
-		etcdv1alpha2.AccessKeyIDKey: []byte(id), etcdv1alpha2.SecretAccessKeyKey: []byte(secret), // etcd, Postgres, MariaDB
-		keyID: []byte(id), keySecret: []byte(secret), keyEndpoint: []byte(host), // ClickHouse
-		"forcePathStyle":        []byte(strconv.FormatBool(to.ForcePathStyle)),                                               // ClickHouse
-		"cloud":                 fmt.Appendf(nil, "[default]\naws_access_key_id=%s\naws_secret_access_key=%s\n", id, secret), // Velero
-		"blob_credentials.json": blob,                                                                                        // FoundationDB
+		// etcd, Postgres and MariaDB
+		etcdv1alpha2.AccessKeyIDKey:     []byte(id),
+		etcdv1alpha2.SecretAccessKeyKey: []byte(secret),
+
+		// ClickHouse
+		keyID:            []byte(id),
+		keySecret:        []byte(secret),
+		keyEndpoint:      []byte(host),
+		"forcePathStyle": []byte(strconv.FormatBool(to.ForcePathStyle)),
+
+		// Velero
+		"cloud": fmt.Appendf(nil, "[default]\naws_access_key_id=%s\naws_secret_access_key=%s\n", id, secret),
+
+		// FoundationDB
+		"blob_credentials.json": blobCredentials,
 	}
-	for key, value := range map[string]string{keyBucket: or(keyBucket, ""), keyRegion: or(keyRegion, to.Region)} {
-		if value != "" {
-			data[key] = []byte(value)
-		}
+	if bucket := string(source[keyBucket]); bucket != "" {
+		data[keyBucket] = []byte(bucket)
+	}
+	if region := cmp.Or(string(source[keyRegion]), to.Region); region != "" {
+		data[keyRegion] = []byte(region)
 	}
 	return data, nil
+}
+
+// hostOf returns an endpoint without its scheme and its trailing slash.
+func hostOf(endpoint string) string {
+	host := strings.TrimPrefix(endpoint, "https://")
+	host = strings.TrimPrefix(host, "http://")
+	return strings.TrimSuffix(host, "/")
 }

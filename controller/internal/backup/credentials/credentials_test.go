@@ -137,7 +137,7 @@ func TestOtherSecretsAreNotChanged(t *testing.T) {
 	require.NoError(t, c.Create(ctx, own))
 	require.NoError(t, copier.Refresh(ctx, namespace, destination))
 	require.Equal(t, own.ResourceVersion, read(t, c, namespace).ResourceVersion, "a user created it")
-	err := copier.copy(ctx, c, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}}, destination)
+	err := copier.writeCopy(ctx, c, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}}, destination)
 	require.True(t, apierrors.IsConflict(err), "even if it was created concurrently: %v", err)
 	require.Equal(t, own.ResourceVersion, read(t, c, namespace).ResourceVersion)
 }
