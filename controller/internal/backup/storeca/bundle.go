@@ -1,7 +1,8 @@
 // Package storeca makes the controller and the etcd-operator's Pods trust a primary store that has a private CA.
 //
-// The operator has no setting for a CA, but its AWS SDK reads AWS_CA_BUNDLE. An admission policy of the controller's chart sets that
-// variable, and mounts a ConfigMap of the Pod's namespace.
+// The operator has no setting for a CA, but its AWS SDK reads AWS_CA_BUNDLE. An admission policy of the controller's
+// chart sets that variable, and mounts a ConfigMap of the Pod's namespace. The containers that need the CA are called
+// agents: one uploads a snapshot, and the other downloads a snapshot for a restore.
 //
 //   - bundle.go reads the administrator's CAs, and finds out whether a store needs them.
 //   - policy.go finds the admission policy, and tests it with a dry run.
@@ -36,11 +37,12 @@ const (
 	// maxBundleBytes leaves space for the public roots in a ConfigMap, which holds 1 MiB.
 	maxBundleBytes = 512 << 10
 	// probeTimeout bounds the request to the store, which runs inside a reconcile.
-	probeTimeout    = 5 * time.Second
+	probeTimeout = 5 * time.Second
+	// certificateType is the type of a PEM block that holds a certificate.
 	certificateType = "CERTIFICATE"
 )
 
-// readFile returns the certificates of a PEM file, and a pool with them and the system roots.
+// readFile returns the certificates of a PEM file, and a pool that has these certificates and the system roots.
 func readFile(file string) ([]*x509.Certificate, *x509.CertPool, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -54,7 +56,8 @@ func readFile(file string) ([]*x509.Certificate, *x509.CertPool, error) {
 	return private, roots, err
 }
 
-// ReadRoots returns the system roots and the CAs in a PEM file. Without a file name it returns nil, which means the system roots.
+// ReadRoots returns the system roots and the CAs in a PEM file. Without a file name it returns nil, which means the
+// system roots.
 func ReadRoots(file string) (*x509.CertPool, error) {
 	if file == "" {
 		return nil, nil
@@ -65,11 +68,15 @@ func ReadRoots(file string) (*x509.CertPool, error) {
 
 // Bundle is the administrator's CAs and the public roots.
 type Bundle struct {
-	// mounted is the file that the operator's Pods get. It has the public roots too, because AWS_CA_BUNDLE replaces those of the image.
+	// mounted is the file that the operator's Pods get. It has the public roots too, because AWS_CA_BUNDLE replaces
+	// the roots of the image.
 	mounted string
-	pods    *x509.CertPool   // parsed from mounted
-	private []byte           // the administrator's CAs in PEM
-	public  sets.Set[string] // DER
+	// podRoots has the certificates of mounted, which are all that such a Pod trusts.
+	podRoots *x509.CertPool
+	// privatePEM has the administrator's CAs.
+	privatePEM []byte
+	// publicRoots has the DER encoding of each public root.
+	publicRoots sets.Set[string]
 }
 
 // Load reads the administrator's CAs from a PEM file. Without a file name it returns nil.
@@ -81,6 +88,7 @@ func Load(file string) (*Bundle, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var public [][]byte
 	for root := range nss.Roots() {
 		public = append(public, root.Certificate)
@@ -88,75 +96,112 @@ func Load(file string) (*Bundle, error) {
 	return newBundle(private, public)
 }
 
+// newBundle combines the administrator's CAs with the public roots, which are in DER.
 func newBundle(private []*x509.Certificate, public [][]byte) (*Bundle, error) {
-	b := &Bundle{pods: x509.NewCertPool(), public: sets.New[string]()}
-	var text []byte
+	var privatePEM []byte
 	for _, certificate := range private {
-		text = append(text, pem.EncodeToMemory(&pem.Block{Type: certificateType, Bytes: certificate.Raw})...)
+		privatePEM = append(privatePEM, encodeCertificate(certificate.Raw)...)
 	}
-	if len(text) > maxBundleBytes {
-		return nil, fmt.Errorf("the CA bundle has %d bytes, and at most %d are allowed: keep only the store's CAs", len(text), maxBundleBytes)
+	if len(privatePEM) > maxBundleBytes {
+		return nil, fmt.Errorf("the CA bundle has %d bytes, and at most %d are allowed: keep only the store's CAs",
+			len(privatePEM), maxBundleBytes)
 	}
-	b.private = slices.Clone(text)
-	text = append(text, "# Mozilla's root certificates (MPL-2.0, https://mozilla.org/MPL/2.0/)\n"...)
+
+	mounted := slices.Clone(privatePEM)
+	mounted = append(mounted, "# Mozilla's root certificates (MPL-2.0, https://mozilla.org/MPL/2.0/)\n"...)
+	publicRoots := sets.New[string]()
 	for _, der := range public {
-		b.public.Insert(string(der))
-		text = append(text, pem.EncodeToMemory(&pem.Block{Type: certificateType, Bytes: der})...)
+		publicRoots.Insert(string(der))
+		mounted = append(mounted, encodeCertificate(der)...)
 	}
-	b.mounted = string(text)
-	b.pods.AppendCertsFromPEM(text)
-	return b, nil
+
+	podRoots := x509.NewCertPool()
+	podRoots.AppendCertsFromPEM(mounted)
+	return &Bundle{mounted: string(mounted), podRoots: podRoots, privatePEM: privatePEM, publicRoots: publicRoots}, nil
 }
 
-// PEM returns the CAs that the controller trusts for the primary store beside the system roots. It is nil for a nil Bundle.
+func encodeCertificate(der []byte) []byte {
+	return pem.EncodeToMemory(&pem.Block{Type: certificateType, Bytes: der})
+}
+
+// PEM returns the CAs that the controller trusts for the primary store, in addition to the system roots. It returns nil
+// for a nil Bundle.
 func (b *Bundle) PEM() []byte {
 	if b == nil {
 		return nil
 	}
-	return b.private
+	return b.privatePEM
 }
 
-// neededBy reports whether a store is trusted only through a private CA. It sends one request, without credentials, and trusts exactly what
-// a Pod with the bundle does. The error is terminal if such a Pod would reject the certificate.
+// neededBy reports whether a store is trusted only through a private CA. It sends one request, without credentials, and
+// trusts exactly what a Pod with the bundle trusts. The error is terminal if such a Pod would reject the certificate.
 func (b *Bundle) neededBy(ctx context.Context, store backupstrategy.Destination) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
+
 	request, err := http.NewRequestWithContext(ctx, http.MethodHead, bucketURL(store), nil)
 	if err != nil {
 		return false, fmt.Errorf("check the store's certificate: %w", err)
 	}
-	client := &http.Client{CheckRedirect: onlyToHTTPS, Transport: &http.Transport{
-		Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: b.pods},
-	}}
+	client := &http.Client{
+		CheckRedirect: onlyToHTTPS,
+		Transport: &http.Transport{
+			Proxy:             http.ProxyFromEnvironment,
+			DisableKeepAlives: true,
+			TLSClientConfig:   &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: b.podRoots},
+		},
+	}
+
 	response, err := client.Do(request)
 	if rejected, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		return false, fault.Terminalf(backupsv1alpha1.ReasonStoreUntrusted, "the etcd-operator's Pods would reject the certificate of %s: %w. "+
-			"Correct that certificate, or add its CA to store.caBundle of the chart etcd-controller", store.Endpoint, rejected.Err)
+		return false, fault.Terminalf(backupsv1alpha1.ReasonStoreUntrusted,
+			"the etcd-operator's Pods would reject the certificate of %s: %w. "+
+				"Correct that certificate, or add its CA to store.caBundle of the chart etcd-controller",
+			store.Endpoint, rejected.Err)
 	}
 	if err != nil {
 		return false, fault.Transientf(backupsv1alpha1.ReasonStoreUnavailable, "check the store's certificate: %w", err)
 	}
 	defer func() { _ = response.Body.Close() }()
-	isPublic := func(chain []*x509.Certificate) bool { return b.public.Has(string(chain[len(chain)-1].Raw)) }
-	return response.TLS != nil && !slices.ContainsFunc(response.TLS.VerifiedChains, isPublic), nil
+
+	if response.TLS == nil {
+		return false, nil
+	}
+	publiclyTrusted := slices.ContainsFunc(response.TLS.VerifiedChains, b.endsAtPublicRoot)
+	return !publiclyTrusted, nil
 }
 
-// bucketURL returns the URL of the bucket with the host name that the AWS SDK uses, which selects the certificate.
+func (b *Bundle) endsAtPublicRoot(chain []*x509.Certificate) bool {
+	root := chain[len(chain)-1]
+	return b.publicRoots.Has(string(root.Raw))
+}
+
+// bucketURL returns the URL of the bucket as the AWS SDK builds it. The host name matters, because it selects the
+// certificate.
 func bucketURL(store backupstrategy.Destination) string {
-	u, err := url.Parse(store.Endpoint)
+	endpoint, err := url.Parse(store.Endpoint)
 	if err != nil {
-		return store.Endpoint // the request reports it
+		return store.Endpoint // The request will report the invalid URL.
 	}
-	if store.ForcePathStyle || net.ParseIP(u.Hostname()) != nil || u.Scheme == "https" && strings.Contains(store.Bucket, ".") {
-		return u.JoinPath(store.Bucket).String()
+
+	hostIsIP := net.ParseIP(endpoint.Hostname()) != nil
+	// A wildcard certificate does not cover a bucket name with a dot as a subdomain.
+	dottedBucketOverTLS := endpoint.Scheme == "https" && strings.Contains(store.Bucket, ".")
+	usesPathStyle := store.ForcePathStyle || hostIsIP || dottedBucketOverTLS
+	if usesPathStyle {
+		return endpoint.JoinPath(store.Bucket).String()
 	}
-	u.Host = store.Bucket + "." + u.Host
-	return u.String()
+
+	endpoint.Host = store.Bucket + "." + endpoint.Host
+	return endpoint.String()
 }
 
 // onlyToHTTPS follows the one redirect that keeps an S3 signature valid: from http to https on the same host.
-func onlyToHTTPS(r *http.Request, via []*http.Request) error {
-	if from := via[len(via)-1].URL; from.Scheme == "http" && r.URL.Scheme == "https" && from.Hostname() == r.URL.Hostname() {
+func onlyToHTTPS(request *http.Request, via []*http.Request) error {
+	from := via[len(via)-1].URL
+	upgradesToHTTPS := from.Scheme == "http" && request.URL.Scheme == "https"
+	sameHost := from.Hostname() == request.URL.Hostname()
+	if upgradesToHTTPS && sameHost {
 		return nil
 	}
 	return http.ErrUseLastResponse

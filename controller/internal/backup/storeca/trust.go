@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -27,32 +26,40 @@ import (
 
 const fieldManager = "cozy-etcd-store-ca"
 
-// Trust gives the bundle to the operator's Pods. With a nil Trust, snapshots and restores need no preparation.
+// Trust gives the CA bundle to the operator's Pods. With a nil Trust, snapshots and restores need no preparation.
 type Trust struct {
 	Client client.Client
-	Reader client.Reader // uncached
+	// Reader reads from the API server, without a cache.
+	Reader client.Reader
 	Bundle *Bundle
-	// Namespace is the controller's own.
+	// Namespace is the controller's own namespace.
 	Namespace string
 }
 
-// PrepareSnapshot provides the bundle for a snapshot's Pod. It returns a terminal error if that Pod would not trust the store. If that
-// cannot be determined, the snapshot is taken anyway: its Pod may reach a store that the controller does not, and a failure loses nothing.
+// PrepareSnapshot provides the bundle for a snapshot's Pod. It returns a terminal error if that Pod would not trust the
+// store.
+//
+// If the check itself fails, the snapshot is taken anyway. Its Pod may reach a store that the controller cannot reach,
+// and a failed snapshot loses no data.
 func (t *Trust) PrepareSnapshot(ctx context.Context, snapshot *etcdv1alpha2.EtcdSnapshot) error {
-	to, inS3 := backupstrategy.DestinationOf(snapshot.Spec)
+	destination, inS3 := backupstrategy.DestinationOf(snapshot.Spec)
 	if t == nil || !inS3 {
 		return nil
 	}
-	err := t.prepare(ctx, snapshot.Namespace, etcdoperator.SnapshotAgent, to)
-	if err != nil && fault.ClassOf(err) != fault.Terminal {
-		log.FromContext(ctx).Info("cannot determine whether the snapshot's Pod will trust the store", "cause", err.Error())
-		return nil
+
+	err := t.prepare(ctx, snapshot.Namespace, etcdoperator.SnapshotAgent, destination)
+	if fault.ClassOf(err) == fault.Terminal {
+		return err
 	}
-	return err
+	if err != nil {
+		log.FromContext(ctx).Info("cannot determine whether the snapshot's Pod will trust the store",
+			"cause", err.Error())
+	}
+	return nil
 }
 
-// PrepareRestore provides the bundle for the first member of a restored cluster, and returns nil only if that member will trust the store.
-// A dry run writes nothing.
+// PrepareRestore provides the bundle for the first member of a restored cluster. It returns nil only if that member
+// will trust the store. A dry run writes nothing.
 func (t *Trust) PrepareRestore(ctx context.Context, namespace string, from location.Source, dryRun bool) error {
 	if t == nil {
 		return nil
@@ -64,83 +71,124 @@ func (t *Trust) PrepareRestore(ctx context.Context, namespace string, from locat
 	return t.prepare(ctx, namespace, etcdoperator.RestoreAgent, from.Folder(), options...)
 }
 
+// prepare writes the bundle's ConfigMap, and checks that an agent's Pod will trust the store. A bundle that cannot be
+// mounted is an error only if the store needs the bundle.
 func (t *Trust) prepare(
-	ctx context.Context, namespace string, agent etcdoperator.Agent, store backupstrategy.Destination, options ...client.ApplyOption,
+	ctx context.Context, namespace string, agent etcdoperator.Agent, store backupstrategy.Destination,
+	options ...client.ApplyOption,
 ) error {
-	// The policy applies to every https endpoint, so a store with a public certificate needs the ConfigMap too.
-	var problem error
+	var mountErr error
 	if strings.HasPrefix(store.Endpoint, "https://") {
-		if problem = t.Copy(ctx, namespace, options...); problem != nil && !CannotMount(problem) {
-			return problem
-		}
+		// The policy applies to every https endpoint, so a store with a public certificate needs the ConfigMap too.
+		mountErr = t.Copy(ctx, namespace, options...)
 	} else {
-		problem = errRedirected
+		// An http endpoint can turn out to need the bundle only if it redirects to https.
+		mountErr = errRedirected
 	}
-	if needed, err := t.Bundle.neededBy(ctx, store); err != nil || !needed {
+	if mountErr != nil && !CannotMount(mountErr) {
+		return mountErr
+	}
+
+	needed, err := t.Bundle.neededBy(ctx, store)
+	if err != nil {
 		return err
 	}
-	if problem == nil {
-		problem = t.checkMounted(ctx, namespace, agent, store.Endpoint)
+	if !needed {
+		return nil
 	}
-	if CannotMount(problem) {
-		return fault.Terminalf(backupsv1alpha1.ReasonStoreUntrusted, "the store %s has a private CA, but %w", store.Endpoint, problem)
+
+	if mountErr == nil {
+		mountErr = t.checkMounted(ctx, namespace, agent, store.Endpoint)
 	}
-	return problem
+	if CannotMount(mountErr) {
+		return fault.Terminalf(backupsv1alpha1.ReasonStoreUntrusted,
+			"the store %s has a private CA, but %w", store.Endpoint, mountErr)
+	}
+	return mountErr
 }
 
-var errRedirected = errors.New("it is reached through a redirect from http, and the CA bundle is mounted only for https endpoints. " +
-	"Write the endpoint with https://")
+var errRedirected = errors.New(
+	"it is reached through a redirect from http, and the CA bundle is mounted only for https endpoints. " +
+		"Write the endpoint with https://")
 
-// CannotMount reports whether an error says why the operator's Pods do not get the bundle.
+// CannotMount reports whether an error is one of the known reasons why the operator's Pods do not get the bundle.
 func CannotMount(err error) bool {
-	return errors.Is(err, ErrNoPolicyAPI) || errors.Is(err, ErrNoPolicy) || errors.Is(err, ErrNotMounted) || errors.Is(err, errRedirected)
+	for _, reason := range []error{ErrNoPolicyAPI, ErrNoPolicy, ErrNotMounted, errRedirected} {
+		if errors.Is(err, reason) {
+			return true
+		}
+	}
+	return false
 }
 
-// checkMounted uses the controller's namespace if the tenant's refuses the test Pod. Its quota may be used up by the very members that a
-// restore replaces, and the chart's policy treats all namespaces alike.
+// checkMounted runs CheckMounted in the tenant's namespace, or in the controller's namespace if the tenant's refuses
+// the test Pod. The tenant's quota may be used up by the very members that a restore replaces, and the chart's policy
+// treats all namespaces alike.
 func (t *Trust) checkMounted(ctx context.Context, namespace string, agent etcdoperator.Agent, endpoint string) error {
 	err := CheckMounted(ctx, t.Client, namespace, agent, endpoint)
-	if refused(err) {
+	if isRefusal(err) {
 		return CheckMounted(ctx, t.Client, t.Namespace, agent, endpoint)
 	}
 	return err
 }
 
-func refused(err error) bool {
+// isRefusal reports whether the API server has rejected a write, for example because of a quota or a policy.
+func isRefusal(err error) bool {
 	return apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err)
 }
 
-// Copy creates or repairs the ConfigMap in a namespace. The admission policy owns it, so that it is deleted with the chart or its CA
-// bundle. Without the policy, Copy returns the error of FindPolicy.
+// Copy creates or repairs the bundle's ConfigMap in a namespace. The admission policy owns the ConfigMap, so that the
+// ConfigMap is deleted when the chart is uninstalled or no longer has a CA bundle. If there is no policy, Copy returns
+// the error of FindPolicy.
 func (t *Trust) Copy(ctx context.Context, namespace string, options ...client.ApplyOption) error {
 	policy, err := FindPolicy(ctx, t.Reader)
 	if err != nil {
 		return err
 	}
+
 	existing := &corev1.ConfigMap{}
-	if err := t.Reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: ConfigMapName}, existing); client.IgnoreNotFound(err) != nil {
+	err = t.Reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: ConfigMapName}, existing)
+	if client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("read ConfigMap %q: %w", ConfigMapName, err)
 	}
-	if existing.Data[ConfigMapKey] == t.Bundle.mounted && ownedBy(existing, policy) {
+	upToDate := existing.Data[ConfigMapKey] == t.Bundle.mounted && ownedBy(existing, policy)
+	if upToDate {
 		return nil
 	}
-	owner := metav1ac.OwnerReference().WithAPIVersion(policy.APIVersion).WithKind(policy.Kind).WithName(policy.Name).WithUID(policy.UID)
-	wanted := corev1ac.ConfigMap(ConfigMapName, namespace).WithOwnerReferences(owner).
+
+	owner := metav1ac.OwnerReference().
+		WithAPIVersion(policy.APIVersion).
+		WithKind(policy.Kind).
+		WithName(policy.Name).
+		WithUID(policy.UID)
+	wanted := corev1ac.ConfigMap(ConfigMapName, namespace).
+		WithOwnerReferences(owner).
 		WithData(map[string]string{ConfigMapKey: t.Bundle.mounted})
-	err = t.Client.Apply(ctx, wanted, append([]client.ApplyOption{client.FieldOwner(fieldManager), client.ForceOwnership}, options...)...)
+	applyOptions := append([]client.ApplyOption{client.FieldOwner(fieldManager), client.ForceOwnership}, options...)
+
+	err = t.Client.Apply(ctx, wanted, applyOptions...)
 	switch {
-	case err == nil, apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause): // no Pod starts in such a namespace
+	case err == nil:
 		return nil
-	case refused(err):
-		return fault.Terminalf(backupsv1alpha1.ReasonStoreUntrusted, "the store's CA bundle cannot be written for the etcd-operator's Pods: %w. "+
-			"Delete ConfigMap %q if it exists, or change the quota or policy that refuses it", err, ConfigMapName)
+	case apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
+		return nil // No Pod starts in a namespace that is being deleted, so the ConfigMap is not needed.
+	case isRefusal(err):
+		return fault.Terminalf(backupsv1alpha1.ReasonStoreUntrusted,
+			"the store's CA bundle cannot be written for the etcd-operator's Pods: %w. "+
+				"Delete ConfigMap %q if it exists, or change the quota or policy that refuses it",
+			err, ConfigMapName)
+	default:
+		return fmt.Errorf("write ConfigMap %q: %w", ConfigMapName, err)
 	}
-	return fmt.Errorf("write ConfigMap %q: %w", ConfigMapName, err)
 }
 
-// ownedBy also compares the API version, because the garbage collector cannot follow one that is no longer served.
-func ownedBy(o *corev1.ConfigMap, policy *metav1.PartialObjectMetadata) bool {
-	return slices.ContainsFunc(o.OwnerReferences, func(owner metav1.OwnerReference) bool {
-		return owner.UID == policy.UID && owner.APIVersion == policy.APIVersion
-	})
+// ownedBy reports whether the policy owns a ConfigMap. It also compares the API version, because the garbage collector
+// cannot follow a reference to a version that is no longer served.
+func ownedBy(configMap *corev1.ConfigMap, policy *metav1.PartialObjectMetadata) bool {
+	for _, owner := range configMap.OwnerReferences {
+		if owner.UID == policy.UID && owner.APIVersion == policy.APIVersion {
+			return true
+		}
+	}
+	return false
 }
