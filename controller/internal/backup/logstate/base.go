@@ -15,114 +15,175 @@ import (
 const (
 	AuditPassed   = "Passed"
 	AuditMismatch = "Mismatch"
-	// AuditSkipped means that one of the two snapshots could not be read, or that the audit killed the controller repeatedly.
+	// AuditSkipped means that one of the two snapshots could not be read, or that the controller was killed repeatedly
+	// during the audit.
 	AuditSkipped = "Skipped"
 )
 
 const (
-	// Patience is how long a new Backup is waited for until it has been recorded and audited.
+	// Patience is how long other work, such as a deletion, waits for a new Backup to be recorded as a base and audited.
 	Patience = 6 * time.Hour
 	// clockSkew is how far the clocks of the writer and the API server may differ.
 	clockSkew = time.Minute
-	// maxAnnotation keeps what a tenant writes there from filling the ledger.
+	// maxAnnotation is the length in bytes above which the annotation is ignored. A tenant can write the annotation,
+	// and parts of it are copied into the ledger, which must stay small.
 	maxAnnotation = 1024
 )
 
-// Base is the value of AnnotationChangeLog, a stored format. Without a LogID it marks a candidate: verification adds the revision, and
-// the controller then records the Backup as a base or removes the annotation.
+// Base is the value of AnnotationChangeLog, a stored format.
+//
+// Without a LogID, it marks the Backup as a candidate. Verification adds the revision of a candidate's snapshot. The
+// controller then either records the Backup as a base, or removes the annotation.
 type Base struct {
+	// Backup is the name of the annotated Backup.
 	Backup   string `json:"-"`
 	LogID    string `json:"logID,omitempty"`
 	Revision int64  `json:"revision,omitempty"`
 	// Start is a time by which the snapshot was certainly taken.
 	Start time.Time `json:"start,omitzero"`
-	// End, EndRevision and Cause are empty while the log is open and current.
+	// End, EndRevision and Cause say where and why the base's window ends. They are empty while the log is open and
+	// current.
 	End         time.Time `json:"end,omitzero"`
 	EndRevision int64     `json:"endRevision,omitempty"`
 	Cause       string    `json:"cause,omitempty"`
-	// Audit is the result for the log between this base and the next. AuditAttempts counts audits that were started and did not end.
-	Audit         string `json:"audit,omitempty"`
-	AuditAttempts int    `json:"auditAttempts,omitempty"`
+	// Audit is the result of auditing the log between this base and the next.
+	Audit string `json:"audit,omitempty"`
+	// AuditAttempts counts the audits that were started and did not end.
+	AuditAttempts int `json:"auditAttempts,omitempty"`
 	// Retained means that changeLog.retention needs the base, so the Plan's retention rules do not delete the Backup.
 	Retained bool `json:"retained,omitempty"`
-	// Expires is set on a base from before changeLog.retention. It belongs to no window, and its log is deleted from then on.
+	// Expires is set on a base that is too old for changeLog.retention. Such a base belongs to no window, and its part
+	// of the log may be deleted from this time on.
 	Expires time.Time `json:"expires,omitzero"`
 	// Controller is the namespace that has the public keys.
 	Controller string `json:"controller,omitempty"`
-	// Key is the ID of the key that signed the base record. Earlier releases recorded none.
+	// Key is the ID of the key that signed the base record. Earlier releases did not record it.
 	Key string `json:"key,omitempty"`
-	// Untrusted means that the controller no longer has that public key, so it cannot read the log from the primary store.
+	// Untrusted means that the controller no longer has that public key, so it cannot read the log from the primary
+	// store.
 	Untrusted bool `json:"untrusted,omitempty"`
 }
 
 // Annotation encodes the base.
 func (b Base) Annotation() string {
-	raw, _ := json.Marshal(b) //nolint:errchkjson // only a year beyond 9999 fails, and the result is then ignored as invalid
+	// Only a year beyond 9999 fails to encode. The result is then empty, and is ignored like any invalid annotation.
+	raw, _ := json.Marshal(b) //nolint:errchkjson // see above
 	return string(raw)
 }
 
-func annotationOf(backup metav1.Object) (b Base, ok bool) {
+// annotationOf decodes the annotation of a base or a candidate. It returns false if that is missing or invalid.
+func annotationOf(backup metav1.Object) (Base, bool) {
 	raw := backup.GetAnnotations()[backupsv1alpha1.AnnotationChangeLog]
-	if raw == "" || len(raw) > maxAnnotation || json.Unmarshal([]byte(raw), &b) != nil {
+	if raw == "" || len(raw) > maxAnnotation {
 		return Base{}, false
 	}
-	b.Backup = backup.GetName()
-	return b, true
-}
 
-// BaseOf returns the annotation of a Backup whose base record is stored.
-func BaseOf(backup metav1.Object) (Base, bool) {
-	if b, ok := annotationOf(backup); ok && b.LogID != "" {
-		return b, true
+	var base Base
+	if err := json.Unmarshal([]byte(raw), &base); err != nil {
+		return Base{}, false
 	}
-	return Base{}, false
+	base.Backup = backup.GetName()
+	return base, true
 }
 
-// UsableBase is BaseOf for a Backup that a restore to a time can start from.
+// BaseOf returns the annotation of a Backup, and reports whether the Backup has been recorded as a base.
+func BaseOf(backup metav1.Object) (Base, bool) {
+	base, annotated := annotationOf(backup)
+	if !annotated || base.LogID == "" {
+		return Base{}, false
+	}
+	return base, true
+}
+
+// UsableBase is like BaseOf, but reports whether a point-in-time restore can start from the Backup.
 func UsableBase(backup metav1.Object) (Base, bool) {
-	b, ok := BaseOf(backup)
-	return b, ok && Intact(backup) && b.Audit != AuditMismatch && b.Expires.IsZero()
+	base, isBase := BaseOf(backup)
+	if !isBase || !Intact(backup) {
+		return base, false
+	}
+	failedAudit := base.Audit == AuditMismatch
+	expired := !base.Expires.IsZero()
+	return base, !failedAudit && !expired
 }
 
-// OfferedBase is UsableBase for a Backup whose window is shown as restorable. An untrusted base is not, but it is kept and a restore may
-// still try it: its key can be put back, and a mirror has its own copy of the keys.
+// OfferedBase is like UsableBase, but reports whether the Backup's window is shown to users as restorable.
+//
+// The window of an untrusted base is not shown. The base is still kept, and a restore may try it, because its key can
+// be put back, and a mirror has its own copy of the keys.
 func OfferedBase(backup metav1.Object) (Base, bool) {
-	b, usable := UsableBase(backup)
-	return b, usable && !b.Untrusted
+	base, usable := UsableBase(backup)
+	return base, usable && !base.Untrusted
 }
 
-// CandidateOf returns the annotation of a Backup that may still become a base. Its revision is 0 until the snapshot has been read.
+// CandidateOf returns the annotation of a Backup, and reports whether the Backup is a candidate. The revision of a
+// candidate is 0 until its snapshot has been read.
 func CandidateOf(backup metav1.Object) (Base, bool) {
-	b, ok := annotationOf(backup)
-	return b, ok && b.LogID == ""
+	base, annotated := annotationOf(backup)
+	return base, annotated && base.LogID == ""
 }
 
 // Intact reports whether a Backup is neither about to be deleted nor known to be damaged.
 func Intact(backup metav1.Object) bool {
-	return backup.GetDeletionTimestamp().IsZero() && !backupsv1alpha1.ToRemove(backup) &&
-		backup.GetLabels()[backupsv1alpha1.LabelProof] != backupsv1alpha1.ProofFailed
+	aboutToBeDeleted := !backup.GetDeletionTimestamp().IsZero() || backupsv1alpha1.ToRemove(backup)
+	return !aboutToBeDeleted && !failedVerification(backup)
 }
 
-// Undecided reports whether a recent Backup may still become a base: it is a candidate, or has not had its first check.
+func failedVerification(backup metav1.Object) bool {
+	return backup.GetLabels()[backupsv1alpha1.LabelProof] == backupsv1alpha1.ProofFailed
+}
+
+// Undecided reports whether a recent Backup may still become a base. Either it is a candidate, or it awaits its first
+// verification, which may make it a candidate.
 func Undecided(backup metav1.Object, now time.Time) bool {
-	_, candidate := CandidateOf(backup)
-	unchecked := backup.GetLabels()[backupsv1alpha1.LabelProof] == backupsv1alpha1.ProofPending && !backupsv1alpha1.IsImported(backup)
-	return (candidate || unchecked) && Intact(backup) && now.Sub(backup.GetCreationTimestamp().Time) < Patience
+	recent := now.Sub(backup.GetCreationTimestamp().Time) < Patience
+	if !recent || !Intact(backup) {
+		return false
+	}
+	if _, isCandidate := CandidateOf(backup); isCandidate {
+		return true
+	}
+	awaitsVerification := backup.GetLabels()[backupsv1alpha1.LabelProof] == backupsv1alpha1.ProofPending
+	return awaitsVerification && !backupsv1alpha1.IsImported(backup)
 }
 
 // IsCandidate reports whether a new Backup may belong to one of the logs, so that its revision is worth reading.
-func (s State) IsCandidate(b *backupsv1alpha1.Backup) bool {
-	ofPlan := b.Spec.PlanRef != nil && slices.Contains(s.Ledger.Plans, b.Spec.PlanRef.Name)
-	return ofPlan && !backupsv1alpha1.IsImported(b) && slices.ContainsFunc(s.All(), func(l Log) bool {
-		return l.OfSameCluster(b) && b.CreationTimestamp.Add(clockSkew).After(l.Head.Started)
-	})
+func (s State) IsCandidate(backup *backupsv1alpha1.Backup) bool {
+	planEnablesLog := backup.Spec.PlanRef != nil && slices.Contains(s.Ledger.Plans, backup.Spec.PlanRef.Name)
+	if !planEnablesLog || backupsv1alpha1.IsImported(backup) {
+		return false
+	}
+
+	for _, l := range s.All() {
+		createdAfterStart := backup.CreationTimestamp.Add(clockSkew).After(l.Head.Started)
+		if l.OfSameCluster(backup) && createdAfterStart {
+			return true
+		}
+	}
+	return false
 }
 
 // OfSameCluster reports whether a Backup was taken from the cluster that the log records.
-func (l Log) OfSameCluster(b *backupsv1alpha1.Backup) bool {
-	m := b.Spec.DriverMetadata
-	taken, err := strconv.ParseUint(m[backupsv1alpha1.MetadataClusterID], 16, 64)
-	logged, logErr := strconv.ParseUint(l.Head.ClusterID, 16, 64)
-	return err == nil && logErr == nil && taken == logged && m[backupsv1alpha1.MetadataClusterUID] == l.ClusterUID &&
-		b.Namespace == l.Head.Namespace && b.Spec.ApplicationRef.Name == l.Head.Application
+func (l Log) OfSameCluster(backup *backupsv1alpha1.Backup) bool {
+	if backup.Namespace != l.Head.Namespace || backup.Spec.ApplicationRef.Name != l.Head.Application {
+		return false
+	}
+	metadata := backup.Spec.DriverMetadata
+	if metadata[backupsv1alpha1.MetadataClusterUID] != l.ClusterUID {
+		return false
+	}
+	return sameClusterID(metadata[backupsv1alpha1.MetadataClusterID], l.Head.ClusterID)
+}
+
+// sameClusterID compares two of etcd's hexadecimal cluster IDs as numbers, because an ID may have leading zeros. An
+// invalid ID equals no other.
+func sameClusterID(a, b string) bool {
+	first, err := strconv.ParseUint(a, 16, 64)
+	if err != nil {
+		return false
+	}
+	second, err := strconv.ParseUint(b, 16, 64)
+	if err != nil {
+		return false
+	}
+	return first == second
 }

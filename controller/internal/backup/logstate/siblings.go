@@ -3,7 +3,6 @@ package logstate
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -14,12 +13,16 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
-// Backups lists the metadata of an application's Backups. From a cache, their maps must not be modified.
-func Backups(ctx context.Context, from client.Reader, application client.ObjectKey) ([]metav1.PartialObjectMetadata, error) {
-	list := apis.MetadataList(backupsv1alpha1.GroupVersion.WithKind("Backup"))
-	if len(validation.IsValidLabelValue(application.Name)) > 0 { // no etcd has such a name
-		return nil, nil
+// Backups lists the metadata of an application's Backups. If the reader is a cache, the result shares its maps with
+// that cache, and they must not be modified.
+func Backups(
+	ctx context.Context, from client.Reader, application client.ObjectKey,
+) ([]metav1.PartialObjectMetadata, error) {
+	if problems := validation.IsValidLabelValue(application.Name); len(problems) > 0 {
+		return nil, nil // No etcd has such a name, and the label selector would be invalid.
 	}
+
+	list := apis.MetadataList(backupsv1alpha1.GroupVersion.WithKind("Backup"))
 	err := from.List(ctx, list, client.InNamespace(application.Namespace), client.UnsafeDisableDeepCopy,
 		client.MatchingLabels{backupsv1alpha1.LabelApplication: application.Name})
 	if err != nil {
@@ -28,34 +31,90 @@ func Backups(ctx context.Context, from client.Reader, application client.ObjectK
 	return list.Items, nil
 }
 
-// AwaitsAudit returns the next base of a Backup's log, if the log between the two is still to be audited. The deletion of a marked Backup
-// waits for that, but only with Patience.
-func AwaitsAudit(backup metav1.Object, siblings []metav1.PartialObjectMetadata, now time.Time) (next Base, awaits bool) {
-	own, ok := BaseOf(backup)
-	if !ok || own.Audit != "" || !own.Expires.IsZero() || backup.GetLabels()[backupsv1alpha1.LabelProof] == backupsv1alpha1.ProofFailed {
+// AwaitsAudit reports whether the log between a base and the next base is still to be audited, and returns that next
+// base. siblings are all Backups of the same application.
+//
+// The deletion of a base waits for this audit. So a base that is about to be deleted awaits its audit only until
+// Patience has passed since the next base was taken.
+func AwaitsAudit(
+	backup metav1.Object, siblings []metav1.PartialObjectMetadata, now time.Time,
+) (next Base, awaits bool) {
+	base, isBase := BaseOf(backup)
+	if !isBase || failedVerification(backup) {
 		return Base{}, false
 	}
-	for i := range siblings {
-		b, ok := BaseOf(&siblings[i])
-		if ok && b.LogID == own.LogID && Intact(&siblings[i]) && CompareBases(b, own) > 0 && (!awaits || CompareBases(b, next) < 0) {
-			next, awaits = b, true
-		}
+	audited := base.Audit != ""
+	expired := !base.Expires.IsZero()
+	if audited || expired {
+		return Base{}, false
 	}
-	return next, awaits && (Intact(backup) || now.Sub(next.Start) < Patience)
+
+	next, found := nextBase(base, siblings)
+	if !found {
+		return Base{}, false
+	}
+	return next, Intact(backup) || now.Sub(next.Start) < Patience
 }
 
-// Unrecorded returns the Backups that may still become bases of a log, and whose segments no base other than the named one would keep.
-func Unrecorded(logID, except string, siblings []metav1.PartialObjectMetadata, now time.Time) []metav1.PartialObjectMetadata {
-	var keptFrom time.Time
-	for i := range siblings {
-		o := &siblings[i]
-		if b, ok := BaseOf(o); ok && b.LogID == logID && o.Name != except && !backupsv1alpha1.ToRemove(o) &&
-			(keptFrom.IsZero() || b.Start.Before(keptFrom)) {
-			keptFrom = b.Start
+// nextBase returns the oldest intact base that follows a base in the same log.
+func nextBase(after Base, backups []metav1.PartialObjectMetadata) (next Base, found bool) {
+	for i := range backups {
+		base, isBase := BaseOf(&backups[i])
+		if !isBase || !Intact(&backups[i]) {
+			continue
+		}
+		follows := base.LogID == after.LogID && CompareBases(base, after) > 0
+		if !follows {
+			continue
+		}
+		if !found || CompareBases(base, next) < 0 {
+			next = base
+			found = true
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(siblings), func(o metav1.PartialObjectMetadata) bool {
-		_, candidate := CandidateOf(&o)
-		return o.Name == except || !candidate && !Undecided(&o, now) || !keptFrom.IsZero() && !o.CreationTimestamp.Time.Before(keptFrom)
-	})
+	return next, found
+}
+
+// Unrecorded returns the Backups that could lose their segments if the base named except were deleted from a log. These
+// Backups are not recorded as bases yet, but may become bases, and no remaining base is old enough to keep their
+// segments. siblings are all Backups of the same application.
+func Unrecorded(
+	logID, except string, siblings []metav1.PartialObjectMetadata, now time.Time,
+) []metav1.PartialObjectMetadata {
+	keptFrom := oldestRemainingStart(logID, except, siblings)
+
+	var unrecorded []metav1.PartialObjectMetadata
+	for i := range siblings {
+		backup := &siblings[i]
+		if backup.Name == except {
+			continue
+		}
+		_, isCandidate := CandidateOf(backup)
+		mayBecomeBase := isCandidate || Undecided(backup, now)
+		segmentsKept := !keptFrom.IsZero() && !backup.CreationTimestamp.Time.Before(keptFrom)
+		if mayBecomeBase && !segmentsKept {
+			unrecorded = append(unrecorded, *backup)
+		}
+	}
+	return unrecorded
+}
+
+// oldestRemainingStart returns the Start of the oldest base of a log that stays, or zero if no base stays. The base
+// named except does not stay, and neither does a base that is marked for deletion.
+func oldestRemainingStart(logID, except string, backups []metav1.PartialObjectMetadata) time.Time {
+	var oldest time.Time
+	for i := range backups {
+		backup := &backups[i]
+		base, isBase := BaseOf(backup)
+		if !isBase || base.LogID != logID {
+			continue
+		}
+		if backup.Name == except || backupsv1alpha1.ToRemove(backup) {
+			continue
+		}
+		if oldest.IsZero() || base.Start.Before(oldest) {
+			oldest = base.Start
+		}
+	}
+	return oldest
 }

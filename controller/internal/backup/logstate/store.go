@@ -19,7 +19,7 @@ import (
 // Label is "true" on the ConfigMaps that hold a State.
 const Label = "cozy-etcd.io/change-log"
 
-// Keys of the ConfigMap. The first two are plain text, and the others JSON.
+// Keys of the ConfigMap. The values of the first two are plain text, and the other values are JSON.
 const (
 	keyNamespace    = "namespace"
 	keyApplication  = "application"
@@ -34,134 +34,189 @@ var ErrMoved = errors.New("another writer has moved the head of the change log")
 
 // +kubebuilder:rbac:groups="",resources=configmaps,namespace=system,verbs=get;list;watch;create;patch;delete
 
-// Name returns the name of an etcd's ConfigMap. The hash keeps names apart that contain dashes or were shortened.
+// Name returns the name of an etcd's ConfigMap. The application appears only in the hash, which also keeps apart names
+// that would be ambiguous because they contain dashes.
 func Name(namespace, application string) string {
 	sum := sha256.Sum256([]byte(namespace + "/" + application))
 	return fmt.Sprintf("change-log-%s-%x", namespace, sum[:8])
 }
 
-// ApplicationOf returns the etcd of a ConfigMap without decoding the rest.
+// ApplicationOf returns the etcd that a ConfigMap is about, without decoding the state.
 func ApplicationOf(cm *corev1.ConfigMap) client.ObjectKey {
 	return client.ObjectKey{Namespace: cm.Data[keyNamespace], Name: cm.Data[keyApplication]}
 }
 
-// SettingsChanged reports whether the controller's part of a state differs between two versions. The writer's heads do not count.
+// SettingsChanged reports whether the controller's part of a state differs between two versions of its ConfigMap.
+// A head that the writer has moved does not count.
 func SettingsChanged(before, after *corev1.ConfigMap) bool {
-	return before.Data[keyAssignment] != after.Data[keyAssignment] || before.Data[keyLedger] != after.Data[keyLedger]
+	assignmentChanged := before.Data[keyAssignment] != after.Data[keyAssignment]
+	ledgerChanged := before.Data[keyLedger] != after.Data[keyLedger]
+	return assignmentChanged || ledgerChanged
 }
 
-// Decode reads a ConfigMap.
+// Decode returns the state in a ConfigMap.
 func Decode(cm *corev1.ConfigMap) (State, error) {
 	application := ApplicationOf(cm)
-	s := State{
-		Namespace: application.Namespace, Application: application.Name, rawLogs: cm.Data[keyLogs],
-		object: metav1.ObjectMeta{Namespace: cm.Namespace, Name: cm.Name, UID: cm.UID, ResourceVersion: cm.ResourceVersion},
+	if cm.Name != Name(application.Namespace, application.Name) {
+		return State{}, fmt.Errorf("ConfigMap %s/%s: its name does not match its keys %s and %s",
+			cm.Namespace, cm.Name, keyNamespace, keyApplication)
 	}
-	if cm.Name != Name(s.Namespace, s.Application) {
-		return State{}, fmt.Errorf("ConfigMap %s/%s: its name does not match its keys %s and %s", cm.Namespace, cm.Name, keyNamespace,
-			keyApplication)
+
+	state := State{
+		Namespace:   application.Namespace,
+		Application: application.Name,
+		rawLogs:     cm.Data[keyLogs],
+		object: metav1.ObjectMeta{
+			Namespace:       cm.Namespace,
+			Name:            cm.Name,
+			UID:             cm.UID,
+			ResourceVersion: cm.ResourceVersion,
+		},
 	}
-	parts := map[string]any{keyAssignment: &s.Assignment, keyLedger: &s.Ledger, keyLogs: &s.Logs, keyFlushRequest: &s.FlushRequest}
-	for key, into := range parts {
-		if raw := cm.Data[key]; raw != "" {
-			if err := json.Unmarshal([]byte(raw), into); err != nil {
-				return State{}, fmt.Errorf("ConfigMap %s/%s: key %s: %w", cm.Namespace, cm.Name, key, err)
-			}
+	fields := map[string]any{
+		keyAssignment:   &state.Assignment,
+		keyLedger:       &state.Ledger,
+		keyLogs:         &state.Logs,
+		keyFlushRequest: &state.FlushRequest,
+	}
+	for key, field := range fields {
+		raw := cm.Data[key]
+		if raw == "" {
+			continue
+		}
+		if err := json.Unmarshal([]byte(raw), field); err != nil {
+			return State{}, fmt.Errorf("ConfigMap %s/%s: key %s: %w", cm.Namespace, cm.Name, key, err)
 		}
 	}
-	return s, nil
+	return state, nil
 }
 
-// Get reads the state of an etcd from the controller's namespace. If there is none, it returns an empty one that Save can create.
-func Get(ctx context.Context, reader client.Reader, controllerNamespace, namespace, application string) (s State, found bool, err error) {
-	cm, key := &corev1.ConfigMap{}, client.ObjectKey{Namespace: controllerNamespace, Name: Name(namespace, application)}
+// Get reads the state of an etcd from the controller's namespace. If the etcd has no ConfigMap, Get returns an empty
+// state, for which Save creates the ConfigMap.
+func Get(
+	ctx context.Context, reader client.Reader, controllerNamespace, namespace, application string,
+) (state State, found bool, err error) {
+	key := client.ObjectKey{Namespace: controllerNamespace, Name: Name(namespace, application)}
+	cm := &corev1.ConfigMap{}
 	err = reader.Get(ctx, key, cm)
 	if apierrors.IsNotFound(err) {
-		return State{Namespace: namespace, Application: application, object: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name}},
-			false, nil
+		empty := State{
+			Namespace:   namespace,
+			Application: application,
+			object:      metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name},
+		}
+		return empty, false, nil
 	}
 	if err != nil {
 		return State{}, false, fmt.Errorf("read the state of the change log from ConfigMap %s: %w", key, err)
 	}
-	s, err = Decode(cm)
-	return s, err == nil, err
+
+	state, err = Decode(cm)
+	if err != nil {
+		return State{}, false, err
+	}
+	return state, true, nil
 }
 
-// Save writes the assignment and the ledger of a state that Get returned. It conflicts if anything has changed since.
-func Save(ctx context.Context, c client.Client, s State) (State, error) {
-	values := map[string]any{keyAssignment: s.Assignment, keyLedger: s.Ledger}
-	if s.object.ResourceVersion != "" {
-		return patch(ctx, c, s, values)
+// Save writes the assignment and the ledger of a state that Get returned, and returns the saved state. It returns a
+// conflict if the ConfigMap has changed since it was read.
+func Save(ctx context.Context, c client.Client, state State) (State, error) {
+	values := map[string]any{keyAssignment: state.Assignment, keyLedger: state.Ledger}
+	exists := state.object.ResourceVersion != ""
+	if exists {
+		return patch(ctx, c, state, values)
 	}
+
 	data, err := encode(values)
 	if err != nil {
-		return s, err
+		return state, err
 	}
-	data[keyNamespace], data[keyApplication] = s.Namespace, s.Application
-	cm := &corev1.ConfigMap{ObjectMeta: s.object, Data: data}
+	data[keyNamespace] = state.Namespace
+	data[keyApplication] = state.Application
+
+	cm := &corev1.ConfigMap{ObjectMeta: state.object, Data: data}
 	cm.Labels = map[string]string{Label: "true"}
 	if err := c.Create(ctx, cm); err != nil {
-		return s, fmt.Errorf("create ConfigMap %s/%s: %w", cm.Namespace, cm.Name, err)
+		return state, fmt.Errorf("create ConfigMap %s/%s: %w", cm.Namespace, cm.Name, err)
 	}
 	return Decode(cm)
 }
 
-// SetLogs replaces the logs, if they are still those of s. Otherwise it returns ErrMoved and the current state. live must be uncached.
-func SetLogs(ctx context.Context, c client.Client, live client.Reader, s State, logs Logs) (State, error) {
-	err := retry.RetryOnConflict(retry.DefaultRetry, func() (err error) {
-		if s, err = patch(ctx, c, s, map[string]any{keyLogs: logs}); !apierrors.IsConflict(err) {
+// SetLogs replaces the stored logs, and returns the saved state. If another writer has changed the logs since state was
+// read, it writes nothing, and returns the current state and ErrMoved. live must be uncached.
+func SetLogs(ctx context.Context, c client.Client, live client.Reader, state State, logs Logs) (State, error) {
+	err := retry.RetryOnConflict(retry.DefaultRetry, func() error {
+		var patchErr error
+		state, patchErr = patch(ctx, c, state, map[string]any{keyLogs: logs})
+		if !apierrors.IsConflict(patchErr) {
+			return patchErr
+		}
+
+		current, err := readAgain(ctx, live, state)
+		if err != nil {
 			return err
 		}
-		cm := &corev1.ConfigMap{}
-		if err := live.Get(ctx, client.ObjectKey{Namespace: s.object.Namespace, Name: s.object.Name}, cm); err != nil {
-			return fmt.Errorf("read ConfigMap %s/%s: %w", s.object.Namespace, s.object.Name, err)
+		logsChanged := current.rawLogs != state.rawLogs
+		state = current
+		if logsChanged {
+			return ErrMoved
 		}
-		current, invalid := Decode(cm)
-		if invalid != nil {
-			return invalid
-		}
-		if current.rawLogs != s.rawLogs {
-			err = ErrMoved
-		}
-		s = current
-		return err
+		// Only other parts of the state have changed. Returning the conflict repeats the write with the new version.
+		return patchErr
 	})
-	return s, err
+	return state, err
 }
 
-// RequestFlush asks the writer to store all changes through a time without waiting for the flush interval. It conflicts if anything has
-// changed since s was read. The writers of earlier releases ignore the request.
-func RequestFlush(ctx context.Context, c client.Client, s State, through time.Time) error {
-	_, err := patch(ctx, c, s, map[string]any{keyFlushRequest: through.UTC()})
+// readAgain returns the current version of a state. Unlike Get, it fails if the ConfigMap is gone.
+func readAgain(ctx context.Context, live client.Reader, state State) (State, error) {
+	key := client.ObjectKey{Namespace: state.object.Namespace, Name: state.object.Name}
+	cm := &corev1.ConfigMap{}
+	if err := live.Get(ctx, key, cm); err != nil {
+		return State{}, fmt.Errorf("read ConfigMap %s/%s: %w", key.Namespace, key.Name, err)
+	}
+	return Decode(cm)
+}
+
+// RequestFlush asks the writer to store all changes up to a time, without waiting for the flush interval. It returns a
+// conflict if the ConfigMap has changed since state was read. The writers of earlier releases ignore the request.
+func RequestFlush(ctx context.Context, c client.Client, state State, through time.Time) error {
+	_, err := patch(ctx, c, state, map[string]any{keyFlushRequest: through.UTC()})
 	return err
 }
 
-// Delete deletes the ConfigMap, unless it has changed since s was read.
-func Delete(ctx context.Context, c client.Client, s State) error {
-	err := c.Delete(ctx, &corev1.ConfigMap{ObjectMeta: s.object}, client.Preconditions{ResourceVersion: &s.object.ResourceVersion})
+// Delete deletes the ConfigMap. It returns a conflict if the ConfigMap has changed since state was read.
+func Delete(ctx context.Context, c client.Client, state State) error {
+	unchanged := client.Preconditions{ResourceVersion: &state.object.ResourceVersion}
+	err := c.Delete(ctx, &corev1.ConfigMap{ObjectMeta: state.object}, unchanged)
 	if client.IgnoreNotFound(err) != nil {
-		return fmt.Errorf("delete ConfigMap %s/%s: %w", s.object.Namespace, s.object.Name, err)
+		return fmt.Errorf("delete ConfigMap %s/%s: %w", state.object.Namespace, state.object.Name, err)
 	}
 	return nil
 }
 
-// patch returns s unchanged if the write fails.
-func patch(ctx context.Context, c client.Client, s State, values map[string]any) (State, error) {
+// patch writes some keys of the ConfigMap, if the ConfigMap is unchanged since state was read. It returns the saved
+// state, or the given state if the write fails.
+func patch(ctx context.Context, c client.Client, state State, values map[string]any) (State, error) {
 	data, err := encode(values)
 	if err != nil {
-		return s, err
+		return state, err
 	}
-	body, err := json.Marshal(map[string]any{"metadata": map[string]string{"resourceVersion": s.object.ResourceVersion}, "data": data})
+	body, err := json.Marshal(map[string]any{
+		"metadata": map[string]string{"resourceVersion": state.object.ResourceVersion},
+		"data":     data,
+	})
 	if err != nil {
-		return s, err
+		return state, err
 	}
-	cm := &corev1.ConfigMap{ObjectMeta: s.object}
+
+	cm := &corev1.ConfigMap{ObjectMeta: state.object}
 	if err := c.Patch(ctx, cm, client.RawPatch(types.MergePatchType, body)); err != nil {
-		return s, fmt.Errorf("write ConfigMap %s/%s: %w", s.object.Namespace, s.object.Name, err)
+		return state, fmt.Errorf("write ConfigMap %s/%s: %w", state.object.Namespace, state.object.Name, err)
 	}
 	return Decode(cm)
 }
 
+// encode returns the data of a ConfigMap in which each value is JSON.
 func encode(values map[string]any) (map[string]string, error) {
 	data := map[string]string{}
 	for key, value := range values {

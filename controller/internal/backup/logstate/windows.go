@@ -13,17 +13,21 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// maxDescribed bounds the windows in a message.
+// maxDescribed is the number of windows that a message lists at most.
 const maxDescribed = 10
 
 // Window is a period in which any moment can be restored.
 type Window struct {
 	LogID string
-	// End is zero if the window is open and the reader does not know the head.
-	Start, End  time.Time
-	EndRevision int64  // 0 while the window is open
-	Cause       string // why it ends; empty while it is open
-	Bases       []Base // oldest first
+	Start time.Time
+	// End is zero if the window is open and the caller of Windows does not know the head.
+	End time.Time
+	// EndRevision is 0 while the window is open.
+	EndRevision int64
+	// Cause says why the window ends. It is empty while the window is open.
+	Cause string
+	// Bases are the bases in the window, oldest first.
+	Bases []Base
 }
 
 // CompareBases orders bases from the oldest to the newest.
@@ -31,31 +35,40 @@ func CompareBases(a, b Base) int {
 	return cmp.Or(a.Start.Compare(b.Start), cmp.Compare(a.Revision, b.Revision), cmp.Compare(a.Backup, b.Backup))
 }
 
-// Windows joins the usable bases of one etcd into windows, oldest first. through is the end of the open log, or zero if that is unknown.
+// Windows joins the usable bases of one etcd into windows, oldest first. through is the time up to which the open log
+// is complete, or zero if that is unknown.
 func Windows(bases []Base, through time.Time) []Window {
 	var windows []Window
-	for _, b := range slices.SortedFunc(slices.Values(bases), CompareBases) {
-		if n := len(windows); n == 0 || !windows[n-1].includes(b) {
-			windows = append(windows, Window{LogID: b.LogID, Start: b.Start})
+	for _, base := range slices.SortedFunc(slices.Values(bases), CompareBases) {
+		continuesLast := len(windows) > 0 && windows[len(windows)-1].continuesWith(base)
+		if !continuesLast {
+			windows = append(windows, Window{LogID: base.LogID, Start: base.Start})
 		}
-		w := &windows[len(windows)-1]
-		w.End, w.EndRevision, w.Cause, w.Bases = b.End, b.EndRevision, b.Cause, append(w.Bases, b)
-		if w.Cause == "" {
-			w.End = through
+
+		// A window ends where its newest base says, but never before that base was taken.
+		window := &windows[len(windows)-1]
+		window.Bases = append(window.Bases, base)
+		window.End = base.End
+		window.EndRevision = base.EndRevision
+		window.Cause = base.Cause
+		if window.Cause == "" {
+			window.End = through
 		}
-		if !w.End.IsZero() && w.End.Before(b.Start) {
-			w.End = b.Start
+		if !window.End.IsZero() && window.End.Before(base.Start) {
+			window.End = base.Start
 		}
 	}
 	return windows
 }
 
-// includes reports whether a later base continues the window.
-func (w Window) includes(b Base) bool {
-	return w.LogID == b.LogID && (!Interrupted(w.Cause) || b.Revision <= w.EndRevision)
+// continuesWith reports whether a later base belongs to the window.
+func (w Window) continuesWith(base Base) bool {
+	afterInterruption := Interrupted(w.Cause) && base.Revision > w.EndRevision
+	return w.LogID == base.LogID && !afterInterruption
 }
 
-// Interrupted reports whether a window ends although its log continues, so that only a later base reaches the rest of the log.
+// Interrupted reports whether a cause ends a window although the log continues. Only a later base can then reach the
+// rest of the log.
 func Interrupted(cause string) bool {
 	return cause == CauseAuditMismatch || cause == CauseSegmentsMissing
 }
@@ -67,8 +80,9 @@ func (w Window) String() string {
 		return fmt.Sprintf("%s to %s (%s)", formatTime(w.Start), formatTime(w.End), w.Cause)
 	case w.End.IsZero():
 		return formatTime(w.Start) + " to now"
+	default:
+		return formatTime(w.Start) + " to " + formatTime(w.End)
 	}
-	return formatTime(w.Start) + " to " + formatTime(w.End)
 }
 
 // Describe lists the newest windows, and the gaps between them.
@@ -76,65 +90,85 @@ func Describe(windows []Window) string {
 	if len(windows) == 0 {
 		return "none"
 	}
+
 	var parts []string
-	if older := len(windows) - maxDescribed; older > 0 {
-		parts = append(parts, text.Count(older, "older window")+" from "+formatTime(windows[0].Start))
-		windows = windows[older:]
+	if omitted := len(windows) - maxDescribed; omitted > 0 {
+		parts = append(parts, text.Count(omitted, "older window")+" from "+formatTime(windows[0].Start))
+		windows = windows[omitted:]
 	}
-	for i, w := range windows {
+	for i, window := range windows {
 		if i > 0 && !windows[i-1].End.IsZero() {
-			parts = append(parts, "gap of "+max(w.Start.Sub(windows[i-1].End), 0).Round(time.Second).String())
+			gap := max(window.Start.Sub(windows[i-1].End), 0)
+			parts = append(parts, "gap of "+gap.Round(time.Second).String())
 		}
-		parts = append(parts, w.String())
+		parts = append(parts, window.String())
 	}
 	return strings.Join(parts, ", ")
 }
 
-// Pick returns the newest base from which a target can be reached. The error is terminal, and names the nearest reachable times.
+// Pick returns the newest base from which a target can be reached. The error is terminal, and names the nearest
+// reachable times.
 func Pick(windows []Window, target changelog.Target) (Base, error) {
 	if len(windows) == 0 {
 		return Base{}, fault.Terminalf(backupsv1alpha1.ReasonChangeLogNotFound,
-			"no Backup of this etcd is the base of a change log: see condition %s of its Plan", backupsv1alpha1.ConditionChangeLog)
+			"no Backup of this etcd is the base of a change log: see condition %s of its Plan",
+			backupsv1alpha1.ConditionChangeLog)
 	}
-	followed := false // by a window that starts before the target
-	for _, w := range slices.Backward(windows) {
-		if w.Cause == CauseSegmentsMissing && !followed {
-			w.Cause = "" // a mirror may have the segments, which only the restore can tell
+
+	newerWindowBeforeTarget := false
+	for _, window := range slices.Backward(windows) {
+		// If the target is in the gap that missing segments have left, the window is treated as open. A mirror may
+		// have these segments, and only the restore can find that out.
+		if window.Cause == CauseSegmentsMissing && !newerWindowBeforeTarget {
+			window.Cause = ""
 		}
-		for _, b := range slices.Backward(w.Bases) {
-			if w.reaches(b, target) {
-				return b, nil
+
+		for _, base := range slices.Backward(window.Bases) {
+			if window.reaches(base, target) {
+				return base, nil
 			}
 		}
-		followed = followed || !w.Start.After(target.Time)
+
+		if !window.Start.After(target.Time) {
+			newerWindowBeforeTarget = true
+		}
 	}
-	return Base{}, fault.Terminalf(backupsv1alpha1.ReasonRecoveryTargetUnreachable, "%s is outside the restorable windows. %s",
-		target, nearest(windows, target))
+	return Base{}, fault.Terminalf(backupsv1alpha1.ReasonRecoveryTargetUnreachable,
+		"%s is outside the restorable windows. %s", target, describeNearest(windows, target))
 }
 
-// reaches does not limit a lagging window: the writer may have caught up since, and the restore checks the head itself.
-func (w Window) reaches(b Base, target changelog.Target) bool {
-	open := w.Cause == "" || w.Cause == CauseLagging
-	switch {
-	case target.Latest:
+// reaches reports whether a restore can get from one of the window's bases to a target.
+func (w Window) reaches(base Base, target changelog.Target) bool {
+	if target.Latest {
 		return true
-	case target.Revision > 0:
-		return b.Revision <= target.Revision && (open || target.Revision <= w.EndRevision)
 	}
-	return !target.Time.Before(b.Start) && (open || !target.Time.After(w.End))
+
+	// A lagging window counts as open. The writer may have caught up since, and the restore checks the head itself.
+	open := w.Cause == "" || w.Cause == CauseLagging
+	if target.Revision > 0 {
+		pastEnd := !open && target.Revision > w.EndRevision
+		return target.Revision >= base.Revision && !pastEnd
+	}
+	pastEnd := !open && target.Time.After(w.End)
+	return !target.Time.Before(base.Start) && !pastEnd
 }
 
-func nearest(windows []Window, target changelog.Target) string {
+// describeNearest names the reachable times just before and just after a target that is outside all windows. For a
+// target that is not a time, it lists the windows instead.
+func describeNearest(windows []Window, target changelog.Target) string {
 	if target.Time.IsZero() {
 		return "They are: " + Describe(windows)
 	}
-	var times []string
+
 	next := slices.IndexFunc(windows, func(w Window) bool { return w.Start.After(target.Time) })
 	if next < 0 {
 		next = len(windows)
 	}
+
+	var times []string
 	if next > 0 {
-		times = append(times, fmt.Sprintf("%s (before a gap: %s)", formatTime(windows[next-1].End), windows[next-1].Cause))
+		previous := windows[next-1]
+		times = append(times, fmt.Sprintf("%s (before a gap: %s)", formatTime(previous.End), previous.Cause))
 	}
 	if next < len(windows) {
 		times = append(times, formatTime(windows[next].Start))
