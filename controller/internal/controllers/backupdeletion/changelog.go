@@ -20,71 +20,102 @@ import (
 // pruneTimeout bounds one attempt to delete a base's segments. The next attempt continues where it ended.
 const pruneTimeout = 5 * time.Minute
 
-// ChangeLogs opens the change logs beside a snapshot.
+// ChangeLogs opens the change logs that are stored beside a snapshot.
 type ChangeLogs interface {
 	LogDirectory(ctx context.Context, namespace string, source location.Source) (changelog.Directory, error)
 }
 
-func (p *reconcileContext) siblings(ctx context.Context) ([]metav1.PartialObjectMetadata, error) {
-	return logstate.Backups(ctx, p.Reader, client.ObjectKey{Namespace: p.backup.Namespace, Name: p.backup.Spec.ApplicationRef.Name})
+// siblings lists the metadata of all Backups of the same application, without a cache.
+func (rc *reconcileContext) siblings(ctx context.Context) ([]metav1.PartialObjectMetadata, error) {
+	application := client.ObjectKey{Namespace: rc.backup.Namespace, Name: rc.backup.Spec.ApplicationRef.Name}
+	return logstate.Backups(ctx, rc.Reader, application)
 }
 
-// neededByLog returns what the change log still has to do with the Backup: record it, or audit the next base against it.
-func (p *reconcileContext) neededByLog(ctx context.Context) (string, error) {
-	now := p.Now()
-	if c, ok := logstate.CandidateOf(p.backup); ok && c.Revision > 0 && now.Sub(p.backup.CreationTimestamp.Time) < logstate.Patience {
+// neededByLog names the work for which the change log still needs the Backup, or returns "". The Backup may have to be
+// recorded as a base, or the next base may have to be audited against it.
+func (rc *reconcileContext) neededByLog(ctx context.Context) (string, error) {
+	now := rc.Now()
+	if isAboutToBeRecorded(rc.backup, now) {
 		return "the change log", nil
 	}
-	base, ok := logstate.BaseOf(p.backup)
-	if !ok {
+
+	base, isBase := logstate.BaseOf(rc.backup)
+	if !isBase {
 		return "", nil
 	}
-	siblings, err := p.siblings(ctx)
+	siblings, err := rc.siblings(ctx)
 	if err != nil {
 		return "", err
 	}
-	const audit = "the audit of the change log up to Backup %q"
-	if next, awaits := logstate.AwaitsAudit(p.backup, siblings, now); awaits {
-		return fmt.Sprintf(audit, next.Backup), nil
+
+	const auditUpTo = "the audit of the change log up to Backup %q"
+	if next, awaits := logstate.AwaitsAudit(rc.backup, siblings, now); awaits {
+		return fmt.Sprintf(auditUpTo, next.Backup), nil
 	}
-	for _, o := range logstate.Unrecorded(base.LogID, p.backup.Name, siblings, now) {
-		if logstate.Undecided(&o, now) {
-			return fmt.Sprintf(audit, o.Name), nil
+	// A recent Backup that is not recorded yet may become the next base, and will then be audited against this base.
+	for _, unrecorded := range logstate.Unrecorded(base.LogID, rc.backup.Name, siblings, now) {
+		if logstate.Undecided(&unrecorded, now) {
+			return fmt.Sprintf(auditUpTo, unrecorded.Name), nil
 		}
 	}
 	return "", nil
 }
 
-// removeBase deletes the Backup's base record, and the segments that only it needs. It does not rely on the annotation, which an imported
-// Backup lacks.
-func (p *reconcileContext) removeBase(ctx context.Context) error {
-	if p.ChangeLogs == nil {
+// isAboutToBeRecorded reports whether a Backup is a recent candidate whose revision has been read. The change log
+// controller may be storing its base record right now.
+func isAboutToBeRecorded(backup *backupsv1alpha1.Backup, now time.Time) bool {
+	candidate, isCandidate := logstate.CandidateOf(backup)
+	if !isCandidate {
+		return false
+	}
+	revisionRead := candidate.Revision > 0
+	recent := now.Sub(backup.CreationTimestamp.Time) < logstate.Patience
+	return revisionRead && recent
+}
+
+// deleteFromChangeLog deletes the Backup's base record, and the segments that no other base needs. It looks for the
+// record even if the Backup is not annotated as a base, because an imported Backup lacks that annotation.
+func (rc *reconcileContext) deleteFromChangeLog(ctx context.Context) error {
+	if rc.ChangeLogs == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, pruneTimeout)
 	defer cancel()
-	keys, err := logstate.TrustedKeys(ctx, p.Reader, p.Namespace)
-	if err != nil || len(keys) == 0 {
-		return err
-	}
-	state, _, err := logstate.Get(ctx, p.Reader, p.Namespace, p.backup.Namespace, p.backup.Spec.ApplicationRef.Name)
+
+	keys, err := logstate.TrustedKeys(ctx, rc.Reader, rc.Namespace)
 	if err != nil {
 		return err
 	}
-	siblings, err := p.siblings(ctx)
+	if len(keys) == 0 { // No change log was ever enabled.
+		return nil
+	}
+
+	state, _, err := logstate.Get(ctx, rc.Reader, rc.Namespace, rc.backup.Namespace, rc.backup.Spec.ApplicationRef.Name)
 	if err != nil {
 		return err
 	}
-	dir, err := p.ChangeLogs.LogDirectory(ctx, p.backup.Namespace, p.source)
+	siblings, err := rc.siblings(ctx)
 	if err != nil {
 		return err
 	}
-	err = changelog.RemoveBase(ctx, dir, keys, p.backup.Namespace, path.Base(p.source.Key), p.source.Checksum, func(id string) changelog.Use {
-		l, known := state.Log(id)
-		return changelog.Use{Open: known && l.Cause == "", Pending: len(logstate.Unrecorded(id, p.backup.Name, siblings, p.Now())) > 0}
-	})
-	if _, annotated := p.backup.Annotations[backupsv1alpha1.AnnotationChangeLog]; !annotated && errors.Is(err, store.ErrForbidden) {
-		return nil // without a change log, the credentials need not be able to list
+	dir, err := rc.ChangeLogs.LogDirectory(ctx, rc.backup.Namespace, rc.source)
+	if err != nil {
+		return err
+	}
+
+	// RemoveBase keeps the segments that future bases of the log may need.
+	futureUse := func(logID string) changelog.Use {
+		l, known := state.Log(logID)
+		unrecorded := logstate.Unrecorded(logID, rc.backup.Name, siblings, rc.Now())
+		return changelog.Use{Open: known && l.Cause == "", Pending: len(unrecorded) > 0}
+	}
+	snapshot := path.Base(rc.source.Key)
+	err = changelog.RemoveBase(ctx, dir, keys, rc.backup.Namespace, snapshot, rc.source.Checksum, futureUse)
+
+	// The credentials of an etcd without a change log do not need the permission to list the bucket.
+	_, annotated := rc.backup.Annotations[backupsv1alpha1.AnnotationChangeLog]
+	if errors.Is(err, store.ErrForbidden) && !annotated {
+		return nil
 	}
 	return err
 }

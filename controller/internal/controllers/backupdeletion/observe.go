@@ -29,126 +29,193 @@ import (
 // reconcileContext is what the actions of one reconcile work on.
 type reconcileContext struct {
 	*Reconciler
-	backup  *backupsv1alpha1.Backup
-	cluster *unstructured.Unstructured // nil if the application has none
-	source  location.Source
-	hidden  *store.HiddenError
+	backup *backupsv1alpha1.Backup
+	// cluster is the EtcdCluster of the Backup's application, or nil if there is none.
+	cluster *unstructured.Unstructured
+	// source is the Backup's object in S3.
+	source location.Source
+	// versionsLeft is set if the object was deleted, but the store has kept some of its versions.
+	versionsLeft *store.HiddenError
 }
 
-// observe reads from the API server, because it is the last check before a deletion.
-func (r *Reconciler) observe(ctx context.Context, b *backupsv1alpha1.Backup) (Observed, *reconcileContext, error) {
-	p := &reconcileContext{Reconciler: r, backup: b}
-	s := Observed{Marked: backupsv1alpha1.ToRemove(b) && b.DeletionTimestamp.IsZero() && backupstrategy.HoldsSnapshot(b)}
+// observe collects the facts that the rules decide from. It reads from the API server and not from a cache, because it
+// is the last check before a deletion.
+func (r *Reconciler) observe(ctx context.Context, backup *backupsv1alpha1.Backup) (Observed, *reconcileContext, error) {
+	rc := &reconcileContext{Reconciler: r, backup: backup}
+	s := Observed{Marked: awaitsDeletion(backup) && backupstrategy.HoldsSnapshot(backup)}
 	if !s.Marked {
-		return s, p, nil
+		return s, rc, nil
 	}
+
 	namespace := &corev1.Namespace{}
-	if err := r.Reader.Get(ctx, types.NamespacedName{Name: b.Namespace}, namespace); err != nil {
-		return s, p, fmt.Errorf("read Namespace %q: %w", b.Namespace, err)
+	if err := r.Reader.Get(ctx, types.NamespacedName{Name: backup.Namespace}, namespace); err != nil {
+		return s, rc, fmt.Errorf("read Namespace %q: %w", backup.Namespace, err)
 	}
-	s.Marked = namespace.DeletionTimestamp.IsZero() // deleting a namespace keeps the objects in S3
-	source, err := r.Sources.Removable(ctx, b)
+	if !namespace.DeletionTimestamp.IsZero() {
+		s.Marked = false // Deleting a namespace keeps the objects in S3.
+	}
+
+	source, err := r.Sources.Removable(ctx, backup)
 	if fault.ClassOf(err) == fault.Terminal {
-		s.LocationError, s.Reason = err.Error(), fault.ReasonOf(err, backupsv1alpha1.ReasonDestinationMismatch)
+		s.LocationError = err.Error()
+		s.Reason = fault.ReasonOf(err, backupsv1alpha1.ReasonDestinationMismatch)
 	} else if err != nil {
-		return s, p, err
+		return s, rc, err
 	}
-	p.source = source
-	if p.cluster, err = lineage.RunningCluster(ctx, r.Reader, b.Namespace, b.Spec.ApplicationRef.Name); err != nil {
-		return s, p, err
+	rc.source = source
+
+	rc.cluster, err = lineage.RunningCluster(ctx, r.Reader, backup.Namespace, backup.Spec.ApplicationRef.Name)
+	if err != nil {
+		return s, rc, err
 	}
-	if s.NeededBy, err = p.neededBy(ctx); err != nil {
-		return s, p, err
+	s.NeededBy, err = rc.neededBy(ctx)
+	if err != nil {
+		return s, rc, err
 	}
-	if s.CancelCause, err = p.checkSuccessor(ctx); err != nil || s.LocationError != "" {
-		return s, p, err
+	s.CancelCause, err = rc.whyMarkIsInvalid(ctx)
+	if err != nil {
+		return s, rc, err
 	}
-	s.SharedWith, err = p.sharedWith(ctx)
-	return s, p, err
+
+	if s.LocationError != "" { // Without a location, there is nothing to compare other Backups with.
+		return s, rc, nil
+	}
+	s.SharedWith, err = rc.otherBackupOfObject(ctx)
+	return s, rc, err
 }
 
-// neededBy returns a restore or an audit that may still read the object, or a cluster that bootstraps from it.
-func (p *reconcileContext) neededBy(ctx context.Context) (string, error) {
+// neededBy names what may still read the Backup's object: a restore, a cluster that bootstraps from the object, or the
+// change log. It returns "" if nothing does.
+func (rc *reconcileContext) neededBy(ctx context.Context) (string, error) {
 	var jobs backupsv1alpha1.RestoreJobList
-	if err := p.Reader.List(ctx, &jobs, client.InNamespace(p.backup.Namespace)); err != nil {
+	if err := rc.Reader.List(ctx, &jobs, client.InNamespace(rc.backup.Namespace)); err != nil {
 		return "", fmt.Errorf("list RestoreJobs: %w", err)
 	}
 	for i := range jobs.Items {
-		if j := &jobs.Items[i]; deletionmark.RestoreInProgress(j) && deletionmark.RestoreUses(j, p.backup) {
-			return fmt.Sprintf("RestoreJob %q", j.Name), nil
+		job := &jobs.Items[i]
+		if deletionmark.RestoreInProgress(job) && deletionmark.RestoreUses(job, rc.backup) {
+			return fmt.Sprintf("RestoreJob %q", job.Name), nil
 		}
 	}
-	if p.cluster != nil && p.source.Key != "" && clusterspec.PendingBootstrapKey(p.cluster) == p.source.Key {
-		return fmt.Sprintf("EtcdCluster %q", p.cluster.GetName()), nil
+
+	if rc.clusterBootstrapsFromObject() {
+		return fmt.Sprintf("EtcdCluster %q", rc.cluster.GetName()), nil
 	}
-	return p.neededByLog(ctx)
+	return rc.neededByLog(ctx)
 }
 
-// checkSuccessor returns why retention's mark is no longer valid. The newer Backup may since have been deleted or found broken.
-func (p *reconcileContext) checkSuccessor(ctx context.Context) (string, error) {
-	name := p.backup.Annotations[backupsv1alpha1.AnnotationSuccessor]
-	if p.backup.Annotations[backupsv1alpha1.AnnotationRemoveBy] == "" {
+// clusterBootstrapsFromObject reports whether the EtcdCluster has yet to start from the Backup's object.
+func (rc *reconcileContext) clusterBootstrapsFromObject() bool {
+	if rc.cluster == nil || rc.source.Key == "" {
+		return false
+	}
+	return clusterspec.PendingBootstrapKey(rc.cluster) == rc.source.Key
+}
+
+// whyMarkIsInvalid returns why retention's mark is no longer valid, or "" if the Backup may be deleted. The successor
+// may have been deleted or found broken since the mark was set. A user's mark is always valid.
+func (rc *reconcileContext) whyMarkIsInvalid(ctx context.Context) (string, error) {
+	markedByRetention := rc.backup.Annotations[backupsv1alpha1.AnnotationRemoveBy] != ""
+	if !markedByRetention {
 		return "", nil
 	}
-	newer := &backupsv1alpha1.Backup{}
+
+	name := rc.backup.Annotations[backupsv1alpha1.AnnotationSuccessor]
 	if !backupsv1alpha1.PossibleName(name) {
 		return "its mark names no newer Backup", nil
 	}
-	err := p.Reader.Get(ctx, types.NamespacedName{Namespace: p.backup.Namespace, Name: name}, newer)
-	switch {
-	case apierrors.IsNotFound(err):
+	successor := &backupsv1alpha1.Backup{}
+	err := rc.Reader.Get(ctx, types.NamespacedName{Namespace: rc.backup.Namespace, Name: name}, successor)
+	if apierrors.IsNotFound(err) {
 		return fmt.Sprintf("the newer Backup %q no longer exists", name), nil
-	case err != nil:
+	}
+	if err != nil {
 		return "", fmt.Errorf("read Backup %q: %w", name, err)
-	case !deletionmark.CanReplaceOlder(newer) || newer.Name == p.backup.Name ||
-		newer.Spec.ApplicationRef.Name != p.backup.Spec.ApplicationRef.Name:
+	}
+
+	if !canReplace(successor, rc.backup) {
 		return fmt.Sprintf("the newer Backup %q is not a usable replacement", name), nil
 	}
-	return p.exempt(ctx, newer)
+	return rc.whyExempt(ctx, successor)
 }
 
-// exempt returns why the Backup is exempt from retention. Its mark may be outdated, or come from a release without lineages.
-func (p *reconcileContext) exempt(ctx context.Context, newer *backupsv1alpha1.Backup) (string, error) {
-	if backupsv1alpha1.IsImported(p.backup) {
+// canReplace reports whether the successor is another Backup of the same application, and is good enough to replace
+// older Backups.
+func canReplace(successor, marked *backupsv1alpha1.Backup) bool {
+	if successor.Name == marked.Name {
+		return false
+	}
+	sameApplication := successor.Spec.ApplicationRef.Name == marked.Spec.ApplicationRef.Name
+	return sameApplication && deletionmark.CanReplaceOlder(successor)
+}
+
+// whyExempt returns why the Backup is exempt from retention, or "". Retention does not mark an exempt Backup, but the
+// mark may be outdated, or come from a release that did not know lineages.
+func (rc *reconcileContext) whyExempt(ctx context.Context, successor *backupsv1alpha1.Backup) (string, error) {
+	if backupsv1alpha1.IsImported(rc.backup) {
 		return "it was imported and has not been adopted", nil
 	}
-	own := lineage.OfBackup(p.backup, p.cluster)
-	if own == lineage.OfBackup(newer, p.cluster) {
+
+	ownLineage := lineage.OfBackup(rc.backup, rc.cluster)
+	if ownLineage == lineage.OfBackup(successor, rc.cluster) {
 		return "", nil
 	}
+
 	var plans backupsv1alpha1.PlanList
-	if err := p.Reader.List(ctx, &plans, client.InNamespace(p.backup.Namespace)); err != nil {
+	if err := rc.Reader.List(ctx, &plans, client.InNamespace(rc.backup.Namespace)); err != nil {
 		return "", fmt.Errorf("list Plans: %w", err)
 	}
-	if lineage.Released(plans.Items, p.backup.Spec.ApplicationRef.Name, own) {
+	if lineage.Released(plans.Items, rc.backup.Spec.ApplicationRef.Name, ownLineage) {
 		return "", nil
 	}
-	return fmt.Sprintf("the newer Backup %q belongs to another lineage, and lineage %s has not been released", newer.Name, own), nil
+	return fmt.Sprintf("the newer Backup %q belongs to another lineage, and lineage %s has not been released",
+		successor.Name, ownLineage), nil
 }
 
-// sharedWith returns another unmarked Backup of the same object, such as one created manually. Two Backups that are named after their jobs
-// never share an object, because the key contains the job's UID, so those are not read.
-func (p *reconcileContext) sharedWith(ctx context.Context) (string, error) {
+// otherBackupOfObject returns the name of an unmarked Backup that refers to the same object, or "". A user may have
+// created such a Backup manually.
+func (rc *reconcileContext) otherBackupOfObject(ctx context.Context) (string, error) {
 	kind := backupsv1alpha1.GroupVersion.WithKind("Backup")
-	backups, err := apis.CachedMetadata(ctx, p.Metadata, kind, client.InNamespace(p.backup.Namespace))
+	backups, err := apis.CachedMetadata(ctx, rc.Metadata, kind, client.InNamespace(rc.backup.Namespace))
 	if err != nil {
 		return "", err
 	}
-	ownObject := func(o metav1.Object) bool { return o.GetLabels()[backupsv1alpha1.LabelBackupJobName] == o.GetName() }
+
 	for i := range backups {
-		o := &backups[i]
-		if o.Name == p.backup.Name || backupsv1alpha1.ToRemove(o) || ownObject(o) && ownObject(p.backup) {
+		metadata := &backups[i]
+		if metadata.Name == rc.backup.Name || backupsv1alpha1.ToRemove(metadata) {
 			continue
 		}
-		other := &backupsv1alpha1.Backup{}
-		err := p.Reader.Get(ctx, client.ObjectKeyFromObject(o), other)
-		if client.IgnoreNotFound(err) != nil {
-			return "", fmt.Errorf("read Backup %q: %w", o.Name, err)
+		// Two Backups that are named after their BackupJobs never share an object, because each key contains the UID
+		// of the job. So the other Backup does not have to be read.
+		if isNamedAfterJob(metadata) && isNamedAfterJob(rc.backup) {
+			continue
 		}
-		if object, invalid := backupstrategy.RestoreSource(other); err == nil && invalid == nil &&
-			object.Bucket == p.source.Bucket && object.Key == p.source.Key {
+
+		other := &backupsv1alpha1.Backup{}
+		err := rc.Reader.Get(ctx, client.ObjectKeyFromObject(metadata), other)
+		if apierrors.IsNotFound(err) {
+			continue
+		}
+		if err != nil {
+			return "", fmt.Errorf("read Backup %q: %w", metadata.Name, err)
+		}
+		if refersTo(other, rc.source) {
 			return other.Name, nil
 		}
 	}
 	return "", nil
+}
+
+func isNamedAfterJob(backup metav1.Object) bool {
+	return backup.GetLabels()[backupsv1alpha1.LabelBackupJobName] == backup.GetName()
+}
+
+// refersTo reports whether a Backup records the bucket and the key of an object.
+func refersTo(backup *backupsv1alpha1.Backup, object location.Source) bool {
+	recorded, err := backupstrategy.RestoreSource(backup)
+	if err != nil {
+		return false
+	}
+	return recorded.Bucket == object.Bucket && recorded.Key == object.Key
 }

@@ -1,4 +1,7 @@
 // Package backupdeletion deletes the Backups that are marked for deletion, and their objects in S3. See STATES.md.
+//
+// A Backup is marked by a user, or by the retention of a Plan. Retention's mark names a successor: the newer Backup
+// that replaces the marked Backup. This package checks again that the successor is good before it deletes anything.
 package backupdeletion
 
 import (
@@ -23,12 +26,17 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
-// Sources locates a Backup's object and checks that it cannot be another tenant's. It returns a terminal error if that is uncertain.
+// concurrency is low, because deletions are not urgent and an unresponsive store must not use many resources.
+const concurrency = 2
+
+// Sources locates a Backup's object, and checks that the object cannot belong to another tenant. It returns a terminal
+// error if that is uncertain.
 type Sources interface {
 	Removable(ctx context.Context, backup *backupsv1alpha1.Backup) (location.Source, error)
 }
 
-// Objects deletes an object in S3 and its companion files. It returns a store.HiddenError if only noncurrent versions remain.
+// Objects deletes an object in S3 and its companion files. It returns a store.HiddenError if the object is no longer
+// listed, but some of its noncurrent versions could not be deleted.
 type Objects interface {
 	Remove(ctx context.Context, namespace string, source location.Source) error
 }
@@ -42,72 +50,89 @@ type Reconciler struct {
 	Metadata client.Reader
 	Sources  Sources
 	Objects  Objects
-	// ChangeLogs, if set, has the base records. Their keys and state are in Namespace, which is the controller's.
+	// ChangeLogs is optional. If it is set, a Backup's base record and segments are deleted with the Backup.
 	ChangeLogs ChangeLogs
-	Namespace  string
-	Events     events.EventRecorder
-	Now        func() time.Time
+	// Namespace is the controller's namespace, which has the keys and the state of the change logs.
+	Namespace string
+	Events    events.EventRecorder
+	Now       func() time.Time
 	// Wrap is optional middleware around the reconciler.
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 }
 
-// Reconcile implements reconcile.Reconciler. A Backup's status describes its object, so the deletion is reported only in events.
+// Reconcile implements reconcile.Reconciler.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	operation := statemachine.Operation[*backupsv1alpha1.Backup, Observed, *reconcileContext, struct{}]{
-		Client: r.Client, Now: r.Now, Table: Table, Observe: r.observe,
-		New: func() *backupsv1alpha1.Backup { return &backupsv1alpha1.Backup{} },
-		Status: func(*backupsv1alpha1.Backup) statemachine.Status {
-			return statemachine.Status{Conditions: new([]metav1.Condition)}
-		},
+		Client:  r.Client,
+		Now:     r.Now,
+		Table:   Table,
+		Observe: r.observe,
+		New:     func() *backupsv1alpha1.Backup { return &backupsv1alpha1.Backup{} },
+		Status:  discardedStatus,
 		Hooks: statemachine.Hooks[*backupsv1alpha1.Backup, Observed, *reconcileContext, struct{}]{
-			OnActionError: onActionError, AfterStatusPatch: r.report, Cause: actionCause,
+			OnActionError:    onActionError,
+			AfterStatusPatch: r.emitEvent,
+			Cause:            actionCause,
 		},
 	}
 	return operation.Reconcile(ctx, req)
 }
 
-// actionCause names who marked the Backup for deletion.
-func actionCause(p *reconcileContext, _ Decision) string {
-	annotations := p.backup.Annotations
-	if plan := annotations[backupsv1alpha1.AnnotationRemoveBy]; plan != "" {
-		return fmt.Sprintf("retention of Plan %q; the newer Backup %q remains", plan, annotations[backupsv1alpha1.AnnotationSuccessor])
-	}
-	return "a client set annotation " + backupsv1alpha1.AnnotationRemove
+// discardedStatus gives the state machine conditions that are never saved. A Backup's own status describes its object,
+// so the deletion is reported only in events.
+func discardedStatus(*backupsv1alpha1.Backup) statemachine.Status {
+	return statemachine.Status{Conditions: new([]metav1.Condition)}
 }
 
-// onActionError postpones a deletion that needs a user's intervention.
-func onActionError(_ Observed, p *reconcileContext, d Decision, err error) (Decision, bool) {
+// actionCause says who marked the Backup for deletion, for the action log.
+func actionCause(rc *reconcileContext, _ Decision) string {
+	plan := rc.backup.Annotations[backupsv1alpha1.AnnotationRemoveBy]
+	if plan == "" {
+		return "a client set annotation " + backupsv1alpha1.AnnotationRemove
+	}
+	successor := rc.backup.Annotations[backupsv1alpha1.AnnotationSuccessor]
+	return fmt.Sprintf("retention of Plan %q; the newer Backup %q remains", plan, successor)
+}
+
+// onActionError postpones a deletion that has failed with a terminal error, which only a user can resolve. Other errors
+// are left to the state machine.
+func onActionError(_ Observed, rc *reconcileContext, decision Decision, err error) (Decision, bool) {
 	if fault.ClassOf(err) != fault.Terminal {
-		return d, false
+		return decision, false
 	}
 	retry := decide.Wait(recheckBlocked, fault.ReasonOf(err, backupsv1alpha1.ReasonObjectLeft),
-		"%s/%s was not deleted; retrying every 6 hours: %s", p.source.Bucket, p.source.Key, err)
-	retry.Rule = d.Rule
+		"%s/%s was not deleted; retrying every 6 hours: %s", rc.source.Bucket, rc.source.Key, err)
+	retry.Rule = decision.Rule
 	return retry, true
 }
 
-// report emits an event for each decision, unless its action failed.
-func (r *Reconciler) report(before, _ *backupsv1alpha1.Backup, p *reconcileContext, d Decision, _ bool) {
-	kind, reason, message := corev1.EventTypeWarning, d.Reason, d.Message
-	switch {
-	case d.Err != nil:
+// emitEvent reports each decision in an event, unless its action failed.
+func (r *Reconciler) emitEvent(backup, _ *backupsv1alpha1.Backup, rc *reconcileContext, decision Decision, _ bool) {
+	if decision.Err != nil {
 		return
-	case p.hidden != nil:
-		reason, message = backupsv1alpha1.ReasonObjectLeft, "deleted the Backup, and its object is no longer listed, but: "+p.hidden.Error()
-	case d.Verb == statemachine.Do || d.Reason == backupsv1alpha1.ReasonStillNeeded:
-		kind = corev1.EventTypeNormal
 	}
-	r.Events.Eventf(before, nil, kind, reason, "Remove", "%s", statemachine.EventNote(message))
+
+	eventType := corev1.EventTypeWarning
+	reason := decision.Reason
+	message := decision.Message
+	switch {
+	case rc.versionsLeft != nil:
+		reason = backupsv1alpha1.ReasonObjectLeft
+		message = "deleted the Backup, and its object is no longer listed, but: " + rc.versionsLeft.Error()
+	case decision.Verb == statemachine.Do, decision.Reason == backupsv1alpha1.ReasonStillNeeded:
+		eventType = corev1.EventTypeNormal
+	}
+	r.Events.Eventf(backup, nil, eventType, reason, "Remove", "%s", statemachine.EventNote(message))
 }
 
 // SetupWithManager watches marked Backups by their metadata.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	marked := builder.WithPredicates(predicate.NewPredicateFuncs(func(o client.Object) bool {
-		return backupsv1alpha1.ToRemove(o) && o.GetDeletionTimestamp().IsZero()
-	}))
+	marked := builder.WithPredicates(predicate.NewPredicateFuncs(awaitsDeletion))
 	b := ctrl.NewControllerManagedBy(mgr).Named("removal").For(&backupsv1alpha1.Backup{}, builder.OnlyMetadata, marked)
 	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: concurrency}, r, r.Wrap)
 }
 
-// concurrency is low, because deletions are not urgent and an unresponsive store must not use many resources.
-const concurrency = 2
+// awaitsDeletion reports whether a Backup is marked for deletion, and is not being deleted already.
+func awaitsDeletion(backup client.Object) bool {
+	return backupsv1alpha1.ToRemove(backup) && backup.GetDeletionTimestamp().IsZero()
+}

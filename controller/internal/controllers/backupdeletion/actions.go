@@ -1,0 +1,140 @@
+package backupdeletion
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
+)
+
+// storeTimeout bounds one attempt to delete the object from the store.
+const storeTimeout = time.Minute
+
+// unmark cancels the deletion.
+func (rc *reconcileContext) unmark(ctx context.Context) error {
+	key := client.ObjectKeyFromObject(rc.backup)
+	return deletionmark.Patch(ctx, rc.Client, key, rc.backup.ResourceVersion, deletionmark.Unmarked())
+}
+
+// deleteAll deletes the object in S3, the Backup's part of the change log, the job and the Backup. Each step is
+// idempotent. The Backup is last, because nothing else records what there is to delete.
+func (rc *reconcileContext) deleteAll(ctx context.Context) error {
+	if err := rc.deleteFromStore(ctx); err != nil {
+		return err
+	}
+	if err := rc.deleteFromChangeLog(ctx); err != nil {
+		return err
+	}
+	return rc.deleteBackup(ctx)
+}
+
+// deleteFromStore deletes the Backup's object in S3. Versions that the store protects, for example with an object lock,
+// do not stop the deletion. They are reported in the event.
+func (rc *reconcileContext) deleteFromStore(ctx context.Context) error {
+	storeCtx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+
+	err := rc.Objects.Remove(storeCtx, rc.backup.Namespace, rc.source)
+	if versionsLeft, ok := errors.AsType[*store.HiddenError](err); ok {
+		rc.versionsLeft = versionsLeft
+	} else if err != nil {
+		return err
+	}
+
+	actionlog.Log(ctx, actionlog.Delete, actionlog.S3Object(rc.source.Bucket, rc.source.Key),
+		"removed the object of a Backup", "bucket", rc.source.Bucket, "key", rc.source.Key)
+	return nil
+}
+
+// deleteBackup deletes the Kubernetes objects that led to the Backup, and then the Backup. It deletes nothing in S3.
+func (rc *reconcileContext) deleteBackup(ctx context.Context) error {
+	if err := rc.deleteBackupJob(ctx); err != nil {
+		return err
+	}
+	if err := rc.deleteSafetySnapshot(ctx); err != nil {
+		return err
+	}
+	return rc.deleteByUID(ctx, rc.backup)
+}
+
+// deleteBackupJob deletes the BackupJob that created the Backup. The garbage collector then deletes the job's
+// EtcdSnapshot.
+func (rc *reconcileContext) deleteBackupJob(ctx context.Context) error {
+	job := &backupsv1alpha1.BackupJob{}
+	err := rc.Reader.Get(ctx, client.ObjectKeyFromObject(rc.backup), job)
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("read BackupJob %q: %w", rc.backup.Name, err)
+	}
+	if !job.Status.Phase.Terminal() {
+		return nil
+	}
+
+	// Another job may have been created with the same name. The name of the snapshot tells the two jobs apart.
+	if backupstrategy.SnapshotName(job) != rc.snapshotName() {
+		return nil
+	}
+	return rc.deleteByUID(ctx, job, actionlog.Quiet)
+}
+
+// +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdsnapshots,verbs=get;delete
+
+// deleteSafetySnapshot deletes the EtcdSnapshot of a safety Backup. The RestoreJob that owns this EtcdSnapshot is kept,
+// so the garbage collector would never delete the EtcdSnapshot.
+func (rc *reconcileContext) deleteSafetySnapshot(ctx context.Context) error {
+	restoreJob := backupstrategy.SafetyFor(rc.backup)
+	name := rc.snapshotName()
+	if restoreJob == "" || !backupsv1alpha1.PossibleName(name) {
+		return nil
+	}
+
+	snapshot := &etcdv1alpha2.EtcdSnapshot{}
+	err := rc.Reader.Get(ctx, client.ObjectKey{Namespace: rc.backup.Namespace, Name: name}, snapshot)
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("read EtcdSnapshot %q: %w", name, err)
+	}
+
+	owner := metav1.GetControllerOf(snapshot)
+	ownedByRestoreJob := owner != nil && owner.Kind == "RestoreJob" && owner.Name == restoreJob
+	if !ownedByRestoreJob {
+		return nil
+	}
+	return rc.deleteByUID(ctx, snapshot, actionlog.Quiet)
+}
+
+// snapshotName returns the name of the EtcdSnapshot that the Backup was created from.
+func (rc *reconcileContext) snapshotName() string {
+	return rc.backup.Spec.DriverMetadata[backupsv1alpha1.MetadataBackupName]
+}
+
+// deleteByUID deletes a Kubernetes object. It does nothing if the object is gone, or was replaced by another object
+// with the same name.
+func (rc *reconcileContext) deleteByUID(ctx context.Context, object client.Object, opts ...client.DeleteOption) error {
+	uid := object.GetUID()
+	opts = append(opts, client.Preconditions{UID: &uid}, client.PropagationPolicy(metav1.DeletePropagationBackground))
+
+	err := rc.Delete(ctx, object, opts...)
+	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("delete %T %q: %w", object, object.GetName(), err)
+	}
+	return nil
+}
