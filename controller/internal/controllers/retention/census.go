@@ -23,51 +23,78 @@ import (
 // setupCensus adds the controller that reviews each namespace's Backups, whether or not the namespace has a Plan.
 func (r *Reconciler) setupCensus(mgr ctrl.Manager) error {
 	b := ctrl.NewControllerManagedBy(mgr).Named("backup-census")
-	watchScope(b, true, func(_ context.Context, o client.Object) []reconcile.Request {
-		return []reconcile.Request{{NamespacedName: client.ObjectKey{Namespace: o.GetNamespace()}}}
-	})
-	return ratelimit.Complete(b, controller.Options{}, reconcile.Func(func(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+	scopeWatcher{requests: requestForNamespace, includeInitial: true}.addTo(b)
+
+	reconcileNamespace := func(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 		return ctrl.Result{}, r.census(ctx, req.Namespace)
-	}), r.Wrap)
+	}
+	return ratelimit.Complete(b, controller.Options{}, reconcile.Func(reconcileNamespace), r.Wrap)
 }
 
-// census records the lineage of Backups that were created without one, and updates the metric of unmanaged Backups.
+// requestForNamespace returns a request that has only the namespace of an object, and no name.
+func requestForNamespace(_ context.Context, object client.Object) []reconcile.Request {
+	return []reconcile.Request{{NamespacedName: client.ObjectKey{Namespace: object.GetNamespace()}}}
+}
+
+// census records the lineage of the Backups that were created without a lineage, and updates the metric of unmanaged
+// Backups.
 func (r *Reconciler) census(ctx context.Context, namespace string) error {
 	var plans backupsv1alpha1.PlanList
 	if err := r.List(ctx, &plans, client.InNamespace(namespace)); err != nil {
 		return fmt.Errorf("list Plans: %w", err)
 	}
-	scopes, counts := map[string]expiry.Scope{}, map[string]unmanaged{}
-	err := eachBackup(ctx, r.Reader, namespace, func(b *backupsv1alpha1.Backup) error {
-		application := b.Spec.ApplicationRef.Name
-		if _, known := scopes[application]; !known {
+
+	// Both maps have an entry for each application that has a Backup.
+	scopes := map[string]expiry.Scope{}
+	counts := map[string]unmanagedCounts{}
+	err := eachBackup(ctx, r.Reader, namespace, func(backup *backupsv1alpha1.Backup) error {
+		application := backup.Spec.ApplicationRef.Name
+		scope, known := scopes[application]
+		if !known {
 			cluster, err := lineage.RunningCluster(ctx, r.Reader, namespace, application)
 			if err != nil {
 				return err
 			}
-			scopes[application], counts[application] = expiry.Scope{Cluster: cluster, Plans: plans.Items}, unmanaged{}
+			scope = expiry.Scope{Cluster: cluster, Plans: plans.Items}
+			scopes[application] = scope
+			counts[application] = unmanagedCounts{}
 		}
-		counts[application].add(b, scopes[application].ExemptionOf(b))
-		return r.recordLineage(ctx, b, scopes[application].Cluster)
+
+		counts[application].add(backup, scope.ExemptionOf(backup))
+		return r.recordLineage(ctx, backup, scope.Cluster)
 	})
 	if err != nil {
 		return err
 	}
-	metrics.UnmanagedBackups.DeletePartialMatch(prometheus.Labels{"namespace": namespace})
-	for application, byExemption := range counts {
-		for e, n := range byExemption {
-			metrics.UnmanagedBackups.WithLabelValues(namespace, application, e.Reason).Add(float64(n))
-		}
-	}
+
+	exportUnmanaged(namespace, counts)
 	return nil
 }
 
-// recordLineage annotates a Backup whose lineage depends on the running cluster, so that it still holds after that cluster is replaced.
-func (r *Reconciler) recordLineage(ctx context.Context, b *backupsv1alpha1.Backup, cluster *unstructured.Unstructured) error {
-	joined := lineage.OfBackup(b, cluster)
-	if joined == lineage.OfBackup(b, nil) || backupsv1alpha1.IsImported(b) || !backupstrategy.IsEtcdStrategy(b.Spec.StrategyRef) {
+// exportUnmanaged replaces a namespace's series of the metric of unmanaged Backups.
+func exportUnmanaged(namespace string, byApplication map[string]unmanagedCounts) {
+	metrics.UnmanagedBackups.DeletePartialMatch(prometheus.Labels{"namespace": namespace})
+	for application, counts := range byApplication {
+		for exemption, count := range counts {
+			metrics.UnmanagedBackups.WithLabelValues(namespace, application, exemption.Reason).Add(float64(count))
+		}
+	}
+}
+
+// recordLineage annotates a Backup whose lineage can be derived only from the running cluster, so that the Backup keeps
+// its lineage after that cluster is replaced.
+func (r *Reconciler) recordLineage(
+	ctx context.Context, backup *backupsv1alpha1.Backup, cluster *unstructured.Unstructured,
+) error {
+	if backupsv1alpha1.IsImported(backup) || !backupstrategy.IsEtcdStrategy(backup.Spec.StrategyRef) {
 		return nil
 	}
-	return deletionmark.Patch(ctx, r.Client, client.ObjectKeyFromObject(b), b.ResourceVersion,
-		map[string]any{backupsv1alpha1.AnnotationLineage: joined})
+
+	withCluster := lineage.OfBackup(backup, cluster)
+	withoutCluster := lineage.OfBackup(backup, nil)
+	if withCluster == withoutCluster {
+		return nil
+	}
+	return deletionmark.Patch(ctx, r.Client, client.ObjectKeyFromObject(backup), backup.ResourceVersion,
+		map[string]any{backupsv1alpha1.AnnotationLineage: withCluster})
 }

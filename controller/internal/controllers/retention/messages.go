@@ -8,7 +8,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// These limits keep the message short enough for a condition. Rule Report would repeat forever if it were truncated.
+// These limits keep the message short enough for a condition. The rule Report compares the saved message with the
+// wanted message, so it would repeat forever if the saved message were truncated.
 const (
 	maxListed      = 20
 	maxListedBytes = 2000
@@ -16,25 +17,38 @@ const (
 
 // announcement returns the policy, and when it takes effect.
 func (s Observed) announcement() string {
-	return s.Policy + " from " + s.From.UTC().Format(time.RFC3339)
+	return s.Policy + " from " + s.EffectiveFrom.UTC().Format(time.RFC3339)
 }
 
-// message returns the policy, followed by the expired Backups.
+// message returns the message of the Retention condition: the policy, followed by the expired Backups.
 func (s Observed) message() string {
-	prefix, verb := s.announcement()+": ", "to delete"
 	if len(s.Expired) == 0 {
-		return prefix + "no Backups to delete"
+		return s.announcement() + ": no Backups to delete"
 	}
+
+	verb := "to delete"
 	if s.DryRun {
 		verb = "would be deleted"
 	}
-	count, size := 0, 0
-	for ; count < min(maxListed, len(s.Expired)) && size < maxListedBytes; count++ {
-		size += len(s.Expired[count])
+	count := text.Count(len(s.Expired), "Backup")
+	return fmt.Sprintf("%s: %s %s: %s", s.announcement(), count, verb, shortList(s.Expired))
+}
+
+// shortList lists the first names, up to maxListed and maxListedBytes, and counts the rest.
+func shortList(names []string) string {
+	var listed []string
+	size := 0
+	for _, name := range names {
+		if len(listed) >= maxListed || size >= maxListedBytes {
+			break
+		}
+		listed = append(listed, name)
+		size += len(name)
 	}
-	more := ""
-	if len(s.Expired) > count {
-		more = fmt.Sprintf(" and %d more", len(s.Expired)-count)
+
+	list := strings.Join(listed, ", ")
+	if omitted := len(names) - len(listed); omitted > 0 {
+		list += fmt.Sprintf(" and %d more", omitted)
 	}
-	return fmt.Sprintf("%s%s %s: %s%s", prefix, text.Count(len(s.Expired), "Backup"), verb, strings.Join(s.Expired[:count], ", "), more)
+	return list
 }

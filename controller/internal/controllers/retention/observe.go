@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -29,205 +28,290 @@ const pageSize = 100
 // reconcileContext is what the actions of one reconcile work on.
 type reconcileContext struct {
 	*Reconciler
-	plan       *backupsv1alpha1.Plan
-	scope      expiry.Scope
-	unmanaged  unmanaged
-	successor  string
-	unmarked   []target
-	expiredTo  time.Time // when the newest of the unmarked Backups was taken
-	staleMarks []target
-	snapshots  []target // EtcdSnapshots
-	failedJobs []target // BackupJobs
+	plan  *backupsv1alpha1.Plan
+	scope expiry.Scope
+	// unmanaged is nil if the Plan has no policy, because unmanaged Backups are then not reported.
+	unmanaged unmanagedCounts
+
+	// successor is the name of the newest good Backup, which replaces the expired Backups.
+	successor string
+	// toMark are the expired Backups that are not marked yet.
+	toMark []objectRef
+	// newestToMark is when the newest Backup of toMark was taken.
+	newestToMark time.Time
+	// toUnmark are the Backups that this Plan has marked, but that must no longer be deleted.
+	toUnmark []objectRef
+
+	// snapshots are the EtcdSnapshots to delete.
+	snapshots []objectRef
+	// failedJobs are the BackupJobs to delete.
+	failedJobs []objectRef
 }
 
-// target identifies an object at the version that was evaluated.
-type target struct {
-	name, version string
-	uid           types.UID
+// objectRef identifies an object in the Plan's namespace, at the version that was evaluated.
+type objectRef struct {
+	name            string
+	uid             types.UID
+	resourceVersion string
+}
+
+func refOf(object client.Object) objectRef {
+	return objectRef{name: object.GetName(), uid: object.GetUID(), resourceVersion: object.GetResourceVersion()}
 }
 
 // backupInfo is a Candidate, with what the actions need.
 type backupInfo struct {
 	expiry.Candidate
-	target
-	snapshot string // its EtcdSnapshot; empty if the Backup is damaged
+	ref objectRef
+	// snapshot is the name of the Backup's EtcdSnapshot. It is empty if the Backup is not usable, so that the
+	// EtcdSnapshot of such a Backup is kept.
+	snapshot string
 }
 
+// observe collects the facts that the rules decide from, and the objects that the actions work on.
 func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (Observed, *reconcileContext, error) {
-	p := &reconcileContext{Reconciler: r, plan: plan}
+	rc := &reconcileContext{Reconciler: r, plan: plan}
 	s := Observed{
-		Now: r.Now(), Deleting: !plan.DeletionTimestamp.IsZero(), Supported: backupstrategy.IsEtcdApplication(plan.Spec.ApplicationRef),
+		Now:       r.Now(),
+		Deleting:  !plan.DeletionTimestamp.IsZero(),
+		Supported: backupstrategy.IsEtcdApplication(plan.Spec.ApplicationRef),
 	}
 	if s.Deleting || !s.Supported {
-		return s, p, nil
+		return s, rc, nil
 	}
 	s.Reported = status.Find(plan.Status.Conditions, backupsv1alpha1.ConditionRetention).Message
-	policy, err := r.policy(ctx, plan, &s)
-	if err != nil || s.Invalid == "" && !policy.On() && s.Reported == "" {
-		return s, p, err
-	}
-	s.Policy, s.DryRun = policy.String(), policy.DryRun
-	s.From = expiry.EffectiveFrom(s.Policy, plan, s.Now)
-	if err := p.observeScope(ctx); err != nil {
-		return s, p, err
-	}
-	s.Gone = p.scope.Cluster == nil
-	if policy.On() {
-		p.unmanaged = unmanaged{}
-	}
-	backups, err := p.backups(ctx)
-	if err != nil {
-		return s, p, err
-	}
-	p.evaluate(&s, policy, backups)
-	if s.Policy == "" || s.DryRun || s.Gone {
-		return s, p, nil
-	}
-	return s, p, errors.Join(p.observeSnapshots(ctx, &s, backups), p.observeFailedJobs(ctx, backups))
-}
 
-// policy returns the policy of the Plan's class with the Plan's overrides. It reports an invalid one in s, not as an error.
-func (r *Reconciler) policy(ctx context.Context, plan *backupsv1alpha1.Plan, s *Observed) (backupstrategy.Retention, error) {
-	class := &backupsv1alpha1.BackupClass{}
-	if backupsv1alpha1.PossibleName(plan.Spec.BackupClassName) {
-		err := r.Get(ctx, types.NamespacedName{Name: plan.Spec.BackupClassName}, class)
-		if client.IgnoreNotFound(err) != nil {
-			return backupstrategy.Retention{}, fmt.Errorf("read BackupClass %q: %w", plan.Spec.BackupClassName, err)
-		}
+	class, err := rc.readClass(ctx)
+	if err != nil {
+		return s, rc, err
 	}
 	policy, err := expiry.PolicyOf(plan, class)
 	if err != nil {
 		s.Invalid = err.Error()
 	}
-	return policy, nil
+
+	// A Plan whose policy was just removed still has the condition, and may have marks to remove.
+	hasPolicy := policy.On() || s.Invalid != ""
+	hadPolicy := s.Reported != ""
+	if !hasPolicy && !hadPolicy {
+		return s, rc, nil
+	}
+	s.Policy = policy.String()
+	s.DryRun = policy.DryRun
+	s.EffectiveFrom = expiry.EffectiveFrom(s.Policy, plan, s.Now)
+
+	if err := rc.observeScope(ctx); err != nil {
+		return s, rc, err
+	}
+	s.ClusterGone = rc.scope.Cluster == nil
+
+	if policy.On() {
+		rc.unmanaged = unmanagedCounts{}
+	}
+	backups, err := rc.observeBackups(ctx)
+	if err != nil {
+		return s, rc, err
+	}
+	rc.evaluate(&s, policy, backups)
+
+	deletesNothing := s.Policy == "" || s.DryRun || s.ClusterGone
+	if deletesNothing {
+		return s, rc, nil
+	}
+	snapshotsErr := rc.observeSnapshots(ctx, backups)
+	s.Snapshots = len(rc.snapshots)
+	jobsErr := rc.observeFailedJobs(ctx, backups)
+	return s, rc, errors.Join(snapshotsErr, jobsErr)
 }
 
-// evaluate applies the policy as if nothing were marked yet, and compares the result with the existing marks.
-func (p *reconcileContext) evaluate(s *Observed, policy backupstrategy.Retention, backups []backupInfo) {
-	candidates := make([]expiry.Candidate, 0, len(backups))
-	for _, b := range backups {
-		candidates = append(candidates, b.Candidate)
+// readClass returns the Plan's BackupClass, or an empty BackupClass if it does not exist.
+func (rc *reconcileContext) readClass(ctx context.Context) (*backupsv1alpha1.BackupClass, error) {
+	name := rc.plan.Spec.BackupClassName
+	class := &backupsv1alpha1.BackupClass{}
+	if !backupsv1alpha1.PossibleName(name) {
+		return class, nil
 	}
-	result := expiry.Evaluate(policy, p.plan.Name, candidates, s.Now)
-	expired := map[string]bool{}
-	for _, c := range result.Expired {
-		expired[c.Name] = true
-		s.Expired = append(s.Expired, c.Name)
+	if err := rc.Get(ctx, types.NamespacedName{Name: name}, class); client.IgnoreNotFound(err) != nil {
+		return nil, fmt.Errorf("read BackupClass %q: %w", name, err)
 	}
-	for _, b := range backups {
-		switch {
-		case expired[b.name] && b.MarkedBy == "":
-			p.unmarked = append(p.unmarked, b.target)
-			if b.TakenAt.After(p.expiredTo) {
-				p.expiredTo = b.TakenAt
-			}
-		case b.MarkedBy == p.plan.Name && (!expired[b.name] || policy.DryRun || s.Gone):
-			p.staleMarks = append(p.staleMarks, b.target)
-		}
-	}
-	p.successor, s.Next, s.Unmarked, s.StaleMarks = result.Successor, result.Next, len(p.unmarked), len(p.staleMarks)
+	return class, nil
 }
 
-// observeScope reads the EtcdCluster without a cache, because its lineage decides what may be deleted.
-func (p *reconcileContext) observeScope(ctx context.Context) (err error) {
+// observeScope reads the Plans of the namespace, and the EtcdCluster. The EtcdCluster is read without a cache, because
+// its lineage decides what may be deleted.
+func (rc *reconcileContext) observeScope(ctx context.Context) error {
 	var plans backupsv1alpha1.PlanList
-	if err := p.List(ctx, &plans, client.InNamespace(p.plan.Namespace)); err != nil {
+	if err := rc.List(ctx, &plans, client.InNamespace(rc.plan.Namespace)); err != nil {
 		return fmt.Errorf("list Plans: %w", err)
 	}
-	p.scope.Plans = plans.Items
-	p.scope.Cluster, err = lineage.RunningCluster(ctx, p.Reader, p.plan.Namespace, p.plan.Spec.ApplicationRef.Name)
-	return err
+	rc.scope.Plans = plans.Items
+
+	cluster, err := lineage.RunningCluster(ctx, rc.Reader, rc.plan.Namespace, rc.plan.Spec.ApplicationRef.Name)
+	if err != nil {
+		return err
+	}
+	rc.scope.Cluster = cluster
+	return nil
 }
 
-// backups returns the application's Backups, except those that a user has marked or is deleting. It also counts the unmanaged ones.
-func (p *reconcileContext) backups(ctx context.Context) ([]backupInfo, error) {
+// observeBackups returns the application's Backups, except those that a user has marked or is deleting. It also counts
+// the unmanaged Backups.
+func (rc *reconcileContext) observeBackups(ctx context.Context) ([]backupInfo, error) {
 	var restores backupsv1alpha1.RestoreJobList
-	if err := p.Reader.List(ctx, &restores, client.InNamespace(p.plan.Namespace)); err != nil {
+	if err := rc.Reader.List(ctx, &restores, client.InNamespace(rc.plan.Namespace)); err != nil {
 		return nil, fmt.Errorf("list RestoreJobs: %w", err)
 	}
-	var all []backupInfo
-	err := eachBackup(ctx, p.Reader, p.plan.Namespace, func(b *backupsv1alpha1.Backup) error {
-		c, evaluated := p.scope.CandidateOf(b, restores.Items)
-		if !evaluated || b.Spec.ApplicationRef.Name != p.plan.Spec.ApplicationRef.Name {
+
+	var backups []backupInfo
+	err := eachBackup(ctx, rc.Reader, rc.plan.Namespace, func(backup *backupsv1alpha1.Backup) error {
+		if backup.Spec.ApplicationRef.Name != rc.plan.Spec.ApplicationRef.Name {
 			return nil
 		}
-		if p.unmanaged != nil {
-			exemption := p.scope.ExemptionOf(b)
-			if job := expiry.FailedRestoreOf(b, restores.Items); job != "" && exemption.Reason == "" {
-				exemption = expiry.Exemption{Reason: backupsv1alpha1.ReasonFailedRestore, Subject: job}
-			}
-			p.unmanaged.add(b, exemption)
+		candidate, evaluated := rc.scope.CandidateOf(backup, restores.Items)
+		if !evaluated {
+			return nil
 		}
-		f := backupInfo{Candidate: c, target: targetOf(b)}
-		if c.Usable {
-			f.snapshot = b.Spec.DriverMetadata[backupsv1alpha1.MetadataBackupName]
+		if rc.unmanaged != nil {
+			rc.unmanaged.add(backup, rc.whyUnmanaged(backup, restores.Items))
 		}
-		all = append(all, f)
+
+		info := backupInfo{Candidate: candidate, ref: refOf(backup)}
+		if candidate.Usable {
+			info.snapshot = backup.Spec.DriverMetadata[backupsv1alpha1.MetadataBackupName]
+		}
+		backups = append(backups, info)
 		return nil
 	})
-	return all, err
+	return backups, err
 }
 
-func targetOf(o client.Object) target {
-	return target{name: o.GetName(), version: o.GetResourceVersion(), uid: o.GetUID()}
-}
-
-// observeSnapshots finds the EtcdSnapshots of finished jobs that have a Backup.
-func (p *reconcileContext) observeSnapshots(ctx context.Context, s *Observed, backups []backupInfo) error {
-	recorded := map[string]bool{}
-	for _, b := range backups {
-		recorded[b.snapshot] = true
+// whyUnmanaged returns the exemption of a Backup. A Backup that a failed restore protects counts as exempt too, because
+// it stays until a user deletes that RestoreJob.
+func (rc *reconcileContext) whyUnmanaged(
+	backup *backupsv1alpha1.Backup, restores []backupsv1alpha1.RestoreJob,
+) expiry.Exemption {
+	if exemption := rc.scope.ExemptionOf(backup); exemption.Reason != "" {
+		return exemption
 	}
-	list := apis.MetadataList(etcdv1alpha2.GroupVersion.WithKind("EtcdSnapshot"))
-	err := p.Reader.List(ctx, list, client.InNamespace(p.plan.Namespace), client.HasLabels{backupsv1alpha1.LabelFinished})
-	if err != nil && !apierrors.IsNotFound(err) {
+	if job := expiry.FailedRestoreOf(backup, restores); job != "" {
+		return expiry.Exemption{Reason: backupsv1alpha1.ReasonFailedRestore, Subject: job}
+	}
+	return expiry.Exemption{}
+}
+
+// evaluate applies the policy as if nothing were marked yet. It then compares the result with the existing marks, to
+// find the marks to set and the marks to remove.
+func (rc *reconcileContext) evaluate(s *Observed, policy backupstrategy.Retention, backups []backupInfo) {
+	candidates := make([]expiry.Candidate, 0, len(backups))
+	for _, backup := range backups {
+		candidates = append(candidates, backup.Candidate)
+	}
+	result := expiry.Evaluate(policy, rc.plan.Name, candidates, s.Now)
+	rc.successor = result.Successor
+	s.NextExpiry = result.Next
+
+	expired := map[string]bool{}
+	for _, candidate := range result.Expired {
+		expired[candidate.Name] = true
+		s.Expired = append(s.Expired, candidate.Name)
+	}
+
+	deletionsPaused := policy.DryRun || s.ClusterGone
+	for _, backup := range backups {
+		mustStay := !expired[backup.Name] || deletionsPaused
+		switch {
+		case backup.MarkedBy == "" && expired[backup.Name]:
+			rc.toMark = append(rc.toMark, backup.ref)
+			if backup.TakenAt.After(rc.newestToMark) {
+				rc.newestToMark = backup.TakenAt
+			}
+		case backup.MarkedBy == rc.plan.Name && mustStay:
+			rc.toUnmark = append(rc.toUnmark, backup.ref)
+		}
+	}
+	s.Unmarked = len(rc.toMark)
+	s.StaleMarks = len(rc.toUnmark)
+}
+
+// observeSnapshots finds the EtcdSnapshots that are no longer needed: their job has finished, and they have a usable
+// Backup.
+func (rc *reconcileContext) observeSnapshots(ctx context.Context, backups []backupInfo) error {
+	hasUsableBackup := map[string]bool{}
+	for _, backup := range backups {
+		hasUsableBackup[backup.snapshot] = true
+	}
+
+	snapshots := apis.MetadataList(etcdv1alpha2.GroupVersion.WithKind("EtcdSnapshot"))
+	finished := client.HasLabels{backupsv1alpha1.LabelFinished}
+	err := rc.Reader.List(ctx, snapshots, client.InNamespace(rc.plan.Namespace), finished)
+	if client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("list EtcdSnapshots: %w", err)
 	}
-	for i := range list.Items {
-		if o := &list.Items[i]; recorded[o.Name] && o.DeletionTimestamp.IsZero() {
-			p.snapshots = append(p.snapshots, targetOf(o))
+
+	for i := range snapshots.Items {
+		snapshot := &snapshots.Items[i]
+		if hasUsableBackup[snapshot.Name] && snapshot.DeletionTimestamp.IsZero() {
+			rc.snapshots = append(rc.snapshots, refOf(snapshot))
 		}
 	}
-	s.Snapshots = len(p.snapshots)
 	return nil
 }
 
-// observeFailedJobs finds the Plan's finished jobs that have no Backup, and are older than a Backup that expires now.
-func (p *reconcileContext) observeFailedJobs(ctx context.Context, backups []backupInfo) error {
-	if len(p.unmarked) == 0 {
+// observeFailedJobs finds the Plan's finished BackupJobs that have no Backup, and are older than a Backup that is about
+// to be marked. A job that has a Backup is deleted together with that Backup instead.
+func (rc *reconcileContext) observeFailedJobs(ctx context.Context, backups []backupInfo) error {
+	if len(rc.toMark) == 0 {
 		return nil
 	}
-	stored := map[string]bool{}
-	for _, b := range backups {
-		stored[b.name] = true
+
+	// A Backup has the name of its job.
+	hasBackup := map[string]bool{}
+	for _, backup := range backups {
+		hasBackup[backup.Name] = true
 	}
-	list := apis.MetadataList(backupsv1alpha1.GroupVersion.WithKind("BackupJob"))
-	if err := p.Reader.List(ctx, list, client.InNamespace(p.plan.Namespace), client.HasLabels{backupsv1alpha1.LabelFinished}); err != nil {
+
+	jobs := apis.MetadataList(backupsv1alpha1.GroupVersion.WithKind("BackupJob"))
+	finished := client.HasLabels{backupsv1alpha1.LabelFinished}
+	if err := rc.Reader.List(ctx, jobs, client.InNamespace(rc.plan.Namespace), finished); err != nil {
 		return fmt.Errorf("list BackupJobs: %w", err)
 	}
-	for i := range list.Items {
-		if o := &list.Items[i]; metav1.IsControlledBy(o, p.plan) && !stored[o.Name] && o.CreationTimestamp.Time.Before(p.expiredTo) {
-			p.failedJobs = append(p.failedJobs, targetOf(o))
+
+	for i := range jobs.Items {
+		job := &jobs.Items[i]
+		if !metav1.IsControlledBy(job, rc.plan) || hasBackup[job.Name] {
+			continue
+		}
+		if job.CreationTimestamp.Time.Before(rc.newestToMark) {
+			rc.failedJobs = append(rc.failedJobs, refOf(job))
 		}
 	}
 	return nil
 }
 
-// eachBackup visits the Backups of etcd applications in a namespace, one page at a time.
-func eachBackup(ctx context.Context, reader client.Reader, namespace string, visit func(*backupsv1alpha1.Backup) error) error {
-	for next := ""; ; {
+// eachBackup visits the Backups of etcd applications in a namespace. It lists them one page at a time.
+func eachBackup(
+	ctx context.Context, reader client.Reader, namespace string, visit func(*backupsv1alpha1.Backup) error,
+) error {
+	nextPage := ""
+	for {
 		page := &backupsv1alpha1.BackupList{}
-		if err := reader.List(ctx, page, client.InNamespace(namespace), client.Limit(pageSize), client.Continue(next)); err != nil {
+		err := reader.List(ctx, page, client.InNamespace(namespace), client.Limit(pageSize), client.Continue(nextPage))
+		if err != nil {
 			return fmt.Errorf("list Backups: %w", err)
 		}
+
 		for i := range page.Items {
-			if b := &page.Items[i]; backupstrategy.IsEtcdApplication(b.Spec.ApplicationRef) {
-				if err := visit(b); err != nil {
-					return err
-				}
+			backup := &page.Items[i]
+			if !backupstrategy.IsEtcdApplication(backup.Spec.ApplicationRef) {
+				continue
+			}
+			if err := visit(backup); err != nil {
+				return err
 			}
 		}
-		if next = page.Continue; next == "" {
+
+		nextPage = page.Continue
+		if nextPage == "" {
 			return nil
 		}
 	}

@@ -1,4 +1,9 @@
-// Package retention finds the Backups that a Plan's retention policy expires, reports them, and marks them for deletion. See STATES.md.
+// Package retention finds the Backups that a Plan's retention policy expires, reports them, and marks them for
+// deletion. Package expiry decides which Backups expire, and package backupdeletion deletes the marked Backups. See
+// STATES.md.
+//
+// A Backup is "unmanaged" if no retention rule applies to it, for example because it was imported. A second controller,
+// the census, counts such Backups in each namespace.
 package retention
 
 import (
@@ -46,71 +51,119 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	return r.operation.Reconcile(ctx, req)
 }
 
-// init builds the state machine. A Plan's Ready condition belongs to the scheduler, so the state machine's conditions are discarded.
+// init builds the state machine.
 func (r *Reconciler) init() {
 	r.operation = statemachine.Operation[*backupsv1alpha1.Plan, Observed, *reconcileContext, Effect]{
-		Client: r.Client, Now: r.Now, Table: Table, Observe: r.observe,
-		New: func() *backupsv1alpha1.Plan { return &backupsv1alpha1.Plan{} },
-		Status: func(*backupsv1alpha1.Plan) statemachine.Status {
-			return statemachine.Status{Conditions: new([]metav1.Condition)}
-		},
+		Client:  r.Client,
+		Now:     r.Now,
+		Table:   Table,
+		Observe: r.observe,
+		New:     func() *backupsv1alpha1.Plan { return &backupsv1alpha1.Plan{} },
+		Status:  discardedStatus,
 		Hooks: statemachine.Hooks[*backupsv1alpha1.Plan, Observed, *reconcileContext, Effect]{
-			UpdateStatus: updateStatus, AfterStatusPatch: r.report,
+			UpdateStatus:     updateStatus,
+			AfterStatusPatch: r.emitEvent,
 		},
 	}
 }
 
-// updateStatus sets UnmanagedBackups and, unless the action failed, Retention and RetentionPolicy.
-func updateStatus(plan *backupsv1alpha1.Plan, s Observed, p *reconcileContext, d Decision, _ status.Conditions) {
+// discardedStatus gives the state machine conditions that are never saved, because a Plan's Ready condition belongs to
+// the controller that schedules the Plan.
+func discardedStatus(*backupsv1alpha1.Plan) statemachine.Status {
+	return statemachine.Status{Conditions: new([]metav1.Condition)}
+}
+
+// updateStatus sets the condition UnmanagedBackups. Unless the action failed or the decision keeps them, it also sets
+// the conditions Retention and RetentionPolicy.
+func updateStatus(
+	plan *backupsv1alpha1.Plan, s Observed, rc *reconcileContext, decision Decision, _ status.Conditions,
+) {
 	conditions := status.Conditions{List: &plan.Status.Conditions, Generation: plan.Generation}
-	if reason, message := p.unmanaged.describe(); reason != "" {
-		conditions.Set(backupsv1alpha1.ConditionUnmanagedBackups, metav1.ConditionTrue, reason, "%s", message)
-	} else {
+	setUnmanagedCondition(conditions, rc.unmanaged)
+	if decision.Err != nil {
+		return
+	}
+	if decision.Detail == Keep {
+		return
+	}
+	setRetentionCondition(conditions, decision)
+	setPolicyCondition(conditions, s)
+}
+
+func setUnmanagedCondition(conditions status.Conditions, counts unmanagedCounts) {
+	reason, message := counts.describe()
+	if reason == "" {
 		meta.RemoveStatusCondition(conditions.List, backupsv1alpha1.ConditionUnmanagedBackups)
-	}
-	outcome := map[Effect]metav1.ConditionStatus{Pending: metav1.ConditionFalse, InEffect: metav1.ConditionTrue}[d.Detail]
-	switch {
-	case d.Err != nil || d.Detail == Keep:
 		return
-	case d.Detail == Drop:
-		meta.RemoveStatusCondition(conditions.List, backupsv1alpha1.ConditionRetention)
-	default:
-		conditions.Set(backupsv1alpha1.ConditionRetention, outcome, d.Reason, "%s", d.Message)
 	}
+	conditions.Set(backupsv1alpha1.ConditionUnmanagedBackups, metav1.ConditionTrue, reason, "%s", message)
+}
+
+func setRetentionCondition(conditions status.Conditions, decision Decision) {
+	const conditionType = backupsv1alpha1.ConditionRetention
+	switch decision.Detail {
+	case Drop:
+		meta.RemoveStatusCondition(conditions.List, conditionType)
+	case Pending:
+		conditions.Set(conditionType, metav1.ConditionFalse, decision.Reason, "%s", decision.Message)
+	case InEffect:
+		conditions.Set(conditionType, metav1.ConditionTrue, decision.Reason, "%s", decision.Message)
+	}
+}
+
+// setPolicyCondition stores the announced policy in the condition's reason, and the time at which the policy takes
+// effect in its lastTransitionTime. expiry.EffectiveFrom reads both back.
+func setPolicyCondition(conditions status.Conditions, s Observed) {
+	const conditionType = backupsv1alpha1.ConditionRetentionPolicy
 	if s.Policy == "" || s.Invalid != "" {
-		meta.RemoveStatusCondition(conditions.List, backupsv1alpha1.ConditionRetentionPolicy)
+		meta.RemoveStatusCondition(conditions.List, conditionType)
 		return
 	}
-	conditions.SetAt(s.From, backupsv1alpha1.ConditionRetentionPolicy, metav1.ConditionTrue, expiry.PolicyReason(s.Policy), s.announcement())
+	reason := expiry.PolicyReason(s.Policy)
+	conditions.SetAt(s.EffectiveFrom, conditionType, metav1.ConditionTrue, reason, s.announcement())
 }
 
-// report emits an event for expired Backups and for an invalid policy.
-func (r *Reconciler) report(before, _ *backupsv1alpha1.Plan, _ *reconcileContext, d Decision, changed bool) {
-	switch {
-	case !changed || d.Err != nil:
-	case d.Reason == backupsv1alpha1.ReasonRetentionInvalid:
-		r.Events.Eventf(before, nil, corev1.EventTypeWarning, d.Reason, "Retention", "%s", statemachine.EventNote(d.Message))
-	case d.Reason == backupsv1alpha1.ReasonRemoving, d.Reason == backupsv1alpha1.ReasonAnnounced:
-		r.Events.Eventf(before, nil, corev1.EventTypeNormal, d.Reason, "Retention", "%s", statemachine.EventNote(d.Message))
+// emitEvent reports expired Backups and an invalid policy in an event, if the Plan's status has changed.
+func (r *Reconciler) emitEvent(plan, _ *backupsv1alpha1.Plan, _ *reconcileContext, decision Decision, changed bool) {
+	if decision.Err != nil {
+		return
+	}
+	if !changed {
+		return
+	}
+
+	note := statemachine.EventNote(decision.Message)
+	switch decision.Reason {
+	case backupsv1alpha1.ReasonRetentionInvalid:
+		r.Events.Eventf(plan, nil, corev1.EventTypeWarning, decision.Reason, "Retention", "%s", note)
+	case backupsv1alpha1.ReasonRemoving, backupsv1alpha1.ReasonAnnounced:
+		r.Events.Eventf(plan, nil, corev1.EventTypeNormal, decision.Reason, "Retention", "%s", note)
 	}
 }
 
-// SetupWithManager watches Plans, BackupClasses, EtcdClusters and the metadata of Backups. It also starts the census.
+// SetupWithManager watches Plans, BackupClasses, RestoreJobs, EtcdClusters and the metadata of Backups. It also starts
+// the census.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	edited := builder.WithPredicates(predicate.Or(predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}))
-	everywhere := handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, _ client.Object) []reconcile.Request { return r.plans(ctx) })
+	specChanged := predicate.GenerationChangedPredicate{}
+	edited := predicate.Or(specChanged, predicate.AnnotationChangedPredicate{})
+	allPlans := handler.EnqueueRequestsFromMapFunc(r.allPlans)
+
 	b := ctrl.NewControllerManagedBy(mgr).Named("retention").
-		For(&backupsv1alpha1.Plan{}, edited).
-		Watches(&backupsv1alpha1.BackupClass{}, everywhere, builder.WithPredicates(predicate.GenerationChangedPredicate{}))
-	watchScope(b, false, func(ctx context.Context, o client.Object) []reconcile.Request {
-		return r.plans(ctx, client.InNamespace(o.GetNamespace()))
-	})
+		For(&backupsv1alpha1.Plan{}, builder.WithPredicates(edited)).
+		Watches(&backupsv1alpha1.BackupClass{}, allPlans, builder.WithPredicates(specChanged))
+	scopeWatcher{requests: r.plansOfNamespace}.addTo(b)
 	if err := ratelimit.Complete(b, controller.Options{}, r, r.Wrap); err != nil {
 		return err
 	}
 	return r.setupCensus(mgr)
 }
 
-func (r *Reconciler) plans(ctx context.Context, options ...client.ListOption) []reconcile.Request {
-	return enqueue.All(ctx, r, &backupsv1alpha1.PlanList{}, options...)
+// allPlans returns a request for every Plan.
+func (r *Reconciler) allPlans(ctx context.Context, _ client.Object) []reconcile.Request {
+	return enqueue.All(ctx, r, &backupsv1alpha1.PlanList{})
+}
+
+// plansOfNamespace returns a request for each Plan in an object's namespace.
+func (r *Reconciler) plansOfNamespace(ctx context.Context, object client.Object) []reconcile.Request {
+	return enqueue.All(ctx, r, &backupsv1alpha1.PlanList{}, client.InNamespace(object.GetNamespace()))
 }

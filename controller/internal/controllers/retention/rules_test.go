@@ -15,7 +15,7 @@ import (
 
 // inEffect has a policy that is in effect, and two expired Backups.
 func inEffect(edits ...func(*Observed)) Observed {
-	s := Observed{Now: now, Supported: true, Policy: "maxCount=1", From: now.Add(-time.Hour), Expired: []string{"a", "b"}, Unmarked: 2}
+	s := Observed{Now: now, Supported: true, Policy: "maxCount=1", EffectiveFrom: now.Add(-time.Hour), Expired: []string{"a", "b"}, Unmarked: 2}
 	s.Reported = s.message()
 	for _, edit := range edits {
 		edit(&s)
@@ -39,14 +39,14 @@ func TestDecide(t *testing.T) {
 		{"Invalid", statemachine.Fail, Pending, inEffect(func(s *Observed) { s.Invalid, s.Policy = "x", "" }), 0},
 		{"Off", statemachine.Succeed, Drop, inEffect(func(s *Observed) { s.Policy = "" }), 0},
 		{"NoPolicy", statemachine.Idle, Keep, inEffect(func(s *Observed) { s.Policy, s.Reported = "", "" }), 0},
-		{"ApplicationGone", statemachine.Wait, Pending, inEffect(func(s *Observed) { s.Gone = true }), resync},
+		{"ApplicationGone", statemachine.Wait, Pending, inEffect(func(s *Observed) { s.ClusterGone = true }), resync},
 		{"DryRun", statemachine.Wait, Pending, inEffect(func(s *Observed) { s.DryRun = true }), resync},
-		{"Announce", statemachine.Wait, Pending, inEffect(func(s *Observed) { s.From = now.Add(time.Minute) }), time.Minute},
+		{"Announce", statemachine.Wait, Pending, inEffect(func(s *Observed) { s.EffectiveFrom = now.Add(time.Minute) }), time.Minute},
 		{"Report", statemachine.Persist, InEffect, inEffect(func(s *Observed) { s.Reported = "something else" }), statemachine.Immediately},
 		{"Mark", statemachine.Do, InEffect, inEffect(), statemachine.Immediately},
 		{"DeleteSnapshots", statemachine.Do, Keep, inEffect(func(s *Observed) { s.Unmarked, s.Snapshots = 0, 1 }), statemachine.Immediately},
 		{"Removing", statemachine.Wait, InEffect, inEffect(func(s *Observed) { s.Unmarked = 0 }), resync},
-		{"Idle", statemachine.Succeed, InEffect, inEffect(none, func(s *Observed) { s.Next = now.Add(time.Hour) }), time.Hour},
+		{"Idle", statemachine.Succeed, InEffect, inEffect(none, func(s *Observed) { s.NextExpiry = now.Add(time.Hour) }), time.Hour},
 	} {
 		d := Table.Decide(c.observed)
 		require.Equal(t, []any{c.rule, c.verb, c.effect, c.requeueAfter}, []any{d.Rule, d.Verb, d.Detail, d.RequeueAfter})

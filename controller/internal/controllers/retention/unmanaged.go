@@ -11,42 +11,55 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// unmanaged counts Backups by their exemption.
-type unmanaged map[expiry.Exemption]int
+// unmanagedCounts counts the Backups to which no retention rule applies, by their exemption.
+type unmanagedCounts map[expiry.Exemption]int
 
-// add counts a Backup, unless rules apply to it or a user has already decided to keep or delete it.
-func (u unmanaged) add(b *backupsv1alpha1.Backup, e expiry.Exemption) {
-	if e.Reason != "" && b.Annotations[backupsv1alpha1.AnnotationRemove] == "" && b.DeletionTimestamp.IsZero() {
-		u[e]++
+// add counts a Backup, unless the rules apply to it, or a user has already decided to keep or delete it.
+func (u unmanagedCounts) add(backup *backupsv1alpha1.Backup, exemption expiry.Exemption) {
+	if exemption.Reason == "" {
+		return
 	}
+	pinnedOrMarked := backup.Annotations[backupsv1alpha1.AnnotationRemove] != ""
+	if pinnedOrMarked || !backup.DeletionTimestamp.IsZero() {
+		return
+	}
+	u[exemption]++
 }
 
 // describe returns the reason and message of the condition UnmanagedBackups. Both are empty if no Backup was counted.
-func (u unmanaged) describe() (reason, message string) {
-	all := slices.SortedFunc(maps.Keys(u), func(a, b expiry.Exemption) int {
+func (u unmanagedCounts) describe() (reason, message string) {
+	exemptions := slices.SortedFunc(maps.Keys(u), func(a, b expiry.Exemption) int {
 		return strings.Compare(a.Reason+a.Subject, b.Reason+b.Subject)
 	})
-	if len(all) == 0 {
+	if len(exemptions) == 0 {
 		return "", ""
 	}
-	total, details := 0, make([]string, 0, len(all))
-	for _, e := range all {
-		total += u[e]
-		details = append(details, fmt.Sprintf("%d %s", u[e], explain(e)))
+
+	total := 0
+	details := make([]string, 0, len(exemptions))
+	for _, exemption := range exemptions {
+		total += u[exemption]
+		details = append(details, fmt.Sprintf("%d %s", u[exemption], explainExemption(exemption)))
 	}
-	return all[0].Reason, fmt.Sprintf("No retention rule applies to %s: %s", text.Count(total, "Backup"), strings.Join(details, "; "))
+	message = fmt.Sprintf("No retention rule applies to %s: %s",
+		text.Count(total, "Backup"), strings.Join(details, "; "))
+	return exemptions[0].Reason, message
 }
 
-func explain(e expiry.Exemption) string {
-	switch e.Reason {
+// explainExemption says why some Backups are unmanaged, and what a user can do about it. The text follows their number.
+func explainExemption(exemption expiry.Exemption) string {
+	switch exemption.Reason {
 	case backupsv1alpha1.ReasonNotAdopted:
 		return fmt.Sprintf("imported (to adopt a Backup, remove its label %s)", backupsv1alpha1.LabelImported)
 	case backupsv1alpha1.ReasonFailedRestore:
-		return fmt.Sprintf("kept for the failed RestoreJob %q (delete that job once the failure is resolved)", e.Subject)
+		return fmt.Sprintf("kept for the failed RestoreJob %q (delete that job once the failure is resolved)",
+			exemption.Subject)
 	case backupsv1alpha1.ReasonEarlierLineage:
 		return fmt.Sprintf("of an earlier lineage (if its data is no longer needed, annotate this Plan with %s=%s)",
-			backupsv1alpha1.AnnotationReleaseLineages, e.Subject)
+			backupsv1alpha1.AnnotationReleaseLineages, exemption.Subject)
+	default:
+		return fmt.Sprintf("of Plan %q, which this application no longer has "+
+			"(recreate it, or annotate each Backup with %s=true or false)",
+			exemption.Subject, backupsv1alpha1.AnnotationRemove)
 	}
-	return fmt.Sprintf("of Plan %q, which this application no longer has (recreate it, or annotate each Backup with %s=true or false)",
-		e.Subject, backupsv1alpha1.AnnotationRemove)
 }

@@ -23,41 +23,76 @@ const debounce = 5 * time.Second
 
 type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
 
-// watchScope enqueues requests when Backups, Plans, RestoreJobs or EtcdClusters change in a way that affects which rules apply to which
-// Backup. With initial, it also does so for the objects that exist at startup.
-func watchScope(b *builder.Builder, initial bool, requests handler.MapFunc) {
-	later := func(ctx context.Context, o client.Object, q queue) {
-		for _, request := range requests(ctx, o) {
-			q.AddAfter(request, debounce)
-		}
+// scopeWatcher enqueues requests when Backups, Plans, RestoreJobs or EtcdClusters change in a way that affects which
+// retention rules apply to which Backup.
+type scopeWatcher struct {
+	// requests maps the object that has changed to the requests to enqueue.
+	requests handler.MapFunc
+	// includeInitial also enqueues requests for the objects that exist at startup.
+	includeInitial bool
+}
+
+// addTo adds the watches to a controller.
+func (w scopeWatcher) addTo(b *builder.Builder) {
+	b.WatchesMetadata(&backupsv1alpha1.Backup{}, w.handler(backupProtectionChanged))
+	b.Watches(&backupsv1alpha1.Plan{}, w.handler(planScopeChanged))
+	b.Watches(&backupsv1alpha1.RestoreJob{}, w.handler(restoreProgressChanged))
+	b.Watches(etcdv1alpha2.WholeCluster(), w.handler(clusterReplaced))
+}
+
+// handler enqueues requests for creations, for deletions, and for the updates that changed accepts.
+func (w scopeWatcher) handler(changed func(before, after client.Object) bool) handler.Funcs {
+	return handler.Funcs{
+		CreateFunc: func(ctx context.Context, e event.CreateEvent, q queue) {
+			if w.includeInitial || !e.IsInInitialList {
+				w.enqueueLater(ctx, e.Object, q)
+			}
+		},
+		UpdateFunc: func(ctx context.Context, e event.UpdateEvent, q queue) {
+			if changed(e.ObjectOld, e.ObjectNew) {
+				w.enqueueLater(ctx, e.ObjectNew, q)
+			}
+		},
+		DeleteFunc: func(ctx context.Context, e event.DeleteEvent, q queue) {
+			w.enqueueLater(ctx, e.Object, q)
+		},
 	}
-	on := func(changed func(before, after client.Object) bool) handler.Funcs {
-		return handler.Funcs{
-			CreateFunc: func(ctx context.Context, e event.CreateEvent, q queue) {
-				if initial || !e.IsInInitialList {
-					later(ctx, e.Object, q)
-				}
-			},
-			UpdateFunc: func(ctx context.Context, e event.UpdateEvent, q queue) {
-				if changed(e.ObjectOld, e.ObjectNew) {
-					later(ctx, e.ObjectNew, q)
-				}
-			},
-			DeleteFunc: func(ctx context.Context, e event.DeleteEvent, q queue) { later(ctx, e.Object, q) },
-		}
+}
+
+func (w scopeWatcher) enqueueLater(ctx context.Context, object client.Object, q queue) {
+	for _, request := range w.requests(ctx, object) {
+		q.AddAfter(request, debounce)
 	}
-	b.WatchesMetadata(&backupsv1alpha1.Backup{}, on(func(before, after client.Object) bool {
-		return backupsv1alpha1.IsImported(before) != backupsv1alpha1.IsImported(after) ||
-			expiry.RetainedByLog(before) != expiry.RetainedByLog(after) ||
-			backupsv1alpha1.ToKeep(before) != backupsv1alpha1.ToKeep(after) || !offsite.HoldUntil(before).Equal(offsite.HoldUntil(after))
-	}))
-	b.Watches(&backupsv1alpha1.Plan{}, on(func(before, after client.Object) bool {
-		const release = backupsv1alpha1.AnnotationReleaseLineages
-		return before.GetGeneration() != after.GetGeneration() || before.GetAnnotations()[release] != after.GetAnnotations()[release]
-	}))
-	b.Watches(&backupsv1alpha1.RestoreJob{}, on(func(before, after client.Object) bool {
-		return deletionmark.RestoreInProgress(before.(*backupsv1alpha1.RestoreJob)) !=
-			deletionmark.RestoreInProgress(after.(*backupsv1alpha1.RestoreJob))
-	}))
-	b.Watches(etcdv1alpha2.WholeCluster(), on(func(before, after client.Object) bool { return before.GetUID() != after.GetUID() }))
+}
+
+// backupProtectionChanged reports whether a Backup has gained or lost a reason to be kept.
+func backupProtectionChanged(before, after client.Object) bool {
+	importChanged := backupsv1alpha1.IsImported(before) != backupsv1alpha1.IsImported(after)
+	pinChanged := backupsv1alpha1.ToKeep(before) != backupsv1alpha1.ToKeep(after)
+	if importChanged || pinChanged {
+		return true
+	}
+	if expiry.RetainedByLog(before) != expiry.RetainedByLog(after) {
+		return true
+	}
+	return !offsite.HoldUntil(before).Equal(offsite.HoldUntil(after))
+}
+
+// planScopeChanged reports whether a Plan's spec, or the list of lineages that the Plan releases, has changed.
+func planScopeChanged(before, after client.Object) bool {
+	const released = backupsv1alpha1.AnnotationReleaseLineages
+	specChanged := before.GetGeneration() != after.GetGeneration()
+	releasedChanged := before.GetAnnotations()[released] != after.GetAnnotations()[released]
+	return specChanged || releasedChanged
+}
+
+func restoreProgressChanged(before, after client.Object) bool {
+	wasInProgress := deletionmark.RestoreInProgress(before.(*backupsv1alpha1.RestoreJob))
+	isInProgress := deletionmark.RestoreInProgress(after.(*backupsv1alpha1.RestoreJob))
+	return wasInProgress != isInProgress
+}
+
+// clusterReplaced reports whether an EtcdCluster was deleted and created again, which a watch may deliver as an update.
+func clusterReplaced(before, after client.Object) bool {
+	return before.GetUID() != after.GetUID()
 }
