@@ -8,7 +8,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
@@ -27,14 +26,14 @@ import (
 )
 
 const (
+	// auditTimeout bounds one comparison, from the moment at which it gets a worker.
 	auditTimeout = time.Hour
-	// auditsAtOnce is how many etcds may have an audit running or waiting for a worker. The workers' queue limits the load.
-	auditsAtOnce = 64
-	// auditRetry follows a transient error.
+	// auditRetry is the requeue interval after a transient error.
 	auditRetry = 5 * time.Minute
-	// maxAttempts is above 1 because a single kill may have another cause, such as a lost node.
+	// maxAttempts is how often the controller may be killed during an audit before the audit is skipped. It is above 1
+	// because a single kill may have another cause, such as a lost node.
 	maxAttempts = 2
-	// maxMismatches bounds the ledger.
+	// maxMismatches is the number of mismatches that the ledger holds at most.
 	maxMismatches = 32
 	// cleanupTimeout bounds the write that ends an attempt, which also runs while the controller shuts down.
 	cleanupTimeout = 5 * time.Second
@@ -42,153 +41,239 @@ const (
 
 var errBasesChanged = errors.New("one of the bases is being deleted")
 
-// audit compares one base plus the log with the next base.
+// audit applies the log to the previous base, and compares the result with the next base. Its outcome and its count of
+// attempts are stored in the annotation of the previous base.
 type audit struct {
 	*Reconciler
 	key            client.ObjectKey
 	previous, next logstate.Base
-	started        time.Time // when it last got a worker
-	// confirmed are the bases as their signed records have them.
-	confirmed logstate.Mismatch
+	// started is when the audit last got a worker, or zero.
+	started time.Time
+	// auditedRange is the range of the log that a mismatch would be saved for. It comes from the annotations at first,
+	// and from the signed base records once these have been read.
+	auditedRange logstate.Mismatch
 }
 
-// dueAudit returns the oldest base that awaits its audit, and the next one.
-func dueAudit(backups []metav1.PartialObjectMetadata, now time.Time) (previous, next logstate.Base, due bool) {
+// comparison is the result of running an audit once.
+type comparison struct {
+	// finding says what is wrong with the log. It is empty if the audit has passed.
+	finding string
+	// damaged means that the log could not be read, which a restore notices too.
+	damaged bool
+}
+
+// auditNext runs at most one audit of an etcd. It returns when to try again, or 0. Saving the outcome triggers another
+// reconcile, which runs the next audit.
+func (r *Reconciler) auditNext(ctx context.Context, key client.ObjectKey) (time.Duration, error) {
+	cached, err := r.findDueAudit(ctx, r.Metadata, key)
+	if err != nil {
+		return 0, err
+	}
+	if cached == nil {
+		return 0, nil
+	}
+
+	// The cache may be behind, and an audit is expensive, so the API server decides.
+	due, err := r.findDueAudit(ctx, r.Reader, key)
+	if err != nil {
+		return 0, err
+	}
+	if due == nil {
+		return 0, nil
+	}
+	return due.run(ctx)
+}
+
+// findDueAudit returns the audit of the oldest base that awaits its audit, or nil.
+func (r *Reconciler) findDueAudit(ctx context.Context, reader client.Reader, key client.ObjectKey) (*audit, error) {
+	backups, err := logstate.Backups(ctx, reader, key)
+	if err != nil {
+		return nil, err
+	}
+
+	now := r.Now()
+	var oldest *audit
 	for i := range backups {
-		n, awaits := logstate.AwaitsAudit(&backups[i], backups, now)
-		if b, _ := logstate.BaseOf(&backups[i]); awaits && (!due || logstate.CompareBases(b, previous) < 0) {
-			previous, next, due = b, n, true
+		next, awaits := logstate.AwaitsAudit(&backups[i], backups, now)
+		if !awaits {
+			continue
+		}
+		previous, _ := logstate.BaseOf(&backups[i])
+		if oldest == nil || logstate.CompareBases(previous, oldest.previous) < 0 {
+			oldest = &audit{Reconciler: r, key: key, previous: previous, next: next}
 		}
 	}
-	return previous, next, due
+	return oldest, nil
 }
 
-// auditNext runs at most one audit of an etcd, and returns when to try again. Its result triggers the next one.
-func (r *Reconciler) auditNext(ctx context.Context, key client.ObjectKey) (time.Duration, error) {
-	a := &audit{Reconciler: r, key: key}
-	if due, err := a.choose(ctx, r.Metadata); err != nil || !due {
-		return 0, err
-	}
-	if due, err := a.choose(ctx, r.Reader); err != nil || !due {
-		return 0, err
-	}
+// run performs the audit and saves its outcome. It returns when to try again, or 0.
+func (a *audit) run(ctx context.Context) (time.Duration, error) {
 	if a.previous.AuditAttempts >= maxAttempts {
 		return 0, a.skip(ctx, fmt.Errorf("the controller was killed %d times while it ran", a.previous.AuditAttempts))
 	}
-	finding, damaged, err := a.compare(ctx)
-	if err == nil && finding != "" { // a download can be corrupted in transit
-		finding, damaged, err = a.compare(ctx)
+
+	result, err := a.compare(ctx)
+	if err != nil {
+		return a.handleError(ctx, err)
 	}
-	switch {
-	case err == nil && finding == "":
+	if result.finding == "" {
 		return 0, a.pass(ctx)
-	case err == nil:
-		return 0, a.fail(ctx, finding, damaged)
-	case ctx.Err() != nil, errors.Is(err, errBasesChanged):
+	}
+
+	// A download can be corrupted in transit, so a second run has to confirm the finding.
+	result, err = a.compare(ctx)
+	if err != nil {
+		return a.handleError(ctx, err)
+	}
+	if result.finding == "" {
+		return 0, a.pass(ctx)
+	}
+	return 0, a.fail(ctx, result)
+}
+
+// handleError postpones or skips an audit that has no result. It returns when to try again, or 0.
+func (a *audit) handleError(ctx context.Context, err error) (time.Duration, error) {
+	shuttingDown := ctx.Err() != nil
+	switch {
+	case shuttingDown || errors.Is(err, errBasesChanged):
 		return auditRetry, a.postpone(ctx)
 	case fault.ClassOf(err) == fault.Terminal:
 		return 0, a.skip(ctx, err)
+	default:
+		log.FromContext(ctx).Error(err, "cannot audit a change log yet", "backup", a.previous.Backup)
+		return auditRetry, a.postpone(ctx)
 	}
-	log.FromContext(ctx).Error(err, "cannot audit a change log yet", "backup", a.previous.Backup)
-	return auditRetry, a.postpone(ctx)
 }
 
-func (a *audit) choose(ctx context.Context, from client.Reader) (due bool, err error) {
-	backups, err := logstate.Backups(ctx, from, a.key)
-	a.previous, a.next, due = dueAudit(backups, a.Now())
-	return due, err
-}
-
-// stillDue returns errBasesChanged if another audit, or none, is due by now.
-func (a *audit) stillDue(ctx context.Context) error {
-	again := &audit{Reconciler: a.Reconciler, key: a.key}
-	due, err := again.choose(ctx, a.Reader)
-	if err == nil && (!due || again.previous.Backup != a.previous.Backup || again.next.Backup != a.next.Backup) {
-		return errBasesChanged
-	}
-	return err
-}
-
-// compare returns what is wrong with the log, or "". damaged means that it could not be read, which a restore notices too.
-func (a *audit) compare(ctx context.Context) (finding string, damaged bool, err error) {
-	a.confirmed = logstate.Mismatch{LogID: a.previous.LogID, From: a.previous.Revision, To: a.next.Revision, Since: a.previous.Start}
-	previous, err := a.source(ctx, a.previous.Backup)
+// checkStillDue returns errBasesChanged if this audit is no longer the audit that is due.
+func (a *audit) checkStillDue(ctx context.Context) error {
+	due, err := a.findDueAudit(ctx, a.Reader, a.key)
 	if err != nil {
-		return "", false, err
-	}
-	next, err := a.source(ctx, a.next.Backup)
-	if err != nil {
-		return "", false, err
-	}
-	task := verifier.Task{Started: a.start, Timeout: auditTimeout, Interruptions: a.previous.AuditAttempts}
-	finding, err = a.Store.Audit(ctx, a.key.Namespace, previous, next, task, func(ctx context.Context) (worker.AuditedLog, error) {
-		return a.findLog(ctx, previous, next)
-	})
-	late := !a.started.IsZero() && a.Now().Sub(a.started) > auditTimeout-time.Minute // otherwise only one request has timed out
-	switch {
-	case errors.Is(err, changelog.ErrDamaged), errors.Is(err, changelog.ErrUnreachable), errors.Is(err, changelog.ErrNoLog):
-		return status.Brief(err.Error()), true, nil
-	case errors.Is(err, context.DeadlineExceeded) && late:
-		return "", false, fault.Terminalf(backupsv1alpha1.ReasonDeadlineExceeded, "it did not end within %s", auditTimeout)
-	}
-	return finding, false, err
-}
-
-func (a *audit) source(ctx context.Context, name string) (location.Source, error) {
-	b := &backupsv1alpha1.Backup{}
-	if err := a.Reader.Get(ctx, client.ObjectKey{Namespace: a.key.Namespace, Name: name}, b); err != nil {
-		return location.Source{}, fmt.Errorf("read Backup %q: %w", name, err)
-	}
-	return a.Sources.Source(ctx, b)
-}
-
-// start counts the attempt once it has a worker, so that the next leader knows if this one is killed during it.
-func (a *audit) start(ctx context.Context, interruptions int) error {
-	a.started = a.Now()
-	if err := a.stillDue(ctx); err != nil {
 		return err
 	}
-	return a.update(ctx, func(b *logstate.Base) { b.AuditAttempts = interruptions })
+	if due == nil {
+		return errBasesChanged
+	}
+	if due.previous.Backup != a.previous.Backup || due.next.Backup != a.next.Backup {
+		return errBasesChanged
+	}
+	return nil
 }
 
-// findLog returns the log between the two bases.
-func (a *audit) findLog(ctx context.Context, previous, next location.Source) (none worker.AuditedLog, _ error) {
+// compare has a worker run the audit once.
+func (a *audit) compare(ctx context.Context) (comparison, error) {
+	a.auditedRange = logstate.Mismatch{
+		LogID: a.previous.LogID,
+		From:  a.previous.Revision,
+		To:    a.next.Revision,
+		Since: a.previous.Start,
+	}
+	previous, err := a.locateSnapshot(ctx, a.previous.Backup)
+	if err != nil {
+		return comparison{}, err
+	}
+	next, err := a.locateSnapshot(ctx, a.next.Backup)
+	if err != nil {
+		return comparison{}, err
+	}
+
+	task := verifier.Task{Started: a.beginAttempt, Timeout: auditTimeout, Interruptions: a.previous.AuditAttempts}
+	findLog := func(ctx context.Context) (worker.AuditedLog, error) { return a.findLog(ctx, previous, next) }
+	finding, err := a.Store.Audit(ctx, a.key.Namespace, previous, next, task, findLog)
+	switch {
+	case isUnreadableLog(err):
+		return comparison{finding: status.Brief(err.Error()), damaged: true}, nil
+	case errors.Is(err, context.DeadlineExceeded) && a.timeUsedUp():
+		return comparison{}, fault.Terminalf(backupsv1alpha1.ReasonDeadlineExceeded,
+			"it did not end within %s", auditTimeout)
+	case err != nil:
+		return comparison{}, err
+	default:
+		return comparison{finding: finding}, nil
+	}
+}
+
+// isUnreadableLog reports whether an error means that segments or base records are missing or damaged.
+func isUnreadableLog(err error) bool {
+	return errors.Is(err, changelog.ErrDamaged) ||
+		errors.Is(err, changelog.ErrUnreachable) ||
+		errors.Is(err, changelog.ErrNoLog)
+}
+
+// timeUsedUp reports whether the audit has run for about auditTimeout. If a deadline is exceeded earlier, only a single
+// request has timed out, and the audit can be repeated.
+func (a *audit) timeUsedUp() bool {
+	if a.started.IsZero() {
+		return false
+	}
+	return a.Now().Sub(a.started) > auditTimeout-time.Minute
+}
+
+// locateSnapshot returns the object of the named Backup.
+func (a *audit) locateSnapshot(ctx context.Context, name string) (location.Source, error) {
+	backup := &backupsv1alpha1.Backup{}
+	if err := a.Reader.Get(ctx, client.ObjectKey{Namespace: a.key.Namespace, Name: name}, backup); err != nil {
+		return location.Source{}, fmt.Errorf("read Backup %q: %w", name, err)
+	}
+	return a.Sources.Source(ctx, backup)
+}
+
+// beginAttempt is called when the audit has got a worker. It saves the count of attempts, so that the next leader knows
+// if this controller is killed during the attempt.
+func (a *audit) beginAttempt(ctx context.Context, interruptions int) error {
+	a.started = a.Now()
+	// The audit may have waited a long time for its worker.
+	if err := a.checkStillDue(ctx); err != nil {
+		return err
+	}
+	return a.updatePrevious(ctx, func(base *logstate.Base) { base.AuditAttempts = interruptions })
+}
+
+// findLog returns the log between the two bases. It relies on their signed records, and not on their annotations.
+func (a *audit) findLog(ctx context.Context, previous, next location.Source) (worker.AuditedLog, error) {
 	keys, err := logstate.TrustedKeys(ctx, a.Reader, a.Namespace)
 	if err != nil {
-		return none, err
+		return worker.AuditedLog{}, err
 	}
 	dir, err := a.Store.LogDirectory(ctx, a.key.Namespace, previous)
 	if err != nil {
-		return none, err
+		return worker.AuditedLog{}, err
 	}
+
 	from, err := changelog.FindBase(ctx, dir, keys, a.key.Namespace, previous.Checksum)
 	if err != nil {
-		return none, err
+		return worker.AuditedLog{}, err
 	}
 	to, err := changelog.FindBase(ctx, dir, keys, a.key.Namespace, next.Checksum)
 	if err != nil {
-		return none, err
+		return worker.AuditedLog{}, err
 	}
 	if from.LogID != to.LogID || to.Revision < from.Revision {
-		return none, fault.Terminalf(backupsv1alpha1.ReasonChangeLogNotFound, "the two Backups are not successive bases of one log")
+		return worker.AuditedLog{}, fault.Terminalf(backupsv1alpha1.ReasonChangeLogNotFound,
+			"the two Backups are not successive bases of one log")
 	}
-	a.confirmed.LogID, a.confirmed.From, a.confirmed.To = from.LogID, from.Revision, to.Revision
-	s, _, err := logstate.Get(ctx, a.Reader, a.Namespace, a.key.Namespace, a.key.Name)
+	a.auditedRange.LogID = from.LogID
+	a.auditedRange.From = from.Revision
+	a.auditedRange.To = to.Revision
+
+	state, _, err := a.readState(ctx, a.Reader, a.key)
 	if err != nil {
-		return none, err
+		return worker.AuditedLog{}, err
 	}
-	l, known := s.Log(from.LogID)
+	l, known := state.Log(from.LogID)
 	if !known {
-		return none, fault.Terminalf(backupsv1alpha1.ReasonChangeLogNotFound, "the head of the log is lost")
+		return worker.AuditedLog{}, fault.Terminalf(backupsv1alpha1.ReasonChangeLogNotFound,
+			"the head of the log is lost")
 	}
 	return worker.AuditedLog{Keys: keys, Base: from, Head: l.Head, To: to.Revision, Filter: l.Filter}, nil
 }
 
+// pass ends the audit as passed, and clears the alarm of an earlier audit that failed.
 func (a *audit) pass(ctx context.Context) error {
-	err := a.updateLedger(ctx, a.key, func(s *logstate.State) bool {
-		failed := s.Ledger.AuditFailed
-		s.Ledger.AuditFailed = false
-		return failed
+	err := a.updateLedger(ctx, a.key, func(state *logstate.State) bool {
+		hadFailed := state.Ledger.AuditFailed
+		state.Ledger.AuditFailed = false
+		return hadFailed
 	})
 	if err != nil {
 		return errors.Join(err, a.postpone(ctx))
@@ -196,76 +281,100 @@ func (a *audit) pass(ctx context.Context) error {
 	return a.finish(ctx, logstate.AuditPassed)
 }
 
-// fail saves the mismatch in the ledger first, because restores and the other bases' windows rely on that.
-func (a *audit) fail(ctx context.Context, finding string, damaged bool) error {
-	err := a.stillDue(ctx)
-	if errors.Is(err, errBasesChanged) { // that explains the finding
+// fail ends the audit with a mismatch. It saves the mismatch in the ledger first, because restores and the windows of
+// the other bases rely on the ledger.
+func (a *audit) fail(ctx context.Context, result comparison) error {
+	err := a.checkStillDue(ctx)
+	if errors.Is(err, errBasesChanged) {
+		// The deletion of a base also deletes its record and segments, which explains the finding.
 		return a.postpone(ctx)
-	} else if err != nil {
+	}
+	if err != nil {
 		return errors.Join(err, a.postpone(ctx))
 	}
-	m := a.confirmed
-	m.Finding, m.Damaged = finding, damaged
-	err = a.updateLedger(ctx, a.key, func(s *logstate.State) bool {
-		others := slices.DeleteFunc(s.Ledger.Mismatches, func(o logstate.Mismatch) bool { return o.LogID == m.LogID && o.From == m.From })
-		s.Ledger.Mismatches, s.Ledger.AuditFailed = append(others[max(0, len(others)+1-maxMismatches):], m), true
+
+	mismatch := a.auditedRange
+	mismatch.Finding = result.finding
+	mismatch.Damaged = result.damaged
+	err = a.updateLedger(ctx, a.key, func(state *logstate.State) bool {
+		state.Ledger.Mismatches = addMismatch(state.Ledger.Mismatches, mismatch)
+		state.Ledger.AuditFailed = true
 		return true
 	})
 	if err != nil {
 		return errors.Join(err, a.postpone(ctx))
 	}
-	log.FromContext(ctx).Info("a change log failed its audit", "backup", a.previous.Backup, "next", a.next.Backup, "log", m.LogID)
+
+	log.FromContext(ctx).Info("a change log failed its audit",
+		"backup", a.previous.Backup, "next", a.next.Backup, "log", mismatch.LogID)
 	return a.finish(ctx, logstate.AuditMismatch)
 }
 
+// addMismatch appends a mismatch, in place of an earlier mismatch after the same base. If there are then too many, it
+// drops the oldest.
+func addMismatch(mismatches []logstate.Mismatch, added logstate.Mismatch) []logstate.Mismatch {
+	mismatches = slices.DeleteFunc(mismatches, func(m logstate.Mismatch) bool {
+		return m.LogID == added.LogID && m.From == added.From
+	})
+	mismatches = append(mismatches, added)
+	if excess := len(mismatches) - maxMismatches; excess > 0 {
+		return mismatches[excess:]
+	}
+	return mismatches
+}
+
+// skip gives up on the audit, and says why in an event on the previous base.
 func (a *audit) skip(ctx context.Context, cause error) error {
-	b := &backupsv1alpha1.Backup{}
-	if err := a.Reader.Get(ctx, client.ObjectKey{Namespace: a.key.Namespace, Name: a.previous.Backup}, b); err != nil {
+	backup := &backupsv1alpha1.Backup{}
+	if err := a.Reader.Get(ctx, a.previousKey(), backup); err != nil {
 		return client.IgnoreNotFound(err)
 	}
-	a.Events.Eventf(b, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonAuditSkipped, "Audit", "%s", statemachine.EventNote(
-		fmt.Sprintf("The audit of the change log up to Backup %q was skipped, and its window stays usable: %v", a.next.Backup, cause)))
+
+	message := fmt.Sprintf("The audit of the change log up to Backup %q was skipped, and its window stays usable: %v",
+		a.next.Backup, cause)
+	a.Events.Eventf(backup, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonAuditSkipped, "Audit",
+		"%s", statemachine.EventNote(message))
 	log.FromContext(ctx).Error(cause, "skipped the audit of a change log", "backup", a.previous.Backup)
 	return a.finish(ctx, logstate.AuditSkipped)
 }
 
-func (a *audit) finish(ctx context.Context, result string) error {
-	metrics.ChangeLogAudits.WithLabelValues(result).Inc()
-	return a.update(ctx, func(b *logstate.Base) { b.Audit, b.AuditAttempts = result, 0 })
+// finish saves the outcome of the audit.
+func (a *audit) finish(ctx context.Context, outcome string) error {
+	metrics.ChangeLogAudits.WithLabelValues(outcome).Inc()
+	return a.updatePrevious(ctx, func(base *logstate.Base) {
+		base.Audit = outcome
+		base.AuditAttempts = 0
+	})
 }
 
-// postpone ends an attempt without a result.
+// postpone ends an attempt without an outcome. The controller was not killed, so the attempt does not count.
 func (a *audit) postpone(ctx context.Context) error {
-	if a.started.IsZero() {
+	if a.started.IsZero() { // No attempt was counted.
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
-	return a.update(ctx, func(b *logstate.Base) { b.AuditAttempts = a.previous.AuditAttempts })
+	return a.updatePrevious(ctx, func(base *logstate.Base) { base.AuditAttempts = a.previous.AuditAttempts })
 }
 
-// update changes the annotation of the previous base, if it still has one.
-func (a *audit) update(ctx context.Context, change func(*logstate.Base)) error {
-	return client.IgnoreNotFound(retry.RetryOnConflict(retry.DefaultRetry, func() error {
-		o := apis.Metadata(backupsv1alpha1.GroupVersion.WithKind("Backup"))
-		if err := a.Reader.Get(ctx, client.ObjectKey{Namespace: a.key.Namespace, Name: a.previous.Backup}, o); err != nil {
+// updatePrevious edits the annotation of the previous base. It does nothing if that Backup is gone, or is no longer a
+// base.
+func (a *audit) updatePrevious(ctx context.Context, edit func(*logstate.Base)) error {
+	err := retry.RetryOnConflict(retry.DefaultRetry, func() error {
+		metadata := apis.Metadata(backupsv1alpha1.GroupVersion.WithKind("Backup"))
+		if err := a.Reader.Get(ctx, a.previousKey(), metadata); err != nil {
 			return err
 		}
-		b, ok := logstate.BaseOf(o)
-		if change(&b); !ok {
+		base, isBase := logstate.BaseOf(metadata)
+		if !isBase {
 			return nil
 		}
-		return a.annotate(ctx, o, &b)
-	}))
+		edit(&base)
+		return a.annotate(ctx, metadata, &base)
+	})
+	return client.IgnoreNotFound(err)
 }
 
-// updateLedger saves a change of the ledger, if change reports one. It repeats that when the writer moves the head in between.
-func (r *Reconciler) updateLedger(ctx context.Context, key client.ObjectKey, change func(*logstate.State) bool) error {
-	return retry.RetryOnConflict(retry.DefaultRetry, func() error {
-		s, found, err := logstate.Get(ctx, r.Reader, r.Namespace, key.Namespace, key.Name)
-		if found && change(&s) {
-			_, err = logstate.Save(ctx, r.Client, s)
-		}
-		return err
-	})
+func (a *audit) previousKey() client.ObjectKey {
+	return client.ObjectKey{Namespace: a.key.Namespace, Name: a.previous.Backup}
 }

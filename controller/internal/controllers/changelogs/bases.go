@@ -3,7 +3,6 @@ package changelogs
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -20,184 +19,201 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 )
 
-// recordTimeout bounds the upload of a base record, so that a stalled store does not hold a worker for long.
+// recordTimeout bounds the upload of a base record, so that a stalled store does not hold up other etcds for long.
 const recordTimeout = 20 * time.Second
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backups,verbs=patch
 
-// MayBeBase reports whether a new Backup is a candidate, whose revision verification has to read.
-func (r *Reconciler) MayBeBase(ctx context.Context, b *backupsv1alpha1.Backup) bool {
-	s, _, err := logstate.Get(ctx, r.Client, r.Namespace, b.Namespace, b.Spec.ApplicationRef.Name)
-	return err == nil && s.IsCandidate(b) // the reconciler reports an invalid state, which must not stop verification
+// MayBeBase reports whether a new Backup is a candidate for a base. Verification then has to read the revision of its
+// snapshot.
+func (r *Reconciler) MayBeBase(ctx context.Context, backup *backupsv1alpha1.Backup) bool {
+	application := client.ObjectKey{Namespace: backup.Namespace, Name: backup.Spec.ApplicationRef.Name}
+	state, _, err := r.readState(ctx, r.Client, application)
+	if err != nil {
+		return false // An invalid state must not stop verification. The reconciler reports it.
+	}
+	return state.IsCandidate(backup)
 }
 
 // recordBases decides on each candidate whose revision verification has read.
-func (r *Reconciler) recordBases(ctx context.Context, e *etcd) error {
+func (r *Reconciler) recordBases(ctx context.Context, e *observedEtcd) error {
 	for i := range e.backups {
-		if c, ok := logstate.CandidateOf(&e.backups[i]); ok && c.Revision > 0 {
-			if err := r.recordBase(ctx, e, &e.backups[i]); err != nil {
-				return fmt.Errorf("record Backup %q as a base: %w", c.Backup, err)
-			}
+		candidate, isCandidate := logstate.CandidateOf(&e.backups[i])
+		if !isCandidate || candidate.Revision <= 0 {
+			continue
+		}
+		if err := r.decideOnCandidate(ctx, e, &e.backups[i]); err != nil {
+			return fmt.Errorf("record Backup %q as a base: %w", candidate.Backup, err)
 		}
 	}
 	return nil
 }
 
-// recordBase stores the base record, and then sets the annotation. A repeated attempt stores the same record.
-func (r *Reconciler) recordBase(ctx context.Context, e *etcd, o *metav1.PartialObjectMetadata) error {
-	b := &backupsv1alpha1.Backup{}
-	if err := r.Reader.Get(ctx, client.ObjectKeyFromObject(o), b); err != nil {
+// decideOnCandidate records a candidate as a base, or removes its annotation if it belongs to no log. It leaves the
+// candidate for a later reconcile if the writer has not caught up with the snapshot yet.
+func (r *Reconciler) decideOnCandidate(
+	ctx context.Context, e *observedEtcd, metadata *metav1.PartialObjectMetadata,
+) error {
+	// The cache has only the metadata, and may be behind.
+	backup := &backupsv1alpha1.Backup{}
+	if err := r.Reader.Get(ctx, client.ObjectKeyFromObject(metadata), backup); err != nil {
 		return client.IgnoreNotFound(err)
 	}
-	o.ObjectMeta = b.ObjectMeta
-	c, still := logstate.CandidateOf(b)
-	if !still || c.Revision == 0 {
+	metadata.ObjectMeta = backup.ObjectMeta
+	candidate, stillCandidate := logstate.CandidateOf(backup)
+	if !stillCandidate || candidate.Revision == 0 {
 		return nil
 	}
-	source, err := r.Sources.Source(ctx, b)
+
+	// A terminal error means that the Backup's location cannot be trusted. The source then matches no log.
+	source, err := r.Sources.Source(ctx, backup)
 	if err != nil && fault.ClassOf(err) != fault.Terminal {
 		return err
 	}
-	l, found := logOf(e.state, b, source, c.Revision)
-	switch {
-	case !found, c.Revision < e.state.Ledger.Trimmed[l.ID()]:
-		return r.annotate(ctx, o, nil)
-	case !confirms(l.Head, c.Revision, takenBy(b)):
+
+	l, found := logOf(e.state, backup, source, candidate.Revision)
+	if !found {
+		return r.annotate(ctx, metadata, nil)
+	}
+	segmentsTrimmed := candidate.Revision < e.state.Ledger.Trimmed[l.ID()]
+	if segmentsTrimmed {
+		return r.annotate(ctx, metadata, nil)
+	}
+	if !headConfirms(l.Head, candidate.Revision, takenBy(backup)) {
 		return nil
 	}
-	signer, err := r.signer(ctx)
-	if err != nil {
-		return err
-	}
-	storeCtx, cancel := context.WithTimeout(ctx, recordTimeout)
-	defer cancel()
-	dir, err := r.Store.LogDirectory(storeCtx, b.Namespace, source)
-	if err != nil {
-		return err
-	}
+
+	// The record is stored before the annotation is set. If the controller is killed in between, the next attempt
+	// stores the same record again.
 	record := changelog.Base{
-		Identity: l.Head.Identity, Snapshot: path.Base(source.Key), Checksum: source.Checksum, Revision: c.Revision, TakenBy: takenBy(b),
+		Identity: l.Head.Identity,
+		Snapshot: path.Base(source.Key),
+		Checksum: source.Checksum,
+		Revision: candidate.Revision,
+		TakenBy:  takenBy(backup),
 	}
-	if err := changelog.PutBase(storeCtx, dir, signer, record); err != nil {
+	keyID, err := r.storeBaseRecord(ctx, backup.Namespace, source, record)
+	if err != nil {
 		return err
 	}
-	return r.annotate(ctx, o, &logstate.Base{
-		LogID: l.ID(), Revision: c.Revision, Start: record.TakenBy, Controller: r.Namespace, Key: signer.ID(),
-		Retained: e.state.Ledger.Retention.Duration > 0 && !isSharedRun(b),
+
+	hasRetention := e.state.Ledger.Retention.Duration > 0
+	return r.annotate(ctx, metadata, &logstate.Base{
+		LogID:      l.ID(),
+		Revision:   record.Revision,
+		Start:      record.TakenBy,
+		Controller: r.Namespace,
+		Key:        keyID,
+		Retained:   hasRetention && !isSharedRun(backup),
 	})
 }
 
-// takenBy returns a time by which a snapshot was certainly taken. A Backup is created afterwards, and the API server rounds that time down.
-func takenBy(b metav1.Object) time.Time { return b.GetCreationTimestamp().Add(time.Second).UTC() }
+// storeBaseRecord signs a base record, and uploads it beside the snapshot. It returns the ID of the signing key.
+func (r *Reconciler) storeBaseRecord(
+	ctx context.Context, namespace string, snapshot location.Source, record changelog.Base,
+) (keyID string, err error) {
+	signer, err := r.signer(ctx)
+	if err != nil {
+		return "", err
+	}
 
-// confirms reports whether the writer has seen the history that a snapshot is of. A revision below an older head may also be that of an
-// etcd whose volumes were rolled back, which keeps its cluster ID.
-func confirms(h changelog.Head, revision int64, taken time.Time) bool {
-	return revision == h.Revision || revision < h.Revision && !taken.After(h.Through)
+	storeCtx, cancel := context.WithTimeout(ctx, recordTimeout)
+	defer cancel()
+	dir, err := r.Store.LogDirectory(storeCtx, namespace, snapshot)
+	if err != nil {
+		return "", err
+	}
+	if err := changelog.PutBase(storeCtx, dir, signer, record); err != nil {
+		return "", err
+	}
+	return signer.ID(), nil
 }
 
-// logOf returns the newest log that a snapshot can be the base of. An open log may not have reached the revision yet.
-func logOf(s logstate.State, b *backupsv1alpha1.Backup, source location.Source, revision int64) (logstate.Log, bool) {
-	for _, l := range slices.Backward(s.All()) {
-		stored := l.Source()
-		beside := source.Endpoint == stored.Endpoint && source.Bucket == stored.Bucket && path.Dir(source.Key) == path.Dir(stored.Key)
-		// Users and roles change without a revision, so at the log's first revision only the time shows which side the snapshot is on.
-		// A higher revision from before the log's start is of a history that was rolled back.
-		started := revision > l.Head.Start && takenBy(b).After(l.Head.Started) ||
-			revision == l.Head.Start && !b.Spec.TakenAt.Time.Before(l.Head.Started.Truncate(time.Second))
-		open := l.Cause == "" // even if it is outdated, because the writer flushes before it ends it
-		covered := revision <= l.Head.Revision && !takenBy(b).After(l.Head.Through)
-		if l.OfSameCluster(b) && beside && started && (open || covered) && !slices.Contains(s.Ledger.Swept, l.ID()) {
+// takenBy returns a time by which a Backup's snapshot was certainly taken. The Backup is created after the snapshot,
+// but the API server rounds the creation time down to seconds.
+func takenBy(backup metav1.Object) time.Time {
+	return backup.GetCreationTimestamp().Add(time.Second).UTC()
+}
+
+// headConfirms reports whether the writer has seen the history that a snapshot was taken from.
+//
+// A revision below the head is not enough. If the head is older than the snapshot, the etcd's volumes may have been
+// rolled back in between. Such an etcd keeps its cluster ID, and uses the same revisions for other writes.
+func headConfirms(head changelog.Head, revision int64, taken time.Time) bool {
+	if revision == head.Revision {
+		return true
+	}
+	headIsOlder := head.Through.Before(taken)
+	return revision < head.Revision && !headIsOlder
+}
+
+// logOf returns the newest log that a Backup's snapshot can be a base of. An open log may not have reached the
+// snapshot's revision yet.
+func logOf(
+	state logstate.State, backup *backupsv1alpha1.Backup, source location.Source, revision int64,
+) (logstate.Log, bool) {
+	for _, l := range slices.Backward(state.All()) {
+		if slices.Contains(state.Ledger.Swept, l.ID()) {
+			continue
+		}
+		if !l.OfSameCluster(backup) || !inSameFolder(source, l.Source()) {
+			continue
+		}
+		if takenAfterStart(l, backup, revision) && takenBeforeEnd(l, backup, revision) {
 			return l, true
 		}
 	}
 	return logstate.Log{}, false
 }
 
-// updateWindows writes the end of each base's window into its annotation, and whether its key is still trusted, for readers who cannot
-// see the state.
-func (r *Reconciler) updateWindows(ctx context.Context, e *etcd) error {
-	usable := bases(e.backups, logstate.UsableBase)
-	var errs []error
-	var keysErr error
-	for i := range e.backups {
-		b, ok := logstate.BaseOf(&e.backups[i])
-		if !ok {
-			continue
-		}
-		// Only the newest base shows the lag, so that an outage of the writer costs one write per etcd.
-		newest := len(usable) > 0 && usable[len(usable)-1].Backup == b.Backup
-		updated := withEnd(b, e.state, newest && e.lagging())
-		if b.Key != "" && keysErr == nil {
-			var trusted bool
-			if trusted, keysErr = r.trusts(ctx, b.Key); keysErr == nil {
-				updated.Untrusted = !trusted
-			}
-		}
-		if updated.Annotation() != b.Annotation() {
-			errs = append(errs, r.annotate(ctx, &e.backups[i], &updated))
-		}
-	}
-	return errors.Join(append(errs, keysErr)...)
+func inSameFolder(a, b location.Source) bool {
+	sameBucket := a.Endpoint == b.Endpoint && a.Bucket == b.Bucket
+	return sameBucket && path.Dir(a.Key) == path.Dir(b.Key)
 }
 
-// withEnd returns a base with the end of its window, as the state has it.
-func withEnd(b logstate.Base, s logstate.State, lagging bool) logstate.Base {
-	ends := func(at time.Time, revision int64, cause string) logstate.Base {
-		b.End, b.EndRevision, b.Cause = at.UTC(), revision, cause
-		return b
-	}
-	hole, holed := holeAfter(b, s)
-	for _, m := range s.Ledger.Mismatches {
-		switch {
-		case m.LogID != b.LogID || m.To <= b.Revision, holed && hole.After < m.From && b.Revision < m.From:
-		case m.From <= b.Revision:
-			b.Audit, b.AuditAttempts = logstate.AuditMismatch, 0
-			return ends(b.Start, b.Revision, logstate.CauseAuditMismatch)
-		default:
-			return ends(m.Since, m.From, logstate.CauseAuditMismatch)
-		}
-	}
-	l, known := s.Log(b.LogID)
+// takenAfterStart reports whether a snapshot at a revision was taken after a log had started.
+func takenAfterStart(l logstate.Log, backup *backupsv1alpha1.Backup, revision int64) bool {
 	switch {
-	case b.Cause == logstate.CauseAuditMismatch: // the ledger is bounded
-		return b
-	case holed && (hole.After <= b.Revision || hole.Since.Before(b.Start)):
-		return ends(b.Start, b.Revision, logstate.CauseSegmentsMissing)
-	case holed:
-		return ends(hole.Since, hole.After, logstate.CauseSegmentsMissing)
-	case !known && b.Cause == "":
-		return ends(b.Start, b.Revision, logstate.CauseHeadLost)
-	case !known && b.Cause == logstate.CauseLagging:
-		return ends(b.End, b.EndRevision, logstate.CauseHeadLost)
-	case !known:
-		return b
-	case l.Cause != "":
-		return ends(l.Head.Through, l.Head.Revision, l.Cause)
-	case s.Outdated() != "":
-		return ends(l.Head.Through, l.Head.Revision, s.Outdated())
-	case lagging:
-		return ends(l.Head.Through, l.Head.Revision, logstate.CauseLagging)
+	case revision > l.Head.Start:
+		// A snapshot with a higher revision that is older than the log comes from a history that was rolled back.
+		return takenBy(backup).After(l.Head.Started)
+	case revision == l.Head.Start:
+		// Users and roles change without a new revision. So at the log's first revision, only the time shows whether
+		// the snapshot is from before or after the start.
+		return !backup.Spec.TakenAt.Time.Before(l.Head.Started.Truncate(time.Second))
+	default:
+		return false
 	}
-	return ends(time.Time{}, 0, "")
 }
 
-// annotate sets or, for nil, removes the annotation of a Backup, and updates o. It conflicts if the Backup has changed.
-func (r *Reconciler) annotate(ctx context.Context, o *metav1.PartialObjectMetadata, base *logstate.Base) error {
-	var value any
+// takenBeforeEnd reports whether a log is still open, or has ended after a snapshot at a revision was taken.
+func takenBeforeEnd(l logstate.Log, backup *backupsv1alpha1.Backup, revision int64) bool {
+	// A log that no longer matches the assignment still counts as open, because the writer flushes it before it ends.
+	if l.Cause == "" {
+		return true
+	}
+	return revision <= l.Head.Revision && !takenBy(backup).After(l.Head.Through)
+}
+
+// annotate sets the change log annotation of a Backup, or removes the annotation if base is nil. It then updates
+// metadata. It returns a conflict if the Backup has changed since metadata was read.
+func (r *Reconciler) annotate(ctx context.Context, metadata *metav1.PartialObjectMetadata, base *logstate.Base) error {
+	var value any // In a merge patch, null removes the annotation.
 	if base != nil {
 		value = base.Annotation()
 	}
 	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{
-		"resourceVersion": o.ResourceVersion, "annotations": map[string]any{backupsv1alpha1.AnnotationChangeLog: value},
+		"resourceVersion": metadata.ResourceVersion,
+		"annotations":     map[string]any{backupsv1alpha1.AnnotationChangeLog: value},
 	}})
 	if err != nil {
 		return err
 	}
-	b := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: o.Namespace, Name: o.Name}}
-	if err := r.Patch(ctx, b, client.RawPatch(types.MergePatchType, patch)); err != nil {
-		return fmt.Errorf("annotate Backup %q: %w", o.Name, err)
+
+	backup := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: metadata.Namespace, Name: metadata.Name}}
+	if err := r.Patch(ctx, backup, client.RawPatch(types.MergePatchType, patch)); err != nil {
+		return fmt.Errorf("annotate Backup %q: %w", metadata.Name, err)
 	}
-	o.ObjectMeta = b.ObjectMeta
+	metadata.ObjectMeta = backup.ObjectMeta
 	return nil
 }

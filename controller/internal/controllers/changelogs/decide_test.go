@@ -26,12 +26,12 @@ func TestSeveralPlansGiveOneLog(t *testing.T) {
 		}
 	}
 	running := &logstate.Assignment{Destination: backupstrategy.Destination{Bucket: "x"}}
-	e := &etcd{
+	e := &observedEtcd{
 		cluster: &unstructured.Unstructured{}, state: logstate.State{Assignment: running},
 		plans: []planSettings{plan("a", "y", time.Second), plan("b", "x", 0), plan("c", "x", time.Hour), plan("d", "x", time.Minute)},
 	}
-	combine(e.plans, e.state)
-	s := e.desired()
+	agreeOnOneLog(e.plans, e.state)
+	s := e.desiredState()
 	assert.Equal(t, []string{"c", "d"}, s.Ledger.Plans)
 	assert.Equal(t, "x", s.Assignment.Destination.Bucket, "a new Plan does not move the log")
 	assert.Equal(t, time.Minute, s.Assignment.FlushInterval.Duration)
@@ -80,15 +80,15 @@ func TestABackupBelongsOnlyToTheLogOfItsHistory(t *testing.T) {
 
 func TestABaseWaitsUntilTheWriterHasSeenItsHistory(t *testing.T) {
 	head, later := changelog.Head{Revision: 30, Through: noon}, noon.Add(time.Minute)
-	assert.True(t, confirms(head, 25, noon))
-	assert.True(t, confirms(head, 30, later), "the etcd is idle")
-	assert.False(t, confirms(head, 31, noon))
-	assert.False(t, confirms(head, 25, later), "the revision may have gone back")
+	assert.True(t, headConfirms(head, 25, noon))
+	assert.True(t, headConfirms(head, 30, later), "the etcd is idle")
+	assert.False(t, headConfirms(head, 31, noon))
+	assert.False(t, headConfirms(head, 25, later), "the revision may have gone back")
 }
 
 func TestABaseBeforeAMismatchDoesNotServeTheOpenLog(t *testing.T) {
 	for cause, want := range map[string]bool{"": true, logstate.CauseLagging: true, logstate.CauseAuditMismatch: false} {
-		e := &etcd{backups: make([]metav1.PartialObjectMetadata, 1)}
+		e := &observedEtcd{backups: make([]metav1.PartialObjectMetadata, 1)}
 		e.backups[0].Annotations = map[string]string{backupsv1alpha1.AnnotationChangeLog: logstate.Base{LogID: "l", Cause: cause}.Annotation()}
 		assert.Equal(t, want, e.hasBase("l"), cause)
 	}
@@ -100,7 +100,7 @@ func TestAGapEveryMinuteRequestsFewBases(t *testing.T) {
 	for minute := range len(perDay) * 24 * 60 {
 		now, id := noon.Add(time.Duration(minute)*time.Minute), fmt.Sprint(minute)
 		if !now.Before(nextRequest(requests, id, now)) {
-			requests = append(recent(requests, now), logstate.Request{LogID: id, At: now})
+			requests = append(recentRequests(requests, now), logstate.Request{LogID: id, At: now})
 			perDay[minute/(24*60)]++
 		}
 		if minute == freeRequests {
@@ -114,9 +114,9 @@ func TestAGapEveryMinuteRequestsFewBases(t *testing.T) {
 
 func TestWindowOfALogWithoutAHead(t *testing.T) {
 	b := logstate.Base{LogID: "gone", Revision: 5, Start: noon}
-	lost := withEnd(b, logstate.State{}, false)
+	lost := withWindowEnd(b, logstate.State{}, false)
 	assert.Equal(t, logstate.CauseHeadLost, lost.Cause)
 	assert.Equal(t, noon, lost.End)
 	b.End, b.Cause = noon.Add(time.Hour), logstate.CauseCompacted
-	assert.Equal(t, b, withEnd(b, logstate.State{}, false), "the end that was recorded earlier stays")
+	assert.Equal(t, b, withWindowEnd(b, logstate.State{}, false), "the end that was recorded earlier stays")
 }

@@ -125,7 +125,7 @@ func (f *fixture) run(ctx context.Context, r *Reconciler) error {
 		if _, err := r.Reconcile(ctx, request); err != nil {
 			return err
 		}
-		if _, err := r.work(ctx, request); err != nil {
+		if _, err := r.auditAndSweep(ctx, request); err != nil {
 			return err
 		}
 		if _, err := r.applyRetention(ctx, request); err != nil {

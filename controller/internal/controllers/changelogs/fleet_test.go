@@ -58,7 +58,7 @@ func TestABaseIsNotRequestedWhileManyWaitForASlot(t *testing.T) {
 		state, _, err := logstate.Get(t.Context(), r, "system", "a", "etcd")
 		require.NoError(t, err)
 		state.Assignment, state.Logs.Open = &logstate.Assignment{}, &logstate.Log{Head: changelog.Head{Through: noon}}
-		e := &etcd{
+		e := &observedEtcd{
 			key: client.ObjectKey{Namespace: "a", Name: "etcd"}, now: noon, state: state,
 			plans: []planSettings{{plan: goldPlan(), ChangeLog: backupstrategy.ChangeLog{Enabled: true}}},
 		}
@@ -83,7 +83,7 @@ func TestTheDestinationOutlastsAnOutageOfTheApplicationsAPI(t *testing.T) {
 	}}
 	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(strategy, class).Build()
 	r := &Reconciler{Client: c, Sources: location.Resolver{Client: c, Reader: c}}
-	e := &etcd{now: noon, memory: &memory{destinations: map[string]rendered{}}}
+	e := &observedEtcd{now: noon, memory: newEtcdMemory()}
 	before, err := r.settingsOf(t.Context(), e, goldPlan())
 	require.NoError(t, err)
 

@@ -12,159 +12,234 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
-	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 )
 
 const (
-	// listInterval is how often the segments of an etcd are listed, and listRetry follows a listing that failed or found a hole.
+	// listInterval is how often the segments of an etcd are listed.
 	listInterval = 12 * time.Hour
-	listRetry    = time.Hour
-	listTimeout  = 2 * time.Minute
-	// sampleSpan is the length of each part that a routine listing covers.
+	// listRetry replaces listInterval after a listing that failed or found a hole.
+	listRetry = time.Hour
+	// listJitter lengthens these intervals by up to half, so that the etcds are not all listed at the same time.
+	listJitter = 0.5
+	// listTimeout bounds the listing of one log.
+	listTimeout = 2 * time.Minute
+	// sampleSpan is the length of each of the three samples that a routine listing of a long log covers.
 	sampleSpan = 7 * 24 * time.Hour
-	// holeAlarm is how long a new hole is reported on the Plan. It is longer than the period of a lifecycle rule.
+	// holeAlarm is how long a new hole is reported on the Plan. It is longer than the interval at which a bucket's
+	// lifecycle rule runs, so that the report stays while such a rule keeps deleting segments.
 	holeAlarm = 48 * time.Hour
-	// maxHoles bounds the holes of one log in the ledger.
+	// maxHoles is the number of holes that the ledger holds at most for one log.
 	maxHoles = 8
 )
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=restorejobs,verbs=list;watch
 
-// findHoles lists the segments that the bases of an etcd need, and saves the missing ranges in the ledger.
+// findHoles is the reconciler of the controller change-log-segments. It lists the segments that the bases of an etcd
+// need, and saves the missing ranges in the ledger.
 func (r *Reconciler) findHoles(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
-	_, restored := r.restored.LoadAndDelete(req.NamespacedName)
-	s, found, err := logstate.Get(ctx, r.Client, r.Namespace, req.Namespace, req.Name)
-	if !found {
-		return reconcile.Result{}, err
-	}
-	backups, err := logstate.Backups(ctx, r.Metadata, req.NamespacedName)
+	key := req.NamespacedName
+	_, afterRestore := r.fullListingDue.LoadAndDelete(key)
+
+	state, found, err := r.readState(ctx, r.Client, key)
 	if err != nil {
 		return reconcile.Result{}, err
 	}
-	usable, again := bases(backups, logstate.UsableBase), listInterval
+	if !found {
+		return reconcile.Result{}, nil
+	}
+	backups, err := logstate.Backups(ctx, r.Metadata, key)
+	if err != nil {
+		return reconcile.Result{}, err
+	}
+	usable := sortedBases(backups, logstate.UsableBase)
+
+	interval := listInterval
 	var holes []logstate.Hole
-	for _, l := range s.All() {
-		oldest := slices.IndexFunc(usable, func(b logstate.Base) bool { return b.LogID == l.ID() })
-		if oldest < 0 || usable[oldest].Revision >= l.Head.Stored {
+	for _, l := range state.All() {
+		// Only the segments after the oldest usable base are needed.
+		oldest, hasBase := oldestBaseOf(l, usable)
+		if !hasBase || oldest.Revision >= l.Head.Stored {
 			continue
 		}
-		damaged := slices.ContainsFunc(s.Ledger.Holes, func(h logstate.Hole) bool { return h.LogID == l.ID() })
-		ofLog, err := r.holesOf(ctx, s, l, usable[oldest].Revision, restored || damaged)
-		if err != nil { // a store that does not answer says nothing about its segments
+
+		known := knownHolesOf(l, state)
+		listAll := afterRestore || len(known) > 0
+		current, err := r.listHoles(ctx, state, l, oldest.Revision, listAll)
+		if err != nil {
+			// A store that does not answer says nothing about its segments, so the known holes stay.
 			log.FromContext(ctx).Info("cannot list the segments of a change log", "log", l.ID(), "cause", err.Error())
-			ofLog = slices.DeleteFunc(slices.Clone(s.Ledger.Holes), func(h logstate.Hole) bool { return h.LogID != l.ID() })
+			holes = append(holes, known...)
+			interval = listRetry
+			continue
 		}
-		if holes = append(holes, ofLog...); err != nil || len(ofLog) > 0 {
-			again = listRetry
+		if len(current) > 0 {
+			holes = append(holes, current...)
+			interval = listRetry
 		}
 	}
-	if len(holes)+len(s.Ledger.Holes) > 0 {
-		err = r.updateLedger(ctx, req.NamespacedName, func(s *logstate.State) bool {
-			changed := !slices.Equal(holes, s.Ledger.Holes)
-			s.Ledger.Holes = holes
-			return changed
-		})
+
+	if len(holes) > 0 || len(state.Ledger.Holes) > 0 {
+		if err := r.saveHoles(ctx, key, holes); err != nil {
+			return reconcile.Result{}, err
+		}
 	}
-	if err != nil {
-		return reconcile.Result{}, err
-	}
-	return reconcile.Result{RequeueAfter: wait.Jitter(again, 0.5)}, nil
+	return reconcile.Result{RequeueAfter: wait.Jitter(interval, listJitter)}, nil
 }
 
-// holesOf lists all of a log only if that is asked for, or if its samples show that segments are missing.
-func (r *Reconciler) holesOf(
-	ctx context.Context, s logstate.State, l logstate.Log, after int64, all bool,
-) (holes []logstate.Hole, _ error) {
+// oldestBaseOf returns the first base of a log. The bases must be sorted from the oldest to the newest.
+func oldestBaseOf(l logstate.Log, bases []logstate.Base) (logstate.Base, bool) {
+	for _, base := range bases {
+		if base.LogID == l.ID() {
+			return base, true
+		}
+	}
+	return logstate.Base{}, false
+}
+
+// knownHolesOf returns the holes that the ledger has for a log.
+func knownHolesOf(l logstate.Log, state logstate.State) []logstate.Hole {
+	var holes []logstate.Hole
+	for _, hole := range state.Ledger.Holes {
+		if hole.LogID == l.ID() {
+			holes = append(holes, hole)
+		}
+	}
+	return holes
+}
+
+func (r *Reconciler) saveHoles(ctx context.Context, key client.ObjectKey, holes []logstate.Hole) error {
+	return r.updateLedger(ctx, key, func(state *logstate.State) bool {
+		changed := !slices.Equal(holes, state.Ledger.Holes)
+		state.Ledger.Holes = holes
+		return changed
+	})
+}
+
+// listHoles returns the holes of a log after a revision. Unless listAll is set, it first lists only samples of a long
+// log, and lists the whole log only if a sample lacks segments.
+func (r *Reconciler) listHoles(
+	ctx context.Context, state logstate.State, l logstate.Log, after int64, listAll bool,
+) ([]logstate.Hole, error) {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
+
 	keys, err := logstate.TrustedKeys(ctx, r.Reader, r.Namespace)
 	if err != nil {
 		return nil, err
 	}
-	dir, err := r.Store.LogDirectory(ctx, s.Namespace, l.Source())
+	dir, err := r.Store.LogDirectory(ctx, state.Namespace, l.Source())
 	if err != nil {
 		return nil, err
 	}
-	if samples := samplesOf(l.Head, after, rand.Int64N); !all && len(samples) > 0 {
-		if intact, err := complete(ctx, dir, keys, l.Head, samples); intact || err != nil {
+
+	samples := samplesOf(l.Head, after, rand.Int64N)
+	if !listAll && len(samples) > 0 {
+		complete, err := samplesComplete(ctx, dir, keys, l.Head, samples)
+		if err != nil {
 			return nil, err
 		}
-	}
-	missing, err := changelog.Holes(ctx, dir, keys, l.Head, after)
-	if n := len(missing); n > maxHoles {
-		missing[maxHoles-1].To = missing[n-1].To
-		missing = missing[:maxHoles]
-	}
-	for _, m := range missing {
-		hole := logstate.Hole{LogID: l.ID(), Hole: m, Found: r.Now().UTC()}
-		for _, known := range s.Ledger.Holes {
-			if known.LogID == hole.LogID && known.After <= m.After && m.To <= known.To {
-				hole.Found = known.Found
-			}
+		if complete {
+			return nil, nil
 		}
-		holes = append(holes, hole)
 	}
-	return holes, err
+
+	missing, err := changelog.Holes(ctx, dir, keys, l.Head, after)
+	if err != nil {
+		return nil, err
+	}
+
+	known := knownHolesOf(l, state)
+	var holes []logstate.Hole
+	for _, hole := range joinExcessHoles(missing) {
+		holes = append(holes, logstate.Hole{LogID: l.ID(), Hole: hole, Found: firstFound(hole, known, r.Now())})
+	}
+	return holes, nil
 }
 
-// revisions are those after a first one, up to a last one.
-type revisions struct{ after, to int64 }
+// joinExcessHoles returns at most maxHoles holes. The last of them is extended to cover the holes that are left out.
+func joinExcessHoles(holes []changelog.Hole) []changelog.Hole {
+	if len(holes) <= maxHoles {
+		return holes
+	}
+	holes[maxHoles-1].To = holes[len(holes)-1].To
+	return holes[:maxHoles]
+}
 
-// samplesOf returns three parts of a long log, each with the revisions of an average sampleSpan: the oldest, which a lifecycle rule deletes
-// first, the newest, and one between them that pick chooses. For a log that is no longer than those, it returns nil.
-func samplesOf(h changelog.Head, after int64, pick func(n int64) int64) []revisions {
-	spans := max(h.Through.Sub(h.Started).Hours()/sampleSpan.Hours(), 1)
-	size := max(int64(float64(h.Stored-h.Start)/spans), 1)
-	between := h.Stored - after - 2*size
+// firstFound returns when a hole was first noticed. A hole that lies within a known hole is not new. A hole that has
+// grown counts as new.
+func firstFound(hole changelog.Hole, known []logstate.Hole, now time.Time) time.Time {
+	for _, earlier := range slices.Backward(known) {
+		if earlier.After <= hole.After && hole.To <= earlier.To {
+			return earlier.Found
+		}
+	}
+	return now.UTC()
+}
+
+// revisionRange is the revisions above after, up to and including to.
+type revisionRange struct{ after, to int64 }
+
+// samplesOf returns three samples of the part of a log that follows a revision. Each has as many revisions as the log
+// gets in an average sampleSpan. They are the oldest revisions, which a lifecycle rule deletes first, the newest
+// revisions, and a range between these two. pick chooses that range, by returning a number from 0 to n-1.
+//
+// samplesOf returns nil if the log is not longer than three samples.
+func samplesOf(head changelog.Head, after int64, pick func(n int64) int64) []revisionRange {
+	spansInLog := max(head.Through.Sub(head.Started).Hours()/sampleSpan.Hours(), 1)
+	size := max(int64(float64(head.Stored-head.Start)/spansInLog), 1)
+
+	oldest := revisionRange{after: after, to: after + size}
+	newest := revisionRange{after: head.Stored - size, to: head.Stored}
+	between := newest.after - oldest.to
 	if between <= size {
 		return nil
 	}
-	middle := after + size + pick((between+size-1)/size)*size
-	return []revisions{{after, after + size}, {middle, middle + size}, {h.Stored - size, h.Stored}}
+
+	// The division rounds up, so that every revision is in one of the possible samples.
+	choices := (between + size - 1) / size
+	middleStart := oldest.to + pick(choices)*size
+	middle := revisionRange{after: middleStart, to: middleStart + size}
+	return []revisionRange{oldest, middle, newest}
 }
 
-// complete reports whether the store has all segments of some parts of a log.
-func complete(ctx context.Context, a changelog.Archive, keys changelog.Keys, h changelog.Head, parts []revisions) (bool, error) {
-	for _, p := range parts {
-		if _, covered, err := changelog.SegmentsBetween(ctx, a, keys, h.LogID, p.after, p.to); !covered {
+// samplesComplete reports whether the store has all segments of the samples of a log.
+func samplesComplete(
+	ctx context.Context, archive changelog.Archive, keys changelog.Keys, head changelog.Head, samples []revisionRange,
+) (bool, error) {
+	for _, sample := range samples {
+		_, covered, err := changelog.SegmentsBetween(ctx, archive, keys, head.LogID, sample.after, sample.to)
+		if err != nil {
 			return false, err
+		}
+		if !covered {
+			return false, nil
 		}
 	}
 	return true, nil
 }
 
-// afterRestore enqueues the etcds of a RestoreJob's namespace for a full listing.
-func (r *Reconciler) afterRestore(ctx context.Context, job client.Object) []reconcile.Request {
-	requests := r.planned(ctx, job)
+// requestFullListing enqueues the etcds of a RestoreJob's namespace, and has all their segments listed.
+func (r *Reconciler) requestFullListing(ctx context.Context, job client.Object) []reconcile.Request {
+	requests := r.etcdsWithPlans(ctx, job)
 	for _, request := range requests {
-		r.restored.Store(request.NamespacedName, true)
+		r.fullListingDue.Store(request.NamespacedName, true)
 	}
 	return requests
 }
 
-// holeAfter returns the first hole that a restore from a base would meet.
-func holeAfter(b logstate.Base, s logstate.State) (logstate.Hole, bool) {
-	for _, h := range s.Ledger.Holes {
-		if h.LogID == b.LogID && h.To > b.Revision {
-			return h, true
+// recentHole returns the last hole that was found within holeAlarm, and that a restore from an existing base would
+// meet.
+func (e *observedEtcd) recentHole() (logstate.Hole, bool) {
+	for _, hole := range slices.Backward(e.state.Ledger.Holes) {
+		if e.now.Sub(hole.Found) >= holeAlarm {
+			continue
+		}
+		for _, base := range sortedBases(e.backups, logstate.OfferedBase) {
+			if base.LogID == hole.LogID && base.Revision < hole.To {
+				return hole, true
+			}
 		}
 	}
 	return logstate.Hole{}, false
-}
-
-// recentHole returns a hole that was found lately, after a base that still exists.
-func (e *etcd) recentHole() (logstate.Hole, bool) {
-	for _, h := range slices.Backward(e.state.Ledger.Holes) {
-		before := func(b logstate.Base) bool { return b.LogID == h.LogID && b.Revision < h.To }
-		if e.now.Sub(h.Found) < holeAlarm && slices.ContainsFunc(bases(e.backups, logstate.OfferedBase), before) {
-			return h, true
-		}
-	}
-	return logstate.Hole{}, false
-}
-
-// restoreEnded also accepts a restore that has succeeded, because it may have read the log from a mirror.
-func restoreEnded(before, after *backupsv1alpha1.RestoreJob) bool {
-	return !before.Status.Phase.Terminal() && after.Status.Phase.Terminal()
 }

@@ -20,53 +20,83 @@ import (
 // +kubebuilder:rbac:groups=kamaji.clastix.io,resources=tenantcontrolplanes,verbs=get;list;watch
 // +kubebuilder:rbac:groups=kamaji.clastix.io,resources=datastores,verbs=list
 
-// keysChangedAt returns when Kamaji last gave a control plane a CA, a service-account key, or its prefix in an etcd.
-func keysChangedAt(o client.Object) (at time.Time) {
-	cp, ok := o.(*kamajiv1alpha1.TenantControlPlane)
-	if !ok || !cp.DeletionTimestamp.IsZero() {
-		return at
+// keysChangedAt returns when Kamaji last gave a control plane a CA, a service-account key, or its prefix in an etcd. It
+// returns zero for a control plane that is being deleted.
+func keysChangedAt(object client.Object) time.Time {
+	controlPlane, ok := object.(*kamajiv1alpha1.TenantControlPlane)
+	if !ok || !controlPlane.DeletionTimestamp.IsZero() {
+		return time.Time{}
 	}
-	s := cp.Status
-	for _, t := range []*metav1.Time{s.Certificates.CA.LastUpdate, s.Certificates.SA.LastUpdate, s.Storage.Setup.LastUpdate} {
-		if t != nil && t.After(at) {
-			at = t.UTC()
+
+	updates := []*metav1.Time{
+		controlPlane.Status.Certificates.CA.LastUpdate,
+		controlPlane.Status.Certificates.SA.LastUpdate,
+		controlPlane.Status.Storage.Setup.LastUpdate,
+	}
+	var latest time.Time
+	for _, update := range updates {
+		if update != nil && update.After(latest) {
+			latest = update.UTC()
 		}
 	}
-	return at
+	return latest
 }
 
 func keysChanged(e event.UpdateEvent) bool {
 	return keysChangedAt(e.ObjectNew).After(keysChangedAt(e.ObjectOld))
 }
 
-// noteKeys saves when a control plane got its keys, in the ledger of each logged etcd that it uses. Its requests name the control plane.
+// noteKeys is the reconciler of the controller change-log-keys, and its requests name a control plane. It saves when
+// that control plane got its keys, in the ledger of each logged etcd that the control plane uses. requestBase then
+// requests a base that has these keys.
 func (r *Reconciler) noteKeys(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
-	cp, states := &kamajiv1alpha1.TenantControlPlane{}, &corev1.ConfigMapList{}
-	if err := r.Get(ctx, req.NamespacedName, cp); err != nil {
+	controlPlane := &kamajiv1alpha1.TenantControlPlane{}
+	if err := r.Get(ctx, req.NamespacedName, controlPlane); err != nil {
 		return reconcile.Result{}, client.IgnoreNotFound(err)
 	}
-	at := keysChangedAt(cp)
-	if ahead := at.Sub(r.Now()); ahead > 0 { // no base could be newer yet
+
+	changedAt := keysChangedAt(controlPlane)
+	// A time in the future is saved only once it has come, because until then every base would count as outdated.
+	if ahead := changedAt.Sub(r.Now()); ahead > 0 {
 		return reconcile.Result{RequeueAfter: ahead}, nil
 	}
-	err := r.List(ctx, states, client.InNamespace(r.Namespace), client.HasLabels{logstate.Label}, client.UnsafeDisableDeepCopy) // read-only
-	if err != nil || len(states.Items) == 0 || at.IsZero() {
+
+	states := &corev1.ConfigMapList{}
+	// The ConfigMaps are only read, so they need not be copied from the cache.
+	err := r.List(ctx, states, client.InNamespace(r.Namespace), client.HasLabels{logstate.Label},
+		client.UnsafeDisableDeepCopy)
+	if err != nil {
 		return reconcile.Result{}, err
 	}
-	stores := &kamajiv1alpha1.DataStoreList{}
-	if name := cp.Status.Storage.DataStoreName; name != "" {
-		if err := r.Reader.List(ctx, stores, client.MatchingFields{"metadata.name": name}); err != nil {
+	if len(states.Items) == 0 || changedAt.IsZero() {
+		return reconcile.Result{}, nil
+	}
+
+	dataStores := &kamajiv1alpha1.DataStoreList{}
+	if name := controlPlane.Status.Storage.DataStoreName; name != "" {
+		if err := r.Reader.List(ctx, dataStores, client.MatchingFields{"metadata.name": name}); err != nil {
 			return reconcile.Result{}, fmt.Errorf("read DataStore %q: %w", name, err)
 		}
 	}
+
+	var errs []error
 	for i := range states.Items {
-		if key := logstate.ApplicationOf(&states.Items[i]); len(kamaji.DataStoresOf(stores.Items, key.Namespace, key.Name)) > 0 {
-			err = errors.Join(err, r.updateLedger(ctx, key, func(s *logstate.State) bool {
-				newer := at.After(s.Ledger.KeysChanged)
-				s.Ledger.KeysChanged = at
-				return newer
-			}))
+		application := logstate.ApplicationOf(&states.Items[i])
+		usesEtcd := len(kamaji.DataStoresOf(dataStores.Items, application.Namespace, application.Name)) > 0
+		if usesEtcd {
+			errs = append(errs, r.saveKeysChanged(ctx, application, changedAt))
 		}
 	}
-	return reconcile.Result{}, err
+	return reconcile.Result{}, errors.Join(errs...)
+}
+
+// saveKeysChanged sets Ledger.KeysChanged, unless the ledger has a later time already.
+func (r *Reconciler) saveKeysChanged(ctx context.Context, key client.ObjectKey, changedAt time.Time) error {
+	return r.updateLedger(ctx, key, func(state *logstate.State) bool {
+		if !changedAt.After(state.Ledger.KeysChanged) {
+			return false
+		}
+		state.Ledger.KeysChanged = changedAt
+		return true
+	})
 }

@@ -179,17 +179,17 @@ func TestAuditIsRepeatedAfterALostWorkerButNotAfterKills(t *testing.T) {
 		f.verifier, func() { assert.Zero(t, f.base("first").AuditAttempts, "waiting is not an attempt") },
 		fault.Transientf(backupsv1alpha1.ReasonWorkerUnavailable, "its Pod was evicted"),
 	}
-	result, err := f.r.work(t.Context(), request)
+	result, err := f.r.auditAndSweep(t.Context(), request)
 	require.NoError(t, err)
 	assert.Equal(t, auditRetry, result.RequeueAfter)
 	assert.Empty(t, f.base("first").Audit)
 	assert.Zero(t, f.base("first").AuditAttempts)
 
 	for range maxAttempts {
-		_, err := f.reconciler(faults.Mortal(f, 1), f.verifier).work(t.Context(), request)
+		_, err := f.reconciler(faults.Mortal(f, 1), f.verifier).auditAndSweep(t.Context(), request)
 		require.ErrorIs(t, err, faults.ErrDead)
 	}
-	_, err = f.reconciler(f, f.verifier).work(t.Context(), request)
+	_, err = f.reconciler(f, f.verifier).auditAndSweep(t.Context(), request)
 	require.NoError(t, err)
 	assert.Equal(t, logstate.AuditSkipped, f.base("first").Audit)
 }

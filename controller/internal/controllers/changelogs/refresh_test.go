@@ -23,11 +23,11 @@ import (
 )
 
 // requests returns an etcd with an open log, and a function that reconciles its base and counts the BackupJobs.
-func requests(t *testing.T, objects ...client.Object) (*Reconciler, *etcd, func() int) {
+func requests(t *testing.T, objects ...client.Object) (*Reconciler, *observedEtcd, func() int) {
 	t.Helper()
 	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(objects...).
 		WithIndex(&kamajiv1alpha1.DataStore{}, "metadata.name", func(o client.Object) []string { return []string{o.GetName()} }).Build()
-	e := &etcd{
+	e := &observedEtcd{
 		key: client.ObjectKey{Namespace: "a", Name: "etcd"}, now: noon,
 		plans: []planSettings{{plan: goldPlan(), ChangeLog: backupstrategy.ChangeLog{Enabled: true}}},
 	}
@@ -35,7 +35,7 @@ func requests(t *testing.T, objects ...client.Object) (*Reconciler, *etcd, func(
 	s, _, err := logstate.Get(t.Context(), c, "system", "a", "etcd")
 	require.NoError(t, err)
 	s.Assignment = &logstate.Assignment{}
-	require.NoError(t, r.save(t.Context(), e, s))
+	require.NoError(t, r.saveState(t.Context(), e, s))
 	e.state.Logs.Open = &logstate.Log{Head: changelog.Head{Identity: changelog.Identity{LogID: "open"}, Through: noon.Add(time.Hour)}}
 	return r, e, func() int {
 		logs := e.state.Logs
@@ -50,7 +50,7 @@ func requests(t *testing.T, objects ...client.Object) (*Reconciler, *etcd, func(
 	}
 }
 
-func (e *etcd) addBase(name string, start time.Time) {
+func (e *observedEtcd) addBase(name string, start time.Time) {
 	e.backups = append(e.backups, metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{
 		Name: name, Annotations: map[string]string{backupsv1alpha1.AnnotationChangeLog: logstate.Base{LogID: "open", Start: start}.Annotation()},
 	}})
@@ -80,7 +80,7 @@ func TestNewKeysOfAControlPlaneGetABaseInTheSameLog(t *testing.T) {
 		require.Equal(t, c.jobs, jobs(), name)
 		e.addBase("after", e.now)
 		jobs()
-		assert.False(t, e.outdated, name)
+		assert.False(t, e.baseOutdated, name)
 	}
 }
 
@@ -117,7 +117,7 @@ func TestEachRestoreGetsItsBaseAtOnce(t *testing.T) {
 		ended = append(ended, logstate.Log{ClusterUID: id, Head: changelog.Head{Identity: changelog.Identity{LogID: id}}})
 		e.state.Ledger.Requests = append(e.state.Ledger.Requests, logstate.Request{LogID: id, At: noon})
 	}
-	require.NoError(t, r.save(t.Context(), e, e.state))
+	require.NoError(t, r.saveState(t.Context(), e, e.state))
 	e.state.Logs = logstate.Logs{Open: open, Ended: ended}
 	require.Equal(t, 1, jobs())
 }

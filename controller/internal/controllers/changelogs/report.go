@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/common/model"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -15,117 +15,204 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=plans/status,verbs=patch
 
-// health is the state of an etcd's log. While it is current, the message does not depend on the head or the time.
-type health struct {
-	reason, message string
-	windows         []logstate.Window
+// warningReasons are the reasons of the ChangeLog condition that also cause a warning event.
+var warningReasons = []string{
+	backupsv1alpha1.ReasonChangeLogInvalid,
+	backupsv1alpha1.ReasonChangeLogLagging,
+	backupsv1alpha1.ReasonChangeLogMismatch,
 }
 
-// health includes the error of a step, unless that only lost a race.
-func (e *etcd) health(failure error) health {
-	h := health{windows: logstate.Windows(bases(e.backups, logstate.OfferedBase), time.Time{})}
-	h.reason, h.message = e.diagnose()
-	if failure != nil && !apierrors.IsConflict(failure) && !apierrors.IsAlreadyExists(failure) {
-		h.message += ". Retrying after an error: " + status.Brief(failure.Error())
-	}
-	if e.outdated {
-		h.message += ". A new base is due, because a control plane has new keys or etcd's users have changed"
-	}
-	audited := slices.DeleteFunc(bases(e.backups, logstate.BaseOf), func(b logstate.Base) bool { return b.Audit == "" })
-	if n := len(audited); n > 0 && audited[n-1].Audit == logstate.AuditSkipped {
-		h.message += fmt.Sprintf(". The last audit was skipped: see the events of Backup %q", audited[n-1].Backup)
-	}
-	if slices.ContainsFunc(bases(e.backups, logstate.UsableBase), func(b logstate.Base) bool { return b.Untrusted }) {
-		h.message += ". Some windows are left out, because ConfigMap " + logstate.KeysConfigMap + " has lost the key that signed them. " +
-			"Put that key back, or restore from a mirror"
-	}
-	h.message += e.describeRetention() + ". Restorable: " + logstate.Describe(h.windows)
-	return h
+// logHealth is what the ChangeLog condition and the metrics say about an etcd's log.
+type logHealth struct {
+	reason string
+	// message depends on neither the head nor the time while the log is current, so that a healthy log causes no
+	// writes to its Plans.
+	message string
+	windows []logstate.Window
 }
 
-func (e *etcd) diagnose() (reason, message string) {
-	l, ledger := e.openLog(), e.state.Ledger
-	why := "Check that the writer of the chart etcd-controller is running"
-	if problem := e.state.Logs.Problem; problem != "" {
-		why = "The writer reports: " + status.Brief(problem)
+// health assesses the log. The message includes the error of the reconcile's steps, unless a write only lost a race.
+func (e *observedEtcd) health(stepsErr error) logHealth {
+	windows := logstate.Windows(sortedBases(e.backups, logstate.OfferedBase), time.Time{})
+	reason, message := e.diagnose()
+
+	lostRace := apierrors.IsConflict(stepsErr) || apierrors.IsAlreadyExists(stepsErr)
+	if stepsErr != nil && !lostRace {
+		message += ". Retrying after an error: " + status.Brief(stepsErr.Error())
 	}
-	hole, holed := e.recentHole()
+	if e.baseOutdated {
+		message += ". A new base is due, because a control plane has new keys or etcd's users have changed"
+	}
+	if audited := e.lastAuditedBase(); audited.Audit == logstate.AuditSkipped {
+		message += fmt.Sprintf(". The last audit was skipped: see the events of Backup %q", audited.Backup)
+	}
+	if e.hasUntrustedBase() {
+		message += ". Some windows are left out, because ConfigMap " + logstate.KeysConfigMap +
+			" has lost the key that signed them. Put that key back, or restore from a mirror"
+	}
+	message += e.describeRetention()
+	message += ". Restorable: " + logstate.Describe(windows)
+
+	return logHealth{reason: reason, message: message, windows: windows}
+}
+
+// lastAuditedBase returns the newest base whose audit has an outcome, or the zero value.
+func (e *observedEtcd) lastAuditedBase() logstate.Base {
+	for _, base := range slices.Backward(sortedBases(e.backups, logstate.BaseOf)) {
+		if base.Audit != "" {
+			return base
+		}
+	}
+	return logstate.Base{}
+}
+
+func (e *observedEtcd) hasUntrustedBase() bool {
+	usable := sortedBases(e.backups, logstate.UsableBase)
+	return slices.ContainsFunc(usable, func(base logstate.Base) bool { return base.Untrusted })
+}
+
+// diagnose returns the reason and the first sentence of the ChangeLog condition. The first problem that applies wins.
+func (e *observedEtcd) diagnose() (reason, message string) {
+	l := e.openLog()
 	switch {
-	case len(e.plans) == 0 || !e.plans[0].Enabled:
+	case !e.logEnabled():
 		return backupsv1alpha1.ReasonChangeLogOff, "nothing is recorded"
 	case e.cluster == nil:
-		return backupsv1alpha1.ReasonClusterNotFound, fmt.Sprintf("nothing is recorded until EtcdCluster %q exists", e.key.Name)
+		return backupsv1alpha1.ReasonClusterNotFound,
+			fmt.Sprintf("nothing is recorded until EtcdCluster %q exists", e.key.Name)
 	case e.scaledToZero():
-		return backupsv1alpha1.ReasonClusterParked, fmt.Sprintf("nothing is recorded while EtcdCluster %q is scaled to zero", e.key.Name)
+		return backupsv1alpha1.ReasonClusterParked,
+			fmt.Sprintf("nothing is recorded while EtcdCluster %q is scaled to zero", e.key.Name)
 	case l == nil:
-		return backupsv1alpha1.ReasonChangeLogStarting, "no log is open yet. " + why
+		return backupsv1alpha1.ReasonChangeLogStarting, "no log is open yet. " + e.describeWriter()
 	case e.lagging():
-		return backupsv1alpha1.ReasonChangeLogLagging, fmt.Sprintf("changes since %s are not stored yet. %s", formatTime(l.Head.Through), why)
+		return backupsv1alpha1.ReasonChangeLogLagging,
+			fmt.Sprintf("changes since %s are not stored yet. %s", formatTime(l.Head.Through), e.describeWriter())
 	case !e.hasBase(l.ID()):
-		return backupsv1alpha1.ReasonWaitingForBase, e.describeRequest(l)
-	case holed:
-		return backupsv1alpha1.ReasonChangeLogMismatch, fmt.Sprintf("the store lacks the segments with revisions %d to %d of log %s. "+
-			"Check that no lifecycle rule of the bucket deletes objects under changelog/", hole.After+1, hole.To, hole.LogID)
-	case ledger.AuditFailed && len(ledger.Mismatches) > 0:
-		m := ledger.Mismatches[len(ledger.Mismatches)-1]
-		return backupsv1alpha1.ReasonChangeLogMismatch, fmt.Sprintf("the log failed its audit between revisions %d and %d, after %s: %s",
-			m.From, m.To, formatTime(m.Since), m.Finding)
+		return backupsv1alpha1.ReasonWaitingForBase, e.describeMissingBase(l)
 	}
-	flush := e.state.Assignment.FlushInterval.Duration
+
+	if damage := e.describeDamage(); damage != "" {
+		return backupsv1alpha1.ReasonChangeLogMismatch, damage
+	}
+
+	flushInterval := e.state.Assignment.FlushInterval.Duration
+	maxLag := logstate.MaxLag(flushInterval)
 	return backupsv1alpha1.ReasonChangeLogCurrent,
-		fmt.Sprintf("the log is flushed every %s, and is less than %s behind", flush, logstate.MaxLag(flush))
+		fmt.Sprintf("the log is flushed every %s, and is less than %s behind", flushInterval, maxLag)
 }
 
-func (e *etcd) describeRequest(l *logstate.Log) string {
-	message, requests := "the log that started at "+formatTime(l.Head.Started)+" has no base yet", e.state.Ledger.Requests
-	if e.crowded {
+// describeWriter says why the writer does not advance, as far as that is known.
+func (e *observedEtcd) describeWriter() string {
+	if problem := e.state.Logs.Problem; problem != "" {
+		return "The writer reports: " + status.Brief(problem)
+	}
+	return "Check that the writer of the chart etcd-controller is running"
+}
+
+// describeMissingBase says that the open log has no base, and how far the request for that base has come.
+func (e *observedEtcd) describeMissingBase(l *logstate.Log) string {
+	message := "the log that started at " + formatTime(l.Head.Started) + " has no base yet"
+	if e.queueFull {
 		return message + ". It is requested when fewer bases of other etcds wait for a snapshot slot"
 	}
-	if n := len(requests); n > 0 && requests[n-1].LogID == l.ID() {
-		return message + fmt.Sprintf(": see BackupJob %q and its Backup", requests[n-1].Job)
+	if last, found := e.lastRequest(); found && last.LogID == l.ID() {
+		return message + fmt.Sprintf(": see BackupJob %q and its Backup", last.Job)
 	}
-	if next := nextRequest(e.countedRequests(l, false), l.ID(), e.now); next.After(e.now) {
+	if next := nextRequest(e.countedFirstBases(l), l.ID(), e.now); next.After(e.now) {
 		return message + ". After repeated gaps, the next one is requested at " + formatTime(next)
+	}
+	return message
+}
+
+// describeDamage describes a recent hole, or else the last audit if it has failed. It returns "" if there is neither.
+func (e *observedEtcd) describeDamage() string {
+	if hole, found := e.recentHole(); found {
+		return fmt.Sprintf("the store lacks the segments with revisions %d to %d of log %s. "+
+			"Check that no lifecycle rule of the bucket deletes objects under changelog/",
+			hole.After+1, hole.To, hole.LogID)
+	}
+
+	ledger := e.state.Ledger
+	if ledger.AuditFailed && len(ledger.Mismatches) > 0 {
+		last := ledger.Mismatches[len(ledger.Mismatches)-1]
+		return fmt.Sprintf("the log failed its audit between revisions %d and %d, after %s: %s",
+			last.From, last.To, formatTime(last.Since), last.Finding)
+	}
+	return ""
+}
+
+// describeRetention returns a sentence to append to the message, or "" if changeLog.retention is not set.
+func (e *observedEtcd) describeRetention() string {
+	period := e.state.Ledger.Retention.Duration
+	if period == 0 {
+		return ""
+	}
+	message := fmt.Sprintf(". changeLog.retention is %s", model.Duration(period))
+	if why := e.whyTrimmingPaused(); why != "" {
+		message += ", but the older log is kept, because " + why
 	}
 	return message
 }
 
 func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
-// report sets the condition of each Plan. It leaves the other conditions alone, whichever controller schedules the Plan.
-func (r *Reconciler) report(ctx context.Context, e *etcd, h health) error {
+// reportOnPlans sets the ChangeLog condition of each Plan. It leaves the other conditions alone, so it works whichever
+// controller schedules the Plan.
+func (r *Reconciler) reportOnPlans(ctx context.Context, e *observedEtcd, health logHealth) error {
 	var errs []error
-	for _, p := range e.plans {
-		before := meta.FindStatusCondition(p.plan.Status.Conditions, backupsv1alpha1.ConditionChangeLog)
-		reason, message := h.reason, h.message
-		switch {
-		case p.problem != "":
-			reason, message = backupsv1alpha1.ReasonChangeLogInvalid, status.Brief(p.problem)+". Meanwhile, "+message
-		case !p.Enabled && (before == nil || len(h.windows) == 0 || h.reason != backupsv1alpha1.ReasonChangeLogOff):
-			reason = ""
-		}
-		after := p.plan.DeepCopy()
-		setCondition(after, reason, message)
-		changed, err := status.Patch(ctx, r.Client, p.plan, after)
-		if errs = append(errs, err); changed && slices.Contains(alarming, reason) && (before == nil || before.Reason != reason) {
-			r.Events.Eventf(p.plan, nil, corev1.EventTypeWarning, reason, "ChangeLog", "%s", statemachine.EventNote(message))
-		}
+	for _, settings := range e.plans {
+		errs = append(errs, r.reportOnPlan(ctx, settings, health))
 	}
 	return errors.Join(errs...)
 }
 
-var alarming = []string{
-	backupsv1alpha1.ReasonChangeLogInvalid, backupsv1alpha1.ReasonChangeLogLagging, backupsv1alpha1.ReasonChangeLogMismatch,
+// reportOnPlan sets or removes the ChangeLog condition of one Plan, and emits a warning when a problem begins.
+func (r *Reconciler) reportOnPlan(ctx context.Context, settings planSettings, health logHealth) error {
+	plan := settings.plan
+	previous := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionChangeLog)
+	reason, message := conditionOf(settings, health, previous != nil)
+
+	updated := plan.DeepCopy()
+	setCondition(updated, reason, message)
+	changed, err := status.Patch(ctx, r.Client, plan, updated)
+	if err != nil {
+		return err
+	}
+	if !changed {
+		return nil
+	}
+
+	isNewReason := previous == nil || previous.Reason != reason
+	if isNewReason && slices.Contains(warningReasons, reason) {
+		r.Events.Eventf(plan, nil, corev1.EventTypeWarning, reason, "ChangeLog", "%s", statemachine.EventNote(message))
+	}
+	return nil
 }
 
-// setCondition removes the condition if the reason is empty.
+// conditionOf returns the ChangeLog condition for one Plan. The reason is empty if the Plan should have no such
+// condition.
+func conditionOf(settings planSettings, health logHealth, hasCondition bool) (reason, message string) {
+	if settings.invalid() {
+		return backupsv1alpha1.ReasonChangeLogInvalid, status.Brief(settings.problem) + ". Meanwhile, " + health.message
+	}
+
+	// After the log was switched off, a Plan keeps its condition for as long as there are windows to restore from.
+	switchedOff := hasCondition && health.reason == backupsv1alpha1.ReasonChangeLogOff
+	showsRemainingWindows := switchedOff && len(health.windows) > 0
+	if settings.Enabled || showsRemainingWindows {
+		return health.reason, health.message
+	}
+	return "", ""
+}
+
+// setCondition sets the ChangeLog condition, or removes it if the reason is empty.
 func setCondition(plan *backupsv1alpha1.Plan, reason, message string) {
 	conditions := status.Conditions{List: &plan.Status.Conditions, Generation: plan.Generation}
 	switch reason {
@@ -136,57 +223,4 @@ func setCondition(plan *backupsv1alpha1.Plan, reason, message string) {
 	default:
 		conditions.Set(backupsv1alpha1.ConditionChangeLog, metav1.ConditionFalse, reason, "%s", message)
 	}
-}
-
-// exported holds the label that each gauge of an etcd was last set with, beside namespace and application.
-type exported map[*prometheus.GaugeVec]string
-
-// gauge is a value, and that label if the gauge has one.
-type gauge struct {
-	value int64
-	label string
-}
-
-// export sets the gauges of the etcd, and deletes those that no longer apply.
-func (e *etcd) export(h health) {
-	labels := func(label string) []string {
-		return slices.DeleteFunc([]string{e.key.Namespace, e.key.Name, label}, func(s string) bool { return s == "" })
-	}
-	gauges := e.gauges(h)
-	for vec, label := range e.memory.exported {
-		if g, stays := gauges[vec]; !stays || g.label != label {
-			vec.DeleteLabelValues(labels(label)...)
-		}
-	}
-	e.memory.exported = exported{}
-	for vec, g := range gauges {
-		vec.WithLabelValues(labels(g.label)...).Set(float64(g.value))
-		e.memory.exported[vec] = g.label
-	}
-}
-
-func (e *etcd) gauges(h health) map[*prometheus.GaugeVec]gauge {
-	if !slices.ContainsFunc(e.plans, planSettings.concerned) {
-		return nil
-	}
-	harmless := h.reason == backupsv1alpha1.ReasonChangeLogCurrent || h.reason == backupsv1alpha1.ReasonChangeLogOff
-	if harmless && slices.ContainsFunc(e.plans, func(p planSettings) bool { return p.problem != "" }) {
-		h.reason = backupsv1alpha1.ReasonChangeLogInvalid
-	}
-	gauges := map[*prometheus.GaugeVec]gauge{
-		metrics.ChangeLogStatus: {1, h.reason}, metrics.ChangeLogWindows: {value: int64(len(h.windows))},
-	}
-	if _, holed := e.recentHole(); holed || e.state.Ledger.AuditFailed {
-		gauges[metrics.ChangeLogAuditFailed] = gauge{value: 1}
-	}
-	if len(h.windows) > 0 {
-		gauges[metrics.ChangeLogOldest] = gauge{value: h.windows[0].Start.Unix()}
-	}
-	if all := e.state.All(); len(all) > 0 {
-		gauges[metrics.ChangeLogComplete] = gauge{value: all[len(all)-1].Head.Through.Unix()}
-	}
-	if ended, l := e.state.Logs.Ended, e.openLog(); len(ended) > 0 && l != nil {
-		gauges[metrics.ChangeLogLastGap] = gauge{l.Head.Started.Unix(), ended[len(ended)-1].Cause}
-	}
-	return gauges
 }

@@ -18,189 +18,138 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/backoff"
 )
 
-// The backoff of new bases, which counts the requests of the last day.
+// A log without a base gets a request for its first base. These constants set the backoff of such requests, so that a
+// log that keeps ending does not cause a snapshot each time.
 const (
+	// requestMemory is how long a request counts towards the backoff.
 	requestMemory = 24 * time.Hour
-	freeRequests  = 3
-	firstPause    = 5 * time.Minute
-	longestPause  = 6 * time.Hour
+	// freeRequests is the number of requests that are made without a backoff.
+	freeRequests = 3
+	// The pause between further requests doubles, from firstPause up to longestPause.
+	firstPause   = 5 * time.Minute
+	longestPause = 6 * time.Hour
 	// retryPause is the shortest time between two requests for the same log.
 	retryPause = time.Minute
 )
 
-// The pace of bases that replace an outdated one.
+// A refresh is a request that replaces an outdated base, after the keys of a control plane or etcd's users have
+// changed. These constants set the pace of refreshes.
 const (
-	// settleTime collects the changes that come together, as when Kamaji creates a control plane.
-	settleTime    = 30 * time.Second
+	// settleTime is the wait for further changes, which often come together, as when Kamaji creates a control plane.
+	settleTime = 30 * time.Second
+	// freeRefreshes is the number of refreshes within requestMemory after which refreshPause applies.
 	freeRefreshes = 12
-	// refreshPause keeps these bases well below a mirror's default dailyLimit, which scheduled Backups share.
+	// refreshPause keeps the number of these bases well below a mirror's default dailyLimit, which they share with the
+	// scheduled Backups.
 	refreshPause = 30 * time.Minute
 )
 
-// maxQueued is the number of namespaces whose bases of one BackupClass may wait for a snapshot slot. An outage ends all logs at once, and
-// the deadline of a BackupJob, also of a scheduled one, runs while it waits behind the others.
+// maxQueued is the number of namespaces whose bases may wait for a snapshot slot, for each BackupClass.
+//
+// An outage ends all logs at once. Without this limit, scheduled BackupJobs would wait behind all the new bases, and
+// their deadline runs while they wait.
 const maxQueued = 50
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupjobs,verbs=create
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=plans/finalizers,verbs=update
 
-// requestBase creates a BackupJob for an open log that needs a base and has none on its way. The request is saved first, so that a kill
-// neither loses nor repeats it.
-func (r *Reconciler) requestBase(ctx context.Context, e *etcd) error {
+// requestBase creates a BackupJob if the open log needs a base, and no base is on its way. It sets e.baseOutdated and
+// e.queueFull for the report.
+func (r *Reconciler) requestBase(ctx context.Context, e *observedEtcd) error {
 	l := e.openLog()
-	if l == nil || len(e.plans) == 0 || !e.plans[0].Enabled || e.lagging() || e.scaledToZero() {
+	if l == nil || !e.logEnabled() {
 		return nil
 	}
+	if e.lagging() || e.scaledToZero() {
+		return nil
+	}
+
 	var jobs backupsv1alpha1.BackupJobList
 	if err := r.List(ctx, &jobs, client.InNamespace(e.key.Namespace)); err != nil {
 		return fmt.Errorf("list BackupJobs: %w", err)
 	}
-	next := nextRequest(e.countedRequests(l, false), l.ID(), e.now)
+
+	var notBefore time.Time
 	if e.hasBase(l.ID()) {
-		changed := e.lastChange(l)
-		if e.outdated = !e.hasBaseAfter(changed, l, jobs.Items); !e.outdated {
+		changed := e.lastKeyOrUserChange(l)
+		e.baseOutdated = !e.hasBaseBegunAfter(changed, l, jobs.Items)
+		if !e.baseOutdated {
 			return nil
 		}
-		next = nextRefresh(e.countedRequests(l, true), changed, e.now)
+		notBefore = nextRefresh(e.countedRefreshes(l), changed, e.now)
+	} else {
+		notBefore = nextRequest(e.countedFirstBases(l), l.ID(), e.now)
 	}
+
 	if e.baseExpected(l, jobs.Items) {
 		return nil
 	}
-	var last logstate.Request
-	if requests := e.state.Ledger.Requests; len(requests) > 0 {
-		last = requests[len(requests)-1]
+	if e.now.Before(notBefore) {
+		return r.finishLastRequest(ctx, e, l.ID(), jobs.Items)
 	}
-	created := slices.ContainsFunc(jobs.Items, func(j backupsv1alpha1.BackupJob) bool { return j.Name == last.Job })
-	switch {
-	case !e.now.Before(next):
-		return r.newRequest(ctx, e, l.ID(), last)
-	case created || last.LogID != l.ID() || e.now.Sub(last.At) >= retryPause:
-		return nil
-	}
-	return r.createJob(ctx, e.plans[0].plan, last.Job)
+	return r.newRequest(ctx, e, l.ID())
 }
 
-// lastChange returns when something last changed that only a base stores: the keys of control planes, or etcd's users.
-func (e *etcd) lastChange(l *logstate.Log) time.Time {
-	changed := e.state.Ledger.KeysChanged
-	if n := len(l.AuthChanges); n > 0 && l.AuthChanges[n-1].To.After(changed) {
-		return l.AuthChanges[n-1].To
+// lastRequest returns the newest request in the ledger.
+func (e *observedEtcd) lastRequest() (request logstate.Request, found bool) {
+	requests := e.state.Ledger.Requests
+	if len(requests) == 0 {
+		return logstate.Request{}, false
 	}
-	return changed
+	return requests[len(requests)-1], true
 }
 
-// hasBaseAfter reports whether a base was begun after a change. A job lists the control planes when it starts, not when it ends.
-func (e *etcd) hasBaseAfter(changed time.Time, l *logstate.Log, jobs []backupsv1alpha1.BackupJob) bool {
-	return slices.ContainsFunc(bases(e.backups, logstate.OfferedBase), func(b logstate.Base) bool {
-		return b.LogID == l.ID() && b.Start.After(changed) && !slices.ContainsFunc(jobs, func(j backupsv1alpha1.BackupJob) bool {
-			ofBase := j.Name == b.Backup || j.Status.BackupRef != nil && j.Status.BackupRef.Name == b.Backup
-			return ofBase && j.Status.StartedAt != nil && !j.Status.StartedAt.After(changed)
-		})
-	})
-}
+// newRequest saves a request in the ledger, and then creates its BackupJob. In this order, a controller that is killed
+// in between neither loses nor repeats the request.
+func (r *Reconciler) newRequest(ctx context.Context, e *observedEtcd, logID string) error {
+	plan := e.plans[0].plan
 
-// countedRequests returns the requests that delay the next one of a kind. Those for previous EtcdClusters do not, because a restore is
-// deliberate.
-func (e *etcd) countedRequests(open *logstate.Log, refresh bool) []logstate.Request {
-	return slices.DeleteFunc(slices.Clone(e.state.Ledger.Requests), func(r logstate.Request) bool {
-		l, known := e.state.Log(r.LogID)
-		return r.Refresh != refresh || known && l.ClusterUID != open.ClusterUID
-	})
-}
-
-// nextRefresh returns the earliest time to replace a base that is outdated since a change.
-func nextRefresh(requests []logstate.Request, changed, now time.Time) time.Time {
-	// Rounding down keeps changes that never stop from postponing the base for good.
-	next := changed.Truncate(2 * settleTime).Add(settleTime)
-	if requests = recent(requests, now); len(requests) == 0 {
-		return next
-	}
-	pause := retryPause
-	if len(requests) >= freeRefreshes {
-		pause = refreshPause
-	}
-	return slices.MaxFunc([]time.Time{next, requests[len(requests)-1].At.Add(pause)}, time.Time.Compare)
-}
-
-func (r *Reconciler) newRequest(ctx context.Context, e *etcd, logID string, last logstate.Request) error {
-	s, plan := e.state, e.plans[0].plan
-	var jobs backupsv1alpha1.BackupJobList
-	if err := r.List(ctx, &jobs, client.UnsafeDisableDeepCopy); err != nil { // read-only
+	var allJobs backupsv1alpha1.BackupJobList
+	// The jobs are only read, so they need not be copied from the cache.
+	if err := r.List(ctx, &allJobs, client.UnsafeDisableDeepCopy); err != nil {
 		return fmt.Errorf("list BackupJobs: %w", err)
 	}
-	if e.crowded = queued(jobs.Items, plan.Spec.BackupClassName, e.now) >= maxQueued; e.crowded {
+	e.queueFull = countQueuedNamespaces(allJobs.Items, plan.Spec.BackupClassName, e.now) >= maxQueued
+	if e.queueFull {
 		return nil
 	}
-	request := logstate.Request{LogID: logID, Job: expiry.NextBaseName(plan.Name, last.Job, e.now), At: e.now.UTC(), Refresh: e.outdated}
-	s.Ledger.Requests = append(recent(s.Ledger.Requests, e.now), request)
-	if err := r.save(ctx, e, s); err != nil {
+
+	last, _ := e.lastRequest()
+	request := logstate.Request{
+		LogID:   logID,
+		Job:     expiry.NextBaseName(plan.Name, last.Job, e.now),
+		At:      e.now.UTC(),
+		Refresh: e.baseOutdated,
+	}
+	state := e.state
+	state.Ledger.Requests = append(recentRequests(state.Ledger.Requests, e.now), request)
+	if err := r.saveState(ctx, e, state); err != nil {
 		return err
 	}
-	if ended := s.Logs.Ended; len(ended) > 0 && last.LogID != logID && !e.outdated {
+
+	// A gap is reported once, with the request for the first base after it.
+	isFirstForLog := last.LogID != logID && !request.Refresh
+	if ended := state.Logs.Ended; len(ended) > 0 && isFirstForLog {
 		previous := ended[len(ended)-1]
 		r.Events.Eventf(plan, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonChangeLogGap, "ChangeLog",
-			"The change log ended at %s (%s). BackupJob %q takes the base of the next one", formatTime(previous.Head.Through), previous.Cause,
-			request.Job)
+			"The change log ended at %s (%s). BackupJob %q takes the base of the next one",
+			formatTime(previous.Head.Through), previous.Cause, request.Job)
 	}
 	return r.createJob(ctx, plan, request.Job)
 }
 
-// queued counts the namespaces with a base that waits for a slot, or is too new to say. A job that waits for anything else does not
-// count, so that a tenant's stuck jobs delay no other tenant.
-func queued(jobs []backupsv1alpha1.BackupJob, class string, now time.Time) int {
-	namespaces := map[string]bool{}
-	for i := range jobs {
-		j := &jobs[i]
-		if j.Status.Phase.Terminal() || j.Spec.BackupClassName != class || !expiry.IsBaseName(j.Name) {
-			continue
-		}
-		ready := meta.FindStatusCondition(j.Status.Conditions, backupsv1alpha1.ConditionReady)
-		unseen := (ready == nil || ready.Reason == backupsv1alpha1.ReasonProgressing) && now.Sub(j.CreationTimestamp.Time) < retryPause
-		if unseen || ready != nil && ready.Reason == backupsv1alpha1.ReasonWaitingForSlot {
-			namespaces[j.Namespace] = true
-		}
+// finishLastRequest creates the BackupJob of a request that was just saved, if that job is missing. The controller may
+// have been killed before it created the job.
+func (r *Reconciler) finishLastRequest(
+	ctx context.Context, e *observedEtcd, logID string, jobs []backupsv1alpha1.BackupJob,
+) error {
+	last, _ := e.lastRequest()
+	justRequested := last.LogID == logID && e.now.Sub(last.At) < retryPause
+	jobExists := slices.ContainsFunc(jobs, func(job backupsv1alpha1.BackupJob) bool { return job.Name == last.Job })
+	if !justRequested || jobExists {
+		return nil
 	}
-	return len(namespaces)
-}
-
-// baseExpected reports whether a job or a Backup that exists may still give the log its base.
-func (e *etcd) baseExpected(l *logstate.Log, jobs []backupsv1alpha1.BackupJob) bool {
-	for i := range e.backups {
-		if o := &e.backups[i]; logstate.Undecided(o, e.now) && takenBy(o).After(l.Head.Started) {
-			return true
-		}
-	}
-	return slices.ContainsFunc(jobs, func(j backupsv1alpha1.BackupJob) bool {
-		if j.Spec.PlanRef == nil || !slices.Contains(e.state.Ledger.Plans, j.Spec.PlanRef.Name) || !j.DeletionTimestamp.IsZero() {
-			return false
-		}
-		if j.Status.Phase != backupsv1alpha1.BackupJobSucceeded {
-			// A scheduled run that has not started may wait for hours within schedule.window.
-			return !j.Status.Phase.Terminal() && (j.Status.StartedAt != nil || expiry.IsBaseName(j.Name))
-		}
-		cached := slices.ContainsFunc(e.backups, func(o metav1.PartialObjectMetadata) bool { return o.Name == j.Name })
-		return !cached && j.Status.CompletedAt != nil && e.now.Sub(j.Status.CompletedAt.Time) < retryPause
-	})
-}
-
-func recent(requests []logstate.Request, now time.Time) []logstate.Request {
-	return slices.DeleteFunc(slices.Clone(requests), func(r logstate.Request) bool { return now.Sub(r.At).Abs() >= requestMemory })
-}
-
-// nextRequest returns the earliest time for another request.
-func nextRequest(requests []logstate.Request, logID string, now time.Time) time.Time {
-	requests = recent(requests, now)
-	if len(requests) == 0 {
-		return time.Time{}
-	}
-	last := requests[len(requests)-1]
-	switch {
-	case len(requests) >= freeRequests:
-		return last.At.Add(backoff.Delay(firstPause, longestPause, len(requests)-freeRequests))
-	case last.LogID == logID:
-		return last.At.Add(retryPause)
-	}
-	return time.Time{}
+	return r.createJob(ctx, e.plans[0].plan, last.Job)
 }
 
 func (r *Reconciler) createJob(ctx context.Context, plan *backupsv1alpha1.Plan, name string) error {
@@ -208,4 +157,187 @@ func (r *Reconciler) createJob(ctx context.Context, plan *backupsv1alpha1.Plan, 
 		return fmt.Errorf("create BackupJob %q: %w", name, err)
 	}
 	return nil
+}
+
+// lastKeyOrUserChange returns when the keys of a control plane or etcd's users last changed. The log does not record
+// such changes, so only a later base has them.
+func (e *observedEtcd) lastKeyOrUserChange(l *logstate.Log) time.Time {
+	keysChanged := e.state.Ledger.KeysChanged
+	if len(l.AuthChanges) == 0 {
+		return keysChanged
+	}
+	usersChanged := l.AuthChanges[len(l.AuthChanges)-1].To
+	if usersChanged.After(keysChanged) {
+		return usersChanged
+	}
+	return keysChanged
+}
+
+// hasBaseBegunAfter reports whether a log has a base whose BackupJob began after a change. It is not enough that the
+// job ended after the change, because a job lists the control planes when it starts.
+func (e *observedEtcd) hasBaseBegunAfter(changed time.Time, l *logstate.Log, jobs []backupsv1alpha1.BackupJob) bool {
+	for _, base := range sortedBases(e.backups, logstate.OfferedBase) {
+		endedAfterChange := base.LogID == l.ID() && base.Start.After(changed)
+		if endedAfterChange && !jobStartedBy(changed, base.Backup, jobs) {
+			return true
+		}
+	}
+	return false
+}
+
+// jobStartedBy reports whether the BackupJob of a Backup is known to have started at or before a time.
+func jobStartedBy(t time.Time, backup string, jobs []backupsv1alpha1.BackupJob) bool {
+	for i := range jobs {
+		job := &jobs[i]
+		refersToBackup := job.Status.BackupRef != nil && job.Status.BackupRef.Name == backup
+		if job.Name != backup && !refersToBackup {
+			continue
+		}
+		if job.Status.StartedAt != nil && !job.Status.StartedAt.After(t) {
+			return true
+		}
+	}
+	return false
+}
+
+// baseExpected reports whether an existing Backup or BackupJob may still give a log its base.
+func (e *observedEtcd) baseExpected(l *logstate.Log, jobs []backupsv1alpha1.BackupJob) bool {
+	for i := range e.backups {
+		backup := &e.backups[i]
+		if logstate.Undecided(backup, e.now) && takenBy(backup).After(l.Head.Started) {
+			return true
+		}
+	}
+	for i := range jobs {
+		if e.jobGivesBaseSoon(&jobs[i]) {
+			return true
+		}
+	}
+	return false
+}
+
+// jobGivesBaseSoon reports whether a BackupJob is about to produce a Backup that can become a base.
+func (e *observedEtcd) jobGivesBaseSoon(job *backupsv1alpha1.BackupJob) bool {
+	planEnablesLog := job.Spec.PlanRef != nil && slices.Contains(e.state.Ledger.Plans, job.Spec.PlanRef.Name)
+	if !planEnablesLog || !job.DeletionTimestamp.IsZero() {
+		return false
+	}
+
+	switch {
+	case job.Status.Phase == backupsv1alpha1.BackupJobSucceeded:
+		// The Backup of a job that has just succeeded may not have reached the cache yet.
+		justCompleted := job.Status.CompletedAt != nil && e.now.Sub(job.Status.CompletedAt.Time) < retryPause
+		return justCompleted && !e.hasBackup(job.Name)
+	case job.Status.Phase.Terminal():
+		return false
+	default:
+		// A scheduled run that has not started does not count, because it may wait for hours within schedule.window.
+		return job.Status.StartedAt != nil || expiry.IsBaseName(job.Name)
+	}
+}
+
+func (e *observedEtcd) hasBackup(name string) bool {
+	return slices.ContainsFunc(e.backups, func(b metav1.PartialObjectMetadata) bool { return b.Name == name })
+}
+
+// countQueuedNamespaces counts the namespaces in which a base of a BackupClass waits for a snapshot slot.
+func countQueuedNamespaces(jobs []backupsv1alpha1.BackupJob, class string, now time.Time) int {
+	namespaces := map[string]bool{}
+	for i := range jobs {
+		job := &jobs[i]
+		takesBaseOfClass := job.Spec.BackupClassName == class && expiry.IsBaseName(job.Name)
+		if takesBaseOfClass && mayWaitForSlot(job, now) {
+			namespaces[job.Namespace] = true
+		}
+	}
+	return len(namespaces)
+}
+
+// mayWaitForSlot reports whether a BackupJob waits for a snapshot slot, or is too new to say. A job that waits for
+// anything else does not count, so that one tenant's stuck jobs delay no other tenant.
+func mayWaitForSlot(job *backupsv1alpha1.BackupJob, now time.Time) bool {
+	if job.Status.Phase.Terminal() {
+		return false
+	}
+
+	ready := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionReady)
+	if ready == nil || ready.Reason == backupsv1alpha1.ReasonProgressing {
+		justCreated := now.Sub(job.CreationTimestamp.Time) < retryPause
+		return justCreated
+	}
+	return ready.Reason == backupsv1alpha1.ReasonWaitingForSlot
+}
+
+// countedFirstBases returns the requests that delay the next request for a first base.
+func (e *observedEtcd) countedFirstBases(open *logstate.Log) []logstate.Request {
+	return slices.DeleteFunc(e.requestsForCluster(open), func(r logstate.Request) bool { return r.Refresh })
+}
+
+// countedRefreshes returns the requests that delay the next refresh.
+func (e *observedEtcd) countedRefreshes(open *logstate.Log) []logstate.Request {
+	return slices.DeleteFunc(e.requestsForCluster(open), func(r logstate.Request) bool { return !r.Refresh })
+}
+
+// requestsForCluster returns a copy of the ledger's requests, without those for the logs of previous EtcdClusters. A
+// restore is deliberate, so the new cluster gets its base without a backoff.
+func (e *observedEtcd) requestsForCluster(open *logstate.Log) []logstate.Request {
+	var requests []logstate.Request
+	for _, request := range e.state.Ledger.Requests {
+		l, known := e.state.Log(request.LogID)
+		ofPreviousCluster := known && l.ClusterUID != open.ClusterUID
+		if !ofPreviousCluster {
+			requests = append(requests, request)
+		}
+	}
+	return requests
+}
+
+// recentRequests returns a copy of the requests that were made within requestMemory. A request that is dated far in the
+// future is left out too.
+func recentRequests(requests []logstate.Request, now time.Time) []logstate.Request {
+	var recent []logstate.Request
+	for _, request := range requests {
+		if now.Sub(request.At).Abs() < requestMemory {
+			recent = append(recent, request)
+		}
+	}
+	return recent
+}
+
+// nextRequest returns the earliest time to request the first base of a log. A zero time means at once.
+func nextRequest(requests []logstate.Request, logID string, now time.Time) time.Time {
+	requests = recentRequests(requests, now)
+	if len(requests) == 0 {
+		return time.Time{}
+	}
+
+	last := requests[len(requests)-1]
+	switch {
+	case len(requests) >= freeRequests:
+		return last.At.Add(backoff.Delay(firstPause, longestPause, len(requests)-freeRequests))
+	case last.LogID == logID:
+		return last.At.Add(retryPause)
+	default:
+		return time.Time{}
+	}
+}
+
+// nextRefresh returns the earliest time to replace a base that a change has made outdated.
+func nextRefresh(refreshes []logstate.Request, changed, now time.Time) time.Time {
+	// The time of the change is rounded down. Otherwise changes that never stop would postpone the base forever.
+	settled := changed.Truncate(2 * settleTime).Add(settleTime)
+	refreshes = recentRequests(refreshes, now)
+	if len(refreshes) == 0 {
+		return settled
+	}
+
+	pause := retryPause
+	if len(refreshes) >= freeRefreshes {
+		pause = refreshPause
+	}
+	pauseEnds := refreshes[len(refreshes)-1].At.Add(pause)
+	if pauseEnds.After(settled) {
+		return pauseEnds
+	}
+	return settled
 }

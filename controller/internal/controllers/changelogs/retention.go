@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/prometheus/common/model"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -22,198 +21,231 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
-// retention applies changeLog.retention to the bases of one etcd. Everything but the Plans is read without a cache.
-type retention struct {
-	*etcd
+// noAnchor is the value of retentionState.anchor if no base can take over from the older bases.
+const noAnchor = -1
+
+// retentionState is what changeLog.retention decides from, for one etcd. The decision leads to deletions, so everything
+// but the Plans is read without a cache.
+//
+// Every moment since the cutoff must stay restorable. The anchor is the newest good base at or before the cutoff. All
+// these moments can be restored from the anchor or from a newer base, so the older bases expire:
+//
+//	bases    1         2         3                   4         5
+//	time  ───●─────────●─────────●─────────┬─────────●─────────●────► now
+//	      expired   expired    anchor    cutoff   retained  retained
+//
+// An expired base loses its part of the log after a notice period. Its Backup is not deleted.
+type retentionState struct {
+	*observedEtcd
 	scope expiry.Scope
-	// cutoff is the oldest moment that must stay restorable. It is zero if no Plan sets a retention.
+	// cutoff is the oldest moment that must stay restorable. It is zero if no Plan sets changeLog.retention.
 	cutoff time.Time
-	all    []backupsv1alpha1.Backup
-	bases  []recorded // oldest first
-	// anchor is the index of the newest good base at or before the cutoff, or -1. No moment since then needs an older one.
+	// allBackups are the Backups of the etcd, whether or not they are bases.
+	allBackups []backupsv1alpha1.Backup
+	// bases are ordered from the oldest to the newest.
+	bases []baseBackup
+	// anchor is the index of the anchor in bases, or noAnchor.
 	anchor int
 }
 
-// recorded is a base and its Backup.
-type recorded struct {
+// baseBackup is a base and its Backup.
+type baseBackup struct {
 	logstate.Base
 	backup *backupsv1alpha1.Backup
 }
 
-// applyRetention marks the bases that changeLog.retention needs and those that it expires, and deletes the log of the latter.
+// applyRetention is the reconciler of the controller change-log-retention. It annotates each base as retained or
+// expired, and then deletes the parts of the logs that only expired bases need.
 func (r *Reconciler) applyRetention(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
-	t, err := r.observeRetention(ctx, req.NamespacedName)
-	if err != nil || t == nil {
+	used, err := r.usesRetention(ctx, req.NamespacedName)
+	if err != nil {
 		return reconcile.Result{}, err
 	}
-	for i, marked := range t.marks() {
-		if b := &t.bases[i]; marked.Annotation() != b.Annotation() {
-			if err := r.mark(ctx, b, &marked); err != nil {
-				return reconcile.Result{}, err
-			}
-		}
+	if !used {
+		return reconcile.Result{}, nil
 	}
-	waiting, err := r.trim(ctx, t)
+
+	rs, err := r.observeRetention(ctx, req.NamespacedName)
+	if err != nil {
+		return reconcile.Result{}, err
+	}
+	if err := r.annotateBases(ctx, rs); err != nil {
+		return reconcile.Result{}, err
+	}
+
+	retryLater, err := r.trim(ctx, rs)
 	if apierrors.IsConflict(err) {
 		return reconcile.Result{}, err
 	}
-	if err != nil { // a store that fails must not keep a worker busy
-		log.FromContext(ctx).Info("cannot finish deleting an expired change log yet", "cause", err.Error())
-		if len(t.plans) > 0 {
-			r.Events.Eventf(t.plans[0].plan, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonRetrying, "ChangeLog", "%s",
-				statemachine.EventNote(fmt.Sprintf("The log before changeLog.retention is not deleted yet: %v", err)))
-		}
+	if err != nil {
+		// Returning the error would retry soon, and a store that keeps failing would hold up the other etcds.
+		r.reportFailedTrim(ctx, rs, err)
+		retryLater = true
 	}
-	return reconcile.Result{RequeueAfter: t.next(waiting || err != nil)}, nil
+
+	requeueAfter := rs.untilNextChange()
+	if retryLater {
+		requeueAfter = sooner(requeueAfter, trimRetry)
+	}
+	return reconcile.Result{RequeueAfter: requeueAfter}, nil
 }
 
-// observeRetention returns nil, and reads only caches, for an etcd that has neither the setting nor anything left of it.
-func (r *Reconciler) observeRetention(ctx context.Context, key client.ObjectKey) (*retention, error) {
-	cached, found, err := logstate.Get(ctx, r.Client, r.Namespace, key.Namespace, key.Name)
+// usesRetention reports whether an etcd has changeLog.retention, or has bases that are still annotated because it once
+// had that setting. It reads only caches, so that all other etcds cost no requests.
+func (r *Reconciler) usesRetention(ctx context.Context, key client.ObjectKey) (bool, error) {
+	state, _, err := r.readState(ctx, r.Client, key)
+	if err != nil {
+		return false, err
+	}
+	backups, err := logstate.Backups(ctx, r.Metadata, key)
+	if err != nil {
+		return false, err
+	}
+
+	if state.Ledger.Retention.Duration != 0 {
+		return true, nil
+	}
+	for _, base := range sortedBases(backups, logstate.BaseOf) {
+		if base.Retained || !base.Expires.IsZero() {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// observeRetention reads the state, the EtcdCluster and the Backups from the API server, and the Plans from the cache.
+func (r *Reconciler) observeRetention(ctx context.Context, key client.ObjectKey) (*retentionState, error) {
+	e := &observedEtcd{key: key, now: r.Now(), memory: newEtcdMemory()}
+
+	var err error
+	e.state, e.hasConfigMap, err = r.readState(ctx, r.Reader, key)
 	if err != nil {
 		return nil, err
 	}
-	backups, err := logstate.Backups(ctx, r.Metadata, key)
-	marked := slices.ContainsFunc(bases(backups, logstate.BaseOf), func(b logstate.Base) bool { return b.Retained || !b.Expires.IsZero() })
-	if err != nil || !marked && (!found || cached.Ledger.Retention.Duration == 0) {
-		return nil, err
-	}
-	e := &etcd{key: key, now: r.Now(), memory: &memory{destinations: map[string]rendered{}}}
-	if e.state, e.stored, err = logstate.Get(ctx, r.Reader, r.Namespace, key.Namespace, key.Name); err != nil {
-		return nil, err
-	}
-	if e.cluster, err = lineage.RunningCluster(ctx, r.Reader, key.Namespace, key.Name); err != nil {
+	e.cluster, err = lineage.RunningCluster(ctx, r.Reader, key.Namespace, key.Name)
+	if err != nil {
 		return nil, err
 	}
 	if err := r.observePlans(ctx, e); err != nil {
 		return nil, fmt.Errorf("read the Plans of %s: %w", key, err)
 	}
-	var list backupsv1alpha1.BackupList
-	err = r.Reader.List(ctx, &list, client.InNamespace(key.Namespace), client.MatchingLabels{backupsv1alpha1.LabelApplication: key.Name})
-	if err != nil {
+
+	var backups backupsv1alpha1.BackupList
+	ofApplication := client.MatchingLabels{backupsv1alpha1.LabelApplication: key.Name}
+	if err := r.Reader.List(ctx, &backups, client.InNamespace(key.Namespace), ofApplication); err != nil {
 		return nil, fmt.Errorf("list the Backups of %s: %w", key, err)
 	}
-	return newRetention(e, list.Items), nil
+	return newRetentionState(e, backups.Items), nil
 }
 
-func newRetention(e *etcd, backups []backupsv1alpha1.Backup) *retention {
-	t := &retention{etcd: e, scope: expiry.Scope{Cluster: e.cluster}, all: backups, anchor: -1}
+func newRetentionState(e *observedEtcd, backups []backupsv1alpha1.Backup) *retentionState {
+	rs := &retentionState{observedEtcd: e, scope: expiry.Scope{Cluster: e.cluster}, allBackups: backups}
 	for _, p := range e.plans {
-		t.scope.Plans = append(t.scope.Plans, *p.plan)
+		rs.scope.Plans = append(rs.scope.Plans, *p.plan)
 	}
-	if period := e.desired().Ledger.Retention.Duration; period > 0 {
-		t.cutoff = e.now.Add(-period)
+	if period := e.desiredState().Ledger.Retention.Duration; period > 0 {
+		rs.cutoff = e.now.Add(-period)
 	}
+
 	for i := range backups {
-		if b, ok := logstate.BaseOf(&backups[i]); ok {
-			t.bases = append(t.bases, recorded{b, &backups[i]})
+		if base, isBase := logstate.BaseOf(&backups[i]); isBase {
+			rs.bases = append(rs.bases, baseBackup{Base: base, backup: &backups[i]})
 		}
 	}
-	slices.SortFunc(t.bases, func(a, b recorded) int { return logstate.CompareBases(a.Base, b.Base) })
-	for i, b := range t.bases {
-		if !t.cutoff.IsZero() && !b.Start.After(t.cutoff) && t.replacesOlder(b) {
-			t.anchor = i
+	slices.SortFunc(rs.bases, func(a, b baseBackup) int { return logstate.CompareBases(a.Base, b.Base) })
+
+	rs.anchor = rs.findAnchor()
+	return rs
+}
+
+// hasRetention reports whether a Plan that enables the log sets changeLog.retention.
+func (rs *retentionState) hasRetention() bool { return !rs.cutoff.IsZero() }
+
+// findAnchor returns the index of the newest base at or before the cutoff that can take over from the older bases, or
+// noAnchor.
+func (rs *retentionState) findAnchor() int {
+	if !rs.hasRetention() {
+		return noAnchor
+	}
+	for i, base := range slices.Backward(rs.bases) {
+		if !base.Start.After(rs.cutoff) && rs.canBeAnchor(base) {
+			return i
 		}
 	}
-	return t
+	return noAnchor
 }
 
-// replacesOlder reports whether a base can take over from the older ones. A run that descendants share cannot, because it expires early.
-func (t *retention) replacesOlder(b recorded) bool {
-	return logstate.Intact(b.backup) && b.Audit != logstate.AuditMismatch && !t.trimmed(b) && !isSharedRun(b.backup) &&
-		deletionmark.CanReplaceOlder(b.backup) && lineage.OfBackup(b.backup, t.cluster) == lineage.OfCluster(t.cluster)
+// olderThanAnchor reports whether there is an anchor, and the base at an index is older.
+func (rs *retentionState) olderThanAnchor(index int) bool {
+	return rs.anchor != noAnchor && index < rs.anchor
 }
 
-func isSharedRun(b *backupsv1alpha1.Backup) bool {
-	return b.Spec.PlanRef != nil && expiry.IsSharedRun(b.Name, b.Spec.PlanRef.Name)
-}
-
-// trimmed reports whether the deletion of a base's log has begun, so that no setting can bring it back.
-func (t *retention) trimmed(b recorded) bool { return b.Revision < t.state.Ledger.Trimmed[b.LogID] }
-
-// expired reports whether only moments before the cutoff need the log of a base.
-func (t *retention) expired(i int) bool {
-	if i >= t.anchor || t.paused() != "" {
+// canBeAnchor reports whether a base is good enough to take over from all older bases.
+func (rs *retentionState) canBeAnchor(base baseBackup) bool {
+	if !base.sound() || rs.trimmingBegun(base) {
 		return false
 	}
-	b, anchor := t.bases[i], t.bases[t.anchor]
-	l, known := t.state.Log(b.LogID) // without its head, nothing shows that the log is this etcd's
-	switch exempt := t.scope.ExemptionOf(b.backup).Reason; {
-	case !known, exempt == backupsv1alpha1.ReasonEarlierLineage, exempt == backupsv1alpha1.ReasonNotAdopted:
+	// A run that descendants share expires early, so it would not stay for as long as it is needed.
+	if isSharedRun(base.backup) {
 		return false
-	case b.LogID == anchor.LogID:
-		return b.Revision < anchor.Revision
 	}
-	return l.Cause != "" && !l.Head.Through.After(t.cutoff)
+	inRunningLineage := lineage.OfBackup(base.backup, rs.cluster) == lineage.OfCluster(rs.cluster)
+	return inRunningLineage && deletionmark.CanReplaceOlder(base.backup)
 }
 
-// marks returns the annotation that each base should have. An expired base stays retained for the notice period, so that a mistake in the
-// setting can be corrected.
-func (t *retention) marks() []logstate.Base {
-	marks := make([]logstate.Base, len(t.bases))
-	var intact []logstate.Base
-	for i, b := range t.bases {
-		if marks[i] = b.Base; logstate.Intact(b.backup) && b.Audit != logstate.AuditMismatch {
-			intact = append(intact, b.Base)
-		}
-	}
-	windows := logstate.Windows(intact, time.Time{})
-	for i, b := range t.bases {
-		opens := slices.ContainsFunc(windows, func(w logstate.Window) bool { return w.Bases[0].Backup == b.Backup })
-		switch m := &marks[i]; {
-		case t.trimmed(b), t.expired(i):
-			if latest := t.now.Add(expiry.NoticePeriod); m.Expires.IsZero() || m.Expires.After(latest) {
-				m.Expires = latest.UTC().Truncate(time.Second)
-			}
-		case t.cluster == nil && !t.cutoff.IsZero(): // nothing is deleted meanwhile, and a restore is about to recreate it
-		default:
-			m.Retained, m.Expires = !t.cutoff.IsZero() && i >= t.anchor && (opens || !isSharedRun(b.backup)), time.Time{}
-		}
-	}
-	return marks
+// sound reports whether a base is not about to be deleted, is not known to be damaged, and has not failed its audit.
+func (b baseBackup) sound() bool {
+	return logstate.Intact(b.backup) && b.Audit != logstate.AuditMismatch
 }
 
-// mark sets or, for nil, removes the annotation of a base.
-func (r *Reconciler) mark(ctx context.Context, b *recorded, value *logstate.Base) error {
-	o := &metav1.PartialObjectMetadata{ObjectMeta: b.backup.ObjectMeta}
-	if err := r.annotate(ctx, o, value); err != nil {
-		return err
-	}
-	if b.backup.ObjectMeta = o.ObjectMeta; value != nil {
-		b.Base = *value
-	}
-	return nil
+// isSharedRun reports whether a Backup was taken for the descendants of the etcd's owner.
+func isSharedRun(backup *backupsv1alpha1.Backup) bool {
+	return backup.Spec.PlanRef != nil && expiry.IsSharedRun(backup.Name, backup.Spec.PlanRef.Name)
 }
 
-// next returns how long it is until a base passes the cutoff or the end of its notice, or 0 if none will.
-func (t *retention) next(waiting bool) time.Duration {
-	var waits []time.Duration
-	if waiting {
-		waits = append(waits, trimRetry)
-	}
-	for _, b := range t.bases {
-		if b.Expires.After(t.now) {
-			waits = append(waits, b.Expires.Sub(t.now))
-		}
-		if !t.cutoff.IsZero() && b.Start.After(t.cutoff) {
-			waits = append(waits, b.Start.Sub(t.cutoff))
-		}
-	}
-	if len(waits) == 0 {
-		return 0
-	}
-	return slices.Min(waits)
+// trimmingBegun reports whether the deletion of a base's part of the log has begun. From then on, no change of the
+// settings can bring the base back.
+func (rs *retentionState) trimmingBegun(base baseBackup) bool {
+	return base.Revision < rs.state.Ledger.Trimmed[base.LogID]
 }
 
-// paused returns why no part of the log may be deleted although a Plan sets changeLog.retention, or "".
-func (e *etcd) paused() string {
+// expired reports whether the base at an index is needed only for moments before the cutoff.
+func (rs *retentionState) expired(index int) bool {
+	if !rs.olderThanAnchor(index) || rs.whyTrimmingPaused() != "" {
+		return false
+	}
+	base := rs.bases[index]
+	anchor := rs.bases[rs.anchor]
+
+	// Without the log's head, nothing shows that the log belongs to this etcd.
+	l, known := rs.state.Log(base.LogID)
+	if !known {
+		return false
+	}
+
+	// A user has to release an earlier lineage, or adopt an import, before anything of it is deleted.
+	exemption := rs.scope.ExemptionOf(base.backup).Reason
+	if exemption == backupsv1alpha1.ReasonEarlierLineage || exemption == backupsv1alpha1.ReasonNotAdopted {
+		return false
+	}
+
+	if base.LogID == anchor.LogID {
+		return base.Revision < anchor.Revision
+	}
+	// The anchor cannot reach the moments of another log, so all of that log must lie before the cutoff.
+	logEnded := l.Cause != ""
+	return logEnded && !l.Head.Through.After(rs.cutoff)
+}
+
+// whyTrimmingPaused returns why no part of the log may be deleted although a Plan sets changeLog.retention, or "".
+func (e *observedEtcd) whyTrimmingPaused() string {
 	for _, p := range e.plans {
 		switch {
-		case p.problem != "":
+		case p.invalid():
 			return fmt.Sprintf("the settings of Plan %q are invalid", p.plan.Name)
 		case p.Enabled && p.Retention == 0:
 			return fmt.Sprintf("Plan %q enables the log without it", p.plan.Name)
-		case p.Enabled && p.keepsAll:
+		case p.Enabled && p.deletesNothing:
 			return fmt.Sprintf("the retention rules of Plan %q are a dry run or invalid", p.plan.Name)
 		}
 	}
@@ -223,15 +255,112 @@ func (e *etcd) paused() string {
 	return ""
 }
 
-// describeRetention continues the message of the ChangeLog condition.
-func (e *etcd) describeRetention() string {
-	period := e.state.Ledger.Retention.Duration
-	if period == 0 {
-		return ""
+// annotateBases gives each base the annotation that it should have.
+func (r *Reconciler) annotateBases(ctx context.Context, rs *retentionState) error {
+	for i, desired := range rs.desiredAnnotations() {
+		base := &rs.bases[i]
+		if desired.Annotation() == base.Annotation() {
+			continue
+		}
+		if err := r.annotateBase(ctx, base, &desired); err != nil {
+			return err
+		}
 	}
-	message := fmt.Sprintf(". changeLog.retention is %s", model.Duration(period))
-	if why := e.paused(); why != "" {
-		message += ", but the older log is kept, because " + why
+	return nil
+}
+
+// desiredAnnotations returns the annotation that each base should have, in the order of rs.bases.
+func (rs *retentionState) desiredAnnotations() []logstate.Base {
+	startsWindow := rs.firstBasesOfWindows()
+	annotations := make([]logstate.Base, len(rs.bases))
+	for i, base := range rs.bases {
+		annotations[i] = rs.desiredAnnotation(i, startsWindow[base.Backup])
 	}
-	return message
+	return annotations
+}
+
+// firstBasesOfWindows returns the names of the Backups with which a window starts. Expired bases count too, because
+// their expiry may yet be cancelled.
+func (rs *retentionState) firstBasesOfWindows() map[string]bool {
+	var sound []logstate.Base
+	for _, base := range rs.bases {
+		if base.sound() {
+			sound = append(sound, base.Base)
+		}
+	}
+
+	first := map[string]bool{}
+	for _, window := range logstate.Windows(sound, time.Time{}) {
+		first[window.Bases[0].Backup] = true
+	}
+	return first
+}
+
+// desiredAnnotation returns the annotation of the base at an index, with Retained and Expires as they should be.
+func (rs *retentionState) desiredAnnotation(index int, startsWindow bool) logstate.Base {
+	base := rs.bases[index]
+	annotation := base.Base
+
+	// An expired base keeps its log for the notice period, so that a mistake in the setting can be corrected. Retained
+	// is left as it is, so that the Backup stays for that time too.
+	if rs.trimmingBegun(base) || rs.expired(index) {
+		noticeEnds := rs.now.Add(expiry.NoticePeriod)
+		if annotation.Expires.IsZero() || annotation.Expires.After(noticeEnds) {
+			annotation.Expires = noticeEnds.UTC().Truncate(time.Second)
+		}
+		return annotation
+	}
+
+	// Without a cluster, the anchor cannot be chosen. The annotation can stay as it is, because nothing is deleted
+	// meanwhile, and a restore may be about to recreate the cluster.
+	if rs.hasRetention() && rs.cluster == nil {
+		return annotation
+	}
+
+	neededForPeriod := rs.hasRetention() && !rs.olderThanAnchor(index)
+	// A run that descendants share is left to expire early, unless a window starts with it.
+	expiresEarly := isSharedRun(base.backup) && !startsWindow
+	annotation.Retained = neededForPeriod && !expiresEarly
+	annotation.Expires = time.Time{}
+	return annotation
+}
+
+// annotateBase sets the annotation of a base, or removes the annotation if it is nil. It then updates base.
+func (r *Reconciler) annotateBase(ctx context.Context, base *baseBackup, annotation *logstate.Base) error {
+	metadata := &metav1.PartialObjectMetadata{ObjectMeta: base.backup.ObjectMeta}
+	if err := r.annotate(ctx, metadata, annotation); err != nil {
+		return err
+	}
+
+	base.backup.ObjectMeta = metadata.ObjectMeta
+	if annotation != nil {
+		base.Base = *annotation
+	}
+	return nil
+}
+
+// untilNextChange returns how long it is until a base passes the cutoff or reaches the end of its notice period. It
+// returns 0 if no base will.
+func (rs *retentionState) untilNextChange() time.Duration {
+	var next time.Duration
+	for _, base := range rs.bases {
+		if base.Expires.After(rs.now) {
+			next = sooner(next, base.Expires.Sub(rs.now))
+		}
+		if rs.hasRetention() && base.Start.After(rs.cutoff) {
+			next = sooner(next, base.Start.Sub(rs.cutoff))
+		}
+	}
+	return next
+}
+
+// reportFailedTrim logs the error, and emits a warning on the first Plan.
+func (r *Reconciler) reportFailedTrim(ctx context.Context, rs *retentionState, err error) {
+	log.FromContext(ctx).Info("cannot finish deleting an expired change log yet", "cause", err.Error())
+	if len(rs.plans) == 0 {
+		return
+	}
+	note := statemachine.EventNote(fmt.Sprintf("The log before changeLog.retention is not deleted yet: %v", err))
+	r.Events.Eventf(rs.plans[0].plan, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonRetrying, "ChangeLog",
+		"%s", note)
 }

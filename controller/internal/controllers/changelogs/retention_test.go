@@ -204,13 +204,13 @@ func TestRetentionKilledAfterEachWrite(t *testing.T) {
 }
 
 // weekOf has a retention of seven days, and bases that were taken 12, 10, 8, 6 and 1 days ago. The first is of a log that has ended.
-func weekOf(edit func(e *etcd, backups []backupsv1alpha1.Backup)) *retention {
+func weekOf(edit func(e *observedEtcd, backups []backupsv1alpha1.Backup)) *retentionState {
 	cluster := &unstructured.Unstructured{}
 	cluster.SetUID("u")
 	logAt := func(id, cause string, age time.Duration) logstate.Log {
 		return logstate.Log{Cause: cause, Head: changelog.Head{Identity: changelog.Identity{LogID: id}, Revision: 99, Through: noon.Add(-age)}}
 	}
-	e := &etcd{
+	e := &observedEtcd{
 		now: noon, cluster: cluster,
 		plans: []planSettings{{plan: goldPlan(), ChangeLog: backupstrategy.ChangeLog{Enabled: true, Retention: 7 * day}}},
 		state: logstate.State{Logs: logstate.Logs{
@@ -228,7 +228,7 @@ func weekOf(edit func(e *etcd, backups []backupsv1alpha1.Backup)) *retention {
 	}
 	setBase(&backups[0], func(base *logstate.Base) { base.LogID = "ended" })
 	edit(e, backups)
-	return newRetention(e, backups)
+	return newRetentionState(e, backups)
 }
 
 func setBase(b *backupsv1alpha1.Backup, edit func(*logstate.Base)) {
@@ -240,47 +240,47 @@ func setBase(b *backupsv1alpha1.Backup, edit func(*logstate.Base)) {
 func TestWhichBasesExpire(t *testing.T) {
 	type backups = []backupsv1alpha1.Backup
 	shared := expiry.SharedRunName("nightly", noon)
-	another := func(retention time.Duration) func(*etcd, backups) {
-		return func(e *etcd, _ backups) {
+	another := func(retention time.Duration) func(*observedEtcd, backups) {
+		return func(e *observedEtcd, _ backups) {
 			e.plans = append(e.plans, planSettings{plan: goldPlan(), ChangeLog: backupstrategy.ChangeLog{Enabled: true, Retention: retention}})
 		}
 	}
-	annotated := func(i int, name, value string) func(*etcd, backups) {
-		return func(_ *etcd, b backups) { b[i].Annotations[name] = value }
+	annotated := func(i int, name, value string) func(*observedEtcd, backups) {
+		return func(_ *observedEtcd, b backups) { b[i].Annotations[name] = value }
 	}
 	// x expires, R is retained, and - is left to the Plan's retention rules.
 	for name, c := range map[string]struct {
 		want string
-		edit func(*etcd, backups)
+		edit func(*observedEtcd, backups)
 	}{
-		"the newest base before the cutoff stays": {"xxRRR", func(*etcd, backups) {}},
+		"the newest base before the cutoff stays": {"xxRRR", func(*observedEtcd, backups) {}},
 		"a pin keeps only the snapshot":           {"xxRRR", annotated(1, backupsv1alpha1.AnnotationRemove, "false")},
 		"that base is being deleted":              {"xRRRR", annotated(2, backupsv1alpha1.AnnotationRemove, "true")},
-		"it is damaged":                           {"xRRRR", func(_ *etcd, b backups) { b[2].Status.Phase = backupsv1alpha1.BackupFailed }},
-		"it failed its audit": {"xRRRR", func(_ *etcd, b backups) {
+		"it is damaged":                           {"xRRRR", func(_ *observedEtcd, b backups) { b[2].Status.Phase = backupsv1alpha1.BackupFailed }},
+		"it failed its audit": {"xRRRR", func(_ *observedEtcd, b backups) {
 			setBase(&b[2], func(base *logstate.Base) { base.Audit = logstate.AuditMismatch })
 		}},
-		"descendants took it": {"xR-RR", func(_ *etcd, b backups) { b[2].Name = shared }},
-		"descendants took the only base after a gap": {"xxRRR", func(_ *etcd, b backups) {
+		"descendants took it": {"xR-RR", func(_ *observedEtcd, b backups) { b[2].Name = shared }},
+		"descendants took the only base after a gap": {"xxRRR", func(_ *observedEtcd, b backups) {
 			b[4].Name = shared
 			setBase(&b[4], func(base *logstate.Base) { base.LogID = "next" })
 		}},
-		"no Backup for a long time": {"xxxxR", func(e *etcd, _ backups) { e.now = noon.Add(100 * day) }},
-		"all are recent":            {"RRRRR", func(e *etcd, _ backups) { e.plans[0].Retention = 30 * day }},
+		"no Backup for a long time": {"xxxxR", func(e *observedEtcd, _ backups) { e.now = noon.Add(100 * day) }},
+		"all are recent":            {"RRRRR", func(e *observedEtcd, _ backups) { e.plans[0].Retention = 30 * day }},
 		"the longest one applies":   {"xRRRR", another(9 * day)},
 		"another Plan sets none":    {"--RRR", another(0)},
-		"unset":                     {"-----", func(e *etcd, _ backups) { e.plans[0].Retention = 0 }},
-		"the log is off":            {"-----", func(e *etcd, _ backups) { e.plans[0].Enabled = false }},
-		"the etcd is gone":          {"-----", func(e *etcd, _ backups) { e.cluster = nil }},
-		"it was recreated empty":    {"RRRRR", func(e *etcd, _ backups) { e.cluster.SetUID("v") }},
-		"an earlier lineage": {"-xRRR", func(_ *etcd, b backups) {
+		"unset":                     {"-----", func(e *observedEtcd, _ backups) { e.plans[0].Retention = 0 }},
+		"the log is off":            {"-----", func(e *observedEtcd, _ backups) { e.plans[0].Enabled = false }},
+		"the etcd is gone":          {"-----", func(e *observedEtcd, _ backups) { e.cluster = nil }},
+		"it was recreated empty":    {"RRRRR", func(e *observedEtcd, _ backups) { e.cluster.SetUID("v") }},
+		"an earlier lineage": {"-xRRR", func(_ *observedEtcd, b backups) {
 			b[0].Spec.DriverMetadata = backupstrategy.Facts{ClusterUID: "t"}.Metadata()
 		}},
-		"the head is lost":                   {"-xRRR", func(e *etcd, _ backups) { e.state.Logs.Ended = nil }},
-		"the ended log reaches after cutoff": {"-xRRR", func(e *etcd, _ backups) { e.state.Logs.Ended[0].Head.Through = noon }},
+		"the head is lost":                   {"-xRRR", func(e *observedEtcd, _ backups) { e.state.Logs.Ended = nil }},
+		"the ended log reaches after cutoff": {"-xRRR", func(e *observedEtcd, _ backups) { e.state.Logs.Ended[0].Head.Through = noon }},
 	} {
 		got := ""
-		for _, m := range weekOf(c.edit).marks() {
+		for _, m := range weekOf(c.edit).desiredAnnotations() {
 			switch {
 			case !m.Expires.IsZero():
 				got += "x"
@@ -295,7 +295,7 @@ func TestWhichBasesExpire(t *testing.T) {
 }
 
 func TestWhichRestoresKeepAnExpiredLog(t *testing.T) {
-	r := weekOf(func(_ *etcd, backups []backupsv1alpha1.Backup) {
+	r := weekOf(func(_ *observedEtcd, backups []backupsv1alpha1.Backup) {
 		for i := range 2 {
 			setBase(&backups[i], func(base *logstate.Base) { base.Expires = noon.Add(-time.Minute) })
 		}
@@ -331,7 +331,7 @@ func TestARoutineListingDoesNotGrowWithTheLog(t *testing.T) {
 	}
 	bucket.Fail = func(string, string) error { listed++; return nil }
 	intact := func(slice int64) bool {
-		ok, err := complete(t.Context(), l.Dir, l.Keys, l.Head, samplesOf(l.Head, 0, func(int64) int64 { return slice }))
+		ok, err := samplesComplete(t.Context(), l.Dir, l.Keys, l.Head, samplesOf(l.Head, 0, func(int64) int64 { return slice }))
 		require.NoError(t, err)
 		return ok
 	}

@@ -16,124 +16,199 @@ import (
 )
 
 const (
-	// keepHeads is how long the state outlives its Plans and Backups while the store may still have bases, which an import can bring back.
+	// keepHeads is how long the state outlives its Plans and Backups if the store may still have bases. An import can
+	// bring these bases back, and a restore from them needs the heads.
 	keepHeads = 30 * 24 * time.Hour
-	// sweepTimeout bounds one attempt, which continues after sweepRetry.
-	sweepTimeout = 2 * time.Minute
-	sweepRetry   = time.Hour
-	// sweepRecheck is the interval for a log whose base records have outlived their Backups.
+	// deletionTimeout bounds one attempt to sweep or to trim. The next attempt continues the deletion.
+	deletionTimeout = 2 * time.Minute
+	// sweepRetry is the requeue interval after a sweep has failed or timed out.
+	sweepRetry = time.Hour
+	// sweepRecheck is the requeue interval while something is left that no Backup needs, such as a log whose base
+	// records have outlived their Backups.
 	sweepRecheck = 24 * time.Hour
 )
 
-// needed reports whether a Backup is a base of the log or may become one. A Backup that is created after a log's end never does.
-func needed(l logstate.Log, backups []metav1.PartialObjectMetadata, now time.Time) bool {
-	return slices.ContainsFunc(backups, func(o metav1.PartialObjectMetadata) bool {
-		if b, ok := logstate.BaseOf(&o); ok {
-			return b.LogID == l.ID()
-		}
-		_, candidate := logstate.CandidateOf(&o)
-		return (candidate || logstate.Undecided(&o, now)) && !takenBy(&o).After(l.Head.Through) && takenBy(&o).After(l.Head.Started)
-	})
-}
-
 // leftovers is what a sweep has to do for one etcd.
 type leftovers struct {
-	// logs have ended, and no Backup needs them.
-	logs []logstate.Log
-	// unused means that no Plan and no Backup needs the state, and expired that its heads have been kept long enough.
-	unused, expired bool
-	// rest counts the other logs that were not swept.
-	rest int
+	state logstate.State
+	// logsToDelete are the logs that no Backup needs, and that will not be continued.
+	logsToDelete []logstate.Log
+	// logsToKeep is the number of the other logs that are still in the store.
+	logsToKeep int
+	// stateUnused means that no Plan and no Backup needs the state.
+	stateUnused bool
+	// stateExpired means that the state is unused, and that its heads have been kept for long enough.
+	stateExpired bool
 }
 
-func (r *Reconciler) findLeftovers(
-	ctx context.Context, states, metadata client.Reader, key client.ObjectKey,
-) (logstate.State, leftovers, error) {
-	s, found, err := logstate.Get(ctx, states, r.Namespace, key.Namespace, key.Name)
-	if !found {
-		return s, leftovers{}, err
-	}
-	backups, err := logstate.Backups(ctx, metadata, key)
+// sweep deletes the ended logs that have no base, and then the state if nothing needs it. It returns when to look
+// again, or 0.
+func (r *Reconciler) sweep(ctx context.Context, key client.ObjectKey) (requeueAfter time.Duration, err error) {
+	cached, err := r.findLeftovers(ctx, r.Client, r.Metadata, key)
 	if err != nil {
-		return s, leftovers{}, err
+		return 0, err
 	}
-	now, all := r.Now(), s.All()
-	inUse := func(l logstate.Log) bool { return needed(l, backups, now) }
-	left := leftovers{unused: len(s.Ledger.Plans) == 0 && !slices.ContainsFunc(all, inUse)}
-	left.expired = left.unused && !slices.ContainsFunc(all, func(l logstate.Log) bool { return now.Sub(l.Head.Through) < keepHeads })
-	for _, l := range all {
-		switch {
-		case slices.Contains(s.Ledger.Swept, l.ID()):
-		case left.expired, l.Cause != "" && !inUse(l): // a writer that returns may continue an open log
-			left.logs = append(left.logs, l)
-		default:
-			left.rest++
+	if len(cached.logsToDelete) == 0 && !cached.stateUnused {
+		return 0, nil
+	}
+
+	// The caches may be behind, so the API server decides what is deleted.
+	left, err := r.findLeftovers(ctx, r.Reader, r.Reader, key)
+	if err != nil {
+		return 0, err
+	}
+	swept, deleteErr := r.deleteLogs(ctx, key.Namespace, left.logsToDelete)
+
+	allSwept := len(swept) == len(left.logsToDelete)
+	nothingLeft := left.stateUnused && allSwept && left.logsToKeep == 0
+	// An expired state is deleted even if its logs could not be, because the store may never be reachable again.
+	if nothingLeft || left.stateExpired {
+		ctx = actionlog.WithCause(ctx, "no Plan or Backup needs the change log")
+		return 0, logstate.Delete(ctx, r.Client, left.state)
+	}
+
+	switch {
+	case deleteErr != nil:
+		log.FromContext(ctx).Info("cannot delete a change log without a base yet", "cause", deleteErr.Error())
+		requeueAfter = sweepRetry
+	case !allSwept || left.stateUnused:
+		requeueAfter = sweepRecheck
+	}
+	return requeueAfter, r.saveSwept(ctx, key, swept)
+}
+
+// findLeftovers reads the state and the Backups of an etcd, and finds what nothing needs any more.
+func (r *Reconciler) findLeftovers(
+	ctx context.Context, stateReader, backupReader client.Reader, key client.ObjectKey,
+) (leftovers, error) {
+	state, found, err := r.readState(ctx, stateReader, key)
+	if err != nil {
+		return leftovers{}, err
+	}
+	if !found {
+		return leftovers{}, nil
+	}
+	backups, err := logstate.Backups(ctx, backupReader, key)
+	if err != nil {
+		return leftovers{}, err
+	}
+	return leftoversOf(state, backups, r.Now()), nil
+}
+
+func leftoversOf(state logstate.State, backups []metav1.PartialObjectMetadata, now time.Time) leftovers {
+	logs := state.All()
+	inUse := func(l logstate.Log) bool { return anyBackupNeeds(l, backups, now) }
+	headIsRecent := func(l logstate.Log) bool { return now.Sub(l.Head.Through) < keepHeads }
+
+	left := leftovers{state: state}
+	left.stateUnused = len(state.Ledger.Plans) == 0 && !slices.ContainsFunc(logs, inUse)
+	left.stateExpired = left.stateUnused && !slices.ContainsFunc(logs, headIsRecent)
+
+	for _, l := range logs {
+		if slices.Contains(state.Ledger.Swept, l.ID()) {
+			continue
+		}
+		// An open log stays until the state expires, because a writer that comes back may continue that log.
+		endedUnused := l.Cause != "" && !inUse(l)
+		if endedUnused || left.stateExpired {
+			left.logsToDelete = append(left.logsToDelete, l)
+		} else {
+			left.logsToKeep++
 		}
 	}
-	return s, left, nil
+	return left
 }
 
-// sweep deletes the ended logs that have no base, and then the state if nothing needs it. It returns when to look again.
-func (r *Reconciler) sweep(ctx context.Context, key client.ObjectKey) (again time.Duration, err error) {
-	if _, left, err := r.findLeftovers(ctx, r.Client, r.Metadata, key); err != nil || len(left.logs) == 0 && !left.unused {
-		return 0, err
+// anyBackupNeeds reports whether one of the Backups is a base of a log, or may still become a base of that log.
+func anyBackupNeeds(l logstate.Log, backups []metav1.PartialObjectMetadata, now time.Time) bool {
+	for i := range backups {
+		if backupNeeds(l, &backups[i], now) {
+			return true
+		}
 	}
-	s, left, err := r.findLeftovers(ctx, r.Reader, r.Reader, key)
-	if err != nil {
-		return 0, err
-	}
-	swept, failure := r.removeLogs(ctx, key.Namespace, left.logs)
-	finished := len(swept) == len(left.logs)
-	switch {
-	case left.expired, left.unused && finished && left.rest == 0:
-		return 0, logstate.Delete(actionlog.WithCause(ctx, "no Plan or Backup needs the change log"), r.Client, s)
-	case failure != nil:
-		log.FromContext(ctx).Info("cannot delete a change log without a base yet", "cause", failure.Error())
-		again = sweepRetry
-	case !finished, left.unused:
-		again = sweepRecheck
-	}
-	return again, r.updateLedger(ctx, key, func(s *logstate.State) bool {
-		s.Ledger.Swept = slices.DeleteFunc(append(s.Ledger.Swept, swept...), func(id string) bool {
-			_, known := s.Log(id)
-			return !known
-		})
-		return len(swept) > 0
-	})
+	return false
 }
 
-// removeLogs deletes ended logs from S3, except those that still have a base record. It returns the IDs of the logs that are gone.
-func (r *Reconciler) removeLogs(ctx context.Context, namespace string, logs []logstate.Log) (swept []string, failure error) {
+func backupNeeds(l logstate.Log, backup metav1.Object, now time.Time) bool {
+	if base, isBase := logstate.BaseOf(backup); isBase {
+		return base.LogID == l.ID()
+	}
+
+	_, isCandidate := logstate.CandidateOf(backup)
+	mayBecomeBase := isCandidate || logstate.Undecided(backup, now)
+	// A Backup that was created before the log's start or after its end never becomes a base of that log.
+	taken := takenBy(backup)
+	takenDuringLog := taken.After(l.Head.Started) && !taken.After(l.Head.Through)
+	return mayBecomeBase && takenDuringLog
+}
+
+// deleteLogs deletes logs from S3, except the logs that still have a base record. It continues after an error, and
+// returns the IDs of the logs that are gone.
+func (r *Reconciler) deleteLogs(
+	ctx context.Context, namespace string, logs []logstate.Log,
+) (swept []string, err error) {
 	if len(logs) == 0 {
 		return nil, nil
 	}
-	ctx, cancel := context.WithTimeout(actionlog.WithCause(ctx, "the change log has ended, and has no base"), sweepTimeout)
+	ctx = actionlog.WithCause(ctx, "the change log has ended, and has no base")
+	ctx, cancel := context.WithTimeout(ctx, deletionTimeout)
 	defer cancel()
+
 	keys, err := logstate.TrustedKeys(ctx, r.Reader, r.Namespace)
 	if err != nil {
 		return nil, err
 	}
+
+	var errs []error
 	for _, l := range logs {
-		removed, err := r.removeLog(ctx, namespace, keys, l)
-		if failure = errors.Join(failure, err); removed {
+		deleted, err := r.deleteLog(ctx, namespace, keys, l)
+		if err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		if deleted {
 			swept = append(swept, l.ID())
 		}
 	}
-	return swept, failure
+	return swept, errors.Join(errs...)
 }
 
-func (r *Reconciler) removeLog(ctx context.Context, namespace string, keys changelog.Keys, l logstate.Log) (removed bool, err error) {
+// deleteLog deletes one log from S3, unless the log has a base record. Such a record can outlive its Backup, and an
+// import can bring that Backup back.
+func (r *Reconciler) deleteLog(
+	ctx context.Context, namespace string, keys changelog.Keys, l logstate.Log,
+) (deleted bool, err error) {
 	dir, err := r.Store.LogDirectory(ctx, namespace, l.Source())
 	if err != nil {
 		return false, err
 	}
-	if kept, err := changelog.HasBase(ctx, dir, keys, l.ID()); err != nil || kept {
+	hasBaseRecord, err := changelog.HasBase(ctx, dir, keys, l.ID())
+	if err != nil {
 		return false, err
 	}
+	if hasBaseRecord {
+		return false, nil
+	}
+
 	if err := changelog.RemoveLog(ctx, dir, keys, l.ID()); err != nil {
 		return false, err
 	}
-	target := actionlog.S3Object(l.Destination.Bucket, l.Destination.Prefix+"changelog/"+l.ID()+"/")
-	actionlog.Log(ctx, actionlog.Delete, target, "deleted "+target)
+	folder := folderOf(l)
+	actionlog.Log(ctx, actionlog.Delete, folder, "deleted "+folder)
 	return true, nil
+}
+
+// folderOf names the folder of a log in S3, for the action log.
+func folderOf(l logstate.Log) string {
+	return actionlog.S3Object(l.Destination.Bucket, l.Destination.Prefix+"changelog/"+l.ID()+"/")
+}
+
+// saveSwept adds the IDs of deleted logs to the ledger. It also drops the IDs of the logs whose heads are gone.
+func (r *Reconciler) saveSwept(ctx context.Context, key client.ObjectKey, swept []string) error {
+	return r.updateLedger(ctx, key, func(state *logstate.State) bool {
+		headIsGone := func(id string) bool { return !hasHead(state, id) }
+		state.Ledger.Swept = append(state.Ledger.Swept, swept...)
+		state.Ledger.Swept = slices.DeleteFunc(state.Ledger.Swept, headIsGone)
+		return len(swept) > 0
+	})
 }

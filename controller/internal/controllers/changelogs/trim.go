@@ -19,133 +19,232 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 )
 
-// trimRetry is the interval for an expired base that a restore or a mirror still needs, or whose deletion has failed or timed out.
+// trimRetry is the requeue interval while a restore or a mirror still needs the log of an expired base, or after its
+// deletion has failed or timed out.
 const trimRetry = 5 * time.Minute
 
-// trim deletes the log of the expired bases whose notice has ended. It reports whether one of them has to wait.
-func (r *Reconciler) trim(ctx context.Context, t *retention) (waiting bool, err error) {
-	if !slices.ContainsFunc(t.bases, t.overdue) {
+// trim deletes the parts of the logs that only expired bases need, once the notice period of these bases has ended.
+// waiting means that the log of such a base has to stay for now.
+func (r *Reconciler) trim(ctx context.Context, rs *retentionState) (waiting bool, err error) {
+	if !slices.ContainsFunc(rs.bases, rs.noticeEnded) {
 		return false, nil
 	}
+
 	var restores backupsv1alpha1.RestoreJobList
-	if err := r.Reader.List(ctx, &restores, client.InNamespace(t.key.Namespace)); err != nil {
+	if err := r.Reader.List(ctx, &restores, client.InNamespace(rs.key.Namespace)); err != nil {
 		return false, fmt.Errorf("list RestoreJobs: %w", err)
 	}
-	for _, l := range t.state.All() {
-		from := t.keptFrom(l, restores.Items)
-		if slices.ContainsFunc(t.bases, func(b recorded) bool { return b.LogID == l.ID() && b.Revision < from }) {
-			err = errors.Join(err, r.trimLog(ctx, t, l, from))
+
+	var errs []error
+	for _, l := range rs.state.All() {
+		keptFrom := rs.keptFrom(l, restores.Items)
+		trimmed, kept := rs.splitBases(l.ID(), keptFrom)
+		if len(trimmed) > 0 {
+			errs = append(errs, r.trimLog(ctx, rs, l, keptFrom, trimmed))
 		}
-		stays := func(b recorded) bool { return b.LogID == l.ID() && b.Revision >= from && t.overdue(b) }
-		waiting = waiting || slices.ContainsFunc(t.bases, stays)
+		if slices.ContainsFunc(kept, rs.noticeEnded) {
+			waiting = true
+		}
 	}
-	return waiting, err
+	return waiting, errors.Join(errs...)
 }
 
-func (t *retention) overdue(b recorded) bool { return !b.Expires.IsZero() && !b.Expires.After(t.now) }
+// noticeEnded reports whether a base is annotated as expired, and its notice period has ended.
+func (rs *retentionState) noticeEnded(base baseBackup) bool {
+	return !base.Expires.IsZero() && !base.Expires.After(rs.now)
+}
 
-// keptFrom returns the revision from which a log is kept: that of its oldest base that has not expired, or that is still in use.
-func (t *retention) keptFrom(l logstate.Log, restores []backupsv1alpha1.RestoreJob) int64 {
-	from, advances := l.Head.Revision+1, false
-	for i, b := range t.bases {
-		if b.LogID != l.ID() {
+// splitBases divides the bases of one log into the bases below a revision, and the others.
+func (rs *retentionState) splitBases(logID string, revision int64) (below, others []baseBackup) {
+	for _, base := range rs.bases {
+		if base.LogID != logID {
 			continue
 		}
-		advances = advances || t.expired(i)
-		due := t.trimmed(b) || t.expired(i) && !offsite.HoldUntil(b.backup).After(t.now)
-		if !due || !t.overdue(b) || t.mayBeRead(b, restores) {
-			from = min(from, b.Revision)
+		if base.Revision < revision {
+			below = append(below, base)
+		} else {
+			others = append(others, base)
 		}
 	}
-	if !advances { // only an interrupted deletion may be left
-		return min(from, t.state.Ledger.Trimmed[l.ID()])
-	}
-	return from
+	return below, others
 }
 
-// mayBeRead reports whether a restore in progress may read the log of an expired base. One that began before the notice ended may have
-// chosen any base, as an undelete does. A later one reads only the Backup that it names, which may be an import with a record in this log.
-// The restore of a Kubernetes application never starts from an expired base, so descendants cannot keep the log from being deleted.
-func (t *retention) mayBeRead(b recorded, restores []backupsv1alpha1.RestoreJob) bool {
-	return slices.ContainsFunc(restores, func(j backupsv1alpha1.RestoreJob) bool {
-		i := slices.IndexFunc(t.all, func(o backupsv1alpha1.Backup) bool { return o.Name == j.Spec.BackupRef.Name })
-		if i < 0 || !deletionmark.RestoreInProgress(&j) {
+// keptFrom returns the revision from which a log is kept. That is the lowest revision among the bases whose log must
+// stay. If there is no such base, it is the revision after the head, so that nothing is kept.
+func (rs *retentionState) keptFrom(l logstate.Log, restores []backupsv1alpha1.RestoreJob) int64 {
+	keptFrom := l.Head.Revision + 1
+	hasExpiredBase := false
+	for i, base := range rs.bases {
+		if base.LogID != l.ID() {
+			continue
+		}
+		if rs.expired(i) {
+			hasExpiredBase = true
+		}
+		if !rs.canTrim(i, restores) {
+			keptFrom = min(keptFrom, base.Revision)
+		}
+	}
+
+	// Without an expired base, no new deletion begins. Only a deletion that was interrupted is finished.
+	if !hasExpiredBase {
+		return min(keptFrom, rs.state.Ledger.Trimmed[l.ID()])
+	}
+	return keptFrom
+}
+
+// canTrim reports whether the log of the base at an index may be deleted now.
+func (rs *retentionState) canTrim(index int, restores []backupsv1alpha1.RestoreJob) bool {
+	base := rs.bases[index]
+	if !rs.noticeEnded(base) {
+		return false
+	}
+	for i := range restores {
+		if rs.restoreMayRead(&restores[i], base) {
 			return false
 		}
-		named := t.all[i].Name == b.Backup || backupsv1alpha1.IsImported(&t.all[i])
-		return j.CreationTimestamp.Time.Before(b.Expires) || named && !backupsv1alpha1.IsDelegateName(j.Name)
-	})
+	}
+
+	// A deletion that has begun is finished, whatever the settings are now.
+	if rs.trimmingBegun(base) {
+		return true
+	}
+	mirrorNeedsLog := offsite.HoldUntil(base.backup).After(rs.now)
+	return rs.expired(index) && !mirrorNeedsLog
 }
 
-// trimLog deletes what only the bases below a revision need. It saves that intent first, and removes their annotations last, so that the
-// next attempt finishes an interrupted one even if the setting has changed.
-func (r *Reconciler) trimLog(ctx context.Context, t *retention, l logstate.Log, from int64) error {
-	storeCtx, cancel := context.WithTimeout(actionlog.WithCause(ctx, "changeLog.retention"), sweepTimeout)
-	defer cancel()
-	keys, err := logstate.TrustedKeys(ctx, r.Reader, r.Namespace)
-	if err != nil {
-		return err
+// restoreMayRead reports whether a restore is in progress, and may read the log of an expired base.
+func (rs *retentionState) restoreMayRead(job *backupsv1alpha1.RestoreJob, base baseBackup) bool {
+	source := rs.backupNamed(job.Spec.BackupRef.Name)
+	restoresThisEtcd := source != nil
+	if !restoresThisEtcd || !deletionmark.RestoreInProgress(job) {
+		return false
 	}
-	if from > t.state.Ledger.Trimmed[l.ID()] {
-		if err := r.confirmAnchor(storeCtx, t, keys); err != nil {
-			return err
-		}
-		if err := r.updateLedger(ctx, t.key, func(s *logstate.State) bool { return noteTrimmed(s, l.ID(), from) }); err != nil {
-			return err
-		}
+
+	// A restore that began before the notice period ended may have chosen any base, as an undelete does.
+	if job.CreationTimestamp.Time.Before(base.Expires) {
+		return true
 	}
-	dir, err := r.Store.LogDirectory(storeCtx, t.key.Namespace, l.Source())
-	if err == nil {
-		err = changelog.Trim(storeCtx, dir, keys, l.ID(), from)
+
+	// The restore of a Kubernetes application never starts from an expired base. So descendants cannot use restores to
+	// keep the log from being deleted.
+	if backupsv1alpha1.IsDelegateName(job.Name) {
+		return false
 	}
-	if err != nil {
-		return fmt.Errorf("delete change log %s before revision %d: %w", l.ID(), from, err)
-	}
-	target := actionlog.S3Object(l.Destination.Bucket, l.Destination.Prefix+"changelog/"+l.ID()+"/")
-	actionlog.Log(storeCtx, actionlog.Delete, target, fmt.Sprintf("deleted %s before revision %d", target, from))
-	for i := range t.bases {
-		if b := &t.bases[i]; b.LogID == l.ID() && b.Revision < from {
-			if err := r.mark(ctx, b, nil); client.IgnoreNotFound(err) != nil {
-				return err
-			}
+
+	// Any other restore reads only the Backup that it names. An imported Backup is not annotated as a base, but may
+	// have a base record in this log.
+	return source.Name == base.Backup || backupsv1alpha1.IsImported(source)
+}
+
+// backupNamed returns one of the etcd's Backups, or nil if the etcd has no Backup of that name.
+func (rs *retentionState) backupNamed(name string) *backupsv1alpha1.Backup {
+	for i := range rs.allBackups {
+		if rs.allBackups[i].Name == name {
+			return &rs.allBackups[i]
 		}
 	}
 	return nil
 }
 
-// noteTrimmed also forgets the logs whose heads are gone.
-func noteTrimmed(s *logstate.State, logID string, revision int64) bool {
-	trimmed := map[string]int64{}
-	maps.Copy(trimmed, s.Ledger.Trimmed)
-	trimmed[logID] = max(trimmed[logID], revision)
-	maps.DeleteFunc(trimmed, func(id string, _ int64) bool {
-		_, known := s.Log(id)
-		return !known
-	})
-	s.Ledger.Trimmed = trimmed
-	return true
+// trimLog deletes the base records of a log below the revision keptFrom, and the segments that only these bases need.
+// trimmed are these bases.
+//
+// It saves the intent first, and removes the annotations of the bases last. So the next attempt finishes an interrupted
+// deletion, even if the settings have changed in between.
+func (r *Reconciler) trimLog(
+	ctx context.Context, rs *retentionState, l logstate.Log, keptFrom int64, trimmed []baseBackup,
+) error {
+	storeCtx, cancel := context.WithTimeout(actionlog.WithCause(ctx, "changeLog.retention"), deletionTimeout)
+	defer cancel()
+
+	keys, err := logstate.TrustedKeys(ctx, r.Reader, r.Namespace)
+	if err != nil {
+		return err
+	}
+
+	intentSaved := keptFrom <= rs.state.Ledger.Trimmed[l.ID()]
+	if !intentSaved {
+		if err := r.confirmAnchor(storeCtx, rs, keys); err != nil {
+			return err
+		}
+		if err := r.saveIntentToTrim(ctx, rs.key, l.ID(), keptFrom); err != nil {
+			return err
+		}
+	}
+
+	if err := r.trimInStore(storeCtx, rs.key.Namespace, keys, l, keptFrom); err != nil {
+		return fmt.Errorf("delete change log %s before revision %d: %w", l.ID(), keptFrom, err)
+	}
+
+	for i := range trimmed {
+		if err := r.annotateBase(ctx, &trimmed[i], nil); client.IgnoreNotFound(err) != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// confirmAnchor checks the annotation of the base that takes over against its signed record, and that its snapshot still exists.
-func (r *Reconciler) confirmAnchor(ctx context.Context, t *retention, keys changelog.Keys) error {
-	anchor := t.bases[t.anchor]
+// confirmAnchor checks in the store that the anchor can take over from the older bases. A tenant can write the anchor's
+// annotation, so the annotation is compared with the signed base record. The anchor's snapshot must still exist too.
+func (r *Reconciler) confirmAnchor(ctx context.Context, rs *retentionState, keys changelog.Keys) error {
+	anchor := rs.bases[rs.anchor]
 	source, err := r.Sources.Source(ctx, anchor.backup)
 	if err != nil {
 		return err
 	}
-	dir, err := r.Store.LogDirectory(ctx, t.key.Namespace, source)
+	dir, err := r.Store.LogDirectory(ctx, rs.key.Namespace, source)
 	if err != nil {
 		return err
 	}
-	record, err := changelog.FindBase(ctx, dir, keys, t.key.Namespace, source.Checksum)
-	if err == nil && (record.Application != t.key.Name || record.Revision != anchor.Revision || record.TakenBy.After(t.cutoff)) {
-		err = fmt.Errorf("its annotation %s differs from its base record", backupsv1alpha1.AnnotationChangeLog)
+
+	logIsKept := func(cause error) error {
+		return fmt.Errorf("the change log before Backup %q is kept: %w", anchor.Backup, cause)
 	}
-	if err == nil {
-		err = r.Store.CheckExists(ctx, t.key.Namespace, source, verifier.StagedSnapshot{Key: source.Key, SizeBytes: source.SizeBytes})
-	}
+
+	record, err := changelog.FindBase(ctx, dir, keys, rs.key.Namespace, source.Checksum)
 	if err != nil {
-		return fmt.Errorf("the change log before Backup %q is kept: %w", anchor.Backup, err)
+		return logIsKept(err)
 	}
+	sameBase := record.Application == rs.key.Name && record.Revision == anchor.Revision
+	if !sameBase || record.TakenBy.After(rs.cutoff) {
+		return logIsKept(fmt.Errorf("its annotation %s differs from its base record",
+			backupsv1alpha1.AnnotationChangeLog))
+	}
+
+	snapshot := verifier.StagedSnapshot{Key: source.Key, SizeBytes: source.SizeBytes}
+	if err := r.Store.CheckExists(ctx, rs.key.Namespace, source, snapshot); err != nil {
+		return logIsKept(err)
+	}
+	return nil
+}
+
+// saveIntentToTrim notes in the ledger that the bases of a log below a revision have expired for good. It also drops
+// the entries of the logs whose heads are gone.
+func (r *Reconciler) saveIntentToTrim(ctx context.Context, key client.ObjectKey, logID string, revision int64) error {
+	return r.updateLedger(ctx, key, func(state *logstate.State) bool {
+		trimmed := map[string]int64{}
+		maps.Copy(trimmed, state.Ledger.Trimmed)
+		trimmed[logID] = max(trimmed[logID], revision)
+		maps.DeleteFunc(trimmed, func(id string, _ int64) bool { return !hasHead(state, id) })
+		state.Ledger.Trimmed = trimmed
+		return true
+	})
+}
+
+// trimInStore deletes the base records and segments from S3, and logs the deletion.
+func (r *Reconciler) trimInStore(
+	ctx context.Context, namespace string, keys changelog.Keys, l logstate.Log, keptFrom int64,
+) error {
+	dir, err := r.Store.LogDirectory(ctx, namespace, l.Source())
+	if err != nil {
+		return err
+	}
+	if err := changelog.Trim(ctx, dir, keys, l.ID(), keptFrom); err != nil {
+		return err
+	}
+
+	folder := folderOf(l)
+	actionlog.Log(ctx, actionlog.Delete, folder, fmt.Sprintf("deleted %s before revision %d", folder, keptFrom))
 	return nil
 }

@@ -1,0 +1,138 @@
+package changelogs
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+)
+
+// updateWindows writes into the annotation of each base where its window ends, and whether its key is still trusted.
+// Tenants cannot read the state in the controller's namespace, so they learn both from the annotation.
+func (r *Reconciler) updateWindows(ctx context.Context, e *observedEtcd) error {
+	usable := sortedBases(e.backups, logstate.UsableBase)
+
+	var errs []error
+	var keysErr error
+	for i := range e.backups {
+		base, isBase := logstate.BaseOf(&e.backups[i])
+		if !isBase {
+			continue
+		}
+
+		// Only the newest base shows the lag, so that an outage of the writer costs one write per etcd.
+		isNewest := len(usable) > 0 && usable[len(usable)-1].Backup == base.Backup
+		updated := withWindowEnd(base, e.state, isNewest && e.lagging())
+
+		// If the keys cannot be read, the windows are still updated, and Untrusted stays as it is.
+		if base.Key != "" && keysErr == nil {
+			trusted, err := r.trusts(ctx, base.Key)
+			if err != nil {
+				keysErr = err
+			} else {
+				updated.Untrusted = !trusted
+			}
+		}
+
+		if updated.Annotation() != base.Annotation() {
+			errs = append(errs, r.annotate(ctx, &e.backups[i], &updated))
+		}
+	}
+	return errors.Join(append(errs, keysErr)...)
+}
+
+// withWindowEnd returns a copy of a base with the end of its window. The window ends at the first failed audit or hole
+// after the base, or else where the log ends.
+func withWindowEnd(base logstate.Base, state logstate.State, lagging bool) logstate.Base {
+	if mismatch, found := mismatchEndingWindow(base, state); found {
+		return endAtMismatch(base, mismatch)
+	}
+	// The ledger holds only the newest mismatches, so a mismatch that it has dropped still ends the window.
+	if base.Cause == logstate.CauseAuditMismatch {
+		return base
+	}
+	if hole, found := firstHoleAfter(base, state); found {
+		return endAtHole(base, hole)
+	}
+
+	l, known := state.Log(base.LogID)
+	if !known {
+		return endWithoutHead(base)
+	}
+	switch {
+	case l.Cause != "":
+		return endAt(base, l.Head.Through, l.Head.Revision, l.Cause)
+	case state.Outdated() != "": // The log has to end, but the writer has not ended it yet.
+		return endAt(base, l.Head.Through, l.Head.Revision, state.Outdated())
+	case lagging:
+		return endAt(base, l.Head.Through, l.Head.Revision, logstate.CauseLagging)
+	default: // The window is open.
+		return endAt(base, time.Time{}, 0, "")
+	}
+}
+
+// mismatchEndingWindow returns the first failed audit that a restore from a base would meet, unless that restore would
+// meet a hole first.
+func mismatchEndingWindow(base logstate.Base, state logstate.State) (logstate.Mismatch, bool) {
+	hole, hasHole := firstHoleAfter(base, state)
+	for _, mismatch := range state.Ledger.Mismatches {
+		affectsBase := mismatch.LogID == base.LogID && mismatch.To > base.Revision
+		holeComesFirst := hasHole && max(base.Revision, hole.After) < mismatch.From
+		if affectsBase && !holeComesFirst {
+			return mismatch, true
+		}
+	}
+	return logstate.Mismatch{}, false
+}
+
+// firstHoleAfter returns the first hole that a restore from a base would meet.
+func firstHoleAfter(base logstate.Base, state logstate.State) (logstate.Hole, bool) {
+	for _, hole := range state.Ledger.Holes {
+		if hole.LogID == base.LogID && hole.To > base.Revision {
+			return hole, true
+		}
+	}
+	return logstate.Hole{}, false
+}
+
+// endAtMismatch ends the window of a base where a range that failed its audit begins.
+func endAtMismatch(base logstate.Base, mismatch logstate.Mismatch) logstate.Base {
+	if base.Revision < mismatch.From {
+		return endAt(base, mismatch.Since, mismatch.From, logstate.CauseAuditMismatch)
+	}
+
+	// The log right after this base is wrong, so the base itself has failed the audit, and its window is empty.
+	base.Audit = logstate.AuditMismatch
+	base.AuditAttempts = 0
+	return endAt(base, base.Start, base.Revision, logstate.CauseAuditMismatch)
+}
+
+// endAtHole ends the window of a base where a hole begins. The window is empty if the hole follows the base directly,
+// or if the log is not known to be complete up to any time after the base.
+func endAtHole(base logstate.Base, hole logstate.Hole) logstate.Base {
+	if hole.After <= base.Revision || hole.Since.Before(base.Start) {
+		return endAt(base, base.Start, base.Revision, logstate.CauseSegmentsMissing)
+	}
+	return endAt(base, hole.Since, hole.After, logstate.CauseSegmentsMissing)
+}
+
+// endWithoutHead ends the window of a base whose log is no longer in the state, at the last point that the annotation
+// itself shows to be restorable.
+func endWithoutHead(base logstate.Base) logstate.Base {
+	switch base.Cause {
+	case "":
+		return endAt(base, base.Start, base.Revision, logstate.CauseHeadLost)
+	case logstate.CauseLagging:
+		return endAt(base, base.End, base.EndRevision, logstate.CauseHeadLost)
+	default: // The window had ended already.
+		return base
+	}
+}
+
+func endAt(base logstate.Base, at time.Time, revision int64, cause string) logstate.Base {
+	base.End = at.UTC()
+	base.EndRevision = revision
+	base.Cause = cause
+	return base
+}
