@@ -30,129 +30,178 @@ const releasePrefix = "kubernetes-"
 
 var namespaceKind = corev1.SchemeGroupVersion.WithKind("Namespace")
 
-// application is a Kubernetes application whose etcd serves it.
+// application is a Kubernetes application, with its control plane and the etcd that holds its data.
 type application struct {
 	client.ObjectKey
 	controlPlane *kamajiv1alpha1.TenantControlPlane
 	etcd         client.ObjectKey
-	// shared is the Plan with which an ancestor allows the use of its etcd. It is nil for an etcd in the application's namespace.
-	shared   *backupsv1alpha1.Plan
-	interval time.Duration
+	// sharingPlan is the Plan with which an ancestor allows the use of its etcd. It is nil if the etcd is in the
+	// application's own namespace.
+	sharingPlan *backupsv1alpha1.Plan
+	// snapshotInterval is set by the sharingPlan. All descendants together get one snapshot in each interval.
+	snapshotInterval time.Duration
 }
 
 func applicationRef(kind, name string) corev1.TypedLocalObjectReference {
-	return corev1.TypedLocalObjectReference{APIGroup: new(backupsv1alpha1.DefaultApplicationGroup), Kind: kind, Name: name}
+	return corev1.TypedLocalObjectReference{
+		APIGroup: new(backupsv1alpha1.DefaultApplicationGroup),
+		Kind:     kind,
+		Name:     name,
+	}
 }
 
-func (a application) etcdRef() corev1.TypedLocalObjectReference {
-	return applicationRef(backupsv1alpha1.EtcdApplicationKind, a.etcd.Name)
+func (app application) etcdRef() corev1.TypedLocalObjectReference {
+	return applicationRef(backupsv1alpha1.EtcdApplicationKind, app.etcd.Name)
 }
 
-// ownerReferences makes the control plane own an object, so that a successor does not find it.
-func (a application) ownerReferences() []metav1.OwnerReference {
+// usesAncestorsEtcd reports whether the application runs on an etcd that an ancestor shares with it.
+func (app application) usesAncestorsEtcd() bool {
+	return app.sharingPlan != nil
+}
+
+// ownerReferences makes the control plane the owner of an object. The object is then deleted with the control plane,
+// so a later application of the same name does not find it.
+func (app application) ownerReferences() []metav1.OwnerReference {
 	return []metav1.OwnerReference{{
-		APIVersion: kamajiv1alpha1.GroupVersion.String(), Kind: "TenantControlPlane", Name: a.controlPlane.Name, UID: a.controlPlane.UID,
+		APIVersion: kamajiv1alpha1.GroupVersion.String(),
+		Kind:       "TenantControlPlane",
+		Name:       app.controlPlane.Name,
+		UID:        app.controlPlane.UID,
 	}}
 }
 
-// resolve follows an application to its etcd, through objects that its tenant cannot write. A terminal error may be shown to the tenant.
-func (c *Controllers) resolve(ctx context.Context, namespace, name string) (a application, err error) {
-	a = application{ObjectKey: client.ObjectKey{Namespace: namespace, Name: name}, controlPlane: &kamajiv1alpha1.TenantControlPlane{}}
+// resolveApplication finds the etcd of an application, through objects that the application's tenant cannot write.
+//
+// A terminal error means that the application cannot be served, and may be shown to the tenant. The result then still
+// has the control plane and the etcd, as far as they were found.
+func (c *Controllers) resolveApplication(ctx context.Context, namespace, name string) (application, error) {
+	app := application{
+		ObjectKey:    client.ObjectKey{Namespace: namespace, Name: name},
+		controlPlane: &kamajiv1alpha1.TenantControlPlane{},
+	}
 	store := &kamajiv1alpha1.DataStore{}
-	if err = c.Get(ctx, client.ObjectKey{Namespace: namespace, Name: releasePrefix + name}, a.controlPlane); err == nil {
-		err = c.Get(ctx, client.ObjectKey{Name: a.controlPlane.Status.Storage.DataStoreName}, store)
+	err := c.Get(ctx, client.ObjectKey{Namespace: namespace, Name: releasePrefix + name}, app.controlPlane)
+	if err == nil {
+		err = c.Get(ctx, client.ObjectKey{Name: app.controlPlane.Status.Storage.DataStoreName}, store)
 	}
-	switch a.etcd = kamaji.ClusterOf(store); {
-	case client.IgnoreNotFound(err) != nil:
-		return a, err
-	case a.etcd.Name == "" || !a.controlPlane.DeletionTimestamp.IsZero():
-		return a, fault.Terminalf(backupsv1alpha1.ReasonApplicationNotFound, "this namespace has no Kubernetes application %q whose control plane "+
-			"runs on an etcd. Write its name without %q, and wait until it is installed", name, releasePrefix)
-	case a.etcd.Namespace == namespace:
-		return a, nil
+	if client.IgnoreNotFound(err) != nil {
+		return app, err
 	}
-	err = c.findPermission(ctx, &a)
-	return a, err
+
+	app.etcd = kamaji.ClusterOf(store)
+	runsOnEtcd := app.etcd.Name != ""
+	beingDeleted := !app.controlPlane.DeletionTimestamp.IsZero()
+	if !runsOnEtcd || beingDeleted {
+		return app, fault.Terminalf(backupsv1alpha1.ReasonApplicationNotFound,
+			"this namespace has no Kubernetes application %q whose control plane runs on an etcd. "+
+				"Write its name without %q, and wait until it is installed",
+			name, releasePrefix)
+	}
+	if app.etcd.Namespace == namespace {
+		return app, nil
+	}
+
+	app.sharingPlan, app.snapshotInterval, err = c.findSharingPlan(ctx, app)
+	return app, err
 }
 
 // ancestorOf returns the namespace whose etcd a tenant inherits, or "".
 func (c *Controllers) ancestorOf(ctx context.Context, namespace string) (string, error) {
-	o := apis.Metadata(namespaceKind)
-	err := c.Metadata.Get(ctx, client.ObjectKey{Name: namespace}, o)
-	return o.Labels[cozystack.LabelNamespaceEtcd], err
+	tenant := apis.Metadata(namespaceKind)
+	err := c.Metadata.Get(ctx, client.ObjectKey{Name: namespace}, tenant)
+	return tenant.Labels[cozystack.LabelNamespaceEtcd], err
 }
 
-// findPermission sets the first Plan, by name, that shares the application's etcd.
-func (c *Controllers) findPermission(ctx context.Context, a *application) error {
+// findSharingPlan returns the first Plan, by name, that shares the application's etcd with descendants, and the
+// interval between their snapshots. It returns a terminal error if the application may not use the etcd.
+func (c *Controllers) findSharingPlan(
+	ctx context.Context, app application,
+) (*backupsv1alpha1.Plan, time.Duration, error) {
+	ancestor, ancestorErr := c.ancestorOf(ctx, app.Namespace)
 	plans := &backupsv1alpha1.PlanList{}
-	ancestor, err := c.ancestorOf(ctx, a.Namespace)
-	if err := errors.Join(err, c.List(ctx, plans, client.InNamespace(a.etcd.Namespace))); err != nil {
-		return err
+	listErr := c.List(ctx, plans, client.InNamespace(app.etcd.Namespace))
+	if err := errors.Join(ancestorErr, listErr); err != nil {
+		return nil, 0, err
 	}
-	if ancestor != a.etcd.Namespace {
-		return fault.Terminalf(backupsv1alpha1.ReasonEtcdNotShared,
-			"the etcd of application %q is not in the namespace that the label %s of this namespace names. Ask an administrator",
-			a.Name, cozystack.LabelNamespaceEtcd)
+	if ancestor != app.etcd.Namespace {
+		return nil, 0, fault.Terminalf(backupsv1alpha1.ReasonEtcdNotShared,
+			"the etcd of application %q is not in the namespace that the label %s of this namespace names. "+
+				"Ask an administrator",
+			app.Name, cozystack.LabelNamespaceEtcd)
 	}
+
 	slices.SortFunc(plans.Items, func(a, b backupsv1alpha1.Plan) int { return cmp.Compare(a.Name, b.Name) })
 	problem := ""
 	for i := range plans.Items {
-		p := &plans.Items[i]
-		switch settings, invalid := c.descendantsOf(ctx, p); {
-		case p.Spec.ApplicationRef.Name != a.etcd.Name:
-		case invalid != nil:
-			problem = ". Its current setting is invalid: " + invalid.Error()
-		case settings.Enabled:
-			a.shared, a.interval = p, settings.Interval
-			return nil
+		plan := &plans.Items[i]
+		if plan.Spec.ApplicationRef.Name != app.etcd.Name {
+			continue
+		}
+		settings, err := c.descendantSettings(ctx, plan)
+		if err != nil {
+			problem = ". Its current setting is invalid: " + err.Error()
+			continue
+		}
+		if settings.Enabled {
+			return plan, settings.Interval, nil
 		}
 	}
-	return fault.Terminalf(backupsv1alpha1.ReasonEtcdNotShared, "application %q runs on the etcd of %s, which does not serve its descendants. "+
-		"Ask its owner to annotate the etcd's Plan with cozy-etcd.io/descendants.enabled=true%s", a.Name, ancestor, problem)
+	return nil, 0, fault.Terminalf(backupsv1alpha1.ReasonEtcdNotShared,
+		"application %q runs on the etcd of %s, which does not serve its descendants. "+
+			"Ask its owner to annotate the etcd's Plan with cozy-etcd.io/descendants.enabled=true%s",
+		app.Name, ancestor, problem)
 }
 
-func (c *Controllers) descendantsOf(ctx context.Context, p *backupsv1alpha1.Plan) (backupstrategy.Descendants, error) {
-	if !backupstrategy.IsEtcdApplication(p.Spec.ApplicationRef) || !p.DeletionTimestamp.IsZero() {
+// descendantSettings returns whether and how a Plan shares its etcd with descendants.
+func (c *Controllers) descendantSettings(
+	ctx context.Context, plan *backupsv1alpha1.Plan,
+) (backupstrategy.Descendants, error) {
+	if !backupstrategy.IsEtcdApplication(plan.Spec.ApplicationRef) || !plan.DeletionTimestamp.IsZero() {
 		return backupstrategy.Descendants{}, nil
 	}
-	entry, _ := backupstrategy.Resolve(c.class(ctx, p.Spec.BackupClassName), p.Spec.ApplicationRef) // without one there are no parameters
-	return backupstrategy.ParseDescendants(entry.Parameters, p.Annotations)
+	// If the class has no entry for the etcd, there are no parameters, and only the Plan's annotations count.
+	entry, _ := backupstrategy.Resolve(c.classOrEmpty(ctx, plan.Spec.BackupClassName), plan.Spec.ApplicationRef)
+	return backupstrategy.ParseDescendants(entry.Parameters, plan.Annotations)
 }
 
-// class returns an empty class if there is none. The cache fails in no other way once it has synced.
-func (c *Controllers) class(ctx context.Context, name string) *backupsv1alpha1.BackupClass {
+// classOrEmpty returns a BackupClass, or an empty class if it does not exist. It returns no error, because a cache that
+// has synced fails in no other way.
+func (c *Controllers) classOrEmpty(ctx context.Context, name string) *backupsv1alpha1.BackupClass {
 	class := &backupsv1alpha1.BackupClass{}
 	_ = c.Get(ctx, client.ObjectKey{Name: name}, class)
 	return class
 }
 
-// routes reports whether a class makes Kubernetes applications ours, and not those of Cozystack's own strategy.
-func (c *Controllers) routes(ctx context.Context, class string) bool {
-	_, routed := backupstrategy.RoutesKubernetes(c.class(ctx, class))
+// classUsesEtcdStrategy reports whether a BackupClass backs up Kubernetes applications through their etcd. Otherwise
+// their Plans and jobs are left to Cozystack's own strategy.
+func (c *Controllers) classUsesEtcdStrategy(ctx context.Context, class string) bool {
+	_, routed := backupstrategy.RoutesKubernetes(c.classOrEmpty(ctx, class))
 	return routed
 }
 
-// sources returns the Backups of the etcd that record the UID and the DataStore of the application's control plane, newest first.
-// No other is ever served.
-func (c *Controllers) sources(ctx context.Context, a application) ([]backupsv1alpha1.Backup, error) {
+// listSources returns the Backups of the etcd that record the UID and the DataStore of the application's control
+// plane, newest first. The application never gets access to any other Backup.
+func (c *Controllers) listSources(ctx context.Context, app application) ([]backupsv1alpha1.Backup, error) {
 	list := &backupsv1alpha1.BackupList{}
-	if err := c.Reader.List(ctx, list, client.InNamespace(a.etcd.Namespace)); err != nil {
+	if err := c.Reader.List(ctx, list, client.InNamespace(app.etcd.Namespace)); err != nil {
 		return nil, fmt.Errorf("list Backups: %w", err)
 	}
-	found := slices.DeleteFunc(list.Items, func(b backupsv1alpha1.Backup) bool {
-		return !assessment.IsSource(&b, a.etcd.Name, a.controlPlane)
+	sources := slices.DeleteFunc(list.Items, func(b backupsv1alpha1.Backup) bool {
+		return !assessment.IsSource(&b, app.etcd.Name, app.controlPlane)
 	})
-	slices.SortStableFunc(found, func(a, b backupsv1alpha1.Backup) int { return b.Spec.TakenAt.Compare(a.Spec.TakenAt.Time) })
-	return found, nil
+	slices.SortStableFunc(sources, func(a, b backupsv1alpha1.Backup) int {
+		return b.Spec.TakenAt.Compare(a.Spec.TakenAt.Time)
+	})
+	return sources, nil
 }
 
 // canRestore reports whether a source has a complete state of the application.
-func (a application) canRestore(source *backupsv1alpha1.Backup) bool {
-	return assessment.CanRestore(source, a.etcd.Name, a.controlPlane)
+func (app application) canRestore(source *backupsv1alpha1.Backup) bool {
+	return assessment.CanRestore(source, app.etcd.Name, app.controlPlane)
 }
 
-// first returns the first Backup that matches, or nil.
-func first(backups []backupsv1alpha1.Backup, match func(*backupsv1alpha1.Backup) bool) *backupsv1alpha1.Backup {
+// findBackup returns the first Backup that matches, or nil.
+func findBackup(backups []backupsv1alpha1.Backup, match func(*backupsv1alpha1.Backup) bool) *backupsv1alpha1.Backup {
 	for i := range backups {
 		if match(&backups[i]) {
 			return &backups[i]

@@ -22,64 +22,89 @@ import (
 
 // +kubebuilder:rbac:groups=kamaji.clastix.io,resources=tenantcontrolplanes,verbs=get
 
-// keptAutomatic is how many automatic references an application keeps of each lineage. The previous one remains, because a user may have
-// just chosen it.
+// keptAutomatic is how many automatic references an application keeps of each lineage. An automatic reference is one
+// that the controller creates without a BackupJob. The previous one remains beside the newest, because a user may have
+// just chosen it for a restore.
 const keptAutomatic = 2
 
 // cachedReference is the metadata of a reference. It shares its maps with the cache, and must not be modified.
 type cachedReference = metav1.PartialObjectMetadata
 
-func sourceUID(reference client.Object) types.UID {
-	return types.UID(reference.GetLabels()[backupsv1alpha1.LabelSourceUID])
-}
-
-// referencesOf returns the references that the application's control plane owns.
-func (c *Controllers) referencesOf(ctx context.Context, a application) ([]cachedReference, error) {
+// referencesOf returns the references that the application's control plane owns, except for those that are about to be
+// deleted.
+func (c *Controllers) referencesOf(ctx context.Context, app application) ([]cachedReference, error) {
 	all, err := apis.CachedMetadata(ctx, c.Metadata, backupKind,
-		client.InNamespace(a.Namespace), client.HasLabels{backupsv1alpha1.LabelSourceUID})
+		client.InNamespace(app.Namespace), client.HasLabels{backupsv1alpha1.LabelSourceUID})
 	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(all, func(r cachedReference) bool {
-		owned := slices.ContainsFunc(r.OwnerReferences, func(o metav1.OwnerReference) bool { return o.UID == a.controlPlane.UID })
-		return !owned || !r.DeletionTimestamp.IsZero() || backupsv1alpha1.ToRemove(&r)
-	}), nil
+
+	var references []cachedReference
+	for i := range all {
+		reference := &all[i]
+		aboutToBeDeleted := !reference.DeletionTimestamp.IsZero() || backupsv1alpha1.ToRemove(reference)
+		if isOwnedBy(reference, app.controlPlane.UID) && !aboutToBeDeleted {
+			references = append(references, *reference)
+		}
+	}
+	return references, nil
 }
 
-// maintainReferences makes the automatic reference follow the newest good source, and deletes the references that cannot be restored
-// after a migration. It returns the references with the one that it has added, also with an error.
+func isOwnedBy(reference *cachedReference, uid types.UID) bool {
+	return slices.ContainsFunc(reference.OwnerReferences, func(owner metav1.OwnerReference) bool {
+		return owner.UID == uid
+	})
+}
+
+// maintainReferences adds an automatic reference to the newest good source, and deletes the old automatic references.
+// It also deletes the references that cannot be restored after a migration to another etcd.
+//
+// It returns the given references together with the added one, even if it returns an error too.
 func (c *Controllers) maintainReferences(
-	ctx context.Context, a application, sources assessment.Sources, references []cachedReference,
+	ctx context.Context, app application, sources assessment.Sources, references []cachedReference,
 ) ([]cachedReference, error) {
-	added, addErr := c.addAutomaticReference(ctx, a, sources, references)
+	added, addErr := c.addAutomaticReference(ctx, app, sources, references)
 	if added != nil {
 		references = append(references, cachedReference{ObjectMeta: added.ObjectMeta})
 	}
-	withoutSource := slices.DeleteFunc(slices.Clone(references), func(r cachedReference) bool { return sources.Has(sourceUID(&r)) })
-	return references, errors.Join(
-		addErr,
-		c.deleteOldAutomaticReferences(ctx, a, sources, references),
-		c.deleteReferencesLeftBehind(ctx, a, withoutSource),
-	)
+
+	var withoutSource []cachedReference
+	for i := range references {
+		if !sources.Has(sourceUID(&references[i])) {
+			withoutSource = append(withoutSource, references[i])
+		}
+	}
+	deleteOldErr := c.deleteOldAutomaticReferences(ctx, app, sources, references)
+	deleteLeftBehindErr := c.deleteReferencesLeftBehind(ctx, app, withoutSource)
+	return references, errors.Join(addErr, deleteOldErr, deleteLeftBehindErr)
 }
 
-// addAutomaticReference creates a reference for the newest good source, unless there is one, and returns it or nil. A RestoreJob has to
-// name a Backup, also if it reads the change log, and an undelete must not wait for a snapshot.
+// addAutomaticReference creates a reference to the newest good source, and returns it. It returns nil if that source
+// already has a reference, or if no automatic reference is wanted.
+//
+// An application needs a reference at all times, because every RestoreJob has to name a Backup, even if it reads the
+// change log. Without one, an undelete would have to wait for a snapshot.
 func (c *Controllers) addAutomaticReference(
-	ctx context.Context, a application, sources assessment.Sources, references []cachedReference,
+	ctx context.Context, app application, sources assessment.Sources, references []cachedReference,
 ) (*backupsv1alpha1.Backup, error) {
 	source := sources.NewestGood
-	if source == nil || slices.ContainsFunc(references, func(r cachedReference) bool { return sourceUID(&r) == source.UID }) {
+	if source == nil {
 		return nil, nil
 	}
-	wanted, err := c.wantsAutomaticReference(ctx, a)
+	for i := range references {
+		if sourceUID(&references[i]) == source.UID {
+			return nil, nil
+		}
+	}
+	wanted, err := c.wantsAutomaticReference(ctx, app)
 	if err != nil {
 		return nil, err
 	}
 	if !wanted {
 		return nil, nil
 	}
-	reference := referenceTo(a, *source)
+
+	reference := referenceTo(app, *source)
 	reference.Labels[backupsv1alpha1.LabelAutomatic] = "true"
 	if err := c.Create(ctx, reference); client.IgnoreAlreadyExists(err) != nil {
 		return nil, fmt.Errorf("create Backup %s: %w", client.ObjectKeyFromObject(reference), err)
@@ -87,104 +112,165 @@ func (c *Controllers) addAutomaticReference(
 	return reference, nil
 }
 
-// wantsAutomaticReference reports whether a Plan backs up the application's etcd, and no BackupJob is about to create a reference.
-func (c *Controllers) wantsAutomaticReference(ctx context.Context, a application) (bool, error) {
+// wantsAutomaticReference reports whether a Plan backs up the application's etcd, and no BackupJob is about to create a
+// reference.
+func (c *Controllers) wantsAutomaticReference(ctx context.Context, app application) (bool, error) {
 	plans := &backupsv1alpha1.PlanList{}
-	if err := c.List(ctx, plans, client.InNamespace(a.etcd.Namespace)); err != nil {
+	if err := c.List(ctx, plans, client.InNamespace(app.etcd.Namespace)); err != nil {
 		return false, fmt.Errorf("list Plans: %w", err)
 	}
 	jobs := &backupsv1alpha1.BackupJobList{}
-	if err := c.List(ctx, jobs, client.InNamespace(a.Namespace)); err != nil {
+	if err := c.List(ctx, jobs, client.InNamespace(app.Namespace)); err != nil {
 		return false, fmt.Errorf("list BackupJobs: %w", err)
 	}
-	scheduled := slices.ContainsFunc(plans.Items, func(p backupsv1alpha1.Plan) bool {
-		return backupstrategy.IsEtcdApplication(p.Spec.ApplicationRef) && p.Spec.ApplicationRef.Name == a.etcd.Name
-	})
-	backingUp := slices.ContainsFunc(jobs.Items, func(j backupsv1alpha1.BackupJob) bool {
-		ofApplication := backupstrategy.IsKubernetesApplication(j.Spec.ApplicationRef) && j.Spec.ApplicationRef.Name == a.Name
-		ours := meta.IsStatusConditionTrue(j.Status.Conditions, backupsv1alpha1.ConditionResolved)
-		waitsForInterval := status.ReadyReason(j.Status.Conditions) == backupsv1alpha1.ReasonRateLimited
-		return ofApplication && ours && !j.Status.Phase.Terminal() && !waitsForInterval
-	})
-	return scheduled && !backingUp, nil
+
+	for i := range jobs.Items {
+		if isAboutToCreateReference(&jobs.Items[i], app) {
+			return false, nil
+		}
+	}
+	for i := range plans.Items {
+		target := plans.Items[i].Spec.ApplicationRef
+		if backupstrategy.IsEtcdApplication(target) && target.Name == app.etcd.Name {
+			return true, nil
+		}
+	}
+	return false, nil
 }
 
-// deleteOldAutomaticReferences keeps the newest ones that can be restored, and those that a RestoreJob may still need.
+// isAboutToCreateReference reports whether this controller is backing up the application for a job. A job that waits
+// for the next snapshot interval does not count, because that can take long.
+func isAboutToCreateReference(job *backupsv1alpha1.BackupJob, app application) bool {
+	target := job.Spec.ApplicationRef
+	if !backupstrategy.IsKubernetesApplication(target) || target.Name != app.Name {
+		return false
+	}
+	claimed := meta.IsStatusConditionTrue(job.Status.Conditions, backupsv1alpha1.ConditionResolved)
+	waitsForInterval := status.ReadyReason(job.Status.Conditions) == backupsv1alpha1.ReasonRateLimited
+	return claimed && !job.Status.Phase.Terminal() && !waitsForInterval
+}
+
+// deleteOldAutomaticReferences deletes the old automatic references, except for those that a RestoreJob may still need.
 func (c *Controllers) deleteOldAutomaticReferences(
-	ctx context.Context, a application, sources assessment.Sources, references []cachedReference,
+	ctx context.Context, app application, sources assessment.Sources, references []cachedReference,
 ) error {
-	automatic := slices.DeleteFunc(slices.Clone(references), func(r cachedReference) bool {
-		return r.Labels[backupsv1alpha1.LabelAutomatic] != "true"
-	})
-	slices.SortFunc(automatic, func(x, y cachedReference) int {
-		return cmp.Or(sources.RestorableAt(sourceUID(&y)).Compare(sources.RestorableAt(sourceUID(&x))), cmp.Compare(y.Name, x.Name))
-	})
-	// Lineages are counted separately, so that the snapshots of an etcd that started empty do not displace the last ones with data.
-	var old []cachedReference
-	counts := map[string]int{}
-	for _, r := range automatic {
-		lineage := sources.LineageOf(sourceUID(&r))
-		counts[lineage]++
-		if counts[lineage] > keptAutomatic {
-			old = append(old, r)
-		}
+	unneeded, err := withoutNeededReferences(ctx, c.Client, app.Namespace, oldAutomaticReferences(sources, references))
+	if err != nil {
+		return err
 	}
-	for _, reader := range []client.Reader{c.Client, c.Reader} { // the API server confirms what the cache allows
-		if len(old) == 0 {
-			return nil
-		}
-		jobs := &backupsv1alpha1.RestoreJobList{}
-		if err := reader.List(ctx, jobs, client.InNamespace(a.Namespace)); err != nil {
-			return fmt.Errorf("list RestoreJobs: %w", err)
-		}
-		old = slices.DeleteFunc(old, func(r cachedReference) bool {
-			return slices.ContainsFunc(jobs.Items, func(j backupsv1alpha1.RestoreJob) bool { return mayStillNeed(&j, r.Name) })
-		})
+	// The cache may lack a new RestoreJob, so the API server has to confirm the result before anything is deleted.
+	unneeded, err = withoutNeededReferences(ctx, c.Reader, app.Namespace, unneeded)
+	if err != nil {
+		return err
 	}
+
 	var errs []error
-	for i := range old {
-		errs = append(errs, c.updateReference(ctx, &old[i], "", false))
+	for i := range unneeded {
+		errs = append(errs, c.deleteReference(ctx, &unneeded[i]))
 	}
 	return errors.Join(errs...)
 }
 
-// mayStillNeed reports whether a job restores a Backup, or has left a half-restored control plane and must be repeated.
-func mayStillNeed(job *backupsv1alpha1.RestoreJob, backup string) bool {
-	unfinished := !job.Status.Phase.Terminal() || status.ReadyReason(job.Status.Conditions) == backupsv1alpha1.ReasonWriteUnfinished
-	return unfinished && job.Spec.BackupRef.Name == backup
+// oldAutomaticReferences returns the automatic references beyond the first keptAutomatic of each lineage. The newest
+// references that can be restored count first.
+func oldAutomaticReferences(sources assessment.Sources, references []cachedReference) []cachedReference {
+	var automatic []cachedReference
+	for _, reference := range references {
+		if reference.Labels[backupsv1alpha1.LabelAutomatic] == "true" {
+			automatic = append(automatic, reference)
+		}
+	}
+	slices.SortFunc(automatic, func(a, b cachedReference) int {
+		newestFirst := sources.RestorableAt(sourceUID(&b)).Compare(sources.RestorableAt(sourceUID(&a)))
+		return cmp.Or(newestFirst, cmp.Compare(b.Name, a.Name))
+	})
+
+	// Lineages are counted separately, so that the snapshots of an etcd that started empty do not displace the last
+	// snapshots with data.
+	var old []cachedReference
+	perLineage := map[string]int{}
+	for _, reference := range automatic {
+		lineage := sources.LineageOf(sourceUID(&reference))
+		perLineage[lineage]++
+		if perLineage[lineage] > keptAutomatic {
+			old = append(old, reference)
+		}
+	}
+	return old
 }
 
-// inOtherNamespace returns the references whose sources are not in the namespace of the application's etcd, if that is known.
-func inOtherNamespace(references []cachedReference, a application) []cachedReference {
-	if a.etcd.Name == "" {
+// withoutNeededReferences returns the references that no RestoreJob of the namespace may still need. It makes no
+// request if there are no references.
+func withoutNeededReferences(
+	ctx context.Context, reader client.Reader, namespace string, references []cachedReference,
+) ([]cachedReference, error) {
+	if len(references) == 0 {
+		return nil, nil
+	}
+	jobs := &backupsv1alpha1.RestoreJobList{}
+	if err := reader.List(ctx, jobs, client.InNamespace(namespace)); err != nil {
+		return nil, fmt.Errorf("list RestoreJobs: %w", err)
+	}
+	needed := map[string]bool{}
+	for i := range jobs.Items {
+		if job := &jobs.Items[i]; mayStillNeedBackup(job) {
+			needed[job.Spec.BackupRef.Name] = true
+		}
+	}
+	return slices.DeleteFunc(references, func(reference cachedReference) bool { return needed[reference.Name] }), nil
+}
+
+// mayStillNeedBackup reports whether a job is unfinished, or has left a half-restored control plane and must be
+// repeated.
+func mayStillNeedBackup(job *backupsv1alpha1.RestoreJob) bool {
+	mustBeRepeated := status.ReadyReason(job.Status.Conditions) == backupsv1alpha1.ReasonWriteUnfinished
+	return !job.Status.Phase.Terminal() || mustBeRepeated
+}
+
+// referencesToOtherNamespaces returns the references whose sources are not in the namespace of the application's etcd.
+// It returns none if the etcd is unknown.
+func referencesToOtherNamespaces(references []cachedReference, app application) []cachedReference {
+	if app.etcd.Name == "" {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(references), func(r cachedReference) bool {
-		return r.Labels[backupsv1alpha1.LabelSourceNamespace] == a.etcd.Namespace
-	})
+	var found []cachedReference
+	for _, reference := range references {
+		if reference.Labels[backupsv1alpha1.LabelSourceNamespace] != app.etcd.Namespace {
+			found = append(found, reference)
+		}
+	}
+	return found
 }
 
-// deleteReferencesLeftBehind deletes those of some references that have no source for the application's current DataStore. They are of
-// an etcd that it has left, or of a snapshot that was taken during the move.
-func (c *Controllers) deleteReferencesLeftBehind(ctx context.Context, a application, candidates []cachedReference) error {
+// deleteReferencesLeftBehind deletes each candidate that has no source for the application's current DataStore. Such a
+// reference refers to an etcd that the application has left, or to a snapshot that was taken during the migration.
+// The candidates come from caches, so the control plane and the sources are read again from the API server.
+func (c *Controllers) deleteReferencesLeftBehind(
+	ctx context.Context, app application, candidates []cachedReference,
+) error {
 	if len(candidates) == 0 {
 		return nil
 	}
+
 	current := &kamajiv1alpha1.TenantControlPlane{}
-	if err := c.Reader.Get(ctx, client.ObjectKeyFromObject(a.controlPlane), current); err != nil {
+	if err := c.Reader.Get(ctx, client.ObjectKeyFromObject(app.controlPlane), current); err != nil {
 		return client.IgnoreNotFound(err)
 	}
-	if current.UID != a.controlPlane.UID || assessment.DataStoreOf(current) != assessment.DataStoreOf(a.controlPlane) {
-		return nil // the cache is behind, and its event follows
+	recreated := current.UID != app.controlPlane.UID
+	migrated := assessment.DataStoreOf(current) != assessment.DataStoreOf(app.controlPlane)
+	if recreated || migrated {
+		// The cache is behind. When it catches up, the event of the control plane causes another reconcile.
+		return nil
 	}
-	sources, err := c.sources(ctx, a)
+
+	sources, err := c.listSources(ctx, app)
 	if err != nil {
 		return err
 	}
 	var errs []error
 	for i := range candidates {
-		if first(sources, sourceOf(&candidates[i])) == nil {
-			errs = append(errs, c.updateReference(ctx, &candidates[i], "", false))
+		if findSourceOf(&candidates[i], sources) == nil {
+			errs = append(errs, c.deleteReference(ctx, &candidates[i]))
 		}
 	}
 	return errors.Join(errs...)

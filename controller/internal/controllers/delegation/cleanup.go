@@ -15,7 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// keepDelegate is how long a delegate remains after its end.
+// keepDelegate is how long a delegate remains after it has ended.
 const keepDelegate = 24 * time.Hour
 
 func isDeleted(job *backupsv1alpha1.RestoreJob) bool { return !job.DeletionTimestamp.IsZero() }
@@ -25,10 +25,10 @@ func awaitsResult(job *backupsv1alpha1.RestoreJob) bool {
 	return controllerutil.ContainsFinalizer(job, backupsv1alpha1.ResultFinalizer)
 }
 
-// abandoned reports whether a deleted delegate will never have a result, because no controller runs it.
-func abandoned(delegate *backupsv1alpha1.RestoreJob) bool {
+// isAbandoned reports whether a deleted delegate will never have a result, because no controller runs it.
+func isAbandoned(delegate *backupsv1alpha1.RestoreJob) bool {
 	running := controllerutil.ContainsFinalizer(delegate, backupsv1alpha1.RestoreFinalizer)
-	return isDeleted(delegate) && !running && !ended(delegate)
+	return isDeleted(delegate) && !running && !hasEnded(delegate)
 }
 
 func (r *restoreJobs) addFinalizer(ctx context.Context, job *backupsv1alpha1.RestoreJob) error {
@@ -46,11 +46,13 @@ func (r *restoreJobs) removeFinalizer(ctx context.Context, job *backupsv1alpha1.
 	return client.IgnoreNotFound(r.Patch(ctx, job, patch))
 }
 
-// finish releases a requester that has ended. It repeats the result in an Event, which outlives a deleted job.
-func (r *restoreJobs) finish(ctx context.Context, job *backupsv1alpha1.RestoreJob) error {
+// releaseRequester removes the finalizer of a requester that has ended. It first repeats the result in an Event,
+// because a job that was deleted disappears with its finalizer.
+func (r *restoreJobs) releaseRequester(ctx context.Context, job *backupsv1alpha1.RestoreJob) error {
 	if !awaitsResult(job) {
 		return nil
 	}
+
 	eventType := corev1.EventTypeWarning
 	if job.Status.Phase == backupsv1alpha1.RestoreJobSucceeded {
 		eventType = corev1.EventTypeNormal
@@ -58,36 +60,45 @@ func (r *restoreJobs) finish(ctx context.Context, job *backupsv1alpha1.RestoreJo
 	note := job.Status.Message
 	safety := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionSafetyCopied)
 	if safety != nil && safety.Status == metav1.ConditionTrue {
-		note = safety.Message + ". Result: " + note // first, so that it is not cut off
+		// The name of the safety Backup comes first, so that it remains if the note is cut off.
+		note = safety.Message + ". Result: " + note
 	}
-	r.Events.Eventf(job, nil, eventType, status.ReadyReason(job.Status.Conditions), "Restore", "%s", statemachine.EventNote(note))
+	reason := status.ReadyReason(job.Status.Conditions)
+	r.Events.Eventf(job, nil, eventType, reason, "Restore", "%s", statemachine.EventNote(note))
+
 	return r.removeFinalizer(ctx, job)
 }
 
-// collect deletes a delegate with its requester, which aborts it unless it has begun to write. It releases the delegate
-// once the application has the result, and deletes it when it is old.
-func (r *restoreJobs) collect(ctx context.Context, delegate *backupsv1alpha1.RestoreJob, key client.ObjectKey) (time.Duration, error) {
-	job := &backupsv1alpha1.RestoreJob{}
-	found, err := r.fetch(ctx, key, job)
+// cleanUpDelegate takes the next step towards the removal of a delegate, and returns when to look at it again:
+//
+//   - If the requester was deleted, it deletes the delegate. That aborts the restore, unless it has begun to write.
+//   - Once the application has the result, it removes the delegate's finalizer.
+//   - It deletes a delegate that ended more than keepDelegate ago.
+func (r *restoreJobs) cleanUpDelegate(
+	ctx context.Context, delegate *backupsv1alpha1.RestoreJob, requesterKey client.ObjectKey,
+) (time.Duration, error) {
+	requester := &backupsv1alpha1.RestoreJob{}
+	found, err := r.getConfirmingMiss(ctx, requesterKey, requester)
 	if err != nil {
 		return 0, err
 	}
-	requesterGone := !found || !requestedBy(delegate, job)
-	requesterDeleted := requesterGone || isDeleted(job)
+	requesterGone := !found || !requestedBy(delegate, requester)
+	requesterDeleted := requesterGone || isDeleted(requester)
 	if requesterDeleted && !isDeleted(delegate) {
-		return 0, r.delete(ctx, delegate)
+		return 0, r.deleteByUID(ctx, delegate)
 	}
 
-	restoreIsOver := ended(delegate) || abandoned(delegate)
-	requesterStays := !requesterDeleted || awaitsResult(job)
-	requesterFollows := !requesterGone && requesterStays && !ended(job)
-	if !restoreIsOver || requesterFollows {
+	restoreIsOver := hasEnded(delegate) || isAbandoned(delegate)
+	if !restoreIsOver {
+		return 0, nil
+	}
+	if !requesterGone && willCopyResult(requester) {
 		return 0, nil
 	}
 	if awaitsResult(delegate) {
-		// The requester may have lost its finalizer before it saw the result.
+		// A deleted requester may have lost its finalizer before it saw the result.
 		if requesterDeleted {
-			if err := r.leaveSafetyBackup(ctx, delegate, key.Namespace); err != nil {
+			if err := r.leaveSafetyBackup(ctx, delegate, requesterKey.Namespace); err != nil {
 				return 0, err
 			}
 		}
@@ -97,8 +108,18 @@ func (r *restoreJobs) collect(ctx context.Context, delegate *backupsv1alpha1.Res
 	if isDeleted(delegate) || delegate.Status.CompletedAt == nil {
 		return 0, nil
 	}
-	if left := keepDelegate - r.Now().Sub(delegate.Status.CompletedAt.Time); left > 0 {
+	age := r.Now().Sub(delegate.Status.CompletedAt.Time)
+	if left := keepDelegate - age; left > 0 {
 		return left, nil
 	}
-	return 0, r.delete(ctx, delegate)
+	return 0, r.deleteByUID(ctx, delegate)
+}
+
+// willCopyResult reports whether a requester has yet to copy its delegate's result. A deleted requester does so only
+// while it has its finalizer.
+func willCopyResult(requester *backupsv1alpha1.RestoreJob) bool {
+	if hasEnded(requester) {
+		return false
+	}
+	return !isDeleted(requester) || awaitsResult(requester)
 }

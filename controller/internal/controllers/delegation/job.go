@@ -1,7 +1,6 @@
 package delegation
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -18,73 +17,106 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// poll is the interval at which a job looks at the caches for what it waits for.
-const poll = 2 * time.Second
+// pollInterval is how often a waiting job checks the caches for what it waits for.
+const pollInterval = 2 * time.Second
 
-// progress is what a job reports.
+// progress is what a job reports after one reconcile.
 type progress struct {
-	phase           string
-	reason, message string
-	recheck         time.Duration
+	phase   string
+	reason  string
+	message string
+	// requeueAfter is when to reconcile the job again. With 0, only an event causes the next reconcile.
+	requeueAfter time.Duration
 }
 
+// BackupJobs and RestoreJobs have the same phases.
 const (
-	pending   = string(backupsv1alpha1.BackupJobPending)
-	running   = string(backupsv1alpha1.BackupJobRunning)
-	succeeded = string(backupsv1alpha1.BackupJobSucceeded)
-	failed    = string(backupsv1alpha1.BackupJobFailed)
+	phasePending   = string(backupsv1alpha1.BackupJobPending)
+	phaseRunning   = string(backupsv1alpha1.BackupJobRunning)
+	phaseSucceeded = string(backupsv1alpha1.BackupJobSucceeded)
+	phaseFailed    = string(backupsv1alpha1.BackupJobFailed)
 )
 
-// record writes the result of one step into a job's status, and returns the error to retry. Only a terminal error is shown.
-func (c *Controllers) record(job client.Object, s statemachine.Status, p progress, err error) error {
-	switch {
-	case fault.ClassOf(err) == fault.Terminal:
-		p, err = progress{phase: failed, reason: fault.ReasonOf(err, ""), message: err.Error()}, nil
-	case err != nil:
-		p = progress{phase: pending, reason: backupsv1alpha1.ReasonRetrying, message: "a request failed: the controller's log has the cause"}
+// setJobStatus sets a job's status fields, in memory, from the result of one reconcile. It returns the error if the
+// reconcile has to be retried.
+//
+// A terminal error fails the job, and becomes its message. The tenant does not see the text of any other error.
+func (c *Controllers) setJobStatus(job client.Object, fields statemachine.Status, current progress, err error) error {
+	var retryErr error
+	if fault.ClassOf(err) == fault.Terminal {
+		current = progress{phase: phaseFailed, reason: fault.ReasonOf(err, ""), message: err.Error()}
+	} else if err != nil {
+		retryErr = err
+		current = progress{
+			phase:   phasePending,
+			reason:  backupsv1alpha1.ReasonRetrying,
+			message: "a request failed: the controller's log has the cause",
+		}
 	}
+
 	now := metav1.NewTime(c.Now())
-	if p.phase == pending && now.Sub(job.GetCreationTimestamp().Time) > lock.DefaultQueueLimit {
-		p = progress{phase: failed, reason: backupsv1alpha1.ReasonQueueLimitExceeded, message: "not finished within a day: " + p.message}
+	age := now.Sub(job.GetCreationTimestamp().Time)
+	if current.phase == phasePending && age > lock.DefaultQueueLimit {
+		current = progress{
+			phase:   phaseFailed,
+			reason:  backupsv1alpha1.ReasonQueueLimitExceeded,
+			message: "not finished within a day: " + current.message,
+		}
 	}
-	if p.phase != pending || *s.StartedAt == nil {
-		*s.Phase = p.phase
+
+	started := *fields.StartedAt != nil
+	pending := current.phase == phasePending
+	// A job that has started never returns to Pending, not even after an error.
+	if !pending || !started {
+		*fields.Phase = current.phase
 	}
-	if *s.Message = status.Truncate(p.message); p.phase != pending {
-		*s.StartedAt = cmp.Or(*s.StartedAt, &now)
+	if !pending && !started {
+		*fields.StartedAt = &now
 	}
-	switch conditions := (status.Conditions{List: s.Conditions, Generation: job.GetGeneration()}); p.phase {
-	case succeeded:
-		*s.CompletedAt = &now
-		conditions.Done(p.reason, "%s", p.message)
-	case failed:
-		*s.CompletedAt = &now
-		conditions.Failed(p.reason, "%s", p.message)
+	*fields.Message = status.Truncate(current.message)
+
+	conditions := status.Conditions{List: fields.Conditions, Generation: job.GetGeneration()}
+	switch current.phase {
+	case phaseSucceeded:
+		*fields.CompletedAt = &now
+		conditions.Done(current.reason, "%s", current.message)
+	case phaseFailed:
+		*fields.CompletedAt = &now
+		conditions.Failed(current.reason, "%s", current.message)
 	default:
-		conditions.Progressing(p.reason, "%s", p.message)
+		conditions.Progressing(current.reason, "%s", current.message)
 	}
-	return err
+	return retryErr
 }
 
+// requeue returns the result of a reconcile. After an error it sets no timer, because the work queue retries with
+// backoff.
 func requeue(after time.Duration, err error) (reconcile.Result, error) {
 	if err != nil {
-		after = 0
+		return reconcile.Result{}, err
 	}
-	return reconcile.Result{RequeueAfter: after}, err
+	return reconcile.Result{RequeueAfter: after}, nil
 }
 
-// fetch reads an object, and confirms a cache miss with the API server.
-func (c *Controllers) fetch(ctx context.Context, key client.ObjectKey, into client.Object) (found bool, err error) {
-	if err = c.Get(ctx, key, into); apierrors.IsNotFound(err) {
+// getConfirmingMiss reads an object from the cache, and confirms a cache miss with the API server.
+func (c *Controllers) getConfirmingMiss(
+	ctx context.Context, key client.ObjectKey, into client.Object,
+) (found bool, err error) {
+	err = c.Get(ctx, key, into)
+	if apierrors.IsNotFound(err) {
 		err = c.Reader.Get(ctx, key, into)
 	}
-	return err == nil, client.IgnoreNotFound(err)
+	if err != nil {
+		return false, client.IgnoreNotFound(err)
+	}
+	return true, nil
 }
 
-// delete deletes an object, unless another one has taken its name.
-func (c *Controllers) delete(ctx context.Context, o client.Object) error {
-	if err := c.Delete(ctx, o, client.Preconditions{UID: new(o.GetUID())}, actionlog.Quiet); !apierrors.IsConflict(err) {
-		return client.IgnoreNotFound(err)
+// deleteByUID deletes an object. It does nothing if the object is gone, or if another object has taken its name.
+func (c *Controllers) deleteByUID(ctx context.Context, o client.Object) error {
+	err := c.Delete(ctx, o, client.Preconditions{UID: new(o.GetUID())}, actionlog.Quiet)
+	if apierrors.IsConflict(err) {
+		return nil
 	}
-	return nil
+	return client.IgnoreNotFound(err)
 }

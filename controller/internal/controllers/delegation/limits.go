@@ -1,9 +1,7 @@
 package delegation
 
 import (
-	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -20,54 +18,106 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// The limits for restores on an ancestor's etcd.
+// These limits apply to restores on an ancestor's etcd.
 const (
+	// descendantTimeout is the timeout of such a restore. A descendant cannot change it.
 	descendantTimeout = 10 * time.Minute
-	// No restore with safety snapshots starts if applications have taken this many within as many intervals.
+	// maxSafetySnapshots is how many safety snapshots the applications on an etcd may take within the same number of
+	// snapshot intervals. Beyond that, no restore that takes a safety snapshot starts.
 	maxSafetySnapshots = 12
 )
 
-// isQueued reports whether an older job of the namespace has no delegate yet. Only one job of each tenant competes for an etcd.
+// isQueued reports whether an older job of the same namespace has no delegate yet. The job then waits, so that only one
+// job of each tenant competes for an etcd.
 func (r *restoreJobs) isQueued(ctx context.Context, job *backupsv1alpha1.RestoreJob) bool {
-	return len(enqueue.Matching(ctx, r, &backupsv1alpha1.RestoreJobList{}, func(j *backupsv1alpha1.RestoreJob) bool {
-		return cmp.Or(j.CreationTimestamp.Compare(job.CreationTimestamp.Time), cmp.Compare(j.Name, job.Name)) < 0 && awaitsDelegate(j)
-	}, client.InNamespace(job.Namespace))) > 0
+	isAhead := func(other *backupsv1alpha1.RestoreJob) bool {
+		return isOlder(other, job) && awaitsDelegate(other)
+	}
+	ahead := enqueue.Matching(ctx, r, &backupsv1alpha1.RestoreJobList{}, isAhead, client.InNamespace(job.Namespace))
+	return len(ahead) > 0
 }
 
-// admit applies the limits to a descendant's restore. It returns what the job waits for, or nothing if it may start.
-func (r *restoreJobs) admit(ctx context.Context, a application, o options) (progress, error) {
-	if _, set := o[timeoutOption]; set {
-		return progress{}, fault.Terminalf(backupsv1alpha1.ReasonOptionsInvalid,
-			"spec.options.%s cannot be set on an ancestor's etcd, where it is %.0f: leave it out", timeoutOption, descendantTimeout.Seconds())
+// isOlder reports whether job a was created before job b. Within the same second, their names decide.
+func isOlder(a, b *backupsv1alpha1.RestoreJob) bool {
+	if !a.CreationTimestamp.Equal(&b.CreationTimestamp) {
+		return a.CreationTimestamp.Before(&b.CreationTimestamp)
 	}
-	o[timeoutOption] = descendantTimeout.Seconds()
-	if busy, err := r.isBusy(ctx, a.etcd); busy || err != nil {
-		return progress{pending, backupsv1alpha1.ReasonWaitingForLock, "waiting for another operation on the etcd", poll}, err
-	}
-	period := maxSafetySnapshots * a.interval
-	taken := enqueue.Matching(ctx, r.Metadata, apis.MetadataList(backupKind), func(b *metav1.PartialObjectMetadata) bool {
-		return backupsv1alpha1.IsDelegateName(b.Labels[backupsv1alpha1.LabelRestoreJobName]) && r.Now().Sub(b.CreationTimestamp.Time) < period
-	}, client.InNamespace(a.etcd.Namespace), client.MatchingLabels{backupsv1alpha1.LabelApplication: a.etcd.Name})
-	if len(taken) >= maxSafetySnapshots && o.takesSnapshot() {
-		return progress{}, fault.Terminalf(backupsv1alpha1.ReasonRateLimited, "the descendants of %s share %d safety snapshots in %s, and none "+
-			"is left: nothing was changed. Try again later, or set spec.options.safetySnapshot to false",
-			a.etcd.Namespace, maxSafetySnapshots, duration.HumanDuration(period))
-	}
-	return progress{}, nil
+	return a.Name < b.Name
 }
 
-// isBusy reports whether an etcd has an unfinished restore, or anything else waits for its lock. Restores go first in that queue, so
-// descendants could otherwise keep the owner's backups and changes waiting forever.
+// applyDescendantLimits checks a descendant's restore against the limits, and sets its timeout in the options. It
+// reports whether the job has to wait for the etcd. A restore that the limits refuse gets a terminal error.
+func (r *restoreJobs) applyDescendantLimits(
+	ctx context.Context, app application, options restoreOptions,
+) (mustWait bool, err error) {
+	if _, set := options[timeoutOption]; set {
+		return false, fault.Terminalf(backupsv1alpha1.ReasonOptionsInvalid,
+			"spec.options.%s cannot be set on an ancestor's etcd, where it is %.0f: leave it out",
+			timeoutOption, descendantTimeout.Seconds())
+	}
+	options[timeoutOption] = descendantTimeout.Seconds()
+
+	busy, err := r.isBusy(ctx, app.etcd)
+	if err != nil {
+		return false, err
+	}
+	if busy {
+		return true, nil
+	}
+
+	period := maxSafetySnapshots * app.snapshotInterval
+	limitReached := r.countSafetySnapshots(ctx, app.etcd, period) >= maxSafetySnapshots
+	if limitReached && options.takesSafetySnapshot() {
+		return false, fault.Terminalf(backupsv1alpha1.ReasonRateLimited,
+			"the descendants of %s share %d safety snapshots in %s, and none is left: nothing was changed. "+
+				"Try again later, or set spec.options.safetySnapshot to false",
+			app.etcd.Namespace, maxSafetySnapshots, duration.HumanDuration(period))
+	}
+	return false, nil
+}
+
+// countSafetySnapshots returns how many safety snapshots of an etcd the delegates have taken in the last period.
+func (r *restoreJobs) countSafetySnapshots(ctx context.Context, etcd client.ObjectKey, period time.Duration) int {
+	counts := func(backup *metav1.PartialObjectMetadata) bool {
+		takenByDelegate := backupsv1alpha1.IsDelegateName(backup.Labels[backupsv1alpha1.LabelRestoreJobName])
+		return takenByDelegate && r.Now().Sub(backup.CreationTimestamp.Time) < period
+	}
+	taken := enqueue.Matching(ctx, r.Metadata, apis.MetadataList(backupKind), counts,
+		client.InNamespace(etcd.Namespace), client.MatchingLabels{backupsv1alpha1.LabelApplication: etcd.Name})
+	return len(taken)
+}
+
+// isBusy reports whether an etcd has an unfinished restore, or whether anything else waits for its lock. Restores go
+// first in the queue for that lock, so descendants could otherwise keep the owner's backups and changes waiting
+// forever.
 func (r *restoreJobs) isBusy(ctx context.Context, etcd client.ObjectKey) (bool, error) {
 	requests := &opsv1alpha1.EtcdOpsRequestList{}
 	if err := r.List(ctx, requests, client.InNamespace(etcd.Namespace)); err != nil && !meta.IsNoMatchError(err) {
 		return false, err
 	}
-	claims, err := lock.BackupClaims(ctx, r, etcd.Namespace, etcd.Name)
-	if err == nil && len(claims) == 0 {
-		claims, err = lock.RestoreClaims(ctx, r.Reader, etcd.Namespace, etcd.Name)
+
+	backups, err := lock.BackupClaims(ctx, r, etcd.Namespace, etcd.Name)
+	if err != nil {
+		return false, err
 	}
-	return len(claims) > 0 || slices.ContainsFunc(requests.Items, func(o opsv1alpha1.EtcdOpsRequest) bool {
-		return o.Spec.ClusterRef.Name == etcd.Name && status.ReadyReason(o.Status.Conditions) == backupsv1alpha1.ReasonWaitingForLock
-	}), err
+	if len(backups) > 0 {
+		return true, nil
+	}
+
+	restores, err := lock.RestoreClaims(ctx, r.Reader, etcd.Namespace, etcd.Name)
+	if err != nil {
+		return false, err
+	}
+	if len(restores) > 0 {
+		return true, nil
+	}
+
+	for i := range requests.Items {
+		request := &requests.Items[i]
+		waitsForLock := status.ReadyReason(request.Status.Conditions) == backupsv1alpha1.ReasonWaitingForLock
+		if request.Spec.ClusterRef.Name == etcd.Name && waitsForLock {
+			return true, nil
+		}
+	}
+	return false, nil
 }

@@ -1,7 +1,6 @@
 package delegation
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -26,65 +25,125 @@ import (
 
 const timeoutOption = "restoreTimeoutSeconds"
 
-// allowedOptions stay within one control plane. The delegate validates their values.
+// allowedOptions are the options that an application may set, because their effect stays within one control plane. The
+// delegate validates their values.
 var allowedOptions = []string{
-	"addOnly", "allowUnknownEncryptionKeys", "allowVolumeDeletion", "dryRun", "onlyNamespaces", "onlyResources", "pauseControlPlane",
-	"recoveryRevision", "recoveryTime", timeoutOption, "safetySnapshot", "undelete",
+	"addOnly",
+	"allowUnknownEncryptionKeys",
+	"allowVolumeDeletion",
+	"dryRun",
+	"onlyNamespaces",
+	"onlyResources",
+	"pauseControlPlane",
+	"recoveryRevision",
+	"recoveryTime",
+	timeoutOption,
+	"safetySnapshot",
+	"undelete",
 }
 
-// options are the fields of spec.options.
-type options map[string]any
+// restoreOptions are the fields of a RestoreJob's spec.options.
+type restoreOptions map[string]any
 
-// optionsOf makes a relative time absolute, because the delegate may be created much later.
-func optionsOf(job *backupsv1alpha1.RestoreJob) (options, error) {
+// optionsOf returns a job's options, or a terminal error if one of them is not allowed. It makes a relative
+// recoveryTime absolute, because the delegate may be created much later than the job.
+func optionsOf(job *backupsv1alpha1.RestoreJob) (restoreOptions, error) {
 	var given map[string]any
-	if raw := job.Spec.Options; raw != nil && len(raw.Raw) > 0 && utiljson.Unmarshal(raw.Raw, &given) != nil {
-		return nil, fault.Terminalf(backupsv1alpha1.ReasonOptionsInvalid, "spec.options is not an object of named options")
-	}
-	o := options{}
-	for _, name := range slices.Sorted(maps.Keys(given)) {
-		if o[name] = given[name]; !slices.Contains(allowedOptions, name) {
-			return nil, fault.Terminalf(backupsv1alpha1.ReasonOptionsInvalid, "spec.options.%.80s cannot be set for a Kubernetes application, "+
-				"whose restore covers only its own control plane: leave it out. Its options are: %s", name, strings.Join(allowedOptions, ", "))
+	if encoded := job.Spec.Options; encoded != nil && len(encoded.Raw) > 0 {
+		if err := utiljson.Unmarshal(encoded.Raw, &given); err != nil {
+			return nil, fault.Terminalf(backupsv1alpha1.ReasonOptionsInvalid,
+				"spec.options is not an object of named options")
 		}
 	}
-	if t, err := (spelling.Clock{Now: job.CreationTimestamp.Time}).Time(o.text("recoveryTime")); err == nil {
-		o["recoveryTime"] = checkpoint.FormatTime(t)
-	} else if strings.EqualFold(o.text("recoveryTime"), checkpoint.RecoveryLatest) {
-		o["recoveryTime"] = checkpoint.RecoveryLatest
+
+	options := restoreOptions{}
+	for _, name := range slices.Sorted(maps.Keys(given)) {
+		if !slices.Contains(allowedOptions, name) {
+			return nil, fault.Terminalf(backupsv1alpha1.ReasonOptionsInvalid,
+				"spec.options.%.80s cannot be set for a Kubernetes application, "+
+					"whose restore covers only its own control plane: leave it out. Its options are: %s",
+				name, strings.Join(allowedOptions, ", "))
+		}
+		options[name] = given[name]
 	}
-	return o, nil
+
+	recoveryTime := options.text("recoveryTime")
+	clock := spelling.Clock{Now: job.CreationTimestamp.Time}
+	if absolute, err := clock.Time(recoveryTime); err == nil {
+		options["recoveryTime"] = checkpoint.FormatTime(absolute)
+	} else if strings.EqualFold(recoveryTime, checkpoint.RecoveryLatest) {
+		options["recoveryTime"] = checkpoint.RecoveryLatest
+	}
+	return options, nil
 }
 
-func (o options) text(name string) string {
+// text returns the value of an option as text, or "" if it is not set.
+func (o restoreOptions) text(name string) string {
 	if o[name] == nil {
 		return ""
 	}
 	return strings.TrimSpace(fmt.Sprint(o[name]))
 }
 
-func (o options) is(name string, byDefault bool) bool {
+// boolean returns the value of an option, or byDefault if it is not set or is not a boolean.
+func (o restoreOptions) boolean(name string, byDefault bool) bool {
 	value, valid := spelling.Bool(o.text(name))
-	return value || !valid && byDefault
-}
-
-func (o options) takesSnapshot() bool {
-	return !o.is("dryRun", false) && o.is("safetySnapshot", o["undelete"] == nil)
-}
-
-// startOf returns the source that a restore starts from. An application sees only some Backups of its etcd, so the controller picks the
-// base for a recovery target, and the newest for an undelete.
-func startOf(a application, o options, named *backupsv1alpha1.Backup, sources []backupsv1alpha1.Backup) (string, error) {
-	target, err := changelog.ParseTarget(o.text("recoveryTime"), o.text("recoveryRevision"))
-	if valid := err == nil; !valid || target.IsZero() { // the delegate refuses an invalid one
-		if o["undelete"] != nil {
-			return cmp.Or(first(sources, a.canRestore), named).Name, nil
-		}
-		return named.Name, nil
+	if !valid {
+		return byDefault
 	}
+	return value
+}
+
+func (o restoreOptions) isDryRun() bool {
+	return o.boolean("dryRun", false)
+}
+
+func (o restoreOptions) isUndelete() bool {
+	return o["undelete"] != nil
+}
+
+// takesSafetySnapshot reports whether the restore takes a safety snapshot. An undelete takes none by default.
+func (o restoreOptions) takesSafetySnapshot() bool {
+	if o.isDryRun() {
+		return false
+	}
+	return o.boolean("safetySnapshot", !o.isUndelete())
+}
+
+// chooseStartBackup returns the name of the source that a restore starts from. Usually that is namedSource, the source
+// of the reference that the job names. But an application sees only some Backups of its etcd, so the controller
+// chooses for it in two cases: the base for a recovery target, and the newest source for an undelete.
+func chooseStartBackup(
+	app application, options restoreOptions, namedSource *backupsv1alpha1.Backup, sources []backupsv1alpha1.Backup,
+) (string, error) {
+	if target, found := options.recoveryTarget(); found {
+		return chooseBase(app, target, sources)
+	}
+	if options.isUndelete() {
+		if newest := findBackup(sources, app.canRestore); newest != nil {
+			return newest.Name, nil
+		}
+	}
+	return namedSource.Name, nil
+}
+
+// recoveryTarget returns the point in the change log that the options ask for. It reports false if there is none, and
+// also if the target is invalid, which is left for the delegate to refuse.
+func (o restoreOptions) recoveryTarget() (changelog.Target, bool) {
+	target, err := changelog.ParseTarget(o.text("recoveryTime"), o.text("recoveryRevision"))
+	if err != nil {
+		return changelog.Target{}, false
+	}
+	return target, !target.IsZero()
+}
+
+// chooseBase returns the name of the source from which the change log reaches a target.
+func chooseBase(app application, target changelog.Target, sources []backupsv1alpha1.Backup) (string, error) {
 	var bases []logstate.Base
 	for i := range sources {
-		if base, usable := logstate.UsableBase(&sources[i]); usable && a.canRestore(&sources[i]) {
+		source := &sources[i]
+		base, usable := logstate.UsableBase(source)
+		if usable && app.canRestore(source) {
 			bases = append(bases, base)
 		}
 	}
@@ -92,30 +151,50 @@ func startOf(a application, o options, named *backupsv1alpha1.Backup, sources []
 	return base.Backup, err
 }
 
-// newDelegate returns the live restore of the application's control plane. It trusts a reference only to select among the sources.
+// newDelegate returns the RestoreJob that restores the application's control plane into the running etcd. A tenant can
+// write a reference, so the reference is trusted only to select one of the application's sources.
 func newDelegate(
-	job *backupsv1alpha1.RestoreJob, a application, o options, reference *backupsv1alpha1.Backup, sources []backupsv1alpha1.Backup,
+	job *backupsv1alpha1.RestoreJob,
+	app application,
+	options restoreOptions,
+	reference *backupsv1alpha1.Backup,
+	sources []backupsv1alpha1.Backup,
 ) (*backupsv1alpha1.RestoreJob, error) {
-	named := first(sources, sourceOf(reference))
-	if named == nil {
-		return nil, fault.Terminalf(backupsv1alpha1.ReasonControlPlaneNotInBackup, "Backup %q has no data of the current control plane of "+
-			"application %q: it has expired, or is of a predecessor or another etcd. Choose a newer Backup", reference.Name, a.Name)
+	namedSource := findSourceOf(reference, sources)
+	if namedSource == nil {
+		return nil, fault.Terminalf(backupsv1alpha1.ReasonControlPlaneNotInBackup,
+			"Backup %q has no data of the current control plane of application %q: "+
+				"it has expired, or is of a predecessor or another etcd. Choose a newer Backup",
+			reference.Name, app.Name)
 	}
-	start, err := startOf(a, o, named, sources)
+	startBackup, err := chooseStartBackup(app, options, namedSource, sources)
 	if err != nil {
 		return nil, err
 	}
-	o["controlPlane"], o["controlPlaneUID"] = kamaji.QualifiedName(a.controlPlane), a.controlPlane.UID
-	raw, err := json.Marshal(o)
+
+	options["controlPlane"] = kamaji.QualifiedName(app.controlPlane)
+	options["controlPlaneUID"] = app.controlPlane.UID
+	encodedOptions, err := json.Marshal(options)
+	if err != nil {
+		return nil, err
+	}
+
 	requester := client.ObjectKeyFromObject(job).String()
 	return &backupsv1alpha1.RestoreJob{
-		ObjectMeta: metav1.ObjectMeta{Namespace: a.etcd.Namespace, Name: backupsv1alpha1.DelegateName(requester), Annotations: map[string]string{
-			backupsv1alpha1.AnnotationRequester: requester, backupsv1alpha1.AnnotationRequesterUID: string(job.UID),
-		}},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: app.etcd.Namespace,
+			Name:      backupsv1alpha1.DelegateName(requester),
+			Annotations: map[string]string{
+				backupsv1alpha1.AnnotationRequester:    requester,
+				backupsv1alpha1.AnnotationRequesterUID: string(job.UID),
+			},
+		},
 		Spec: backupsv1alpha1.RestoreJobSpec{
-			BackupRef: corev1.LocalObjectReference{Name: start}, Options: &runtime.RawExtension{Raw: raw},
-			// Cozystack's driver refuses this target. After an uninstall, it would otherwise ignore the options and replace the whole etcd.
+			BackupRef: corev1.LocalObjectReference{Name: startBackup},
+			Options:   &runtime.RawExtension{Raw: encodedOptions},
+			// The target makes Cozystack's built-in driver refuse the job. If this controller were uninstalled, that
+			// driver would otherwise ignore the options and replace the whole etcd.
 			TargetApplicationRef: &reference.Spec.ApplicationRef,
 		},
-	}, err
+	}, nil
 }

@@ -1,7 +1,6 @@
 package delegation
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -29,147 +28,220 @@ import (
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=plans,verbs=get;list;watch;create;patch;delete
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=plans/status,verbs=patch
 
-// planSuffix ends the name of a Plan's delegate.
+// planSuffix is appended to the name of a Plan to name its delegate.
 const planSuffix = "-etcd"
 
-// recheckPlan bounds how long a change of a namespace's label or of a DataStore goes unnoticed.
-const recheckPlan = 5 * time.Minute
+// planRecheckInterval bounds how long a change of a namespace's label or of a DataStore goes unnoticed. The controller
+// of Plans watches neither.
+const planRecheckInterval = 5 * time.Minute
 
 var planKind = backupsv1alpha1.GroupVersion.WithKind("Plan")
 
-// plansAffectedBy returns the Plans of Kubernetes applications in an object's namespace and its descendants, or all for a class.
-func (c *Controllers) plansAffectedBy(ctx context.Context, o client.Object) (requests []reconcile.Request) {
+// plansAffectedBy returns the Plans of Kubernetes applications in an object's namespace. For a Plan that shares its
+// etcd, it adds the Plans of the descendants. A BackupClass has no namespace, so it affects the Plans of all tenants.
+func (c *Controllers) plansAffectedBy(ctx context.Context, o client.Object) []reconcile.Request {
 	namespaces := []string{o.GetNamespace()}
-	if p, isPlan := o.(*backupsv1alpha1.Plan); isPlan {
-		namespaces = append(namespaces, c.sharedWith(ctx, p)...)
+	if plan, isPlan := o.(*backupsv1alpha1.Plan); isPlan {
+		namespaces = append(namespaces, c.sharedWith(ctx, plan)...)
 	}
+
+	var requests []reconcile.Request
 	for _, namespace := range namespaces {
-		requests = append(requests, enqueue.Matching(ctx, c, &backupsv1alpha1.PlanList{}, func(p *backupsv1alpha1.Plan) bool {
-			return backupstrategy.IsKubernetesApplication(p.Spec.ApplicationRef) || p.IsDelegated()
-		}, client.InNamespace(namespace))...)
+		plans := enqueue.Matching(ctx, c, &backupsv1alpha1.PlanList{}, mayHaveDelegate, client.InNamespace(namespace))
+		requests = append(requests, plans...)
 	}
 	return requests
 }
 
+// mayHaveDelegate reports whether a Plan is for a Kubernetes application, or was delegated before it was edited.
+func mayHaveDelegate(plan *backupsv1alpha1.Plan) bool {
+	return backupstrategy.IsKubernetesApplication(plan.Spec.ApplicationRef) || plan.IsDelegated()
+}
+
 // sharedWith returns the namespaces that a Plan shares its etcd with.
-func (c *Controllers) sharedWith(ctx context.Context, p *backupsv1alpha1.Plan) (namespaces []string) {
-	if settings, _ := c.descendantsOf(ctx, p); !settings.Enabled {
+func (c *Controllers) sharedWith(ctx context.Context, plan *backupsv1alpha1.Plan) []string {
+	if settings, _ := c.descendantSettings(ctx, plan); !settings.Enabled {
 		return nil
 	}
-	inherit := client.MatchingLabels{cozystack.LabelNamespaceEtcd: p.Namespace}
-	for _, namespace := range enqueue.All(ctx, c.Metadata, apis.MetadataList(namespaceKind), inherit) {
-		if namespace.Name != p.Namespace {
+	inheritsEtcd := client.MatchingLabels{cozystack.LabelNamespaceEtcd: plan.Namespace}
+	var namespaces []string
+	for _, namespace := range enqueue.All(ctx, c.Metadata, apis.MetadataList(namespaceKind), inheritsEtcd) {
+		if namespace.Name != plan.Namespace {
 			namespaces = append(namespaces, namespace.Name)
 		}
 	}
 	return namespaces
 }
 
-// reconcilePlan keeps the delegate that gives an application's own etcd its change log and retention. The runs are scheduled elsewhere.
+// reconcilePlan maintains the delegate of a Plan, which gives the application's own etcd its change log and its
+// retention. It schedules no runs: package plan or Cozystack's controller does that.
 func (c *Controllers) reconcilePlan(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
 	plan := &backupsv1alpha1.Plan{}
-	if err := c.Get(ctx, req.NamespacedName, plan); err != nil || !plan.DeletionTimestamp.IsZero() {
+	if err := c.Get(ctx, req.NamespacedName, plan); err != nil {
 		return reconcile.Result{}, client.IgnoreNotFound(err)
 	}
+	if !plan.DeletionTimestamp.IsZero() {
+		return reconcile.Result{}, nil
+	}
+
 	before := plan.DeepCopy()
-	missing := c.class(ctx, plan.Spec.BackupClassName).Name == "" // that must not end a change log
 	var err error
 	switch {
-	case backupstrategy.IsKubernetesApplication(plan.Spec.ApplicationRef) &&
-		(c.routes(ctx, plan.Spec.BackupClassName) || missing && plan.IsDelegated()):
+	case c.shouldDelegate(ctx, plan):
 		err = c.delegatePlan(ctx, plan)
 	case plan.IsDelegated():
-		plan.Status.Conditions, err = nil, c.deleteDelegateOf(ctx, plan)
+		err = c.deletePlanDelegate(ctx, plan)
+		plan.Status.Conditions = nil
 	default:
 		return reconcile.Result{}, nil
 	}
-	if err == nil {
-		_, err = status.Patch(ctx, c, before, plan)
+	if err != nil {
+		return reconcile.Result{}, err
 	}
-	return requeue(recheckPlan, err)
+
+	_, err = status.Patch(ctx, c, before, plan)
+	return requeue(planRecheckInterval, err)
 }
 
+// shouldDelegate reports whether a Plan backs up a Kubernetes application through its etcd. A delegated Plan stays
+// delegated while its class is missing, because the loss of a class must not end a change log.
+func (c *Controllers) shouldDelegate(ctx context.Context, plan *backupsv1alpha1.Plan) bool {
+	if !backupstrategy.IsKubernetesApplication(plan.Spec.ApplicationRef) {
+		return false
+	}
+	classMissing := c.classOrEmpty(ctx, plan.Spec.BackupClassName).Name == ""
+	if classMissing && plan.IsDelegated() {
+		return true
+	}
+	return c.classUsesEtcdStrategy(ctx, plan.Spec.BackupClassName)
+}
+
+// delegatePlan brings the delegate of a Plan up to date, and sets the Plan's conditions in memory.
 func (c *Controllers) delegatePlan(ctx context.Context, plan *backupsv1alpha1.Plan) error {
 	conditions := status.Conditions{List: &plan.Status.Conditions, Generation: plan.Generation}
-	a, err := c.resolve(ctx, plan.Namespace, plan.Spec.ApplicationRef.Name)
-	delegate, owner := a.shared, "the Plan of "+a.etcd.Namespace
-	switch {
-	case err == nil && a.shared != nil:
-		err = c.deleteDelegateOf(ctx, plan)
-	case err == nil:
-		delegate, err = c.applyDelegateOf(ctx, plan, a.etcdRef())
-		owner = fmt.Sprintf("Plan %q", delegate.Name)
-	case fault.ClassOf(err) == fault.Terminal:
-		err = cmp.Or(c.updateExistingDelegate(ctx, plan), err)
-	}
+	etcdPlan, description, err := c.syncEtcdPlan(ctx, plan)
 	switch {
 	case fault.ClassOf(err) == fault.Terminal:
 		conditions.Set(backupsv1alpha1.ConditionDelegated, metav1.ConditionFalse, fault.ReasonOf(err, ""), "%s", err)
-		delegate = &backupsv1alpha1.Plan{}
+		// An empty Plan has no conditions to copy, so the earlier copies are removed below.
+		etcdPlan = &backupsv1alpha1.Plan{}
 	case err != nil:
 		return err
 	default:
 		conditions.Set(backupsv1alpha1.ConditionDelegated, metav1.ConditionTrue, backupsv1alpha1.ReasonDelegated,
-			"%s decides the change log and the retention", owner)
+			"%s decides the change log and the retention", description)
 	}
-	for _, kind := range []string{backupsv1alpha1.ConditionChangeLog, backupsv1alpha1.ConditionRetention} {
-		if found := meta.FindStatusCondition(delegate.Status.Conditions, kind); found != nil {
-			conditions.Set(kind, found.Status, found.Reason, "%s has the details", owner)
+
+	// These conditions are copied without their messages, which a descendant must not see.
+	for _, conditionType := range []string{backupsv1alpha1.ConditionChangeLog, backupsv1alpha1.ConditionRetention} {
+		if original := meta.FindStatusCondition(etcdPlan.Status.Conditions, conditionType); original != nil {
+			conditions.Set(conditionType, original.Status, original.Reason, "%s has the details", description)
 		} else {
-			meta.RemoveStatusCondition(conditions.List, kind)
+			meta.RemoveStatusCondition(conditions.List, conditionType)
 		}
 	}
 	return nil
 }
 
-// delegateOf returns an empty Plan with the name of a Plan's delegate if that does not exist.
-func (c *Controllers) delegateOf(ctx context.Context, namespace, plan string) (*backupsv1alpha1.Plan, error) {
-	delegate := &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: plan + planSuffix}}
-	return delegate, client.IgnoreNotFound(c.Get(ctx, client.ObjectKeyFromObject(delegate), delegate))
+// syncEtcdPlan creates, updates or deletes the delegate of a Plan. It returns the Plan that decides the change log and
+// the retention of the application's etcd, and how messages refer to that Plan. On an ancestor's etcd this is the
+// ancestor's Plan, and there is no delegate.
+func (c *Controllers) syncEtcdPlan(
+	ctx context.Context, plan *backupsv1alpha1.Plan,
+) (etcdPlan *backupsv1alpha1.Plan, description string, err error) {
+	app, err := c.resolveApplication(ctx, plan.Namespace, plan.Spec.ApplicationRef.Name)
+	if fault.ClassOf(err) == fault.Terminal {
+		if updateErr := c.updateExistingDelegate(ctx, plan); updateErr != nil {
+			return nil, "", updateErr
+		}
+		return nil, "", err
+	}
+	if err != nil {
+		return nil, "", err
+	}
+
+	if app.usesAncestorsEtcd() {
+		if err := c.deletePlanDelegate(ctx, plan); err != nil {
+			return nil, "", err
+		}
+		return app.sharingPlan, "the Plan of " + app.etcd.Namespace, nil
+	}
+
+	delegate, err := c.applyPlanDelegate(ctx, plan, app.etcdRef())
+	if err != nil {
+		return nil, "", err
+	}
+	return delegate, fmt.Sprintf("Plan %q", delegate.Name), nil
 }
 
-// updateExistingDelegate passes on the edits of a Plan whose application is gone. Its delegate stays with the same etcd,
-// so that the change log continues, and may still share that etcd with descendants.
+// delegateOfPlan returns the Plan that has the name of a Plan's delegate. If there is none, the result has only that
+// name and the namespace.
+func (c *Controllers) delegateOfPlan(ctx context.Context, namespace, plan string) (*backupsv1alpha1.Plan, error) {
+	delegate := &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: plan + planSuffix}}
+	err := c.Get(ctx, client.ObjectKeyFromObject(delegate), delegate)
+	return delegate, client.IgnoreNotFound(err)
+}
+
+// updateExistingDelegate passes on the edits of a Plan whose application is gone. The delegate stays with the same
+// etcd, so that the change log continues. It may also still share that etcd with descendants.
 func (c *Controllers) updateExistingDelegate(ctx context.Context, plan *backupsv1alpha1.Plan) error {
-	delegate, err := c.delegateOf(ctx, plan.Namespace, plan.Name)
+	delegate, err := c.delegateOfPlan(ctx, plan.Namespace, plan.Name)
 	if err != nil {
 		return err
 	}
 	if !metav1.IsControlledBy(delegate, plan) {
 		return nil
 	}
-	_, err = c.applyDelegateOf(ctx, plan, delegate.Spec.ApplicationRef)
+	_, err = c.applyPlanDelegate(ctx, plan, delegate.Spec.ApplicationRef)
 	return err
 }
 
-func (c *Controllers) applyDelegateOf(
+// applyPlanDelegate creates or updates the delegate of a Plan. The delegate has the Plan's spec with the etcd as its
+// application, and the Plan's cozy-etcd.io annotations.
+func (c *Controllers) applyPlanDelegate(
 	ctx context.Context, plan *backupsv1alpha1.Plan, etcd corev1.TypedLocalObjectReference,
 ) (*backupsv1alpha1.Plan, error) {
-	delegate, err := c.delegateOf(ctx, plan.Namespace, plan.Name)
+	delegate, err := c.delegateOfPlan(ctx, plan.Namespace, plan.Name)
+	if err != nil {
+		return nil, err
+	}
+	exists := delegate.ResourceVersion != ""
+	if exists && !metav1.IsControlledBy(delegate, plan) {
+		return nil, fault.Terminalf(backupsv1alpha1.ReasonFailed,
+			"Plan %q exists, and this Plan needs that name: rename one of them", delegate.Name)
+	}
+
 	before := delegate.DeepCopy()
-	delegate.Spec, delegate.Annotations = plan.Spec, maps.Clone(plan.Annotations)
+	delegate.Spec = plan.Spec
 	delegate.Spec.ApplicationRef = etcd
-	maps.DeleteFunc(delegate.Annotations, func(name, _ string) bool { return !strings.HasPrefix(name, spelling.Prefix) })
-	switch {
-	case err != nil:
-	case delegate.ResourceVersion == "":
+	delegate.Annotations = maps.Clone(plan.Annotations)
+	maps.DeleteFunc(delegate.Annotations, func(name, _ string) bool {
+		return !strings.HasPrefix(name, spelling.Prefix)
+	})
+
+	if !exists {
 		delegate.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(plan, planKind)}
 		err = client.IgnoreAlreadyExists(c.Create(ctx, delegate))
-	case !metav1.IsControlledBy(delegate, plan):
-		err = fault.Terminalf(backupsv1alpha1.ReasonFailed, "Plan %q exists, and this Plan needs that name: rename one of them", delegate.Name)
-	case !equality.Semantic.DeepEqual(before, delegate):
+	} else if !equality.Semantic.DeepEqual(before, delegate) {
 		err = c.Patch(ctx, delegate, client.MergeFrom(before))
 	}
 	if apierrors.IsInvalid(err) {
-		err = fault.Terminalf(backupsv1alpha1.ReasonFailed, "%w", err)
+		return nil, fault.Terminalf(backupsv1alpha1.ReasonFailed, "%w", err)
 	}
-	return delegate, err
+	if err != nil {
+		return nil, err
+	}
+	return delegate, nil
 }
 
-func (c *Controllers) deleteDelegateOf(ctx context.Context, plan *backupsv1alpha1.Plan) error {
-	delegate, err := c.delegateOf(ctx, plan.Namespace, plan.Name)
-	if err != nil || !metav1.IsControlledBy(delegate, plan) {
+// deletePlanDelegate deletes the delegate of a Plan, if it has one.
+func (c *Controllers) deletePlanDelegate(ctx context.Context, plan *backupsv1alpha1.Plan) error {
+	delegate, err := c.delegateOfPlan(ctx, plan.Namespace, plan.Name)
+	if err != nil {
 		return err
 	}
-	return c.delete(ctx, delegate)
+	if !metav1.IsControlledBy(delegate, plan) {
+		return nil
+	}
+	return c.deleteByUID(ctx, delegate)
 }

@@ -44,7 +44,7 @@ func TestEditsReachTheDelegateAfterTheApplicationIsDeleted(t *testing.T) {
 	plan.Annotations[sharing] = "false"
 	require.NoError(t, f.delegatePlan(ctx, plan))
 
-	delegate, err := f.delegateOf(ctx, "parent", "own")
+	delegate, err := f.delegateOfPlan(ctx, "parent", "own")
 	require.NoError(t, err)
 	require.Equal(t, "unshared", delegate.Spec.BackupClassName)
 	require.Equal(t, "false", delegate.Annotations[sharing])

@@ -23,100 +23,158 @@ import (
 
 var backupKind = backupsv1alpha1.GroupVersion.WithKind("Backup")
 
+// bySourceNamespace is the name of the cache index that finds the references to the Backups of a namespace.
 const bySourceNamespace = "sourceNamespace"
 
-func sourceNamespace(o client.Object) []string {
-	return strings.Fields(o.GetLabels()[backupsv1alpha1.LabelSourceNamespace])
+// sourceNamespace returns a Backup's values for the index bySourceNamespace. A Backup of an etcd has none.
+func sourceNamespace(backup client.Object) []string {
+	return strings.Fields(backup.GetLabels()[backupsv1alpha1.LabelSourceNamespace])
 }
 
-func etcdNamespaceOf(_ context.Context, o client.Object) []reconcile.Request {
-	namespace := cmp.Or(o.GetLabels()[backupsv1alpha1.LabelSourceNamespace], o.GetNamespace())
+// hasSourceNamespace reports whether a Backup is labelled as a reference.
+func hasSourceNamespace(backup client.Object) bool {
+	return len(sourceNamespace(backup)) > 0
+}
+
+// sourceUID returns the UID of a reference's source.
+func sourceUID(reference client.Object) types.UID {
+	return types.UID(reference.GetLabels()[backupsv1alpha1.LabelSourceUID])
+}
+
+// etcdNamespaceOf maps a source or a reference to the request for reconcileReferences, which names only the namespace
+// of the etcd.
+func etcdNamespaceOf(_ context.Context, backup client.Object) []reconcile.Request {
+	namespace := cmp.Or(backup.GetLabels()[backupsv1alpha1.LabelSourceNamespace], backup.GetNamespace())
 	return []reconcile.Request{{NamespacedName: client.ObjectKey{Namespace: namespace}}}
 }
 
 // newReference returns an application's Backup for a source.
-func newReference(a application, source *backupsv1alpha1.Backup) *backupsv1alpha1.Backup {
-	return referenceTo(a, assessment.DescribeSource(source))
+func newReference(app application, source *backupsv1alpha1.Backup) *backupsv1alpha1.Backup {
+	return referenceTo(app, assessment.DescribeSource(source))
 }
 
-func referenceTo(a application, source assessment.SourceBackup) *backupsv1alpha1.Backup {
-	b := &backupsv1alpha1.Backup{
+// referenceTo is newReference for a source of which only a summary is at hand. The name depends only on the
+// application and the source, so a retry creates no second reference.
+func referenceTo(app application, source assessment.SourceBackup) *backupsv1alpha1.Backup {
+	reference := &backupsv1alpha1.Backup{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: a.Namespace,
-			Name:      fmt.Sprintf("%s-%s-%.4s", a.Name, source.TakenAt.UTC().Format("20060102-150405"), source.UID),
+			Namespace: app.Namespace,
+			Name:      fmt.Sprintf("%s-%s-%.4s", app.Name, source.TakenAt.UTC().Format("20060102-150405"), source.UID),
 			Labels: map[string]string{
 				backupsv1alpha1.LabelDriver:          backupsv1alpha1.LabelDriverUs,
-				backupsv1alpha1.LabelSourceNamespace: a.etcd.Namespace,
+				backupsv1alpha1.LabelSourceNamespace: app.etcd.Namespace,
 				backupsv1alpha1.LabelSourceUID:       string(source.UID),
 			},
-			OwnerReferences: a.ownerReferences(),
+			OwnerReferences: app.ownerReferences(),
 		},
 		Spec: backupsv1alpha1.BackupSpec{
-			ApplicationRef: applicationRef(backupsv1alpha1.KubernetesApplicationKind, a.Name),
+			ApplicationRef: applicationRef(backupsv1alpha1.KubernetesApplicationKind, app.Name),
 			StrategyRef:    source.Strategy,
 			TakenAt:        metav1.NewTime(source.TakenAt),
 		},
 	}
-	setVerification(b, source.Verification)
-	return b
+	setVerification(reference, source.Verification)
+	return reference
 }
 
-func sourceOf(reference client.Object) func(*backupsv1alpha1.Backup) bool {
-	return func(b *backupsv1alpha1.Backup) bool {
-		return string(b.UID) == reference.GetLabels()[backupsv1alpha1.LabelSourceUID]
-	}
+// findSourceOf returns the source that a reference refers to, or nil if it is not among the given sources.
+func findSourceOf(reference client.Object, sources []backupsv1alpha1.Backup) *backupsv1alpha1.Backup {
+	uid := sourceUID(reference)
+	return findBackup(sources, func(source *backupsv1alpha1.Backup) bool { return source.UID == uid })
 }
 
+// setVerification labels a reference with the verification level of its source, and sets its phase to match.
 func setVerification(reference *backupsv1alpha1.Backup, level string) {
 	metav1.SetMetaDataLabel(&reference.ObjectMeta, backupsv1alpha1.LabelSourceProof, level)
-	if reference.Status.Phase = backupsv1alpha1.BackupReady; level == backupsv1alpha1.ProofFailed {
+	if level == backupsv1alpha1.ProofFailed {
 		reference.Status.Phase = backupsv1alpha1.BackupFailed
+	} else {
+		reference.Status.Phase = backupsv1alpha1.BackupReady
 	}
 }
 
-// reconcileReferences makes the references to the Backups of a namespace follow them. It reads only caches, unless one has to change.
+// reconcileReferences keeps the references to the Backups of a namespace in step with these sources. It copies their
+// verification levels, and deletes a reference whose source is gone. It reads only caches, unless a reference has to
+// change.
 func (c *Controllers) reconcileReferences(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
-	references, err := apis.CachedMetadata(ctx, c.Metadata, backupKind, client.MatchingFields{bySourceNamespace: req.Namespace})
+	toNamespace := client.MatchingFields{bySourceNamespace: req.Namespace}
+	references, err := apis.CachedMetadata(ctx, c.Metadata, backupKind, toNamespace)
 	if err != nil {
 		return reconcile.Result{}, err
 	}
-	// One watch delivers both kinds in order, so a source that is missing from this later list has been deleted.
+	// The sources must be listed after the references. One watch delivers both in order, and a source is older than
+	// its reference. So a source that is missing from this later list has been deleted.
 	sources, err := apis.CachedMetadata(ctx, c.Metadata, backupKind, client.InNamespace(req.Namespace))
 	if err != nil {
 		return reconcile.Result{}, err
 	}
-	levels := map[string]string{}
+	levels := map[types.UID]string{}
 	for i := range sources {
-		levels[string(sources[i].UID)] = sources[i].Labels[backupsv1alpha1.LabelProof]
+		levels[sources[i].UID] = sources[i].Labels[backupsv1alpha1.LabelProof]
 	}
+
+	var errs []error
 	for i := range references {
-		o := &references[i]
-		level, exists := levels[o.Labels[backupsv1alpha1.LabelSourceUID]]
-		exists = exists && !backupsv1alpha1.ToRemove(o) // that annotation never reaches the source
-		if !exists || level != o.Labels[backupsv1alpha1.LabelSourceProof] {
-			err = errors.Join(err, c.updateReference(ctx, o, level, exists))
+		reference := &references[i]
+		level, sourceExists := levels[sourceUID(reference)]
+		// A reference that is marked for deletion is deleted alone. The mark is never passed on to the source.
+		if !sourceExists || backupsv1alpha1.ToRemove(reference) {
+			errs = append(errs, c.deleteReference(ctx, reference))
+		} else if level != reference.Labels[backupsv1alpha1.LabelSourceProof] {
+			errs = append(errs, c.updateVerification(ctx, reference, level))
 		}
 	}
-	return reconcile.Result{}, err
+	return reconcile.Result{}, errors.Join(errs...)
 }
 
-// updateReference copies the verification of its source, or deletes it with its BackupJob if the source is gone.
-func (c *Controllers) updateReference(ctx context.Context, cached client.Object, level string, exists bool) error {
-	b := &backupsv1alpha1.Backup{}
-	err := c.Reader.Get(ctx, client.ObjectKeyFromObject(cached), b)
-	if err != nil || b.UID != cached.GetUID() || !backupstrategy.IsReference(b) || !b.DeletionTimestamp.IsZero() {
-		return client.IgnoreNotFound(err)
-	}
-	if before := b.DeepCopy(); exists {
-		setVerification(b, level)
-		_, err = status.Patch(ctx, status.WithoutSubresource(c), before, b)
+// updateVerification stores the verification level of a reference's source in the reference.
+func (c *Controllers) updateVerification(ctx context.Context, cached client.Object, level string) error {
+	reference, err := c.readReference(ctx, cached)
+	if err != nil {
 		return err
 	}
-	if uid := types.UID(b.Annotations[backupsv1alpha1.AnnotationRequesterUID]); uid != "" {
-		job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: b.Namespace, Name: b.Name, UID: uid}}
-		if err := c.delete(ctx, job); err != nil {
+	if reference == nil {
+		return nil
+	}
+
+	before := reference.DeepCopy()
+	setVerification(reference, level)
+	_, err = status.Patch(ctx, status.WithoutSubresource(c), before, reference)
+	return err
+}
+
+// deleteReference deletes a reference. If a BackupJob has created the reference, it deletes that job first.
+func (c *Controllers) deleteReference(ctx context.Context, cached client.Object) error {
+	reference, err := c.readReference(ctx, cached)
+	if err != nil {
+		return err
+	}
+	if reference == nil {
+		return nil
+	}
+
+	if jobUID := types.UID(reference.Annotations[backupsv1alpha1.AnnotationRequesterUID]); jobUID != "" {
+		job := &backupsv1alpha1.BackupJob{
+			ObjectMeta: metav1.ObjectMeta{Namespace: reference.Namespace, Name: reference.Name, UID: jobUID},
+		}
+		if err := c.deleteByUID(ctx, job); err != nil {
 			return err
 		}
 	}
-	return c.delete(ctx, b)
+	return c.deleteByUID(ctx, reference)
+}
+
+// readReference reads the Backup that belongs to cached metadata from the API server. It returns nil if that Backup is
+// gone or is being deleted, or if it only has the labels of a reference without being one.
+func (c *Controllers) readReference(ctx context.Context, cached client.Object) (*backupsv1alpha1.Backup, error) {
+	backup := &backupsv1alpha1.Backup{}
+	if err := c.Reader.Get(ctx, client.ObjectKeyFromObject(cached), backup); err != nil {
+		return nil, client.IgnoreNotFound(err)
+	}
+	recreated := backup.UID != cached.GetUID()
+	beingDeleted := !backup.DeletionTimestamp.IsZero()
+	if recreated || beingDeleted || !backupstrategy.IsReference(backup) {
+		return nil, nil
+	}
+	return backup, nil
 }

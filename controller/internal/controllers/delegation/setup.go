@@ -1,6 +1,15 @@
-// Package delegation serves the Plans and jobs of Kubernetes applications. It follows an application to its etcd, creates a Plan or job
-// of kind Etcd there, the delegate, and copies back only what concerns the application. The application's Backups are references to
-// Backups of the etcd, their sources. The package also stores each application's verdicts in a KubernetesProtection.
+// Package delegation serves the Plans and jobs of Kubernetes applications. Such an application is one control plane on
+// an etcd, which it may share with others. The package finds that etcd, passes the work to a Plan or job of kind Etcd
+// there, and copies back only what concerns the application.
+//
+// The package uses these terms:
+//
+//   - The delegate is the Plan or job of the etcd that does the work. The requester is the application's own job.
+//   - A reference is a Backup of an application. It has no snapshot of its own, and refers to a Backup of the etcd,
+//     which is its source.
+//   - A descendant is a tenant that inherits the etcd of another tenant. That other tenant is its ancestor, and the
+//     owner of the etcd. A neighbor is another application on the same etcd.
+//   - The verdict says how healthy and how well protected an application is. It is stored in a KubernetesProtection.
 package delegation
 
 import (
@@ -24,18 +33,21 @@ import (
 
 // Controllers holds what the controllers of this package share.
 type Controllers struct {
-	client.Client               // reads from the cache, except for Backups
-	Reader        client.Reader // uncached
-	Metadata      client.Reader // a cache of the metadata of Backups and Namespaces
-	Events        events.EventRecorder
-	Now           func() time.Time
+	// Client reads from the cache, except for Backups.
+	client.Client
+	// Reader reads from the API server.
+	Reader client.Reader
+	// Metadata is a cache of the metadata of Backups and Namespaces.
+	Metadata client.Reader
+	Events   events.EventRecorder
+	Now      func() time.Time
 	// Wrap is optional middleware around the reconcilers.
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 	// EachBackup lists the Backups of a namespace from the API server.
 	EachBackup func(ctx context.Context, namespace string, visit func(*backupsv1alpha1.Backup)) error
-	// Verdicts means that EtcdProtections and KubernetesProtections are served.
+	// Verdicts is true if the API server serves EtcdProtections and KubernetesProtections.
 	Verdicts bool
-	// Namespace is the controller's own.
+	// Namespace is the namespace in which the controller runs.
 	Namespace string
 
 	tracker tracker
@@ -43,21 +55,54 @@ type Controllers struct {
 
 // SetupWithManager adds the controllers. Each has one worker, so the limits for descendants need no lock.
 func (c *Controllers) SetupWithManager(mgr ctrl.Manager) error {
-	named := func(name string) *builder.Builder {
-		return ctrl.NewControllerManagedBy(mgr).Named("kubernetes-" + name)
-	}
-	add := func(b *builder.Builder, r reconcile.Reconciler) error {
-		return ratelimit.Complete(b, controller.Options{}, r, c.Wrap)
-	}
-	each := handler.EnqueueRequestsFromMapFunc
-	class, backup := &backupsv1alpha1.BackupClass{}, apis.Metadata(backupKind)
+	indexer := mgr.GetFieldIndexer()
 	return errors.Join(
-		mgr.GetFieldIndexer().IndexField(context.Background(), backup, bySourceNamespace, sourceNamespace),
-		add(named("plan").Watches(&backupsv1alpha1.Plan{}, each(c.plansAffectedBy)).Watches(class, each(c.plansAffectedBy)).
-			Watches(&kamajiv1alpha1.TenantControlPlane{}, each(c.plansAffectedBy)), reconcile.Func(c.reconcilePlan)),
-		add(named("backupjob").For(&backupsv1alpha1.BackupJob{}).Watches(class, each(c.backupJobsOfClass)), backupJobs{c}),
-		add(named("restorejob").Watches(&backupsv1alpha1.RestoreJob{}, each(c.relatedRestoreJobs)), &restoreJobs{c}),
-		add(named("backup").WatchesMetadata(backup, each(etcdNamespaceOf)), reconcile.Func(c.reconcileReferences)),
-		add(c.watchApplications(named("application")), reconcile.Func(c.reconcileApplication)),
+		indexer.IndexField(context.Background(), apis.Metadata(backupKind), bySourceNamespace, sourceNamespace),
+		c.setupPlans(mgr),
+		c.setupBackupJobs(mgr),
+		c.setupRestoreJobs(mgr),
+		c.setupReferences(mgr),
+		c.setupApplications(mgr),
 	)
+}
+
+func (c *Controllers) setupPlans(mgr ctrl.Manager) error {
+	affectedPlans := handler.EnqueueRequestsFromMapFunc(c.plansAffectedBy)
+	b := newBuilder(mgr, "plan").
+		Watches(&backupsv1alpha1.Plan{}, affectedPlans).
+		Watches(&backupsv1alpha1.BackupClass{}, affectedPlans).
+		Watches(&kamajiv1alpha1.TenantControlPlane{}, affectedPlans)
+	return c.addController(b, reconcile.Func(c.reconcilePlan))
+}
+
+func (c *Controllers) setupBackupJobs(mgr ctrl.Manager) error {
+	b := newBuilder(mgr, "backupjob").
+		For(&backupsv1alpha1.BackupJob{}).
+		Watches(&backupsv1alpha1.BackupClass{}, handler.EnqueueRequestsFromMapFunc(c.backupJobsOfClass))
+	return c.addController(b, backupJobs{Controllers: c})
+}
+
+func (c *Controllers) setupRestoreJobs(mgr ctrl.Manager) error {
+	b := newBuilder(mgr, "restorejob").
+		Watches(&backupsv1alpha1.RestoreJob{}, handler.EnqueueRequestsFromMapFunc(c.relatedRestoreJobs))
+	return c.addController(b, &restoreJobs{Controllers: c})
+}
+
+func (c *Controllers) setupReferences(mgr ctrl.Manager) error {
+	b := newBuilder(mgr, "backup").
+		WatchesMetadata(apis.Metadata(backupKind), handler.EnqueueRequestsFromMapFunc(etcdNamespaceOf))
+	return c.addController(b, reconcile.Func(c.reconcileReferences))
+}
+
+func (c *Controllers) setupApplications(mgr ctrl.Manager) error {
+	b := c.watchApplications(newBuilder(mgr, "application"))
+	return c.addController(b, reconcile.Func(c.reconcileApplication))
+}
+
+func newBuilder(mgr ctrl.Manager, name string) *builder.Builder {
+	return ctrl.NewControllerManagedBy(mgr).Named("kubernetes-" + name)
+}
+
+func (c *Controllers) addController(b *builder.Builder, r reconcile.Reconciler) error {
+	return ratelimit.Complete(b, controller.Options{}, r, c.Wrap)
 }

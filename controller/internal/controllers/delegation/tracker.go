@@ -15,23 +15,25 @@ type dependencies struct {
 	etcdNamespace string
 }
 
-// tracked is what the controller remembers of one application.
-type tracked struct {
+// trackedApplication is what the controller remembers of one application.
+type trackedApplication struct {
 	dependencies
-	// waitingSince is the time of the oldest change that no reconcile has begun to store. storingSince is that time for the running one.
-	waitingSince, storingSince time.Time
+	// waitingSince is the time of the oldest change for which no reconcile has begun, or zero.
+	waitingSince time.Time
+	// storingSince is the time of the oldest change that the running reconcile is storing, or zero.
+	storingSince time.Time
 	// failed means that the last reconcile did not store the verdict.
 	failed bool
 }
 
-// isBehind reports whether a change from before a time has not been stored.
-func (t *tracked) isBehind(before time.Time) bool {
-	for _, since := range []time.Time{t.waitingSince, t.storingSince} {
-		if !since.IsZero() && since.Before(before) {
+// isBehind reports whether the stored verdict lacks a change from before the cutoff, or the last reconcile has failed.
+func (a *trackedApplication) isBehind(cutoff time.Time) bool {
+	for _, since := range []time.Time{a.waitingSince, a.storingSince} {
+		if !since.IsZero() && since.Before(cutoff) {
 			return true
 		}
 	}
-	return t.failed
+	return a.failed
 }
 
 // indexSlot holds the index of a namespace's Backups once they have been listed.
@@ -40,23 +42,24 @@ type indexSlot struct{ index *assessment.SourceIndex }
 // tracker knows which applications an event concerns, and whose verdicts are behind. The zero value is empty.
 type tracker struct {
 	mu           sync.Mutex
-	applications map[client.ObjectKey]*tracked
-	indexes      map[string]*indexSlot // by the namespace of the etcd
+	applications map[client.ObjectKey]*trackedApplication
+	// indexes has a slot for each namespace with an etcd.
+	indexes map[string]*indexSlot
 }
 
-// entry needs the lock.
-func (t *tracker) entry(key client.ObjectKey) *tracked {
+// entryLocked returns the state of an application, and adds it if it is new. The caller must hold the mutex.
+func (t *tracker) entryLocked(key client.ObjectKey) *trackedApplication {
 	if t.applications == nil {
-		t.applications = map[client.ObjectKey]*tracked{}
+		t.applications = map[client.ObjectKey]*trackedApplication{}
 	}
 	if t.applications[key] == nil {
-		t.applications[key] = &tracked{}
+		t.applications[key] = &trackedApplication{}
 	}
 	return t.applications[key]
 }
 
-// matching returns the applications that match. It calls match with the lock held.
-func (t *tracker) matching(match func(client.ObjectKey, *tracked) bool) (keys []client.ObjectKey) {
+// matching returns the applications that match. It calls match with the mutex held.
+func (t *tracker) matching(match func(client.ObjectKey, *trackedApplication) bool) (keys []client.ObjectKey) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for key, state := range t.applications {
@@ -67,51 +70,57 @@ func (t *tracker) matching(match func(client.ObjectKey, *tracked) bool) (keys []
 	return keys
 }
 
-// changed records that an application has to be reconciled.
-func (t *tracker) changed(key client.ObjectKey, now time.Time) {
+// markChanged records that an application has to be reconciled.
+func (t *tracker) markChanged(key client.ObjectKey, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if state := t.entry(key); state.waitingSince.IsZero() {
+	if state := t.entryLocked(key); state.waitingSince.IsZero() {
 		state.waitingSince = now
 	}
 }
 
-// begin records the start of a reconcile. A later change may be missed by it, and waits for the next.
-func (t *tracker) begin(key client.ObjectKey) {
+// beginReconcile records the start of a reconcile. That reconcile may miss a later change, so such a change counts as
+// waiting for the next reconcile.
+func (t *tracker) beginReconcile(key client.ObjectKey) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	state := t.entry(key)
+	state := t.entryLocked(key)
 	state.storingSince = state.waitingSince
 	state.waitingSince = time.Time{}
 }
 
-// end records whether a reconcile has stored the verdict.
-func (t *tracker) end(key client.ObjectKey, stored bool) {
+// endReconcile records whether a reconcile has stored the verdict.
+func (t *tracker) endReconcile(key client.ObjectKey, verdictStored bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	state := t.entry(key)
+	state := t.entryLocked(key)
 	state.storingSince = time.Time{}
-	state.failed = !stored
-	if *state == (tracked{}) { // it has no control plane, or none with a DataStore, and that has its own event
+	state.failed = !verdictStored
+
+	// An application without dependencies has no control plane, or its control plane has no DataStore yet. It can be
+	// forgotten, because an event of the control plane adds it again.
+	if *state == (trackedApplication{}) {
 		delete(t.applications, key)
 	}
 }
 
-// dependOn records the dependencies of an application, and reports whether they have changed.
-func (t *tracker) dependOn(key client.ObjectKey, current dependencies) (changed bool) {
+// setDependencies records the dependencies of an application, and reports whether they have changed.
+func (t *tracker) setDependencies(key client.ObjectKey, current dependencies) (changed bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	state := t.entry(key)
+	state := t.entryLocked(key)
 	previous := state.dependencies
 	state.dependencies = current
 	if previous.etcdNamespace != current.etcdNamespace {
-		delete(t.indexes, previous.etcdNamespace) // this may have been its last user
+		// The application may have been the last user of that index. Any other user builds it again.
+		delete(t.indexes, previous.etcdNamespace)
 	}
 	return previous != current
 }
 
-// slotOf returns the place for the index of a namespace. Only the reconcile uses it. If a Backup changes meanwhile, the next one gets an
-// empty slot.
+// slotOf returns the slot for the index of a namespace. Only the single reconcile worker reads and fills a slot, so it
+// needs no mutex for that. If a Backup changes meanwhile, the slot is discarded, and the next call returns an empty
+// slot.
 func (t *tracker) slotOf(namespace string) *indexSlot {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -124,8 +133,8 @@ func (t *tracker) slotOf(namespace string) *indexSlot {
 	return t.indexes[namespace]
 }
 
-// backupChanged discards the index of a namespace.
-func (t *tracker) backupChanged(namespace string) {
+// discardIndex discards the index of a namespace, after one of its Backups has changed.
+func (t *tracker) discardIndex(namespace string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.indexes, namespace)

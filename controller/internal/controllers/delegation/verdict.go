@@ -28,117 +28,151 @@ import (
 // +kubebuilder:rbac:groups=protection.cozy-etcd.io,resources=kubernetesprotections,verbs=get;list;watch;create;patch;delete
 
 const (
-	// applicationTimeout limits one reconcile, so that a webhook that hangs in one namespace does not delay the others for long.
+	// applicationTimeout limits one reconcile, so that a webhook that hangs in one namespace does not delay the other
+	// namespaces for long.
 	applicationTimeout = 20 * time.Second
 	// maxVerdictDelay is how long a change may wait for its reconcile before the stored verdict counts as outdated.
 	maxVerdictDelay = time.Minute
 )
 
-// reconcileApplication maintains the references of an application and its KubernetesProtection. It makes no request unless one of them
-// or a Backup of the etcd has changed.
+// reconcileApplication maintains the references of an application and its KubernetesProtection. It makes no request to
+// the API server unless one of these objects or a Backup of the etcd has changed.
 func (c *Controllers) reconcileApplication(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, applicationTimeout)
 	defer cancel()
+
 	key := req.NamespacedName
-	stored := false
-	c.tracker.begin(key)
-	defer func() { c.tracker.end(key, stored) }()
+	verdictStored := false
+	c.tracker.beginReconcile(key)
+	defer func() { c.tracker.endReconcile(key, verdictStored) }()
 
 	facts := assessment.Application{Name: key.Name, Now: c.Now()}
-	a, err := c.resolve(ctx, key.Namespace, key.Name)
+	app, err := c.resolveApplication(ctx, key.Namespace, key.Name)
 	if fault.ClassOf(err) == fault.Terminal {
 		facts.Refusal = &assessment.Refusal{Reason: fault.ReasonOf(err, ""), Message: err.Error()}
 	} else if err != nil {
 		return reconcile.Result{}, err
 	}
-	if a.controlPlane.UID == "" || !a.controlPlane.DeletionTimestamp.IsZero() {
-		c.tracker.dependOn(key, dependencies{})
+	served := facts.Refusal == nil
+
+	controlPlaneGone := app.controlPlane.UID == "" || !app.controlPlane.DeletionTimestamp.IsZero()
+	if controlPlaneGone {
+		c.tracker.setDependencies(key, dependencies{})
 		err := c.deleteVerdict(ctx, key)
-		stored = err == nil
+		verdictStored = err == nil
 		return reconcile.Result{}, err
 	}
-	var result reconcile.Result
-	if c.tracker.dependOn(key, dependencies{dataStore: a.controlPlane.Status.Storage.DataStoreName, etcdNamespace: a.etcd.Namespace}) {
-		result.RequeueAfter = coalesce // until now, their events did not reach this application
-	}
+	dependenciesChanged := c.tracker.setDependencies(key, dependencies{
+		dataStore:     app.controlPlane.Status.Storage.DataStoreName,
+		etcdNamespace: app.etcd.Namespace,
+	})
 
-	// The verdict is stored even if a reference cannot be written.
-	var referencesErr error
-	if facts.Refusal == nil {
-		if facts.Sources, err = c.indexedSources(ctx, a); err != nil {
+	if served {
+		facts.Sources, err = c.indexedSources(ctx, app)
+		if err != nil {
 			return reconcile.Result{}, err
 		}
 	}
-	references, err := c.referencesOf(ctx, a)
+	references, err := c.referencesOf(ctx, app)
 	if err != nil {
 		return reconcile.Result{}, err
 	}
-	if facts.Refusal == nil {
-		references, referencesErr = c.maintainReferences(ctx, a, facts.Sources, references)
+	// The verdict is stored even if a reference cannot be written, so this error is returned only afterwards.
+	var referencesErr error
+	if served {
+		references, referencesErr = c.maintainReferences(ctx, app, facts.Sources, references)
 	} else {
-		referencesErr = c.deleteReferencesLeftBehind(ctx, a, inOtherNamespace(references, a))
+		referencesErr = c.deleteReferencesLeftBehind(ctx, app, referencesToOtherNamespaces(references, app))
 	}
-	for _, r := range references {
-		facts.References = append(facts.References, assessment.Reference{
-			Name: r.Name, Source: sourceUID(&r), Verification: r.Labels[backupsv1alpha1.LabelSourceProof],
-		})
-	}
+	facts.References = describeReferences(references)
 
-	expires, err := c.storeVerdict(ctx, a, facts)
-	stored = err == nil
-	err = errors.Join(err, referencesErr)
-	if apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) { // it accepts no new object, so a retry cannot help
+	expires, verdictErr := c.storeVerdict(ctx, app, facts)
+	verdictStored = verdictErr == nil
+	err = errors.Join(verdictErr, referencesErr)
+	if apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
+		// A namespace that is being deleted accepts no new object, so a retry cannot help.
 		return reconcile.Result{}, nil
 	}
-	if result.RequeueAfter == 0 && !expires.IsZero() {
-		result.RequeueAfter = expires.Sub(facts.Now) + time.Second
+	if err != nil {
+		return reconcile.Result{}, err
 	}
-	return requeue(result.RequeueAfter, err)
+
+	if dependenciesChanged {
+		// Until now, the events of the new dependencies did not reach this application. One may have been missed.
+		return reconcile.Result{RequeueAfter: coalesceDelay}, nil
+	}
+	if !expires.IsZero() {
+		return reconcile.Result{RequeueAfter: expires.Sub(facts.Now) + time.Second}, nil
+	}
+	return reconcile.Result{}, nil
 }
 
-// indexedSources summarizes the sources of an application. The Backups of a namespace are listed again only after one has changed.
-func (c *Controllers) indexedSources(ctx context.Context, a application) (assessment.Sources, error) {
-	slot := c.tracker.slotOf(a.etcd.Namespace)
+// describeReferences returns what the assessment needs to know of an application's references.
+func describeReferences(references []cachedReference) []assessment.Reference {
+	var described []assessment.Reference
+	for _, reference := range references {
+		described = append(described, assessment.Reference{
+			Name:         reference.Name,
+			Source:       sourceUID(&reference),
+			Verification: reference.Labels[backupsv1alpha1.LabelSourceProof],
+		})
+	}
+	return described
+}
+
+// indexedSources summarizes the sources of an application. The Backups of a namespace are listed again only after one
+// of them has changed.
+func (c *Controllers) indexedSources(ctx context.Context, app application) (assessment.Sources, error) {
+	slot := c.tracker.slotOf(app.etcd.Namespace)
 	if slot.index == nil {
 		index, err := assessment.IndexSources(func(visit func(*backupsv1alpha1.Backup)) error {
-			return c.EachBackup(ctx, a.etcd.Namespace, visit)
+			return c.EachBackup(ctx, app.etcd.Namespace, visit)
 		})
 		if err != nil {
-			return assessment.Sources{}, fmt.Errorf("read the Backups of namespace %s: %w", a.etcd.Namespace, err)
+			return assessment.Sources{}, fmt.Errorf("read the Backups of namespace %s: %w", app.etcd.Namespace, err)
 		}
 		slot.index = index
 	}
-	return slot.index.Of(a.etcd.Name, a.controlPlane), nil
+	return slot.index.Of(app.etcd.Name, app.controlPlane), nil
 }
 
-// storeVerdict completes the facts, and stores their assessment. It returns when that may change although no object does.
-func (c *Controllers) storeVerdict(ctx context.Context, a application, facts assessment.Application) (expires time.Time, err error) {
+// storeVerdict adds the state of the control plane and of the etcd to the facts, assesses them, and stores the result.
+// It returns the time at which the verdict may change even if no object changes, or zero.
+func (c *Controllers) storeVerdict(
+	ctx context.Context, app application, facts assessment.Application,
+) (time.Time, error) {
 	if !c.Verdicts {
 		return time.Time{}, nil
 	}
-	facts.ControlPlane = a.controlPlane
-	if a.etcd.Name != "" {
+
+	facts.ControlPlane = app.controlPlane
+	if app.etcd.Name != "" {
 		etcd := &protectionv1alpha1.EtcdProtection{}
-		if err := c.Get(ctx, a.etcd, etcd); client.IgnoreNotFound(err) != nil {
-			return time.Time{}, fmt.Errorf("read EtcdProtection %s: %w", a.etcd, err)
+		if err := c.Get(ctx, app.etcd, etcd); client.IgnoreNotFound(err) != nil {
+			return time.Time{}, fmt.Errorf("read EtcdProtection %s: %w", app.etcd, err)
 		}
 		if etcd.Status.Health != "" {
 			facts.Etcd = &etcd.Status.Assessment
 		}
-		if facts.Restoring, err = c.isRestoring(ctx, a); err != nil {
+		restoring, err := c.isRestoring(ctx, app)
+		if err != nil {
 			return time.Time{}, err
 		}
+		facts.Restoring = restoring
 	}
+
 	assessed, expires := facts.Assess()
-	return expires, c.writeVerdict(ctx, a, assessed)
+	return expires, c.writeVerdict(ctx, app, assessed)
 }
 
-// isRestoring reports whether an unfinished operation has stopped the application's control plane, or is writing its keys. One that
-// waits, a dry run and a neighbor's restore explain no outage.
-func (c *Controllers) isRestoring(ctx context.Context, a application) (bool, error) {
-	stoppedBy := types.UID(a.controlPlane.Annotations[backupsv1alpha1.AnnotationAsleepFor])
+// isRestoring reports whether an unfinished operation has stopped the application's control plane, or is writing its
+// keys. Only such an operation explains an outage. A waiting job, a dry run and a neighbor's restore do not.
+func (c *Controllers) isRestoring(ctx context.Context, app application) (bool, error) {
+	stoppedBy := types.UID(app.controlPlane.Annotations[backupsv1alpha1.AnnotationAsleepFor])
+	besideEtcd := client.InNamespace(app.etcd.Namespace)
+
 	restores := &backupsv1alpha1.RestoreJobList{}
-	if err := c.List(ctx, restores, client.InNamespace(a.etcd.Namespace), client.UnsafeDisableDeepCopy); err != nil {
+	if err := c.List(ctx, restores, besideEtcd, client.UnsafeDisableDeepCopy); err != nil {
 		return false, fmt.Errorf("list RestoreJobs: %w", err)
 	}
 	for i := range restores.Items {
@@ -146,95 +180,125 @@ func (c *Controllers) isRestoring(ctx context.Context, a application) (bool, err
 		if job.Status.Phase.Terminal() {
 			continue
 		}
-		if job.UID == stoppedBy || isWriting(job, a.controlPlane.UID) {
+		if job.UID == stoppedBy || isWriting(job, app.controlPlane.UID) {
 			return true, nil
 		}
 	}
 	if stoppedBy == "" {
 		return false, nil
 	}
+
 	requests := &opsv1alpha1.EtcdOpsRequestList{}
-	if err := c.List(ctx, requests, client.InNamespace(a.etcd.Namespace)); err != nil && !meta.IsNoMatchError(err) {
+	if err := c.List(ctx, requests, besideEtcd); err != nil && !meta.IsNoMatchError(err) {
 		return false, fmt.Errorf("list EtcdOpsRequests: %w", err)
 	}
-	return slices.ContainsFunc(requests.Items, func(r opsv1alpha1.EtcdOpsRequest) bool {
-		return r.UID == stoppedBy && !r.Status.Phase.Terminal()
-	}), nil
+	for i := range requests.Items {
+		request := &requests.Items[i]
+		if request.UID == stoppedBy && !request.Status.Phase.Terminal() {
+			return true, nil
+		}
+	}
+	return false, nil
 }
 
 // isWriting reports whether a delegate writes the keys of a control plane, or waits for its API servers afterwards.
 func isWriting(job *backupsv1alpha1.RestoreJob, controlPlane types.UID) bool {
+	if job.Spec.Options == nil {
+		return false
+	}
 	var target struct{ ControlPlaneUID types.UID }
-	if job.Spec.Options == nil || json.Unmarshal(job.Spec.Options.Raw, &target) != nil {
+	if err := json.Unmarshal(job.Spec.Options.Raw, &target); err != nil {
 		return false
 	}
 	reason := status.ReadyReason(job.Status.Conditions)
-	started := reason == backupsv1alpha1.ReasonWriting || reason == backupsv1alpha1.ReasonWaking
-	return started && target.ControlPlaneUID == controlPlane
+	writesHaveBegun := reason == backupsv1alpha1.ReasonWriting || reason == backupsv1alpha1.ReasonWaking
+	return writesHaveBegun && target.ControlPlaneUID == controlPlane
 }
 
 // writeVerdict creates the KubernetesProtection, or patches it if it differs.
-func (c *Controllers) writeVerdict(ctx context.Context, a application, assessed protectionv1alpha1.ApplicationAssessment) error {
-	p := &protectionv1alpha1.KubernetesProtection{ObjectMeta: metav1.ObjectMeta{Namespace: a.Namespace, Name: a.Name}}
-	if err := c.Get(ctx, a.ObjectKey, p); client.IgnoreNotFound(err) != nil {
-		return fmt.Errorf("read KubernetesProtection %s: %w", a.ObjectKey, err)
+func (c *Controllers) writeVerdict(
+	ctx context.Context, app application, assessed protectionv1alpha1.ApplicationAssessment,
+) error {
+	protection := &protectionv1alpha1.KubernetesProtection{
+		ObjectMeta: metav1.ObjectMeta{Namespace: app.Namespace, Name: app.Name},
 	}
-	before := p.DeepCopy()
-	p.OwnerReferences = a.ownerReferences()
-	p.Status.ApplicationAssessment = assessed
-	p.Status.ControllerNamespace = c.Namespace
-	meta.SetStatusCondition(&p.Status.Conditions, readyCondition(assessed))
+	if err := c.Get(ctx, app.ObjectKey, protection); client.IgnoreNotFound(err) != nil {
+		return fmt.Errorf("read KubernetesProtection %s: %w", app.ObjectKey, err)
+	}
+
+	before := protection.DeepCopy()
+	protection.OwnerReferences = app.ownerReferences()
+	protection.Status.ApplicationAssessment = assessed
+	protection.Status.ControllerNamespace = c.Namespace
+	meta.SetStatusCondition(&protection.Status.Conditions, readyCondition(assessed))
 
 	var err error
-	if p.ResourceVersion == "" {
-		err = c.Create(ctx, p)
-	} else if !equality.Semantic.DeepEqual(before, p) {
-		err = c.Patch(ctx, p, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
+	if protection.ResourceVersion == "" {
+		err = c.Create(ctx, protection)
+	} else if !equality.Semantic.DeepEqual(before, protection) {
+		err = c.Patch(ctx, protection, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
 	}
-	// If the cache is behind, its next event causes another reconcile.
-	if err == nil || apierrors.IsAlreadyExists(err) || apierrors.IsConflict(err) || apierrors.IsNotFound(err) {
+	cacheIsBehind := apierrors.IsAlreadyExists(err) || apierrors.IsConflict(err) || apierrors.IsNotFound(err)
+	if cacheIsBehind {
+		// When the cache catches up, its event causes another reconcile.
 		return nil
 	}
-	return fmt.Errorf("write KubernetesProtection %s: %w", a.ObjectKey, err)
+	if err != nil {
+		return fmt.Errorf("write KubernetesProtection %s: %w", app.ObjectKey, err)
+	}
+	return nil
 }
 
+// readyCondition returns the Ready condition for a verdict. It is False, with the first problem, if anything needs
+// attention.
 func readyCondition(assessed protectionv1alpha1.ApplicationAssessment) metav1.Condition {
 	if len(assessed.Attention) == 0 {
-		return metav1.Condition{Type: backupsv1alpha1.ConditionReady, Status: metav1.ConditionTrue, Reason: string(assessed.Protection)}
+		return metav1.Condition{
+			Type:   backupsv1alpha1.ConditionReady,
+			Status: metav1.ConditionTrue,
+			Reason: string(assessed.Protection),
+		}
 	}
-	p := assessed.Attention[0]
-	return metav1.Condition{Type: backupsv1alpha1.ConditionReady, Status: metav1.ConditionFalse, Reason: p.Reason, Message: p.Message}
+	problem := assessed.Attention[0]
+	return metav1.Condition{
+		Type:    backupsv1alpha1.ConditionReady,
+		Status:  metav1.ConditionFalse,
+		Reason:  problem.Reason,
+		Message: problem.Message,
+	}
 }
 
+// deleteVerdict deletes the KubernetesProtection of an application, if there is one.
 func (c *Controllers) deleteVerdict(ctx context.Context, key client.ObjectKey) error {
 	if !c.Verdicts {
 		return nil
 	}
-	p := &protectionv1alpha1.KubernetesProtection{}
-	if err := c.Get(ctx, key, p); err != nil {
+	protection := &protectionv1alpha1.KubernetesProtection{}
+	if err := c.Get(ctx, key, protection); err != nil {
 		return client.IgnoreNotFound(err)
 	}
-	return c.delete(ctx, p)
+	return c.deleteByUID(ctx, protection)
 }
 
-// OutdatedVerdicts returns the UIDs of the KubernetesProtections that are not current. outdatedEtcds are the namespaces whose
-// EtcdProtections are not.
+// OutdatedVerdicts returns the sorted UIDs of the KubernetesProtections that are not current. outdatedEtcds are the
+// namespaces whose EtcdProtections are not current, which makes the verdicts of their applications outdated too.
 func (c *Controllers) OutdatedVerdicts(ctx context.Context, outdatedEtcds []string) ([]string, error) {
-	due := c.Now().Add(-maxVerdictDelay)
-	behind := c.tracker.matching(func(_ client.ObjectKey, t *tracked) bool {
-		return t.isBehind(due) || slices.Contains(outdatedEtcds, t.etcdNamespace)
+	cutoff := c.Now().Add(-maxVerdictDelay)
+	outdated := c.tracker.matching(func(_ client.ObjectKey, state *trackedApplication) bool {
+		return state.isBehind(cutoff) || slices.Contains(outdatedEtcds, state.etcdNamespace)
 	})
+
 	var uids []string
-	for _, key := range behind {
-		p := &protectionv1alpha1.KubernetesProtection{}
-		err := c.Get(ctx, key, p)
+	for _, key := range outdated {
+		protection := &protectionv1alpha1.KubernetesProtection{}
+		err := c.Get(ctx, key, protection)
 		if apierrors.IsNotFound(err) {
 			continue
 		}
 		if err != nil {
 			return nil, fmt.Errorf("read KubernetesProtection %s: %w", key, err)
 		}
-		uids = append(uids, string(p.UID))
+		uids = append(uids, string(protection.UID))
 	}
 	slices.Sort(uids)
 	return uids, nil

@@ -421,7 +421,7 @@ func TestVerdictThatIsNotStoredIsOutdated(t *testing.T) {
 	require.Equal(t, own, outdated("parent"))
 
 	f.setState("NotReady")
-	f.tracker.changed(prodKey, f.now)
+	f.tracker.markChanged(prodKey, f.now)
 	require.Empty(t, outdated())
 	f.now = f.now.Add(2 * maxVerdictDelay)
 	require.Equal(t, own, outdated(), "its reconcile is overdue")

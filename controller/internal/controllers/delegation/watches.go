@@ -20,63 +20,71 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
-// coalesce is how long an application waits after a change. The changes that follow within that time share its reconcile.
-const coalesce = time.Second
+// coalesceDelay is how long the reconcile of an application waits after a change, so that it also covers the changes
+// that follow within that time.
+const coalesceDelay = time.Second
 
-type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
+type requestQueue = workqueue.TypedRateLimitingInterface[reconcile.Request]
 
-// watchApplications adds the watches of everything that the verdicts and the automatic Backups follow from. EtcdOpsRequests need
-// none: their progress changes the EtcdProtection.
+// applicationMapper returns the applications that an event of an object concerns.
+type applicationMapper func(client.Object) []client.ObjectKey
+
+// watchApplications watches everything that the verdicts and the automatic references depend on. EtcdOpsRequests need
+// no watch, because their progress changes the EtcdProtection.
 func (c *Controllers) watchApplications(b *builder.Builder) *builder.Builder {
 	b.Watches(&kamajiv1alpha1.TenantControlPlane{}, c.onEachEvent(applicationOfControlPlane))
 	b.Watches(&kamajiv1alpha1.DataStore{}, c.onChange(c.applicationsOnDataStore))
-	b.Watches(&backupsv1alpha1.Plan{}, c.onChange(c.applicationsOnEtcdsBeside))
-	b.Watches(&backupsv1alpha1.RestoreJob{}, c.onChange(c.applicationsOnEtcdsBeside))
+	b.Watches(&backupsv1alpha1.Plan{}, c.onChange(c.applicationsWithEtcdInNamespace))
+	b.Watches(&backupsv1alpha1.RestoreJob{}, c.onChange(c.applicationsWithEtcdInNamespace))
 	b.Watches(&backupsv1alpha1.BackupClass{}, c.onChange(c.allApplications))
 	b.Watches(&backupsv1alpha1.BackupJob{}, c.onChange(applicationOfBackupJob))
 	b.WatchesMetadata(apis.Metadata(backupKind), c.onChange(c.applicationsOfBackup))
 	b.WatchesMetadata(apis.Metadata(namespaceKind), c.onChange(c.applicationsInNamespace))
 	if c.Verdicts {
-		b.Watches(&protectionv1alpha1.EtcdProtection{}, c.onChange(c.applicationsOnEtcdsBeside))
-		b.Watches(&protectionv1alpha1.KubernetesProtection{}, c.onEachEvent(func(o client.Object) []client.ObjectKey {
-			return []client.ObjectKey{client.ObjectKeyFromObject(o)}
-		}))
+		b.Watches(&protectionv1alpha1.EtcdProtection{}, c.onChange(c.applicationsWithEtcdInNamespace))
+		b.Watches(&protectionv1alpha1.KubernetesProtection{}, c.onEachEvent(applicationOfProtection))
 	}
 	return b
 }
 
-// onEachEvent enqueues the applications that an object concerns.
-func (c *Controllers) onEachEvent(concerned func(client.Object) []client.ObjectKey) handler.Funcs {
-	add := func(q queue, o client.Object) {
+// onEachEvent returns a handler that enqueues the applications that an object concerns.
+func (c *Controllers) onEachEvent(concerned applicationMapper) handler.Funcs {
+	add := func(q requestQueue, o client.Object) {
 		for _, key := range concerned(o) {
-			c.tracker.changed(key, c.Now())
-			q.AddAfter(reconcile.Request{NamespacedName: key}, coalesce)
+			c.tracker.markChanged(key, c.Now())
+			q.AddAfter(reconcile.Request{NamespacedName: key}, coalesceDelay)
 		}
 	}
 	return handler.Funcs{
-		CreateFunc: func(_ context.Context, e event.CreateEvent, q queue) { add(q, e.Object) },
-		UpdateFunc: func(_ context.Context, e event.UpdateEvent, q queue) { add(q, e.ObjectNew) },
-		DeleteFunc: func(_ context.Context, e event.DeleteEvent, q queue) { add(q, e.Object) },
+		CreateFunc: func(_ context.Context, e event.CreateEvent, q requestQueue) { add(q, e.Object) },
+		UpdateFunc: func(_ context.Context, e event.UpdateEvent, q requestQueue) { add(q, e.ObjectNew) },
+		DeleteFunc: func(_ context.Context, e event.DeleteEvent, q requestQueue) { add(q, e.Object) },
 	}
 }
 
-// onChange is onEachEvent without the objects that exist at the start, when every application is reconciled anyway.
-func (c *Controllers) onChange(concerned func(client.Object) []client.ObjectKey) handler.Funcs {
+// onChange is like onEachEvent, but ignores the objects that already exist when the controller starts. Every
+// application is reconciled then anyway.
+func (c *Controllers) onChange(concerned applicationMapper) handler.Funcs {
 	funcs := c.onEachEvent(concerned)
-	created := funcs.CreateFunc
-	funcs.CreateFunc = func(ctx context.Context, e event.CreateEvent, q queue) {
+	onCreate := funcs.CreateFunc
+	funcs.CreateFunc = func(ctx context.Context, e event.CreateEvent, q requestQueue) {
 		if !e.IsInInitialList {
-			created(ctx, e, q)
+			onCreate(ctx, e, q)
 		}
 	}
 	return funcs
 }
 
+// applicationNamed returns the key of an application, or nothing if no object can have that name.
 func applicationNamed(namespace, name string) []client.ObjectKey {
 	if !backupsv1alpha1.PossibleName(name) {
 		return nil
 	}
 	return []client.ObjectKey{{Namespace: namespace, Name: name}}
+}
+
+func applicationOfProtection(o client.Object) []client.ObjectKey {
+	return []client.ObjectKey{client.ObjectKeyFromObject(o)}
 }
 
 func applicationOfControlPlane(o client.Object) []client.ObjectKey {
@@ -95,33 +103,42 @@ func applicationOfBackupJob(o client.Object) []client.ObjectKey {
 	return applicationNamed(o.GetNamespace(), ref.Name)
 }
 
-// applicationsOfBackup returns the application of a reference. For a Backup of an etcd, it also discards the index that has it.
+// applicationsOfBackup returns the application that owns a reference. For a Backup of an etcd, it returns all
+// applications whose etcd is in that namespace, and discards the namespace's index, which is now out of date.
 func (c *Controllers) applicationsOfBackup(o client.Object) []client.ObjectKey {
-	if len(sourceNamespace(o)) == 0 {
-		c.tracker.backupChanged(o.GetNamespace())
-		return c.applicationsOnEtcdsBeside(o)
+	if !hasSourceNamespace(o) {
+		c.tracker.discardIndex(o.GetNamespace())
+		return c.applicationsWithEtcdInNamespace(o)
 	}
 	var keys []client.ObjectKey
 	for _, owner := range o.GetOwnerReferences() {
-		controlPlane := &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Namespace: o.GetNamespace(), Name: owner.Name}}
+		controlPlane := &metav1.PartialObjectMetadata{
+			ObjectMeta: metav1.ObjectMeta{Namespace: o.GetNamespace(), Name: owner.Name},
+		}
 		keys = append(keys, applicationOfControlPlane(controlPlane)...)
 	}
 	return keys
 }
 
-// applicationsOnEtcdsBeside returns the applications whose etcd is in the namespace of an object.
-func (c *Controllers) applicationsOnEtcdsBeside(o client.Object) []client.ObjectKey {
-	return c.tracker.matching(func(_ client.ObjectKey, t *tracked) bool { return t.etcdNamespace == o.GetNamespace() })
+// applicationsWithEtcdInNamespace returns the applications whose etcd is in the namespace of an object.
+func (c *Controllers) applicationsWithEtcdInNamespace(o client.Object) []client.ObjectKey {
+	return c.tracker.matching(func(_ client.ObjectKey, state *trackedApplication) bool {
+		return state.etcdNamespace == o.GetNamespace()
+	})
 }
 
 func (c *Controllers) applicationsOnDataStore(o client.Object) []client.ObjectKey {
-	return c.tracker.matching(func(_ client.ObjectKey, t *tracked) bool { return t.dataStore == o.GetName() })
+	return c.tracker.matching(func(_ client.ObjectKey, state *trackedApplication) bool {
+		return state.dataStore == o.GetName()
+	})
 }
 
 func (c *Controllers) applicationsInNamespace(o client.Object) []client.ObjectKey {
-	return c.tracker.matching(func(key client.ObjectKey, _ *tracked) bool { return key.Namespace == o.GetName() })
+	return c.tracker.matching(func(key client.ObjectKey, _ *trackedApplication) bool {
+		return key.Namespace == o.GetName()
+	})
 }
 
 func (c *Controllers) allApplications(client.Object) []client.ObjectKey {
-	return c.tracker.matching(func(client.ObjectKey, *tracked) bool { return true })
+	return c.tracker.matching(func(client.ObjectKey, *trackedApplication) bool { return true })
 }

@@ -1,0 +1,135 @@
+package delegation
+
+import (
+	"fmt"
+	"regexp"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
+)
+
+// reasonsWithSafeMessages are the reasons whose messages concern only the restored control plane, so that a descendant
+// may see them. The messages of other reasons may describe the store, the members or a neighbor.
+var reasonsWithSafeMessages = sets.New(
+	backupsv1alpha1.ReasonSucceeded,
+	backupsv1alpha1.ReasonDryRun,
+	backupsv1alpha1.ReasonOptionsInvalid,
+	backupsv1alpha1.ReasonAlreadyRestored,
+	backupsv1alpha1.ReasonSelectionNotFound,
+	backupsv1alpha1.ReasonSelectionUnchecked,
+	backupsv1alpha1.ReasonNotDeleted,
+	backupsv1alpha1.ReasonNamespaceTerminating,
+	backupsv1alpha1.ReasonStoredVersionMissing,
+	backupsv1alpha1.ReasonVolumeAtRisk,
+	backupsv1alpha1.ReasonPauseNeeded,
+	backupsv1alpha1.ReasonEncryptionKeyUnknown,
+	backupsv1alpha1.ReasonControlPlaneHalfRestored,
+	backupsv1alpha1.ReasonBackupHalfRestored,
+	backupsv1alpha1.ReasonControlPlaneNotReady,
+	backupsv1alpha1.ReasonControlPlaneNotInBackup,
+)
+
+const membersDownSummary = "the etcd is unavailable: ask its owner to bring the members back. "
+
+// descendantSummaries replace the messages that a descendant has to act on, but may not see. The keys are reasons.
+var descendantSummaries = map[string]string{
+	backupsv1alpha1.ReasonWriteUnfinished: "the control plane may be half restored and stopped: " +
+		"repeat the restore. ",
+	backupsv1alpha1.ReasonUndeleteUnfinished: "only some objects may be back: repeat the undelete. ",
+	backupsv1alpha1.ReasonChangeLogNotFound: "the etcd has no change log for that time: " +
+		"restore a Backup without a target. ",
+	backupsv1alpha1.ReasonRecoveryTargetUnreachable: "the change log does not reach the target: " +
+		"choose an earlier one. ",
+	backupsv1alpha1.ReasonQuotaTooSmall: "the etcd has too little free space: " +
+		"ask its owner to raise the quota. Nothing was changed. ",
+	backupsv1alpha1.ReasonNotRunning: membersDownSummary,
+	backupsv1alpha1.ReasonQuorumLost: membersDownSummary,
+	backupsv1alpha1.ReasonWaitingForQuorum: "the etcd has no quorum or is full: " +
+		"if that lasts, ask its owner to repair it. ",
+	backupsv1alpha1.ReasonCorruptAlarm: "the etcd has a CORRUPT alarm: " +
+		"ask its owner to replace the corrupt member. ",
+}
+
+// delegateView reduces the messages and the report of a delegate to what the application may see.
+type delegateView struct {
+	job      *backupsv1alpha1.RestoreJob
+	delegate *backupsv1alpha1.RestoreJob
+	// referenceNames maps the names of the etcd's Backups to the names of the application's references. The former
+	// must not be shown, because they may be named after a neighbor.
+	referenceNames map[string]string
+}
+
+// onOwnEtcd reports whether the job and its delegate belong to the same tenant.
+func (v delegateView) onOwnEtcd() bool {
+	return v.job.Namespace == v.delegate.Namespace
+}
+
+var backupMention = regexp.MustCompile(`Backup "([^"]*)"`)
+
+// renameBackups replaces each Backup that a message names with the application's reference to it. A Backup without a
+// known reference is left unnamed.
+func (v delegateView) renameBackups(message string) string {
+	return backupMention.ReplaceAllStringFunc(message, func(mention string) string {
+		sourceName := backupMention.FindStringSubmatch(mention)[1]
+		if name := v.referenceNames[sourceName]; name != "" {
+			return fmt.Sprintf("Backup %q", name)
+		}
+		return "the etcd's Backup"
+	})
+}
+
+// resultMessage returns what the application may see of a message about the delegate's outcome.
+func (v delegateView) resultMessage(reason, message string) string {
+	if v.onOwnEtcd() || reasonsWithSafeMessages.Has(reason) {
+		return v.renameBackups(message)
+	}
+	return fmt.Sprintf("%sThe etcd's owner can see the details in the Events of RestoreJob %s",
+		descendantSummaries[reason], client.ObjectKeyFromObject(v.delegate))
+}
+
+// progressMessage describes a delegate that is still running. A descendant gets only a summary.
+func (v delegateView) progressMessage(reason string) string {
+	if v.onOwnEtcd() && v.delegate.Status.Message != "" {
+		return v.renameBackups(v.delegate.Status.Message)
+	}
+	if reason == backupsv1alpha1.ReasonWaitingForChangeLog {
+		return "the change log does not have the latest changes yet: waiting for its next flush"
+	}
+	if options, err := optionsOf(v.job); err == nil && options.isDryRun() {
+		return "the dry run is in progress"
+	}
+	return "the restore is in progress"
+}
+
+// filterReport returns the parts of the delegate's report that are about the application's control plane.
+func (v delegateView) filterReport(full report.Report, app application) report.Report {
+	filtered := report.Report{
+		FormatVersion:    full.FormatVersion,
+		Namespace:        app.Namespace,
+		RestoreJob:       v.job.Name,
+		Application:      app.Name,
+		ControlPlaneOnly: true,
+		Backup:           v.referenceNames[full.Backup],
+		DryRun:           full.DryRun,
+		WrittenAt:        full.WrittenAt,
+		Recovery:         full.Recovery,
+		Scope:            full.Scope,
+		Snapshot:         report.Snapshot{TakenAt: full.Snapshot.TakenAt},
+		Compatibility:    report.Compatibility{Compatible: true},
+	}
+	filtered.Scope.Reason = ""
+	filtered.Scope.Message = ""
+	if !full.Compatibility.Compatible {
+		filtered.Compatibility = report.Compatibility{
+			Reason:  full.Compatibility.Reason,
+			Message: v.resultMessage(full.Compatibility.Reason, full.Compatibility.Message),
+		}
+	}
+	for _, warning := range full.Warnings {
+		filtered.Warnings = append(filtered.Warnings, v.renameBackups(warning))
+	}
+	return filtered
+}
