@@ -7,7 +7,6 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
@@ -25,16 +24,23 @@ import (
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdclusters,verbs=get;list;watch
 // +kubebuilder:rbac:groups=helm.toolkit.fluxcd.io,resources=helmreleases,verbs=get;list;watch
 
+// observe reads the state of a Plan. It stops as soon as further facts cannot affect the decision.
 func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (Observed, error) {
 	delegated := status.Find(plan.Status.Conditions, backupsv1alpha1.ConditionDelegated)
+	// Package delegation sets that condition on the Plans of the Kubernetes applications that it serves.
+	ofKubernetesApplication := delegated.Type != ""
 	s := Observed{
-		Now: r.Now(), Deleting: !plan.DeletionTimestamp.IsZero(), Application: plan.Spec.ApplicationRef.Name, Delegated: delegated,
-		Supported: backupstrategy.IsEtcdApplication(plan.Spec.ApplicationRef) || delegated.Type != "",
+		Now:         r.Now(),
+		Deleting:    !plan.DeletionTimestamp.IsZero(),
+		Supported:   backupstrategy.IsEtcdApplication(plan.Spec.ApplicationRef) || ofKubernetesApplication,
+		Application: plan.Spec.ApplicationRef.Name,
+		Delegated:   delegated,
 	}
 	if s.Deleting || !s.Supported {
 		return s, nil
 	}
-	ticks, err := parse(plan.Spec.Schedule)
+
+	ticks, err := parseSchedule(plan.Spec.Schedule)
 	if err == nil {
 		err = validateName(plan.Name, s.Now)
 	}
@@ -42,158 +48,141 @@ func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (O
 		s.Invalid = err.Error()
 		return s, nil //nolint:nilerr // an invalid schedule is observed state, not a read error
 	}
-	if ticks.maxDelay, err = r.maxDelay(ctx, plan); err != nil {
+	ticks.maxDelay, err = r.maxDelay(ctx, plan)
+	if err != nil {
 		return s, err
 	}
+
+	// Earlier releases kept the times of runs in messages. Convert these conditions on a copy of the Plan.
 	plan = plan.DeepCopy()
 	plan.Status.Conditions = legacy.Runs(plan.Status.Conditions)
-	handled := skipUnannounced(plan, ticks, handledUpTo(plan, s.Now), s.Now)
-	s.Next, s.Due, s.Missed = ticks.After(s.Now), ticks.due(handled, s.Now), ticks.missed(handled, s.Now)
-	if lost := supersededRun(plan, ticks, s.Now); lost.After(handledUpTo(plan, s.Now)) {
-		s.Due, s.Missed = time.Time{}, lost
-	}
 	if ready := status.Find(plan.Status.Conditions, status.Ready); ready.Reason == backupsv1alpha1.ReasonRetrying {
 		s.LastError = ready.Message
 	}
-	if !s.Due.IsZero() {
-		s.Job, s.Jitter = jobName(plan.Name, s.Due), ticks.jitter(plan.UID, s.Due)
+
+	handled := skipUnannounced(plan, ticks, handledUpTo(plan, s.Now), s.Now)
+	observeTicks(plan, ticks, handled, &s)
+	latestRun, err := r.observeRuns(ctx, plan, &s)
+	if err != nil {
+		return s, err
 	}
-	last, err := r.observeRuns(ctx, plan, &s)
-	if last.After(handled) { // Cozystack's controller has been running the Plan, and writes no LastRun
-		s.Missed = ticks.missed(last, s.Now)
+	if latestRun.After(handled) {
+		// Cozystack's controller has been running the Plan. It creates jobs, but does not write LastRun.
+		s.Missed = ticks.missed(latestRun, s.Now)
 	}
-	if err != nil || s.Active != "" || delegated.Type != "" {
-		return s, err // the cluster may be absent during a restore
+	if err := r.observeRestores(ctx, plan, &s); err != nil {
+		return s, err
 	}
-	state, err := cozystack.StateOf(ctx, r.Client, client.ObjectKey{Namespace: plan.Namespace, Name: plan.Spec.ApplicationRef.Name}, r.flux)
-	s.Gone, s.ScaledToZero = state == cozystack.Gone, state == cozystack.ScaledToZero
+
+	// The EtcdCluster may be absent during a restore, and a Kubernetes application has none of its own.
+	if s.Active != "" || ofKubernetesApplication {
+		return s, nil
+	}
+	err = r.observeApplication(ctx, plan, &s)
 	return s, err
 }
 
 // maxDelay returns how late a run may start, taking schedule.catchUp into account.
 func (r *Reconciler) maxDelay(ctx context.Context, plan *backupsv1alpha1.Plan) (time.Duration, error) {
+	className := plan.Spec.BackupClassName
 	class := &backupsv1alpha1.BackupClass{}
-	if backupsv1alpha1.PossibleName(plan.Spec.BackupClassName) {
-		if err := r.Get(ctx, client.ObjectKey{Name: plan.Spec.BackupClassName}, class); client.IgnoreNotFound(err) != nil {
-			return 0, fmt.Errorf("read BackupClass %q: %w", plan.Spec.BackupClassName, err)
+	if backupsv1alpha1.PossibleName(className) {
+		if err := r.Get(ctx, client.ObjectKey{Name: className}, class); client.IgnoreNotFound(err) != nil {
+			return 0, fmt.Errorf("read BackupClass %q: %w", className, err)
 		}
 	}
-	entry, _ := backupstrategy.Resolve(class, plan.Spec.ApplicationRef) // without an entry, the defaults apply
-	schedule, err := backupstrategy.ParseSchedule(entry.Parameters, plan.Annotations)
+
+	// If the class has no entry for the application, there are no parameters, and the defaults apply.
+	entry, _ := backupstrategy.Resolve(class, plan.Spec.ApplicationRef)
+	settings, err := backupstrategy.ParseSchedule(entry.Parameters, plan.Annotations)
 	if err != nil {
 		log.FromContext(ctx).Error(err, "invalid schedule parameters; missed runs are not caught up")
 	}
-	return max(missedAfter, schedule.CatchUp), nil
+	return max(missedAfter, settings.CatchUp), nil
 }
 
-// handledUpTo returns the time up to which ticks need no run: the last handled tick, or the Plan's creation.
-func handledUpTo(plan *backupsv1alpha1.Plan, now time.Time) time.Time {
-	last := status.Find(plan.Status.Conditions, backupsv1alpha1.ConditionLastRun).LastTransitionTime.Time
-	return later(clampFuture(plan.CreationTimestamp.Time, now), clampFuture(last, now))
-}
-
-// announcedRun returns the time of the next run that the status announces, or zero.
-func announcedRun(plan *backupsv1alpha1.Plan) time.Time {
-	c := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionNextRun)
-	if c == nil || c.Status != metav1.ConditionTrue {
-		return time.Time{}
+// observeTicks finds the next, the due and the missed tick. Ticks up to the time handled need no run.
+func observeTicks(plan *backupsv1alpha1.Plan, ticks schedule, handled time.Time, s *Observed) {
+	s.Next = ticks.After(s.Now)
+	s.Due = ticks.due(handled, s.Now)
+	s.Missed = ticks.missed(handled, s.Now)
+	if superseded := supersededRun(plan, ticks, s.Now); superseded.After(handledUpTo(plan, s.Now)) {
+		s.Due = time.Time{}
+		s.Missed = superseded
 	}
-	return c.LastTransitionTime.Time
+	if !s.Due.IsZero() {
+		s.Job = jobName(plan.Name, s.Due)
+		s.Jitter = ticks.jitter(plan.UID, s.Due)
+	}
 }
 
-// clampFuture replaces a stored time in the future. It comes from a wrong clock, and would suspend the Plan until then.
-func clampFuture(written, now time.Time) time.Time {
-	if written.After(now.Add(missedAfter)) {
-		return now.Add(-missedAfter)
+// isRunOf reports whether a job is a run of the Plan. Cozystack's controller may have created the job, so it also
+// counts if it only refers to the Plan and its application.
+func isRunOf(job *backupsv1alpha1.BackupJob, plan *backupsv1alpha1.Plan) bool {
+	if metav1.IsControlledBy(job, plan) {
+		return true
 	}
-	return written
+	return refersToPlan(job, plan) && job.Spec.ApplicationRef.Name == plan.Spec.ApplicationRef.Name
 }
 
-// skipUnannounced advances handled past the ticks that were never announced, because the schedule was different or the Plan was stalled.
-// Counting them as missed would fire an alert on every edit.
-func skipUnannounced(plan *backupsv1alpha1.Plan, ticks schedule, handled, now time.Time) time.Time {
-	ready := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionReady)
-	if ready == nil {
-		return handled
-	}
-	from, next := handled, announcedRun(plan)
-	switch {
-	case ready.Reason == backupsv1alpha1.ReasonScheduleInvalid:
-		from = now // the schedule was just corrected, so its earlier ticks were never due
-	case ready.Reason == backupsv1alpha1.ReasonApplicationNotFound, ready.Reason == backupsv1alpha1.ReasonEtcdNotShared:
-		from = now.Add(-missedAfter)
-	case next.IsZero():
-	case !next.After(now):
-		from = next.Add(-time.Nanosecond)
-	case ready.ObservedGeneration != plan.Generation || next.Equal(ticks.After(now)):
-		from = now // unless edited, a future time other than the next tick was announced with a wrong clock
-	}
-	return later(handled, from)
+func refersToPlan(job *backupsv1alpha1.BackupJob, plan *backupsv1alpha1.Plan) bool {
+	return job.Spec.PlanRef != nil && job.Spec.PlanRef.Name == plan.Name
 }
 
-// supersededRun returns a run that was announced but not started before the schedule was edited, or zero. Earlier ticks of the new
-// schedule do not replace it.
-func supersededRun(plan *backupsv1alpha1.Plan, ticks schedule, now time.Time) time.Time {
-	ready := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionReady)
-	if ready == nil || ready.ObservedGeneration == plan.Generation {
-		return time.Time{}
+// blocksNextRun reports whether a job is an unfinished run of the Plan, which makes the Plan skip its next run.
+func blocksNextRun(job *backupsv1alpha1.BackupJob, plan *backupsv1alpha1.Plan) bool {
+	// A job that takes the base of a change log replaces no scheduled run. That run waits for the lock instead.
+	if expiry.IsBaseName(job.Name) {
+		return false
 	}
-	next := announcedRun(plan)
-	if next.IsZero() || now.Sub(next) < maxJitter || ticks.After(next.Add(-time.Nanosecond)).Equal(next) {
-		return time.Time{}
-	}
-	return next
+	unfinished := !job.Status.Phase.Terminal() && job.DeletionTimestamp.IsZero()
+	return unfinished && refersToPlan(job, plan)
 }
 
-// isRunOf reports whether a job is a run of the Plan. Cozystack's controller may have created it, under the same name.
-func isRunOf(j *backupsv1alpha1.BackupJob, plan *backupsv1alpha1.Plan) bool {
-	named := j.Spec.PlanRef != nil && j.Spec.PlanRef.Name == plan.Name && j.Spec.ApplicationRef.Name == plan.Spec.ApplicationRef.Name
-	return named || metav1.IsControlledBy(j, plan)
-}
-
-// observeRuns finds the job of the due tick, and any earlier run or restore in progress. If a tick was missed, it also returns the latest
-// past tick that has a job.
-func (r *Reconciler) observeRuns(ctx context.Context, plan *backupsv1alpha1.Plan, s *Observed) (last time.Time, err error) {
-	jobs, err := r.jobs(ctx, plan.Namespace, s)
+// observeRuns finds the job of the due tick, and any earlier run that is in progress. It returns the latest past tick
+// that has a job. That time is reliable only if a tick was missed, because only then are finished jobs listed.
+func (r *Reconciler) observeRuns(ctx context.Context, plan *backupsv1alpha1.Plan, s *Observed) (time.Time, error) {
+	jobs, err := r.listJobs(ctx, plan.Namespace, s)
 	if err != nil {
-		return last, err
+		return time.Time{}, err
 	}
+
+	var latestRun time.Time
 	for i := range jobs {
-		j := &jobs[i]
-		if tick := tickOf(plan.Name, j.Name); tick.After(last) && !tick.After(s.Now) && isRunOf(j, plan) {
-			last = tick
+		job := &jobs[i]
+		isRun := isRunOf(job, plan)
+		tick := tickOf(plan.Name, job.Name)
+		if isRun && !tick.After(s.Now) {
+			latestRun = later(latestRun, tick)
 		}
+
+		hasDueName := job.Name == s.Job
 		switch {
-		case j.Name == s.Job && isRunOf(j, plan):
+		case hasDueName && isRun:
 			s.JobExists = true
-		case j.Name == s.Job:
+		case hasDueName:
 			s.NameTaken = true
-		case expiry.IsBaseName(j.Name): // it replaces no run, which waits for the lock instead
-		case j.Spec.PlanRef != nil && j.Spec.PlanRef.Name == plan.Name && !j.Status.Phase.Terminal() && j.DeletionTimestamp.IsZero():
-			s.Active = fmt.Sprintf("BackupJob %q", j.Name)
+		case blocksNextRun(job, plan):
+			s.Active = fmt.Sprintf("BackupJob %q", job.Name)
 		}
 	}
-	restores, err := lock.RestoreClaims(ctx, r.Client, plan.Namespace, plan.Spec.ApplicationRef.Name)
-	for _, restore := range restores {
-		if restore.Started && !backupsv1alpha1.IsDelegateName(restore.Name) { // a descendant must not be able to cancel the owner's runs
-			s.Active = restore.String()
-		}
-	}
-	return last, err
+	return latestRun, nil
 }
 
-// jobs returns the cached jobs and that of the due tick. Finished jobs are not cached, so after a missed tick it lists them all.
-func (r *Reconciler) jobs(ctx context.Context, namespace string, s *Observed) ([]backupsv1alpha1.BackupJob, error) {
-	var list backupsv1alpha1.BackupJobList
-	reader := client.Reader(r.Client)
+// listJobs returns the cached jobs of a namespace, and the job that has the due tick's name. Finished jobs are not
+// cached, so after a missed tick it lists all jobs from the API server.
+func (r *Reconciler) listJobs(ctx context.Context, namespace string, s *Observed) ([]backupsv1alpha1.BackupJob, error) {
+	var reader client.Reader = r.Client
 	if !s.Missed.IsZero() {
 		reader = r.Reader
 	}
+	var list backupsv1alpha1.BackupJobList
 	if err := reader.List(ctx, &list, client.InNamespace(namespace)); err != nil {
 		return nil, fmt.Errorf("list BackupJobs of %s: %w", namespace, err)
 	}
-	due := func(j backupsv1alpha1.BackupJob) bool { return j.Name == s.Job }
-	if s.Job == "" || slices.ContainsFunc(list.Items, due) {
+
+	hasDueName := func(job backupsv1alpha1.BackupJob) bool { return job.Name == s.Job }
+	if s.Job == "" || slices.ContainsFunc(list.Items, hasDueName) {
 		return list.Items, nil
 	}
 	var job backupsv1alpha1.BackupJob
@@ -205,4 +194,32 @@ func (r *Reconciler) jobs(ctx context.Context, namespace string, s *Observed) ([
 		return nil, fmt.Errorf("look for BackupJob %q: %w", s.Job, err)
 	}
 	return append(list.Items, job), nil
+}
+
+// observeRestores finds a restore of the application that is in progress.
+func (r *Reconciler) observeRestores(ctx context.Context, plan *backupsv1alpha1.Plan, s *Observed) error {
+	restores, err := lock.RestoreClaims(ctx, r.Client, plan.Namespace, plan.Spec.ApplicationRef.Name)
+	if err != nil {
+		return err
+	}
+	for _, restore := range restores {
+		// The restore of a Kubernetes application does not count. A tenant that inherits the etcd could otherwise
+		// make the owner's Plan skip its runs.
+		if restore.Started && !backupsv1alpha1.IsDelegateName(restore.Name) {
+			s.Active = restore.String()
+		}
+	}
+	return nil
+}
+
+// observeApplication finds out whether the Plan's etcd is gone or scaled to zero.
+func (r *Reconciler) observeApplication(ctx context.Context, plan *backupsv1alpha1.Plan, s *Observed) error {
+	key := client.ObjectKey{Namespace: plan.Namespace, Name: plan.Spec.ApplicationRef.Name}
+	state, err := cozystack.StateOf(ctx, r.Client, key, r.flux)
+	if err != nil {
+		return err
+	}
+	s.Gone = state == cozystack.Gone
+	s.ScaledToZero = state == cozystack.ScaledToZero
+	return nil
 }

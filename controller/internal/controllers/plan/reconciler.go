@@ -1,4 +1,5 @@
-// Package plan creates a BackupJob at each tick of a Plan's schedule. See STATES.md.
+// Package plan creates a BackupJob at each tick of a Plan's schedule. A tick is a scheduled time, and a run is the
+// BackupJob of a tick. STATES.md defines when a tick is due, missed or handled, and lists the rules.
 package plan
 
 import (
@@ -25,12 +26,14 @@ type Reconciler struct {
 	Reader client.Reader
 	Events events.EventRecorder
 	Now    func() time.Time
-	// Concurrency of reconciles. Thousands of Plans can be due in the same minute, and a run that is five minutes late is missed.
+	// Concurrency is how many Plans are reconciled at once. Thousands of Plans can be due in the same minute, and a
+	// run that is five minutes late is missed.
 	Concurrency int
 	// Wrap is optional middleware around the reconciler.
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 
-	flux bool // HelmReleases are served
+	// flux is true if the API server serves HelmReleases.
+	flux bool
 
 	once      sync.Once
 	operation statemachine.Operation[*backupsv1alpha1.Plan, Observed, *reconcileContext, Run]
@@ -52,8 +55,10 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 // init builds the state machine. A Plan has no phase and never ends: Ready is True while it schedules runs.
 func (r *Reconciler) init() {
 	r.operation = statemachine.Operation[*backupsv1alpha1.Plan, Observed, *reconcileContext, Run]{
-		Client: r.Client, Now: r.Now, Table: Table,
-		New: func() *backupsv1alpha1.Plan { return &backupsv1alpha1.Plan{} },
+		Client: r.Client,
+		Now:    r.Now,
+		Table:  Table,
+		New:    func() *backupsv1alpha1.Plan { return &backupsv1alpha1.Plan{} },
 		Status: func(plan *backupsv1alpha1.Plan) statemachine.Status {
 			return statemachine.Status{Conditions: &plan.Status.Conditions}
 		},
@@ -62,11 +67,16 @@ func (r *Reconciler) init() {
 			return s, &reconcileContext{Reconciler: r, plan: plan, state: s}, err
 		},
 		Hooks: statemachine.Hooks[*backupsv1alpha1.Plan, Observed, *reconcileContext, Run]{
-			OnDeleted: func(_ context.Context, plan types.NamespacedName) {
-				metrics.PlanRunsSkipped.DeletePartialMatch(prometheus.Labels{"namespace": plan.Namespace, "plan": plan.Name})
-			},
-			OnActionError: onActionError, UpdateStatus: updateStatus, AfterStatusPatch: r.report,
-			Deadline: func(s Observed) time.Time { return s.Now.Add(maxRequeue) },
+			OnDeleted:        deleteMetrics,
+			OnActionError:    onActionError,
+			UpdateStatus:     updateStatus,
+			AfterStatusPatch: r.emitEventsAndMetrics,
+			Deadline:         func(s Observed) time.Time { return s.Now.Add(maxRequeue) },
 		},
 	}
+}
+
+// deleteMetrics removes the series of a deleted Plan.
+func deleteMetrics(_ context.Context, plan types.NamespacedName) {
+	metrics.PlanRunsSkipped.DeletePartialMatch(prometheus.Labels{"namespace": plan.Namespace, "plan": plan.Name})
 }

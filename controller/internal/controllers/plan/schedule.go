@@ -2,7 +2,6 @@ package plan
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -20,47 +19,67 @@ const missedAfter = 5 * time.Minute
 // maxJitter bounds the delay that spreads Plans with the same schedule.
 const maxJitter = time.Minute
 
+const secondsPerMinute = 60
+
 // schedule is a cron schedule, and how late a run may start.
 type schedule struct {
 	cron.Schedule
 	maxDelay time.Duration
 }
 
-func parse(s backupsv1alpha1.PlanSchedule) (schedule, error) {
-	parsed, err := cron.Parse(s)
-	return schedule{parsed, missedAfter}, err
+func parseSchedule(spec backupsv1alpha1.PlanSchedule) (schedule, error) {
+	parsed, err := cron.Parse(spec)
+	return schedule{Schedule: parsed, maxDelay: missedAfter}, err
 }
 
-// due returns the latest tick up to now that is after handled and not yet missed, or zero.
+// due returns the latest tick up to now that is after the time handled and is not too old to run, or zero.
 func (s schedule) due(handled, now time.Time) time.Time {
-	from := later(now.Add(-s.maxDelay-time.Nanosecond), handled)
+	oldestAllowed := now.Add(-s.maxDelay)
+	from := later(justBefore(oldestAllowed), handled)
+
 	var latest time.Time
-	for t := s.After(from); !t.IsZero() && !t.After(now); t = s.After(t) {
-		latest = t
+	for tick := s.After(from); !tick.IsZero() && !tick.After(now); tick = s.After(tick) {
+		latest = tick
 	}
 	return latest
 }
 
-func later(a, b time.Time) time.Time { return slices.MaxFunc([]time.Time{a, b}, time.Time.Compare) }
-
-// missed returns the first tick after handled if it is too old to run, or zero.
+// missed returns the first tick after the time handled if that tick is too old to run, or zero.
 func (s schedule) missed(handled, now time.Time) time.Time {
-	t := s.After(handled)
-	if t.IsZero() || now.Sub(t) <= s.maxDelay {
+	tick := s.After(handled)
+	if tick.IsZero() || now.Sub(tick) <= s.maxDelay {
 		return time.Time{}
 	}
-	return t
+	return tick
+}
+
+// hasTick reports whether the schedule has a tick at exactly this time.
+func (s schedule) hasTick(t time.Time) bool {
+	return s.After(justBefore(t)).Equal(t)
 }
 
 // jitter returns a fixed per-Plan delay of at most a minute, and at most a tenth of the time to the next tick.
 func (s schedule) jitter(uid types.UID, tick time.Time) time.Duration {
-	bound := min(maxJitter, s.After(tick).Sub(tick)/10)
-	return cron.Jitter(uid, bound)
+	interval := s.After(tick).Sub(tick)
+	return cron.Jitter(uid, min(maxJitter, interval/10))
+}
+
+// justBefore returns the last instant before t, so that a search for the ticks after the result includes t itself.
+func justBefore(t time.Time) time.Time {
+	return t.Add(-time.Nanosecond)
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
 }
 
 // validateName checks that the names of a Plan's jobs are not too long.
 func validateName(plan string, now time.Time) error {
-	limit := validation.DNS1123SubdomainMaxLength - len(jobName("", now))
+	suffix := jobName("", now)
+	limit := validation.DNS1123SubdomainMaxLength - len(suffix)
 	if len(plan) <= limit {
 		return nil
 	}
@@ -68,15 +87,21 @@ func validateName(plan string, now time.Time) error {
 		"recreate the Plan with a shorter name", len(plan), limit)
 }
 
-// jobName returns the name that Cozystack's controller also uses, so that both create the same object.
-func jobName(plan string, tick time.Time) string { return fmt.Sprintf("%s-%d", plan, tick.Unix()/60) }
+// jobName returns the name of a tick's job: the Plan's name, and the Unix time in minutes. Cozystack's controller uses
+// the same name, so that both controllers create the same object.
+func jobName(plan string, tick time.Time) string {
+	return fmt.Sprintf("%s-%d", plan, tick.Unix()/secondsPerMinute)
+}
 
 // tickOf is the inverse of jobName. It returns zero for any other name.
 func tickOf(plan, job string) time.Time {
 	number, found := strings.CutPrefix(job, plan+"-")
-	minutes, err := strconv.ParseInt(number, 10, 64)
-	if !found || err != nil {
+	if !found {
 		return time.Time{}
 	}
-	return time.Unix(minutes*60, 0)
+	minutes, err := strconv.ParseInt(number, 10, 64)
+	if err != nil {
+		return time.Time{}
+	}
+	return time.Unix(minutes*secondsPerMinute, 0)
 }

@@ -17,7 +17,7 @@ func cronOf(expression string) backupsv1alpha1.PlanSchedule {
 
 func mustParse(t *testing.T, expression string) schedule {
 	t.Helper()
-	s, err := parse(cronOf(expression))
+	s, err := parseSchedule(cronOf(expression))
 	require.NoError(t, err)
 	return s
 }
@@ -27,10 +27,10 @@ func TestAcceptedForms(t *testing.T) {
 		"30 2 * * *", " 30 2 * * * ", "*/15 * * * *", "0 0 1,15 * MON-FRI", "0 0 * JAN *", "0 0 ? * 0", "0 0 29 2 *",
 		"@hourly", "@daily", "@midnight", "@weekly", "@monthly", "@yearly", "@annually",
 	} {
-		_, err := parse(cronOf(expression))
+		_, err := parseSchedule(cronOf(expression))
 		require.NoError(t, err, expression)
 	}
-	_, err := parse(backupsv1alpha1.PlanSchedule{Cron: "0 0 * * *"})
+	_, err := parseSchedule(backupsv1alpha1.PlanSchedule{Cron: "0 0 * * *"})
 	require.NoError(t, err, "an empty type means cron")
 }
 
@@ -61,11 +61,11 @@ func TestRefusedForms(t *testing.T) {
 		"0 0 * * 7":                   "use 0 or SUN",
 	}
 	for expression, want := range refused {
-		_, err := parse(cronOf(expression))
+		_, err := parseSchedule(cronOf(expression))
 		require.ErrorContains(t, err, want, expression)
 		require.ErrorContains(t, err, "spec.schedule.cron", expression)
 	}
-	_, err := parse(backupsv1alpha1.PlanSchedule{Type: "calendar", Cron: "0 0 * * *"})
+	_, err := parseSchedule(backupsv1alpha1.PlanSchedule{Type: "calendar", Cron: "0 0 * * *"})
 	require.ErrorContains(t, err, "spec.schedule.type")
 }
 

@@ -21,26 +21,37 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// SetupWithManager watches Plans, and the creation and deletion of applications. Ticks are timers. Jobs need no watch, because their state
-// matters only at a tick.
+// SetupWithManager watches Plans, and the creation and deletion of applications. Timers cover the ticks. Jobs need no
+// watch, because their state matters only at a tick.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	r.flux = !apis.Missing(mgr.GetRESTMapper(), fluxv2.GroupVersion.WithKind("HelmRelease"))
-	createOrDelete := builder.WithPredicates(predicate.Funcs{UpdateFunc: func(event.UpdateEvent) bool { return false }})
-	delegated := enqueue.OnUpdateOrDelete(enqueue.Update(func(was, is *backupsv1alpha1.Plan) bool {
-		return status.Find(was.Status.Conditions, backupsv1alpha1.ConditionDelegated).Reason !=
-			status.Find(is.Status.Conditions, backupsv1alpha1.ConditionDelegated).Reason
-	}))
-	b := ctrl.NewControllerManagedBy(mgr).Named("plan").
-		For(&backupsv1alpha1.Plan{}, builder.WithPredicates(predicate.Or(predicate.GenerationChangedPredicate{}, delegated))).
-		Watches(etcdv1alpha2.WholeCluster(), handler.EnqueueRequestsFromMapFunc(r.plansOf), createOrDelete)
+
+	delegationChanged := enqueue.OnUpdateOrDelete(enqueue.Update(delegatedReasonChanged))
+	planChanged := builder.WithPredicates(predicate.Or(predicate.GenerationChangedPredicate{}, delegationChanged))
+	createdOrDeleted := builder.WithPredicates(predicate.Funcs{
+		UpdateFunc: func(event.UpdateEvent) bool { return false },
+	})
+	plansOfApplication := handler.EnqueueRequestsFromMapFunc(r.plansOf)
+
+	b := ctrl.NewControllerManagedBy(mgr).
+		Named("plan").
+		For(&backupsv1alpha1.Plan{}, planChanged).
+		Watches(etcdv1alpha2.WholeCluster(), plansOfApplication, createdOrDeleted)
 	if r.flux {
-		b = b.Watches(fluxv2.WholeRelease(), handler.EnqueueRequestsFromMapFunc(r.plansOf), createOrDelete)
+		b = b.Watches(fluxv2.WholeRelease(), plansOfApplication, createdOrDeleted)
 	}
 	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}, r, r.Wrap)
 }
 
+// delegatedReasonChanged reports whether package delegation has changed the reason of a Plan's Delegated condition.
+func delegatedReasonChanged(before, after *backupsv1alpha1.Plan) bool {
+	previous := status.Find(before.Status.Conditions, backupsv1alpha1.ConditionDelegated)
+	current := status.Find(after.Status.Conditions, backupsv1alpha1.ConditionDelegated)
+	return previous.Reason != current.Reason
+}
+
 // plansOf returns the Plans of the application that has the object's name.
 func (r *Reconciler) plansOf(ctx context.Context, o client.Object) []reconcile.Request {
-	ofObject := func(p *backupsv1alpha1.Plan) bool { return p.Spec.ApplicationRef.Name == o.GetName() }
-	return enqueue.Matching(ctx, r, &backupsv1alpha1.PlanList{}, ofObject, client.InNamespace(o.GetNamespace()))
+	ofApplication := func(plan *backupsv1alpha1.Plan) bool { return plan.Spec.ApplicationRef.Name == o.GetName() }
+	return enqueue.Matching(ctx, r, &backupsv1alpha1.PlanList{}, ofApplication, client.InNamespace(o.GetNamespace()))
 }

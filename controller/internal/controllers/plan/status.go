@@ -18,7 +18,8 @@ import (
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=plans/status,verbs=patch
 
-// maxRequeue bounds every timer. Timers do not follow clock changes or count a suspend, and a run that is five minutes late is missed.
+// maxRequeue bounds every timer. A timer does not follow changes of the clock, and stands still while the machine is
+// suspended. A long timer could therefore fire more than five minutes after its tick, and the run would be missed.
 const maxRequeue = 2 * time.Minute
 
 // onActionError records a run whose job the API server rejects. The next tick tries again.
@@ -27,68 +28,108 @@ func onActionError(s Observed, _ *reconcileContext, d Decision, err error) (Deci
 		return d, false
 	}
 	reason := fault.ReasonOf(err, backupsv1alpha1.ReasonFailed)
-	failed := decide.Fail(reason, "%s", err).Requeue(d.RequeueAfter).With(Run{Tick: s.Due, Reason: reason, Message: err.Error()})
+	failed := decide.Fail(reason, "%s", err).
+		Requeue(d.RequeueAfter).
+		With(Run{Tick: s.Due, Reason: reason, Message: err.Error()})
 	failed.Rule = d.Rule
 	return failed, true
 }
 
-// updateStatus records the handled tick in the LastRun condition, and the next one in NextRun.
+// updateStatus records the handled tick in the LastRun condition, and the next tick in NextRun.
 func updateStatus(_ *backupsv1alpha1.Plan, s Observed, _ *reconcileContext, d Decision, conditions status.Conditions) {
 	*conditions.List = legacy.Runs(*conditions.List)
-	restartSchedule(s, d, conditions)
-	run := d.Detail
-	if run.Next.IsZero() || d.Err != nil {
-		conditions.Set(backupsv1alpha1.ConditionNextRun, metav1.ConditionFalse, backupsv1alpha1.ReasonNotScheduled, "%s", d.Message)
-	} else {
-		conditions.SetAt(run.Next, backupsv1alpha1.ConditionNextRun, metav1.ConditionTrue, d.Reason, d.Message)
-	}
-	if run.Tick.IsZero() || d.Err != nil { // after an error, the run is retried
-		return
-	}
-	outcome := metav1.ConditionTrue
-	if run.Reason != backupsv1alpha1.ReasonScheduled {
-		outcome = metav1.ConditionFalse
-	}
-	conditions.SetAt(run.Tick, backupsv1alpha1.ConditionLastRun, outcome, run.Reason, run.Tick.UTC().Format(time.RFC3339)+" "+run.Message)
+	recordScheduleRestart(s, d, conditions)
+	setNextRun(d, conditions)
+	setLastRun(d, conditions)
 }
 
-// restartSchedule records that the schedule says nothing about the time until now: the Plan was edited, or its etcd was missing or scaled
-// to zero. The assessment would otherwise expect Backups of runs that were never due.
-func restartSchedule(s Observed, d Decision, conditions status.Conditions) {
-	previous := status.Find(*conditions.List, status.Ready)
-	edited := previous.Type != "" && previous.ObservedGeneration != conditions.Generation
-	returned := previous.Reason == backupsv1alpha1.ReasonApplicationNotFound && !s.Gone
-	skipped := d.Detail.Reason == backupsv1alpha1.ReasonClusterParked
-	if !edited && !returned && !skipped {
+func setNextRun(d Decision, conditions status.Conditions) {
+	next := d.Detail.Next
+	if d.Err != nil || next.IsZero() {
+		conditions.Set(backupsv1alpha1.ConditionNextRun, metav1.ConditionFalse, backupsv1alpha1.ReasonNotScheduled,
+			"%s", d.Message)
 		return
 	}
-	conditions.SetAt(s.Now, backupsv1alpha1.ConditionScheduleApplied, metav1.ConditionTrue, backupsv1alpha1.ReasonScheduled,
-		"the schedule applies from "+s.Now.UTC().Format(time.RFC3339))
+	conditions.SetAt(next, backupsv1alpha1.ConditionNextRun, metav1.ConditionTrue, d.Reason, d.Message)
+}
+
+func setLastRun(d Decision, conditions status.Conditions) {
+	if d.Err != nil {
+		// The tick stays unhandled, so that its run is retried.
+		return
+	}
+	run := d.Detail
+	if run.Tick.IsZero() {
+		return
+	}
+
+	outcome := metav1.ConditionFalse
+	if run.Reason == backupsv1alpha1.ReasonScheduled {
+		outcome = metav1.ConditionTrue
+	}
+	message := formatTime(run.Tick) + " " + run.Message
+	conditions.SetAt(run.Tick, backupsv1alpha1.ConditionLastRun, outcome, run.Reason, message)
+}
+
+// recordScheduleRestart records that the schedule applies only from now on. That is the case if the Plan was edited, or
+// if its etcd was missing or scaled to zero. Package assessment would otherwise expect Backups of runs that were never
+// due. The last run that really was due is kept in the EarlierRun condition.
+func recordScheduleRestart(s Observed, d Decision, conditions status.Conditions) {
+	previous := status.Find(*conditions.List, status.Ready)
+	edited := previous.Type != "" && previous.ObservedGeneration != conditions.Generation
+	etcdIsBack := previous.Reason == backupsv1alpha1.ReasonApplicationNotFound && !s.Gone
+	scaledToZero := d.Detail.Reason == backupsv1alpha1.ReasonClusterParked
+	restarts := edited || etcdIsBack || scaledToZero
+	if !restarts {
+		return
+	}
+	conditions.SetAt(s.Now, backupsv1alpha1.ConditionScheduleApplied, metav1.ConditionTrue,
+		backupsv1alpha1.ReasonScheduled, "the schedule applies from "+formatTime(s.Now))
+
 	lastDue := cron.LastDueRun(*conditions.List)
-	if !skipped {
+	if !scaledToZero {
 		lastDue = later(lastDue, d.Detail.Tick)
 	}
 	if !lastDue.IsZero() {
-		conditions.SetAt(lastDue, backupsv1alpha1.ConditionEarlierRun, metav1.ConditionTrue, backupsv1alpha1.ReasonScheduled,
-			"before then, the last run was due at "+lastDue.UTC().Format(time.RFC3339))
+		conditions.SetAt(lastDue, backupsv1alpha1.ConditionEarlierRun, metav1.ConditionTrue,
+			backupsv1alpha1.ReasonScheduled, "before then, the last run was due at "+formatTime(lastDue))
 	}
 }
 
-// report emits the events and metrics for a changed status.
-func (r *Reconciler) report(before, _ *backupsv1alpha1.Plan, _ *reconcileContext, d Decision, changed bool) {
+// emitEventsAndMetrics reports a change of the status, after it was saved.
+func (r *Reconciler) emitEventsAndMetrics(
+	before, _ *backupsv1alpha1.Plan, _ *reconcileContext, d Decision, changed bool,
+) {
+	if !changed || d.Err != nil {
+		return
+	}
 	run := d.Detail
-	switch {
-	case !changed || d.Err != nil:
-	case run.Reason == backupsv1alpha1.ReasonScheduled:
-		if d.Action.Do != nil {
+	if run.Reason == backupsv1alpha1.ReasonClusterParked {
+		// Scaling to zero is intended, so skipping the run deserves no warning.
+		return
+	}
+
+	if run.Reason == backupsv1alpha1.ReasonScheduled {
+		createdJob := d.Action.Do != nil
+		if createdJob {
 			r.Events.Eventf(before, nil, corev1.EventTypeNormal, run.Reason, "Plan", "%s", run.Message)
 		}
-	case run.Reason == backupsv1alpha1.ReasonClusterParked: // intended, so no warning
-	case !run.Tick.IsZero():
-		metrics.PlanRunsSkipped.WithLabelValues(before.Namespace, before.Name, run.Reason).Inc()
-		r.Events.Eventf(before, nil, corev1.EventTypeWarning, run.Reason, "Plan", "%s",
-			statemachine.EventNote(fmt.Sprintf("%s: %s", run.Tick.UTC().Format(time.RFC3339), run.Message)))
-	case d.Verb == statemachine.Fail && status.ReadyReason(before.Status.Conditions) != d.Reason:
-		r.Events.Eventf(before, nil, corev1.EventTypeWarning, d.Reason, "Plan", "%s", statemachine.EventNote(d.Message))
+		return
 	}
+
+	// Any other outcome of a tick means that its run was skipped, missed or refused.
+	if !run.Tick.IsZero() {
+		metrics.PlanRunsSkipped.WithLabelValues(before.Namespace, before.Name, run.Reason).Inc()
+		r.warn(before, run.Reason, fmt.Sprintf("%s: %s", formatTime(run.Tick), run.Message))
+		return
+	}
+
+	reasonChanged := status.ReadyReason(before.Status.Conditions) != d.Reason
+	if d.Verb == statemachine.Fail && reasonChanged {
+		r.warn(before, d.Reason, d.Message)
+	}
+}
+
+func (r *Reconciler) warn(plan *backupsv1alpha1.Plan, reason, message string) {
+	r.Events.Eventf(plan, nil, corev1.EventTypeWarning, reason, "Plan", "%s", statemachine.EventNote(message))
 }

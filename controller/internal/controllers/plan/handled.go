@@ -1,0 +1,91 @@
+package plan
+
+import (
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+)
+
+// handledUpTo returns the time up to which ticks need no run: the last handled tick, or the Plan's creation.
+func handledUpTo(plan *backupsv1alpha1.Plan, now time.Time) time.Time {
+	lastRun := status.Find(plan.Status.Conditions, backupsv1alpha1.ConditionLastRun).LastTransitionTime.Time
+	return later(clampFuture(plan.CreationTimestamp.Time, now), clampFuture(lastRun, now))
+}
+
+// clampFuture replaces a stored time that is well in the future. Such a time comes from a wrong clock, and would
+// suspend the Plan until then.
+func clampFuture(stored, now time.Time) time.Time {
+	if stored.After(now.Add(missedAfter)) {
+		return now.Add(-missedAfter)
+	}
+	return stored
+}
+
+// announcedRun returns the time of the next run that the status announces, or zero.
+func announcedRun(plan *backupsv1alpha1.Plan) time.Time {
+	nextRun := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionNextRun)
+	if nextRun == nil || nextRun.Status != metav1.ConditionTrue {
+		return time.Time{}
+	}
+	return nextRun.LastTransitionTime.Time
+}
+
+// skipUnannounced returns the time handled, advanced past the ticks that the status never announced. These are the
+// ticks from a time when the schedule was different or the Plan was stalled. Counting them as missed would fire an
+// alert on every edit.
+func skipUnannounced(plan *backupsv1alpha1.Plan, ticks schedule, handled, now time.Time) time.Time {
+	ready := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionReady)
+	if ready == nil {
+		return handled
+	}
+	switch ready.Reason {
+	case backupsv1alpha1.ReasonScheduleInvalid:
+		// The schedule was just corrected, so its earlier ticks were never due.
+		return later(handled, now)
+	case backupsv1alpha1.ReasonApplicationNotFound, backupsv1alpha1.ReasonEtcdNotShared:
+		// The Plan had no etcd. A recent tick may still run, but the older ones do not count as missed.
+		return later(handled, now.Add(-missedAfter))
+	}
+
+	announced := announcedRun(plan)
+	if announced.IsZero() {
+		return handled
+	}
+	if !announced.After(now) {
+		return later(handled, justBefore(announced))
+	}
+
+	// The announced run is in the future, so no tick until now was announced. There is one exception: if the Plan was
+	// not edited and that run is not the next tick, it was announced with a wrong clock, and is ignored.
+	edited := ready.ObservedGeneration != plan.Generation
+	if edited || announced.Equal(ticks.After(now)) {
+		return later(handled, now)
+	}
+	return handled
+}
+
+// supersededRun returns a run that was announced but not started before the schedule was edited, or zero. Such a run
+// counts as missed, and earlier ticks of the new schedule do not replace it.
+func supersededRun(plan *backupsv1alpha1.Plan, ticks schedule, now time.Time) time.Time {
+	ready := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionReady)
+	edited := ready != nil && ready.ObservedGeneration != plan.Generation
+	if !edited {
+		return time.Time{}
+	}
+	announced := announcedRun(plan)
+	if announced.IsZero() {
+		return time.Time{}
+	}
+	// The run was not late if its time has not come, or if it may still have been waiting for its jitter.
+	if now.Sub(announced) < maxJitter {
+		return time.Time{}
+	}
+	if ticks.hasTick(announced) {
+		return time.Time{}
+	}
+	return announced
+}
