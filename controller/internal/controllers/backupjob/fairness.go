@@ -13,49 +13,60 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// nextForSlot returns the jobs that may take a freed slot. It returns several, because some may be blocked by now, but not all, because
-// each one would inspect its cluster.
+// nextForSlot returns the jobs that may take a freed slot. It returns more than one job, because some may be blocked by
+// now. It does not return all waiting jobs, because each of them would inspect its cluster.
 func (r *Reconciler) nextForSlot(ctx context.Context, _ client.Object) []reconcile.Request {
+	// These are the cache's own objects, which must not be modified.
 	var jobs backupsv1alpha1.BackupJobList
-	if err := r.List(ctx, &jobs, client.UnsafeDisableDeepCopy); err != nil { // read-only
+	if err := r.List(ctx, &jobs, client.UnsafeDisableDeepCopy); err != nil {
 		log.FromContext(ctx).Error(err, "list BackupJobs")
 		return nil
 	}
-	snapshots, err := r.snapshots(ctx)
+	snapshots, err := r.cachedSnapshots(ctx)
 	if err != nil {
 		log.FromContext(ctx).Error(err, "find the jobs that wait for a slot")
 		return nil
 	}
-	running := map[string]int{}
+
+	runningPerNamespace := map[string]int{}
 	for i := range snapshots {
 		if inProgress(&snapshots[i]) {
-			running[snapshots[i].Namespace]++
+			runningPerNamespace[snapshots[i].Namespace]++
 		}
 	}
 	var waiting []*backupsv1alpha1.BackupJob
 	for i := range jobs.Items {
-		job := &jobs.Items[i]
-		if !job.Status.Phase.Terminal() && status.ReadyReason(job.Status.Conditions) == backupsv1alpha1.ReasonWaitingForSlot {
+		if job := &jobs.Items[i]; waitsForSlot(job) {
 			waiting = append(waiting, job)
 		}
 	}
-	next := fairOrder(waiting, running)
-	requests := make([]reconcile.Request, 0, len(next))
-	for _, job := range next[:min(len(next), r.limits().MaxRunning)] {
+
+	ordered := fairOrder(waiting, runningPerNamespace)
+	count := min(len(ordered), r.limits().MaxRunning)
+	requests := make([]reconcile.Request, 0, count)
+	for _, job := range ordered[:count] {
 		requests = append(requests, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(job)})
 	}
 	return requests
 }
 
-// fairOrder sorts jobs oldest first, round-robin over namespaces. Snapshots in progress count against their namespace.
-func fairOrder(waiting []*backupsv1alpha1.BackupJob, running map[string]int) []*backupsv1alpha1.BackupJob {
+func waitsForSlot(job *backupsv1alpha1.BackupJob) bool {
+	reason := status.ReadyReason(job.Status.Conditions)
+	return !job.Status.Phase.Terminal() && reason == backupsv1alpha1.ReasonWaitingForSlot
+}
+
+// fairOrder sorts jobs round-robin over namespaces, and oldest first within each round. A namespace sits out one round
+// for each snapshot that it has in progress. The function modifies both of its arguments.
+func fairOrder(waiting []*backupsv1alpha1.BackupJob, runningPerNamespace map[string]int) []*backupsv1alpha1.BackupJob {
 	slices.SortFunc(waiting, func(a, b *backupsv1alpha1.BackupJob) int {
 		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.UID, b.UID))
 	})
+
+	// The round of a job is how many snapshots of its namespace come before its own.
 	round := make(map[*backupsv1alpha1.BackupJob]int, len(waiting))
 	for _, job := range waiting {
-		round[job] = running[job.Namespace]
-		running[job.Namespace]++
+		round[job] = runningPerNamespace[job.Namespace]
+		runningPerNamespace[job.Namespace]++
 	}
 	slices.SortStableFunc(waiting, func(a, b *backupsv1alpha1.BackupJob) int { return cmp.Compare(round[a], round[b]) })
 	return waiting

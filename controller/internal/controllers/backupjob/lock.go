@@ -15,31 +15,48 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 )
 
-// observeLock finds the holder of the application's lock, and who is next. It reads caches; if they are stale, acquiring the lock fails. A
-// finished job never counts as the holder, so it does not release the lock.
+// observeLock finds the holder of the application's lock, and which operation is next. It reads caches, which is safe
+// because acquiring the lock fails if they were stale.
+//
+// A finished job never counts as the holder. That is why a job does not release the lock when it ends.
 func (r *Reconciler) observeLock(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
-	if !backupsv1alpha1.PossibleName(job.Spec.ApplicationRef.Name) {
+	application := job.Spec.ApplicationRef.Name
+	if !backupsv1alpha1.PossibleName(application) {
 		return nil
 	}
-	application, me := job.Spec.ApplicationRef.Name, lock.BackupClaim(job)
 	o.state.Queue.Lease = lock.Name(application)
+
 	var err error
-	if o.lock, err = r.Locks.Get(ctx, job.Namespace, application); err != nil {
+	o.lock, err = r.Locks.Get(ctx, job.Namespace, application)
+	if err != nil {
 		return err
 	}
-	verdict, err := r.Locks.Evaluate(ctx, o.lock, me, func() ([]lock.Claim, error) {
-		restores, err := lock.RestoreClaims(ctx, r.Client, job.Namespace, application)
-		if err != nil {
-			return nil, err
-		}
-		backups, err := lock.BackupClaims(ctx, r.Client, job.Namespace, application)
-		return append(restores, backups...), err
+	verdict, err := r.Locks.Evaluate(ctx, o.lock, lock.BackupClaim(job), func() ([]lock.Claim, error) {
+		return r.lockClaims(ctx, job.Namespace, application)
 	})
-	o.state.Queue.HoldsLock, o.state.Queue.Ahead = verdict.Held, verdict.BlockedBy
-	return err
+	if err != nil {
+		return err
+	}
+	o.state.Queue.HoldsLock = verdict.Held
+	o.state.Queue.Ahead = verdict.BlockedBy
+	return nil
 }
 
-// acquireLock is idempotent, so that it and the creation of the snapshot can be one action.
+// lockClaims returns the RestoreJobs and BackupJobs that want the lock of an application.
+func (r *Reconciler) lockClaims(ctx context.Context, namespace, application string) ([]lock.Claim, error) {
+	restores, err := lock.RestoreClaims(ctx, r.Client, namespace, application)
+	if err != nil {
+		return nil, err
+	}
+	backups, err := lock.BackupClaims(ctx, r.Client, namespace, application)
+	if err != nil {
+		return nil, err
+	}
+	return append(restores, backups...), nil
+}
+
+// acquireLock takes the lock, unless the job already holds it. It is safe to repeat, so that it can be part of the
+// action that creates the snapshot.
 func (r *Reconciler) acquireLock(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
 	if o.state.Queue.HoldsLock {
 		return nil
@@ -53,13 +70,19 @@ func (r *Reconciler) releaseLock(ctx context.Context, o *observation) error {
 	return r.Locks.Save(ctx, o.lock)
 }
 
-// leaseSource enqueues the waiting jobs when a lock is released.
+// leaseSource enqueues the waiting jobs of a namespace when a lock there is released.
 func (r *Reconciler) leaseSource() source.Source {
-	return source.Kind(r.Leases, &coordinationv1.Lease{}, handler.TypedEnqueueRequestsFromMapFunc(
-		func(ctx context.Context, lease *coordinationv1.Lease) []reconcile.Request {
-			return r.waitingJobs(ctx, client.InNamespace(lease.Namespace))
-		}), predicate.TypedFuncs[*coordinationv1.Lease]{
-		CreateFunc: func(e event.TypedCreateEvent[*coordinationv1.Lease]) bool { return lock.HolderOf(e.Object) == nil },
-		UpdateFunc: func(e event.TypedUpdateEvent[*coordinationv1.Lease]) bool { return lock.HolderOf(e.ObjectNew) == nil },
-	})
+	waitingInNamespace := func(ctx context.Context, lease *coordinationv1.Lease) []reconcile.Request {
+		return r.waitingJobs(ctx, client.InNamespace(lease.Namespace))
+	}
+	released := predicate.TypedFuncs[*coordinationv1.Lease]{
+		CreateFunc: func(e event.TypedCreateEvent[*coordinationv1.Lease]) bool {
+			return lock.HolderOf(e.Object) == nil
+		},
+		UpdateFunc: func(e event.TypedUpdateEvent[*coordinationv1.Lease]) bool {
+			return lock.HolderOf(e.ObjectNew) == nil
+		},
+	}
+	enqueueWaiting := handler.TypedEnqueueRequestsFromMapFunc(waitingInNamespace)
+	return source.Kind(r.Leases, &coordinationv1.Lease{}, enqueueWaiting, released)
 }

@@ -1,7 +1,6 @@
 package backupjob
 
 import (
-	"slices"
 	"time"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -17,7 +16,8 @@ type Observed struct {
 	Job         JobFacts
 	Resolution  ResolutionFacts
 	Application ApplicationFacts
-	Destination *observed.Problem // nil: rendered and valid
+	// Destination says why the destination cannot be rendered or is invalid. It is nil if there is no such problem.
+	Destination *observed.Problem
 	Cluster     ClusterFacts
 	Credentials CredentialsFacts
 	Queue       QueueFacts
@@ -27,13 +27,20 @@ type Observed struct {
 
 // Limits bound the duration and concurrency of jobs.
 type Limits struct {
-	Deadline    time.Duration // of the job, from startedAt
-	Bootstrap   time.Duration // how long a class or strategy may be absent, from startedAt
-	QuorumGrace time.Duration // how long the operator must report a lost quorum before the job fails
-	Queue       time.Duration // how long a job may wait for the lock before it starts, from its creation
-	SlowAfter   time.Duration // how long a snapshot may take before it is diagnosed
-	MaxRunning  int           // concurrent snapshots, over all namespaces
-	MaxPerStore int           // concurrent snapshots to the job's store; 0 means unlimited
+	// Deadline is how long a job may take, counted from its startedAt.
+	Deadline time.Duration
+	// Bootstrap is how long a job waits for a missing class or strategy, counted from its startedAt.
+	Bootstrap time.Duration
+	// QuorumGrace is how long the operator must report a lost quorum before the job fails.
+	QuorumGrace time.Duration
+	// Queue is how long a job may wait for the lock before it starts, counted from its creation.
+	Queue time.Duration
+	// SlowAfter is how long a snapshot may take before it is diagnosed.
+	SlowAfter time.Duration
+	// MaxRunning limits the concurrent snapshots of all namespaces.
+	MaxRunning int
+	// MaxPerStore limits the concurrent snapshots to the job's store. 0 means unlimited.
+	MaxPerStore int
 }
 
 // JobFacts describe the BackupJob itself.
@@ -41,23 +48,32 @@ type JobFacts struct {
 	Deleting  bool
 	Phase     backupsv1alpha1.BackupJobPhase
 	CreatedAt time.Time
-	StartedAt time.Time // zero: not started
-	Claimed   bool      // this controller has written its status
-	FromPlan  bool      // it has a planRef
-	NotBefore time.Time // its start time within schedule.window; zero means immediately
-	Blocker   string    // reason and message of its Ready condition
+	// StartedAt is zero if the job has not started.
+	StartedAt time.Time
+	// Claimed is true if this controller has written the job's status.
+	Claimed bool
+	// FromPlan is true if the job has a planRef.
+	FromPlan bool
+	// NotBefore is the job's start time within schedule.window. Zero means immediately.
+	NotBefore time.Time
+	// Blocker is the reason and message of the job's Ready condition.
+	Blocker string
 }
 
 // Resolution is the result of looking up the class and the strategy.
 type Resolution string
 
-// Resolutions.
 const (
-	ClassMissing        Resolution = "ClassMissing"
-	NoEntry             Resolution = "NoEntry"
-	UnsupportedStrategy Resolution = "UnsupportedStrategy" // not the Etcd strategy
-	StrategyMissing     Resolution = "StrategyMissing"
-	Resolved            Resolution = "Resolved"
+	// ClassMissing means that the job's BackupClass does not exist.
+	ClassMissing Resolution = "ClassMissing"
+	// NoEntry means that no entry of the class matches the application.
+	NoEntry Resolution = "NoEntry"
+	// UnsupportedStrategy means that the entry names a strategy of another kind than Etcd.
+	UnsupportedStrategy Resolution = "UnsupportedStrategy"
+	// StrategyMissing means that the entry names an Etcd strategy that does not exist.
+	StrategyMissing Resolution = "StrategyMissing"
+	// Resolved means that the class and its Etcd strategy were found.
+	Resolved Resolution = "Resolved"
 )
 
 // ResolutionFacts describe the class and the strategy.
@@ -65,17 +81,21 @@ type ResolutionFacts struct {
 	State    Resolution
 	Class    string
 	Strategy string
-	Kind     string // kind and group, for UnsupportedStrategy
-	Message  string // for NoEntry
-	// InvalidName reports that the missing object can never exist, for example because its name has capitals.
+	// Kind is the strategy's kind and group, if the state is UnsupportedStrategy.
+	Kind string
+	// Message explains the state NoEntry.
+	Message string
+	// InvalidName is true if the missing object can never exist, for example because its name has capitals.
 	InvalidName bool
 }
 
 // ApplicationFacts describe the application.
 type ApplicationFacts struct {
-	Name      string
-	Supported bool // it is an Etcd of apps.cozystack.io; jobs of other kinds are ignored
-	Gone      bool // it has no application object, HelmRelease or EtcdCluster
+	Name string
+	// Supported is true for an Etcd of apps.cozystack.io. The jobs of other kinds are ignored.
+	Supported bool
+	// Gone is true if there is no application object, HelmRelease or EtcdCluster.
+	Gone bool
 }
 
 // ClusterFacts describe the EtcdCluster and its members.
@@ -87,8 +107,13 @@ type ClusterFacts struct {
 	// Lost is the operator's reason why the cluster has been unavailable since LostSince, or empty.
 	Lost      string
 	LostSince time.Time
-	// Full and Corrupt report etcd's alarms. They and EndedPods are read only if the cluster has no quorum.
-	Full, Corrupt bool
+
+	// The remaining fields are read only if the cluster has no quorum.
+
+	// Full is true if etcd's NOSPACE alarm is on.
+	Full bool
+	// Corrupt is true if etcd's CORRUPT alarm is on.
+	Corrupt bool
 	// CorruptMember names the member that the CORRUPT alarm was raised for, if that is known.
 	CorruptMember string
 	// EndedPods counts the member Pods in phase Succeeded or Failed.
@@ -98,117 +123,146 @@ type ClusterFacts struct {
 // CredentialsState is the state of a Secret that the snapshot's Pod needs.
 type CredentialsState string
 
-// States of a Secret. The zero value means that it was not read.
+// These are the states of a Secret. The zero value means that the Secret was not read.
 const (
 	CredentialsMissing CredentialsState = "Missing"
 	CredentialsInvalid CredentialsState = "Invalid"
 	CredentialsUsable  CredentialsState = "Usable"
 )
 
-// CredentialsFacts describe the first Secret that is missing or invalid, or else the last one.
+// CredentialsFacts describe the first Secret that is missing or invalid. If all are usable, they describe the last one.
 type CredentialsFacts struct {
-	State   CredentialsState
-	Name    string
-	Purpose string // what the Secret contains
-	Message string // why it is invalid or was not copied; never contains a secret value
+	State CredentialsState
+	Name  string
+	// Purpose says what the Secret contains.
+	Purpose string
+	// Message says why the Secret is invalid or was not copied. It never contains a secret value.
+	Message string
 }
 
 // QueueFacts describe competing jobs.
 type QueueFacts struct {
-	HoldsLock      bool   // this job holds the application's lock
-	Ahead          string // the operation that holds it or is ahead in the queue
-	Lease          string // name of the lock's Lease
-	Running        int    // snapshots in progress, over all namespaces
-	Store          string // the job's S3 endpoint, if the class limits snapshots per store
-	RunningToStore int    // snapshots in progress to that endpoint
+	// HoldsLock is true if this job holds the application's lock.
+	HoldsLock bool
+	// Ahead describes the operation that holds the lock or is ahead in the queue, if there is one.
+	Ahead string
+	// Lease is the name of the lock's Lease.
+	Lease string
+	// Running is how many slots the other snapshots of all namespaces take.
+	Running int
+	// Store is the job's S3 endpoint, if the class limits the snapshots per store.
+	Store string
+	// RunningToStore is how many slots the other snapshots to that endpoint take.
+	RunningToStore int
 }
 
 // SnapshotFacts describe the job's EtcdSnapshot.
 type SnapshotFacts struct {
-	Name       string
-	Requested  bool // the job's status says that it was created
-	Exists     bool // confirmed without a cache where it was requested
-	Owned      bool // controlled by this job's UID
-	Deleting   bool
-	CreatedAt  time.Time
-	Phase      etcdv1alpha2.EtcdSnapshotPhase
-	Detail     string    // the operator's reason and message
-	FinishedAt time.Time // zero: not finished, or unknown
-	Invalid    string    // why the artifact of a complete snapshot is invalid
+	Name string
+	// Requested is true if the job's status says that the snapshot was created.
+	Requested bool
+	// Exists is true if the snapshot was found. The API server confirms the absence of a requested snapshot.
+	Exists bool
+	// Owned is true if the snapshot's controller is this job, by UID.
+	Owned     bool
+	Deleting  bool
+	CreatedAt time.Time
+	Phase     etcdv1alpha2.EtcdSnapshotPhase
+	// Detail is the operator's reason and message, followed by the diagnosis of a slow or failed snapshot.
+	Detail string
+	// FinishedAt is when the snapshot completed. It is zero if it has not, or if the time is unknown.
+	FinishedAt time.Time
+	// Invalid says why the artifact of a complete snapshot is invalid.
+	Invalid string
 }
 
 // BackupFacts describe the Backup that has the job's name.
 type BackupFacts struct {
 	Name   string
 	Exists bool
-	Owned  bool // it refers to this job's snapshot
-	Ready  bool
+	// Owned is true if the Backup refers to this job's snapshot.
+	Owned bool
+	Ready bool
 }
-
-func (s Observed) deadline() time.Time { return s.start().Add(s.Limits.Deadline) }
 
 // maxClockSkew is the tolerated difference between the clocks of the controller and the API server.
 const maxClockSkew = 5 * time.Minute
 
-// start returns startedAt, clamped between the job's creation and its queue limit, so that a wrong controller clock neither expires a job
-// at once nor keeps it forever. A creation time in the future is not used.
-func (s Observed) start() time.Time {
-	switch at := s.Job.StartedAt; {
-	case s.Job.CreatedAt.IsZero(), s.Job.CreatedAt.After(s.Now.Add(maxClockSkew)):
-		return at
-	case at.Before(s.Job.CreatedAt.Add(-maxClockSkew)):
-		return s.Job.CreatedAt
-	case at.After(s.queueEnd()):
-		return s.queueEnd()
-	default:
-		return at
+// startTime returns the time from which the job's timeouts count. That is its startedAt, clamped between its creation
+// and the end of its queue limit, so that a wrong controller clock neither expires a job at once nor keeps it forever.
+func (s Observed) startTime() time.Time {
+	startedAt := s.Job.StartedAt
+	createdAt := s.Job.CreatedAt
+	createdInFuture := createdAt.After(s.Now.Add(maxClockSkew))
+	if createdAt.IsZero() || createdInFuture {
+		// Such a creation time is no use as a bound.
+		return startedAt
 	}
+	if startedAt.Before(createdAt.Add(-maxClockSkew)) {
+		return createdAt
+	}
+	if startedAt.After(s.queueEnd()) {
+		return s.queueEnd()
+	}
+	return startedAt
 }
+
+func (s Observed) deadline() time.Time { return s.startTime().Add(s.Limits.Deadline) }
+
+// queueEnd returns when a job fails if it has not been able to start.
+func (s Observed) queueEnd() time.Time { return s.Job.CreatedAt.Add(s.Limits.Queue) }
+
+// bootstrapEnd returns when a job fails if its class or strategy is still missing.
+func (s Observed) bootstrapEnd() time.Time { return s.startTime().Add(s.Limits.Bootstrap) }
+
+// hasReached reports whether the current time is t or later.
+func (s Observed) hasReached(t time.Time) bool { return !s.Now.Before(t) }
 
 func (s Observed) started() bool { return !s.Job.StartedAt.IsZero() }
-
-// startedByOtherDriver reports whether another driver started the job. That driver may be down only temporarily.
-func (s Observed) startedByOtherDriver() bool {
-	return s.Resolution.State == UnsupportedStrategy && s.started() && !s.Job.Claimed
-}
 
 // queued reports whether the job must wait for the lock before it starts.
 func (s Observed) queued() bool { return !s.started() && s.Queue.Ahead != "" }
 
-func (s Observed) queueEnd() time.Time { return s.Job.CreatedAt.Add(s.Limits.Queue) }
-
-// bootstrapping reports whether a missing class or strategy is still awaited.
+// bootstrapping reports whether the job still waits for a class or strategy that is missing.
 func (s Observed) bootstrapping() bool {
 	return !s.Resolution.InvalidName && s.Now.Before(s.bootstrapEnd())
 }
 
-func (s Observed) bootstrapEnd() time.Time { return s.start().Add(s.Limits.Bootstrap) }
+// hasSourceAndDestination reports whether the cluster exists and the destination is valid.
+func (s Observed) hasSourceAndDestination() bool {
+	applicationExists := s.Application.Supported && !s.Application.Gone
+	return applicationExists && s.Cluster.Found && s.Destination == nil
+}
 
 // hasSnapshot reports whether the snapshot has been created, even if it was deleted since.
 func (s Observed) hasSnapshot() bool { return s.Snapshot.Requested || s.Snapshot.Exists }
 
-// hasSourceAndDestination reports whether the cluster exists and the destination is valid.
-func (s Observed) hasSourceAndDestination() bool {
-	return s.Application.Supported && !s.Application.Gone && s.Cluster.Found && s.Destination == nil
-}
-
-func (s Observed) complete() bool {
+// snapshotComplete reports whether the operator has stored the job's own snapshot.
+func (s Observed) snapshotComplete() bool {
 	return s.Snapshot.Exists && s.Snapshot.Owned && s.Snapshot.Phase == etcdv1alpha2.SnapshotComplete
 }
 
-func (s Observed) unfinished() bool {
-	return s.Snapshot.Exists && s.Snapshot.Phase != etcdv1alpha2.SnapshotComplete && s.Snapshot.Phase != etcdv1alpha2.SnapshotFailed
+// snapshotUnfinished reports whether the snapshot exists, and is neither complete nor failed.
+func (s Observed) snapshotUnfinished() bool {
+	return s.Snapshot.Exists && !isFinalPhase(s.Snapshot.Phase)
 }
 
-// completedInTime reports whether the snapshot completed before the deadline. It is then kept even if the controller was down.
-func (s Observed) completedInTime() bool {
-	return s.complete() && !s.Snapshot.FinishedAt.IsZero() && s.Snapshot.FinishedAt.Before(s.deadline())
+func isFinalPhase(phase etcdv1alpha2.EtcdSnapshotPhase) bool {
+	return phase == etcdv1alpha2.SnapshotComplete || phase == etcdv1alpha2.SnapshotFailed
 }
 
-// quorumLost reports whether the bootstrap failed, or the operator has reported an outage for longer than the grace period.
-func (s Observed) quorumLost() bool {
+// hasForeignBackup reports whether a Backup of another snapshot has the job's name.
+func (s Observed) hasForeignBackup() bool { return s.Backup.Exists && !s.Backup.Owned }
+
+// lacksQuorum reports whether too few voters are ready to serve a snapshot.
+func (s Observed) lacksQuorum() bool { return !s.Cluster.Quorum.CanServe() }
+
+// outageIsLasting reports whether the cluster's bootstrap has failed, or the operator has reported an outage for longer
+// than the grace period.
+func (s Observed) outageIsLasting() bool {
 	if s.Cluster.EndedPods > 0 {
-		return false // the members return with their data when the Pods are recreated
+		// The members return with their data when the Pods are recreated.
+		return false
 	}
 	switch s.Cluster.Lost {
 	case "":
@@ -216,21 +270,18 @@ func (s Observed) quorumLost() bool {
 	case etcdv1alpha2.ReasonBootstrapFailed:
 		return true
 	default:
-		return !s.Now.Before(s.Cluster.LostSince.Add(s.Limits.QuorumGrace))
+		return s.hasReached(s.quorumGraceEnd())
 	}
 }
 
-// unreachable reports that the Pod of a slow snapshot has no ready member to connect to, and that waiting will not change that. The members'
-// own conditions count too, because the operator may leave the cluster's status unchanged after all members are lost.
-func (s Observed) unreachable() bool {
-	c := s.Cluster
-	since := slices.MaxFunc([]time.Time{c.Quorum.LostAt, s.Snapshot.CreatedAt}, time.Time.Compare)
-	silent := c.EndedPods == 0 && !s.Now.Before(since.Add(s.Limits.QuorumGrace))
-	return s.unfinished() && c.Found && !c.Quorum.CanServe() && (c.Full || c.Corrupt || silent || s.quorumLost())
-}
+// quorumGraceEnd returns when an outage that the operator reports counts as lasting.
+func (s Observed) quorumGraceEnd() time.Time { return s.Cluster.LostSince.Add(s.Limits.QuorumGrace) }
 
-func (s Observed) slotsFull() bool { return s.Queue.Running >= s.Limits.MaxRunning || s.storeFull() }
+// slotsFull reports whether the global limit or the limit of the job's store leaves no slot for its snapshot.
+func (s Observed) slotsFull() bool { return s.globalSlotsFull() || s.storeSlotsFull() }
 
-func (s Observed) storeFull() bool {
+func (s Observed) globalSlotsFull() bool { return s.Queue.Running >= s.Limits.MaxRunning }
+
+func (s Observed) storeSlotsFull() bool {
 	return s.Limits.MaxPerStore > 0 && s.Queue.RunningToStore >= s.Limits.MaxPerStore
 }

@@ -229,7 +229,7 @@ func TestLimitOverAllNamespaces(t *testing.T) {
 // running counts the snapshots that other tests left in progress.
 func (s *fixture) running() int {
 	s.Helper()
-	list, err := s.r.snapshots(s.Context())
+	list, err := s.r.cachedSnapshots(s.Context())
 	require.NoError(s, err)
 	n := 0
 	for i := range list {

@@ -1,4 +1,8 @@
-// Package backupjob runs the BackupJobs of the Etcd strategy. Each creates one EtcdSnapshot and one Backup. See STATES.md.
+// Package backupjob runs the BackupJobs of the Etcd strategy. Each job creates one EtcdSnapshot and one Backup.
+//
+// To create its snapshot, a job needs two things. The lock of its application keeps backups, restores and other
+// operations of one etcd from overlapping. A slot is one of the limited number of snapshots that may run at the same
+// time, over all namespaces. STATES.md defines the other terms, and lists the rules.
 package backupjob
 
 import (
@@ -26,7 +30,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
-// Default limits. The deadline covers the operator's 30 minutes for a snapshot Job, and the steps before it.
+// These are the defaults of the Limits. The deadline covers the 30 minutes that the operator allows a snapshot Job, and
+// the steps before that Job.
 const (
 	DefaultDeadline    = 45 * time.Minute
 	DefaultMaxRunning  = 10
@@ -36,7 +41,8 @@ const (
 
 // Reconciler runs BackupJobs. If Deadline or MaxRunning is 0, its default applies.
 type Reconciler struct {
-	client.Client // reads from a cache, unstructured objects too
+	// Client reads from a cache, which also holds unstructured objects.
+	client.Client
 	// APIReader reads Secrets, and objects that must not be stale.
 	APIReader client.Reader
 	// Backups is a cache of Backup metadata.
@@ -56,13 +62,13 @@ type Reconciler struct {
 	// Leases, if set, is watched for released locks.
 	Leases cache.Cache
 	Now    func() time.Time
-	// Deadline of a job, from its startedAt.
+	// Deadline is how long a job may take, counted from its startedAt.
 	Deadline time.Duration
 	// MaxRunning limits concurrent snapshots, over all namespaces.
 	MaxRunning int
 	// QueueLimit is how long a job may wait for the lock before it starts; 0 means 24 hours.
 	QueueLimit time.Duration
-	// Concurrency of reconciles.
+	// Concurrency is how many jobs are reconciled at once.
 	Concurrency int
 	// Wrap is optional middleware around the reconciler.
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
@@ -70,8 +76,10 @@ type Reconciler struct {
 	slots       slots
 	lastBackups lastbackup.Tracker
 	secretCache credentials.SecretCache
-	// flux and apps report whether HelmReleases and Cozystack's application API are served.
-	flux, apps bool
+	// flux is true if the API server serves HelmReleases.
+	flux bool
+	// apps is true if the API server serves Cozystack's application API.
+	apps bool
 
 	once      sync.Once
 	operation statemachine.Operation[*backupsv1alpha1.BackupJob, Observed, *reconcileContext, Stage]
@@ -90,40 +98,49 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	return r.operation.Reconcile(ctx, req)
 }
 
+// init builds the state machine.
 func (r *Reconciler) init() {
 	r.operation = statemachine.Operation[*backupsv1alpha1.BackupJob, Observed, *reconcileContext, Stage]{
-		Client: r.Client, Now: r.Now, Table: Table,
-		New: func() *backupsv1alpha1.BackupJob { return &backupsv1alpha1.BackupJob{} },
-		Status: func(job *backupsv1alpha1.BackupJob) statemachine.Status {
-			s := &job.Status
-			return statemachine.Status{
-				Phase: (*string)(&s.Phase), Phases: statemachine.JobPhases, StartedAt: &s.StartedAt, CompletedAt: &s.CompletedAt, Message: &s.Message,
-				Conditions: &s.Conditions,
-			}
-		},
+		Client: r.Client,
+		Now:    r.Now,
+		Table:  Table,
+		New:    func() *backupsv1alpha1.BackupJob { return &backupsv1alpha1.BackupJob{} },
+		Status: statusFields,
 		Observe: func(ctx context.Context, job *backupsv1alpha1.BackupJob) (Observed, *reconcileContext, error) {
 			o, err := r.observe(ctx, job)
-			return o.state, &reconcileContext{r, o, job}, err
+			return o.state, &reconcileContext{Reconciler: r, observation: o, job: job}, err
 		},
 		Hooks: statemachine.Hooks[*backupsv1alpha1.BackupJob, Observed, *reconcileContext, Stage]{
-			OnObserveError: onObserveError, ObserveDeadline: observeDeadline, Abandon: abandon,
-			OnActionError: onActionError, UpdateStatus: updateStatus, AfterStatusPatch: r.report, Deadline: Observed.requeueDeadline,
+			OnObserveError:   onObserveError,
+			ObserveDeadline:  observeDeadline,
+			Abandon:          abandon,
+			OnActionError:    onActionError,
+			UpdateStatus:     updateStatus,
+			AfterStatusPatch: r.afterStatusPatch,
+			Deadline:         Observed.requeueDeadline,
 		},
 	}
 }
 
 func (r *Reconciler) limits() Limits {
 	return Limits{
-		Deadline: cmp.Or(r.Deadline, DefaultDeadline), Bootstrap: defaultBootstrap, QuorumGrace: defaultQuorumGrace,
-		SlowAfter: snapshots.DiagnoseAfter, MaxRunning: cmp.Or(r.MaxRunning, DefaultMaxRunning),
-		Queue: cmp.Or(r.QueueLimit, lock.DefaultQueueLimit),
+		Deadline:    cmp.Or(r.Deadline, DefaultDeadline),
+		Bootstrap:   defaultBootstrap,
+		QuorumGrace: defaultQuorumGrace,
+		Queue:       cmp.Or(r.QueueLimit, lock.DefaultQueueLimit),
+		SlowAfter:   snapshots.DiagnoseAfter,
+		MaxRunning:  cmp.Or(r.MaxRunning, DefaultMaxRunning),
 	}
 }
 
-// Started returns a job and the driver that started it. The Cozystack guard calls it through an optional interface.
+// Started returns a job and the driver that started it. The job is nil if it cannot be read, or is not for an etcd. The
+// Cozystack guard calls this method through an optional interface.
 func (r *Reconciler) Started(ctx context.Context, key types.NamespacedName) (client.Object, cozystack.JobOwner) {
 	job := &backupsv1alpha1.BackupJob{}
-	if r.Get(ctx, key, job) != nil || !backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef) {
+	if err := r.Get(ctx, key, job); err != nil {
+		return nil, cozystack.Unclaimed
+	}
+	if !backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef) {
 		return nil, cozystack.Unclaimed
 	}
 	return job, cozystack.BackupJobOwner(job)

@@ -11,23 +11,30 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
-// Requeue intervals: a fallback for missed events, and the polling interval for Secrets, which are not watched.
 const (
-	recheck            = 30 * time.Second
+	// recheck is when a waiting job is reconciled again, as a fallback for missed events.
+	recheck = 30 * time.Second
+	// recheckCredentials is the polling interval for Secrets, which are not watched.
 	recheckCredentials = 15 * time.Second
 )
 
-// Stage is a decision's effect on the conditions other than Ready. Each stage implies that the earlier ones are complete.
+// Stage says how far a job has come, and so decides the conditions other than Ready. Each stage implies that the
+// earlier stages are complete.
 type Stage string
 
-// Stages.
 const (
-	StageNone       Stage = ""
-	StageResolving  Stage = "Resolving"  // Resolved is False
-	StageResolved   Stage = "Resolved"   // Resolved is True
-	StageSnapshot   Stage = "Snapshot"   // SnapshotStored is False
-	StageInProgress Stage = "InProgress" // like StageSnapshot, but the wait is normal and emits no Warning
-	StageStored     Stage = "Stored"     // SnapshotStored is True; the action, if any, writes the Backup
+	// StageNone leaves the conditions as they are.
+	StageNone Stage = ""
+	// StageResolving sets Resolved to False.
+	StageResolving Stage = "Resolving"
+	// StageResolved sets Resolved to True.
+	StageResolved Stage = "Resolved"
+	// StageSnapshot sets SnapshotStored to False.
+	StageSnapshot Stage = "Snapshot"
+	// StageInProgress is like StageSnapshot, but the wait is normal and emits no Warning.
+	StageInProgress Stage = "InProgress"
+	// StageStored sets SnapshotStored to True. If the decision has an action, that action writes the Backup.
+	StageStored Stage = "Stored"
 )
 
 type (
@@ -47,47 +54,98 @@ var Table = statemachine.Table[Observed, *reconcileContext, Stage]{
 	{Name: "create", Rules: createRules},
 }
 
-// lifecycleRules ignore, start and end jobs. Succeeded precedes Deadline: a job with a Ready Backup has succeeded,
-// however late its status is written.
+// lifecycleRules ignore, start and end jobs.
 var lifecycleRules = []rule{
 	statemachine.On("OtherKind", func(s Observed) bool { return !s.Application.Supported }, ignore),
 	statemachine.On("Deleting", func(s Observed) bool { return s.Job.Deleting }, ignore),
-	statemachine.On("CleanUp", func(s Observed) bool {
-		return s.Job.Phase == backupsv1alpha1.BackupJobFailed && s.unfinished() && s.Snapshot.Owned && !s.Snapshot.Deleting
-	}, func(s Observed) Decision {
-		return decide.Do(action{Name: "DeleteSnapshot", Do: (*reconcileContext).deleteSnapshot}, "",
-			"deleting EtcdSnapshot %q of the failed job", s.Snapshot.Name).Requeue(0)
-	}),
+	statemachine.On("CleanUp", Observed.failedWithUnfinishedSnapshot, cleanUpSnapshot),
 	statemachine.On("Finished", func(s Observed) bool { return s.Job.Phase.Terminal() }, ignore),
-	statemachine.On("OtherDriver", func(s Observed) bool { return s.startedByOtherDriver() && !s.hasSnapshot() }, ignore),
-	statemachine.On("Window", func(s Observed) bool { return !s.started() && s.Now.Before(s.Job.NotBefore) }, func(s Observed) Decision {
-		return decide.Wait(s.Job.NotBefore.Sub(s.Now), backupsv1alpha1.ReasonWaitingForWindow,
-			"scheduled runs are spread over a window: this one starts at %s", s.Job.NotBefore.UTC().Format(time.RFC3339))
-	}),
-	statemachine.On("QueueLimit", func(s Observed) bool { return s.queued() && !s.Now.Before(s.queueEnd()) }, queueLimitExceeded),
-	statemachine.On("Queue", Observed.queued, func(s Observed) Decision { return awaitLock(s, min(recheck, s.queueEnd().Sub(s.Now))) }),
-	statemachine.On("Start", func(s Observed) bool { return !s.started() }, func(Observed) Decision {
-		return Decision{
-			Verb: statemachine.Persist, Starts: true, RequeueAfter: time.Second,
-			Reason: backupsv1alpha1.ReasonProgressing, Message: "the backup has started",
-		}
-	}),
-	statemachine.On("Succeeded", func(s Observed) bool { return s.Backup.Exists && s.Backup.Owned && s.Backup.Ready }, succeeded),
-	statemachine.On("Deadline", func(s Observed) bool { return !s.Now.Before(s.deadline()) && !s.completedInTime() }, deadlineExceeded),
+	statemachine.On("OtherDriver", Observed.belongsToOtherDriver, ignore),
+	statemachine.On("Window", Observed.isBeforeWindow, awaitWindow),
+	statemachine.On("QueueLimit", Observed.queuedTooLong, queueLimitExceeded),
+	statemachine.On("Queue", Observed.queued, awaitLockBeforeStart),
+	statemachine.On("Start", func(s Observed) bool { return !s.started() }, startJob),
+	// Succeeded precedes Deadline: a job with a Ready Backup has succeeded, however late its status is written.
+	statemachine.On("Succeeded", Observed.hasReadyBackup, succeeded),
+	statemachine.On("Deadline", Observed.missedDeadline, deadlineExceeded),
+}
+
+// failedWithUnfinishedSnapshot reports whether a failed job still has to delete its snapshot.
+func (s Observed) failedWithUnfinishedSnapshot() bool {
+	if s.Job.Phase != backupsv1alpha1.BackupJobFailed {
+		return false
+	}
+	return s.snapshotUnfinished() && s.Snapshot.Owned && !s.Snapshot.Deleting
+}
+
+// belongsToOtherDriver reports whether the driver of another strategy has started the job. Such a job is not failed
+// for its strategy, because that driver may be down only temporarily.
+func (s Observed) belongsToOtherDriver() bool {
+	startedElsewhere := s.started() && !s.Job.Claimed
+	return startedElsewhere && s.Resolution.State == UnsupportedStrategy && !s.hasSnapshot()
+}
+
+// isBeforeWindow reports whether a scheduled run has to wait for its start time within schedule.window.
+func (s Observed) isBeforeWindow() bool {
+	return !s.started() && s.Now.Before(s.Job.NotBefore)
+}
+
+func (s Observed) queuedTooLong() bool {
+	return s.queued() && s.hasReached(s.queueEnd())
+}
+
+func (s Observed) hasReadyBackup() bool {
+	return s.Backup.Exists && s.Backup.Owned && s.Backup.Ready
+}
+
+// missedDeadline reports whether the job has run out of time. A snapshot that completed before the deadline still gets
+// its Backup afterwards, because the controller may have been down.
+func (s Observed) missedDeadline() bool {
+	finishedAt := s.Snapshot.FinishedAt
+	completedInTime := s.snapshotComplete() && !finishedAt.IsZero() && finishedAt.Before(s.deadline())
+	return s.hasReached(s.deadline()) && !completedInTime
 }
 
 func ignore(Observed) Decision { return decide.Idle() }
 
-func queueLimitExceeded(s Observed) Decision {
-	return decide.Fail(backupsv1alpha1.ReasonQueueLimitExceeded, "the backup could not start within %s: %s", s.Limits.Queue, s.Queue.Ahead)
+func cleanUpSnapshot(s Observed) Decision {
+	deletion := action{Name: "DeleteSnapshot", Do: (*reconcileContext).deleteSnapshot}
+	return decide.Do(deletion, "", "deleting EtcdSnapshot %q of the failed job", s.Snapshot.Name).Requeue(0)
 }
 
-// awaitLock keeps its first message. Reporting each new holder would cost a write for every waiting job.
+func awaitWindow(s Observed) Decision {
+	return decide.Wait(s.Job.NotBefore.Sub(s.Now), backupsv1alpha1.ReasonWaitingForWindow,
+		"scheduled runs are spread over a window: this one starts at %s", s.Job.NotBefore.UTC().Format(time.RFC3339))
+}
+
+func queueLimitExceeded(s Observed) Decision {
+	return decide.Fail(backupsv1alpha1.ReasonQueueLimitExceeded,
+		"the backup could not start within %s: %s", s.Limits.Queue, s.Queue.Ahead)
+}
+
+func awaitLockBeforeStart(s Observed) Decision {
+	untilQueueEnd := s.queueEnd().Sub(s.Now)
+	return awaitLock(s, min(recheck, untilQueueEnd))
+}
+
+// awaitLock waits for the application's lock. The job keeps its first message, because reporting each new holder would
+// cost a write for every waiting job.
 func awaitLock(s Observed, requeueAfter time.Duration) Decision {
 	d := decide.Wait(requeueAfter, backupsv1alpha1.ReasonWaitingForLock,
 		"%s when the wait began; see Lease %q for the current lock holder", s.Queue.Ahead, s.Queue.Lease)
 	d.KeepMessage = true
 	return d
+}
+
+// startJob saves startedAt, before the job has any other effect.
+func startJob(Observed) Decision {
+	return Decision{
+		Verb:         statemachine.Persist,
+		Starts:       true,
+		RequeueAfter: time.Second,
+		Reason:       backupsv1alpha1.ReasonProgressing,
+		Message:      "the backup has started",
+	}
 }
 
 func succeeded(s Observed) Decision {
@@ -99,7 +157,8 @@ func deadlineExceeded(s Observed) Decision {
 		"not finished within %s of its start; last status: %s", s.Limits.Deadline, s.Job.Blocker)
 }
 
-func (p *reconcileContext) deleteSnapshot(ctx context.Context) error {
-	err := p.Delete(ctx, p.snapshot, client.Preconditions{UID: &p.snapshot.UID}, client.PropagationPolicy(metav1.DeletePropagationBackground))
+func (rc *reconcileContext) deleteSnapshot(ctx context.Context) error {
+	err := rc.Delete(ctx, rc.snapshot,
+		client.Preconditions{UID: &rc.snapshot.UID}, client.PropagationPolicy(metav1.DeletePropagationBackground))
 	return client.IgnoreNotFound(err)
 }

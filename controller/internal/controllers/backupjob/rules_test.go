@@ -301,7 +301,7 @@ func TestDecideIsTotal(t *testing.T) {
 			require.True(t, s.Backup.Owned && s.Backup.Ready)
 		}
 		if d.Action.Name == "StoreBackup" {
-			require.True(t, s.complete() && s.Snapshot.Invalid == "")
+			require.True(t, s.snapshotComplete() && s.Snapshot.Invalid == "")
 		}
 		require.NotEqual(t, "", d.Rule, "%+v", s)
 	}

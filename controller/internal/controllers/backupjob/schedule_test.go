@@ -98,7 +98,7 @@ func TestSnapshotLimitPerStore(t *testing.T) {
 	s.r.MaxRunning = 10 + s.running()
 	s.cluster("second", 3)
 	first, second, third := s.job("first"), s.jobOf("second", "second"), other.job("third")
-	running := len(snapshotsTo("https://s3.example", must(s.r.snapshots(t.Context()))))
+	running := len(snapshotsTo("https://s3.example", must(s.r.cachedSnapshots(t.Context()))))
 	s.parameters(map[string]string{"schedule.maxRunning": fmt.Sprint(1 + running)}) // left over from other tests
 	s.converge(first)
 	s.requireWaiting(first, backupsv1alpha1.ReasonSnapshotRunning, "")

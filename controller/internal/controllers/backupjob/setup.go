@@ -3,7 +3,6 @@ package backupjob
 import (
 	"context"
 
-	"k8s.io/apimachinery/pkg/api/meta"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -25,34 +24,40 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
-// SetupWithManager watches BackupJobs, their snapshots, and everything they may wait for except Secrets. It checks only once whether
-// HelmReleases and Cozystack's application API are served: the process restarts if either is installed later.
+// SetupWithManager watches BackupJobs, their snapshots, and everything they may wait for except Secrets.
+//
+// It checks only once whether HelmReleases and Cozystack's application API are served. That is enough, because the
+// process restarts if either is installed later.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	r.flux = !apis.Missing(mgr.GetRESTMapper(), fluxv2.GroupVersion.WithKind("HelmRelease"))
 	r.apps = !apis.Missing(mgr.GetRESTMapper(), location.ApplicationKind)
-	inNamespace := handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, o client.Object) []reconcile.Request {
-		return r.waitingJobs(ctx, client.InNamespace(o.GetNamespace()))
-	})
-	everywhere := handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, _ client.Object) []reconcile.Request {
-		return r.waitingJobs(ctx)
-	})
-	b := ctrl.NewControllerManagedBy(mgr).Named("backupjob").
+
+	waitingInNamespace := handler.EnqueueRequestsFromMapFunc(r.waitingJobsInNamespaceOf)
+	waitingEverywhere := handler.EnqueueRequestsFromMapFunc(r.allWaitingJobs)
+	waitingForSlot := handler.EnqueueRequestsFromMapFunc(r.nextForSlot)
+	leftQueue := enqueue.OnUpdateOrDelete(lock.BackupLeftQueue)
+	b := ctrl.NewControllerManagedBy(mgr).
+		Named("backupjob").
 		For(&backupsv1alpha1.BackupJob{}, builder.WithPredicates(isEtcdJob())).
 		Owns(&etcdv1alpha2.EtcdSnapshot{}).
-		Watches(&backupsv1alpha1.BackupJob{}, inNamespace, builder.WithPredicates(enqueue.OnUpdateOrDelete(lock.BackupLeftQueue))).
-		Watches(&etcdv1alpha2.EtcdSnapshot{}, handler.EnqueueRequestsFromMapFunc(r.nextForSlot), builder.WithPredicates(slotFreed())).
-		Watches(etcdv1alpha2.WholeCluster(), inNamespace).
-		Watches(&etcdv1alpha2.EtcdMember{}, inNamespace).
-		Watches(&backupsv1alpha1.RestoreJob{}, inNamespace).
-		Watches(&backupsv1alpha1.BackupClass{}, everywhere).
-		Watches(&strategyv1alpha1.Etcd{}, everywhere)
+		Watches(&backupsv1alpha1.BackupJob{}, waitingInNamespace, builder.WithPredicates(leftQueue)).
+		Watches(&etcdv1alpha2.EtcdSnapshot{}, waitingForSlot, builder.WithPredicates(slotFreed())).
+		Watches(etcdv1alpha2.WholeCluster(), waitingInNamespace).
+		Watches(&etcdv1alpha2.EtcdMember{}, waitingInNamespace).
+		Watches(&backupsv1alpha1.RestoreJob{}, waitingInNamespace).
+		Watches(&backupsv1alpha1.BackupClass{}, waitingEverywhere).
+		Watches(&strategyv1alpha1.Etcd{}, waitingEverywhere)
 	if r.flux {
-		b = b.Watches(fluxv2.WholeRelease(), inNamespace)
+		b = b.Watches(fluxv2.WholeRelease(), waitingInNamespace)
 	}
 	if r.Leases != nil {
 		b = b.WatchesRawSource(r.leaseSource())
 	}
-	r.lastBackups.Client, r.lastBackups.Reader, r.lastBackups.Now, r.lastBackups.Flux = r.Client, r.APIReader, r.Now, r.flux
+
+	r.lastBackups.Client = r.Client
+	r.lastBackups.Reader = r.APIReader
+	r.lastBackups.Now = r.Now
+	r.lastBackups.Flux = r.flux
 	if err := r.lastBackups.SetupWithManager(mgr); err != nil {
 		return err
 	}
@@ -66,22 +71,34 @@ func isEtcdJob() predicate.Predicate {
 	})
 }
 
-// slotFreed accepts one event per snapshot: the one that ends it. A finished snapshot that leaves the cache frees no slot.
+// slotFreed accepts the event with which a snapshot finishes, or is deleted unfinished. A finished snapshot that leaves
+// the cache frees no slot.
 func slotFreed() predicate.Predicate {
-	freed := enqueue.OnUpdateOrDelete(enqueue.Update(func(was, is *etcdv1alpha2.EtcdSnapshot) bool {
-		return inProgress(was) && !inProgress(is)
+	freed := enqueue.OnUpdateOrDelete(enqueue.Update(func(before, after *etcdv1alpha2.EtcdSnapshot) bool {
+		return inProgress(before) && !inProgress(after)
 	}))
 	freed.DeleteFunc = func(e event.DeleteEvent) bool {
-		s, ok := e.Object.(*etcdv1alpha2.EtcdSnapshot)
-		return ok && !finished(s)
+		snapshot, ok := e.Object.(*etcdv1alpha2.EtcdSnapshot)
+		return ok && !isFinalPhase(snapshot.Status.Phase)
 	}
 	return freed
 }
 
-// waitingJobs returns the cached jobs that have no snapshot yet.
+func (r *Reconciler) waitingJobsInNamespaceOf(ctx context.Context, o client.Object) []reconcile.Request {
+	return r.waitingJobs(ctx, client.InNamespace(o.GetNamespace()))
+}
+
+func (r *Reconciler) allWaitingJobs(ctx context.Context, _ client.Object) []reconcile.Request {
+	return r.waitingJobs(ctx)
+}
+
+// waitingJobs returns the cached jobs that are unfinished and have no snapshot yet.
 func (r *Reconciler) waitingJobs(ctx context.Context, options ...client.ListOption) []reconcile.Request {
-	return enqueue.Matching(ctx, r, &backupsv1alpha1.BackupJobList{}, func(job *backupsv1alpha1.BackupJob) bool {
-		return backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef) && !job.Status.Phase.Terminal() &&
-			meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionSnapshotStored) == nil
-	}, options...)
+	isWaiting := func(job *backupsv1alpha1.BackupJob) bool {
+		if !backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef) {
+			return false
+		}
+		return !job.Status.Phase.Terminal() && !snapshotWasRequested(job)
+	}
+	return enqueue.Matching(ctx, r, &backupsv1alpha1.BackupJobList{}, isWaiting, options...)
 }

@@ -2,8 +2,7 @@ package backupjob
 
 import (
 	"context"
-	"maps"
-	"slices"
+	"fmt"
 	"sync"
 	"time"
 
@@ -11,93 +10,159 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
 // reservationTTL is when a reservation expires if its snapshot never appears in the cache.
 const reservationTTL = time.Minute
 
-// slotTTL is how long a snapshot keeps its slot. A large or stuck snapshot can take 30 minutes, and ten of those must not block all other
-// backups for that long.
+// slotTTL is how long a snapshot keeps its slot. A large or stuck snapshot can take 30 minutes, and ten such snapshots
+// must not block all other backups for that long.
 const slotTTL = 10 * time.Minute
 
-// slowAfter is when a snapshot counts as slow. Tenants with an unresponsive store must not take all slots.
+// slowAfter is the age from which a snapshot counts as slow when slots are counted. Slow snapshots cannot take all
+// slots, so that tenants with an unresponsive store do not block the others.
 const slowAfter = time.Minute
 
-// slots enforces the limits for jobs that start at the same time, by remembering the snapshots that are not in the cache yet.
+// slots enforces the limits on concurrent snapshots. The cache alone would let jobs that start at the same time exceed
+// them, so slots also remembers a reservation for each snapshot that is not in the cache yet.
 type slots struct {
-	mu      sync.Mutex
-	pending map[types.NamespacedName]reservation
+	mu sync.Mutex
+	// reservations has the names of the snapshots as its keys.
+	reservations map[types.NamespacedName]reservation
 }
 
 type reservation struct {
-	at    time.Time
-	store string // the S3 endpoint, if the job's class limits the snapshots to it
+	madeAt time.Time
+	// store is the S3 endpoint, if the job's class limits the snapshots to that endpoint.
+	store string
 }
 
-// observe sets the number of slots that snapshots other than own take, in all and for the job's store. With reserve, it also takes a
-// slot unless a limit is reached. It lists under the mutex: an older list could miss a snapshot whose reservation was just dropped.
-func (t *slots) observe(own types.NamespacedName, s *Observed, reserve bool, list func() ([]etcdv1alpha2.EtcdSnapshot, error)) error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+// anyStore makes countTaken count the reservations of all stores.
+const anyStore = ""
+
+// countSlots sets in s.Queue how many slots other snapshots take.
+func (r *Reconciler) countSlots(ctx context.Context, own types.NamespacedName, s *Observed) error {
+	list := func() ([]etcdv1alpha2.EtcdSnapshot, error) { return r.cachedSnapshots(ctx) }
+	return r.slots.observe(own, s, false, list)
+}
+
+// reserveSlot is like countSlots, and also reserves a slot for the job's own snapshot. If s.slotsFull is true
+// afterwards, no slot was free.
+func (r *Reconciler) reserveSlot(ctx context.Context, own types.NamespacedName, s *Observed) error {
+	list := func() ([]etcdv1alpha2.EtcdSnapshot, error) { return r.cachedSnapshots(ctx) }
+	return r.slots.observe(own, s, true, list)
+}
+
+// cachedSnapshots returns the snapshots of BackupJobs that are in progress or have recently finished. They are the
+// cache's own objects, and must not be modified.
+func (r *Reconciler) cachedSnapshots(ctx context.Context) ([]etcdv1alpha2.EtcdSnapshot, error) {
+	var list etcdv1alpha2.EtcdSnapshotList
+	ofBackupJobs := client.HasLabels{backupsv1alpha1.LabelBackupJobNamespace}
+	if err := r.List(ctx, &list, ofBackupJobs, client.UnsafeDisableDeepCopy); err != nil {
+		return nil, fmt.Errorf("list EtcdSnapshots: %w", err)
+	}
+	return list.Items, nil
+}
+
+// observe sets in s.Queue how many slots the snapshots other than own take, in total and for the job's store. If
+// reserve is true, it also reserves a slot for own, unless a limit is reached.
+func (sl *slots) observe(
+	own types.NamespacedName, s *Observed, reserve bool, list func() ([]etcdv1alpha2.EtcdSnapshot, error),
+) error {
+	sl.mu.Lock()
+	defer sl.mu.Unlock()
+
+	// The snapshots are listed under the mutex. An older list could miss a snapshot whose reservation another job has
+	// just dropped.
 	cached, err := list()
 	if err != nil {
 		return err
 	}
-	for i := range cached {
-		delete(t.pending, client.ObjectKeyFromObject(&cached[i]))
+	sl.dropReservations(cached, s.Now)
+
+	s.Queue.Running = sl.countTaken(own, cached, anyStore, s.Limits.MaxRunning, s.Now)
+	store := s.Queue.Store
+	if s.Limits.MaxPerStore > 0 {
+		s.Queue.RunningToStore = sl.countTaken(own, snapshotsTo(store, cached), store, s.Limits.MaxPerStore, s.Now)
 	}
-	maps.DeleteFunc(t.pending, func(_ types.NamespacedName, p reservation) bool { return s.Now.Sub(p.at) > reservationTTL })
-	s.Queue.Running = t.taken(own, cached, "", s.Limits.MaxRunning, s.Now)
-	if limit, store := s.Limits.MaxPerStore, s.Queue.Store; limit > 0 {
-		s.Queue.RunningToStore = t.taken(own, snapshotsTo(store, cached), store, limit, s.Now)
-	}
+
 	if reserve && !s.slotsFull() {
-		if t.pending == nil {
-			t.pending = map[types.NamespacedName]reservation{}
+		if sl.reservations == nil {
+			sl.reservations = map[types.NamespacedName]reservation{}
 		}
-		t.pending[own] = reservation{s.Now, s.Queue.Store}
+		sl.reservations[own] = reservation{madeAt: s.Now, store: store}
 	}
 	return nil
 }
 
-func (r *Reconciler) countSlots(ctx context.Context, own types.NamespacedName, s *Observed, reserve bool) error {
-	return r.slots.observe(own, s, reserve, func() ([]etcdv1alpha2.EtcdSnapshot, error) { return r.snapshots(ctx) })
+// dropReservations deletes the reservations that have expired, or whose snapshots have appeared in the cache. The
+// caller must hold the mutex.
+func (sl *slots) dropReservations(cached []etcdv1alpha2.EtcdSnapshot, now time.Time) {
+	for i := range cached {
+		delete(sl.reservations, client.ObjectKeyFromObject(&cached[i]))
+	}
+	for name, reserved := range sl.reservations {
+		if now.Sub(reserved.madeAt) > reservationTTL {
+			delete(sl.reservations, name)
+		}
+	}
 }
 
-// taken counts the cached snapshots that hold a slot, and the reservations for a store, or for any store if that is empty.
-func (t *slots) taken(own types.NamespacedName, cached []etcdv1alpha2.EtcdSnapshot, store string, limit int, now time.Time) int {
-	quick, slow := 0, 0
+// countTaken returns how many slots the given snapshots and the reservations for a store take, without own. The caller
+// must hold the mutex.
+func (sl *slots) countTaken(
+	own types.NamespacedName, cached []etcdv1alpha2.EtcdSnapshot, store string, limit int, now time.Time,
+) int {
+	var recent, slow int
 	for i := range cached {
-		switch age := now.Sub(cached[i].CreationTimestamp.Time); {
-		case !inProgress(&cached[i]) || client.ObjectKeyFromObject(&cached[i]) == own || age >= slotTTL:
-		case age >= slowAfter:
+		snapshot := &cached[i]
+		age := now.Sub(snapshot.CreationTimestamp.Time)
+		holdsSlot := inProgress(snapshot) && age < slotTTL
+		if !holdsSlot || client.ObjectKeyFromObject(snapshot) == own {
+			continue
+		}
+		if age >= slowAfter {
 			slow++
-		default:
-			quick++
+		} else {
+			recent++
 		}
 	}
-	for name, p := range t.pending {
-		if name != own && (store == "" || p.store == store) {
-			quick++
+	for name, reserved := range sl.reservations {
+		forStore := store == anyStore || reserved.store == store
+		if forStore && name != own {
+			recent++
 		}
 	}
-	return quick + min(slow, limit-fastSlots(limit))
+
+	maxSlow := limit - fastSlots(limit)
+	return recent + min(slow, maxSlow)
 }
 
 // fastSlots returns how many slots slow snapshots cannot take: a fifth, and at least one if the limit is two or more.
 func fastSlots(limit int) int { return (limit + 3) / 5 }
 
 // release frees the slot of a snapshot that was not created.
-func (t *slots) release(own types.NamespacedName) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	delete(t.pending, own)
+func (sl *slots) release(own types.NamespacedName) {
+	sl.mu.Lock()
+	defer sl.mu.Unlock()
+	delete(sl.reservations, own)
 }
 
+// inProgress reports whether a snapshot has not finished, and is not being deleted.
+func inProgress(snapshot *etcdv1alpha2.EtcdSnapshot) bool {
+	return snapshot.DeletionTimestamp.IsZero() && !isFinalPhase(snapshot.Status.Phase)
+}
+
+// snapshotsTo returns the snapshots that are uploaded to an S3 endpoint.
 func snapshotsTo(endpoint string, snapshots []etcdv1alpha2.EtcdSnapshot) []etcdv1alpha2.EtcdSnapshot {
-	return slices.DeleteFunc(slices.Clone(snapshots), func(s etcdv1alpha2.EtcdSnapshot) bool {
-		d, ok := backupstrategy.DestinationOf(s.Spec)
-		return !ok || d.Endpoint != endpoint
-	})
+	var found []etcdv1alpha2.EtcdSnapshot
+	for i := range snapshots {
+		destination, ok := backupstrategy.DestinationOf(snapshots[i].Spec)
+		if ok && destination.Endpoint == endpoint {
+			found = append(found, snapshots[i])
+		}
+	}
+	return found
 }

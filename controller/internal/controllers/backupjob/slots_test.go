@@ -11,17 +11,17 @@ import (
 )
 
 // reserve takes a slot for a job without a limit per store.
-func (t *slots) reserve(
+func (sl *slots) reserve(
 	own types.NamespacedName, limit int, now time.Time, list func() ([]etcdv1alpha2.EtcdSnapshot, error),
 ) (bool, error) {
 	s := Observed{Now: now, Limits: Limits{MaxRunning: limit}}
-	err := t.observe(own, &s, true, list)
+	err := sl.observe(own, &s, true, list)
 	return !s.slotsFull(), err
 }
 
-func (t *slots) count(own types.NamespacedName, cached []etcdv1alpha2.EtcdSnapshot, limit int, now time.Time) int {
+func (sl *slots) count(own types.NamespacedName, cached []etcdv1alpha2.EtcdSnapshot, limit int, now time.Time) int {
 	s := Observed{Now: now, Limits: Limits{MaxRunning: limit}}
-	_ = t.observe(own, &s, false, func() ([]etcdv1alpha2.EtcdSnapshot, error) { return cached, nil })
+	_ = sl.observe(own, &s, false, func() ([]etcdv1alpha2.EtcdSnapshot, error) { return cached, nil })
 	return s.Queue.Running
 }
 

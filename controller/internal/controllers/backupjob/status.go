@@ -16,10 +16,23 @@ import (
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupjobs/status,verbs=patch
 
-// onActionError fails a job past its deadline if the API server forbids its Backup, even if the snapshot completed in time. Retrying does
-// not get past a quota or a policy.
+// statusFields returns the fields of a job's status that the state machine writes.
+func statusFields(job *backupsv1alpha1.BackupJob) statemachine.Status {
+	return statemachine.Status{
+		Phase:       (*string)(&job.Status.Phase),
+		Phases:      statemachine.JobPhases,
+		StartedAt:   &job.Status.StartedAt,
+		CompletedAt: &job.Status.CompletedAt,
+		Message:     &job.Status.Message,
+		Conditions:  &job.Status.Conditions,
+	}
+}
+
+// onActionError fails a job that is past its deadline if the API server forbids its Backup. The deadline does not
+// otherwise apply to a snapshot that completed in time, but retrying does not get past a quota or a policy.
 func onActionError(s Observed, _ *reconcileContext, d Decision, err error) (Decision, bool) {
-	if d.Detail != StageStored || !apierrors.IsForbidden(err) || s.Now.Before(s.deadline()) {
+	backupForbidden := d.Detail == StageStored && apierrors.IsForbidden(err)
+	if !backupForbidden || s.Now.Before(s.deadline()) {
 		return d, false
 	}
 	s.Job.Blocker = err.Error()
@@ -28,7 +41,8 @@ func onActionError(s Observed, _ *reconcileContext, d Decision, err error) (Deci
 
 // onObserveError reports a read error in the status of an unfinished job.
 func onObserveError(s Observed, err error) (Decision, bool) {
-	return decide.Wait(0, backupsv1alpha1.ReasonRetrying, "%s", err), !s.Job.Phase.Terminal()
+	unfinished := !s.Job.Phase.Terminal()
+	return decide.Wait(0, backupsv1alpha1.ReasonRetrying, "%s", err), unfinished
 }
 
 // observeDeadline returns when a job fails if its state cannot be read.
@@ -39,17 +53,23 @@ func observeDeadline(_ *backupsv1alpha1.BackupJob, s Observed) time.Time {
 	return s.queueEnd()
 }
 
-// abandon fails a job whose state still cannot be read at its deadline. A deleted job needs no cleanup.
-func abandon(s Observed, _ *reconcileContext, u statemachine.Unreadable) (Decision, bool) {
-	cause := backupsv1alpha1.ReasonRetrying + ": " + u.Err.Error()
-	s.Queue.Ahead, s.Job.Blocker = cause, cause
+// abandon fails a job whose state still cannot be read at its deadline. It does nothing for a deleted job, which needs
+// no cleanup.
+func abandon(s Observed, _ *reconcileContext, unreadable statemachine.Unreadable) (Decision, bool) {
+	mustFail := unreadable.Expired && !unreadable.Ended
+
+	// The read error takes the place of the blocker in the job's final message.
+	cause := backupsv1alpha1.ReasonRetrying + ": " + unreadable.Err.Error()
 	if !s.started() {
-		return queueLimitExceeded(s), u.Expired && !u.Ended
+		s.Queue.Ahead = cause
+		return queueLimitExceeded(s), mustFail
 	}
-	return deadlineExceeded(s), u.Expired && !u.Ended
+	s.Job.Blocker = cause
+	return deadlineExceeded(s), mustFail
 }
 
-// requeueDeadline returns the deadline of a started job, when it is reconciled even without an event.
+// requeueDeadline returns when a job is reconciled at the latest, even without an event. That is the deadline of a
+// started job, and zero for any other.
 func (s Observed) requeueDeadline() time.Time {
 	if !s.started() {
 		return time.Time{}
@@ -58,66 +78,96 @@ func (s Observed) requeueDeadline() time.Time {
 }
 
 // updateStatus sets the conditions for the decision's stage, and backupRef on success.
-func updateStatus(job *backupsv1alpha1.BackupJob, s Observed, _ *reconcileContext, d Decision, c status.Conditions) {
-	if d.Verb == statemachine.Succeed && d.Reason != backupsv1alpha1.ReasonClusterParked {
+func updateStatus(
+	job *backupsv1alpha1.BackupJob, s Observed, _ *reconcileContext, d Decision, conditions status.Conditions,
+) {
+	if d.Verb == statemachine.Succeed && !isSkipped(d) {
 		job.Status.BackupRef = &corev1.LocalObjectReference{Name: s.Backup.Name}
 	}
-	if meta.FindStatusCondition(*c.List, backupsv1alpha1.ConditionResolved) == nil { // identifies the job as ours from its first status
-		c.Set(backupsv1alpha1.ConditionResolved, metav1.ConditionUnknown, backupsv1alpha1.ReasonProgressing,
+	setResolved(d, conditions)
+	setSnapshotStored(d, conditions)
+}
+
+// isSkipped reports whether a successful decision skips the run without a Backup, because the etcd is scaled to zero.
+func isSkipped(d Decision) bool {
+	return d.Reason == backupsv1alpha1.ReasonClusterParked
+}
+
+func setResolved(d Decision, conditions status.Conditions) {
+	// The condition identifies the job as ours, so the very first status has to include it.
+	if meta.FindStatusCondition(*conditions.List, backupsv1alpha1.ConditionResolved) == nil {
+		conditions.Set(backupsv1alpha1.ConditionResolved, metav1.ConditionUnknown, backupsv1alpha1.ReasonProgressing,
 			"class and strategy have not been resolved yet")
 	}
-	switch d.Detail {
-	case StageNone:
-		return
-	case StageResolving:
-		c.Set(backupsv1alpha1.ConditionResolved, metav1.ConditionFalse, d.Reason, "%s", d.Message)
+	if d.Detail == StageNone {
 		return
 	}
-	c.Set(backupsv1alpha1.ConditionResolved, metav1.ConditionTrue, backupsv1alpha1.ReasonSucceeded,
+	if d.Detail == StageResolving {
+		conditions.Set(backupsv1alpha1.ConditionResolved, metav1.ConditionFalse, d.Reason, "%s", d.Message)
+		return
+	}
+	conditions.Set(backupsv1alpha1.ConditionResolved, metav1.ConditionTrue, backupsv1alpha1.ReasonSucceeded,
 		"class, strategy and destination are valid")
-	switch {
-	case d.Err != nil: // the snapshot or the Backup could not be created
-	case d.Detail == StageSnapshot, d.Detail == StageInProgress:
-		c.Set(backupsv1alpha1.ConditionSnapshotStored, metav1.ConditionFalse, d.Reason, "%s", d.Message)
-	case d.Detail == StageStored:
-		c.Set(backupsv1alpha1.ConditionSnapshotStored, metav1.ConditionTrue, backupsv1alpha1.ReasonSnapshotStored,
-			"the snapshot is stored and its artifact is valid")
+}
+
+func setSnapshotStored(d Decision, conditions status.Conditions) {
+	if d.Err != nil {
+		// The snapshot or the Backup could not be created, so the job has not reached the decision's stage.
+		return
+	}
+	switch d.Detail {
+	case StageSnapshot, StageInProgress:
+		conditions.Set(backupsv1alpha1.ConditionSnapshotStored, metav1.ConditionFalse, d.Reason, "%s", d.Message)
+	case StageStored:
+		conditions.Set(backupsv1alpha1.ConditionSnapshotStored, metav1.ConditionTrue,
+			backupsv1alpha1.ReasonSnapshotStored, "the snapshot is stored and its artifact is valid")
 	}
 }
 
-// report emits the events and metrics for a saved status.
-func (r *Reconciler) report(before, after *backupsv1alpha1.BackupJob, p *reconcileContext, d Decision, changed bool) {
+// afterStatusPatch emits the events and metrics for a status that has changed. It also tells the store of locks when
+// a job has ended.
+func (r *Reconciler) afterStatusPatch(
+	before, after *backupsv1alpha1.BackupJob, rc *reconcileContext, d Decision, changed bool,
+) {
 	if !changed {
 		return
 	}
 	if after.Status.Phase.Terminal() {
 		r.Locks.MarkEnded(after.Namespace, after.Spec.ApplicationRef.Name, after.UID)
 	}
+
 	switch after.Status.Phase {
 	case backupsv1alpha1.BackupJobSucceeded:
-		if d.Reason == backupsv1alpha1.ReasonClusterParked {
-			return // the run was skipped
+		if isSkipped(d) {
+			return
 		}
-		r.lastBackups.Succeeded(after, p.snapshot)
+		r.lastBackups.Succeeded(after, rc.snapshot)
 		metrics.BackupJobs.WithLabelValues(after.Namespace, metrics.Succeeded).Inc()
 		metrics.BackupSeconds.Observe(after.Status.CompletedAt.Sub(after.Status.StartedAt.Time).Seconds())
-		r.event(after, corev1.EventTypeNormal, d)
+		r.emitEvent(after, corev1.EventTypeNormal, d)
 	case backupsv1alpha1.BackupJobFailed:
 		metrics.BackupJobs.WithLabelValues(after.Namespace, metrics.Failed).Inc()
-		r.event(after, corev1.EventTypeWarning, d)
+		r.emitEvent(after, corev1.EventTypeWarning, d)
 	default:
-		if d.Verb == statemachine.Wait && isBlocked(d) && status.ReadyReason(before.Status.Conditions) != d.Reason {
-			r.event(after, corev1.EventTypeWarning, d)
+		newWait := d.Verb == statemachine.Wait && status.ReadyReason(before.Status.Conditions) != d.Reason
+		if newWait && isBlocked(d) {
+			r.emitEvent(after, corev1.EventTypeWarning, d)
 		}
 	}
 }
 
-// isBlocked reports whether a wait deserves a Warning. Waiting in a queue, or for a snapshot that is not slow, does not.
+// isBlocked reports whether a wait deserves a Warning. Waiting in a queue is normal, and so is waiting for a snapshot
+// that is not slow.
 func isBlocked(d Decision) bool {
-	return d.Detail != StageInProgress && d.Reason != backupsv1alpha1.ReasonWaitingForWindow &&
-		d.Reason != backupsv1alpha1.ReasonWaitingForLock && d.Reason != backupsv1alpha1.ReasonWaitingForSlot
+	switch d.Reason {
+	case backupsv1alpha1.ReasonWaitingForWindow,
+		backupsv1alpha1.ReasonWaitingForLock,
+		backupsv1alpha1.ReasonWaitingForSlot:
+		return false
+	}
+	return d.Detail != StageInProgress
 }
 
-func (r *Reconciler) event(job *backupsv1alpha1.BackupJob, kind string, d Decision) {
-	r.Events.Eventf(job, nil, kind, d.Reason, "Backup", "%s", statemachine.EventNote(d.Message))
+func (r *Reconciler) emitEvent(job *backupsv1alpha1.BackupJob, eventType string, d Decision) {
+	r.Events.Eventf(job, nil, eventType, d.Reason, "Backup", "%s", statemachine.EventNote(d.Message))
 }

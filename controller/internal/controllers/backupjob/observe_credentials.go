@@ -1,0 +1,68 @@
+package backupjob
+
+import (
+	"context"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+)
+
+// observeCredentials checks the Secret with the S3 credentials. If the platform provides that Secret, it first copies
+// it to the job's namespace, or refreshes the copy.
+func (r *Reconciler) observeCredentials(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
+	facts := &o.state.Credentials
+	facts.Name = o.destination.CredentialsSecretName
+	facts.Purpose = "the S3 credentials"
+	facts.State = CredentialsMissing
+
+	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: job.Namespace, Name: facts.Name}}
+	if err := o.secrets.Get(ctx, client.ObjectKeyFromObject(secret), secret); client.IgnoreNotFound(err) != nil {
+		return fmt.Errorf("read Secret %q: %w", facts.Name, err)
+	}
+	if err := r.Credentials.RefreshSecret(ctx, o.secrets, secret, o.destination); err != nil {
+		facts.Message = err.Error()
+		return nil //nolint:nilerr // reported in the status
+	}
+	exists := secret.ResourceVersion != ""
+	if !exists {
+		return nil
+	}
+
+	if key, problem := backupstrategy.CredentialsProblem(secret.Data); problem != "" {
+		facts.State = CredentialsInvalid
+		facts.Message = fmt.Sprintf("key %s %s", key, problem)
+		return nil
+	}
+	facts.State = CredentialsUsable
+	return nil
+}
+
+// observeRootPassword checks the root password Secret of a cluster with spec.auth. Without that Secret, the operator
+// silently fails to enable authentication, which every snapshot waits for. And if authentication is already enabled,
+// the snapshot's Pod cannot start.
+func observeRootPassword(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
+	auth := o.cluster.Spec.Auth
+	authEnabled := auth != nil && auth.Enabled
+	if !authEnabled || auth.RootCredentialsSecretRef == nil {
+		return nil
+	}
+	facts := &o.state.Credentials
+	facts.Name = auth.RootCredentialsSecretRef.Name
+	facts.Purpose = "the etcd root password (spec.auth of the EtcdCluster)"
+
+	secret := &corev1.Secret{}
+	if err := o.secrets.Get(ctx, client.ObjectKey{Namespace: job.Namespace, Name: facts.Name}, secret); err != nil {
+		facts.State = CredentialsMissing
+		return wrapUnlessNotFound(err, "read Secret %q", facts.Name)
+	}
+	if len(secret.Data[corev1.BasicAuthPasswordKey]) == 0 {
+		facts.State = CredentialsInvalid
+		facts.Message = "key " + corev1.BasicAuthPasswordKey + " is missing or empty: set it"
+	}
+	return nil
+}
