@@ -18,17 +18,19 @@ import (
 )
 
 const (
+	// pageSize bounds the memory for listing jobs and snapshots.
 	pageSize = 500
-	// writers is low, to leave API server capacity for running jobs.
-	writers = 4
+	// concurrentWrites is low, to leave API server capacity for running jobs.
+	concurrentWrites = 4
 	// retryDelay is the delay after a failed attempt.
 	retryDelay = 10 * time.Second
 )
 
-// Backfill labels, in the background, the jobs that finished under a controller version that did not label them. Until it is done, the
-// informers drop those jobs from their lists, because years of backups would not fit in memory.
+// Backfill labels, in the background, the jobs that finished under a controller version that did not label them. Until
+// it is done, the informers drop those jobs from their lists, because years of backups would not fit in memory.
 type Backfill struct {
-	started    time.Time // the common cutoff for dropping and for labelling
+	// started is the time by which a job counts as old. Dropping and labelling both use it, so they agree on the jobs.
+	started    time.Time
 	reader     client.Reader
 	writer     client.Client
 	retryDelay time.Duration
@@ -36,61 +38,83 @@ type Backfill struct {
 }
 
 // NewBackfill returns a Backfill. Call it before creating the manager, whose cache must use NewInformer.
-func NewBackfill(now time.Time) *Backfill { return &Backfill{started: now, retryDelay: retryDelay} }
+func NewBackfill(now time.Time) *Backfill {
+	return &Backfill{started: now, retryDelay: retryDelay}
+}
 
 // SetupWithManager runs the backfill on the leader.
-func (c *Backfill) SetupWithManager(mgr ctrl.Manager) error {
-	c.reader, c.writer = mgr.GetAPIReader(), mgr.GetClient()
-	return mgr.Add(c)
+func (b *Backfill) SetupWithManager(mgr ctrl.Manager) error {
+	b.reader = mgr.GetAPIReader()
+	b.writer = mgr.GetClient()
+	return mgr.Add(b)
 }
 
 // Start implements manager.Runnable. It retries until all jobs are labelled.
-func (c *Backfill) Start(ctx context.Context) error {
-	began, count, logger := time.Now(), 0, log.FromContext(ctx)
-	// The only possible error is the cancellation at shutdown.
-	_ = wait.Backoff{Duration: c.retryDelay}.DelayFunc().Until(ctx, true, true, func(ctx context.Context) (bool, error) {
-		n, err := c.labelAll(ctx)
-		count += n
-		if err == nil || meta.IsNoMatchError(err) { // without the CRD there is nothing to label
-			c.done.Store(true)
-			if count > 0 {
-				logger.Info("labelled old BackupJobs as finished", "count", count, "took", time.Since(began).Round(time.Millisecond).String())
+func (b *Backfill) Start(ctx context.Context) error {
+	logger := log.FromContext(ctx)
+	began := time.Now()
+	total := 0
+
+	attempt := func(ctx context.Context) (done bool, _ error) {
+		count, err := b.labelOldJobs(ctx)
+		total += count
+		// If the CRD is not installed, there is nothing to label.
+		if err != nil && !meta.IsNoMatchError(err) {
+			if ctx.Err() == nil {
+				logger.Error(err, "cannot label old BackupJobs as finished; retrying", "done", total)
 			}
-		} else if ctx.Err() == nil {
-			logger.Error(err, "cannot label old BackupJobs as finished; retrying", "done", count)
+			return false, nil
 		}
-		return c.done.Load(), nil
-	})
+
+		b.done.Store(true)
+		if total > 0 {
+			took := time.Since(began).Round(time.Millisecond)
+			logger.Info("labelled old BackupJobs as finished", "count", total, "took", took.String())
+		}
+		return true, nil
+	}
+
+	// The first attempt starts immediately, and the delay counts from the end of an attempt. The only possible error
+	// is the cancellation at shutdown.
+	_ = wait.Backoff{Duration: b.retryDelay}.DelayFunc().Until(ctx, true, true, attempt)
 	return nil
 }
 
-// labelAll labels the succeeded jobs and their snapshots. Failed jobs are left to the Reconciler: they are few, and may need cleanup.
-func (c *Backfill) labelAll(ctx context.Context) (int, error) {
+// labelOldJobs labels the old jobs and their snapshots. It returns how many jobs it has tried to label.
+func (b *Backfill) labelOldJobs(ctx context.Context) (int, error) {
+	unlabelled := client.MatchingLabelsSelector{Selector: finishedLabelSelector(selection.DoesNotExist)}
 	count := 0
-	for next := ""; ; {
+	nextPage := ""
+	for {
 		page := &backupsv1alpha1.BackupJobList{}
-		selected := client.MatchingLabelsSelector{Selector: selector(selection.DoesNotExist)}
-		if err := c.reader.List(ctx, page, selected, client.Limit(pageSize), client.Continue(next)); err != nil {
+		if err := b.reader.List(ctx, page, unlabelled, client.Limit(pageSize), client.Continue(nextPage)); err != nil {
 			return count, err
 		}
+
 		group, groupCtx := errgroup.WithContext(ctx)
-		group.SetLimit(writers)
+		group.SetLimit(concurrentWrites)
 		for i := range page.Items {
-			if job := &page.Items[i]; c.oldJob(job) {
+			if job := &page.Items[i]; b.isOldJob(job) {
 				count++
-				group.Go(func() error { return markFinished(groupCtx, c.writer, job, true) })
+				group.Go(func() error { return labelJobAndSnapshot(groupCtx, b.writer, job) })
 			}
 		}
 		if err := group.Wait(); err != nil {
 			return count, err
 		}
-		if next = page.Continue; next == "" {
+
+		nextPage = page.Continue
+		if nextPage == "" {
 			return count, nil
 		}
 	}
 }
 
-func (c *Backfill) oldJob(job *backupsv1alpha1.BackupJob) bool {
-	return backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef) &&
-		job.Status.Phase == backupsv1alpha1.BackupJobSucceeded && remainingGrace(job, c.started) <= 0
+// isOldJob reports whether the backfill labels a job: it is a succeeded job of an etcd, and its grace period was over
+// when the controller started. Failed jobs are left to the Reconciler, because they are few and may need cleanup.
+func (b *Backfill) isOldJob(job *backupsv1alpha1.BackupJob) bool {
+	if !backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef) {
+		return false
+	}
+	return job.Status.Phase == backupsv1alpha1.BackupJobSucceeded && remainingGrace(job, b.started) <= 0
 }

@@ -21,41 +21,66 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
-// setupCopies removes the label from BackupJobs that were created from the manifest of a finished job. They have to run, but the label
-// hides them from the cache. A copy is recognized by the label's value, which is the UID of the original.
+// setupCopies adds the controller that removes the label from copies. A copy is a BackupJob that was created from the
+// manifest of a finished job. It has to run, but the label that it has inherited hides it from the manager's cache.
 func (r *Reconciler) setupCopies(mgr ctrl.Manager) error {
-	labelled := cache.ByObject{Label: selector(selection.Exists), Transform: identityOnly}
-	kinds := &StartupMapper{}
-	c, err := cluster.New(mgr.GetConfig(), func(o *cluster.Options) {
-		o.Scheme, o.HTTPClient, o.MapperProvider = mgr.GetScheme(), mgr.GetHTTPClient(), kinds.Provide
-		o.Cache.ByObject = map[client.Object]cache.ByObject{&backupsv1alpha1.BackupJob{}: labelled}
-	})
-	kinds.CacheCreated()
-	if err == nil {
-		err = mgr.Add(c)
-	}
+	labelledJobs, err := addLabelledJobsCache(mgr)
 	if err != nil {
 		return fmt.Errorf("set up the cache of finished BackupJobs: %w", err)
 	}
-	copied := predicate.NewTypedPredicateFuncs(func(o *metav1.PartialObjectMetadata) bool { return o.Labels != nil })
-	enqueue := &handler.TypedEnqueueRequestForObject[*metav1.PartialObjectMetadata]{}
-	b := ctrl.NewControllerManagedBy(mgr).Named("shelf-copies").
-		WatchesRawSource(source.Kind(c.GetCache(), apis.Metadata(jobs), enqueue, copied))
-	unlabel := reconcile.Func(func(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
-		return reconcile.Result{}, label(ctx, r.Client, jobs, request.NamespacedName, "null")
+
+	// In that cache, only copies keep their labels: see keepIdentityOnly.
+	isCopy := predicate.NewTypedPredicateFuncs(func(job *metav1.PartialObjectMetadata) bool {
+		return job.Labels != nil
 	})
-	return ratelimit.Complete(b, controller.Options{}, unlabel, r.Wrap)
+	enqueueJob := &handler.TypedEnqueueRequestForObject[*metav1.PartialObjectMetadata]{}
+	b := ctrl.NewControllerManagedBy(mgr).
+		Named("shelf-copies").
+		WatchesRawSource(source.Kind(labelledJobs, apis.Metadata(jobKind), enqueueJob, isCopy))
+	return ratelimit.Complete(b, controller.Options{}, reconcile.Func(r.unlabelCopy), r.Wrap)
 }
 
-// identityOnly strips a job to its identity, plus its labels if it is a copy. There may be years of jobs.
-func identityOnly(o any) (any, error) {
+func (r *Reconciler) unlabelCopy(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
+	return reconcile.Result{}, patchFinishedLabel(ctx, r.Client, jobKind, request.NamespacedName, "null")
+}
+
+// addLabelledJobsCache adds a second cache to the manager, for the jobs that the manager's own cache excludes.
+func addLabelledJobsCache(mgr ctrl.Manager) (cache.Cache, error) {
+	mapper := &StartupMapper{}
+	labelled, err := cluster.New(mgr.GetConfig(), func(options *cluster.Options) {
+		options.Scheme = mgr.GetScheme()
+		options.HTTPClient = mgr.GetHTTPClient()
+		options.MapperProvider = mapper.Provide
+		options.Cache.ByObject = map[client.Object]cache.ByObject{
+			&backupsv1alpha1.BackupJob{}: {Label: finishedLabelSelector(selection.Exists), Transform: keepIdentityOnly},
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	mapper.CacheCreated()
+
+	if err := mgr.Add(labelled); err != nil {
+		return nil, err
+	}
+	return labelled.GetCache(), nil
+}
+
+// keepIdentityOnly strips a labelled job to its identity, because there may be years of jobs. Only a copy also keeps
+// its labels. A copy is recognized by the label's value, which is the UID of the original and not its own.
+func keepIdentityOnly(o any) (any, error) {
 	job, ok := o.(*metav1.PartialObjectMetadata)
 	if !ok {
 		return o, nil
 	}
-	kept := apis.Metadata(jobs)
-	kept.Namespace, kept.Name, kept.UID, kept.ResourceVersion = job.Namespace, job.Name, job.UID, job.ResourceVersion
-	if job.Labels[backupsv1alpha1.LabelFinished] != string(job.UID) {
+
+	kept := apis.Metadata(jobKind)
+	kept.Namespace = job.Namespace
+	kept.Name = job.Name
+	kept.UID = job.UID
+	kept.ResourceVersion = job.ResourceVersion
+	isCopy := job.Labels[backupsv1alpha1.LabelFinished] != string(job.UID)
+	if isCopy {
 		kept.Labels = job.Labels
 	}
 	return kept, nil

@@ -13,53 +13,69 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// NewInformer returns an informer that lists BackupJobs and EtcdSnapshots in pages and drops the finished ones from each page, so that
-// they are never all in memory at once.
-func (c *Backfill) NewInformer(
+// NewInformer returns an informer for the manager's cache. For BackupJobs and EtcdSnapshots, the informer lists in
+// pages and drops the old objects from each page, so that they are never all in memory at once.
+func (b *Backfill) NewInformer(
 	lw toolscache.ListerWatcher, o runtime.Object, resync time.Duration, indexers toolscache.Indexers,
 ) toolscache.SharedIndexInformer {
 	switch o.(type) {
 	case *backupsv1alpha1.BackupJob, *etcdv1alpha2.EtcdSnapshot:
-		all := toolscache.ToListerWatcherWithContext(lw)
-		lw = pagedListWatch{&toolscache.ListWatch{
-			WatchFuncWithContext: all.WatchWithContext,
-			ListWithContextFunc: func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
-				o.Limit, o.ResourceVersion, o.ResourceVersionMatch = pageSize, "", "" // only lists of the latest state are paginated
-				list, err := all.ListWithContext(ctx, o)
-				if err == nil {
-					c.filter(list)
-				}
-				return list, err
-			},
-		}}
+		lw = b.withFilteredPages(toolscache.ToListerWatcherWithContext(lw))
 	}
 	return toolscache.NewSharedIndexInformer(lw, o, resync, indexers)
+}
+
+// withFilteredPages wraps a ListerWatcher so that it lists in pages, and filters each page.
+func (b *Backfill) withFilteredPages(unfiltered toolscache.ListerWatcherWithContext) pagedListWatch {
+	listPage := func(ctx context.Context, options metav1.ListOptions) (runtime.Object, error) {
+		// The API server paginates only lists of the latest state, which are those without a resource version.
+		options.ResourceVersion = ""
+		options.ResourceVersionMatch = ""
+		options.Limit = pageSize
+		page, err := unfiltered.ListWithContext(ctx, options)
+		if err != nil {
+			return page, err
+		}
+		b.filterPage(page)
+		return page, nil
+	}
+	return pagedListWatch{ListWatch: &toolscache.ListWatch{
+		ListWithContextFunc:  listPage,
+		WatchFuncWithContext: unfiltered.WatchWithContext,
+	}}
 }
 
 // pagedListWatch opts out of streaming lists, which would load everything into the cache.
 type pagedListWatch struct{ *toolscache.ListWatch }
 
-// IsWatchListSemanticsUnSupported is called by client-go.
+// IsWatchListSemanticsUnSupported tells client-go not to use a streaming list.
 func (pagedListWatch) IsWatchListSemanticsUnSupported() bool { return true }
 
-// filter drops the objects that the backfill is about to label. Callers read them from the API server, as they do afterwards.
-func (c *Backfill) filter(list runtime.Object) {
-	switch list := list.(type) {
+// filterPage drops the objects that the backfill is about to label, and trims the remaining jobs. Callers read a
+// dropped object from the API server, as they do once it is labelled.
+func (b *Backfill) filterPage(page runtime.Object) {
+	switch page := page.(type) {
 	case *backupsv1alpha1.BackupJobList:
-		list.Items = slices.DeleteFunc(list.Items, func(job backupsv1alpha1.BackupJob) bool { return !c.done.Load() && c.oldJob(&job) })
-		for i := range list.Items {
-			if kept, err := trimJob(&list.Items[i]); err == nil {
-				list.Items[i] = *kept.(*backupsv1alpha1.BackupJob) //nolint:errcheck,forcetypeassert // trimJob preserves the type
-			}
+		page.Items = slices.DeleteFunc(page.Items, func(job backupsv1alpha1.BackupJob) bool {
+			return !b.done.Load() && b.isOldJob(&job)
+		})
+		for i := range page.Items {
+			page.Items[i] = *trimJob(&page.Items[i])
 		}
 	case *etcdv1alpha2.EtcdSnapshotList:
-		list.Items = slices.DeleteFunc(list.Items, func(s etcdv1alpha2.EtcdSnapshot) bool { return !c.done.Load() && c.oldSnapshot(&s) })
+		page.Items = slices.DeleteFunc(page.Items, func(snapshot etcdv1alpha2.EtcdSnapshot) bool {
+			return !b.done.Load() && b.isOldSnapshot(&snapshot)
+		})
 	}
 }
 
-// oldSnapshot reports whether s is an old, complete snapshot of a BackupJob. Its job has finished, or falls back to the API server.
-func (c *Backfill) oldSnapshot(s *etcdv1alpha2.EtcdSnapshot) bool {
-	owner := metav1.GetControllerOf(s)
-	return owner != nil && owner.Kind == jobs.Kind && s.Status.Phase == etcdv1alpha2.SnapshotComplete &&
-		c.started.Sub(s.CreationTimestamp.Time) > gracePeriod
+// isOldSnapshot reports whether a snapshot of a BackupJob is complete, and was older than the grace period when the
+// controller started. Dropping it is safe: if its job has not finished, that job reads it from the API server.
+func (b *Backfill) isOldSnapshot(snapshot *etcdv1alpha2.EtcdSnapshot) bool {
+	owner := metav1.GetControllerOf(snapshot)
+	if owner == nil || owner.Kind != jobKind.Kind {
+		return false
+	}
+	age := b.started.Sub(snapshot.CreationTimestamp.Time)
+	return snapshot.Status.Phase == etcdv1alpha2.SnapshotComplete && age > gracePeriod
 }

@@ -1,5 +1,6 @@
-// Package jobcache labels finished BackupJobs and their EtcdSnapshots, which excludes them from the caches. A platform keeps them for
-// years, and they are only ever read by name: after a cache miss, callers read them from the API server.
+// Package jobcache keeps finished BackupJobs and their EtcdSnapshots out of the caches. It gives them a label that the
+// caches' selectors exclude. A platform keeps these objects for years, but they are only ever read by name. After a
+// cache miss, callers read them from the API server.
 package jobcache
 
 import (
@@ -26,74 +27,97 @@ import (
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupjobs,verbs=get;list;watch;patch
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdsnapshots,verbs=get;list;watch;patch
 
-// gracePeriod is how long a finished job stays cached. It lets the controllers that waited for the job see the result, and keeps the
-// label writes from competing with the backups that are still running.
+// gracePeriod is how long a finished job stays cached. It lets the controllers that waited for the job see the result.
+// It also keeps the writes of labels from competing with the backups that are still running.
 const gracePeriod = 10 * time.Minute
 
 var (
-	jobs      = backupsv1alpha1.GroupVersion.WithKind("BackupJob")
-	snapshots = etcdv1alpha2.GroupVersion.WithKind("EtcdSnapshot")
+	jobKind      = backupsv1alpha1.GroupVersion.WithKind("BackupJob")
+	snapshotKind = etcdv1alpha2.GroupVersion.WithKind("EtcdSnapshot")
 )
 
 // CacheSelectors returns the cache options that exclude labelled objects.
 func CacheSelectors() map[client.Object]cache.ByObject {
-	kept := selector(selection.DoesNotExist)
+	unlabelled := finishedLabelSelector(selection.DoesNotExist)
 	return map[client.Object]cache.ByObject{
-		&backupsv1alpha1.BackupJob{}: {Label: kept, Transform: trimJob},
-		&etcdv1alpha2.EtcdSnapshot{}: {Label: kept},
+		&backupsv1alpha1.BackupJob{}: {Label: unlabelled, Transform: transformJob},
+		&etcdv1alpha2.EtcdSnapshot{}: {Label: unlabelled},
 	}
 }
 
-// trimJob strips the jobs of other application kinds to their identity: they are not ours to label, and there may be years of them. Jobs
-// with a misspelled etcd kind are kept intact, because they get a warning.
-func trimJob(o any) (any, error) {
+// transformJob is trimJob with the signature of a cache's transform function.
+func transformJob(o any) (any, error) {
 	job, ok := o.(*backupsv1alpha1.BackupJob)
 	if !ok {
 		return o, nil
 	}
-	job.ManagedFields = nil
-	if mayBeOurs(job) || backupstrategy.Misnamed(job.Spec.ApplicationRef) {
-		return job, nil
-	}
-	return &backupsv1alpha1.BackupJob{
-		ObjectMeta: metav1.ObjectMeta{Namespace: job.Namespace, Name: job.Name, UID: job.UID, ResourceVersion: job.ResourceVersion},
-		Spec:       backupsv1alpha1.BackupJobSpec{ApplicationRef: job.Spec.ApplicationRef},
-	}, nil
+	return trimJob(job), nil
 }
 
-// mayBeOurs is true for an unfinished job of a Kubernetes application, because only its class tells which driver runs it.
+// trimJob returns what the cache keeps of a job. Of the jobs of other drivers it keeps only the identity, because this
+// controller must not label them, and there may be years of them. A job with a misspelled etcd kind is kept intact,
+// because it gets a warning.
+func trimJob(job *backupsv1alpha1.BackupJob) *backupsv1alpha1.BackupJob {
+	job.ManagedFields = nil
+	if mayBeOurs(job) || backupstrategy.Misnamed(job.Spec.ApplicationRef) {
+		return job
+	}
+	return &backupsv1alpha1.BackupJob{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace:       job.Namespace,
+			Name:            job.Name,
+			UID:             job.UID,
+			ResourceVersion: job.ResourceVersion,
+		},
+		Spec: backupsv1alpha1.BackupJobSpec{ApplicationRef: job.Spec.ApplicationRef},
+	}
+}
+
+// mayBeOurs reports whether this controller has run a job, or may still run it. Every unfinished job of a Kubernetes
+// application counts, because only its class tells which driver runs it.
 func mayBeOurs(job *backupsv1alpha1.BackupJob) bool {
 	if backupstrategy.IsKubernetesApplication(job.Spec.ApplicationRef) {
-		return !job.Status.Phase.Terminal() || meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionResolved) != nil
+		claimed := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionResolved) != nil
+		return claimed || !job.Status.Phase.Terminal()
 	}
 	return backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef)
 }
 
-// markFinished labels the snapshot before the job, so that the job is found again after a crash in between.
-func markFinished(ctx context.Context, c client.Client, job *backupsv1alpha1.BackupJob, snapshot bool) error {
-	if snapshot {
-		if err := label(ctx, c, snapshots, snapshotOf(job), strconv.Quote(string(job.UID))); err != nil {
-			return err
-		}
+// labelJobAndSnapshot labels a job and its snapshot as finished. The snapshot comes first, so that the job is still
+// cached, and is found again, after a crash in between.
+func labelJobAndSnapshot(ctx context.Context, c client.Client, job *backupsv1alpha1.BackupJob) error {
+	if err := patchFinishedLabel(ctx, c, snapshotKind, snapshotOf(job), strconv.Quote(string(job.UID))); err != nil {
+		return err
 	}
-	return label(ctx, c, jobs, client.ObjectKeyFromObject(job), strconv.Quote(string(job.UID)))
+	return labelJob(ctx, c, job)
 }
 
-// label patches the label to a JSON value; null removes it.
-func label(ctx context.Context, c client.Client, kind schema.GroupVersionKind, key types.NamespacedName, value string) error {
+// labelJob labels a job as finished. The label's value is the job's UID, by which a copy of the job is recognized.
+func labelJob(ctx context.Context, c client.Client, job *backupsv1alpha1.BackupJob) error {
+	return patchFinishedLabel(ctx, c, jobKind, client.ObjectKeyFromObject(job), strconv.Quote(string(job.UID)))
+}
+
+// patchFinishedLabel sets an object's label to a JSON value. The value null removes the label. A missing object is not
+// an error.
+func patchFinishedLabel(
+	ctx context.Context, c client.Client, kind schema.GroupVersionKind, key types.NamespacedName, jsonValue string,
+) error {
 	o := apis.Metadata(kind)
-	o.Namespace, o.Name = key.Namespace, key.Name
-	patch := client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"labels":{"`+backupsv1alpha1.LabelFinished+`":`+value+`}}}`))
-	if err := c.Patch(ctx, o, patch); client.IgnoreNotFound(err) != nil {
+	o.Namespace = key.Namespace
+	o.Name = key.Name
+	patch := `{"metadata":{"labels":{"` + backupsv1alpha1.LabelFinished + `":` + jsonValue + `}}}`
+	if err := c.Patch(ctx, o, client.RawPatch(types.MergePatchType, []byte(patch))); client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("label %s %s: %w", kind.Kind, key, err)
 	}
 	return nil
 }
 
-func selector(how selection.Operator) labels.Selector {
-	requirement, err := labels.NewRequirement(backupsv1alpha1.LabelFinished, how, nil)
+// finishedLabelSelector selects the objects with the label (Exists), or those without it (DoesNotExist).
+func finishedLabelSelector(operator selection.Operator) labels.Selector {
+	requirement, err := labels.NewRequirement(backupsv1alpha1.LabelFinished, operator, nil)
 	if err != nil {
-		panic(err) // the label is a constant
+		// This cannot happen, because the label's name is a valid constant.
+		panic(err)
 	}
 	return labels.NewSelector().Add(*requirement)
 }
@@ -102,19 +126,28 @@ func snapshotOf(job *backupsv1alpha1.BackupJob) types.NamespacedName {
 	return types.NamespacedName{Namespace: job.Namespace, Name: backupstrategy.SnapshotName(job)}
 }
 
-// remainingGrace returns how long a finished job still has to stay cached.
+// remainingGrace returns how long a finished job still has to stay cached. It is never more than gracePeriod, even if
+// the job's completedAt is in the future.
 func remainingGrace(job *backupsv1alpha1.BackupJob, now time.Time) time.Duration {
 	if job.Status.CompletedAt == nil {
 		return 0
 	}
-	return min(job.Status.CompletedAt.Add(gracePeriod).Sub(now), gracePeriod)
+	graceEnd := job.Status.CompletedAt.Add(gracePeriod)
+	return min(graceEnd.Sub(now), gracePeriod)
 }
 
 // ClientOptions configures what the manager's client reads from the cache.
 //
-// Unstructured reads are cached, for EtcdClusters and trimmed HelmReleases; other unstructured kinds are deliberately read through an
-// uncached reader. Backups are kept for years, so only their metadata is cached and full reads go to the API server. With a second cache
-// of full Backups, a reconciler triggered by the first could read a stale one.
+// Unstructured reads are cached, for EtcdClusters and trimmed HelmReleases. Code that reads any other kind as
+// unstructured deliberately uses an uncached reader.
+//
+// Backups are kept for years, so only their metadata is cached, and full reads go to the API server. If there were a
+// second cache of full Backups, a reconciler that the metadata cache has triggered could read a stale Backup from it.
 func ClientOptions() client.Options {
-	return client.Options{Cache: &client.CacheOptions{Unstructured: true, DisableFor: []client.Object{&backupsv1alpha1.Backup{}}}}
+	return client.Options{
+		Cache: &client.CacheOptions{
+			Unstructured: true,
+			DisableFor:   []client.Object{&backupsv1alpha1.Backup{}},
+		},
+	}
 }

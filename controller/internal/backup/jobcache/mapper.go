@@ -10,8 +10,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 )
 
-// StartupMapper allows a cache with per-kind selectors to be created before the CRDs are installed. At creation, the cache only asks
-// whether a kind is namespaced, which all of ours are. After CacheCreated, missing kinds are reported again, so watches wait for them.
+// StartupMapper allows a cache with per-kind selectors to be created before the CRDs are installed.
+//
+// While a cache is created, it only asks whether each of these kinds is namespaced. All of them are, so the mapper
+// gives that answer for a missing kind too. After CacheCreated, it reports missing kinds as usual, so that watches wait
+// for them.
 type StartupMapper struct {
 	meta.RESTMapper
 	created atomic.Bool
@@ -24,7 +27,7 @@ func (m *StartupMapper) Provide(config *restclient.Config, client *http.Client) 
 	return m, err
 }
 
-// CacheCreated ends the startup behaviour.
+// CacheCreated makes the mapper report missing kinds from now on.
 func (m *StartupMapper) CacheCreated() { m.created.Store(true) }
 
 // RESTMapping implements meta.RESTMapper.

@@ -22,30 +22,46 @@ import (
 
 // Reconciler labels the jobs that finish while the controller is running.
 type Reconciler struct {
-	client.Client               // reads from the cache
-	Reader        client.Reader // uncached
-	Now           func() time.Time
-	// Wrap optionally wraps the reconciler.
+	// Client reads from the cache.
+	client.Client
+	// Reader reads from the API server.
+	Reader client.Reader
+	Now    func() time.Time
+	// Wrap is optional middleware around the reconciler.
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 }
 
-// SetupWithManager watches finished etcd BackupJobs, and the deletion of unfinished snapshots that block them.
+// SetupWithManager watches finished BackupJobs and their snapshots. It also adds the controller for copies of jobs.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	finished := builder.WithPredicates(predicate.NewPredicateFuncs(func(o client.Object) bool {
-		job, ok := o.(*backupsv1alpha1.BackupJob)
-		return ok && job.Status.Phase.Terminal() && mayBeOurs(job)
-	}))
-	// A labelled snapshot leaves the cache just before its job. Reacting to that would label the job twice.
-	blocking := builder.WithPredicates(predicate.Funcs{DeleteFunc: func(e event.DeleteEvent) bool {
-		snapshot, ok := e.Object.(*etcdv1alpha2.EtcdSnapshot)
-		return ok && !ended(snapshot)
-	}})
-	b := ctrl.NewControllerManagedBy(mgr).Named("shelf").
-		For(&backupsv1alpha1.BackupJob{}, finished).Owns(&etcdv1alpha2.EtcdSnapshot{}, blocking)
-	return errors.Join(ratelimit.Complete(b, controller.Options{}, r, r.Wrap), r.setupCopies(mgr))
+	finishedJobs := builder.WithPredicates(predicate.NewPredicateFuncs(isOurFinishedJob))
+	snapshotEvents := builder.WithPredicates(predicate.Funcs{DeleteFunc: deletesUnfinishedSnapshot})
+	b := ctrl.NewControllerManagedBy(mgr).
+		Named("shelf").
+		For(&backupsv1alpha1.BackupJob{}, finishedJobs).
+		Owns(&etcdv1alpha2.EtcdSnapshot{}, snapshotEvents)
+	return errors.Join(
+		ratelimit.Complete(b, controller.Options{}, r, r.Wrap),
+		r.setupCopies(mgr),
+	)
 }
 
-// Reconcile labels one job and its snapshot, unless it is the last failure of its etcd.
+func isOurFinishedJob(o client.Object) bool {
+	job, ok := o.(*backupsv1alpha1.BackupJob)
+	if !ok {
+		return false
+	}
+	return job.Status.Phase.Terminal() && mayBeOurs(job)
+}
+
+// deletesUnfinishedSnapshot accepts the deletion of a snapshot that has kept its job in the cache. It rejects the event
+// for a finished snapshot, which leaves the cache when it is labelled, just before its job. Reacting to that event
+// would label the job twice.
+func deletesUnfinishedSnapshot(e event.DeleteEvent) bool {
+	snapshot, ok := e.Object.(*etcdv1alpha2.EtcdSnapshot)
+	return ok && !hasFinished(snapshot)
+}
+
+// Reconcile labels one job and its snapshot, unless the job is the last failure of its etcd.
 func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.Result, error) {
 	job := &backupsv1alpha1.BackupJob{}
 	if err := r.Get(ctx, request.NamespacedName, job); err != nil {
@@ -57,6 +73,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.
 	if wait := remainingGrace(job, r.Now()); wait > 0 {
 		return ctrl.Result{RequeueAfter: wait}, nil
 	}
+
 	keep, err := r.replaceLastFailure(ctx, job)
 	if err != nil {
 		return ctrl.Result{}, err
@@ -64,26 +81,33 @@ func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.
 	if keep {
 		return ctrl.Result{}, nil
 	}
-	return ctrl.Result{}, r.exclude(ctx, job)
+	return ctrl.Result{}, r.excludeFromCache(ctx, job)
 }
 
-// exclude labels a finished job and its snapshot. A failed job stays cached while its snapshot is unfinished, as it has to delete it.
-func (r *Reconciler) exclude(ctx context.Context, job *backupsv1alpha1.BackupJob) error {
+// excludeFromCache labels a finished job and its snapshot. It does nothing while the snapshot is unfinished: the job
+// has failed then, and must stay cached until its controller has deleted the snapshot.
+func (r *Reconciler) excludeFromCache(ctx context.Context, job *backupsv1alpha1.BackupJob) error {
 	snapshot := &etcdv1alpha2.EtcdSnapshot{}
 	err := r.Get(ctx, snapshotOf(job), snapshot)
-	if apierrors.IsNotFound(err) { // it may be excluded from the cache
+	if apierrors.IsNotFound(err) {
+		// The snapshot may exist, and only be excluded from the cache.
 		err = r.Reader.Get(ctx, snapshotOf(job), snapshot)
 	}
 	if client.IgnoreNotFound(err) != nil {
 		return err
 	}
-	ours := err == nil && metav1.IsControlledBy(snapshot, job)
-	if ours && !ended(snapshot) {
+
+	ownsSnapshot := err == nil && metav1.IsControlledBy(snapshot, job)
+	if !ownsSnapshot {
+		return labelJob(ctx, r.Client, job)
+	}
+	if !hasFinished(snapshot) {
 		return nil
 	}
-	return markFinished(ctx, r.Client, job, ours)
+	return labelJobAndSnapshot(ctx, r.Client, job)
 }
 
-func ended(s *etcdv1alpha2.EtcdSnapshot) bool {
-	return s.Status.Phase == etcdv1alpha2.SnapshotComplete || s.Status.Phase == etcdv1alpha2.SnapshotFailed
+func hasFinished(snapshot *etcdv1alpha2.EtcdSnapshot) bool {
+	phase := snapshot.Status.Phase
+	return phase == etcdv1alpha2.SnapshotComplete || phase == etcdv1alpha2.SnapshotFailed
 }
