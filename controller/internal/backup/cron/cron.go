@@ -18,119 +18,196 @@ import (
 // parser accepts five fields, ? for *, and descriptors such as @daily.
 var parser = cron.NewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Descriptor)
 
+const (
+	// fieldCount is the number of fields in an expression: minute, hour, day of the month, month and day of the week.
+	fieldCount = 5
+	// dayOfWeekField is the index of the day of the week among these fields.
+	dayOfWeekField = 4
+)
+
 // Schedule is a parsed schedule. It does not depend on the time zone of the process.
 type Schedule struct {
 	ticks cron.Schedule
-	zone  *time.Location // nil: UTC
+	// zone is the time zone that the schedule names. It is nil if the schedule names none, which means UTC.
+	zone *time.Location
 }
 
 // Parse parses a schedule. Its errors include the remedy.
 func Parse(s backupsv1alpha1.PlanSchedule) (Schedule, error) {
 	if s.Type != "" && s.Type != backupsv1alpha1.PlanScheduleCron {
-		return Schedule{}, fmt.Errorf("spec.schedule.type: %q is not supported: use %q", s.Type, backupsv1alpha1.PlanScheduleCron)
+		return Schedule{}, fmt.Errorf("spec.schedule.type: %q is not supported: use %q",
+			s.Type, backupsv1alpha1.PlanScheduleCron)
 	}
-	zone, expression, err := zoneOf(strings.TrimSpace(s.Cron))
+	zone, expression, err := splitZone(strings.TrimSpace(s.Cron))
 	if err != nil {
 		return Schedule{}, err
 	}
-	switch {
-	case expression == "":
-		return Schedule{}, errors.New("spec.schedule.cron is empty: use five fields, such as \"30 2 * * *\"")
-	case strings.HasPrefix(expression, "@every"):
-		return Schedule{}, fmt.Errorf("spec.schedule.cron: %q depends on when the controller was started: "+
-			"use five fields, such as \"0 */6 * * *\"", expression)
-	case len(strings.Fields(expression)) == 6:
-		return Schedule{}, fmt.Errorf("spec.schedule.cron: %q has six fields: omit the seconds", expression)
-	}
-	parsed, err := parser.Parse(expression)
+	ticks, err := parseExpression(expression)
 	if err != nil {
-		advice := ""
-		if fields := strings.Fields(expression); len(fields) == 5 && strings.Contains(fields[4], "7") {
-			advice = ": use 0 or SUN for Sunday"
-		}
-		return Schedule{}, fmt.Errorf("spec.schedule.cron: %q: %w%s", expression, err, advice)
+		return Schedule{}, err
 	}
-	if parsed.Next(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)).IsZero() {
-		return Schedule{}, fmt.Errorf("spec.schedule.cron: %q never matches a date", expression)
-	}
-	return Schedule{parsed, zone}, nil
+	return Schedule{ticks: ticks, zone: zone}, nil
 }
 
-// zoneOf splits the time zone off an expression such as "CRON_TZ=Europe/Berlin 30 2 * * *".
-func zoneOf(expression string) (*time.Location, string, error) {
-	text, named := strings.CutPrefix(strings.TrimPrefix(expression, "CRON_"), "TZ=")
-	if !named {
+// splitZone splits the time zone off an expression such as "CRON_TZ=Europe/Berlin 30 2 * * *". The zone is nil if the
+// expression names none.
+func splitZone(expression string) (*time.Location, string, error) {
+	afterPrefix, hasZone := strings.CutPrefix(strings.TrimPrefix(expression, "CRON_"), "TZ=")
+	if !hasZone {
 		return nil, expression, nil
 	}
-	name, rest, _ := strings.Cut(text, " ")
-	zone, err := time.LoadLocation(name)
-	if err != nil || name == "" || name == "Local" {
+	name, rest, _ := strings.Cut(afterPrefix, " ")
+	zone, found := loadZone(name)
+	if !found {
 		return nil, "", fmt.Errorf("spec.schedule.cron: %q is not a time zone: "+
 			"put one such as CRON_TZ=Europe/Berlin before the five fields, or omit it for UTC", name)
 	}
 	return zone, strings.TrimSpace(rest), nil
 }
 
-// maxClockShift exceeds any daylight saving change.
-const maxClockShift = 3 * time.Hour
+// loadZone returns the time zone of that name, and reports whether there is one.
+func loadZone(name string) (*time.Location, bool) {
+	// time.LoadLocation would take these names for UTC and for the zone of the process.
+	if name == "" || name == "Local" {
+		return nil, false
+	}
+	zone, err := time.LoadLocation(name)
+	return zone, err == nil
+}
 
-// After returns the first run later than t, or zero if there is none. Runs are wall-clock times in the zone, and each occurs once. A
-// time that a daylight saving change skips is delayed by the size of the change, and a repeated time runs at its first occurrence. A
-// schedule that matches every hour follows elapsed time instead.
+// parseExpression parses a cron expression that has no time zone.
+func parseExpression(expression string) (cron.Schedule, error) {
+	fields := strings.Fields(expression)
+	switch {
+	case expression == "":
+		return nil, errors.New("spec.schedule.cron is empty: use five fields, such as \"30 2 * * *\"")
+	case strings.HasPrefix(expression, "@every"):
+		return nil, fmt.Errorf("spec.schedule.cron: %q depends on when the controller was started: "+
+			"use five fields, such as \"0 */6 * * *\"", expression)
+	case len(fields) == fieldCount+1:
+		return nil, fmt.Errorf("spec.schedule.cron: %q has six fields: omit the seconds", expression)
+	}
+
+	ticks, err := parser.Parse(expression)
+	if err != nil {
+		// Many other implementations of cron accept 7 for Sunday.
+		advice := ""
+		if len(fields) == fieldCount && strings.Contains(fields[dayOfWeekField], "7") {
+			advice = ": use 0 or SUN for Sunday"
+		}
+		return nil, fmt.Errorf("spec.schedule.cron: %q: %w%s", expression, err, advice)
+	}
+
+	// The search starts in a leap year, so that it finds every date that exists.
+	leapYear := time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
+	if ticks.Next(leapYear).IsZero() {
+		return nil, fmt.Errorf("spec.schedule.cron: %q never matches a date", expression)
+	}
+	return ticks, nil
+}
+
+// After returns the first run later than t, or zero if there is none.
+//
+// Runs are wall-clock times in the schedule's zone, and each occurs once. A time that a daylight saving change skips is
+// delayed by the size of the change, and a repeated time runs at its first occurrence. A schedule that matches every
+// hour follows elapsed time instead.
 func (s Schedule) After(t time.Time) time.Time {
 	if s.zone == nil {
 		return s.ticks.Next(t.UTC())
 	}
-	if spec, ok := s.ticks.(*cron.SpecSchedule); ok && spec.Hour&everyHour == everyHour {
+	if s.matchesEveryHour() {
 		return s.ticks.Next(t.In(s.zone)).UTC()
 	}
-	first := time.Time{}
-	for wall := s.ticks.Next(wallClock(t.In(s.zone)).Add(-maxClockShift)); !wall.IsZero(); wall = s.ticks.Next(wall) {
-		if !first.IsZero() && wall.After(wallClock(first.In(s.zone)).Add(maxClockShift)) {
-			break
-		}
-		if tick := s.instant(wall); tick.After(t) && (first.IsZero() || tick.Before(first)) {
-			first = tick
-		}
-	}
-	return first
+	return s.afterByWallClock(t)
 }
 
-const everyHour = 1<<24 - 1
+// allHours is the set of the hours 0 to 23, with one bit for each hour.
+const allHours = 1<<24 - 1
 
-// wallClock returns the wall-clock reading of t as a time in UTC.
-func wallClock(t time.Time) time.Time {
+func (s Schedule) matchesEveryHour() bool {
+	spec, ok := s.ticks.(*cron.SpecSchedule)
+	return ok && spec.Hour&allHours == allHours
+}
+
+// maxClockShift exceeds any daylight saving change.
+const maxClockShift = 3 * time.Hour
+
+// afterByWallClock returns the first instant after t at which a wall-clock time of the schedule runs, or zero.
+//
+// Around a daylight saving change, the order of wall-clock times is not the order of their instants. So the search
+// starts maxClockShift before t, and continues until maxClockShift after the earliest run that it has found.
+func (s Schedule) afterByWallClock(t time.Time) time.Time {
+	var earliest time.Time
+	searchStart := s.wallClock(t).Add(-maxClockShift)
+	for wall := s.ticks.Next(searchStart); !wall.IsZero(); wall = s.ticks.Next(wall) {
+		found := !earliest.IsZero()
+		if found && wall.After(s.wallClock(earliest).Add(maxClockShift)) {
+			break
+		}
+		run := s.instantOf(wall)
+		if !run.After(t) {
+			continue
+		}
+		if !found || run.Before(earliest) {
+			earliest = run
+		}
+	}
+	return earliest
+}
+
+// wallClock returns what a clock in the schedule's zone shows at t. The result is labelled as UTC, so that calculations
+// with it see no daylight saving changes.
+func (s Schedule) wallClock(t time.Time) time.Time {
+	t = t.In(s.zone)
 	return time.Date(t.Year(), t.Month(), t.Day(), t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), time.UTC)
 }
 
-// instant returns the first instant with a wall-clock reading. A skipped reading uses the offset from before the change.
-func (s Schedule) instant(wall time.Time) time.Time {
-	_, before := wall.Add(-24 * time.Hour).In(s.zone).Zone()
-	_, after := wall.Add(24 * time.Hour).In(s.zone).Zone()
-	by := func(offset int) time.Time { return wall.Add(-time.Duration(offset) * time.Second) }
-	if late := by(after); !wallClock(by(before).In(s.zone)).Equal(wall) && wallClock(late.In(s.zone)).Equal(wall) {
-		return late
+// instantOf is the inverse of wallClock: it returns the first instant at which the clock shows a time. For a time that
+// a daylight saving change skips, it uses the zone's offset from before the change.
+func (s Schedule) instantOf(wall time.Time) time.Time {
+	// The two offsets differ only if there is a change within a day.
+	const day = 24 * time.Hour
+	withOldOffset := wall.Add(-s.offsetAt(wall.Add(-day)))
+	withNewOffset := wall.Add(-s.offsetAt(wall.Add(day)))
+
+	if s.wallClock(withOldOffset).Equal(wall) {
+		return withOldOffset
 	}
-	return by(before)
+	if s.wallClock(withNewOffset).Equal(wall) {
+		return withNewOffset
+	}
+	// The clock never shows this time.
+	return withOldOffset
 }
 
-// Jitter returns a duration below bound that is fixed for a Plan and differs between most Plans.
+// offsetAt returns how far the schedule's zone is ahead of UTC at t.
+func (s Schedule) offsetAt(t time.Time) time.Duration {
+	_, seconds := t.In(s.zone).Zone()
+	return time.Duration(seconds) * time.Second
+}
+
+// Jitter returns a whole number of seconds below bound. It is fixed for a Plan, and differs between most Plans.
 func Jitter(plan types.UID, bound time.Duration) time.Duration {
 	if bound < time.Second {
 		return 0
 	}
-	h := fnv.New32a()
-	_, _ = h.Write([]byte(plan))
-	return time.Duration(h.Sum32()%uint32(bound/time.Second)) * time.Second
+	hash := fnv.New32a()
+	_, _ = hash.Write([]byte(plan))
+	seconds := hash.Sum32() % uint32(bound/time.Second)
+	return time.Duration(seconds) * time.Second
 }
 
-// StartTime returns when a Plan's job may start, to spread the jobs of many Plans over a window. The offset from the job's creation is
-// fixed per Plan, and at most half the schedule's interval. Zero means immediately.
+// StartTime returns when a Plan's job may start, to spread the jobs of many Plans over a window. The offset from the
+// job's creation is fixed per Plan, and is at most half the schedule's interval. Zero means immediately.
 func StartTime(plan *backupsv1alpha1.Plan, created time.Time, window time.Duration) time.Time {
-	ticks, err := Parse(plan.Spec.Schedule)
-	if err != nil || window == 0 {
+	if window == 0 {
 		return time.Time{}
 	}
-	next := ticks.After(created)
-	return created.Add(Jitter(plan.UID, min(window, ticks.After(next).Sub(next)/2)))
+	schedule, err := Parse(plan.Spec.Schedule)
+	if err != nil {
+		return time.Time{}
+	}
+	next := schedule.After(created)
+	interval := schedule.After(next).Sub(next)
+	return created.Add(Jitter(plan.UID, min(window, interval/2)))
 }

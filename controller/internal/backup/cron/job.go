@@ -12,10 +12,12 @@ import (
 
 // NewJob returns a BackupJob for a run of the Plan.
 func NewJob(plan *backupsv1alpha1.Plan, name string) *backupsv1alpha1.BackupJob {
+	owner := metav1.NewControllerRef(plan, backupsv1alpha1.GroupVersion.WithKind("Plan"))
 	return &backupsv1alpha1.BackupJob{
 		ObjectMeta: metav1.ObjectMeta{
-			Name: name, Namespace: plan.Namespace,
-			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(plan, backupsv1alpha1.GroupVersion.WithKind("Plan"))},
+			Name:            name,
+			Namespace:       plan.Namespace,
+			OwnerReferences: []metav1.OwnerReference{*owner},
 		},
 		Spec: backupsv1alpha1.BackupJobSpec{
 			PlanRef:         &corev1.LocalObjectReference{Name: plan.Name},
@@ -25,8 +27,8 @@ func NewJob(plan *backupsv1alpha1.Plan, name string) *backupsv1alpha1.BackupJob 
 	}
 }
 
-// LastDueRun returns the last scheduled time that a Plan has handled. It is zero if no run was due then, because the etcd was
-// scaled to zero.
+// LastDueRun returns the last scheduled time that a Plan has handled, from the Plan's conditions. It returns zero if
+// there is none, or if no run was due at that time because the etcd was scaled to zero.
 func LastDueRun(conditions []metav1.Condition) time.Time {
 	last := meta.FindStatusCondition(conditions, backupsv1alpha1.ConditionLastRun)
 	if last == nil || last.Reason == backupsv1alpha1.ReasonClusterParked {
