@@ -3,60 +3,85 @@ package snapshots
 import (
 	"context"
 	"regexp"
+	"slices"
 	"strconv"
+	"strings"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 )
 
-// Alarms are the active alarms of an etcd. Any alarm fails the readiness probe of all members, so the snapshot's Pod can reach none.
+// Alarms are the active alarms of an etcd. Any alarm fails the readiness probe of all members, so the snapshot's Pod
+// can reach none of them.
 type Alarms struct {
-	NoSpace, Corrupt bool
+	NoSpace bool
+	Corrupt bool
 	// CorruptMember names the EtcdMember that the CORRUPT alarm was raised for. It is empty if that is not known.
 	CorruptMember string
 }
 
+// corruptAlarm matches the CORRUPT alarm among the errors of a member's status, and captures the decimal member ID.
 var corruptAlarm = regexp.MustCompile(`memberID:\s*(\d+)\s+alarm:\s*CORRUPT`)
 
-// Alarms asks all members and uses the first answer, because each member knows the alarms of the whole cluster.
-// Members are dialed by their own names, which resolve even if they are not ready. Without an answer there are no alarms.
-func (m Manager) Alarms(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, members []etcdv1alpha2.EtcdMember) Alarms {
+// Alarms asks all members and uses the first answer, because each member knows the alarms of the whole cluster. It
+// dials the members by their own names, which resolve even if they are not ready. If no member answers, it reports no
+// alarms.
+func (m Manager) Alarms(
+	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, members []etcdv1alpha2.EtcdMember,
+) Alarms {
 	access, err := etcd.LoadClientTLS(ctx, m.Reader, cluster)
 	if err != nil {
 		return Alarms{}
 	}
+
+	// Returning cancels the requests that have not been answered yet.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	statuses := make(chan *etcd.Status, len(members))
+	answers := make(chan memberAnswer, len(members))
 	for i := range members {
 		host := members[i].Host()
 		go func() {
-			if s, err := m.memberStatus(ctx, host, access.TLS); err == nil {
-				statuses <- &s
-			} else {
-				statuses <- nil
-			}
+			status, err := m.memberStatus(ctx, host, access.TLS)
+			answers <- memberAnswer{status: status, err: err}
 		}()
 	}
+
 	for range members {
-		if s := <-statuses; s != nil {
-			return AlarmsOf(*s, members)
+		if answer := <-answers; answer.err == nil {
+			return AlarmsOf(answer.status, members)
 		}
 	}
 	return Alarms{}
 }
 
 // AlarmsOf reads the alarms from the status of a member.
-func AlarmsOf(s etcd.Status, members []etcdv1alpha2.EtcdMember) Alarms {
-	return Alarms{NoSpace: hasAlarm(s, "NOSPACE"), Corrupt: hasAlarm(s, "CORRUPT"), CorruptMember: corruptMember(s, members)}
+func AlarmsOf(status etcd.Status, members []etcdv1alpha2.EtcdMember) Alarms {
+	return Alarms{
+		NoSpace:       hasAlarm(status, "NOSPACE"),
+		Corrupt:       hasAlarm(status, "CORRUPT"),
+		CorruptMember: corruptMember(status, members),
+	}
 }
 
-func corruptMember(s etcd.Status, members []etcdv1alpha2.EtcdMember) string {
-	for _, message := range s.Errors {
+func hasAlarm(status etcd.Status, alarm string) bool {
+	return slices.ContainsFunc(status.Errors, func(message string) bool { return strings.Contains(message, alarm) })
+}
+
+// corruptMember returns the name of the member that a CORRUPT alarm was raised for, or "".
+func corruptMember(status etcd.Status, members []etcdv1alpha2.EtcdMember) string {
+	for _, message := range status.Errors {
 		match := corruptAlarm.FindStringSubmatch(message)
+		if match == nil {
+			continue
+		}
+		// The alarm has the member's ID in decimal, and an EtcdMember has it in hexadecimal.
+		decimalID := match[1]
 		for i := range members {
 			id, err := strconv.ParseUint(members[i].Status.MemberID, 16, 64)
-			if err == nil && match != nil && match[1] == strconv.FormatUint(id, 10) {
+			if err != nil {
+				continue
+			}
+			if strconv.FormatUint(id, 10) == decimalID {
 				return members[i].Name
 			}
 		}

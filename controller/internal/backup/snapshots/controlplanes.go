@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -24,12 +23,12 @@ import (
 // controlPlanesTimeout bounds the search for control planes.
 const controlPlanesTimeout = 10 * time.Second
 
-// ControlPlanes returns the value of Facts.ControlPlanes for an EtcdCluster. If Kamaji's objects cannot be read it is empty, which
-// means "not recorded": a fault in Kamaji must not stop backups.
+// ControlPlanes returns the value of Facts.ControlPlanes for an EtcdCluster. If Kamaji's objects cannot be read, the
+// value is empty, which means "not recorded". That is no error, because a fault in Kamaji must not stop backups.
 func (m Manager) ControlPlanes(ctx context.Context, namespace, cluster string) string {
 	ctx, cancel := context.WithTimeout(ctx, controlPlanesTimeout)
 	defer cancel()
-	controlPlanes, err := m.controlPlanes(ctx, namespace, cluster)
+	controlPlanes, err := m.describeControlPlanes(ctx, namespace, cluster)
 	if err != nil {
 		log.FromContext(ctx).Error(err, "the Backup will not list its control planes", "cluster", cluster)
 		return ""
@@ -37,77 +36,120 @@ func (m Manager) ControlPlanes(ctx context.Context, namespace, cluster string) s
 	return backupstrategy.EncodeControlPlanes(controlPlanes)
 }
 
-func (m Manager) controlPlanes(ctx context.Context, namespace, cluster string) ([]backupstrategy.ManifestControlPlane, error) {
+// describeControlPlanes returns what a Backup records of each control plane that runs on an EtcdCluster.
+func (m Manager) describeControlPlanes(
+	ctx context.Context, namespace, cluster string,
+) ([]backupstrategy.ManifestControlPlane, error) {
 	finder := kamaji.Finder{Reader: m.Reader, AllowStale: true}
-	_, users, err := finder.ControlPlanes(ctx, namespace, cluster)
+	_, controlPlanes, err := finder.ControlPlanes(ctx, namespace, cluster)
 	if err != nil {
 		return nil, err
 	}
-	controlPlanes := make([]backupstrategy.ManifestControlPlane, 0, len(users))
-	for i := range users {
-		p := &users[i]
-		half, err := m.halfRestored(ctx, namespace, p)
+
+	entries := make([]backupstrategy.ManifestControlPlane, 0, len(controlPlanes))
+	for i := range controlPlanes {
+		plane := &controlPlanes[i]
+		halfRestored, err := m.isHalfRestored(ctx, namespace, plane)
 		if err != nil {
 			return nil, err
 		}
-		entry := recovery.Describe(p)
-		entry.UID, entry.HalfRestored = string(p.UID), half
-		entry.Deleting = !p.DeletionTimestamp.IsZero() // markDeleting may fail, and it must not look complete then
-		entry.KubernetesVersion = cmp.Or(p.Status.Kubernetes.Version.Version, p.Spec.Kubernetes.Version)
-		controlPlanes = append(controlPlanes, entry)
+		entry := recovery.Describe(plane)
+		entry.UID = string(plane.UID)
+		entry.HalfRestored = halfRestored
+		// markDeleting checks this again later, but that check may fail. The control plane's data must not look
+		// complete then.
+		entry.Deleting = !plane.DeletionTimestamp.IsZero()
+		entry.KubernetesVersion = cmp.Or(plane.Status.Kubernetes.Version.Version, plane.Spec.Kubernetes.Version)
+		entries = append(entries, entry)
 	}
-	return controlPlanes, nil
+	return entries, nil
 }
 
-// markDeleting updates a value of Facts.ControlPlanes after the snapshot was stored. The list is older than the snapshot, and Kamaji may
-// have deleted a control plane's keys in between. Its API server then writes a few of them again, so the data do not show that.
+// markDeleting updates a value of Facts.ControlPlanes after the snapshot was stored. It marks each control plane that
+// is gone or is being deleted by now.
+//
+// The list was made before the snapshot, and Kamaji may have deleted a control plane's keys in between. The snapshot
+// does not show that, because the control plane's API server then writes a few keys again.
 func (m Manager) markDeleting(ctx context.Context, recorded string) string {
-	var listed []backupstrategy.ManifestControlPlane
-	if json.Unmarshal([]byte(recorded), &listed) != nil || len(listed) == 0 {
+	var entries []backupstrategy.ManifestControlPlane
+	if err := json.Unmarshal([]byte(recorded), &entries); err != nil {
 		return recorded
 	}
+	if len(entries) == 0 {
+		return recorded
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, controlPlanesTimeout)
 	defer cancel()
-	all, err := (&kamaji.Finder{Reader: m.Reader, AllowStale: true}).AllControlPlanes(ctx)
+	finder := kamaji.Finder{Reader: m.Reader, AllowStale: true}
+	all, err := finder.AllControlPlanes(ctx)
 	if err != nil {
 		log.FromContext(ctx).Error(err, "cannot check whether the Backup's control planes are being deleted")
 		return recorded
 	}
-	for i := range listed {
-		listed[i].Deleting = !slices.ContainsFunc(all, func(p kamajiv1alpha1.TenantControlPlane) bool {
-			return string(p.UID) == listed[i].UID && p.DeletionTimestamp.IsZero()
-		})
+
+	for i := range entries {
+		entries[i].Deleting = isGoneOrDeleting(entries[i].UID, all)
 	}
-	return backupstrategy.EncodeControlPlanes(listed)
+	return backupstrategy.EncodeControlPlanes(entries)
 }
 
-// halfRestored reports whether a control plane is annotated as half restored, or was left scaled to zero by a job that has ended.
-// The latter is the only trace that earlier releases leave of an unfinished write.
-func (m Manager) halfRestored(ctx context.Context, namespace string, p *kamajiv1alpha1.TenantControlPlane) (bool, error) {
-	if !p.DeletionTimestamp.IsZero() { // it is recorded as being deleted, and no restore will complete it
-		return false, nil
-	}
-	if _, annotated := p.Annotations[backupsv1alpha1.AnnotationHalfRestored]; annotated {
-		return true, nil
-	}
-	job := p.Annotations[backupsv1alpha1.AnnotationAsleepFor]
-	if job == "" || ptr.Deref(p.Spec.ControlPlane.Deployment.Replicas, 1) > 0 {
-		return false, nil
-	}
-	restores, requests := &backupsv1alpha1.RestoreJobList{}, &opsv1alpha1.EtcdOpsRequestList{}
-	for _, list := range []client.ObjectList{restores, requests} {
-		if err := m.Reader.List(ctx, list, client.InNamespace(namespace)); err != nil && !meta.IsNoMatchError(err) {
-			return false, fmt.Errorf("find the job that scaled down control plane %s/%s: %w", p.Namespace, p.Name, err)
+func isGoneOrDeleting(uid string, all []kamajiv1alpha1.TenantControlPlane) bool {
+	for i := range all {
+		if string(all[i].UID) == uid && all[i].DeletionTimestamp.IsZero() {
+			return false
 		}
 	}
+	return true
+}
+
+// isHalfRestored reports whether a restore has written only some of a control plane's keys. Such a control plane has an
+// annotation. Earlier releases set none: their only trace is that the control plane stays scaled to zero after the
+// restore has ended.
+func (m Manager) isHalfRestored(
+	ctx context.Context, namespace string, plane *kamajiv1alpha1.TenantControlPlane,
+) (bool, error) {
+	if !plane.DeletionTimestamp.IsZero() {
+		// The control plane is recorded as being deleted instead, and no restore will complete it.
+		return false, nil
+	}
+	if _, annotated := plane.Annotations[backupsv1alpha1.AnnotationHalfRestored]; annotated {
+		return true, nil
+	}
+
+	stoppedBy := plane.Annotations[backupsv1alpha1.AnnotationAsleepFor]
+	running := ptr.Deref(plane.Spec.ControlPlane.Deployment.Replicas, 1) > 0
+	if stoppedBy == "" || running {
+		return false, nil
+	}
+	ended, err := m.isEndedRestore(ctx, namespace, stoppedBy)
+	if err != nil {
+		return false, fmt.Errorf("find the job that scaled down control plane %s/%s: %w",
+			plane.Namespace, plane.Name, err)
+	}
+	return ended, nil
+}
+
+// isEndedRestore reports whether the operation with this UID is a RestoreJob that has ended. An operation that no
+// longer exists counts as such a job.
+func (m Manager) isEndedRestore(ctx context.Context, namespace, uid string) (bool, error) {
+	restores := &backupsv1alpha1.RestoreJobList{}
+	requests := &opsv1alpha1.EtcdOpsRequestList{}
+	for _, list := range []client.ObjectList{restores, requests} {
+		if err := m.Reader.List(ctx, list, client.InNamespace(namespace)); err != nil && !meta.IsNoMatchError(err) {
+			return false, err
+		}
+	}
+
 	for i := range restores.Items {
-		if j := &restores.Items[i]; string(j.UID) == job {
-			return j.Status.Phase.Terminal(), nil
+		if job := &restores.Items[i]; string(job.UID) == uid {
+			return job.Status.Phase.Terminal(), nil
 		}
 	}
 	for i := range requests.Items {
-		if string(requests.Items[i].UID) == job {
-			return false, nil // requests never write single keys
+		if string(requests.Items[i].UID) == uid {
+			// An EtcdOpsRequest never writes single keys, so it leaves nothing half restored.
+			return false, nil
 		}
 	}
 	return true, nil

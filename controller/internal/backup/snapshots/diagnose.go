@@ -27,52 +27,63 @@ const DiagnoseAfter = 30 * time.Second
 // sidecarTimeout is how long a sidecar may keep the Pod running after the snapshot is stored.
 const sidecarTimeout = 5 * time.Minute
 
-// agentContainer takes the snapshot.
+// agentContainer is the name of the container that takes the snapshot, in the Pod of the operator's Job.
 const agentContainer = "snapshot-agent"
 
+// storeTimeout bounds the requests with which a diagnosis tests the object store.
 const storeTimeout = 5 * time.Second
 
-// Store checks objects in the object store. A missing object or a wrong size is an error of package store.
+// Store checks objects in the object store.
 type Store interface {
+	// CheckExists checks that an object exists. For a missing object or a wrong size, it returns an error of package
+	// store.
 	CheckExists(ctx context.Context, namespace string, source location.Source, wanted verifier.StagedSnapshot) error
 	// CheckWritable checks that a new object could be written.
 	CheckWritable(ctx context.Context, namespace string, source location.Source) error
 }
 
 // NeedsDiagnosis reports whether a snapshot has failed, or has not completed within DiagnoseAfter.
-func NeedsDiagnosis(s *etcdv1alpha2.EtcdSnapshot, now time.Time) bool {
-	switch s.Status.Phase {
+func NeedsDiagnosis(snapshot *etcdv1alpha2.EtcdSnapshot, now time.Time) bool {
+	switch snapshot.Status.Phase {
 	case etcdv1alpha2.SnapshotFailed:
 		return true
 	case etcdv1alpha2.SnapshotPending, etcdv1alpha2.SnapshotStarted:
-		return !now.Before(s.CreationTimestamp.Add(DiagnoseAfter))
+		return !now.Before(snapshot.CreationTimestamp.Add(DiagnoseAfter))
 	}
 	return false
 }
 
-// Diagnose explains why a snapshot is stuck or has failed. The result starts with "; ", and is empty if nothing was found.
+// Diagnose explains why a snapshot is stuck or has failed. The result starts with "; ", and is empty if nothing was
+// found. If the snapshot cannot complete, Diagnose also sets its phase to Failed, in memory.
 //
-// The operator reports the same message for every cause, which appears only in the log of the Job's Pod. So Diagnose reads the Pod's status
-// and repeats its first S3 request with the same credentials. It contacts only the administrator's destination, never one that was edited
-// into the snapshot. If the snapshot cannot complete, its phase is set to Failed in memory.
-func (m Manager) Diagnose(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, destination backupstrategy.Destination, now time.Time) string {
-	if s.Status.Phase == etcdv1alpha2.SnapshotPending {
-		return m.diagnoseAuth(ctx, s)
+// The operator reports the same message for every failure, and the cause appears only in the log of the Job's Pod. So
+// Diagnose reads the Pod's status, and repeats the Pod's first S3 request with the same credentials.
+func (m Manager) Diagnose(
+	ctx context.Context, snapshot *etcdv1alpha2.EtcdSnapshot, destination backupstrategy.Destination, now time.Time,
+) string {
+	if snapshot.Status.Phase == etcdv1alpha2.SnapshotPending {
+		return m.diagnoseAuth(ctx, snapshot)
 	}
-	if named, ok := backupstrategy.DestinationOf(s.Spec); !ok || named != destination {
-		return m.diagnosePod(ctx, s, now)
+
+	// The controller contacts only the administrator's destination, never one that was edited into the snapshot.
+	storeProblem := ""
+	if inSnapshot, ok := backupstrategy.DestinationOf(snapshot.Spec); ok && inSnapshot == destination {
+		storeProblem = m.diagnoseStore(ctx, snapshot, destination)
 	}
-	return m.diagnoseStore(ctx, s, destination) + m.diagnosePod(ctx, s, now)
+	return storeProblem + m.diagnosePod(ctx, snapshot, now)
 }
 
-// diagnoseAuth detects that the operator delays the Job until authentication is enabled. The operator's status does not show that.
-func (m Manager) diagnoseAuth(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot) string {
+// diagnoseAuth detects that the operator delays the Job until authentication is enabled. The operator's status does not
+// show that.
+func (m Manager) diagnoseAuth(ctx context.Context, snapshot *etcdv1alpha2.EtcdSnapshot) string {
 	cluster := &etcdv1alpha2.EtcdCluster{}
-	if err := m.Reader.Get(ctx, client.ObjectKey{Namespace: s.Namespace, Name: s.Spec.ClusterRef.Name}, cluster); err != nil {
+	key := client.ObjectKey{Namespace: snapshot.Namespace, Name: snapshot.Spec.ClusterRef.Name}
+	if err := m.Reader.Get(ctx, key, cluster); err != nil {
 		return ""
 	}
 	auth := cluster.Spec.Auth
-	if auth == nil || !auth.Enabled || auth.RootCredentialsSecretRef == nil || cluster.Status.AuthEnabled {
+	authRequested := auth != nil && auth.Enabled && auth.RootCredentialsSecretRef != nil
+	if !authRequested || cluster.Status.AuthEnabled {
 		return ""
 	}
 	return fmt.Sprintf("; the etcd operator is waiting to enable authentication on EtcdCluster %q (spec.auth): "+
@@ -80,54 +91,95 @@ func (m Manager) diagnoseAuth(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot)
 		cluster.Name, auth.RootCredentialsSecretRef.Name)
 }
 
-func (m Manager) diagnoseStore(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, d backupstrategy.Destination) string {
+// diagnoseStore tests whether the object store accepts the requests that the snapshot's Pod makes.
+func (m Manager) diagnoseStore(
+	ctx context.Context, snapshot *etcdv1alpha2.EtcdSnapshot, destination backupstrategy.Destination,
+) string {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	object := location.Snapshot(d, s.Name)
-	err := m.Store.CheckExists(ctx, s.Namespace, object, verifier.StagedSnapshot{Key: object.Key})
+
+	object := location.Snapshot(destination, snapshot.Name)
+	err := m.Store.CheckExists(ctx, snapshot.Namespace, object, verifier.StagedSnapshot{Key: object.Key})
 	if errors.Is(err, store.ErrMissingKeyDenied) {
 		return fmt.Sprintf("; %v; %s", store.ErrMissingKeyDenied, store.MissingKeyDeniedAdvice)
 	}
-	if errors.Is(err, store.ErrNotFound) && s.Status.Phase == etcdv1alpha2.SnapshotFailed { // a running Pod may be writing the object
-		err = m.Store.CheckWritable(ctx, s.Namespace, object)
+	// A write is tested only after a failure, because a running Pod may be writing the object.
+	if errors.Is(err, store.ErrNotFound) && snapshot.Status.Phase == etcdv1alpha2.SnapshotFailed {
+		err = m.Store.CheckWritable(ctx, snapshot.Namespace, object)
 	}
-	if err == nil || errors.Is(err, store.ErrNotFound) || errors.Is(err, store.ErrChanged) {
-		return "" // the credentials work
+	if err == nil {
+		return ""
+	}
+	if errors.Is(err, store.ErrNotFound) || errors.Is(err, store.ErrChanged) {
+		// The store has answered the request, so the credentials work.
+		return ""
 	}
 	return "; the controller's own request to the object store failed: " + err.Error()
 }
 
-// diagnosePod returns the problem of the latest Pod of the operator's Job.
-func (m Manager) diagnosePod(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, now time.Time) string {
-	job, list := s.Name+"-snapshot", &corev1.PodList{}
-	if err := m.Reader.List(ctx, list, client.InNamespace(s.Namespace), client.MatchingLabels{batchv1.JobNameLabel: job}); err != nil {
+// jobNameOf returns the name of the Job that the operator creates for a snapshot.
+func jobNameOf(snapshot string) string {
+	return snapshot + "-snapshot"
+}
+
+// listPods returns the Pods of the operator's Job for a snapshot.
+func (m Manager) listPods(ctx context.Context, namespace, snapshot string) ([]corev1.Pod, error) {
+	list := &corev1.PodList{}
+	ofJob := client.MatchingLabels{batchv1.JobNameLabel: jobNameOf(snapshot)}
+	if err := m.Reader.List(ctx, list, client.InNamespace(namespace), ofJob); err != nil {
+		return nil, err
+	}
+	return list.Items, nil
+}
+
+// diagnosePod returns the problem of the latest Pod of the operator's Job. If a sidecar has kept that Pod running for
+// longer than sidecarTimeout, it sets the snapshot's phase to Failed, in memory.
+func (m Manager) diagnosePod(ctx context.Context, snapshot *etcdv1alpha2.EtcdSnapshot, now time.Time) string {
+	jobPods, err := m.listPods(ctx, snapshot.Namespace, snapshot.Name)
+	if err != nil {
 		return fmt.Sprintf("; its Pods cannot be read: %v", err)
 	}
-	switch {
-	case len(list.Items) == 0 && s.Status.Phase == etcdv1alpha2.SnapshotStarted:
-		return fmt.Sprintf("; Job %s has no Pod: a quota, a LimitRange or a policy may reject it, see kubectl -n %s describe job %s", job,
-			s.Namespace, job)
-	case len(list.Items) == 0:
+	started := snapshot.Status.Phase == etcdv1alpha2.SnapshotStarted
+	if len(jobPods) == 0 && started {
+		job := jobNameOf(snapshot.Name)
+		return fmt.Sprintf("; Job %s has no Pod: a quota, a LimitRange or a policy may reject it, "+
+			"see kubectl -n %s describe job %s", job, snapshot.Namespace, job)
+	}
+	if len(jobPods) == 0 {
 		return ""
 	}
-	latest := slices.MaxFunc(list.Items, func(a, b corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) })
+
+	latest := slices.MaxFunc(jobPods, func(a, b corev1.Pod) int {
+		return a.CreationTimestamp.Compare(b.CreationTimestamp.Time)
+	})
 	problem := pods.Diagnose(&latest, now)
-	if sidecar, since := pods.LingeringSidecar(&latest, agentContainer); sidecar != "" && s.Status.Phase == etcdv1alpha2.SnapshotStarted &&
-		now.Sub(since) > DiagnoseAfter {
-		d, _ := backupstrategy.DestinationOf(s.Spec)
-		problem = fmt.Sprintf("the snapshot was stored at %s, but container %s is still running, "+
-			"and the etcd operator waits for the Pod to exit. "+
-			"Exclude this Pod from sidecar injection, or inject sidecars as init containers with restartPolicy Always", d.URI(s.Name), sidecar)
-		if now.Sub(since) > sidecarTimeout {
-			s.Status.Phase = etcdv1alpha2.SnapshotFailed
+
+	sidecar, storedAt := pods.LingeringSidecar(&latest, agentContainer)
+	lingersFor := now.Sub(storedAt)
+	heldBySidecar := started && sidecar != ""
+	if heldBySidecar && lingersFor > DiagnoseAfter {
+		problem = describeSidecar(snapshot, sidecar)
+		if lingersFor > sidecarTimeout {
+			snapshot.Status.Phase = etcdv1alpha2.SnapshotFailed
 		}
 	}
-	switch {
-	case problem == "":
+	if problem == "" {
 		return ""
-	case latest.Status.Phase == corev1.PodFailed && latest.Status.Reason == "":
-		return fmt.Sprintf("; Pod %s: %s; for details, run within 10 minutes: kubectl -n %s logs %s", latest.Name, problem, s.Namespace,
-			latest.Name)
+	}
+
+	// If a Pod has failed without a reason of its own, one of its containers has failed, and the log has the cause.
+	if latest.Status.Phase == corev1.PodFailed && latest.Status.Reason == "" {
+		return fmt.Sprintf("; Pod %s: %s; for details, run within 10 minutes: kubectl -n %s logs %s",
+			latest.Name, problem, snapshot.Namespace, latest.Name)
 	}
 	return fmt.Sprintf("; Pod %s: %s", latest.Name, problem)
+}
+
+// describeSidecar explains that a sidecar keeps a stored snapshot from completing.
+func describeSidecar(snapshot *etcdv1alpha2.EtcdSnapshot, sidecar string) string {
+	destination, _ := backupstrategy.DestinationOf(snapshot.Spec)
+	return fmt.Sprintf("the snapshot was stored at %s, but container %s is still running, "+
+		"and the etcd operator waits for the Pod to exit. "+
+		"Exclude this Pod from sidecar injection, or inject sidecars as init containers with restartPolicy Always",
+		destination.URI(snapshot.Name), sidecar)
 }
