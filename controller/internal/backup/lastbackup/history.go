@@ -19,82 +19,110 @@ const pageSize = 500
 
 // history summarizes the usable Backups of one application.
 type history struct {
-	completed time.Time
-	// The two may belong to different lineages: an empty cluster in place of a full one is what their comparison is meant to find.
-	newest, previous size
+	// lastCompleted is when the latest backup completed.
+	lastCompleted time.Time
+	// newest and previous are the sizes of the two newest Backups. They may belong to different lineages. That is
+	// intended, because comparing them is meant to find an empty cluster that has replaced a full one.
+	newest   backupSize
+	previous backupSize
 }
 
-type size struct {
+// backupSize is the size of a Backup's snapshot.
+type backupSize struct {
 	backup  string
 	takenAt time.Time
 	bytes   int64
 }
 
-func (h *history) completedAt(at time.Time) {
-	if at.After(h.completed) {
-		h.completed = at
+func (s backupSize) isOfSameBackup(other backupSize) bool {
+	return s.backup == other.backup && s.takenAt.Equal(other.takenAt)
+}
+
+// addCompletion records when a backup completed, unless a later one is known.
+func (h *history) addCompletion(at time.Time) {
+	if at.After(h.lastCompleted) {
+		h.lastCompleted = at
 	}
 }
 
-// addSize keeps the two newest sizes. It ignores an unknown size, and a Backup that it already has.
-func (h *history) addSize(s size) {
-	same := func(known size) bool { return known.backup == s.backup && known.takenAt.Equal(s.takenAt) }
-	switch {
-	case s.bytes <= 0 || same(h.newest) || same(h.previous):
-	case !s.takenAt.Before(h.newest.takenAt):
-		h.newest, h.previous = s, h.newest
-	case !s.takenAt.Before(h.previous.takenAt):
-		h.previous = s
-	}
-}
-
-// add records a Backup, if it is usable.
-func (h *history) add(backup *backupsv1alpha1.Backup) {
-	if backup.Status.Phase != backupsv1alpha1.BackupReady || !backup.DeletionTimestamp.IsZero() ||
-		!backupstrategy.HoldsSnapshot(backup) {
+// addSize records a size if it is of one of the two newest Backups. It ignores an unknown size, and a Backup that the
+// history already has.
+func (h *history) addSize(size backupSize) {
+	alreadyKnown := size.isOfSameBackup(h.newest) || size.isOfSameBackup(h.previous)
+	if size.bytes <= 0 || alreadyKnown {
 		return
 	}
-	at := backup.Spec.TakenAt.Time
-	if c := meta.FindStatusCondition(backup.Status.Conditions, backupsv1alpha1.ConditionReady); c != nil {
-		at = c.LastTransitionTime.Time
+	switch {
+	case !size.takenAt.Before(h.newest.takenAt):
+		h.previous = h.newest
+		h.newest = size
+	case !size.takenAt.Before(h.previous.takenAt):
+		h.previous = size
 	}
-	h.completedAt(at)
+}
+
+// addBackup records a Backup, if it is usable.
+func (h *history) addBackup(backup *backupsv1alpha1.Backup) {
+	usable := backup.Status.Phase == backupsv1alpha1.BackupReady && backup.DeletionTimestamp.IsZero()
+	if !usable || !backupstrategy.HoldsSnapshot(backup) {
+		return
+	}
+
+	completed := backup.Spec.TakenAt.Time
+	if ready := meta.FindStatusCondition(backup.Status.Conditions, backupsv1alpha1.ConditionReady); ready != nil {
+		completed = ready.LastTransitionTime.Time
+	}
+	h.addCompletion(completed)
 	if artifact := backup.Status.Artifact; artifact != nil {
-		h.addSize(size{backup: backup.Name, takenAt: backup.Spec.TakenAt.Time, bytes: artifact.SizeBytes})
+		h.addSize(backupSize{backup: backup.Name, takenAt: backup.Spec.TakenAt.Time, bytes: artifact.SizeBytes})
 	}
 }
 
-// export sets the metrics of an application, and deletes those that the history has no value for.
+// export sets the metrics of an application. It deletes each metric for which the history has no value.
 func (h history) export(key client.ObjectKey) {
-	for gauge, value := range map[*prometheus.GaugeVec]int64{
-		metrics.LastBackup: h.completed.Unix(), metrics.LastBackupSize: h.newest.bytes, metrics.PreviousBackupSize: h.previous.bytes,
-	} {
-		if value > 0 {
-			gauge.WithLabelValues(key.Namespace, key.Name).Set(float64(value))
-		} else {
-			gauge.DeleteLabelValues(key.Namespace, key.Name)
-		}
-	}
+	setOrDelete(metrics.LastBackup, key, h.lastCompleted.Unix())
+	setOrDelete(metrics.LastBackupSize, key, h.newest.bytes)
+	setOrDelete(metrics.PreviousBackupSize, key, h.previous.bytes)
 }
 
-// readHistories returns an entry for each etcd application that has a Backup, even if none is usable.
-func readHistories(ctx context.Context, r client.Reader, namespace string) (map[client.ObjectKey]history, error) {
-	found := map[client.ObjectKey]history{}
-	for next := ""; ; {
+// deleteMetrics deletes all metrics of an application.
+func deleteMetrics(key client.ObjectKey) {
+	history{}.export(key)
+}
+
+// setOrDelete sets an application's series of a gauge to a positive value. For any other value, it deletes the series.
+func setOrDelete(gauge *prometheus.GaugeVec, key client.ObjectKey, value int64) {
+	if value <= 0 {
+		gauge.DeleteLabelValues(key.Namespace, key.Name)
+		return
+	}
+	gauge.WithLabelValues(key.Namespace, key.Name).Set(float64(value))
+}
+
+// readHistories returns a history for each etcd application that has a Backup, even if none of its Backups is usable.
+func readHistories(ctx context.Context, reader client.Reader, namespace string) (map[client.ObjectKey]history, error) {
+	histories := map[client.ObjectKey]history{}
+	nextPage := ""
+	for {
 		page := &backupsv1alpha1.BackupList{}
-		if err := r.List(ctx, page, client.InNamespace(namespace), client.Limit(pageSize), client.Continue(next)); err != nil {
+		err := reader.List(ctx, page, client.InNamespace(namespace), client.Limit(pageSize), client.Continue(nextPage))
+		if err != nil {
 			return nil, fmt.Errorf("list Backups: %w", err)
 		}
 		for i := range page.Items {
-			if b := &page.Items[i]; backupstrategy.IsEtcdApplication(b.Spec.ApplicationRef) {
-				key := client.ObjectKey{Namespace: b.Namespace, Name: b.Spec.ApplicationRef.Name}
-				h := found[key]
-				h.add(b)
-				found[key] = h
+			backup := &page.Items[i]
+			if !backupstrategy.IsEtcdApplication(backup.Spec.ApplicationRef) {
+				continue
 			}
+			key := client.ObjectKey{Namespace: backup.Namespace, Name: backup.Spec.ApplicationRef.Name}
+			h := histories[key]
+			h.addBackup(backup)
+			histories[key] = h
 		}
-		if next = page.Continue; next == "" {
-			return found, nil
+
+		nextPage = page.Continue
+		if nextPage == "" {
+			return histories, nil
 		}
 	}
 }
