@@ -1,5 +1,6 @@
-// Package recovery builds the recovery document of a Backup from the live cluster: the keys and specs of its control planes, and the
-// release that installed its etcd.
+// Package recovery builds the recovery document of a Backup from the live cluster. That document has what a disaster
+// recovery needs besides the snapshot: the keys and specs of the control planes, and the release that installed the
+// etcd. The keys of a control plane are its CA and its service-account key.
 package recovery
 
 import (
@@ -9,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -33,187 +33,249 @@ import (
 // +kubebuilder:rbac:groups=kamaji.clastix.io,resources=tenantcontrolplanes,verbs=get;list
 // +kubebuilder:rbac:groups=kamaji.clastix.io,resources=datastores,verbs=list
 
-// Limits on what tenants can put into a document, as JSON. A control plane takes about 20 KiB.
+// These limit what tenants can put into a document, in bytes of JSON. A control plane takes about 20 KiB.
 const (
-	// maxPart limits the keys of a control plane, a spec, and the values of a release.
-	maxPart = 256 << 10
-	// maxControlPlanes limits all control planes together.
-	maxControlPlanes = 12 << 20
+	// maxPartBytes limits each of these: the keys of a control plane, a spec, and the values of a release.
+	maxPartBytes = 256 << 10
+	// maxControlPlanesBytes limits all control planes together.
+	maxControlPlanesBytes = 12 << 20
 )
 
-// errUnavailable marks a problem of one object, which must not affect the others.
+// errUnavailable marks a problem of one object. The document is built without that object, so that the other objects
+// are not affected. The text continues a sentence whose subject is the object.
 var errUnavailable = errors.New("is not available")
 
-// Result is a document and what it lacks.
+// Result is a recovery document, with a summary of what it has and what it lacks.
 type Result struct {
 	Document sealing.Secrets
-	// ControlPlanes are those that were found to use the etcd, for a manifest.
+	// ControlPlanes are the control planes that were found to use the etcd, as entries for a manifest.
 	ControlPlanes []backupstrategy.ManifestControlPlane
 	// WithKeys is the number of control planes whose keys are in the document.
 	WithKeys int
-	// Missing lists the control planes whose keys or spec are not, as "namespace/name (cause)".
+	// Missing lists the control planes whose keys or spec are not in the document, as "namespace/name (cause)".
 	Missing []string
 }
 
+// builder collects the Result of one call of Build.
 type builder struct {
 	Result
 	reader client.Reader
-	// dataStores are those that point at the etcd.
+	// dataStores are the names of the DataStores that point at the etcd.
 	dataStores []string
-	size       int
+	// controlPlanesBytes is the size of the keys and specs that have been added so far.
+	controlPlanesBytes int
 }
 
-// Build reads the document of a Backup from the cluster. Tenants can write Backups, so a control plane that the Backup lists is included
-// only if it uses the Backup's etcd. The reader must be uncached. An error means that the API server failed.
-func Build(ctx context.Context, reader client.Reader, b *backupsv1alpha1.Backup) (Result, error) {
-	stores, err := (&kamaji.Finder{Reader: reader}).DataStores(ctx, b.Namespace, b.Spec.ApplicationRef.Name)
+// Build reads the document of a Backup from the cluster. Tenants can write Backups, so a control plane that the Backup
+// lists is included only if it uses the Backup's etcd. The reader must be uncached. An error means that the API server
+// failed.
+func Build(ctx context.Context, reader client.Reader, backup *backupsv1alpha1.Backup) (Result, error) {
+	etcd := client.ObjectKey{Namespace: backup.Namespace, Name: backup.Spec.ApplicationRef.Name}
+	finder := &kamaji.Finder{Reader: reader}
+	stores, err := finder.DataStores(ctx, etcd.Namespace, etcd.Name)
 	if err != nil {
 		return Result{}, err
 	}
-	x := &builder{reader: reader, dataStores: kamaji.DataStoreNames(stores)}
-	x.Document.Kind, x.Document.APIVersion = sealing.Kind, sealing.APIVersion
-	listed, err := ControlPlanesOf(ctx, reader, b)
+
+	b := &builder{reader: reader, dataStores: kamaji.DataStoreNames(stores)}
+	b.Document.Kind = sealing.Kind
+	b.Document.APIVersion = sealing.APIVersion
+
+	listed, err := ControlPlanesOf(ctx, reader, backup)
 	if err != nil {
 		return Result{}, err
 	}
-	seen := map[string]bool{}
-	for _, p := range listed {
-		name := p.Namespace + "/" + p.Name
-		if seen[name] || !backupsv1alpha1.PossibleName(p.Namespace) || !backupsv1alpha1.PossibleName(p.Name) {
-			continue
-		}
-		seen[name] = true
-		if err := x.addControlPlane(ctx, p); errors.Is(err, errUnavailable) {
-			x.Missing = append(x.Missing, fmt.Sprintf("%s (%s)", name, err))
-		} else if err != nil {
-			return Result{}, err
-		}
-	}
-	if err := x.addRelease(ctx, client.ObjectKey{Namespace: b.Namespace, Name: b.Spec.ApplicationRef.Name}); err != nil {
+	if err := b.addControlPlanes(ctx, listed); err != nil {
 		return Result{}, err
 	}
-	return x.Result, nil
+	if err := b.addRelease(ctx, etcd); err != nil {
+		return Result{}, err
+	}
+	return b.Result, nil
 }
 
-// ControlPlanesOf returns the control planes that a Backup lists, or else the etcd's users that are old enough to be in its snapshot.
-func ControlPlanesOf(ctx context.Context, reader client.Reader, b *backupsv1alpha1.Backup) ([]backupstrategy.ManifestControlPlane, error) {
-	listed, recorded := backupstrategy.ControlPlanesOf(b)
+// ControlPlanesOf returns the control planes that a Backup lists. If the Backup has no such list, it returns the
+// control planes that use the etcd now, and are old enough to be in the Backup's snapshot.
+func ControlPlanesOf(
+	ctx context.Context, reader client.Reader, backup *backupsv1alpha1.Backup,
+) ([]backupstrategy.ManifestControlPlane, error) {
+	listed, recorded := backupstrategy.ControlPlanesOf(backup)
 	if recorded {
 		return listed, nil
 	}
-	_, users, err := (&kamaji.Finder{Reader: reader}).ControlPlanes(ctx, b.Namespace, b.Spec.ApplicationRef.Name)
+
+	finder := &kamaji.Finder{Reader: reader}
+	_, users, err := finder.ControlPlanes(ctx, backup.Namespace, backup.Spec.ApplicationRef.Name)
 	for i := range users {
-		if !b.Spec.TakenAt.Before(&users[i].CreationTimestamp) {
+		createdAfterSnapshot := backup.Spec.TakenAt.Before(&users[i].CreationTimestamp)
+		if !createdAfterSnapshot {
 			listed = append(listed, Describe(&users[i]))
 		}
 	}
 	return listed, err
 }
 
-// addControlPlane adds the keys and the spec. Each is added even if the other is unavailable.
-func (x *builder) addControlPlane(ctx context.Context, of backupstrategy.ManifestControlPlane) error {
-	u, cp := kamaji.WholeControlPlane(), &kamajiv1alpha1.TenantControlPlane{}
-	if err := x.get(ctx, "TenantControlPlane", of.Namespace, of.Name, u); err != nil {
+// Describe returns a control plane's entry in a manifest.
+func Describe(cp *kamajiv1alpha1.TenantControlPlane) backupstrategy.ManifestControlPlane {
+	return backupstrategy.ManifestControlPlane{
+		Namespace:         cp.Namespace,
+		Name:              cp.Name,
+		DataStore:         cmp.Or(cp.Status.Storage.DataStoreName, cp.Spec.DataStore),
+		DataStoreSchema:   kamaji.SchemaOf(cp),
+		DataStoreUsername: cmp.Or(cp.Status.Storage.Setup.User, cp.Spec.DataStoreUsername),
+	}
+}
+
+// addControlPlanes adds each listed control plane once, and notes in Missing those that are unavailable. Tenants can
+// edit the list, so it may have duplicates and invalid names.
+func (b *builder) addControlPlanes(ctx context.Context, listed []backupstrategy.ManifestControlPlane) error {
+	seen := map[string]bool{}
+	for _, entry := range listed {
+		name := entry.Namespace + "/" + entry.Name
+		validName := backupsv1alpha1.PossibleName(entry.Namespace) && backupsv1alpha1.PossibleName(entry.Name)
+		if seen[name] || !validName {
+			continue
+		}
+		seen[name] = true
+
+		err := b.addControlPlane(ctx, entry)
+		if errors.Is(err, errUnavailable) {
+			b.Missing = append(b.Missing, fmt.Sprintf("%s (%s)", name, err))
+			continue
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addControlPlane adds the keys and the spec of a control plane. Each is added even if the other is unavailable.
+func (b *builder) addControlPlane(ctx context.Context, listed backupstrategy.ManifestControlPlane) error {
+	whole := kamaji.WholeControlPlane()
+	if err := b.get(ctx, "TenantControlPlane", listed.Namespace, listed.Name, whole); err != nil {
 		return err
 	}
-	switch {
-	case runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, cp) != nil:
+	cp := &kamajiv1alpha1.TenantControlPlane{}
+	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(whole.Object, cp); err != nil {
 		return fmt.Errorf("it cannot be decoded, so it %w", errUnavailable)
-	case of.UID != "" && of.UID != string(cp.UID):
+	}
+
+	recreated := listed.UID != "" && listed.UID != string(cp.UID)
+	if recreated {
 		return fmt.Errorf("it was recreated, and its predecessor %w", errUnavailable)
-	case len(kamaji.UsersOf([]kamajiv1alpha1.TenantControlPlane{*cp}, x.dataStores)) == 0:
+	}
+	if !b.usesEtcd(cp) {
 		return fmt.Errorf("it does not use this etcd, so it %w", errUnavailable)
 	}
-	x.ControlPlanes = append(x.ControlPlanes, Describe(cp))
-	keysErr := x.addKeys(ctx, cp)
-	if keysErr != nil && !errors.Is(keysErr, errUnavailable) {
-		return keysErr
+	b.ControlPlanes = append(b.ControlPlanes, Describe(cp))
+
+	keysErr := b.addKeys(ctx, cp)
+	if err := ignoreUnavailable(keysErr); err != nil {
+		return err
 	}
-	if err := x.addSpec(ctx, u, cp); err != nil {
+	if err := b.addSpec(ctx, whole, cp); err != nil {
 		return err
 	}
 	return keysErr
 }
 
-// Describe returns a control plane's entry in a manifest.
-func Describe(cp *kamajiv1alpha1.TenantControlPlane) backupstrategy.ManifestControlPlane {
-	return backupstrategy.ManifestControlPlane{
-		Namespace: cp.Namespace, Name: cp.Name, DataStore: cmp.Or(cp.Status.Storage.DataStoreName, cp.Spec.DataStore),
-		DataStoreSchema: kamaji.SchemaOf(cp), DataStoreUsername: cmp.Or(cp.Status.Storage.Setup.User, cp.Spec.DataStoreUsername),
-	}
+// usesEtcd reports whether a control plane refers to one of the etcd's DataStores.
+func (b *builder) usesEtcd(cp *kamajiv1alpha1.TenantControlPlane) bool {
+	return len(kamaji.UsersOf([]kamajiv1alpha1.TenantControlPlane{*cp}, b.dataStores)) > 0
 }
 
-// addKeys adds both Secrets of a control plane or neither: an import takes all of its keys from one snapshot.
-func (x *builder) addKeys(ctx context.Context, cp *kamajiv1alpha1.TenantControlPlane) error {
+// addKeys adds both Secrets of a control plane or neither, because an import takes all keys of a control plane from
+// one snapshot.
+func (b *builder) addKeys(ctx context.Context, cp *kamajiv1alpha1.TenantControlPlane) error {
 	var secrets []sealing.Secret
 	for _, name := range []string{cp.Status.Certificates.CA.SecretName, cp.Status.Certificates.SA.SecretName} {
 		if !backupsv1alpha1.PossibleName(name) {
 			return fmt.Errorf("one of its keys %w yet", errUnavailable)
 		}
 		secret := &corev1.Secret{}
-		if err := x.get(ctx, "Secret", cp.Namespace, name, secret); err != nil {
+		if err := b.get(ctx, "Secret", cp.Namespace, name, secret); err != nil {
 			return err
 		}
 		secrets = append(secrets, sealing.Secret{
-			Namespace: cp.Namespace, Name: name, ControlPlane: cp.Name, Labels: secret.Labels, Data: secret.Data,
+			Namespace:    cp.Namespace,
+			Name:         name,
+			ControlPlane: cp.Name,
+			Labels:       secret.Labels,
+			Data:         secret.Data,
 		})
 	}
-	if err := x.reserve("one of its keys", secrets); err != nil {
+
+	if err := b.reserveSpace("one of its keys", secrets); err != nil {
 		return err
 	}
-	x.Document.Items = append(x.Document.Items, secrets...)
-	x.WithKeys++
+	b.Document.Items = append(b.Document.Items, secrets...)
+	b.WithKeys++
 	return nil
 }
 
-func (x *builder) addSpec(ctx context.Context, u *unstructured.Unstructured, cp *kamajiv1alpha1.TenantControlPlane) error {
-	// The stored spec names the DataStore in the status, and a recovery takes that as proof that the name was this etcd's.
+// addSpec adds the spec from which a control plane can be recreated. whole and cp are the same object.
+func (b *builder) addSpec(
+	ctx context.Context, whole *unstructured.Unstructured, cp *kamajiv1alpha1.TenantControlPlane,
+) error {
+	// The stored spec names the DataStore from the control plane's status. A recovery takes that as evidence that the
+	// DataStore was this etcd's. So the spec is left out while the control plane is still moving to this etcd.
 	running := *cp
 	running.Spec.DataStore = Describe(cp).DataStore
-	if len(kamaji.UsersOf([]kamajiv1alpha1.TenantControlPlane{running}, x.dataStores)) == 0 {
-		return fmt.Errorf("it has not moved from DataStore %q yet, so its spec %w", running.Spec.DataStore, errUnavailable)
+	if !b.usesEtcd(&running) {
+		return fmt.Errorf("it has not moved from DataStore %q yet, so its spec %w",
+			running.Spec.DataStore, errUnavailable)
 	}
-	kamaji.MakeRecreatable(u, cp)
-	object, err := authored(u)
+
+	kamaji.MakeRecreatable(whole, cp)
+	object, err := authoredPart(whole)
 	if err != nil {
 		return err
 	}
 	entry := sealing.ControlPlane{Object: *object}
+
 	if owner := metav1.GetControllerOf(cp); owner != nil {
 		entry.Owner = owner.Kind
 		// Cozystack's Kubernetes application gives its HelmRelease and its control plane the same name.
-		release, _, err := x.helmRelease(ctx, client.ObjectKeyFromObject(cp))
+		release, _, err := b.readHelmRelease(ctx, client.ObjectKeyFromObject(cp))
 		if err != nil {
 			return err
 		}
-		if release != nil && release.Labels[cozystack.LabelApplicationKind] != "" {
+		ofCozystack := release != nil && release.Labels[cozystack.LabelApplicationKind] != ""
+		if ofCozystack {
 			entry.HelmRelease = release
 		}
 	}
-	if err := x.reserve("its spec", entry); err != nil {
+
+	if err := b.reserveSpace("its spec", entry); err != nil {
 		return err
 	}
-	x.Document.ControlPlanes = append(x.Document.ControlPlanes, entry)
+	b.Document.ControlPlanes = append(b.Document.ControlPlanes, entry)
 	return nil
 }
 
-// reserve counts a part of a control plane against the limits.
-func (x *builder) reserve(what string, part any) error {
+// reserveSpace counts the keys or the spec of a control plane against the size limits. A part that does not fit is
+// unavailable, and subject names it in the error.
+func (b *builder) reserveSpace(subject string, part any) error {
 	raw, err := json.Marshal(part)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case len(raw) > maxPart:
-		return fmt.Errorf("%s %w: it has %d bytes, and the limit is %d", what, errUnavailable, len(raw), maxPart)
-	case x.size+len(raw) > maxControlPlanes:
-		return fmt.Errorf("%s %w: the control planes of one etcd are limited to %d bytes", what, errUnavailable, maxControlPlanes)
 	}
-	x.size += len(raw)
+	if len(raw) > maxPartBytes {
+		return fmt.Errorf("%s %w: it has %d bytes, and the limit is %d",
+			subject, errUnavailable, len(raw), maxPartBytes)
+	}
+	if b.controlPlanesBytes+len(raw) > maxControlPlanesBytes {
+		return fmt.Errorf("%s %w: the control planes of one etcd are limited to %d bytes",
+			subject, errUnavailable, maxControlPlanesBytes)
+	}
+	b.controlPlanesBytes += len(raw)
 	return nil
 }
 
-func (x *builder) get(ctx context.Context, kind, namespace, name string, into client.Object) error {
-	err := x.reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, into)
+// get reads an object. The error is errUnavailable if the object is missing or forbidden, or its kind is not served.
+func (b *builder) get(ctx context.Context, kind, namespace, name string, into client.Object) error {
+	err := b.reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, into)
 	switch {
 	case apierrors.IsNotFound(err), apierrors.IsForbidden(err), meta.IsNoMatchError(err):
 		return fmt.Errorf("%s %q %w: %s", kind, name, errUnavailable, apierrors.ReasonForError(err))
@@ -223,20 +285,45 @@ func (x *builder) get(ctx context.Context, kind, namespace, name string, into cl
 	return nil
 }
 
-// bookkeeping are the prefixes of annotations that tools write about an object's past.
-var bookkeeping = []string{
-	corev1.LastAppliedConfigAnnotation, fluxv2.AnnotationReconcile, fluxv2.AnnotationForce, "cozy-etcd.io/",
+func ignoreUnavailable(err error) error {
+	if errors.Is(err, errUnavailable) {
+		return nil
+	}
+	return err
 }
 
-// authored returns the part of an object that its author wrote.
-func authored(u *unstructured.Unstructured) (*sealing.Object, error) {
+// bookkeepingPrefixes are the prefixes of annotations that tools write about an object's past.
+var bookkeepingPrefixes = []string{
+	corev1.LastAppliedConfigAnnotation,
+	fluxv2.AnnotationReconcile,
+	fluxv2.AnnotationForce,
+	"cozy-etcd.io/",
+}
+
+func isBookkeeping(annotation string) bool {
+	for _, prefix := range bookkeepingPrefixes {
+		if strings.HasPrefix(annotation, prefix) {
+			return true
+		}
+	}
+	return false
+}
+
+// authoredPart returns the part of an object that its author wrote: the name, labels, annotations and spec.
+func authoredPart(u *unstructured.Unstructured) (*sealing.Object, error) {
 	spec, err := json.Marshal(u.Object["spec"])
 	if err != nil {
 		return nil, fmt.Errorf("encode %s %q: %w", u.GetKind(), u.GetName(), err)
 	}
+
 	annotations := u.GetAnnotations()
-	maps.DeleteFunc(annotations, func(name, _ string) bool {
-		return slices.ContainsFunc(bookkeeping, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
-	})
-	return &sealing.Object{Namespace: u.GetNamespace(), Name: u.GetName(), Labels: u.GetLabels(), Annotations: annotations, Spec: spec}, nil
+	maps.DeleteFunc(annotations, func(name, _ string) bool { return isBookkeeping(name) })
+
+	return &sealing.Object{
+		Namespace:   u.GetNamespace(),
+		Name:        u.GetName(),
+		Labels:      u.GetLabels(),
+		Annotations: annotations,
+		Spec:        spec,
+	}, nil
 }

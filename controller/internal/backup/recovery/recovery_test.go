@@ -107,7 +107,7 @@ func TestAdministratorsSuspensionIsStored(t *testing.T) {
 }
 
 func TestOversizedSpecKeepsItsKeys(t *testing.T) {
-	got := build(t, []string{"a/kube"}, append(controlPlane("a", "kube", "", "padding: "+strings.Repeat("x", maxPart)), dataStore)...)
+	got := build(t, []string{"a/kube"}, append(controlPlane("a", "kube", "", "padding: "+strings.Repeat("x", maxPartBytes)), dataStore)...)
 	require.Len(t, got.Document.Items, 2)
 	require.Empty(t, got.Document.ControlPlanes)
 	require.Contains(t, got.Missing[0], "its spec is not available")

@@ -2,7 +2,6 @@ package recovery
 
 import (
 	"context"
-	"errors"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -24,86 +23,121 @@ import (
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdclusters,verbs=get
 // +kubebuilder:rbac:groups=gitops.cozy-etcd.io,resources=etcds,verbs=get
 
-// addRelease adds the HelmRelease and the Helm release of an etcd. Tenants can edit the labels and annotations that name them, so both
-// are read only from the etcd's own namespace.
-func (x *builder) addRelease(ctx context.Context, etcd client.ObjectKey) error {
-	installed, err := x.installedObject(ctx, etcd)
+// addRelease adds what installed an etcd: Flux's HelmRelease object, and the chart and values from Helm's own release
+// Secret. Tenants can edit the labels and annotations that name the two, so both are read only from the etcd's own
+// namespace.
+func (b *builder) addRelease(ctx context.Context, etcd client.ObjectKey) error {
+	installed, err := b.installedObject(ctx, etcd)
 	if err != nil {
 		return err
 	}
+
 	fluxName := etcd
 	if installed.Labels[fluxv2.LabelNamespace] == etcd.Namespace {
 		fluxName.Name = installed.Labels[fluxv2.LabelName]
 	}
-	var revision int
-	if x.Document.HelmRelease, revision, err = x.helmRelease(ctx, fluxName); err != nil {
+	helmRelease, revision, err := b.readHelmRelease(ctx, fluxName)
+	if err != nil {
 		return err
 	}
+	b.Document.HelmRelease = helmRelease
+
 	name := installed.Annotations[helm.AnnotationReleaseName]
 	if !backupsv1alpha1.PossibleName(name) {
 		return nil
 	}
 	if revision == 0 {
-		if revision, err = helm.DeployedRevision(ctx, x.reader, client.ObjectKey{Namespace: etcd.Namespace, Name: name}); err != nil {
+		revision, err = helm.DeployedRevision(ctx, b.reader, client.ObjectKey{Namespace: etcd.Namespace, Name: name})
+		if err != nil {
 			return err
 		}
 	}
+
 	secret := &corev1.Secret{}
-	if err := x.get(ctx, "Secret", etcd.Namespace, helm.SecretName(name, revision), secret); err != nil {
+	if err := b.get(ctx, "Secret", etcd.Namespace, helm.SecretName(name, revision), secret); err != nil {
 		return ignoreUnavailable(err)
 	}
-	release, err := helm.Decode(secret.Data["release"])
-	if chart := release.Chart.Metadata; err == nil && len(release.Config)+len(chart.Name)+len(chart.Version) <= maxPart {
-		x.Document.Release = &sealing.Release{Name: name, Chart: chart.Name, ChartVersion: chart.Version, Values: release.Config}
-	}
+	b.Document.Release = releaseInSecret(name, secret)
 	return nil
 }
 
-// installedObject returns the metadata of the object that Helm created for the etcd: the EtcdCluster, or in GitOps mode the Etcd.
-func (x *builder) installedObject(ctx context.Context, etcd client.ObjectKey) (metav1.ObjectMeta, error) {
+// releaseInSecret returns the chart and the values in one of Helm's release Secrets. It returns nil if they cannot be
+// decoded, or are too large for a document.
+func releaseInSecret(name string, secret *corev1.Secret) *sealing.Release {
+	release, err := helm.Decode(secret.Data["release"])
+	if err != nil {
+		return nil
+	}
+
+	chart := release.Chart.Metadata
+	size := len(release.Config) + len(chart.Name) + len(chart.Version)
+	if size > maxPartBytes {
+		return nil
+	}
+	return &sealing.Release{Name: name, Chart: chart.Name, ChartVersion: chart.Version, Values: release.Config}
+}
+
+// installedObject returns the metadata of the object that Helm created for the etcd: the EtcdCluster, or in GitOps
+// mode the Etcd. The metadata is empty if Helm created neither.
+func (b *builder) installedObject(ctx context.Context, etcd client.ObjectKey) (metav1.ObjectMeta, error) {
 	if !backupsv1alpha1.PossibleName(etcd.Name) {
 		return metav1.ObjectMeta{}, nil
 	}
-	for _, kind := range []schema.GroupVersionKind{
-		etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"), gitopsv1alpha1.GroupVersion.WithKind("Etcd"),
-	} {
+
+	kinds := []schema.GroupVersionKind{
+		etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"),
+		gitopsv1alpha1.GroupVersion.WithKind("Etcd"),
+	}
+	for _, kind := range kinds {
 		object := apis.Metadata(kind)
-		err := ignoreUnavailable(x.get(ctx, kind.Kind, etcd.Namespace, etcd.Name, object))
-		if err != nil || object.Annotations[helm.AnnotationReleaseName] != "" {
+		if err := ignoreUnavailable(b.get(ctx, kind.Kind, etcd.Namespace, etcd.Name, object)); err != nil {
 			return object.ObjectMeta, err
+		}
+		if object.Annotations[helm.AnnotationReleaseName] != "" {
+			return object.ObjectMeta, nil
 		}
 	}
 	return metav1.ObjectMeta{}, nil
 }
 
-// helmRelease returns a HelmRelease, or nil, and the revision that it has deployed, or 0.
-func (x *builder) helmRelease(ctx context.Context, name client.ObjectKey) (release *sealing.Object, revision int, err error) {
+// readHelmRelease returns a HelmRelease, or nil if it is unavailable or too large. It also returns the Helm revision
+// that the HelmRelease has deployed, or 0 if that is not known.
+func (b *builder) readHelmRelease(ctx context.Context, name client.ObjectKey) (*sealing.Object, int, error) {
 	if !backupsv1alpha1.PossibleName(name.Name) {
 		return nil, 0, nil
 	}
-	u := fluxv2.WholeRelease()
-	if err := x.get(ctx, "HelmRelease", name.Namespace, name.Name, u); err != nil {
+	whole := fluxv2.WholeRelease()
+	if err := b.get(ctx, "HelmRelease", name.Namespace, name.Name, whole); err != nil {
 		return nil, 0, ignoreUnavailable(err)
 	}
-	if typed, err := flux.TypedRelease(u); err == nil {
-		for _, s := range typed.Status.History {
-			if revision == 0 && s.Status == helm.StatusDeployed {
-				revision = s.Version
-			}
-		}
+	revision := deployedRevision(whole)
+
+	// Only a restore's suspension is removed. Any other suspension may hold back a spec that must not run.
+	suspendedByRestore := whole.GetAnnotations()[backupsv1alpha1.AnnotationSuspendedBy] != ""
+	if suspendedByRestore {
+		unstructured.RemoveNestedField(whole.Object, "spec", "suspend")
 	}
-	if u.GetAnnotations()[backupsv1alpha1.AnnotationSuspendedBy] != "" { // any other suspension may hold back a spec that must not run
-		unstructured.RemoveNestedField(u.Object, "spec", "suspend")
-	}
-	if release, err = authored(u); err != nil || len(release.Spec) > maxPart {
+
+	release, err := authoredPart(whole)
+	if err != nil {
 		return nil, revision, err
+	}
+	if len(release.Spec) > maxPartBytes {
+		return nil, revision, nil
 	}
 	return release, revision, nil
 }
 
-func ignoreUnavailable(err error) error {
-	if errors.Is(err, errUnavailable) {
-		return nil
+// deployedRevision returns the Helm revision that a HelmRelease's status reports as deployed, or 0.
+func deployedRevision(helmRelease *unstructured.Unstructured) int {
+	typed, err := flux.TypedRelease(helmRelease)
+	if err != nil {
+		return 0
 	}
-	return err
+	for _, entry := range typed.Status.History {
+		if entry.Status == helm.StatusDeployed && entry.Version != 0 {
+			return entry.Version
+		}
+	}
+	return 0
 }
