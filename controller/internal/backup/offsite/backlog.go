@@ -13,61 +13,111 @@ const MaxLag = 6 * time.Hour
 
 // Backlog computes how far the mirrors are behind for one application. It needs only the metadata of Backups.
 type Backlog struct {
-	// Selected counts the Backups that have a record, and Pending those that wait for a copy.
-	Selected, Pending int
+	// Selected counts the Backups that have a record for a mirror.
+	Selected int
+	// Pending counts the Backups that wait for a copy.
+	Pending int
 
-	waiting      []waiting
-	newestCopied map[string]time.Time // by mirror
-	newestBase   map[string]waiting   // by mirror; since is that of its change log
+	// waiting has an entry for each copy that has yet to be written.
+	waiting []backlogEntry
+	// newestCopied has the creation time of the newest copied Backup, by mirror.
+	newestCopied map[string]time.Time
+	// newestBase has the newest copied Backup that a change log follows, by mirror.
+	newestBase map[string]backlogEntry
 }
 
-type waiting struct {
-	mirror         string
-	created, since time.Time
+// backlogEntry describes one Backup in one mirror.
+type backlogEntry struct {
+	mirror string
+	// created is the Backup's creation time.
+	created time.Time
+	// waitingSince is when the Backup began to wait for its copy. In Backlog.newestBase it is when the Backup's change
+	// log began to wait, or zero if the log is copied on schedule.
+	waitingSince time.Time
 }
 
-// Add counts a Backup, for one mirror or, if the name is empty, for all.
-func (l *Backlog) Add(backup metav1.Object, mirrorName string) {
-	created, selected, pending := backup.GetCreationTimestamp().Time, 0, 0
-	for _, r := range RecordsOf(backup) {
-		if mirrorName != "" && r.Mirror != mirrorName {
+// Add counts a Backup for one mirror or, if the name is empty, for all mirrors.
+func (b *Backlog) Add(backup metav1.Object, mirrorName string) {
+	created := backup.GetCreationTimestamp().Time
+	selected := false
+	pending := false
+	for _, record := range RecordsOf(backup) {
+		if mirrorName != "" && record.Mirror != mirrorName {
 			continue
 		}
-		selected = 1
+		selected = true
 		switch {
-		case Waiting(r.State):
-			pending = 1
-			l.waiting = append(l.waiting, waiting{r.Mirror, created, latest(r.Since, created)})
-		case r.State == mirrorv1alpha1.StateCopied:
-			if l.newestCopied == nil {
-				l.newestCopied, l.newestBase = map[string]time.Time{}, map[string]waiting{}
-			}
-			l.newestCopied[r.Mirror] = latest(l.newestCopied[r.Mirror], created)
-			if r.Log.State != "" && !created.Before(l.newestBase[r.Mirror].created) {
-				l.newestBase[r.Mirror] = waiting{r.Mirror, created, r.Log.Since}
-			}
+		case Waiting(record.State):
+			pending = true
+			b.addWaiting(record, created)
+		case record.State == mirrorv1alpha1.StateCopied:
+			b.addCopied(record, created)
 		}
 	}
-	l.Selected, l.Pending = l.Selected+selected, l.Pending+pending
+
+	if selected {
+		b.Selected++
+	}
+	if pending {
+		b.Pending++
+	}
 }
 
-// LaggingSince returns since when a Backup has waited that is newer than the newest copied one, or the change log of the newest copied base
-// has. It is zero if none waits. Older Backups do not count: their copies would not make the mirror any more recent.
-func (l *Backlog) LaggingSince() (since time.Time) {
-	for _, w := range l.newestBase {
-		if !w.since.IsZero() && (since.IsZero() || w.since.Before(since)) {
-			since = w.since
+func (b *Backlog) addWaiting(record Record, created time.Time) {
+	b.waiting = append(b.waiting, backlogEntry{
+		mirror:       record.Mirror,
+		created:      created,
+		waitingSince: later(record.Since, created),
+	})
+}
+
+func (b *Backlog) addCopied(record Record, created time.Time) {
+	if b.newestCopied == nil {
+		b.newestCopied = map[string]time.Time{}
+		b.newestBase = map[string]backlogEntry{}
+	}
+	b.newestCopied[record.Mirror] = later(b.newestCopied[record.Mirror], created)
+
+	isBase := record.Log.State != ""
+	hasNewerBase := created.Before(b.newestBase[record.Mirror].created)
+	if isBase && !hasNewerBase {
+		b.newestBase[record.Mirror] = backlogEntry{
+			mirror:       record.Mirror,
+			created:      created,
+			waitingSince: record.Log.Since,
 		}
 	}
-	for _, w := range l.waiting {
-		if w.created.After(l.newestCopied[w.mirror]) && (since.IsZero() || w.since.Before(since)) {
-			since = w.since
+}
+
+// LaggingSince returns the start of the longest wait that keeps a mirror behind, or zero if there is none. Two kinds of
+// wait count: that of the change log after the newest copied base, and that of a Backup that is newer than the newest
+// copied Backup. Older Backups do not count, because their copies would not make the mirror any more recent.
+func (b *Backlog) LaggingSince() time.Time {
+	var since time.Time
+	for _, base := range b.newestBase {
+		logWaits := !base.waitingSince.IsZero()
+		if logWaits {
+			since = earliestSoFar(since, base.waitingSince)
+		}
+	}
+	for _, entry := range b.waiting {
+		newerThanAllCopies := entry.created.After(b.newestCopied[entry.mirror])
+		if newerThanAllCopies {
+			since = earliestSoFar(since, entry.waitingSince)
 		}
 	}
 	return since
 }
 
-func latest(a, b time.Time) time.Time {
+// earliestSoFar returns the earlier of two times. soFar is zero before the first candidate.
+func earliestSoFar(soFar, candidate time.Time) time.Time {
+	if soFar.IsZero() || candidate.Before(soFar) {
+		return candidate
+	}
+	return soFar
+}
+
+func later(a, b time.Time) time.Time {
 	if a.After(b) {
 		return a
 	}

@@ -12,18 +12,23 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 )
 
-// SigningKeys returns the keys that may have signed a change log in the mirror: those that the cluster trusts, and those in the mirror,
-// unless tenants can write it.
+// SigningKeys returns the public keys that may have signed a change log in the mirror. These are the keys that the
+// cluster trusts, and the keys stored in the mirror. The latter are left out if tenants can write the mirror's bucket.
 func (m *Mirror) SigningKeys(ctx context.Context) (changelog.Keys, error) {
 	trusted, err := logstate.TrustedKeys(ctx, m.opener.Reader, m.opener.Namespace)
 	if err != nil {
 		return nil, err
 	}
-	if err := m.CheckSeparate(ctx); fault.ClassOf(err) == fault.Terminal {
+
+	err = m.CheckSeparate(ctx)
+	tenantsCanWrite := fault.ClassOf(err) == fault.Terminal
+	if tenantsCanWrite {
 		return trusted, nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, err
 	}
+
 	keys, err := m.Bucket.Keys(ctx)
 	if err != nil {
 		return nil, err
@@ -32,11 +37,11 @@ func (m *Mirror) SigningKeys(ctx context.Context) (changelog.Keys, error) {
 	return keys, nil
 }
 
-// Protection returns the recipients and the lock of an object that is written now.
+// Protection returns the recipients and the object lock for an object that is written to the mirror now.
 func (s Settings) Protection(now time.Time) mirror.Protection {
-	p := mirror.Protection{Recipients: s.Recipients}
+	protection := mirror.Protection{Recipients: s.Recipients}
 	if s.Retention.Lock > 0 {
-		p.Lock = store.Lock{Mode: s.LockMode, Until: now.Add(s.Retention.Lock)}
+		protection.Lock = store.Lock{Mode: s.LockMode, Until: now.Add(s.Retention.Lock)}
 	}
-	return p
+	return protection
 }
