@@ -10,18 +10,21 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 )
 
-// inChangeLog reports whether a key is that of a segment or a base record. A namespace or an etcd may be named changelog too.
+// inChangeLog reports whether a key is that of a change log's segment or base record. Those are two levels below a
+// folder named changelog. The folder's name alone is not enough, because a namespace or an etcd may have that name too.
 func inChangeLog(key string) bool {
 	suffix := path.Ext(key)
-	return (suffix == ".seg" || suffix == ".base") && path.Base(path.Dir(path.Dir(key))) == "changelog"
+	isSegmentOrBase := suffix == ".seg" || suffix == ".base"
+	grandparent := path.Base(path.Dir(path.Dir(key)))
+	return isSegmentOrBase && grandparent == "changelog"
 }
 
-// ChangeLog returns where the change log that follows an item is, if it has one.
-func (v *Inventory) ChangeLog(item *Item) changelog.Archive {
+// ChangeLog returns the archive in which the change log that follows an item is stored, if there is such a log.
+func (inv *Inventory) ChangeLog(item *Item) changelog.Archive {
 	if item.mirrored != nil {
-		return v.Mirror.Bucket.ChangeLog(item.mirrored.stored.Name, v.Mirror.Identities)
+		return inv.Mirror.Bucket.ChangeLog(item.mirrored.stored.Name, inv.Mirror.Identities)
 	}
-	return changelog.Beside(readOnly{v.Bucket}, item.Key)
+	return changelog.Beside(readOnlyStore{Bucket: inv.Bucket}, item.Key)
 }
 
 // Revision returns a revision that the snapshot has reached, or 0 if none is recorded.
@@ -30,10 +33,11 @@ func (i *Item) Revision() int64 {
 	return revision
 }
 
-type readOnly struct{ Bucket }
+// readOnlyStore turns a Bucket into a store.Store that refuses all writes.
+type readOnlyStore struct{ Bucket }
 
 // Put implements store.Store.
-func (readOnly) Put(context.Context, string, store.Content) error { return errors.ErrUnsupported }
+func (readOnlyStore) Put(context.Context, string, store.Content) error { return errors.ErrUnsupported }
 
 // Delete implements store.Store.
-func (readOnly) Delete(context.Context, string) error { return errors.ErrUnsupported }
+func (readOnlyStore) Delete(context.Context, string) error { return errors.ErrUnsupported }

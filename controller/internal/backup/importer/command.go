@@ -16,62 +16,82 @@ type Options struct {
 	// JSON asks for Report.JSON instead of Report.Table.
 	JSON bool
 
-	lineage           string
-	newest            int
-	dryRun, writeKeys bool
+	lineage string
+	newest  int
+	dryRun  bool
+	// writeCredentials is the flag --write-keys.
+	writeCredentials bool
 }
 
 // Register defines the flags.
 func (o *Options) Register(fs *flag.FlagSet) {
 	o.Source.Register(fs)
 	fs.StringVar(&o.Tenant, "tenant", "", "import only the snapshots of this `namespace`")
-	fs.IntVar(&o.newest, "newest", 0, "import only the newest `N` snapshots of each lineage, without safety snapshots; 0 imports all")
+	fs.IntVar(&o.newest, "newest", 0,
+		"import only the newest `N` snapshots of each lineage, without safety snapshots; 0 imports all")
 	fs.StringVar(&o.lineage, "lineage", "", "import only the lineage with this `ID`, as shown in the LINEAGE column")
 	fs.BoolVar(&o.dryRun, "dry-run", false, "list what would be imported, and create nothing")
 	fs.BoolVar(&o.JSON, "json", false, "print the report as JSON")
-	fs.BoolVar(&o.writeKeys, "write-keys", false,
+	fs.BoolVar(&o.writeCredentials, "write-keys", false,
 		"create the strategy's Secret with the S3 credentials from the environment in each namespace that lacks it; "+
 			"users who can read Secrets there can then read the credentials")
 }
 
-// Run searches the source, and creates Backups for its snapshots. It calls connect once the options are known to be valid. A report is
-// returned even with an error if the search has finished, because Backups may have been created.
+// Run searches the source, and creates Backups for its snapshots. It calls connect once the options are known to be
+// valid. If the search has finished, Run returns a report even with an error, because Backups may have been created.
 func (o *Options) Run(ctx context.Context, connect func() (client.Client, error)) (*Report, error) {
 	if o.Class == "" {
 		return nil, errors.New("--class is empty: set it to the BackupClass that created the backups")
 	}
-	keys, err := EnvironmentCredentials()
-	if err != nil && (o.Mirror == "" || o.writeKeys) {
+	// A mirror is read with its own credentials.
+	needsCredentials := o.Mirror == "" || o.writeCredentials
+	creds, err := EnvironmentCredentials()
+	if err != nil && needsCredentials {
 		return nil, err
 	}
 	if err := o.Load(); err != nil {
 		return nil, err
 	}
+
 	c, err := connect()
 	if err != nil {
 		return nil, err
 	}
-	found, err := o.Open(ctx, c, o.Tenant, keys)
+	inventory, err := o.Open(ctx, c, o.Tenant, creds)
 	if err != nil {
 		return nil, err
 	}
+	inventory.Newest = o.newest
+	inventory.Lineage = o.lineage
+
 	imp := Importer{Client: c, DryRun: o.dryRun}
-	if o.writeKeys {
-		if err := found.CheckShareable(keys); err != nil {
+	if o.writeCredentials {
+		if err := inventory.CheckShareable(creds); err != nil {
 			return nil, err
 		}
-		imp.Credentials = keys.Data
+		imp.Credentials = creds.Data
 	}
-	found.Newest, found.Lineage = o.newest, o.lineage
-	report := &Report{DryRun: o.dryRun}
-	if report.Items, err = found.Find(ctx); err != nil {
+	return o.findAndImport(ctx, inventory, imp)
+}
+
+// findAndImport creates the Backups and, if there is a private key, the Secrets with the control planes' keys.
+func (o *Options) findAndImport(ctx context.Context, inventory *Inventory, imp Importer) (*Report, error) {
+	items, err := inventory.Find(ctx)
+	if err != nil {
 		return nil, o.Explain(err)
 	}
-	report.Skipped = found.Skipped
-	if report.MissingSecrets, err = imp.CreateBackups(ctx, report.Items); err != nil || len(o.Identities) == 0 {
+	report := &Report{DryRun: o.dryRun, Items: items, Skipped: inventory.Skipped}
+
+	report.MissingSecrets, err = imp.CreateBackups(ctx, items)
+	if err != nil {
 		return report, err
 	}
-	if report.ControlPlaneSecrets, err = found.Unseal(ctx, report.Items, o.Identities); err != nil {
+	if len(o.Identities) == 0 {
+		return report, nil
+	}
+
+	report.ControlPlaneSecrets, err = inventory.Unseal(ctx, items, o.Identities)
+	if err != nil {
 		return report, err
 	}
 	return report, imp.CreateSecrets(ctx, report.ControlPlaneSecrets)

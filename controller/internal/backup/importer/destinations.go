@@ -1,9 +1,11 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
+	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -11,64 +13,89 @@ import (
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 )
 
-// Destinations renders the destinations of a BackupClass entry.
+// Destinations renders the destinations of a BackupClass entry: the bucket and the folder of each etcd.
 type Destinations struct {
 	Strategy *strategyv1alpha1.Etcd
 	Entry    backupsv1alpha1.BackupClassStrategy
 }
 
-// LoadDestinations reads a class and its strategy.
-func LoadDestinations(ctx context.Context, reader client.Reader, class string) (Destinations, error) {
-	c, s := &backupsv1alpha1.BackupClass{}, &strategyv1alpha1.Etcd{}
-	if err := reader.Get(ctx, client.ObjectKey{Name: class}, c); err != nil {
-		return Destinations{}, fmt.Errorf("BackupClass %q defines where the snapshots are stored: apply it first, with its strategy: %w", class,
-			err)
+// LoadDestinations reads a BackupClass and its strategy for etcds.
+func LoadDestinations(ctx context.Context, reader client.Reader, className string) (Destinations, error) {
+	class := &backupsv1alpha1.BackupClass{}
+	if err := reader.Get(ctx, client.ObjectKey{Name: className}, class); err != nil {
+		return Destinations{}, fmt.Errorf("BackupClass %q defines where the snapshots are stored: "+
+			"apply it first, with its strategy: %w", className, err)
 	}
-	entry, err := backupstrategy.Resolve(c, application(""))
+
+	entry, err := backupstrategy.Resolve(class, etcdApplication(""))
 	if err != nil {
 		return Destinations{}, err
 	}
+	strategyName := entry.StrategyRef.Name
 	if !backupstrategy.IsEtcdStrategy(entry.StrategyRef) {
-		return Destinations{}, fmt.Errorf("BackupClass %q refers to strategy %q, which is not an Etcd strategy", class, entry.StrategyRef.Name)
+		return Destinations{}, fmt.Errorf("BackupClass %q refers to strategy %q, which is not an Etcd strategy",
+			className, strategyName)
 	}
-	if err := reader.Get(ctx, client.ObjectKey{Name: entry.StrategyRef.Name}, s); err != nil {
-		return Destinations{}, fmt.Errorf("strategy %q of BackupClass %q: apply it first: %w", entry.StrategyRef.Name, class, err)
+
+	strategy := &strategyv1alpha1.Etcd{}
+	if err := reader.Get(ctx, client.ObjectKey{Name: strategyName}, strategy); err != nil {
+		return Destinations{}, fmt.Errorf("strategy %q of BackupClass %q: apply it first: %w",
+			strategyName, className, err)
 	}
-	return Destinations{Strategy: s, Entry: entry}, nil
+	return Destinations{Strategy: strategy, Entry: entry}, nil
 }
 
 // For returns the destination of an application.
-func (p Destinations) For(namespace, name string) (backupstrategy.Destination, error) {
-	return backupstrategy.Render(p.Strategy.Spec.Template, backupstrategy.Application(application(name), namespace, nil), p.Entry.Parameters)
+func (d Destinations) For(namespace, name string) (backupstrategy.Destination, error) {
+	application := backupstrategy.Application(etcdApplication(name), namespace, nil)
+	return backupstrategy.Render(d.Strategy.Spec.Template, application, d.Entry.Parameters)
 }
 
-// Bucket returns the bucket that all namespaces share, or that of the given namespace.
-func (p Destinations) Bucket(namespace string) (backupstrategy.Destination, error) {
-	one, other, err := p.renderTwo(namespace)
-	if err == nil && (one.Bucket != other.Bucket || one.Endpoint != other.Endpoint) {
-		err = fmt.Errorf("strategy %q uses a separate bucket for each namespace: select one with -n or --tenant", p.Strategy.Name)
+// Bucket returns a destination in the bucket of the given namespace. If the namespace is empty, all namespaces must
+// share one bucket.
+func (d Destinations) Bucket(namespace string) (backupstrategy.Destination, error) {
+	first, second, err := d.renderSamples(namespace)
+	if err != nil {
+		return first, err
 	}
-	return one, err
+
+	sameBucket := first.Bucket == second.Bucket && first.Endpoint == second.Endpoint
+	if !sameBucket {
+		return first, fmt.Errorf("strategy %q uses a separate bucket for each namespace: "+
+			"select one with -n or --tenant", d.Strategy.Name)
+	}
+	return first, nil
 }
 
-// Prefix returns the key prefix that all namespaces share, or that of the given namespace.
-func (p Destinations) Prefix(namespace string) (string, error) {
-	one, other, err := p.renderTwo(namespace)
-	n := 0
-	for n < min(len(one.Prefix), len(other.Prefix)) && one.Prefix[n] == other.Prefix[n] {
-		n++
-	}
-	return one.Prefix[:n], err
+// Prefix returns the key prefix that all etcds of the given namespace share. An empty namespace means all namespaces.
+func (d Destinations) Prefix(namespace string) (string, error) {
+	first, second, err := d.renderSamples(namespace)
+	return commonPrefix(first.Prefix, second.Prefix), err
 }
 
-// renderTwo renders the destinations of two applications whose names have no letter in common.
-func (p Destinations) renderTwo(namespace string) (one, other backupstrategy.Destination, err error) {
-	first, second := namespace, namespace
-	if namespace == "" {
-		first, second = "a", "b"
+func commonPrefix(a, b string) string {
+	shorter := min(len(a), len(b))
+	for i := range shorter {
+		if a[i] != b[i] {
+			return a[:i]
+		}
 	}
-	if one, err = p.For(first, "a"); err == nil {
-		other, err = p.For(second, "b")
+	return a[:shorter]
+}
+
+// renderSamples renders the destinations of two made-up applications whose names have no letter in common. Whatever the
+// two destinations share does not depend on the name. If the namespace is empty, the namespaces are made up too.
+func (d Destinations) renderSamples(namespace string) (first, second backupstrategy.Destination, err error) {
+	first, err = d.For(cmp.Or(namespace, "a"), "a")
+	if err != nil {
+		return first, second, err
 	}
-	return one, other, err
+	second, err = d.For(cmp.Or(namespace, "b"), "b")
+	return first, second, err
+}
+
+// etcdApplication returns a reference to the Etcd application with this name.
+func etcdApplication(name string) corev1.TypedLocalObjectReference {
+	group := backupsv1alpha1.DefaultApplicationGroup
+	return corev1.TypedLocalObjectReference{APIGroup: &group, Kind: backupsv1alpha1.EtcdApplicationKind, Name: name}
 }

@@ -3,6 +3,8 @@ package importer
 import (
 	"context"
 	"fmt"
+	"maps"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -19,29 +21,35 @@ import (
 
 // Importer creates Backups and Secrets for what an Inventory found. It is idempotent.
 type Importer struct {
-	Client client.Client // uncached
-	// DryRun only checks whether they exist.
+	// Client must be uncached.
+	Client client.Client
+	// DryRun makes the Importer only check whether the Backups and Secrets exist.
 	DryRun bool
-	// Credentials, if set, are written to the missing Secrets that the strategy refers to.
+	// Credentials, if set, are written to the Secret that the strategy refers to, in each namespace that lacks it.
 	Credentials map[string][]byte
 }
 
-// CreateBackups creates the Backups, and returns the missing credentials Secrets that restores need, as namespace/name.
-func (k Importer) CreateBackups(ctx context.Context, items []*Item) (missing []string, err error) {
-	secrets := map[client.ObjectKey]bool{}
+// CreateBackups creates the Backups of the items whose outcome is Found, and updates that outcome. It returns the
+// Secrets with S3 credentials that restores of these Backups need and that do not exist, as namespace/name.
+func (imp Importer) CreateBackups(ctx context.Context, items []*Item) (missing []string, err error) {
+	checked := map[client.ObjectKey]bool{}
 	for _, item := range items {
 		if item.Outcome != Found {
 			continue
 		}
-		if err := k.createBackup(ctx, item); err != nil {
+		if err := imp.createBackup(ctx, item); err != nil {
 			return missing, err
 		}
-		secret := client.ObjectKey{Namespace: item.Namespace, Name: item.request.Destination.CredentialsSecretName}
-		if item.Outcome == Refused || secrets[secret] {
+		if item.Outcome == Refused {
 			continue
 		}
-		secrets[secret] = true
-		exists, err := k.ensureCredentials(ctx, secret)
+
+		secret := client.ObjectKey{Namespace: item.Namespace, Name: item.request.Destination.CredentialsSecretName}
+		if checked[secret] {
+			continue
+		}
+		checked[secret] = true
+		exists, err := imp.ensureCredentials(ctx, secret)
 		if err != nil {
 			return missing, err
 		}
@@ -52,83 +60,186 @@ func (k Importer) CreateBackups(ctx context.Context, items []*Item) (missing []s
 	return missing, nil
 }
 
-func (k Importer) createBackup(ctx context.Context, item *Item) error {
+// createBackup creates the Backup of one item. A problem of this item alone refuses the item, and is not an error.
+func (imp Importer) createBackup(ctx context.Context, item *Item) error {
 	existing := &backupsv1alpha1.Backup{}
-	err := k.Client.Get(ctx, client.ObjectKey{Namespace: item.Namespace, Name: item.Backup}, existing)
-	switch {
-	case err == nil && item.ConflictWith(existing) != "":
-		item.refuse("%s", item.ConflictWith(existing))
-		return nil
-	case err == nil && existing.Status.Phase != "":
-		item.Outcome = Present
-		return nil
-	case client.IgnoreNotFound(err) != nil:
+	err := imp.Client.Get(ctx, client.ObjectKey{Namespace: item.Namespace, Name: item.Backup}, existing)
+	if client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("read Backup %s/%s: %w", item.Namespace, item.Backup, err)
 	}
-	if exists, err := k.namespaceExists(ctx, item.Namespace); err != nil || !exists {
+	if backupExists := err == nil; backupExists {
+		if conflict := item.ConflictWith(existing); conflict != "" {
+			item.refuse("%s", conflict)
+			return nil
+		}
+		// A Backup without a phase is left from an import that was interrupted. The code below completes it.
+		if existing.Status.Phase != "" {
+			item.Outcome = Present
+			return nil
+		}
+	}
+
+	hasNamespace, err := imp.namespaceExists(ctx, item.Namespace)
+	if err != nil {
 		item.refuse(noNamespace)
 		return err
 	}
-	if k.DryRun {
+	if !hasNamespace {
+		item.refuse(noNamespace)
 		return nil
 	}
+
+	if imp.DryRun {
+		return nil
+	}
+	return imp.writeBackup(ctx, item)
+}
+
+// writeBackup builds an item's Backup, and stores it in the cluster.
+func (imp Importer) writeBackup(ctx context.Context, item *Item) error {
 	item.request.Name = item.Backup
 	backup, err := backupstrategy.NewBackup(item.request)
 	if err != nil {
 		return err
 	}
 	if item.mirrored != nil {
-		offsite.SetCopy(backup, item.mirrored.mirror, item.mirrored.stored)
+		offsite.SetCopy(backup, item.mirrored.mirrorName, item.mirrored.stored)
 	}
-	err = snapshots.Manager{Client: k.Client, Reader: k.Client}.Create(ctx, backup, item.request.Snapshot)
+
+	manager := snapshots.Manager{Client: imp.Client, Reader: imp.Client}
+	err = manager.Create(ctx, backup, item.request.Snapshot)
 	if fault.ClassOf(err) == fault.Terminal {
 		item.refuse("%v", err)
 		return nil
 	}
-	if err == nil {
-		item.Outcome = Imported
+	if err != nil {
+		return err
 	}
-	return err
+	item.Outcome = Imported
+	return nil
 }
 
 // ConflictWith returns why a restore of an existing Backup would not read the item's snapshot, or "".
 func (i *Item) ConflictWith(b *backupsv1alpha1.Backup) string {
-	switch {
-	case !snapshots.IsBackupOf(b, i.request.Snapshot):
+	if !snapshots.IsBackupOf(b, i.request.Snapshot) {
 		return fmt.Sprintf("Backup %q of this namespace holds another snapshot", b.Name)
-	case i.mirrored != nil && offsite.RecordOf(b, i.mirrored.mirror).Stored.Name != i.mirrored.stored.Name:
-		return fmt.Sprintf("Backup %q of this namespace does not record this copy: delete that object, and import again", b.Name)
+	}
+	if i.mirrored == nil {
+		return ""
+	}
+
+	recordedCopy := offsite.RecordOf(b, i.mirrored.mirrorName).Stored
+	if recordedCopy.Name != i.mirrored.stored.Name {
+		return fmt.Sprintf("Backup %q of this namespace does not record this copy: "+
+			"delete that object, and import again", b.Name)
 	}
 	return ""
 }
 
 const noNamespace = "the namespace does not exist: create the tenant, and import again"
 
-func (k Importer) namespaceExists(ctx context.Context, namespace string) (bool, error) {
-	err := k.Client.Get(ctx, client.ObjectKey{Name: namespace}, &corev1.Namespace{})
-	if client.IgnoreNotFound(err) != nil {
-		return false, fmt.Errorf("read namespace %q: %w", namespace, err)
-	}
-	return err == nil, nil
-}
-
-// ensureCredentials reports whether the Secret exists or was created.
-func (k Importer) ensureCredentials(ctx context.Context, key client.ObjectKey) (bool, error) {
-	err := k.Client.Get(ctx, key, &corev1.Secret{})
-	switch {
-	case client.IgnoreNotFound(err) != nil:
-		return false, fmt.Errorf("read Secret %s: %w", key, err)
-	case err == nil:
-		return true, nil
-	case k.DryRun || k.Credentials == nil:
+func (imp Importer) namespaceExists(ctx context.Context, namespace string) (bool, error) {
+	err := imp.Client.Get(ctx, client.ObjectKey{Name: namespace}, &corev1.Namespace{})
+	if apierrors.IsNotFound(err) {
 		return false, nil
 	}
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name}, Data: k.Credentials}
-	if key.Name == credentials.SecretName { // without the label, the platform could never replace it with its own copy
-		secret.Labels = map[string]string{backupsv1alpha1.LabelManagedBy: backupsv1alpha1.LabelManagedByCozystackBackup}
-	}
-	if err = k.Client.Create(ctx, secret); err != nil && !apierrors.IsAlreadyExists(err) {
-		return false, fmt.Errorf("create Secret %s: %w", key, err)
+	if err != nil {
+		return false, fmt.Errorf("read namespace %q: %w", namespace, err)
 	}
 	return true, nil
+}
+
+// ensureCredentials creates a missing Secret with S3 credentials, if the Importer has credentials to write. It reports
+// whether the Secret exists afterwards.
+func (imp Importer) ensureCredentials(ctx context.Context, name client.ObjectKey) (bool, error) {
+	err := imp.Client.Get(ctx, name, &corev1.Secret{})
+	if err == nil {
+		return true, nil
+	}
+	if !apierrors.IsNotFound(err) {
+		return false, fmt.Errorf("read Secret %s: %w", name, err)
+	}
+	if imp.DryRun || imp.Credentials == nil {
+		return false, nil
+	}
+
+	secret := &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: name.Name},
+		Data:       imp.Credentials,
+	}
+	if name.Name == credentials.SecretName {
+		// The platform copies its shared credentials under this name. Without the label, it could never replace this
+		// Secret with its own copy.
+		secret.Labels = map[string]string{backupsv1alpha1.LabelManagedBy: backupsv1alpha1.LabelManagedByCozystackBackup}
+	}
+	if err := client.IgnoreAlreadyExists(imp.Client.Create(ctx, secret)); err != nil {
+		return false, fmt.Errorf("create Secret %s: %w", name, err)
+	}
+	return true, nil
+}
+
+// CreateSecrets creates the Secrets whose outcome is Found, and updates that outcome. It never overwrites a Secret.
+func (imp Importer) CreateSecrets(ctx context.Context, secrets []*ControlPlaneSecret) error {
+	for _, s := range secrets {
+		if s.Outcome != Found {
+			continue
+		}
+		if err := imp.createSecret(ctx, s); err != nil {
+			return fmt.Errorf("secret %s/%s: %w", s.Namespace, s.Name, err)
+		}
+	}
+	return nil
+}
+
+// createSecret creates one Secret. A problem of this Secret alone refuses the Secret, and is not an error.
+func (imp Importer) createSecret(ctx context.Context, s *ControlPlaneSecret) error {
+	existing := &corev1.Secret{}
+	err := imp.Client.Get(ctx, client.ObjectKey{Namespace: s.Namespace, Name: s.Name}, existing)
+	if client.IgnoreNotFound(err) != nil {
+		return err
+	}
+	if secretExists := err == nil; secretExists {
+		if containsAll(existing.Data, s.content.Data) {
+			s.Outcome = Present
+			return nil
+		}
+		s.refuse("it exists with different keys, because the control plane was created before this import: " +
+			"delete both, import again, and then create the control plane")
+		return nil
+	}
+
+	hasNamespace, err := imp.namespaceExists(ctx, s.Namespace)
+	if err != nil {
+		s.refuse(noNamespace)
+		return err
+	}
+	if !hasNamespace {
+		s.refuse(noNamespace)
+		return nil
+	}
+
+	if imp.DryRun {
+		return nil
+	}
+	return imp.writeSecret(ctx, s)
+}
+
+// writeSecret stores a control plane's Secret in the cluster. Of its previous labels, it keeps only Kamaji's.
+func (imp Importer) writeSecret(ctx context.Context, s *ControlPlaneSecret) error {
+	labels := maps.Clone(s.content.Labels)
+	maps.DeleteFunc(labels, func(label, _ string) bool { return !strings.HasPrefix(label, "kamaji.clastix.io/") })
+
+	err := imp.Client.Create(ctx, &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace, Name: s.Name, Labels: labels},
+		Data:       s.content.Data,
+	})
+	if apierrors.IsInvalid(err) {
+		s.refuse("the API server rejected it")
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	s.Outcome = Imported
+	return nil
 }

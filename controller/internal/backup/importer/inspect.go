@@ -20,138 +20,197 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 )
 
-// maxManifest bounds the size of a manifest. Its largest part is the spec of an EtcdCluster, which the API server limits to less.
-const maxManifest = 4 << 20
+// maxManifestBytes bounds the size of a manifest. The largest part of a manifest is the spec of an EtcdCluster, which
+// the API server limits to less than this.
+const maxManifestBytes = 4 << 20
 
-// inspect finds the application of a snapshot. It returns an error only if the object store is unavailable.
-func (v *Inventory) inspect(ctx context.Context, item *Item) error {
+// inspect fills in an item of a bucket from its manifest or, if it has none, from the snapshot itself. A problem of the
+// snapshot refuses the item. An error means that the object store is unavailable.
+func (inv *Inventory) inspect(ctx context.Context, item *Item) error {
 	snapshot := strings.TrimSuffix(path.Base(item.Key), snapshotSuffix)
 	item.request = newRequest(snapshot)
+
 	var err error
 	if item.hasManifest() {
-		err = v.readManifest(ctx, item)
+		err = inv.readManifest(ctx, item)
 	} else {
-		err = v.readContent(ctx, item, snapshot)
+		err = inv.readContent(ctx, item, snapshot)
 	}
-	switch {
-	case err != nil && fault.ClassOf(err) != fault.Terminal:
-		return err
-	case err != nil:
+	if fault.ClassOf(err) == fault.Terminal {
 		item.refuse("%v", err)
-	case item.Outcome == Found:
-		v.checkLocation(item)
+	} else if err != nil {
+		return err
+	}
+
+	if item.Outcome == Found {
+		inv.checkLocation(item)
 	}
 	if item.Outcome == Refused {
-		item.ControlPlanes = nil // the manifest may be in another tenant's folder
+		// The manifest may have been planted in another tenant's folder, so its control planes must not be reported.
+		item.ControlPlanes = nil
 	}
 	item.Lineage = cmp.Or(item.Lineage, lineage.Unknown)
 	return nil
 }
 
-func (v *Inventory) readManifest(ctx context.Context, item *Item) error {
-	text, err := v.readCompanion(ctx, item, backupstrategy.ManifestSuffix, maxManifest)
+func (inv *Inventory) readManifest(ctx context.Context, item *Item) error {
+	raw, err := inv.readCompanion(ctx, item, backupstrategy.ManifestSuffix, maxManifestBytes)
 	if err != nil {
 		return err
 	}
-	m, err := backupstrategy.ParseManifest(text)
+	manifest, err := backupstrategy.ParseManifest(raw)
 	if err != nil {
 		item.refuse("%s%s: %v", item.Key, backupstrategy.ManifestSuffix, err)
 		return nil //nolint:nilerr // the item reports it
 	}
-	item.describe(m)
+	item.fillFromManifest(manifest)
 	return nil
 }
 
+// newRequest starts the request for the Backup of an imported snapshot.
 func newRequest(snapshot string) backupstrategy.BackupRequest {
-	return backupstrategy.BackupRequest{Snapshot: snapshot, Labels: map[string]string{backupsv1alpha1.LabelImported: "true"}}
+	return backupstrategy.BackupRequest{
+		Snapshot: snapshot,
+		Labels:   map[string]string{backupsv1alpha1.LabelImported: "true"},
+	}
 }
 
-// describe fills in the item from a manifest. That is untrusted: any client with write access to the bucket can create one.
-func (i *Item) describe(m backupstrategy.Manifest) {
-	manifest := i.Key + backupstrategy.ManifestSuffix
+// fillFromManifest fills in the item from a manifest, or refuses the item. The manifest is untrusted, because any
+// client with write access to the bucket can create one.
+func (i *Item) fillFromManifest(m backupstrategy.Manifest) {
+	manifestName := i.Key + backupstrategy.ManifestSuffix
 	if i.mirrored != nil {
-		manifest = "its manifest"
+		manifestName = "its manifest"
 	}
-	if !validNames(m.Namespace, m.Name, m.Application.Name) || !backupstrategy.IsEtcdApplication(m.Application) ||
-		slices.ContainsFunc(m.ControlPlanes, invalidControlPlane) {
-		i.refuse("%s: it contains an invalid object name", manifest)
+	if !namesAreValid(m) {
+		i.refuse("%s: it contains an invalid object name", manifestName)
 		return
 	}
-	if slices.ContainsFunc([]string{m.Lineage, m.SafetyFor, m.Etcd.ClusterUID, m.Etcd.Version}, hasUnsafeChars) {
-		i.refuse("%s: lineage, safetyFor or a field of etcd contains a space or an unprintable character", manifest)
+	if hasUnsafeChars(m.Lineage, m.SafetyFor, m.Etcd.ClusterUID, m.Etcd.Version) {
+		i.refuse("%s: lineage, safetyFor or a field of etcd contains a space or an unprintable character", manifestName)
 		return
 	}
 	if m.Object.SizeBytes != i.SizeBytes {
-		i.refuse("it has %d bytes, but its manifest records %d: it is damaged or was replaced", i.SizeBytes, m.Object.SizeBytes)
+		// The item is filled in all the same, so that the report can say whose snapshot is damaged.
+		i.refuse("it has %d bytes, but its manifest records %d: it is damaged or was replaced",
+			i.SizeBytes, m.Object.SizeBytes)
 	}
-	i.Manifest, i.Namespace, i.Application, i.Backup = true, m.Namespace, m.Application.Name, m.Name
-	i.TakenAt, i.EtcdVersion, i.ControlPlanes = m.TakenAt.UTC(), m.Etcd.Version, m.ControlPlanes
-	i.Lineage, i.SafetyFor = cmp.Or(m.Lineage, m.Etcd.ClusterUID), m.SafetyFor
-	i.request.TakenAt, i.request.StoredAt = m.TakenAt, m.StoredAt
-	i.request.Facts, i.request.Artifact.Checksum = m.Facts(), m.Object.Checksum
+
+	i.Manifest = true
+	i.Namespace = m.Namespace
+	i.Application = m.Application.Name
+	i.Backup = m.Name
+	i.TakenAt = m.TakenAt.UTC()
+	i.EtcdVersion = m.Etcd.Version
+	i.ControlPlanes = m.ControlPlanes
+	i.Lineage = cmp.Or(m.Lineage, m.Etcd.ClusterUID)
+	i.SafetyFor = m.SafetyFor
+
+	i.request.TakenAt = m.TakenAt
+	i.request.StoredAt = m.StoredAt
+	i.request.Facts = m.Facts()
+	i.request.Artifact.Checksum = m.Object.Checksum
 	if m.Plan != "" {
 		i.request.PlanRef = &corev1.LocalObjectReference{Name: m.Plan}
 	}
 }
 
-// readContent takes the namespace and the application from the members' addresses in the snapshot.
-func (v *Inventory) readContent(ctx context.Context, item *Item, snapshot string) error {
-	facts, err := artifact.Peek(ctx, store.At(ctx, v.Bucket, item.Key), item.SizeBytes)
+// namesAreValid reports whether a manifest is that of an etcd, and names only objects that could exist.
+func namesAreValid(m backupstrategy.Manifest) bool {
+	if !validObjectNames(m.Namespace, m.Name, m.Application.Name) {
+		return false
+	}
+	if !backupstrategy.IsEtcdApplication(m.Application) {
+		return false
+	}
+	for _, cp := range m.ControlPlanes {
+		if !validObjectNames(cp.Namespace, cp.Name) {
+			return false
+		}
+		if hasUnsafeChars(cp.DataStore, cp.DataStoreSchema, cp.DataStoreUsername) {
+			return false
+		}
+	}
+	return true
+}
+
+// readContent fills in an item that has no manifest. It takes the namespace and the application from the members'
+// addresses in the snapshot.
+func (inv *Inventory) readContent(ctx context.Context, item *Item, snapshot string) error {
+	facts, err := artifact.Peek(ctx, store.At(ctx, inv.Bucket, item.Key), item.SizeBytes)
 	if err != nil {
 		return err
 	}
-	item.Backup, item.EtcdVersion, item.request.TakenAt = snapshot, facts.Minor(), metav1.NewTime(item.TakenAt)
-	for _, m := range facts.Members {
-		for _, address := range append(m.PeerURLs, m.ClientURLs...) {
-			if item.Namespace, item.Application = parseMemberURL(address); validNames(item.Namespace, item.Application, snapshot) {
+	item.Backup = snapshot
+	item.EtcdVersion = facts.Minor()
+	item.request.TakenAt = metav1.NewTime(item.TakenAt)
+
+	for _, member := range facts.Members {
+		for _, address := range slices.Concat(member.PeerURLs, member.ClientURLs) {
+			namespace, application := parseMemberURL(address)
+			if validObjectNames(namespace, application, snapshot) {
+				item.Namespace = namespace
+				item.Application = application
 				return nil
 			}
 		}
 	}
-	item.Namespace, item.Application = "", ""
 	item.refuse("it has no manifest, and its members' addresses contain no namespace: create its Backup manually")
 	return nil
 }
 
-// parseMemberURL parses an address such as https://etcd-x2k4p.etcd.tenant-a.svc:2380. The previous operator's Services end in -headless.
+// parseMemberURL parses an address such as https://etcd-x2k4p.etcd.tenant-a.svc:2380. The Service has the name of the
+// cluster, to which the previous operator added -headless. Both results are empty for any other address.
 func parseMemberURL(address string) (namespace, cluster string) {
-	u, err := url.Parse(address)
+	parsed, err := url.Parse(address)
 	if err != nil {
 		return "", ""
 	}
-	labels := strings.Split(u.Hostname(), ".")
-	if at := slices.Index(labels, "svc"); at >= 2 {
-		return labels[at-1], strings.TrimSuffix(labels[at-2], "-headless")
+
+	// The two labels before "svc" are the Service and its namespace.
+	labels := strings.Split(parsed.Hostname(), ".")
+	svc := slices.Index(labels, "svc")
+	if svc < 2 {
+		return "", ""
 	}
-	return "", ""
+	service := labels[svc-2]
+	namespace = labels[svc-1]
+	return namespace, strings.TrimSuffix(service, "-headless")
 }
 
-func validNames(names ...string) bool {
-	return !slices.ContainsFunc(names, func(n string) bool { return len(validation.IsDNS1123Subdomain(n)) > 0 })
+// validObjectNames reports whether Kubernetes objects can have all of these names.
+func validObjectNames(names ...string) bool {
+	for _, name := range names {
+		if problems := validation.IsDNS1123Subdomain(name); len(problems) > 0 {
+			return false
+		}
+	}
+	return true
 }
 
-// hasUnsafeChars reports whether text from the bucket contains anything but visible ASCII characters.
-func hasUnsafeChars(s string) bool {
-	return strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' })
+// hasUnsafeChars reports whether any of these texts from the bucket contains anything but visible ASCII characters.
+func hasUnsafeChars(texts ...string) bool {
+	unsafe := func(r rune) bool { return r <= ' ' || r > '~' }
+	for _, s := range texts {
+		if strings.ContainsFunc(s, unsafe) {
+			return true
+		}
+	}
+	return false
 }
 
-func invalidControlPlane(p backupstrategy.ManifestControlPlane) bool {
-	return !validNames(p.Namespace, p.Name) || hasUnsafeChars(p.DataStore) || hasUnsafeChars(p.DataStoreSchema) ||
-		hasUnsafeChars(p.DataStoreUsername)
-}
-
-// checkLocation checks that a restore would look for the object at its actual key. This prevents a manifest in one tenant's folder from
-// creating a Backup for another tenant.
-func (v *Inventory) checkLocation(item *Item) {
-	if err := item.StoreIn(v.Destinations); err != nil {
+// checkLocation refuses an item unless a restore would look for its snapshot at the key where it is. This prevents a
+// manifest in one tenant's folder from creating a Backup for another tenant.
+func (inv *Inventory) checkLocation(item *Item) {
+	if err := item.StoreIn(inv.Destinations); err != nil {
 		item.refuse("%v", err)
-	} else if o := item.Object(); o.Key != item.Key {
-		item.refuse("for etcd %q of namespace %q, strategy %q expects the snapshot at %s, so a restore would not find it",
-			item.Application, item.Namespace, v.Destinations.Strategy.Name, o.URI())
+		return
 	}
-}
 
-func application(name string) corev1.TypedLocalObjectReference {
-	group := backupsv1alpha1.DefaultApplicationGroup
-	return corev1.TypedLocalObjectReference{APIGroup: &group, Kind: backupsv1alpha1.EtcdApplicationKind, Name: name}
+	expected := item.Object()
+	if expected.Key != item.Key {
+		item.refuse("for etcd %q of namespace %q, strategy %q expects the snapshot at %s, "+
+			"so a restore would not find it",
+			item.Application, item.Namespace, inv.Destinations.Strategy.Name, expected.URI())
+	}
 }

@@ -35,7 +35,7 @@ func stored(t *testing.T, m *storetest.Memory, key, namespace, name string, cont
 	t.Helper()
 	require.NoError(t, m.Put(t.Context(), key, storetest.Content(storetest.Noise(100))))
 	b := &backupsv1alpha1.Backup{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Spec: backupsv1alpha1.BackupSpec{ApplicationRef: application("etcd")},
+		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Spec: backupsv1alpha1.BackupSpec{ApplicationRef: etcdApplication("etcd")},
 	}
 	b.Spec.TakenAt = metav1.NewTime(time.Date(2026, 1, 2, 2, 0, 0, 0, time.UTC))
 	b.Status.Artifact = &backupsv1alpha1.BackupArtifact{SizeBytes: 100}

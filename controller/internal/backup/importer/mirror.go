@@ -19,119 +19,176 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 )
 
-// Mirror is a BackupMirror with the keys that decrypt it.
+// Mirror is a BackupMirror with the private keys that decrypt it.
 type Mirror struct {
 	*offsite.Mirror
 	Identities []age.Identity
 
+	// credentials are the mirror's own S3 credentials. CheckShareable keeps them out of tenants' namespaces.
 	credentials Credentials
 }
 
-// mirrored is the copy that an item stands for.
-type mirrored struct {
-	mirror string
-	stored mirror.Stored
+// mirrorCopy is the copy in a mirror that an item stands for.
+type mirrorCopy struct {
+	mirrorName string
+	stored     mirror.Stored
 }
 
-// findCopies returns an item for each copy that may be among the newest of its lineage. Names have the lineage and the time, so the
-// manifests of other copies are not downloaded.
-func (v *Inventory) findCopies(ctx context.Context) ([]*Item, error) {
-	entries, err := v.Mirror.Bucket.ListAll(ctx, v.Namespace)
+// etcdLineage identifies one lineage of one etcd.
+type etcdLineage struct {
+	namespace   string
+	application string
+	lineage     string
+}
+
+// findCopies returns an item for each complete copy in the mirror. A copy's name has its lineage and its time. So if
+// Newest is set, only the manifests of the copies that may be among the newest of their lineage are downloaded.
+func (inv *Inventory) findCopies(ctx context.Context) ([]*Item, error) {
+	byLineage, err := inv.listMirror(ctx)
 	if err != nil {
 		return nil, err
 	}
-	lineages := map[[3]string][]*Item{}
-	for _, e := range entries {
-		n, key := e.Name, v.Mirror.Bucket.DataKey(e.Name)
-		switch {
-		case !e.Complete:
-			v.skip(key, "incomplete copy: it is being written or deleted")
-		case v.Lineage != "" && !lineage.Matches(v.Lineage, n.Lineage):
-			v.skip(key, otherLineage)
-		default:
-			id := [3]string{n.Namespace, n.Application, n.Lineage}
-			lineages[id] = append(lineages[id], &Item{
-				Key: key, Namespace: n.Namespace, Application: n.Application, Lineage: n.Lineage, TakenAt: n.Time, Outcome: Found,
-				mirrored: &mirrored{mirror: v.Mirror.Name, stored: mirror.Stored{Name: n}},
-			})
-		}
-	}
+
 	var all []*Item
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(concurrentReads)
-	for _, items := range lineages {
+	for _, items := range byLineage {
 		all = append(all, items...)
-		size := len(items)
-		if v.Newest == 0 { // all are read, so their order does not matter
-			size = 1
+
+		// With a limit, one goroutine reads a whole lineage in order, and stops early. Without a limit, all copies are
+		// read, so their order does not matter.
+		batchSize := len(items)
+		if inv.Newest == 0 {
+			batchSize = 1
 		}
-		for part := range slices.Chunk(items, size) {
-			group.Go(func() error { return v.readNewest(ctx, part) })
+		for batch := range slices.Chunk(items, batchSize) {
+			group.Go(func() error { return inv.readNewest(ctx, batch) })
 		}
 	}
 	return all, group.Wait()
 }
 
-// readNewest reads the manifests of one lineage until it has enough. Those that it leaves unread are then dropped as too old.
-func (v *Inventory) readNewest(ctx context.Context, items []*Item) error {
+// listMirror returns the complete copies of the selected lineages. The items have only what a copy's name says.
+func (inv *Inventory) listMirror(ctx context.Context) (map[etcdLineage][]*Item, error) {
+	entries, err := inv.Mirror.Bucket.ListAll(ctx, inv.Namespace)
+	if err != nil {
+		return nil, err
+	}
+
+	byLineage := map[etcdLineage][]*Item{}
+	for _, entry := range entries {
+		name := entry.Name
+		key := inv.Mirror.Bucket.DataKey(name)
+		if !entry.Complete {
+			inv.skip(key, "incomplete copy: it is being written or deleted")
+			continue
+		}
+		if !inv.selectsLineage(name.Lineage) {
+			inv.skip(key, otherLineage)
+			continue
+		}
+
+		id := etcdLineage{namespace: name.Namespace, application: name.Application, lineage: name.Lineage}
+		byLineage[id] = append(byLineage[id], &Item{
+			Key:         key,
+			Namespace:   name.Namespace,
+			Application: name.Application,
+			Lineage:     name.Lineage,
+			TakenAt:     name.Time,
+			Outcome:     Found,
+			mirrored:    &mirrorCopy{mirrorName: inv.Mirror.Name, stored: mirror.Stored{Name: name}},
+		})
+	}
+	return byLineage, nil
+}
+
+// readNewest reads the manifests of copies of one lineage, from the newest, until Newest of them are usable.
+// applySelection later drops the unread copies as too old.
+func (inv *Inventory) readNewest(ctx context.Context, items []*Item) error {
 	slices.SortFunc(items, newestFirst)
+
 	usable := 0
 	for _, item := range items {
-		m, err := v.Mirror.Bucket.Open(ctx, item.mirrored.stored.Name, "", v.Mirror.Identities)
-		switch {
-		case errors.Is(err, mirror.ErrWrongKey):
-			item.refuse("it is encrypted for another key: add that key to the file of --identity")
-		case fault.ClassOf(err) == fault.Terminal:
-			item.refuse("%v", err)
-		case err != nil:
+		if err := inv.inspectCopy(ctx, item); err != nil {
 			return err
-		default:
-			v.describeCopy(item, m)
 		}
 		if item.Usable() {
 			usable++
 		}
-		if v.Newest > 0 && usable == v.Newest {
+		hasEnough := inv.Newest > 0 && usable == inv.Newest
+		if hasEnough {
 			break
 		}
 	}
 	return nil
 }
 
-// describeCopy fills in an item. The name says whose copy it is and when it was taken: the description inside comes from the Backup, which
-// its tenant could edit.
-func (v *Inventory) describeCopy(item *Item, m mirror.Manifest) {
-	described := m.Backup
-	described.Namespace, described.Application = m.Name.Namespace, application(m.Name.Application)
-	described.TakenAt = metav1.NewTime(m.Name.Time)
-	described.Object.SizeBytes, described.Object.Checksum = m.Snapshot.SizeBytes, m.Snapshot.Checksum
-	snapshot := strings.TrimSuffix(described.Object.File, snapshotSuffix)
-	if !validNames(snapshot) {
+// inspectCopy fills in an item from its copy's manifest. A problem of this copy alone refuses the item.
+func (inv *Inventory) inspectCopy(ctx context.Context, item *Item) error {
+	manifest, err := inv.openManifest(ctx, item)
+	switch {
+	case errors.Is(err, mirror.ErrWrongKey):
+		item.refuse("it is encrypted for another key: add that key to the file of --identity")
+	case fault.ClassOf(err) == fault.Terminal:
+		item.refuse("%v", err)
+	case err != nil:
+		return err
+	default:
+		inv.fillFromCopy(item, manifest)
+	}
+	return nil
+}
+
+// openManifest downloads and decrypts the manifest of an item's copy.
+func (inv *Inventory) openManifest(ctx context.Context, item *Item) (mirror.Manifest, error) {
+	return inv.Mirror.Bucket.Open(ctx, item.mirrored.stored.Name, "", inv.Mirror.Identities)
+}
+
+// fillFromCopy fills in an item from the manifest of its copy. The description inside that manifest comes from the
+// Backup, which its tenant could edit. So the copy's name decides whose copy it is, and when it was taken.
+func (inv *Inventory) fillFromCopy(item *Item, m mirror.Manifest) {
+	description := m.Backup
+	description.Namespace = m.Name.Namespace
+	description.Application = etcdApplication(m.Name.Application)
+	description.TakenAt = metav1.NewTime(m.Name.Time)
+	description.Object.SizeBytes = m.Snapshot.SizeBytes
+	description.Object.Checksum = m.Snapshot.Checksum
+
+	snapshot := strings.TrimSuffix(description.Object.File, snapshotSuffix)
+	if !validObjectNames(snapshot) {
 		snapshot = "copy-" + m.Name.ID
 	}
-	item.SizeBytes, item.Sealed, item.mirrored.stored.Data = m.Snapshot.SizeBytes, len(m.Recovery) > 0, m.Data
+
+	item.SizeBytes = m.Snapshot.SizeBytes
+	item.Sealed = len(m.Recovery) > 0
+	item.mirrored.stored.Data = m.Data
 	item.request = newRequest(snapshot)
-	if item.describe(described); item.Outcome == Refused {
+	item.fillFromManifest(description)
+	if item.Outcome == Refused {
 		return
 	}
+
 	item.Lineage = m.Name.Lineage
 	if item.Lineage != lineage.Unknown {
 		item.request.Facts.Lineage = item.Lineage
 	}
-	if err := item.StoreIn(v.Destinations); err != nil {
+	if err := item.StoreIn(inv.Destinations); err != nil {
 		item.refuse("%v", err)
 	}
 }
 
-// openCopy reads the recovery document in a copy's manifest. Items do not keep it, because thousands of them would fill the memory.
-func (v *Inventory) openCopy(ctx context.Context, item *Item) (sealing.Secrets, error) {
-	m, err := v.Mirror.Bucket.Open(ctx, item.mirrored.stored.Name, "", v.Mirror.Identities)
+// documentOfCopy reads the recovery document in a copy's manifest. It downloads the manifest again: items do not keep
+// their documents, because thousands of them would fill the memory.
+func (inv *Inventory) documentOfCopy(ctx context.Context, item *Item) (sealing.Secrets, error) {
+	manifest, err := inv.openManifest(ctx, item)
 	if err != nil {
 		return sealing.Secrets{}, err
 	}
-	document, err := sealing.Decode(bytes.NewReader(m.Recovery))
+
+	document, err := sealing.Decode(bytes.NewReader(manifest.Recovery))
 	if err != nil {
-		return document, fault.Terminalf(backupsv1alpha1.ReasonArtifactInvalid, "the recovery document of %s: %w", item.Key, err)
+		return document, fault.Terminalf(backupsv1alpha1.ReasonArtifactInvalid,
+			"the recovery document of %s: %w", item.Key, err)
 	}
 	return document, nil
 }

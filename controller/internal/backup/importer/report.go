@@ -27,7 +27,7 @@ type Report struct {
 	Items  []*Item `json:"items"`
 	// Skipped are the other objects in the bucket.
 	Skipped []Skip `json:"skipped,omitempty"`
-	// MissingSecrets are the S3 credentials Secrets that restores need, as namespace/name.
+	// MissingSecrets are the Secrets with S3 credentials that restores need and that do not exist, as namespace/name.
 	MissingSecrets []string `json:"missingSecrets,omitempty"`
 	// ControlPlaneSecrets are the decrypted Secrets and their outcomes.
 	ControlPlaneSecrets []*ControlPlaneSecret `json:"controlPlaneSecrets,omitempty"`
@@ -38,46 +38,64 @@ func (r Report) JSON(out io.Writer) error {
 	if r.Items == nil {
 		r.Items = []*Item{}
 	}
-	printer := json.NewEncoder(out)
-	printer.SetIndent("", "  ")
-	return printer.Encode(r)
+	encoder := json.NewEncoder(out)
+	encoder.SetIndent("", "  ")
+	return encoder.Encode(r)
 }
 
 // Table writes the report as text.
 func (r Report) Table(out io.Writer) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	_, _ = fmt.Fprintln(w, "NAMESPACE\tBACKUP\tTAKEN\tSIZE\tETCD\tLINEAGE\tKIND\tOUTCOME")
-	counts := map[Outcome]int{}
-	for _, i := range r.Items {
-		counts[i.Outcome]++
-		outcome := string(i.Outcome)
-		if i.Problem != "" {
-			outcome += ": " + i.Problem
-		} else if !i.Manifest {
-			outcome += ", without a manifest"
-		}
-		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", cmp.Or(i.Namespace, "?"), cmp.Or(i.Backup, printable(i.Key)),
-			i.TakenAt.Format(time.RFC3339), size(i.SizeBytes), cmp.Or(i.EtcdVersion, "?"), lineage.Short(i.Lineage), i.kind(), outcome)
-	}
-	if err := w.Flush(); err != nil {
+	if err := r.printSnapshots(out); err != nil {
 		return err
+	}
+
+	counts := map[Outcome]int{}
+	for _, item := range r.Items {
+		counts[item.Outcome]++
 	}
 	_, _ = fmt.Fprintf(out, "\n%s: %d imported, %d already present, %d to import, %d refused\n",
 		text.Count(len(r.Items), "snapshot"), counts[Imported], counts[Present], counts[Found], counts[Refused])
 	r.printSkipped(out)
+
 	if counts[Imported] > 0 {
-		_, _ = fmt.Fprintf(out, "\nNo retention rule deletes an imported Backup until you adopt it by removing its label %s.\n",
+		_, _ = fmt.Fprintf(out,
+			"\nNo retention rule deletes an imported Backup until you adopt it by removing its label %s.\n",
 			backupsv1alpha1.LabelImported)
 	}
 	if len(r.MissingSecrets) > 0 {
-		_, _ = fmt.Fprintf(out, "\nRestores need these Secrets with the S3 credentials (--write-keys creates them):\n  %s\n",
+		_, _ = fmt.Fprintf(out,
+			"\nRestores need these Secrets with the S3 credentials (--write-keys creates them):\n  %s\n",
 			strings.Join(r.MissingSecrets, "\n  "))
 	}
 	return errors.Join(r.printControlPlanes(out), r.printSecrets(out))
 }
 
-// kind flags the snapshots that are rarely the right ones to restore.
-func (i *Item) kind() string {
+// newTable returns a writer that aligns columns, which are separated by tabs.
+func newTable(out io.Writer) *tabwriter.Writer {
+	const padding = 2
+	return tabwriter.NewWriter(out, 0, 0, padding, ' ', 0)
+}
+
+func (r Report) printSnapshots(out io.Writer) error {
+	table := newTable(out)
+	_, _ = fmt.Fprintln(table, "NAMESPACE\tBACKUP\tTAKEN\tSIZE\tETCD\tLINEAGE\tKIND\tOUTCOME")
+	for _, item := range r.Items {
+		_, _ = fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n",
+			cmp.Or(item.Namespace, "?"),
+			cmp.Or(item.Backup, printable(item.Key)),
+			item.TakenAt.Format(time.RFC3339),
+			formatSize(item.SizeBytes),
+			cmp.Or(item.EtcdVersion, "?"),
+			lineage.Short(item.Lineage),
+			item.kindColumn(),
+			item.outcomeColumn(),
+		)
+	}
+	return table.Flush()
+}
+
+// kindColumn flags the snapshots that are rarely the right ones to restore.
+func (i *Item) kindColumn() string {
 	var flags []string
 	if i.SafetyFor != "" {
 		flags = append(flags, "safety")
@@ -88,25 +106,39 @@ func (i *Item) kind() string {
 	return cmp.Or(strings.Join(flags, ","), "-")
 }
 
+func (i *Item) outcomeColumn() string {
+	outcome := string(i.Outcome)
+	switch {
+	case i.Problem != "":
+		return outcome + ": " + i.Problem
+	case !i.Manifest:
+		return outcome + ", without a manifest"
+	}
+	return outcome
+}
+
 // maxSkippedKeys is how many keys the table shows for each reason. The JSON output has all of them.
 const maxSkippedKeys = 5
 
 // printSkipped lists the skipped objects by reason.
 func (r Report) printSkipped(out io.Writer) {
 	byReason := map[string][]string{}
-	for _, s := range r.Skipped {
-		byReason[s.Reason] = append(byReason[s.Reason], printable(s.Key))
+	for _, skip := range r.Skipped {
+		byReason[skip.Reason] = append(byReason[skip.Reason], printable(skip.Key))
 	}
+
 	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
 		keys := byReason[reason]
-		_, _ = fmt.Fprintf(out, "\nSkipped %s (%s):\n  %s\n", text.Count(len(keys), "object"), reason,
-			strings.Join(keys[:min(len(keys), maxSkippedKeys)], "\n  "))
-		if more := len(keys) - maxSkippedKeys; more > 0 {
+		shown := keys[:min(len(keys), maxSkippedKeys)]
+		_, _ = fmt.Fprintf(out, "\nSkipped %s (%s):\n  %s\n",
+			text.Count(len(keys), "object"), reason, strings.Join(shown, "\n  "))
+		if more := len(keys) - len(shown); more > 0 {
 			_, _ = fmt.Fprintf(out, "  and %d more, listed by --json\n", more)
 		}
 	}
 }
 
+// printable quotes a key from the bucket if it could disturb the table or the terminal.
 func printable(key string) string {
 	if hasUnsafeChars(key) {
 		return strconv.Quote(key)
@@ -114,63 +146,91 @@ func printable(key string) string {
 	return key
 }
 
-// printSecrets prints the outcomes of the control planes' keys, or a hint if sealed keys were not imported.
+// printSecrets prints the outcomes of the control planes' keys, or a hint if there are keys that were not decrypted.
 func (r Report) printSecrets(out io.Writer) error {
-	sealed := slices.ContainsFunc(r.Items, func(i *Item) bool { return i.Sealed && len(i.ControlPlanes) > 0 })
-	switch {
-	case len(r.ControlPlaneSecrets) == 0 && sealed:
-		_, err := fmt.Fprintln(out, "\nThe CA and service-account keys of these control planes are in the bucket, encrypted. "+
-			"Restore them with --identity FILE. Do that before you create the TenantControlPlanes.")
-		return err
-	case len(r.ControlPlaneSecrets) == 0:
-		return nil
+	if len(r.ControlPlaneSecrets) == 0 {
+		return r.printIdentityHint(out)
 	}
+
 	_, _ = fmt.Fprintln(out, "\nKeys of the control planes:")
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	_, _ = fmt.Fprintln(w, "NAMESPACE\tSECRET\tFROM\tOUTCOME")
+	table := newTable(out)
+	_, _ = fmt.Fprintln(table, "NAMESPACE\tSECRET\tFROM\tOUTCOME")
 	for _, s := range r.ControlPlaneSecrets {
 		outcome := string(s.Outcome)
 		if s.Problem != "" {
 			outcome += ": " + s.Problem
 		}
-		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", s.Namespace, cmp.Or(s.Name, "?"), s.Backup, outcome)
+		_, _ = fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", s.Namespace, cmp.Or(s.Name, "?"), s.Backup, outcome)
 	}
-	return w.Flush()
+	return table.Flush()
 }
 
-// printControlPlanes lists the settings that a new control plane needs to find its old data: the latest in each lineage of each etcd.
-// Settings that several lineages of an etcd share are listed once, with the newest of them.
-func (r Report) printControlPlanes(out io.Writer) error {
-	var rows []string
-	inLineage, listed := map[string]bool{}, map[string]bool{}
-	for _, i := range slices.SortedFunc(slices.Values(r.Items), newestFirst) {
-		for _, p := range i.ControlPlanes {
-			name, etcd := p.Namespace+"/"+p.Name, i.Namespace+"/"+i.Application
-			id := strings.Join([]string{name, etcd, i.Lineage}, "\t")
-			row := strings.Join([]string{name, p.DataStore, p.DataStoreSchema, p.DataStoreUsername, etcd}, "\t")
-			if !inLineage[id] && !listed[row] {
-				rows, listed[row] = append(rows, row+"\t"+lineage.Short(i.Lineage)), true
-			}
-			inLineage[id] = true
-		}
+// printIdentityHint suggests --identity if any snapshot is stored with the encrypted keys of control planes.
+func (r Report) printIdentityHint(out io.Writer) error {
+	hasSealedKeys := func(item *Item) bool { return item.Sealed && len(item.ControlPlanes) > 0 }
+	if !slices.ContainsFunc(r.Items, hasSealedKeys) {
+		return nil
 	}
+	_, err := fmt.Fprintln(out,
+		"\nThe CA and service-account keys of these control planes are in the bucket, encrypted. "+
+			"Restore them with --identity FILE. Do that before you create the TenantControlPlanes.")
+	return err
+}
+
+// printControlPlanes lists the settings that a new control plane needs to find its old data.
+func (r Report) printControlPlanes(out io.Writer) error {
+	rows := r.controlPlaneRows()
 	if len(rows) == 0 {
 		return nil
 	}
-	slices.Sort(rows)
+
 	_, _ = fmt.Fprintln(out, "\nSet these when you create the TenantControlPlanes again, or they start empty:")
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	_, _ = fmt.Fprintln(w, "TENANTCONTROLPLANE\tspec.dataStore\tspec.dataStoreSchema\tspec.dataStoreUsername\tETCD\tLINEAGE")
-	_, _ = fmt.Fprintln(w, strings.Join(rows, "\n"))
-	return w.Flush()
+	table := newTable(out)
+	_, _ = fmt.Fprintln(table,
+		"TENANTCONTROLPLANE\tspec.dataStore\tspec.dataStoreSchema\tspec.dataStoreUsername\tETCD\tLINEAGE")
+	_, _ = fmt.Fprintln(table, strings.Join(rows, "\n"))
+	return table.Flush()
 }
 
-func size(bytes int64) string {
-	const mib = 1 << 20
-	if bytes >= 10*mib {
-		bytes = bytes / mib * mib
-	} else {
-		bytes = (bytes + 1023) / 1024 * 1024
+// controlPlaneRows returns a row with the latest settings of each control plane in each lineage of each etcd. If
+// several lineages of an etcd have the same settings, there is only one row, which names the newest of those lineages.
+func (r Report) controlPlaneRows() []string {
+	var rows []string
+	seenInLineage := map[string]bool{}
+	listedSettings := map[string]bool{}
+	for _, item := range sortedNewestFirst(r.Items) {
+		etcd := item.Namespace + "/" + item.Application
+		for _, cp := range item.ControlPlanes {
+			name := cp.Namespace + "/" + cp.Name
+			id := strings.Join([]string{name, etcd, item.Lineage}, "\t")
+			if seenInLineage[id] {
+				continue
+			}
+			seenInLineage[id] = true
+
+			settings := strings.Join([]string{name, cp.DataStore, cp.DataStoreSchema, cp.DataStoreUsername, etcd}, "\t")
+			if listedSettings[settings] {
+				continue
+			}
+			listedSettings[settings] = true
+			rows = append(rows, settings+"\t"+lineage.Short(item.Lineage))
+		}
 	}
-	return resource.NewQuantity(bytes, resource.BinarySI).String()
+	slices.Sort(rows)
+	return rows
+}
+
+// formatSize returns a short Kubernetes quantity. It rounds down to MiB from 10 MiB on, and up to KiB below that.
+func formatSize(sizeBytes int64) string {
+	const (
+		kib = 1 << 10
+		mib = 1 << 20
+	)
+	var rounded int64
+	if sizeBytes >= 10*mib {
+		rounded = sizeBytes / mib * mib
+	} else {
+		rounded = (sizeBytes + kib - 1) / kib * kib
+	}
+	return resource.NewQuantity(rounded, resource.BinarySI).String()
 }

@@ -1,10 +1,8 @@
 package importer
 
 import (
-	"cmp"
 	"fmt"
 	"path"
-	"slices"
 	"strings"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
@@ -18,64 +16,84 @@ type Skip struct {
 
 const otherLineage = "belongs to another lineage than --lineage"
 
-func (v *Inventory) skip(key, reason string) {
-	v.Skipped = append(v.Skipped, Skip{Key: key, Reason: reason})
+func (inv *Inventory) skip(key, reason string) {
+	inv.Skipped = append(inv.Skipped, Skip{Key: key, Reason: reason})
 }
 
-func newestFirst(a, b *Item) int {
-	return cmp.Or(b.TakenAt.Compare(a.TakenAt), cmp.Compare(a.Key, b.Key))
-}
-
-// limitWithoutManifest applies Newest to the snapshots without a manifest before they are opened. Their lineage is unknown anyway.
-func (v *Inventory) limitWithoutManifest(items []*Item) []*Item {
-	counts := map[string]int{}
-	return v.filter(items, func(item *Item) string {
+// limitWithoutManifest applies Newest to the snapshots without a manifest, folder by folder, before they are opened.
+// Opening them would not show their lineage anyway.
+func (inv *Inventory) limitWithoutManifest(items []*Item) []*Item {
+	countByFolder := map[string]int{}
+	return inv.filterNewestFirst(items, func(item *Item) string {
 		if item.hasManifest() {
 			return ""
 		}
-		return v.count(counts, path.Dir(item.Key))
+		return inv.countTowardsNewest(countByFolder, path.Dir(item.Key))
 	})
 }
 
-// choose applies Namespace, Lineage and Newest. A refused snapshot is reported, and does not count as one of the newest.
-func (v *Inventory) choose(items []*Item) []*Item {
-	counts := map[string]int{}
-	return v.filter(items, func(item *Item) string {
-		switch {
-		case v.Namespace != "" && item.Namespace != "" && item.Namespace != v.Namespace:
+// applySelection applies Namespace, Lineage and Newest. A refused snapshot is kept, so that it is reported, and does
+// not count as one of the newest.
+func (inv *Inventory) applySelection(items []*Item) []*Item {
+	countByLineage := map[string]int{}
+	return inv.filterNewestFirst(items, func(item *Item) string {
+		if inv.ofOtherNamespace(item) {
 			return "belongs to another namespace than --tenant"
-		case item.Outcome == Refused:
+		}
+		if item.Outcome == Refused {
 			return ""
-		case v.Lineage != "" && !lineage.Matches(v.Lineage, item.Lineage):
+		}
+		if !inv.selectsLineage(item.Lineage) {
 			return otherLineage
-		case !item.Usable() && v.KeepFlawed:
+		}
+
+		flawed := !item.Usable()
+		limited := inv.Newest > 0
+		switch {
+		case flawed && inv.KeepFlawed:
 			return ""
-		case v.Newest > 0 && item.SafetyFor != "":
+		case limited && item.SafetyFor != "":
 			return "safety snapshot of a restore; omit --newest to import it"
-		case v.Newest > 0 && !item.Usable():
+		case limited && flawed:
 			return "contains only half-restored control planes; omit --newest to import it"
 		}
-		return v.count(counts, strings.Join([]string{item.Namespace, item.Application, item.Lineage}, "/"))
+		group := strings.Join([]string{item.Namespace, item.Application, item.Lineage}, "/")
+		return inv.countTowardsNewest(countByLineage, group)
 	})
 }
 
-// count adds a snapshot to its group. It returns a reason to skip it if the group is full.
-func (v *Inventory) count(counts map[string]int, group string) string {
-	if counts[group]++; v.Newest > 0 && counts[group] > v.Newest {
-		return fmt.Sprintf("not among the --newest %d of its lineage", v.Newest)
+// ofOtherNamespace reports whether an item is known to belong to a namespace that is not selected.
+func (inv *Inventory) ofOtherNamespace(item *Item) bool {
+	if inv.Namespace == "" || item.Namespace == "" {
+		return false
+	}
+	return item.Namespace != inv.Namespace
+}
+
+func (inv *Inventory) selectsLineage(id string) bool {
+	return inv.Lineage == "" || lineage.Matches(inv.Lineage, id)
+}
+
+// countTowardsNewest counts a snapshot in its group. It returns a reason to skip the snapshot if the group was already
+// full, and otherwise "".
+func (inv *Inventory) countTowardsNewest(counts map[string]int, group string) string {
+	counts[group]++
+	if inv.Newest > 0 && counts[group] > inv.Newest {
+		return fmt.Sprintf("not among the --newest %d of its lineage", inv.Newest)
 	}
 	return ""
 }
 
-// filter visits the items from the newest to the oldest, and skips those for which it gets a reason.
-func (v *Inventory) filter(items []*Item, reasonToSkip func(*Item) string) []*Item {
+// filterNewestFirst calls reasonToSkip for each item, from the newest to the oldest. It notes the items with a reason
+// as skipped, and returns the others.
+func (inv *Inventory) filterNewestFirst(items []*Item, reasonToSkip func(*Item) string) []*Item {
 	var kept []*Item
-	for _, item := range slices.SortedFunc(slices.Values(items), newestFirst) {
+	for _, item := range sortedNewestFirst(items) {
 		if reason := reasonToSkip(item); reason != "" {
-			v.skip(item.Key, reason)
-		} else {
-			kept = append(kept, item)
+			inv.skip(item.Key, reason)
+			continue
 		}
+		kept = append(kept, item)
 	}
 	return kept
 }

@@ -46,7 +46,7 @@ func (b *fakeBucket) snapshot(folder, namespace, name string, facts backupstrate
 	b.Helper()
 	b.clock = b.clock.Add(time.Hour)
 	backup, err := backupstrategy.NewBackup(backupstrategy.BackupRequest{
-		Namespace: namespace, Name: name, ApplicationRef: application("etcd"), TakenAt: metav1.NewTime(b.clock), Facts: facts,
+		Namespace: namespace, Name: name, ApplicationRef: etcdApplication("etcd"), TakenAt: metav1.NewTime(b.clock), Facts: facts,
 		Artifact: backupsv1alpha1.BackupArtifact{SizeBytes: 100},
 	})
 	require.NoError(b, err)
@@ -140,7 +140,7 @@ func TestAManifestInOneFolderHidesNothingOfAnotherTenant(t *testing.T) {
 	b.sealed("a", "a", "real", withData)
 	b.sealed("b", "b", "foreign", withData)
 	b.sealed("b", "a", "misplaced", withData)
-	b.put(b.snapshot("b", "b", "huge", backupstrategy.Facts{})+backupstrategy.ManifestSuffix, make([]byte, maxManifest+1))
+	b.put(b.snapshot("b", "b", "huge", backupstrategy.Facts{})+backupstrategy.ManifestSuffix, make([]byte, maxManifestBytes+1))
 	backups, keys, table := b.find(&Inventory{Newest: 1})
 	require.Equal(t, []string{"real", "foreign"}, backups)
 	require.Equal(t, []string{"real"}, keys)

@@ -4,14 +4,10 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	"filippo.io/age"
-	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -21,197 +17,238 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 )
 
-// ControlPlaneSecret holds CA or service-account keys. Without them, nodes and users would not trust a recreated control plane.
+// maxDocumentBytes bounds the size of an encrypted recovery document. A control plane takes about 10 KiB of it.
+const maxDocumentBytes = 64 << 20
+
+// ControlPlaneSecret holds the CA or the service-account key of a control plane. Without them, nodes and users would
+// not trust a recreated control plane.
 type ControlPlaneSecret struct {
-	Namespace    string  `json:"namespace"`
-	Name         string  `json:"name,omitempty"`
-	ControlPlane string  `json:"controlPlane,omitempty"`
-	Backup       string  `json:"backup"` // the Backup with which it is stored
-	Lineage      string  `json:"lineage,omitempty"`
-	Outcome      Outcome `json:"outcome"`
-	Problem      string  `json:"problem,omitempty"`
+	Namespace    string `json:"namespace"`
+	Name         string `json:"name,omitempty"`
+	ControlPlane string `json:"controlPlane,omitempty"`
+	// Backup names the Backup with which the Secret is stored.
+	Backup  string  `json:"backup"`
+	Lineage string  `json:"lineage,omitempty"`
+	Outcome Outcome `json:"outcome"`
+	Problem string  `json:"problem,omitempty"`
 
 	content sealing.Secret
 }
 
 // CACertificate returns the certificate in the Secret of a CA.
-func (s *ControlPlaneSecret) CACertificate() []byte { return s.content.Data["ca.crt"] }
-
-func (s *ControlPlaneSecret) refuse(format string, args ...any) {
-	s.Outcome, s.Problem = Refused, fmt.Sprintf(format, args...)
+func (s *ControlPlaneSecret) CACertificate() []byte {
+	return s.content.Data["ca.crt"]
 }
 
-// Unseal decrypts the Secrets that are stored with the snapshots. For each control plane it takes the latest of each lineage. Each
-// namespace is read on its own, so a manifest in one tenant's folder cannot hide the keys in another's.
-func (v *Inventory) Unseal(ctx context.Context, items []*Item, with []age.Identity) ([]*ControlPlaneSecret, error) {
-	var found []*ControlPlaneSecret
-	known := map[[4]string]bool{}
-	for _, item := range slices.SortedFunc(slices.Values(items), newestFirst) {
-		id := func(p backupstrategy.ManifestControlPlane) [4]string {
-			return [4]string{item.Namespace, item.Lineage, p.Namespace, p.Name}
-		}
-		unknown := func(p backupstrategy.ManifestControlPlane) bool { return !known[id(p)] }
-		if !item.Sealed || item.Outcome == Refused || !slices.ContainsFunc(item.ControlPlanes, unknown) {
+func (s *ControlPlaneSecret) refuse(format string, args ...any) {
+	s.Outcome = Refused
+	s.Problem = fmt.Sprintf(format, args...)
+}
+
+func (s *ControlPlaneSecret) qualifiedName() string {
+	return s.Namespace + "/" + s.Name
+}
+
+func (s *ControlPlaneSecret) qualifiedControlPlane() string {
+	return s.Namespace + "/" + s.ControlPlane
+}
+
+// keyOwner is a control plane within one lineage. It includes the namespace of the etcd, so that a manifest in one
+// tenant's folder cannot hide the keys in another tenant's folder.
+type keyOwner struct {
+	etcdNamespace string
+	lineage       string
+	controlPlane  client.ObjectKey
+}
+
+func keyOwnerOf(item *Item, cp backupstrategy.ManifestControlPlane) keyOwner {
+	return keyOwner{
+		etcdNamespace: item.Namespace,
+		lineage:       item.Lineage,
+		controlPlane:  client.ObjectKey{Namespace: cp.Namespace, Name: cp.Name},
+	}
+}
+
+// Unseal decrypts the Secrets that are stored with the snapshots. For each control plane, it takes the latest Secrets
+// of each lineage. A document that cannot be decrypted is reported as a refused Secret without a name.
+func (inv *Inventory) Unseal(
+	ctx context.Context, items []*Item, identities []age.Identity,
+) ([]*ControlPlaneSecret, error) {
+	var secrets []*ControlPlaneSecret
+	hasKeys := map[keyOwner]bool{}
+	for _, item := range sortedNewestFirst(items) {
+		hasDocument := item.Sealed && item.Outcome != Refused
+		if !hasDocument || allHaveKeys(item, hasKeys) {
 			continue
 		}
-		document, err := v.Document(ctx, item, with)
+
+		document, err := inv.Document(ctx, item, identities)
 		if fault.ClassOf(err) == fault.Terminal {
-			found = append(found, &ControlPlaneSecret{Namespace: item.Namespace, Backup: item.Backup, Outcome: Refused, Problem: err.Error()})
+			secrets = append(secrets, &ControlPlaneSecret{
+				Namespace: item.Namespace,
+				Backup:    item.Backup,
+				Outcome:   Refused,
+				Problem:   err.Error(),
+			})
 			continue
 		}
 		if err != nil {
 			return nil, err
 		}
-		for _, p := range item.ControlPlanes {
-			of := slices.DeleteFunc(slices.Clone(document.Items), func(s sealing.Secret) bool {
-				return s.Namespace != p.Namespace || s.ControlPlane != p.Name
-			})
-			if len(of) == 0 || !unknown(p) {
+
+		for _, cp := range item.ControlPlanes {
+			owner := keyOwnerOf(item, cp)
+			if hasKeys[owner] {
 				continue
 			}
-			known[id(p)] = true
-			for _, s := range of {
-				found = append(found, v.checkSecret(item, s))
+			for _, content := range secretsOf(document, cp) {
+				hasKeys[owner] = true
+				secrets = append(secrets, inv.checkSecret(item, content))
 			}
 		}
 	}
-	found = reconcileLineages(found)
-	slices.SortStableFunc(found, func(a, b *ControlPlaneSecret) int {
-		return strings.Compare(a.Namespace+"/"+a.Name, b.Namespace+"/"+b.Name)
+
+	secrets = mergeLineages(secrets)
+	slices.SortStableFunc(secrets, func(a, b *ControlPlaneSecret) int {
+		return strings.Compare(a.qualifiedName(), b.qualifiedName())
 	})
-	return found, nil
+	return secrets, nil
 }
 
-// reconcileLineages keeps one copy of each Secret. If lineages disagree on a control plane's keys, all its Secrets are refused:
-// the newest may belong to a control plane that was recreated on an empty etcd.
-func reconcileLineages(secrets []*ControlPlaneSecret) []*ControlPlaneSecret {
-	var kept []*ControlPlaneSecret
-	first, disputed := map[string]*ControlPlaneSecret{}, map[string]bool{}
-	for _, s := range secrets {
-		if s.Outcome == Found {
-			switch other := first[s.Namespace+"/"+s.Name]; {
-			case other == nil:
-				first[s.Namespace+"/"+s.Name] = s
-			case containsAll(other.content.Data, s.content.Data):
-				continue
-			default:
-				disputed[s.Namespace+"/"+s.ControlPlane] = true
-			}
-		}
-		kept = append(kept, s)
-	}
-	for _, s := range kept {
-		if s.Outcome == Found && disputed[s.Namespace+"/"+s.ControlPlane] {
-			s.refuse("lineages have different keys for this control plane; to use these, import again with --lineage %s", lineage.Short(s.Lineage))
+// allHaveKeys reports whether newer snapshots have already supplied the keys of all of an item's control planes.
+func allHaveKeys(item *Item, hasKeys map[keyOwner]bool) bool {
+	for _, cp := range item.ControlPlanes {
+		if !hasKeys[keyOwnerOf(item, cp)] {
+			return false
 		}
 	}
-	return kept
+	return true
 }
 
-// Document decrypts the recovery document of a sealed item. The error is terminal unless the object store is unavailable.
-func (v *Inventory) Document(ctx context.Context, item *Item, with []age.Identity) (sealing.Secrets, error) {
-	if item.mirrored != nil {
-		return v.openCopy(ctx, item)
-	}
-	text, err := v.readCompanion(ctx, item, backupstrategy.SecretsSuffix, maxSealed)
-	if err != nil && fault.ClassOf(err) != fault.Terminal {
-		return sealing.Secrets{}, err
-	}
-	var document sealing.Secrets
-	if err == nil {
-		document, err = sealing.OpenDocument(text, with)
-	}
-	if err != nil {
-		return document, fault.Terminalf(backupsv1alpha1.ReasonArtifactInvalid, "%s%s: %w", item.Key, backupstrategy.SecretsSuffix, err)
-	}
-	return document, nil
-}
-
-// KeysOf returns the CA and the service-account Secret of a control plane in a document, under Kamaji's names, or else neither.
-func KeysOf(document sealing.Secrets, controlPlane client.ObjectKey) []*ControlPlaneSecret {
-	var keys []*ControlPlaneSecret
-	for _, name := range []string{controlPlane.Name + "-ca", controlPlane.Name + "-sa-certificate"} {
-		wanted := func(s sealing.Secret) bool { return s.Namespace == controlPlane.Namespace && s.Name == name }
-		at := slices.IndexFunc(document.Items, wanted)
-		if at < 0 {
-			return nil
+// secretsOf returns the Secrets that a document has for one control plane.
+func secretsOf(document sealing.Secrets, cp backupstrategy.ManifestControlPlane) []sealing.Secret {
+	var secrets []sealing.Secret
+	for _, secret := range document.Items {
+		if secret.Namespace == cp.Namespace && secret.ControlPlane == cp.Name {
+			secrets = append(secrets, secret)
 		}
-		keys = append(keys, &ControlPlaneSecret{
-			Namespace: controlPlane.Namespace, Name: name, ControlPlane: controlPlane.Name, Outcome: Found, content: document.Items[at],
-		})
 	}
-	return keys
+	return secrets
 }
 
-// maxSealed bounds the size of an encrypted document. A control plane takes about 10 KiB of it.
-const maxSealed = 64 << 20
-
-// checkSecret trusts a document only as far as its folder: a client with write access there could plant its own keys.
-func (v *Inventory) checkSecret(item *Item, content sealing.Secret) *ControlPlaneSecret {
+// checkSecret returns a Secret from an item's document, and refuses it if it may have been planted. Any client with
+// write access to the item's folder can create a document. So a Secret for another namespace than the item's is
+// accepted only if the user has selected the item's namespace.
+func (inv *Inventory) checkSecret(item *Item, content sealing.Secret) *ControlPlaneSecret {
 	s := &ControlPlaneSecret{
-		Namespace: content.Namespace, Name: content.Name, ControlPlane: content.ControlPlane, Backup: item.Backup, Outcome: Found,
-		Lineage: item.Lineage, content: content,
+		Namespace:    content.Namespace,
+		Name:         content.Name,
+		ControlPlane: content.ControlPlane,
+		Backup:       item.Backup,
+		Lineage:      item.Lineage,
+		Outcome:      Found,
+		content:      content,
 	}
-	switch {
-	case !validNames(s.Name) || !strings.HasPrefix(s.Name, s.ControlPlane+"-"):
+
+	namedAfterControlPlane := strings.HasPrefix(s.Name, s.ControlPlane+"-")
+	if !validObjectNames(s.Name) || !namedAfterControlPlane {
 		s.Name = ""
 		s.refuse("the name is not valid for a Secret of this control plane")
-	case s.Namespace != item.Namespace && v.Namespace == "":
-		s.refuse("its etcd is in namespace %q: if you trust every writer of that namespace's folder, import it with --tenant %s",
+		return s
+	}
+
+	namespaceSelected := inv.Namespace != ""
+	if s.Namespace != item.Namespace && !namespaceSelected {
+		s.refuse("its etcd is in namespace %q: "+
+			"if you trust every writer of that namespace's folder, import it with --tenant %s",
 			item.Namespace, item.Namespace)
 	}
 	return s
 }
 
-// CreateSecrets creates the missing Secrets. It never overwrites one.
-func (k Importer) CreateSecrets(ctx context.Context, secrets []*ControlPlaneSecret) error {
+// mergeLineages drops the Secrets that only repeat one of a newer lineage. If lineages disagree on a control plane's
+// keys, it refuses all Secrets of that control plane: the newest keys may belong to a control plane that was recreated
+// on an empty etcd.
+func mergeLineages(secrets []*ControlPlaneSecret) []*ControlPlaneSecret {
+	var kept []*ControlPlaneSecret
+	newestByName := map[string]*ControlPlaneSecret{}
+	disputedControlPlanes := map[string]bool{}
 	for _, s := range secrets {
 		if s.Outcome != Found {
+			kept = append(kept, s)
 			continue
 		}
-		if err := k.createSecret(ctx, s); err != nil {
-			return fmt.Errorf("secret %s/%s: %w", s.Namespace, s.Name, err)
+
+		newest := newestByName[s.qualifiedName()]
+		if newest == nil {
+			newestByName[s.qualifiedName()] = s
+			kept = append(kept, s)
+		} else if !containsAll(newest.content.Data, s.content.Data) {
+			disputedControlPlanes[s.qualifiedControlPlane()] = true
+			kept = append(kept, s)
 		}
 	}
-	return nil
+
+	for _, s := range kept {
+		if s.Outcome == Found && disputedControlPlanes[s.qualifiedControlPlane()] {
+			s.refuse("lineages have different keys for this control plane; "+
+				"to use these, import again with --lineage %s", lineage.Short(s.Lineage))
+		}
+	}
+	return kept
 }
 
-func (k Importer) createSecret(ctx context.Context, s *ControlPlaneSecret) error {
-	existing := &corev1.Secret{}
-	err := k.Client.Get(ctx, client.ObjectKey{Namespace: s.Namespace, Name: s.Name}, existing)
-	switch {
-	case err == nil && containsAll(existing.Data, s.content.Data):
-		s.Outcome = Present
-		return nil
-	case err == nil:
-		s.refuse("it exists with different keys, because the control plane was created before this import: " +
-			"delete both, import again, and then create the control plane")
-		return nil
-	case client.IgnoreNotFound(err) != nil:
-		return err
+// Document decrypts the recovery document of a sealed item. The error is terminal unless the object store is
+// unavailable.
+func (inv *Inventory) Document(ctx context.Context, item *Item, identities []age.Identity) (sealing.Secrets, error) {
+	if item.mirrored != nil {
+		return inv.documentOfCopy(ctx, item)
 	}
-	if exists, err := k.namespaceExists(ctx, s.Namespace); err != nil || !exists {
-		s.refuse(noNamespace)
-		return err
+
+	encrypted, err := inv.readCompanion(ctx, item, backupstrategy.SecretsSuffix, maxDocumentBytes)
+	if fault.ClassOf(err) == fault.Terminal {
+		return sealing.Secrets{}, errInvalidDocument(item, err)
 	}
-	if k.DryRun {
-		return nil
+	if err != nil {
+		return sealing.Secrets{}, err
 	}
-	secret := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace, Name: s.Name, Labels: maps.Clone(s.content.Labels)}, Data: s.content.Data,
+
+	document, err := sealing.OpenDocument(encrypted, identities)
+	if err != nil {
+		return document, errInvalidDocument(item, err)
 	}
-	maps.DeleteFunc(secret.Labels, func(label, _ string) bool { return !strings.HasPrefix(label, "kamaji.clastix.io/") })
-	if err := k.Client.Create(ctx, secret); apierrors.IsInvalid(err) {
-		s.refuse("the API server rejected it")
-		return nil
-	} else if err != nil {
-		return err
-	}
-	s.Outcome = Imported
-	return nil
+	return document, nil
 }
 
-// containsAll reports whether data has all the wanted keys and values. Kamaji adds keys of its own.
+func errInvalidDocument(item *Item, cause error) error {
+	return fault.Terminalf(backupsv1alpha1.ReasonArtifactInvalid,
+		"%s%s: %w", item.Key, backupstrategy.SecretsSuffix, cause)
+}
+
+// KeysOf returns the Secret of a control plane's CA and then that of its service-account key, under the names that
+// Kamaji gives them. It returns nil unless the document has both.
+func KeysOf(document sealing.Secrets, controlPlane client.ObjectKey) []*ControlPlaneSecret {
+	var keys []*ControlPlaneSecret
+	for _, name := range []string{controlPlane.Name + "-ca", controlPlane.Name + "-sa-certificate"} {
+		index := slices.IndexFunc(document.Items, func(s sealing.Secret) bool {
+			return s.Namespace == controlPlane.Namespace && s.Name == name
+		})
+		if index < 0 {
+			return nil
+		}
+		keys = append(keys, &ControlPlaneSecret{
+			Namespace:    controlPlane.Namespace,
+			Name:         name,
+			ControlPlane: controlPlane.Name,
+			Outcome:      Found,
+			content:      document.Items[index],
+		})
+	}
+	return keys
+}
+
+// containsAll reports whether data has all the wanted keys and values. It may have more, because Kamaji adds keys of
+// its own to a Secret.
 func containsAll(data, wanted map[string][]byte) bool {
 	for key, value := range wanted {
 		if !bytes.Equal(data[key], value) {
