@@ -1,9 +1,12 @@
-// Package bases finds the Backup from which the change log reaches a target. Its choice is only a proposal: the reader of the log checks
-// the signatures.
+// Package bases finds the Backup from which the change log reaches a target. Its choice is only a proposal: whatever
+// reads the log afterwards checks the signatures.
+//
+// A base is a Backup that a change log follows. A window is a period without gaps that can be restored from one or more
+// bases. A lineage is the history of an EtcdCluster and of the clusters restored from it. An etcd that is reinstalled
+// empty starts a new lineage.
 package bases
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -31,28 +34,33 @@ import (
 
 // Set has the usable Backups of one etcd.
 type Set struct {
-	Client          client.Client
-	Namespace, Etcd string
+	Client    client.Client
+	Namespace string
+	Etcd      string
 	// Backups are sorted by age, oldest first.
 	Backups []*backupsv1alpha1.Backup
 
-	cluster *unstructured.Unstructured // nil if there is none, or the user may not read it
+	// cluster is the running EtcdCluster. It is nil if there is none, or the user may not read it.
+	cluster *unstructured.Unstructured
 	hints   hint.Scope
 }
 
-// Load reads the Backups of an etcd. Its name may be empty if the namespace has only one.
+// Load reads the Backups of an etcd. The etcd's name may be empty if the namespace has only one etcd.
 func Load(ctx context.Context, env *command.Env, etcd string) (*Set, error) {
 	c, namespace, err := env.Connect()
 	if err != nil {
 		return nil, err
 	}
+
 	s := &Set{Client: c, Namespace: namespace, hints: hint.NewScope(env.Flags, namespace)}
-	if s.Etcd, err = command.FindEtcd(ctx, c, namespace, etcd); err != nil {
+	s.Etcd, err = command.FindEtcd(ctx, c, namespace, etcd)
+	if err != nil {
 		return nil, err
 	}
 	return s, s.read(ctx, c)
 }
 
+// read fills in the Backups and the running cluster.
 func (s *Set) read(ctx context.Context, c client.Client) error {
 	err := command.Each(ctx, c, &backupsv1alpha1.BackupList{}, func(b *backupsv1alpha1.Backup) {
 		if command.RefersTo(b.Spec.ApplicationRef, s.Etcd) && deletionmark.IsUsable(b) {
@@ -62,186 +70,278 @@ func (s *Set) read(ctx context.Context, c client.Client) error {
 	if err != nil {
 		return fmt.Errorf("list Backups: %w", err)
 	}
-	slices.SortStableFunc(s.Backups, func(a, b *backupsv1alpha1.Backup) int { return a.Spec.TakenAt.Compare(b.Spec.TakenAt.Time) })
+	slices.SortStableFunc(s.Backups, func(a, b *backupsv1alpha1.Backup) int {
+		return a.Spec.TakenAt.Compare(b.Spec.TakenAt.Time)
+	})
+
 	s.cluster, err = lineage.RunningCluster(ctx, c, s.Namespace, s.Etcd)
-	if err != nil && !apierrors.IsForbidden(err) && !meta.IsNoMatchError(err) {
-		return err
+	if apierrors.IsForbidden(err) || meta.IsNoMatchError(err) {
+		return nil
 	}
-	return nil
+	return err
 }
 
 // Backup returns the Backup with this name, or nil.
 func (s *Set) Backup(name string) *backupsv1alpha1.Backup {
-	if i := slices.IndexFunc(s.Backups, func(b *backupsv1alpha1.Backup) bool { return b.Name == name }); i >= 0 {
-		return s.Backups[i]
+	for _, b := range s.Backups {
+		if b.Name == name {
+			return b
+		}
 	}
 	return nil
 }
 
-// Recorded returns the bases that the controller has annotated.
-func (s *Set) Recorded() (all []logstate.Base) {
+// Recorded returns the usable bases that the controller has recorded in the annotations of their Backups.
+func (s *Set) Recorded() []logstate.Base {
+	var recorded []logstate.Base
 	for _, b := range s.Backups {
 		if base, ok := logstate.UsableBase(b); ok {
-			all = append(all, base)
+			recorded = append(recorded, base)
 		}
 	}
-	return all
+	return recorded
 }
 
-// Imported returns the imported Backups of which only the store knows whether they are bases, oldest first.
+// Imported returns the imported Backups that may be bases, oldest first. They have no annotation that says so, and only
+// the store knows whether a log follows them.
 func (s *Set) Imported() []*backupsv1alpha1.Backup {
-	return slices.DeleteFunc(slices.Clone(s.Backups), func(b *backupsv1alpha1.Backup) bool { return !isUnrecorded(b) })
+	return slices.DeleteFunc(slices.Clone(s.Backups), func(b *backupsv1alpha1.Backup) bool {
+		return !mayBeImportedBase(b)
+	})
 }
 
-func isUnrecorded(b *backupsv1alpha1.Backup) bool {
-	_, annotated := logstate.BaseOf(b)
-	return !annotated && backupsv1alpha1.IsImported(b) && goodstate.OfBackup(b).Flaw == ""
-}
-
-// windows returns the restorable windows, whose open one has no known end here: a restore waits for the log, or refuses. A half-restored
-// base is left out if an earlier one reaches the same times. Otherwise the other control planes still need it.
-func (s *Set) windows() []logstate.Window {
-	windows := logstate.Windows(s.Recorded(), time.Time{})
-	for i := range windows {
-		covered := false
-		windows[i].Bases = slices.DeleteFunc(windows[i].Bases, func(b logstate.Base) bool {
-			state := goodstate.OfBackup(s.Backup(b.Backup))
-			flawed := state.Flaw != "" || len(state.HalfRestored) > 0
-			covered = covered || !flawed
-			return flawed && covered
-		})
+// mayBeImportedBase reports whether a Backup was imported, is not recorded as a base, and has no flaw.
+func mayBeImportedBase(b *backupsv1alpha1.Backup) bool {
+	if _, recorded := logstate.BaseOf(b); recorded {
+		return false
 	}
-	return windows
+	return backupsv1alpha1.IsImported(b) && goodstate.OfBackup(b).Flaw == ""
+}
+
+// mayBeBase reports whether a Backup is a usable base, or is an imported Backup that may be one.
+func mayBeBase(b *backupsv1alpha1.Backup) bool {
+	_, usable := logstate.UsableBase(b)
+	return usable || mayBeImportedBase(b)
 }
 
 // Lineage returns the lineage of a Backup, and whether it is known to differ from that of the running cluster.
 func (s *Set) Lineage(b *backupsv1alpha1.Backup) (id string, earlier bool) {
 	id = lineage.OfBackup(b, s.cluster)
-	return id, s.cluster != nil && id != lineage.OfCluster(s.cluster)
+	earlier = s.cluster != nil && id != lineage.OfCluster(s.cluster)
+	return id, earlier
 }
 
-// Choose returns the base for a target. suggest returns the user's command with a Backup as its base, for the errors that offer a choice.
+// Choose returns the base for a target. Some errors offer the user a choice of bases. For those, suggest must return
+// the user's command with the given Backup as its base.
 func (s *Set) Choose(target changelog.Target, suggest func(backup string) string) (*backupsv1alpha1.Backup, error) {
-	windows, imported := s.windows(), s.Imported()
-	if len(windows)+len(imported) == 0 {
+	windows := s.windows()
+	imported := s.Imported()
+	if len(windows) == 0 && len(imported) == 0 {
 		return nil, s.NoLog()
 	}
-	b, err := s.pick(windows, imported, target)
+
+	base, err := s.pickBase(windows, imported, target)
 	if err != nil {
 		return nil, command.Errorf(command.ExitFailed, "%w", err)
 	}
-	if target.Time.IsZero() { // only a time identifies a lineage
-		if err := s.checkLineage(b, suggest); err != nil {
+
+	// Only a time identifies a lineage. Any lineage has a latest state, and several can have the same revision.
+	if target.Time.IsZero() {
+		if err := s.checkLineage(base, suggest); err != nil {
 			return nil, err
 		}
 	}
 	if target.Latest {
-		return b, s.checkNewest(b, suggest)
+		return base, s.checkNewest(base, suggest)
 	}
-	return b, nil
+	return base, nil
 }
 
 // NoLog returns the error for an etcd without bases.
 func (s *Set) NoLog() error {
-	return command.Errorf(command.ExitFailed, "no Backup of %s/%s is the base of a change log, so only the Backups themselves can be "+
-		"read or restored. List them with: %s\nTo record changes from now on, see docs/guides/change-log.md",
+	return command.Errorf(command.ExitFailed,
+		"no Backup of %s/%s is the base of a change log, so only the Backups themselves can be read or restored. "+
+			"List them with: %s\nTo record changes from now on, see docs/guides/change-log.md",
 		s.Namespace, s.Etcd, s.hints.Plugin("backups", "--etcd="+s.Etcd))
 }
 
-// pick prefers a window. An imported Backup is chosen by its age, unless a window lies between it and the target.
-func (s *Set) pick(windows []logstate.Window, imported []*backupsv1alpha1.Backup, t changelog.Target) (*backupsv1alpha1.Backup, error) {
+// windows returns the restorable windows. The end of the open window is not known here, so it counts as unlimited. If
+// the log has not reached the target, the restore waits for it, or refuses.
+func (s *Set) windows() []logstate.Window {
+	windows := logstate.Windows(s.Recorded(), time.Time{})
+	for i := range windows {
+		windows[i].Bases = s.withoutNeedlessFlawedBases(windows[i].Bases)
+	}
+	return windows
+}
+
+// withoutNeedlessFlawedBases filters the bases of one window, oldest first. It leaves out a flawed base, such as one
+// with a half-restored control plane, if an earlier good base reaches the same times. Otherwise the flawed base stays,
+// because the other control planes still need it.
+func (s *Set) withoutNeedlessFlawedBases(bases []logstate.Base) []logstate.Base {
+	var kept []logstate.Base
+	hasEarlierGoodBase := false
+	for _, base := range bases {
+		state := goodstate.OfBackup(s.Backup(base.Backup))
+		flawed := state.Flaw != "" || len(state.HalfRestored) > 0
+		if flawed && hasEarlierGoodBase {
+			continue
+		}
+		kept = append(kept, base)
+		if !flawed {
+			hasEarlierGoodBase = true
+		}
+	}
+	return kept
+}
+
+// pickBase prefers a recorded base whose window has the target. Otherwise it takes the newest imported Backup before
+// the target, unless a window starts between that Backup and the target.
+func (s *Set) pickBase(
+	windows []logstate.Window, imported []*backupsv1alpha1.Backup, target changelog.Target,
+) (*backupsv1alpha1.Backup, error) {
 	var fallback *backupsv1alpha1.Backup
 	for _, b := range imported {
-		if precedes(b, t) {
+		if precedes(b, target) {
 			fallback = b
 		}
 	}
 	if len(windows) == 0 && fallback == nil {
 		oldest := imported[0]
-		return nil, fmt.Errorf("%s is before the oldest Backup. The nearest reachable time is about %s, when Backup %s was taken",
-			t, moment.Format(oldest.Spec.TakenAt.Time), oldest.Name)
+		return nil, fmt.Errorf("%s is before the oldest Backup. "+
+			"The nearest reachable time is about %s, when Backup %s was taken",
+			target, moment.Format(oldest.Spec.TakenAt.Time), oldest.Name)
 	}
-	base, err := logstate.Pick(windows, t)
-	superseded := fallback == nil || slices.ContainsFunc(windows, func(w logstate.Window) bool {
-		return w.Start.After(fallback.Spec.TakenAt.Time) && (t.Time.IsZero() || !w.Start.After(t.Time))
-	})
-	if superseded || err == nil && !t.Latest {
-		return s.Backup(base.Backup), err
+
+	recorded, err := logstate.Pick(windows, target)
+	if fallback == nil || windowStartsBetween(windows, fallback, target) {
+		return s.Backup(recorded.Backup), err
+	}
+
+	// Every window has a latest state. But no window starts after the imported Backup, so that Backup is more recent.
+	inWindow := err == nil
+	if inWindow && !target.Latest {
+		return s.Backup(recorded.Backup), nil
 	}
 	return fallback, nil
 }
 
-func precedes(b *backupsv1alpha1.Backup, t changelog.Target) bool {
-	if t.Revision > 0 {
-		revision, err := strconv.ParseInt(b.Spec.DriverMetadata[backupsv1alpha1.MetadataRevision], 10, 64)
-		return err == nil && revision <= t.Revision
+// windowStartsBetween reports whether a window starts after a Backup was taken, and not after the target's time. For a
+// target without a time, any window after the Backup counts.
+func windowStartsBetween(windows []logstate.Window, b *backupsv1alpha1.Backup, target changelog.Target) bool {
+	for _, window := range windows {
+		afterBackup := window.Start.After(b.Spec.TakenAt.Time)
+		afterTarget := !target.Time.IsZero() && window.Start.After(target.Time)
+		if afterBackup && !afterTarget {
+			return true
+		}
 	}
-	return t.Latest || !b.Spec.TakenAt.After(t.Time)
+	return false
 }
 
-// checkLineage refuses to guess between lineages, unless a user has chosen the base's by restoring it into the running cluster.
+// precedes reports whether a Backup is known to be no later than the target.
+func precedes(b *backupsv1alpha1.Backup, target changelog.Target) bool {
+	if target.Revision > 0 {
+		revision, err := strconv.ParseInt(b.Spec.DriverMetadata[backupsv1alpha1.MetadataRevision], 10, 64)
+		if err != nil {
+			return false
+		}
+		return revision <= target.Revision
+	}
+	return target.Latest || !b.Spec.TakenAt.After(target.Time)
+}
+
+// checkLineage refuses to guess between several lineages, and lists them in its error. There is nothing to guess if a
+// user has already chosen the base's lineage, by restoring it into the running cluster.
 func (s *Set) checkLineage(base *backupsv1alpha1.Backup, suggest func(backup string) string) error {
-	chosen, earlier := s.Lineage(base)
-	if s.cluster != nil && !earlier && chosen != string(s.cluster.GetUID()) {
+	if s.runsRestoredLineageOf(base) {
 		return nil
 	}
-	var ids []string
-	newest := map[string]*backupsv1alpha1.Backup{}
-	for _, b := range slices.Backward(s.Backups) {
-		id, _ := s.Lineage(b)
-		if newest[id] == nil {
-			ids = append(ids, id)
-		}
-		if newest[id] == nil || !mayBeBase(newest[id]) && mayBeBase(b) {
-			newest[id] = b
-		}
-	}
-	if len(ids) == 1 {
+	candidates := s.candidateOfEachLineage()
+	if len(candidates) == 1 {
 		return nil
 	}
+
 	var choices strings.Builder
-	for _, id := range ids {
-		b := newest[id]
-		fmt.Fprintf(&choices, "\n  %s", s.describe(b))
+	for _, b := range candidates {
+		fmt.Fprintf(&choices, "\n  %s", s.describeCandidate(b))
 		if mayBeBase(b) {
 			fmt.Fprintf(&choices, ":\n    %s", suggest(b.Name))
 		} else {
 			choices.WriteString(", without a change log")
 		}
 	}
-	return command.Errorf(command.ExitUsage, "%s/%s has Backups of several lineages, and the newest may be that of an etcd that was "+
-		"recreated empty. Give a time, or name the base:%s", s.Namespace, s.Etcd, choices.String())
+	return command.Errorf(command.ExitUsage,
+		"%s/%s has Backups of several lineages, and the newest may be that of an etcd that was recreated empty. "+
+			"Give a time, or name the base:%s",
+		s.Namespace, s.Etcd, choices.String())
 }
 
-func mayBeBase(b *backupsv1alpha1.Backup) bool {
-	_, ok := logstate.UsableBase(b)
-	return ok || isUnrecorded(b)
+// runsRestoredLineageOf reports whether the running cluster got a Backup's lineage through a restore. A cluster that
+// was never restored has its own UID as its lineage.
+func (s *Set) runsRestoredLineageOf(b *backupsv1alpha1.Backup) bool {
+	id, earlier := s.Lineage(b)
+	if s.cluster == nil || earlier {
+		return false
+	}
+	return id != string(s.cluster.GetUID())
 }
 
-func (s *Set) describe(b *backupsv1alpha1.Backup) string {
+// candidateOfEachLineage returns one Backup of each lineage: the newest that may be a base, or else the newest of all.
+// The lineage with the newest Backup comes first.
+func (s *Set) candidateOfEachLineage() []*backupsv1alpha1.Backup {
+	var candidates []*backupsv1alpha1.Backup
+	indexOfLineage := map[string]int{}
+	for _, b := range slices.Backward(s.Backups) {
+		id, _ := s.Lineage(b)
+		index, seen := indexOfLineage[id]
+		if !seen {
+			indexOfLineage[id] = len(candidates)
+			candidates = append(candidates, b)
+			continue
+		}
+		if !mayBeBase(candidates[index]) && mayBeBase(b) {
+			candidates[index] = b
+		}
+	}
+	return candidates
+}
+
+// describeCandidate says enough about a Backup for a user to recognize its lineage.
+func (s *Set) describeCandidate(b *backupsv1alpha1.Backup) string {
 	id, earlier := s.Lineage(b)
 	name := "lineage " + lineage.Short(id)
 	if s.cluster != nil && !earlier {
 		name += " (running)"
 	}
+
+	var sizeBytes int64
+	if b.Status.Artifact != nil {
+		sizeBytes = b.Status.Artifact.SizeBytes
+	}
 	controlPlanes, _ := backupstrategy.ControlPlanesOf(b)
-	size := cmp.Or(b.Status.Artifact, &backupsv1alpha1.BackupArtifact{}).SizeBytes
-	return fmt.Sprintf("%s, Backup %s of %s, %s, %s", name, b.Name, moment.Format(b.Spec.TakenAt.Time), text.Size(size),
-		text.Count(len(controlPlanes), "control plane"))
+	return fmt.Sprintf("%s, Backup %s of %s, %s, %s", name, b.Name, moment.Format(b.Spec.TakenAt.Time),
+		text.Size(sizeBytes), text.Count(len(controlPlanes), "control plane"))
 }
 
-// checkNewest refuses "latest" if a Backup has later data than the log, as it has after the log was switched off.
+// checkNewest refuses the target "latest" if a Backup of the base's lineage has later data than the log. That happens
+// after the log was switched off.
 func (s *Set) checkNewest(base *backupsv1alpha1.Backup, suggest func(backup string) string) error {
-	recorded, _ := logstate.BaseOf(base)
-	chosen, _ := s.Lineage(base)
+	baseLineage, _ := s.Lineage(base)
 	var states []goodstate.State
 	for _, b := range s.Backups {
-		if id, _ := s.Lineage(b); id == chosen {
+		if id, _ := s.Lineage(b); id == baseLineage {
 			states = append(states, goodstate.OfBackup(b))
 		}
 	}
 	newest := goodstate.Choose(states).Newest
-	if newest == nil || newest.Name == base.Name || recorded.End.IsZero() || !newest.Time.After(recorded.End) {
+	if newest == nil || newest.Name == base.Name {
+		return nil
+	}
+
+	recorded, _ := logstate.BaseOf(base)
+	logEndedBeforeNewest := !recorded.End.IsZero() && newest.Time.After(recorded.End)
+	if !logEndedBeforeNewest {
 		return nil
 	}
 	return command.Errorf(command.ExitFailed, "the change log ends at %s (%s), but Backup %s of %s is newer. "+
