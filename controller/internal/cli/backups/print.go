@@ -13,78 +13,100 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// printTable shows the namespace and the etcd only if they can differ between rows.
+// printTable prints a row for each item. It shows the namespace and the etcd only if they can differ between rows, and
+// the columns of optional features only if a Backup uses them. An empty namespace means all namespaces.
 func printTable(t *terminal.Terminal, items []item, namespace string, now time.Time) {
-	switch {
-	case len(items) == 0 && namespace == "":
-		t.Notef("No Backups found.\n")
-		return
-	case len(items) == 0:
-		t.Notef("No Backups found in namespace %s.\n", namespace)
+	if len(items) == 0 {
+		if namespace == "" {
+			t.Notef("No Backups found.\n")
+		} else {
+			t.Notef("No Backups found in namespace %s.\n", namespace)
+		}
 		return
 	}
+
 	table := t.Table("NAMESPACE", "ETCD", "KUBERNETES", "NAME", "TAKEN", "AGE", "SIZE", "VERIFICATION",
 		"CHANGE LOG", "MIRROR", "LINEAGE", "RETENTION")
-	for _, b := range items {
-		var size, lineage any = "-", "-"
-		if b.Kubernetes == "" {
-			size, lineage = text.Size(b.SizeBytes), b.lineage()
-		}
-		table.Row(b.Namespace, cmp.Or(b.Etcd, "-"), cmp.Or(b.Kubernetes, "-"), b.Name, b.TakenAt.Format(time.RFC3339),
-			terminal.Age(now, b.TakenAt), size, b.verification(), b.changeLog(), cmp.Or(b.Mirror, "-"), lineage, b.retention(now))
+	for _, i := range items {
+		table.Row(
+			i.Namespace,
+			cmp.Or(i.Etcd, "-"),
+			cmp.Or(i.Kubernetes, "-"),
+			i.Name,
+			i.TakenAt.Format(time.RFC3339),
+			terminal.Age(now, i.TakenAt),
+			i.sizeCell(),
+			i.verificationCell(),
+			i.changeLogCell(),
+			cmp.Or(i.Mirror, "-"),
+			i.lineageCell(),
+			i.retentionCell(now),
+		)
 	}
+
 	table.KeepColumnIf("NAMESPACE", namespace == "")
-	table.KeepColumnIf("ETCD", slices.ContainsFunc(items, func(b item) bool { return b.Etcd != items[0].Etcd }))
-	table.KeepColumnIf("KUBERNETES", slices.ContainsFunc(items, func(b item) bool { return b.Kubernetes != "" }))
-	table.KeepColumnIf("CHANGE LOG", slices.ContainsFunc(items, func(b item) bool { return b.Base != nil }))
-	table.KeepColumnIf("MIRROR", slices.ContainsFunc(items, func(b item) bool { return b.Mirror != "" }))
+	table.KeepColumnIf("ETCD", slices.ContainsFunc(items, func(i item) bool { return i.Etcd != items[0].Etcd }))
+	table.KeepColumnIf("KUBERNETES", slices.ContainsFunc(items, func(i item) bool { return i.Kubernetes != "" }))
+	table.KeepColumnIf("CHANGE LOG", slices.ContainsFunc(items, func(i item) bool { return i.Base != nil }))
+	table.KeepColumnIf("MIRROR", slices.ContainsFunc(items, func(i item) bool { return i.Mirror != "" }))
 	table.Print()
 }
 
-func (b item) verification() any {
-	switch {
-	case b.Verification == backupsv1alpha1.ProofFailed:
-		return terminal.Red(b.Verification)
-	case b.HalfRestored:
-		return terminal.Yellow(b.Verification + ", has a half-restored control plane")
-	case b.Verification == backupsv1alpha1.ProofVerified || b.Verification == backupsv1alpha1.ProofRestorable:
-		return terminal.Green(b.Verification)
+func (i item) sizeCell() any {
+	if i.Kubernetes != "" {
+		return "-"
 	}
-	return b.Verification
+	return text.Size(i.SizeBytes)
 }
 
-func (b item) changeLog() any {
+func (i item) verificationCell() any {
 	switch {
-	case b.Base == nil:
+	case i.Verification == backupsv1alpha1.ProofFailed:
+		return terminal.Red(i.Verification)
+	case i.HalfRestored:
+		return terminal.Yellow(i.Verification + ", has a half-restored control plane")
+	case i.Verification == backupsv1alpha1.ProofVerified, i.Verification == backupsv1alpha1.ProofRestorable:
+		return terminal.Green(i.Verification)
+	}
+	return i.Verification
+}
+
+func (i item) changeLogCell() any {
+	switch {
+	case i.Base == nil:
 		return "-"
-	case b.Base.Audit == logstate.AuditMismatch:
+	case i.Base.Audit == logstate.AuditMismatch:
 		return terminal.Red("base, log failed its audit")
-	case b.Base.End.IsZero():
+	case i.Base.End.IsZero():
 		return "base"
 	}
-	return "base until " + b.Base.End.Format(time.RFC3339)
+	return "base until " + i.Base.End.Format(time.RFC3339)
 }
 
-func (b item) lineage() any {
-	switch short := lineage.Short(b.Lineage); {
-	case b.CurrentLineage == nil:
-		return short
-	case *b.CurrentLineage:
-		return short + " (current)"
-	default:
-		return terminal.Yellow(short + " (earlier)")
-	}
-}
-
-func (b item) retention(now time.Time) any {
-	switch v := b.Retention; {
-	case v == nil:
+func (i item) lineageCell() any {
+	if i.Kubernetes != "" {
 		return "-"
-	case v.Expires.IsZero():
-		return "keep: " + v.Reason
-	case v.Expires.After(now):
-		return fmt.Sprintf("delete in %s: %s", terminal.Duration(v.Expires.Sub(now)), v.Reason)
-	default:
-		return terminal.Yellow("delete now: " + v.Reason)
 	}
+
+	short := lineage.Short(i.Lineage)
+	switch {
+	case i.CurrentLineage == nil:
+		return short
+	case *i.CurrentLineage:
+		return short + " (current)"
+	}
+	return terminal.Yellow(short + " (earlier)")
+}
+
+func (i item) retentionCell(now time.Time) any {
+	verdict := i.Retention
+	switch {
+	case verdict == nil:
+		return "-"
+	case verdict.Expires.IsZero():
+		return "keep: " + verdict.Reason
+	case verdict.Expires.After(now):
+		return fmt.Sprintf("delete in %s: %s", terminal.Duration(verdict.Expires.Sub(now)), verdict.Reason)
+	}
+	return terminal.Yellow("delete now: " + verdict.Reason)
 }

@@ -15,7 +15,7 @@ func TestBasesAreMarked(t *testing.T) {
 	table := func(backups ...*backupsv1alpha1.Backup) string {
 		var items []item
 		for _, b := range backups {
-			items = append(items, newItem(b, nil, nil))
+			items = append(items, newEtcdItem(b, nil, nil))
 		}
 		var out strings.Builder
 		printTable(terminal.New(strings.NewReader(""), &out, &out), items, "a", fleettest.Now)

@@ -17,73 +17,97 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
-// inputs is what retention depends on, beside the Backups.
-type inputs struct {
+// retentionInputs are the objects that retention depends on, besides the Backups.
+type retentionInputs struct {
+	// complete is false if the user may not list the EtcdClusters, the Plans or the RestoreJobs.
 	complete bool
 	clusters map[client.ObjectKey]*unstructured.Unstructured
-	plans    map[string][]backupsv1alpha1.Plan       // by namespace
-	restores map[string][]backupsv1alpha1.RestoreJob // by namespace
-	classes  map[string]backupsv1alpha1.BackupClass  // nil for a tenant, who may not read them
+	// plans and restores are indexed by namespace.
+	plans    map[string][]backupsv1alpha1.Plan
+	restores map[string][]backupsv1alpha1.RestoreJob
+	// classes are indexed by name. The map is nil for a tenant, who may not read BackupClasses.
+	classes map[string]backupsv1alpha1.BackupClass
 }
 
-func readInputs(ctx context.Context, r client.Reader, namespace string, omitted *command.Omissions) (*inputs, error) {
-	found := &inputs{
-		clusters: map[client.ObjectKey]*unstructured.Unstructured{}, plans: map[string][]backupsv1alpha1.Plan{},
-		restores: map[string][]backupsv1alpha1.RestoreJob{}, classes: map[string]backupsv1alpha1.BackupClass{},
+// readRetentionInputs reads the objects of one namespace or, if that is empty, of all. A missing permission is noted in
+// omitted, and is not an error.
+func readRetentionInputs(
+	ctx context.Context, reader client.Reader, namespace string, omitted *command.Omissions,
+) (*retentionInputs, error) {
+	inputs := &retentionInputs{
+		clusters: map[client.ObjectKey]*unstructured.Unstructured{},
+		plans:    map[string][]backupsv1alpha1.Plan{},
+		restores: map[string][]backupsv1alpha1.RestoreJob{},
+		classes:  map[string]backupsv1alpha1.BackupClass{},
 	}
-	in, clusters := client.InNamespace(namespace), apis.UnstructuredList(etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))
-	errs := []error{
-		command.Each(ctx, r, clusters, func(c *unstructured.Unstructured) {
-			c.SetManagedFields(nil)
-			found.clusters[client.ObjectKeyFromObject(c)] = c.DeepCopy()
-		}, in),
-		command.Each(ctx, r, &backupsv1alpha1.PlanList{}, func(p *backupsv1alpha1.Plan) {
-			found.plans[p.Namespace] = append(found.plans[p.Namespace], *p)
-		}, in),
-		command.Each(ctx, r, &backupsv1alpha1.RestoreJobList{}, func(j *backupsv1alpha1.RestoreJob) {
-			found.restores[j.Namespace] = append(found.restores[j.Namespace], *j)
-		}, in),
-	}
-	found.complete = errors.Join(errs...) == nil
-	for _, err := range errs {
-		if err := omitted.Tolerate("retention", err); err != nil {
+	inNamespace := client.InNamespace(namespace)
+
+	clusterList := apis.UnstructuredList(etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))
+	clustersErr := command.Each(ctx, reader, clusterList, func(cluster *unstructured.Unstructured) {
+		cluster.SetManagedFields(nil)
+		inputs.clusters[client.ObjectKeyFromObject(cluster)] = cluster.DeepCopy()
+	}, inNamespace)
+	plansErr := command.Each(ctx, reader, &backupsv1alpha1.PlanList{}, func(plan *backupsv1alpha1.Plan) {
+		inputs.plans[plan.Namespace] = append(inputs.plans[plan.Namespace], *plan)
+	}, inNamespace)
+	restoresErr := command.Each(ctx, reader, &backupsv1alpha1.RestoreJobList{}, func(job *backupsv1alpha1.RestoreJob) {
+		inputs.restores[job.Namespace] = append(inputs.restores[job.Namespace], *job)
+	}, inNamespace)
+
+	listErrs := []error{clustersErr, plansErr, restoresErr}
+	inputs.complete = errors.Join(listErrs...) == nil
+	for _, listErr := range listErrs {
+		if err := omitted.Tolerate("retention", listErr); err != nil {
 			return nil, err
 		}
 	}
-	err := command.Each(ctx, r, &backupsv1alpha1.BackupClassList{}, func(c *backupsv1alpha1.BackupClass) { found.classes[c.Name] = *c })
+
+	err := command.Each(ctx, reader, &backupsv1alpha1.BackupClassList{}, func(class *backupsv1alpha1.BackupClass) {
+		inputs.classes[class.Name] = *class
+	})
 	if apierrors.IsForbidden(err) {
-		found.classes, err = nil, nil
+		inputs.classes = nil
+		return inputs, nil
 	}
-	return found, err
+	return inputs, err
 }
 
-// verdicts returns the forecast for the Backups of one etcd, or nil if it cannot be known.
-func (in *inputs) verdicts(
+// forecast returns what retention will do with each Backup of one etcd, by name. It returns nil if that cannot be
+// known.
+func (r *retentionInputs) forecast(
 	env *command.Env, etcd client.ObjectKey, backups []backupsv1alpha1.Backup, now time.Time,
 ) map[string]expiry.Verdict {
-	if !in.complete {
+	if !r.complete {
 		return nil
 	}
-	f := expiry.Forecast{
-		Scope:    expiry.Scope{Cluster: in.clusters[etcd], Plans: in.plans[etcd.Namespace]},
-		Restores: in.restores[etcd.Namespace], Policies: map[string]backupstrategy.Retention{}, Now: now,
+
+	forecast := expiry.Forecast{
+		Scope:    expiry.Scope{Cluster: r.clusters[etcd], Plans: r.plans[etcd.Namespace]},
+		Restores: r.restores[etcd.Namespace],
+		Policies: map[string]backupstrategy.Retention{},
+		Now:      now,
 	}
-	for i := range f.Plans {
-		p := &f.Plans[i]
-		if !command.RefersTo(p.Spec.ApplicationRef, etcd.Name) || !p.DeletionTimestamp.IsZero() {
+	for i := range forecast.Plans {
+		plan := &forecast.Plans[i]
+		applies := command.RefersTo(plan.Spec.ApplicationRef, etcd.Name) && plan.DeletionTimestamp.IsZero()
+		if !applies {
 			continue
 		}
-		var err error
-		if f.Policies[p.Name], err = in.policy(p); err != nil {
-			env.Notef("Warning: the retention policy of Plan %s/%s is invalid: %s\n", p.Namespace, p.Name, err)
+		policy, err := r.policyOf(plan)
+		if err != nil {
+			env.Notef("Warning: the retention policy of Plan %s/%s is invalid: %s\n", plan.Namespace, plan.Name, err)
 		}
+		forecast.Policies[plan.Name] = policy
 	}
-	return f.Verdicts(backups)
+	return forecast.Verdicts(backups)
 }
 
-func (in *inputs) policy(p *backupsv1alpha1.Plan) (backupstrategy.Retention, error) {
-	if in.classes == nil {
-		return expiry.ReportedPolicyOf(p)
+// policyOf returns a Plan's retention policy. A user who may not read BackupClasses gets the policy that the controller
+// has reported on the Plan.
+func (r *retentionInputs) policyOf(plan *backupsv1alpha1.Plan) (backupstrategy.Retention, error) {
+	if r.classes == nil {
+		return expiry.ReportedPolicyOf(plan)
 	}
-	return expiry.PolicyOf(p, new(in.classes[p.Spec.BackupClassName]))
+	class := r.classes[plan.Spec.BackupClassName]
+	return expiry.PolicyOf(plan, &class)
 }

@@ -1,0 +1,126 @@
+package backups
+
+import (
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+)
+
+// item is one Backup. Its JSON form is the output of "backups -o json".
+type item struct {
+	Namespace    string    `json:"namespace"`
+	Name         string    `json:"name"`
+	Etcd         string    `json:"etcd"`
+	TakenAt      time.Time `json:"takenAt"`
+	SizeBytes    int64     `json:"sizeBytes"`
+	Verification string    `json:"verification"`
+	HalfRestored bool      `json:"halfRestored,omitempty"`
+	Lineage      string    `json:"lineage"`
+	// Kubernetes is set in place of Etcd for the Backup of a Kubernetes application. Such a Backup has neither a size
+	// nor a lineage.
+	Kubernetes string `json:"kubernetes,omitempty"`
+	// Mirror is the state of the Backup's off-site copy. It is empty unless a BackupMirror selects the Backup.
+	Mirror string `json:"mirror,omitempty"`
+	// Base is nil unless a change log follows the Backup.
+	Base *changeLogBase `json:"base,omitempty"`
+	// CurrentLineage says whether the running cluster has the Backup's lineage. It is nil if there is no cluster.
+	CurrentLineage *bool `json:"currentLineage,omitempty"`
+	// Retention is nil if the user may not read the objects that retention depends on.
+	Retention *expiry.Verdict `json:"retention,omitempty"`
+}
+
+// changeLogBase says which times can be restored from a Backup and the change log that follows it.
+type changeLogBase struct {
+	LogID    string    `json:"logID"`
+	Revision int64     `json:"revision"`
+	Start    time.Time `json:"start"`
+	// End is zero while the log is open and current.
+	End time.Time `json:"end,omitzero"`
+	// Audit is the result of checking that the Backup plus the log equals the next base.
+	Audit string `json:"audit,omitempty"`
+}
+
+// newKubernetesItem describes the Backup of a Kubernetes application, which only refers to a Backup of its etcd.
+func newKubernetesItem(b *backupsv1alpha1.Backup) item {
+	kept := "as long as the etcd's Backup"
+	if b.Labels[backupsv1alpha1.LabelAutomatic] == "true" {
+		kept = "until newer automatic Backups replace it"
+	}
+	return item{
+		Namespace:    b.Namespace,
+		Name:         b.Name,
+		Kubernetes:   b.Spec.ApplicationRef.Name,
+		TakenAt:      b.Spec.TakenAt.UTC(),
+		Verification: b.Labels[backupsv1alpha1.LabelSourceProof],
+		Retention:    &expiry.Verdict{Reason: kept},
+	}
+}
+
+// newEtcdItem describes the Backup of an etcd. The running cluster and the verdicts of retention may be nil.
+func newEtcdItem(
+	b *backupsv1alpha1.Backup, cluster *unstructured.Unstructured, verdicts map[string]expiry.Verdict,
+) item {
+	result := item{
+		Namespace:    b.Namespace,
+		Name:         b.Name,
+		Etcd:         b.Spec.ApplicationRef.Name,
+		TakenAt:      b.Spec.TakenAt.UTC(),
+		Verification: verificationOf(b),
+		HalfRestored: meta.IsStatusConditionTrue(b.Status.Conditions, backupsv1alpha1.ConditionHalfRestored),
+		Lineage:      lineage.OfBackup(b, cluster),
+		Mirror:       b.Labels[mirrorv1alpha1.LabelMirror],
+		Base:         changeLogBaseOf(b),
+	}
+	if b.Status.Artifact != nil {
+		result.SizeBytes = b.Status.Artifact.SizeBytes
+	}
+	if cluster != nil {
+		result.CurrentLineage = new(result.Lineage == lineage.OfCluster(cluster))
+	}
+	if verdict, known := verdicts[b.Name]; known {
+		verdict.Expires = verdict.Expires.UTC().Truncate(time.Second)
+		result.Retention = &verdict
+	}
+	return result
+}
+
+func verificationOf(b *backupsv1alpha1.Backup) string {
+	label := b.Labels[backupsv1alpha1.LabelProof]
+	switch {
+	case b.Status.Phase == backupsv1alpha1.BackupFailed:
+		return backupsv1alpha1.ProofFailed
+	case label != "":
+		return label
+	case offsite.OnlyInMirror(b):
+		// Only objects in the primary store are verified.
+		return "None"
+	}
+	return backupsv1alpha1.ProofPending
+}
+
+// changeLogBaseOf returns nil unless the Backup is a base that has not expired, and whose signing key is still trusted.
+func changeLogBaseOf(b *backupsv1alpha1.Backup) *changeLogBase {
+	base, isBase := logstate.BaseOf(b)
+	if !isBase {
+		return nil
+	}
+	expired := !base.Expires.IsZero()
+	if expired || base.Untrusted {
+		return nil
+	}
+	return &changeLogBase{
+		LogID:    base.LogID,
+		Revision: base.Revision,
+		Start:    base.Start.UTC(),
+		End:      base.End.UTC(),
+		Audit:    base.Audit,
+	}
+}
