@@ -1,4 +1,5 @@
-// Package follow watches an operation until it ends, and prints each phase with its time.
+// Package follow watches an operation until it ends, and prints each phase with its time. An operation is a BackupJob,
+// a RestoreJob or an EtcdOpsRequest.
 package follow
 
 import (
@@ -16,7 +17,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 )
 
-// giveUpAfter is how long the object may be unreadable. All errors are retried, because a starting API server may even deny access.
+// giveUpAfter is how long the object may be unreadable. All errors are retried until then, because an API server that
+// is starting may even deny access.
 const giveUpAfter = 5 * time.Minute
 
 // ErrTimeout means that the wait has timed out. The operation continues.
@@ -36,75 +38,98 @@ type Follower struct {
 // Ended is the condition for a wait until the end of an operation.
 func Ended(s kinds.State) bool { return s.Ended }
 
-// Until follows an operation until its state satisfies done. It returns the last version that it saw, also with an error.
+// Until follows an operation until its state satisfies done. It returns the last version of the object that it has
+// seen, even together with an error.
 func (f Follower) Until(ctx context.Context, o client.Object, done func(kinds.State) bool) (client.Object, error) {
 	if done(kinds.StateOf(o)) {
 		return o, nil
 	}
+
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	if f.Timeout > 0 {
 		ctx, stop = context.WithTimeoutCause(ctx, f.Timeout, fmt.Errorf("%w after %s", ErrTimeout, f.Timeout))
 		defer stop()
 	}
+
 	w := watcher{client: f.Client, target: o, updates: make(chan update)}
 	go wait.NonSlidingUntilWithContext(ctx, w.readAndWatch, retryAfter)
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
-	r := &run{Follower: f, last: o, timeline: timeline{printf: f.Printf}}
+
+	t := &tracker{Follower: f, timeline: timeline{printf: f.Printf}}
 	defer f.Env.ClearProgress()
-	for r.observe(o); !done(kinds.StateOf(r.last)); {
-		f.Env.Progressf("%s", r.timeline.progress(f.Env.Now()))
+	t.observe(o)
+	for !done(kinds.StateOf(t.last)) {
+		f.Env.Progressf("%s", t.timeline.progress(f.Env.Now()))
 		select {
 		case <-ctx.Done():
-			return r.last, context.Cause(ctx)
+			return t.last, context.Cause(ctx)
 		case <-ticker.C:
-			r.timeline.tick(f.Env.Now())
+			t.timeline.printLastingMessage(f.Env.Now())
 		case u := <-w.updates:
-			if err := r.apply(u); err != nil {
-				return r.last, err
+			if err := t.handleUpdate(u); err != nil {
+				return t.last, err
 			}
 		}
 	}
-	r.timeline.finish(f.Env.Now())
-	return r.last, nil
+	t.timeline.finishPhase(f.Env.Now())
+	return t.last, nil
 }
 
-// run is one call of Until.
-type run struct {
+// tracker is the state of one call of Until.
+type tracker struct {
 	Follower
-	last         client.Object
-	timeline     timeline
+	// last is the newest version of the object.
+	last     client.Object
+	timeline timeline
+	// failingSince is when reads of the object began to fail. It is zero while they succeed.
 	failingSince time.Time
 }
 
-func (r *run) apply(u update) error {
-	switch now := r.Env.Now(); {
-	case u.err == nil:
-		if !r.failingSince.IsZero() {
-			r.Env.Notef("Reconnected.\n")
-		}
-		r.failingSince = time.Time{}
-		r.observe(u.object)
-	case errors.Is(u.err, ErrDeleted):
-		return u.err
-	case r.failingSince.IsZero():
-		r.failingSince = now
-		r.Env.Notef("%s cannot read %s, retrying: %s\n", terminal.Yellow("warning:"), kinds.RefOf(r.last), command.Explain(u.err))
-	case now.Sub(r.failingSince) >= giveUpAfter:
-		return fmt.Errorf("could not read %s for %s: %w", kinds.RefOf(r.last), terminal.Duration(giveUpAfter), u.err)
+// handleUpdate takes the next update from the watcher. An error ends the wait.
+func (t *tracker) handleUpdate(u update) error {
+	now := t.Env.Now()
+	if u.err != nil {
+		return t.handleReadError(now, u.err)
+	}
+
+	if !t.failingSince.IsZero() {
+		t.Env.Notef("Reconnected.\n")
+	}
+	t.failingSince = time.Time{}
+	t.observe(u.object)
+	return nil
+}
+
+// handleReadError warns of the first in a series of failed reads. It returns an error if the object was deleted, or has
+// been unreadable for too long.
+func (t *tracker) handleReadError(now time.Time, err error) error {
+	switch {
+	case errors.Is(err, ErrDeleted):
+		return err
+	case t.failingSince.IsZero():
+		t.failingSince = now
+		t.Env.Notef("%s cannot read %s, retrying: %s\n",
+			terminal.Yellow("warning:"), kinds.RefOf(t.last), command.Explain(err))
+	case now.Sub(t.failingSince) >= giveUpAfter:
+		return fmt.Errorf("could not read %s for %s: %w", kinds.RefOf(t.last), terminal.Duration(giveUpAfter), err)
 	}
 	return nil
 }
 
-func (r *run) observe(o client.Object) {
-	r.last = o
-	s := kinds.StateOf(o)
-	if s.Ended {
+// observe keeps a version of the object, and passes its phase and message to the timeline.
+func (t *tracker) observe(o client.Object) {
+	t.last = o
+	state := kinds.StateOf(o)
+	if state.Ended {
 		return
 	}
-	if s.Reason == "" {
-		s.Message = "no controller has picked it up yet. Find the cause with: " + r.Hints.Plugin("why", kinds.RefOf(o).Arg())
+
+	message := state.Message
+	if state.Reason == "" {
+		why := t.Hints.Plugin("why", kinds.RefOf(o).Arg())
+		message = "no controller has picked it up yet. Find the cause with: " + why
 	}
-	r.timeline.observe(r.Env.Now(), phaseOf(o, s), s.Message)
+	t.timeline.observe(t.Env.Now(), phaseOf(o, state), message)
 }

@@ -10,39 +10,43 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 )
 
+// These are the phases that the code refers to by name. A phase is only a text for users, and is not stored.
 const (
-	phaseStarting = "Starting"
-	phaseRunning  = "Running"
-	phaseLock     = "Waiting for the lock"
-	phaseQuorum   = "Waiting for quorum"
-	phaseSafety   = "Taking a safety snapshot"
-	phaseFirst    = "Starting the first member"
+	phaseStarting         = "Starting"
+	phaseRunning          = "Running"
+	phaseWaitingForLock   = "Waiting for the lock"
+	phaseWaitingForQuorum = "Waiting for quorum"
+	phaseSafetySnapshot   = "Taking a safety snapshot"
+	phaseFirstMember      = "Starting the first member"
 )
 
-// phaseOf names what an operation is doing. It returns "" if the status does not say, as while a step is retried.
-func phaseOf(o client.Object, s kinds.State) string {
-	switch s.Reason {
+// phaseOf names what an operation is doing. It returns "" if the status does not say, for example while a step is
+// retried.
+func phaseOf(o client.Object, state kinds.State) string {
+	switch state.Reason {
 	case "":
 		return phaseStarting
 	case backupsv1alpha1.ReasonWaitingForLock:
-		return phaseLock
+		return phaseWaitingForLock
 	}
+
 	switch o := o.(type) {
 	case *backupsv1alpha1.RestoreJob:
-		return restorePhase(s, o.Status.Conditions)
+		return restorePhase(state, o.Status.Conditions)
 	case *opsv1alpha1.EtcdOpsRequest:
-		return requestPhase(o, s)
+		return requestPhase(o, state)
 	}
-	return backupPhases[s.Reason]
+	return backupPhases[state.Reason]
 }
 
+// backupPhases has the phase for each reason of a BackupJob's Ready condition.
 var backupPhases = map[string]string{
 	backupsv1alpha1.ReasonProgressing:           phaseStarting,
 	backupsv1alpha1.ReasonWaitingForWindow:      "Waiting for the schedule's window",
 	backupsv1alpha1.ReasonWaitingForBackupClass: "Waiting for the BackupClass",
 	backupsv1alpha1.ReasonWaitingForStrategy:    "Waiting for the strategy",
 	backupsv1alpha1.ReasonClusterNotFound:       "Waiting for the EtcdCluster",
-	backupsv1alpha1.ReasonWaitingForQuorum:      phaseQuorum,
+	backupsv1alpha1.ReasonWaitingForQuorum:      phaseWaitingForQuorum,
 	backupsv1alpha1.ReasonWaitingForCredentials: "Waiting for credentials",
 	backupsv1alpha1.ReasonWaitingForCertificate: "Waiting for the server certificate",
 	backupsv1alpha1.ReasonWaitingForSlot:        "Waiting for other snapshots",
@@ -50,22 +54,23 @@ var backupPhases = map[string]string{
 	backupsv1alpha1.ReasonSnapshotRunning:       "Taking the snapshot",
 }
 
+// restorePhases has the phase for each reason of a RestoreJob's Ready condition.
 var restorePhases = map[string]string{
 	backupsv1alpha1.ReasonWaitingForChangeLog:   "Waiting for the change log",
 	backupsv1alpha1.ReasonReadingChangeLog:      "Verifying the change log",
 	backupsv1alpha1.ReasonProving:               "Verifying the snapshot",
 	backupsv1alpha1.ReasonReporting:             "Verifying the snapshot",
 	backupsv1alpha1.ReasonPreparing:             "Preparing the data",
-	backupsv1alpha1.ReasonWaitingForQuorum:      phaseQuorum,
-	backupsv1alpha1.ReasonWaitingForCertificate: phaseSafety,
-	backupsv1alpha1.ReasonSnapshotRunning:       phaseSafety,
+	backupsv1alpha1.ReasonWaitingForQuorum:      phaseWaitingForQuorum,
+	backupsv1alpha1.ReasonWaitingForCertificate: phaseSafetySnapshot,
+	backupsv1alpha1.ReasonSnapshotRunning:       phaseSafetySnapshot,
 	backupsv1alpha1.ReasonSuspending:            "Suspending the HelmRelease",
 	backupsv1alpha1.ReasonFencing:               "Setting the fence",
 	backupsv1alpha1.ReasonFenceMissing:          "Setting the fence",
 	backupsv1alpha1.ReasonDeleting:              "Deleting the previous cluster",
 	backupsv1alpha1.ReasonWaitingForDeletion:    "Deleting the previous cluster",
-	backupsv1alpha1.ReasonRecreating:            phaseFirst,
-	backupsv1alpha1.ReasonWaitingForMembers:     phaseFirst,
+	backupsv1alpha1.ReasonRecreating:            phaseFirstMember,
+	backupsv1alpha1.ReasonWaitingForMembers:     phaseFirstMember,
 	backupsv1alpha1.ReasonVerifying:             "Verifying the members",
 	backupsv1alpha1.ReasonDisarming:             "Clearing the NOSPACE alarm",
 	backupsv1alpha1.ReasonDefragmenting:         "Defragmenting",
@@ -78,43 +83,61 @@ var restorePhases = map[string]string{
 	backupsv1alpha1.ReasonRestartingConsumers:   "Restarting the API servers",
 }
 
-func restorePhase(s kinds.State, conditions []metav1.Condition) string {
-	condition := func(name string) metav1.Condition { return kinds.Condition(conditions, name) }
-	verifies := s.Reason == backupsv1alpha1.ReasonProving || s.Reason == backupsv1alpha1.ReasonPreparing
-	switch phase := restorePhases[s.Reason]; {
-	case condition(backupsv1alpha1.ConditionRolledBack).Reason == backupsv1alpha1.ReasonRollingBack:
+// restorePhase names what a RestoreJob is doing. Some reasons occur in several phases, which only the job's other
+// conditions tell apart.
+func restorePhase(state kinds.State, conditions []metav1.Condition) string {
+	rolledBack := kinds.Condition(conditions, backupsv1alpha1.ConditionRolledBack)
+	if rolledBack.Reason == backupsv1alpha1.ReasonRollingBack {
 		return "Rolling back"
-	case verifies && condition(backupsv1alpha1.ConditionSafetyCopied).Reason == backupsv1alpha1.ReasonSnapshotRunning:
-		return phaseSafety
-	case phase == phaseFirst && condition(backupsv1alpha1.ConditionServing).Status == metav1.ConditionTrue:
-		return "Serving clients, waiting for all members"
-	default:
-		return phase
 	}
+
+	// The safety snapshot is verified and prepared like the restored snapshot, and with the same reasons.
+	worksOnSnapshot := state.Reason == backupsv1alpha1.ReasonProving || state.Reason == backupsv1alpha1.ReasonPreparing
+	safetyCopied := kinds.Condition(conditions, backupsv1alpha1.ConditionSafetyCopied)
+	if worksOnSnapshot && safetyCopied.Reason == backupsv1alpha1.ReasonSnapshotRunning {
+		return phaseSafetySnapshot
+	}
+
+	phase := restorePhases[state.Reason]
+	serving := kinds.Condition(conditions, backupsv1alpha1.ConditionServing)
+	if phase == phaseFirstMember && serving.Status == metav1.ConditionTrue {
+		return "Serving clients, waiting for all members"
+	}
+	return phase
 }
 
-func requestPhase(r *opsv1alpha1.EtcdOpsRequest, s kinds.State) string {
-	switch {
-	case r.Status.Phase == opsv1alpha1.Proposed && r.AwaitsWord():
-		return "Waiting for approval"
-	case r.Status.Phase == opsv1alpha1.Proposed:
+// requestPhase names what an EtcdOpsRequest is doing.
+func requestPhase(request *opsv1alpha1.EtcdOpsRequest, state kinds.State) string {
+	if request.Status.Phase == opsv1alpha1.Proposed {
+		if request.AwaitsWord() {
+			return "Waiting for approval"
+		}
 		return phaseStarting
-	case s.Reason == opsv1alpha1.ReasonReadingVolumes:
+	}
+
+	switch {
+	case state.Reason == opsv1alpha1.ReasonReadingVolumes:
 		return "Reading the volumes"
-	case s.Reason == opsv1alpha1.ReasonCarried:
-		return "Carried by " + r.Status.CarriedBy
-	case !s.Started, s.Reason == opsv1alpha1.ReasonWaitingForQuorum:
+	case state.Reason == opsv1alpha1.ReasonCarried:
+		return "Carried by " + request.Status.CarriedBy
+	case !state.Started, state.Reason == opsv1alpha1.ReasonWaitingForQuorum:
 		return "Waiting for the cluster"
-	case s.Reason == opsv1alpha1.ReasonWaitingForSleep:
+	case state.Reason == opsv1alpha1.ReasonWaitingForSleep:
 		return "Scaling the control planes to zero"
-	case s.Reason == opsv1alpha1.ReasonWaitingForRestore:
+	case state.Reason == opsv1alpha1.ReasonWaitingForRestore:
 		return "Recreating the cluster"
-	case s.Reason == opsv1alpha1.ReasonMemberNotBack:
+	case state.Reason == opsv1alpha1.ReasonMemberNotBack:
 		return "Rolling back"
 	}
-	switch r.Spec.Type {
+	return mainPhase(request)
+}
+
+// mainPhase names the work of an EtcdOpsRequest's type. For a rolling restart, it returns "" unless the status names a
+// member that is restarting.
+func mainPhase(request *opsv1alpha1.EtcdOpsRequest) string {
+	switch request.Spec.Type {
 	case opsv1alpha1.Restart, opsv1alpha1.VerticalScaling, opsv1alpha1.Reconfigure, opsv1alpha1.UpdateVersion:
-		if member := legacy.Restarting(r.Status); member != "" {
+		if member := legacy.Restarting(request.Status); member != "" {
 			return "Restarting " + member
 		}
 		return ""
@@ -123,7 +146,7 @@ func requestPhase(r *opsv1alpha1.EtcdOpsRequest, s kinds.State) string {
 	case opsv1alpha1.Defragment:
 		return "Defragmenting"
 	case opsv1alpha1.ReplaceMember:
-		return "Replacing " + r.Spec.Member
+		return "Replacing " + request.Spec.Member
 	}
 	return phaseRunning
 }

@@ -13,27 +13,36 @@ func HowToFollow(o client.Object, hints hint.Scope) hint.Step {
 	return hint.Step{Text: "To follow it:", Command: hints.Plugin("follow", kinds.RefOf(o).Arg())}
 }
 
-// HowToAbort says what deleting an unfinished operation does in its current state. The command is empty if that would not stop it.
+// HowToAbort says what deleting an unfinished operation does in its current state. The step has no command if the
+// deletion would not stop the operation, or has already been requested.
 func HowToAbort(o client.Object, hints hint.Scope) hint.Step {
-	ref, s := kinds.RefOf(o), kinds.StateOf(o)
+	ref := kinds.RefOf(o)
+	name := ref.String()
+	state := kinds.StateOf(o)
+	if state.Committed {
+		return hint.Step{Text: "It can no longer be aborted: it runs to its end even if you delete " + name + "."}
+	}
+	if o.GetDeletionTimestamp() != nil {
+		return hint.Step{Text: name + " is already being deleted, and stops as soon as that is safe."}
+	}
+
+	// The controller creates such a request for an edit of the EtcdCluster.
+	rollsOutEdit := o.GetLabels()[opsv1alpha1.LabelEdited] != ""
 	step := hint.Step{Command: hints.Kubectl("delete", ref.Arg())}
 	switch {
-	case s.Committed:
-		return hint.Step{Text: "It can no longer be aborted: it runs to its end even if you delete " + ref.String() + "."}
-	case o.GetDeletionTimestamp() != nil:
-		return hint.Step{Text: ref.String() + " is already being deleted, and stops as soon as that is safe."}
 	case ref.Kind == kinds.BackupJob:
-		step.Text = "To abort " + ref.String() + ", delete it. Its unfinished snapshot is discarded:"
+		step.Text = "To abort " + name + ", delete it. Its unfinished snapshot is discarded:"
 	case ref.Kind == kinds.RestoreJob:
-		step.Text = "To abort " + ref.String() + ", delete it. That works only until it begins to delete the cluster or write keys:"
-	case s.Reason == opsv1alpha1.ReasonCarried:
-		step.Text = "To withdraw the change of " + ref.String() + ", delete it, and revert the edit if it is for one. " +
+		step.Text = "To abort " + name + ", delete it. " +
+			"That works only until it begins to delete the cluster or write keys:"
+	case state.Reason == opsv1alpha1.ReasonCarried:
+		step.Text = "To withdraw the change of " + name + ", delete it, and revert the edit if it is for one. " +
 			"The rolling restart that carries it continues:"
-	case o.GetLabels()[opsv1alpha1.LabelEdited] != "":
-		step.Text = "To abort " + ref.String() + ", revert the change that it rolls out. Deleting it stops it after the current member, " +
-			"but the controller creates another:"
+	case rollsOutEdit:
+		step.Text = "To abort " + name + ", revert the change that it rolls out. " +
+			"Deleting it stops it after the current member, but the controller creates another:"
 	default:
-		step.Text = "To abort " + ref.String() + ", delete it. It stops after the current member, and undoes nothing:"
+		step.Text = "To abort " + name + ", delete it. It stops after the current member, and undoes nothing:"
 	}
 	return step
 }

@@ -6,41 +6,51 @@ import (
 	"time"
 )
 
-// noteAfter is how long a message must last before it is printed. Such a message usually says what blocks the operation.
-const noteAfter = 10 * time.Second
+// printMessageAfter is how long a message must last before it is printed. Such a message usually says what blocks the
+// operation.
+const printMessageAfter = 10 * time.Second
 
-// timeline prints each phase when it is over. It does not mark phases as successful, because a rollback follows a failed one.
+// timeline prints each phase when it is over. It does not mark phases as successful, because a phase that has failed
+// is also followed by another one: the rollback.
 type timeline struct {
 	printf func(format string, args ...any)
 
-	phase, message           string
-	phaseSince, messageSince time.Time
-	noted                    string
+	phase      string
+	phaseSince time.Time
+
+	message      string
+	messageSince time.Time
+	// printedMessage is the message that was printed last.
+	printedMessage string
 }
 
-// observe records the current phase and message. An empty phase continues the previous one.
+// observe records the current phase and message. An empty phase continues the previous phase.
 func (t *timeline) observe(now time.Time, phase, message string) {
-	if phase = cmp.Or(phase, t.phase, phaseRunning); phase != t.phase {
-		t.finish(now)
-		t.phase, t.phaseSince = phase, now
+	phase = cmp.Or(phase, t.phase, phaseRunning)
+	if phase != t.phase {
+		t.finishPhase(now)
+		t.phase = phase
+		t.phaseSince = now
 	}
 	if message != t.message {
-		t.message, t.messageSince = message, now
+		t.message = message
+		t.messageSince = now
 	}
 }
 
-// tick prints a message that has lasted.
-func (t *timeline) tick(now time.Time) {
-	if t.message != t.noted && now.Sub(t.messageSince) >= noteAfter {
-		t.noted = t.message
+// printLastingMessage prints the current message once, when it has lasted for printMessageAfter.
+func (t *timeline) printLastingMessage(now time.Time) {
+	hasLasted := now.Sub(t.messageSince) >= printMessageAfter
+	if hasLasted && t.message != t.printedMessage {
+		t.printedMessage = t.message
 		t.printf("%8s  %s: %s\n", "...", t.phase, t.message)
 	}
 }
 
-// finish prints the current phase with its time.
-func (t *timeline) finish(now time.Time) {
+// finishPhase prints the current phase with the time that it took.
+func (t *timeline) finishPhase(now time.Time) {
 	if t.phase != "" {
-		t.printf("%8s  %s\n", elapsed(now.Sub(t.phaseSince)), t.phase)
+		t.printf("%8s  %s\n", formatElapsed(now.Sub(t.phaseSince)), t.phase)
 	}
 }
 
@@ -49,8 +59,8 @@ func (t *timeline) progress(now time.Time) string {
 	return fmt.Sprintf("%8s  %s: %s", now.Sub(t.phaseSince).Round(time.Second), t.phase, t.message)
 }
 
-// elapsed formats the time that a phase took.
-func elapsed(d time.Duration) string {
+// formatElapsed formats the time that a phase took.
+func formatElapsed(d time.Duration) string {
 	if d < time.Minute {
 		return fmt.Sprintf("%.1fs", max(d, 0).Seconds())
 	}
