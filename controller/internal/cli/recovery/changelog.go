@@ -1,253 +1,310 @@
 package recovery
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
-	"os"
 	"slices"
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
 )
-
-// Values of --to, besides a time.
-const (
-	toLatest   = moment.Latest
-	toSnapshot = "snapshot"
-)
-
-// position is the state in a change log that an etcd is recovered to.
-type position struct {
-	base changelog.Base
-	changelog.Point
-	changes changes
-	// missedThrough is the end of the log according to its head, if the mirror has less.
-	missedThrough time.Time
-}
-
-// changed reports whether the state differs from the snapshot's.
-func (p *position) changed() bool { return p != nil && p.Recorded > p.base.Revision }
-
-// summary continues the sentence "recovered from Backup NAME".
-func (p *position) summary() string {
-	if p == nil {
-		return ""
-	}
-	text := " and its change log, as of " + moment.Format(p.Time.Truncate(time.Second))
-	if p.EndUnverified {
-		text += ". The end of the log is unverified"
-	}
-	return text
-}
-
-// loadTarget parses --to and reads --signing-keys.
-func (o *options) loadTarget(now time.Time) (err error) {
-	if o.to != toSnapshot && (o.to != "" || o.backup == "") {
-		if o.target, err = moment.Parse(cmp.Or(o.to, toLatest), now); err != nil {
-			return fmt.Errorf("--to: %w. To recover without the change log, write --to %s", err, toSnapshot)
-		}
-	}
-	if o.signingKeysFile == "" {
-		return nil
-	}
-	text, err := os.ReadFile(o.signingKeysFile)
-	if err == nil {
-		o.signingKeys, err = changelog.ParseKeys(text)
-	}
-	if err == nil && len(o.signingKeys) == 0 {
-		err = errors.New("the file has no public key in PEM format")
-	}
-	if err != nil {
-		return fmt.Errorf("--signing-keys: %w", err)
-	}
-	return nil
-}
-
-// loadKeys collects the keys that may have signed a log. None comes from a store that tenants can write.
-func (s *session) loadKeys(ctx context.Context) (err error) {
-	switch {
-	case s.target.IsZero():
-		return nil
-	case s.Mirror != "":
-		s.keys, err = s.source.Mirror.SigningKeys(ctx)
-	default:
-		s.keys, err = logstate.TrustedKeys(ctx, s.client, s.ControllerNamespace)
-	}
-	all := changelog.Keys{}
-	maps.Copy(all, s.keys)
-	maps.Copy(all, s.signingKeys)
-	s.keys = all
-	return s.Explain(err)
-}
-
-// trustKeys lets the controller verify the log too.
-func (s *session) trustKeys(ctx context.Context, t *tenant) error {
-	if len(s.signingKeys) == 0 || !t.position.changed() {
-		return nil
-	}
-	if err := logstate.Trust(ctx, s.client, s.client, s.ControllerNamespace, s.signingKeys.PEM()); err != nil {
-		return fmt.Errorf("trust the keys of --signing-keys: %w", err)
-	}
-	return nil
-}
-
-// choosePosition verifies the change log up to the target. It may replace the snapshot by an older one of the same lineage, which is the
-// log's base. A log that exists and cannot be used refuses the etcd.
-func (s *session) choosePosition(ctx context.Context, t *tenant) error {
-	if t.resumed() {
-		s.resumePosition(ctx, t)
-		return nil
-	}
-	if s.target.IsZero() {
-		return nil
-	}
-	item, base, err := s.findBase(ctx, t, t.item, s.target)
-	var p *position
-	if err == nil {
-		p, err = s.readLog(ctx, t, item, base, s.target)
-	}
-	switch {
-	case errors.Is(err, errNoBase) && s.to == "":
-		t.withoutLog = "it is not the base of a change log"
-		t.warnf("%v, so later changes are not recovered. The log may be of another lineage, or its base record may be missing", errNoBase)
-		return nil
-	case errors.Is(err, changelog.ErrNoLog) && s.to == "":
-		t.withoutLog = "it has no change log"
-		return nil
-	case errors.Is(err, errLogIsOlder), err == nil && s.target.Latest && item != t.item && p.Time.Before(t.item.TakenAt):
-		t.withoutLog = errLogIsOlder.Error()
-		return nil
-	case errors.Is(err, changelog.ErrUntrusted):
-		err = fmt.Errorf("%w. Pass the public keys of the cluster that wrote it with --signing-keys FILE", err)
-	}
-	if err != nil {
-		return fmt.Errorf("its change log cannot be used: %w. To recover the snapshot alone, use --to %s", err, toSnapshot)
-	}
-	t.item, t.position = item, p
-	s.warnOfPosition(t, p)
-	return nil
-}
-
-// resumePosition reads the log up to the revision of an earlier run's restore, which decides the keys and specs of the control planes.
-func (s *session) resumePosition(ctx context.Context, t *tenant) {
-	var options struct {
-		Revision int64 `json:"recoveryRevision"`
-	}
-	if raw := t.job.Spec.Options; raw == nil || json.Unmarshal(raw.Raw, &options) != nil || options.Revision == 0 {
-		return
-	}
-	base, err := s.baseOf(ctx, t.item)
-	if err == nil {
-		t.position, err = s.readLog(ctx, t, t.item, base, changelog.Target{Revision: options.Revision})
-	}
-	if err != nil {
-		t.warnf("its keys and specs are those of the snapshot, and may be outdated, because the change log cannot be read again: %v", err)
-	}
-}
 
 var (
 	errLogIsOlder = errors.New("its change log ends before it")
 	errNoBase     = errors.New("the source has segments of a change log, but no snapshot of this lineage is their base")
 )
 
-// findBase returns the newest snapshot of the chosen lineage that a log follows, and that is after neither an item nor the target.
+// logBase is a snapshot that a change log follows, with the signed record that binds the two.
+type logBase struct {
+	snapshot *importer.Item
+	record   changelog.Base
+}
+
+// startsAfter reports whether the base is too new to reach a target, which is a time or the latest state.
+func (b logBase) startsAfter(target changelog.Target) bool {
+	return !target.Latest && b.record.TakenBy.After(target.Time)
+}
+
+// position is the state in a change log that an etcd is recovered to.
+type position struct {
+	base changelog.Base
+	changelog.Point
+	// changes is what the log shows of the control planes, between the base and this position.
+	changes changesBySchema
+	// missedThrough is the end of the log according to its head. It is set only if the mirror has less than that.
+	missedThrough time.Time
+}
+
+// differsFromBase reports whether the log adds changes to the snapshot. It is false for a nil position.
+func (p *position) differsFromBase() bool {
+	return p != nil && p.Recorded > p.base.Revision
+}
+
+// choosePosition verifies the change log up to the target, and sets the position. It may replace the chosen snapshot
+// with an older one of the same lineage, which is the log's base. A log that exists and cannot be used refuses the
+// etcd.
+func (s *session) choosePosition(ctx context.Context, t *tenant) error {
+	if t.resumed() {
+		if err := s.resumePosition(ctx, t); err != nil {
+			t.warnf("its keys and specs are those of the snapshot, and may be outdated, "+
+				"because the change log cannot be read again: %v", err)
+		}
+		return nil
+	}
+	if s.target.IsZero() {
+		return nil
+	}
+
+	base, err := s.findBase(ctx, t, t.snapshot, s.target)
+	if err != nil {
+		return s.handleUnusableLog(t, err)
+	}
+	p, err := s.readLog(ctx, t, base, s.target)
+	if err != nil {
+		return s.handleUnusableLog(t, err)
+	}
+
+	snapshotIsNewer := base.snapshot != t.snapshot && p.Time.Before(t.snapshot.TakenAt)
+	if s.target.Latest && snapshotIsNewer {
+		t.whyNoLog = errLogIsOlder.Error()
+		return nil
+	}
+
+	t.snapshot = base.snapshot
+	t.position = p
+	s.warnOfPosition(t, p)
+	return nil
+}
+
+// handleUnusableLog decides what follows from an error in finding or reading the change log. It returns nil if the
+// snapshot alone is recovered instead, and otherwise the reason to refuse the etcd. A missing log is acceptable only if
+// the user has not asked for one with --to.
+func (s *session) handleUnusableLog(t *tenant, err error) error {
+	logOptional := s.to == ""
+	switch {
+	case logOptional && errors.Is(err, errNoBase):
+		t.whyNoLog = "it is not the base of a change log"
+		t.warnf("%v, so later changes are not recovered. "+
+			"The log may be of another lineage, or its base record may be missing", errNoBase)
+		return nil
+	case logOptional && errors.Is(err, changelog.ErrNoLog):
+		t.whyNoLog = "it has no change log"
+		return nil
+	case errors.Is(err, errLogIsOlder):
+		t.whyNoLog = errLogIsOlder.Error()
+		return nil
+	case errors.Is(err, changelog.ErrUntrusted):
+		err = fmt.Errorf("%w. Pass the public keys of the cluster that wrote it with --signing-keys FILE", err)
+	}
+	return fmt.Errorf("its change log cannot be used: %w. To recover the snapshot alone, use --to %s", err, toSnapshot)
+}
+
+// resumePosition reads the log up to the revision of an earlier run's restore. That position decides which keys and
+// specs the control planes get.
+func (s *session) resumePosition(ctx context.Context, t *tenant) error {
+	revision := recoveryRevisionOf(t.job)
+	if revision == 0 {
+		return nil
+	}
+	base, err := s.baseOf(ctx, t.snapshot)
+	if err != nil {
+		return err
+	}
+	t.position, err = s.readLog(ctx, t, base, changelog.Target{Revision: revision})
+	return err
+}
+
+// recoveryRevisionOf returns the revision that a RestoreJob restores from the change log, or 0.
+func recoveryRevisionOf(job *backupsv1alpha1.RestoreJob) int64 {
+	if job.Spec.Options == nil {
+		return 0
+	}
+	var jobOptions struct {
+		Revision int64 `json:"recoveryRevision"`
+	}
+	if err := json.Unmarshal(job.Spec.Options.Raw, &jobOptions); err != nil {
+		return 0
+	}
+	return jobOptions.Revision
+}
+
+// findBase returns the base from which to read the log up to a target. It takes the given snapshot if that is a base,
+// and does not start after the target. Otherwise it takes the next older snapshot of the same lineage that fits. With
+// --backup, no other snapshot is considered.
+//
+// If all bases start after the target, findBase returns the oldest. Reading the log from there fails with a message
+// that names the earliest reachable time.
 func (s *session) findBase(
 	ctx context.Context, t *tenant, newest *importer.Item, target changelog.Target,
-) (*importer.Item, changelog.Base, error) {
-	item := newest
-	base, err := s.baseOf(ctx, item)
-	if s.backup != "" || !needsOlderBase(base, err, target) {
-		return item, base, err
+) (logBase, error) {
+	base, err := s.baseOf(ctx, newest)
+	if s.backupNamed() {
+		return base, err
 	}
+
+	switch {
+	case errors.Is(err, changelog.ErrNoLog):
+		return s.findBaseBefore(ctx, t, newest, target, err)
+	case err != nil:
+		return logBase{}, err
+	case !base.startsAfter(target):
+		return base, nil
+	}
+
+	older, found, err := s.searchOlderBases(ctx, t, newest, target)
 	if err != nil {
-		end, listErr := lastRevision(ctx, s.source.ChangeLog(item))
-		switch {
-		case listErr != nil || end == 0:
-			return item, base, cmp.Or(listErr, err)
-		case target.Latest && end <= item.Revision():
-			return item, base, errLogIsOlder
-		}
-		err = fmt.Errorf("%w: %w", errNoBase, err)
+		return logBase{}, err
 	}
-	for _, candidate := range slices.Backward(t.items) {
-		if !candidate.Usable() || candidate.Lineage != newest.Lineage || candidate == newest || candidate.TakenAt.After(newest.TakenAt) {
+	if !found {
+		return base, nil
+	}
+	return older, nil
+}
+
+// findBaseBefore is findBase for a snapshot that is no base itself, as noLogErr says. It first looks at the names of
+// the segments, so that older snapshots are examined only if there is a log that could help.
+func (s *session) findBaseBefore(
+	ctx context.Context, t *tenant, newest *importer.Item, target changelog.Target, noLogErr error,
+) (logBase, error) {
+	lastRevision, err := lastSegmentRevision(ctx, s.source.ChangeLog(newest))
+	if err != nil {
+		return logBase{}, err
+	}
+	if lastRevision == 0 {
+		return logBase{}, noLogErr
+	}
+	if target.Latest && lastRevision <= newest.Revision() {
+		return logBase{}, errLogIsOlder
+	}
+
+	older, found, err := s.searchOlderBases(ctx, t, newest, target)
+	if err != nil {
+		return logBase{}, err
+	}
+	if !found {
+		return logBase{}, fmt.Errorf("%w: %w", errNoBase, noLogErr)
+	}
+	return older, nil
+}
+
+// searchOlderBases goes back from a snapshot through its lineage, and returns the first base that does not start after
+// the target. If all do, it returns the oldest. found is false if no older snapshot is a base.
+func (s *session) searchOlderBases(
+	ctx context.Context, t *tenant, newest *importer.Item, target changelog.Target,
+) (base logBase, found bool, _ error) {
+	for _, snapshot := range slices.Backward(t.snapshots) {
+		isOlder := snapshot != newest && !snapshot.TakenAt.After(newest.TakenAt)
+		usableInLineage := snapshot.Lineage == newest.Lineage && snapshot.Usable()
+		if !isOlder || !usableInLineage {
 			continue
 		}
-		found, findErr := s.baseOf(ctx, candidate)
-		if !errors.Is(findErr, changelog.ErrNoLog) {
-			item, base, err = candidate, found, findErr
+
+		candidate, err := s.baseOf(ctx, snapshot)
+		if errors.Is(err, changelog.ErrNoLog) {
+			continue
 		}
-		if !needsOlderBase(found, findErr, target) {
+		if err != nil {
+			return logBase{}, false, err
+		}
+
+		base = candidate
+		found = true
+		if !base.startsAfter(target) {
 			break
 		}
 	}
-	return item, base, err
+	return base, found, nil
 }
 
-func needsOlderBase(base changelog.Base, err error, target changelog.Target) bool {
-	return errors.Is(err, changelog.ErrNoLog) || err == nil && !target.Latest && base.TakenBy.After(target.Time)
-}
-
-func (s *session) baseOf(ctx context.Context, item *importer.Item) (changelog.Base, error) {
-	checksum := item.Object().Checksum
+// baseOf verifies the base record of a snapshot. The error is changelog.ErrNoLog if the snapshot is no base.
+func (s *session) baseOf(ctx context.Context, snapshot *importer.Item) (logBase, error) {
+	checksum := snapshot.Object().Checksum
 	if checksum == "" {
-		return changelog.Base{}, fmt.Errorf("%w: the snapshot has no manifest with its checksum", changelog.ErrNoLog)
+		return logBase{}, fmt.Errorf("%w: the snapshot has no manifest with its checksum", changelog.ErrNoLog)
 	}
-	return changelog.FindBase(ctx, s.source.ChangeLog(item), s.keys, item.Namespace, checksum)
+	record, err := changelog.FindBase(ctx, s.source.ChangeLog(snapshot), s.logKeys, snapshot.Namespace, checksum)
+	if err != nil {
+		return logBase{}, err
+	}
+	return logBase{snapshot: snapshot, record: record}, nil
 }
 
-// lastRevision returns the highest revision in the names of an etcd's segments, or 0. The names are not verified.
-func lastRevision(ctx context.Context, logs changelog.Archive) (last int64, _ error) {
-	for entry, err := range logs.List(ctx, "") {
+// lastSegmentRevision returns the highest revision in the names of an etcd's segments, or 0. The names are not
+// verified.
+func lastSegmentRevision(ctx context.Context, archive changelog.Archive) (int64, error) {
+	var last int64
+	for entry, err := range archive.List(ctx, "") {
 		if err != nil {
 			return 0, err
 		}
-		if _, to, ok := changelog.SegmentRange(entry.Name); ok {
+		if _, to, isSegment := changelog.SegmentRange(entry.Name); isSegment {
 			last = max(last, to)
 		}
 	}
 	return last, nil
 }
 
-// readLog uses the head if this cluster has it. A mirror is often a few minutes behind that, so it is then read to its own end.
-func (s *session) readLog(
-	ctx context.Context, t *tenant, item *importer.Item, base changelog.Base, target changelog.Target,
-) (*position, error) {
+// readLog verifies the log from a base up to a target. It uses the log's head if this cluster has it, which shows
+// whether the last segments are missing. If an audit found a mismatch in that part of the log, readLog returns the
+// position together with an error.
+func (s *session) readLog(ctx context.Context, t *tenant, base logBase, target changelog.Target) (*position, error) {
 	state, _, err := logstate.Get(ctx, s.client, s.ControllerNamespace, t.name.Namespace, t.name.Name)
 	if err != nil {
 		return nil, err
 	}
 	var head *changelog.Head
-	if l, found := state.Log(base.LogID); found {
-		head = &l.Head
+	if log, found := state.Log(base.record.LogID); found {
+		head = &log.Head
 	}
-	p := &position{base: base}
-	read := func(head *changelog.Head) (err error) {
-		p.changes = changes{}
-		p.Point, err = changelog.Read(ctx, s.source.ChangeLog(item), s.keys, item.Namespace, base, head, target, p.changes.record)
-		return err
-	}
-	if err = read(head); errors.Is(err, changelog.ErrDamaged) && head != nil && s.Mirror != "" {
-		p.missedThrough, err = head.Through, read(nil)
+
+	p, err := s.readPosition(ctx, base, head, target)
+
+	// A mirror is often a few minutes behind the head, which looks like damage. It is then read to its own end.
+	mirrorMayBeBehind := s.fromMirror() && head != nil
+	if mirrorMayBeBehind && errors.Is(err, changelog.ErrDamaged) {
+		p, err = s.readPosition(ctx, base, nil, target)
+		p.missedThrough = head.Through
 	}
 	if err != nil {
 		return nil, err
 	}
-	return p, state.Audited(base.LogID, base.Revision, p.Recorded)
+	return &p, state.Audited(base.record.LogID, base.record.Revision, p.Recorded)
 }
 
+// readPosition reads the log once, and collects what it shows of the control planes. The head may be nil.
+func (s *session) readPosition(
+	ctx context.Context, base logBase, head *changelog.Head, target changelog.Target,
+) (position, error) {
+	changes := changesBySchema{}
+	point, err := s.readRevisions(ctx, base, head, target, func(revision changelog.Revision) error {
+		changes.addRevision(revision)
+		return nil
+	})
+	return position{base: base.record, Point: point, changes: changes}, err
+}
+
+// readRevisions is changelog.Read for a log in the source.
+func (s *session) readRevisions(
+	ctx context.Context, base logBase, head *changelog.Head, target changelog.Target,
+	each func(changelog.Revision) error,
+) (changelog.Point, error) {
+	archive := s.source.ChangeLog(base.snapshot)
+	return changelog.Read(ctx, archive, s.logKeys, base.snapshot.Namespace, base.record, head, target, each)
+}
+
+// warnOfPosition warns if the recovered state may lack changes that the user expects.
 func (s *session) warnOfPosition(t *tenant, p *position) {
+	mirrorIsBehind := !p.missedThrough.IsZero()
 	switch {
-	case s.target.Latest && !p.missedThrough.IsZero():
+	case s.target.Latest && mirrorIsBehind:
 		t.warnf("the end of the log is unverified: it went on until %s, but the mirror lacks the last changes. "+
-			"If the primary bucket still has them, recover from there", moment.Format(p.missedThrough.Truncate(time.Second)))
+			"If the primary bucket still has them, recover from there", formatSecond(p.missedThrough))
 	case p.EndUnverified:
 		t.warnf("the end of the log is unverified: this cluster has no record of it, so later changes may be missing")
 	}
@@ -256,18 +313,18 @@ func (s *session) warnOfPosition(t *tenant, p *position) {
 	}
 }
 
-// describeTarget says what the data will be.
-func (s *session) describeTarget(t *tenant) string {
-	p := t.position
-	switch {
-	case p == nil && t.withoutLog != "":
-		return "the snapshot; " + t.withoutLog
-	case p == nil:
-		return "the snapshot, without any change log"
+// formatSecond formats a time from the change log without its fraction of a second.
+func formatSecond(at time.Time) string {
+	return moment.Format(at.Truncate(time.Second))
+}
+
+// trustSigningKeys makes the controller trust the keys of --signing-keys, so that it can verify the log too.
+func (s *session) trustSigningKeys(ctx context.Context, t *tenant) error {
+	if len(s.signingKeys) == 0 || !t.position.differsFromBase() {
+		return nil
 	}
-	at := moment.Describe(p.Time.Truncate(time.Second), s.Now())
-	if !p.changed() {
-		return at + ": the snapshot, because its change log has no change until then"
+	if err := logstate.Trust(ctx, s.client, s.client, s.ControllerNamespace, s.signingKeys.PEM()); err != nil {
+		return fmt.Errorf("trust the keys of --signing-keys: %w", err)
 	}
-	return fmt.Sprintf("%s: revision %d, from the snapshot and its change log", at, p.Recorded)
+	return nil
 }

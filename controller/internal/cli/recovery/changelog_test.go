@@ -183,7 +183,7 @@ func TestABucketNeedsTheAdministratorsKey(t *testing.T) {
 		o.yes = true
 		s := l.session(o, "", out)
 		s.Mirror, s.source = "", &importer.Inventory{Bucket: l.primary, Destinations: class("primary")}
-		require.NoError(t, s.loadKeys(ctx))
+		require.NoError(t, s.loadLogKeys(ctx))
 		err := s.run(ctx)
 		require.Empty(t, s.source.Skipped, "the log's objects are ignored")
 		return out.stderr.String(), err
@@ -219,6 +219,6 @@ func TestARepeatedRunContinuesOnlyTheSameTarget(t *testing.T) {
 		{"snapshot", "latest", false, false},
 		{"10m ago", "20m ago", false, false},
 	} {
-		require.Equal(t, c.want, continues(jobsOfTarget(item, c.earlier)+"12", item, c.to, c.named), "%+v", c)
+		require.Equal(t, c.want, jobMatchesFlags(targetJobPrefix(item, c.earlier)+"12", item, c.to, c.named), "%+v", c)
 	}
 }

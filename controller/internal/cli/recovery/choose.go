@@ -1,10 +1,7 @@
 package recovery
 
 import (
-	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
@@ -19,123 +16,145 @@ import (
 // newestLineage is the value of --lineage that selects the lineage with the newest snapshot.
 const newestLineage = "newest"
 
-// jobPrefix begins the name of every RestoreJob that the command creates.
-const jobPrefix = "recover-"
-
-// jobsOfEtcd and jobsOfSnapshot return the prefixes of job names. They are how a later run finds out what an earlier one chose.
-func jobsOfEtcd(application string) string { return jobPrefix + digest(application)[:4] }
-
-func jobsOfSnapshot(i *importer.Item) string {
-	return jobsOfEtcd(i.Application) + digest(i.Key)[:8] + "-"
-}
-
-// jobsOfTarget returns the prefix of the jobs for a value of --to. Its text counts, so only the first run resolves "10m ago".
-func jobsOfTarget(i *importer.Item, to string) string {
-	if to == toSnapshot {
-		return jobsOfSnapshot(i)
-	}
-	return jobsOfSnapshot(i) + digest(to)[:4] + "-"
-}
-
-// continues reports whether an earlier run's job does what the flags ask for. Without --to and --backup, they accept any target.
-func continues(job string, i *importer.Item, to string, named bool) bool {
-	if to == "" && !named {
-		return strings.HasPrefix(job, jobsOfSnapshot(i))
-	}
-	return strings.TrimRight(job, "0123456789") == jobsOfTarget(i, cmp.Or(to, toSnapshot))
-}
-
-func digest(s string) string {
-	sum := sha256.Sum256([]byte(s))
-	return hex.EncodeToString(sum[:])
-}
-
 // selection is what decides between the snapshots of one etcd.
 type selection struct {
+	// backup and lineages are the values of --backup and --lineage.
 	backup   string
 	lineages []string
 	// earlierJob names the RestoreJob of an earlier run, if it is running or its cluster still exists.
 	earlierJob string
 }
 
-// choose returns the snapshot to recover. It never guesses between lineages: the newest may be that of an etcd that was recreated empty.
-func (c selection) choose(items []*importer.Item) (*importer.Item, error) {
-	candidates := slices.DeleteFunc(slices.Clone(items), func(i *importer.Item) bool {
-		if c.backup != "" {
-			return i.Backup != c.backup || i.Outcome == importer.Refused
-		}
-		return !i.Usable()
-	})
-	if named := slices.DeleteFunc(slices.Clone(candidates), c.notNamed); len(named) > 0 {
-		candidates = named
+// choose returns the snapshot to recover: that of the earlier job, or else the newest candidate. It never guesses
+// between lineages, because the newest lineage may be that of an etcd that was recreated empty.
+func (s selection) choose(snapshots []*importer.Item) (*importer.Item, error) {
+	candidates := s.candidates(snapshots)
+	if len(candidates) == 0 {
+		return nil, s.errNoSnapshot(snapshots)
 	}
-	// If no snapshot has data, a change log may. checkWritten decides that.
-	if written := slices.DeleteFunc(slices.Clone(candidates), (*importer.Item).NeverWritten); len(written) > 0 && c.backup == "" {
-		candidates = written
-	}
-	slices.SortStableFunc(candidates, func(a, b *importer.Item) int { return b.TakenAt.Compare(a.TakenAt) })
-	var lineages []string
-	seen := map[string]bool{}
-	for _, i := range candidates {
-		if strings.HasPrefix(c.earlierJob, jobsOfSnapshot(i)) {
-			return i, nil
-		}
-		if !seen[i.Lineage] {
-			seen[i.Lineage], lineages = true, append(lineages, describeSnapshot(i))
+
+	for _, candidate := range candidates {
+		if strings.HasPrefix(s.earlierJob, snapshotJobPrefix(candidate)) {
+			return candidate, nil
 		}
 	}
-	switch {
-	case len(candidates) == 0:
-		return nil, c.noSnapshot(items)
-	case len(lineages) > 1 && !slices.Contains(c.lineages, newestLineage):
-		return nil, fmt.Errorf("it has several lineages, and the newest may be that of an etcd that was recreated empty. "+
+
+	lineages := describeLineages(candidates)
+	acceptsNewest := slices.Contains(s.lineages, newestLineage)
+	if len(lineages) > 1 && !acceptsNewest {
+		return nil, fmt.Errorf("it has several lineages, "+
+			"and the newest may be that of an etcd that was recreated empty. "+
 			"Choose with --lineage ID, or --lineage %s: %s", newestLineage, strings.Join(lineages, "; "))
 	}
 	return candidates[0], nil
 }
 
-func (c selection) notNamed(i *importer.Item) bool {
-	return !slices.ContainsFunc(c.lineages, func(input string) bool { return lineage.Matches(input, i.Lineage) })
-}
+// candidates returns the snapshots that the flags allow, newest first.
+func (s selection) candidates(snapshots []*importer.Item) []*importer.Item {
+	candidates := filterSnapshots(snapshots, s.allows)
 
-func (c selection) noSnapshot(items []*importer.Item) error {
-	message := "it has no snapshot to recover, apart from safety snapshots, half-restored ones " +
-		"and those of an etcd that was never written to: to use one of those, name it with --backup"
-	if c.backup != "" {
-		message = fmt.Sprintf("it has no usable snapshot of a Backup named %q: 'import --dry-run' lists the names", c.backup)
-	} else if refused := refusedAfter(items, time.Time{}); refused != "" {
-		message = refused
+	// --lineage can list IDs for several etcds. It does not affect an etcd that has none of those lineages.
+	if named := filterSnapshots(candidates, s.namesLineageOf); len(named) > 0 {
+		candidates = named
 	}
-	return errors.New(message)
+
+	// If no snapshot has data, a change log may have. So empty snapshots stay then, and checkWritten decides.
+	if s.backup == "" {
+		written := filterSnapshots(candidates, func(snapshot *importer.Item) bool { return !snapshot.NeverWritten() })
+		if len(written) > 0 {
+			candidates = written
+		}
+	}
+
+	slices.SortStableFunc(candidates, func(a, b *importer.Item) int { return b.TakenAt.Compare(a.TakenAt) })
+	return candidates
 }
 
-// checkWritten refuses the snapshot of a new, empty etcd, unless the user has named it or its change log adds data.
+// allows reports whether a snapshot may be recovered. A flawed snapshot may only if --backup names it.
+func (s selection) allows(snapshot *importer.Item) bool {
+	if s.backup == "" {
+		return snapshot.Usable()
+	}
+	return snapshot.Backup == s.backup && snapshot.Outcome != importer.Refused
+}
+
+// namesLineageOf reports whether --lineage has the ID of a snapshot's lineage.
+func (s selection) namesLineageOf(snapshot *importer.Item) bool {
+	for _, input := range s.lineages {
+		if lineage.Matches(input, snapshot.Lineage) {
+			return true
+		}
+	}
+	return false
+}
+
+// errNoSnapshot explains why none of an etcd's snapshots can be recovered.
+func (s selection) errNoSnapshot(snapshots []*importer.Item) error {
+	if s.backup != "" {
+		return fmt.Errorf("it has no usable snapshot of a Backup named %q: "+
+			"'import --dry-run' lists the names", s.backup)
+	}
+	if refused := describeRefusedAfter(snapshots, time.Time{}); refused != "" {
+		return errors.New(refused)
+	}
+	return errors.New("it has no snapshot to recover, apart from safety snapshots, half-restored ones " +
+		"and those of an etcd that was never written to: to use one of those, name it with --backup")
+}
+
+// filterSnapshots returns a new list with the snapshots for which keep returns true.
+func filterSnapshots(snapshots []*importer.Item, keep func(*importer.Item) bool) []*importer.Item {
+	var kept []*importer.Item
+	for _, snapshot := range snapshots {
+		if keep(snapshot) {
+			kept = append(kept, snapshot)
+		}
+	}
+	return kept
+}
+
+// checkWritten refuses the snapshot of a new, empty etcd, unless the user has chosen it or its change log adds data.
 func (s *session) checkWritten(_ context.Context, t *tenant) error {
-	if s.backup == "" && !t.resumed() && t.item.NeverWritten() && !t.position.changed() {
-		return selection{}.noSnapshot(t.items)
+	alreadyChosen := s.backupNamed() || t.resumed()
+	empty := t.snapshot.NeverWritten() && !t.position.differsFromBase()
+	if empty && !alreadyChosen {
+		return selection{}.errNoSnapshot(t.snapshots)
 	}
 	return nil
 }
 
-// refusedAfter describes the snapshots after a time that cannot be imported, or returns "".
-func refusedAfter(items []*importer.Item, after time.Time) string {
-	var newest *importer.Item
-	count := 0
-	for _, i := range items {
-		if i.Outcome != importer.Refused || !i.TakenAt.After(after) {
-			continue
-		}
-		if count++; newest == nil || i.TakenAt.After(newest.TakenAt) {
-			newest = i
-		}
-	}
-	if newest == nil {
+// describeRefusedAfter describes the snapshots after a time that cannot be imported. It returns "" if there are none.
+func describeRefusedAfter(snapshots []*importer.Item, after time.Time) string {
+	refused := filterSnapshots(snapshots, func(snapshot *importer.Item) bool {
+		return snapshot.Outcome == importer.Refused && snapshot.TakenAt.After(after)
+	})
+	if len(refused) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s cannot be used. The newest is %s: %s", text.Count(count, "snapshot"), newest.Key, newest.Problem)
+
+	newest := slices.MaxFunc(refused, func(a, b *importer.Item) int { return a.TakenAt.Compare(b.TakenAt) })
+	return fmt.Sprintf("%s cannot be used. The newest is %s: %s",
+		text.Count(len(refused), "snapshot"), newest.Key, newest.Problem)
 }
 
-func describeSnapshot(i *importer.Item) string {
-	return fmt.Sprintf("lineage %s, Backup %s of %s UTC, %s, %s", lineage.Short(i.Lineage), i.Backup,
-		i.TakenAt.UTC().Format(time.DateTime), text.Size(i.SizeBytes), text.Count(len(i.ControlPlanes), "control plane"))
+// describeLineages describes the newest snapshot of each lineage. The snapshots must be sorted newest first.
+func describeLineages(snapshots []*importer.Item) []string {
+	var descriptions []string
+	seen := map[string]bool{}
+	for _, snapshot := range snapshots {
+		if !seen[snapshot.Lineage] {
+			seen[snapshot.Lineage] = true
+			descriptions = append(descriptions, describeSnapshot(snapshot))
+		}
+	}
+	return descriptions
+}
+
+func describeSnapshot(snapshot *importer.Item) string {
+	return fmt.Sprintf("lineage %s, Backup %s of %s UTC, %s, %s",
+		lineage.Short(snapshot.Lineage),
+		snapshot.Backup,
+		snapshot.TakenAt.UTC().Format(time.DateTime),
+		text.Size(snapshot.SizeBytes),
+		text.Count(len(snapshot.ControlPlanes), "control plane"),
+	)
 }

@@ -10,185 +10,221 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
-	utiljson "k8s.io/apimachinery/pkg/util/json"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
-// controlPlane is a control plane whose data is in the snapshot.
+const labelPodSecurity = "pod-security.kubernetes.io/enforce"
+
+// controlPlane is a control plane whose data is in the recovered state.
 type controlPlane struct {
-	name   client.ObjectKey
+	name client.ObjectKey
+	// listed is its entry in the manifest of a snapshot.
 	listed backupstrategy.ManifestControlPlane
-	// stored and object are nil if the recovery document lacks its spec.
+	// stored is its entry in the recovery document, and object is the TenantControlPlane built from that entry. Both
+	// are nil if the document lacks its spec.
 	stored *sealing.ControlPlane
 	object *unstructured.Unstructured
-	// dataStores are spec.dataStore, and then those of spec.dataStoreOverrides.
+	// dataStores are the names in its spec: first spec.dataStore, and then those of spec.dataStoreOverrides.
 	dataStores []string
+	// keys are the two Secrets with its CA and its service-account key, or nil if they are not restored.
+	keys []*importer.ControlPlaneSecret
 
-	own      bool // it is in one of the tenant's own namespaces
-	confined bool // its namespace has a Pod Security level
-	keys     []*importer.ControlPlaneSecret
-	exists   bool
-	survived bool // it is the very object that the snapshot lists
-	// successor is its UID if it was created again with another prefix, and is to get the data.
-	successor types.UID
-	// withoutData is why such a control plane has not got it.
-	withoutData string
-	// refusal is why --apply did not create it.
-	refusal string
-}
+	// inOwnNamespace means that its namespace is one of the tenant's own.
+	inOwnNamespace bool
+	// hasPodSecurity means that its namespace has a Pod Security level.
+	hasPodSecurity bool
+	// exists means that the cluster has a TenantControlPlane of this name.
+	exists bool
+	// survived means that the existing TenantControlPlane is the very object that the snapshot lists.
+	survived bool
 
-// objectOf fills an empty object with a stored one.
-func objectOf(u *unstructured.Unstructured, stored sealing.Object) (*unstructured.Unstructured, error) {
-	var spec map[string]any
-	if utiljson.Unmarshal(stored.Spec, &spec) != nil || spec == nil || !backupsv1alpha1.PossibleName(stored.Name) {
-		return nil, fmt.Errorf("the stored %s %q is not valid", u.GetKind(), stored.Name)
-	}
-	u.Object["spec"] = spec
-	u.SetNamespace(stored.Namespace)
-	u.SetName(stored.Name)
-	u.SetLabels(stored.Labels)
-	u.SetAnnotations(stored.Annotations)
-	return u, nil
-}
-
-// storedSpec returns a control plane's entry in a document, or nil.
-func storedSpec(document sealing.Secrets, name client.ObjectKey) *sealing.ControlPlane {
-	for i := range document.ControlPlanes {
-		if c := &document.ControlPlanes[i]; c.Namespace == name.Namespace && c.Name == name.Name {
-			return c
-		}
-	}
-	return nil
+	// successorUID is set if the existing TenantControlPlane is a successor, and is to get the data.
+	successorUID types.UID
+	// whyNoData is why a successor does not get the data, or has not got it.
+	whyNoData string
+	// whyNotCreated is why --apply did not create the control plane.
+	whyNotCreated string
 }
 
 // newControlPlane joins a control plane that a snapshot lists with its stored keys and spec.
-func newControlPlane(listed backupstrategy.ManifestControlPlane, document sealing.Secrets) (_ *controlPlane, err error) {
-	p := &controlPlane{name: nameOf(listed), listed: listed, keys: importer.KeysOf(document, nameOf(listed))}
-	if p.stored = storedSpec(document, p.name); p.stored == nil {
-		return p, nil
+func newControlPlane(listed backupstrategy.ManifestControlPlane, document sealing.Secrets) (*controlPlane, error) {
+	name := nameOf(listed)
+	cp := &controlPlane{
+		name:   name,
+		listed: listed,
+		stored: findStoredSpec(document, name),
+		keys:   importer.KeysOf(document, name),
 	}
-	if p.object, err = objectOf(kamaji.WholeControlPlane(), p.stored.Object); err != nil {
+	if cp.stored == nil {
+		return cp, nil
+	}
+
+	cp.object = kamaji.WholeControlPlane()
+	if err := fillFromStored(cp.object, cp.stored.Object); err != nil {
 		return nil, err
 	}
-	main, _, _ := unstructured.NestedString(p.object.Object, "spec", "dataStore")
-	p.dataStores = append([]string{main}, stringsIn(p.object, []string{"spec", "dataStoreOverrides"}, "dataStore")...)
-	return p, nil
+	dataStore, _, _ := unstructured.NestedString(cp.object.Object, "spec", "dataStore")
+	overrides := fieldOfEach(cp.object, []string{"spec", "dataStoreOverrides"}, "dataStore")
+	cp.dataStores = append([]string{dataStore}, overrides...)
+	return cp, nil
 }
 
-// stringsIn returns one field of each element of a list, where it is set.
-func stringsIn(u *unstructured.Unstructured, list []string, field ...string) (found []string) {
-	elements, _, _ := unstructured.NestedSlice(u.Object, list...)
-	for _, element := range elements {
-		fields, _ := element.(map[string]any)
-		if value, _, _ := unstructured.NestedString(fields, field...); value != "" {
-			found = append(found, value)
+// findStoredSpec returns a control plane's entry in a document, or nil.
+func findStoredSpec(document sealing.Secrets, name client.ObjectKey) *sealing.ControlPlane {
+	for i := range document.ControlPlanes {
+		entry := &document.ControlPlanes[i]
+		if entry.Namespace == name.Namespace && entry.Name == name.Name {
+			return entry
 		}
-	}
-	return found
-}
-
-func (s *session) planControlPlanes(ctx context.Context, t *tenant) (err error) {
-	for _, p := range t.controlPlanes {
-		if err := s.observeNamespace(ctx, t, p); err != nil {
-			return err
-		}
-		if !p.own {
-			p.keys = nil
-			continue
-		}
-		live := kamaji.WholeControlPlane()
-		if p.exists, err = s.exists(ctx, p.name, live); err != nil {
-			return err
-		}
-		p.survived = p.exists && p.listed.UID != "" && p.listed.UID == string(live.GetUID())
-		if err := errors.Join(s.checkKeys(ctx, t, p), s.checkVolumes(ctx, t, p)); err != nil {
-			return err
-		}
-		s.observeSuccessor(t, p, live)
 	}
 	return nil
 }
 
-const labelPodSecurity = "pod-security.kubernetes.io/enforce"
+// fieldOfEach returns the string at fieldPath in each element of the list at listPath. It skips elements without one.
+func fieldOfEach(u *unstructured.Unstructured, listPath []string, fieldPath ...string) []string {
+	var values []string
+	elements, _, _ := unstructured.NestedSlice(u.Object, listPath...)
+	for _, element := range elements {
+		fields, _ := element.(map[string]any)
+		if value, _, _ := unstructured.NestedString(fields, fieldPath...); value != "" {
+			values = append(values, value)
+		}
+	}
+	return values
+}
 
-// observeNamespace counts a namespace as the tenant's if it is the etcd's, or Cozystack has assigned it to that. Tenants cannot label
-// namespaces.
-func (s *session) observeNamespace(ctx context.Context, t *tenant, p *controlPlane) error {
+// deploymentPath returns the path of a field in a TenantControlPlane's settings for its Deployment.
+func deploymentPath(field string) []string {
+	return []string{"spec", "controlPlane", "deployment", field}
+}
+
+// planControlPlanes compares each control plane with what the cluster has of it.
+func (s *session) planControlPlanes(ctx context.Context, t *tenant) error {
+	for _, cp := range t.controlPlanes {
+		if err := s.observeNamespace(ctx, t, cp); err != nil {
+			return err
+		}
+		if !cp.inOwnNamespace {
+			// A tenant's recovery must not write Secrets into another tenant's namespace.
+			cp.keys = nil
+			continue
+		}
+
+		live := kamaji.WholeControlPlane()
+		exists, err := s.getIfExists(ctx, cp.name, live)
+		if err != nil {
+			return err
+		}
+		sameUID := cp.listed.UID != "" && cp.listed.UID == string(live.GetUID())
+		cp.exists = exists
+		cp.survived = exists && sameUID
+
+		if err := errors.Join(s.checkKeys(ctx, t, cp), s.warnOfMissingMounts(ctx, t, cp)); err != nil {
+			return err
+		}
+		s.observeSuccessor(t, cp, live)
+	}
+	return nil
+}
+
+// observeNamespace counts a control plane's namespace as the tenant's own if it is the etcd's namespace, or Cozystack
+// has labelled it as using that etcd. Tenants cannot label namespaces.
+func (s *session) observeNamespace(ctx context.Context, t *tenant, cp *controlPlane) error {
+	// A namespace that is missing or cannot be read counts as having no labels.
 	namespace := &corev1.Namespace{}
-	_, err := s.exists(ctx, client.ObjectKey{Name: p.name.Namespace}, namespace)
-	p.own = p.name.Namespace == t.name.Namespace || namespace.Labels[cozystack.LabelNamespaceEtcd] == t.name.Namespace
-	p.confined = namespace.Labels[labelPodSecurity] != ""
+	_, err := s.getIfExists(ctx, client.ObjectKey{Name: cp.name.Namespace}, namespace)
+
+	besideEtcd := cp.name.Namespace == t.name.Namespace
+	assignedToEtcd := namespace.Labels[cozystack.LabelNamespaceEtcd] == t.name.Namespace
+	cp.inOwnNamespace = besideEtcd || assignedToEtcd
+	cp.hasPodSecurity = namespace.Labels[labelPodSecurity] != ""
 	return err
 }
 
-// nodeAccess returns a field with which the control plane's Pods could take over their node, or "". A spec can have one although the lost
-// namespace refused those Pods.
-func (p *controlPlane) nodeAccess() string {
-	deployment := func(field string) []string { return []string{"spec", "controlPlane", "deployment", field} }
-	for _, field := range []string{"additionalContainers", "additionalInitContainers"} {
-		if containers, _, _ := unstructured.NestedSlice(p.object.Object, deployment(field)...); len(containers) > 0 {
-			return field
-		}
-	}
-	if len(stringsIn(p.object, deployment("additionalVolumes"), "hostPath", "path")) > 0 {
-		return "a hostPath volume"
-	}
-	return ""
-}
-
-// checkKeys refuses the recovery while a new control plane has other keys. After the restore, deleting it would delete the restored data.
-// One that has survived keeps its keys, which its users and nodes have.
-func (s *session) checkKeys(ctx context.Context, t *tenant, p *controlPlane) error {
-	if !t.namespaceExists && p.name.Namespace == t.name.Namespace {
+// checkKeys compares the stored keys with the Secrets in the cluster. It refuses the etcd while a new control plane has
+// other keys. The user must delete that control plane now: after the restore, that would delete the restored data. A
+// control plane that has survived keeps its current keys, because its users and nodes have those.
+func (s *session) checkKeys(ctx context.Context, t *tenant, cp *controlPlane) error {
+	namespaceIsToBeCreated := cp.name.Namespace == t.name.Namespace && !t.namespaceExists
+	if namespaceIsToBeCreated {
 		return nil
 	}
-	if err := (importer.Importer{Client: s.client, DryRun: true}).CreateSecrets(ctx, p.keys); err != nil {
+
+	// The dry run sets the outcome of each key.
+	dryRun := importer.Importer{Client: s.client, DryRun: true}
+	if err := dryRun.CreateSecrets(ctx, cp.keys); err != nil {
 		return err
 	}
-	for _, key := range p.keys {
-		switch {
-		case key.Outcome != importer.Refused:
-		case t.resumed(), p.survived:
-			t.warnf("Secret %s/%s differs from the stored one, and is left as it is", key.Namespace, key.Name)
-		default:
-			return fmt.Errorf("Secret %s/%s has other keys than the stored ones, so control plane %s was created too early: "+
+
+	keepsCurrentKeys := t.resumed() || cp.survived
+	for _, key := range cp.keysWithOutcome(importer.Refused) {
+		if !keepsCurrentKeys {
+			return fmt.Errorf("Secret %s/%s has other keys than the stored ones, "+
+				"so control plane %s was created too early: "+
 				"delete it and its Secrets, and run this command again. That deletes the data that it has now",
-				key.Namespace, key.Name, p.name.Name)
+				key.Namespace, key.Name, cp.name.Name)
 		}
+		t.warnf("Secret %s/%s differs from the stored one, and is left as it is", key.Namespace, key.Name)
 	}
 	return nil
 }
 
-// checkVolumes warns of the Secrets that a control plane mounts, such as its encryption keys. No backup has those.
-func (s *session) checkVolumes(ctx context.Context, t *tenant, p *controlPlane) error {
-	if p.object == nil {
+// keysWithOutcome returns those of the control plane's Secrets whose import has this outcome.
+func (cp *controlPlane) keysWithOutcome(outcome importer.Outcome) []*importer.ControlPlaneSecret {
+	var keys []*importer.ControlPlaneSecret
+	for _, key := range cp.keys {
+		if key.Outcome == outcome {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// hasOtherKeys reports whether a stored Secret was refused, because the cluster has a different one of that name.
+func (cp *controlPlane) hasOtherKeys() bool {
+	return len(cp.keysWithOutcome(importer.Refused)) > 0
+}
+
+// warnOfMissingMounts warns of each missing Secret that a control plane mounts, such as its encryption keys. No backup
+// has those Secrets.
+func (s *session) warnOfMissingMounts(ctx context.Context, t *tenant, cp *controlPlane) error {
+	if cp.object == nil {
 		return nil
 	}
-	for _, name := range stringsIn(p.object, []string{"spec", "controlPlane", "deployment", "additionalVolumes"}, "secret", "secretName") {
+	for _, name := range fieldOfEach(cp.object, deploymentPath("additionalVolumes"), "secret", "secretName") {
 		if !backupsv1alpha1.PossibleName(name) {
 			continue
 		}
-		if exists, err := s.exists(ctx, client.ObjectKey{Namespace: p.name.Namespace, Name: name}, &corev1.Secret{}); err != nil {
+		exists, err := s.getIfExists(ctx, client.ObjectKey{Namespace: cp.name.Namespace, Name: name}, &corev1.Secret{})
+		if err != nil {
 			return err
-		} else if !exists {
-			t.warnf("control plane %s mounts Secret %s, which is in no backup: create it", p.name, name)
+		}
+		if !exists {
+			t.warnf("control plane %s mounts Secret %s, which is in no backup: create it", cp.name, name)
 		}
 	}
 	return nil
 }
 
+// restoreKeys creates the control planes' Secrets that the plan has found missing.
 func (s *session) restoreKeys(ctx context.Context, t *tenant) error {
-	for _, p := range t.controlPlanes {
-		missing := slices.DeleteFunc(slices.Clone(p.keys), func(key *importer.ControlPlaneSecret) bool { return key.Outcome != importer.Found })
-		if err := (importer.Importer{Client: s.client}).CreateSecrets(ctx, missing); err != nil {
+	imp := importer.Importer{Client: s.client}
+	for _, cp := range t.controlPlanes {
+		missing := cp.keysWithOutcome(importer.Found)
+		if len(missing) == 0 {
+			continue
+		}
+
+		if err := imp.CreateSecrets(ctx, missing); err != nil {
 			return err
 		}
 		for _, key := range missing {
@@ -196,77 +232,118 @@ func (s *session) restoreKeys(ctx context.Context, t *tenant) error {
 				return fmt.Errorf("restore Secret %s/%s: %s", key.Namespace, key.Name, key.Problem)
 			}
 		}
-		if len(missing) > 0 {
-			s.say(t, "restored the keys of control plane %s", p.name)
-		}
+		s.reportf(t, "restored the keys of control plane %s", cp.name)
 	}
 	return nil
 }
 
-// obstacle returns why --apply must not create the control plane, or "".
-func (p *controlPlane) obstacle() string {
-	switch {
-	case !p.own:
-		return "its namespace is missing or is not this tenant's"
-	case p.object == nil:
-		return "its spec is not stored"
-	case p.stored.Owner != "":
-		return "a " + p.stored.Owner + " creates it"
-	case p.listed.HalfRestored:
-		return "it is half restored in this snapshot"
-	case len(p.keys) == 0 || slices.ContainsFunc(p.keys, func(k *importer.ControlPlaneSecret) bool { return k.Outcome == importer.Refused }):
-		return "it would not have its previous keys"
-	case !p.confined && p.nodeAccess() != "":
-		return "it has " + p.nodeAccess() + ", and nothing limits the Pods of its namespace: give that the label " + labelPodSecurity
-	}
-	return ""
+// dataStoresOf returns the DataStores that point at the etcd.
+func (s *session) dataStoresOf(ctx context.Context, t *tenant) ([]kamajiv1alpha1.DataStore, error) {
+	finder := &kamaji.Finder{Reader: s.client}
+	return finder.DataStores(ctx, t.name.Namespace, t.name.Name)
 }
 
-// revalidateDataStores makes Kamaji check unready DataStores again. One that has outlived its namespace stays unready although its Secrets
-// are back, because Kamaji before 26.6.1-edge does not watch those, and Helm does not change an object that it adopts.
+// revalidateDataStores makes Kamaji check the etcd's unready DataStores again, by changing an annotation. A DataStore
+// that has outlived its namespace would otherwise stay unready although its Secrets are back. Kamaji before 26.6.1-edge
+// does not watch those Secrets, and Helm does not change an object that it adopts.
 func (s *session) revalidateDataStores(ctx context.Context, t *tenant) error {
-	stores, err := (&kamaji.Finder{Reader: s.client}).DataStores(ctx, t.name.Namespace, t.name.Name)
+	dataStores, err := s.dataStoresOf(ctx, t)
 	if err != nil {
 		return err
 	}
+
 	patch := client.RawPatch(types.MergePatchType,
 		fmt.Appendf(nil, `{"metadata":{"annotations":{"cozy-etcd.io/revalidate":"%d"}}}`, time.Now().Unix()))
-	for i := range stores {
-		if stores[i].Status.Ready {
+	for i := range dataStores {
+		dataStore := &dataStores[i]
+		if dataStore.Status.Ready {
 			continue
 		}
-		if err := s.client.Patch(ctx, &stores[i], patch); err != nil {
-			return fmt.Errorf("make Kamaji validate DataStore %s again: %w", stores[i].Name, err)
+		if err := s.client.Patch(ctx, dataStore, patch); err != nil {
+			return fmt.Errorf("make Kamaji validate DataStore %s again: %w", dataStore.Name, err)
 		}
 	}
 	return nil
 }
 
-// createControlPlanes implements --apply. A spec may name any DataStore, and would get that etcd's data under a schema of its choice.
+// createControlPlanes implements --apply. A control plane that is not created does not hold up the others.
 func (s *session) createControlPlanes(ctx context.Context, t *tenant) error {
 	if !s.apply {
 		return nil
 	}
-	stores, err := (&kamaji.Finder{Reader: s.client}).DataStores(ctx, t.name.Namespace, t.name.Name)
+	dataStores, err := s.dataStoresOf(ctx, t)
 	if err != nil {
 		return err
 	}
-	foreign := func(name string) bool { return !slices.Contains(kamaji.DataStoreNames(stores), name) }
-	for _, p := range t.controlPlanes {
-		if p.exists {
+	ownDataStores := kamaji.DataStoreNames(dataStores)
+
+	for _, cp := range t.controlPlanes {
+		if cp.exists {
 			continue
 		}
-		if p.refusal = p.obstacle(); p.refusal != "" {
-			continue
-		}
-		if at := slices.IndexFunc(p.dataStores, foreign); at >= 0 {
-			p.refusal = fmt.Sprintf("DataStore %q does not point at this etcd", p.dataStores[at])
-		} else if err := client.IgnoreAlreadyExists(s.client.Create(ctx, p.object.DeepCopy())); err != nil {
-			p.refusal = command.Explain(err)
-		} else {
-			p.exists = true
-			s.say(t, "created control plane %s", p.name)
+		cp.whyNotCreated = s.tryCreate(ctx, cp, ownDataStores)
+		if cp.whyNotCreated == "" {
+			cp.exists = true
+			s.reportf(t, "created control plane %s", cp.name)
 		}
 	}
 	return nil
+}
+
+// tryCreate creates a TenantControlPlane if that is safe. It returns why it did not, or "".
+func (s *session) tryCreate(ctx context.Context, cp *controlPlane, ownDataStores []string) string {
+	if obstacle := cp.creationObstacle(); obstacle != "" {
+		return obstacle
+	}
+
+	// A stored spec may name any DataStore and any schema, and would then get the data of another tenant's etcd.
+	for _, name := range cp.dataStores {
+		if !slices.Contains(ownDataStores, name) {
+			return fmt.Sprintf("DataStore %q does not point at this etcd", name)
+		}
+	}
+
+	if err := client.IgnoreAlreadyExists(s.client.Create(ctx, cp.object.DeepCopy())); err != nil {
+		return command.Explain(err)
+	}
+	return ""
+}
+
+// creationObstacle returns why --apply must not create the control plane, or "".
+func (cp *controlPlane) creationObstacle() string {
+	switch {
+	case !cp.inOwnNamespace:
+		return "its namespace is missing or is not this tenant's"
+	case cp.object == nil:
+		return "its spec is not stored"
+	case cp.stored.Owner != "":
+		return "a " + cp.stored.Owner + " creates it"
+	case cp.listed.HalfRestored:
+		return "it is half restored in this snapshot"
+	case len(cp.keys) == 0, cp.hasOtherKeys():
+		return "it would not have its previous keys"
+	}
+
+	access := cp.nodeAccess()
+	if access != "" && !cp.hasPodSecurity {
+		return "it has " + access + ", and nothing limits the Pods of its namespace: give that the label " +
+			labelPodSecurity
+	}
+	return ""
+}
+
+// nodeAccess names a setting with which the control plane's Pods could take over their node, or returns "". A stored
+// spec can have such a setting even though the lost namespace never admitted those Pods.
+func (cp *controlPlane) nodeAccess() string {
+	for _, field := range []string{"additionalContainers", "additionalInitContainers"} {
+		containers, _, _ := unstructured.NestedSlice(cp.object.Object, deploymentPath(field)...)
+		if len(containers) > 0 {
+			return field
+		}
+	}
+	hostPaths := fieldOfEach(cp.object, deploymentPath("additionalVolumes"), "hostPath", "path")
+	if len(hostPaths) > 0 {
+		return "a hostPath volume"
+	}
+	return ""
 }

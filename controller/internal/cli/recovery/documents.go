@@ -1,17 +1,20 @@
 package recovery
 
 import (
-	"bytes"
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
 
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	utiljson "k8s.io/apimachinery/pkg/util/json"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
@@ -20,169 +23,262 @@ import (
 // nearbySnapshots is how many snapshots on each side of the recovered state are searched for a control plane's keys.
 const nearbySnapshots = 5
 
-// documents are the recovery documents around the recovered state. The base of a change log can be a day older than that state, so its own
-// document may be outdated.
-type documents struct {
-	// nearest is the last snapshot up to the state, and next the first after it, or nil.
-	nearest, next *importer.Item
-	// items are in the order of preference: backwards from the state, and then forwards.
-	items []*importer.Item
-	read  map[*importer.Item]sealing.Secrets
+// nearbyDocuments are the snapshots around the recovered state, whose recovery documents may describe that state. The
+// restored snapshot's own document is not enough, because the base of a change log can be a day older than the state.
+type nearbyDocuments struct {
+	// nearest is the last snapshot up to the recovered state.
+	nearest *importer.Item
+	// next is the first snapshot after the recovered state, or nil.
+	next *importer.Item
+	// snapshots are in the order of preference: backwards from the recovered state, and then forwards.
+	snapshots []*importer.Item
+	// cache has the documents that have been read.
+	cache map[*importer.Item]sealing.Secrets
+}
+
+// newNearbyDocuments takes the snapshots up to the recovered state and those after it, each list newest first.
+func newNearbyDocuments(until, after []*importer.Item) *nearbyDocuments {
+	forwards := slices.Clone(after)
+	slices.Reverse(forwards)
+
+	docs := &nearbyDocuments{
+		nearest: until[0],
+		snapshots: slices.Concat(
+			until[:min(len(until), nearbySnapshots)],
+			forwards[:min(len(forwards), nearbySnapshots)],
+		),
+		cache: map[*importer.Item]sealing.Secrets{},
+	}
+	if len(forwards) > 0 {
+		docs.next = forwards[0]
+	}
+	return docs
 }
 
 // readDocuments finds the release and the control planes as they were at the recovered state.
 func (s *session) readDocuments(ctx context.Context, t *tenant) error {
 	until, after := t.history()
-	slices.Reverse(after)
-	if t.position == nil { // another snapshot may be of the same second
-		until = slices.Insert(slices.DeleteFunc(until, func(i *importer.Item) bool { return i == t.item }), 0, t.item)
+	if t.position == nil {
+		// The restored snapshot must be the nearest, although another snapshot may be of the same second.
+		others := filterSnapshots(until, func(snapshot *importer.Item) bool { return snapshot != t.snapshot })
+		until = append([]*importer.Item{t.snapshot}, others...)
 	}
-	d := &documents{nearest: until[0], read: map[*importer.Item]sealing.Secrets{}}
-	d.items = slices.Concat(until[:min(len(until), nearbySnapshots)], after[:min(len(after), nearbySnapshots)])
-	if len(after) > 0 {
-		d.next = after[0]
-	}
-	t.clusterSpec = d.nearest.ClusterSpec()
-	if len(s.Identities) == 0 && (t.item.Sealed || d.nearest.Sealed) {
+	docs := newNearbyDocuments(until, after)
+	t.clusterSpec = docs.nearest.ClusterSpec()
+
+	encrypted := t.snapshot.Sealed || docs.nearest.Sealed
+	if encrypted && len(s.Identities) == 0 {
 		t.warnf("its keys, specs and values are encrypted, and are not restored without --identity")
 	}
-	var err error
-	for _, item := range []*importer.Item{d.nearest, t.item} {
-		if t.document, err = s.document(ctx, t, d, item); err != nil || !t.document.Empty() {
+
+	// The etcd's release comes from the nearest snapshot or, if that has no document, from the restored snapshot.
+	for _, snapshot := range []*importer.Item{docs.nearest, t.snapshot} {
+		var err error
+		t.document, err = s.documentOf(ctx, t, docs, snapshot)
+		if err != nil {
+			return err
+		}
+		if !t.document.Empty() {
 			break
 		}
 	}
-	if err != nil {
-		return err
-	}
-	for _, listed := range t.listControlPlanes(d, until) {
-		document, err := s.documentFor(ctx, t, d, listed)
+
+	for _, listed := range t.listControlPlanes(until, docs.next) {
+		document, err := s.documentWithKeys(ctx, t, docs, listed)
 		if err != nil {
 			return err
 		}
-		p, err := newControlPlane(listed, document)
+		cp, err := newControlPlane(listed, document)
 		if err != nil {
 			return err
 		}
-		t.controlPlanes = append(t.controlPlanes, p)
+		t.controlPlanes = append(t.controlPlanes, cp)
 	}
 	return nil
 }
 
-// document returns an empty document if a snapshot has none. Only that of the restored snapshot must be readable.
-func (s *session) document(ctx context.Context, t *tenant, d *documents, item *importer.Item) (sealing.Secrets, error) {
-	if known, found := d.read[item]; found || !item.Sealed || len(s.Identities) == 0 {
-		return known, nil
+// documentOf returns the recovery document of a snapshot. The document is empty if the snapshot has none, or there is
+// no private key. An invalid document is an error only for the restored snapshot, and a warning for the others.
+func (s *session) documentOf(
+	ctx context.Context, t *tenant, docs *nearbyDocuments, snapshot *importer.Item,
+) (sealing.Secrets, error) {
+	if cached, found := docs.cache[snapshot]; found {
+		return cached, nil
 	}
-	document, err := s.source.Document(ctx, item, s.Identities)
-	if fault.ClassOf(err) == fault.Terminal && item != t.item {
-		t.warnf("the keys and specs of Backup %s are not used: %v", item.Backup, err)
-		err = nil
+	if !snapshot.Sealed || len(s.Identities) == 0 {
+		return sealing.Secrets{}, nil
 	}
-	d.read[item] = document
+
+	document, err := s.source.Document(ctx, snapshot, s.Identities)
+	docs.cache[snapshot] = document
+	invalid := fault.ClassOf(err) == fault.Terminal
+	if invalid && snapshot != t.snapshot {
+		t.warnf("the keys and specs of Backup %s are not used: %v", snapshot.Backup, err)
+		return document, nil
+	}
 	return document, err
 }
 
-// listControlPlanes returns those that the last snapshot lists, with the changes of the log since then.
-func (t *tenant) listControlPlanes(d *documents, until []*importer.Item) []backupstrategy.ManifestControlPlane {
-	from := t.item
-	if n := slices.IndexFunc(until, func(i *importer.Item) bool { return i.ControlPlanes != nil }); n >= 0 && t.position != nil {
-		from = until[n]
-	}
+// listControlPlanes returns the control planes of the recovered state. These are the ones that the last snapshot lists,
+// with the deletions and creations in the log since then. until has the snapshots up to the state, newest first, and
+// next is the first snapshot after it, or nil.
+func (t *tenant) listControlPlanes(until []*importer.Item, next *importer.Item) []backupstrategy.ManifestControlPlane {
+	last := t.lastSnapshotWithList(until)
+
 	var listed []backupstrategy.ManifestControlPlane
-	for _, p := range from.ControlPlanes {
-		if p.Deleting {
-			t.warnf("control plane %s is left out, because it was being deleted when Backup %s was taken", nameOf(p), from.Backup)
-		} else if p.HalfRestored && from != t.item {
-			t.warnf("control plane %s was half restored when Backup %s was taken. Start it only if a restore has completed since",
-				nameOf(p), from.Backup)
+	for _, cp := range last.ControlPlanes {
+		if cp.Deleting {
+			t.warnf("control plane %s is left out, because it was being deleted when Backup %s was taken",
+				nameOf(cp), last.Backup)
+			continue
 		}
-		if !p.Deleting && !t.changeOf(p.DataStoreSchema).gone() {
-			listed = append(listed, p)
+		if cp.HalfRestored && last != t.snapshot {
+			t.warnf("control plane %s was half restored when Backup %s was taken. "+
+				"Start it only if a restore has completed since", nameOf(cp), last.Backup)
+		}
+		if !t.changeOf(cp.DataStoreSchema).gone() {
+			listed = append(listed, cp)
 		}
 	}
+
 	if t.position == nil {
 		return listed
 	}
-	return t.addCreated(listed, from, d.next)
+	return t.addCreatedInLog(listed, last, next)
 }
 
-// addCreated adds the control planes that the log creates after a snapshot. Only the next snapshot can name them.
-func (t *tenant) addCreated(listed []backupstrategy.ManifestControlPlane, from, next *importer.Item) []backupstrategy.ManifestControlPlane {
-	created := maps.Clone(t.position.changes)
-	maps.DeleteFunc(created, func(_ string, c change) bool { return !c.created.After(from.TakenAt) })
-	if next != nil {
-		for _, p := range next.ControlPlanes {
-			if _, found := created[p.DataStoreSchema]; found {
-				predecessor := func(old backupstrategy.ManifestControlPlane) bool { return nameOf(old) == nameOf(p) }
-				listed = append(slices.DeleteFunc(listed, predecessor), p)
-			}
+// lastSnapshotWithList returns the last snapshot up to the recovered state that has recorded its control planes.
+// Without a change log, and if none has, that is the restored snapshot.
+func (t *tenant) lastSnapshotWithList(until []*importer.Item) *importer.Item {
+	if t.position == nil {
+		return t.snapshot
+	}
+	for _, snapshot := range until {
+		if snapshot.ControlPlanes != nil {
+			return snapshot
 		}
 	}
-	for _, p := range slices.Concat(listed, from.ControlPlanes) {
-		delete(created, p.DataStoreSchema)
+	return t.snapshot
+}
+
+// addCreatedInLog adds the control planes that the log creates after the last snapshot. The log shows only their
+// schemas, so only the next snapshot can name them. There is a warning for each schema that no snapshot names.
+func (t *tenant) addCreatedInLog(
+	listed []backupstrategy.ManifestControlPlane, last, next *importer.Item,
+) []backupstrategy.ManifestControlPlane {
+	createdAt := map[string]time.Time{} // by schema
+	for schema, change := range t.position.changes {
+		if change.created.After(last.TakenAt) {
+			createdAt[schema] = change.created
+		}
 	}
-	for _, schema := range slices.Sorted(maps.Keys(created)) {
-		t.warnf("a control plane with spec.dataStoreSchema %.80q was created at %s, after the last snapshot. Its data are recovered, "+
-			"but its keys and spec are missing", schema, moment.Format(created[schema].created.Truncate(time.Second)))
+
+	if next != nil {
+		for _, cp := range next.ControlPlanes {
+			if _, created := createdAt[cp.DataStoreSchema]; !created {
+				continue
+			}
+			isPredecessor := func(other backupstrategy.ManifestControlPlane) bool { return nameOf(other) == nameOf(cp) }
+			listed = slices.DeleteFunc(listed, isPredecessor)
+			listed = append(listed, cp)
+		}
+	}
+
+	for _, cp := range slices.Concat(listed, last.ControlPlanes) {
+		delete(createdAt, cp.DataStoreSchema)
+	}
+	for _, schema := range slices.Sorted(maps.Keys(createdAt)) {
+		t.warnf("a control plane with spec.dataStoreSchema %.80q was created at %s, after the last snapshot. "+
+			"Its data are recovered, but its keys and spec are missing", schema, formatSecond(createdAt[schema]))
 	}
 	return listed
 }
 
-func nameOf(p backupstrategy.ManifestControlPlane) client.ObjectKey {
-	return client.ObjectKey{Namespace: p.Namespace, Name: p.Name}
-}
-
-// documentFor returns the document with the keys that a control plane had at the recovered state. If none has them, it returns the
-// nearest spec without keys: with wrong ones, the control plane would start as if all were well.
-func (s *session) documentFor(
-	ctx context.Context, t *tenant, d *documents, p backupstrategy.ManifestControlPlane,
+// documentWithKeys returns the document with the keys that a control plane had at the recovered state. If no document
+// has them, it returns one with the nearest spec and without any keys. Wrong keys would be worse than none, because the
+// control plane would start as if all were well.
+func (s *session) documentWithKeys(
+	ctx context.Context, t *tenant, docs *nearbyDocuments, cp backupstrategy.ManifestControlPlane,
 ) (sealing.Secrets, error) {
-	same := func(other backupstrategy.ManifestControlPlane) bool {
-		return nameOf(other) == nameOf(p) && other.UID == p.UID
-	}
-	c := t.changeOf(p.DataStoreSchema)
-	var spec sealing.Secrets
-	outdated := false
-	for _, item := range d.items {
-		if !slices.ContainsFunc(item.ControlPlanes, same) {
+	name := nameOf(cp)
+	change := t.changeOf(cp.DataStoreSchema)
+
+	var withoutKeys sealing.Secrets
+	sawOutdatedKeys := false
+	for _, snapshot := range docs.snapshots {
+		if !listsControlPlane(snapshot, cp) {
 			continue
 		}
-		document, err := s.document(ctx, t, d, item)
+		document, err := s.documentOf(ctx, t, docs, snapshot)
 		if err != nil {
 			return document, err
 		}
-		if storedSpec(spec, nameOf(p)) == nil {
-			spec.ControlPlanes = document.ControlPlanes
+		if findStoredSpec(withoutKeys, name) == nil {
+			withoutKeys.ControlPlanes = document.ControlPlanes
 		}
-		keys := importer.KeysOf(document, nameOf(p))
-		switch {
-		case keys == nil:
-		case c.confirms(keys[0].CACertificate()), item == d.nearest && !c.outdates(item):
-			return document, nil
-		case c.rootCA != nil || c.outdates(item):
-			outdated = true
-		default:
-			t.warnf("the keys and spec of control plane %s are those stored with Backup %s of %s, and may differ from those of this state",
-				nameOf(p), item.Backup, moment.Format(item.TakenAt))
+
+		keys := importer.KeysOf(document, name)
+		if keys == nil {
+			continue
+		}
+		ca := keys[0]
+		if change.confirmsCA(ca.CACertificate()) {
 			return document, nil
 		}
+		changedSince := change.outdatesKeysOf(snapshot)
+		if snapshot == docs.nearest && !changedSince {
+			return document, nil
+		}
+		publishedOtherCA := change.rootCA != nil
+		if publishedOtherCA || changedSince {
+			sawOutdatedKeys = true
+			continue
+		}
+
+		// The log neither confirms nor contradicts these keys.
+		t.warnf("the keys and spec of control plane %s are those stored with Backup %s of %s, "+
+			"and may differ from those of this state", name, snapshot.Backup, moment.Format(snapshot.TakenAt))
+		return document, nil
 	}
-	if outdated {
-		t.warnf("the keys of control plane %s are missing: the change log shows that it was recreated or got a new CA, "+
-			"and no snapshot has those keys. Create its Secrets from your own copy, or use --to with a time before %s",
-			nameOf(p), moment.Format(cmp.Or(c.deleted, c.published).Truncate(time.Second)))
+
+	if sawOutdatedKeys {
+		t.warnf("the keys of control plane %s are missing: "+
+			"the change log shows that it was recreated or got a new CA, and no snapshot has those keys. "+
+			"Create its Secrets from your own copy, or use --to with a time before %s",
+			name, formatSecond(cmp.Or(change.deleted, change.published)))
 	}
-	return spec, nil
+	return withoutKeys, nil
 }
 
-// confirms reports whether the control plane has published this CA.
-func (c change) confirms(certificate []byte) bool {
-	words := bytes.Fields(certificate) // the line breaks depend on the storage format
-	return len(words) > 0 && !slices.ContainsFunc(words, func(word []byte) bool { return !bytes.Contains(c.rootCA, word) })
+// listsControlPlane reports whether a snapshot lists this very control plane, and not just one of the same name.
+func listsControlPlane(snapshot *importer.Item, cp backupstrategy.ManifestControlPlane) bool {
+	for _, other := range snapshot.ControlPlanes {
+		if nameOf(other) == nameOf(cp) && other.UID == cp.UID {
+			return true
+		}
+	}
+	return false
 }
 
-// outdates reports whether the keys may have changed since a snapshot.
-func (c change) outdates(item *importer.Item) bool {
-	return c.deleted.Truncate(time.Second).After(item.TakenAt) || c.published.Truncate(time.Second).After(item.TakenAt)
+func nameOf(cp backupstrategy.ManifestControlPlane) client.ObjectKey {
+	return client.ObjectKey{Namespace: cp.Namespace, Name: cp.Name}
+}
+
+// fillFromStored fills an empty object with one from a recovery document.
+func fillFromStored(u *unstructured.Unstructured, stored sealing.Object) error {
+	errInvalid := fmt.Errorf("the stored %s %q is not valid", u.GetKind(), stored.Name)
+	var spec map[string]any
+	if err := utiljson.Unmarshal(stored.Spec, &spec); err != nil {
+		return errInvalid
+	}
+	if spec == nil || !backupsv1alpha1.PossibleName(stored.Name) {
+		return errInvalid
+	}
+
+	u.Object["spec"] = spec
+	u.SetNamespace(stored.Namespace)
+	u.SetName(stored.Name)
+	u.SetLabels(stored.Labels)
+	u.SetAnnotations(stored.Annotations)
+	return nil
 }

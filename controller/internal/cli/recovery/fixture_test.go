@@ -157,14 +157,14 @@ func (f *fixture) session(o options, stdin string, out *outcome) *session {
 	o.Mirror, o.Class, o.ControllerNamespace, o.credentials = "offsite", "primary", "system", "default/keys"
 	o.Identities, o.PrivateKeys = []age.Identity{f.identity}, []byte(f.identity.String())
 	o.parallel, o.timeout = 1, time.Minute
-	require.NoError(f.t, o.loadTarget(env.Now()))
+	require.NoError(f.t, o.loadLogFlags(env.Now()))
 	opened := &offsite.Mirror{Name: o.Mirror, Bucket: f.bucket, Settings: offsite.Settings{IdentitySecret: "offsite-identity"}}
 	opened.Destination.Bucket = "offsite"
 	return &session{
-		Env: env, options: &o, client: f, staging: class("primary"), keys: f.signingKeys,
-		source:      &importer.Inventory{Mirror: &importer.Mirror{Mirror: opened, Identities: o.Identities}, Destinations: class("primary")},
-		stagingKeys: importer.Credentials{Data: map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("id")}},
-		countKeys:   func(_ context.Context, etcd client.ObjectKey) (int64, error) { return f.keys[etcd.Namespace], nil },
+		Env: env, options: &o, client: f, staging: class("primary"), logKeys: f.signingKeys,
+		source:             &importer.Inventory{Mirror: &importer.Mirror{Mirror: opened, Identities: o.Identities}, Destinations: class("primary")},
+		stagingCredentials: importer.Credentials{Data: map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("id")}},
+		countKeys:          func(_ context.Context, etcd client.ObjectKey) (int64, error) { return f.keys[etcd.Namespace], nil },
 	}
 }
 

@@ -17,130 +17,172 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
 )
 
-// storedRelease returns the etcd's HelmRelease, which is always in the etcd's namespace.
-func storedRelease(t *tenant) (*flux.Release, error) {
-	u, err := objectOf(fluxv2.WholeRelease(), *t.document.HelmRelease)
+// fluxSourceAPIVersion is the version in which a HelmRelease's chart source is looked up.
+const fluxSourceAPIVersion = "source.toolkit.fluxcd.io/v1"
+
+// storedHelmRelease builds the etcd's HelmRelease from the recovery document, which must have one. The result is always
+// in the etcd's namespace, whatever the document says.
+func (t *tenant) storedHelmRelease() (*flux.Release, error) {
+	object := fluxv2.WholeRelease()
+	if err := fillFromStored(object, *t.document.HelmRelease); err != nil {
+		return nil, err
+	}
+	object.SetNamespace(t.name.Namespace)
+
+	typed, err := flux.TypedRelease(object)
 	if err != nil {
 		return nil, err
 	}
-	u.SetNamespace(t.name.Namespace)
-	typed, err := flux.TypedRelease(u)
-	return &flux.Release{Object: u, Typed: typed}, err
+	return &flux.Release{Object: object, Typed: typed}, nil
 }
 
-// fluxProblem returns why the stored HelmRelease must not be created or could not work, or "".
-func (s *session) fluxProblem(ctx context.Context, t *tenant) (string, error) {
-	release, err := storedRelease(t)
-	switch {
-	case !s.trusted():
+// helmReleaseProblem returns why the stored HelmRelease must not be created or could not work, or "".
+func (s *session) helmReleaseProblem(ctx context.Context, t *tenant) (string, error) {
+	if !s.sourceTrusted() {
 		return "tenants can write a class's bucket: review it with --dry-run --show-secrets, and apply it yourself", nil
-	case err != nil:
-		return "it is not valid", nil //nolint:nilerr // the error could quote a value
-	case release.Typed.Labels[cozystack.LabelApplicationKind] != "":
-		return "it belongs to Cozystack", nil
-	case reachesOut(release) != "":
-		return "its spec." + reachesOut(release) + " reaches beyond the namespace: review it with --dry-run --show-secrets", nil
-	case release.Typed.Spec.Suspend:
-		return "it was suspended, so its spec may never have run: review it with --dry-run --show-secrets", nil
-	case releaseName(release.Typed) != t.name.Name: // tenants can edit the labels that led to it
-		return fmt.Sprintf("it installs the release %q, which is not this etcd", releaseName(release.Typed)), nil
 	}
-	if _, err := s.client.RESTMapper().RESTMapping(release.Object.GroupVersionKind().GroupKind()); meta.IsNoMatchError(err) {
+	release, err := t.storedHelmRelease()
+	if err != nil {
+		return "it is not valid", nil //nolint:nilerr // the error could quote a value
+	}
+	if problem := whyUnsafe(release, t.name.Name); problem != "" {
+		return problem, nil
+	}
+	return s.missingPrerequisite(ctx, release)
+}
+
+// whyUnsafe returns why a HelmRelease must not be created for an etcd without a review, or "".
+func whyUnsafe(release *flux.Release, etcd string) string {
+	if release.Typed.Labels[cozystack.LabelApplicationKind] != "" {
+		return "it belongs to Cozystack"
+	}
+	if field := fieldBeyondNamespace(release); field != "" {
+		return "its spec." + field + " reaches beyond the namespace: review it with --dry-run --show-secrets"
+	}
+	if release.Typed.Spec.Suspend {
+		return "it was suspended, so its spec may never have run: review it with --dry-run --show-secrets"
+	}
+	// The backup found this HelmRelease through labels that tenants can edit, so it may be another application's.
+	if name := helmReleaseName(release.Typed); name != etcd {
+		return fmt.Sprintf("it installs the release %q, which is not this etcd", name)
+	}
+	return ""
+}
+
+// missingPrerequisite says what the cluster lacks to install a HelmRelease, or returns "".
+func (s *session) missingPrerequisite(ctx context.Context, release *flux.Release) (string, error) {
+	_, err := s.client.RESTMapper().RESTMapping(release.Object.GroupVersionKind().GroupKind())
+	if meta.IsNoMatchError(err) {
 		return "Flux is not installed", nil
 	}
-	for _, needed := range references(release) {
-		err := s.client.Get(ctx, client.ObjectKeyFromObject(needed), needed.DeepCopy())
+
+	for _, needed := range requiredObjects(release) {
+		name := client.ObjectKeyFromObject(needed)
+		err := s.client.Get(ctx, name, needed.DeepCopy())
 		if apierrors.IsNotFound(err) {
-			return fmt.Sprintf("it needs %s %s: create that first", needed.Kind, client.ObjectKeyFromObject(needed)), nil
+			return fmt.Sprintf("it needs %s %s: create that first", needed.Kind, name), nil
 		}
-		if err != nil && !meta.IsNoMatchError(err) { // Flux itself reports a source of another version
+		// A source that is served only in another API version is not checked here. Flux itself reports on it.
+		if err != nil && !meta.IsNoMatchError(err) {
 			return "", err
 		}
 	}
 	return "", nil
 }
 
-// releaseName returns the name of the Helm release that Flux derives from a HelmRelease.
-func releaseName(hr *fluxv2.HelmRelease) string {
-	if hr.Spec.ReleaseName == "" && hr.Spec.TargetNamespace != "" {
-		return hr.Spec.TargetNamespace + "-" + hr.Name
+// helmReleaseName returns the name of the Helm release that Flux derives from a HelmRelease.
+func helmReleaseName(release *fluxv2.HelmRelease) string {
+	switch {
+	case release.Spec.ReleaseName != "":
+		return release.Spec.ReleaseName
+	case release.Spec.TargetNamespace != "":
+		return release.Spec.TargetNamespace + "-" + release.Name
 	}
-	return cmp.Or(hr.Spec.ReleaseName, hr.Name)
+	return release.Name
 }
 
-func serviceAccountOf(r *flux.Release) string {
-	name, _, _ := unstructured.NestedString(r.Object.Object, "spec", "serviceAccountName")
+func serviceAccountOf(release *flux.Release) string {
+	name, _, _ := unstructured.NestedString(release.Object.Object, "spec", "serviceAccountName")
 	return name
 }
 
-// reachesOut returns a field with which a HelmRelease could create objects outside of its chart or its namespace, or "".
-func reachesOut(r *flux.Release) string {
+// fieldBeyondNamespace returns a field with which a HelmRelease could create objects outside of its chart or its
+// namespace, or "".
+func fieldBeyondNamespace(release *flux.Release) string {
 	for _, field := range []string{"kubeConfig", "postRenderers", "targetNamespace", "storageNamespace"} {
-		value, set, _ := unstructured.NestedFieldNoCopy(r.Object.Object, "spec", field)
-		if namespace, _ := value.(string); set && namespace != r.Typed.Namespace {
+		value, isSet, _ := unstructured.NestedFieldNoCopy(release.Object.Object, "spec", field)
+		// The only harmless value is the release's own namespace. The first two fields are not strings, so they never
+		// have that value.
+		namespace, _ := value.(string)
+		if isSet && namespace != release.Typed.Namespace {
 			return field
 		}
 	}
 	return ""
 }
 
-// references returns the objects that a HelmRelease cannot be installed without.
-func references(r *flux.Release) (needed []*metav1.PartialObjectMetadata) {
-	hr := r.Typed
+// requiredObjects returns the objects that a HelmRelease cannot be installed without.
+func requiredObjects(release *flux.Release) []*metav1.PartialObjectMetadata {
+	var required []*metav1.PartialObjectMetadata
+	// An empty namespace means that of the release.
 	add := func(apiVersion, kind, namespace, name string) {
-		o := &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Namespace: cmp.Or(namespace, hr.Namespace), Name: name}}
-		o.SetGroupVersionKind(schema.FromAPIVersionAndKind(apiVersion, kind))
-		needed = append(needed, o)
+		object := &metav1.PartialObjectMetadata{}
+		object.SetGroupVersionKind(schema.FromAPIVersionAndKind(apiVersion, kind))
+		object.Namespace = cmp.Or(namespace, release.Typed.Namespace)
+		object.Name = name
+		required = append(required, object)
 	}
-	const sources = "source.toolkit.fluxcd.io/v1"
-	if ref := hr.Spec.ChartRef; ref != nil {
-		add(sources, ref.Kind, ref.Namespace, ref.Name)
-	} else if chart := hr.Spec.Chart; chart != nil {
-		add(sources, chart.Spec.SourceRef.Kind, chart.Spec.SourceRef.Namespace, chart.Spec.SourceRef.Name)
+
+	spec := release.Typed.Spec
+	switch {
+	case spec.ChartRef != nil:
+		add(fluxSourceAPIVersion, spec.ChartRef.Kind, spec.ChartRef.Namespace, spec.ChartRef.Name)
+	case spec.Chart != nil:
+		source := spec.Chart.Spec.SourceRef
+		add(fluxSourceAPIVersion, source.Kind, source.Namespace, source.Name)
 	}
-	for _, ref := range hr.Spec.ValuesFrom {
+	for _, ref := range spec.ValuesFrom {
 		if !ref.Optional {
 			add("v1", ref.Kind, "", ref.Name)
 		}
 	}
-	if account := serviceAccountOf(r); account != "" {
+	if account := serviceAccountOf(release); account != "" {
 		add("v1", "ServiceAccount", "", account)
 	}
-	return needed
+	return required
 }
 
+// planFlux plans to install the etcd by creating its stored HelmRelease.
 func (s *session) planFlux(t *tenant) error {
-	release, err := storedRelease(t)
+	release, err := t.storedHelmRelease()
 	if err != nil {
 		return err
 	}
 	spec := release.Typed.Spec
-	if deployed := t.document.Release; deployed != nil && len(spec.ValuesFrom) > 0 { // only those include valuesFrom
+
+	// The values from spec.valuesFrom must be checked too. Only the values that Helm deployed include them.
+	if deployed := t.document.Release; deployed != nil && len(spec.ValuesFrom) > 0 {
 		if _, err := s.valuesFor(t, deployed.Values); err != nil {
 			return err
 		}
 	}
 	if spec.Values != nil {
 		values, err := s.valuesFor(t, spec.Values.Raw)
-		if err == nil {
-			err = unstructured.SetNestedMap(release.Object.Object, values, "spec", "values")
-		}
 		if err != nil {
 			return err
 		}
+		if err := unstructured.SetNestedMap(release.Object.Object, values, "spec", "values"); err != nil {
+			return err
+		}
 	}
-	from := ""
-	if ref := spec.ChartRef; ref != nil {
-		from = fmt.Sprintf("%s %s/%s", ref.Kind, cmp.Or(ref.Namespace, t.name.Namespace), ref.Name)
-	} else if spec.Chart != nil {
-		source := spec.Chart.Spec.SourceRef
-		from = fmt.Sprintf("%s in %s %s/%s", spec.Chart.Spec.Chart, source.Kind, cmp.Or(source.Namespace, t.name.Namespace), source.Name)
-	}
+
+	chart := describeChart(release.Typed, t.name.Namespace)
+	description := fmt.Sprintf("create HelmRelease %s, with chart %s", release.Typed.Name, chart)
 	if serviceAccountOf(release) == "" {
-		from += " and Flux's default permissions"
+		description += " and Flux's default permissions"
 	}
 	t.installer = installer{
-		description: fmt.Sprintf("create HelmRelease %s, with chart %s", release.Typed.Name, from),
+		description: description,
 		run: func(ctx context.Context) error {
 			if err := client.IgnoreAlreadyExists(s.client.Create(ctx, release.Object)); err != nil {
 				return fmt.Errorf("create HelmRelease %s: %w", release.Typed.Name, err)
@@ -149,4 +191,17 @@ func (s *session) planFlux(t *tenant) error {
 		},
 	}
 	return nil
+}
+
+// describeChart says where a HelmRelease gets its chart, so that the user can check that in the plan.
+func describeChart(release *fluxv2.HelmRelease, defaultNamespace string) string {
+	if ref := release.Spec.ChartRef; ref != nil {
+		return fmt.Sprintf("%s %s/%s", ref.Kind, cmp.Or(ref.Namespace, defaultNamespace), ref.Name)
+	}
+	if chart := release.Spec.Chart; chart != nil {
+		source := chart.Spec.SourceRef
+		return fmt.Sprintf("%s in %s %s/%s",
+			chart.Spec.Chart, source.Kind, cmp.Or(source.Namespace, defaultNamespace), source.Name)
+	}
+	return ""
 }

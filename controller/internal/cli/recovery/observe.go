@@ -21,114 +21,165 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
+// startupTime is how long a new cluster may be unable to answer before it counts as broken, and so as possibly having
+// data. A younger cluster is taken to be empty, and is examined again before its restore.
+const startupTime = 15 * time.Minute
+
 // observed is what the Kubernetes cluster has of an etcd.
 type observed struct {
 	namespaceExists bool
-	cluster         *unstructured.Unstructured // nil if there is none
-	// data completes the sentence "it …" if the etcd has data, or may have.
-	data string
-	// job is the RestoreJob of an earlier run. Either it is running, or restored is set: it has created the current cluster.
-	job      *backupsv1alpha1.RestoreJob
+	// cluster is the EtcdCluster, or nil.
+	cluster *unstructured.Unstructured
+	// existingData is set if the etcd has data, or may have. It continues a sentence about the etcd, as in
+	// "has 7 keys".
+	existingData string
+	// job is the RestoreJob of an earlier run, or nil. It is either still running, or restored is set.
+	job *backupsv1alpha1.RestoreJob
+	// restored means that job has ended, and has created the current cluster.
 	restored bool
+	// jobNames are the names of all RestoreJobs in the namespace.
 	jobNames []string
 }
 
-// exists reads an object. One whose kind is not served does not exist.
-func (s *session) exists(ctx context.Context, key client.ObjectKey, into client.Object) (bool, error) {
+// getIfExists reads an object, and reports whether it exists. An object whose kind is not served does not exist.
+func (s *session) getIfExists(ctx context.Context, key client.ObjectKey, into client.Object) (bool, error) {
 	err := s.client.Get(ctx, key, into)
 	if apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
 		return false, nil
 	}
-	return err == nil, err
+	if err != nil {
+		return false, err
+	}
+	return true, nil
 }
 
-func (s *session) observe(ctx context.Context, t *tenant) (err error) {
+// observe reads the etcd's current state into t.observed. It refuses an etcd that is being deleted, or that another
+// client is restoring.
+func (s *session) observe(ctx context.Context, t *tenant) error {
 	t.observed = observed{}
+
 	namespace := &corev1.Namespace{}
-	if t.namespaceExists, err = s.exists(ctx, client.ObjectKey{Name: t.name.Namespace}, namespace); err != nil {
+	namespaceExists, err := s.getIfExists(ctx, client.ObjectKey{Name: t.name.Namespace}, namespace)
+	if err != nil {
 		return err
 	}
+	t.namespaceExists = namespaceExists
 	if !namespace.DeletionTimestamp.IsZero() {
 		return s.errTerminating(ctx, t)
 	}
-	// Jobs are read first: a restore that ends in between is then followed, and not mistaken for one whose cluster is gone.
+
+	// The jobs are read before the cluster. A restore that ends between the two reads then counts as running, and is
+	// followed. In the other order, it could look like a restore that has ended, and whose cluster is gone.
 	jobs := &backupsv1alpha1.RestoreJobList{}
 	if err := s.client.List(ctx, jobs, client.InNamespace(t.name.Namespace)); err != nil {
 		return fmt.Errorf("list RestoreJobs: %w", err)
 	}
-	if t.cluster, err = lineage.RunningCluster(ctx, s.client, t.name.Namespace, t.name.Name); err != nil {
+	t.cluster, err = lineage.RunningCluster(ctx, s.client, t.name.Namespace, t.name.Name)
+	if err != nil {
 		return err
 	}
-	if err := s.observeJobs(ctx, t, jobs.Items); err != nil || t.job != nil && !t.restored {
+	if err := s.observeJobs(ctx, t, jobs.Items); err != nil {
 		return err
 	}
-	if t.cluster != nil && !t.cluster.GetDeletionTimestamp().IsZero() {
+
+	if t.restoreRunning() || t.cluster == nil {
+		return nil
+	}
+	if !t.cluster.GetDeletionTimestamp().IsZero() {
 		return errors.New("its EtcdCluster is being deleted: wait until it is gone")
 	}
 	s.observeData(ctx, t)
 	return nil
 }
 
+// observeJobs looks for the RestoreJob of an earlier run. A running job takes precedence over one that has ended.
 func (s *session) observeJobs(ctx context.Context, t *tenant, jobs []backupsv1alpha1.RestoreJob) error {
 	for i := range jobs {
-		j, state := &jobs[i], kinds.StateOf(&jobs[i])
-		t.jobNames = append(t.jobNames, j.Name)
-		ours := strings.HasPrefix(j.Name, jobsOfEtcd(t.name.Name))
+		job := &jobs[i]
+		t.jobNames = append(t.jobNames, job.Name)
+
+		state := kinds.StateOf(job)
+		ofEarlierRun := strings.HasPrefix(job.Name, etcdJobPrefix(t.name.Name))
+		movesData := strings.HasPrefix(job.Name, moveJobPrefix)
 		switch {
-		case ours && !state.Ended:
-			t.job, t.restored = j, false
-		case ours && t.job == nil && dataRestored(state) && created(j, t.cluster):
-			t.job, t.restored = j, true
-		case !state.Ended && !strings.HasPrefix(j.Name, moveJobPrefix):
-			backup := &backupsv1alpha1.Backup{}
-			if _, err := s.exists(ctx, client.ObjectKey{Namespace: j.Namespace, Name: j.Spec.BackupRef.Name}, backup); err != nil {
-				return err
+		case ofEarlierRun && !state.Ended:
+			t.job = job
+			t.restored = false
+		case ofEarlierRun:
+			restoredCurrentCluster := dataRestored(state) && createdByJob(t.cluster, job)
+			if restoredCurrentCluster && t.job == nil {
+				t.job = job
+				t.restored = true
 			}
-			if backup.Spec.ApplicationRef.Name == t.name.Name {
-				return errRestoreRunning(s, t, j.Name)
+		case !state.Ended && !movesData:
+			if err := s.checkOtherRestore(ctx, t, job); err != nil {
+				return err
 			}
 		}
 	}
 	return nil
 }
 
-// dataRestored reports whether a RestoreJob has restored the data. A surviving API server that does not return fails the job, but must not
-// hold up the other control planes, or cause a second Replace.
-func dataRestored(s kinds.State) bool {
-	return s.Succeeded || s.Reason == backupsv1alpha1.ReasonControlPlaneNotReady
+// checkOtherRestore refuses the etcd if a running RestoreJob, which is not this command's job for the etcd, restores
+// one of its Backups.
+func (s *session) checkOtherRestore(ctx context.Context, t *tenant, job *backupsv1alpha1.RestoreJob) error {
+	backupName := client.ObjectKey{Namespace: job.Namespace, Name: job.Spec.BackupRef.Name}
+	backup := &backupsv1alpha1.Backup{}
+	if _, err := s.getIfExists(ctx, backupName, backup); err != nil {
+		return err
+	}
+	if backup.Spec.ApplicationRef.Name == t.name.Name {
+		return s.errRestoreRunning(t, job.Name)
+	}
+	return nil
 }
 
-// created reports whether a cluster came into being while a job ran.
-func created(j *backupsv1alpha1.RestoreJob, cluster *unstructured.Unstructured) bool {
-	if cluster == nil || j.Status.CompletedAt == nil {
+func (s *session) errRestoreRunning(t *tenant, jobName string) error {
+	return fmt.Errorf("RestoreJob %s is restoring another snapshot or time. Wait for it with: %s",
+		jobName, s.hints(t).Plugin("follow", "restorejob/"+jobName))
+}
+
+// dataRestored reports whether a RestoreJob has restored the data. A job fails after that if a surviving control plane
+// does not become ready again. Such a failure must not hold up the other control planes, or cause a second restore.
+func dataRestored(state kinds.State) bool {
+	return state.Succeeded || state.Reason == backupsv1alpha1.ReasonControlPlaneNotReady
+}
+
+// createdByJob reports whether a cluster was started from a snapshot while the job was running. The cluster may be nil.
+func createdByJob(cluster *unstructured.Unstructured, job *backupsv1alpha1.RestoreJob) bool {
+	if cluster == nil || job.Status.CompletedAt == nil {
 		return false
 	}
-	at := cluster.GetCreationTimestamp()
-	return isRestored(cluster) && !at.Before(&j.CreationTimestamp) && !at.After(j.Status.CompletedAt.Time)
+	created := cluster.GetCreationTimestamp()
+	duringJob := !created.Before(&job.CreationTimestamp) && !created.After(job.Status.CompletedAt.Time)
+	return duringJob && startsFromSnapshot(cluster)
 }
 
-func isRestored(cluster *unstructured.Unstructured) bool {
+// startsFromSnapshot reports whether a cluster was created by a restore, and not empty.
+func startsFromSnapshot(cluster *unstructured.Unstructured) bool {
 	_, found, _ := unstructured.NestedFieldNoCopy(cluster.Object, "spec", "bootstrap", "restore")
 	return found
 }
 
-func errRestoreRunning(s *session, t *tenant, job string) error {
-	return fmt.Errorf("RestoreJob %s is restoring another snapshot or time. Wait for it with: %s",
-		job, s.hints(t).Plugin("follow", "restorejob/"+job))
-}
-
-// startupTime is how long a new cluster may be unable to answer before it counts as broken. It is examined again before its restore.
-const startupTime = 15 * time.Minute
-
+// observeData notes whether the existing cluster has data that a restore would replace.
 func (s *session) observeData(ctx context.Context, t *tenant) {
-	if t.cluster == nil || members.ClusterID(t.cluster) == "" && !isRestored(t.cluster) {
+	fromSnapshot := startsFromSnapshot(t.cluster)
+	neverStarted := members.ClusterID(t.cluster) == ""
+	if neverStarted && !fromSnapshot {
 		return
 	}
+
 	keys, err := s.countKeys(ctx, t.name)
-	switch {
-	case keys > 0:
-		t.data = "has " + text.Count(keys, "key")
-	case err != nil && (isRestored(t.cluster) || s.Now().Sub(t.cluster.GetCreationTimestamp().Time) > startupTime):
-		t.data = "may have data, but could not be read (" + command.Explain(err) + ")"
+	if keys > 0 {
+		t.existingData = "has " + text.Count(keys, "key")
+		return
+	}
+	if err == nil {
+		return
+	}
+
+	pastStartup := s.Now().Sub(t.cluster.GetCreationTimestamp().Time) > startupTime
+	if fromSnapshot || pastStartup {
+		t.existingData = "may have data, but could not be read (" + command.Explain(err) + ")"
 	}
 }

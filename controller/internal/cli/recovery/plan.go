@@ -12,7 +12,6 @@ import (
 	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
@@ -22,171 +21,216 @@ import (
 // plannedAtOnce is the number of etcds that are examined in parallel.
 const plannedAtOnce = 8
 
-// tenant is the recovery of one etcd.
-type tenant struct {
-	name client.ObjectKey
-	// items are its snapshots, oldest first.
-	items []*importer.Item
-	observed
-
-	item *importer.Item
-	// position is nil if no change log is used, and withoutLog says why if one was looked for.
-	position   *position
-	withoutLog string
-	// document and clusterSpec describe the etcd at the recovered state.
-	document      sealing.Secrets
-	clusterSpec   string
-	installer     installer
-	controlPlanes []*controlPlane
-	warnings      []string
-	// confirmed allows replacing data that the etcd has.
-	confirmed bool
-	// err is why the etcd cannot be recovered, or was not.
-	err error
-}
-
-// resumed reports whether an earlier run has started the restore.
-func (t *tenant) resumed() bool { return t.job != nil }
-
-func (t *tenant) needsConfirmation() bool { return t.data != "" && !t.resumed() && !t.confirmed }
-
-func (t *tenant) warnf(format string, args ...any) {
-	t.warnings = append(t.warnings, fmt.Sprintf(format, args...))
-}
-
-func errHasData(data string) error {
-	return fmt.Errorf("it %s, and was not changed. To replace its data, type its name at the prompt, or use --overwrite", data)
-}
-
 // plan finds the etcds in the source, and decides what each needs. It changes nothing.
 func (s *session) plan(ctx context.Context) ([]*tenant, error) {
 	s.Progressf("Listing the snapshots…")
-	if s.backup == "" {
-		s.source.Newest, s.source.KeepFlawed = 1, true
+	if !s.backupNamed() {
+		// The newest snapshots are enough to find the etcds. chooseSnapshot lists the older ones, one etcd at a time.
+		s.source.Newest = 1
+		s.source.KeepFlawed = true
 	}
-	items, err := s.source.Find(ctx)
+	snapshots, err := s.source.Find(ctx)
 	if err != nil {
 		return nil, s.Explain(err)
 	}
-	if err := s.checkLineages(items); err != nil {
+	if err := s.checkLineages(snapshots); err != nil {
 		return nil, err
 	}
-	byName := map[client.ObjectKey]*tenant{}
-	for _, i := range items {
-		name := client.ObjectKey{Namespace: i.Namespace, Name: i.Application}
-		switch {
-		case i.Namespace == "":
-			s.Notef("warning: skipped %s: %s\n", i.Key, i.Problem)
-		case slices.Contains(s.exclude, i.Namespace):
-		case byName[name] == nil:
-			byName[name] = &tenant{name: name, items: []*importer.Item{i}, confirmed: s.overwrite}
-		default:
-			byName[name].items = append(byName[name].items, i)
-		}
-	}
-	if len(byName) == 0 {
+
+	tenants := s.groupByEtcd(snapshots)
+	if len(tenants) == 0 {
 		return nil, command.Errorf(command.ExitNotFound, "%s has no snapshot to recover. "+
-			"Check the namespace and the destination; '%s import --dry-run' lists what is there", s.describeSource(), command.Name)
+			"Check the namespace and the destination; '%s import --dry-run' lists what is there",
+			s.describeSource(), command.Name)
 	}
-	tenants := slices.SortedFunc(maps.Values(byName), func(a, b *tenant) int { return strings.Compare(a.name.String(), b.name.String()) })
+
 	s.Progressf("Examining the tenants…")
 	workqueue.ParallelizeUntil(ctx, plannedAtOnce, len(tenants), func(i int) {
 		t := tenants[i]
 		t.err = s.planTenant(ctx, t)
-		t.items = nil // those of all etcds would fill the memory
+		// The snapshots of all etcds together would fill the memory.
+		t.snapshots = nil
 	})
 	return tenants, ctx.Err()
 }
 
-// checkLineages refuses a mistyped ID, which would otherwise select nothing and be ignored.
-func (s *session) checkLineages(items []*importer.Item) error {
+// checkLineages refuses a mistyped ID in --lineage, which would otherwise select nothing and be ignored.
+func (s *session) checkLineages(snapshots []*importer.Item) error {
 	for _, input := range s.lineages {
-		if input != newestLineage && !slices.ContainsFunc(items, func(i *importer.Item) bool { return lineage.Matches(input, i.Lineage) }) {
-			return command.Errorf(command.ExitUsage, "--lineage %q matches no snapshot: give at least the first eight characters of an ID "+
-				"that '%s import --dry-run' lists, or %s", input, command.Name, newestLineage)
+		if input == newestLineage {
+			continue
+		}
+		matches := func(snapshot *importer.Item) bool { return lineage.Matches(input, snapshot.Lineage) }
+		if !slices.ContainsFunc(snapshots, matches) {
+			return command.Errorf(command.ExitUsage, "--lineage %q matches no snapshot: "+
+				"give at least the first eight characters of an ID that '%s import --dry-run' lists, or %s",
+				input, command.Name, newestLineage)
 		}
 	}
 	return nil
 }
 
+// groupByEtcd returns a tenant for each etcd that has snapshots and is not excluded, sorted by name.
+func (s *session) groupByEtcd(snapshots []*importer.Item) []*tenant {
+	byName := map[client.ObjectKey]*tenant{}
+	for _, snapshot := range snapshots {
+		if snapshot.Namespace == "" {
+			s.Notef("warning: skipped %s: %s\n", snapshot.Key, snapshot.Problem)
+			continue
+		}
+		if slices.Contains(s.exclude, snapshot.Namespace) {
+			continue
+		}
+
+		name := client.ObjectKey{Namespace: snapshot.Namespace, Name: snapshot.Application}
+		t := byName[name]
+		if t == nil {
+			t = &tenant{name: name, overwriteConfirmed: s.overwrite}
+			byName[name] = t
+		}
+		t.snapshots = append(t.snapshots, snapshot)
+	}
+	return slices.SortedFunc(maps.Values(byName), func(a, b *tenant) int {
+		return strings.Compare(a.name.String(), b.name.String())
+	})
+}
+
+// planTenant decides how to recover one etcd. An error refuses that etcd.
 func (s *session) planTenant(ctx context.Context, t *tenant) error {
-	for _, step := range []func(context.Context, *tenant) error{
-		s.observe, s.chooseSnapshot, s.choosePosition, s.checkWritten, s.checkState, s.redirect, s.readDocuments, s.planControlPlanes,
-		s.planInstall, s.checkCredentials,
-	} {
-		if err := step(ctx, t); err != nil {
+	steps := []step{
+		s.observe,
+		s.chooseSnapshot,
+		s.choosePosition,
+		s.checkWritten,
+		s.checkState,
+		s.redirectToStaging,
+		s.readDocuments,
+		s.planControlPlanes,
+		s.planInstall,
+		s.checkCredentials,
+	}
+	for _, run := range steps {
+		if err := run(ctx, t); err != nil {
 			return err
 		}
 	}
+
+	// With --yes, there is no prompt at which the user could confirm.
 	if s.yes && t.needsConfirmation() {
-		return errHasData(t.data)
+		return errHasData(t.existingData)
 	}
 	return nil
 }
 
-func (s *session) chooseSnapshot(ctx context.Context, t *tenant) (err error) {
-	c := selection{backup: s.backup, lineages: s.lineages}
-	if t.job != nil {
-		c.earlierJob = t.job.Name
-	}
-	// Snapshots without a manifest are slow to inspect, and have neither control planes nor a change log.
-	if s.backup == "" && (t.job != nil || slices.ContainsFunc(t.items, func(i *importer.Item) bool { return i.Manifest })) {
+// chooseSnapshot sets the snapshot to restore. It keeps the choice of an earlier run, unless the flags now ask for
+// something else.
+func (s *session) chooseSnapshot(ctx context.Context, t *tenant) error {
+	if s.needsOlderSnapshots(t) {
 		if err := s.addOlderSnapshots(ctx, t); err != nil {
 			return err
 		}
 	}
-	if t.item, err = c.choose(t.items); err != nil {
+
+	sel := selection{backup: s.backup, lineages: s.lineages}
+	if t.resumed() {
+		sel.earlierJob = t.job.Name
+	}
+	var err error
+	t.snapshot, err = sel.choose(t.snapshots)
+	if err != nil {
 		return err
 	}
-	if t.job != nil && !continues(t.job.Name, t.item, s.to, s.backup != "") {
-		if !t.restored {
-			return errRestoreRunning(s, t, t.job.Name)
+
+	flagsChanged := t.resumed() && !jobMatchesFlags(t.job.Name, t.snapshot, s.to, s.backupNamed())
+	if flagsChanged {
+		if t.restoreRunning() {
+			return s.errRestoreRunning(t, t.job.Name)
 		}
-		t.job, t.restored, c.earlierJob = nil, false, ""
-		if t.item, err = c.choose(t.items); err != nil {
+		// The earlier restore has ended, so this run starts over as if there had been none.
+		t.job = nil
+		t.restored = false
+		sel.earlierJob = ""
+		t.snapshot, err = sel.choose(t.snapshots)
+		if err != nil {
 			return err
 		}
 	}
-	if refused := refusedAfter(t.items, t.item.TakenAt); refused != "" {
+
+	if refused := describeRefusedAfter(t.snapshots, t.snapshot.TakenAt); refused != "" {
 		t.warnf("this is not the newest snapshot: %s", refused)
 	}
 	return nil
 }
 
-// addOlderSnapshots lists all snapshots of an etcd, to find deleted control planes. A user who asks for the newest state accepts deletions,
-// so an old manifest that cannot be read does not block that.
+// needsOlderSnapshots reports whether it is worth listing more than the newest snapshots of an etcd.
+func (s *session) needsOlderSnapshots(t *tenant) bool {
+	if s.backupNamed() {
+		// plan has already listed all of them.
+		return false
+	}
+	if t.resumed() {
+		// The earlier run may have chosen a snapshot that is not the newest.
+		return true
+	}
+	// Snapshots without a manifest are slow to inspect, and have neither control planes nor a change log.
+	return slices.ContainsFunc(t.snapshots, func(snapshot *importer.Item) bool { return snapshot.Manifest })
+}
+
+// addOlderSnapshots lists all snapshots of an etcd, which shows control planes that have been deleted. A user who asks
+// for the newest state with --to accepts deletions, so an old manifest that cannot be read does not block that user.
 func (s *session) addOlderSnapshots(ctx context.Context, t *tenant) error {
-	switch all, err := s.allSnapshots(ctx, t); {
-	case err == nil:
-		t.items = all
-	case t.job != nil || ctx.Err() != nil:
+	all, err := s.listAllSnapshots(ctx, t)
+	if err == nil {
+		t.snapshots = all
+		return nil
+	}
+
+	interrupted := ctx.Err() != nil
+	if t.resumed() || interrupted {
 		return err
-	case s.to == toSnapshot || s.to == toLatest:
-		t.warnf("older snapshots were not checked for deleted control planes: %v", err)
-	default:
+	}
+	acceptsDeletions := s.to == toSnapshot || s.to == toLatest
+	if !acceptsDeletions {
 		return fmt.Errorf("%w. To skip the older snapshots, use --to latest or --to snapshot", err)
 	}
+	t.warnf("older snapshots were not checked for deleted control planes: %v", err)
 	return nil
 }
 
-// allSnapshots lists the snapshots of an etcd, oldest first.
-func (s *session) allSnapshots(ctx context.Context, t *tenant) ([]*importer.Item, error) {
-	whole := *s.source
-	whole.Newest, whole.Namespace = 0, t.name.Namespace
-	items, err := whole.Find(ctx)
-	return slices.DeleteFunc(items, func(i *importer.Item) bool { return i.Application != t.name.Name }), err
+// listAllSnapshots lists the snapshots of an etcd, oldest first.
+func (s *session) listAllSnapshots(ctx context.Context, t *tenant) ([]*importer.Item, error) {
+	// The inventory is copied, because several etcds are planned at once.
+	inventory := *s.source
+	inventory.Newest = 0
+	inventory.Namespace = t.name.Namespace
+	snapshots, err := inventory.Find(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	ofOtherEtcd := func(snapshot *importer.Item) bool { return snapshot.Application != t.name.Name }
+	return slices.DeleteFunc(snapshots, ofOtherEtcd), nil
 }
 
-// checkCredentials checks that the restore will have the credentials to stage its snapshot.
+// checkCredentials checks that the restore will have the S3 credentials to stage its snapshot.
 func (s *session) checkCredentials(ctx context.Context, t *tenant) error {
-	name := t.item.Object().CredentialsSecretName
-	if t.resumed() || s.credentials != "" || name == credentials.SecretName { // Cozystack or the controller copies it
+	if t.resumed() {
 		return nil
 	}
-	exists, err := s.exists(ctx, client.ObjectKey{Namespace: t.name.Namespace, Name: name}, &corev1.Secret{})
-	if err == nil && !exists {
-		err = errors.New("a restore needs Secret " + name + " in its namespace, with the S3 credentials of strategy " +
+	name := t.snapshot.Object().CredentialsSecretName
+	copiedByThisRun := s.credentials != ""
+	copiedByPlatform := name == credentials.SecretName // by Cozystack or by the controller
+	if copiedByThisRun || copiedByPlatform {
+		return nil
+	}
+
+	exists, err := s.getIfExists(ctx, client.ObjectKey{Namespace: t.name.Namespace, Name: name}, &corev1.Secret{})
+	if err != nil {
+		return err
+	}
+	if !exists {
+		return errors.New("a restore needs Secret " + name + " in its namespace, with the S3 credentials of strategy " +
 			s.staging.Strategy.Name + ": create it, or name one to copy with --credentials NAMESPACE/NAME")
 	}
-	return err
+	return nil
 }

@@ -25,16 +25,16 @@ var none sealing.Secrets
 func TestContradictoryFlagsAreRefused(t *testing.T) {
 	bucket, mirror := importer.Source{Class: "c"}, importer.Source{Mirror: "m"}
 	for want, o := range map[string]options{
-		"either one tenant":      {Source: mirror, all: true},
+		"either one tenant":      {Source: mirror, allNamespaces: true},
 		"name the source":        {},
 		"--apply needs --mirror": {Source: bucket, apply: true},
 		"needs --staging-class":  {Source: bucket, rehearse: true},
 		"need --rehearse":        {Source: bucket, stagingClass: "s"},
 		"--parallel":             {Source: bucket},
 	} {
-		require.Contains(t, o.problem("a"), want)
+		require.Contains(t, o.usageProblem("a"), want)
 	}
-	require.Empty(t, (&options{Source: mirror, apply: true, parallel: 1, timeout: 1}).problem("a"))
+	require.Empty(t, (&options{Source: mirror, apply: true, parallel: 1, timeout: 1}).usageProblem("a"))
 }
 
 func TestChoiceOfTheSnapshot(t *testing.T) {
@@ -108,7 +108,7 @@ func TestDataIsReplacedOnlyAfterConfirmation(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, tenants[0].err)
 	f.keys["a"] = 1
-	require.ErrorContains(t, s.recover(t.Context(), tenants[0]), "it has 1 key,")
+	require.ErrorContains(t, s.recoverTenant(t.Context(), tenants[0]), "it has 1 key,")
 	require.Empty(t, f.names(&backupsv1alpha1.RestoreJobList{}))
 
 	f.run(0, options{}, "recover\na/etcd\n")
@@ -255,7 +255,7 @@ func TestCozystackIsToldWhatToSet(t *testing.T) {
 	require.Contains(t, f.run(command.ExitFailed, options{yes: true}, "").stderr.String(),
 		"Set etcd: true in Tenant b of namespace tenant-a,")
 	require.Empty(t, f.names(&corev1.NamespaceList{}))
-	require.Equal(t, "Set etcd: true in Tenant a of namespace tenant-root", cozystackTenant("tenant-a"))
+	require.Equal(t, "Set etcd: true in Tenant a of namespace tenant-root", cozystackTenantAdvice("tenant-a"))
 
 	f.installed("tenant-a-b")
 	printed := f.run(0, options{yes: true}, "").stdout.String()
@@ -282,22 +282,22 @@ func TestHelmGetsTheValuesOnStdinAndTheSameCluster(t *testing.T) {
 	require.Contains(t, out.stderr.String(), `upgrade --install --kube-context=new --namespace=a --values=- -- etcd ./etcd {"size":"8Gi"}`)
 
 	*s.Flags.APIServer = "https://other.example"
-	_, err := helmConnection(s.Flags)
+	_, err := helmConnectionFlags(s.Flags)
 	require.ErrorContains(t, err, "only by --kubeconfig and --context")
 }
 
 func TestAutoscaledSizesAreKept(t *testing.T) {
 	const spec = `{"storage":{"size":"12Gi"},"options":{"quotaBackendBytes":4294967296},"resources":{"limits":{"memory":"2Gi"}}}`
 	committed := map[string]any{"size": "1Gi"}
-	keepGrowth(committed, spec)
+	keepAutoscaledSizes(committed, spec)
 	require.Equal(t, map[string]any{"size": "1Gi"}, committed)
 
 	autoscaling := map[string]any{"enabled": true, "compute": map[string]any{"enabled": false}}
 	committed["autoscaling"] = autoscaling
-	keepGrowth(committed, spec)
+	keepAutoscaledSizes(committed, spec)
 	require.Equal(t, map[string]any{"size": "12Gi", "quotaBackendBytes": "4294967296", "autoscaling": autoscaling}, committed)
 	delete(autoscaling, "compute")
-	keepGrowth(committed, spec)
+	keepAutoscaledSizes(committed, spec)
 	require.Equal(t, map[string]any{"memory": "2Gi"}, committed["resources"])
 }
 

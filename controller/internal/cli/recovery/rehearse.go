@@ -12,119 +12,187 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 )
 
-// prepareRehearsal checks that the controller will not write to a source mirror. It would copy the rehearsal's Backups there, and apply
-// its retention, through any BackupMirror with that bucket.
-func (s *session) prepareRehearsal(ctx context.Context) (err error) {
-	if s.Mirror == "" {
-		s.staging, err = importer.LoadDestinations(ctx, s.client, s.stagingClass)
+// prepareRehearsal makes sure that a rehearsal can run without writing to the source. A mirror must be read-only for
+// the controller. A bucket needs the staging class, to which its snapshots are copied.
+func (s *session) prepareRehearsal(ctx context.Context) error {
+	if s.fromMirror() {
+		return s.checkMirrorReadOnly(ctx)
+	}
+
+	staging, err := importer.LoadDestinations(ctx, s.client, s.stagingClass)
+	if err != nil {
 		return err
 	}
-	writer := ""
-	err = command.Each(ctx, s.client, &mirrorv1alpha1.BackupMirrorList{}, func(m *mirrorv1alpha1.BackupMirror) {
-		if !m.Spec.ReadOnly && m.Spec.Destination.S3.Bucket == s.source.Mirror.Destination.Bucket {
-			writer = m.Name
-		}
-	})
-	if err == nil && writer != "" {
-		err = command.Errorf(command.ExitFailed, "BackupMirror %q lets this cluster's controller write to the source and delete copies there. "+
-			"Rehearse in a second cluster, whose BackupMirror has spec.readOnly: true. Nothing was changed", writer)
-	}
-	return err
+	s.staging = staging
+	return nil
 }
 
-// redirect gives the Backup of a rehearsal the staging class. Only bucket names are compared, because one store can have several endpoints.
-func (s *session) redirect(_ context.Context, t *tenant) error {
-	if !s.rehearse {
-		return nil
-	}
-	source := t.item.Object().Bucket
-	if s.Mirror != "" {
-		source = s.source.Mirror.Destination.Bucket
-	}
-	if err := t.item.StoreIn(s.staging); err != nil {
+// checkMirrorReadOnly refuses a rehearsal if any BackupMirror lets the controller write to the source's bucket. The
+// controller would copy the rehearsal's Backups there, and delete copies by its retention.
+func (s *session) checkMirrorReadOnly(ctx context.Context) error {
+	writableMirror := ""
+	err := command.Each(ctx, s.client, &mirrorv1alpha1.BackupMirrorList{}, func(m *mirrorv1alpha1.BackupMirror) {
+		inSourceBucket := m.Spec.Destination.S3.Bucket == s.source.Mirror.Destination.Bucket
+		if inSourceBucket && !m.Spec.ReadOnly {
+			writableMirror = m.Name
+		}
+	})
+	if err != nil {
 		return err
 	}
-	if t.item.Object().Bucket == source {
-		return fmt.Errorf("BackupClass %q has the source's bucket %q, so the restore could write to the source: "+
-			"give --staging-class a bucket with another name", s.stagingClass, source)
+
+	if writableMirror != "" {
+		return command.Errorf(command.ExitFailed,
+			"BackupMirror %q lets this cluster's controller write to the source and delete copies there. "+
+				"Rehearse in a second cluster, whose BackupMirror has spec.readOnly: true. Nothing was changed",
+			writableMirror)
 	}
 	return nil
 }
 
-// stagedIn reports whether a restore of an existing Backup would write to the item's bucket.
-func stagedIn(b *backupsv1alpha1.Backup, item *importer.Item) bool {
-	object, err := backupstrategy.RestoreSource(b)
-	return err == nil && object.Bucket == item.Object().Bucket
-}
-
-// copyToStaging copies a snapshot and its change log out of the source bucket, because a restore writes beside the object that it reads.
-func (s *session) copyToStaging(ctx context.Context, t *tenant) error {
-	to, keys := t.item.Object(), s.stagingKeys
-	destination, err := s.staging.For(t.name.Namespace, t.name.Name)
-	if err == nil && keys.Data == nil {
-		keys, err = importer.SecretCredentials(ctx, s.client, client.ObjectKey{Namespace: t.name.Namespace, Name: to.CredentialsSecretName})
-	}
-	if err != nil {
-		return err
-	}
-	staging := s.Store(destination, s.stagingEndpoint, keys)
-	if err := s.copySnapshot(ctx, t, staging); err != nil || !t.position.changed() {
-		return err
-	}
-	s.say(t, "copying the change log up to revision %d", t.position.Recorded)
-	return s.copyLog(ctx, t, changelog.Beside(staging, to.Key))
-}
-
-// copyLog copies the verified segments that the restore needs, and then the base record.
-func (s *session) copyLog(ctx context.Context, t *tenant, to changelog.Directory) error {
-	from, p := s.source.ChangeLog(t.item), t.position
-	for info, err := range changelog.Segments(ctx, from, s.keys, p.LogID) {
-		if err != nil {
-			return err
-		}
-		if info.To <= p.base.Revision || info.From > p.Recorded {
-			continue
-		}
-		content, err := changelog.FetchSegment(ctx, from, s.keys, p.base.Identity, info)
-		if err == nil {
-			err = to.Put(ctx, info.Name, content)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	_, record, err := changelog.FetchBase(ctx, from, s.keys, t.item.Namespace, p.base.Checksum)
-	if err != nil {
-		return err
-	}
-	return to.Put(ctx, record.Name, record.Content)
-}
-
-func (s *session) copySnapshot(ctx context.Context, t *tenant, staging store.Store) error {
-	to := t.item.Object()
-	switch info, err := staging.Head(ctx, to.Key); {
-	case err == nil && info.Size == to.SizeBytes: // the restore verifies its checksum
+// redirectToStaging gives the Backup of a rehearsal the staging class, and refuses a class with the source's bucket.
+// Only the buckets' names are compared, because one store can have several endpoints.
+func (s *session) redirectToStaging(_ context.Context, t *tenant) error {
+	if !s.rehearse {
 		return nil
-	case errors.Is(err, store.ErrUnavailable) && s.stagingEndpoint == "":
-		return fmt.Errorf("%w. If it is reachable only inside the cluster, forward a port to it and pass --staging-endpoint", err)
-	case err != nil && !errors.Is(err, store.ErrNotFound):
+	}
+	sourceBucket := t.snapshot.Object().Bucket
+	if s.fromMirror() {
+		sourceBucket = s.source.Mirror.Destination.Bucket
+	}
+
+	if err := t.snapshot.StoreIn(s.staging); err != nil {
 		return err
 	}
+	stagingBucket := t.snapshot.Object().Bucket
+	if stagingBucket == sourceBucket {
+		return fmt.Errorf("BackupClass %q has the source's bucket %q, so the restore could write to the source: "+
+			"give --staging-class a bucket with another name", s.stagingClass, sourceBucket)
+	}
+	return nil
+}
+
+// stagesInSameBucket reports whether a restore of an existing Backup would write to the bucket that the snapshot has
+// been assigned to.
+func stagesInSameBucket(existing *backupsv1alpha1.Backup, snapshot *importer.Item) bool {
+	object, err := backupstrategy.RestoreSource(existing)
+	if err != nil {
+		return false
+	}
+	return object.Bucket == snapshot.Object().Bucket
+}
+
+// copyToStaging copies the snapshot and its change log out of the source bucket, because a restore writes beside the
+// object that it reads.
+func (s *session) copyToStaging(ctx context.Context, t *tenant) error {
+	staging, err := s.openStagingStore(ctx, t)
+	if err != nil {
+		return err
+	}
+	if err := s.copySnapshot(ctx, t, staging); err != nil {
+		return err
+	}
+	if !t.position.differsFromBase() {
+		return nil
+	}
+
+	s.reportf(t, "copying the change log up to revision %d", t.position.Recorded)
+	return s.copyLog(ctx, t, changelog.Beside(staging, t.snapshot.Object().Key))
+}
+
+// openStagingStore opens the staging class's bucket, with --credentials or else with the Secret in the etcd's
+// namespace.
+func (s *session) openStagingStore(ctx context.Context, t *tenant) (*s3.Store, error) {
+	destination, err := s.staging.For(t.name.Namespace, t.name.Name)
+	if err != nil {
+		return nil, err
+	}
+
+	creds := s.stagingCredentials
+	if creds.Data == nil {
+		secret := client.ObjectKey{Namespace: t.name.Namespace, Name: t.snapshot.Object().CredentialsSecretName}
+		creds, err = importer.SecretCredentials(ctx, s.client, secret)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return s.Store(destination, s.stagingEndpoint, creds), nil
+}
+
+// copySnapshot copies the snapshot through a temporary file, unless the staging store already has it.
+func (s *session) copySnapshot(ctx context.Context, t *tenant, staging store.Store) error {
+	to := t.snapshot.Object()
+	copied, err := s.isCopied(ctx, staging, to)
+	if err != nil {
+		return err
+	}
+	if copied {
+		return nil
+	}
+
 	file, err := scratch.TempFile("")
 	if err != nil {
 		return err
 	}
 	defer func() { _ = file.Close() }()
-	s.say(t, "copying the snapshot to %s", to.URI())
-	record := artifact.Record{SizeBytes: to.SizeBytes, Checksum: to.Checksum}
-	if err := artifact.Download(ctx, s.source.Bucket, t.item.Key, record, file); err != nil {
+
+	s.reportf(t, "copying the snapshot to %s", to.URI())
+	expected := artifact.Record{SizeBytes: to.SizeBytes, Checksum: to.Checksum}
+	if err := artifact.Download(ctx, s.source.Bucket, t.snapshot.Key, expected, file); err != nil {
 		return err
 	}
 	return staging.Put(ctx, to.Key, store.Content{Body: file, Size: to.SizeBytes})
+}
+
+// isCopied reports whether the staging store has an object. It compares only the size, because the restore verifies the
+// checksum.
+func (s *session) isCopied(ctx context.Context, staging store.Store, object backupstrategy.S3Object) (bool, error) {
+	info, err := staging.Head(ctx, object.Key)
+	if errors.Is(err, store.ErrUnavailable) && s.stagingEndpoint == "" {
+		return false, fmt.Errorf("%w. If it is reachable only inside the cluster, "+
+			"forward a port to it and pass --staging-endpoint", err)
+	}
+	if errors.Is(err, store.ErrNotFound) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	return info.Size == object.SizeBytes, nil
+}
+
+// copyLog copies the verified segments that the restore needs, and then the base record.
+func (s *session) copyLog(ctx context.Context, t *tenant, to changelog.Directory) error {
+	from := s.source.ChangeLog(t.snapshot)
+	base := t.position.base
+	for segment, err := range changelog.Segments(ctx, from, s.logKeys, t.position.LogID) {
+		if err != nil {
+			return err
+		}
+		needed := segment.To > base.Revision && segment.From <= t.position.Recorded
+		if !needed {
+			continue
+		}
+
+		content, err := changelog.FetchSegment(ctx, from, s.logKeys, base.Identity, segment)
+		if err != nil {
+			return err
+		}
+		if err := to.Put(ctx, segment.Name, content); err != nil {
+			return err
+		}
+	}
+
+	_, record, err := changelog.FetchBase(ctx, from, s.logKeys, t.snapshot.Namespace, base.Checksum)
+	if err != nil {
+		return err
+	}
+	return to.Put(ctx, record.Name, record.Content)
 }

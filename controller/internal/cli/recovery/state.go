@@ -3,108 +3,53 @@ package recovery
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"time"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
 )
 
-// history returns the intact snapshots of the chosen lineage, newest first: those up to the recovered state, and the later ones.
+// history returns the intact snapshots of the chosen lineage in two lists: those up to the recovered state, and those
+// after it. Both are sorted newest first.
 func (t *tenant) history() (until, after []*importer.Item) {
-	at := t.item.TakenAt
-	if t.position != nil && t.position.Time.After(at) {
-		at = t.position.Time
+	recoveredTime := t.snapshot.TakenAt
+	if t.position != nil && t.position.Time.After(recoveredTime) {
+		recoveredTime = t.position.Time
 	}
-	for _, i := range slices.Backward(t.items) {
-		switch {
-		case i.Outcome == importer.Refused || i.Lineage != t.item.Lineage:
-		case i.TakenAt.After(at):
-			after = append(after, i)
-		default:
-			until = append(until, i)
+
+	for _, snapshot := range slices.Backward(t.snapshots) {
+		if snapshot.Outcome == importer.Refused || snapshot.Lineage != t.snapshot.Lineage {
+			continue
+		}
+		if snapshot.TakenAt.After(recoveredTime) {
+			after = append(after, snapshot)
+		} else {
+			until = append(until, snapshot)
 		}
 	}
 	return until, after
 }
 
-// changeOf returns what the change log shows of a schema, between its base and the recovered state.
-func (t *tenant) changeOf(schema string) change {
-	if t.position == nil {
-		return change{}
-	}
-	return t.position.changes[schema]
-}
-
-func judge(items []*importer.Item) goodstate.Choice {
-	states := make([]goodstate.State, len(items))
-	for n, i := range items {
-		states[n] = i.State()
+// chooseGoodState is goodstate.Choose for snapshots in the source. snapshotOfState maps its results back to them.
+func chooseGoodState(snapshots []*importer.Item) goodstate.Choice {
+	states := make([]goodstate.State, len(snapshots))
+	for i, snapshot := range snapshots {
+		states[i] = snapshot.State()
 	}
 	return goodstate.Choose(states)
 }
 
-// loss is a control plane that was deleted before the recovered state.
-type loss struct {
-	controlPlane string
-	recreated    bool
-	// last is its newest good snapshot.
-	last *importer.Item
-	// at is the time of the deletion, if that is in the part of the change log that is recovered.
-	at time.Time
-	// intact is the last moment before the deletion, if the change log is known to reach that.
-	intact time.Time
+// snapshotOfState returns the snapshot that a state describes. It must be one of the snapshots.
+func snapshotOfState(snapshots []*importer.Item, state goodstate.State) *importer.Item {
+	index := slices.IndexFunc(snapshots, func(snapshot *importer.Item) bool { return snapshot.Key == state.Name })
+	return snapshots[index]
 }
 
-// losses returns what the change log deletes, and then what the snapshots have lost earlier.
-func (t *tenant) losses(snapshots []*importer.Item) (all []loss) {
-	lost := judge(snapshots).Lost
-	for _, p := range t.item.ControlPlanes {
-		if at := t.changeOf(p.DataStoreSchema).deleted; !at.IsZero() && !p.Deleting {
-			l := loss{controlPlane: nameOf(p).String(), last: t.item, at: at}
-			same := func(other goodstate.Loss) bool { // and not a predecessor of that name
-				return other.ControlPlane == l.controlPlane && other.Last.ControlPlanes[l.controlPlane] == p.UID
-			}
-			if n := slices.IndexFunc(lost, same); n >= 0 {
-				l.recreated = lost[n].Recreated
-				lost = slices.Delete(lost, n, n+1)
-			}
-			all = append(all, l)
-		}
-	}
-	for _, l := range lost {
-		last := snapshots[slices.IndexFunc(snapshots, func(i *importer.Item) bool { return i.Key == l.Last.Name })]
-		all = append(all, loss{controlPlane: l.ControlPlane, recreated: l.Recreated, last: last})
-	}
-	return append(all, t.unlistedLosses(all)...)
-}
-
-// unlistedLosses returns the control planes that the change log both creates and deletes, unless they are known already.
-func (t *tenant) unlistedLosses(known []loss) (all []loss) {
-	if t.position == nil {
-		return nil
-	}
-	for _, schema := range slices.Sorted(maps.Keys(t.position.changes)) {
-		at := t.position.changes[schema].deleted
-		inBase := slices.ContainsFunc(t.item.ControlPlanes, func(p backupstrategy.ManifestControlPlane) bool { return p.DataStoreSchema == schema })
-		reported := slices.ContainsFunc(known, func(l loss) bool {
-			return l.last.TakenAt.After(t.item.TakenAt) && l.schema() == schema
-		})
-		if !at.IsZero() && !inBase && !reported {
-			all = append(all, loss{controlPlane: fmt.Sprintf("with the schema %.80q", schema), last: t.item, at: at})
-		}
-	}
-	return all
-}
-
-// checkState says how the recovered state differs from the newest good one. It does not guess whether the deletion of a control plane is
-// the disaster or was intended: only --to or --backup accepts it.
+// checkState warns of what the recovered state lacks, compared with other snapshots. It refuses the etcd if a control
+// plane was deleted before that state. The deletion may be the disaster itself, or may have been intended, and the
+// command does not guess: only --to or --backup accepts it.
 func (s *session) checkState(ctx context.Context, t *tenant) error {
 	if t.resumed() {
 		return nil
@@ -112,127 +57,84 @@ func (s *session) checkState(ctx context.Context, t *tenant) error {
 	until, after := t.history()
 	s.warnOfNewer(t, after)
 	t.warnOfHalfRestored(until)
-	// "snapshot" is also the way around a damaged log, so it does not accept an etcd without any control plane.
-	emptied := len(until[0].State().ControlPlanes) == 0
-	accept := "--to " + toLatest
-	if t.position == nil && emptied {
-		accept = "--backup " + t.item.Backup
-	} else if t.position == nil {
-		accept = "--to " + toSnapshot
-	}
-	accepted := s.backup != "" || s.to != "" && (s.to != toSnapshot || !emptied)
+
+	noControlPlaneLeft := len(until[0].State().ControlPlanes) == 0
+	accepted := s.acceptsDeletions(noControlPlaneLeft)
+
 	losses := t.losses(until)
-	for n, l := range losses {
-		if !l.at.IsZero() && !secondBefore(l.at).Before(t.position.base.TakenBy) {
-			losses[n].intact = secondBefore(l.at)
-		} else if l.at.IsZero() && !accepted && !l.wasHalfRestored(until) {
-			// The last snapshot may be from the minute of the control plane's creation.
-			losses[n].intact = s.searchLog(ctx, t, l, until)
+	for i, l := range losses {
+		switch {
+		case l.seenInLog():
+			losses[i].lastIntact = t.position.momentBefore(l.deletedAt)
+		case !accepted && !l.wasHalfRestored(until):
+			// The last snapshot may be from the minute of the control plane's creation, so the log is worth a search.
+			losses[i].lastIntact = s.searchLastIntact(ctx, t, l, until)
 		}
 	}
-	// Of the control planes that were deleted after the same snapshot, only the time before the first deletion has all.
+
+	// The first loss in this order gives the advice in the refusal. If several control planes were deleted after the
+	// same snapshot, the earliest deletion comes first, because only the time before it has all of them.
 	slices.SortStableFunc(losses, func(a, b loss) int {
-		return cmp.Or(b.last.TakenAt.Compare(a.last.TakenAt), a.intact.Compare(b.intact))
+		return cmp.Or(
+			b.lastSnapshot.TakenAt.Compare(a.lastSnapshot.TakenAt),
+			a.lastIntact.Compare(b.lastIntact),
+		)
 	})
+
 	var refusal error
 	for _, l := range losses {
-		if accepted || l.recreated || refusal != nil {
+		needsDecision := !accepted && !l.recreated
+		if needsDecision && refusal == nil {
+			refusal = fmt.Errorf("%s. To accept the deletion, use %s", l.describe(), t.acceptFlag(noControlPlaneLeft))
+		} else {
 			t.warnf("%s", l.describe())
-			continue
 		}
-		refusal = fmt.Errorf("%s. To accept the deletion, use %s", l.describe(), accept)
 	}
 	return refusal
 }
 
-// warnOfNewer names the newest snapshot, if the flags ask for the newest state and that one was passed over.
+// acceptsDeletions reports whether the flags accept a state that lacks deleted control planes.
+func (s *session) acceptsDeletions(noControlPlaneLeft bool) bool {
+	if s.backupNamed() {
+		return true
+	}
+	if s.to == toSnapshot {
+		// Users also pass this value to get around a damaged log. So it does not accept the loss of everything.
+		return !noControlPlaneLeft
+	}
+	return s.to != ""
+}
+
+// acceptFlag returns the flag that recovers the planned state, and accepts its deletions.
+func (t *tenant) acceptFlag(noControlPlaneLeft bool) string {
+	switch {
+	case t.position != nil:
+		return "--to " + toLatest
+	case noControlPlaneLeft:
+		return "--backup " + t.snapshot.Backup
+	}
+	return "--to " + toSnapshot
+}
+
+// warnOfNewer names the newest snapshot, if the flags ask for the newest state and that snapshot was passed over
+// because of a flaw. after has the snapshots after the recovered state, newest first.
 func (s *session) warnOfNewer(t *tenant, after []*importer.Item) {
-	if len(judge(after).PassedOver) > 0 && s.backup == "" && s.target.Time.IsZero() {
+	wantsNewest := !s.backupNamed() && s.target.Time.IsZero()
+	passedOver := len(chooseGoodState(after).PassedOver) > 0
+	if wantsNewest && passedOver {
+		newest := after[0]
 		t.warnf("Backup %[1]s of %[2]s is newer, but it is %[3]s. To recover that one, use --backup %[1]s",
-			after[0].Backup, moment.Format(after[0].TakenAt), after[0].State().Flaw.Describe())
+			newest.Backup, moment.Format(newest.TakenAt), newest.State().Flaw.Describe())
 	}
 }
 
-// warnOfHalfRestored names the last complete state of each control plane that is half restored in the recovered one.
+// warnOfHalfRestored names the last complete state of each control plane that is half restored in the recovered state.
 func (t *tenant) warnOfHalfRestored(snapshots []*importer.Item) {
-	for _, fallback := range judge(snapshots).HalfRestored {
-		last := snapshots[slices.IndexFunc(snapshots, func(i *importer.Item) bool { return i.Key == fallback.Last.Name })]
-		t.warnf("control plane %[1]s is half restored in this state. Its last complete state is Backup %[2]s of %[3]s: "+
+	for _, fallback := range chooseGoodState(snapshots).HalfRestored {
+		complete := snapshotOfState(snapshots, fallback.Last)
+		t.warnf("control plane %[1]s is half restored in this state. "+
+			"Its last complete state is Backup %[2]s of %[3]s: "+
 			"import that afterwards and restore only this control plane, or recover all of them with --backup %[2]s",
-			fallback.ControlPlane, last.Backup, moment.Format(last.TakenAt))
+			fallback.ControlPlane, complete.Backup, moment.Format(complete.TakenAt))
 	}
-}
-
-func (l loss) describe() string {
-	flag := "--backup " + l.last.Backup
-	if !l.intact.IsZero() {
-		flag = "--to " + moment.Format(l.intact)
-	}
-	when := fmt.Sprintf("or moved after Backup %s of %s", l.last.Backup, moment.Format(l.last.TakenAt))
-	if !l.at.IsZero() {
-		when = "at " + moment.Format(l.at.Truncate(time.Second))
-	}
-	if l.recreated {
-		return fmt.Sprintf("control plane %s was deleted %s, and this state has a new one of that name. To get the previous one back, use %s",
-			l.controlPlane, when, flag)
-	}
-	return fmt.Sprintf("control plane %s was deleted %s, so this state lacks its data. To get that back, use %s", l.controlPlane, when, flag)
-}
-
-func secondBefore(at time.Time) time.Time { return at.Add(-time.Second).Truncate(time.Second) }
-
-func (l loss) schema() string {
-	for _, p := range l.last.ControlPlanes {
-		if nameOf(p).String() == l.controlPlane {
-			return p.DataStoreSchema
-		}
-	}
-	return ""
-}
-
-// end returns the time of the first snapshot that lacks the control plane.
-func (l loss) end(snapshots []*importer.Item) (end time.Time) {
-	for _, i := range snapshots[:slices.Index(snapshots, l.last)] {
-		if i.Usable() {
-			end = i.TakenAt
-		}
-	}
-	return end
-}
-
-// wasHalfRestored reports whether the control plane is half restored in a snapshot after its last good one. The moment
-// before its deletion is then no state to go back to.
-func (l loss) wasHalfRestored(snapshots []*importer.Item) bool {
-	return slices.ContainsFunc(snapshots[:slices.Index(snapshots, l.last)], func(i *importer.Item) bool {
-		return slices.Contains(i.State().HalfRestored, l.controlPlane)
-	})
-}
-
-var errFound = errors.New("found")
-
-// searchLog returns the last moment before a deletion whose time is not known yet. It is zero if the change log does not
-// reach beyond the control plane's last snapshot.
-func (s *session) searchLog(ctx context.Context, t *tenant, l loss, snapshots []*importer.Item) time.Time {
-	latest := changelog.Target{Latest: true}
-	item, base, err := s.findBase(ctx, t, l.last, latest)
-	if err != nil {
-		return time.Time{}
-	}
-	schema, end := l.schema(), l.end(snapshots)
-	seen := changes{}
-	point, err := changelog.Read(ctx, s.source.ChangeLog(item), s.keys, item.Namespace, base, nil, latest, func(r changelog.Revision) error {
-		if err := seen.record(r); err != nil || r.Received.Before(end) && !seen[schema].deleted.After(l.last.TakenAt) {
-			return err
-		}
-		end = slices.MinFunc([]time.Time{end, r.Received}, time.Time.Compare)
-		return errFound
-	})
-	at := secondBefore(end)
-	if err == nil && point.Time.Before(at) {
-		at = point.Time.Truncate(time.Second)
-	}
-	if err != nil && !errors.Is(err, errFound) || at.Before(base.TakenBy) || at.Before(l.last.TakenAt) {
-		return time.Time{}
-	}
-	return at
 }

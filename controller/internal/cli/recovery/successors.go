@@ -17,88 +17,142 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 )
 
-// moveJobPrefix begins the names of the RestoreJobs that write a control plane's data below the prefix of its successor.
-const moveJobPrefix = jobPrefix + "move-"
+// observeSuccessor notes whether an existing control plane is a successor: it was created again, and Kamaji has given
+// it another schema. Names are reused, so a successor gets its predecessor's data only if the user names it.
+func (s *session) observeSuccessor(t *tenant, cp *controlPlane, live *unstructured.Unstructured) {
+	if !cp.exists || cp.survived {
+		return
+	}
+	reportedSchema, _, _ := unstructured.NestedString(live.Object, "status", "storage", "setup", "schema")
+	requestedSchema, _, _ := unstructured.NestedString(live.Object, "spec", "dataStoreSchema")
+	hasPreviousSchema := cmp.Or(reportedSchema, requestedSchema) == cp.listed.DataStoreSchema
+	if hasPreviousSchema || t.dataWasMoved(cp, live.GetCreationTimestamp()) {
+		return
+	}
 
-// observeSuccessor notes a control plane that was created again, and to which Kamaji has given another prefix. Names are reused, so it
-// gets the data only if the user names it.
-func (s *session) observeSuccessor(t *tenant, p *controlPlane, live *unstructured.Unstructured) {
-	schema, _, _ := unstructured.NestedString(live.Object, "status", "storage", "setup", "schema")
-	wanted, _, _ := unstructured.NestedString(live.Object, "spec", "dataStoreSchema")
-	included := s.restore.Names(restoreflags.IncludeControlPlanes)
-	named := slices.Contains(included, p.name.String()) || !s.all && slices.Contains(included, p.name.Name)
+	included := s.includesControlPlane(cp)
 	switch {
-	case !p.exists || p.survived || cmp.Or(schema, wanted) == p.listed.DataStoreSchema || t.hasMoved(p, live.GetCreationTimestamp()):
-	case schema == "" && named:
-		p.withoutData = "Kamaji has not reported its key prefix yet"
-	case schema == "":
-		t.warnf("Kamaji has not reported the key prefix of control plane %s yet. Run this command again once it has", p.name)
-	case p.listed.HalfRestored:
-		p.withoutData = "it has a new key prefix, and is half restored in this snapshot"
-	case !named:
-		p.withoutData = "it has a new key prefix. To replace its data with its predecessor's, Secrets included, add " + p.includeFlag()
+	case reportedSchema == "" && included:
+		cp.whyNoData = "Kamaji has not reported its key prefix yet"
+	case reportedSchema == "":
+		t.warnf("Kamaji has not reported the key prefix of control plane %s yet. Run this command again once it has",
+			cp.name)
+	case cp.listed.HalfRestored:
+		cp.whyNoData = "it has a new key prefix, and is half restored in this snapshot"
+	case !included:
+		cp.whyNoData = "it has a new key prefix. To replace its data with its predecessor's, Secrets included, add " +
+			cp.includeFlag()
 	default:
-		p.successor = live.GetUID()
+		cp.successorUID = live.GetUID()
 	}
 }
 
-func (p *controlPlane) includeFlag() string { return "--include-control-planes=" + p.name.String() }
-
-// hasMoved reports whether any RestoreJob has given a successor its data since the etcd was recovered. The job may have been deleted.
-func (t *tenant) hasMoved(p *controlPlane, created metav1.Time) bool {
-	return t.restored && slices.ContainsFunc(clusterspec.History(t.cluster), func(e clusterspec.HistoryEntry) bool {
-		return e.FromPrefix == "/"+p.listed.DataStoreSchema+"/" && !e.At.Before(&created) && !e.At.Before(&t.job.CreationTimestamp)
-	})
+// includesControlPlane reports whether --include-control-planes names a control plane. With -A, the name must have the
+// namespace.
+func (s *session) includesControlPlane(cp *controlPlane) bool {
+	names := s.restoreOptions.Names(restoreflags.IncludeControlPlanes)
+	if slices.Contains(names, cp.name.String()) {
+		return true
+	}
+	return !s.allNamespaces && slices.Contains(names, cp.name.Name)
 }
 
-// moveKeys restores the recovered state of each successor below its new prefix. One that fails does not hold up the others.
-func (s *session) moveKeys(ctx context.Context, t *tenant) error {
-	for _, p := range t.controlPlanes {
-		if p.successor == "" {
+// includeFlag returns the flag that lets the control plane's successor get the data.
+func (cp *controlPlane) includeFlag() string {
+	return "--include-control-planes=" + cp.name.String()
+}
+
+// dataWasMoved reports whether any RestoreJob has given a successor its data since the etcd was recovered. It reads the
+// cluster's history of restores, because that job may have been deleted.
+func (t *tenant) dataWasMoved(cp *controlPlane, successorCreated metav1.Time) bool {
+	if !t.restored {
+		return false
+	}
+	previousPrefix := "/" + cp.listed.DataStoreSchema + "/"
+	for _, entry := range clusterspec.History(t.cluster) {
+		if entry.FromPrefix != previousPrefix {
 			continue
 		}
-		job, err := s.moveJob(ctx, t, p)
-		if job != nil && err == nil {
-			err = s.followJob(ctx, t, job)
+		sinceSuccessorExists := !entry.At.Before(&successorCreated)
+		sinceRecovery := !entry.At.Before(&t.job.CreationTimestamp)
+		if sinceSuccessorExists && sinceRecovery {
+			return true
 		}
-		if err != nil {
-			p.withoutData = command.Explain(err)
+	}
+	return false
+}
+
+// moveDataToSuccessors restores the recovered state of each successor below its new prefix. A successor that fails does
+// not hold up the others.
+func (s *session) moveDataToSuccessors(ctx context.Context, t *tenant) error {
+	for _, cp := range t.controlPlanes {
+		if cp.successorUID == "" {
 			continue
 		}
-		s.say(t, "the previous keys of %s remain below /%s/. Once it works, delete them with etcdctl", p.name, p.listed.DataStoreSchema)
+		if err := s.moveData(ctx, t, cp); err != nil {
+			cp.whyNoData = command.Explain(err)
+			continue
+		}
+		s.reportf(t, "the previous keys of %s remain below /%s/. Once it works, delete them with etcdctl",
+			cp.name, cp.listed.DataStoreSchema)
 	}
 	return ctx.Err()
 }
 
-// moveJob returns the running job of a successor, or a new one. It returns nil if one has succeeded since the etcd was recovered.
-func (s *session) moveJob(ctx context.Context, t *tenant, p *controlPlane) (*backupsv1alpha1.RestoreJob, error) {
-	prefix := moveJobPrefix + digest(string(t.job.UID + p.successor))[:12] + "-"
+// moveData gives one successor its data. It goes through the attempts since the etcd was recovered, and skips those
+// that have failed. It then follows a running attempt or a new one, unless an attempt has already succeeded.
+func (s *session) moveData(ctx context.Context, t *tenant, cp *controlPlane) error {
+	prefix := successorJobPrefix(t.job.UID, cp.successorUID)
 	for attempt := 1; ; attempt++ {
-		job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: t.name.Namespace, Name: prefix + strconv.Itoa(attempt)}}
-		exists, err := s.exists(ctx, client.ObjectKeyFromObject(job), job)
-		switch state := kinds.StateOf(job); {
-		case err != nil, dataRestored(state):
-			return nil, err
-		case !exists:
-			return job, s.createMoveJob(ctx, t, p, job)
-		case !state.Ended:
-			return job, nil
+		job := &backupsv1alpha1.RestoreJob{
+			ObjectMeta: metav1.ObjectMeta{Namespace: t.name.Namespace, Name: prefix + strconv.Itoa(attempt)},
+		}
+		exists, err := s.getIfExists(ctx, client.ObjectKeyFromObject(job), job)
+		if err != nil {
+			return err
+		}
+		if !exists {
+			if err := s.createMoveJob(ctx, t, cp, job); err != nil {
+				return err
+			}
+			return s.followJob(ctx, t, job)
+		}
+
+		state := kinds.StateOf(job)
+		if dataRestored(state) {
+			return nil
+		}
+		if !state.Ended {
+			return s.followJob(ctx, t, job)
 		}
 	}
 }
 
-func (s *session) createMoveJob(ctx context.Context, t *tenant, p *controlPlane, job *backupsv1alpha1.RestoreJob) (err error) {
-	options := restoreflags.Options{restoreflags.ControlPlane: p.name.String(), restoreflags.FromPrefix: p.listed.DataStoreSchema}
-	options[restoreflags.IncludeControlPlanes] = p.name.String() // the base of a change log may not list its predecessor
-	for _, name := range []string{restoreflags.RecoveryRevision, "restoreTimeoutSeconds", "allowUnknownEncryptionKeys"} {
-		if value := cmp.Or(s.restore[name], restoreflags.Of(t.job)[name]); value != nil {
-			options[name] = value
+// createMoveJob fills in and creates a RestoreJob that already has its name. The job restores the same Backup and
+// revision as the job that recovered the etcd.
+func (s *session) createMoveJob(
+	ctx context.Context, t *tenant, cp *controlPlane, job *backupsv1alpha1.RestoreJob,
+) error {
+	jobOptions := restoreflags.Options{
+		restoreflags.ControlPlane: cp.name.String(),
+		restoreflags.FromPrefix:   cp.listed.DataStoreSchema,
+		// The control plane must be included by name, because the base of a change log may not list its predecessor.
+		restoreflags.IncludeControlPlanes: cp.name.String(),
+	}
+	recoveryOptions := restoreflags.Of(t.job)
+	inherited := []string{restoreflags.RecoveryRevision, "restoreTimeoutSeconds", "allowUnknownEncryptionKeys"}
+	for _, name := range inherited {
+		if value := cmp.Or(s.restoreOptions[name], recoveryOptions[name]); value != nil {
+			jobOptions[name] = value
 		}
 	}
-	job.Spec.BackupRef = t.job.Spec.BackupRef
-	if job.Spec.Options, err = options.Raw(); err != nil {
+	raw, err := jobOptions.Raw()
+	if err != nil {
 		return err
 	}
+	job.Spec.BackupRef = t.job.Spec.BackupRef
+	job.Spec.Options = raw
+
 	if err := s.storePrivateKey(ctx); err != nil {
 		return err
 	}

@@ -33,7 +33,7 @@ func TestASuccessorWithANewPrefixGetsItsDataOnceAndOnlyIfNamed(t *testing.T) {
 	require.Contains(t, f.run(command.ExitFailed, options{}, "recover\n").stderr.String(), "--include-control-planes=a/kube")
 	require.Empty(t, moves())
 	for range 2 {
-		f.run(0, options{restore: restoreflags.Options{restoreflags.IncludeControlPlanes: []string{"a/kube"}}}, "recover\n")
+		f.run(0, options{restoreOptions: restoreflags.Options{restoreflags.IncludeControlPlanes: []string{"a/kube"}}}, "recover\n")
 		require.Equal(t, []any{"old"}, moves())
 	}
 }

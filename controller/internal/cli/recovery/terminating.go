@@ -16,31 +16,45 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
-// errTerminating returns the refusal for a namespace that is being deleted. Kamaji removes its finalizers only after it has cleaned up in
-// etcd, so a namespace that has lost its etcd first never goes away.
+// errTerminating returns the refusal for a namespace that is being deleted. Kamaji removes its finalizers only after it
+// has cleaned up in etcd, so a namespace that has lost its etcd first never goes away. The error then has the commands
+// that remove those finalizers.
 func (s *session) errTerminating(ctx context.Context, t *tenant) error {
 	const deleting = "its namespace is being deleted"
-	ofKamaji := func(finalizer string) bool { return strings.HasPrefix(finalizer, "finalizer.kamaji.clastix.io") }
+	kindsWithFinalizers := []schema.GroupVersionKind{
+		kamajiv1alpha1.GroupVersion.WithKind("TenantControlPlane"),
+		corev1.SchemeGroupVersion.WithKind("Secret"),
+	}
+
 	var finalizers, commands []string
-	for _, kind := range []schema.GroupVersionKind{
-		kamajiv1alpha1.GroupVersion.WithKind("TenantControlPlane"), corev1.SchemeGroupVersion.WithKind("Secret"),
-	} {
+	for _, kind := range kindsWithFinalizers {
 		list := apis.MetadataList(kind)
-		if err := s.client.List(ctx, list, client.InNamespace(t.name.Namespace)); err != nil && !meta.IsNoMatchError(err) {
+		err := s.client.List(ctx, list, client.InNamespace(t.name.Namespace))
+		if err != nil && !meta.IsNoMatchError(err) {
 			return fmt.Errorf("%s, and what it waits for cannot be read: %w", deleting, err)
 		}
+
 		for i := range list.Items {
-			if o := &list.Items[i]; slices.ContainsFunc(o.Finalizers, ofKamaji) {
-				finalizers = append(finalizers, o.Finalizers...)
-				commands = append(commands,
-					s.hints(t).Kubectl("patch", strings.ToLower(kind.Kind), o.Name, "--type=merge", "-p", `{"metadata":{"finalizers":null}}`))
+			object := &list.Items[i]
+			if !slices.ContainsFunc(object.Finalizers, isKamajiFinalizer) {
+				continue
 			}
+			finalizers = append(finalizers, object.Finalizers...)
+			commands = append(commands, s.hints(t).Kubectl("patch", strings.ToLower(kind.Kind), object.Name,
+				"--type=merge", "-p", `{"metadata":{"finalizers":null}}`))
 		}
 	}
 	if len(commands) == 0 {
 		return errors.New(deleting + ": wait until it is gone")
 	}
+
 	slices.Sort(finalizers)
-	return fmt.Errorf("%s, and waits for the finalizers %s. Kamaji cannot remove its own once the etcd is gone. Remove them with: %s",
-		deleting, strings.Join(slices.Compact(finalizers), ", "), strings.Join(commands, " && "))
+	finalizers = slices.Compact(finalizers)
+	return fmt.Errorf("%s, and waits for the finalizers %s. "+
+		"Kamaji cannot remove its own once the etcd is gone. Remove them with: %s",
+		deleting, strings.Join(finalizers, ", "), strings.Join(commands, " && "))
+}
+
+func isKamajiFinalizer(finalizer string) bool {
+	return strings.HasPrefix(finalizer, "finalizer.kamaji.clastix.io")
 }

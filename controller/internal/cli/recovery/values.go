@@ -11,88 +11,163 @@ import (
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 )
 
-// valuesFor returns the values to install an etcd with. It refuses the one value that reaches beyond the namespace: DataStores are
-// cluster-scoped, and one with another tenant's name would receive that tenant's control planes. Another name than the namespace is
-// accepted only if a mirror shows that it pointed at this etcd.
+// valuesFor returns the chart values to install an etcd with: the stored values, plus the sizes that an autoscaler has
+// raised.
 func (s *session) valuesFor(t *tenant, stored []byte) (map[string]any, error) {
 	var values map[string]any
-	if len(stored) > 0 && utiljson.Unmarshal(stored, &values) != nil {
-		return nil, errors.New("its stored values are not a map: install it yourself")
+	if len(stored) > 0 {
+		if err := utiljson.Unmarshal(stored, &values); err != nil {
+			return nil, errors.New("its stored values are not a map: install it yourself")
+		}
 	}
-	name := ""
-	if value, _, _ := unstructured.NestedFieldNoCopy(values, "dataStore", "name"); value != nil {
-		name = fmt.Sprint(value) // the chart turns a number into a name
+	if err := s.checkDataStoreName(t, values); err != nil {
+		return nil, err
 	}
-	used := func(p *controlPlane) bool { return slices.Equal(p.dataStores, []string{name}) }
-	if name != "" && name != t.name.Namespace && (!s.trusted() || !slices.ContainsFunc(t.controlPlanes, used)) {
-		return nil, fmt.Errorf("its stored values name the DataStore %q, which may be another tenant's: "+
-			"review them with --dry-run --show-secrets, and install it yourself", name)
-	}
-	keepGrowth(values, t.clusterSpec)
+	keepAutoscaledSizes(values, t.clusterSpec)
 	return values, nil
 }
 
-// autoscaled are the values that the data must fit into, with the section of an autoscaler that owns them, and their fields in the
-// EtcdCluster's spec.
-var autoscaled = []struct {
-	section      string
-	value, field []string
-}{
-	{"storage", []string{"size"}, []string{"storage", "size"}},
-	{"storage", []string{"quotaBackendBytes"}, []string{"options", "quotaBackendBytes"}},
-	{"compute", []string{"resources", "memory"}, []string{"resources", "limits", "memory"}},
+// checkDataStoreName checks the one value that reaches beyond the namespace. DataStores are cluster-scoped, and a
+// DataStore with another tenant's name would receive that tenant's control planes. So any other name than the
+// namespace's is accepted only if a trusted source shows that a control plane of this etcd used that DataStore alone.
+func (s *session) checkDataStoreName(t *tenant, values map[string]any) error {
+	value, _, _ := unstructured.NestedFieldNoCopy(values, "dataStore", "name")
+	if value == nil {
+		return nil
+	}
+	// The value need not be a string, because the chart turns a number into a name too.
+	name := fmt.Sprint(value)
+	if name == "" || name == t.name.Namespace {
+		return nil
+	}
+
+	usesOnlyIt := func(cp *controlPlane) bool { return slices.Equal(cp.dataStores, []string{name}) }
+	if s.sourceTrusted() && slices.ContainsFunc(t.controlPlanes, usesOnlyIt) {
+		return nil
+	}
+	return fmt.Errorf("its stored values name the DataStore %q, which may be another tenant's: "+
+		"review them with --dry-run --show-secrets, and install it yourself", name)
 }
 
-// keepGrowth takes what an autoscaler has raised from the cluster's spec. The release has only the first sizes, which the snapshot may
-// not fit into.
-func keepGrowth(values map[string]any, clusterSpec string) {
-	var spec map[string]any
-	enabled, _, _ := unstructured.NestedBool(values, "autoscaling", "enabled")
-	if !enabled || utiljson.Unmarshal([]byte(clusterSpec), &spec) != nil {
+// sizeSetting is a chart value that the data must fit into.
+type sizeSetting struct {
+	// autoscaler is the section below the value "autoscaling" that can raise the setting.
+	autoscaler string
+	// valuePath is the setting's path in the chart's values, and specPath its path in the EtcdCluster's spec.
+	valuePath []string
+	specPath  []string
+}
+
+var sizeSettings = []sizeSetting{
+	{
+		autoscaler: "storage",
+		valuePath:  []string{"size"},
+		specPath:   []string{"storage", "size"},
+	},
+	{
+		autoscaler: "storage",
+		valuePath:  []string{"quotaBackendBytes"},
+		specPath:   []string{"options", "quotaBackendBytes"},
+	},
+	{
+		autoscaler: "compute",
+		valuePath:  []string{"resources", "memory"},
+		specPath:   []string{"resources", "limits", "memory"},
+	},
+}
+
+// describe formats the setting with a quantity, as in "size: 8Gi".
+func (s sizeSetting) describe(quantity resource.Quantity) string {
+	return strings.Join(s.valuePath, ".") + ": " + quantity.String()
+}
+
+// keepAutoscaledSizes copies the sizes that an autoscaler may have raised from the lost cluster's spec into the values.
+// The release has only the initial sizes, which the snapshot may not fit into.
+func keepAutoscaledSizes(values map[string]any, clusterSpec string) {
+	autoscaling, _, _ := unstructured.NestedBool(values, "autoscaling", "enabled")
+	if !autoscaling {
 		return
 	}
-	for _, a := range autoscaled {
-		on, set, _ := unstructured.NestedBool(values, "autoscaling", a.section, "enabled")
-		if grown, found, _ := unstructured.NestedFieldNoCopy(spec, a.field...); found && (on || !set) {
-			_ = unstructured.SetNestedField(values, fmt.Sprint(grown), a.value...) // the chart refuses a parent that is not a map
-		}
-	}
-}
-
-// shortfall returns the values of the lost etcd that a cluster has less of, as "size: 8Gi (now 4Gi)". For nil, it returns all of them.
-func shortfall(clusterSpec string, cluster *unstructured.Unstructured) (values []string) {
 	var spec map[string]any
-	_ = utiljson.Unmarshal([]byte(clusterSpec), &spec) // a snapshot without one has no values
-	for _, a := range autoscaled {
-		before, found := quantityAt(spec, a.field)
-		value := strings.Join(a.value, ".") + ": " + before.String()
-		if found && cluster == nil {
-			values = append(values, value)
-		} else if found {
-			if now, set := quantityAt(cluster.Object, append([]string{"spec"}, a.field...)); set && now.Cmp(before) < 0 {
-				values = append(values, value+" (now "+now.String()+")")
-			}
+	if err := utiljson.Unmarshal([]byte(clusterSpec), &spec); err != nil {
+		return
+	}
+
+	for _, setting := range sizeSettings {
+		enabled, isSet, _ := unstructured.NestedBool(values, "autoscaling", setting.autoscaler, "enabled")
+		switchedOff := isSet && !enabled
+		if switchedOff {
+			continue
+		}
+		if size, found, _ := unstructured.NestedFieldNoCopy(spec, setting.specPath...); found {
+			// This fails only if a parent is not a map. The chart refuses such values anyway.
+			_ = unstructured.SetNestedField(values, fmt.Sprint(size), setting.valuePath...)
 		}
 	}
-	return values
 }
 
-func quantityAt(object map[string]any, field []string) (resource.Quantity, bool) {
-	value, found, _ := unstructured.NestedFieldNoCopy(object, field...)
-	q, err := resource.ParseQuantity(fmt.Sprint(value))
-	return q, found && err == nil
+// decodeClusterSpec decodes the spec that a snapshot records. A snapshot without a spec gives a map without fields.
+func decodeClusterSpec(clusterSpec string) map[string]any {
+	var spec map[string]any
+	_ = utiljson.Unmarshal([]byte(clusterSpec), &spec)
+	return spec
 }
 
-// warnIfSmaller warns of an etcd that was installed again with default values, as Cozystack does. A restore keeps its spec.
+// lostSizes returns the sizes that the lost etcd had, each as in "size: 8Gi".
+func lostSizes(clusterSpec string) []string {
+	spec := decodeClusterSpec(clusterSpec)
+	var sizes []string
+	for _, setting := range sizeSettings {
+		if before, found := quantityAt(spec, setting.specPath); found {
+			sizes = append(sizes, setting.describe(before))
+		}
+	}
+	return sizes
+}
+
+// reducedSizes returns those sizes of the lost etcd that a cluster has less of, each as in "size: 8Gi (now 4Gi)".
+func reducedSizes(clusterSpec string, cluster *unstructured.Unstructured) []string {
+	spec := decodeClusterSpec(clusterSpec)
+	var sizes []string
+	for _, setting := range sizeSettings {
+		before, wasSet := quantityAt(spec, setting.specPath)
+		now, isSet := quantityAt(cluster.Object, append([]string{"spec"}, setting.specPath...))
+		if !wasSet || !isSet {
+			continue
+		}
+		if now.Cmp(before) < 0 {
+			sizes = append(sizes, setting.describe(before)+" (now "+now.String()+")")
+		}
+	}
+	return sizes
+}
+
+// quantityAt returns the quantity in a field, and whether the field has a valid one.
+func quantityAt(object map[string]any, fieldPath []string) (resource.Quantity, bool) {
+	value, found, _ := unstructured.NestedFieldNoCopy(object, fieldPath...)
+	if !found {
+		return resource.Quantity{}, false
+	}
+	quantity, err := resource.ParseQuantity(fmt.Sprint(value))
+	return quantity, err == nil
+}
+
+// warnIfSmaller warns if the installed etcd is smaller than the lost one, as it is after Cozystack has installed it
+// again with default values. A restore keeps the installed spec.
 func (t *tenant) warnIfSmaller() {
-	less := shortfall(t.clusterSpec, t.cluster)
-	if t.cluster == nil || len(less) == 0 {
+	if t.cluster == nil {
 		return
 	}
-	where := "those values"
-	if t.ofCozystack() {
-		where = "size and resources.memory in its Etcd application"
+	reduced := reducedSizes(t.clusterSpec, t.cluster)
+	if len(reduced) == 0 {
+		return
 	}
-	t.warnf("it is installed smaller than the lost etcd, which had %s. The restore does not change that, so the data may not fit, "+
-		"or the members may run out of memory. Raise %s first", strings.Join(less, ", "), where)
+
+	whatToRaise := "those values"
+	if t.ofCozystack() {
+		whatToRaise = "size and resources.memory in its Etcd application"
+	}
+	t.warnf("it is installed smaller than the lost etcd, which had %s. "+
+		"The restore does not change that, so the data may not fit, or the members may run out of memory. "+
+		"Raise %s first", strings.Join(reduced, ", "), whatToRaise)
 }

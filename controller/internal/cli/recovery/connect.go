@@ -1,0 +1,185 @@
+package recovery
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"strings"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/check"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/status"
+)
+
+// connect opens the cluster and the source, and checks what all etcds need. It changes nothing.
+func connect(ctx context.Context, env *command.Env, o *options) (*session, error) {
+	c, err := env.Client()
+	if err != nil {
+		return nil, err
+	}
+	s := &session{Env: env, options: o, client: c}
+	s.countKeys = func(ctx context.Context, etcd client.ObjectKey) (int64, error) {
+		return status.CountKeys(ctx, env, c, etcd)
+	}
+
+	if err := s.loadStagingCredentials(ctx); err != nil {
+		return nil, err
+	}
+	if err := s.openSource(ctx); err != nil {
+		return nil, err
+	}
+	if err := s.source.CheckShareable(s.stagingCredentials); err != nil {
+		return nil, command.Errorf(command.ExitUsage, "--credentials: %w", err)
+	}
+	if o.rehearse {
+		if err := s.prepareRehearsal(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if err := s.loadLogKeys(ctx); err != nil {
+		return nil, err
+	}
+	return s, check.RestoreDriver(ctx, c, &backupsv1alpha1.Backup{}, env.Now())
+}
+
+// loadStagingCredentials reads the Secret that --credentials names, if that flag is set.
+func (s *session) loadStagingCredentials(ctx context.Context) error {
+	if s.credentials == "" {
+		return nil
+	}
+	namespace, name, _ := strings.Cut(s.credentials, "/")
+	if !backupsv1alpha1.PossibleName(namespace) || !backupsv1alpha1.PossibleName(name) {
+		return command.Errorf(command.ExitUsage, "--credentials does not name a Secret: write NAMESPACE/NAME")
+	}
+
+	creds, err := importer.SecretCredentials(ctx, s.client, client.ObjectKey{Namespace: namespace, Name: name})
+	if err != nil {
+		return err
+	}
+	s.stagingCredentials = creds
+	return nil
+}
+
+// openSource opens the mirror or the bucket. A mirror has its own credentials but needs a class, and a bucket has a
+// class but needs credentials.
+func (s *session) openSource(ctx context.Context) error {
+	var creds importer.Credentials
+	var err error
+	if s.fromMirror() {
+		s.Class, err = s.classForMirror(ctx)
+	} else {
+		creds, err = s.bucketCredentials()
+	}
+	if err != nil {
+		return err
+	}
+
+	s.source, err = s.Open(ctx, s.client, *s.Flags.Namespace, creds)
+	if err != nil {
+		return err
+	}
+	s.staging = s.source.Destinations
+
+	if s.fromMirror() {
+		return s.checkMirror(s.source.Mirror.CheckSeparate(ctx))
+	}
+	return nil
+}
+
+// bucketCredentials returns the credentials with which the bucket of --class is read: those in the environment, or
+// else those of --credentials. In a rehearsal, --credentials is for another bucket.
+func (s *session) bucketCredentials() (importer.Credentials, error) {
+	creds, err := importer.EnvironmentCredentials()
+	if err == nil {
+		return creds, nil
+	}
+	if s.credentials != "" && !s.rehearse {
+		return s.stagingCredentials, nil
+	}
+	return creds, command.Errorf(command.ExitUsage, "%w. The bucket of BackupClass %q is read with it", err, s.Class)
+}
+
+// classForMirror returns the BackupClass whose store stages the restores from a mirror. If no flag names one, that is
+// the only BackupClass for etcds.
+func (s *session) classForMirror(ctx context.Context) (string, error) {
+	if s.rehearse {
+		return s.stagingClass, nil
+	}
+	if s.Class != "" {
+		return s.Class, nil
+	}
+
+	var names []string
+	err := command.Each(ctx, s.client, &backupsv1alpha1.BackupClassList{}, func(class *backupsv1alpha1.BackupClass) {
+		if coversEtcds(class) {
+			names = append(names, class.Name)
+		}
+	})
+	if err != nil {
+		return "", fmt.Errorf("list BackupClasses: %w", err)
+	}
+	if len(names) == 0 {
+		return "", command.Errorf(command.ExitNotFound, "no BackupClass covers etcds. "+
+			"A restore stages its snapshot in the store of one: apply a BackupClass and its strategy first")
+	}
+	if len(names) > 1 {
+		return "", command.Errorf(command.ExitUsage, "several BackupClasses cover etcds: %s. "+
+			"Select the one whose store stages the restores with --class", strings.Join(names, ", "))
+	}
+	return names[0], nil
+}
+
+func coversEtcds(class *backupsv1alpha1.BackupClass) bool {
+	for _, entry := range class.Spec.Strategies {
+		if backupstrategy.IsEtcdStrategy(entry.StrategyRef) {
+			return true
+		}
+	}
+	return false
+}
+
+// checkMirror acts on the result of the mirror's CheckSeparate. A mirror in the bucket of a BackupClass is still read.
+// But tenants can write it, so it is trusted no more than that bucket.
+func (s *session) checkMirror(separateErr error) error {
+	s.mirrorInClassBucket = fault.ClassOf(separateErr) == fault.Terminal
+	if !s.mirrorInClassBucket {
+		return separateErr
+	}
+	if s.apply {
+		return command.Errorf(command.ExitFailed,
+			"%w. Until then, leave out --apply, and review the printed manifests", separateErr)
+	}
+	return nil
+}
+
+// loadLogKeys collects the public keys that may have signed a change log. None of them comes from a store that tenants
+// can write.
+func (s *session) loadLogKeys(ctx context.Context) error {
+	if s.target.IsZero() {
+		return nil
+	}
+
+	var stored changelog.Keys
+	var err error
+	if s.fromMirror() {
+		stored, err = s.source.Mirror.SigningKeys(ctx)
+	} else {
+		stored, err = logstate.TrustedKeys(ctx, s.client, s.ControllerNamespace)
+	}
+	if err != nil {
+		return s.Explain(err)
+	}
+
+	s.logKeys = changelog.Keys{}
+	maps.Copy(s.logKeys, stored)
+	maps.Copy(s.logKeys, s.signingKeys)
+	return nil
+}

@@ -1,0 +1,81 @@
+package recovery
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
+)
+
+// The name of a RestoreJob says what it restores. That is how a later run finds out what an earlier run chose:
+//
+//	recover-<etcd><snapshot>-<attempt>           restores a snapshot alone
+//	recover-<etcd><snapshot>-<target>-<attempt>  also uses the change log
+//	recover-move-<successor>-<attempt>           gives a successor its data
+//
+// Each part but the attempt's number is a short digest.
+const (
+	// jobPrefix begins the name of every RestoreJob that the command creates.
+	jobPrefix = "recover-"
+	// moveJobPrefix begins the names of the RestoreJobs that write a control plane's data below the prefix of its
+	// successor.
+	moveJobPrefix = jobPrefix + "move-"
+)
+
+// These are the lengths of the digests in names. A run finds the objects of an earlier run only if they stay the same.
+const (
+	etcdDigestLength      = 4
+	snapshotDigestLength  = 8
+	targetDigestLength    = 4
+	successorDigestLength = 12
+	bucketDigestLength    = 8
+)
+
+// etcdJobPrefix begins the names of all jobs that recover an etcd.
+func etcdJobPrefix(application string) string {
+	return jobPrefix + shortDigest(application, etcdDigestLength)
+}
+
+// snapshotJobPrefix begins the names of all jobs that start from a snapshot, whatever their target.
+func snapshotJobPrefix(snapshot *importer.Item) string {
+	return etcdJobPrefix(snapshot.Application) + shortDigest(snapshot.Key, snapshotDigestLength) + "-"
+}
+
+// targetJobPrefix begins the names of the jobs for a snapshot and a value of --to. The name depends on the text of that
+// value, and not on the time that it means. So a repeated run with "10m ago" keeps the restore of the first run.
+func targetJobPrefix(snapshot *importer.Item, to string) string {
+	if to == toSnapshot {
+		return snapshotJobPrefix(snapshot)
+	}
+	return snapshotJobPrefix(snapshot) + shortDigest(to, targetDigestLength) + "-"
+}
+
+// successorJobPrefix begins the names of the jobs that give a successor the data that one RestoreJob has recovered.
+func successorJobPrefix(recoveryJob, successor types.UID) string {
+	return moveJobPrefix + shortDigest(string(recoveryJob+successor), successorDigestLength) + "-"
+}
+
+// alternativeBackupName is the name for an imported Backup whose own name is taken.
+func alternativeBackupName(snapshot *importer.Item) string {
+	return snapshotJobPrefix(snapshot) + shortDigest(snapshot.Object().Bucket, bucketDigestLength)
+}
+
+// jobMatchesFlags reports whether an earlier run's job does what the flags ask for now. Without --to and --backup, the
+// flags accept any target that starts from the snapshot.
+func jobMatchesFlags(jobName string, snapshot *importer.Item, to string, backupNamed bool) bool {
+	if to == "" && !backupNamed {
+		return strings.HasPrefix(jobName, snapshotJobPrefix(snapshot))
+	}
+	withoutAttempt := strings.TrimRight(jobName, "0123456789")
+	return withoutAttempt == targetJobPrefix(snapshot, cmp.Or(to, toSnapshot))
+}
+
+// shortDigest returns the first hexadecimal digits of a string's SHA-256.
+func shortDigest(s string, length int) string {
+	sum := sha256.Sum256([]byte(s))
+	return hex.EncodeToString(sum[:])[:length]
+}

@@ -1,0 +1,222 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
+)
+
+// loss is a control plane that was deleted before the recovered state. Kamaji has deleted its data with it.
+type loss struct {
+	// controlPlane is its namespace/name. If no snapshot lists it, this is a phrase that names its schema.
+	controlPlane string
+	// recreated means that the recovered state has a new control plane of the same name.
+	recreated bool
+	// lastSnapshot is the control plane's newest good snapshot.
+	lastSnapshot *importer.Item
+	// deletedAt is the time of the deletion. It is set only if that is in the recovered part of the change log.
+	deletedAt time.Time
+	// lastIntact is the last moment before the deletion. It is set only if the change log is known to reach it.
+	lastIntact time.Time
+}
+
+// seenInLog reports whether the deletion is in the recovered part of the change log.
+func (l loss) seenInLog() bool {
+	return !l.deletedAt.IsZero()
+}
+
+// losses returns the control planes that were deleted before the recovered state. The snapshots are those up to that
+// state, newest first.
+func (t *tenant) losses(snapshots []*importer.Item) []loss {
+	var losses []loss
+	lostInSnapshots := chooseGoodState(snapshots).Lost
+
+	// First come the control planes of the restored snapshot that the change log deletes.
+	for _, cp := range t.snapshot.ControlPlanes {
+		deletedAt := t.changeOf(cp.DataStoreSchema).deleted
+		if deletedAt.IsZero() || cp.Deleting {
+			continue
+		}
+		l := loss{controlPlane: nameOf(cp).String(), lastSnapshot: t.snapshot, deletedAt: deletedAt}
+
+		// A later snapshot may show the same deletion, which must not be reported twice.
+		if i := indexOfLost(lostInSnapshots, cp); i >= 0 {
+			l.recreated = lostInSnapshots[i].Recreated
+			lostInSnapshots = slices.Delete(lostInSnapshots, i, i+1)
+		}
+		losses = append(losses, l)
+	}
+
+	// Then come the deletions that only the snapshots show.
+	for _, lost := range lostInSnapshots {
+		losses = append(losses, loss{
+			controlPlane: lost.ControlPlane,
+			recreated:    lost.Recreated,
+			lastSnapshot: snapshotOfState(snapshots, lost.Last),
+		})
+	}
+	return append(losses, t.unlistedLosses(losses)...)
+}
+
+// indexOfLost returns the index of a control plane among the lost ones, or -1. It compares the UID too, because a
+// predecessor of the same name may also have been lost.
+func indexOfLost(lost []goodstate.Loss, cp backupstrategy.ManifestControlPlane) int {
+	name := nameOf(cp).String()
+	return slices.IndexFunc(lost, func(l goodstate.Loss) bool {
+		return l.ControlPlane == name && l.Last.ControlPlanes[name] == cp.UID
+	})
+}
+
+// unlistedLosses returns the control planes that the change log both creates and deletes, so that its base does not
+// list them. It leaves out those that are already known from a later snapshot.
+func (t *tenant) unlistedLosses(known []loss) []loss {
+	if t.position == nil {
+		return nil
+	}
+
+	knownSchemas := map[string]bool{}
+	for _, cp := range t.snapshot.ControlPlanes {
+		knownSchemas[cp.DataStoreSchema] = true
+	}
+	for _, l := range known {
+		if l.lastSnapshot.TakenAt.After(t.snapshot.TakenAt) {
+			knownSchemas[l.schema()] = true
+		}
+	}
+
+	var losses []loss
+	for _, schema := range slices.Sorted(maps.Keys(t.position.changes)) {
+		deletedAt := t.position.changes[schema].deleted
+		if deletedAt.IsZero() || knownSchemas[schema] {
+			continue
+		}
+		losses = append(losses, loss{
+			controlPlane: fmt.Sprintf("with the schema %.80q", schema),
+			lastSnapshot: t.snapshot,
+			deletedAt:    deletedAt,
+		})
+	}
+	return losses
+}
+
+// describe says when the control plane was deleted, and which flag gets it back.
+func (l loss) describe() string {
+	when := fmt.Sprintf("or moved after Backup %s of %s", l.lastSnapshot.Backup, moment.Format(l.lastSnapshot.TakenAt))
+	if l.seenInLog() {
+		when = "at " + formatSecond(l.deletedAt)
+	}
+	remedy := "--backup " + l.lastSnapshot.Backup
+	if !l.lastIntact.IsZero() {
+		remedy = "--to " + moment.Format(l.lastIntact)
+	}
+
+	if l.recreated {
+		return fmt.Sprintf("control plane %s was deleted %s, and this state has a new one of that name. "+
+			"To get the previous one back, use %s", l.controlPlane, when, remedy)
+	}
+	return fmt.Sprintf("control plane %s was deleted %s, so this state lacks its data. To get that back, use %s",
+		l.controlPlane, when, remedy)
+}
+
+// schema returns the control plane's schema according to its last snapshot, or "".
+func (l loss) schema() string {
+	for _, cp := range l.lastSnapshot.ControlPlanes {
+		if nameOf(cp).String() == l.controlPlane {
+			return cp.DataStoreSchema
+		}
+	}
+	return ""
+}
+
+// laterSnapshots returns the snapshots after the control plane's last good one. Both lists are sorted newest first.
+func (l loss) laterSnapshots(snapshots []*importer.Item) []*importer.Item {
+	return snapshots[:slices.Index(snapshots, l.lastSnapshot)]
+}
+
+// missingSince returns the time of the first usable snapshot that lacks the control plane, or zero.
+func (l loss) missingSince(snapshots []*importer.Item) time.Time {
+	for _, snapshot := range slices.Backward(l.laterSnapshots(snapshots)) {
+		if snapshot.Usable() {
+			return snapshot.TakenAt
+		}
+	}
+	return time.Time{}
+}
+
+// wasHalfRestored reports whether the control plane is half restored in a snapshot after its last good one. The moment
+// before its deletion is then no state to go back to.
+func (l loss) wasHalfRestored(snapshots []*importer.Item) bool {
+	for _, snapshot := range l.laterSnapshots(snapshots) {
+		if slices.Contains(snapshot.State().HalfRestored, l.controlPlane) {
+			return true
+		}
+	}
+	return false
+}
+
+// secondBefore returns a whole second that is at least one second before a time.
+func secondBefore(at time.Time) time.Time {
+	return at.Add(-time.Second).Truncate(time.Second)
+}
+
+// momentBefore returns a time for --to that is just before an event in the log. It is zero if the event came so soon
+// after the base that the log does not reach such a time.
+func (p *position) momentBefore(event time.Time) time.Time {
+	before := secondBefore(event)
+	if before.Before(p.base.TakenBy) {
+		return time.Time{}
+	}
+	return before
+}
+
+// errStopReading ends the reading of a change log early. It is not a failure.
+var errStopReading = errors.New("found")
+
+// searchLastIntact reads the log after a control plane's last snapshot, to find the last moment before its deletion.
+// The result is zero if the log cannot be read, or does not reach beyond that snapshot.
+func (s *session) searchLastIntact(ctx context.Context, t *tenant, l loss, snapshots []*importer.Item) time.Time {
+	latest := changelog.Target{Latest: true}
+	base, err := s.findBase(ctx, t, l.lastSnapshot, latest)
+	if err != nil {
+		return time.Time{}
+	}
+
+	// The control plane is known to be gone at the time goneBy. The log may show an earlier time.
+	goneBy := l.missingSince(snapshots)
+	schema := l.schema()
+	changes := changesBySchema{}
+	logEnd, err := s.readRevisions(ctx, base, nil, latest, func(revision changelog.Revision) error {
+		changes.addRevision(revision)
+		if !revision.Received.Before(goneBy) {
+			return errStopReading
+		}
+		if changes[schema].deleted.After(l.lastSnapshot.TakenAt) {
+			goneBy = revision.Received
+			return errStopReading
+		}
+		return nil
+	})
+	stopped := errors.Is(err, errStopReading)
+	if err != nil && !stopped {
+		return time.Time{}
+	}
+
+	lastIntact := secondBefore(goneBy)
+	logEndsEarlier := !stopped && logEnd.Time.Before(lastIntact)
+	if logEndsEarlier {
+		lastIntact = logEnd.Time.Truncate(time.Second)
+	}
+	if lastIntact.Before(base.record.TakenBy) || lastIntact.Before(l.lastSnapshot.TakenAt) {
+		return time.Time{}
+	}
+	return lastIntact
+}

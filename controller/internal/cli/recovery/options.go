@@ -1,0 +1,189 @@
+package recovery
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
+)
+
+// Values of --to, besides a time.
+const (
+	toLatest   = moment.Latest
+	toSnapshot = "snapshot"
+)
+
+const (
+	defaultParallel = 4
+	defaultTimeout  = 15 * time.Minute
+)
+
+// options are the command's flags. addFlags describes them.
+type options struct {
+	importer.Source
+
+	// These select the etcds and their snapshots.
+	allNamespaces bool
+	exclude       []string
+	lineages      []string
+	backup        string
+
+	to string
+	// target is the parsed value of --to. It is zero if no change log is to be used.
+	target changelog.Target
+
+	signingKeysFile string
+	// signingKeys are the public keys in that file.
+	signingKeys changelog.Keys
+
+	credentials  string
+	chart        string
+	chartVersion string
+
+	apply       bool
+	showSecrets bool
+	dryRun      bool
+	yes         bool
+	overwrite   bool
+
+	rehearse        bool
+	stagingClass    string
+	stagingEndpoint string
+
+	parallel int
+	timeout  time.Duration
+	// restoreOptions are passed on to the RestoreJobs.
+	restoreOptions restoreflags.Options
+}
+
+func (o *options) addFlags(f *pflag.FlagSet) {
+	f.BoolVarP(&o.allNamespaces, "all-namespaces", "A", false, "Recover every etcd that the source has")
+	f.StringSliceVar(&o.exclude, "exclude", nil,
+		"With -A: leave out these `namespaces`, such as those of deleted tenants")
+	f.StringSliceVar(&o.lineages, "lineage", nil,
+		"For etcds with several lineages: the `IDs` of those to recover, or \"newest\"")
+	f.StringVar(&o.backup, "backup", "", "With -n: recover the Backup with this `name` instead of the newest")
+	f.StringVar(&o.to, "to", "",
+		"The `time` to recover, \"latest\", or \"snapshot\" for no change log "+
+			"(default: latest; snapshot with --backup or without a log)")
+	f.StringVar(&o.signingKeysFile, "signing-keys", "",
+		"A PEM `file` with the public keys that signed the change logs. "+
+			"The controller trusts them from then on. A mirror has its own")
+	f.StringVar(&o.credentials, "credentials", "",
+		"A Secret, as `namespace/name`, with the S3 credentials of the store that stages restores. "+
+			"It is copied to namespaces that lack them")
+	f.StringVar(&o.chart, "chart", "", "The tenant `chart` for etcds that are not installed, as helm accepts it")
+	f.StringVar(&o.chartVersion, "chart-version", "", "The `version` of that chart (default: helm's choice)")
+	f.BoolVar(&o.apply, "apply", false,
+		"Create the control planes. Only from a mirror, and only in the tenant's own namespaces")
+	f.BoolVar(&o.showSecrets, "show-secrets", false, "Also print the values of releases, which may contain secrets")
+	f.BoolVar(&o.dryRun, "dry-run", false, "Only print the plan and the manifests")
+	f.BoolVarP(&o.yes, "yes", "y", false,
+		"Do not ask for confirmation. Etcds that have data are then refused, unless --overwrite is set")
+	f.BoolVar(&o.overwrite, "overwrite", false, "Replace the data of existing etcds without asking for each name")
+	f.BoolVar(&o.rehearse, "rehearse", false, "Never write to the source store. Needs --staging-class")
+	f.StringVar(&o.stagingClass, "staging-class", "",
+		"With --rehearse: the `name` of a BackupClass with another bucket")
+	f.StringVar(&o.stagingEndpoint, "staging-endpoint", "",
+		"With --rehearse: the `URL` to use instead of that class's endpoint")
+	f.IntVar(&o.parallel, "parallel", defaultParallel, "The `number` of etcds to recover at once")
+	f.DurationVar(&o.timeout, "timeout", defaultTimeout,
+		"Give up on an etcd that has not started this `duration` after its installation")
+}
+
+// fromMirror reports whether the source is a mirror, and not the bucket of a BackupClass.
+func (o *options) fromMirror() bool {
+	return o.Mirror != ""
+}
+
+// backupNamed reports whether the user has chosen the snapshot with --backup.
+func (o *options) backupNamed() bool {
+	return o.backup != ""
+}
+
+// usageProblem returns the first thing that is wrong with the flags, or "". The namespace is the value of -n.
+func (o *options) usageProblem(namespace string) string {
+	oneNamespace := namespace != ""
+	hasStagingFlag := o.stagingClass != "" || o.stagingEndpoint != ""
+	rehearsesFromMirror := o.rehearse && o.fromMirror()
+
+	switch {
+	case o.allNamespaces == oneNamespace: // both or neither
+		return "select either one tenant with -n NAMESPACE, or all with -A"
+	case !o.fromMirror() && o.Class == "":
+		return "name the source: a BackupMirror with --mirror, or the bucket of a BackupClass with --class"
+	case o.apply && !o.fromMirror():
+		return "--apply needs --mirror. Tenants can write a class's bucket and forge the specs in it: " +
+			"leave out --apply, review the printed manifests, and apply them yourself"
+	case o.backupNamed() && o.allNamespaces:
+		return "--backup names a Backup of one tenant: use it with -n"
+	case len(o.exclude) > 0 && !o.allNamespaces:
+		return "--exclude needs -A"
+	case o.rehearse && o.stagingClass == "":
+		return "--rehearse needs --staging-class: a restore stages its snapshot in a writable store, " +
+			"which must not be the source. Create a BackupClass with another bucket"
+	case hasStagingFlag && !o.rehearse:
+		return "--staging-class and --staging-endpoint need --rehearse"
+	case rehearsesFromMirror && o.Class != "":
+		return "a rehearsal from a mirror uses only --staging-class: leave out --class"
+	case o.chartVersion != "" && o.chart == "":
+		return "--chart-version needs --chart"
+	case o.parallel < 1:
+		return "--parallel must be at least 1"
+	case o.timeout <= 0:
+		return "--timeout must be a positive duration, such as 15m"
+	}
+	return ""
+}
+
+// usesChangeLog reports whether the flags ask for more than a snapshot. Without --to they do, unless --backup names
+// the snapshot.
+func (o *options) usesChangeLog() bool {
+	if o.to == "" {
+		return !o.backupNamed()
+	}
+	return o.to != toSnapshot
+}
+
+// loadLogFlags parses --to, and reads the file of --signing-keys.
+func (o *options) loadLogFlags(now time.Time) error {
+	if o.usesChangeLog() {
+		target, err := moment.Parse(cmp.Or(o.to, toLatest), now)
+		if err != nil {
+			return fmt.Errorf("--to: %w. To recover without the change log, write --to %s", err, toSnapshot)
+		}
+		o.target = target
+	}
+
+	if o.signingKeysFile != "" {
+		keys, err := readSigningKeys(o.signingKeysFile)
+		if err != nil {
+			return fmt.Errorf("--signing-keys: %w", err)
+		}
+		o.signingKeys = keys
+	}
+	return nil
+}
+
+func readSigningKeys(file string) (changelog.Keys, error) {
+	content, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	keys, err := changelog.ParseKeys(content)
+	if err != nil {
+		return nil, err
+	}
+	if len(keys) == 0 {
+		return nil, errors.New("the file has no public key in PEM format")
+	}
+	return keys, nil
+}

@@ -1,0 +1,72 @@
+package recovery
+
+import (
+	"fmt"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
+)
+
+// tenant is the recovery of one etcd. The steps of planTenant fill it in, and those of recoverTenant act on it.
+type tenant struct {
+	// name is the etcd's namespace and name.
+	name client.ObjectKey
+	// snapshots are the etcd's snapshots in the source, oldest first. They are dropped once the plan is made.
+	snapshots []*importer.Item
+	observed
+
+	// snapshot is the snapshot to restore.
+	snapshot *importer.Item
+	// position is where in the change log the recovered state is. It is nil if no change log is used.
+	position *position
+	// whyNoLog is set if a change log was looked for, but is not used.
+	whyNoLog string
+
+	// document is the recovery document, and clusterSpec the EtcdCluster's spec as JSON, at the recovered state.
+	document    sealing.Secrets
+	clusterSpec string
+
+	installer     installer
+	controlPlanes []*controlPlane
+	warnings      []string
+
+	// overwriteConfirmed allows replacing data that the etcd has.
+	overwriteConfirmed bool
+	// err is why the etcd cannot be recovered, or was not.
+	err error
+}
+
+// resumed reports whether an earlier run has started the restore. That restore may have ended.
+func (t *tenant) resumed() bool {
+	return t.job != nil
+}
+
+// restoreRunning reports whether the restore of an earlier run is still in progress.
+func (t *tenant) restoreRunning() bool {
+	return t.job != nil && !t.restored
+}
+
+// hasData reports whether the running etcd has data, or may have.
+func (t *tenant) hasData() bool {
+	return t.existingData != ""
+}
+
+// needsConfirmation reports whether this run would replace data, and the user has not yet allowed that.
+func (t *tenant) needsConfirmation() bool {
+	if t.resumed() {
+		return false
+	}
+	return t.hasData() && !t.overwriteConfirmed
+}
+
+// warnf adds a warning to the plan.
+func (t *tenant) warnf(format string, args ...any) {
+	t.warnings = append(t.warnings, fmt.Sprintf(format, args...))
+}
+
+func errHasData(existingData string) error {
+	return fmt.Errorf("it %s, and was not changed. "+
+		"To replace its data, type its name at the prompt, or use --overwrite", existingData)
+}

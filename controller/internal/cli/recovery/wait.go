@@ -1,0 +1,118 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/utils/ptr"
+
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/helm"
+)
+
+// awaitReplaceable waits until a restore may replace the etcd. That is so if the etcd is running and empty, if the user
+// has confirmed replacing its data, or if only its release exists.
+func (s *session) awaitReplaceable(ctx context.Context, t *tenant) error {
+	var waitingFor string
+	replaceable := func(ctx context.Context) (bool, error) {
+		var err error
+		waitingFor, err = s.restoreObstacle(ctx, t)
+		return waitingFor == "", err
+	}
+	const immediately = true
+	err := wait.PollUntilContextTimeout(ctx, time.Second, s.timeout, immediately, replaceable)
+
+	interruptedByUser := ctx.Err() != nil
+	timedOut := wait.Interrupted(err) || errors.Is(err, context.DeadlineExceeded)
+	if timedOut && !interruptedByUser {
+		return fmt.Errorf("it has not started after %s: %s. See: %s",
+			s.timeout, waitingFor, s.hints(t).Plugin("status"))
+	}
+	return err
+}
+
+// restoreObstacle returns what the restore still has to wait for, or "". It observes the etcd again, because the plan
+// may be old. A failed read also comes with a text, for the case that the wait's timeout has caused the failure.
+func (s *session) restoreObstacle(ctx context.Context, t *tenant) (string, error) {
+	const noCluster = "its EtcdCluster does not exist"
+
+	// The release is read before the cluster. A release that is deployed has created its cluster already, so a cluster
+	// that is missing after that will not appear later.
+	statuses, err := s.helmStatuses(ctx, t)
+	if err != nil {
+		return noCluster, err
+	}
+	if err := s.observe(ctx, t); err != nil {
+		return "it could not be read", err
+	}
+
+	if t.restoreRunning() {
+		return "", s.errRestoreRunning(t, t.job.Name)
+	}
+	if t.hasData() {
+		if !t.overwriteConfirmed {
+			return "", errHasData(t.existingData)
+		}
+		return "", nil
+	}
+	if t.cluster != nil {
+		return s.startupObstacle(ctx, t)
+	}
+	if !slices.Contains(statuses, helm.StatusDeployed) {
+		return noCluster + s.helmReleaseMessage(ctx, t), nil
+	}
+
+	// In GitOps mode, the release has only an Etcd, from which the controller has yet to create the cluster.
+	gitOpsMode, err := s.getIfExists(ctx, t.name, &gitopsv1alpha1.Etcd{})
+	if err != nil {
+		return noCluster, err
+	}
+	if gitOpsMode {
+		return noCluster, nil
+	}
+	return "", nil
+}
+
+// startupObstacle is restoreObstacle for a cluster in which no data has been seen. It waits for all members, because
+// only all of them together can show that the etcd is empty.
+func (s *session) startupObstacle(ctx context.Context, t *tenant) (string, error) {
+	cluster, err := etcdv1alpha2.ClusterOf(t.cluster)
+	if err != nil {
+		return "", err
+	}
+	replicas := ptr.Deref(cluster.Spec.Replicas, etcdv1alpha2.DefaultReplicas)
+	if cluster.Status.ReadyMembers < replicas {
+		return fmt.Sprintf("%d of %d members are ready", cluster.Status.ReadyMembers, replicas), nil
+	}
+
+	keys, err := s.countKeys(ctx, t.name)
+	if err != nil {
+		return "its keys could not be counted: " + command.Explain(err), nil //nolint:nilerr // the wait reports it
+	}
+	if keys > 0 {
+		return "it is being written to", nil
+	}
+	return "", nil
+}
+
+// helmReleaseMessage returns what Flux says about a release that has not been installed, as the continuation of a
+// sentence. It returns "" if Flux says nothing.
+func (s *session) helmReleaseMessage(ctx context.Context, t *tenant) string {
+	release := &fluxv2.HelmRelease{}
+	if err := s.client.Get(ctx, t.name, release); err != nil {
+		return ""
+	}
+	ready := meta.FindStatusCondition(release.Status.Conditions, fluxv2.ConditionReady)
+	if ready == nil {
+		return ""
+	}
+	return ", and its HelmRelease reports: " + ready.Message
+}
