@@ -24,7 +24,7 @@ type Entry struct {
 type Archive interface {
 	// List yields the objects under a prefix in the order of store.Lister. It stops after an error.
 	List(ctx context.Context, prefix string) iter.Seq2[Entry, error]
-	// Open streams an object. The error for a missing one wraps store.ErrNotFound. The caller must close the stream.
+	// Open streams an object. The error for a missing object wraps store.ErrNotFound. The caller must close the stream.
 	Open(ctx context.Context, name string) (io.ReadCloser, error)
 }
 
@@ -48,109 +48,148 @@ func In(b Bucket, prefix string) Directory {
 	if prefix != "" && !strings.HasSuffix(prefix, "/") {
 		prefix += "/"
 	}
-	return directory{bucket: b, root: prefix + "changelog/"}
+	return bucketDirectory{bucket: b, root: prefix + "changelog/"}
 }
 
 // Beside returns the directory of the application that a snapshot belongs to.
 func Beside(b Bucket, snapshotKey string) Directory {
-	return In(b, snapshotKey[:strings.LastIndexByte(snapshotKey, '/')+1])
+	snapshotDirectory := snapshotKey[:strings.LastIndexByte(snapshotKey, '/')+1]
+	return In(b, snapshotDirectory)
 }
 
-type directory struct {
+// bucketDirectory is the Directory of an application in a Bucket.
+type bucketDirectory struct {
 	bucket Bucket
-	root   string
-	// after is the key after which listings may begin.
-	after string
+	// root is the prefix of all keys in the directory.
+	root string
+	// listAfter is the key after which listings may begin. If it is empty, they begin at the first key.
+	listAfter string
 }
 
-// listingAfter returns an Archive whose listings leave out the names up to one, if the store can do that.
-func listingAfter(a Archive, name string) Archive {
-	if d, ok := a.(directory); ok {
-		d.after = d.root + name
-		return d
-	}
-	return a
+// canSkipNames reports whether listingAfter can shorten the listings of an Archive.
+func canSkipNames(archive Archive) bool {
+	_, ok := archive.(bucketDirectory)
+	return ok
 }
 
-// deleterFor returns the cheapest way to delete small objects for good, which an object that was just written reveals.
-func deleterFor(ctx context.Context, in Directory, written string) func(context.Context, string) error {
-	d, _ := in.(directory)
-	if checker, ok := d.bucket.(store.VersionChecker); ok {
-		if keeps, err := checker.KeepsVersions(ctx, d.root+written); err == nil && !keeps {
-			return func(ctx context.Context, name string) error { return d.bucket.Delete(ctx, d.root+name) }
-		}
+// listingAfter returns an Archive whose listings begin after the given name, if the store supports that.
+func listingAfter(archive Archive, name string) Archive {
+	dir, ok := archive.(bucketDirectory)
+	if !ok {
+		return archive
 	}
-	return in.Delete
+	dir.listAfter = dir.root + name
+	return dir
+}
+
+// cheapestDeleter returns the function that permanently deletes small objects with the fewest requests. If the bucket
+// keeps no versions, a plain deletion is enough. The object named justWritten shows whether the bucket keeps versions.
+func cheapestDeleter(ctx context.Context, dir Directory, justWritten string) func(context.Context, string) error {
+	inBucket, ok := dir.(bucketDirectory)
+	if !ok {
+		return dir.Delete
+	}
+	checker, ok := inBucket.bucket.(store.VersionChecker)
+	if !ok {
+		return dir.Delete
+	}
+
+	keepsVersions, err := checker.KeepsVersions(ctx, inBucket.root+justWritten)
+	if err != nil {
+		return dir.Delete
+	}
+	if keepsVersions {
+		return dir.Delete
+	}
+	return inBucket.deleteUnversioned
 }
 
 // List implements Archive.
-func (d directory) List(ctx context.Context, prefix string) iter.Seq2[Entry, error] {
+func (d bucketDirectory) List(ctx context.Context, prefix string) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
-		for o, err := range d.objects(ctx, d.root+prefix) {
-			if o.Key != "" && errors.Is(err, store.ErrNotFound) {
-				continue // deleted during the listing
+		for object, err := range d.listObjects(ctx, d.root+prefix) {
+			deletedDuringListing := object.Key != "" && errors.Is(err, store.ErrNotFound)
+			if deletedDuringListing {
+				continue
 			}
-			if !yield(Entry{Name: strings.TrimPrefix(o.Key, d.root), Size: o.Size}, err) || err != nil {
+
+			entry := Entry{Name: strings.TrimPrefix(object.Key, d.root), Size: object.Size}
+			if err != nil {
+				yield(entry, err)
+				return
+			}
+			if !yield(entry, nil) {
 				return
 			}
 		}
 	}
 }
 
-func (d directory) objects(ctx context.Context, prefix string) iter.Seq2[store.Listed, error] {
-	if lister, ok := d.bucket.(store.AfterLister); ok && d.after != "" {
-		return lister.ListAfter(ctx, prefix, d.after)
+func (d bucketDirectory) listObjects(ctx context.Context, prefix string) iter.Seq2[store.Listed, error] {
+	lister, canListAfter := d.bucket.(store.AfterLister)
+	if canListAfter && d.listAfter != "" {
+		return lister.ListAfter(ctx, prefix, d.listAfter)
 	}
 	return d.bucket.List(ctx, prefix)
 }
 
 // Open implements Archive. The stream resumes when the connection breaks.
-func (d directory) Open(ctx context.Context, name string) (io.ReadCloser, error) {
-	get := func(offset int64) (io.ReadCloser, error) {
+func (d bucketDirectory) Open(ctx context.Context, name string) (io.ReadCloser, error) {
+	openAt := func(offset int64) (io.ReadCloser, error) {
 		return d.bucket.Get(ctx, d.root+name, store.Range{Offset: offset})
 	}
-	body, err := get(0)
+	body, err := openAt(0)
 	if err != nil {
 		return nil, err
 	}
-	return &resumingReader{ReadCloser: body, get: get}, nil
+	return &resumingReader{ReadCloser: body, openAt: openAt}, nil
 }
 
 // Put implements Directory.
-func (d directory) Put(ctx context.Context, name string, content []byte) error {
+func (d bucketDirectory) Put(ctx context.Context, name string, content []byte) error {
 	return d.bucket.Put(ctx, d.root+name, store.Content{Body: bytes.NewReader(content), Size: int64(len(content))})
 }
 
-// Delete implements Directory. A version that the bucket refuses to delete is left to its lifecycle rules.
-func (d directory) Delete(ctx context.Context, name string) error {
-	if err := store.Purge(ctx, d.bucket, d.root+name); !errors.As(err, new(*store.HiddenError)) {
-		return err
+// Delete implements Directory. A version that the bucket refuses to delete is left to the bucket's lifecycle rules.
+func (d bucketDirectory) Delete(ctx context.Context, name string) error {
+	err := store.Purge(ctx, d.bucket, d.root+name)
+	if errors.As(err, new(*store.HiddenError)) {
+		return nil
 	}
-	return nil
+	return err
 }
 
-// resumingReader needs no ETag, because the caller verifies the hash of what it has read.
+// deleteUnversioned deletes an object with a single request. In a versioned bucket, it would only hide the object.
+func (d bucketDirectory) deleteUnversioned(ctx context.Context, name string) error {
+	return d.bucket.Delete(ctx, d.root+name)
+}
+
+// resumingReader continues a download with a new request when the connection breaks. It needs no ETag to notice a
+// changed object, because the caller verifies the hash of what it has read.
 type resumingReader struct {
 	io.ReadCloser
-	get    func(offset int64) (io.ReadCloser, error)
+	openAt func(offset int64) (io.ReadCloser, error)
 	offset int64
 }
 
 // Read implements io.Reader.
 func (r *resumingReader) Read(p []byte) (int, error) {
 	for stalls := 0; ; stalls++ {
-		n, err := r.ReadCloser.Read(p)
+		n, readErr := r.ReadCloser.Read(p)
 		r.offset += int64(n)
-		if !errors.Is(err, store.ErrUnavailable) || stalls == maxStalls {
-			return n, err
+		connectionBroke := errors.Is(readErr, store.ErrUnavailable)
+		if !connectionBroke || stalls == maxStalls {
+			return n, readErr
 		}
-		body, getErr := r.get(r.offset)
-		if errors.Is(getErr, store.ErrNotFound) {
-			return n, getErr
+
+		body, openErr := r.openAt(r.offset)
+		if errors.Is(openErr, store.ErrNotFound) {
+			return n, openErr
 		}
-		if getErr != nil {
-			return n, err
+		if openErr != nil {
+			return n, readErr
 		}
+
 		_ = r.Close()
 		r.ReadCloser = body
 		if n > 0 {

@@ -1,8 +1,18 @@
-// Package changelog writes, verifies and reads the change log of an etcd: the revisions between its snapshots, from which a restore
-// rebuilds the state at a chosen time. The format is described in docs/reference/change-log-format.md.
+// Package changelog writes, verifies and reads the change log of an etcd. The log holds the revisions between the
+// etcd's snapshots, so that a restore can rebuild the state at a chosen time. The format is described in
+// docs/reference/change-log-format.md.
 //
-// Other tenants may be able to write the store. Every object therefore has a signed name that includes its size and hash, and nothing is
-// parsed or decompressed before both match.
+// The package uses these terms:
+//   - A log is one unbroken run of revisions. After a gap, the writer starts another log with a new ID.
+//   - A segment is an object in the store that holds a range of the log's revisions. Segments may overlap.
+//   - A base is a snapshot to which the log can be applied. A base record in the store binds the snapshot to the log.
+//   - The head says how far the log has been written. It is kept outside the store.
+//   - The chain is a running hash over the log's revisions. It shows whether two segments continue each other.
+//   - A lineage is an EtcdCluster and the clusters that were restored from it.
+//
+// Other tenants may be able to write to the store. Every object therefore has a signed name that includes its size and
+// hash, and nothing is parsed or decompressed before both match. An object is called genuine if a trusted key has
+// signed its name.
 package changelog
 
 import (
@@ -14,10 +24,15 @@ import (
 	"time"
 )
 
-// formatVersion is the version of segment headers and base records.
-const formatVersion = 1
+const (
+	// formatVersion is the version of segment headers and base records.
+	formatVersion = 1
+	// idBytes is the length of a log ID or a key ID before it is encoded in hex.
+	idBytes = 8
+)
 
-var logIDPattern = regexp.MustCompile(`^[0-9a-f]{16}$`)
+// idPattern matches a log ID or a key ID.
+var idPattern = regexp.MustCompile(`^[0-9a-f]{16}$`)
 
 // Identity names a log: one unbroken run of revisions of one etcd.
 type Identity struct {
@@ -30,20 +45,20 @@ type Identity struct {
 
 // NewLogID returns a random log ID.
 func NewLogID() string {
-	var id [8]byte
-	_, _ = rand.Read(id[:]) // never fails
+	var id [idBytes]byte
+	_, _ = rand.Read(id[:]) // Read never fails.
 	return hex.EncodeToString(id[:])
 }
 
 func checkLogID(id string) error {
-	if !logIDPattern.MatchString(id) {
+	if !idPattern.MatchString(id) {
 		return fmt.Errorf("the change log ID %.40q is not 16 lowercase hex digits", id)
 	}
 	return nil
 }
 
-// Chain is a running SHA-256 over a log's identity and its recorded revisions. It leaves out their times and the boundaries of segments,
-// so that all writers of a log compute the same value.
+// Chain is a running SHA-256 over a log's identity and its recorded revisions. It leaves out the times of the revisions
+// and the boundaries of segments, so that all writers of a log compute the same value.
 type Chain [sha256.Size]byte
 
 // String returns the value in hex.
@@ -55,17 +70,27 @@ func (c Chain) MarshalText() ([]byte, error) { return []byte(c.String()), nil }
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (c *Chain) UnmarshalText(text []byte) error {
 	raw, err := hex.DecodeString(string(text))
-	if err != nil || len(raw) != len(c) {
+	wellFormed := err == nil && len(raw) == len(c)
+	if !wellFormed {
 		return fmt.Errorf("the chain value %.80q is not 64 hex digits", text)
 	}
 	copy(c[:], raw)
 	return nil
 }
 
+// next returns the chain's value after a record.
+func (c Chain) next(record []byte) (next Chain) {
+	hash := sha256.New()
+	_, _ = hash.Write(c[:])
+	_, _ = hash.Write(record[timesBytes:])
+	hash.Sum(next[:0])
+	return next
+}
+
 // Event is the change of one key.
 type Event struct {
 	Key, Value []byte
-	// CreateRevision and Version are etcd's. A deletion has neither, and no value.
+	// CreateRevision and Version are the values that etcd reports for the key. A deletion has neither, and no value.
 	CreateRevision, Version int64
 	Deleted                 bool
 }
@@ -73,23 +98,25 @@ type Event struct {
 // Revision is what one etcd transaction changed.
 type Revision struct {
 	Number int64
-	// Received is when the writer received it.
+	// Received is when the writer received the revision.
 	Received time.Time
-	// NotBefore is the earliest time at which it can have happened. It is zero if that is the time of receipt.
+	// NotBefore is the earliest time at which the revision can have happened. It is zero if the revision happened when
+	// the writer received it.
 	NotBefore time.Time
 	Events    []Event
 }
 
-// Head is how far a log has been written. It is kept outside the store, so that a reader notices when the last segments are missing.
+// Head says how far a log has been written. It is kept outside the store, so that a reader notices when the last
+// segments are missing.
 type Head struct {
 	Identity
-	// Start is the revision after which the log begins, and Started the time at which it did.
+	// Start is the revision after which the log begins, and Started is the time at which the log began.
 	Start   int64     `json:"start"`
 	Started time.Time `json:"started"`
-	// Stored is the last revision that a segment covers, and Chain the chain's value there.
+	// Stored is the last revision that a segment covers, and Chain is the chain's value at that revision.
 	Stored int64 `json:"stored"`
 	Chain  Chain `json:"chain"`
-	// Revision is the last revision that the writer has seen. Those after Stored had nothing to record.
+	// Revision is the last revision that the writer has seen. The revisions after Stored had nothing to record.
 	Revision int64 `json:"revision"`
 	// Through is the time up to which the log is complete.
 	Through time.Time `json:"through"`
@@ -97,15 +124,24 @@ type Head struct {
 
 // NewHead returns the head of an empty log that begins after a revision.
 func NewHead(id Identity, revision int64, now time.Time) Head {
-	var seed []byte
+	var chainSeed []byte
 	for _, field := range []string{id.Namespace, id.Application, id.Lineage, id.ClusterID, id.LogID} {
-		seed = appendBytes(seed, []byte(field))
+		chainSeed = appendBytes(chainSeed, []byte(field))
 	}
+
 	now = now.UTC()
-	return Head{Identity: id, Start: revision, Started: now, Stored: revision, Chain: sha256.Sum256(seed), Revision: revision, Through: now}
+	return Head{
+		Identity: id,
+		Start:    revision,
+		Started:  now,
+		Stored:   revision,
+		Chain:    sha256.Sum256(chainSeed),
+		Revision: revision,
+		Through:  now,
+	}
 }
 
-func later(a, b time.Time) time.Time {
+func laterOf(a, b time.Time) time.Time {
 	if b.After(a) {
 		return b
 	}

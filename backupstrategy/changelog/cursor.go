@@ -5,76 +5,102 @@ import (
 	"time"
 )
 
-// cursor moves through the segments of one log. It skips what it has seen, and verifies that the chain continues.
+// visitFunc receives a revision, its encoded record, and the chain's value after it. It returns false to stop the
+// cursor before that revision.
+type visitFunc func(revision Revision, record []byte, chainAfter Chain) (bool, error)
+
+// cursor moves through the segments of one log. Segments may overlap, so it skips the revisions that it has already
+// passed. It verifies that each segment continues the chain.
 type cursor struct {
 	archive Archive
 	id      Identity
-	head    *Head
-	// visit receives each new revision, its record, and the chain's value after it. It returns false to stop before that revision.
-	visit func(r Revision, record []byte, after Chain) (bool, error)
+	// head is nil if the log's head is lost.
+	head *Head
+	// visit is called for each recorded revision after the position.
+	visit visitFunc
 
-	// at is the last revision that is covered. Once a segment has been read, linked is set, and chain is the value there.
-	at     int64
-	chain  Chain
-	linked bool
-	// through is the time up to which the segments that were read to their end are complete.
+	// position is the last revision that the cursor has passed.
+	position int64
+	// chain is the chain's value at the position. It is unknown until a segment has been read, which sets chainKnown.
+	chain      Chain
+	chainKnown bool
+	// through is the time up to which the log is complete, according to the segments that were read to their end.
 	through time.Time
-	// received is the latest time of receipt in the segments that were read, including the revisions that were skipped.
-	received time.Time
-	stopped  bool
+	// lastReceived is the latest time of receipt in the segments that were read, including the skipped revisions.
+	lastReceived time.Time
+	// stopped means that visit has returned false.
+	stopped bool
 
+	// The memory of these fields is reused for each segment and each revision.
 	content  []byte
 	body     bodyReader
 	revision Revision
 }
 
-// load downloads a segment with a verified name. It does not move the cursor.
-func (c *cursor) load(ctx context.Context, n signedName) (header, []byte, error) {
-	content, err := download(ctx, c.archive, n, c.content)
+// load downloads a segment whose name has been verified, and returns its header and its compressed body. It does not
+// move the cursor.
+func (c *cursor) load(ctx context.Context, name signedName) (segmentHeader, []byte, error) {
+	content, err := download(ctx, c.archive, name, c.content)
 	if err != nil {
-		return header{}, nil, err
+		return segmentHeader{}, nil, err
 	}
 	c.content = content
-	return parseSegment(c.id, n, content)
+	return parseSegment(c.id, name, content)
 }
 
-// consume reads a loaded segment that covers the revision after the cursor.
-func (c *cursor) consume(ctx context.Context, n signedName, h header, body []byte) error {
+// consume visits the revisions of a loaded segment, which must cover the revision after the cursor's position.
+func (c *cursor) consume(ctx context.Context, name signedName, header segmentHeader, body []byte) error {
 	if err := c.body.reset(body); err != nil {
-		return damaged("%s cannot be decompressed: %v", n, err)
+		return damaged("%s cannot be decompressed: %v", name, err)
 	}
-	chain, previous := h.Before, h.From-1
+
+	chain := header.Before
+	lastDecoded := header.From - 1
 	for ctx.Err() == nil {
-		record, err := c.next(previous, h.To)
-		switch {
-		case err != nil:
-			return damaged("%s cannot be decoded after revision %d: %v", n, previous, err)
-		case record == nil:
-			return c.finish(n, h, chain)
+		record, err := c.decodeNext(lastDecoded, header.To)
+		if err != nil {
+			return damaged("%s cannot be decoded after revision %d: %v", name, lastDecoded, err)
 		}
-		before := chain
-		chain, previous = chain.next(record), c.revision.Number
-		if c.received = later(c.received, c.revision.Received); previous <= c.at {
+		if record == nil {
+			return c.finishSegment(name, header, chain)
+		}
+
+		chainBefore := chain
+		chain = chain.next(record)
+		lastDecoded = c.revision.Number
+		c.lastReceived = laterOf(c.lastReceived, c.revision.Received)
+		if lastDecoded <= c.position {
 			continue
 		}
-		if err := c.advance(n, previous-1, before); err != nil {
+
+		if err := c.advance(name, lastDecoded-1, chainBefore); err != nil {
 			return err
 		}
-		more, err := c.visit(c.revision, record, chain)
-		if c.stopped = !more; err != nil || c.stopped {
+		accepted, err := c.visit(c.revision, record, chain)
+		c.stopped = !accepted
+		if err != nil {
 			return err
 		}
-		c.at, c.chain = previous, chain
+		if c.stopped {
+			return nil
+		}
+		c.position = lastDecoded
+		c.chain = chain
 	}
 	return ctx.Err()
 }
 
-// next decodes the next record into c.revision, and checks its number. It returns nil at the end of the segment.
-func (c *cursor) next(after, last int64) ([]byte, error) {
+// decodeNext decodes the next record into c.revision, and checks that its number is above after and not above last.
+// It returns the record, or nil at the end of the segment.
+func (c *cursor) decodeNext(after, last int64) ([]byte, error) {
 	record, err := c.body.next()
-	if err != nil || record == nil {
+	if err != nil {
 		return nil, err
 	}
+	if record == nil {
+		return nil, nil
+	}
+
 	if err := decodeRecord(record, &c.revision); err != nil {
 		return nil, err
 	}
@@ -84,25 +110,36 @@ func (c *cursor) next(after, last int64) ([]byte, error) {
 	return record, nil
 }
 
-func (c *cursor) finish(n signedName, h header, chain Chain) error {
-	if chain != h.After {
-		return damaged("the revisions in %s do not match its header", n)
+// finishSegment moves the cursor to the end of a segment. The chain is the value after the segment's last record.
+func (c *cursor) finishSegment(name signedName, header segmentHeader, chain Chain) error {
+	if chain != header.After {
+		return damaged("the revisions in %s do not match its header", name)
 	}
-	if err := c.advance(n, h.To, chain); err != nil {
+	if err := c.advance(name, header.To, chain); err != nil {
 		return err
 	}
-	c.through = later(c.through, h.Through)
+	c.through = laterOf(c.through, header.Through)
 	return nil
 }
 
-// advance moves over revisions with nothing to record, at which a segment says that the chain has the given value.
-func (c *cursor) advance(n signedName, to int64, chain Chain) error {
-	if c.linked && chain != c.chain {
-		return damaged("%s does not continue the segments before it: their histories differ up to revision %d", n, c.at)
+// advance moves the cursor to a revision, over revisions that had nothing to record. Such revisions do not change the
+// chain. The value that the named segment has there must therefore equal the cursor's value, and also the head's value
+// if the head is among these revisions.
+func (c *cursor) advance(name signedName, to int64, chain Chain) error {
+	if c.chainKnown && chain != c.chain {
+		return damaged("%s does not continue the segments before it: their histories differ up to revision %d",
+			name, c.position)
 	}
-	if h := c.head; h != nil && c.at <= h.Stored && h.Stored <= to && chain != h.Chain {
-		return damaged("%s does not match the recorded head: their histories differ up to revision %d", n, h.Stored)
+	if c.head != nil {
+		passesHead := c.position <= c.head.Stored && c.head.Stored <= to
+		if passesHead && chain != c.head.Chain {
+			return damaged("%s does not match the recorded head: their histories differ up to revision %d",
+				name, c.head.Stored)
+		}
 	}
-	c.at, c.chain, c.linked = to, chain, true
+
+	c.position = to
+	c.chain = chain
+	c.chainKnown = true
 	return nil
 }

@@ -19,23 +19,28 @@ var (
 )
 
 func unreachable(format string, args ...any) error {
-	return failure(backupsv1alpha1.ReasonRecoveryTargetUnreachable, ErrUnreachable, format, args...)
+	return terminalError(backupsv1alpha1.ReasonRecoveryTargetUnreachable, ErrUnreachable, format, args...)
 }
 
 func damaged(format string, args ...any) error {
-	return failure(backupsv1alpha1.ReasonChangeLogDamaged, ErrDamaged, format, args...)
+	return terminalError(backupsv1alpha1.ReasonChangeLogDamaged, ErrDamaged, format, args...)
 }
 
-func untrusted(n signedName) error {
-	return failure(backupsv1alpha1.ReasonChangeLogUntrusted, ErrUntrusted,
-		"%s names key %s, which is not among the trusted public keys", n, n.keyID)
+func noLog(format string, args ...any) error {
+	return terminalError(backupsv1alpha1.ReasonChangeLogNotFound, ErrNoLog, format, args...)
 }
 
-func failure(reason string, sentinel error, format string, args ...any) error {
+func untrusted(name signedName) error {
+	return terminalError(backupsv1alpha1.ReasonChangeLogUntrusted, ErrUntrusted,
+		"%s names key %s, which is not among the trusted public keys", name, name.keyID)
+}
+
+// terminalError returns an error that wraps a sentinel, and that a retry cannot resolve.
+func terminalError(reason string, sentinel error, format string, args ...any) error {
 	return fault.Terminalf(reason, "%w: %s", sentinel, fmt.Sprintf(format, args...))
 }
 
-// RangeError is why Read did not reach a target, and what it can reach from the same base.
+// RangeError says why Read did not reach a target, and which targets Read can reach from the same base.
 type RangeError struct {
 	Err error
 	// Earliest and First are the base's time and revision.
@@ -46,18 +51,22 @@ type RangeError struct {
 	Last   int64
 }
 
-// Error implements error.
+// Error implements error. It rounds times to a second inside the reachable range, so that they can be used as targets.
 func (e *RangeError) Error() string {
-	// Times are shown in seconds, and rounded inwards so that they can be used as targets.
-	if e.Latest.IsZero() {
-		earliest := e.Earliest.Add(time.Second - 1).Truncate(time.Second)
-		return fmt.Sprintf("%v; the earliest reachable time from this Backup is %s (revision %d)", e.Err, formatTime(earliest), e.First)
+	targetBeforeBase := e.Latest.IsZero()
+	if targetBeforeBase {
+		roundedUp := e.Earliest.Add(time.Second - time.Nanosecond).Truncate(time.Second)
+		return fmt.Sprintf("%v; the earliest reachable time from this Backup is %s (revision %d)",
+			e.Err, formatTime(roundedUp), e.First)
 	}
+
 	latest := e.Latest.Truncate(time.Second)
 	if latest.Before(e.Earliest) {
+		// The range contains no whole second.
 		latest = e.Latest
 	}
-	return fmt.Sprintf("%v; the last reachable time from this Backup is %s, and the last revision %d", e.Err, formatTime(latest), e.Last)
+	return fmt.Sprintf("%v; the last reachable time from this Backup is %s, and the last revision %d",
+		e.Err, formatTime(latest), e.Last)
 }
 
 // Unwrap returns the cause.

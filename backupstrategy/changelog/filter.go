@@ -6,25 +6,26 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 )
 
-// FilterVersion says how a log recognizes the runtime state of API servers, which it leaves out. It is stored, and never changes within a
-// log: two writers would otherwise disagree on the chain.
+// FilterVersion says how a log recognizes the runtime state of API servers, which the log leaves out. The version is
+// stored, and never changes within a log, because two writers of the log would otherwise disagree on the chain.
 type FilterVersion int
 
 const (
-	// FilterByKey leaves out every change of a key for which Ignored is true, whoever wrote it.
+	// FilterByKey leaves out every change of a key for which Ignored is true, whichever client made the change.
 	FilterByKey FilterVersion = iota
-	// FilterByValue leaves out only the puts of those keys that have an API server's encoding. New logs use it.
+	// FilterByValue leaves out a put of such a key only if the value has an API server's encoding. New logs use it.
 	FilterByValue
 )
 
 // Ignored reports whether a key is named like runtime state of a control plane. The key includes its prefix.
 func Ignored(key []byte) bool {
-	rest, rooted := bytes.CutPrefix(key, []byte("/"))
-	_, below, nested := bytes.Cut(rest, []byte("/"))
-	if nested {
-		return rooted && keyspace.OfServers(below)
+	// Only two forms of keys can match: /PREFIX/PATH, and a name without any slash, such as compact_rev_key.
+	rest, startsWithSlash := bytes.CutPrefix(key, []byte("/"))
+	_, belowPrefix, hasPrefix := bytes.Cut(rest, []byte("/"))
+	if hasPrefix {
+		return startsWithSlash && keyspace.OfServers(belowPrefix)
 	}
-	return !rooted && keyspace.OfServers(key)
+	return !startsWithSlash && keyspace.OfServers(key)
 }
 
 // Omits reports whether a log leaves out the change of a key to a value. A deletion has no value.
@@ -32,18 +33,36 @@ func (v FilterVersion) Omits(key, value []byte) bool {
 	if !Ignored(key) {
 		return false
 	}
-	// API servers store protobuf or encrypted objects, and a plain number in their compaction key.
-	return v == FilterByKey || bytes.HasPrefix(value, []byte("k8s\x00")) || bytes.HasPrefix(value, []byte("k8s:enc:")) ||
-		bytes.HasPrefix(key[bytes.LastIndexByte(key, '/')+1:], []byte("compact_rev_key"))
+	if v == FilterByKey {
+		return true
+	}
+	// API servers store encoded objects in these keys, except for the compaction key, which holds a plain number.
+	return hasAPIServerEncoding(value) || isCompactionKey(key)
 }
 
-// Filter returns what a log records for an event, or false for nothing. Leased keys are not restored, so a put with a lease is recorded
-// as a deletion, unless it creates the key.
+func hasAPIServerEncoding(value []byte) bool {
+	isProtobuf := bytes.HasPrefix(value, []byte("k8s\x00"))
+	isEncrypted := bytes.HasPrefix(value, []byte("k8s:enc:"))
+	return isProtobuf || isEncrypted
+}
+
+func isCompactionKey(key []byte) bool {
+	lastPart := key[bytes.LastIndexByte(key, '/')+1:]
+	return bytes.HasPrefix(lastPart, []byte("compact_rev_key"))
+}
+
+// Filter returns the event that a log records for a change, or false if the log records nothing. Leased keys are not
+// restored, so a put with a lease is recorded as a deletion, unless it creates the key.
 func (v FilterVersion) Filter(e Event, leased bool) (Event, bool) {
-	switch {
-	case v.Omits(e.Key, e.Value), leased && !e.Deleted && e.Version == 1:
+	if v.Omits(e.Key, e.Value) {
 		return Event{}, false
-	case leased, e.Deleted:
+	}
+
+	createsKey := !e.Deleted && e.Version == 1
+	if leased && createsKey {
+		return Event{}, false
+	}
+	if leased || e.Deleted {
 		return Event{Key: e.Key, Deleted: true}, true
 	}
 	return e, true

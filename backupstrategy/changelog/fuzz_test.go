@@ -47,7 +47,7 @@ func FuzzOnlyTheSignedNameIsAccepted(f *testing.F) {
 	genuine, keys := fuzzSegment(f).Name, fuzzSigner().Keys()
 	addMutations(f, []byte(genuine))
 	f.Fuzz(func(t *testing.T, name []byte) {
-		if _, err := keys.segmentName(string(name)); (err == nil) != (string(name) == genuine) {
+		if _, err := keys.verifySegmentName(string(name)); (err == nil) != (string(name) == genuine) {
 			t.Errorf("%q: %v", name, err)
 		}
 	})
@@ -74,7 +74,7 @@ func FuzzAMalformedSegmentIsReportedAsDamage(f *testing.F) {
 	var body bodyReader
 	f.Fuzz(func(t *testing.T, content []byte) {
 		var events []Event
-		c := cursor{at: 10, body: body, visit: func(r Revision, _ []byte, _ Chain) (bool, error) {
+		c := cursor{position: 10, body: body, visit: func(r Revision, _ []byte, _ Chain) (bool, error) {
 			events = r.Events
 			return true, nil
 		}}

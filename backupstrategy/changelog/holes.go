@@ -8,10 +8,11 @@ import (
 
 // Hole is a range of a log that no segment with a trusted signature covers.
 type Hole struct {
-	// After is the last revision before the hole, and To the last one in it.
+	// After is the last revision before the hole, and To is the last revision in the hole.
 	After int64 `json:"after"`
 	To    int64 `json:"to"`
-	// Since is the time up to which the segment before the hole is complete. It is zero if there is none, or it cannot be read.
+	// Since is the time up to which the segment before the hole is complete. It is zero if there is no such segment,
+	// or if the segment cannot be read.
 	Since time.Time `json:"since,omitzero"`
 }
 
@@ -19,48 +20,69 @@ type Hole struct {
 func Holes(ctx context.Context, a Archive, keys Keys, head Head, after int64) ([]Hole, error) {
 	var previous []Hole
 	for listing := 1; ; listing++ {
-		holes, before, err := listHoles(ctx, a, keys, head, after)
-		if err != nil || len(holes) == 0 {
+		holes, segmentsBefore, err := listHoles(ctx, a, keys, head, after)
+		if err != nil {
 			return nil, err
 		}
-		// A listing that runs during a merge can miss both the merged segment and its parts.
-		if !slices.Equal(holes, previous) && listing < maxListings {
-			previous = holes
-			continue
+		if len(holes) == 0 {
+			return nil, nil
 		}
-		c := cursor{archive: a, id: head.Identity}
-		for i, n := range before {
-			if n.full == "" {
-				continue
-			}
-			if h, _, err := c.load(ctx, n); err == nil {
-				holes[i].Since = h.Through
-			}
+
+		// A listing that runs during a merge can miss both the merged segment and its parts. The holes therefore count
+		// only when two listings in a row show them, or when no attempt is left.
+		confirmed := slices.Equal(holes, previous)
+		if confirmed || listing >= maxListings {
+			setHoleTimes(ctx, a, head.Identity, holes, segmentsBefore)
+			return holes, nil
 		}
-		return holes, nil
+		previous = holes
 	}
 }
 
-// listHoles also returns the segment before each hole.
-func listHoles(ctx context.Context, a Archive, keys Keys, head Head, at int64) (holes []Hole, before []signedName, _ error) {
-	var last signedName
-	for s, err := range segmentNames(ctx, a, head.LogID) {
+// listHoles lists the log once, and returns the holes between a revision and the head. It also returns the name of the
+// segment before each hole, which is zero if there is no such segment.
+func listHoles(
+	ctx context.Context, archive Archive, keys Keys, head Head, after int64,
+) (holes []Hole, segmentsBefore []signedName, _ error) {
+	position := after
+	var lastSegment signedName
+	for segment, err := range listSegmentNames(ctx, archive, head.LogID) {
 		if err != nil {
 			return nil, nil, err
 		}
-		if at >= head.Stored || s.from > head.Stored {
+		if position >= head.Stored || segment.from > head.Stored {
 			break
 		}
-		if s.to <= at || !keys.signed(s.signedName) {
+		if segment.to <= position || !keys.hasSigned(segment.signedName) {
 			continue
 		}
-		if s.from > at+1 {
-			holes, before = append(holes, Hole{After: at, To: s.from - 1}), append(before, last)
+
+		if segment.from > position+1 {
+			holes = append(holes, Hole{After: position, To: segment.from - 1})
+			segmentsBefore = append(segmentsBefore, lastSegment)
 		}
-		at, last = s.to, s.signedName
+		position = segment.to
+		lastSegment = segment.signedName
 	}
-	if at < head.Stored {
-		holes, before = append(holes, Hole{After: at, To: head.Stored}), append(before, last)
+
+	if position < head.Stored {
+		holes = append(holes, Hole{After: position, To: head.Stored})
+		segmentsBefore = append(segmentsBefore, lastSegment)
 	}
-	return holes, before, nil
+	return holes, segmentsBefore, nil
+}
+
+// setHoleTimes sets Since in each hole from the header of the segment before the hole, if that segment can be read.
+func setHoleTimes(ctx context.Context, archive Archive, id Identity, holes []Hole, segmentsBefore []signedName) {
+	loader := cursor{archive: archive, id: id}
+	for i, name := range segmentsBefore {
+		if name.full == "" {
+			continue
+		}
+		header, _, err := loader.load(ctx, name)
+		if err != nil {
+			continue
+		}
+		holes[i].Since = header.Through
+	}
 }

@@ -35,14 +35,25 @@ func GenerateKey() ([]byte, error) {
 
 // ParseSigner parses an Ed25519 private key in PEM (PKCS #8).
 func ParseSigner(privatePEM []byte) (*Signer, error) {
-	if block, _ := pem.Decode(privatePEM); block != nil {
-		key, err := x509.ParsePKCS8PrivateKey(block.Bytes)
-		if private, ok := key.(ed25519.PrivateKey); ok && err == nil {
-			public := ed25519.PublicKey(private[ed25519.SeedSize:])
-			return &Signer{id: keyID(public), private: private, public: public}, nil
-		}
+	private, ok := parsePrivateKey(privatePEM)
+	if !ok {
+		return nil, errors.New("the change log's signing key is not an Ed25519 private key in PEM (PKCS #8)")
 	}
-	return nil, errors.New("the change log's signing key is not an Ed25519 private key in PEM (PKCS #8)")
+	public := ed25519.PublicKey(private[ed25519.SeedSize:])
+	return &Signer{id: keyID(public), private: private, public: public}, nil
+}
+
+func parsePrivateKey(privatePEM []byte) (ed25519.PrivateKey, bool) {
+	block, _ := pem.Decode(privatePEM)
+	if block == nil {
+		return nil, false
+	}
+	key, err := x509.ParsePKCS8PrivateKey(block.Bytes)
+	if err != nil {
+		return nil, false
+	}
+	private, ok := key.(ed25519.PrivateKey)
+	return private, ok
 }
 
 // ID returns the key's ID: 16 hex digits that derive from the public key.
@@ -60,31 +71,40 @@ func (s *Signer) PublicPEM() []byte { return s.Keys().PEM() }
 // Keys are the trusted public keys, by ID.
 type Keys map[string]ed25519.PublicKey
 
-// ParseKeys parses Ed25519 public keys in PEM. Each argument may hold any number of them.
+// ParseKeys parses Ed25519 public keys in PEM. Each argument may hold any number of keys.
 func ParseKeys(pems ...[]byte) (Keys, error) {
 	keys := Keys{}
-	for _, rest := range pems {
-		for len(bytes.TrimSpace(rest)) > 0 {
-			var block *pem.Block
-			if block, rest = pem.Decode(rest); block == nil {
+	for _, text := range pems {
+		for len(bytes.TrimSpace(text)) > 0 {
+			block, rest := pem.Decode(text)
+			if block == nil {
 				return nil, errors.New("a public key of the change log is not in PEM")
 			}
-			key, err := x509.ParsePKIXPublicKey(block.Bytes)
-			public, ok := key.(ed25519.PublicKey)
-			if err != nil || !ok {
+			public, ok := parsePublicKey(block.Bytes)
+			if !ok {
 				return nil, fmt.Errorf("a PEM block of type %.40q is not an Ed25519 public key", block.Type)
 			}
 			keys[keyID(public)] = public
+			text = rest
 		}
 	}
 	return keys, nil
+}
+
+func parsePublicKey(der []byte) (ed25519.PublicKey, bool) {
+	key, err := x509.ParsePKIXPublicKey(der)
+	if err != nil {
+		return nil, false
+	}
+	public, ok := key.(ed25519.PublicKey)
+	return public, ok
 }
 
 // PEM returns the keys in the order of their IDs.
 func (k Keys) PEM() []byte {
 	var text []byte
 	for _, id := range slices.Sorted(maps.Keys(k)) {
-		der, _ := x509.MarshalPKIXPublicKey(k[id]) // fails only for unsupported types
+		der, _ := x509.MarshalPKIXPublicKey(k[id]) // This fails only for unsupported types of keys.
 		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der})...)
 	}
 	return text
@@ -92,5 +112,5 @@ func (k Keys) PEM() []byte {
 
 func keyID(public ed25519.PublicKey) string {
 	sum := sha256.Sum256(public)
-	return hex.EncodeToString(sum[:8])
+	return hex.EncodeToString(sum[:idBytes])
 }

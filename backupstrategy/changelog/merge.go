@@ -9,152 +9,144 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 )
 
-// smallBytes is the size below which a segment is merged with its neighbours.
-const smallBytes = 1 << 20
+// smallSegmentBytes is the size below which a segment is merged with its neighbours.
+const smallSegmentBytes = 1 << 20
 
-// part is a segment, and the segments whose ranges it contains.
+// part is a segment that no other segment contains. A run is a sequence of parts that a merge turns into one segment.
 type part struct {
 	segmentName
+	// redundant are the segments whose ranges this segment contains.
 	redundant []segmentName
 }
 
-// Merge replaces runs of small segments up to the head with larger ones, and deletes segments that another one contains. It returns the
-// number of segments that it deleted.
+func (p part) isSmall() bool { return p.size < smallSegmentBytes }
+
+// follows reports whether no revision is missing between the previous part and this part.
+func (p part) follows(previous part) bool { return p.from <= previous.to+1 }
+
+// Merge replaces runs of small segments up to the head with larger segments, and deletes the segments that another
+// segment contains. It returns the number of segments that it deleted.
 //
-// It takes all steps of a Merger from the beginning of the log, with one request at a time. Damage is reported after the other runs have
-// been merged.
+// It takes all steps of a Merger from the beginning of the log, with one request at a time. Damage is reported after
+// the other runs have been merged.
 func Merge(ctx context.Context, d Directory, s *Signer, keys Keys, h Head) (removed int, err error) {
-	var damage error
-	m, p := NewMerger(2*FullBytes, 1), Progress{More: true}
-	for p.More {
-		switch p, err = m.Step(ctx, d, s, keys, h, p); {
-		case err != nil && !p.Skipped:
-			return p.Removed, err
-		case !errors.Is(err, store.ErrNotFound): // another Merge or RemoveBase was first
-			damage = cmp.Or(damage, err)
+	merger := NewMerger(2*FullBytes, 1)
+	progress := Progress{More: true}
+	var firstDamage error
+
+	for progress.More {
+		progress, err = merger.Step(ctx, d, s, keys, h, progress)
+		if err == nil {
+			continue
+		}
+		if !progress.Skipped {
+			return progress.Removed, err
+		}
+		// A segment that is gone is not damage: another Merge, or RemoveBase, has deleted it first.
+		if !errors.Is(err, store.ErrNotFound) {
+			firstDamage = cmp.Or(firstDamage, err)
 		}
 	}
-	return p.Removed, damage
+	return progress.Removed, firstDamage
 }
 
-// partsOf returns the segments that no other one contains, in order. Of two with the same range it keeps the one with the lower name, so
-// that two concurrent calls of Merge never delete both.
-func partsOf(all []segmentName) []part {
-	slices.SortFunc(all, func(a, b segmentName) int {
-		return cmp.Or(cmp.Compare(a.from, b.from), cmp.Compare(b.to, a.to), cmp.Compare(a.full, b.full))
+// groupIntoParts sorts segments, and returns the segments that no other segment contains. Of two segments with the same
+// range it keeps the one with the lower name, so that two concurrent merges never delete both.
+func groupIntoParts(segments []segmentName) []part {
+	// In this order, a segment comes before all segments that it contains.
+	slices.SortFunc(segments, func(a, b segmentName) int {
+		return cmp.Or(
+			cmp.Compare(a.from, b.from),
+			cmp.Compare(b.to, a.to),
+			cmp.Compare(a.full, b.full),
+		)
 	})
+
 	var parts []part
-	for _, s := range all {
-		if last := len(parts) - 1; last >= 0 && s.to <= parts[last].to {
-			parts[last].redundant = append(parts[last].redundant, s)
+	for _, segment := range segments {
+		last := len(parts) - 1
+		containedInLast := last >= 0 && segment.to <= parts[last].to
+		if containedInLast {
+			parts[last].redundant = append(parts[last].redundant, segment)
 		} else {
-			parts = append(parts, part{segmentName: s})
+			parts = append(parts, part{segmentName: segment})
 		}
 	}
 	return parts
 }
 
-// runsOf divides parts into runs, each of which becomes one segment. A run does not start with a part that is larger than the rest of it,
-// so that a quiet log is not rewritten, and copied to its mirrors, whenever a little is added.
-func runsOf(parts []part) [][]part {
+// splitIntoRuns divides parts into runs, each of which becomes one segment.
+func splitIntoRuns(parts []part) [][]part {
 	var runs [][]part
 	for len(parts) > 0 {
-		n, rest := 1, int64(0)
-		for n < len(parts) && parts[n].size < smallBytes && parts[n].from <= parts[n-1].to+1 &&
-			parts[0].size+rest+parts[n].size <= FullBytes {
-			rest += parts[n].size
-			n++
-		}
-		if parts[0].size >= smallBytes || parts[0].size > rest {
-			n = 1
-		}
-		runs, parts = append(runs, parts[:n]), parts[n:]
+		length := firstRunLength(parts)
+		runs = append(runs, parts[:length])
+		parts = parts[length:]
 	}
 	return runs
 }
 
-// obsolete returns the segments that are deleted when a run is merged.
-func obsolete(run []part) (all []segmentName) {
-	for _, p := range run {
-		all = append(all, p.redundant...)
-		if len(run) > 1 {
-			all = append(all, p.segmentName)
-		}
+// firstRunLength returns how many parts form the first run: small parts that follow each other, up to FullBytes.
+func firstRunLength(parts []part) int {
+	first := parts[0]
+	if !first.isSmall() {
+		return 1
 	}
-	return all
+
+	length := 1
+	var addedBytes int64
+	for length < len(parts) {
+		next := parts[length]
+		mergeable := next.isSmall() && next.follows(parts[length-1])
+		fits := first.size+addedBytes+next.size <= FullBytes
+		if !mergeable || !fits {
+			break
+		}
+		addedBytes += next.size
+		length++
+	}
+
+	// The first part stays alone until at least its own size would be added. Otherwise a quiet log would be rewritten,
+	// and copied to its mirrors, whenever a little is added.
+	if first.size > addedBytes {
+		return 1
+	}
+	return length
 }
 
-// unsettledFrom returns the first revision of the small parts at the end, which may still be merged with later ones. If more segments
-// follow, the last part always counts, because it may contain them.
-func unsettledFrom(parts []part, more bool) int64 {
-	i := len(parts) - 1
-	switch last := parts[i]; {
-	case last.size >= smallBytes && more:
-		return last.from
-	case last.size >= smallBytes:
+// replacedSegments returns the segments that are deleted when a run is merged. The part in a run of one part stays.
+func replacedSegments(run []part) []segmentName {
+	var replaced []segmentName
+	for _, member := range run {
+		replaced = append(replaced, member.redundant...)
+		if len(run) > 1 {
+			replaced = append(replaced, member.segmentName)
+		}
+	}
+	return replaced
+}
+
+func hasReplacedSegments(run []part) bool { return len(replacedSegments(run)) > 0 }
+
+// firstUnsettledRevision returns the revision at which the next step must begin to list. That is where the small parts
+// at the end begin, because they may still be merged with later segments.
+func firstUnsettledRevision(parts []part, moreFollow bool) int64 {
+	last := parts[len(parts)-1]
+	if !last.isSmall() {
+		if moreFollow {
+			// The large part is listed again, because it may contain the segments that follow.
+			return last.from
+		}
 		return last.to + 1
 	}
-	for i > 0 && parts[i-1].size < smallBytes && parts[i].from <= parts[i-1].to+1 {
-		i--
-	}
-	return parts[i].from
-}
 
-// Join returns one segment with the revisions of several, which are in the order of Segments and may overlap, but leave no hole. It writes
-// nothing, and needs about three times their size in memory. A single segment is returned as it is.
-func Join(ctx context.Context, a Archive, s *Signer, keys Keys, id Identity, segments []SegmentInfo) (Segment, error) {
-	if len(segments) == 1 {
-		content, err := FetchSegment(ctx, a, keys, id, segments[0])
-		if err != nil {
-			return Segment{}, err
+	first := len(parts) - 1
+	for first > 0 {
+		previous := parts[first-1]
+		if !previous.isSmall() || !parts[first].follows(previous) {
+			break
 		}
-		return Segment{Name: segments[0].Name, Content: content}, nil
+		first--
 	}
-	var all []segmentName
-	for _, info := range segments {
-		n, err := keys.segmentName(info.Name)
-		if err != nil {
-			return Segment{}, err
-		}
-		all = append(all, n)
-	}
-	if len(all) == 0 {
-		return Segment{}, errors.New("there are no segments to join")
-	}
-	return join(ctx, a, s, Head{Identity: id, Stored: -1}, partsOf(all)) // no revision is compared with this head
-}
-
-func join(ctx context.Context, a Archive, s *Signer, h Head, run []part) (Segment, error) {
-	body := &bodyWriter{frameBytes: maxFrameBytes}
-	joined, err := replay(ctx, a, h, run, func(_ Revision, record []byte, _ Chain) (bool, error) {
-		body.add(record)
-		return true, nil
-	})
-	if err != nil {
-		return Segment{}, err
-	}
-	return joined.seal(s, body)
-}
-
-// replay verifies and visits the revisions of a run, and returns the header of a segment that holds them all.
-func replay(ctx context.Context, a Archive, h Head, run []part, visit func(Revision, []byte, Chain) (bool, error)) (header, error) {
-	c := cursor{archive: a, id: h.Identity, head: &h, at: run[0].from - 1, visit: visit}
-	whole := header{Identity: h.Identity, From: run[0].from}
-	for i, p := range run {
-		if p.from > c.at+1 {
-			return header{}, damaged("revisions %d to %d of log %s are missing", c.at+1, p.from-1, h.LogID)
-		}
-		loaded, body, err := c.load(ctx, p.signedName)
-		if err != nil {
-			return header{}, err
-		}
-		if i == 0 {
-			whole.Before = loaded.Before
-		}
-		if err := c.consume(ctx, p.signedName, loaded, body); err != nil {
-			return header{}, err
-		}
-	}
-	whole.To, whole.After, whole.Through = c.at, c.chain, c.through
-	return whole, nil
+	return parts[first].from
 }

@@ -18,51 +18,67 @@ import (
 )
 
 const (
-	// maxStepSegments is the number of segments that one step looks at. It is an hour at the shortest flush interval.
+	// maxStepSegments is the number of segments that one step lists. At the shortest flush interval, a writer stores
+	// about that many in an hour.
 	maxStepSegments = 400
-	// minStepSegments is more than the small segments that runsOf can leave in a row, so that each step gets further.
+	// minStepSegments is the number of segments that a step lists at least. It is more than the number of small
+	// segments that splitIntoRuns can leave unmerged in a row, so that each step gets further.
 	minStepSegments = 32
 )
 
-// Merger replaces runs of small segments with larger ones, and deletes segments that another one contains. It works in bounded steps, and
-// serves any number of logs at once.
+// Merger replaces runs of small segments with larger segments, and deletes the segments that another segment contains.
+// It works in bounded steps, and serves any number of logs at once.
 //
-// A segment is deleted only after one that contains it has been read back from the store and verified. A step can therefore be
-// interrupted at any request, and can run beside readers, writers, pruning and another Merger.
+// A segment is deleted only after a segment that contains it has been read back from the store and verified. A step
+// can therefore be interrupted at any request, and can run beside readers, writers, pruning and another Merger.
 type Merger struct {
-	requests    int
+	// parallelRequests is the number of requests that one step makes at once.
+	parallelRequests int
+	// memory limits the size of the segments that all steps hold together to about memoryBytes.
 	memoryBytes int64
 	memory      *semaphore.Weighted
-	// decoding lets one step at a time decompress, which takes several times the memory of its segments. No request is made meanwhile.
+	// decoding lets only one step at a time decompress, which takes several times the memory of the segments. A step
+	// makes no request while it holds this lock.
 	decoding sync.Mutex
 }
 
 // NewMerger returns a Merger whose steps together hold about memoryBytes of segments.
 // Each step makes up to the given number of requests at once.
 func NewMerger(memoryBytes int64, requests int) *Merger {
-	return &Merger{requests: max(requests, 1), memoryBytes: memoryBytes, memory: semaphore.NewWeighted(memoryBytes)}
+	return &Merger{
+		parallelRequests: max(requests, 1),
+		memoryBytes:      memoryBytes,
+		memory:           semaphore.NewWeighted(memoryBytes),
+	}
 }
 
-// Progress is how far a log has been merged. The zero value is its beginning.
+// Progress says how far a log has been merged. The zero value is the beginning of the log.
 type Progress struct {
-	// From is the revision at which the next step begins to list. It is all that needs to be saved. A lower value only costs listings.
+	// From is the revision at which the next step begins to list. It is the only field that needs to be saved. A value
+	// that is too low only costs listings.
 	From int64
 	// More means that another step has work to do.
 	More bool
-	// Skipped means that the last step has left a run as it is, because one of its segments is damaged or gone.
+	// Skipped means that the last step has left a run unmerged, because one of its segments is damaged or gone.
 	Skipped bool
 	// Removed counts the segments that were deleted.
 	Removed int
 
-	timeouts int    // each halves the segments of a step, until the log is merged
-	deleted  string // one of the segments that the last step has deleted
+	// timeouts counts the steps that have timed out. Each timeout halves the number of segments that the following
+	// steps list, until the log is merged.
+	timeouts int
+	// lastDeleted is the name of one of the segments that the last step has deleted. If the store still lists that
+	// segment, the next step fails instead of merging the same run again and again.
+	lastDeleted string
 }
 
-// Step merges the next run of segments up to the head, and returns the Progress for the next step, also with an error. After an error
-// the step must be repeated, unless Skipped is set.
+// Step merges the next run of segments up to the head. It returns the Progress for the next step, even together with
+// an error. After an error the step must be repeated, unless Skipped is set.
 func (m *Merger) Step(ctx context.Context, d Directory, s *Signer, keys Keys, h Head, p Progress) (Progress, error) {
-	p.More, p.Skipped = true, false
-	err := m.step(ctx, d, s, keys, h, &p)
+	p.More = true
+	p.Skipped = false
+	err := m.mergeNextRun(ctx, d, s, keys, h, &p)
+
 	switch {
 	case !p.More:
 		p.timeouts = 0
@@ -72,158 +88,244 @@ func (m *Merger) Step(ctx context.Context, d Directory, s *Signer, keys Keys, h 
 	return p, err
 }
 
-func (m *Merger) step(ctx context.Context, d Directory, s *Signer, keys Keys, h Head, p *Progress) error {
-	if !s.public.Equal(keys[s.id]) {
-		return failure(backupsv1alpha1.ReasonChangeLogUntrusted, ErrUntrusted,
-			"the signing key %s is not among the trusted public keys, so no reader would accept a merged segment", s.id)
+// mergeNextRun merges the first run after progress.From that has segments to replace, and updates the progress.
+func (m *Merger) mergeNextRun(
+	ctx context.Context, dir Directory, signer *Signer, keys Keys, head Head, progress *Progress,
+) error {
+	if !signer.public.Equal(keys[signer.id]) {
+		return terminalError(backupsv1alpha1.ReasonChangeLogUntrusted, ErrUntrusted,
+			"the signing key %s is not among the trusted public keys, so no reader would accept a merged segment",
+			signer.id)
 	}
-	parts, truncated, err := nextParts(ctx, d, keys, h, *p)
+
+	parts, truncated, err := listNextParts(ctx, dir, keys, head, *progress)
 	if err != nil {
 		return err
 	}
-	deleted, runs := p.deleted, runsOf(parts)
-	p.deleted = ""
-	hasWork := func(run []part) bool { return len(obsolete(run)) > 0 }
-	i := slices.IndexFunc(runs, hasWork)
-	if i < 0 {
-		if p.More = truncated; len(parts) > 0 {
-			p.From = unsettledFrom(parts, truncated)
+	deletedBefore := progress.lastDeleted
+	progress.lastDeleted = ""
+
+	runs := splitIntoRuns(parts)
+	runIndex := slices.IndexFunc(runs, hasReplacedSegments)
+	if runIndex < 0 {
+		progress.More = truncated
+		if len(parts) > 0 {
+			progress.From = firstUnsettledRevision(parts, truncated)
 		}
 		return nil
 	}
-	run, replaced := runs[i], obsolete(runs[i])
-	if slices.ContainsFunc(replaced, func(n segmentName) bool { return n.full == deleted }) {
-		return fmt.Errorf("the store still lists the deleted segments of log %s from revision %d", h.LogID, run[0].from)
+
+	run := runs[runIndex]
+	replaced := replacedSegments(run)
+	stillListed := slices.ContainsFunc(replaced, func(name segmentName) bool { return name.full == deletedBefore })
+	if stillListed {
+		return fmt.Errorf("the store still lists the deleted segments of log %s from revision %d",
+			head.LogID, run[0].from)
 	}
-	kept, err := m.store(ctx, d, s, h, run)
-	if errors.Is(err, ErrDamaged) || errors.Is(err, store.ErrNotFound) {
-		p.From, p.Skipped = run[len(run)-1].to+1, true
+
+	kept, err := m.storeAndVerify(ctx, dir, signer, head, run)
+	if err != nil {
+		damagedOrGone := errors.Is(err, ErrDamaged) || errors.Is(err, store.ErrNotFound)
+		if damagedOrGone {
+			progress.From = run[len(run)-1].to + 1
+			progress.Skipped = true
+		}
+		return err
 	}
+
+	deleteSegment := dir.Delete
+	if wroteSegment := len(run) > 1; wroteSegment {
+		deleteSegment = cheapestDeleter(ctx, dir, kept.full)
+	}
+	removed, err := m.runRequests(ctx, len(replaced), func(ctx context.Context, i int) error {
+		return deleteSegment(ctx, replaced[i].full)
+	})
+	progress.Removed += removed
 	if err != nil {
 		return err
 	}
-	remove := d.Delete
-	if len(run) > 1 {
-		remove = deleterFor(ctx, d, kept.full)
+	progress.lastDeleted = replaced[0].full
+
+	runs[runIndex] = []part{{segmentName: kept}}
+	progress.More = truncated || slices.ContainsFunc(runs, hasReplacedSegments)
+	if progress.More {
+		// The next step must list the runs that follow the merged run again.
+		runs = runs[:runIndex+1]
 	}
-	done, err := m.each(ctx, len(replaced), func(ctx context.Context, i int) error { return remove(ctx, replaced[i].full) })
-	if p.Removed += done; err != nil {
-		return err
-	}
-	runs[i], p.deleted = []part{{segmentName: kept}}, replaced[0].full
-	if p.More = truncated || slices.ContainsFunc(runs, hasWork); p.More {
-		runs = runs[:i+1]
-	}
-	p.From = unsettledFrom(slices.Concat(runs...), p.More)
+	progress.From = firstUnsettledRevision(slices.Concat(runs...), progress.More)
 	return nil
 }
 
-// nextParts lists the segments for one step, and reports whether more follow.
-func nextParts(ctx context.Context, a Archive, keys Keys, h Head, p Progress) (parts []part, truncated bool, err error) {
-	if p.From > h.Stored {
+// listNextParts lists the segments for one step. It reports truncated if it has stopped at the limit for a step.
+func listNextParts(
+	ctx context.Context, archive Archive, keys Keys, head Head, progress Progress,
+) (parts []part, truncated bool, err error) {
+	if progress.From > head.Stored {
 		return nil, false, nil
 	}
+	limit := max(maxStepSegments>>progress.timeouts, minStepSegments)
+
+	// The head says that there are segments. A store that lists none may have misunderstood where to begin, so the log
+	// is then listed again from its beginning.
+	listingStarts := []int64{progress.From}
+	if progress.From != 0 {
+		listingStarts = append(listingStarts, 0)
+	}
+
 	var found []segmentName
-	// The head says that there are segments, so a store that lists none may have misunderstood where to begin.
-	for _, from := range slices.Compact([]int64{p.From, 0}) {
-		for n, err := range segmentNames(ctx, skipping(a, h.LogID, from), h.LogID) {
-			switch {
-			case err != nil:
+	for _, start := range listingStarts {
+		for segment, err := range listSegmentNames(ctx, skipSegmentsBefore(archive, head.LogID, start), head.LogID) {
+			if err != nil {
 				return nil, false, err
-			case n.from > h.Stored:
-				return partsOf(found), false, nil
-			case len(found) == max(maxStepSegments>>p.timeouts, minStepSegments):
-				return partsOf(found), true, nil
-			case n.from >= p.From && n.to <= h.Stored && keys.signed(n.signedName):
-				found = append(found, n)
+			}
+			if segment.from > head.Stored {
+				return groupIntoParts(found), false, nil
+			}
+			if len(found) == limit {
+				return groupIntoParts(found), true, nil
+			}
+
+			inRange := segment.from >= progress.From && segment.to <= head.Stored
+			if inRange && keys.hasSigned(segment.signedName) {
+				found = append(found, segment)
 			}
 		}
 		if len(found) > 0 {
 			break
 		}
 	}
-	return partsOf(found), false, nil
+	return groupIntoParts(found), false, nil
 }
 
-// store returns the one segment that holds all revisions of a run, after it has read it from the store and verified it.
-func (m *Merger) store(ctx context.Context, d Directory, s *Signer, h Head, run []part) (kept segmentName, err error) {
-	var size int64
-	for _, p := range run {
-		size = min(size+p.size, m.memoryBytes/2) // a single large segment must not have to wait for all other steps
+// storeAndVerify makes sure that the store has one intact segment with all revisions of a run, and returns its name.
+// A run of several parts is joined and stored first. In either case, the segment is read from the store and verified.
+func (m *Merger) storeAndVerify(
+	ctx context.Context, dir Directory, signer *Signer, head Head, run []part,
+) (segmentName, error) {
+	// A step reserves at most half of the memory, so that a single large segment need not wait for all other steps.
+	var reserved int64
+	for _, member := range run {
+		reserved = min(reserved+member.size, m.memoryBytes/2)
 	}
-	if err := m.memory.Acquire(ctx, size); err != nil {
-		return kept, fmt.Errorf("wait for the memory to merge: %w", err)
+	if err := m.memory.Acquire(ctx, reserved); err != nil {
+		return segmentName{}, fmt.Errorf("wait for the memory to merge: %w", err)
 	}
-	defer m.memory.Release(size)
-	if kept = run[0].segmentName; len(run) > 1 {
-		var merged Segment
-		err := m.decode(ctx, d, run, func(a Archive) (err error) {
-			merged, err = join(ctx, a, s, h, run)
-			return err
-		})
+	defer m.memory.Release(reserved)
+
+	kept := run[0].segmentName
+	if len(run) > 1 {
+		joined, err := m.storeJoined(ctx, dir, signer, head, run)
 		if err != nil {
-			return kept, err
+			return segmentName{}, err
 		}
-		if kept, err = s.Keys().segmentName(merged.Name); err != nil {
-			return kept, err
-		}
-		if err := d.Put(ctx, merged.Name, merged.Content); err != nil {
-			return kept, err
-		}
+		kept = joined
 	}
-	stored := []part{{segmentName: kept}}
-	return kept, m.decode(ctx, d, stored, func(a Archive) error {
-		_, err := replay(ctx, a, h, stored, func(Revision, []byte, Chain) (bool, error) { return true, nil })
+
+	if err := m.verifyStored(ctx, dir, head, kept); err != nil {
+		return segmentName{}, err
+	}
+	return kept, nil
+}
+
+// storeJoined joins the parts of a run into a new segment, stores it, and returns its name.
+func (m *Merger) storeJoined(
+	ctx context.Context, dir Directory, signer *Signer, head Head, run []part,
+) (segmentName, error) {
+	var joined Segment
+	err := m.downloadAndDecode(ctx, dir, run, func(inMemory Archive) error {
+		var err error
+		joined, err = joinRun(ctx, inMemory, signer, head, run)
+		return err
+	})
+	if err != nil {
+		return segmentName{}, err
+	}
+
+	name, err := signer.Keys().verifySegmentName(joined.Name)
+	if err != nil {
+		return segmentName{}, err
+	}
+	if err := dir.Put(ctx, joined.Name, joined.Content); err != nil {
+		return segmentName{}, err
+	}
+	return name, nil
+}
+
+// verifyStored reads a segment from the store, and verifies all its revisions.
+func (m *Merger) verifyStored(ctx context.Context, archive Archive, head Head, name segmentName) error {
+	run := []part{{segmentName: name}}
+	acceptAll := func(Revision, []byte, Chain) (bool, error) { return true, nil }
+
+	return m.downloadAndDecode(ctx, archive, run, func(inMemory Archive) error {
+		_, err := replayRun(ctx, inMemory, head, run, acceptAll)
 		return err
 	})
 }
 
-// decode downloads parts, and then calls use with an Archive that has them in memory.
-func (m *Merger) decode(ctx context.Context, a Archive, parts []part, use func(Archive) error) error {
-	all := downloaded{Archive: a, parts: parts, contents: make([][]byte, len(parts))}
-	_, err := m.each(ctx, len(parts), func(ctx context.Context, i int) (err error) {
-		all.contents[i], err = download(ctx, a, parts[i].signedName, nil)
-		return err
+// downloadAndDecode downloads parts, and then calls decode with an Archive that holds them in memory. Only one call of
+// decode runs at a time.
+func (m *Merger) downloadAndDecode(
+	ctx context.Context, archive Archive, parts []part, decode func(inMemory Archive) error,
+) error {
+	inMemory := downloadedParts{Archive: archive, parts: parts, contents: make([][]byte, len(parts))}
+	_, err := m.runRequests(ctx, len(parts), func(ctx context.Context, i int) error {
+		content, err := download(ctx, archive, parts[i].signedName, nil)
+		if err != nil {
+			return err
+		}
+		inMemory.contents[i] = content
+		return nil
 	})
 	if err != nil {
 		return err
 	}
+
 	m.decoding.Lock()
 	defer m.decoding.Unlock()
-	return use(all)
+	return decode(inMemory)
 }
 
-// each makes n requests, several at once, until one fails. It returns how many have succeeded.
-func (m *Merger) each(ctx context.Context, n int, request func(ctx context.Context, i int) error) (int, error) {
-	var next, done atomic.Int64
+// runRequests calls request for each index below count, several at once, until a call fails. It returns how many calls
+// have succeeded.
+func (m *Merger) runRequests(
+	ctx context.Context, count int, request func(ctx context.Context, i int) error,
+) (int, error) {
+	var started, succeeded atomic.Int64
 	group, ctx := errgroup.WithContext(ctx)
-	for range min(n, m.requests) {
-		group.Go(func() error {
-			for i := int(next.Add(1)) - 1; i < n; i = int(next.Add(1)) - 1 {
-				if err := ctx.Err(); err != nil {
-					return err
-				}
-				if err := request(ctx, i); err != nil {
-					return err
-				}
-				done.Add(1)
+
+	work := func() error {
+		for {
+			index := int(started.Add(1)) - 1
+			if index >= count {
+				return nil
 			}
-			return nil
-		})
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			if err := request(ctx, index); err != nil {
+				return err
+			}
+			succeeded.Add(1)
+		}
 	}
+	for range min(count, m.parallelRequests) {
+		group.Go(work)
+	}
+
 	err := group.Wait()
-	return int(done.Load()), err
+	return int(succeeded.Load()), err
 }
 
-// downloaded is an Archive that opens only its parts.
-type downloaded struct {
+// downloadedParts is an Archive that serves parts from memory. It cannot open any other object.
+type downloadedParts struct {
 	Archive
-	parts    []part
+	parts []part
+	// contents holds the content of each part, at the index of the part.
 	contents [][]byte
 }
 
 // Open implements Archive.
-func (d downloaded) Open(_ context.Context, name string) (io.ReadCloser, error) {
+func (d downloadedParts) Open(_ context.Context, name string) (io.ReadCloser, error) {
 	i := slices.IndexFunc(d.parts, func(p part) bool { return p.full == name })
 	return io.NopCloser(bytes.NewReader(d.contents[i])), nil
 }

@@ -19,28 +19,49 @@ import (
 const (
 	segmentExtension = "seg"
 	baseExtension    = "base"
-	// signatureContext keeps a signature from being valid for another purpose.
+	// signatureContext precedes each signed name, so that the signature is not valid for any other purpose.
 	signatureContext = "cozy-etcd change log\n"
-	// maxObjectBytes bounds a segment, and so the memory of a reader.
+	// maxObjectBytes limits the size of a segment, and with it the memory of a reader.
 	maxObjectBytes = 256 << 20
-	// maxListed bounds the time that a listing takes, whatever else was put into the directory.
+	// maxListed limits the number of objects in a listing, and with it the time that the listing takes. Other clients
+	// may have put any number of objects into the directory.
 	maxListed = 5_000_000
+)
+
+// These are the positions of the fields in a signedName, which dots separate.
+const (
+	nameStem = iota
+	nameSize
+	nameHash
+	nameKeyID
+	nameSignature
+	nameExtension
+	nameFieldCount
 )
 
 var nameEncoding = base64.RawURLEncoding
 
-// signedName is an object's name: STEM.SIZE.HASH.KEYID.SIGNATURE.EXTENSION. A reader can therefore skip forged objects without
-// downloading them, and knows from a listing alone that a genuine object exists, even if its content was replaced.
+// signedName is the parsed name of an object: STEM.SIZE.HASH.KEYID.SIGNATURE.EXTENSION. Because the signature is in the
+// name, a reader can skip forged objects without downloading them. A listing alone also shows that a genuine object
+// exists, even if its content was replaced.
 type signedName struct {
-	full                                    string
-	stem, hash, keyID, signature, extension string
-	size                                    int64
+	// full is the name under which the object is stored.
+	full string
+
+	// stem says what the object is: the log and the revisions of a segment, or the snapshot and the log of a base.
+	stem      string
+	size      int64
+	hash      string
+	keyID     string
+	signature string
+	extension string
 }
 
-func (s *Signer) name(stem, extension string, content []byte) string {
-	signed := fmt.Sprintf("%s.%d.%s.%s", stem, len(content), hashOf(content), s.id)
-	signature := ed25519.Sign(s.private, []byte(signatureContext+signed+"."+extension))
-	return signed + "." + nameEncoding.EncodeToString(signature) + "." + extension
+// signName returns the full, signed name for an object.
+func (s *Signer) signName(stem, extension string, content []byte) string {
+	beforeSignature := fmt.Sprintf("%s.%d.%s.%s", stem, len(content), hashOf(content), s.id)
+	signature := ed25519.Sign(s.private, []byte(signatureContext+beforeSignature+"."+extension))
+	return beforeSignature + "." + nameEncoding.EncodeToString(signature) + "." + extension
 }
 
 func hashOf(content []byte) string {
@@ -48,69 +69,115 @@ func hashOf(content []byte) string {
 	return nameEncoding.EncodeToString(sum[:])
 }
 
-// parseName splits a name. It does not verify the signature.
-func parseName(name, extension string) (signedName, bool) {
-	parts := strings.SplitN(name, ".", 6)
-	if len(parts) != 6 || parts[5] != extension || !logIDPattern.MatchString(parts[3]) {
+// parseName splits a name into its fields, and reports whether it is well-formed. It does not verify the signature.
+func parseName(full, extension string) (signedName, bool) {
+	fields := strings.SplitN(full, ".", nameFieldCount)
+	if len(fields) != nameFieldCount {
 		return signedName{}, false
 	}
-	size, err := strconv.ParseInt(parts[1], 10, 64)
-	n := signedName{full: name, stem: parts[0], size: size, hash: parts[2], keyID: parts[3], signature: parts[4], extension: extension}
-	return n, err == nil && size > 0 && size <= maxObjectBytes
+	if fields[nameExtension] != extension || !idPattern.MatchString(fields[nameKeyID]) {
+		return signedName{}, false
+	}
+
+	size, err := strconv.ParseInt(fields[nameSize], 10, 64)
+	name := signedName{
+		full:      full,
+		stem:      fields[nameStem],
+		size:      size,
+		hash:      fields[nameHash],
+		keyID:     fields[nameKeyID],
+		signature: fields[nameSignature],
+		extension: extension,
+	}
+	if err != nil {
+		return name, false
+	}
+	return name, size > 0 && size <= maxObjectBytes
 }
 
 // String returns the part of the name that identifies the object in messages.
 func (n signedName) String() string { return "changelog/" + n.stem + ".*." + n.extension }
 
-func (k Keys) knows(n signedName) bool { return len(k[n.keyID]) == ed25519.PublicKeySize }
+// hasKeyOf reports whether the key that claims to have signed a name is trusted. It does not verify the signature.
+func (k Keys) hasKeyOf(name signedName) bool { return len(k[name.keyID]) == ed25519.PublicKeySize }
 
-// signed reports whether a trusted key signed a name. Only one spelling of the signature is accepted.
-func (k Keys) signed(n signedName) bool {
-	signature, err := nameEncoding.DecodeString(n.signature)
-	if err != nil || !k.knows(n) || nameEncoding.EncodeToString(signature) != n.signature {
+// hasSigned reports whether a trusted key has signed a name.
+func (k Keys) hasSigned(name signedName) bool {
+	signature, err := nameEncoding.DecodeString(name.signature)
+	if err != nil {
 		return false
 	}
-	message := strings.TrimSuffix(n.full, n.signature+"."+n.extension) + n.extension
-	return ed25519.Verify(k[n.keyID], []byte(signatureContext+message), signature)
+	if !k.hasKeyOf(name) {
+		return false
+	}
+	// Base64 has several spellings for the same bytes. Only one is accepted, so that an object has only one valid name.
+	if nameEncoding.EncodeToString(signature) != name.signature {
+		return false
+	}
+
+	withoutSignature := strings.TrimSuffix(name.full, name.signature+"."+name.extension) + name.extension
+	return ed25519.Verify(k[name.keyID], []byte(signatureContext+withoutSignature), signature)
 }
 
-// names yields the well-formed names under a prefix, without verifying them. It stops after an error.
-func names(ctx context.Context, a Archive, prefix, extension string) iter.Seq2[signedName, error] {
+// listNames yields the well-formed names under a prefix. It does not verify the signatures, and stops after an error.
+func listNames(ctx context.Context, archive Archive, prefix, extension string) iter.Seq2[signedName, error] {
 	return func(yield func(signedName, error) bool) {
 		listed := 0
-		for e, err := range a.List(ctx, prefix) {
-			if listed++; err == nil && listed > maxListed {
-				err = damaged("changelog/%s holds more than %d objects: delete those that do not belong there", prefix, maxListed)
-			}
+		for entry, err := range archive.List(ctx, prefix) {
 			if err != nil {
 				yield(signedName{}, err)
 				return
 			}
-			if n, ok := parseName(e.Name, extension); ok && !yield(n, nil) {
+			listed++
+			if listed > maxListed {
+				tooMany := damaged("changelog/%s holds more than %d objects: delete those that do not belong there",
+					prefix, maxListed)
+				yield(signedName{}, tooMany)
+				return
+			}
+
+			name, ok := parseName(entry.Name, extension)
+			if !ok {
+				continue
+			}
+			if !yield(name, nil) {
 				return
 			}
 		}
 	}
 }
 
-// download returns the content of an object whose name has been verified, in buffer if that is large enough.
-func download(ctx context.Context, a Archive, n signedName, buffer []byte) ([]byte, error) {
-	body, err := a.Open(ctx, n.full)
+// download returns the content of an object whose name has been verified, and checks it against the size and the hash
+// in the name. It reads into buffer if the buffer is large enough.
+func download(ctx context.Context, archive Archive, name signedName, buffer []byte) ([]byte, error) {
+	body, err := archive.Open(ctx, name.full)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = body.Close() }()
-	content := slices.Grow(buffer[:0], int(n.size)+1)[:n.size+1] // one more, to notice a longer object
+
+	// The read asks for one byte more than was signed. It therefore succeeds only for an object that is too long.
+	content := slices.Grow(buffer[:0], int(name.size)+1)[:name.size+1]
 	size, err := io.ReadFull(body, content)
-	switch ended := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF); {
-	case err == nil:
-		return nil, damaged("%s is longer than the %d bytes that were signed", n, n.size)
-	case !ended || errors.As(err, new(*fault.Error)):
+	if err == nil {
+		return nil, damaged("%s is longer than the %d bytes that were signed", name, name.size)
+	}
+	if !isEndOfObject(err) {
 		return nil, err
-	case int64(size) != n.size:
-		return nil, damaged("%s is truncated: it has %d of %d bytes", n, size, n.size)
-	case hashOf(content[:size]) != n.hash:
-		return nil, damaged("%s was changed after it was signed", n)
+	}
+
+	if int64(size) != name.size {
+		return nil, damaged("%s is truncated: it has %d of %d bytes", name, size, name.size)
+	}
+	if hashOf(content[:size]) != name.hash {
+		return nil, damaged("%s was changed after it was signed", name)
 	}
 	return content[:size], nil
+}
+
+// isEndOfObject reports whether a read failed only because the object has no more bytes. An error that already has a
+// class is a failure of the stream, even if it wraps an EOF.
+func isEndOfObject(err error) bool {
+	isEOF := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+	return isEOF && !errors.As(err, new(*fault.Error))
 }

@@ -12,269 +12,417 @@ import (
 )
 
 const (
-	// maxListings bounds how often Read lists a log in which segments are being merged.
+	// maxListings limits how often Read and Holes list a log in which segments are being merged.
 	maxListings = 8
-	// firstLookBack is how many revisions before its base Read first looks for the beginning of the segment that follows it.
-	firstLookBack = 1 << 16
+	// baseLookBack is how many revisions before its base Read begins its first listing. The segment that covers the
+	// revision after the base can begin before the base.
+	baseLookBack = 1 << 16
 )
 
-// Read passes the recorded revisions between a base and a target to each, in order, and returns the point that it reached. A revision's
-// events are valid only during the call. After an error, the caller must discard what it has received. Each may be nil.
+// Read calls each for the recorded revisions between a base and a target, in order, and returns the point that it
+// reached. A revision's events are valid only during the call. After an error, the caller must discard what it has
+// received. The argument each may be nil.
 //
-// The base must come from FindBase. The namespace is the one in which the log was written, and must not come from a field that a tenant
-// can write. The head is that of the base's log, or nil if it is lost.
+// The base must come from FindBase. The namespace is the namespace in which the log was written, and must not come from
+// a field that a tenant can write. The head is the head of the base's log, or nil if the head is lost.
 //
-// If the target is out of range, or the log is damaged before it, the error is a *RangeError. Damage after the target does not matter.
-func Read(ctx context.Context, a Archive, keys Keys, namespace string, base Base, head *Head, t Target, each func(Revision) error,
+// If the target is out of range, or the log is damaged before the target, the error is a *RangeError. Damage after the
+// target does not matter.
+func Read(
+	ctx context.Context, a Archive, keys Keys, namespace string, base Base, head *Head, t Target,
+	each func(Revision) error,
 ) (Point, error) {
 	return newReader(a, keys, base, head, t, each).read(ctx, namespace)
 }
 
-// End returns the revision and the time that Read would reach with the target Latest. It downloads only the last segment, so it does not
-// notice damage before that.
+// End returns the revision and the time that Read would reach with the target Latest. It downloads only the last
+// segment, so it does not notice damage in earlier segments.
 func End(ctx context.Context, a Archive, keys Keys, namespace string, base Base, head *Head) (Point, error) {
+	// The base is moved to just before the last stored revision, so that the reader needs only the last segment.
 	if head != nil {
 		base.Revision = max(base.Revision, head.Stored-1)
 	} else {
-		for s, err := range Segments(ctx, skipping(a, base.LogID, base.Revision), keys, base.LogID) {
+		fromBase := skipSegmentsBefore(a, base.LogID, base.Revision)
+		for segment, err := range Segments(ctx, fromBase, keys, base.LogID) {
 			if err != nil {
 				return Point{}, err
 			}
-			base.Revision = max(base.Revision, s.To-1)
+			base.Revision = max(base.Revision, segment.To-1)
 		}
 	}
-	r := newReader(a, keys, base, head, Target{Latest: true}, nil)
-	p, err := r.read(ctx, namespace)
-	return Point{LogID: p.LogID, Revision: p.Revision, Time: later(p.Time, r.received), EndUnverified: p.EndUnverified}, err
+
+	endReader := newReader(a, keys, base, head, Target{Latest: true}, nil)
+	point, err := endReader.read(ctx, namespace)
+	return Point{
+		LogID:         point.LogID,
+		Revision:      point.Revision,
+		Time:          laterOf(point.Time, endReader.lastReceived),
+		EndUnverified: point.EndUnverified,
+	}, err
 }
 
-func newReader(a Archive, keys Keys, base Base, head *Head, t Target, each func(Revision) error) *reader {
-	r := &reader{
-		cursor: cursor{archive: a, id: base.Identity, head: head, at: base.Revision},
-		keys:   keys, base: base, target: t, each: each, goal: cmp.Or(t.Revision, math.MaxInt64),
-		point: Point{LogID: base.LogID, Revision: base.Revision, Recorded: base.Revision, Time: base.TakenBy},
-	}
-	r.visit = r.deliver
-	if t.Pinned != nil {
-		r.goal = t.Pinned.Recorded
-	}
-	return r
-}
-
-func (r *reader) read(ctx context.Context, namespace string) (Point, error) {
-	if err := r.check(namespace); err != nil {
-		return Point{}, err
-	}
-	if err := r.walk(ctx); err != nil {
-		return Point{}, err
-	}
-	return r.resolve()
-}
-
+// reader holds the state of one call of Read.
 type reader struct {
 	cursor
 	keys   Keys
 	base   Base
 	target Target
-	each   func(Revision) error
-	// goal is the revision to read up to, if the target names one.
-	goal int64
+	// onRevision is the caller's function that receives the revisions. It may be nil.
+	onRevision func(Revision) error
+	// stopRevision is the revision to read up to. It is math.MaxInt64 if the target names no revision.
+	stopRevision int64
 	// point is the state after the last delivered revision.
 	point Point
 
-	// These describe why the last listing did not lead further than the cursor.
-	failure    error // of a genuine segment that covers the next revision
-	unknownKey error // of a name that claims to cover it
-	resumes    int64 // the first revision of the next genuine segment
-	vanished   bool  // a segment was deleted after it was listed
+	obstacles obstacles
 }
 
-func (r *reader) check(namespace string) error {
-	t, base := r.target, r.base
-	switch {
-	case t.fieldsSet() != 1:
+// obstacles describes why the last listing did not lead further than the cursor's position.
+type obstacles struct {
+	// segmentErr is the error from reading a genuine segment that covers the next revision.
+	segmentErr error
+	// unknownKeyErr is set if a name claims to cover the next revision, but its key is not trusted.
+	unknownKeyErr error
+	// resumesAt is the first revision of the next genuine segment after a hole, or zero.
+	resumesAt int64
+	// segmentVanished means that a segment was deleted after it was listed.
+	segmentVanished bool
+}
+
+func newReader(
+	archive Archive, keys Keys, base Base, head *Head, target Target, onRevision func(Revision) error,
+) *reader {
+	stopRevision := cmp.Or(target.Revision, math.MaxInt64)
+	if target.Pinned != nil {
+		stopRevision = target.Pinned.Recorded
+	}
+
+	r := &reader{
+		cursor:       cursor{archive: archive, id: base.Identity, head: head, position: base.Revision},
+		keys:         keys,
+		base:         base,
+		target:       target,
+		onRevision:   onRevision,
+		stopRevision: stopRevision,
+		point:        Point{LogID: base.LogID, Revision: base.Revision, Recorded: base.Revision, Time: base.TakenBy},
+	}
+	r.visit = r.deliver
+	return r
+}
+
+func (r *reader) read(ctx context.Context, namespace string) (Point, error) {
+	if err := r.checkArguments(namespace); err != nil {
+		return Point{}, err
+	}
+	if err := r.readToTarget(ctx); err != nil {
+		return Point{}, err
+	}
+	return r.resolveTarget()
+}
+
+// checkArguments checks that the namespace, the base, the head and the target fit together.
+func (r *reader) checkArguments(namespace string) error {
+	target := r.target
+	base := r.base
+
+	if target.fieldsSet() != 1 {
 		return errors.New("a recovery target needs exactly one of a time, a revision, latest, and a pinned point")
-	case base.Namespace != namespace:
+	}
+	if base.Namespace != namespace {
 		return damaged("log %s was not written in namespace %q", base.LogID, namespace)
-	case r.head != nil && r.head.Identity != base.Identity:
-		return damaged("the base record of log %s and the head of log %s differ in their identity", base.LogID, r.head.LogID)
-	case t.Pinned != nil && t.Pinned.LogID != base.LogID:
-		return damaged("%s was read from log %s, but the snapshot is now a base of log %s", t, t.Pinned.LogID, base.LogID)
-	case r.goal < base.Revision, !t.Time.IsZero() && t.Time.Before(base.TakenBy):
-		return &RangeError{Err: unreachable("%s is before the Backup", t), Earliest: base.TakenBy, First: base.Revision}
+	}
+	if r.head != nil && r.head.Identity != base.Identity {
+		return damaged("the base record of log %s and the head of log %s differ in their identity",
+			base.LogID, r.head.LogID)
+	}
+	if target.Pinned != nil && target.Pinned.LogID != base.LogID {
+		return damaged("%s was read from log %s, but the snapshot is now a base of log %s",
+			target, target.Pinned.LogID, base.LogID)
+	}
+
+	revisionBeforeBase := r.stopRevision < base.Revision
+	timeBeforeBase := !target.Time.IsZero() && target.Time.Before(base.TakenBy)
+	if revisionBeforeBase || timeBeforeBase {
+		return &RangeError{
+			Err:      unreachable("%s is before the Backup", target),
+			Earliest: base.TakenBy,
+			First:    base.Revision,
+		}
 	}
 	return nil
 }
 
-func (r *reader) deliver(rev Revision, _ []byte, after Chain) (bool, error) {
-	if rev.Number > r.goal {
+// deliver is the cursor's visitFunc. It passes a revision to the caller, or stops the cursor if the revision is after
+// the target.
+func (r *reader) deliver(revision Revision, _ []byte, chainAfter Chain) (bool, error) {
+	if revision.Number > r.stopRevision {
 		return false, nil
 	}
-	if t := r.target.Time; !t.IsZero() && rev.Received.After(t) {
-		r.point.Uncertain = !rev.NotBefore.IsZero() && !rev.NotBefore.After(t)
+	targetTime := r.target.Time
+	if !targetTime.IsZero() && revision.Received.After(targetTime) {
+		// The result is uncertain if this revision was received late, and may have happened by the target's time.
+		r.point.Uncertain = !revision.NotBefore.IsZero() && !revision.NotBefore.After(targetTime)
 		return false, nil
 	}
-	r.point.Revision, r.point.Recorded, r.point.Chain = rev.Number, rev.Number, after
-	r.point.Time = later(r.point.Time, rev.Received)
-	if r.each == nil {
+
+	r.point.Revision = revision.Number
+	r.point.Recorded = revision.Number
+	r.point.Chain = chainAfter
+	r.point.Time = laterOf(r.point.Time, revision.Received)
+	if r.onRevision == nil {
 		return true, nil
 	}
-	return true, r.each(rev)
+	return true, r.onRevision(revision)
 }
 
-func (r *reader) done() bool { return r.stopped || r.at >= r.goal }
+// reachedTarget reports whether the cursor has passed the target's revision, or has met a revision after the target.
+func (r *reader) reachedTarget() bool { return r.stopped || r.position >= r.stopRevision }
 
-func (r *reader) reachedHead() bool { return r.head != nil && r.at >= r.head.Stored }
+func (r *reader) reachedHead() bool { return r.head != nil && r.position >= r.head.Stored }
 
-// walk reads as far as the target or the log allows. A listing that runs during a merge can miss both the merged segment and its parts,
-// so an end that the head does not confirm counts only when another listing leads no further.
-func (r *reader) walk(ctx context.Context) error {
-	if arrived, err := r.shortcut(ctx); arrived || err != nil {
+// reachedConfirmedEnd reports whether the cursor has reached the head, and nothing shows that the log continues.
+func (r *reader) reachedConfirmedEnd() bool { return r.reachedHead() && r.continuationError() == nil }
+
+// readToTarget reads as far as the target or the log allows.
+//
+// A listing that runs during a merge can miss both the merged segment and its parts. An end that the head does not
+// confirm therefore counts only when another listing leads no further.
+func (r *reader) readToTarget(ctx context.Context) error {
+	arrived, err := r.readWithShortListings(ctx)
+	if err != nil {
 		return err
 	}
-	for listing := 0; listing < maxListings && !r.done(); listing++ {
-		before := r.at
-		if err := r.scan(ctx, r.archive); err != nil {
+	if arrived {
+		return nil
+	}
+
+	for listing := 0; listing < maxListings && !r.reachedTarget(); listing++ {
+		positionBefore := r.position
+		if err := r.listAndRead(ctx, r.archive); err != nil {
 			return err
 		}
-		if r.reachedHead() && r.problem() == nil || listing > 0 && r.at == before && !r.vanished {
+		if r.reachedConfirmedEnd() {
 			break
 		}
-		if r.at > before && r.problem() != nil {
-			listing = 0 // the merge of a backlog can overtake a reader any number of times
+
+		isRepeat := listing > 0
+		ledNoFurther := r.position == positionBefore && !r.obstacles.segmentVanished
+		if isRepeat && ledNoFurther {
+			break
+		}
+
+		// The merge of a backlog can overtake a reader any number of times. So the count of listings starts again
+		// whenever the reader has moved forward before it was blocked.
+		movedForward := r.position > positionBefore
+		if movedForward && r.continuationError() != nil {
+			listing = 0
 		}
 	}
 	return nil
 }
 
-// shortcut reads without listing the part of the log that is long before the base, and reports whether it has arrived at the target. Such
-// a listing can miss a segment that begins even earlier, so it never shows that something is missing.
-func (r *reader) shortcut(ctx context.Context) (arrived bool, err error) {
-	if _, can := r.archive.(directory); !can || r.head == nil {
+// readWithShortListings reads the log with listings that begin shortly before the base, which is much cheaper in an old
+// log. It reports whether it has arrived at the target. Such a listing can miss a segment that begins even earlier, so
+// it never proves that revisions are missing.
+func (r *reader) readWithShortListings(ctx context.Context) (arrived bool, err error) {
+	if !canSkipNames(r.archive) || r.head == nil {
 		return false, nil
 	}
-	inHead := r.target.Latest || r.goal <= r.head.Revision
-	// The factor 16 keeps the attempts few. The upper bound prevents an overflow.
-	for back := int64(firstLookBack); r.at == r.base.Revision && back < min(r.at-r.head.Start, math.MaxInt64/16) && !r.done(); back *= 16 {
-		if err := r.scan(ctx, skipping(r.archive, r.id.LogID, r.at-back)); err != nil {
+	headCoversTarget := r.target.Latest || r.stopRevision <= r.head.Revision
+	// A listing that looks back to the start of the log saves nothing.
+	lookBackLimit := min(r.base.Revision-r.head.Start, maxLookBack)
+
+	for lookBack := int64(baseLookBack); lookBack < lookBackLimit; lookBack *= lookBackFactor {
+		// Looking further back helps only to find the first segment after the base.
+		foundFirstSegment := r.position != r.base.Revision
+		if foundFirstSegment || r.reachedTarget() {
+			break
+		}
+
+		shortened := skipSegmentsBefore(r.archive, r.id.LogID, r.base.Revision-lookBack)
+		if err := r.listAndRead(ctx, shortened); err != nil {
 			return false, err
 		}
-		if inHead && r.reachedHead() && r.problem() == nil {
+		if headCoversTarget && r.reachedConfirmedEnd() {
 			return true, nil
 		}
 	}
-	return r.done(), nil
+	return r.reachedTarget(), nil
 }
 
-// scan lists the log once, and reads each segment that continues it. It holds one name at a time.
-func (r *reader) scan(ctx context.Context, listed Archive) error {
-	r.failure, r.unknownKey, r.resumes, r.vanished = nil, nil, 0, false
-	for s, err := range segmentNames(ctx, listed, r.id.LogID) {
-		switch {
-		case err != nil:
+// listAndRead lists the log once in the given archive, and reads each segment that continues from the cursor's
+// position. It holds only one name in memory at a time.
+func (r *reader) listAndRead(ctx context.Context, archive Archive) error {
+	r.obstacles = obstacles{}
+
+	for segment, err := range listSegmentNames(ctx, archive, r.id.LogID) {
+		if err != nil {
 			return err
-		case s.to <= r.at:
-		case !r.keys.knows(s.signedName):
-			if s.from <= r.at+1 {
-				r.unknownKey = untrusted(s.signedName)
+		}
+		if segment.to <= r.position {
+			continue
+		}
+
+		coversNextRevision := segment.from <= r.position+1
+		if !r.keys.hasKeyOf(segment.signedName) {
+			if coversNextRevision {
+				r.obstacles.unknownKeyErr = untrusted(segment.signedName)
 			}
-		case !r.keys.signed(s.signedName):
-		case s.from > r.at+1:
-			r.resumes = s.from
+			continue
+		}
+		if !r.keys.hasSigned(segment.signedName) {
+			continue
+		}
+		if !coversNextRevision {
+			r.obstacles.resumesAt = segment.from
 			return nil
-		default:
-			if err := r.try(ctx, s.signedName); err != nil || r.done() {
-				return err
-			}
+		}
+
+		if err := r.trySegment(ctx, segment.signedName); err != nil {
+			return err
+		}
+		if r.reachedTarget() {
+			return nil
 		}
 	}
 	return nil
 }
 
-// try reads a segment. It is no error yet if it is gone or damaged, because another one may cover its range.
-func (r *reader) try(ctx context.Context, n signedName) error {
-	h, body, err := r.load(ctx, n)
-	switch {
-	case errors.Is(err, store.ErrNotFound):
-		r.vanished = true
+// trySegment reads a segment. If the segment is gone or damaged, it notes that as an obstacle and returns no error,
+// because another segment may cover the same range.
+func (r *reader) trySegment(ctx context.Context, name signedName) error {
+	header, body, err := r.load(ctx, name)
+	if errors.Is(err, store.ErrNotFound) {
+		r.obstacles.segmentVanished = true
 		return nil
-	case err != nil && fault.ClassOf(err) == fault.Terminal:
-		r.failure = err
+	}
+	if err != nil {
+		if fault.ClassOf(err) != fault.Terminal {
+			return err
+		}
+		r.obstacles.segmentErr = err
 		return nil
-	case err != nil:
-		return err
 	}
-	before := r.at
-	switch err = r.consume(ctx, n, h, body); {
-	case !errors.Is(err, ErrDamaged):
-		r.failure, r.unknownKey, r.vanished = nil, nil, false
-		return err
-	case r.at > before: // the caller has received some of its revisions
-		return r.outOfRange(err)
+
+	positionBefore := r.position
+	err = r.consume(ctx, name, header, body)
+	if errors.Is(err, ErrDamaged) {
+		if r.position > positionBefore {
+			// The caller has received some revisions of the damaged segment, so no other segment can replace it.
+			return r.rangeError(err)
+		}
+		r.obstacles.segmentErr = err
+		return nil
 	}
-	r.failure = err
+
+	// This segment was readable, so the obstacles that the listing has met before it no longer matter.
+	r.obstacles = obstacles{}
+	return err
+}
+
+// continuationError returns the evidence that the log continues after the cursor's position, where the reader could
+// not follow it. It returns nil if the log may end at the position.
+func (r *reader) continuationError() error {
+	if r.obstacles.segmentErr != nil {
+		return r.obstacles.segmentErr
+	}
+	if r.obstacles.resumesAt > 0 {
+		return r.missingRevisionsError(r.obstacles.resumesAt - 1)
+	}
+	if r.head != nil && !r.reachedHead() {
+		return r.missingRevisionsError(r.head.Stored)
+	}
+	if r.obstacles.segmentVanished {
+		return damaged("the segment after revision %d of log %s is listed, but does not exist", r.position, r.id.LogID)
+	}
 	return nil
 }
 
-// problem returns the evidence that the log continues after the cursor, or nil if it may end there.
-func (r *reader) problem() error {
-	var missingTo int64
-	switch {
-	case r.failure != nil:
-		return r.failure
-	case r.resumes > 0:
-		missingTo = r.resumes - 1
-	case r.head != nil && !r.reachedHead():
-		missingTo = r.head.Stored
-	case r.vanished:
-		return damaged("the segment after revision %d of log %s is listed, but does not exist", r.at, r.id.LogID)
-	default:
-		return nil
+// missingRevisionsError explains why no genuine segment covers the revisions from the cursor's position to lastMissing.
+func (r *reader) missingRevisionsError(lastMissing int64) error {
+	if r.obstacles.unknownKeyErr != nil {
+		return r.obstacles.unknownKeyErr
 	}
-	if r.unknownKey != nil {
-		return r.unknownKey
-	}
-	return damaged("revisions %d to %d of log %s are missing", r.at+1, missingTo, r.id.LogID)
+	return damaged("revisions %d to %d of log %s are missing", r.position+1, lastMissing, r.id.LogID)
 }
 
-// end returns the last revision whose state is known, and the time up to which the log is complete. Only the head knows of the idle
-// stretch after the last segment.
-func (r *reader) end() (int64, time.Time) {
+// knownEnd returns the last revision whose state is known, and the time up to which the log is complete. Only the head
+// knows about the idle time after the last segment.
+func (r *reader) knownEnd() (lastRevision int64, completeThrough time.Time) {
 	if r.reachedHead() {
-		return max(r.at, r.head.Revision), later(r.through, r.head.Through)
+		return max(r.position, r.head.Revision), laterOf(r.through, r.head.Through)
 	}
-	return r.at, r.through
+	return r.position, r.through
 }
 
-func (r *reader) outOfRange(err error) error {
-	last, through := r.end()
-	return &RangeError{Err: err, Earliest: r.base.TakenBy, First: r.base.Revision, Latest: later(through, r.point.Time), Last: last}
+// rangeError adds the range that the reader could reach to the reason why it did not reach the target.
+func (r *reader) rangeError(cause error) error {
+	lastRevision, completeThrough := r.knownEnd()
+	return &RangeError{
+		Err:      cause,
+		Earliest: r.base.TakenBy,
+		First:    r.base.Revision,
+		Latest:   laterOf(completeThrough, r.point.Time),
+		Last:     lastRevision,
+	}
 }
 
-func (r *reader) resolve() (Point, error) {
-	t, p := r.target, r.point
-	last, through := r.end()
-	reach, problem := later(through, p.Time), r.problem()
-	switch {
-	case t.Pinned != nil && r.done():
-		if p.Recorded != t.Pinned.Recorded || p.Chain != t.Pinned.Chain {
-			return Point{}, damaged("log %s no longer has the history up to %s that was read before", p.LogID, t)
+// resolveTarget returns the point that the target stands for, after the reader has read as far as it could.
+func (r *reader) resolveTarget() (Point, error) {
+	target := r.target
+	if target.Pinned != nil {
+		return r.resolvePinned()
+	}
+
+	point := r.point
+	lastRevision, completeThrough := r.knownEnd()
+	lastTime := laterOf(completeThrough, point.Time)
+
+	if target.Revision != 0 && target.Revision <= lastRevision {
+		point.Revision = target.Revision
+		return point, nil
+	}
+	if !target.Time.IsZero() {
+		if r.stopped {
+			// The reader has met a revision after the target, and deliver has decided whether the point is uncertain.
+			point.Time = target.Time
+			return point, nil
 		}
-		p = *t.Pinned
-	case t.Pinned != nil:
-		return Point{}, r.outOfRange(cmp.Or(problem, damaged("log %s no longer reaches %s, which was read before", p.LogID, t)))
-	case t.Revision != 0 && t.Revision <= last:
-		p.Revision = t.Revision
-	case !t.Time.IsZero() && r.stopped:
-		p.Time = t.Time
-	case !t.Time.IsZero() && !t.Time.After(reach):
-		p.Time, p.Uncertain = t.Time, t.Time.After(through)
-	case problem != nil:
-		return Point{}, r.outOfRange(problem)
-	case t.Latest:
-		p.Revision, p.Time, p.EndUnverified = last, reach, r.head == nil
-	default:
-		return Point{}, r.outOfRange(unreachable("%s is after the end of the change log", t))
+		if !target.Time.After(lastTime) {
+			point.Time = target.Time
+			point.Uncertain = target.Time.After(completeThrough)
+			return point, nil
+		}
 	}
-	return p, nil
+
+	// The target is the end of the log, or lies beyond what the reader could read.
+	if err := r.continuationError(); err != nil {
+		return Point{}, r.rangeError(err)
+	}
+	if !target.Latest {
+		return Point{}, r.rangeError(unreachable("%s is after the end of the change log", target))
+	}
+	point.Revision = lastRevision
+	point.Time = lastTime
+	point.EndUnverified = r.head == nil
+	return point, nil
+}
+
+// resolvePinned returns the pinned point, if the log still has the history that the earlier Read found.
+func (r *reader) resolvePinned() (Point, error) {
+	if !r.reachedTarget() {
+		cause := r.continuationError()
+		if cause == nil {
+			cause = damaged("log %s no longer reaches %s, which was read before", r.point.LogID, r.target)
+		}
+		return Point{}, r.rangeError(cause)
+	}
+
+	pinned := *r.target.Pinned
+	sameHistory := r.point.Recorded == pinned.Recorded && r.point.Chain == pinned.Chain
+	if !sameHistory {
+		return Point{}, damaged("log %s no longer has the history up to %s that was read before",
+			r.point.LogID, r.target)
+	}
+	return pinned, nil
 }

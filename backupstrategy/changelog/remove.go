@@ -3,142 +3,169 @@ package changelog
 import (
 	"context"
 	"math"
-	"strconv"
 	"strings"
 )
 
+// noBase is the revision that oldestBaseRevision returns for a log without base records. It is above all revisions, so
+// that deleting the segments up to it deletes all segments.
+const noBase int64 = math.MaxInt64
+
 // Use says whether a log may get bases that are not recorded yet.
 type Use struct {
-	// Open means that the log is still written, so that future snapshots need its end.
+	// Open means that the log is still written, so future snapshots need the segments at its end.
 	Open bool
-	// Pending means that an existing snapshot may still be recorded as its base. Its revision is not known, so all segments are kept.
+	// Pending means that an existing snapshot may still be recorded as a base of the log. The snapshot's revision is
+	// not known, so all segments are kept.
 	Pending bool
 }
 
-// baseName is the parsed name of a base record.
-type baseName struct {
-	signedName
-	logID    string
-	revision int64
-}
-
-func parseBaseName(n signedName) (baseName, bool) {
-	m := baseStem.FindStringSubmatch(n.stem)
-	if m == nil {
-		return baseName{}, false
-	}
-	revision, err := strconv.ParseInt(m[2], 10, 64)
-	return baseName{n, m[1], revision}, err == nil
-}
-
-// RemoveBase deletes the record of a snapshot that has been deleted, and the segments that no other base needs. The record is deleted
-// after them, so that a repeated call finishes an interrupted one. A snapshot without a record is not an error.
-func RemoveBase(ctx context.Context, d Directory, keys Keys, namespace, snapshot, checksum string, use func(logID string) Use) error {
+// RemoveBase deletes the base record of a snapshot that has been deleted, and the segments that no other base needs.
+// The record is deleted after the segments, so that a repeated call finishes an interrupted call. A snapshot without a
+// record is not an error.
+func RemoveBase(
+	ctx context.Context, d Directory, keys Keys, namespace, snapshot, checksum string, use func(logID string) Use,
+) error {
 	prefix, ok := snapshotPrefix(namespace, snapshot, checksum)
 	if !ok {
 		return nil
 	}
-	for n, err := range names(ctx, d, prefix, baseExtension) {
+
+	for name, err := range listNames(ctx, d, prefix, baseExtension) {
 		if err != nil {
 			return err
 		}
-		b, ok := parseBaseName(n)
-		if !ok || !keys.signed(n) {
+		base, ok := parseBaseName(name)
+		if !ok || !keys.hasSigned(name) {
 			continue
 		}
-		if err := prune(ctx, d, keys, b, prefix, use(b.logID)); err != nil {
+
+		if err := pruneSegments(ctx, d, keys, base, prefix, use(base.logID)); err != nil {
 			return err
 		}
-		if err := d.Delete(ctx, n.full); err != nil {
+		if err := d.Delete(ctx, name.full); err != nil {
 			return err
 		}
-		// Two bases that are removed at once each keep the segments for the other.
-		if err := prune(ctx, d, keys, b, prefix, use(b.logID)); err != nil {
+		// If two bases are removed at once, each call has seen the record of the other base, and has kept the segments
+		// for it. Pruning again after the record is gone deletes these segments.
+		if err := pruneSegments(ctx, d, keys, base, prefix, use(base.logID)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// prune deletes the segments that no other base needs. The names of the removed base's records start with prefix.
-func prune(ctx context.Context, d Directory, keys Keys, b baseName, prefix string, use Use) error {
+// pruneSegments deletes the segments that the log no longer needs without the removed base. The names of the removed
+// snapshot's base records start with removedPrefix, and these records do not count.
+func pruneSegments(
+	ctx context.Context, dir Directory, keys Keys, removed baseName, removedPrefix string, use Use,
+) error {
 	if use.Pending {
 		return nil
 	}
-	oldest, err := oldestBase(ctx, d, keys, b.logID, prefix)
+
+	deleteUpTo, err := oldestBaseRevision(ctx, dir, keys, removed.logID, removedPrefix)
 	if err != nil {
 		return err
 	}
-	if oldest == math.MaxInt64 && use.Open {
-		oldest = b.revision // the next snapshot is not older than this one
+	if deleteUpTo == noBase && use.Open {
+		// The log will get another base, whose snapshot cannot be older than the removed snapshot.
+		deleteUpTo = removed.revision
 	}
-	return deleteSegments(ctx, d, keys, b.logID, oldest)
+	return deleteSegments(ctx, dir, keys, removed.logID, deleteUpTo)
 }
 
-// RemoveLog deletes the segments of a log that has ended and will get no further base. It does nothing while a base record names the log.
+// RemoveLog deletes the segments of a log that has ended and will get no further base. It does nothing while a base
+// record names the log.
 func RemoveLog(ctx context.Context, d Directory, keys Keys, logID string) error {
-	if needed, err := HasBase(ctx, d, keys, logID); err != nil || needed {
+	hasBase, err := HasBase(ctx, d, keys, logID)
+	if err != nil {
 		return err
+	}
+	if hasBase {
+		return nil
 	}
 	return deleteSegments(ctx, d, keys, logID, math.MaxInt64)
 }
 
-// Trim deletes a log's base records below a revision, and then the segments that no remaining base needs. The snapshots stay. A base
-// therefore never has a record without its segments, and a repeated call finishes an interrupted one.
+// Trim deletes a log's base records below a revision, and then the segments up to that revision that no remaining base
+// needs. The snapshots stay. Because of this order, a base never has a record without its segments. A repeated call
+// finishes an interrupted call.
 func Trim(ctx context.Context, d Directory, keys Keys, logID string, revision int64) error {
-	for n, err := range names(ctx, d, basesPrefix, baseExtension) {
+	for name, err := range listNames(ctx, d, basesPrefix, baseExtension) {
 		if err != nil {
 			return err
 		}
-		if b, ok := parseBaseName(n); ok && b.logID == logID && b.revision < revision && keys.signed(n) {
-			if err := d.Delete(ctx, n.full); err != nil {
-				return err
-			}
+		base, ok := parseBaseName(name)
+		if !ok || base.logID != logID {
+			continue
+		}
+		if base.revision >= revision || !keys.hasSigned(name) {
+			continue
+		}
+		if err := d.Delete(ctx, name.full); err != nil {
+			return err
 		}
 	}
-	oldest, err := oldestBase(ctx, d, keys, logID, "")
+
+	oldest, err := oldestBaseRevision(ctx, d, keys, logID, "")
 	if err != nil {
 		return err
 	}
 	return deleteSegments(ctx, d, keys, logID, min(oldest, revision))
 }
 
-// oldestBase returns the lowest revision among a log's base records, or math.MaxInt64. It leaves out those that start with except, unless
-// that is empty. A record with an unknown key counts, because the caller's keys may be out of date.
-func oldestBase(ctx context.Context, a Archive, keys Keys, logID, except string) (int64, error) {
-	oldest := int64(math.MaxInt64)
-	for n, err := range names(ctx, a, basesPrefix, baseExtension) {
+// oldestBaseRevision returns the lowest revision among a log's base records, or noBase. If ignoredPrefix is not empty,
+// the records whose names start with it do not count.
+func oldestBaseRevision(ctx context.Context, archive Archive, keys Keys, logID, ignoredPrefix string) (int64, error) {
+	oldest := noBase
+	for name, err := range listNames(ctx, archive, basesPrefix, baseExtension) {
 		if err != nil {
 			return 0, err
 		}
-		if except != "" && strings.HasPrefix(n.full, except) {
+		if ignoredPrefix != "" && strings.HasPrefix(name.full, ignoredPrefix) {
 			continue
 		}
-		if b, ok := parseBaseName(n); ok && b.logID == logID && b.revision < oldest && (!keys.knows(n) || keys.signed(n)) {
-			oldest = b.revision
+		base, ok := parseBaseName(name)
+		if !ok || base.logID != logID {
+			continue
+		}
+		if base.revision >= oldest {
+			continue
+		}
+
+		// A record with an unknown key counts, because the caller's keys may be out of date.
+		forged := keys.hasKeyOf(name) && !keys.hasSigned(name)
+		if !forged {
+			oldest = base.revision
 		}
 	}
 	return oldest, nil
 }
 
 // deleteSegments deletes the genuine segments that end at or before a revision.
-func deleteSegments(ctx context.Context, d Directory, keys Keys, logID string, upTo int64) error {
-	for s, err := range Segments(ctx, d, keys, logID) {
-		if err != nil || s.From > upTo {
+func deleteSegments(ctx context.Context, dir Directory, keys Keys, logID string, upTo int64) error {
+	for segment, err := range Segments(ctx, dir, keys, logID) {
+		if err != nil {
 			return err
 		}
-		if s.To > upTo {
+		if segment.From > upTo {
+			return nil
+		}
+		if segment.To > upTo {
 			continue
 		}
-		if err := d.Delete(ctx, s.Name); err != nil {
+		if err := dir.Delete(ctx, segment.Name); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// HasBase reports whether a base record names a log, in which case RemoveLog keeps it.
+// HasBase reports whether a base record names a log, in which case RemoveLog keeps the log.
 func HasBase(ctx context.Context, a Archive, keys Keys, logID string) (bool, error) {
-	oldest, err := oldestBase(ctx, a, keys, logID, "")
-	return err == nil && oldest != math.MaxInt64, err
+	oldest, err := oldestBaseRevision(ctx, a, keys, logID, "")
+	if err != nil {
+		return false, err
+	}
+	return oldest != noBase, nil
 }

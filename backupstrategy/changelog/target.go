@@ -10,6 +10,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 )
 
+// maxTargetYear is the last year that RFC 3339 can express.
+const maxTargetYear = 9999
+
 // Target selects a state in a log. Exactly one field is set.
 type Target struct {
 	// Time selects the last revision that was received by then.
@@ -20,41 +23,61 @@ type Target struct {
 	Pinned *Point `json:"pinned,omitempty"`
 }
 
-// ParseTarget parses the options recoveryTime and recoveryRevision. If both are empty, the Target is zero. It has no clock, so
-// it refuses ages and times without a date.
+// ParseTarget parses the options recoveryTime and recoveryRevision. If both are empty, the Target is zero. ParseTarget
+// has no clock, so it refuses ages, and times without a date.
 func ParseTarget(recoveryTime, recoveryRevision string) (Target, error) {
 	switch {
 	case recoveryTime != "" && recoveryRevision != "":
 		return Target{}, errors.New("recoveryTime and recoveryRevision are both set: keep one")
 	case recoveryRevision != "":
-		n, err := strconv.ParseInt(strings.TrimSpace(recoveryRevision), 10, 64)
-		if err != nil || n < 1 {
-			return Target{}, fmt.Errorf("recoveryRevision is %.60q: write a positive whole number", recoveryRevision)
-		}
-		return Target{Revision: n}, nil
-	case recoveryTime == "":
-		return Target{}, nil
-	case strings.EqualFold(strings.TrimSpace(recoveryTime), "latest"):
+		return parseRevisionTarget(recoveryRevision)
+	case recoveryTime != "":
+		return parseTimeTarget(recoveryTime)
+	}
+	return Target{}, nil
+}
+
+func parseRevisionTarget(text string) (Target, error) {
+	revision, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
+	isPositiveNumber := err == nil && revision >= 1
+	if !isPositiveNumber {
+		return Target{}, fmt.Errorf("recoveryRevision is %.60q: write a positive whole number", text)
+	}
+	return Target{Revision: revision}, nil
+}
+
+func parseTimeTarget(text string) (Target, error) {
+	if strings.EqualFold(strings.TrimSpace(text), "latest") {
 		return Target{Latest: true}, nil
 	}
-	t, err := spelling.Clock{}.Time(recoveryTime)
-	if err != nil || t.Unix() <= 0 || t.Year() > 9999 {
-		return Target{}, fmt.Errorf("recoveryTime is %.60q: write an RFC 3339 time with its zone, such as 2026-12-24T14:02:00Z, or latest",
-			recoveryTime)
+
+	parsed, err := spelling.Clock{}.Time(text)
+	if err != nil {
+		return Target{}, invalidRecoveryTime(text)
 	}
-	return Target{Time: t}, nil
+	if parsed.Unix() <= 0 || parsed.Year() > maxTargetYear {
+		return Target{}, invalidRecoveryTime(text)
+	}
+	return Target{Time: parsed}, nil
+}
+
+func invalidRecoveryTime(text string) error {
+	return fmt.Errorf("recoveryTime is %.60q: "+
+		"write an RFC 3339 time with its zone, such as 2026-12-24T14:02:00Z, or latest", text)
 }
 
 // IsZero reports whether no target is set.
 func (t Target) IsZero() bool { return t.fieldsSet() == 0 }
 
-func (t Target) fieldsSet() (n int) {
-	for _, set := range []bool{!t.Time.IsZero(), t.Revision != 0, t.Latest, t.Pinned != nil} {
-		if set {
-			n++
+// fieldsSet returns how many of the target's fields are set.
+func (t Target) fieldsSet() int {
+	count := 0
+	for _, isSet := range []bool{!t.Time.IsZero(), t.Revision != 0, t.Latest, t.Pinned != nil} {
+		if isSet {
+			count++
 		}
 	}
-	return n
+	return count
 }
 
 // String describes the target for messages.
@@ -77,12 +100,12 @@ type Point struct {
 	LogID string `json:"logID"`
 	// Revision is a revision at which etcd had this state.
 	Revision int64 `json:"revision"`
-	// Recorded is the last revision up to Revision that the log records, and Chain the chain's value there. If there is none after the
-	// base, they are the base's revision and zero.
+	// Recorded is the last revision up to Revision that the log records, and Chain is the chain's value at Recorded.
+	// If the log records no such revision after the base, Recorded is the base's revision, and Chain is zero.
 	Recorded int64 `json:"recorded"`
 	Chain    Chain `json:"chain"`
-	// Time is the moment that the state stands for: the target's time, the end of the log for the latest state, and otherwise the time
-	// at which Recorded was received.
+	// Time is the moment that the state stands for. For a target time it is that time, and for the latest state it is
+	// the end of the log. Otherwise it is the time at which the revision Recorded was received.
 	Time time.Time `json:"time"`
 	// Uncertain means that later revisions may also have happened by the target's time.
 	Uncertain bool `json:"uncertain,omitempty"`

@@ -15,7 +15,8 @@ import (
 
 // PrivatePEM returns a fixed private key, whose seed is all zeros.
 func PrivatePEM() []byte {
-	der, err := x509.MarshalPKCS8PrivateKey(ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)))
+	seed := make([]byte, ed25519.SeedSize)
+	der, err := x509.MarshalPKCS8PrivateKey(ed25519.NewKeyFromSeed(seed))
 	if err != nil {
 		panic(err)
 	}
@@ -39,11 +40,16 @@ func Put(key, value string, create, version int64) changelog.Event {
 // Delete returns the event for a deletion.
 func Delete(key string) changelog.Event { return changelog.Event{Key: []byte(key), Deleted: true} }
 
-// InBubble is synctest.Test for a test that writes segments. It first creates the shared encoders, whose channels must belong to no bubble.
+// InBubble is synctest.Test for a test that writes segments.
 func InBubble(t *testing.T, test func(*testing.T)) {
 	t.Helper()
-	l := New(t, changelog.In(storetest.NewMemory(), ""), changelog.Identity{}, 1, time.Now())
-	l.Add(changelog.Revision{Number: 2, Received: time.Now(), Events: []changelog.Event{Put("k", string(storetest.Noise(1<<20)), 2, 1)}})
+
+	// Package changelog creates its shared encoders at their first use, and their channels must belong to no bubble.
+	// A revision that is large enough to need both encoders creates them before the bubble starts.
+	log := New(t, changelog.In(storetest.NewMemory(), ""), changelog.Identity{}, 1, time.Now())
+	largePut := Put("k", string(storetest.Noise(1<<20)), 2, 1)
+	log.Add(changelog.Revision{Number: 2, Received: time.Now(), Events: []changelog.Event{largePut}})
+
 	synctest.Test(t, test)
 }
 
@@ -59,46 +65,60 @@ type Log struct {
 	builder *changelog.Builder
 }
 
-// New begins a log after a revision. An empty LogID is replaced with a random one.
+// New begins a log after a revision. An empty LogID is replaced with a random ID.
 func New(t testing.TB, d changelog.Directory, id changelog.Identity, start int64, at time.Time) *Log {
 	if id.LogID == "" {
 		id.LogID = changelog.NewLogID()
 	}
-	s := Signer()
-	return &Log{Head: changelog.NewHead(id, start, at), Signer: s, Keys: s.Keys(), Dir: d, t: t}
+	signer := Signer()
+	return &Log{Head: changelog.NewHead(id, start, at), Signer: signer, Keys: signer.Keys(), Dir: d, t: t}
 }
 
 // Add adds revisions to the next segment. It does not filter them.
 func (l *Log) Add(revisions ...changelog.Revision) {
 	l.t.Helper()
-	if l.builder == nil {
-		l.builder = changelog.NewBuilder(l.Head)
-	}
-	for _, r := range revisions {
-		l.check(l.builder.Add(r))
+	l.ensureBuilder()
+	for _, revision := range revisions {
+		l.check(l.builder.Add(revision))
 	}
 }
 
-// Flush stores what was added, and moves the head to at least a revision and a time. It returns the name of the segment, if there is one.
+func (l *Log) ensureBuilder() {
+	if l.builder == nil {
+		l.builder = changelog.NewBuilder(l.Head)
+	}
+}
+
+// Flush stores what was added, and moves the head to at least a revision and a time. It returns the name of the
+// segment, which is empty if nothing was recorded.
 func (l *Log) Flush(revision int64, through time.Time) string {
 	l.t.Helper()
-	l.Add()
+	l.ensureBuilder()
 	l.builder.Progress(revision, through)
+
 	segment, head, err := l.builder.Seal(l.Signer)
 	l.check(err)
 	if segment.Name != "" {
 		l.check(l.Dir.Put(l.t.Context(), segment.Name, segment.Content))
 	}
-	l.Head, l.builder = head, nil
+
+	l.Head = head
+	l.builder = nil
 	return segment.Name
 }
 
 // Base records a snapshot as a base of the log.
 func (l *Log) Base(snapshot, checksum string, revision int64, takenBy time.Time) changelog.Base {
 	l.t.Helper()
-	b := changelog.Base{Identity: l.Head.Identity, Snapshot: snapshot, Checksum: checksum, Revision: revision, TakenBy: takenBy.UTC()}
-	l.check(changelog.PutBase(l.t.Context(), l.Dir, l.Signer, b))
-	return b
+	base := changelog.Base{
+		Identity: l.Head.Identity,
+		Snapshot: snapshot,
+		Checksum: checksum,
+		Revision: revision,
+		TakenBy:  takenBy.UTC(),
+	}
+	l.check(changelog.PutBase(l.t.Context(), l.Dir, l.Signer, base))
+	return base
 }
 
 func (l *Log) check(err error) {
