@@ -3,7 +3,6 @@ package mirror
 import (
 	"cmp"
 	"context"
-	"errors"
 	"iter"
 	"path"
 	"slices"
@@ -13,67 +12,78 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
-	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
 // Entry is a copy in a listing.
 type Entry struct {
 	Name Name
 	// Complete means that both objects exist. Otherwise a write or a deletion is in progress, or was interrupted.
-	Complete  bool
-	SizeBytes int64     // of the encrypted snapshot
-	Written   time.Time // when the later object was written, by the store's clock
-	// Summary is empty until Summarize has read it.
+	Complete bool
+	// SizeBytes is the size of the encrypted snapshot.
+	SizeBytes int64
+	// Written is when the later of the two objects was written, by the store's clock.
+	Written time.Time
+	// Summary describes the copy's control planes for retention. It is empty until Summarize has read it.
 	Summary string
 }
 
 // concurrentListings is the number of namespaces that are listed at once.
 const concurrentListings = 8
 
-// List returns the copies of a namespace, or of all if it is empty, newest first. It ignores all other objects.
+// List returns the copies of a namespace, newest first. If the namespace is empty, it returns the copies of all
+// namespaces. It ignores all other objects.
 func (b Bucket) List(ctx context.Context, namespace string) ([]Entry, error) {
-	return b.list(ctx, namespace, false)
+	return b.listCopies(ctx, namespace, false)
 }
 
-// ListAll is List, with the copies that delete markers hide. If the store or the credentials do not list versions, it is List.
+// ListAll is like List, but includes the copies that delete markers hide. If the store or the credentials do not list
+// versions, it returns the same as List.
 func (b Bucket) ListAll(ctx context.Context, namespace string) ([]Entry, error) {
-	entries, err := b.list(ctx, namespace, true)
-	if errors.Is(err, store.ErrForbidden) || errors.Is(err, store.ErrRefused) || err == nil && len(entries) == 0 {
+	entries, err := b.listCopies(ctx, namespace, true)
+	if isRefusal(err) {
 		return b.List(ctx, namespace)
 	}
-	return entries, err
+	if err != nil {
+		return nil, err
+	}
+	if len(entries) == 0 {
+		// A store that does not list versions may also answer with an empty listing.
+		return b.List(ctx, namespace)
+	}
+	return entries, nil
 }
 
-func (b Bucket) list(ctx context.Context, namespace string, versions bool) ([]Entry, error) {
-	prefixes, err := b.prefixesOf(ctx, namespace, versions)
+func (b Bucket) listCopies(ctx context.Context, namespace string, withVersions bool) ([]Entry, error) {
+	prefixes, err := b.prefixesToList(ctx, namespace, withVersions)
 	if err != nil {
 		return nil, err
 	}
 	list := b.Store.List
-	if versions {
+	if withVersions {
 		list = b.Store.ListVersions
 	}
-	found := make([][]Entry, len(prefixes))
+
+	entriesByPrefix := make([][]Entry, len(prefixes))
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(concurrentListings)
 	for i, prefix := range prefixes {
 		group.Go(func() (err error) {
-			found[i], err = b.entries(list(ctx, prefix))
+			entriesByPrefix[i], err = b.collectEntries(list(ctx, prefix))
 			return err
 		})
 	}
 	if err := group.Wait(); err != nil {
 		return nil, err
 	}
-	entries := slices.Concat(found...)
+
+	entries := slices.Concat(entriesByPrefix...)
 	slices.SortFunc(entries, newestFirst)
 	return entries, nil
 }
 
-// prefixesOf returns where the copies of a namespace are, or those of all. It leaves out the change logs, which have far more objects,
-// if the store allows that.
-func (b Bucket) prefixesOf(ctx context.Context, namespace string, versions bool) ([]string, error) {
+// prefixesToList returns the prefixes that hold the copies of a namespace, or of all namespaces if it is empty. If the
+// store can list directories, the prefixes leave out the change logs, which have far more objects.
+func (b Bucket) prefixesToList(ctx context.Context, namespace string, withVersions bool) ([]string, error) {
 	if namespace != "" {
 		return []string{b.root() + namespace + "/"}, nil
 	}
@@ -81,65 +91,70 @@ func (b Bucket) prefixesOf(ctx context.Context, namespace string, versions bool)
 	if !ok {
 		return []string{b.root()}, nil
 	}
-	all, err := lister.ListDirectories(ctx, b.root(), versions)
-	return slices.DeleteFunc(all, func(dir string) bool { return !segment.MatchString(path.Base(dir)) }), err
+
+	directories, err := lister.ListDirectories(ctx, b.root(), withVersions)
+	if err != nil {
+		return nil, err
+	}
+	var prefixes []string
+	for _, directory := range directories {
+		isNamespace := namePartPattern.MatchString(path.Base(directory))
+		if isNamespace {
+			prefixes = append(prefixes, directory)
+		}
+	}
+	return prefixes, nil
 }
 
-func (b Bucket) entries(listing iter.Seq2[store.Listed, error]) ([]Entry, error) {
-	data, manifests := map[Name]store.Listed{}, map[Name]store.Listed{}
+// collectEntries pairs the snapshots and the manifests in a listing, and returns an Entry for each copy, unsorted.
+func (b Bucket) collectEntries(listing iter.Seq2[store.Listed, error]) ([]Entry, error) {
+	snapshots := map[Name]store.Listed{}
+	manifests := map[Name]store.Listed{}
 	for listed, err := range listing {
 		if err != nil {
 			return nil, err
 		}
-		for suffix, found := range map[string]map[Name]store.Listed{DataSuffix: data, ManifestSuffix: manifests} {
-			text, ok := strings.CutSuffix(strings.TrimPrefix(listed.Key, b.root()), suffix)
-			if n, err := ParseName(text); ok && err == nil && found[n].Key == "" {
-				found[n] = listed
-			}
-		}
+		b.addIfSuffix(snapshots, listed, DataSuffix)
+		b.addIfSuffix(manifests, listed, ManifestSuffix)
 	}
-	entries := make([]Entry, 0, len(data))
-	for n, d := range data {
-		m, complete := manifests[n]
-		e := Entry{Name: n, Complete: complete, SizeBytes: d.Size, Written: d.Modified}
-		if m.Modified.After(e.Written) {
-			e.Written = m.Modified
+
+	entries := make([]Entry, 0, len(snapshots))
+	for name, snapshot := range snapshots {
+		manifest, hasManifest := manifests[name]
+		entry := Entry{Name: name, Complete: hasManifest, SizeBytes: snapshot.Size, Written: snapshot.Modified}
+		if manifest.Modified.After(entry.Written) {
+			entry.Written = manifest.Modified
 		}
-		entries = append(entries, e)
-		delete(manifests, n)
+		entries = append(entries, entry)
 	}
-	for n, m := range manifests {
-		entries = append(entries, Entry{Name: n, Written: m.Modified})
+	for name, manifest := range manifests {
+		if _, hasSnapshot := snapshots[name]; !hasSnapshot {
+			entries = append(entries, Entry{Name: name, Written: manifest.Modified})
+		}
 	}
 	return entries, nil
 }
 
+// addIfSuffix adds a listed object to a map if its key is the name of a copy followed by the suffix. Of several
+// versions it keeps the first, which is the newest.
+func (b Bucket) addIfSuffix(objects map[Name]store.Listed, listed store.Listed, suffix string) {
+	text, hasSuffix := strings.CutSuffix(strings.TrimPrefix(listed.Key, b.root()), suffix)
+	if !hasSuffix {
+		return
+	}
+	name, err := ParseName(text)
+	if err != nil {
+		return
+	}
+	if _, seen := objects[name]; !seen {
+		objects[name] = listed
+	}
+}
+
 func newestFirst(a, b Entry) int {
-	if order := cmp.Or(b.Name.Time.Compare(a.Name.Time), b.Written.Compare(a.Written)); order != 0 {
-		return order
+	byTime := cmp.Or(b.Name.Time.Compare(a.Name.Time), b.Written.Compare(a.Written))
+	if byTime != 0 {
+		return byTime
 	}
 	return strings.Compare(a.Name.String(), b.Name.String())
-}
-
-// Remove deletes a copy with all its versions. A missing copy is not an error, and a locked one is left as it is, with ErrLocked.
-// If the credentials may only hide versions, both objects are hidden and the error is a store.HiddenError.
-func (b Bucket) Remove(ctx context.Context, n Name) error {
-	keys := []string{b.ManifestKey(n), b.DataKey(n)}
-	if err := b.checkUnlocked(ctx, keys...); err != nil {
-		return err
-	}
-	return store.PurgeAll(ctx, b.Store, keys...)
-}
-
-func (b Bucket) checkUnlocked(ctx context.Context, keys ...string) error {
-	for _, key := range keys {
-		info, err := b.Store.Head(ctx, key)
-		if err != nil && !errors.Is(err, store.ErrNotFound) {
-			return err
-		}
-		if info.LockedUntil.After(time.Now()) {
-			return fault.Terminalf(backupsv1alpha1.ReasonCopyLocked, "%s: %w until %s", key, ErrLocked, info.LockedUntil.UTC().Format(time.RFC3339))
-		}
-	}
-	return nil
 }

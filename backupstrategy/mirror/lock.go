@@ -26,8 +26,9 @@ func (e *lockFailedError) Error() string { return e.cause.Error() }
 // Unwrap returns the cause.
 func (e *lockFailedError) Unwrap() error { return e.cause }
 
-func hasLock(info store.Info, lock store.Lock) bool {
-	return !info.LockedUntil.Before(lock.Until.Truncate(time.Second))
+// hasLock reports whether an object is locked at least as long as wanted. Locks are sent in whole seconds.
+func hasLock(info store.Info, wanted store.Lock) bool {
+	return !info.LockedUntil.Before(wanted.Until.Truncate(time.Second))
 }
 
 func lockNotConfirmed(key string) error {
@@ -35,8 +36,8 @@ func lockNotConfirmed(key string) error {
 		"enable Object Lock on the bucket and grant s3:GetObjectRetention, or remove the mirror's lock period")
 }
 
-// ensureLock locks the current version of an object unless it has the lock. Ceph RGW 18 and older ignore the lock of a
-// multipart upload.
+// ensureLock locks the current version of an object, unless that version already has the lock. This is needed because
+// Ceph RGW 18 and older ignore the lock of a multipart upload.
 func (b Bucket) ensureLock(ctx context.Context, key string, info store.Info, lock store.Lock) error {
 	if hasLock(info, lock) {
 		return nil
@@ -45,17 +46,21 @@ func (b Bucket) ensureLock(ctx context.Context, key string, info store.Info, loc
 	if !ok || info.Version == "" {
 		return lockNotConfirmed(key)
 	}
+
 	if err := locker.LockVersion(ctx, key, info.Version, lock); err != nil {
-		cause := fmt.Errorf("the store does not confirm the lock of the upload, and Object Lock cannot be set afterwards: %w", err)
+		cause := fmt.Errorf("the store does not confirm the lock of the upload, "+
+			"and Object Lock cannot be set afterwards: %w", err)
 		return &lockFailedError{version: info.Version, cause: cause}
 	}
-	// Reading by version ID needs a permission of its own.
+
+	// The lock is confirmed on the current version, because reading by version ID needs another permission.
 	current, err := b.Store.Head(ctx, key)
 	if err != nil {
 		return err
 	}
 	if current.Version != info.Version {
-		return store.Failed("HEAD "+key, store.ErrUnavailable, "another version was written before the lock was confirmed")
+		return store.Failed("HEAD "+key, store.ErrUnavailable,
+			"another version was written before the lock was confirmed")
 	}
 	if !hasLock(current, lock) {
 		return &lockFailedError{version: info.Version, cause: lockNotConfirmed(key)}
@@ -64,39 +69,46 @@ func (b Bucket) ensureLock(ctx context.Context, key string, info store.Info, loc
 }
 
 // discardUnlocked replaces a snapshot that could not be locked with an empty marker, on which probeLock tries the lock.
-// It is best effort: the credentials need not be able to delete, and retention removes what remains.
+// It ignores errors, because the credentials need not be able to delete. Retention removes what remains.
 func (b Bucket) discardUnlocked(ctx context.Context, key, version string) {
 	metadata := map[string]string{metadataAttempt: rand.Text(), metadataLockFailed: "true"}
 	_, _ = b.Store.Upload(ctx, key, store.Upload{Body: strings.NewReader(""), Metadata: metadata})
+
 	if locker, ok := b.Store.(store.Locker); ok {
 		_ = locker.DeleteVersion(ctx, key, version)
 	}
 }
 
-// probeLock tries the lock on an empty object if an earlier attempt could not confirm it. The store may lock what it does
-// not confirm, and each retry would then leave a whole snapshot that cannot be deleted.
-func (b Bucket) probeLock(ctx context.Context, r Request) error {
-	if r.Lock.Until.IsZero() {
+// probeLock tries the lock on an empty object if an earlier attempt to write the copy could not confirm its lock.
+// A store may apply a lock without confirming it. Without this probe, each retry would then leave a whole snapshot that
+// cannot be deleted.
+func (b Bucket) probeLock(ctx context.Context, request Request) error {
+	if request.Lock.Until.IsZero() {
 		return nil
 	}
-	key := b.DataKey(r.Name)
-	info, err := b.Store.Head(ctx, key)
+
+	key := b.DataKey(request.Name)
+	earlier, err := b.Store.Head(ctx, key)
 	if errors.Is(err, store.ErrNotFound) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	if info.Metadata[metadataLockFailed] != "" {
-		return b.ensureLock(ctx, key, info, r.Lock)
+
+	isEmptyMarker := earlier.Metadata[metadataLockFailed] != ""
+	if isEmptyMarker {
+		return b.ensureLock(ctx, key, earlier, request.Lock)
 	}
-	if !info.LockedUntil.IsZero() {
+	lockWasConfirmed := !earlier.LockedUntil.IsZero()
+	if lockWasConfirmed {
 		return nil
 	}
-	_, err = b.upload(ctx, key, newDigest(), store.Upload{
+
+	_, err = b.uploadAndConfirm(ctx, key, newDigest(), store.Upload{
 		Body:     strings.NewReader(""),
 		Metadata: map[string]string{metadataAttempt: rand.Text()},
-		Lock:     r.Lock,
+		Lock:     request.Lock,
 	})
 	return err
 }

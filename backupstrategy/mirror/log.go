@@ -21,11 +21,13 @@ import (
 
 // Change logs keep the signed names that they have in the primary store:
 //
-//	PREFIX/~changelog/bases/NAMESPACE/APPLICATION/LINEAGE/TIME-ID/RECORD.base.age   ties the copy of that name to a log
+//	PREFIX/~changelog/bases/NAMESPACE/APPLICATION/LINEAGE/TIME-ID/RECORD.base.age
 //	PREFIX/~changelog/segments/NAMESPACE/APPLICATION/LOGID/SEGMENT.seg.age
-//	PREFIX/~changelog/keys/KEYID.pem                                                a public signing key, not encrypted
+//	PREFIX/~changelog/keys/KEYID.pem
 //
-// No namespace has a tilde in its name.
+// A base record ties the copy that its directory names to a log, whose segments hold the changes after that copy. The
+// keys are the public signing keys, and are not encrypted. The directory cannot collide with the copies of a namespace,
+// because no namespace has a tilde in its name.
 const (
 	logsDir     = "~changelog/"
 	basesDir    = logsDir + "bases/"
@@ -33,11 +35,22 @@ const (
 	keysDir     = logsDir + "keys/"
 
 	encryptedSuffix = ".age"
-	// recordsDir is where a changelog.Archive has its base records.
-	recordsDir = "bases/"
+	// archiveBasesDir is where a changelog.Archive has its base records.
+	archiveBasesDir = "bases/"
+	// segmentPathParts is the number of parts in NAMESPACE/APPLICATION/LOGID/SEGMENT.
+	segmentPathParts = 4
 )
 
-var recordName = regexp.MustCompile(`^[0-9a-f]{16}-[0-9a-f]{8}-([0-9a-f]{16})-([0-9]{19})\..*\.base$`)
+// SegmentsAfter begins its first listing firstLookBack revisions before the wanted revision, and each further listing
+// lookBackFactor times as far back. From maxLookBack on, it lists the whole log.
+const (
+	firstLookBack  = 1 << 8
+	lookBackFactor = 16
+	maxLookBack    = math.MaxInt32
+)
+
+// baseRecordPattern matches the file name of a base record, and captures the log ID and the revision.
+var baseRecordPattern = regexp.MustCompile(`^[0-9a-f]{16}-[0-9a-f]{8}-([0-9a-f]{16})-([0-9]{19})\..*\.base$`)
 
 // Log identifies a change log within a mirror.
 type Log struct{ Namespace, Application, ID string }
@@ -48,7 +61,8 @@ type BaseEntry struct {
 	Log      Log
 	Revision int64
 	Key      string
-	Written  time.Time // by the store's clock
+	// Written is when the record was stored, by the store's clock.
+	Written time.Time
 }
 
 // SegmentEntry is a segment in a listing. From and To are its first and last revision.
@@ -57,7 +71,8 @@ type SegmentEntry struct {
 	From, To  int64
 	Key       string
 	SizeBytes int64
-	Written   time.Time // by the store's clock
+	// Written is when the segment was stored, by the store's clock.
+	Written time.Time
 }
 
 // Protection says for whom an object is encrypted, and how it is locked.
@@ -66,144 +81,237 @@ type Protection struct {
 	Lock       store.Lock
 }
 
-func (b Bucket) basesOf(n Name) string { return b.root() + basesDir + n.String() + "/" }
+// basesPrefix returns the prefix of a copy's base records.
+func (b Bucket) basesPrefix(name Name) string { return b.root() + basesDir + name.String() + "/" }
 
-func (b Bucket) segmentsOf(namespace, application string) string {
-	return b.root() + path.Join(segmentsDir, namespace, application) + "/"
+// segmentsPrefix returns the prefix of the segments in a namespace, an application or a log. The last arguments may be
+// empty.
+func (b Bucket) segmentsPrefix(namespace, application, logID string) string {
+	return b.root() + path.Join(segmentsDir, namespace, application, logID) + "/"
 }
 
-// WriteBase stores the base record of a copy, which the caller has verified. It does nothing if the mirror has it.
+// WriteBase stores the base record of a copy. The caller must have verified the record. WriteBase does nothing if the
+// mirror already has the record.
 func (b Bucket) WriteBase(ctx context.Context, n Name, record changelog.Segment, p Protection) error {
-	key := b.basesOf(n) + path.Base(record.Name) + encryptedSuffix
+	key := b.basesPrefix(n) + path.Base(record.Name) + encryptedSuffix
 	if _, ok := b.parseBase(store.Listed{Key: key}); !ok {
 		return fmt.Errorf("%q is not the name of a base record", record.Name)
 	}
-	if _, err := b.Store.Head(ctx, key); !errors.Is(err, store.ErrNotFound) {
+
+	exists, err := b.objectExists(ctx, key)
+	if err != nil {
 		return err
 	}
-	_, err := b.writeEncrypted(ctx, key, record.Content, p)
+	if exists {
+		return nil
+	}
+	_, err = b.writeEncrypted(ctx, key, record.Content, p)
 	return err
 }
 
-// WriteSegment stores a segment of the log that follows a copy. The caller has verified it. Its name is signed, so no other content has it.
+func (b Bucket) objectExists(ctx context.Context, key string) (bool, error) {
+	_, err := b.Store.Head(ctx, key)
+	if errors.Is(err, store.ErrNotFound) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	return true, nil
+}
+
+// WriteSegment stores a segment of the log that follows a copy. The caller must have verified the segment. The signed
+// name includes the segment's hash, so the write cannot replace other content.
 func (b Bucket) WriteSegment(ctx context.Context, n Name, s changelog.Segment, p Protection) (SegmentEntry, error) {
-	entry, ok := b.parseSegment(store.Listed{Key: b.segmentsOf(n.Namespace, n.Application) + s.Name + encryptedSuffix})
+	key := b.segmentsPrefix(n.Namespace, n.Application, "") + s.Name + encryptedSuffix
+	entry, ok := b.parseSegment(store.Listed{Key: key})
 	if !ok {
 		return SegmentEntry{}, fmt.Errorf("%q is not the name of a segment", s.Name)
 	}
-	stored, err := b.writeEncrypted(ctx, entry.Key, s.Content, p)
+
+	stored, err := b.writeEncrypted(ctx, key, s.Content, p)
+	if err != nil {
+		return entry, err
+	}
 	entry.SizeBytes = stored.SizeBytes
-	return entry, err
+	return entry, nil
 }
 
-func (b Bucket) writeEncrypted(ctx context.Context, key string, content []byte, p Protection) (Object, error) {
-	var sealed bytes.Buffer
-	w, err := age.Encrypt(&sealed, p.Recipients...)
-	if err == nil {
-		_, err = w.Write(content)
-		err = errors.Join(err, w.Close())
-	}
+func (b Bucket) writeEncrypted(ctx context.Context, key string, content []byte, protection Protection) (Object, error) {
+	encrypted, err := encryptBytes(content, protection.Recipients)
 	if err != nil {
 		return Object{}, fmt.Errorf("encrypt %s: %w", key, err)
 	}
-	return b.write(ctx, key, &sealed, p.Lock)
+	return b.writeWithChecksum(ctx, key, encrypted, protection.Lock)
 }
 
-func (b Bucket) write(ctx context.Context, key string, content *bytes.Buffer, lock store.Lock) (Object, error) {
-	sum := newDigest()
-	_, _ = sum.Write(content.Bytes())
-	return b.upload(ctx, key, sum, store.Upload{Body: content, Metadata: map[string]string{metadataChecksum: sum.checksum()}, Lock: lock})
+func encryptBytes(content []byte, recipients []age.Recipient) (*bytes.Buffer, error) {
+	var encrypted bytes.Buffer
+	encrypter, err := age.Encrypt(&encrypted, recipients...)
+	if err != nil {
+		return nil, err
+	}
+
+	_, writeErr := encrypter.Write(content)
+	closeErr := encrypter.Close()
+	if err := errors.Join(writeErr, closeErr); err != nil {
+		return nil, err
+	}
+	return &encrypted, nil
+}
+
+// writeWithChecksum stores an object with its checksum in the user metadata, where CheckLog looks for it.
+func (b Bucket) writeWithChecksum(
+	ctx context.Context, key string, content *bytes.Buffer, lock store.Lock,
+) (Object, error) {
+	bodyDigest := digestOf(content.Bytes())
+	return b.uploadAndConfirm(ctx, key, bodyDigest, store.Upload{
+		Body:     content,
+		Metadata: map[string]string{metadataChecksum: bodyDigest.checksum()},
+		Lock:     lock,
+	})
 }
 
 // ListBases returns the base records of all copies.
 func (b Bucket) ListBases(ctx context.Context) ([]BaseEntry, error) {
-	return b.listBases(ctx, b.root()+basesDir)
+	return b.listBasesUnder(ctx, b.root()+basesDir)
 }
 
-func (b Bucket) listBases(ctx context.Context, prefix string) (entries []BaseEntry, err error) {
+func (b Bucket) listBasesUnder(ctx context.Context, prefix string) ([]BaseEntry, error) {
+	var entries []BaseEntry
 	for listed, err := range b.Store.List(ctx, prefix) {
 		if err != nil {
 			return nil, err
 		}
-		if e, ok := b.parseBase(listed); ok {
-			entries = append(entries, e)
+		if entry, ok := b.parseBase(listed); ok {
+			entries = append(entries, entry)
 		}
 	}
 	return entries, nil
 }
 
+// parseBase describes a base record from its key. It returns false for any other object.
 func (b Bucket) parseBase(listed store.Listed) (BaseEntry, bool) {
-	text, encrypted := strings.CutSuffix(strings.TrimPrefix(listed.Key, b.root()+basesDir), encryptedSuffix)
-	n, err := ParseName(path.Dir(text))
-	parts := recordName.FindStringSubmatch(path.Base(text))
-	if !encrypted || err != nil || parts == nil {
+	recordPath, isEncrypted := strings.CutSuffix(strings.TrimPrefix(listed.Key, b.root()+basesDir), encryptedSuffix)
+	if !isEncrypted {
 		return BaseEntry{}, false
 	}
-	revision, err := strconv.ParseInt(parts[2], 10, 64)
+	name, err := ParseName(path.Dir(recordPath))
+	if err != nil {
+		return BaseEntry{}, false
+	}
+	match := baseRecordPattern.FindStringSubmatch(path.Base(recordPath))
+	if match == nil {
+		return BaseEntry{}, false
+	}
+	revision, err := strconv.ParseInt(match[2], 10, 64)
+	if err != nil {
+		return BaseEntry{}, false
+	}
+
 	return BaseEntry{
-		Copy: n, Log: Log{n.Namespace, n.Application, parts[1]}, Revision: revision, Key: listed.Key, Written: listed.Modified,
-	}, err == nil
+		Copy:     name,
+		Log:      Log{Namespace: name.Namespace, Application: name.Application, ID: match[1]},
+		Revision: revision,
+		Key:      listed.Key,
+		Written:  listed.Modified,
+	}, true
 }
 
-// ListSegments yields the segments of a log, by their first revision. With only a namespace, it yields those of all its logs, in any order.
+// ListSegments yields the segments of a log, ordered by their first revision. If the Log has only a namespace, it
+// yields the segments of all logs in that namespace, in any order.
 func (b Bucket) ListSegments(ctx context.Context, l Log) iter.Seq2[SegmentEntry, error] {
 	return b.listSegmentsFrom(ctx, l, 0)
 }
 
-// SegmentsAfter yields the segments of a log that end after a revision, by their first revision. Unless the next revision is in a gap,
-// its cost does not depend on the age of the log.
+// SegmentsAfter yields the segments of a log that end after a revision, ordered by their first revision. Its cost does
+// not depend on the age of the log, unless no segment covers the next revision.
 func (b Bucket) SegmentsAfter(ctx context.Context, l Log, revision int64) iter.Seq2[SegmentEntry, error] {
 	return func(yield func(SegmentEntry, error) bool) {
-		// The first of them usually begins earlier, so each listing starts further back.
-		for back := int64(1 << 8); back < min(revision, math.MaxInt32); back *= 16 {
-			if yieldAfter(b.listSegmentsFrom(ctx, l, revision-back), revision, false, yield) {
+		// The first wanted segment usually begins before the revision, so each listing begins further back.
+		for lookBack := int64(firstLookBack); lookBack < min(revision, maxLookBack); lookBack *= lookBackFactor {
+			shortListing := b.listSegmentsFrom(ctx, l, revision-lookBack)
+			if yieldSegmentsAfter(shortListing, revision, false, yield) {
 				return
 			}
 		}
-		yieldAfter(b.ListSegments(ctx, l), revision, true, yield)
+		yieldSegmentsAfter(b.ListSegments(ctx, l), revision, true, yield)
 	}
 }
 
-// yieldAfter yields the segments that end after a revision. It yields none, and reports false, if the listing may have begun too late.
-func yieldAfter(listing iter.Seq2[SegmentEntry, error], revision int64, complete bool, yield func(SegmentEntry, error) bool) (done bool) {
-	for s, err := range listing {
-		if done = true; err == nil && s.To <= revision {
+// yieldSegmentsAfter yields the segments in a listing that end after a revision, and reports whether the work is done.
+//
+// A listing that does not cover the whole log may have begun too late. That is so if it is empty, or if the next
+// revision is missing before the first segment to yield. The function then yields nothing, and returns false.
+func yieldSegmentsAfter(
+	listing iter.Seq2[SegmentEntry, error], revision int64, listsWholeLog bool, yield func(SegmentEntry, error) bool,
+) (done bool) {
+	listedAny := false
+	beganEarlyEnough := listsWholeLog
+
+	for segment, err := range listing {
+		if err != nil {
+			yield(segment, err)
+			return true
+		}
+		listedAny = true
+		if segment.To <= revision {
 			continue
 		}
-		if complete = complete || err != nil || s.From <= revision+1; !complete {
+
+		if coversNextRevision := segment.From <= revision+1; coversNextRevision {
+			beganEarlyEnough = true
+		}
+		if !beganEarlyEnough {
 			return false
 		}
-		if !yield(s, err) || err != nil {
-			break
+		if !yield(segment, nil) {
+			return true
 		}
 	}
-	return done
+	return listedAny
 }
 
-// listSegmentsFrom leaves out the segments that begin before a revision, if the store can do that.
-func (b Bucket) listSegmentsFrom(ctx context.Context, l Log, revision int64) iter.Seq2[SegmentEntry, error] {
-	prefix := b.segmentsOf(l.Namespace, path.Join(l.Application, l.ID))
+// listSegmentsFrom is like ListSegments, but leaves out the segments that begin before a revision, if the store
+// supports that.
+func (b Bucket) listSegmentsFrom(ctx context.Context, log Log, revision int64) iter.Seq2[SegmentEntry, error] {
+	prefix := b.segmentsPrefix(log.Namespace, log.Application, log.ID)
 	listing := b.Store.List(ctx, prefix)
-	if lister, ok := b.Store.(store.AfterLister); ok && revision > 0 {
+	lister, canListAfter := b.Store.(store.AfterLister)
+	if canListAfter && revision > 0 {
 		listing = lister.ListAfter(ctx, prefix, fmt.Sprintf("%s%019d", prefix, revision))
 	}
+
 	return func(yield func(SegmentEntry, error) bool) {
 		for listed, err := range listing {
-			if e, ok := b.parseSegment(listed); (ok || err != nil) && !yield(e, err) {
+			entry, isSegment := b.parseSegment(listed)
+			isOtherObject := err == nil && !isSegment
+			if isOtherObject {
+				continue
+			}
+			if !yield(entry, err) {
 				return
 			}
 		}
 	}
 }
 
+// parseSegment describes a segment from its key. It returns false for any other object.
 func (b Bucket) parseSegment(listed store.Listed) (SegmentEntry, bool) {
-	text, encrypted := strings.CutSuffix(strings.TrimPrefix(listed.Key, b.root()+segmentsDir), encryptedSuffix)
-	parts := strings.Split(text, "/")
-	if !encrypted || len(parts) != 4 {
+	segmentPath, isEncrypted := strings.CutSuffix(strings.TrimPrefix(listed.Key, b.root()+segmentsDir), encryptedSuffix)
+	parts := strings.Split(segmentPath, "/")
+	if !isEncrypted || len(parts) != segmentPathParts {
 		return SegmentEntry{}, false
 	}
-	from, to, ok := changelog.SegmentRange(parts[2] + "/" + parts[3])
+
+	log := Log{Namespace: parts[0], Application: parts[1], ID: parts[2]}
+	from, to, ok := changelog.SegmentRange(log.ID + "/" + parts[3])
 	return SegmentEntry{
-		Log: Log{parts[0], parts[1], parts[2]}, From: from, To: to, Key: listed.Key, SizeBytes: listed.Size, Written: listed.Modified,
+		Log:       log,
+		From:      from,
+		To:        to,
+		Key:       listed.Key,
+		SizeBytes: listed.Size,
+		Written:   listed.Modified,
 	}, ok
 }

@@ -14,111 +14,162 @@ import (
 // concurrentDeletions is the number of segments that are deleted at once.
 const concurrentDeletions = 8
 
-// Pruning is what retention deletes of one change log.
+// Pruning describes what retention deletes from one change log.
 type Pruning struct {
 	Log Log
 	// Records are the keys of the base records whose copies have expired.
 	Records []string
-	// Through is the lowest revision of the remaining bases. They need no segment that ends at or before it.
+	// Through is the lowest revision among the remaining bases, or math.MaxInt64 if no base remains. The segments that
+	// end at or before this revision are no longer needed.
 	Through int64
-	// Before is when an object must have been written, to be neither locked nor counted for the daily limit.
+	// Before is the time before which an object must have been written to be deleted. A newer object may still be
+	// locked, or still counts for the daily limit.
 	Before time.Time
 }
 
-// ExpiredLogs returns what the given copies no longer need, from names and times alone. A base record expires only if its copy is gone and
-// is older than MaxAge: a copy that is missing for another reason may be written again, or be merely hidden.
+// ExpiredLogs returns the parts of change logs that the given copies no longer need. It decides from names and times
+// alone.
+//
+// A base record expires only if its copy is gone and is older than MaxAge. A copy that is missing for another reason
+// may be written again, or may only be hidden.
 func ExpiredLogs(bases []BaseEntry, copies []Entry, r Retention, now time.Time) []Pruning {
 	if r.MaxAge <= 0 {
 		return nil
 	}
-	exists := make(map[Name]bool, len(copies))
-	for _, e := range copies {
-		exists[e.Name] = true
+	copyExists := make(map[Name]bool, len(copies))
+	for _, entry := range copies {
+		copyExists[entry.Name] = true
 	}
-	before := now.Add(-max(day, r.Lock))
-	var logs []Log
-	expired, needed := map[Log][]string{}, map[Log]int64{}
-	for _, e := range bases {
-		if _, seen := needed[e.Log]; !seen {
-			logs, needed[e.Log] = append(logs, e.Log), math.MaxInt64
+	writtenBefore := now.Add(-r.minStoredTime())
+
+	var logsInOrder []Log
+	pruningByLog := map[Log]*Pruning{}
+	for _, base := range bases {
+		pruning, seen := pruningByLog[base.Log]
+		if !seen {
+			pruning = &Pruning{Log: base.Log, Through: math.MaxInt64, Before: writtenBefore}
+			pruningByLog[base.Log] = pruning
+			logsInOrder = append(logsInOrder, base.Log)
 		}
-		if !exists[e.Copy] && now.Sub(e.Copy.Time) > r.MaxAge && e.Written.Before(before) {
-			expired[e.Log] = append(expired[e.Log], e.Key)
+
+		copyExpired := !copyExists[base.Copy] && now.Sub(base.Copy.Time) > r.MaxAge
+		storedLongEnough := base.Written.Before(writtenBefore)
+		if copyExpired && storedLongEnough {
+			pruning.Records = append(pruning.Records, base.Key)
 		} else {
-			needed[e.Log] = min(needed[e.Log], e.Revision)
+			pruning.Through = min(pruning.Through, base.Revision)
 		}
 	}
-	var result []Pruning
-	for _, l := range logs {
-		if len(expired[l]) > 0 {
-			result = append(result, Pruning{Log: l, Records: expired[l], Through: needed[l], Before: before})
+
+	var prunings []Pruning
+	for _, log := range logsInOrder {
+		if pruning := pruningByLog[log]; len(pruning.Records) > 0 {
+			prunings = append(prunings, *pruning)
 		}
 	}
-	return result
+	return prunings
 }
 
-// Prune deletes segments, and then the base records, which are how a later call finds what is left. It deletes nothing, and reports false,
-// while one of the segments is too recent, or the copy of a record exists. Its errors are those of Remove.
+// Prune deletes the segments of a Pruning, and then its base records. The records are deleted last, because a later
+// call needs them to find what an interrupted call has left.
+//
+// Prune deletes nothing, and reports false, while one of the segments is too recent, or while the copy of one of the
+// records exists. It returns the same errors as Remove.
 func (b Bucket) Prune(ctx context.Context, p Pruning) (done bool, err error) {
-	if gone, err := b.copiesGone(ctx, p.Records); !gone {
+	copyExists, err := b.anyCopyExists(ctx, p.Records)
+	if err != nil {
 		return false, err
 	}
-	var keys []string
-	var newest SegmentEntry
-	for s, err := range b.ListSegments(ctx, p.Log) {
-		if err != nil {
-			return false, err
-		}
-		if s.From > p.Through {
-			break
-		}
-		if s.To > p.Through {
-			continue
-		}
-		if keys = append(keys, s.Key); !s.Written.Before(newest.Written) {
-			newest = s
-		}
+	if copyExists {
+		return false, nil
+	}
+
+	segmentKeys, newest, err := b.listSegmentsThrough(ctx, p.Log, p.Through)
+	if err != nil {
+		return false, err
 	}
 	if !newest.Written.Before(p.Before) {
 		return false, nil
 	}
-	lastLocked := p.Records
-	if newest.Key != "" {
-		lastLocked = append([]string{newest.Key}, lastLocked...)
-	}
-	if err := b.checkUnlocked(ctx, lastLocked...); err != nil {
-		return false, err
-	}
-	if err := b.purgeSegments(ctx, keys); err != nil {
-		return false, err
-	}
-	err = store.PurgeAll(ctx, b.Store, p.Records...)
-	return err == nil || errors.As(err, new(*store.HiddenError)), err
-}
 
-// copiesGone asks for the copy of each base record by its key, so that an incomplete listing cannot cost a copy its change log.
-func (b Bucket) copiesGone(ctx context.Context, records []string) (bool, error) {
-	for _, key := range records {
-		if base, ok := b.parseBase(store.Listed{Key: key}); ok {
-			if _, err := b.Store.Head(ctx, b.ManifestKey(base.Copy)); !errors.Is(err, store.ErrNotFound) {
-				return false, err
-			}
-		}
+	// Among the segments only the newest is checked, because its lock ends last.
+	keysToCheck := p.Records
+	if newest.Key != "" {
+		keysToCheck = append([]string{newest.Key}, p.Records...)
+	}
+	if err := b.checkUnlocked(ctx, keysToCheck...); err != nil {
+		return false, err
+	}
+
+	if err := b.purgeSegments(ctx, segmentKeys); err != nil {
+		return false, err
+	}
+	if err := store.PurgeAll(ctx, b.Store, p.Records...); err != nil {
+		// Hidden records are no longer listed, so the pruning is done in that case too.
+		return isOnlyHidden(err), err
 	}
 	return true, nil
 }
 
-// purgeSegments accepts that a segment can only be hidden. The base record then shows the same.
+// anyCopyExists reports whether the copy of one of the base records exists. It asks for each copy by its key, so that
+// an incomplete listing cannot cost a copy its change log.
+func (b Bucket) anyCopyExists(ctx context.Context, recordKeys []string) (bool, error) {
+	for _, key := range recordKeys {
+		base, ok := b.parseBase(store.Listed{Key: key})
+		if !ok {
+			continue
+		}
+		exists, err := b.objectExists(ctx, b.ManifestKey(base.Copy))
+		if err != nil {
+			return false, err
+		}
+		if exists {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// listSegmentsThrough returns the keys of a log's segments that end at or before a revision. It also returns the
+// segment among them that was written last, which is zero if there are none.
+func (b Bucket) listSegmentsThrough(
+	ctx context.Context, log Log, revision int64,
+) (keys []string, newest SegmentEntry, _ error) {
+	for segment, err := range b.ListSegments(ctx, log) {
+		if err != nil {
+			return nil, SegmentEntry{}, err
+		}
+		if segment.From > revision {
+			break
+		}
+		if segment.To > revision {
+			continue
+		}
+
+		keys = append(keys, segment.Key)
+		if !segment.Written.Before(newest.Written) {
+			newest = segment
+		}
+	}
+	return keys, newest, nil
+}
+
+// purgeSegments deletes segments with all their versions. It is no error if a segment can only be hidden. The same then
+// happens to the base records, and Prune reports it for them.
 func (b Bucket) purgeSegments(ctx context.Context, keys []string) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(concurrentDeletions)
 	for _, key := range keys {
 		group.Go(func() error {
-			if err := store.Purge(ctx, b.Store, key); !errors.As(err, new(*store.HiddenError)) {
-				return err
+			err := store.Purge(ctx, b.Store, key)
+			if isOnlyHidden(err) {
+				return nil
 			}
-			return nil
+			return err
 		})
 	}
 	return group.Wait()
 }
+
+// isOnlyHidden reports whether a deletion has hidden an object, but could not delete its versions.
+func isOnlyHidden(err error) bool { return errors.As(err, new(*store.HiddenError)) }

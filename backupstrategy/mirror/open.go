@@ -14,47 +14,72 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-// Open decrypts the manifest of a copy. The version is its recorded version ID, or empty. If that manifest is missing or cannot be
-// decrypted, Open tries its other versions, newest first: a locked bucket still accepts new versions and delete markers.
+// Open decrypts the manifest of a copy. The version is the manifest's recorded version ID, or empty.
+//
+// If that version is missing or cannot be decrypted, Open tries the other versions, newest first. Even a locked bucket
+// accepts new versions and delete markers, which can hide the real manifest.
 func (b Bucket) Open(ctx context.Context, n Name, version string, identities []age.Identity) (Manifest, error) {
+	manifest, firstErr := b.openVersion(ctx, n, version, identities)
+	if firstErr == nil {
+		return manifest, nil
+	}
+	if !anotherVersionMayHelp(firstErr) {
+		return Manifest{}, firstErr
+	}
+
 	key := b.ManifestKey(n)
-	m, err := b.open(ctx, n, version, identities)
-	if !errors.Is(err, store.ErrNotFound) && !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrWrongKey) {
-		return m, err
+	for listed, err := range b.Store.ListVersions(ctx, key) {
+		if isTerminal(err) {
+			// The store does not list versions. The first error tells the user more than this error does.
+			continue
+		}
+		if err != nil {
+			return Manifest{}, err
+		}
+		untried := listed.Version != "" && listed.Version != version
+		if listed.Key != key || !untried {
+			continue
+		}
+
+		manifest, err := b.openVersion(ctx, n, listed.Version, identities)
+		if isTerminal(err) {
+			continue
+		}
+		return manifest, err
 	}
-	for listed, listErr := range b.Store.ListVersions(ctx, key) {
-		if listErr != nil && fault.ClassOf(listErr) != fault.Terminal {
-			return Manifest{}, listErr
-		}
-		if listErr != nil || listed.Key != key || listed.Version == "" || listed.Version == version {
-			continue // the first error says more than one from a store that lists no versions
-		}
-		if m, otherErr := b.open(ctx, n, listed.Version, identities); otherErr == nil || fault.ClassOf(otherErr) != fault.Terminal {
-			return m, otherErr
-		}
-	}
-	return Manifest{}, err
+	return Manifest{}, firstErr
 }
 
-func (b Bucket) open(ctx context.Context, n Name, version string, identities []age.Identity) (Manifest, error) {
-	key := b.ManifestKey(n)
-	info, err := b.locate(ctx, key, version)
+// anotherVersionMayHelp reports whether an error concerns only the version of the manifest that was read.
+func anotherVersionMayHelp(err error) bool {
+	unreadable := errors.Is(err, ErrDamaged) || errors.Is(err, ErrWrongKey)
+	return unreadable || errors.Is(err, store.ErrNotFound)
+}
+
+// openVersion downloads, decrypts and parses one version of a manifest.
+func (b Bucket) openVersion(
+	ctx context.Context, name Name, version string, identities []age.Identity,
+) (Manifest, error) {
+	key := b.ManifestKey(name)
+	info, err := b.headVersionOrCurrent(ctx, key, version)
 	if err != nil {
 		return Manifest{}, err
 	}
-	if info.Size > maxManifest {
-		return Manifest{}, damaged(key, "it has %d bytes, but a manifest has at most %d", info.Size, maxManifest)
+	if info.Size > maxManifestBytes {
+		return Manifest{}, damaged(key, "it has %d bytes, but a manifest has at most %d", info.Size, maxManifestBytes)
 	}
+
 	body, err := b.Store.Get(ctx, key, store.Range{Version: info.Version})
 	if err != nil {
 		return Manifest{}, err
 	}
 	defer func() { _ = body.Close() }()
-	sealed, err := io.ReadAll(io.LimitReader(body, maxManifest))
+	encrypted, err := io.ReadAll(io.LimitReader(body, maxManifestBytes))
 	if err != nil {
 		return Manifest{}, err
 	}
-	plain, err := decrypt(key, bytes.NewReader(sealed), identities)
+
+	plain, err := decrypt(key, bytes.NewReader(encrypted), identities)
 	if err != nil {
 		return Manifest{}, err
 	}
@@ -62,13 +87,14 @@ func (b Bucket) open(ctx context.Context, n Name, version string, identities []a
 	if err != nil {
 		return Manifest{}, damaged(key, "it was changed or truncated")
 	}
-	return parseManifest(key, n, text)
+	return parseManifest(key, name, text)
 }
 
-// parseManifest drops the decoder's errors, which could quote plaintext.
-func parseManifest(key string, n Name, text []byte) (Manifest, error) {
+// parseManifest decodes a manifest, and checks that it belongs to the named copy. It drops the errors of the JSON
+// decoder, because they could quote the decrypted text.
+func parseManifest(key string, name Name, text []byte) (Manifest, error) {
 	var header struct{ Kind, APIVersion string }
-	if json.Unmarshal(text, &header) != nil {
+	if err := json.Unmarshal(text, &header); err != nil {
 		return Manifest{}, damaged(key, "it is not a manifest")
 	}
 	if header.Kind != Kind || header.APIVersion != APIVersion {
@@ -76,12 +102,17 @@ func parseManifest(key string, n Name, text []byte) (Manifest, error) {
 			"%s: unsupported kind %.63q of %.63q: this release reads only %q of %q; use a newer one",
 			key, header.Kind, header.APIVersion, Kind, APIVersion)
 	}
-	var m Manifest
-	switch err := json.Unmarshal(text, &m); {
-	case err != nil, m.Snapshot.SizeBytes <= 0, !checksum.MatchString(m.Snapshot.Checksum):
-		return Manifest{}, damaged(key, "it is not a valid manifest")
-	case m.Name != n:
+
+	const invalidManifest = "it is not a valid manifest"
+	var manifest Manifest
+	if err := json.Unmarshal(text, &manifest); err != nil {
+		return Manifest{}, damaged(key, invalidManifest)
+	}
+	if manifest.Snapshot.SizeBytes <= 0 || !checksumPattern.MatchString(manifest.Snapshot.Checksum) {
+		return Manifest{}, damaged(key, invalidManifest)
+	}
+	if manifest.Name != name {
 		return Manifest{}, damaged(key, "it is the manifest of another copy")
 	}
-	return m, nil
+	return manifest, nil
 }

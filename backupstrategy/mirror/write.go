@@ -18,9 +18,11 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 )
 
-// The user metadata of a manifest repeats what is not secret, so that a copy can be adopted and checked without a private key.
+// The user metadata of a manifest repeats the facts that are not secret, so that a copy can be adopted and checked
+// without a private key.
 const (
-	// metadataAttempt is random, and on both objects. It tells a manifest's own data from that of a later, interrupted attempt.
+	// metadataAttempt is a random value that both objects of one write share. It distinguishes the snapshot that
+	// belongs to a manifest from the snapshot of a later, interrupted attempt.
 	metadataAttempt      = "cozy-etcd-attempt"
 	metadataChecksum     = "cozy-etcd-checksum"
 	metadataDataVersion  = "cozy-etcd-data-version"
@@ -29,45 +31,57 @@ const (
 	metadataSummary      = "cozy-etcd-summary"
 )
 
-// window is how far back the compressor looks, and so about the memory that a decompressor needs. A small snapshot gets less.
+// The window is how far back the compressor looks, and so about the memory that a decompressor needs. A small snapshot
+// gets a small window.
 const (
-	window    = 8 << 20
-	minWindow = 128 << 10
+	maxEncoderWindow = 8 << 20
+	minEncoderWindow = 128 << 10
 )
 
 // Request is a copy to write.
 type Request struct {
 	Name Name
-	// Snapshot is the verified plaintext. The caller has computed its size and checksum, and Write checks only the size again.
+	// Snapshot is the verified plaintext. The caller has computed its size and checksum, and Write checks only the
+	// size again.
 	Snapshot  io.Reader
 	SizeBytes int64
-	Checksum  string // sha256:<hex>
+	// Checksum has the form sha256:<hex>.
+	Checksum string
 
 	Backup     backupstrategy.Manifest
 	Recovery   json.RawMessage
 	Recipients []age.Recipient
 	Lock       store.Lock
-	// Replace writes the copy even if Stat finds it, for one that Check or Read has refused.
+	// Replace writes the copy even if Stat finds it. It is for a copy that Check or Read has refused.
 	Replace bool
 }
 
-// Write stores a copy in bounded memory. If the copy already exists, it is adopted, and the snapshot is not read. Write deletes nothing
-// but an upload of its own that it could not lock, and can be repeated after any interruption.
+// Write stores a copy in bounded memory. If the copy already exists, Write adopts it, and does not read the snapshot.
+// Write can be repeated after any interruption. It deletes nothing, except an upload of its own that it could not lock.
 func (b Bucket) Write(ctx context.Context, r Request) (Stored, error) {
 	if _, err := ParseName(r.Name.String()); err != nil {
 		return Stored{}, err
 	}
-	if r.Checksum = strings.ToLower(r.Checksum); r.SizeBytes <= 0 || !checksum.MatchString(r.Checksum) {
-		return Stored{}, fmt.Errorf("copy %s: the snapshot's size %d or checksum %q is invalid", r.Name, r.SizeBytes, r.Checksum)
+	r.Checksum = strings.ToLower(r.Checksum)
+	if r.SizeBytes <= 0 || !checksumPattern.MatchString(r.Checksum) {
+		return Stored{}, fmt.Errorf("copy %s: the snapshot's size %d or checksum %q is invalid",
+			r.Name, r.SizeBytes, r.Checksum)
 	}
+
 	if !r.Replace {
-		if stored, err := b.Stat(ctx, r.Name); !errors.Is(err, store.ErrNotFound) && !errors.Is(err, ErrDamaged) {
-			return stored, err
+		existing, err := b.Stat(ctx, r.Name)
+		if err == nil {
+			return existing, nil
+		}
+		missingOrDamaged := errors.Is(err, store.ErrNotFound) || errors.Is(err, ErrDamaged)
+		if !missingOrDamaged {
+			return Stored{}, err
 		}
 	}
 	if err := b.probeLock(ctx, r); err != nil {
 		return Stored{}, err
 	}
+
 	attempt := rand.Text()
 	data, err := b.writeData(ctx, r, attempt)
 	if err != nil {
@@ -80,92 +94,146 @@ func (b Bucket) Write(ctx context.Context, r Request) (Stored, error) {
 	return Stored{Name: r.Name, Data: data, Manifest: manifest}, nil
 }
 
-func (b Bucket) writeData(ctx context.Context, r Request, attempt string) (Object, error) {
-	body, w := io.Pipe()
-	sum, done := newDigest(), make(chan struct{})
+// writeData uploads the snapshot, while a goroutine compresses and encrypts it into a pipe.
+func (b Bucket) writeData(ctx context.Context, request Request, attempt string) (Object, error) {
+	pipeReader, pipeWriter := io.Pipe()
+	encoderDone := make(chan struct{})
 	go func() {
-		defer close(done)
-		_ = w.CloseWithError(encode(w, r))
+		defer close(encoderDone)
+		_ = pipeWriter.CloseWithError(encodeSnapshot(pipeWriter, request))
 	}()
-	stop := context.AfterFunc(ctx, func() { _ = body.Close() })
+
+	cancelCloseOnDone := context.AfterFunc(ctx, func() { _ = pipeReader.Close() })
 	defer func() {
-		stop()
-		_ = body.Close()
-		<-done // the caller may close the snapshot next
+		cancelCloseOnDone()
+		_ = pipeReader.Close()
+		// The caller may close the snapshot next, so the goroutine must have stopped reading it.
+		<-encoderDone
 	}()
-	key := b.DataKey(r.Name)
-	data, err := b.upload(ctx, key, sum, store.Upload{
-		Body: io.TeeReader(body, sum), Metadata: map[string]string{metadataAttempt: attempt}, Lock: r.Lock,
+
+	key := b.DataKey(request.Name)
+	bodyDigest := newDigest()
+	data, err := b.uploadAndConfirm(ctx, key, bodyDigest, store.Upload{
+		Body:     io.TeeReader(pipeReader, bodyDigest),
+		Metadata: map[string]string{metadataAttempt: attempt},
+		Lock:     request.Lock,
 	})
-	if unlocked, ok := errors.AsType[*lockFailedError](err); ok {
-		b.discardUnlocked(ctx, key, unlocked.version)
+	if lockErr, ok := errors.AsType[*lockFailedError](err); ok {
+		b.discardUnlocked(ctx, key, lockErr.version)
 	}
 	return data, err
 }
 
-// encode compresses and encrypts the snapshot.
-func encode(to io.Writer, r Request) error {
-	encrypted, err := age.Encrypt(to, r.Recipients...)
+// encodeSnapshot compresses and encrypts the snapshot of a request.
+func encodeSnapshot(to io.Writer, request Request) error {
+	encrypter, err := age.Encrypt(to, request.Recipients...)
 	if err != nil {
 		return fmt.Errorf("encrypt the snapshot: %w", err)
 	}
-	fitting := minWindow
-	for fitting < window && int64(fitting) < r.SizeBytes {
-		fitting *= 2
-	}
-	compressed, err := zstd.NewWriter(encrypted, zstd.WithWindowSize(fitting), zstd.WithEncoderConcurrency(2))
+	compressor, err := zstd.NewWriter(encrypter,
+		zstd.WithWindowSize(encoderWindowFor(request.SizeBytes)),
+		zstd.WithEncoderConcurrency(2),
+	)
 	if err != nil {
 		return fmt.Errorf("compress the snapshot: %w", err)
 	}
-	size, err := compressed.ReadFrom(io.LimitReader(r.Snapshot, r.SizeBytes+1))
-	if err == nil && size != r.SizeBytes {
-		err = fmt.Errorf("the snapshot does not have the %d bytes that were verified", r.SizeBytes)
+
+	copyErr := copySnapshot(compressor, request)
+	closeErr := compressor.Close()
+	if err := errors.Join(copyErr, closeErr); err != nil {
+		// The error is not wrapped, because a wrapped io.EOF would look like the end of the stream to the upload.
+		return fmt.Errorf("compress the snapshot: %v", err) //nolint:errorlint // see above
 	}
-	if err = errors.Join(err, compressed.Close()); err != nil {
-		return fmt.Errorf("compress the snapshot: %v", err) //nolint:errorlint // a wrapped io.EOF would look like the end of the stream
-	}
-	return encrypted.Close()
+	return encrypter.Close()
 }
 
-func (b Bucket) writeManifest(ctx context.Context, r Request, attempt string, data Object) (Object, error) {
-	var sealed bytes.Buffer
-	w, err := age.Encrypt(&sealed, r.Recipients...)
-	if err == nil {
-		err = errors.Join(json.NewEncoder(w).Encode(Manifest{
-			Kind: Kind, APIVersion: APIVersion, Name: r.Name, Data: data, Snapshot: Object{SizeBytes: r.SizeBytes, Checksum: r.Checksum},
-			Backup: r.Backup, Recovery: r.Recovery,
-		}), w.Close())
+// encoderWindowFor returns the smallest window that covers a snapshot, up to maxEncoderWindow.
+func encoderWindowFor(snapshotBytes int64) int {
+	window := minEncoderWindow
+	for window < maxEncoderWindow && int64(window) < snapshotBytes {
+		window *= 2
 	}
-	if err == nil && sealed.Len() > maxManifest {
-		err = fmt.Errorf("it has %d bytes, but readers accept at most %d", sealed.Len(), maxManifest)
-	}
+	return window
+}
+
+// copySnapshot passes the snapshot of a request to a compressor, and checks the snapshot's size.
+func copySnapshot(compressor *zstd.Encoder, request Request) error {
+	// The extra byte reveals a snapshot that is too long.
+	size, err := compressor.ReadFrom(io.LimitReader(request.Snapshot, request.SizeBytes+1))
 	if err != nil {
-		return Object{}, fmt.Errorf("write the manifest of copy %s: %w", r.Name, err)
+		return err
 	}
-	sum := newDigest()
-	_, _ = sum.Write(sealed.Bytes())
+	if size != request.SizeBytes {
+		return fmt.Errorf("the snapshot does not have the %d bytes that were verified", request.SizeBytes)
+	}
+	return nil
+}
+
+// writeManifest uploads the manifest of a copy whose snapshot has been stored as data.
+func (b Bucket) writeManifest(ctx context.Context, request Request, attempt string, data Object) (Object, error) {
+	manifest := Manifest{
+		Kind:       Kind,
+		APIVersion: APIVersion,
+		Name:       request.Name,
+		Data:       data,
+		Snapshot:   Object{SizeBytes: request.SizeBytes, Checksum: request.Checksum},
+		Backup:     request.Backup,
+		Recovery:   request.Recovery,
+	}
+	encrypted, err := encryptManifest(manifest, request.Recipients)
+	if err != nil {
+		return Object{}, fmt.Errorf("write the manifest of copy %s: %w", request.Name, err)
+	}
+
+	bodyDigest := digestOf(encrypted.Bytes())
 	metadata := map[string]string{
-		metadataAttempt: attempt, metadataChecksum: sum.checksum(), metadataSummary: summaryOf(r.Backup),
-		metadataDataSize: strconv.FormatInt(data.SizeBytes, 10), metadataDataChecksum: data.Checksum,
+		metadataAttempt:      attempt,
+		metadataChecksum:     bodyDigest.checksum(),
+		metadataSummary:      summaryOf(request.Backup),
+		metadataDataSize:     strconv.FormatInt(data.SizeBytes, 10),
+		metadataDataChecksum: data.Checksum,
 	}
 	if data.Version != "" {
 		metadata[metadataDataVersion] = data.Version
 	}
-	return b.upload(ctx, b.ManifestKey(r.Name), sum, store.Upload{Body: &sealed, Metadata: metadata, Lock: r.Lock})
+
+	upload := store.Upload{Body: encrypted, Metadata: metadata, Lock: request.Lock}
+	return b.uploadAndConfirm(ctx, b.ManifestKey(request.Name), bodyDigest, upload)
 }
 
-// upload writes an object, and confirms its size and lock. The digest covers the body once that has been read.
-func (b Bucket) upload(ctx context.Context, key string, sum *digest, u store.Upload) (Object, error) {
-	info, err := b.Store.Upload(ctx, key, u)
-	switch {
-	case err != nil:
+func encryptManifest(manifest Manifest, recipients []age.Recipient) (*bytes.Buffer, error) {
+	var encrypted bytes.Buffer
+	encrypter, err := age.Encrypt(&encrypted, recipients...)
+	if err != nil {
+		return nil, err
+	}
+
+	encodeErr := json.NewEncoder(encrypter).Encode(manifest)
+	closeErr := encrypter.Close()
+	if err := errors.Join(encodeErr, closeErr); err != nil {
+		return nil, err
+	}
+	if encrypted.Len() > maxManifestBytes {
+		return nil, fmt.Errorf("it has %d bytes, but readers accept at most %d", encrypted.Len(), maxManifestBytes)
+	}
+	return &encrypted, nil
+}
+
+// uploadAndConfirm writes an object, and confirms that the store reports its size and its lock. The digest must cover
+// the whole body by the time that the upload has read the body.
+func (b Bucket) uploadAndConfirm(
+	ctx context.Context, key string, bodyDigest *digest, upload store.Upload,
+) (Object, error) {
+	info, err := b.Store.Upload(ctx, key, upload)
+	if err != nil {
 		return Object{}, err
-	case info.Size != sum.size:
+	}
+	if info.Size != bodyDigest.size {
 		return Object{}, store.Failed("HEAD "+key, store.ErrUnavailable,
-			fmt.Sprintf("the object has %d bytes, but %d were uploaded", info.Size, sum.size))
+			fmt.Sprintf("the object has %d bytes, but %d were uploaded", info.Size, bodyDigest.size))
 	}
-	if err := b.ensureLock(ctx, key, info, u.Lock); err != nil {
+	if err := b.ensureLock(ctx, key, info, upload.Lock); err != nil {
 		return Object{}, err
 	}
-	return Object{Version: info.Version, SizeBytes: sum.size, Checksum: sum.checksum()}, nil
+	return Object{Version: info.Version, SizeBytes: bodyDigest.size, Checksum: bodyDigest.checksum()}, nil
 }
