@@ -14,34 +14,39 @@ type Listed struct {
 	Key      string
 	Size     int64
 	Modified time.Time
-	Version  string // set only by Versions.ListVersions
+	// Version is the version ID. Only Versions.ListVersions sets it.
+	Version string
 }
 
-// Lister lists a bucket. Tenants can write the primary bucket, so nothing is deleted there because of a listing.
+// Lister lists a bucket. Tenants can write to the primary bucket, so a listing alone is no reason to delete anything
+// there.
 type Lister interface {
 	// List yields the objects under a prefix. It stops after an error.
 	//
-	// The order of directories is undefined. Within one, names that first differ in a digit are in ascending order: some stores sort
-	// letters and punctuation by the collation of their database.
+	// The order of directories is undefined. Within a directory, names that first differ in a digit are in ascending
+	// order. No other order is guaranteed, because some stores sort letters and punctuation by the collation of their
+	// database.
 	List(ctx context.Context, prefix string) iter.Seq2[Listed, error]
 }
 
 // AfterLister lets a caller leave the beginning of a large directory out of a listing.
 type AfterLister interface {
-	// ListAfter is Lister.List without the keys up to and including after. Not every store honours that, so the caller must expect them.
+	// ListAfter is like Lister.List, but leaves out the keys up to and including after. Not every store honours that,
+	// so the caller must still expect these keys.
 	ListAfter(ctx context.Context, prefix, after string) iter.Seq2[Listed, error]
 }
 
 // DirectoryLister lets a caller leave a large directory out of a listing.
 type DirectoryLister interface {
-	// ListDirectories returns the directories directly under a prefix, as prefixes that end in a slash. They may be empty.
-	// With versions, it includes those whose objects are all behind delete markers, and needs the permission to list versions.
+	// ListDirectories returns the directories directly under a prefix, as prefixes that end in a slash. A directory may
+	// be empty. If versions is set, the result includes the directories whose objects are all behind delete markers,
+	// which needs the permission to list versions.
 	ListDirectories(ctx context.Context, prefix string, versions bool) ([]string, error)
 }
 
 // At returns a random-access reader for an object. Each read is a separate request.
 func At(ctx context.Context, from Reader, key string) io.ReaderAt {
-	return &objectReader{ctx, from, key}
+	return &objectReader{ctx: ctx, from: from, key: key}
 }
 
 type objectReader struct {
@@ -51,12 +56,13 @@ type objectReader struct {
 }
 
 // ReadAt implements io.ReaderAt.
-func (o *objectReader) ReadAt(p []byte, at int64) (int, error) {
-	body, err := o.from.Get(o.ctx, o.key, Range{Offset: at})
+func (o *objectReader) ReadAt(p []byte, offset int64) (int, error) {
+	body, err := o.from.Get(o.ctx, o.key, Range{Offset: offset})
 	if err != nil {
 		return 0, err
 	}
 	defer func() { _ = body.Close() }()
+
 	n, err := io.ReadFull(body, p)
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		return n, io.EOF
@@ -71,9 +77,14 @@ func Text(ctx context.Context, from Reader, key string, limit int64) ([]byte, er
 		return nil, err
 	}
 	defer func() { _ = body.Close() }()
+
+	// The extra byte reveals an object that exceeds the limit.
 	text, err := io.ReadAll(io.LimitReader(body, limit+1))
-	if err == nil && int64(len(text)) > limit {
-		err = fmt.Errorf("%s: it has more than %d bytes", key, limit)
+	if err != nil {
+		return text, err
 	}
-	return text, err
+	if int64(len(text)) > limit {
+		return text, fmt.Errorf("%s: it has more than %d bytes", key, limit)
+	}
+	return text, nil
 }

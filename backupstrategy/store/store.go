@@ -1,4 +1,5 @@
-// Package store defines the object store interface. Adapters are in subpackages, and must pass the contract tests in storetest.
+// Package store defines the interface of an object store. Adapters are in subpackages, and must pass the contract tests
+// in storetest.
 package store
 
 import (
@@ -10,20 +11,25 @@ import (
 
 // Info is an object's metadata.
 type Info struct {
-	Size     int64 // bytes
+	// Size is the object's size in bytes.
+	Size     int64
 	ETag     string
 	Modified time.Time
-	Metadata map[string]string // user metadata; keys in lower case
+	// Metadata is the user metadata, with keys in lower case.
+	Metadata map[string]string
 	// Version is the version ID. It is empty if the bucket keeps no versions.
 	Version string
-	// LockedUntil is the end of the object's retention. It is zero if there is none, or if the credentials may not read it.
+	// LockedUntil is the end of the object's retention. It is zero if the object is not locked, or if the credentials
+	// may not read the retention.
 	LockedUntil time.Time
 }
 
 // Range selects the start offset and the version of an object. The zero value reads any version from the start.
 type Range struct {
-	Offset int64  // first byte; must be below the object's size unless it is 0
-	ETag   string // fail with ErrChanged if the object's ETag differs; an empty or weak ETag matches any
+	// Offset is the first byte to read. Unless it is 0, it must be below the object's size.
+	Offset int64
+	// ETag makes the read fail with ErrChanged if the object's ETag differs. An empty or weak ETag matches any object.
+	ETag string
 	// Version is the version ID to read. Empty means the current version.
 	Version string
 }
@@ -32,12 +38,13 @@ type Range struct {
 type Reader interface {
 	// Head returns an object's metadata.
 	Head(ctx context.Context, key string) (Info, error)
-	// Get streams from an offset to the end. The caller must close the stream. If it ends early, Read returns an error other than io.EOF.
+	// Get streams an object from an offset to its end. The caller must close the stream. If the stream ends early, Read
+	// returns an error other than io.EOF.
 	Get(ctx context.Context, key string, r Range) (io.ReadCloser, error)
 }
 
-// Store reads and writes one bucket. Its errors have a class and a reason from package fault and wrap one of this package's sentinels. They
-// name the bucket, key and endpoint, and contain no credentials.
+// Store reads and writes one bucket. Its errors have a class and a reason from package fault, and wrap one of this
+// package's sentinels. They name the bucket, key and endpoint, and contain no credentials.
 type Store interface {
 	Reader
 	// Put writes an object atomically, in bounded memory. It replaces an existing object.
@@ -48,18 +55,22 @@ type Store interface {
 
 // Content is the data of an object to write. Parts of it may be read repeatedly and concurrently.
 type Content struct {
-	Body     io.ReaderAt
-	Size     int64
-	Metadata map[string]string // must distinguish the content from other content of the same key and size, or be empty
+	Body io.ReaderAt
+	Size int64
+	// Metadata must be empty, or distinguish the content from all other content with the same key and size. If a
+	// response is lost, the metadata shows whether the write has taken effect.
+	Metadata map[string]string
 }
 
 // Purger is implemented by stores whose bucket may be versioned, where Delete only hides the latest version.
 type Purger interface {
-	// Purge deletes all versions of an object, if it exists. It returns a HiddenError if the store refuses to delete a version.
+	// Purge deletes all versions of an object, if the object exists. It returns a HiddenError if the store refuses to
+	// delete a version.
 	Purge(ctx context.Context, key string) error
 }
 
-// VersionChecker lets a caller that deletes many objects find out once whether Delete is enough. Purge takes several requests for each.
+// VersionChecker lets a caller that deletes many objects find out once whether Delete is enough. That saves requests,
+// because Purge takes several for each object.
 type VersionChecker interface {
 	// KeepsVersions reports whether versioning was enabled or suspended when an existing object was written.
 	KeepsVersions(ctx context.Context, key string) (bool, error)
@@ -67,25 +78,30 @@ type VersionChecker interface {
 
 // Purge permanently deletes an object. A Store that is not a Purger is assumed to keep no versions.
 func Purge(ctx context.Context, s Store, key string) error {
-	if p, ok := s.(Purger); ok {
-		return p.Purge(ctx, key)
+	if purger, ok := s.(Purger); ok {
+		return purger.Purge(ctx, key)
 	}
 	return s.Delete(ctx, key)
 }
 
-// PurgeAll purges objects in order. It continues after one that can only be hidden, and then returns the HiddenErrors.
+// PurgeAll purges objects in order. It continues after an object that can only be hidden, and returns all HiddenErrors
+// at the end. It stops at any other error.
 func PurgeAll(ctx context.Context, s Store, keys ...string) (hidden error) {
 	for _, key := range keys {
-		if err := Purge(ctx, s, key); errors.As(err, new(*HiddenError)) {
+		err := Purge(ctx, s, key)
+		if errors.As(err, new(*HiddenError)) {
 			hidden = errors.Join(hidden, err)
-		} else if err != nil {
+			continue
+		}
+		if err != nil {
 			return err
 		}
 	}
 	return hidden
 }
 
-// HiddenError reports that an object is hidden from readers, but a lock or a missing permission prevents deleting one of its versions.
+// HiddenError reports that an object is hidden from readers, but that a lock or a missing permission prevents the
+// deletion of one of its versions.
 type HiddenError struct{ Err error }
 
 // Error implements error.

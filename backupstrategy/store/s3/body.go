@@ -13,46 +13,70 @@ import (
 
 var errStalled = errors.New("the download stalled")
 
-// body streams an object. It aborts after a period without data, because a silent peer would otherwise block the reader forever.
-type body struct {
-	store  *Store
-	key    string
-	at     int64 // offset in the object of the next byte
-	inner  io.ReadCloser
-	ctx    context.Context // the caller's
-	cancel context.CancelCauseFunc
-	timer  *time.Timer
+// downloadBody streams an object. It aborts the request after a period without data, because a silent peer would
+// otherwise block the reader forever.
+type downloadBody struct {
+	store *Store
+	key   string
+	// offset is the position of the next byte in the object.
+	offset   int64
+	response io.ReadCloser
+
+	// callerCtx is the context that the caller passed to Get. The request has its own context, which cancelRequest
+	// cancels.
+	callerCtx     context.Context
+	cancelRequest context.CancelCauseFunc
+	// stallTimer cancels the request. It runs only during a Read, so a slow caller does not count as a stall.
+	stallTimer *time.Timer
 }
 
-func newBody(ctx context.Context, cancel context.CancelCauseFunc, s *Store, key string, offset int64, inner io.ReadCloser) *body {
-	b := &body{store: s, key: key, at: offset, inner: inner, ctx: ctx, cancel: cancel}
-	b.timer = time.AfterFunc(s.config.Stall, func() { cancel(errStalled) })
-	b.timer.Stop()
-	return b
+func newDownloadBody(
+	ctx context.Context, cancelRequest context.CancelCauseFunc, s *Store, key string, offset int64,
+	response io.ReadCloser,
+) *downloadBody {
+	stallTimer := time.AfterFunc(s.config.Stall, func() { cancelRequest(errStalled) })
+	stallTimer.Stop()
+
+	return &downloadBody{
+		store:         s,
+		key:           key,
+		offset:        offset,
+		response:      response,
+		callerCtx:     ctx,
+		cancelRequest: cancelRequest,
+		stallTimer:    stallTimer,
+	}
 }
 
 // Read implements io.Reader.
-func (b *body) Read(p []byte) (int, error) {
-	b.timer.Reset(b.store.config.Stall)
-	n, err := b.inner.Read(p)
-	stalled := !b.timer.Stop()
-	b.at += int64(n)
-	if err == nil || errors.Is(err, io.EOF) {
-		return n, err
+func (b *downloadBody) Read(p []byte) (int, error) {
+	b.stallTimer.Reset(b.store.config.Stall)
+	n, err := b.response.Read(p)
+	stalled := !b.stallTimer.Stop()
+	b.offset += int64(n)
+
+	if err != nil && !errors.Is(err, io.EOF) {
+		return n, b.readError(stalled)
 	}
-	what := b.store.describeRequest(http.MethodGet, b.key)
-	switch {
-	case b.ctx.Err() != nil:
-		return n, fmt.Errorf("%s: at byte %d: %w", what, b.at, b.ctx.Err())
-	case stalled:
-		return n, store.Failed(what, store.ErrUnavailable, fmt.Sprintf("no data received for %s after byte %d", b.store.config.Stall, b.at))
+	return n, err
+}
+
+// readError explains a failed read: the caller has cancelled it, the store has stalled, or the connection broke.
+func (b *downloadBody) readError(stalled bool) error {
+	request := b.store.describeRequest(http.MethodGet, b.key)
+	if err := b.callerCtx.Err(); err != nil {
+		return fmt.Errorf("%s: at byte %d: %w", request, b.offset, err)
 	}
-	return n, store.Failed(what, store.ErrUnavailable, fmt.Sprintf("the connection broke after byte %d", b.at))
+	if stalled {
+		return store.Failed(request, store.ErrUnavailable,
+			fmt.Sprintf("no data received for %s after byte %d", b.store.config.Stall, b.offset))
+	}
+	return store.Failed(request, store.ErrUnavailable, fmt.Sprintf("the connection broke after byte %d", b.offset))
 }
 
 // Close implements io.Closer.
-func (b *body) Close() error {
-	b.timer.Stop()
-	b.cancel(nil)
-	return b.inner.Close()
+func (b *downloadBody) Close() error {
+	b.stallTimer.Stop()
+	b.cancelRequest(nil)
+	return b.response.Close()
 }

@@ -3,6 +3,7 @@ package s3
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"net"
 	"net/http"
 	"net/url"
@@ -16,88 +17,113 @@ import (
 const (
 	maxRedirects   = 3
 	acceptEncoding = "Accept-Encoding"
-	// storeIdleTimeout is short, because most Stores without a Pool serve one operation, and nothing else closes their connections.
+	dialTimeout    = 10 * time.Second
+	// storeIdleTimeout closes the idle connections of a Store without a Pool. It is short, because most of these Stores
+	// serve one operation, and nothing else closes their connections.
 	storeIdleTimeout = 5 * time.Second
 	poolIdleTimeout  = 90 * time.Second
 )
 
-func httpClient(c Config, idle time.Duration) *http.Client {
-	built := awshttp.NewBuildableClient().
-		WithDialerOptions(func(d *net.Dialer) { d.Timeout = dialTimeout }).
-		WithTransportOptions(func(t *http.Transport) {
-			t.ResponseHeaderTimeout, t.IdleConnTimeout = c.Stall, idle
-			t.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: c.Roots}
-			dial := t.DialContext
-			t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
-				conn, err := dial(ctx, network, address)
-				if err != nil {
-					return nil, err
-				}
-				return &writeTimeoutConn{Conn: conn, stall: c.Stall}, nil
-			}
-		})
-	return &http.Client{Transport: built.GetTransport(), CheckRedirect: sameHost}
+var defaultPortByScheme = map[string]string{"http": "80", "https": "443"}
+
+// newHTTPClient returns a client that waits at most stall for a response, and for the store to accept a write.
+func newHTTPClient(roots *x509.CertPool, stall, idleTimeout time.Duration) *http.Client {
+	configureDialer := func(dialer *net.Dialer) { dialer.Timeout = dialTimeout }
+	configureTransport := func(transport *http.Transport) {
+		transport.ResponseHeaderTimeout = stall
+		transport.IdleConnTimeout = idleTimeout
+		transport.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots}
+		transport.DialContext = withWriteTimeout(transport.DialContext, stall)
+	}
+
+	sdkClient := awshttp.NewBuildableClient().
+		WithDialerOptions(configureDialer).
+		WithTransportOptions(configureTransport)
+	return &http.Client{Transport: sdkClient.GetTransport(), CheckRedirect: checkRedirect}
 }
 
-// sameHost follows a redirect only if the signature, which covers the host, stays valid, as from http to https. Other redirects are
-// returned as responses: following them would drop the credentials and look like a missing permission.
-func sameHost(r *http.Request, via []*http.Request) error {
-	keepsMethod := r.Response.StatusCode == http.StatusTemporaryRedirect || r.Response.StatusCode == http.StatusPermanentRedirect
-	if keepsMethod && len(via) < maxRedirects && hostHeader(r.URL) == hostHeader(via[0].URL) {
+// checkRedirect follows a redirect only if the request's signature stays valid. The signature covers the method and the
+// host, so a redirect from http to https can qualify. Other redirects are returned as responses. Following them would
+// drop the credentials, and the result would look like a missing permission.
+func checkRedirect(next *http.Request, via []*http.Request) error {
+	status := next.Response.StatusCode
+	keepsMethod := status == http.StatusTemporaryRedirect || status == http.StatusPermanentRedirect
+	keepsHost := signedHost(next.URL) == signedHost(via[0].URL)
+	keepsSignature := keepsMethod && keepsHost
+
+	if keepsSignature && len(via) < maxRedirects {
 		return nil
 	}
 	return http.ErrUseLastResponse
 }
 
-// hostHeader returns a URL's host as it is signed, without a default port.
-func hostHeader(u *url.URL) string {
-	if port := u.Port(); port == map[string]string{"http": "80", "https": "443"}[u.Scheme] {
+// signedHost returns a URL's host as it is signed, which is without a default port.
+func signedHost(u *url.URL) string {
+	if u.Port() == defaultPortByScheme[u.Scheme] {
 		return u.Hostname()
 	}
 	return u.Host
 }
 
-// writeTimeoutConn fails a write that the peer does not accept in time. The kernel would wait about 15 minutes for a dead peer, and forever
-// for one that has stopped reading.
+type dialFunc func(ctx context.Context, network, address string) (net.Conn, error)
+
+// withWriteTimeout returns a dialFunc whose connections are writeTimeoutConns.
+func withWriteTimeout(dial dialFunc, timeout time.Duration) dialFunc {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return &writeTimeoutConn{Conn: conn, timeout: timeout}, nil
+	}
+}
+
+// writeTimeoutConn fails a write that the peer does not accept in time. The kernel would wait about 15 minutes for a
+// dead peer, and forever for a peer that has stopped reading.
 type writeTimeoutConn struct {
 	net.Conn
-	stall time.Duration
+	timeout time.Duration
 }
 
 // Write implements net.Conn.
 func (c *writeTimeoutConn) Write(p []byte) (int, error) {
-	if err := c.SetWriteDeadline(time.Now().Add(c.stall)); err != nil {
+	if err := c.SetWriteDeadline(time.Now().Add(c.timeout)); err != nil {
 		return 0, err
 	}
 	return c.Conn.Write(p)
 }
 
-// leaveEncodingUnsigned excludes Accept-Encoding from the signature, because Google Cloud Storage and compressing proxies rewrite it.
+// leaveEncodingUnsigned excludes Accept-Encoding from the signature, because Google Cloud Storage and compressing
+// proxies rewrite that header. It removes the header before the SDK signs a request, and puts it back afterwards.
 func leaveEncodingUnsigned(stack *middleware.Stack) error {
-	var held []string // each request has its own stack
-	take := editRequest("HoldAcceptEncoding", func(r *smithyhttp.Request) {
-		held = r.Header.Values(acceptEncoding)
-		r.Header.Del(acceptEncoding)
+	// Each request has its own stack, so requests do not share this variable.
+	var heldValues []string
+
+	removeHeader := editRequest("HoldAcceptEncoding", func(request *smithyhttp.Request) {
+		heldValues = request.Header.Values(acceptEncoding)
+		request.Header.Del(acceptEncoding)
 	})
-	put := editRequest("PutBackAcceptEncoding", func(r *smithyhttp.Request) {
-		if len(held) > 0 {
-			r.Header[acceptEncoding] = held
+	restoreHeader := editRequest("PutBackAcceptEncoding", func(request *smithyhttp.Request) {
+		if len(heldValues) > 0 {
+			request.Header[acceptEncoding] = heldValues
 		}
 	})
-	if err := stack.Finalize.Insert(take, "Signing", middleware.Before); err != nil {
+
+	if err := stack.Finalize.Insert(removeHeader, "Signing", middleware.Before); err != nil {
 		return err
 	}
-	return stack.Finalize.Insert(put, "Signing", middleware.After)
+	return stack.Finalize.Insert(restoreHeader, "Signing", middleware.After)
 }
 
 // editRequest returns an SDK middleware that modifies a request.
-func editRequest(name string, change func(*smithyhttp.Request)) middleware.FinalizeMiddleware {
-	return middleware.FinalizeMiddlewareFunc(name, func(ctx context.Context, in middleware.FinalizeInput, next middleware.FinalizeHandler) (
-		middleware.FinalizeOutput, middleware.Metadata, error,
-	) {
-		if r, ok := in.Request.(*smithyhttp.Request); ok {
-			change(r)
+func editRequest(name string, edit func(*smithyhttp.Request)) middleware.FinalizeMiddleware {
+	handle := func(
+		ctx context.Context, input middleware.FinalizeInput, next middleware.FinalizeHandler,
+	) (middleware.FinalizeOutput, middleware.Metadata, error) {
+		if request, ok := input.Request.(*smithyhttp.Request); ok {
+			edit(request)
 		}
-		return next.HandleFinalize(ctx, in)
-	})
+		return next.HandleFinalize(ctx, input)
+	}
+	return middleware.FinalizeMiddlewareFunc(name, handle)
 }

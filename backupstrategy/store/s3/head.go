@@ -13,89 +13,113 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 )
 
-// Head implements store.Reader. A rejected HEAD has no body, so Head then requests the first byte to learn the cause.
+// Head implements store.Reader. The response to a rejected HEAD has no body, so Head then requests the object's first
+// byte to learn the cause.
 func (s *Store) Head(ctx context.Context, key string) (store.Info, error) {
 	return s.HeadVersion(ctx, key, "")
 }
 
 // HeadVersion implements store.Versions.
 func (s *Store) HeadVersion(ctx context.Context, key, version string) (store.Info, error) {
-	out, err := s.sendHead(ctx, key, version)
+	output, err := s.sendHead(ctx, key, version)
 	if err != nil {
-		out, err = s.resolveFailedHead(ctx, key, version, err)
+		output, err = s.resolveFailedHead(ctx, key, version, err)
+		if err != nil {
+			return store.Info{}, err
+		}
 	}
-	if err != nil {
-		return store.Info{}, err
+
+	// A login page responds to every request, and its size would make a good backup look truncated.
+	isWebPage := output.ETag == nil && strings.HasPrefix(aws.ToString(output.ContentType), "text/html")
+	if isWebPage {
+		return store.Info{}, store.Failed(s.describeRequest(http.MethodHead, key), store.ErrRefused,
+			"a web page ("+notS3Advice+")")
 	}
-	if out.ETag == nil && strings.HasPrefix(aws.ToString(out.ContentType), "text/html") {
-		// A login page responds to every request, and its size would make a good backup look truncated.
-		return store.Info{}, store.Failed(s.describeRequest(http.MethodHead, key), store.ErrRefused, "a web page ("+notS3+")")
-	}
+
 	return store.Info{
-		Size:        aws.ToInt64(out.ContentLength),
-		ETag:        aws.ToString(out.ETag),
-		Modified:    aws.ToTime(out.LastModified),
-		Metadata:    lowercaseKeys(out.Metadata),
-		Version:     versionID(out.VersionId),
-		LockedUntil: aws.ToTime(out.ObjectLockRetainUntilDate),
+		Size:        aws.ToInt64(output.ContentLength),
+		ETag:        aws.ToString(output.ETag),
+		Modified:    aws.ToTime(output.LastModified),
+		Metadata:    lowercaseKeys(output.Metadata),
+		Version:     versionID(output.VersionId),
+		LockedUntil: aws.ToTime(output.ObjectLockRetainUntilDate),
 	}, nil
 }
 
 func (s *Store) sendHead(ctx context.Context, key, version string) (*awss3.HeadObjectOutput, error) {
-	in := &awss3.HeadObjectInput{Bucket: &s.config.Bucket, Key: &key, VersionId: optional(version)}
-	return s.client.HeadObject(ctx, in, s.withReadRetryer)
+	input := &awss3.HeadObjectInput{Bucket: &s.config.Bucket, Key: &key, VersionId: nilIfEmpty(version)}
+	return s.client.HeadObject(ctx, input, s.withReadRetryer)
 }
 
-// resolveFailedHead converts the SDK's error for a HEAD. If the object can be read after all, as when it was written a
-// moment later, the HEAD is repeated.
-func (s *Store) resolveFailedHead(ctx context.Context, key, version string, failure error) (*awss3.HeadObjectOutput, error) {
-	if !needsErrorBody(failure) {
-		return nil, s.convertError(ctx, http.MethodHead, key, failure)
+// resolveFailedHead finds out why a HEAD has failed, and returns the converted error. If the object can be read after
+// all, for example because it was written a moment later, it repeats the HEAD.
+func (s *Store) resolveFailedHead(
+	ctx context.Context, key, version string, headErr error,
+) (*awss3.HeadObjectOutput, error) {
+	if !needsErrorBody(headErr) {
+		return nil, s.convertError(ctx, http.MethodHead, key, headErr)
 	}
 	if err := s.getFirstByte(ctx, key, version); err != nil {
 		return nil, s.convertReadError(ctx, http.MethodHead, key, version, err)
 	}
-	out, err := s.sendHead(ctx, key, version)
+
+	output, err := s.sendHead(ctx, key, version)
 	if err == nil {
-		return out, nil
+		return output, nil
 	}
-	if status, _, _ := parseResponse(err); status == http.StatusNotFound {
+	if parseResponse(err).status == http.StatusNotFound {
 		return nil, store.Failed(s.describeRequest(http.MethodHead, key), store.ErrUnavailable,
 			"status 404, although a GET finds the object")
 	}
 	return nil, s.convertError(ctx, http.MethodHead, key, err)
 }
 
+// needsErrorBody reports whether a HEAD got a rejection or a redirect that only the body of a response would explain.
+func needsErrorBody(headErr error) bool {
+	status := parseResponse(headErr).status
+	isRedirectOrClientError := status >= http.StatusMultipleChoices && status < http.StatusInternalServerError
+	return isRedirectOrClientError && status != http.StatusTooManyRequests
+}
+
 // getFirstByte returns nil if the object can be read, and otherwise the SDK's error.
 func (s *Store) getFirstByte(ctx context.Context, key, version string) error {
-	out, err := s.get(ctx, key, &awss3.GetObjectInput{Range: aws.String("bytes=0-0"), VersionId: optional(version)})
-	if status, _, _ := parseResponse(err); status == http.StatusRequestedRangeNotSatisfiable {
-		return nil // the object is empty
+	input := &awss3.GetObjectInput{Range: aws.String("bytes=0-0"), VersionId: nilIfEmpty(version)}
+	output, err := s.sendGet(ctx, key, input)
+	objectIsEmpty := parseResponse(err).status == http.StatusRequestedRangeNotSatisfiable
+	if objectIsEmpty {
+		return nil
 	}
 	if err != nil {
 		return err
 	}
-	_ = out.Body.Close()
+	_ = output.Body.Close()
 	return nil
 }
 
 // convertReadError is convertError for a HEAD or GET. After a denial, a listing decides whether the key exists, because
 // Ceph denies the reading of a missing key to credentials that may list only a prefix.
-func (s *Store) convertReadError(ctx context.Context, verb, key, version string, failure error) error {
-	converted := s.convertError(ctx, verb, key, failure)
-	if version != "" || !errors.Is(converted, store.ErrForbidden) {
+func (s *Store) convertReadError(ctx context.Context, verb, key, version string, readErr error) error {
+	converted := s.convertError(ctx, verb, key, readErr)
+	if !errors.Is(converted, store.ErrForbidden) {
 		return converted
 	}
+	if version != "" {
+		// A listing of the current objects cannot show whether a version exists.
+		return converted
+	}
+
 	exists, err := s.isListed(ctx, key)
-	switch {
-	case isRefusal(err):
+	if isRefusal(err) {
 		return fmt.Errorf("%w. If the object does not exist, the credentials lack s3:ListBucket, "+
 			"which S3 requires to report that", converted)
-	case err != nil:
+	}
+	if err != nil {
 		return err
-	case exists:
+	}
+	if exists {
 		return converted
 	}
+
 	missing := store.Failed(s.describeRequest(verb, key), store.ErrNotFound, "")
 	return fmt.Errorf("%w (%w)", missing, store.ErrMissingKeyDenied)
 }

@@ -23,13 +23,19 @@ func (s *Store) List(ctx context.Context, prefix string) iter.Seq2[store.Listed,
 // ListAfter implements store.AfterLister.
 func (s *Store) ListAfter(ctx context.Context, prefix, after string) iter.Seq2[store.Listed, error] {
 	return func(yield func(store.Listed, error) bool) {
-		for page, err := range s.objectPages(ctx, awss3.ListObjectsV2Input{Prefix: &prefix, StartAfter: optional(after)}) {
+		input := awss3.ListObjectsV2Input{Prefix: &prefix, StartAfter: nilIfEmpty(after)}
+		for page, err := range s.objectPages(ctx, input) {
 			if err != nil {
 				yield(store.Listed{}, err)
 				return
 			}
-			for _, o := range page.Contents {
-				listed := store.Listed{Key: aws.ToString(o.Key), Size: aws.ToInt64(o.Size), Modified: aws.ToTime(o.LastModified)}
+
+			for _, object := range page.Contents {
+				listed := store.Listed{
+					Key:      aws.ToString(object.Key),
+					Size:     aws.ToInt64(object.Size),
+					Modified: aws.ToTime(object.LastModified),
+				}
 				if !yield(listed, nil) {
 					return
 				}
@@ -38,29 +44,35 @@ func (s *Store) ListAfter(ctx context.Context, prefix, after string) iter.Seq2[s
 	}
 }
 
-// position is where a page of a listing starts. The zero value is unknown.
-type position struct{ token, key, version string }
+// pageStart says where a page of a listing starts. The zero value means that the store has not said where.
+type pageStart struct{ token, key, version string }
 
-// positions holds those that a listing has passed.
-type positions map[position]bool
+// visitedPages holds the starts of the pages that a listing has requested. It keeps a faulty store from sending the
+// listing round in circles.
+type visitedPages map[pageStart]bool
 
-// advance records the start of the next page. It reports false if that is unknown, or if the listing has been there before.
-func (p positions) advance(next position) bool {
-	if next == (position{}) || p[next] {
+// advance records the start of the next page. It reports false if that start is unknown, or if the listing has already
+// requested that page.
+func (v visitedPages) advance(next pageStart) bool {
+	unknown := next == pageStart{}
+	if unknown || v[next] {
 		return false
 	}
-	p[next] = true
+	v[next] = true
 	return true
 }
 
-// objectPages yields the pages of a listing of current objects. The SDK's paginator is not used, because it takes a
-// truncated page without a token for the last one.
-func (s *Store) objectPages(ctx context.Context, in awss3.ListObjectsV2Input) iter.Seq2[*awss3.ListObjectsV2Output, error] {
-	in.Bucket = &s.config.Bucket
-	prefix := aws.ToString(in.Prefix)
+// objectPages yields the pages of a listing of current objects. It does not use the SDK's paginator, which takes a
+// truncated page without a token for the last page.
+func (s *Store) objectPages(
+	ctx context.Context, input awss3.ListObjectsV2Input,
+) iter.Seq2[*awss3.ListObjectsV2Output, error] {
+	input.Bucket = &s.config.Bucket
+	prefix := aws.ToString(input.Prefix)
+
 	return func(yield func(*awss3.ListObjectsV2Output, error) bool) {
-		request := in
-		passed := positions{}
+		request := input
+		visited := visitedPages{}
 		for {
 			page, err := s.client.ListObjectsV2(ctx, &request, s.withReadRetryer)
 			if err != nil {
@@ -71,15 +83,17 @@ func (s *Store) objectPages(ctx context.Context, in awss3.ListObjectsV2Input) it
 				yield(page, nil)
 				return
 			}
-			next := positionAfter(page)
-			if !passed.advance(next) {
+
+			next := nextPageStart(page)
+			if !visited.advance(next) {
 				yield(nil, s.incompleteListing(prefix))
 				return
 			}
 			if !yield(page, nil) {
 				return
 			}
-			request.ContinuationToken = optional(next.token)
+
+			request.ContinuationToken = nilIfEmpty(next.token)
 			if next.token == "" {
 				request.StartAfter = &next.key
 			}
@@ -87,26 +101,27 @@ func (s *Store) objectPages(ctx context.Context, in awss3.ListObjectsV2Input) it
 	}
 }
 
-// positionAfter returns the continuation token of a page, or else its last key or directory.
-func positionAfter(page *awss3.ListObjectsV2Output) position {
+// nextPageStart returns the continuation token of a page. Without a token, it returns the page's last key or directory.
+func nextPageStart(page *awss3.ListObjectsV2Output) pageStart {
 	if token := aws.ToString(page.NextContinuationToken); token != "" {
-		return position{token: token}
+		return pageStart{token: token}
 	}
-	var last string
-	if n := len(page.Contents); n > 0 {
-		last = aws.ToString(page.Contents[n-1].Key)
+
+	var lastKey, lastDirectory string
+	if count := len(page.Contents); count > 0 {
+		lastKey = aws.ToString(page.Contents[count-1].Key)
 	}
-	if n := len(page.CommonPrefixes); n > 0 {
-		last = max(last, aws.ToString(page.CommonPrefixes[n-1].Prefix))
+	if count := len(page.CommonPrefixes); count > 0 {
+		lastDirectory = aws.ToString(page.CommonPrefixes[count-1].Prefix)
 	}
-	return position{key: last}
+	return pageStart{key: max(lastKey, lastDirectory)}
 }
 
 // versionPages yields the pages of a listing of the versions and directories directly under a prefix.
 func (s *Store) versionPages(ctx context.Context, prefix string) iter.Seq2[*awss3.ListObjectVersionsOutput, error] {
 	return func(yield func(*awss3.ListObjectVersionsOutput, error) bool) {
 		request := awss3.ListObjectVersionsInput{Bucket: &s.config.Bucket, Prefix: &prefix, Delimiter: aws.String("/")}
-		passed := positions{}
+		visited := visitedPages{}
 		for {
 			page, err := s.client.ListObjectVersions(ctx, &request, s.withReadRetryer)
 			if err != nil {
@@ -117,14 +132,16 @@ func (s *Store) versionPages(ctx context.Context, prefix string) iter.Seq2[*awss
 				yield(page, nil)
 				return
 			}
-			next := position{key: aws.ToString(page.NextKeyMarker), version: aws.ToString(page.NextVersionIdMarker)}
-			if !passed.advance(next) {
+
+			next := pageStart{key: aws.ToString(page.NextKeyMarker), version: aws.ToString(page.NextVersionIdMarker)}
+			if !visited.advance(next) {
 				yield(nil, s.incompleteListing(prefix))
 				return
 			}
 			if !yield(page, nil) {
 				return
 			}
+
 			request.KeyMarker = page.NextKeyMarker
 			request.VersionIdMarker = page.NextVersionIdMarker
 		}

@@ -1,8 +1,9 @@
 package s3
 
 import (
+	"cmp"
 	"context"
-	"net/http"
+	"time"
 
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
@@ -29,9 +30,20 @@ func (s *Store) LockVersion(ctx context.Context, key, version string, lock store
 	return nil
 }
 
-// useContentMD5 replaces the SDK's checksum, which not every store knows, for an operation that requires one.
+// lockHeaders returns the values of the Object Lock headers, which are empty for no lock.
+func lockHeaders(lock store.Lock) (types.ObjectLockMode, *time.Time) {
+	if lock.Until.IsZero() {
+		return "", nil
+	}
+	mode := cmp.Or(lock.Mode, store.LockCompliance)
+	until := lock.Until.UTC().Truncate(time.Second)
+	return types.ObjectLockMode(mode), &until
+}
+
+// useContentMD5 is for an operation that requires a checksum. It sends Content-MD5 instead of the SDK's checksum, which
+// not every store knows.
 func useContentMD5(stack *middleware.Stack) error {
-	// If a later SDK renames these steps, the request carries both checksums.
+	// The errors are ignored. If a later SDK renames these steps, the request carries both checksums.
 	_, _ = stack.Initialize.Remove("AWSChecksum:SetupInputContext")
 	_, _ = stack.Finalize.Remove("AWSChecksum:ComputeInputPayloadChecksum")
 	return smithyhttp.AddContentChecksumMiddleware(stack)
@@ -39,9 +51,5 @@ func useContentMD5(stack *middleware.Stack) error {
 
 // DeleteVersion implements store.Locker.
 func (s *Store) DeleteVersion(ctx context.Context, key, version string) error {
-	_, err := s.client.DeleteObject(ctx, &awss3.DeleteObjectInput{Bucket: &s.config.Bucket, Key: &key, VersionId: &version})
-	if err == nil || isNotFound(err) {
-		return nil
-	}
-	return s.convertError(ctx, http.MethodDelete, key, err)
+	return s.deleteObject(ctx, key, &version)
 }

@@ -8,119 +8,128 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
-	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 )
 
-// maxVersions limits Purge on a store that acknowledges deletions without performing them. A key has only a few versions.
-const maxVersions = 100
+// maxPurgedVersions limits Purge on a store that acknowledges deletions without performing them. A key normally has
+// only a few versions.
+const maxPurgedVersions = 100
 
 var (
 	_ store.Purger         = (*Store)(nil)
 	_ store.VersionChecker = (*Store)(nil)
 )
 
-// KeepsVersions implements store.VersionChecker. While versioning is suspended, the version of a new object is "null".
+// KeepsVersions implements store.VersionChecker. While versioning is suspended, a new object has the version ID "null",
+// which counts as a version here.
 func (s *Store) KeepsVersions(ctx context.Context, key string) (bool, error) {
 	version, _, err := s.currentVersion(ctx, key)
-	return version != "", err
+	if err != nil {
+		return false, err
+	}
+	return version != "", nil
 }
 
-// Purge implements store.Purger. It deletes the current version of the key until none is left, including delete markers, which may hide
-// versions from an earlier Delete. If the store refuses to delete a version, it hides the object and returns a HiddenError.
+// Purge implements store.Purger. It deletes all versions of the key, and aborts the key's interrupted uploads. If the
+// store refuses to delete a version, Purge hides the object, and returns a HiddenError.
 func (s *Store) Purge(ctx context.Context, key string) error {
-	err := s.purge(ctx, key)
-	if err == nil || errors.As(err, new(*store.HiddenError)) {
-		s.abortUploads(ctx, key)
+	err := s.deleteAllVersions(ctx, key)
+	if err != nil && !errors.As(err, new(*store.HiddenError)) {
+		return err
 	}
+	s.abortInterruptedUploads(ctx, key)
 	return err
 }
 
-// abortUploads aborts interrupted multipart uploads of the key, whose parts use space but appear in no object listing. It is best effort,
-// because the store or the permissions may not allow it.
-func (s *Store) abortUploads(ctx context.Context, key string) {
-	out, err := s.client.ListMultipartUploads(ctx, &awss3.ListMultipartUploadsInput{Bucket: &s.config.Bucket, Prefix: &key})
-	if err != nil {
-		return
-	}
-	for _, upload := range out.Uploads {
-		if aws.ToString(upload.Key) == key {
-			s.abort(ctx, key, upload.UploadId)
-		}
-	}
-}
-
-func (s *Store) purge(ctx context.Context, key string) error {
-	for range maxVersions {
-		version, hidden, err := s.currentVersion(ctx, key)
-		switch {
-		case errors.Is(err, store.ErrNotFound):
+// deleteAllVersions deletes the current version of a key until no version is left. That includes delete markers,
+// because they may hide versions that an earlier Delete has left.
+func (s *Store) deleteAllVersions(ctx context.Context, key string) error {
+	for range maxPurgedVersions {
+		version, isDeleteMarker, err := s.currentVersion(ctx, key)
+		if errors.Is(err, store.ErrNotFound) {
 			return nil
-		case errors.Is(err, store.ErrForbidden):
-			return s.Delete(ctx, key) // without s3:ListBucket, a missing object looks like this
-		case err != nil:
-			return err
-		case version == "":
+		}
+		if errors.Is(err, store.ErrForbidden) {
+			// Without s3:ListBucket, a missing object is reported as forbidden too. A plain deletion works either way.
 			return s.Delete(ctx, key)
 		}
-		err = s.DeleteVersion(ctx, key, version)
-		if err == nil {
-			continue
-		}
-		if !isRefusal(err) {
+		if err != nil {
 			return err
 		}
-		if !hidden {
-			if err := s.Delete(ctx, key); err != nil {
-				return err
-			}
+		if unversioned := version == ""; unversioned {
+			return s.Delete(ctx, key)
 		}
-		return &store.HiddenError{Err: fmt.Errorf("the bucket keeps versions, and version %s is only hidden: %w", version, err)}
+
+		err = s.DeleteVersion(ctx, key, version)
+		if isRefusal(err) {
+			return s.hideObject(ctx, key, version, isDeleteMarker, err)
+		}
+		if err != nil {
+			return err
+		}
 	}
 	return store.Failed(s.describeRequest(http.MethodDelete, key), store.ErrRefused,
-		fmt.Sprintf("versions remain after %d were deleted", maxVersions))
+		fmt.Sprintf("versions remain after %d were deleted", maxPurgedVersions))
 }
 
-// currentVersion returns the ID of the latest version or delete marker. It is empty if the bucket is not versioned.
-func (s *Store) currentVersion(ctx context.Context, key string) (version string, hidden bool, err error) {
-	out, failure := s.sendHead(ctx, key, "")
-	if failure == nil {
-		return aws.ToString(out.VersionId), false, nil
+// hideObject is the fallback when the store has refused to delete the current version. It makes sure that a delete
+// marker hides the object, and returns a HiddenError with the refusal.
+func (s *Store) hideObject(ctx context.Context, key, version string, alreadyHidden bool, refusal error) error {
+	if !alreadyHidden {
+		if err := s.Delete(ctx, key); err != nil {
+			return err
+		}
 	}
-	if marker := deleteMarkerOf(failure); marker != "" {
+	cause := fmt.Errorf("the bucket keeps versions, and version %s is only hidden: %w", version, refusal)
+	return &store.HiddenError{Err: cause}
+}
+
+// currentVersion returns the ID of a key's latest version or delete marker. The ID is empty if the bucket is not
+// versioned. The error wraps store.ErrNotFound if the key has neither.
+func (s *Store) currentVersion(ctx context.Context, key string) (version string, isDeleteMarker bool, err error) {
+	output, headErr := s.sendHead(ctx, key, "")
+	if headErr == nil {
+		return aws.ToString(output.VersionId), false, nil
+	}
+	if marker := deleteMarkerOf(headErr); marker != "" {
 		return marker, true, nil
 	}
-	out, err = s.resolveFailedHead(ctx, key, "", failure)
+
+	output, err = s.resolveFailedHead(ctx, key, "", headErr)
 	if err == nil {
-		return aws.ToString(out.VersionId), false, nil
+		return aws.ToString(output.VersionId), false, nil
 	}
 	if !errors.Is(err, store.ErrNotFound) {
 		return "", false, err
 	}
-	marker, listErr := s.findDeleteMarker(ctx, key)
-	if listErr != nil {
-		return "", false, listErr
+	notFoundErr := err
+
+	marker, err := s.findDeleteMarker(ctx, key)
+	if err != nil {
+		return "", false, err
 	}
 	if marker == "" {
-		return "", false, err
+		return "", false, notFoundErr
 	}
 	return marker, true, nil
 }
 
-// deleteMarkerOf returns the ID of the delete marker that a 404 names, if any.
+// deleteMarkerOf returns the ID of the delete marker that a 404 response names, or "".
 func deleteMarkerOf(err error) string {
-	response, ok := errors.AsType[*smithyhttp.ResponseError](err)
-	if !ok || response.Response == nil || response.Response.StatusCode != http.StatusNotFound {
+	response := httpResponseOf(err)
+	if response == nil || response.StatusCode != http.StatusNotFound {
 		return ""
 	}
-	return response.Response.Header.Get("X-Amz-Version-Id")
+	return response.Header.Get("X-Amz-Version-Id")
 }
 
-// findDeleteMarker is for stores that omit the marker from HEAD, such as versitygw. It returns "" if there is none, or if the store or the
+// findDeleteMarker looks for a key's current delete marker in a listing. It is for stores such as versitygw, which do
+// not name the marker in the response to a HEAD. It returns "" if there is no marker, or if the store or the
 // credentials do not list versions.
 func (s *Store) findDeleteMarker(ctx context.Context, key string) (string, error) {
-	out, err := s.client.ListObjectVersions(ctx, &awss3.ListObjectVersionsInput{Bucket: &s.config.Bucket, Prefix: &key}, s.withReadRetryer)
+	input := &awss3.ListObjectVersionsInput{Bucket: &s.config.Bucket, Prefix: &key}
+	output, err := s.client.ListObjectVersions(ctx, input, s.withReadRetryer)
 	if err != nil {
 		err = s.convertError(ctx, verbList, key, err)
 		if isRefusal(err) || errors.Is(err, store.ErrNotFound) {
@@ -128,9 +137,10 @@ func (s *Store) findDeleteMarker(ctx context.Context, key string) (string, error
 		}
 		return "", err
 	}
-	for _, m := range out.DeleteMarkers {
-		if aws.ToString(m.Key) == key && aws.ToBool(m.IsLatest) {
-			return aws.ToString(m.VersionId), nil
+
+	for _, marker := range output.DeleteMarkers {
+		if aws.ToString(marker.Key) == key && aws.ToBool(marker.IsLatest) {
+			return aws.ToString(marker.VersionId), nil
 		}
 	}
 	return "", nil

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"golang.org/x/sync/errgroup"
@@ -16,114 +15,166 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 )
 
-// A stream is buffered, so that a part can be retried. Its memory is streamBuffers parts, and its size is at most 78 GiB.
+// The parts of a stream are buffered, so that each part can be retried.
 const (
+	// maxStreamPart is the size of a stream's parts, unless Config.PartSize is smaller. With maxParts parts, it limits
+	// a stream to 78 GiB.
 	maxStreamPart = 8 << 20
+	// streamBuffers is the number of parts that an upload holds in memory.
 	streamBuffers = 4
-	// smallStream is read before a whole part is allocated.
-	smallStream = 256 << 10
+	// smallStreamBytes is how much of a stream is read before the buffer for a whole part is allocated.
+	smallStreamBytes = 256 << 10
 )
 
 var _ store.Uploader = (*Store)(nil)
 
 // Upload implements store.Uploader.
 func (s *Store) Upload(ctx context.Context, key string, u store.Upload) (store.Info, error) {
-	isUpload := func(info store.Info) bool { return hasMetadata(info, u.Metadata) }
-	err := s.upload(ctx, key, u)
-	if err == nil || isUploadGone(err) && s.alreadyStored(ctx, key, u.Metadata, isUpload) {
-		return s.waitUntilReadable(ctx, key, isUpload)
+	isUploadedObject := func(info store.Info) bool { return hasMetadata(info, u.Metadata) }
+
+	if err := s.sendStream(ctx, key, u); err != nil {
+		if !s.completedDespiteError(ctx, key, u.Metadata, isUploadedObject, err) {
+			return store.Info{}, s.convertUploadError(ctx, key, u.Lock, err)
+		}
 	}
-	err = s.convertError(ctx, http.MethodPut, key, err)
-	if !u.Lock.Until.IsZero() && isRefusal(err) {
-		err = fmt.Errorf("%w. Object Lock must be enabled on the bucket, and needs s3:PutObjectRetention", err)
-	}
-	return store.Info{}, err
+	return s.waitUntilReadable(ctx, key, isUploadedObject)
 }
 
-func (s *Store) upload(ctx context.Context, key string, u store.Upload) error {
-	size := min(s.config.PartSize, maxStreamPart)
-	expected := int64(smallStream)
-	if buffer, ok := u.Body.(*bytes.Buffer); ok {
-		expected = int64(buffer.Len()) + 1 // one more byte lets the read reach the end
+// convertUploadError is convertError for an upload. If the store has refused an upload with a lock, it adds what a lock
+// requires.
+func (s *Store) convertUploadError(ctx context.Context, key string, lock store.Lock, uploadErr error) error {
+	err := s.convertError(ctx, http.MethodPut, key, uploadErr)
+	if !lock.Until.IsZero() && isRefusal(err) {
+		return fmt.Errorf("%w. Object Lock must be enabled on the bucket, and needs s3:PutObjectRetention", err)
 	}
-	first := make([]byte, min(size, expected))
-	n, ended, err := readPart(u.Body, first)
-	if err == nil && !ended && expected < size {
-		read := bytes.NewReader(first)
-		first = make([]byte, size)
-		n, ended, err = readPart(io.MultiReader(read, u.Body), first)
-	}
+	return err
+}
+
+// sendStream writes a stream with one request if it ends within the first part, and otherwise as a multipart upload.
+// Its error is not converted yet.
+func (s *Store) sendStream(ctx context.Context, key string, upload store.Upload) error {
+	firstPart, ended, err := readFirstPart(upload.Body, min(s.config.PartSize, maxStreamPart))
 	if err != nil {
 		return err
 	}
 	if ended {
-		return s.putOne(ctx, key, store.Content{Body: bytes.NewReader(first[:n]), Size: int64(n), Metadata: u.Metadata}, u.Lock)
+		content := store.Content{
+			Body:     bytes.NewReader(firstPart),
+			Size:     int64(len(firstPart)),
+			Metadata: upload.Metadata,
+		}
+		return s.putInOneRequest(ctx, key, content, upload.Lock)
 	}
-	s.abortUploads(ctx, key) // those of a process that was killed
-	return s.multipart(ctx, key, u.Metadata, u.Lock, func(upload *string) ([]types.CompletedPart, error) {
-		return s.streamParts(ctx, key, upload, first, u.Body)
-	})
+
+	// A process that was killed during an earlier attempt may have left parts behind.
+	s.abortInterruptedUploads(ctx, key)
+
+	sendParts := func(uploadID *string) ([]types.CompletedPart, error) {
+		return s.streamParts(ctx, key, uploadID, firstPart, upload.Body)
+	}
+	return s.runMultipartUpload(ctx, key, upload.Metadata, upload.Lock, sendParts)
 }
 
-// streamParts uploads a full first part and then the rest of the body. It reads the next part while earlier ones are in transit.
-func (s *Store) streamParts(ctx context.Context, key string, upload *string, part []byte, body io.Reader) ([]types.CompletedPart, error) {
-	size, parts := len(part), make([]types.CompletedPart, 0, maxParts)
-	free := make(chan []byte, streamBuffers)
-	for range streamBuffers - 1 {
-		free <- nil // allocated when it is needed
+// readFirstPart reads up to size bytes, and reports whether the body has ended. Many bodies are small, so it starts
+// with a small buffer, and allocates the full size only for a body that does not fit.
+func readFirstPart(body io.Reader, size int64) (part []byte, ended bool, err error) {
+	smallSize := int64(smallStreamBytes)
+	if known, ok := body.(*bytes.Buffer); ok {
+		// The extra byte lets the read reach the end of the body.
+		smallSize = int64(known.Len()) + 1
 	}
+
+	small := make([]byte, min(size, smallSize))
+	n, ended, err := fillBuffer(body, small)
+	if err != nil {
+		return nil, false, err
+	}
+	hasFullSize := smallSize >= size
+	if ended || hasFullSize {
+		return small[:n], ended, nil
+	}
+
+	full := make([]byte, size)
+	n, ended, err = fillBuffer(io.MultiReader(bytes.NewReader(small), body), full)
+	if err != nil {
+		return nil, false, err
+	}
+	return full[:n], ended, nil
+}
+
+// streamParts uploads a full first part, and then the rest of the body in parts of the same size. It reads the next
+// part while earlier parts are in transit.
+func (s *Store) streamParts(
+	ctx context.Context, key string, uploadID *string, firstPart []byte, body io.Reader,
+) ([]types.CompletedPart, error) {
+	size := len(firstPart)
+	// The goroutines write their ETags into this slice while it grows, so it must never be reallocated.
+	parts := make([]types.CompletedPart, 0, maxParts)
+
+	// The first part occupies one of the buffers. The others start as nil, and are allocated when they are needed.
+	freeBuffers := make(chan []byte, streamBuffers)
+	for range streamBuffers - 1 {
+		freeBuffers <- nil
+	}
+
 	group, ctx := errgroup.WithContext(ctx)
-	send := func(part []byte) {
+	startUpload := func(content []byte) {
 		number := int32(len(parts) + 1)
 		parts = append(parts, types.CompletedPart{PartNumber: &number})
 		completed := &parts[number-1]
+
 		group.Go(func() (err error) {
-			completed.ETag, err = s.putPart(ctx, key, upload, number, io.NewSectionReader(bytes.NewReader(part), 0, int64(len(part))))
-			free <- part
+			section := io.NewSectionReader(bytes.NewReader(content), 0, int64(len(content)))
+			completed.ETag, err = s.putPart(ctx, key, uploadID, number, section)
+			freeBuffers <- content
 			return err
 		})
 	}
-	send(part)
-	for ended := false; !ended && ctx.Err() == nil; {
-		if part = <-free; part == nil {
-			part = make([]byte, size)
+
+	startUpload(firstPart)
+	for ctx.Err() == nil {
+		buffer := <-freeBuffers
+		if buffer == nil {
+			buffer = make([]byte, size)
 		}
-		n, last, err := readPart(body, part)
-		if err == nil && n > 0 && len(parts) == maxParts {
-			err = &localError{fmt.Errorf("it has more than %d parts of %d bytes", maxParts, size)}
-		}
+		n, ended, err := fillBuffer(body, buffer)
 		if err != nil {
 			return nil, cmp.Or(group.Wait(), err)
 		}
-		if ended = last; n > 0 {
-			send(part[:n])
+
+		if n > 0 {
+			if len(parts) == maxParts {
+				tooLarge := fmt.Errorf("it has more than %d parts of %d bytes", maxParts, size)
+				return nil, cmp.Or[error](group.Wait(), &localError{error: tooLarge})
+			}
+			startUpload(buffer[:n])
+		}
+		if ended {
+			break
 		}
 	}
-	// The loop also ends if the caller's context is cancelled between two parts. That must not complete a truncated object.
+
+	// The loop also ends if the caller's context is cancelled between two parts. That must not complete a truncated
+	// object. The context is checked before Wait, because Wait cancels it.
 	interrupted := ctx.Err()
-	return parts, cmp.Or(group.Wait(), interrupted)
+	if err := cmp.Or(group.Wait(), interrupted); err != nil {
+		return nil, err
+	}
+	return parts, nil
 }
 
-// readPart fills a buffer, unless the body ends first. Unlike io.ReadFull, it does not take a body's own io.ErrUnexpectedEOF for its end.
-func readPart(body io.Reader, part []byte) (n int, ended bool, err error) {
-	for n < len(part) {
-		read, err := body.Read(part[n:])
-		n += read
+// fillBuffer reads until the buffer is full or the body ends. Unlike with io.ReadFull, an io.ErrUnexpectedEOF from the
+// body itself cannot be mistaken for the body's end.
+func fillBuffer(body io.Reader, buffer []byte) (filled int, ended bool, _ error) {
+	for filled < len(buffer) {
+		n, err := body.Read(buffer[filled:])
+		filled += n
 		if errors.Is(err, io.EOF) {
-			return n, true, nil
+			return filled, true, nil
 		}
 		if err != nil {
-			return n, false, &localError{err}
+			return filled, false, &localError{error: err}
 		}
 	}
-	return n, false, nil
-}
-
-// lockHeaders returns the values of the Object Lock headers, which are empty for no lock.
-func lockHeaders(l store.Lock) (types.ObjectLockMode, *time.Time) {
-	if l.Until.IsZero() {
-		return "", nil
-	}
-	until := l.Until.UTC().Truncate(time.Second)
-	return types.ObjectLockMode(cmp.Or(l.Mode, store.LockCompliance)), &until
+	return filled, false, nil
 }

@@ -18,22 +18,26 @@ var (
 	_ store.DirectoryLister = (*Store)(nil)
 )
 
-// ListVersions implements store.Versions. It lists one directory at a time, because SeaweedFS fills a page of versions directory by
-// directory, but starts the next page by comparing whole keys. After a page that ends in "a/", it skips all of "a-b/".
+// ListVersions implements store.Versions.
+//
+// It lists one directory at a time, because a recursive listing of versions misses objects in SeaweedFS. That store
+// fills a page directory by directory, but starts the next page by comparing whole keys. After a page that ends in
+// "a/", it skips all of "a-b/".
 func (s *Store) ListVersions(ctx context.Context, prefix string) iter.Seq2[store.Listed, error] {
 	return func(yield func(store.Listed, error) bool) {
-		for pending := []string{prefix}; len(pending) > 0; pending = pending[1:] {
-			objects, below, err := s.readDirectory(ctx, pending[0])
+		queue := []string{prefix}
+		for len(queue) > 0 {
+			versions, subdirectories, err := s.listVersionsIn(ctx, queue[0])
 			if err != nil {
 				yield(store.Listed{}, err)
 				return
 			}
-			for _, o := range objects {
-				if !yield(o, nil) {
+			for _, version := range versions {
+				if !yield(version, nil) {
 					return
 				}
 			}
-			pending = append(pending, below.sorted()...)
+			queue = append(queue[1:], subdirectories.sorted()...)
 		}
 	}
 }
@@ -41,77 +45,93 @@ func (s *Store) ListVersions(ctx context.Context, prefix string) iter.Seq2[store
 // ListDirectories implements store.DirectoryLister.
 func (s *Store) ListDirectories(ctx context.Context, prefix string, versions bool) ([]string, error) {
 	if versions {
-		_, found, err := s.readDirectory(ctx, prefix)
+		_, found, err := s.listVersionsIn(ctx, prefix)
 		return found.sorted(), err
 	}
-	found := directories{}
+
+	found := directorySet{}
 	err := s.addCurrentDirectories(ctx, prefix, found)
 	return found.sorted(), err
 }
 
-// readDirectory returns the versions and the directories directly under a prefix.
-func (s *Store) readDirectory(ctx context.Context, prefix string) (objects []store.Listed, below directories, _ error) {
-	below, paged := directories{}, false
+// listVersionsIn returns the versions and the directories directly under a prefix.
+func (s *Store) listVersionsIn(ctx context.Context, prefix string) ([]store.Listed, directorySet, error) {
+	var versions []store.Listed
+	subdirectories := directorySet{}
+	hasSeveralPages := false
+
 	for page, err := range s.versionPages(ctx, prefix) {
 		if err != nil {
 			return nil, nil, err
 		}
-		paged = paged || aws.ToBool(page.IsTruncated)
-		for _, p := range page.CommonPrefixes {
-			below.add(prefix, aws.ToString(p.Prefix))
+		if aws.ToBool(page.IsTruncated) {
+			hasSeveralPages = true
 		}
-		for _, v := range page.Versions {
-			if key := aws.ToString(v.Key); !below.add(prefix, key) { // older releases of SeaweedFS ignore the delimiter
-				objects = append(objects, store.Listed{
-					Key: key, Size: aws.ToInt64(v.Size), Modified: aws.ToTime(v.LastModified), Version: versionID(v.VersionId),
-				})
+		for _, commonPrefix := range page.CommonPrefixes {
+			subdirectories.addDirectoryOf(prefix, aws.ToString(commonPrefix.Prefix))
+		}
+
+		for _, version := range page.Versions {
+			key := aws.ToString(version.Key)
+			// Older releases of SeaweedFS ignore the delimiter, and also return the keys in subdirectories.
+			inSubdirectory := subdirectories.addDirectoryOf(prefix, key)
+			if inSubdirectory {
+				continue
 			}
+			versions = append(versions, store.Listed{
+				Key:      key,
+				Size:     aws.ToInt64(version.Size),
+				Modified: aws.ToTime(version.LastModified),
+				Version:  versionID(version.VersionId),
+			})
 		}
 	}
-	if paged && len(below) > 0 { // directories can be skipped between two pages too, but not in a listing of current objects
-		return objects, below, s.addCurrentDirectories(ctx, prefix, below)
+
+	// SeaweedFS can also skip directories between two pages of versions. A listing of current objects has no such
+	// fault, so it adds what may be missing.
+	if hasSeveralPages && len(subdirectories) > 0 {
+		err := s.addCurrentDirectories(ctx, prefix, subdirectories)
+		return versions, subdirectories, err
 	}
-	return objects, below, nil
+	return versions, subdirectories, nil
 }
 
-func (s *Store) addCurrentDirectories(ctx context.Context, prefix string, to directories) error {
-	for page, err := range s.objectPages(ctx, awss3.ListObjectsV2Input{Prefix: &prefix, Delimiter: aws.String("/")}) {
+// addCurrentDirectories adds to a set the directories that a listing of current objects shows directly under a prefix.
+func (s *Store) addCurrentDirectories(ctx context.Context, prefix string, directories directorySet) error {
+	input := awss3.ListObjectsV2Input{Prefix: &prefix, Delimiter: aws.String("/")}
+	for page, err := range s.objectPages(ctx, input) {
 		if err != nil {
 			return err
 		}
-		for _, p := range page.CommonPrefixes {
-			to.add(prefix, aws.ToString(p.Prefix))
+		for _, commonPrefix := range page.CommonPrefixes {
+			directories.addDirectoryOf(prefix, aws.ToString(commonPrefix.Prefix))
 		}
 	}
 	return nil
 }
 
-// directories is a set of prefixes that end in a slash.
-type directories map[string]bool
+// directorySet is a set of prefixes that end in a slash.
+type directorySet map[string]bool
 
-// add records the directory directly under a prefix that contains a key, and reports whether there is one.
-func (d directories) add(prefix, key string) bool {
-	rest, under := strings.CutPrefix(key, prefix)
-	name, _, nested := strings.Cut(rest, "/")
-	if under && nested {
-		d[prefix+name+"/"] = true
+// addDirectoryOf adds the directory that is directly under a prefix and contains a key. It reports false if the key is
+// in no such directory.
+func (d directorySet) addDirectoryOf(prefix, key string) bool {
+	rest, underPrefix := strings.CutPrefix(key, prefix)
+	name, _, inDirectory := strings.Cut(rest, "/")
+	if !underPrefix || !inDirectory {
+		return false
 	}
-	return under && nested
+	d[prefix+name+"/"] = true
+	return true
 }
 
-func (d directories) sorted() []string { return slices.Sorted(maps.Keys(d)) }
+func (d directorySet) sorted() []string { return slices.Sorted(maps.Keys(d)) }
 
-// versionID drops the ID "null", which S3 gives to every object that is written while versioning is off.
+// versionID returns a version ID, or "" for the ID "null". S3 gives that ID to every object that is written while
+// versioning is off.
 func versionID(id *string) string {
 	if aws.ToString(id) == "null" {
 		return ""
 	}
 	return aws.ToString(id)
-}
-
-func optional(value string) *string {
-	if value == "" {
-		return nil
-	}
-	return &value
 }

@@ -15,7 +15,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-// Run tests an adapter against the contract. Nothing may exist under "storetest/", and large must be a size that needs several parts.
+// Run tests an adapter against the contract. Nothing may exist under "storetest/", and large must be a size that the
+// adapter uploads in several parts.
 func Run(t *testing.T, s store.Store, large int64) {
 	t.Run("round trip", func(t *testing.T) { roundTrip(t, s, large) })
 	t.Run("absent", func(t *testing.T) { absent(t, s) })
@@ -43,9 +44,10 @@ func roundTrip(t *testing.T, s store.Store, large int64) {
 	ctx := t.Context()
 	for _, size := range []int64{0, 1, 100_000, large - 1, large, large + 1} {
 		want := Noise(size)
-		c := Content(want)
-		c.Metadata = map[string]string{"owner": "storetest"}
-		require.NoError(t, s.Put(ctx, "storetest/round", c), "size %d", size)
+		content := Content(want)
+		content.Metadata = map[string]string{"owner": "storetest"}
+		require.NoError(t, s.Put(ctx, "storetest/round", content), "size %d", size)
+
 		info, err := s.Head(ctx, "storetest/round")
 		require.NoError(t, err)
 		require.Equal(t, size, info.Size)
@@ -54,6 +56,7 @@ func roundTrip(t *testing.T, s store.Store, large int64) {
 		require.False(t, info.Modified.IsZero())
 		require.True(t, bytes.Equal(want, read(t, s, "storetest/round", store.Range{})), "size %d", size)
 	}
+
 	require.NoError(t, s.Delete(ctx, "storetest/round"))
 	_, err := s.Head(ctx, "storetest/round")
 	require.ErrorIs(t, err, store.ErrNotFound)
@@ -65,6 +68,7 @@ func absent(t *testing.T, s store.Store) {
 	require.ErrorIs(t, err, store.ErrNotFound)
 	require.ErrorContains(t, err, "storetest/absent")
 	require.Equal(t, fault.Terminal, fault.ClassOf(err))
+
 	_, err = s.Get(ctx, "storetest/absent", store.Range{})
 	require.ErrorIs(t, err, store.ErrNotFound)
 	require.NoError(t, s.Delete(ctx, "storetest/absent"), "deleting a missing object succeeds")
@@ -76,6 +80,7 @@ func ranges(t *testing.T, s store.Store) {
 	for _, offset := range []int64{0, 1, 5_000, 9_999} {
 		require.Equal(t, content[offset:], read(t, s, "storetest/range", store.Range{Offset: offset}))
 	}
+
 	_, err := s.Get(t.Context(), "storetest/range", store.Range{Offset: 10_000})
 	require.ErrorIs(t, err, store.ErrChanged, "a read past the end means that the object has shrunk")
 }
@@ -86,6 +91,7 @@ func anotherVersion(t *testing.T, s store.Store) {
 	first, err := s.Head(ctx, "storetest/version")
 	require.NoError(t, err)
 	require.Equal(t, []byte("st"), read(t, s, "storetest/version", store.Range{Offset: 3, ETag: first.ETag}))
+
 	require.NoError(t, s.Put(ctx, "storetest/version", Content([]byte("other"))))
 	_, err = s.Get(ctx, "storetest/version", store.Range{Offset: 3, ETag: first.ETag})
 	require.ErrorIs(t, err, store.ErrChanged)
@@ -108,38 +114,54 @@ func brokenBody(t *testing.T, s store.Store, large int64) {
 	}
 }
 
-// lists checks that a listing has each object under the prefix once, with its size, and nothing from a similar prefix.
+// lists checks all ways to list that the adapter implements, and reads a part of a listed object.
 func lists(t *testing.T, s store.Store) {
 	lister, ok := s.(store.Lister)
 	require.True(t, ok)
+
+	// The objects have the sizes 1, 2 and 3.
 	keys := []string{"storetest/list/a/1.db", "storetest/list/a/2 +.db", "storetest/list/ab/3.db"}
 	for i, key := range keys {
 		require.NoError(t, s.Put(t.Context(), key, Content(Noise(int64(i+1)))))
 	}
-	for prefix, want := range map[string][]string{"storetest/list/": keys, "storetest/list/a/": keys[:2], "storetest/list/none": nil} {
+
+	// A listing has each object under its prefix once, with its size, and has nothing from a similar prefix.
+	wantByPrefix := map[string][]string{
+		"storetest/list/":     keys,
+		"storetest/list/a/":   keys[:2],
+		"storetest/list/none": nil,
+	}
+	for prefix, want := range wantByPrefix {
 		var got []string
-		for o, err := range lister.List(t.Context(), prefix) {
+		for listed, err := range lister.List(t.Context(), prefix) {
 			require.NoError(t, err)
-			require.EqualValues(t, slices.Index(keys, o.Key)+1, o.Size)
-			require.False(t, o.Modified.IsZero())
-			got = append(got, o.Key)
+			require.EqualValues(t, slices.Index(keys, listed.Key)+1, listed.Size)
+			require.False(t, listed.Modified.IsZero())
+			got = append(got, listed.Key)
 		}
 		require.ElementsMatch(t, want, got)
-		require.Less(t, slices.Index(got, keys[0]), max(slices.Index(got, keys[1]), 0), "the names in a directory ascend")
+
+		// In the empty listing both indexes are -1, and max lets the check pass.
+		firstIndex := slices.Index(got, keys[0])
+		secondIndex := slices.Index(got, keys[1])
+		require.Less(t, firstIndex, max(secondIndex, 0), "the names in a directory ascend")
 	}
+
 	if lister, ok := s.(store.AfterLister); ok {
 		var got []string
-		for o, err := range lister.ListAfter(t.Context(), "storetest/list/a/", "storetest/list/a/2") {
+		for listed, err := range lister.ListAfter(t.Context(), "storetest/list/a/", "storetest/list/a/2") {
 			require.NoError(t, err)
-			got = append(got, o.Key)
+			got = append(got, listed.Key)
 		}
 		require.Equal(t, keys[1:2], got)
 	}
+
 	if lister, ok := s.(store.DirectoryLister); ok {
 		got, err := lister.ListDirectories(t.Context(), "storetest/list/", false)
 		require.NoError(t, err)
 		require.ElementsMatch(t, []string{"storetest/list/a/", "storetest/list/ab/"}, got)
 	}
+
 	part := make([]byte, 1)
 	n, err := store.At(t.Context(), s, keys[2]).ReadAt(part, 2)
 	require.NoError(t, err)
@@ -150,6 +172,7 @@ func cancelled(t *testing.T, s store.Store) {
 	require.NoError(t, s.Put(t.Context(), "storetest/cancel", Content(Noise(100))))
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
+
 	_, err := s.Head(ctx, "storetest/cancel")
 	require.ErrorIs(t, err, context.Canceled)
 	require.ErrorIs(t, s.Put(ctx, "storetest/cancel", Content(nil)), context.Canceled)
@@ -166,6 +189,7 @@ func read(t *testing.T, s store.Reader, key string, r store.Range) []byte {
 	return content
 }
 
+// brokenReader fails every read with errBroken.
 type brokenReader struct{}
 
 var errBroken = io.ErrNoProgress
