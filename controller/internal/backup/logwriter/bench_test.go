@@ -29,7 +29,7 @@ func BenchmarkMerging(b *testing.B) {
 		logs[i] = newTenantLog(b, "s3", delay, segments, changes)
 	}
 	m, began := startMerger(b.Context()), time.Now().Add(time.Second)
-	m.next = func(string) time.Time {
+	m.nextDue = func(string) time.Time {
 		if time.Now().Before(began) {
 			return began
 		}

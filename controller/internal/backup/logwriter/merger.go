@@ -18,120 +18,164 @@ import (
 const (
 	// mergeInterval is how often the small segments of a log are merged. A log without new segments is not even listed.
 	mergeInterval = time.Hour
-	// mergeSlots is the number of steps that run for one endpoint at a time, and mergeRequests that of the requests of each.
-	mergeSlots    = 4
+	// mergeSlots is the number of merge steps that run for one endpoint at a time.
+	mergeSlots = 4
+	// mergeRequests is the number of requests that each step makes at once.
 	mergeRequests = 8
-	// stepTimeout keeps a slow log from holding a slot. Its next step is smaller, and continues the work.
+	// stepTimeout keeps a slow log from holding a slot. The log's next step is smaller, and continues the work.
 	stepTimeout = 2 * time.Minute
-	// firstMergeRetry doubles with each failure in a row, up to mergeInterval.
+	// firstMergeRetry is the delay after a failed step. It doubles with each failure in a row, up to mergeInterval.
 	firstMergeRetry = time.Minute
-	// mergeAttempts limits the retries for a log that gets no further segment.
+	// mergeAttempts limits the attempts to merge a log that gets no further segment.
 	mergeAttempts = 8
 )
 
-// merger merges the segments of all logs, beside the captures. The logs of an endpoint take one step each in turn, so a long backlog
-// delays the others by a step at most, and an endpoint that stalls delays no other.
+// merger merges the segments of all logs, in the background of the captures.
+//
+// The logs of one endpoint take turns, with one step each. A long backlog therefore delays the other logs by one step
+// at most. Each endpoint has its own slots, so an endpoint that stalls delays no other endpoint.
 type merger struct {
-	ctx   context.Context // ends all merges, which can be interrupted at any time
-	keys  func(context.Context) (changelog.Keys, error)
-	steps *changelog.Merger
-	// next returns when a log is due.
-	next func(logID string) time.Time
+	// ctx ends all merges. A merge can safely be interrupted at any time.
+	ctx         context.Context
+	trustedKeys func(context.Context) (changelog.Keys, error)
+	steps       *changelog.Merger
+	// nextDue returns when a log is next due to be merged. Tests replace it.
+	nextDue func(logID string) time.Time
 
-	mu    sync.Mutex
-	logs  map[changelog.Identity]*merge
-	slots map[string]chan struct{} // by endpoint
+	// mu guards the maps, and the changing fields of each logMerge.
+	mu              sync.Mutex
+	logs            map[changelog.Identity]*logMerge
+	slotsByEndpoint map[string]chan struct{}
 }
 
-// merge is the state of one log. One timer or goroutine at a time works on it.
-type merge struct {
+// logMerge is the state of the merging of one log. Only one timer or goroutine at a time works on it.
+type logMerge struct {
 	store capture.Store
 	head  changelog.Head
+	// slots are the slots of the log's endpoint. The channel holds a value for each step in progress.
 	slots chan struct{}
 
 	progress changelog.Progress
-	// fresh means that the head has moved since the last step began.
-	fresh bool
-	// due is when the log became due. It is zero once the log is merged.
-	due      time.Time
+	// hasNewSegments means that the head has moved past a new segment since the last step began.
+	hasNewSegments bool
+	// dueSince is when the log became due. It is zero once the log is merged.
+	dueSince time.Time
+	// failures counts the steps that have failed since a step last deleted a segment or finished the merge.
 	failures int
 }
 
-func newMerger(ctx context.Context, memoryBytes int64, keys func(context.Context) (changelog.Keys, error)) *merger {
+func newMerger(
+	ctx context.Context, memoryBytes int64, trustedKeys func(context.Context) (changelog.Keys, error),
+) *merger {
 	return &merger{
-		ctx: ctx, keys: keys, steps: changelog.NewMerger(memoryBytes, mergeRequests),
-		next: func(logID string) time.Time { return capture.NextTick(logID, mergeInterval, time.Now()) },
-		logs: map[changelog.Identity]*merge{}, slots: map[string]chan struct{}{},
+		ctx:             ctx,
+		trustedKeys:     trustedKeys,
+		steps:           changelog.NewMerger(memoryBytes, mergeRequests),
+		nextDue:         nextMergeTick,
+		logs:            map[changelog.Identity]*logMerge{},
+		slotsByEndpoint: map[string]chan struct{}{},
 	}
 }
+
+func nextMergeTick(logID string) time.Time { return capture.NextTick(logID, mergeInterval, time.Now()) }
 
 // Schedule implements capture.Merger.
 func (m *merger) Schedule(store capture.Store, log logstate.Log) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	l, endpoint := m.logs[log.Head.Identity], log.Destination.Endpoint
-	if l == nil {
-		if m.slots[endpoint] == nil {
-			m.slots[endpoint] = make(chan struct{}, mergeSlots)
+
+	merge := m.logs[log.Head.Identity]
+	if merge == nil {
+		merge = &logMerge{
+			slots:    m.slotsFor(log.Destination.Endpoint),
+			progress: changelog.Progress{From: log.MergeFrom},
 		}
-		l = &merge{slots: m.slots[endpoint], progress: changelog.Progress{From: log.MergeFrom}}
-		m.logs[log.Head.Identity] = l
-		m.runAt(m.next(log.ID()), l)
+		m.logs[log.Head.Identity] = merge
+		m.runAt(m.nextDue(log.ID()), merge)
 	}
-	l.store, l.head, l.fresh = store, log.Head, true
+
+	merge.store = store
+	merge.head = log.Head
+	merge.hasNewSegments = true
+}
+
+// slotsFor returns the slots of an endpoint. The merger's lock must be held.
+func (m *merger) slotsFor(endpoint string) chan struct{} {
+	if m.slotsByEndpoint[endpoint] == nil {
+		m.slotsByEndpoint[endpoint] = make(chan struct{}, mergeSlots)
+	}
+	return m.slotsByEndpoint[endpoint]
 }
 
 // Position implements capture.Merger.
 func (m *merger) Position(id changelog.Identity) int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if l := m.logs[id]; l != nil {
-		return l.progress.From
+
+	if merge := m.logs[id]; merge != nil {
+		return merge.progress.From
 	}
 	return 0
 }
 
-func (m *merger) runAt(at time.Time, l *merge) {
-	time.AfterFunc(time.Until(at), func() {
-		for more := m.begin(l); more; {
-			select {
-			case l.slots <- struct{}{}: // waiting senders are served in order
-			case <-m.ctx.Done():
-				return
-			}
-			more = m.step(l)
-			<-l.slots
-		}
-	})
+func (m *merger) runAt(at time.Time, merge *logMerge) {
+	time.AfterFunc(time.Until(at), func() { m.run(merge) })
 }
 
-// begin reports whether a log has work. It forgets one that has had no segment for an interval: the capture has saved its position.
-func (m *merger) begin(l *merge) bool {
+// run takes steps until the log is merged or a step fails. It gives up its slot after each step, and a channel serves
+// its waiting senders in order, so the logs of an endpoint take turns.
+func (m *merger) run(merge *logMerge) {
+	if !m.markDueOrForget(merge) {
+		return
+	}
+
+	for {
+		select {
+		case merge.slots <- struct{}{}:
+		case <-m.ctx.Done():
+			return
+		}
+		more := m.takeStep(merge)
+		<-merge.slots
+
+		if !more {
+			return
+		}
+	}
+}
+
+// markDueOrForget reports whether a log has work, and then marks it as due. A log without new segments is forgotten if
+// it is merged or has used up its attempts. Its position is not lost, because the capture saves that with the head.
+func (m *merger) markDueOrForget(merge *logMerge) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if !l.fresh && (l.due.IsZero() || l.failures >= mergeAttempts) {
-		delete(m.logs, l.head.Identity)
+
+	isMerged := merge.dueSince.IsZero()
+	needsRetry := !isMerged && merge.failures < mergeAttempts
+	if !merge.hasNewSegments && !needsRetry {
+		delete(m.logs, merge.head.Identity)
 		return false
 	}
-	if l.due.IsZero() {
-		l.due = time.Now()
+
+	if isMerged {
+		merge.dueSince = time.Now()
 	}
 	return true
 }
 
-// step reports whether the next step can follow at once. Otherwise it sets the timer.
-func (m *merger) step(l *merge) (more bool) {
+// takeStep runs one step of a merge, and reports whether the next step can follow at once. Otherwise it has set the
+// timer for the next run, unless the writer is stopping.
+func (m *merger) takeStep(merge *logMerge) (more bool) {
 	m.mu.Lock()
-	store, head, progress := l.store, l.head, l.progress
-	l.fresh, progress.Skipped = false, false
+	store := merge.store
+	head := merge.head
+	progress := merge.progress
+	merge.hasNewSegments = false
 	m.mu.Unlock()
 
 	ctx, cancel := context.WithTimeout(m.ctx, stepTimeout)
 	defer cancel()
-	keys, err := m.keys(ctx)
-	if err == nil {
-		progress, err = m.steps.Step(ctx, store.Directory, store.Signer, keys, head, progress)
-	}
+	progress, err := m.mergeNextRun(ctx, store, head, progress)
 	if m.ctx.Err() != nil {
 		return false
 	}
@@ -142,43 +186,76 @@ func (m *merger) step(l *merge) (more bool) {
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if progress.Removed > l.progress.Removed {
-		l.failures = 0
+	if deletedSegments := progress.Removed > merge.progress.Removed; deletedSegments {
+		merge.failures = 0
 	}
-	switch l.progress = progress; {
-	case err != nil && !progress.Skipped:
-		m.runAt(time.Now().Add(backoff.Delay(firstMergeRetry, mergeInterval, l.failures)), l)
-		l.failures++
-	case progress.More:
+	merge.progress = progress
+
+	mustRepeatStep := err != nil && !progress.Skipped
+	if mustRepeatStep {
+		retryDelay := backoff.Delay(firstMergeRetry, mergeInterval, merge.failures)
+		m.runAt(time.Now().Add(retryDelay), merge)
+		merge.failures++
+		return false
+	}
+	if progress.More {
 		return true
-	default:
-		l.due, l.failures = time.Time{}, 0
-		m.runAt(m.next(head.LogID), l)
 	}
+
+	merge.dueSince = time.Time{}
+	merge.failures = 0
+	m.runAt(m.nextDue(head.LogID), merge)
 	return false
 }
 
-// backlog returns the number of logs that are due and not merged yet, and the longest time for which one has been due.
-func (m *merger) backlog() (logs int, longest time.Duration) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for _, l := range m.logs {
-		if !l.due.IsZero() {
-			logs, longest = logs+1, max(longest, time.Since(l.due))
-		}
+// mergeNextRun reads the trusted keys, and merges the next run of segments. Like changelog.Merger.Step, it returns the
+// progress for the next step even together with an error.
+func (m *merger) mergeNextRun(
+	ctx context.Context, store capture.Store, head changelog.Head, progress changelog.Progress,
+) (changelog.Progress, error) {
+	keys, err := m.trustedKeys(ctx)
+	if err != nil {
+		// If Skipped is set, it describes the previous step. This step has to be repeated.
+		progress.Skipped = false
+		return progress, err
 	}
-	return logs, longest
+	return m.steps.Step(ctx, store.Directory, store.Signer, keys, head, progress)
 }
 
-func (m *merger) register(r prometheus.Registerer) error {
-	gauge := func(name, help string, value func(logs int, longest time.Duration) float64) error {
-		return r.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Namespace: "cozy_etcd", Name: name, Help: help},
-			func() float64 { return value(m.backlog()) }))
+// backlog returns the number of logs that are due and not merged yet, and the longest time that a log has been due.
+func (m *merger) backlog() (dueLogs int, longestWait time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	for _, merge := range m.logs {
+		if merge.dueSince.IsZero() {
+			continue
+		}
+		dueLogs++
+		longestWait = max(longestWait, time.Since(merge.dueSince))
 	}
+	return dueLogs, longestWait
+}
+
+// register registers the metrics that show the backlog.
+func (m *merger) register(registry prometheus.Registerer) error {
+	gauge := func(name, help string, value func() float64) error {
+		options := prometheus.GaugeOpts{Namespace: "cozy_etcd", Name: name, Help: help}
+		return registry.Register(prometheus.NewGaugeFunc(options, value))
+	}
+	dueLogs := func() float64 {
+		count, _ := m.backlog()
+		return float64(count)
+	}
+	lagSeconds := func() float64 {
+		_, longestWait := m.backlog()
+		return longestWait.Seconds()
+	}
+
 	return errors.Join(
-		gauge("change_log_merge_backlog", "Change logs that are due to be merged, and are waiting, in progress or failing.",
-			func(logs int, _ time.Duration) float64 { return float64(logs) }),
-		gauge("change_log_merge_lag_seconds", "The longest time for which a change log has been due to be merged.",
-			func(_ int, longest time.Duration) float64 { return longest.Seconds() }),
+		gauge("change_log_merge_backlog",
+			"Change logs that are due to be merged, and are waiting, in progress or failing.", dueLogs),
+		gauge("change_log_merge_lag_seconds",
+			"The longest time for which a change log has been due to be merged.", lagSeconds),
 	)
 }

@@ -147,7 +147,7 @@ func startMerger(ctx context.Context) *merger {
 // hourly makes all logs due an hour after they were scheduled or merged.
 func hourly(t *testing.T) *merger {
 	m := startMerger(t.Context())
-	m.next = func(string) time.Time { return time.Now().Add(mergeInterval) }
+	m.nextDue = func(string) time.Time { return time.Now().Add(mergeInterval) }
 	return m
 }
 
@@ -155,7 +155,7 @@ func TestSegmentsAreMergedOnceAnHourAndOnlyIfThereAreNewOnes(t *testing.T) {
 	changelogtest.InBubble(t, func(t *testing.T) {
 		m, l := startMerger(t.Context()), newTenantLog(t, "s3", time.Millisecond, 5, 1)
 		l.schedule(m, 0)
-		time.Sleep(time.Until(m.next(l.Head.LogID)) - time.Nanosecond)
+		time.Sleep(time.Until(m.nextDue(l.Head.LogID)) - time.Nanosecond)
 		require.Zero(t, l.bucket.requests.Load(), "not due yet")
 		time.Sleep(time.Minute)
 		require.Equal(t, 1, l.segments())

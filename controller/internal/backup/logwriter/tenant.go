@@ -22,70 +22,88 @@ import (
 )
 
 const (
-	// readSlots is the number of captures that read from the API server at a time. All of them do when the writer starts.
+	// readSlots is the number of captures that may read from the API server at a time. Without this limit, all captures
+	// would read at once when the writer starts.
 	readSlots   = 8
 	readTimeout = 20 * time.Second
-	// sharedBuckets is the number of S3 clients that are kept for other etcds with the same bucket and credentials.
-	sharedBuckets = 64
-	// uploadSlots is the number of segments that are sent to one endpoint at a time. All captures upload when the writer stops, and
-	// most are waiting for the store when it stalls.
+	// cachedBuckets is the number of S3 clients that are kept for other etcds with the same bucket and credentials.
+	cachedBuckets = 64
+	// uploadSlots is the number of segments that are sent to one endpoint at a time. Without this limit, all captures
+	// would upload at once when the writer stops, and most would hold a connection when the store stalls.
 	uploadSlots = 64
+	// storeAttempts is the number of attempts for each request to the store. It is low, because the watch waits during
+	// a request, and the capture retries on its own.
+	storeAttempts = 2
 )
 
-// platform is what all tenants share.
-type platform struct {
+// sharedResources holds the clients and the limits that all tenants share.
+type sharedResources struct {
 	*Writer
-	reads   chan struct{}
-	pool    *s3.Pool
+	// reads holds a value for each read from the API server that is in progress.
+	reads chan struct{}
+	pool  *s3.Pool
+	// buckets maps an s3.Config to its *s3.Store.
 	buckets *lru.Cache
-
-	uploads sync.Map // slots by endpoint
+	// uploadsByEndpoint maps an endpoint to a channel that holds a value for each upload in progress.
+	uploadsByEndpoint sync.Map
 }
 
-func newPlatform(w *Writer) *platform {
-	return &platform{Writer: w, reads: make(chan struct{}, readSlots), pool: s3.NewPool(w.Roots, 0), buckets: lru.New(sharedBuckets)}
+func newSharedResources(writer *Writer) *sharedResources {
+	return &sharedResources{
+		Writer:  writer,
+		reads:   make(chan struct{}, readSlots),
+		pool:    s3.NewPool(writer.Roots, 0),
+		buckets: lru.New(cachedBuckets),
+	}
 }
 
-// read calls the API server. It must not call etcd or the store, whose speed a tenant may control.
-func (p *platform) read(ctx context.Context, do func(context.Context) error) error {
+// withReadSlot calls read with a timeout, once a slot is free. The function read may call only the API server. A tenant
+// may control the speed of etcd and the store, and could otherwise occupy the slots of all tenants.
+func (r *sharedResources) withReadSlot(ctx context.Context, read func(context.Context) error) error {
 	select {
-	case p.reads <- struct{}{}:
+	case r.reads <- struct{}{}:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	defer func() { <-p.reads }()
+	defer func() { <-r.reads }()
+
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	return do(ctx)
+	return read(ctx)
 }
 
-// bucket shares clients, each of which takes about 9 KiB.
-func (p *platform) bucket(config s3.Config) *s3.Store {
-	cached, _ := p.buckets.Get(config)
-	bucket, ok := cached.(*s3.Store)
-	if !ok {
-		bucket = p.pool.New(config)
-		p.buckets.Add(config, bucket)
+// bucketFor returns the S3 client for a configuration. Tenants with the same configuration share a client, because each
+// client takes about 9 KiB.
+func (r *sharedResources) bucketFor(config s3.Config) *s3.Store {
+	cached, _ := r.buckets.Get(config)
+	if bucket, ok := cached.(*s3.Store); ok {
+		return bucket
 	}
+
+	bucket := r.pool.New(config)
+	r.buckets.Add(config, bucket)
 	return bucket
 }
 
-// uploadsTo returns the slots of an endpoint. Each has its own, so that one that stalls delays no other.
-func (p *platform) uploadsTo(endpoint string) chan struct{} {
-	stored, _ := p.uploads.LoadOrStore(endpoint, make(chan struct{}, uploadSlots))
-	slots, _ := stored.(chan struct{})
+// uploadSlotsFor returns the upload slots of an endpoint. Each endpoint has its own slots, so that an endpoint that
+// stalls delays no other endpoint.
+func (r *sharedResources) uploadSlotsFor(endpoint string) chan struct{} {
+	value, _ := r.uploadsByEndpoint.LoadOrStore(endpoint, make(chan struct{}, uploadSlots))
+	slots, _ := value.(chan struct{})
 	return slots
 }
 
-// tenant gives a capture the state, members and store of one etcd.
+// tenant gives a capture access to the state, the members and the store of one etcd.
 type tenant struct {
-	*platform
+	*sharedResources
+	// name identifies the etcd. The promoted field Namespace is not the etcd's namespace, but the controller's.
 	name client.ObjectKey
 }
 
 // Load implements capture.Heads.
-func (t *tenant) Load(ctx context.Context) (state logstate.State, err error) {
-	err = t.read(ctx, func(ctx context.Context) (err error) {
+func (t *tenant) Load(ctx context.Context) (logstate.State, error) {
+	var state logstate.State
+	err := t.withReadSlot(ctx, func(ctx context.Context) (err error) {
 		state, _, err = logstate.Get(ctx, t.Client, t.Namespace, t.name.Namespace, t.name.Name)
 		return err
 	})
@@ -97,40 +115,61 @@ func (t *tenant) SetLogs(ctx context.Context, from logstate.State, logs logstate
 	return logstate.SetLogs(ctx, t.Client, t.Client, from, logs)
 }
 
-// Members implements capture.Access. It uses the members' own names, which also resolve while an alarm keeps all Pods unready.
-func (t *tenant) Members(ctx context.Context, to logstate.Assignment) (dials []capture.Dial, err error) {
-	err = t.read(ctx, func(ctx context.Context) error {
-		cluster := etcdv1alpha2.WholeCluster()
-		if err := t.Client.Get(ctx, t.name, cluster); err != nil {
-			return fmt.Errorf("read the EtcdCluster: %w", err)
-		}
-		if string(cluster.GetUID()) != to.ClusterUID {
-			return fmt.Errorf("EtcdCluster %q was recreated, and the controller has not assigned the new one yet", t.name.Name)
-		}
-		connector := &members.Connector{Reader: t.Client, TLS: members.FromSecrets(t.Client)}
-		hosts, err := connector.MemberHosts(ctx, cluster)
-		if err != nil {
-			return err
-		}
-		admin, err := connector.AdminTarget(ctx, cluster, "")
-		for _, host := range hosts {
-			target := admin
-			target.Host = host
-			dials = append(dials, func(ctx context.Context) (capture.Member, error) { return watch.Dial(ctx, t.Resolve, target) })
-		}
+// Members implements capture.Access.
+func (t *tenant) Members(ctx context.Context, assignment logstate.Assignment) ([]capture.Dial, error) {
+	var dials []capture.Dial
+	err := t.withReadSlot(ctx, func(ctx context.Context) (err error) {
+		dials, err = t.readMembers(ctx, assignment)
 		return err
 	})
 	return dials, err
 }
 
+// readMembers returns a Dial for each member of the assigned cluster. It uses the members' own host names, which
+// resolve even while an alarm keeps all Pods unready.
+func (t *tenant) readMembers(ctx context.Context, assignment logstate.Assignment) ([]capture.Dial, error) {
+	cluster := etcdv1alpha2.WholeCluster()
+	if err := t.Client.Get(ctx, t.name, cluster); err != nil {
+		return nil, fmt.Errorf("read the EtcdCluster: %w", err)
+	}
+	if string(cluster.GetUID()) != assignment.ClusterUID {
+		return nil, fmt.Errorf("EtcdCluster %q was recreated, and the controller has not assigned the new one yet",
+			t.name.Name)
+	}
+
+	connector := &members.Connector{Reader: t.Client, TLS: members.FromSecrets(t.Client)}
+	hosts, err := connector.MemberHosts(ctx, cluster)
+	if err != nil {
+		return nil, err
+	}
+	adminTarget, err := connector.AdminTarget(ctx, cluster, "")
+	if err != nil {
+		return nil, err
+	}
+
+	var dials []capture.Dial
+	for _, host := range hosts {
+		target := adminTarget
+		target.Host = host
+		dials = append(dials, func(ctx context.Context) (capture.Member, error) {
+			return watch.Dial(ctx, t.Resolve, target)
+		})
+	}
+	return dials, nil
+}
+
 // Store implements capture.Access.
-func (t *tenant) Store(ctx context.Context, to logstate.Assignment) (store capture.Store, err error) {
-	d, secret := to.Destination, &corev1.Secret{}
-	err = t.read(ctx, func(ctx context.Context) (err error) {
-		if err := t.Client.Get(ctx, client.ObjectKey{Namespace: t.name.Namespace, Name: d.CredentialsSecretName}, secret); err != nil {
-			return fmt.Errorf("read Secret %q with the S3 credentials: %w", d.CredentialsSecretName, err)
+func (t *tenant) Store(ctx context.Context, assignment logstate.Assignment) (capture.Store, error) {
+	destination := assignment.Destination
+
+	secret := &corev1.Secret{}
+	var signer *changelog.Signer
+	err := t.withReadSlot(ctx, func(ctx context.Context) (err error) {
+		secretName := client.ObjectKey{Namespace: t.name.Namespace, Name: destination.CredentialsSecretName}
+		if err := t.Client.Get(ctx, secretName, secret); err != nil {
+			return fmt.Errorf("read Secret %q with the S3 credentials: %w", secretName.Name, err)
 		}
-		store.Signer, err = logstate.Signer(ctx, t.Client, t.Namespace)
+		signer, err = logstate.Signer(ctx, t.Client, t.Namespace)
 		return err
 	})
 	if err != nil {
@@ -139,9 +178,12 @@ func (t *tenant) Store(ctx context.Context, to logstate.Assignment) (store captu
 	if key, problem := backupstrategy.CredentialsProblem(secret.Data); problem != "" {
 		return capture.Store{}, fmt.Errorf("Secret %q with the S3 credentials: key %s %s", secret.Name, key, problem)
 	}
-	store.Uploads = t.uploadsTo(d.Endpoint)
-	config := location.StoreConfig(d, secret.Data, fmt.Sprintf("Secret %q", secret.Name))
-	config.MaxAttempts = 2 // the watch waits meanwhile, and the capture retries
-	store.Directory = changelog.In(t.bucket(config), d.Prefix)
-	return store, nil
+
+	config := location.StoreConfig(destination, secret.Data, fmt.Sprintf("Secret %q", secret.Name))
+	config.MaxAttempts = storeAttempts
+	return capture.Store{
+		Directory: changelog.In(t.bucketFor(config), destination.Prefix),
+		Signer:    signer,
+		Uploads:   t.uploadSlotsFor(destination.Endpoint),
+	}, nil
 }

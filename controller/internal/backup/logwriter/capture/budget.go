@@ -13,83 +13,108 @@ import (
 )
 
 const (
-	// largeBytes is the size from which a revision is held only by one capture at a time. A single put is always smaller.
-	largeBytes = 2 << 20
+	// largeRevisionBytes is the size above which only one capture at a time may hold a revision. A single put is always
+	// smaller.
+	largeRevisionBytes = 2 << 20
 	// memoryWait is how long a capture waits for memory before it disconnects.
 	memoryWait = time.Minute
-	// backlogSlots is the number of captures that may wait for the first message of a backlog, which has up to 2 MiB.
+	// memoryPollInterval is how often a waiting capture checks whether memory has become free.
+	memoryPollInterval = 20 * time.Millisecond
+	// backlogSlots is the number of captures that may wait for the first message of a backlog at a time. Such a message
+	// has up to 2 MiB, and cannot be counted before it has arrived.
 	backlogSlots = 8
-	// backlogHold ends the turn of a capture whose member is slow to send.
-	backlogHold = time.Second
+	// maxBacklogTurn ends the turn of a capture whose member is slow to send that first message.
+	maxBacklogTurn = time.Second
 )
 
 var errNoMemory = errors.New("the writer has too little memory: " +
 	"raise changeLogWriter.shards or changeLogWriter.resources.limits.memory of the chart etcd-controller")
 
-// Budget bounds the memory of all captures of a process. Half of it goes to those that ask first. The other half is divided equally, so
-// that a busy or stalled etcd cannot take the share of another.
+// Budget limits the memory of all captures of a process. Half of the memory goes to the captures that ask first. The
+// other half is divided equally, so that a busy or stalled etcd cannot take the share of another etcd.
 type Budget struct {
-	limit          int64
-	used, captures atomic.Int64
+	limit int64
+	// used is the number of bytes in all buffers, and in the messages that are on their way to a buffer.
+	used atomic.Int64
+	// captures is the number of captures that are running.
+	captures atomic.Int64
 
-	backlog, large chan struct{}
+	// backlogTurns holds a value for each capture that waits for the first message of a backlog.
+	backlogTurns chan struct{}
+	// largeTurn holds a value while a capture holds a large revision.
+	largeTurn chan struct{}
 }
 
 // NewBudget allows about limit bytes in all buffers together, and in addition one revision of up to half that size.
 func NewBudget(limit int64) *Budget {
-	return &Budget{limit: limit, backlog: make(chan struct{}, backlogSlots), large: make(chan struct{}, 1)}
+	return &Budget{
+		limit:        limit,
+		backlogTurns: make(chan struct{}, backlogSlots),
+		largeTurn:    make(chan struct{}, 1),
+	}
 }
 
-func (b *Budget) maxRevision() int64 { return min(b.limit/2, changelog.MaxRevisionBytes) }
+func (b *Budget) maxRevisionBytes() int64 { return min(b.limit/2, changelog.MaxRevisionBytes) }
 
-// admit waits until there is memory for a backlog. After an outage all etcds have one. The caller ends its turn when its first message
-// is counted.
-func (b *Budget) admit(ctx context.Context) (done func(), err error) {
+// waitForBacklogTurn waits until a capture may start a watch that begins with past revisions. After an outage all etcds
+// have such a backlog, and their first messages together would exceed the budget.
+//
+// The caller calls endTurn when it has counted its first message. Further calls of endTurn do nothing.
+func (b *Budget) waitForBacklogTurn(ctx context.Context) (endTurn func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, memoryWait)
 	defer cancel()
+
 	select {
-	case b.backlog <- struct{}{}:
+	case b.backlogTurns <- struct{}{}:
 	case <-ctx.Done():
 		return nil, errNoMemory
 	}
-	done = sync.OnceFunc(func() { <-b.backlog })
-	hasSpace := func(context.Context) (bool, error) { return b.used.Load() <= b.limit, nil }
-	if err := wait.PollUntilContextCancel(ctx, 20*time.Millisecond, true, hasSpace); err != nil {
-		done()
+	endTurn = sync.OnceFunc(func() { <-b.backlogTurns })
+
+	hasFreeMemory := func(context.Context) (bool, error) { return b.used.Load() <= b.limit, nil }
+	if err := wait.PollUntilContextCancel(ctx, memoryPollInterval, true, hasFreeMemory); err != nil {
+		endTurn()
 		return nil, errNoMemory
 	}
-	time.AfterFunc(backlogHold, done)
-	return done, nil
+
+	time.AfterFunc(maxBacklogTurn, endTurn)
+	return endTurn, nil
 }
 
-// share is the part of a budget that one buffer holds.
-type share struct {
+// budgetShare is the part of a Budget that one buffer holds.
+type budgetShare struct {
 	*Budget
-	held     int64
-	hasLarge bool
+	// held is the number of bytes that this share has added to Budget.used.
+	held int64
+	// hasLargeTurn means that it is this buffer's turn to hold a large revision.
+	hasLargeTurn bool
 }
 
-// resize records the size of the buffer. A large revision is not counted, because it would make all other captures flush.
-func (s *share) resize(size int64) {
-	if s.hasLarge && size < largeBytes {
-		s.hasLarge = false
-		<-s.large
+// resize records the size of the buffer. If the buffer has shrunk, that ends its turn to hold a large revision.
+func (s *budgetShare) resize(size int64) {
+	if s.hasLargeTurn && size < largeRevisionBytes {
+		s.hasLargeTurn = false
+		<-s.largeTurn
 	}
-	if s.hasLarge {
-		size = min(size, max(s.held, largeBytes))
+	if s.hasLargeTurn {
+		// The bulk of a large revision is not counted, because it would make all other captures flush.
+		countedAtMost := max(s.held, largeRevisionBytes)
+		size = min(size, countedAtMost)
 	}
+
 	s.used.Add(size - s.held)
 	s.held = size
 }
 
-// allowLarge waits for the turn to hold a large revision. The turn ends when the buffer has shrunk again.
-func (s *share) allowLarge(ctx context.Context) error {
-	if s.hasLarge {
+// waitForLargeTurn waits for the turn to hold a large revision. The turn ends when the buffer has shrunk again.
+func (s *budgetShare) waitForLargeTurn(ctx context.Context) error {
+	if s.hasLargeTurn {
 		return nil
 	}
+
 	select {
-	case s.large <- struct{}{}:
-		s.hasLarge = true
+	case s.largeTurn <- struct{}{}:
+		s.hasLargeTurn = true
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
@@ -98,7 +123,16 @@ func (s *share) allowLarge(ctx context.Context) error {
 	}
 }
 
-// needed reports whether other captures need the memory of this buffer.
-func (s *share) needed() bool {
-	return s.hasLarge || s.used.Load() > s.limit/2 && s.held > s.limit/2/max(s.captures.Load(), 1)
+// neededByOthers reports whether other captures need the memory of this buffer.
+func (s *budgetShare) neededByOthers() bool {
+	if s.hasLargeTurn {
+		return true
+	}
+
+	half := s.limit / 2
+	if s.used.Load() <= half {
+		return false
+	}
+	equalShare := half / max(s.captures.Load(), 1)
+	return s.held > equalShare
 }

@@ -13,130 +13,198 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/watch"
 )
 
-// eventOverhead estimates the memory of an event beside its key and value.
-const eventOverhead = 128
+const (
+	// eventOverhead estimates the memory that an event takes in addition to its key and value.
+	eventOverhead = 128
+	mebibyte      = 1 << 20
+)
 
-// buffer is an open log, and what was received after its last segment. It outlives watches.
+// buffer is an open log, together with what was received after the log's last segment. It outlives each watch.
 type buffer struct {
-	// stored has the head after the last flush. The state has an older one if it could not be written.
-	stored  logstate.Log
+	// flushed is the log as of the last flush. The head in the state is older if the state could not be written.
+	flushed logstate.Log
+	// builder holds the whole revisions that were received after the last flush.
 	builder *changelog.Builder
-	share   share
-	// revision is the last whole revision, whether or not anything of it is recorded.
-	revision int64
-	// through is a time by which nothing after revision had happened.
-	through time.Time
-	// moved is when this buffer last moved the head.
-	moved time.Time
-	// last is the fingerprint of revision, if that is known.
-	last logstate.Fingerprint
-	// oversized counts the watches in a row that ended with too large a message.
-	oversized int
+	share   budgetShare
 
-	partial      changelog.Revision // its Number is zero between revisions
-	partialPrint logstate.Fingerprint
-	partialBytes int64
+	// revision is the last whole revision that was received, whether or not any of its events are recorded.
+	revision int64
+	// fingerprint is the fingerprint of that revision, if it is known.
+	fingerprint logstate.Fingerprint
+	// through is a time by which no later revision had happened.
+	through time.Time
+
+	// headMovedAt is when this buffer has last moved the head in the state. It is zero until it has done so.
+	headMovedAt time.Time
+	// oversizedWatches counts the watches in a row that have ended with too large a message.
+	oversizedWatches int
+
+	// partial is the revision whose events are still arriving. Its Number is zero between two revisions.
+	partial            changelog.Revision
+	partialFingerprint logstate.Fingerprint
+	partialBytes       int64
 }
 
 func newBuffer(open logstate.Log, budget *Budget) *buffer {
 	return &buffer{
-		stored: open, builder: changelog.NewBuilder(open.Head), share: share{Budget: budget},
-		revision: open.Head.Revision, through: open.Head.Through, last: open.Last,
+		flushed:     open,
+		builder:     changelog.NewBuilder(open.Head),
+		share:       budgetShare{Budget: budget},
+		revision:    open.Head.Revision,
+		fingerprint: open.Last,
+		through:     open.Head.Through,
 	}
 }
 
-// checkContinues returns a gap if the cluster does not have the history of this log. The position must come from a linearizable read that
-// began after the last revision was received, so that a member that lags is not mistaken for lost data.
+// checkContinues returns a gap if the cluster does not have the history of this log.
+//
+// The position must come from a linearizable read that began after the last revision was received. Otherwise a member
+// that lags could be mistaken for a cluster that has lost data.
 func (b *buffer) checkContinues(current watch.Position) error {
-	if id := clusterID(current); id != b.stored.Head.ClusterID {
-		return &gap{logstate.CauseClusterChanged, fmt.Sprintf("the cluster ID was %s and is %s", b.stored.Head.ClusterID, id)}
+	recordedID := b.flushed.Head.ClusterID
+	if currentID := formatClusterID(current); currentID != recordedID {
+		return &gapError{
+			cause:  logstate.CauseClusterChanged,
+			detail: fmt.Sprintf("the cluster ID was %s and is %s", recordedID, currentID),
+		}
 	}
 	if current.Revision < b.revision {
-		return &gap{logstate.CauseClusterChanged, fmt.Sprintf("the revision went back from %d to %d", b.revision, current.Revision)}
+		return &gapError{
+			cause:  logstate.CauseClusterChanged,
+			detail: fmt.Sprintf("the revision went back from %d to %d", b.revision, current.Revision),
+		}
 	}
 	return nil
 }
 
-// add appends an event to the next revision. Every revision has an event, so the numbers are checked before anything is filtered.
-func (b *buffer) add(ctx context.Context, e *mvccpb.Event) error {
-	kv := e.GetKv()
-	if number := kv.GetModRevision(); number != b.revision+1 {
-		return &gap{CauseRevisionMissing, fmt.Sprintf("etcd sent revision %d after %d", number, b.revision)}
+// addEvent appends an event to the partial revision, unless the log's filter leaves the event out.
+func (b *buffer) addEvent(ctx context.Context, watched *mvccpb.Event) error {
+	// Every revision has at least one event. Before filtering, the numbers must therefore follow without a break.
+	kv := watched.GetKv()
+	number := kv.GetModRevision()
+	if number != b.revision+1 {
+		return &gapError{
+			cause:  CauseRevisionMissing,
+			detail: fmt.Sprintf("etcd sent revision %d after %d", number, b.revision),
+		}
 	}
-	if b.dropsData(kv) {
-		return &gap{CauseFilterChanged, "the filter of this log leaves out a key that no API server has written"}
+	if b.filterLosesData(kv) {
+		return &gapError{
+			cause:  CauseFilterChanged,
+			detail: "the filter of this log leaves out a key that no API server has written",
+		}
 	}
-	b.partial.Number, b.partialPrint = b.revision+1, withEvent(b.partialPrint, e)
-	event, recorded := b.stored.Filter.Filter(changelog.Event{
-		Key: kv.GetKey(), Value: kv.GetValue(), CreateRevision: kv.GetCreateRevision(), Version: kv.GetVersion(),
-		Deleted: e.GetType() == mvccpb.Event_DELETE,
-	}, kv.GetLease() != 0)
+	b.partial.Number = number
+	b.partialFingerprint = addToFingerprint(b.partialFingerprint, watched)
+
+	leased := kv.GetLease() != 0
+	event, recorded := b.flushed.Filter.Filter(toLogEvent(watched), leased)
 	if !recorded {
 		return nil
 	}
+
 	b.partialBytes += int64(len(event.Key) + len(event.Value) + eventOverhead)
-	if b.partialBytes > b.share.maxRevision() {
-		return b.tooLarge()
+	if b.partialBytes > b.share.maxRevisionBytes() {
+		return b.tooLargeGap()
 	}
-	if b.partialBytes > largeBytes {
-		if err := b.share.allowLarge(ctx); err != nil {
+	if b.partialBytes > largeRevisionBytes {
+		if err := b.share.waitForLargeTurn(ctx); err != nil {
 			return err
 		}
 	}
 	b.partial.Events = append(b.partial.Events, event)
-	b.account()
+	b.updateShare()
 	return nil
 }
 
-// dropsData reports whether the log has an earlier filter, and would lose a put that a new log records. A deletion does not show who wrote
-// the key, and a key with a lease is not restored.
-func (b *buffer) dropsData(kv *mvccpb.KeyValue) bool {
-	key, value := kv.GetKey(), kv.GetValue()
-	return kv.GetVersion() > 0 && kv.GetLease() == 0 && b.stored.Filter.Omits(key, value) && !changelog.FilterByValue.Omits(key, value)
-}
-
-// noteAuth records a change of etcd's users or roles. Without authentication they have no effect, and Kamaji recreates those it needs.
-func (b *buffer) noteAuth(auth string, now time.Time) {
-	if before := b.stored.Auth; auth != before && (watch.AuthEnabled(before) || watch.AuthEnabled(auth)) {
-		b.stored = b.stored.WithAuthChange(logstate.Period{From: b.stored.Head.Through, To: now.UTC()})
+func toLogEvent(watched *mvccpb.Event) changelog.Event {
+	kv := watched.GetKv()
+	return changelog.Event{
+		Key:            kv.GetKey(),
+		Value:          kv.GetValue(),
+		CreateRevision: kv.GetCreateRevision(),
+		Version:        kv.GetVersion(),
+		Deleted:        watched.GetType() == mvccpb.Event_DELETE,
 	}
-	b.stored.Auth = auth
 }
 
-func (b *buffer) tooLarge() error {
-	return &gap{CauseRevisionTooLarge, fmt.Sprintf("revision %d needs more than %d MiB", b.revision+1, b.share.maxRevision()>>20)}
+// filterLosesData reports whether the log has the filter of an earlier release, and would leave out a put that a new
+// log records.
+func (b *buffer) filterLosesData(kv *mvccpb.KeyValue) bool {
+	// A deletion does not show which client wrote the key, and a key with a lease is never restored.
+	isPut := kv.GetVersion() > 0
+	leased := kv.GetLease() != 0
+	if !isPut || leased {
+		return false
+	}
+
+	key := kv.GetKey()
+	value := kv.GetValue()
+	return b.flushed.Filter.Omits(key, value) && !changelog.FilterByValue.Omits(key, value)
 }
 
-// complete moves the partial revision into the next segment. If it arrived late, it may have happened at any time after through.
-func (b *buffer) complete(received time.Time, late bool) error {
+// noteAuth records that etcd's users or roles have changed, if the result of Member.Auth differs from the last result.
+// A change does not count while authentication is off. Users and roles then have no effect, and Kamaji recreates the
+// users and roles that it needs.
+func (b *buffer) noteAuth(auth string, now time.Time) {
+	previous := b.flushed.Auth
+	authInUse := watch.AuthEnabled(previous) || watch.AuthEnabled(auth)
+	if auth != previous && authInUse {
+		b.flushed = b.flushed.WithAuthChange(logstate.Period{From: b.flushed.Head.Through, To: now.UTC()})
+	}
+	b.flushed.Auth = auth
+}
+
+func (b *buffer) tooLargeGap() error {
+	return &gapError{
+		cause:  CauseRevisionTooLarge,
+		detail: fmt.Sprintf("revision %d needs more than %d MiB", b.revision+1, b.share.maxRevisionBytes()/mebibyte),
+	}
+}
+
+// completePartial moves the partial revision into the next segment. A revision that has arrived late may have happened
+// at any time after b.through, and is recorded with that interval.
+func (b *buffer) completePartial(received time.Time, late bool) error {
 	b.partial.Received = received
 	if late {
 		b.partial.NotBefore = b.through
 	}
-	if err := b.builder.Add(b.partial); errors.Is(err, changelog.ErrTooLarge) {
-		return b.tooLarge()
-	} else if err != nil {
+
+	err := b.builder.Add(b.partial)
+	if errors.Is(err, changelog.ErrTooLarge) {
+		return b.tooLargeGap()
+	}
+	if err != nil {
 		return err
 	}
-	b.revision, b.last, b.oversized = b.partial.Number, b.partialPrint, 0
+
+	b.revision = b.partial.Number
+	b.fingerprint = b.partialFingerprint
+	b.oversizedWatches = 0
 	b.dropPartial()
 	return nil
 }
 
 func (b *buffer) dropPartial() {
-	b.partial, b.partialPrint, b.partialBytes = changelog.Revision{}, logstate.Fingerprint{}, 0
-	b.account()
+	b.partial = changelog.Revision{}
+	b.partialFingerprint = logstate.Fingerprint{}
+	b.partialBytes = 0
+	b.updateShare()
 }
 
-// confirm records that all revisions up to a probe's have been received.
-func (b *buffer) confirm(p probe) {
-	b.through = p.at
-	b.builder.Progress(b.revision, p.at)
+// markCompleteThrough records that all revisions that happened by a time have been received.
+func (b *buffer) markCompleteThrough(through time.Time) {
+	b.through = through
+	b.builder.Progress(b.revision, through)
 }
 
-func (b *buffer) account() { b.share.resize(int64(b.builder.Size()) + b.partialBytes) }
+// updateShare counts the buffer's current size in the Budget.
+func (b *buffer) updateShare() { b.share.resize(int64(b.builder.Size()) + b.partialBytes) }
 
 // full reports whether the buffer must be flushed before it takes another revision.
 func (b *buffer) full() bool {
-	return !b.builder.Empty() && (b.builder.Size() >= changelog.FullBytes || b.share.needed())
+	if b.builder.Empty() {
+		return false
+	}
+	return b.builder.Size() >= changelog.FullBytes || b.share.neededByOthers()
 }

@@ -1,11 +1,22 @@
-// Package capture records the changes of one etcd in its change log. It reaches the state, the store and etcd only through interfaces.
+// Package capture records the changes of one etcd in its change log. It reaches the state, the store and etcd only
+// through interfaces.
 //
-//   - capture.go connects, retries, and starts and ends logs.
-//   - session.go follows one watch, and decides when to flush.
+// The package uses these terms, in addition to those of package changelog:
+//   - The state is what the controller and the writer share about one etcd (see package logstate). It holds the
+//     assignment, which says what to record and where, and the heads of the logs.
+//   - A flush stores the received revisions as a segment, and then moves the head in the state.
+//   - A probe reads etcd's current revision. Once the watch has delivered that revision, the log is known to be
+//     complete up to the time of the probe.
+//   - A gap is a break after which a log cannot continue. The capture ends that log, and starts another.
+//
+// Each file has one job:
+//   - capture.go connects to etcd, and retries.
+//   - logs.go starts and ends logs.
+//   - session.go follows one watch, and schedule.go decides when to probe and when to flush.
 //   - request.go limits the flushes that restores ask for.
 //   - buffer.go turns events into whole revisions, and flush.go stores them and moves the head.
 //   - history.go checks that a new watch continues the recorded history.
-//   - budget.go bounds the memory of all captures of a process.
+//   - budget.go limits the memory of all captures of a process.
 package capture
 
 import (
@@ -13,8 +24,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"slices"
-	"strconv"
 	"time"
 
 	"github.com/go-logr/logr"
@@ -37,25 +46,24 @@ const (
 )
 
 const (
-	firstRetry = 250 * time.Millisecond
-	lastRetry  = 20 * time.Second
-	// reportAfter is the number of failed attempts in a row that is reported, so that a failover is not.
-	reportAfter = 4
-	// freeLogs is the number of logs that may end within an hour before the next one is delayed.
-	freeLogs = 3
-	// maxLogDelay is a multiple of Capture.LogDelay.
-	maxLogDelay = 15
+	firstRetryDelay = 250 * time.Millisecond
+	maxRetryDelay   = 20 * time.Second
+	// failuresBeforeReport is the number of failed attempts in a row from which the problem is reported in the state.
+	// It is high enough that an ordinary failover is not reported.
+	failuresBeforeReport = 4
 )
 
 // Heads reads and writes the state of one etcd.
 type Heads interface {
-	// Load returns the current state, not a cached one.
+	// Load returns the current state. It must not read from a cache.
 	Load(ctx context.Context) (logstate.State, error)
-	// SetLogs returns logstate.ErrMoved if the logs are no longer those of the given state.
+	// SetLogs replaces the logs in the state. It returns logstate.ErrMoved if the stored logs are no longer those of
+	// the given state.
 	SetLogs(ctx context.Context, from logstate.State, logs logstate.Logs) (logstate.State, error)
 }
 
-// Access reads credentials again with each call, because they may have been renewed.
+// Access gives a capture access to etcd and to the store. It reads the credentials again with each call, because they
+// may have been renewed.
 type Access interface {
 	// Members returns a way to connect to each member of the assigned cluster.
 	Members(ctx context.Context, to logstate.Assignment) ([]Dial, error)
@@ -67,7 +75,8 @@ type Access interface {
 type Store struct {
 	Directory changelog.Directory
 	Signer    *changelog.Signer
-	// Uploads, if set, limits the uploads of all captures that share it. Each needs a connection and a copy of its buffer.
+	// Uploads, if set, limits the uploads of all captures that share the channel to its capacity. Each upload needs a
+	// connection and a copy of its buffer.
 	Uploads chan struct{}
 }
 
@@ -90,33 +99,43 @@ type Member interface {
 	Close() error
 }
 
-// Capture writes the change log of one etcd. Two captures of the same etcd may run at once: their segments agree, and the one whose head is
-// rejected continues from the other's.
+// Capture writes the change log of one etcd.
+//
+// Two captures of the same etcd may run at once, for example during an upgrade. Their segments agree. If the state
+// rejects the head of one capture, that capture continues from the head that the other capture has written.
 type Capture struct {
 	Heads  Heads
 	Access Access
 	Budget *Budget
-	// LogDelay is the least time between the starts of two logs, once logs end too often. It doubles with each further log.
+	// LogDelay is the least time between the starts of two logs, once logs end too often. It doubles with each further
+	// log.
 	LogDelay time.Duration
 	// Merger may be nil.
 	Merger Merger
 	// FlushRequests delivers times that the head should reach without waiting for the flush interval. It may be nil.
 	FlushRequests <-chan time.Time
 
-	state      logstate.State       // as last read or written
-	assignment *logstate.Assignment // nil until the state is loaded, and again when the capture must start over from it
-	log        *buffer              // nil without an open log
-	store      Store
-	member     int  // index of the member to try first
-	steady     bool // whether the last watch worked for a while
-	reported   time.Time
-	request    flushRequest
+	// state is the state as it was last read or written.
+	state logstate.State
+	// assignment is nil until the state is loaded. It is nil again when the capture must start over from the state.
+	assignment *logstate.Assignment
+	// log is nil if no log is open.
+	log *buffer
+	// store is zero until the destination has been opened.
+	store Store
+	// dialCount counts the connections that were attempted. It selects the next member to try.
+	dialCount int
+	// watchWasSteady means that the last watch has worked for a while before it ended.
+	watchWasSteady bool
+	// problemReportedAt is when the capture has last written a problem into the state.
+	problemReportedAt time.Time
+	request           flushRequest
 }
 
-// gap is an error after which the log cannot continue.
-type gap struct{ cause, detail string }
+// gapError is an error after which the log cannot continue. The cause is stored with the ended log.
+type gapError struct{ cause, detail string }
 
-func (g *gap) Error() string { return g.cause + ": " + g.detail }
+func (g *gapError) Error() string { return g.cause + ": " + g.detail }
 
 var (
 	errUnassigned = errors.New("the change log is switched off")
@@ -129,199 +148,180 @@ func (c *Capture) Run(ctx context.Context) {
 	c.Budget.captures.Add(1)
 	defer c.Budget.captures.Add(-1)
 	defer c.reset()
-	for failures := 0; ctx.Err() == nil; failures++ {
-		c.steady = false
-		err := c.conclude(ctx, c.attempt(ctx))
-		if err == nil || c.steady {
-			failures = 0
-		}
+
+	for earlierFailures := 0; ctx.Err() == nil; earlierFailures++ {
+		c.watchWasSteady = false
+		stopCause := c.connectAndWatch(ctx)
+		err := c.finishAttempt(ctx, stopCause)
+
 		if err != nil {
 			logr.FromContextOrDiscard(ctx).Info("The capture was interrupted", "cause", err.Error())
 		}
-		if failures+1 >= reportAfter && ctx.Err() == nil {
-			c.report(ctx, err)
+		madeProgress := err == nil || c.watchWasSteady
+		if madeProgress {
+			earlierFailures = 0
 		}
-		backoff.Sleep(ctx, c.retryDelay(failures))
+
+		keepsFailing := earlierFailures+1 >= failuresBeforeReport
+		if keepsFailing && ctx.Err() == nil {
+			c.reportProblem(ctx, err)
+		}
+		backoff.Sleep(ctx, c.retryDelay(earlierFailures))
 	}
 }
 
+// retryDelay returns how long to wait before the next attempt. The delay grows with the failures, but never exceeds two
+// flush intervals. It is randomly shortened by up to half, so that the captures do not retry all at once.
 func (c *Capture) retryDelay(failures int) time.Duration {
-	delay := backoff.Delay(firstRetry, lastRetry, failures)
-	if a := c.state.Assignment; a != nil {
-		delay = min(delay, 2*a.FlushInterval.Duration)
+	delay := backoff.Delay(firstRetryDelay, maxRetryDelay, failures)
+	if assignment := c.state.Assignment; assignment != nil {
+		delay = min(delay, 2*assignment.FlushInterval.Duration)
 	}
 	return wait.Jitter(delay/2, 1)
 }
 
-// attempt follows one watch for as long as it can, and returns why it stopped.
-func (c *Capture) attempt(ctx context.Context) error {
-	if err := c.prepare(ctx); err != nil {
+// connectAndWatch makes one attempt. It follows one watch for as long as it can, and returns why it has stopped.
+func (c *Capture) connectAndWatch(ctx context.Context) error {
+	if err := c.prepareAttempt(ctx); err != nil {
 		return err
 	}
-	member, first, err := c.connect(ctx)
+	member, firstProbe, err := c.connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = member.Close() }()
+
 	if c.log == nil {
-		err = c.startLog(ctx, member, first)
+		err = c.startLog(ctx, member, firstProbe)
 	} else {
-		err = c.log.checkContinues(first.Position)
+		err = c.log.checkContinues(firstProbe.Position)
 	}
 	if err != nil {
 		return err
 	}
-	return (&session{Capture: c, member: member, clusterID: first.ClusterID}).follow(ctx, first)
+
+	watchSession := &session{Capture: c, member: member, clusterID: firstProbe.ClusterID}
+	return watchSession.follow(ctx, firstProbe)
 }
 
-// prepare does all that comes before connecting to etcd.
-func (c *Capture) prepare(ctx context.Context) error {
+// prepareAttempt loads the state and opens the store if that is needed, and checks that a watch may start now.
+func (c *Capture) prepareAttempt(ctx context.Context) error {
 	if c.assignment == nil {
-		if err := c.load(ctx); err != nil {
+		if err := c.loadState(ctx); err != nil {
 			return err
 		}
 	}
 	if c.store.Directory == nil {
-		var err error
-		if c.store, err = c.Access.Store(ctx, *c.assignment); err != nil {
+		store, err := c.Access.Store(ctx, *c.assignment)
+		if err != nil {
 			return err
 		}
+		c.store = store
 	}
-	if c.log != nil && c.log.full() {
-		return errBufferFull // and etcd is left alone until the store has taken it
+
+	if c.log == nil {
+		return c.checkLogMayStart()
 	}
-	if at := nextStart(c.state.Logs.Ended, c.assignment.ClusterUID, c.LogDelay, time.Now()); c.log == nil && time.Now().Before(at) {
-		return fmt.Errorf("the log has ended more than %d times within an hour, last with %s; the next one starts at %s",
-			freeLogs, newest(c.state.Logs.Ended).Cause, at.UTC().Format(time.RFC3339))
+	if c.log.full() {
+		// The capture does not connect to etcd until the store has taken the buffer.
+		return errBufferFull
 	}
 	return nil
 }
 
-// load reads the state, and ends a log that no longer matches its assignment.
-func (c *Capture) load(ctx context.Context) error {
+// loadState reads the state, and ends the open log if that log no longer matches the assignment.
+func (c *Capture) loadState(ctx context.Context) error {
 	state, err := c.Heads.Load(ctx)
 	if err != nil {
 		return err
 	}
 	c.state = state
-	if cause := state.Outdated(); cause != "" && state.Logs.Open != nil {
-		if err := c.endLog(ctx, &gap{cause, errReassigned.Error()}); err != nil {
+
+	cause := state.Outdated()
+	if cause != "" && state.Logs.Open != nil {
+		if err := c.endLog(ctx, &gapError{cause: cause, detail: errReassigned.Error()}); err != nil {
 			return err
 		}
 	}
+
 	if c.state.Assignment == nil {
 		return errUnassigned
 	}
-	c.assignment = new(*c.state.Assignment)
+	assignment := *c.state.Assignment
+	c.assignment = &assignment
 	if open := c.state.Logs.Open; open != nil {
 		c.log = newBuffer(*open, c.Budget)
 	}
 	return nil
 }
 
-// reset forgets all that is not in the state, so that the next attempt continues from the head.
+// reset drops the buffer, the assignment and the store. The next attempt loads the state again, and continues from the
+// head that it finds there.
 func (c *Capture) reset() {
 	if c.log != nil {
 		c.log.share.resize(0)
 	}
-	c.assignment, c.log, c.store = nil, nil, Store{}
+	c.assignment = nil
+	c.log = nil
+	c.store = Store{}
 }
 
-// connect returns the first member that answers a linearizable read.
+// connect returns the first member that answers a linearizable read, and the result of that read.
 func (c *Capture) connect(ctx context.Context) (Member, probe, error) {
 	dials, err := c.Access.Members(ctx, *c.assignment)
 	if err != nil {
 		return nil, probe{}, err
 	}
-	err = errors.New("the cluster has no members")
+
+	lastErr := errors.New("the cluster has no members")
 	for range dials {
-		var member Member
-		// The next attempt begins with the next member, in case this one answers reads but cannot keep a watch.
-		c.member++
-		if member, err = dials[(c.member-1)%len(dials)](ctx); err != nil {
+		// Even after a success, the next attempt begins with the next member. This member may answer reads, and still
+		// be unable to keep a watch open.
+		dial := dials[c.dialCount%len(dials)]
+		c.dialCount++
+
+		member, firstProbe, err := dialAndProbe(ctx, dial)
+		if err != nil {
+			lastErr = err
 			continue
 		}
-		var first probe
-		if first, err = readProbe(ctx, member); err == nil {
-			return member, first, nil
-		}
-		_ = member.Close()
+		return member, firstProbe, nil
 	}
-	return nil, probe{}, fmt.Errorf("no member of etcd can be watched: %w", err)
+	return nil, probe{}, fmt.Errorf("no member of etcd can be watched: %w", lastErr)
 }
 
-// conclude stores what an attempt has left in the buffer, and ends the log after a gap. It returns nil if nothing is wrong any more.
-func (c *Capture) conclude(ctx context.Context, cause error) error {
+func dialAndProbe(ctx context.Context, dial Dial) (Member, probe, error) {
+	member, err := dial(ctx)
+	if err != nil {
+		return nil, probe{}, err
+	}
+	firstProbe, err := readProbe(ctx, member)
+	if err != nil {
+		_ = member.Close()
+		return nil, probe{}, err
+	}
+	return member, firstProbe, nil
+}
+
+// finishAttempt stores what an attempt has left in the buffer, and ends the log if the attempt has stopped at a gap.
+// It returns the problem that remains, or nil if nothing is wrong any more.
+func (c *Capture) finishAttempt(ctx context.Context, stopCause error) error {
 	if c.log != nil {
 		c.log.dropPartial()
 		if err := c.flush(ctx); err != nil {
 			return err
 		}
 	}
-	if g, ok := errors.AsType[*gap](cause); ok && c.log != nil {
-		return c.endLog(ctx, g)
-	}
-	if ctx.Err() == nil && !errors.Is(cause, errBufferFull) {
-		return cause
-	}
-	return nil
-}
 
-func (c *Capture) startLog(ctx context.Context, member Member, first probe) error {
-	auth, err := member.Auth(ctx)
-	if err != nil {
-		return err
+	gap, isGap := errors.AsType[*gapError](stopCause)
+	if isGap && c.log != nil {
+		return c.endLog(ctx, gap)
 	}
-	identity := changelog.Identity{
-		Namespace: c.state.Namespace, Application: c.state.Application, Lineage: c.assignment.Lineage,
-		ClusterID: clusterID(first.Position), LogID: changelog.NewLogID(),
-	}
-	open := logstate.Log{
-		Head: changelog.NewHead(identity, first.Revision, first.at), ClusterUID: c.assignment.ClusterUID,
-		Destination: c.assignment.Destination, Auth: auth, Filter: changelog.FilterByValue,
-		Last: readFingerprint(ctx, member, first.Revision),
-	}
-	c.log = newBuffer(open, c.Budget)
-	if err := c.moveHead(ctx); err != nil {
-		c.reset()
-		return err
-	}
-	logr.FromContextOrDiscard(ctx).Info("Started a change log", "log", identity.LogID, "revision", first.Revision)
-	return nil
-}
 
-// endLog ends the open log at its head.
-func (c *Capture) endLog(ctx context.Context, g *gap) error {
-	head := c.state.Logs.Open.Head
-	logs := c.state.End(g.cause)
-	logs.Problem = ""
-	if err := c.setLogs(ctx, logs); err != nil {
-		return err
+	captureIsStopping := ctx.Err() != nil
+	resolvedByFlush := errors.Is(stopCause, errBufferFull)
+	if captureIsStopping || resolvedByFlush {
+		return nil
 	}
-	c.reset()
-	logr.FromContextOrDiscard(ctx).Info("Ended a change log", "log", head.LogID, "revision", head.Revision, "cause", g.Error())
-	return nil
+	return stopCause
 }
-
-// nextStart returns when the next log may start. Each log costs a snapshot, so an etcd that keeps causing gaps gets only a few an hour.
-// The logs of previous EtcdClusters do not count, because a restore is deliberate.
-func nextStart(ended []logstate.Log, clusterUID string, delay time.Duration, now time.Time) time.Time {
-	recent := 0
-	for i := range ended {
-		if ended[i].ClusterUID == clusterUID && now.Sub(ended[i].Head.Started) < time.Hour {
-			recent++
-		}
-	}
-	if recent <= freeLogs {
-		return time.Time{}
-	}
-	return newest(ended).Head.Started.Add(backoff.Delay(delay, maxLogDelay*delay, recent-freeLogs-1))
-}
-
-// newest needs at least one log.
-func newest(logs []logstate.Log) logstate.Log {
-	return slices.MaxFunc(logs, func(a, b logstate.Log) int { return a.Head.Started.Compare(b.Head.Started) })
-}
-
-// clusterID formats the ID as etcd does.
-func clusterID(p watch.Position) string { return strconv.FormatUint(p.ClusterID, 16) }

@@ -15,113 +15,190 @@ import (
 )
 
 const (
-	// writeTimeout limits a write of the state, or of a segment in addition to the time for its bytes.
+	// writeTimeout limits a write of the state, and the wait for an upload slot. The upload of a segment gets this
+	// time, plus the time that its bytes take at slowestUploadRate.
 	writeTimeout = 20 * time.Second
-	// slowestUpload is in bytes per second.
-	slowestUpload = 256 << 10
-	// reportInterval limits how often a problem is replaced, because its text may differ with each attempt.
+	// slowestUploadRate is in bytes per second.
+	slowestUploadRate = 256 << 10
+	// reportInterval limits how often a reported problem is replaced, because its text may differ with each attempt.
 	reportInterval = 5 * time.Minute
 )
 
 var errStoreBusy = errors.New("the store is slow or does not respond: too many uploads are waiting for it")
 
-// flush stores the buffer as a segment, and then moves the head. It also works after the context has ended. If the store fails, the buffer
-// is kept, so that an outage longer than etcd's history causes no gap, unless other captures need its memory.
+// flush stores the buffer as a segment, and then moves the head. It also works after the context has ended.
+// After an error, the capture may have been reset.
 func (c *Capture) flush(ctx context.Context) error {
 	if err := c.storeSegment(ctx); err != nil {
-		if c.log.share.needed() {
-			c.reset()
-		} else if store, err := c.Access.Store(ctx, *c.assignment); err == nil {
-			c.store = store
-		}
+		c.recoverFromStoreFailure(ctx)
 		return fmt.Errorf("store a segment: %w", err)
 	}
-	head, saved := c.log.stored.Head, c.state.Logs.Open.Head
-	if head.Stored == saved.Stored && head.Revision == saved.Revision && head.Through.Equal(saved.Through) {
+
+	if samePosition(c.log.flushed.Head, c.state.Logs.Open.Head) {
 		return nil
 	}
 	return c.moveHead(ctx)
 }
 
+// recoverFromStoreFailure prepares the next flush after the store has failed. It keeps the buffer if it can, so that an
+// outage that is longer than etcd's history causes no gap. It drops the buffer if other captures need the memory.
+func (c *Capture) recoverFromStoreFailure(ctx context.Context) {
+	if c.log.share.neededByOthers() {
+		c.reset()
+		return
+	}
+
+	// The credentials may have been renewed. If they cannot be read, the next flush uses the previous credentials.
+	store, err := c.Access.Store(ctx, *c.assignment)
+	if err != nil {
+		return
+	}
+	c.store = store
+}
+
+// samePosition reports whether two heads of a log are equally far.
+func samePosition(a, b changelog.Head) bool {
+	sameRevisions := a.Stored == b.Stored && a.Revision == b.Revision
+	return sameRevisions && a.Through.Equal(b.Through)
+}
+
+// storeSegment uploads the buffered revisions, if there are any, and starts the next segment.
 func (c *Capture) storeSegment(ctx context.Context) error {
 	if c.store.Directory == nil {
-		return nil // nothing is received before the store is open
+		// Nothing is received before the store has been opened, so there is nothing to store.
+		return nil
 	}
-	if slots := c.store.Uploads; slots != nil && !c.log.builder.Empty() {
+
+	uploadSlots := c.store.Uploads
+	if uploadSlots != nil && !c.log.builder.Empty() {
 		select {
-		case slots <- struct{}{}:
-			defer func() { <-slots }()
+		case uploadSlots <- struct{}{}:
+			defer func() { <-uploadSlots }()
 		case <-time.After(writeTimeout):
 			return errStoreBusy
 		}
 	}
+
 	segment, head, err := c.log.builder.Seal(c.store.Signer)
 	if err != nil {
 		return err
 	}
 	if segment.Name != "" {
-		timeout := writeTimeout + time.Duration(len(segment.Content)/slowestUpload)*time.Second
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
-		defer cancel()
-		if err := c.store.Directory.Put(ctx, segment.Name, segment.Content); err != nil {
-			// The name is long, and differs with each attempt.
-			return errors.New(strings.ReplaceAll(err.Error(), segment.Name, head.LogID+"/…"))
+		if err := c.uploadSegment(ctx, segment, head.LogID); err != nil {
+			return err
 		}
 	}
-	c.log.stored.Head, c.log.stored.Last, c.log.builder = head, c.log.last, changelog.NewBuilder(head)
-	c.log.account()
+
+	c.log.flushed.Head = head
+	c.log.flushed.Last = c.log.fingerprint
+	c.log.builder = changelog.NewBuilder(head)
+	c.log.updateShare()
 	return nil
 }
 
-// moveHead writes the head of the stored segments into the state.
-func (c *Capture) moveHead(ctx context.Context) error {
-	if stored := &c.log.stored; c.Merger != nil {
-		stored.MergeFrom = max(stored.MergeFrom, c.Merger.Position(stored.Head.Identity))
+// uploadSegment writes a segment to the store, even if the context has ended.
+func (c *Capture) uploadSegment(ctx context.Context, segment changelog.Segment, logID string) error {
+	transferTime := time.Duration(len(segment.Content)/slowestUploadRate) * time.Second
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), writeTimeout+transferTime)
+	defer cancel()
+
+	if err := c.store.Directory.Put(ctx, segment.Name, segment.Content); err != nil {
+		// The segment's name is removed from the message, because it is long, and differs with each attempt.
+		return errors.New(strings.ReplaceAll(err.Error(), segment.Name, logID+"/…"))
 	}
-	open, logs := c.log.stored, c.state.Logs
-	// After a restart, there may be segments that the previous writer has not merged.
-	hasNew := open.Head.Stored > open.Head.Start && (c.log.moved.IsZero() || open.Head.Stored != logs.Open.Head.Stored)
-	logs.Open, logs.Problem = &open, ""
+	return nil
+}
+
+// moveHead writes the head of the stored segments into the state, and clears any reported problem. If the state then
+// shows another assignment, it resets the capture and returns errReassigned.
+func (c *Capture) moveHead(ctx context.Context) error {
+	if c.Merger != nil {
+		mergePosition := c.Merger.Position(c.log.flushed.Head.Identity)
+		c.log.flushed.MergeFrom = max(c.log.flushed.MergeFrom, mergePosition)
+	}
+	needsMerge := c.hasSegmentsToMerge()
+
+	open := c.log.flushed
+	logs := c.state.Logs
+	logs.Open = &open
+	logs.Problem = ""
 	if err := c.setLogs(ctx, logs); err != nil {
 		return err
 	}
-	c.log.moved = time.Now()
-	if hasNew && c.Merger != nil {
+	c.log.headMovedAt = time.Now()
+
+	if needsMerge && c.Merger != nil {
 		c.Merger.Schedule(c.store, open)
 	}
-	if a := c.state.Assignment; a == nil || *a != *c.assignment {
+
+	stillAssigned := c.state.Assignment != nil && *c.state.Assignment == *c.assignment
+	if !stillAssigned {
 		c.reset()
 		return errReassigned
 	}
 	return nil
 }
 
-// setLogs writes the state. If another writer was first, the capture starts over from that writer's head.
+// hasSegmentsToMerge reports whether the log has segments that the Merger has not been told about. It must be called
+// before the head in the state moves.
+func (c *Capture) hasSegmentsToMerge() bool {
+	head := c.log.flushed.Head
+	if hasSegments := head.Stored > head.Start; !hasSegments {
+		return false
+	}
+	if justTookOver := c.log.headMovedAt.IsZero(); justTookOver {
+		// The previous writer may have left segments that it has not merged.
+		return true
+	}
+	return head.Stored != c.state.Logs.Open.Head.Stored
+}
+
+// setLogs writes the logs into the state, even if the context has ended. If another writer has changed them first, it
+// resets the capture, which then starts over from that writer's head.
 func (c *Capture) setLogs(ctx context.Context, logs logstate.Logs) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), writeTimeout)
 	defer cancel()
+
 	state, err := c.Heads.SetLogs(ctx, c.state, logs)
-	if errors.Is(err, logstate.ErrMoved) {
-		c.reset()
-	}
 	if err != nil {
+		if errors.Is(err, logstate.ErrMoved) {
+			c.reset()
+		}
 		return fmt.Errorf("move the head: %w", err)
 	}
 	c.state = state
 	return nil
 }
 
-// report shows a problem in the state until the head moves again.
-func (c *Capture) report(ctx context.Context, problem error) {
-	logs, text := c.state.Logs, status.Brief(problem.Error())
-	if c.state.Assignment == nil || errors.Is(problem, logstate.ErrMoved) || errors.Is(problem, errReassigned) ||
-		logs.Problem == text || logs.Problem != "" && time.Since(c.reported) < reportInterval {
+// reportProblem writes a problem into the state, where it stays until the head moves again.
+func (c *Capture) reportProblem(ctx context.Context, problem error) {
+	text := status.Brief(problem.Error())
+	if !c.shouldReport(problem, text) {
 		return
 	}
+
+	logs := c.state.Logs
 	logs.Problem = text
 	if err := c.setLogs(ctx, logs); err != nil {
 		logr.FromContextOrDiscard(ctx).Error(err, "cannot report a problem", "problem", text)
 		return
 	}
-	c.reported = time.Now()
+	c.problemReportedAt = time.Now()
+}
+
+// shouldReport reports whether a problem with the given text is worth a write of the state.
+func (c *Capture) shouldReport(problem error, text string) bool {
+	if switchedOff := c.state.Assignment == nil; switchedOff {
+		return false
+	}
+	// These errors only make the capture start over from the state.
+	if errors.Is(problem, logstate.ErrMoved) || errors.Is(problem, errReassigned) {
+		return false
+	}
+
+	reported := c.state.Logs.Problem
+	if reported == text {
+		return false
+	}
+	return reported == "" || time.Since(c.problemReportedAt) >= reportInterval
 }

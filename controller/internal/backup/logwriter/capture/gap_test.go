@@ -205,7 +205,7 @@ func TestALargeRevisionIsRecordedAndAHugeOneIsAGap(t *testing.T) {
 	assert.Len(t, r.heads.get().Logs.Ended, 1)
 	stop()
 	assert.Zero(t, r.budget.used.Load())
-	assert.Empty(t, r.budget.large)
+	assert.Empty(t, r.budget.largeTurn)
 }
 
 func TestSwitchingOffEndsTheLogWithAllThatWasReceived(t *testing.T) {
@@ -240,8 +240,8 @@ func TestTheDelayOfTheNextLogDoubles(t *testing.T) {
 		for range recent {
 			ended = append(ended, logstate.Log{Head: changelog.Head{Started: now}})
 		}
-		assert.Equal(t, now.Add(want), nextStart(ended, "", time.Minute, now), recent)
-		assert.Zero(t, nextStart(ended[:freeLogs+1], "", time.Minute, now))
-		assert.Zero(t, nextStart(ended, "restored", time.Minute, now), "a restore is not delayed")
+		assert.Equal(t, now.Add(want), nextLogStart(ended, "", time.Minute, now), recent)
+		assert.Zero(t, nextLogStart(ended[:freeLogs+1], "", time.Minute, now))
+		assert.Zero(t, nextLogStart(ended, "restored", time.Minute, now), "a restore is not delayed")
 	}
 }

@@ -12,59 +12,98 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 )
 
-// fingerprintTimeout is how long a new log waits for the events of its first revision. A restored etcd has none.
-const fingerprintTimeout = time.Second
+// A fingerprint holds checksums of the events of one revision. The head has the fingerprint of the log's last revision.
+// A new watch replays that revision, and so notices if etcd now has a different history.
 
-// withEvent adds an event to the fingerprint of its revision.
-func withEvent(f logstate.Fingerprint, e *mvccpb.Event) logstate.Fingerprint {
-	kv := e.GetKv()
-	f.Revision = kv.GetModRevision()
-	if e.GetType() == mvccpb.Event_DELETE {
-		f.Deletes = crc32.Update(f.Deletes, crc32.IEEETable, kv.GetKey())
-		return f
+const (
+	// fingerprintTimeout is how long a new log waits for the events of the revision at which it starts. A restored etcd
+	// has no events for that revision.
+	fingerprintTimeout = time.Second
+	// emptyEtcdRevision is the revision of an etcd to which nothing has been written yet.
+	emptyEtcdRevision = 1
+)
+
+// addToFingerprint returns the fingerprint of a revision with one more of its events.
+func addToFingerprint(fingerprint logstate.Fingerprint, event *mvccpb.Event) logstate.Fingerprint {
+	kv := event.GetKv()
+	fingerprint.Revision = kv.GetModRevision()
+	if event.GetType() == mvccpb.Event_DELETE {
+		fingerprint.Deletes = crc32.Update(fingerprint.Deletes, crc32.IEEETable, kv.GetKey())
+		return fingerprint
 	}
-	numbers := binary.AppendVarint(binary.AppendVarint(nil, kv.GetCreateRevision()), kv.GetVersion())
+
+	numbers := binary.AppendVarint(nil, kv.GetCreateRevision())
+	numbers = binary.AppendVarint(numbers, kv.GetVersion())
 	for _, part := range [][]byte{kv.GetKey(), numbers, kv.GetValue()} {
-		f.Puts = crc32.Update(f.Puts, crc32.IEEETable, part)
+		fingerprint.Puts = crc32.Update(fingerprint.Puts, crc32.IEEETable, part)
 	}
-	return f
+	return fingerprint
 }
 
-// readFingerprint returns the fingerprint of a revision, or the zero value if the member does not send it promptly.
-func readFingerprint(ctx context.Context, member Member, revision int64) (f logstate.Fingerprint) {
-	if revision <= 1 { // an empty etcd
-		return f
+// readFingerprint returns the fingerprint of a revision, or the zero value if the member does not send the revision
+// promptly.
+func readFingerprint(ctx context.Context, member Member, revision int64) logstate.Fingerprint {
+	if revision <= emptyEtcdRevision {
+		return logstate.Fingerprint{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, fingerprintTimeout)
 	defer cancel()
+
+	var fingerprint logstate.Fingerprint
 	for batch, err := range member.Watch(ctx, revision) {
 		if err != nil {
 			break
 		}
-		for _, e := range batch.Events {
-			if e.GetKv().GetModRevision() != revision {
-				return f
+		for _, event := range batch.Events {
+			if event.GetKv().GetModRevision() != revision {
+				return fingerprint
 			}
-			f = withEvent(f, e)
+			fingerprint = addToFingerprint(fingerprint, event)
 		}
 		if !batch.Fragment {
-			return f
+			return fingerprint
 		}
 	}
 	return logstate.Fingerprint{}
 }
 
-// checkReplay ends the replay of the log's last revision, if one is running. It returns a gap if etcd now has other events there: its
-// volumes were rolled back, which keeps the cluster ID, and it has since reached that revision again.
-func (s *session) checkReplay() error {
+// shouldReplay reports whether a new watch starts at the log's last revision, and not after it. It is given the
+// cluster's current revision.
+//
+// The replay lets finishReplay compare that revision. It also protects the next revision. If a watch starts exactly at
+// the compacted revision, old releases of etcd omit that revision's deletions instead of refusing the watch (etcd issue
+// 18089). A watch that starts one revision earlier is refused.
+func (s *session) shouldReplay(currentRevision int64) bool {
+	hasBacklog := currentRevision > s.log.revision
+	// Without a backlog, only the puts of the last revision are certain to arrive. A replay could otherwise never end.
+	lastRevisionHasPuts := s.log.fingerprint.Puts != 0
+	return hasBacklog || lastRevisionHasPuts
+}
+
+// finishReplay ends the replay of the log's last revision, if a replay is in progress.
+//
+// It returns a gap if etcd now has other events at that revision. That happens if etcd's volumes were rolled back,
+// which keeps the cluster ID, and etcd has since reached that revision again.
+func (s *session) finishReplay() error {
 	if !s.replaying {
 		return nil
 	}
 	s.replaying = false
-	want, got := s.log.last, s.replayed
-	// A compaction at this revision keeps its puts, but old releases drop its deletions.
-	if want.Revision == s.log.revision && (got.Puts != want.Puts || got.Deletes != 0 && got.Deletes != want.Deletes) {
-		return &gap{logstate.CauseClusterChanged, fmt.Sprintf("revision %d differs from the one that was recorded", want.Revision)}
+
+	recorded := s.log.fingerprint
+	if fingerprintKnown := recorded.Revision == s.log.revision; !fingerprintKnown {
+		return nil
+	}
+
+	putsDiffer := s.replayed.Puts != recorded.Puts
+	// A compaction at this revision keeps its puts, but old releases of etcd drop its deletions. So the deletions are
+	// compared only if any have arrived.
+	deletesDiffer := s.replayed.Deletes != 0 && s.replayed.Deletes != recorded.Deletes
+	if putsDiffer || deletesDiffer {
+		return &gapError{
+			cause:  logstate.CauseClusterChanged,
+			detail: fmt.Sprintf("revision %d differs from the one that was recorded", recorded.Revision),
+		}
 	}
 	return nil
 }

@@ -38,7 +38,7 @@ func TestAFloodOfRequestsIsDelayed(t *testing.T) {
 	flushes := 0
 	for at := start; at.Sub(start) < 100*requestInterval; at = at.Add(100 * time.Millisecond) {
 		request.through = at
-		if request.take(logThrough, at) {
+		if request.takeIfDue(logThrough, at) {
 			logThrough = at
 			flushes++
 		}
@@ -54,8 +54,8 @@ func TestARequestIsAttemptedOnceAndOnlyIfTheLogLacksIt(t *testing.T) {
 	at := time.Unix(1_800_000_000, 0)
 	behind := at.Add(-time.Minute)
 	request := flushRequest{through: at}
-	require.False(t, request.take(at, at), "a previous writer has answered it")
-	require.False(t, request.take(behind, at.Add(-time.Millisecond)), "the probe began before the request")
-	require.True(t, request.take(behind, at))
-	require.False(t, request.take(behind, at), "a store that fails is retried at the usual pace")
+	require.False(t, request.takeIfDue(at, at), "a previous writer has answered it")
+	require.False(t, request.takeIfDue(behind, at.Add(-time.Millisecond)), "the probe began before the request")
+	require.True(t, request.takeIfDue(behind, at))
+	require.False(t, request.takeIfDue(behind, at), "a store that fails is retried at the usual pace")
 }

@@ -1,0 +1,188 @@
+package logwriter
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/go-logr/logr"
+	corev1 "k8s.io/api/core/v1"
+	toolscache "k8s.io/client-go/tools/cache"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+)
+
+// supervisor keeps one capture running for each etcd in its shard that has an assignment or an open log.
+type supervisor struct {
+	shard, shards int
+	// run runs the capture of an etcd. It returns after the context has ended and the capture has flushed.
+	run func(ctx context.Context, name client.ObjectKey, flushRequests <-chan time.Time)
+
+	mu sync.Mutex
+	// captures has the newest capture of each etcd. An older capture of the same etcd may still be flushing.
+	captures map[client.ObjectKey]*runningCapture
+}
+
+// runningCapture is the supervisor's handle on the goroutine of one capture.
+type runningCapture struct {
+	assignment *logstate.Assignment
+	cancel     context.CancelFunc
+	// stopping means that the capture has been cancelled. The channel done is closed when the capture has returned.
+	stopping bool
+	done     chan struct{}
+
+	// flushRequests holds the latest request until the capture reads it.
+	flushRequests chan time.Time
+	// lastRequest is the last request that was sent to flushRequests.
+	lastRequest time.Time
+}
+
+// shardOf returns the shard of an etcd. Changing the function would move etcds between Pods during an upgrade.
+func shardOf(name client.ObjectKey, shards int) int {
+	sum := sha256.Sum256([]byte(name.String()))
+	return int(binary.BigEndian.Uint16(sum[:])) % shards
+}
+
+// handler returns the event handler for the ConfigMaps that hold the states.
+func (s *supervisor) handler(ctx context.Context) toolscache.ResourceEventHandler {
+	return toolscache.ResourceEventHandlerFuncs{
+		AddFunc:    func(object any) { s.onStateChanged(ctx, object) },
+		UpdateFunc: func(_, object any) { s.onStateChanged(ctx, object) },
+		DeleteFunc: func(object any) { s.onStateDeleted(ctx, object) },
+	}
+}
+
+func (s *supervisor) onStateChanged(ctx context.Context, object any) {
+	configMap, ok := object.(*corev1.ConfigMap)
+	if !ok {
+		return
+	}
+	if shardOf(logstate.ApplicationOf(configMap), s.shards) != s.shard {
+		return
+	}
+
+	state, err := logstate.Decode(configMap)
+	if err != nil {
+		logr.FromContextOrDiscard(ctx).Error(err, "cannot read the state of a change log")
+		return
+	}
+	s.applyState(ctx, state)
+}
+
+func (s *supervisor) onStateDeleted(ctx context.Context, object any) {
+	if tombstone, ok := object.(toolscache.DeletedFinalStateUnknown); ok {
+		object = tombstone.Obj
+	}
+	configMap, ok := object.(*corev1.ConfigMap)
+	if !ok {
+		return
+	}
+
+	// A ConfigMap with another name, such as a copy, is not the state of the etcd that its data names.
+	name := logstate.ApplicationOf(configMap)
+	if configMap.Name != logstate.Name(name.Namespace, name.Name) {
+		return
+	}
+	emptyState := logstate.State{Namespace: name.Namespace, Application: name.Name}
+	s.applyState(ctx, emptyState)
+}
+
+// applyState starts, replaces or stops the capture of an etcd, so that it matches the state. It never blocks.
+func (s *supervisor) applyState(ctx context.Context, state logstate.State) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	name := client.ObjectKey{Namespace: state.Namespace, Name: state.Application}
+	// An open log without an assignment needs a capture too, which ends that log.
+	needsCapture := state.Assignment != nil || state.Logs.Open != nil
+
+	previous := s.captures[name]
+	if previous != nil {
+		upToDate := !previous.stopping && ptr.Equal(previous.assignment, state.Assignment)
+		if needsCapture && upToDate {
+			previous.requestFlush(state.FlushRequest)
+			return
+		}
+		previous.cancel()
+		previous.stopping = true
+	}
+
+	writerIsStopping := ctx.Err() != nil
+	if needsCapture && !writerIsStopping {
+		s.startCapture(ctx, name, state, previous)
+	}
+}
+
+// startCapture starts the goroutine of a capture. If there is a previous capture, the goroutine first waits until that
+// capture has flushed to the previous destination. The supervisor's lock must be held.
+func (s *supervisor) startCapture(
+	ctx context.Context, name client.ObjectKey, state logstate.State, previous *runningCapture,
+) {
+	log := logr.FromContextOrDiscard(ctx).WithValues("namespace", name.Namespace, "etcd", name.Name)
+	ctx, cancel := context.WithCancel(logr.NewContext(ctx, log))
+
+	started := &runningCapture{
+		assignment:    state.Assignment,
+		cancel:        cancel,
+		done:          make(chan struct{}),
+		flushRequests: make(chan time.Time, 1),
+	}
+	started.requestFlush(state.FlushRequest)
+	if s.captures == nil {
+		s.captures = map[client.ObjectKey]*runningCapture{}
+	}
+	s.captures[name] = started
+
+	go func() {
+		defer s.onCaptureEnded(name, started)
+		if previous != nil {
+			<-previous.done
+		}
+		s.run(ctx, name, started.flushRequests)
+	}()
+}
+
+// onCaptureEnded signals that a capture has returned, and forgets it unless a newer capture has replaced it.
+func (s *supervisor) onCaptureEnded(name client.ObjectKey, ended *runningCapture) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	close(ended.done)
+	if s.captures[name] == ended {
+		delete(s.captures, name)
+	}
+}
+
+// wait waits for all captures after the context has ended. It is enough to wait for the newest capture of each etcd,
+// because each capture waits for its predecessor.
+func (s *supervisor) wait() {
+	s.mu.Lock()
+	newest := slices.Collect(maps.Values(s.captures))
+	s.mu.Unlock()
+
+	for _, running := range newest {
+		<-running.done
+	}
+}
+
+// requestFlush asks the capture to move its head to a time, unless that has already been asked. The supervisor's lock
+// must be held.
+func (r *runningCapture) requestFlush(through time.Time) {
+	if through.Equal(r.lastRequest) {
+		return
+	}
+	r.lastRequest = through
+
+	// A request that the capture has not read yet is dropped, so that the send cannot block.
+	select {
+	case <-r.flushRequests:
+	default:
+	}
+	r.flushRequests <- through
+}
