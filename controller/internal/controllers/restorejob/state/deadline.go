@@ -5,8 +5,8 @@ import "time"
 const (
 	// DefaultTimeout applies to the whole restore.
 	DefaultTimeout = 30 * time.Minute
-	// GraceAfterRecreate is the minimum time for the deletion, the recreation and the write, and for a controller that takes over after
-	// the deadline. A shorter timeout takes precedence.
+	// GraceAfterRecreate is the minimum time for the deletion, the recreation and the write, and for a controller that
+	// takes over after the deadline. A shorter timeout takes precedence.
 	GraceAfterRecreate = 10 * time.Minute
 	// MaxClockSkew is the tolerated difference between the clocks of the controller and the API server.
 	MaxClockSkew = 5 * time.Minute
@@ -24,46 +24,68 @@ func (s Observed) Timeout() time.Duration {
 }
 
 // Expired reports whether the job has started and its deadline has passed.
-func (s Observed) Expired() bool { return !s.Job.StartedAt.IsZero() && !s.Now.Before(s.Deadline()) }
+func (s Observed) Expired() bool {
+	if s.Job.StartedAt.IsZero() {
+		return false
+	}
+	return !s.Now.Before(s.Deadline())
+}
 
-// Deadline returns the start of the job or of its rollback plus the timeout, extended for steps that began late.
+// Deadline returns the start of the job or of its rollback plus the timeout. It is extended for a controller that took
+// over late, and for a deletion, a write or a recreation that began late.
 func (s Observed) Deadline() time.Time {
-	timeout := s.Timeout()
-	deadline := s.startedAt().Add(timeout)
-	if s.Checkpoint != nil {
-		deadline = deadline.Add(s.Checkpoint.Waited)
+	deadline := s.regularDeadline()
+	if s.changesData() && s.Checkpoint.GraceUntil.After(deadline) {
+		deadline = s.Checkpoint.GraceUntil
 	}
-	if s.RollingBack() {
-		deadline = s.Checkpoint.RollbackAt.Add(timeout)
-	}
-	var begun []time.Time
-	if cp := s.Checkpoint; cp != nil && (cp.DeleteIntended || cp.WriteIntended) {
-		begun = append(begun, cp.DeleteAt, cp.WriteAt) // one of them is zero
-		if cp.GraceUntil.After(deadline) {
-			deadline = cp.GraceUntil
+
+	for _, began := range s.disruptiveStepStarts() {
+		fromFastClock := began.After(s.Now.Add(MaxClockSkew))
+		if fromFastClock {
+			continue
 		}
-	}
-	if s.Ours() {
-		begun = append(begun, s.Cluster.CreatedAt)
-	}
-	for _, at := range begun {
-		if at.After(s.Now.Add(MaxClockSkew)) {
-			continue // written by a clock that was ahead
-		}
-		if fair := at.Add(s.gracePeriod()); fair.After(deadline) {
-			deadline = fair
+		if graceEnd := began.Add(s.gracePeriod()); graceEnd.After(deadline) {
+			deadline = graceEnd
 		}
 	}
 	return deadline
 }
 
-// startedAt returns status.startedAt, but no later than the end of the queue, in case a controller's clock was ahead when it wrote it.
-func (s Observed) startedAt() time.Time {
-	at := s.Job.StartedAt
-	if end := s.QueueEnd().Add(MaxClockSkew); s.Lock.Limit > 0 && !s.Job.CreatedAt.IsZero() && at.After(end) {
-		return end
+// regularDeadline returns the deadline without any grace period.
+func (s Observed) regularDeadline() time.Time {
+	if s.RollingBack() {
+		return s.Checkpoint.RollbackAt.Add(s.Timeout())
 	}
-	return at
+
+	deadline := s.startedAt().Add(s.Timeout())
+	if s.Checkpoint != nil {
+		deadline = deadline.Add(s.Checkpoint.Waited)
+	}
+	return deadline
+}
+
+// disruptiveStepStarts returns when the deletion, the write and the recreation began. Each of them gets the grace
+// period. The result may include a zero time, because a restore either deletes or writes.
+func (s Observed) disruptiveStepStarts() []time.Time {
+	var starts []time.Time
+	if s.changesData() {
+		starts = append(starts, s.Checkpoint.DeleteAt, s.Checkpoint.WriteAt)
+	}
+	if s.Ours() {
+		starts = append(starts, s.Cluster.CreatedAt)
+	}
+	return starts
+}
+
+// startedAt returns status.startedAt, but no later than the end of the queue. A later time can only have been written
+// by a controller whose clock was ahead.
+func (s Observed) startedAt() time.Time {
+	queueEndKnown := s.Lock.Limit > 0 && !s.Job.CreatedAt.IsZero()
+	latestStart := s.QueueEnd().Add(MaxClockSkew)
+	if queueEndKnown && s.Job.StartedAt.After(latestStart) {
+		return latestStart
+	}
+	return s.Job.StartedAt
 }
 
 // QueueEnd returns when a job that could not start fails.
@@ -71,10 +93,15 @@ func (s Observed) QueueEnd() time.Time { return s.Job.CreatedAt.Add(s.Lock.Limit
 
 func (s Observed) gracePeriod() time.Duration { return min(s.Timeout(), GraceAfterRecreate) }
 
-// NeedsGrace reports whether the deadline passed while no controller was running. The extension is granted once, so that a crash-looping
-// controller cannot postpone the end.
+// NeedsGrace reports whether the deadline passed while no controller was running. The extension is granted once, so
+// that a crash-looping controller cannot postpone the end.
 func (s Observed) NeedsGrace() bool {
-	return s.Expired() && s.Checkpoint.GraceUntil.IsZero() && s.Now.Before(s.GraceUntil())
+	if !s.Expired() {
+		return false
+	}
+	alreadyGranted := !s.Checkpoint.GraceUntil.IsZero()
+	justTookOver := s.Now.Before(s.GraceUntil())
+	return justTookOver && !alreadyGranted
 }
 
 // GraceUntil returns the deadline for a controller that took over late.

@@ -8,79 +8,100 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 )
 
-// Complete reports whether the operator has reconciled the current generation, and all members are ready voters. Neither Available nor
-// readyMembers is enough: the first is set before any member is ready, and the second is stale while a member is added.
+// Complete reports whether the operator has reconciled the current generation, and all members are ready voters.
+//
+// The cluster's status alone does not show that. The operator sets the condition Available before any member is ready,
+// and readyMembers is stale while it adds a member.
 func (s Observed) Complete() bool {
-	c := s.Cluster
-	if !c.Reconciled || c.Deleting || c.Replicas < 1 || c.ReadyMembers != c.Replicas || int64(len(s.Members)) != c.Replicas ||
-		c.ClusterID == "" {
+	cluster := s.Cluster
+	if !cluster.Reconciled || !s.Bootstrapped() {
 		return false
 	}
-	for _, m := range s.Members {
-		if !m.Ready || !m.Voter {
+	if cluster.Replicas < 1 {
+		return false
+	}
+
+	allReportedReady := cluster.ReadyMembers == cluster.Replicas
+	allExist := int64(len(s.Members)) == cluster.Replicas
+	if !allReportedReady || !allExist {
+		return false
+	}
+
+	for _, member := range s.Members {
+		if !isReadyVoter(member) {
 			return false
 		}
 	}
 	return true
 }
 
+func isReadyVoter(member observed.Member) bool { return member.Ready && member.Voter }
+
 // Healthy reports whether the cluster is complete, all members agree, and clients can read.
 func (s Observed) Healthy() bool { return s.Complete() && s.Mismatch() == "" }
 
-// Mismatch describes what is missing or wrong in the answers of the members, or why clients cannot read; "" if nothing is.
+// Mismatch describes what is missing or wrong in the answers of the members, or why clients cannot read. It returns ""
+// if all is well.
 func (s Observed) Mismatch() string {
 	if len(s.Members) == 0 {
 		return "no member is known"
 	}
-	for _, m := range s.Members {
-		if problem, _ := s.checkMember(m); problem != "" {
-			return fmt.Sprintf("member %s: %s", m.Name, problem)
+	for _, member := range s.Members {
+		if problem, _ := s.checkMember(member); problem != "" {
+			return fmt.Sprintf("member %s: %s", member.Name, problem)
 		}
 	}
+
 	if !s.Read.Asked {
 		return "no key was read yet"
 	}
 	return s.Read.Error
 }
 
-// DefiniteMismatch is like Mismatch, but ignores missing answers.
+// DefiniteMismatch is like Mismatch, but ignores missing answers and problems that may pass.
 func (s Observed) DefiniteMismatch() string {
-	for _, m := range s.Members {
-		if problem, definite := s.checkMember(m); definite {
-			return fmt.Sprintf("member %s: %s", m.Name, problem)
+	for _, member := range s.Members {
+		if problem, definite := s.checkMember(member); definite {
+			return fmt.Sprintf("member %s: %s", member.Name, problem)
 		}
 	}
 	return ""
 }
 
-func (s Observed) checkMember(m observed.Member) (problem string, definite bool) {
-	e := m.Etcd
+// checkMember returns the first problem in a member's answer, or "". The problem is definite if the answer contradicts
+// a successful restore. It is not definite if an answer is missing, or if the member may still get there.
+func (s Observed) checkMember(member observed.Member) (problem string, definite bool) {
+	answer := member.Etcd
 	switch {
-	case !e.Queried:
+	case !answer.Queried:
 		return "it was not asked yet", false
-	case e.Error != "":
-		return e.Error, false
-	case e.ClusterID == s.Checkpoint.OldClusterID:
-		return fmt.Sprintf("its cluster ID %s is that of the previous cluster", e.ClusterID), true
-	case e.ClusterID != s.Cluster.ClusterID:
-		return fmt.Sprintf("its cluster ID is %s, not %s", e.ClusterID, s.Cluster.ClusterID), true
-	case e.Learner:
+	case answer.Error != "":
+		return answer.Error, false
+	case answer.ClusterID == s.Checkpoint.OldClusterID:
+		return fmt.Sprintf("its cluster ID %s is that of the previous cluster", answer.ClusterID), true
+	case answer.ClusterID != s.Cluster.ClusterID:
+		return fmt.Sprintf("its cluster ID is %s, not %s", answer.ClusterID, s.Cluster.ClusterID), true
+	case answer.Learner:
 		return "it is a learner", false
-	case e.Revision < s.Checkpoint.Revision:
-		return fmt.Sprintf("it is at revision %d, but the restore starts at %d", e.Revision, s.Checkpoint.Revision), true
-	case e.KeysKnown && e.Keys != s.Checkpoint.Keys:
-		return fmt.Sprintf("it has %d keys at revision %d, but the snapshot has %d", e.Keys, s.Checkpoint.Revision, s.Checkpoint.Keys), true
-	case len(e.Alarms) > 0:
-		return fmt.Sprintf("it reports %s", strings.Join(e.Alarms, ", ")), true
-	case !e.HashKnown:
+	case answer.Revision < s.Checkpoint.Revision:
+		return fmt.Sprintf("it is at revision %d, but the restore starts at %d",
+			answer.Revision, s.Checkpoint.Revision), true
+	case answer.KeysKnown && answer.Keys != s.Checkpoint.Keys:
+		return fmt.Sprintf("it has %d keys at revision %d, but the snapshot has %d",
+			answer.Keys, s.Checkpoint.Revision, s.Checkpoint.Keys), true
+	case len(answer.Alarms) > 0:
+		return fmt.Sprintf("it reports %s", strings.Join(answer.Alarms, ", ")), true
+	case !answer.HashKnown:
 		return "its hash is not known yet", false
-	case e.Hash != s.Members[0].Etcd.Hash:
-		return fmt.Sprintf("its data differ from those of %s at the same revision", s.Members[0].Name), s.Members[0].Etcd.HashKnown
-	case !e.Compacted:
+	case answer.Hash != s.Members[0].Etcd.Hash:
+		// Every member is compared with the first, so the difference is real only if the first has reported its hash.
+		first := s.Members[0]
+		return fmt.Sprintf("its data differ from those of %s at the same revision", first.Name), first.Etcd.HashKnown
+	case !answer.Compacted:
 		return "it is still compacting revisions from before the backup", false
-	case s.NearQuota(m):
+	case s.NearQuota(member):
 		return fmt.Sprintf("its database file has %d bytes, and its quota is %d: etcd refuses writes beyond that. "+
-			"Defragment it, or raise spec.options.quotaBackendBytes", e.DBSize, s.Cluster.QuotaBytes), false
+			"Defragment it, or raise spec.options.quotaBackendBytes", answer.DBSize, s.Cluster.QuotaBytes), false
 	}
 	return "", false
 }
@@ -88,73 +109,89 @@ func (s Observed) checkMember(m observed.Member) (problem string, definite bool)
 // quotaHeadroomDivisor keeps a tenth of the quota free, so that the first writes raise no alarm.
 const quotaHeadroomDivisor = 10
 
-// NearQuota reports whether a member's database file is so large that writes may be refused; compaction does not shrink it. After a
-// defragmentation or the deadline, only a file that has reached the quota counts.
-func (s Observed) NearQuota(m observed.Member) bool {
-	quota := s.Cluster.QuotaBytes
-	if !m.Defragmented && !s.Expired() {
-		quota -= quota / quotaHeadroomDivisor
+// NearQuota reports whether a member's database file is so large that writes may be refused. Compaction does not shrink
+// the file. After a defragmentation or the deadline, only a file that has reached the quota counts.
+func (s Observed) NearQuota(member observed.Member) bool {
+	limit := s.Cluster.QuotaBytes
+	mayStillDefragment := !member.Defragmented && !s.Expired()
+	if mayStillDefragment {
+		limit -= limit / quotaHeadroomDivisor
 	}
-	return m.Etcd.DBSize >= quota
+	return member.Etcd.DBSize >= limit
 }
 
 // NoSpace is the alarm of a full database.
 const NoSpace = "NOSPACE"
 
-// Full reports whether a member has the alarm NOSPACE, and none has another.
+// Full reports whether a member has the alarm NOSPACE, and no member has any other alarm.
 func (s Observed) Full() bool {
-	alarmed := false
-	for _, m := range s.Members {
-		if slices.ContainsFunc(m.Etcd.Alarms, func(a string) bool { return !strings.Contains(a, NoSpace) }) {
-			return false
+	full := false
+	for _, member := range s.Members {
+		for _, alarm := range member.Etcd.Alarms {
+			if !strings.Contains(alarm, NoSpace) {
+				return false
+			}
+			full = true
 		}
-		alarmed = alarmed || len(m.Etcd.Alarms) > 0
 	}
-	return alarmed
+	return full
 }
 
 // Serving reports whether a member of the new cluster answers with the restored revision.
 func (s Observed) Serving() bool {
-	if !s.Ours() || s.Cluster.ClusterID == "" || s.Cluster.ClusterID == s.Checkpoint.OldClusterID {
+	if !s.Ours() {
 		return false
 	}
-	for _, m := range s.Members {
-		if e := m.Etcd; m.Ready && m.Voter && e.Queried && e.Error == "" && !e.Learner && e.ClusterID == s.Cluster.ClusterID &&
-			e.Revision >= s.Checkpoint.Revision {
-			return true
-		}
+	hasNewClusterID := s.Cluster.ClusterID != "" && s.Cluster.ClusterID != s.Checkpoint.OldClusterID
+	if !hasNewClusterID {
+		return false
 	}
-	return false
+	return slices.ContainsFunc(s.Members, s.servesRestoredRevision)
+}
+
+// servesRestoredRevision reports whether a member answers as a voter of the new cluster, at the restored revision or
+// above.
+func (s Observed) servesRestoredRevision(member observed.Member) bool {
+	answer := member.Etcd
+	answered := answer.Queried && answer.Error == ""
+	if !answered {
+		return false
+	}
+	if !isReadyVoter(member) || answer.Learner {
+		return false
+	}
+	return answer.ClusterID == s.Cluster.ClusterID && answer.Revision >= s.Checkpoint.Revision
 }
 
 // AnyReady reports whether at least one member is ready.
 func (s Observed) AnyReady() bool {
-	return slices.ContainsFunc(s.Members, func(m observed.Member) bool { return m.Ready })
+	return slices.ContainsFunc(s.Members, func(member observed.Member) bool { return member.Ready })
 }
 
 // Revision returns the highest revision that a member has reported.
 func (s Observed) Revision() int64 {
 	var highest int64
-	for _, m := range s.Members {
-		highest = max(highest, m.Etcd.Revision)
+	for _, member := range s.Members {
+		highest = max(highest, member.Etcd.Revision)
 	}
 	return highest
 }
 
 // Progress describes how many members are ready.
 func (s Observed) Progress() string {
-	ready, voters := 0, 0
-	for _, m := range s.Members {
-		if m.Ready {
+	var ready, voters int
+	for _, member := range s.Members {
+		if member.Ready {
 			ready++
 		}
-		if m.Ready && m.Voter {
+		if isReadyVoter(member) {
 			voters++
 		}
 	}
-	text := fmt.Sprintf("%d of %d members are ready, %d of them voters", ready, s.Cluster.Replicas, voters)
+
+	progress := fmt.Sprintf("%d of %d members are ready, %d of them voters", ready, s.Cluster.Replicas, voters)
 	if s.Cluster.ClusterID == "" {
-		text += ", and no cluster ID is known"
+		progress += ", and no cluster ID is known"
 	}
-	return text
+	return progress
 }

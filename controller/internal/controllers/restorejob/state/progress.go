@@ -7,51 +7,82 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
-// Terminal reports whether the restore has ended and its status says so. A final phase is not enough, since any client can set one, and
-// Cozystack's built-in driver does. If there is a checkpoint, the conditions must show its outcome.
+// Terminal reports whether the restore has ended and its status says so.
+//
+// A final phase is not enough, since any client can set the phase, and Cozystack's built-in driver does. If there is a
+// checkpoint, the Ready condition must show its outcome.
 func Terminal(s Observed) bool {
-	switch {
-	case !s.Job.Phase.Terminal() || s.Job.Reconciling:
+	if !s.Job.Phase.Terminal() || s.Job.Reconciling {
 		return false
-	case s.Checkpoint == nil:
+	}
+	if s.Checkpoint == nil {
 		return true
 	}
-	return Decided(s) && (s.Job.EndReason == s.Checkpoint.Outcome.Reason ||
-		s.Checkpoint.Outcome.Succeeded && s.Job.EndReason == backupsv1alpha1.ReasonControlPlaneNotReady)
+	if !Decided(s) {
+		return false
+	}
+
+	outcome := s.Checkpoint.Outcome
+	if s.Job.EndReason == outcome.Reason {
+		return true
+	}
+	// A successful outcome is still reported as a failure if an API server does not become ready afterwards.
+	return outcome.Succeeded && s.Job.EndReason == backupsv1alpha1.ReasonControlPlaneNotReady
 }
 
 // Decided reports whether the outcome is recorded.
 func Decided(s Observed) bool { return s.Checkpoint != nil && s.Checkpoint.Outcome != nil }
 
-// Reversible reports whether the restore has begun, but has neither deleted nor written anything.
-func Reversible(s Observed) bool {
-	return s.Checkpoint != nil && !Decided(s) && !s.Checkpoint.DeleteIntended && !s.Checkpoint.WriteIntended
-}
+// Reversible reports whether the restore is in progress, but has neither deleted nor written anything.
+func Reversible(s Observed) bool { return s.inProgress() && !s.changesData() }
 
 // Writing reports whether a live restore has begun to write. From then on it cannot be aborted.
-func Writing(s Observed) bool {
-	return s.Checkpoint != nil && !Decided(s) && s.Checkpoint.WriteIntended
+func Writing(s Observed) bool { return s.inProgress() && s.Checkpoint.WriteIntended }
+
+// inProgress reports whether the restore has a checkpoint, but no outcome yet.
+func (s Observed) inProgress() bool { return s.Checkpoint != nil && !Decided(s) }
+
+// changesData reports whether the restore has saved the intent to delete the cluster or to write keys.
+func (s Observed) changesData() bool {
+	if s.Checkpoint == nil {
+		return false
+	}
+	return s.Checkpoint.DeleteIntended || s.Checkpoint.WriteIntended
 }
 
 // RollingBack reports whether the restored cluster was given up in favor of the safety snapshot.
 func (s Observed) RollingBack() bool { return s.Checkpoint != nil && !s.Checkpoint.RollbackAt.IsZero() }
 
-// PhaseOverwritten reports whether another client set a final phase while the restore runs. The phase stays until the restore ends,
-// because clients do not expect a final phase to change back.
+// PhaseOverwritten reports whether another client set a final phase while the restore runs. The phase stays until the
+// restore ends, because clients do not expect a final phase to change back.
 func (s Observed) PhaseOverwritten() bool { return s.Job.Phase.Terminal() && !Terminal(s) }
 
-// StatusCleared reports whether a job has ended but its phase does not say so, usually because a user removed it. If it ran again, it
-// would mistake the live cluster for one that it had restored, and an old safety snapshot for a current one.
+// StatusCleared reports whether a job has ended but its phase does not say so, usually because a user removed the
+// phase. If the job ran again, it would mistake the live cluster for the cluster that it had restored, and its old
+// safety snapshot for a current snapshot.
 func (s Observed) StatusCleared() bool {
-	return s.Checkpoint == nil && s.Job.Ran && !Terminal(s) && !s.Job.Deleting
+	if s.Job.Deleting {
+		return false
+	}
+	cleanedUp := s.Job.Ran && s.Checkpoint == nil
+	return cleanedUp && !Terminal(s)
 }
 
 // EndedBefore reports whether the final status has been written before.
-func (s Observed) EndedBefore() bool { return s.StatusCleared() || (s.Job.Ran && !s.Job.Reconciling) }
+func (s Observed) EndedBefore() bool {
+	if s.StatusCleared() {
+		return true
+	}
+	return s.Job.Ran && !s.Job.Reconciling
+}
 
-// HasFinalizer reports whether the job has a finalizer that this controller must remove.
+// HasFinalizer reports whether the job has a finalizer that this controller must remove. The finalizers of Cozystack's
+// built-in driver count only once the job is being deleted.
 func (s Observed) HasFinalizer() bool {
-	return s.Job.Finalizer || (s.Job.Deleting && s.Job.CozystackFinalizer)
+	if s.Job.Finalizer {
+		return true
+	}
+	return s.Job.Deleting && s.Job.CozystackFinalizer
 }
 
 // Queued reports whether another job holds the lock or is ahead in the queue.
@@ -67,7 +98,10 @@ func (s Observed) ReleaseDeleted() bool {
 
 // ReleaseOrphaned reports whether this restore still holds the HelmRelease although its checkpoint was deleted.
 func (s Observed) ReleaseOrphaned() bool {
-	return s.Checkpoint == nil && s.Release != nil && s.Release.SuspendedByJob && s.Release.Finalizer
+	if s.Checkpoint != nil || s.Release == nil {
+		return false
+	}
+	return s.Release.SuspendedByJob && s.Release.Finalizer
 }
 
 // Ours reports whether this restore created the EtcdCluster.
@@ -76,9 +110,13 @@ func (s Observed) Ours() bool { return s.Cluster != nil && s.Cluster.CreatedByJo
 // OtherClusterExists reports whether an EtcdCluster exists that this restore did not create.
 func (s Observed) OtherClusterExists() bool { return s.Cluster != nil && !s.Cluster.CreatedByJob }
 
-// Bootstrapped reports whether a cluster exists that once formed a quorum. Flux cannot turn such a cluster into an empty one.
+// Bootstrapped reports whether a cluster exists that once formed a quorum, and is not being deleted. Flux cannot turn
+// such a cluster into an empty cluster.
 func (s Observed) Bootstrapped() bool {
-	return s.Cluster != nil && !s.Cluster.Deleting && s.Cluster.ClusterID != ""
+	if s.Cluster == nil || s.Cluster.Deleting {
+		return false
+	}
+	return s.Cluster.ClusterID != ""
 }
 
 // HasLeftovers reports whether a previous or terminating cluster, or any of its objects, blocks the recreation.
@@ -89,7 +127,7 @@ func (s Observed) HasLeftovers() bool {
 	return len(s.Leftovers) > 0
 }
 
-// DescribeLeftovers lists them with their finalizers.
+// DescribeLeftovers lists the objects that block the recreation, with their finalizers.
 func (s Observed) DescribeLeftovers() string {
 	parts := s.Leftovers
 	if s.Cluster != nil {
@@ -98,7 +136,7 @@ func (s Observed) DescribeLeftovers() string {
 	return strings.Join(parts, "; ")
 }
 
-// HeldBy returns the suffix for the name of an object that has finalizers.
+// HeldBy names an object's finalizers, as a suffix for the object's name in a message. It returns "" if there are none.
 func HeldBy(finalizers []string) string {
 	if len(finalizers) == 0 {
 		return ""

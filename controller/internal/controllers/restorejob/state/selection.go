@@ -8,50 +8,55 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/validation"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
 const maxSelected = checkpoint.MaxSelected
 
-func decodeOnlyNamespaces(o *decoded, value json.RawMessage) (err error) {
-	o.OnlyNamespaces, err = selectionList(value, "namespaces of the control plane", validation.IsDNS1123Label)
+func decodeOnlyNamespaces(o *decodedOptions, value json.RawMessage) (err error) {
+	o.OnlyNamespaces, err = selectionList(value, "namespaces of the control plane", isNamespaceName)
 	return err
 }
 
-// decodeOnlyResources checks only the form. Whether a type exists depends on the CRDs in the snapshot.
-func decodeOnlyResources(o *decoded, value json.RawMessage) (err error) {
-	o.OnlyResources, err = selectionList(value, "types without object names, such as configmaps or certificates.cert-manager.io",
-		func(word string) []string { return validation.IsDNS1123Subdomain(strings.ToLower(word)) })
+// decodeOnlyResources checks only the form of the names. Whether a type exists depends on the CRDs in the snapshot.
+func decodeOnlyResources(o *decodedOptions, value json.RawMessage) (err error) {
+	const want = "types without object names, such as configmaps or certificates.cert-manager.io"
+	o.OnlyResources, err = selectionList(value, want, isTypeName)
 	return err
 }
 
-// selectionList refuses an empty list, which would select everything.
-func selectionList(value json.RawMessage, want string, problems func(string) []string) ([]string, error) {
-	names, _ := stringList(value)
-	if len(names) == 0 || len(names) > maxSelected || slices.ContainsFunc(names, func(n string) bool { return len(problems(n)) > 0 }) {
-		return nil, invalid(value, fmt.Sprintf("a list of 1 to %d %s", maxSelected, want))
+func isNamespaceName(name string) bool { return len(validation.IsDNS1123Label(name)) == 0 }
+
+func isTypeName(name string) bool {
+	return len(validation.IsDNS1123Subdomain(strings.ToLower(name))) == 0
+}
+
+// selectionList decodes and sorts the names of a selection. It refuses an empty list, which would select everything.
+// want describes the valid names in the error.
+func selectionList(value json.RawMessage, want string, isValid func(name string) bool) ([]string, error) {
+	wantList := fmt.Sprintf("a list of 1 to %d %s", maxSelected, want)
+
+	names, _ := stringList(value) // A value of another type gives no names.
+	if len(names) == 0 || len(names) > maxSelected {
+		return nil, invalidValue(value, wantList)
 	}
+	for _, name := range names {
+		if !isValid(name) {
+			return nil, invalidValue(value, wantList)
+		}
+	}
+
 	slices.Sort(names)
 	return names, nil
 }
 
-// stringList accepts a list of strings, or one string. Each may have several names.
-func stringList(value json.RawMessage) (names []string, ok bool) {
-	if json.Unmarshal(value, &names) != nil {
-		names = make([]string, 1)
-		if json.Unmarshal(value, &names[0]) != nil {
-			return nil, false
-		}
-	}
-	return spelling.List(names...), true
-}
-
-// checkSelection refuses a selection for all control planes, whose namespaces have only their names in common.
-func (o *decoded) checkSelection() error {
+// checkSelection refuses a selection in a restore of all control planes. Namespaces of different control planes are
+// unrelated, even if they have the same name.
+func (o *decodedOptions) checkSelection() error {
 	if !o.AllControlPlanes() || !o.Partial() {
 		return nil
 	}
+
 	name := "addOnly"
 	switch {
 	case len(o.OnlyNamespaces) > 0:
@@ -59,5 +64,11 @@ func (o *decoded) checkSelection() error {
 	case len(o.OnlyResources) > 0:
 		name = "onlyResources"
 	}
-	return fmt.Errorf("spec.options.%s applies only to a single control plane: name it in spec.options.controlPlane, or leave it out", name)
+	return needsSingleControlPlane(name)
+}
+
+// needsSingleControlPlane returns the error for an option that is valid only in a restore of one control plane.
+func needsSingleControlPlane(optionName string) error {
+	return fmt.Errorf("spec.options.%s applies only to a single control plane: "+
+		"name it in spec.options.controlPlane, or leave it out", optionName)
 }

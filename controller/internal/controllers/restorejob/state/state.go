@@ -1,4 +1,7 @@
-// Package state defines the observed state of a restore, and the predicates that several steps share. It uses no clients.
+// Package state defines the observed state of a restore, and the predicates that several steps share. It also decodes
+// the options of a RestoreJob. It uses no clients, so the rules can be tested without a cluster.
+//
+// STATES.md in package restorejob defines the terms, such as checkpoint, intent, fence, staged and half restored.
 package state
 
 import (
@@ -16,33 +19,43 @@ type Observed struct {
 	Now time.Time
 	// ActiveSince is the time of this controller's first reconcile.
 	ActiveSince time.Time
-	Job         Job
-	Namespace   Namespace
-	Lock        Lock
+
+	Job       Job
+	Namespace Namespace
+	Lock      Lock
 	// Request is set until the checkpoint exists.
-	Request    *Request
+	Request *Request
+	// Checkpoint is nil until the cluster is captured.
 	Checkpoint *Checkpoint
 	Gates      Gates
 	Recovery   Recovery
 	Safety     Safety
-	// Quorum is that of the cluster to be replaced.
+	// Quorum counts the voters of the cluster that the restore found running.
 	Quorum  quorum.Verdict
 	Volumes Volumes
+
 	// Partial reports that only the job, its checkpoint and its lock could be read.
 	Partial bool
 	// Working reports that a step of the job runs in the background.
 	Working bool
-	// Refusal is the result of the checks that need a verified snapshot.
+	// Refusal is the result of the checks that need a verified snapshot. It is nil unless a check has failed.
 	Refusal *observed.Problem
-	Release *observed.Release // nil if it does not exist
-	Cluster *observed.Cluster // nil if it does not exist
+
+	// Release is the HelmRelease, or nil if it does not exist.
+	Release *observed.Release
+	// Cluster is the EtcdCluster, or nil if it does not exist.
+	Cluster *observed.Cluster
 	// Leftovers names the remaining objects of a deleted cluster, with their finalizers.
 	Leftovers []string
-	// Members, MemberProblems and Read describe the recreated cluster.
-	Members        []observed.Member
-	MemberProblems string // as the Pods report them, or else the operator
-	Read           ReadCheck
-	// Reported reports that the report is written, or cannot be.
+
+	// Members are the members of the recreated cluster.
+	Members []observed.Member
+	// MemberProblems describes the problems of these members as their Pods report them, or else as the operator does.
+	MemberProblems string
+	// Read is the result of a test read from the recreated cluster.
+	Read ReadCheck
+
+	// Reported is true if the report is written, or if the API server has refused it.
 	Reported   bool
 	APIServers APIServers
 	Live       Live
@@ -50,30 +63,42 @@ type Observed struct {
 
 // Job is the state of the RestoreJob itself.
 type Job struct {
-	Deleting  bool
-	Finalizer bool // ours
-	// CozystackFinalizer is one of the built-in driver. This controller removes it, since that driver is off.
+	Deleting bool
+	// Finalizer reports that the job has the finalizer of this controller.
+	Finalizer bool
+	// CozystackFinalizer reports that the job has a finalizer of Cozystack's built-in driver. This controller removes
+	// such a finalizer, since that driver is turned off.
 	CozystackFinalizer bool
-	// CopyOf is the UID of a job that has run and that this one was copied from.
+	// CopyOf is set if this job was copied from a job that has already run. It is the UID of the original.
 	CopyOf string
+
 	// Phase may have been set by another client: see Terminal.
-	Phase       backupsv1alpha1.RestoreJobPhase
+	Phase backupsv1alpha1.RestoreJobPhase
+	// Reconciling reports that the condition Reconciling is true.
 	Reconciling bool
 	// LastMessage is the message of the Ready condition while Reconciling is true.
 	LastMessage string
 	// Succeeded, EndReason and EndMessage are the Ready condition of a job that has ended.
-	Succeeded             bool
-	EndReason, EndMessage string
+	Succeeded  bool
+	EndReason  string
+	EndMessage string
 	// Ran reports that the restore began and has since removed its finalizer. It has ended, whatever the status says.
-	Ran       bool
+	Ran bool
+
 	CreatedAt time.Time
-	StartedAt time.Time // zero before the start
+	// StartedAt is zero before the start.
+	StartedAt time.Time
+
 	// CapturedDigest is the checkpoint's digest if the Captured condition is up to date, and empty otherwise.
 	CapturedDigest string
-	// Deleted and RollbackShown report that the conditions Deleted and RolledBack exist.
-	Deleted, RollbackShown bool
-	// Reported and Serving report that these conditions are true.
-	Reported, Serving bool
+	// Deleted reports that the condition Deleted exists, whatever its status. It does not mean that the job is deleted.
+	Deleted bool
+	// RollbackShown reports that the condition RolledBack exists, whatever its status.
+	RollbackShown bool
+	// Reported reports that the condition Reported is true.
+	Reported bool
+	// Serving reports that the condition Serving is true.
+	Serving bool
 }
 
 // Namespace is the state of the job's namespace.
@@ -83,17 +108,24 @@ type Namespace struct{ Terminating bool }
 type Request struct {
 	BackupName string
 	Timeout    time.Duration
-	Live       bool              // the method
-	Options    *observed.Problem // why the options are invalid
-	Backup     *Backup
-	Target     string // spec.targetApplicationRef as group/kind/name, if set
-	Source     *observed.Problem
-	// LacksRunAs reports that the job still lacks the annotation by which a copy of it is recognized.
+	// Live reports that the method is Live, and not Replace.
+	Live bool
+	// Options says why the options are invalid. It is nil if they are valid.
+	Options *observed.Problem
+	// Backup is nil if the Backup does not exist.
+	Backup *Backup
+	// Target is spec.targetApplicationRef as group/kind/name, if that is set.
+	Target string
+	// Source says why the Backup's snapshot must not be read. It is nil if there is no such problem.
+	Source *observed.Problem
+	// LacksRunAs reports that the job still lacks the annotation by which a copy of the job is recognized.
 	LacksRunAs bool
-	// RestoredAt is when a job of this name restored the same Backup into the live cluster, if one did.
+	// RestoredAt is when a job of this name restored the same Backup into the live cluster. It is zero if no job did.
 	RestoredAt time.Time
-	// SpecFrom is where the spec to recreate comes from; empty if none was found.
+
+	// SpecFrom says where the spec of the cluster to recreate comes from. It is empty if no spec was found.
 	SpecFrom string
+	// Replicas and Version are taken from that spec.
 	Replicas int64
 	Version  string
 	// Restorable lists the etcd minor versions that the running operator can restore.
@@ -102,62 +134,97 @@ type Request struct {
 
 // Backup is the state of the Backup to restore.
 type Backup struct {
-	Deleting     bool
-	Phase        backupsv1alpha1.BackupPhase
-	Application  string // group/kind/name
-	Etcd         bool   // the application is a Cozystack Etcd
-	Verification string // the value of the label cozy-etcd.io/proof
+	// Deleting reports that the Backup is being deleted, or is marked for deletion.
+	Deleting bool
+	Phase    backupsv1alpha1.BackupPhase
+	// Application is the Backup's application as group/kind/name.
+	Application string
+	// Etcd reports that the application is a Cozystack Etcd.
+	Etcd bool
+	// Verification is the value of the label cozy-etcd.io/proof.
+	Verification string
 	// Retryable reports that the Backup failed only checks that a restore repeats before it changes anything.
 	Retryable bool
 }
 
 // Usable reports whether a restore may read the Backup.
-func (f *Backup) Usable() bool { return f.Phase == backupsv1alpha1.BackupReady || f.Retryable }
+func (b *Backup) Usable() bool { return b.Phase == backupsv1alpha1.BackupReady || b.Retryable }
 
-// Checkpoint is the content of the restore's checkpoint. An intent is saved before the change that it announces.
+// Checkpoint is the content of the restore's checkpoint.
 type Checkpoint struct {
 	checkpoint.Options
-	Backup      string // the name of the restored Backup
-	Timeout     time.Duration
-	Waited      time.Duration // for other restores, which extends the deadline
-	UnsavedWait time.Duration // the part of Waited that is not saved yet
-	GraceUntil  time.Time     // the deadline set by a controller that took over late
+	// Backup is the name of the restored Backup.
+	Backup  string
+	Timeout time.Duration
+	// Waited is how long the restore has waited for a worker that other restores used. It extends the deadline.
+	Waited time.Duration
+	// UnsavedWait is the part of Waited that is not saved yet.
+	UnsavedWait time.Duration
+	// GraceUntil is the deadline set by a controller that took over late.
+	GraceUntil time.Time
 
-	SHA256       string // of the captured cluster
+	// SHA256 is the digest of the captured cluster.
+	SHA256 string
+	// OldUID and OldClusterID identify the cluster to delete. That is the captured cluster, or in a rollback the
+	// cluster that failed.
 	OldUID       string
 	OldClusterID string
-	ZeroReplicas bool // spec.replicas of the captured cluster is 0
-	FromLive     bool // the captured cluster existed when the restore began
-	HasRelease   bool
-	WasSuspended bool // by a user, before the restore
+	// ZeroReplicas reports that spec.replicas of the captured cluster is 0.
+	ZeroReplicas bool
+	// FromLive reports that the spec was captured from an existing cluster.
+	FromLive bool
+	// HasRelease reports that the checkpoint records a HelmRelease.
+	HasRelease bool
+	// WasSuspended reports that a user had suspended the HelmRelease before the restore.
+	WasSuspended bool
 
-	Revision  int64    // the lowest that the restored cluster may have; 0 if unknown
-	Keys      int64    // in the snapshot
-	StagedKey string   // of the planned or stored staged snapshot, until it is deleted
-	Warnings  []string // of the report
-	// Incomplete is true if an undelete does not bring back all of its deletion.
+	// Revision is the lowest revision that the restored cluster may have, or 0 if that is unknown.
+	Revision int64
+	// Keys is the number of keys in the snapshot.
+	Keys int64
+	// StagedKey is the S3 key of the staged snapshot, from when that snapshot is planned until it is deleted.
+	StagedKey string
+	// Warnings are the warnings of the report.
+	Warnings []string
+	// Incomplete is true if an undelete does not bring back all objects of its deletion.
 	Incomplete bool
-	// FromMirror says from which mirror the snapshot or its change log was read, and why. It is empty if only the primary store was used.
+	// FromMirror says from which mirror the snapshot or its change log was read, and why. It is empty if only the
+	// primary store was used.
 	FromMirror string
 	// Target is the time and revision of the resolved recovery target, or empty.
 	Target string
 
-	SuspendIntended, DeleteIntended, ScaleDownIntended, WriteIntended bool
-	// DeleteAt, ScaleDownAt, WriteAt and RollbackAt are the times of the intents.
-	DeleteAt, ScaleDownAt, WriteAt, RollbackAt time.Time
-	Cause                                      string // of the rollback
+	// These fields report which intents are saved. An intent is saved before the change that it announces.
+	SuspendIntended   bool
+	DeleteIntended    bool
+	ScaleDownIntended bool
+	WriteIntended     bool
 
-	Written         *checkpoint.WriteResult
-	StoppedAt       time.Time     // when all API servers had stopped
-	StoppedFor      time.Duration // how long they were kept from starting; 0 until they may
-	DowntimeSeconds int64         // 0 until they serve again
+	// These fields are the times of the intents.
+	DeleteAt    time.Time
+	ScaleDownAt time.Time
+	WriteAt     time.Time
+	RollbackAt  time.Time
+	// Cause says why the restore rolls back.
+	Cause string
 
-	// WritesPlanned reports that the written objects are read again. ReadBack is the result, or nil until then.
+	// Written is set after the last write of a live restore.
+	Written *checkpoint.WriteResult
+	// StoppedAt is when all API servers had stopped.
+	StoppedAt time.Time
+	// StoppedFor is how long the restore kept the API servers from starting. It is 0 until they may start.
+	StoppedFor time.Duration
+	// DowntimeSeconds is 0 until the API servers serve again.
+	DowntimeSeconds int64
+
+	// WritesPlanned reports that the written objects are to be read again.
 	WritesPlanned bool
-	ReadBack      *checkpoint.ReadBack
+	// ReadBack is the result of reading them again, or nil until then.
+	ReadBack *checkpoint.ReadBack
 
+	// Outcome is nil until it is decided how the restore ends.
 	Outcome *Outcome
-	// Superseded names the checkpoint of an earlier restore that this one's success has made obsolete.
+	// Superseded names the checkpoint of an earlier restore, which the success of this restore has made obsolete.
 	Superseded string
 	// UninstallNote says what is left after an uninstall timed out.
 	UninstallNote string
@@ -166,64 +233,97 @@ type Checkpoint struct {
 }
 
 // WarningsNote returns the report's warnings as sentences to append to a message.
-func (f *Checkpoint) WarningsNote() string {
-	if len(f.Warnings) == 0 {
+func (cp *Checkpoint) WarningsNote() string {
+	if len(cp.Warnings) == 0 {
 		return ""
 	}
-	return ". Warning: " + strings.Join(f.Warnings, ". Warning: ")
+	return ". Warning: " + strings.Join(cp.Warnings, ". Warning: ")
 }
 
 // Outcome is how the restore ends.
 type Outcome = checkpoint.Outcome
 
-// Gates are the conditions that must hold before the deletion.
-type Gates struct{ Verified, Staged, SafetyCopied, Fenced bool }
+// Gates are the conditions that must hold before the cluster is deleted.
+type Gates struct {
+	// Verified reports that the snapshot has passed verification.
+	Verified bool
+	// Staged reports that the staged snapshot is stored. It is always true for a live restore, which stages nothing.
+	Staged bool
+	// SafetyCopied is the result of Safety.SafetyCopied.
+	SafetyCopied bool
+	// Fenced reports that the fence is confirmed to work.
+	Fenced bool
+}
 
 // ReadCheck is the result of reading a key as the DataStores' clients do, once the members agree.
 type ReadCheck struct {
+	// Asked reports that the read was attempted.
 	Asked bool
 	Error string
 }
 
-// Lock is the state of the application's lock and fence.
+// Lock is the state of the application's lock and fence. One Lease stores both.
 type Lock struct {
-	Namespace, Name string // of the Lease
-	Limit           time.Duration
-	Mine            bool   // this job holds it
-	Ahead           string // describes the holder or the next in the queue; empty if this job may take it
-	Fence           bool   // any restore has set a fence
-	FenceMine       bool   // this restore has
-	Fenced          bool   // the fence admits exactly the snapshot that this restore's cluster starts from
-	FencedAt        time.Time
-	FenceError      string // why the fence could not be probed
+	// Namespace and Name identify the Lease.
+	Namespace string
+	Name      string
+	// Limit is how long after its creation a job may wait for the lock.
+	Limit time.Duration
+	// Mine reports that this job holds the lock.
+	Mine bool
+	// Ahead describes the holder, or the job that is next in the queue. It is empty if this job may take the lock.
+	Ahead string
+
+	// Fence reports that some restore has set a fence.
+	Fence bool
+	// FenceMine reports that this restore has set the fence.
+	FenceMine bool
+	// Fenced reports that the fence admits exactly the snapshot that this restore's cluster starts from.
+	Fenced   bool
+	FencedAt time.Time
+	// FenceError says why the fence could not be probed.
+	FenceError string
 }
 
 // Volumes is the state of the option keepOldVolumes.
 type Volumes struct {
-	Wanted   bool
+	// Wanted reports that the previous volumes are to be retained.
+	Wanted bool
+	// Intended reports that the intent to retain them is saved.
 	Intended bool
-	Pending  []string // not retained yet
-	Kept     []string // retained by this restore
+	// Pending names the volumes that are not retained yet.
+	Pending []string
+	// Kept names the volumes that this restore has retained.
+	Kept []string
 }
 
 // APIServers is the state of the restart of tenant API servers.
 type APIServers struct {
-	Listed   bool   // the checkpoint lists their Pods
-	Changed  bool   // the Pods have changed since the checkpoint was saved
-	Reported bool   // the report matches the checkpoint, or there is no report
-	Next     string // namespace/name of the Pod to evict now, if any
-	Waiting  string // what the next eviction waits for; empty when all are done
+	// Listed reports that the checkpoint lists the Pods of the API servers.
+	Listed bool
+	// Changed reports that the Pods have changed since the checkpoint was saved.
+	Changed bool
+	// Reported is true if the report matches the checkpoint, or if there is no report.
+	Reported bool
+	// Next is the namespace/name of the Pod to evict now, if any.
+	Next string
+	// Waiting says what the next eviction waits for. It is empty when all evictions are done.
+	Waiting string
 	// NotReady names the control planes in which the replacement of an evicted Pod did not become ready.
 	NotReady []string
 }
 
 // Live is the state of the control planes and keys of a live restore.
 type Live struct {
-	// Loaded reports that the snapshot is downloaded and compared, and Writing that the write has begun.
-	Loaded, Writing bool
-	// Rechecking reports that the last check of a partial restore has begun, and Rechecked that it has passed.
-	Rechecking, Rechecked bool
-	// ControlPlanes are the existing ones whose keys are restored.
+	// Loaded reports that the snapshot is downloaded and compared.
+	Loaded bool
+	// Writing reports that the write has begun.
+	Writing bool
+	// Rechecking reports that the last check of a partial restore has begun.
+	Rechecking bool
+	// Rechecked reports that this check has passed.
+	Rechecked bool
+	// ControlPlanes are the existing control planes whose keys are restored.
 	ControlPlanes []observed.ControlPlane
 	// LastError is the etcd error that is being retried.
 	LastError string
@@ -235,25 +335,45 @@ type Live struct {
 	HalfInBackup []string
 }
 
-// Safety is the state of the safety snapshot.
+// Safety is the state of the safety snapshot, which holds the data from before the restore.
 type Safety struct {
-	Off     bool   // by option
-	Decided bool   // it is planned or skipped
-	Skipped string // why there is none
-	Name    string // of the EtcdSnapshot
-	Backup  string // the name of its Backup
-	Key     string // of the staged safety snapshot, until it is deleted
+	// Off reports that an option turns the safety snapshot off.
+	Off bool
+	// Decided reports that the safety snapshot is either planned or skipped.
+	Decided bool
+	// Skipped says why no safety snapshot is taken.
+	Skipped string
+	// Name is the name of the EtcdSnapshot.
+	Name string
+	// Backup is the name of the Backup that records the snapshot.
+	Backup string
+	// Key is the S3 key of the staged safety snapshot, until that object is deleted.
+	Key string
 
-	Problem  string // why it has failed
-	Exists   bool   // the EtcdSnapshot exists
+	// Problem says why the safety snapshot has failed.
+	Problem string
+	// Exists reports that the EtcdSnapshot exists.
+	Exists bool
+	// Complete reports that the operator has uploaded the snapshot.
 	Complete bool
-	Detail   string // the operator's message
-	Stored   bool   // the Backup is Ready
+	// Detail is the operator's message.
+	Detail string
+	// Stored reports that the Backup is Ready.
+	Stored   bool
 	Verified bool
 	Staged   bool
 }
 
 // SafetyCopied reports whether a safety snapshot is staged, or is omitted for a reason that still holds.
-func (f Safety) SafetyCopied() bool {
-	return f.Off || (f.Decided && (f.Skipped != "" || f.Staged && f.Problem == ""))
+func (s Safety) SafetyCopied() bool {
+	if s.Off {
+		return true
+	}
+	if !s.Decided {
+		return false
+	}
+	if s.Skipped != "" {
+		return true
+	}
+	return s.Staged && s.Problem == ""
 }

@@ -13,33 +13,60 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
 )
 
-// decodeUndelete also changes two defaults. An undelete overwrites nothing, so it needs neither a pause nor a safety snapshot.
-func decodeUndelete(o *decoded, value json.RawMessage) error {
-	parts := strings.Split(scalar(value), "/")
-	malformed := func(s string) bool {
-		return s == "" || s == "." || s == ".." || len(s) > validation.DNS1123SubdomainMaxLength
+// decodeUndelete decodes the object to bring back. It also changes two defaults: an undelete overwrites nothing, so it
+// needs neither a pause of the control plane nor a safety snapshot.
+func decodeUndelete(o *decodedOptions, value json.RawMessage) error {
+	const want = "TYPE/NAME or TYPE/NAMESPACE/NAME, such as namespace/shop or configmap/shop/settings"
+	parts := strings.Split(scalarText(value), "/")
+	if slices.ContainsFunc(parts, isMalformedPathPart) {
+		return invalidValue(value, want)
 	}
-	if len(parts) < 2 || len(parts) > 3 || slices.ContainsFunc(parts, malformed) {
-		return invalid(value, "TYPE/NAME or TYPE/NAMESPACE/NAME, such as namespace/shop or configmap/shop/settings")
+
+	var object checkpoint.Object
+	switch len(parts) {
+	case 2:
+		object.Name = parts[1]
+	case 3:
+		object.Namespace = parts[1]
+		object.Name = parts[2]
+	default:
+		return invalidValue(value, want)
 	}
-	o.Undelete = checkpoint.Object{Type: cmp.Or(resources.BuiltIn(parts[0]), strings.ToLower(parts[0])), Name: parts[len(parts)-1]}
-	if len(parts) == 3 {
-		o.Undelete.Namespace = parts[1]
-	}
-	o.AddOnly, o.KeepRunning, o.SkipSafetySnapshot = true, true, true
+	object.Type = cmp.Or(resources.BuiltIn(parts[0]), strings.ToLower(parts[0]))
+
+	o.Undelete = object
+	o.AddOnly = true
+	o.KeepRunning = true
+	o.SkipSafetySnapshot = true
 	return nil
 }
 
+// isMalformedPathPart reports whether a string cannot be the type, the namespace or the name of an object.
+func isMalformedPathPart(part string) bool {
+	switch part {
+	case "", ".", "..":
+		return true
+	}
+	return len(part) > validation.DNS1123SubdomainMaxLength
+}
+
 // checkUndelete refuses the options that contradict an undelete.
-func (o *decoded) checkUndelete() error {
-	switch {
-	case !o.Undeletes():
+func (o *decodedOptions) checkUndelete() error {
+	if !o.Undeletes() {
 		return nil
-	case !o.AddOnly || len(o.OnlyNamespaces)+len(o.OnlyResources) > 0:
+	}
+
+	// decodeUndelete has set AddOnly, so it is false only if the user has turned it off.
+	hasOwnSelection := len(o.OnlyNamespaces) > 0 || len(o.OnlyResources) > 0
+	if !o.AddOnly || hasOwnSelection {
 		return errors.New("spec.options.undelete selects what is added: leave out spec.options.onlyNamespaces, " +
 			"spec.options.onlyResources and spec.options.addOnly")
-	case o.controlPlane == "" && len(splitPath(o.prefix)) == 0:
-		return errors.New("spec.options.undelete applies only to a single control plane: name it in spec.options.controlPlane")
+	}
+
+	coversAllControlPlanes := o.controlPlane == "" && len(splitPath(o.prefix)) == 0
+	if coversAllControlPlanes {
+		return errors.New("spec.options.undelete applies only to a single control plane: " +
+			"name it in spec.options.controlPlane")
 	}
 	return nil
 }
