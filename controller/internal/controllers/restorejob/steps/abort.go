@@ -9,70 +9,107 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 )
 
-// MaxUnwrittenWait bounds the total wait for a worker of a restore with the option unwritten, whose clients are stopped meanwhile.
+// MaxUnwrittenWait bounds the total time that a restore with the option unwritten waits for a worker. The clients of
+// such a restore are stopped meanwhile.
 const MaxUnwrittenWait = 2 * time.Minute
 
 // AbortRules end a restore that has not changed any data. The release is resumed, and the cluster stays as it was.
 var AbortRules = []Rule{
-	{Name: "Abort",
+	{
+		Name: "Abort",
 		When: func(s state.Observed) bool { return s.Job.Deleting },
 		Then: func(s state.Observed) Decision {
-			return AbortWith(backupsv1alpha1.ReasonAborted, "the RestoreJob was deleted before any data were changed: %s", UnchangedNote(s))
-		}},
-	{Name: "AbortPhaseOverwritten", When: state.Observed.PhaseOverwritten, Then: func(s state.Observed) Decision {
-		return AbortWith(backupsv1alpha1.ReasonAborted,
-			"another client set status.phase to %s: the restore stopped before it deleted anything, and %s", s.Job.Phase, UnchangedNote(s))
-	}},
-	{Name: "AbortNamespace",
+			return AbortWith(backupsv1alpha1.ReasonAborted,
+				"the RestoreJob was deleted before any data were changed: %s", UnchangedNote(s))
+		},
+	},
+	{
+		Name: "AbortPhaseOverwritten",
+		When: state.Observed.PhaseOverwritten,
+		Then: func(s state.Observed) Decision {
+			return AbortWith(backupsv1alpha1.ReasonAborted,
+				"another client set status.phase to %s: the restore stopped before it deleted anything, and %s",
+				s.Job.Phase, UnchangedNote(s))
+		},
+	},
+	{
+		Name: "AbortNamespace",
 		When: func(s state.Observed) bool { return s.Namespace.Terminating },
 		Then: func(state.Observed) Decision {
 			return AbortWith(backupsv1alpha1.ReasonAborted,
 				"the namespace is being deleted: the restore stopped before it deleted anything")
-		}},
-	{Name: "AbortRelease", When: state.Observed.ReleaseDeleted, Then: func(state.Observed) Decision {
-		return AbortWith(backupsv1alpha1.ReasonAborted, "the HelmRelease was deleted: the restore stopped before it deleted anything")
-	}},
-	{Name: "AbortCluster",
-		When: func(s state.Observed) bool { return s.Cluster != nil && s.Cluster.Deleting },
+		},
+	},
+	{
+		Name: "AbortRelease",
+		When: state.Observed.ReleaseDeleted,
+		Then: func(state.Observed) Decision {
+			return AbortWith(backupsv1alpha1.ReasonAborted,
+				"the HelmRelease was deleted: the restore stopped before it deleted anything")
+		},
+	},
+	{
+		Name: "AbortCluster",
+		When: clusterIsDeleting,
 		Then: func(s state.Observed) Decision {
 			return AbortWith(backupsv1alpha1.ReasonClusterDeleting,
 				"another client is deleting the EtcdCluster%s: the restore stopped before it deleted anything",
 				state.HeldBy(s.Cluster.Finalizers))
-		}},
-	{Name: "AbortNotRunning",
-		When: func(s state.Observed) bool { return !replaces(s) && !s.Bootstrapped() },
-		Then: asAbort(refuseNotRunning)},
-	{Name: "AbortForeignRelease",
-		When: func(s state.Observed) bool { return replaces(s) && s.Release != nil && s.Release.ForeignRelease != "" },
-		Then: asAbort(refuseForeignRelease)},
-	{Name: "AbortUnsafeRelease",
-		When: func(s state.Observed) bool { return replaces(s) && s.Release != nil && s.Release.Unsafe != "" },
-		Then: asAbort(refuseUnsafeRelease)},
-	{Name: "AbortZeroReplicas",
+		},
+	},
+	{
+		Name: "AbortNotRunning",
+		When: func(s state.Observed) bool { return !usesReplace(s) && !s.Bootstrapped() },
+		Then: asAbort(refuseNotRunning),
+	},
+	{
+		Name: "AbortForeignRelease",
+		When: func(s state.Observed) bool { return usesReplace(s) && releaseIsForeign(s) },
+		Then: asAbort(refuseForeignRelease),
+	},
+	{
+		Name: "AbortUnsafeRelease",
+		When: func(s state.Observed) bool { return usesReplace(s) && releaseIsUnsafe(s) },
+		Then: asAbort(refuseUnsafeRelease),
+	},
+	{
+		Name: "AbortZeroReplicas",
 		When: func(s state.Observed) bool { return s.Checkpoint.ZeroReplicas },
-		Then: asAbort(refuseZeroReplicas)},
-	{Name: "Unfenced",
-		When: func(s state.Observed) bool { return s.Expired() && s.Lock.Fenced && !s.Gates.Fenced },
+		Then: asAbort(refuseZeroReplicas),
+	},
+	{
+		Name: "Unfenced",
+		When: func(s state.Observed) bool { return s.Expired() && fenceUnconfirmed(s) },
 		Then: func(s state.Observed) Decision {
-			return AbortWith(backupsv1alpha1.ReasonFenceMissing, "%s. %s", FenceMissingMessage(s), capitalize(UnchangedNote(s)))
-		}},
-	{Name: "ExpiredReversible", When: state.Observed.Expired, Then: func(s state.Observed) Decision {
-		detail := ""
-		if s.Job.LastMessage != "" {
-			detail = fmt.Sprintf(" (last state: %s)", s.Job.LastMessage)
-		}
-		return AbortWith(backupsv1alpha1.ReasonDeadlineExceeded, "nothing was deleted, because the preparation did not complete within "+
-			"%s%s%s: %s", s.Timeout(), waitedNote(s), detail, UnchangedNote(s))
-	}},
-	{Name: "ScratchBusy",
+			return AbortWith(backupsv1alpha1.ReasonFenceMissing,
+				"%s. %s", FenceMissingMessage(s), capitalize(UnchangedNote(s)))
+		},
+	},
+	{Name: "ExpiredReversible", When: state.Observed.Expired, Then: abortExpired},
+	{
+		Name: "ScratchBusy",
 		When: func(s state.Observed) bool {
 			return s.Checkpoint.RequireUnmodified && s.Checkpoint.Waited >= MaxUnwrittenWait
 		},
 		Then: func(s state.Observed) Decision {
 			return AbortWith(backupsv1alpha1.ReasonWaitingForSlot,
-				"other restores used all workers for %s while clients were stopped: "+
-					"%s. Try again when they have ended", MaxUnwrittenWait, UnchangedNote(s))
-		}},
+				"other restores used all workers for %s while clients were stopped: %s. Try again when they have ended",
+				MaxUnwrittenWait, UnchangedNote(s))
+		},
+	},
+}
+
+// fenceUnconfirmed reports whether the restore has set the fence, but the API server has not been seen to enforce it.
+func fenceUnconfirmed(s state.Observed) bool { return s.Lock.Fenced && !s.Gates.Fenced }
+
+func abortExpired(s state.Observed) Decision {
+	lastState := ""
+	if s.Job.LastMessage != "" {
+		lastState = fmt.Sprintf(" (last state: %s)", s.Job.LastMessage)
+	}
+	return AbortWith(backupsv1alpha1.ReasonDeadlineExceeded,
+		"nothing was deleted, because the preparation did not complete within %s%s%s: %s",
+		s.Timeout(), waitedNote(s), lastState, UnchangedNote(s))
 }
 
 // AbortWith records a failure of a restore that has deleted nothing.
@@ -81,10 +118,10 @@ func AbortWith(reason, format string, args ...any) Decision {
 }
 
 // asAbort turns a refusal into an abort, for a problem that appeared after the start.
-func asAbort(refusal func(state.Observed) Decision) func(state.Observed) Decision {
+func asAbort(refuse func(state.Observed) Decision) func(state.Observed) Decision {
 	return func(s state.Observed) Decision {
-		d := refusal(s)
-		return AbortWith(d.Reason, "%s. %s", d.Message, capitalize(UnchangedNote(s)))
+		refusal := refuse(s)
+		return AbortWith(refusal.Reason, "%s. %s", refusal.Message, capitalize(UnchangedNote(s)))
 	}
 }
 
@@ -96,14 +133,15 @@ func UnchangedNote(s state.Observed) string {
 	return "the cluster was not changed"
 }
 
-func capitalize(s string) string { return strings.ToUpper(s[:1]) + s[1:] }
+func capitalize(sentence string) string { return strings.ToUpper(sentence[:1]) + sentence[1:] }
 
 // waitedNote explains why the restore ends later than its timeout.
 func waitedNote(s state.Observed) string {
 	if s.Checkpoint.Waited < MinRecordedWait {
 		return ""
 	}
-	return fmt.Sprintf(", not counting %s in which other restores unpacked their snapshots", s.Checkpoint.Waited.Round(time.Second))
+	return fmt.Sprintf(", not counting %s in which other restores unpacked their snapshots",
+		s.Checkpoint.Waited.Round(time.Second))
 }
 
 // FencePolicy is the name of the admission policy and its binding in charts/etcd-controller.
@@ -117,6 +155,7 @@ func FenceMissingMessage(s state.Observed) string {
 	}
 	return fmt.Sprintf("the API server does not refuse an empty EtcdCluster%s: install ValidatingAdmissionPolicy and "+
 		"ValidatingAdmissionPolicyBinding %s of charts/etcd-controller; "+
-		"if both exist, restart kube-apiserver, which may have stopped watching Leases; or start the controller with --allow-missing-fence",
+		"if both exist, restart kube-apiserver, which may have stopped watching Leases; "+
+		"or start the controller with --allow-missing-fence",
 		detail, FencePolicy)
 }

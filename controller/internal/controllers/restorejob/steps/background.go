@@ -19,11 +19,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
-// RecheckBackground is a fallback: the end of a background step requeues its job.
+// RecheckBackground is the requeue interval while a step runs in the background. It is only a fallback, because the end
+// of the step requeues its job.
 const RecheckBackground = 10 * time.Second
 
-// A step is given up once the controller was killed during it this often. One kill may have another cause, such as a node failure.
-// A restore that has begun to change data gets more attempts, because giving up leaves it unfinished.
+// A step is given up once the controller was killed during it this often. One kill may have another cause, such as a
+// node failure. A restore that has begun to change data gets more attempts, because giving up leaves it unfinished.
 const (
 	maxInterruptions             = 2
 	maxInterruptionsIrreversible = 5
@@ -32,7 +33,7 @@ const (
 // backgroundStep names a long step. The values are stored in checkpoints.
 type backgroundStep string
 
-// The steps that run in the background.
+// These are the steps that run in the background.
 const (
 	stepResolve      backgroundStep = "ResolveTarget"
 	StepVerify       backgroundStep = "Prove"
@@ -43,46 +44,66 @@ const (
 	StepReadBack     backgroundStep = "ReadBack"
 )
 
-type backgroundWork = statemachine.Work[*checkpoint.Checkpoint]
+type (
+	// backgroundWork is the work of a long step. It outlives the reconcile that started it, so it cannot save the
+	// checkpoint itself, and returns a checkpointUpdate instead.
+	backgroundWork = statemachine.Work[*checkpoint.Checkpoint]
+	// checkpointUpdate writes the result of a long step into the checkpoint that a later reconcile has read.
+	checkpointUpdate = func(*checkpoint.Checkpoint)
+)
 
-// BackgroundRules returns the two rules of a long step: one waits while it runs, and the other starts it or saves its result.
+// BackgroundRules returns the two rules of a long step. The rule named await waits while the step runs. The rule named
+// start calls run, which starts the step or saves its result.
 func BackgroundRules(
-	await, start string, needed func(state.Observed) bool, run Action, reason string, message func(state.Observed) string,
+	await, start string, needed func(state.Observed) bool, run Action,
+	reason string, message func(state.Observed) string,
 ) []Rule {
 	return []Rule{
-		{Name: await,
+		{
+			Name: await,
 			When: func(s state.Observed) bool { return needed(s) && s.Working },
-			Then: func(s state.Observed) Decision { return Decide.Wait(RecheckBackground, reason, "%s", message(s)) }},
-		{Name: start, When: needed, Then: func(s state.Observed) Decision { return WithStatus(Do(start, run, reason, "%s", message(s))) }},
+			Then: func(s state.Observed) Decision { return Decide.Wait(RecheckBackground, reason, "%s", message(s)) },
+		},
+		{
+			Name: start,
+			When: needed,
+			Then: func(s state.Observed) Decision { return WithStatus(Do(start, run, reason, "%s", message(s))) },
+		},
 	}
 }
 
 // RunUntilDeadline is RunInBackground with the time that the restore has left.
 func (rc *Context) RunUntilDeadline(ctx context.Context, step backgroundStep, work backgroundWork) error {
-	if rc.Checkpoint.Source.CredentialsSecretName == credentials.SecretName {
-		work = awaitingCredentials(work, rc.State.Job.StartedAt.Add(credentialsWait).Sub(rc.State.Now))
+	usesCozystackCredentials := rc.Checkpoint.Source.CredentialsSecretName == credentials.SecretName
+	if usesCozystackCredentials {
+		waitUntil := rc.State.Job.StartedAt.Add(credentialsWait)
+		work = awaitingCredentials(work, waitUntil.Sub(rc.State.Now))
 	}
-	return rc.RunInBackground(ctx, step, rc.State.Deadline().Sub(rc.State.Now), work)
+
+	timeLeft := rc.State.Deadline().Sub(rc.State.Now)
+	return rc.RunInBackground(ctx, step, timeLeft, work)
 }
 
-// Cozystack copies its S3 credentials into a namespace when it sees a job there, so the first restore can be ahead of it.
+// Cozystack copies its S3 credentials into a namespace only when it sees a job there. The first restore in a namespace
+// may therefore start before the Secret exists.
 const (
 	credentialsWait    = time.Minute
 	recheckCredentials = time.Second
 )
 
-// awaitingCredentials repeats a step for a limited time, while it fails for lack of the Secret.
+// awaitingCredentials repeats a step for a limited time, while the step fails for lack of the Secret.
 func awaitingCredentials(work backgroundWork, limit time.Duration) backgroundWork {
-	return func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
-		waiting, cancel := context.WithTimeout(ctx, limit)
+	return func(ctx context.Context) (checkpointUpdate, error) {
+		waitCtx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
+
 		for {
 			apply, err := work(ctx)
 			if fault.ReasonOf(err, "") != backupsv1alpha1.ReasonCredentialsSecretInvalid {
 				return apply, err
 			}
 			select {
-			case <-waiting.Done():
+			case <-waitCtx.Done():
 				return apply, err
 			case <-time.After(recheckCredentials):
 			}
@@ -90,61 +111,86 @@ func awaitingCredentials(work backgroundWork, limit time.Duration) backgroundWor
 	}
 }
 
-// RunInBackground starts a long step, or saves the result of one that has ended. It records the start first: a step that exhausts the
-// controller's memory would otherwise kill every replica in turn, and with them the work of all other tenants.
-func (rc *Context) RunInBackground(ctx context.Context, step backgroundStep, limit time.Duration, work backgroundWork) error {
+// RunInBackground starts a long step, or saves its result if the step has ended.
+//
+// It records the attempt first. A step that exhausts the controller's memory would otherwise kill every replica in
+// turn, and with them the work of all other tenants.
+func (rc *Context) RunInBackground(
+	ctx context.Context, step backgroundStep, limit time.Duration, work backgroundWork,
+) error {
 	if err := rc.recordAttempt(ctx, string(step)); err != nil {
 		return err
 	}
+
 	ctx = worker.ForRestore(ctx, rc.Job.UID)
-	if cp := rc.Checkpoint; cp.RequireUnmodified || cp.HasIntent(checkpoint.StepScaleDown) || !state.Reversible(rc.State) {
+	if rc.clientsAreWaiting() {
 		ctx = worker.DuringDowntime(ctx)
 	}
 	apply, err := rc.Background.Advance(ctx, rc.Job.DeepCopy(), string(step), limit, recordingFallback(work))
-	if err != nil || apply == nil {
+	if err != nil {
 		return err
 	}
+	if apply == nil {
+		return nil // The step is still running.
+	}
+
 	apply(rc.Checkpoint)
 	rc.Checkpoint.Attempt = checkpoint.Attempt{}
 	return rc.SaveCheckpoint(ctx)
 }
 
+// clientsAreWaiting reports whether a delay of the restore may prolong the downtime of etcd's clients.
+func (rc *Context) clientsAreWaiting() bool {
+	// With the option unwritten, the clients were stopped before the job was created.
+	clientsStopped := rc.Checkpoint.RequireUnmodified || rc.Checkpoint.HasIntent(checkpoint.StepScaleDown)
+	return clientsStopped || !state.Reversible(rc.State)
+}
+
+// recordAttempt saves that this controller process runs a step. It fails the restore if too many earlier processes were
+// killed during the same step.
 func (rc *Context) recordAttempt(ctx context.Context, step string) error {
-	last, attempt := rc.Checkpoint.Attempt, checkpoint.Attempt{Step: step, Process: rc.State.ActiveSince.UnixNano()}
-	if last.Step == step {
-		if last.Process == attempt.Process {
+	previous := rc.Checkpoint.Attempt
+	attempt := checkpoint.Attempt{Step: step, Process: rc.State.ActiveSince.UnixNano()}
+	if previous.Step == step {
+		if previous.Process == attempt.Process {
 			return nil
 		}
-		if attempt.Interruptions = last.Interruptions; last.Process != 0 {
+		attempt.Interruptions = previous.Interruptions
+		// RecordShutdown clears the process, so a process that is still recorded was killed.
+		if previous.Process != 0 {
 			attempt.Interruptions++
 		}
 	}
+
 	limit := maxInterruptions
 	if !state.Reversible(rc.State) {
 		limit = maxInterruptionsIrreversible
 	}
 	if attempt.Interruptions >= limit {
 		return fault.Terminalf(backupsv1alpha1.ReasonControllerRestarted,
-			"the controller was killed %d times during step %s of this restore, "+
-				"which is therefore not retried. If its Pods were OOMKilled, raise its memory limit before you create a new RestoreJob",
+			"the controller was killed %d times during step %s of this restore, which is therefore not retried. "+
+				"If its Pods were OOMKilled, raise its memory limit before you create a new RestoreJob",
 			attempt.Interruptions, step)
 	}
+
 	rc.Checkpoint.Attempt = attempt
 	return rc.SaveCheckpoint(ctx)
 }
 
 const shutdownTimeout = 5 * time.Second
 
-// RecordShutdown waits until the controller shuts down, and then records that it was not killed during its steps: a rollout or a node
-// drain must not count against a restore. It is a runnable of the manager.
+// RecordShutdown waits until the controller shuts down, and then records that the controller was not killed during its
+// steps. A rollout or a node drain must not count against a restore. RecordShutdown is a runnable of the manager.
 func (t *Tools) RecordShutdown(ctx context.Context) error {
 	<-ctx.Done()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer cancel()
-	process := t.Background.ActiveSince(t.Now()).UnixNano()
+
+	thisProcess := t.Background.ActiveSince(t.Now()).UnixNano()
+	// After an error, as many checkpoints as possible are still saved. All errors are logged together.
 	checkpoints, err := t.Checkpoints.List(ctx, client.MatchingLabels{checkpoint.LabelKind: checkpoint.KindRestore})
 	for _, cp := range checkpoints {
-		if cp.Attempt.Process == process && cp.Outcome == nil {
+		if cp.Attempt.Process == thisProcess && cp.Outcome == nil {
 			cp.Attempt.Process = 0
 			err = errors.Join(err, t.Checkpoints.Save(ctx, cp))
 		}
@@ -155,21 +201,28 @@ func (t *Tools) RecordShutdown(ctx context.Context) error {
 	return nil
 }
 
-// recordingFallback makes a step save that it read the snapshot or its change log from a mirror. Any step that downloads can be
-// the first to do so.
+// recordingFallback makes a step save that it read the snapshot or its change log from a mirror. Any step that
+// downloads can be the first to fall back on a mirror.
 func recordingFallback(work backgroundWork) backgroundWork {
-	return func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
-		var note, logNote string
-		ctx = verifier.OnFallback(ctx, func(n string) { note = n })
-		apply, err := work(verifier.OnLogFallback(ctx, func(n string) { logNote = n }))
-		if err != nil || note+logNote == "" {
+	return func(ctx context.Context) (checkpointUpdate, error) {
+		var snapshotNote, logNote string
+		ctx = verifier.OnFallback(ctx, func(note string) { snapshotNote = note })
+		ctx = verifier.OnLogFallback(ctx, func(note string) { logNote = note })
+
+		apply, err := work(ctx)
+		if err != nil {
 			return apply, err
 		}
+		if snapshotNote == "" && logNote == "" {
+			return apply, nil
+		}
+
 		return func(cp *checkpoint.Checkpoint) {
 			apply(cp)
-			cp.Source.FromMirror = cmp.Or(note, cp.Source.FromMirror)
+			cp.Source.FromMirror = cmp.Or(snapshotNote, cp.Source.FromMirror)
 			if logNote != "" {
-				cp.Source.Log = copyOf(cp.Source.Log)
+				// Copies of the checkpoint share the point, so it must not be changed in place.
+				cp.Source.Log = shallowCopy(cp.Source.Log)
 				cp.Source.Log.FromMirror = logNote
 			}
 		}, nil

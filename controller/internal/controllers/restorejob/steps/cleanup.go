@@ -19,40 +19,44 @@ import (
 
 // FinishedRules ignore a job whose cleanup is complete.
 var FinishedRules = []Rule{
-	{Name: "Finished",
+	{
+		Name: "Finished",
 		When: func(s state.Observed) bool { return !s.HasFinalizer() },
-		Then: decideIdle},
+		Then: decideIdle,
+	},
 }
 
 // CleanupRules clean up after a job that has ended. The checkpoint is deleted last, since it points to everything else.
 var CleanupRules = []Rule{
-	{Name: "CancelSafety",
-		When: func(s state.Observed) bool {
-			return state.Decided(s) && s.Safety.Exists && !s.Safety.Complete && s.Safety.Problem == ""
-		},
+	{
+		Name: "CancelSafety",
+		When: func(s state.Observed) bool { return state.Decided(s) && safetyInProgress(s) },
 		Then: func(s state.Observed) Decision {
 			return Do("CancelSafety", cancelSafety, backupsv1alpha1.ReasonAborted,
 				"the safety snapshot %q is no longer needed", s.Safety.Name)
-		}},
-	{Name: "Unlock",
-		When: func(s state.Observed) bool { return s.Lock.Mine },
-		Then: decideUnlock},
-	{Name: "DeleteSuperseded",
-		When: func(s state.Observed) bool {
-			return state.Decided(s) && s.Checkpoint.Outcome.Succeeded && !s.Checkpoint.DryRun && s.Checkpoint.Superseded != ""
 		},
+	},
+	{
+		Name: "Unlock",
+		When: func(s state.Observed) bool { return s.Lock.Mine },
+		Then: decideUnlock,
+	},
+	{
+		Name: "DeleteSuperseded",
+		When: func(s state.Observed) bool { return restoredData(s) && s.Checkpoint.Superseded != "" },
 		Then: func(s state.Observed) Decision {
 			return Do("DeleteSuperseded", deleteSupersededCheckpoint, backupsv1alpha1.ReasonSucceeded,
 				"checkpoint %s is no longer needed", s.Checkpoint.Superseded)
-		}},
-	{Name: "DeleteCheckpoint",
-		When: func(s state.Observed) bool {
-			return state.Decided(s) && !s.Checkpoint.Outcome.KeepCheckpoint && !s.Checkpoint.CleanupOnly
 		},
+	},
+	{
+		Name: "DeleteCheckpoint",
+		When: checkpointUnneeded,
 		Then: func(state.Observed) Decision {
-			remove := func(ctx context.Context, rc *Context) error { return rc.deleteCheckpoint(ctx, rc.Checkpoint) }
-			return Do("DeleteCheckpoint", remove, backupsv1alpha1.ReasonSucceeded, "the restore's checkpoint is no longer needed")
-		}},
+			return Do("DeleteCheckpoint", deleteOwnCheckpoint, backupsv1alpha1.ReasonSucceeded,
+				"the restore's checkpoint is no longer needed")
+		},
+	},
 }
 
 // RemoveFinalizerRules end the cleanup.
@@ -62,54 +66,85 @@ var RemoveFinalizerRules = []Rule{
 
 // EarlyExitRules handle a job that has run before, or that is deleted before it has changed anything.
 var EarlyExitRules = []Rule{
-	{Name: "ResetPhase", When: state.Observed.StatusCleared, Then: func(s state.Observed) Decision {
-		switch {
-		case s.Job.EndReason == "":
-			return Decide.Fail(backupsv1alpha1.ReasonRunsOnce, "this RestoreJob has run already, but its status does not show how it "+
-				"ended: check whether the EtcdCluster has the data that you want. "+
-				"To restore again, create another RestoreJob")
-		case s.Job.Succeeded:
-			return Decide.Succeed(s.Job.EndReason, "%s", s.Job.EndMessage)
-		}
-		return Decide.Fail(s.Job.EndReason, "%s", s.Job.EndMessage)
-	}},
-	{Name: "UnlockUntouched",
-		When: func(s state.Observed) bool { return s.Checkpoint == nil && s.Job.Deleting && s.Lock.Mine },
-		Then: decideUnlock},
-	{Name: "Gone",
-		When: func(s state.Observed) bool { return s.Checkpoint == nil && s.Job.Deleting && !s.HasFinalizer() },
-		Then: decideIdle},
-	{Name: "DeletedUntouched",
-		When: func(s state.Observed) bool { return s.Checkpoint == nil && s.Job.Deleting },
-		Then: decideRemoveFinalizer},
+	{Name: "ResetPhase", When: state.Observed.StatusCleared, Then: decideResetPhase},
+	{
+		Name: "UnlockUntouched",
+		When: func(s state.Observed) bool { return deletedWithoutCheckpoint(s) && s.Lock.Mine },
+		Then: decideUnlock,
+	},
+	{
+		Name: "Gone",
+		When: func(s state.Observed) bool { return deletedWithoutCheckpoint(s) && !s.HasFinalizer() },
+		Then: decideIdle,
+	},
+	{Name: "DeletedUntouched", When: deletedWithoutCheckpoint, Then: decideRemoveFinalizer},
 }
 
+// safetyInProgress reports whether the operator is still taking the safety snapshot.
+func safetyInProgress(s state.Observed) bool {
+	ended := s.Safety.Complete || s.Safety.Problem != ""
+	return s.Safety.Exists && !ended
+}
+
+// checkpointUnneeded reports whether the job has to delete its checkpoint. A checkpoint stays if a later restore needs
+// its spec, or if it is already left to the periodic sweep.
+func checkpointUnneeded(s state.Observed) bool {
+	if !state.Decided(s) {
+		return false
+	}
+	return !s.Checkpoint.Outcome.KeepCheckpoint && !s.Checkpoint.CleanupOnly
+}
+
+func deletedWithoutCheckpoint(s state.Observed) bool { return s.Job.Deleting && s.Checkpoint == nil }
+
 func decideIdle(state.Observed) Decision { return Decide.Idle() }
+
+// decideResetPhase sets the final phase of a job again, from its Ready condition.
+func decideResetPhase(s state.Observed) Decision {
+	if s.Job.EndReason == "" {
+		return Decide.Fail(backupsv1alpha1.ReasonRunsOnce,
+			"this RestoreJob has run already, but its status does not show how it ended: "+
+				"check whether the EtcdCluster has the data that you want. To restore again, create another RestoreJob")
+	}
+	if s.Job.Succeeded {
+		return Decide.Succeed(s.Job.EndReason, "%s", s.Job.EndMessage)
+	}
+	return Decide.Fail(s.Job.EndReason, "%s", s.Job.EndMessage)
+}
 
 func decideRemoveFinalizer(state.Observed) Decision {
 	return Do("RemoveFinalizer", removeFinalizer, backupsv1alpha1.ReasonSucceeded,
 		"removing the finalizer from the RestoreJob")
 }
 
-// DeleteStaged deletes a staged snapshot. It tries only once, so that the job can end; the periodic sweep retries.
+// DeleteStaged deletes a staged snapshot, and saves the result in its checkpoint. It tries only once, so that the job
+// can end. The periodic sweep retries a failed deletion.
 func (rc *Context) DeleteStaged(ctx context.Context, cp *checkpoint.Checkpoint, staged *verifier.StagedSnapshot) error {
 	if err := rc.Staging().Delete(ctx, cp, staged.Key); err != nil {
-		if ctx.Err() != nil { // the controller is shutting down, and the next leader tries again
+		// If the controller is shutting down, the attempt does not count, and the next leader tries again.
+		if ctx.Err() != nil {
 			return err
 		}
 		staged.FailedAt = new(metav1.NewTime(rc.Now()))
-		log.FromContext(ctx).Error(err, "cannot delete a staged snapshot", "bucket", cp.Source.Bucket, "key", staged.Key)
+		log.FromContext(ctx).Error(err, "cannot delete a staged snapshot",
+			"bucket", cp.Source.Bucket, "key", staged.Key)
 		rc.Warn(backupsv1alpha1.ReasonPreparedObjectLeft, "%s", staging.LeftoverMessage(cp, staged, err))
-	} else {
-		staged.Discarded = true
+		return rc.Checkpoints.Save(ctx, cp)
 	}
+
+	staged.Discarded = true
 	return rc.Checkpoints.Save(ctx, cp)
 }
 
 func cancelSafety(ctx context.Context, rc *Context) error {
-	s := rc.Safety.Snapshot
-	err := rc.Client.Delete(ctx, s, client.Preconditions{UID: &s.UID}, client.PropagationPolicy(metav1.DeletePropagationBackground))
+	snapshot := rc.Safety.Snapshot
+	err := rc.Client.Delete(ctx, snapshot,
+		client.Preconditions{UID: &snapshot.UID}, client.PropagationPolicy(metav1.DeletePropagationBackground))
 	return client.IgnoreNotFound(err)
+}
+
+func deleteOwnCheckpoint(ctx context.Context, rc *Context) error {
+	return rc.deleteCheckpoint(ctx, rc.Checkpoint)
 }
 
 // deleteCheckpoint deletes a checkpoint, or leaves it to the sweep if staged snapshots remain.
@@ -123,10 +158,16 @@ func (rc *Context) deleteCheckpoint(ctx context.Context, cp *checkpoint.Checkpoi
 
 // deleteSupersededCheckpoint deletes the checkpoint that an earlier restore kept, and its staged snapshots.
 func deleteSupersededCheckpoint(ctx context.Context, rc *Context) error {
-	older, err := rc.Checkpoints.Get(ctx, types.UID(strings.TrimPrefix(rc.State.Checkpoint.Superseded, checkpoint.Name(""))))
-	if older == nil || err != nil {
+	// The name of a checkpoint is a fixed prefix followed by the UID of its job.
+	olderJob := types.UID(strings.TrimPrefix(rc.State.Checkpoint.Superseded, checkpoint.Name("")))
+	older, err := rc.Checkpoints.Get(ctx, olderJob)
+	if err != nil {
 		return err
 	}
+	if older == nil {
+		return nil
+	}
+
 	for _, staged := range older.StagedSnapshots() {
 		if err := rc.DeleteStaged(ctx, older, staged); err != nil {
 			return err
@@ -135,8 +176,8 @@ func deleteSupersededCheckpoint(ctx context.Context, rc *Context) error {
 	return rc.deleteCheckpoint(ctx, older)
 }
 
-// removeFinalizer also removes the finalizers of Cozystack's built-in driver from a deleted job. That driver may be gone, and has nothing
-// to clean up for an etcd.
+// removeFinalizer removes this controller's finalizer. From a deleted job, it also removes the finalizers of
+// Cozystack's built-in driver. That driver may be gone, and has nothing to clean up for an etcd.
 func removeFinalizer(ctx context.Context, rc *Context) error {
 	before := rc.Job.DeepCopy()
 	controllerutil.RemoveFinalizer(rc.Job, backupsv1alpha1.RestoreFinalizer)

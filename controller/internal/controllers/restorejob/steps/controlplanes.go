@@ -1,7 +1,6 @@
 package steps
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,10 +9,8 @@ import (
 	"time"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -22,109 +19,167 @@ import (
 // RecheckPods is the requeue interval for Pods in a control plane's namespace, which no watch covers.
 const RecheckPods = 200 * time.Millisecond
 
-// ScaleUpRules scale control planes back up once the outcome is recorded, except those whose keys are half restored.
+// ScaleUpRules scale control planes back up once the outcome is recorded. Half-restored control planes stay at zero.
 var ScaleUpRules = []Rule{
-	{Name: "MarkHalfRestored", When: anySelected(needsHalfRestoredAnnotation), Then: func(state.Observed) Decision {
-		return Do("MarkHalfRestored", ForEachControlPlane(needsHalfRestoredAnnotation, kamaji.Scaler.MarkHalfRestored),
-			backupsv1alpha1.ReasonSleeping, "annotating the control planes that are half restored")
-	}},
-	{Name: "ResumeOwner", When: anySelected(needsOwnerResume), Then: func(s state.Observed) Decision {
-		return Do("ResumeOwner", ForEachControlPlane(needsOwnerResume, kamaji.Scaler.ResumeOwner), backupsv1alpha1.ReasonWaking,
-			"resuming the KamajiControlPlane of %s", s.Checkpoint.Subject())
-	}},
-	{Name: "ScaleUp", When: anySelected(needsScaleUp), Then: func(s state.Observed) Decision {
-		return Do("ScaleUp", ForEachControlPlane(needsScaleUp, kamaji.Scaler.ScaleUp), backupsv1alpha1.ReasonWaking, "scaling %s back up",
-			s.Checkpoint.Subject())
-	}},
+	{
+		Name: "MarkHalfRestored",
+		When: anySelected(needsHalfRestoredAnnotation),
+		Then: func(state.Observed) Decision {
+			annotate := ForEachControlPlane(needsHalfRestoredAnnotation, kamaji.Scaler.MarkHalfRestored)
+			return Do("MarkHalfRestored", annotate, backupsv1alpha1.ReasonSleeping,
+				"annotating the control planes that are half restored")
+		},
+	},
+	{
+		Name: "ResumeOwner",
+		When: anySelected(needsOwnerResume),
+		Then: func(s state.Observed) Decision {
+			resume := ForEachControlPlane(needsOwnerResume, kamaji.Scaler.ResumeOwner)
+			return Do("ResumeOwner", resume, backupsv1alpha1.ReasonWaking,
+				"resuming the KamajiControlPlane of %s", s.Checkpoint.Subject())
+		},
+	},
+	{
+		Name: "ScaleUp",
+		When: anySelected(needsScaleUp),
+		Then: func(s state.Observed) Decision {
+			scaleUp := ForEachControlPlane(needsScaleUp, kamaji.Scaler.ScaleUp)
+			return Do("ScaleUp", scaleUp, backupsv1alpha1.ReasonWaking, "scaling %s back up", s.Checkpoint.Subject())
+		},
+	},
 }
 
 // DecideAwaitScaleDown waits until all API servers have stopped.
 func DecideAwaitScaleDown(s state.Observed) Decision {
-	return Decide.Wait(RecheckPods, backupsv1alpha1.ReasonSleeping, "waiting until the API servers have stopped: %s%s",
-		StopBlocker(s), ConflictNote(s))
+	return Decide.Wait(RecheckPods, backupsv1alpha1.ReasonSleeping,
+		"waiting until the API servers have stopped: %s%s", StopBlocker(s), ConflictNote(s))
 }
 
 // Selector chooses the control planes that a rule or an action applies to.
 type Selector func(state.Observed, observed.ControlPlane) bool
 
 // Where returns a Selector that looks only at the control plane.
-func Where(is func(observed.ControlPlane) bool) Selector {
-	return func(_ state.Observed, p observed.ControlPlane) bool { return is(p) }
+func Where(matches func(observed.ControlPlane) bool) Selector {
+	return func(_ state.Observed, controlPlane observed.ControlPlane) bool { return matches(controlPlane) }
 }
 
-func anySelected(is Selector) func(state.Observed) bool {
+// anySelected returns a rule's condition, which holds if the Selector chooses any of the restore's control planes.
+func anySelected(selects Selector) func(state.Observed) bool {
 	return func(s state.Observed) bool {
-		return slices.ContainsFunc(s.Live.ControlPlanes, func(p observed.ControlPlane) bool { return is(s, p) })
+		for _, controlPlane := range s.Live.ControlPlanes {
+			if selects(s, controlPlane) {
+				return true
+			}
+		}
+		return false
 	}
 }
 
-// AnyControlPlane returns a condition that holds if one of the restore's control planes matches.
-func AnyControlPlane(is func(observed.ControlPlane) bool) func(state.Observed) bool {
-	return anySelected(Where(is))
+// AnyControlPlane returns a rule's condition, which holds if any of the restore's control planes matches.
+func AnyControlPlane(matches func(observed.ControlPlane) bool) func(state.Observed) bool {
+	return anySelected(Where(matches))
 }
 
-func needsHalfRestoredAnnotation(s state.Observed, p observed.ControlPlane) bool {
-	widens := p.HalfRestoredPart != "" && p.HalfRestoredPart != s.Checkpoint.Part()
-	return leavesHalfRestored(s, p) && (!p.HalfRestored || widens)
+// needsHalfRestoredAnnotation reports whether a control plane ends half restored, and its annotation does not fully say
+// so yet.
+func needsHalfRestoredAnnotation(s state.Observed, controlPlane observed.ControlPlane) bool {
+	if !leavesHalfRestored(s, controlPlane) {
+		return false
+	}
+	if !controlPlane.HalfRestored {
+		return true
+	}
+
+	// An earlier restore may have left only its own selection unfinished. If this restore has another selection, the
+	// annotation must be widened to the whole control plane.
+	annotatedPart := controlPlane.HalfRestoredPart
+	return annotatedPart != "" && annotatedPart != s.Checkpoint.Part()
 }
 
-func needsOwnerResume(s state.Observed, p observed.ControlPlane) bool {
-	return p.OwnerSuspendedByJob && !leavesHalfRestored(s, p)
+func needsOwnerResume(s state.Observed, controlPlane observed.ControlPlane) bool {
+	return controlPlane.OwnerSuspendedByJob && !leavesHalfRestored(s, controlPlane)
 }
 
-func needsScaleUp(s state.Observed, p observed.ControlPlane) bool {
-	return p.ScaledDownByJob && !leavesHalfRestored(s, p)
+func needsScaleUp(s state.Observed, controlPlane observed.ControlPlane) bool {
+	return controlPlane.ScaledDownByJob && !leavesHalfRestored(s, controlPlane)
 }
 
-// AllStopped reports whether no control plane has an API server left, and none can start one.
+// AllStopped reports whether no control plane has an API server left, and none can start an API server.
 func AllStopped(s state.Observed) bool {
-	return !AnyControlPlane(func(p observed.ControlPlane) bool { return !p.Stopped() })(s)
+	for _, controlPlane := range s.Live.ControlPlanes {
+		if !controlPlane.Stopped() {
+			return false
+		}
+	}
+	return true
 }
 
-// StopBlocker says why the first control plane that has not stopped has not.
+// StopBlocker finds the first control plane that has not stopped, and says what keeps it from stopping. It returns ""
+// if all have stopped.
 func StopBlocker(s state.Observed) string {
-	for _, p := range s.Live.ControlPlanes {
-		if !p.Stopped() {
-			return p.WhyNotStopped()
+	for _, controlPlane := range s.Live.ControlPlanes {
+		if !controlPlane.Stopped() {
+			return controlPlane.WhyNotStopped()
 		}
 	}
 	return ""
 }
 
-// EndsHalfRestored reports whether the restore ends between its first and last write. Its control planes stay scaled to zero, because
-// their controllers would delete the disks of claims that are not restored yet. A later complete restore scales them up.
-// An undelete is safe to stop at any key, because it is written for running controllers.
+// EndsHalfRestored reports whether the restore ends between its first and last write.
+//
+// Its control planes then stay scaled to zero, because their controllers would delete the disks of claims that are not
+// restored yet. A later complete restore scales them up.
 func EndsHalfRestored(s state.Observed) bool {
-	return state.Decided(s) && s.Checkpoint.WriteIntended && s.Checkpoint.Written == nil && !s.Checkpoint.Undeletes()
-}
-
-// leavesHalfRestored reports whether the restore ends with only some of a control plane's keys in etcd: the write is unfinished, or the
-// Backup has only some.
-func leavesHalfRestored(s state.Observed, p observed.ControlPlane) bool {
 	if !state.Decided(s) {
 		return false
 	}
-	restored := s.Checkpoint.Written != nil ||
-		(s.Checkpoint.DeleteIntended && s.Checkpoint.Outcome.Reason != backupsv1alpha1.ReasonRolledBack)
-	return EndsHalfRestored(s) || (restored && slices.Contains(s.Live.HalfInBackup, p.Name))
+	// An undelete is safe to stop at any key, because it is designed to write beside running controllers.
+	if s.Checkpoint.Undeletes() {
+		return false
+	}
+	return s.Checkpoint.WriteIntended && s.Checkpoint.Written == nil
 }
 
-// WasScaledDown reports whether control planes were scaled down and are to come back, and their downtime is not recorded yet.
+// leavesHalfRestored reports whether the restore ends with only some of a control plane's keys in etcd. Either the
+// write is unfinished, or the Backup itself has only some of the keys.
+func leavesHalfRestored(s state.Observed, controlPlane observed.ControlPlane) bool {
+	if !state.Decided(s) {
+		return false
+	}
+	if EndsHalfRestored(s) {
+		return true
+	}
+
+	wroteAllKeys := s.Checkpoint.Written != nil
+	replacedCluster := s.Checkpoint.DeleteIntended && s.Checkpoint.Outcome.Reason != backupsv1alpha1.ReasonRolledBack
+	hasBackupData := wroteAllKeys || replacedCluster
+	return hasBackupData && slices.Contains(s.Live.HalfInBackup, controlPlane.Name)
+}
+
+// WasScaledDown reports whether control planes were scaled down and are to come back, and their downtime is not
+// recorded yet.
 func WasScaledDown(s state.Observed) bool {
-	return s.Checkpoint.ScaleDownIntended && s.Checkpoint.DowntimeSeconds == 0 && !EndsHalfRestored(s)
+	inDowntime := s.Checkpoint.ScaleDownIntended && s.Checkpoint.DowntimeSeconds == 0
+	return inDowntime && !EndsHalfRestored(s)
 }
 
-// unreadyControlPlanes describes the control planes whose API servers the restore has restarted in vain. Call it after the waits for them.
+// unreadyControlPlanes describes the control planes whose API servers did not become ready after the restore had
+// restarted them. The result is meaningful only after the rules that wait for these API servers.
 func unreadyControlPlanes(s state.Observed) []string {
 	unready := slices.Clone(s.APIServers.NotReady)
-	for _, p := range s.Live.ControlPlanes {
-		switch {
-		case !WasScaledDown(s) || !p.Starting():
-		case p.Failure != "":
-			unready = append(unready, p.Name+" ("+status.Brief(p.Failure)+")")
-		default:
-			unready = append(unready, p.Name)
+	if !WasScaledDown(s) {
+		return unready
+	}
+
+	for _, controlPlane := range s.Live.ControlPlanes {
+		if !controlPlane.Starting() {
+			continue
 		}
+		description := controlPlane.Name
+		if controlPlane.Failure != "" {
+			description += " (" + status.Brief(controlPlane.Failure) + ")"
+		}
+		unready = append(unready, description)
 	}
 	return unready
 }
@@ -132,155 +187,65 @@ func unreadyControlPlanes(s state.Observed) []string {
 func decideControlPlaneNotReady(s state.Observed) Decision {
 	remedy := "Read the log of its Pods"
 	if s.Safety.Backup != "" {
-		remedy += fmt.Sprintf(". If the restored data is the cause, restore Backup %q, which holds the previous state", s.Safety.Backup)
+		remedy += fmt.Sprintf(". If the restored data is the cause, restore Backup %q, which holds the previous state",
+			s.Safety.Backup)
 	}
 	return Decide.Fail(backupsv1alpha1.ReasonControlPlaneNotReady,
 		"the data was restored, but the API server of %s did not become ready. %s%s",
 		JoinNames(unreadyControlPlanes(s)), remedy, aftermathNote(s))
 }
 
-// scaler scales control planes for this restore. After a complete restore it also scales up those that another restore left stopped.
+// scaler returns the Scaler of this restore. After a complete restore, the Scaler also scales up the control planes
+// that another restore left stopped.
 func (rc *Context) scaler() kamaji.Scaler {
 	return kamaji.Scaler{
-		Client: rc.Client, Reader: rc.Reader, Job: rc.Job.UID, RestoredAll: rc.Checkpoint.Written != nil || Replaced(rc.Checkpoint),
-		Part: rc.Checkpoint.Part(),
+		Client:      rc.Client,
+		Reader:      rc.Reader,
+		Job:         rc.Job.UID,
+		RestoredAll: rc.Checkpoint.Written != nil || Replaced(rc.Checkpoint),
+		Part:        rc.Checkpoint.Part(),
 	}
 }
 
-// ForEachControlPlane returns an action that changes all selected control planes. The next reconcile finds those for which it failed.
-func ForEachControlPlane(is Selector, change func(kamaji.Scaler, context.Context, *kamaji.ControlPlane) error) Action {
+// Replaced reports whether the cluster was successfully recreated from the Backup.
+func Replaced(cp *checkpoint.Checkpoint) bool {
+	if cp.Live() || cp.DryRun {
+		return false
+	}
+	return cp.Outcome != nil && cp.Outcome.Succeeded
+}
+
+// ForEachControlPlane returns an action that changes all selected control planes. An error does not stop it: the next
+// reconcile selects the control planes for which the change failed.
+func ForEachControlPlane(
+	selects Selector, change func(kamaji.Scaler, context.Context, *kamaji.ControlPlane) error,
+) Action {
 	return func(ctx context.Context, rc *Context) error {
 		if err := rc.recordConflict(ctx); err != nil {
 			return err
 		}
-		var all error
-		for _, p := range rc.ControlPlanes {
-			if is(rc.State, p.Observed) {
-				all = errors.Join(all, change(rc.scaler(), ctx, p))
+
+		var errs error
+		for _, controlPlane := range rc.ControlPlanes {
+			if selects(rc.State, controlPlane.Observed) {
+				errs = errors.Join(errs, change(rc.scaler(), ctx, controlPlane))
 			}
 		}
-		return all
+		return errs
 	}
 }
 
-// recordConflict saves the field manager that has set replicas back, before our next change erases the evidence.
+// recordConflict saves the field manager that has set replicas back, before the restore's next change erases the
+// evidence.
 func (rc *Context) recordConflict(ctx context.Context) error {
 	if rc.State.Live.ScaledBy == rc.Checkpoint.ScaledBy {
 		return nil
 	}
+
 	rc.Checkpoint.ScaledBy = rc.State.Live.ScaledBy
 	if err := rc.SaveCheckpoint(ctx); err != nil {
 		return err
 	}
-	rc.Warn(backupsv1alpha1.ReasonReplicasConflict,
-		"%s", strings.TrimPrefix(ConflictNote(rc.State), "; "))
+	rc.Warn(backupsv1alpha1.ReasonReplicasConflict, "%s", strings.TrimPrefix(ConflictNote(rc.State), "; "))
 	return nil
-}
-
-// controlPlanesNote ends the final message with what the restore did to control planes, whether it succeeded or not.
-func controlPlanesNote(s state.Observed) string {
-	var half []string
-	for _, p := range s.Live.ControlPlanes {
-		if leavesHalfRestored(s, p) && !EndsHalfRestored(s) {
-			half = append(half, p.Name)
-		}
-	}
-	note := downtimeNote(s) + ConflictNote(s)
-	if len(half) > 0 {
-		note += fmt.Sprintf(". Half restored in the Backup, and therefore left scaled to zero: %s. Restore a complete Backup with "+
-			"spec.options.controlPlane to scale each back up", strings.Join(half, ", "))
-	}
-	return note
-}
-
-func downtimeNote(s state.Observed) string {
-	r := s.Checkpoint
-	switch {
-	case r.DowntimeSeconds > 0 && r.Written == nil:
-		return fmt.Sprintf("; %s was scaled to zero and back up, with a downtime of up to %ds", r.Subject(), r.DowntimeSeconds)
-	case r.DowntimeSeconds > 0 && r.StoppedFor > 0:
-		return fmt.Sprintf("; the API servers of %s were back after %ds, including %.1fs for the snapshot and the write",
-			r.Subject(), r.DowntimeSeconds, r.StoppedFor.Seconds())
-	case r.DowntimeSeconds > 0:
-		return fmt.Sprintf("; the API servers of %s were back after %ds", r.Subject(), r.DowntimeSeconds)
-	case r.ScaleDownIntended && (EndsHalfRestored(s) || AnyControlPlane(observed.ControlPlane.Starting)(s)):
-		return fmt.Sprintf("; downtime of %s: %ds when the job ended, and no API server was ready yet",
-			r.Subject(), int64(s.Now.Sub(r.ScaleDownAt).Seconds()))
-	}
-	return ""
-}
-
-// ConflictNote names the field manager that has set the replicas of a control plane back.
-func ConflictNote(s state.Observed) string {
-	if s.Live.ScaledBy == "" {
-		return ""
-	}
-	return fmt.Sprintf("; field manager %q set spec.controlPlane.deployment.replicas back during the restore", s.Live.ScaledBy)
-}
-
-// JoinNames lists the first names for a message, or returns "none".
-func JoinNames(names []string) string {
-	if len(names) == 0 {
-		return "none"
-	}
-	return strings.Join(names[:min(len(names), 20)], ", ")
-}
-
-// ObserveControlPlanes reads the control planes that the restore scales down or up.
-func ObserveControlPlanes(ctx context.Context, rc *Context) error {
-	cp, f := rc.Checkpoint, &rc.State.Live
-	if cp == nil || state.Terminal(rc.State) {
-		return nil
-	}
-	f.FinalSafety, f.ScaledBy, f.HalfInBackup = cp.Safety != nil && cp.Safety.Final, cp.ScaledBy, cp.HalfRestored
-	names, err := rc.Method.ControlPlanes(ctx, rc)
-	if err != nil {
-		return err
-	}
-	controlPlanes, errs := make([]*kamaji.ControlPlane, len(names)), make([]error, len(names))
-	members.InParallel(len(names), func(i int) { controlPlanes[i], errs[i] = rc.scaler().Get(ctx, names[i]) })
-	for _, p := range controlPlanes {
-		if p != nil {
-			rc.ControlPlanes, f.ControlPlanes = append(rc.ControlPlanes, p), append(f.ControlPlanes, p.Observed)
-			f.ScaledBy = cmp.Or(f.ScaledBy, p.Observed.ScaledBy)
-		}
-	}
-	err = errors.Join(errs...)
-	if err == nil && len(names) == 1 && len(f.ControlPlanes) == 0 && cp.ControlPlane != "" && state.Reversible(rc.State) {
-		rc.State.Refusal = &observed.Problem{Reason: backupsv1alpha1.ReasonAborted,
-			Message: fmt.Sprintf("TenantControlPlane %s is gone", cp.ControlPlane)}
-	}
-	if rc.State.Refusal == nil && state.Reversible(rc.State) {
-		rc.State.Refusal = checkStoppable(f.ControlPlanes)
-	}
-	return err
-}
-
-// checkStoppable returns why a control plane that must be stopped for the restore cannot be, or nil.
-func checkStoppable(controlPlanes []observed.ControlPlane) *observed.Problem {
-	for _, p := range controlPlanes {
-		if p.Blocked != "" {
-			return &observed.Problem{Reason: backupsv1alpha1.ReasonSleepRefused, Message: p.Blocked + "; then create a new RestoreJob"}
-		}
-	}
-	return nil
-}
-
-// ControlPlaneNames returns the matching control planes on this etcd, as namespace/name.
-func (rc *Context) ControlPlaneNames(
-	ctx context.Context, finder *kamaji.Finder, is func(*kamajiv1alpha1.TenantControlPlane) bool,
-) ([]string, error) {
-	_, controlPlanes, err := finder.ControlPlanes(ctx, rc.Job.Namespace, rc.Application())
-	var names []string
-	for i := range controlPlanes {
-		if is(&controlPlanes[i]) {
-			names = append(names, controlPlanes[i].Namespace+"/"+controlPlanes[i].Name)
-		}
-	}
-	return names, err
-}
-
-// Replaced reports that the cluster was recreated from the Backup.
-func Replaced(cp *checkpoint.Checkpoint) bool {
-	return !cp.Live() && !cp.DryRun && cp.Outcome != nil && cp.Outcome.Succeeded
 }

@@ -1,5 +1,14 @@
-// Package steps has the steps that both methods of a restore share, and what all steps work with: the reconcile context and the
-// decisions. Each step has one file with its rules, conditions and actions. The order of the steps is in package restorejob.
+// Package steps has the steps that both methods of a restore share, and what all steps work with: the reconcile context
+// and the decisions. Each step has a file with its rules, conditions and actions. The order of the steps is in package
+// restorejob.
+//
+// STATES.md in package restorejob defines the terms of a restore, such as checkpoint, intent, fence and staged. These
+// terms come from the change log:
+//
+//   - A base is a Backup to which the change log can be applied.
+//   - A window is a period in which any moment can be restored from a base.
+//   - The head of a change log records how far the log has been written.
+//   - A lineage is an EtcdCluster and the clusters that were restored from it.
 package steps
 
 import (
@@ -22,18 +31,19 @@ type (
 // Detail is what a restore adds to a decision: the outcome that it records, if any, and the properties of its action.
 type Detail struct {
 	state.Outcome
-	// Refresh is set if the action patches the EtcdCluster or the HelmRelease, which are then read again just before.
+	// Refresh is set if the action patches the EtcdCluster or the HelmRelease. The reconciler then reads both again
+	// just before the action.
 	Refresh bool
 	Retry   RetryPolicy
 }
 
-// Recheck is the requeue interval as a fallback for watches.
+// Recheck is the requeue interval of a waiting job. It is only a fallback for the watches.
 const Recheck = 30 * time.Second
 
 // Decide builds the decisions that have no action.
 var Decide statemachine.Decider[*Context, Detail]
 
-// Do runs an action. It skips the status update, since the next reconcile follows immediately.
+// Do returns the decision to run an action. It skips the status update, since the next reconcile follows immediately.
 func Do(name string, run Action, reason, format string, args ...any) Decision {
 	action := statemachine.Action[*Context]{Name: name}
 	if run != nil {
@@ -42,7 +52,7 @@ func Do(name string, run Action, reason, format string, args ...any) Decision {
 	return Decide.Do(action, reason, format, args...).WithoutStatus()
 }
 
-// Persist is like Do, for an action that only saves an intent or a fact. Without run, it only changes the status.
+// Persist is like Do, for an action that only saves an intent or a fact. run is nil if only the status is to change.
 func Persist(name string, run Action, reason, format string, args ...any) Decision {
 	d := Do(name, run, reason, format, args...)
 	d.Verb = statemachine.Persist
@@ -55,20 +65,22 @@ func WithStatus(d Decision) Decision {
 	return d
 }
 
-// Always is the condition of a rule that applies whenever no earlier one does.
+// Always is the condition of a rule that applies whenever no earlier rule does.
 func Always(state.Observed) bool { return true }
 
-// replaces reports whether the restore uses the method Replace.
-func replaces(s state.Observed) bool { return !s.Checkpoint.Live() }
+// usesReplace reports whether the restore uses the method Replace. It needs the checkpoint.
+func usesReplace(s state.Observed) bool { return !s.Checkpoint.Live() }
 
 // RetryPolicy says how long the transient errors of an action are retried.
 type RetryPolicy int
 
 const (
-	_ RetryPolicy = iota // the default: until the deadline
-	// RetryLate is for actions that protect or recreate a deleted cluster. They may first run at or after the deadline, and a single
-	// error must not lose the data.
+	// The zero value retries until the deadline.
+	_ RetryPolicy = iota
+	// RetryLate retries for some time after the deadline. It is for actions that protect or recreate a deleted cluster.
+	// They may first run at or after the deadline, and a single error must not lose the data.
 	RetryLate
-	// RetryForever is for saving the outcome, a rollback or a new deadline. Their error would prevent saving a failure too.
+	// RetryForever is for saving the outcome, a rollback or a new deadline. Giving up would not help: whatever prevents
+	// that write would also prevent saving the failure.
 	RetryForever
 )

@@ -14,63 +14,94 @@ import (
 
 // HistoryRules add a successful restore to the EtcdCluster's history.
 var HistoryRules = []Rule{
-	{Name: "RecordHistory", When: NeedsHistory, Then: func(state.Observed) Decision {
-		return Do("RecordHistory", recordHistory, backupsv1alpha1.ReasonResuming,
-			"adding the restore to the EtcdCluster's history").With(Detail{Refresh: true})
-	}},
+	{
+		Name: "RecordHistory",
+		When: NeedsHistory,
+		Then: func(state.Observed) Decision {
+			return Do("RecordHistory", recordHistory, backupsv1alpha1.ReasonResuming,
+				"adding the restore to the EtcdCluster's history").With(Detail{Refresh: true})
+		},
+	},
 }
 
 // KeepCheckpointRules keep a checkpoint that has the only copy of the cluster's spec.
 var KeepCheckpointRules = []Rule{
-	{Name: "KeepCheckpoint",
+	{
+		Name: "KeepCheckpoint",
 		When: func(s state.Observed) bool { return !s.Checkpoint.Outcome.KeepCheckpoint && specOnlyInCheckpoint(s) },
 		Then: func(state.Observed) Decision {
 			return Persist("KeepCheckpoint", keepCheckpoint, backupsv1alpha1.ReasonManualActionRequired,
 				"there is no cluster: the captured spec is kept for a new RestoreJob")
-		}},
+		},
+	},
 }
 
 // ResultRules write the outcome to the status.
 var ResultRules = []Rule{
-	{Name: "ControlPlaneNotReady",
+	{
+		Name: "ControlPlaneNotReady",
 		When: func(s state.Observed) bool { return s.Checkpoint.Outcome.Succeeded && len(unreadyControlPlanes(s)) > 0 },
-		Then: decideControlPlaneNotReady},
-	{Name: "Succeeded",
+		Then: decideControlPlaneNotReady,
+	},
+	{
+		Name: "Succeeded",
 		When: func(s state.Observed) bool { return s.Checkpoint.Outcome.Succeeded },
+		Then: decideSucceeded,
+	},
+	{
+		Name: "Failed",
+		When: Always,
 		Then: func(s state.Observed) Decision {
-			message := s.Checkpoint.Outcome.Message + aftermathNote(s)
-			if target := s.Checkpoint.Target; target != "" {
-				message += ". Recovery target: " + target
-			}
-			message += s.Checkpoint.WarningsNote()
-			if note := s.Checkpoint.FromMirror; note != "" {
-				message += ". Warning: " + note
-			}
-			return Decide.Succeed(s.Checkpoint.Outcome.Reason, "%s", message)
-		}},
-	{Name: "Failed", When: Always, Then: func(s state.Observed) Decision {
-		return Decide.Fail(s.Checkpoint.Outcome.Reason, "%s%s", s.Checkpoint.Outcome.Message, aftermathNote(s))
-	}},
+			return Decide.Fail(s.Checkpoint.Outcome.Reason, "%s%s", s.Checkpoint.Outcome.Message, aftermathNote(s))
+		},
+	},
+}
+
+func decideSucceeded(s state.Observed) Decision {
+	message := s.Checkpoint.Outcome.Message + aftermathNote(s)
+	if target := s.Checkpoint.Target; target != "" {
+		message += ". Recovery target: " + target
+	}
+	message += s.Checkpoint.WarningsNote()
+	if note := s.Checkpoint.FromMirror; note != "" {
+		message += ". Warning: " + note
+	}
+	return Decide.Succeed(s.Checkpoint.Outcome.Reason, "%s", message)
 }
 
 // RecordOutcome saves how the restore ends. The rules of the phase "outcome recorded" then carry it out.
-func RecordOutcome(o state.Outcome) Decision {
-	save := func(ctx context.Context, rc *Context) error { return rc.SaveOutcome(ctx, o) }
-	return Persist("RecordOutcome", save, o.Reason, "%s", o.Message).With(Detail{Outcome: o, Retry: RetryForever})
+func RecordOutcome(outcome state.Outcome) Decision {
+	save := func(ctx context.Context, rc *Context) error { return rc.SaveOutcome(ctx, outcome) }
+	d := Persist("RecordOutcome", save, outcome.Reason, "%s", outcome.Message)
+	return d.With(Detail{Outcome: outcome, Retry: RetryForever})
 }
 
-// SaveOutcome also stops the job's background work.
-func (rc *Context) SaveOutcome(ctx context.Context, o state.Outcome) error {
+// SaveOutcome stops the job's background work, and saves the outcome in the checkpoint.
+func (rc *Context) SaveOutcome(ctx context.Context, outcome state.Outcome) error {
 	rc.Background.Stop(rc.Job.UID)
-	o.At = metav1.NewTime(rc.Now())
-	rc.Checkpoint.Outcome = &o
+	outcome.At = metav1.NewTime(rc.Now())
+	rc.Checkpoint.Outcome = &outcome
 	return rc.SaveCheckpoint(ctx)
+}
+
+// restoredData reports whether the restore has succeeded and was not a dry run.
+func restoredData(s state.Observed) bool {
+	if !state.Decided(s) {
+		return false
+	}
+	return s.Checkpoint.Outcome.Succeeded && !s.Checkpoint.DryRun
 }
 
 // NeedsHistory reports whether a restore has succeeded and is not in its cluster's history yet.
 func NeedsHistory(s state.Observed) bool {
-	return state.Decided(s) && s.Checkpoint.Outcome.Succeeded && !s.Checkpoint.DryRun &&
-		(s.Ours() || (s.Checkpoint.Live() && s.Cluster != nil)) && !s.Cluster.Deleting && !s.Cluster.RestoreListed
+	if !restoredData(s) {
+		return false
+	}
+	if s.Cluster == nil || s.Cluster.Deleting {
+		return false
+	}
+	hasRestoredData := s.Ours() || s.Checkpoint.Live()
+	return hasRestoredData && !s.Cluster.RestoreListed
 }
 
 func recordHistory(ctx context.Context, rc *Context) error {
@@ -83,20 +114,14 @@ func recordHistory(ctx context.Context, rc *Context) error {
 
 // specOnlyInCheckpoint reports whether the captured cluster is gone although its application is not being deleted.
 func specOnlyInCheckpoint(s state.Observed) bool {
-	return s.Checkpoint.FromLive && !s.Checkpoint.DryRun && !s.Bootstrapped() && !s.Namespace.Terminating && !s.ReleaseDeleted()
+	if s.Checkpoint.DryRun || applicationDeleted(s) {
+		return false
+	}
+	return s.Checkpoint.FromLive && !s.Bootstrapped()
 }
 
-// aftermathNote ends the final message with what the restore has not put back.
-func aftermathNote(s state.Observed) string {
-	note := ""
-	if s.Checkpoint.Outcome.Resume && s.Release != nil && s.Release.Suspended && !MayResume(s) {
-		note = SuspendedNote(s) + ": create a new RestoreJob"
-	}
-	if s.Checkpoint.UninstallNote != "" {
-		note += ". " + s.Checkpoint.UninstallNote
-	}
-	return controlPlanesNote(s) + note + fenceNote(s)
-}
+// applicationDeleted reports whether the namespace or the HelmRelease is being deleted, or the HelmRelease is gone.
+func applicationDeleted(s state.Observed) bool { return s.Namespace.Terminating || s.ReleaseDeleted() }
 
 func keepCheckpoint(ctx context.Context, rc *Context) error {
 	rc.Checkpoint.Outcome.KeepCheckpoint = true
@@ -105,9 +130,10 @@ func keepCheckpoint(ctx context.Context, rc *Context) error {
 
 // DecideExtendDeadline gives a controller that took over after the deadline time to finish.
 func DecideExtendDeadline(s state.Observed) Decision {
-	return Persist("ExtendDeadline", extendDeadline, backupsv1alpha1.ReasonProgressing,
+	d := Persist("ExtendDeadline", extendDeadline, backupsv1alpha1.ReasonProgressing,
 		"the deadline passed while no controller was running: it is extended until %s",
-		s.GraceUntil().UTC().Format(time.RFC3339)).With(Detail{Retry: RetryForever})
+		s.GraceUntil().UTC().Format(time.RFC3339))
+	return d.With(Detail{Retry: RetryForever})
 }
 
 func extendDeadline(ctx context.Context, rc *Context) error {
@@ -115,27 +141,57 @@ func extendDeadline(ctx context.Context, rc *Context) error {
 	return rc.SaveCheckpoint(ctx)
 }
 
-// MayResume reports whether the release can be resumed. Without a bootstrapped cluster it would create an empty one, unless it is being
-// deleted.
+// MayResume reports whether the HelmRelease can be resumed. Without a bootstrapped cluster, Flux would create an empty
+// cluster, unless the release or its namespace is being deleted.
 func MayResume(s state.Observed) bool {
-	return s.Release.Deleting || s.Namespace.Terminating || (s.Checkpoint.Outcome.Resume && s.Bootstrapped())
+	beingDeleted := s.Release.Deleting || s.Namespace.Terminating
+	return beingDeleted || resumesOntoCluster(s)
 }
 
-// FenceUnneeded reports whether a bootstrapped cluster exists and its release resumes, or the application is being deleted. A restore that
-// deleted nothing removes only its own fence.
+// resumesOntoCluster reports whether the outcome resumes the HelmRelease, and a bootstrapped cluster exists for it.
+func resumesOntoCluster(s state.Observed) bool {
+	return s.Checkpoint.Outcome.Resume && s.Bootstrapped()
+}
+
+// FenceUnneeded reports whether this restore may remove the fence. That is the case if the release resumes onto a
+// bootstrapped cluster, or if the application is being deleted.
 func FenceUnneeded(s state.Observed) bool {
+	// A restore that deleted nothing removes only its own fence.
 	if !s.Checkpoint.DeleteIntended && !s.Lock.FenceMine {
 		return false
 	}
-	return s.Namespace.Terminating || s.ReleaseDeleted() || (s.Checkpoint.Outcome.Resume && s.Bootstrapped())
+	return applicationDeleted(s) || resumesOntoCluster(s)
 }
 
-// SuspendedNote uses the past tense, so that it stays true if a user resumes the release.
+// aftermathNote ends the final message with the effects on control planes, and with what the restore has not put back.
+func aftermathNote(s state.Observed) string {
+	note := controlPlanesNote(s)
+	if staysSuspendedDespiteOutcome(s) {
+		note += SuspendedNote(s) + ": create a new RestoreJob"
+	}
+	if s.Checkpoint.UninstallNote != "" {
+		note += ". " + s.Checkpoint.UninstallNote
+	}
+	return note + fenceNote(s)
+}
+
+// staysSuspendedDespiteOutcome reports whether the outcome was to resume the HelmRelease, but there is no bootstrapped
+// cluster to resume it onto.
+func staysSuspendedDespiteOutcome(s state.Observed) bool {
+	if s.Release == nil || !s.Release.Suspended {
+		return false
+	}
+	return s.Checkpoint.Outcome.Resume && !MayResume(s)
+}
+
+// SuspendedNote says that the HelmRelease was left suspended. It uses the past tense, so that it stays true if a user
+// resumes the release.
 func SuspendedNote(s state.Observed) string {
 	if s.Release == nil {
 		return ""
 	}
-	return fmt.Sprintf("; HelmRelease %q was left suspended, because it would have created an empty cluster", s.Release.Name)
+	return fmt.Sprintf("; HelmRelease %q was left suspended, because it would have created an empty cluster",
+		s.Release.Name)
 }
 
 // fenceNote says how to remove a fence that stays.
@@ -143,6 +199,6 @@ func fenceNote(s state.Observed) string {
 	if !s.Lock.Fence || FenceUnneeded(s) {
 		return ""
 	}
-	return fmt.Sprintf(". Until a restore succeeds, only a RestoreJob can create the EtcdCluster; to allow an empty one: "+
-		"kubectl -n %s delete lease %s", s.Lock.Namespace, s.Lock.Name)
+	return fmt.Sprintf(". Until a restore succeeds, only a RestoreJob can create the EtcdCluster; "+
+		"to allow an empty one: kubectl -n %s delete lease %s", s.Lock.Namespace, s.Lock.Name)
 }

@@ -3,7 +3,6 @@ package steps
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
@@ -16,9 +15,11 @@ import (
 )
 
 const (
-	// The writer moves the head at each flush, and every idleHeadInterval if it has nothing to store. The upload may take flushMargin.
+	// idleHeadInterval is how often the writer moves the head if it has nothing to store. Otherwise it moves the head
+	// at each flush.
 	idleHeadInterval = time.Minute
-	flushMargin      = 30 * time.Second
+	// flushMargin is the time that the upload of a flush may take.
+	flushMargin = 30 * time.Second
 	// searchMargin is how long an undelete waits beyond the flush interval.
 	searchMargin = 2 * time.Second
 	// maxFlushWait bounds the wait for a log with a long flush interval.
@@ -31,16 +32,19 @@ func needsFlush(s state.Observed) bool {
 }
 
 func decideRequestFlush(state.Observed) Decision {
-	return Do("RequestFlush", requestFlush, backupsv1alpha1.ReasonWaitingForChangeLog, "asking the change log's writer to flush")
+	return Do("RequestFlush", requestFlush, backupsv1alpha1.ReasonWaitingForChangeLog,
+		"asking the change log's writer to flush")
 }
 
 func decideLookUp(state.Observed) Decision {
-	return Do("LookUp", lookUp, backupsv1alpha1.ReasonReadingChangeLog, "looking up the object in the running etcd")
+	return Do("LookUp", lookUpDeletedObject, backupsv1alpha1.ReasonReadingChangeLog,
+		"looking up the object in the running etcd")
 }
 
-// decideAwaitFlush needs its timer only if the writer does not answer, because the head is watched.
+// decideAwaitFlush waits for the flush. The head is watched, so the timer matters only if the writer does not answer.
 func decideAwaitFlush(s state.Observed) Decision {
-	return Decide.Wait(min(Recheck, s.Recovery.FlushBy.Sub(s.Now)), backupsv1alpha1.ReasonWaitingForChangeLog,
+	timeLeft := s.Recovery.FlushBy.Sub(s.Now)
+	return Decide.Wait(min(Recheck, timeLeft), backupsv1alpha1.ReasonWaitingForChangeLog,
 		"the change log does not reach the recovery target yet: waiting for its next flush, until %s",
 		s.Recovery.FlushBy.UTC().Format(time.RFC3339))
 }
@@ -56,31 +60,40 @@ func observeFlush(rc *Context) error {
 	if err != nil {
 		return err
 	}
+
 	interval := rc.ChangeLog.Assignment.FlushInterval.Duration
 	limit := min(maxFlushWait, rc.State.Timeout()/2)
-	if cp.SearchesDeletion() { // A deletion is stored by the next flush, so an idle head is not awaited.
+	if cp.SearchesDeletion() {
+		// The next flush stores a deletion, so an undelete need not wait until the head of an idle log moves.
 		limit = min(limit, interval+searchMargin)
 	}
+
+	began := beganBy(cp)
 	recovery := &rc.State.Recovery
-	recovery.FlushBy = flushDeadline(target, *head, interval, beganBy(cp), limit)
-	recovery.FlushRequested = rc.ChangeLog.FlushRequest.Equal(neededThrough(target, beganBy(cp)))
+	recovery.FlushBy = flushDeadline(target, *head, interval, began, limit)
+	recovery.FlushRequested = rc.ChangeLog.FlushRequest.Equal(neededThrough(target, began))
 	recovery.LookUpFirst = cp.SearchesDeletion() && !cp.AwaitsFlush
 	return nil
 }
 
-// runningHead returns the head of the log that records the restored cluster, or nil if no flush is to be expected.
+// runningHead returns the head of the open change log. It returns nil if no flush of that log can bring the restore
+// closer to its target.
 func (rc *Context) runningHead() *changelog.Head {
 	open := rc.ChangeLog.Logs.Open
-	if open == nil || rc.ChangeLog.Assignment == nil || !rc.serving() {
+	hasWriter := open != nil && rc.ChangeLog.Assignment != nil
+	if !hasWriter || !rc.hasQuorum() {
 		return nil
 	}
-	if open.ClusterUID != rc.State.Cluster.UID || rc.Checkpoint.Origin.OtherCluster {
+
+	recordsRunningCluster := open.ClusterUID == rc.State.Cluster.UID
+	if !recordsRunningCluster || rc.Checkpoint.Origin.OtherCluster {
 		return nil
 	}
 	return &open.Head
 }
 
-// neededThrough returns the time that the log has to reach. A target without a time needs all that was written before the restore began.
+// neededThrough returns the time that the log has to reach. A target without a time needs all that was written before
+// the restore began.
 func neededThrough(target changelog.Target, began time.Time) time.Time {
 	if target.Time.IsZero() {
 		return began
@@ -88,23 +101,35 @@ func neededThrough(target changelog.Target, began time.Time) time.Time {
 	return target.Time
 }
 
-// flushDeadline returns until when a restore waits for a running log to reach its target, or the zero time if it need not or cannot.
-// It allows for a writer that ignores the request and flushes at its interval. A stalled writer is not awaited.
-func flushDeadline(target changelog.Target, head changelog.Head, interval time.Duration, began time.Time, limit time.Duration) time.Time {
+// flushDeadline returns until when a restore waits for a running log to reach its target. It returns the zero time if
+// the log has reached the target already, or cannot reach it within the limit.
+func flushDeadline(
+	target changelog.Target, head changelog.Head, interval time.Duration, began time.Time, limit time.Duration,
+) time.Time {
 	needed := neededThrough(target, began)
 	hasRevision := target.Revision > 0 && target.Revision <= head.Revision
-	if hasRevision || !head.Through.Before(needed) {
+	hasTime := !head.Through.Before(needed)
+	if hasRevision || hasTime {
 		return time.Time{}
 	}
-	period := max(interval, idleHeadInterval) + flushMargin
-	latest := began.Add(min(period, limit))
-	if needed.After(latest) {
+
+	// The wait allows for a writer that ignores the request, and only flushes at its interval.
+	flushPeriod := max(interval, idleHeadInterval) + flushMargin
+	waitEnd := began.Add(min(flushPeriod, limit))
+	if needed.After(waitEnd) {
 		return time.Time{}
 	}
-	return slices.MinFunc([]time.Time{latest, head.Through.Add(period)}, time.Time.Compare)
+
+	// A writer that has not moved the head for a whole period has stalled, and the restore does not wait for it.
+	stalledAt := head.Through.Add(flushPeriod)
+	if stalledAt.Before(waitEnd) {
+		return stalledAt
+	}
+	return waitEnd
 }
 
-// requestFlush runs once for each job, because only the holder of the etcd's lock writes the request.
+// requestFlush asks the writer to flush up to the time that the restore needs. It runs once for each job: only the
+// holder of the etcd's lock writes the request, so no other job replaces it.
 func requestFlush(ctx context.Context, rc *Context) error {
 	target, err := targetOf(rc.Checkpoint.Options)
 	if err != nil {
@@ -113,29 +138,37 @@ func requestFlush(ctx context.Context, rc *Context) error {
 	return logstate.RequestFlush(ctx, rc.Client, rc.ChangeLog, neededThrough(target, beganBy(rc.Checkpoint)))
 }
 
-// lookUp refuses an undelete for what the running etcd shows, so that the user does not wait for the change log first.
-func lookUp(ctx context.Context, rc *Context) error {
+// lookUpDeletedObject looks up the object of an undelete in the running etcd. If that is enough to refuse the undelete,
+// for example because the object exists, the user does not have to wait for the change log first.
+func lookUpDeletedObject(ctx context.Context, rc *Context) error {
 	request := keysync.Request{
 		Members:   rc.Members(),
 		Cluster:   rc.Cluster.DeepCopy(),
 		Prefix:    rc.Checkpoint.Prefix,
 		Selection: rc.Checkpoint.Selection,
 	}
-	return rc.RunUntilDeadline(ctx, stepResolve, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
-		_, err := rc.KeySync.LookUp(ctx, request)
-		return func(cp *checkpoint.Checkpoint) { cp.AwaitsFlush = true }, err
+	return rc.RunUntilDeadline(ctx, stepResolve, func(ctx context.Context) (checkpointUpdate, error) {
+		if _, err := rc.KeySync.LookUp(ctx, request); err != nil {
+			return nil, err
+		}
+		return func(cp *checkpoint.Checkpoint) { cp.AwaitsFlush = true }, nil
 	})
 }
 
-// warnIfUnflushed makes the search for a deletion warn if the running log lacks the last changes.
+// warnIfUnflushed wraps the search for a deletion. If the running log lacks the last changes before the restore, it
+// adds that fact to the search's refusal or to its warnings.
 func (rc *Context) warnIfUnflushed(search backgroundWork) backgroundWork {
 	head := rc.runningHead()
-	if head == nil || !head.Through.Before(beganBy(rc.Checkpoint)) {
+	lacksLastChanges := head != nil && head.Through.Before(beganBy(rc.Checkpoint))
+	if !lacksLastChanges {
 		return search
 	}
-	unflushed := fmt.Sprintf("the change log ends at %s, because its writer did not flush in time", checkpoint.FormatTime(head.Through))
+
+	unflushed := fmt.Sprintf("the change log ends at %s, because its writer did not flush in time",
+		checkpoint.FormatTime(head.Through))
 	warning := unflushed + ". If the object returned and was deleted again since, this is its earlier state"
-	return func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
+
+	return func(ctx context.Context) (checkpointUpdate, error) {
 		apply, err := search(ctx)
 		if fault.ClassOf(err) == fault.Terminal {
 			return nil, fault.Terminalf(fault.ReasonOf(err, ""), "%w. Note that %s", err, unflushed)

@@ -24,39 +24,47 @@ import (
 
 // ObserveJob returns the state of the RestoreJob itself.
 func ObserveJob(job *backupsv1alpha1.RestoreJob) state.Job {
-	f := state.Job{
+	conditions := job.Status.Conditions
+	facts := state.Job{
 		Deleting:           !job.DeletionTimestamp.IsZero(),
 		Finalizer:          controllerutil.ContainsFinalizer(job, backupsv1alpha1.RestoreFinalizer),
 		CozystackFinalizer: hasCozystackFinalizer(job),
 		Phase:              job.Status.Phase,
 		CreatedAt:          job.CreationTimestamp.Time,
-		Deleted:            meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionDeleted) != nil,
-		Reported:           meta.IsStatusConditionTrue(job.Status.Conditions, backupsv1alpha1.ConditionReported),
-		Serving:            meta.IsStatusConditionTrue(job.Status.Conditions, backupsv1alpha1.ConditionServing),
-		RollbackShown:      meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionRolledBack) != nil,
-	}
-	f.Reconciling = meta.IsStatusConditionTrue(job.Status.Conditions, backupsv1alpha1.ConditionReconciling)
-	switch ready := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionReady); {
-	case ready == nil:
-	case f.Reconciling:
-		f.LastMessage = ready.Message
-	default:
-		f.EndReason, f.Succeeded, f.EndMessage = ready.Reason, ready.Status == metav1.ConditionTrue, ready.Message
-	}
-	if uid := job.Annotations[backupsv1alpha1.AnnotationRunAs]; uid != string(job.UID) {
-		f.CopyOf = uid
-	} else {
-		f.Ran = uid != "" && !f.Finalizer
+		Deleted:            meta.FindStatusCondition(conditions, backupsv1alpha1.ConditionDeleted) != nil,
+		RollbackShown:      meta.FindStatusCondition(conditions, backupsv1alpha1.ConditionRolledBack) != nil,
+		Reported:           meta.IsStatusConditionTrue(conditions, backupsv1alpha1.ConditionReported),
+		Serving:            meta.IsStatusConditionTrue(conditions, backupsv1alpha1.ConditionServing),
+		Reconciling:        meta.IsStatusConditionTrue(conditions, backupsv1alpha1.ConditionReconciling),
 	}
 	if job.Status.StartedAt != nil {
-		f.StartedAt = job.Status.StartedAt.Time
+		facts.StartedAt = job.Status.StartedAt.Time
 	}
-	return f
+
+	if ready := meta.FindStatusCondition(conditions, backupsv1alpha1.ConditionReady); ready != nil {
+		if facts.Reconciling {
+			facts.LastMessage = ready.Message
+		} else {
+			facts.Succeeded = ready.Status == metav1.ConditionTrue
+			facts.EndReason = ready.Reason
+			facts.EndMessage = ready.Message
+		}
+	}
+
+	// A job is annotated with its own UID when it begins. A copy of the job keeps the annotation, but gets another UID.
+	if runAs := job.Annotations[backupsv1alpha1.AnnotationRunAs]; runAs != "" {
+		if runAs == string(job.UID) {
+			facts.Ran = !facts.Finalizer
+		} else {
+			facts.CopyOf = runAs
+		}
+	}
+	return facts
 }
 
-func hasCozystackFinalizer(o client.Object) bool {
-	return controllerutil.ContainsFinalizer(o, backupsv1alpha1.CozystackCleanupFinalizer) ||
-		controllerutil.ContainsFinalizer(o, backupsv1alpha1.CozystackVeleroCleanupFinalizer)
+func hasCozystackFinalizer(job client.Object) bool {
+	return controllerutil.ContainsFinalizer(job, backupsv1alpha1.CozystackCleanupFinalizer) ||
+		controllerutil.ContainsFinalizer(job, backupsv1alpha1.CozystackVeleroCleanupFinalizer)
 }
 
 // Finished reports whether a job needs no more reconciles.
@@ -65,85 +73,119 @@ func Finished(job *backupsv1alpha1.RestoreJob) bool {
 	return state.Terminal(s) && !s.HasFinalizer()
 }
 
-// ObserveCluster reads the application's EtcdCluster, if there is one.
+// ObserveCluster reads the application's EtcdCluster, if it exists.
 func ObserveCluster(ctx context.Context, rc *Context) error {
-	u, err := lineage.RunningCluster(ctx, rc.Reader, rc.Job.Namespace, rc.Application())
-	if u == nil {
+	cluster, err := lineage.RunningCluster(ctx, rc.Reader, rc.Job.Namespace, rc.Application())
+	if err != nil {
 		return err
 	}
-	rc.Cluster = u
-	rc.State.Cluster = clusterState(u, rc.Job.UID)
+	if cluster == nil {
+		return nil
+	}
+	rc.Cluster = cluster
+	rc.State.Cluster = clusterState(cluster, rc.Job.UID)
+
 	if rc.Checkpoint == nil {
 		rc.observeHistory()
-	} else {
-		rc.observeFailedCluster()
-		rc.State.Cluster.RestoreListed = clusterspec.InHistory(u, rc.Checkpoint)
-		rc.State.Cluster.Captured = clusterspec.MatchesCapture(u, rc.Checkpoint.Cluster)
-		rc.State.Cluster.FieldsOwned = clusterspec.HasDesiredManagedFields(u, rc.Checkpoint)
-		rc.State.Cluster.DeadlineRaised = clusterspec.DeadlineRaised(u, rc.Checkpoint)
+		return nil
 	}
+	rc.observeFailedCluster()
+	rc.State.Cluster.RestoreListed = clusterspec.InHistory(cluster, rc.Checkpoint)
+	rc.State.Cluster.Captured = clusterspec.MatchesCapture(cluster, rc.Checkpoint.Cluster)
+	rc.State.Cluster.FieldsOwned = clusterspec.HasDesiredManagedFields(cluster, rc.Checkpoint)
+	rc.State.Cluster.DeadlineRaised = clusterspec.DeadlineRaised(cluster, rc.Checkpoint)
 	return nil
 }
 
-func clusterState(u *unstructured.Unstructured, job types.UID) *observed.Cluster {
-	f := &observed.Cluster{
-		UID: string(u.GetUID()), Deleting: u.GetDeletionTimestamp() != nil, Finalizers: u.GetFinalizers(),
-		CreatedAt:    u.GetCreationTimestamp().Time,
-		CreatedByJob: u.GetAnnotations()[backupsv1alpha1.AnnotationRestoredBy] == string(job),
+// clusterState returns the facts about an EtcdCluster that do not depend on the checkpoint.
+func clusterState(cluster *unstructured.Unstructured, job types.UID) *observed.Cluster {
+	facts := &observed.Cluster{
+		UID:          string(cluster.GetUID()),
+		Deleting:     cluster.GetDeletionTimestamp() != nil,
+		Finalizers:   cluster.GetFinalizers(),
+		CreatedAt:    cluster.GetCreationTimestamp().Time,
+		CreatedByJob: cluster.GetAnnotations()[backupsv1alpha1.AnnotationRestoredBy] == string(job),
+		ClusterID:    members.ClusterID(cluster),
 	}
-	f.ClusterID = members.ClusterID(u)
-	f.SourceKey, _, _ = unstructured.NestedString(u.Object, "spec", "bootstrap", "restore", "source", "s3", "key")
-	f.Replicas, _ = clusterspec.NestedInt(u.Object, "spec", "replicas")
-	f.ReadyMembers, _ = clusterspec.NestedInt(u.Object, "status", "readyMembers")
-	if f.QuotaBytes, _ = clusterspec.NestedInt(u.Object, "spec", "options", "quotaBackendBytes"); f.QuotaBytes <= 0 {
-		f.QuotaBytes = specdiff.DefaultQuota
+
+	object := cluster.Object
+	facts.SourceKey, _, _ = unstructured.NestedString(object, "spec", "bootstrap", "restore", "source", "s3", "key")
+	facts.Replicas, _ = clusterspec.NestedInt(object, "spec", "replicas")
+	facts.ReadyMembers, _ = clusterspec.NestedInt(object, "status", "readyMembers")
+	facts.QuotaBytes, _ = clusterspec.NestedInt(object, "spec", "options", "quotaBackendBytes")
+	if facts.QuotaBytes <= 0 {
+		facts.QuotaBytes = specdiff.DefaultQuota
 	}
-	readConditions(f, u)
-	return f
+
+	readClusterConditions(facts, cluster)
+	return facts
 }
 
-func readConditions(f *observed.Cluster, u *unstructured.Unstructured) {
-	conditions, _, _ := unstructured.NestedSlice(u.Object, "status", "conditions")
-	for _, c := range conditions {
-		condition, ok := c.(map[string]any)
+// readClusterConditions sets the facts that the operator reports in the conditions of an EtcdCluster.
+func readClusterConditions(facts *observed.Cluster, cluster *unstructured.Unstructured) {
+	conditions, _, _ := unstructured.NestedSlice(cluster.Object, "status", "conditions")
+	for _, item := range conditions {
+		condition, ok := item.(map[string]any)
 		if !ok {
 			continue
 		}
-		observed, _ := clusterspec.NestedInt(condition, "observedGeneration")
-		kind, value, reason := condition["type"], condition["status"], condition["reason"]
-		if kind == etcdv1alpha2.ConditionProgressing && value == "False" && reason == etcdv1alpha2.ReasonReconciled &&
-			observed == u.GetGeneration() {
-			f.Reconciled = true
+		if showsReconciled(condition, cluster.GetGeneration()) {
+			facts.Reconciled = true
 		}
+
 		message, _ := condition["message"].(string)
-		switch reason {
+		switch condition["reason"] {
 		case etcdv1alpha2.ReasonBootstrapFailed:
-			f.BootstrapFailed = cmp.Or(message, etcdv1alpha2.ReasonBootstrapFailed)
+			facts.BootstrapFailed = cmp.Or(message, etcdv1alpha2.ReasonBootstrapFailed)
 		case etcdv1alpha2.ReasonClusterUnreachable:
-			f.Unreachable = status.Brief(message)
+			facts.Unreachable = status.Brief(message)
 		}
 	}
 }
 
-// observeHistory checks whether a job of the same name has already restored the same Backup into the cluster. A dry run may be repeated.
+// showsReconciled reports whether a condition says that the operator has finished its work on this generation.
+func showsReconciled(condition map[string]any, generation int64) bool {
+	if condition["type"] != etcdv1alpha2.ConditionProgressing {
+		return false
+	}
+	finished := condition["status"] == "False" && condition["reason"] == etcdv1alpha2.ReasonReconciled
+	observedGeneration, _ := clusterspec.NestedInt(condition, "observedGeneration")
+	return finished && observedGeneration == generation
+}
+
+// observeHistory checks whether a job of the same name has already restored the same Backup into the cluster. A dry run
+// may be repeated.
 func (rc *Context) observeHistory() {
-	if rc.Request == nil || rc.Request.Options.DryRun || rc.Cluster.GetDeletionTimestamp() != nil {
+	if rc.Request == nil || rc.Request.Options.DryRun {
 		return
 	}
-	asked := clusterspec.HistoryEntry{Job: rc.Job.Name, BackupUID: rc.Request.Backup.UID, ControlPlaneUID: rc.Request.Options.ControlPlaneUID}
-	for _, m := range clusterspec.History(rc.Cluster) {
-		if m.Same(asked) {
-			rc.State.Request.RestoredAt = m.At.Time
+	if rc.Cluster.GetDeletionTimestamp() != nil {
+		return
+	}
+
+	requested := clusterspec.HistoryEntry{
+		Job:             rc.Job.Name,
+		BackupUID:       rc.Request.Backup.UID,
+		ControlPlaneUID: rc.Request.Options.ControlPlaneUID,
+	}
+	for _, entry := range clusterspec.History(rc.Cluster) {
+		if entry.Same(requested) {
+			rc.State.Request.RestoredAt = entry.At.Time
 		}
 	}
 }
 
-// observeFailedCluster distinguishes the cluster of a rollback from the failed one. Both have this restore's annotation.
+// observeFailedCluster distinguishes the cluster that a rollback creates from the cluster that failed. Both have this
+// restore's annotation, but the failed cluster must be deleted, so it no longer counts as created by the job.
 func (rc *Context) observeFailedCluster() {
-	f, cp := rc.State.Cluster, rc.Checkpoint
-	if cp.Rollback == nil || !f.CreatedByJob {
+	cluster := rc.State.Cluster
+	rollback := rc.Checkpoint.Rollback
+	if rollback == nil || !cluster.CreatedByJob {
 		return
 	}
-	f.CreatedByJob = f.UID != string(cp.Rollback.FailedUID) && f.SourceKey == cp.BootstrapSource().Key
-	f.Failed = !f.CreatedByJob
+
+	hasFailedUID := cluster.UID == string(rollback.FailedUID)
+	startsFromSafetySnapshot := cluster.SourceKey == rc.Checkpoint.BootstrapSource().Key
+	cluster.Failed = hasFailedUID || !startsFromSafetySnapshot
+	cluster.CreatedByJob = !cluster.Failed
 }

@@ -3,7 +3,6 @@ package steps
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -18,32 +17,41 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
-// BeforePredecessorsDeletion returns a sentence that names the last state with the keys below the option fromPrefix, or "" if it finds
-// none. The sentence only completes a refusal, so errors are logged.
+// BeforePredecessorsDeletion returns a sentence that tells the user which state to restore, if the snapshot lacks the
+// predecessor. The predecessor is the deleted control plane whose key prefix is in the option fromPrefix.
+//
+// It returns "" if it finds no state with those keys. The sentence only completes a refusal, so errors are logged.
 func (r Reviewer) BeforePredecessorsDeletion(ctx context.Context) string {
-	advice, err := r.findPredecessor(ctx)
+	advice, err := r.predecessorAdvice(ctx)
 	if err != nil {
 		log.FromContext(ctx).Error(err, "cannot find the state before the deletion of a control plane")
 	}
 	return advice
 }
 
-func (r Reviewer) findPredecessor(ctx context.Context) (string, error) {
+// predecessorAdvice looks for the last state that has the predecessor. If it has found a Backup but cannot read its
+// change log, it returns the advice to restore that Backup together with the error.
+func (r Reviewer) predecessorAdvice(ctx context.Context) (string, error) {
 	cp := r.Checkpoint
 	logs, _, err := logstate.Get(ctx, r.Reader, r.Checkpoints.Namespace, cp.Job.Namespace, cp.Application)
 	if err != nil {
 		return "", err
 	}
 	search := resolver{Tools: r.Tools, cp: cp, logs: logs, cluster: r.cluster}
+
+	// If the deletion lies between the job's Backup and its recovery target, an earlier target is enough.
 	if point := cp.Source.Log; point != nil {
-		at, err := search.beforeDeletion(ctx, cp.Source, changelog.Target{Revision: point.Revision})
+		before, err := search.timeBeforePredecessorDeletion(ctx, cp.Source, changelog.Target{Revision: point.Revision})
 		if err != nil {
 			return "", err
 		}
-		if !at.IsZero() {
-			return "It was deleted after " + checkpoint.FormatTime(at) + ": set spec.options.recoveryTime to that", nil
+		if !before.IsZero() {
+			return "It was deleted after " + checkpoint.FormatTime(before) +
+				": set spec.options.recoveryTime to that", nil
 		}
 	}
+
+	// Otherwise the user needs the last Backup that has the predecessor.
 	last, err := search.lastBackupOfPredecessor(ctx)
 	if err != nil {
 		return "", err
@@ -51,30 +59,39 @@ func (r Reviewer) findPredecessor(ctx context.Context) (string, error) {
 	if last == nil {
 		return "", nil
 	}
-	snapshotOnly := fmt.Sprintf("Backup %q of %s is the last that has it", last.Name, checkpoint.FormatTime(last.Spec.TakenAt.Time))
+	backupAdvice := fmt.Sprintf("Backup %q of %s is the last that has it",
+		last.Name, checkpoint.FormatTime(last.Spec.TakenAt.Time))
 	if _, isBase := logstate.UsableBase(last); !isBase {
-		return snapshotOnly, nil
+		return backupAdvice, nil
 	}
+
+	// The change log of that Backup may reach the moment before the deletion.
 	source, err := r.SourceOf(ctx, last)
 	if err != nil {
-		return snapshotOnly, err
+		return backupAdvice, err
 	}
-	at, err := search.beforeDeletion(ctx, source, changelog.Target{Latest: true})
-	if at.IsZero() {
-		return snapshotOnly, err
+	before, err := search.timeBeforePredecessorDeletion(ctx, source, changelog.Target{Latest: true})
+	if err != nil {
+		return backupAdvice, err
+	}
+	if before.IsZero() {
+		return backupAdvice, nil
 	}
 	return fmt.Sprintf("It was deleted after %s: restore Backup %q with that as spec.options.recoveryTime",
-		checkpoint.FormatTime(at), last.Name), nil
+		checkpoint.FormatTime(before), last.Name), nil
 }
 
-// beforeDeletion returns a time just before the predecessor's keys were last deleted in a part of the log, or the zero time. No API server
-// deletes the namespace kube-system, so that key disappears only with all others.
-func (r resolver) beforeDeletion(ctx context.Context, source location.Source, end changelog.Target) (time.Time, error) {
-	key := r.cp.FromPrefix + "namespaces/kube-system"
-	deletesKey := func(e changelog.Event) bool { return e.Deleted && string(e.Key) == key }
+// timeBeforePredecessorDeletion reads the change log from a Backup's source up to end. It returns a time just before
+// the predecessor's keys were last deleted, or the zero time if the log has no such deletion.
+func (r resolver) timeBeforePredecessorDeletion(
+	ctx context.Context, source location.Source, end changelog.Target,
+) (time.Time, error) {
+	// No API server deletes the namespace kube-system, so this key disappears only together with all other keys.
+	kubeSystemKey := r.cp.FromPrefix + "namespaces/kube-system"
+
 	var before time.Time
-	_, err := r.ChangeLogs.Resolve(ctx, r.cp.Job.Namespace, source, end, r.head, func(revision changelog.Revision) error {
-		if !slices.ContainsFunc(revision.Events, deletesKey) {
+	noteDeletion := func(revision changelog.Revision) error {
+		if !deletesKey(revision, kubeSystemKey) {
 			return nil
 		}
 		earliest := revision.Received
@@ -83,32 +100,52 @@ func (r resolver) beforeDeletion(ctx context.Context, source location.Source, en
 		}
 		before = earliest.Add(-time.Millisecond)
 		return nil
-	})
-	if err != nil {
+	}
+	if _, err := r.ChangeLogs.Resolve(ctx, r.cp.Job.Namespace, source, end, r.headOf, noteDeletion); err != nil {
 		return time.Time{}, err
 	}
 	return before, nil
 }
 
-// lastBackupOfPredecessor returns the newest usable Backup that lists the predecessor before its deletion began, or nil.
+func deletesKey(revision changelog.Revision, key string) bool {
+	for _, event := range revision.Events {
+		if event.Deleted && string(event.Key) == key {
+			return true
+		}
+	}
+	return false
+}
+
+// lastBackupOfPredecessor returns the newest usable Backup that has all keys of the predecessor, or nil.
 func (r resolver) lastBackupOfPredecessor(ctx context.Context) (*backupsv1alpha1.Backup, error) {
-	backups, err := r.backups(ctx)
+	backups, err := r.listBackups(ctx)
 	if err != nil {
 		return nil, err
 	}
-	isPredecessor := func(p backupstrategy.ManifestControlPlane) bool {
-		return p.DataStoreSchema == strings.Trim(r.cp.FromPrefix, "/") && !p.Deleting && !p.HalfRestored
-	}
+
+	schema := strings.Trim(r.cp.FromPrefix, "/")
 	var last *backupsv1alpha1.Backup
 	for i := range backups {
-		b := &backups[i]
-		controlPlanes, _ := backupstrategy.ControlPlanesOf(b)
-		if !deletionmark.IsUsable(b) || !slices.ContainsFunc(controlPlanes, isPredecessor) {
+		backup := &backups[i]
+		if !deletionmark.IsUsable(backup) || !hasIntactControlPlane(backup, schema) {
 			continue
 		}
-		if last == nil || b.Spec.TakenAt.After(last.Spec.TakenAt.Time) {
-			last = b
+		if last == nil || backup.Spec.TakenAt.After(last.Spec.TakenAt.Time) {
+			last = backup
 		}
 	}
 	return last, nil
+}
+
+// hasIntactControlPlane reports whether a Backup lists a control plane with this spec.dataStoreSchema, which was
+// neither being deleted nor half restored.
+func hasIntactControlPlane(backup *backupsv1alpha1.Backup, schema string) bool {
+	controlPlanes, _ := backupstrategy.ControlPlanesOf(backup)
+	for _, controlPlane := range controlPlanes {
+		intact := !controlPlane.Deleting && !controlPlane.HalfRestored
+		if intact && controlPlane.DataStoreSchema == schema {
+			return true
+		}
+	}
+	return false
 }

@@ -1,25 +1,19 @@
 package steps
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/fieldmanager"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -28,85 +22,134 @@ import (
 
 // ReportRules write the report, and end a dry run or a restore that fails the checks.
 var ReportRules = []Rule{
-	{Name: "Report", When: reportIsDue, Then: func(state.Observed) Decision {
-		return WithStatus(Do("Report", writeReport, backupsv1alpha1.ReasonReporting, "writing the report"))
-	}},
-	{Name: "ChecksFailed",
+	{
+		Name: "Report",
+		When: reportIsDue,
+		Then: func(state.Observed) Decision {
+			return WithStatus(Do("Report", writeReport, backupsv1alpha1.ReasonReporting, "writing the report"))
+		},
+	},
+	{
+		Name: "ChecksFailed",
 		When: func(s state.Observed) bool { return s.Refusal != nil },
 		Then: func(s state.Observed) Decision {
 			return AbortWith(s.Refusal.Reason, "%s: %s", s.Refusal.Message, UnchangedNote(s))
-		}},
-	{Name: "DryRun",
+		},
+	},
+	{
+		Name: "DryRun",
 		When: func(s state.Observed) bool { return s.Checkpoint.DryRun },
 		Then: func(state.Observed) Decision {
-			return RecordOutcome(state.Outcome{Succeeded: true, Resume: true, Reason: backupsv1alpha1.ReasonDryRun,
-				Message: "the dry run is complete: nothing was changed, and the report says what a restore would do"})
-		}},
+			return RecordOutcome(state.Outcome{
+				Succeeded: true,
+				Resume:    true,
+				Reason:    backupsv1alpha1.ReasonDryRun,
+				Message:   "the dry run is complete: nothing was changed, and the report says what a restore would do",
+			})
+		},
+	},
 }
 
-// reportIsDue is also true for a dry run that fails the checks. A refused restore leaves no report.
+// reportIsDue reports whether the report has yet to be written. A restore that fails the checks leaves no report,
+// unless it is a dry run.
 func reportIsDue(s state.Observed) bool {
-	return !s.Reported && (s.Checkpoint.DryRun || s.Refusal == nil)
+	if s.Reported {
+		return false
+	}
+	return s.Checkpoint.DryRun || s.Refusal == nil
 }
 
 // ObserveReport reads the report's metadata if a rule depends on it.
 func ObserveReport(ctx context.Context, rc *Context) error {
 	cp := rc.Checkpoint
-	if cp == nil || cp.Findings == nil || state.Terminal(rc.State) {
+	hasFindings := cp != nil && cp.Findings != nil
+	if !hasFindings || state.Terminal(rc.State) {
 		return nil
 	}
+
+	// A report that the API server has refused counts as done.
 	rc.State.Reported = cp.ReportError != ""
-	if rc.State.Reported || (rc.State.Job.Reported && !state.Reversible(rc.State) && cp.APIServerRestart == nil) {
+	if rc.State.Reported {
 		return nil
 	}
-	cm := apis.Metadata(corev1.SchemeGroupVersion.WithKind("ConfigMap"))
-	if err := rc.Reader.Get(ctx, rc.Key(report.ConfigMapName(rc.Job.Name)), cm); client.IgnoreNotFound(err) != nil {
+
+	// Once the status shows the report, rules need the ConfigMap only before the first data change, and to report the
+	// restart of API servers.
+	rulesNeedReport := state.Reversible(rc.State) || cp.APIServerRestart != nil
+	if rc.State.Job.Reported && !rulesNeedReport {
+		return nil
+	}
+
+	configMap := apis.Metadata(corev1.SchemeGroupVersion.WithKind("ConfigMap"))
+	err := rc.Reader.Get(ctx, rc.Key(report.ConfigMapName(rc.Job.Name)), configMap)
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	if err != nil {
 		return fmt.Errorf("read the report: %w", err)
 	}
-	if c := metav1.GetControllerOf(cm); c != nil && c.UID == rc.Job.UID {
-		rc.Report, rc.State.Reported = cm, true
+	if metav1.IsControlledBy(configMap, rc.Job) {
+		rc.Report = configMap
+		rc.State.Reported = true
 	}
 	return nil
 }
 
 // writeReport creates the report. If the API server refuses it, a restore continues without it, and a dry run fails.
 func writeReport(ctx context.Context, rc *Context) error {
-	out, err := rc.buildReport(ctx)
+	content, err := rc.buildReport(ctx)
 	if err != nil {
 		return err
 	}
-	data, err := out.Data()
+	configMap, err := newReportConfigMap(rc.Job, content)
 	if err != nil {
 		return err
 	}
-	cm := &corev1.ConfigMap{
+	if err := rc.publishReport(ctx, configMap); err != nil {
+		return err
+	}
+
+	if err := rc.Client.Create(ctx, configMap, client.FieldOwner(fieldmanager.Restore)); err != nil {
+		err = fmt.Errorf("write the report into ConfigMap %q: %w", configMap.Name, err)
+		if isPermanent(err) {
+			return rc.handleRefusedReport(ctx, content, err)
+		}
+		return err
+	}
+	rc.Report = &metav1.PartialObjectMetadata{ObjectMeta: configMap.ObjectMeta}
+	rc.State.Reported = true
+	return nil
+}
+
+// newReportConfigMap returns the ConfigMap that holds a report. The job owns it.
+func newReportConfigMap(job *backupsv1alpha1.RestoreJob, content report.Report) (*corev1.ConfigMap, error) {
+	data, err := content.Data()
+	if err != nil {
+		return nil, err
+	}
+
+	owner := metav1.NewControllerRef(job, backupsv1alpha1.GroupVersion.WithKind("RestoreJob"))
+	configMap := &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: rc.Job.Namespace, Name: report.ConfigMapName(rc.Job.Name),
-			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(rc.Job, backupsv1alpha1.GroupVersion.WithKind("RestoreJob"))},
+			Namespace:       job.Namespace,
+			Name:            report.ConfigMapName(job.Name),
+			OwnerReferences: []metav1.OwnerReference{*owner},
 		},
 		Data: data,
 	}
-	if lost := lostText(out.ControlPlanes); lost != "" {
-		cm.Annotations = map[string]string{backupsv1alpha1.AnnotationLost: lost}
+	if lost := lostControlPlanesNote(content.ControlPlanes); lost != "" {
+		configMap.Annotations = map[string]string{backupsv1alpha1.AnnotationLost: lost}
 	}
-	if err := rc.publishReport(ctx, cm); err != nil {
-		return err
-	}
-	err = rc.Client.Create(ctx, cm, client.FieldOwner(fieldmanager.Restore))
-	if err == nil {
-		rc.Report, rc.State.Reported = &metav1.PartialObjectMetadata{ObjectMeta: cm.ObjectMeta}, true
-		return nil
-	}
-	if err = fmt.Errorf("write the report into ConfigMap %q: %w", cm.Name, err); !isPermanent(err) {
-		return err
-	}
-	return rc.handleRefusedReport(ctx, out, err)
+	return configMap, nil
 }
 
-// publishReport copies a report into the job's EtcdRestoreReport. It precedes each write of the ConfigMap, which marks the step as done.
-// The kind is optional, so a restore continues if the copy is refused.
-func (rc *Context) publishReport(ctx context.Context, cm *corev1.ConfigMap) error {
-	err := report.Publish(ctx, rc.Client, rc.Job, cm.Data)
+// publishReport copies a report into the job's EtcdRestoreReport. That kind is optional, so a restore continues if the
+// copy is refused.
+//
+// Callers publish before they write the ConfigMap. The ConfigMap marks the step as done, so a failed copy would not be
+// retried after it.
+func (rc *Context) publishReport(ctx context.Context, configMap *corev1.ConfigMap) error {
+	err := report.Publish(ctx, rc.Client, rc.Job, configMap.Data)
 	if isPermanent(err) {
 		rc.Warn(backupsv1alpha1.ReasonReportRefused, "%s", status.Brief(err.Error()))
 		return nil
@@ -114,144 +157,117 @@ func (rc *Context) publishReport(ctx context.Context, cm *corev1.ConfigMap) erro
 	return err
 }
 
-// isPermanent reports whether a retry would fail again. That includes AlreadyExists, since the job's own report would have been observed.
+// isPermanent reports whether a retry of a write would fail again. That includes AlreadyExists: the job's own report
+// would have been observed, so the name usually belongs to another object.
 func isPermanent(err error) bool {
-	return apierrors.IsAlreadyExists(err) || apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) ||
+	return apierrors.IsAlreadyExists(err) ||
+		apierrors.IsForbidden(err) ||
+		apierrors.IsInvalid(err) ||
+		apierrors.IsBadRequest(err) ||
 		apierrors.IsRequestEntityTooLargeError(err)
 }
 
-func (rc *Context) handleRefusedReport(ctx context.Context, out report.Report, err error) error {
-	if apierrors.IsAlreadyExists(err) {
-		if err := ObserveReport(ctx, rc); err != nil || rc.State.Reported {
-			return err // another controller was faster
+// handleRefusedReport fails a dry run, whose only result is the report. For a real restore, it saves why there is no
+// report, so that the restore continues.
+func (rc *Context) handleRefusedReport(ctx context.Context, content report.Report, refusal error) error {
+	if apierrors.IsAlreadyExists(refusal) {
+		if err := ObserveReport(ctx, rc); err != nil {
+			return err
+		}
+		if rc.State.Reported {
+			return nil // Another controller process has just written this job's report.
 		}
 	}
 	if rc.Checkpoint.DryRun {
-		return fault.Terminalf(backupsv1alpha1.ReasonReportRefused, "%w", err)
+		return fault.Terminalf(backupsv1alpha1.ReasonReportRefused, "%w", refusal)
 	}
-	rc.Warn(backupsv1alpha1.ReasonReportRefused, "%s", status.Brief(err.Error()))
-	rc.Checkpoint.ReportError, rc.Checkpoint.Findings.Lost = status.Brief(err.Error()), lostText(out.ControlPlanes)
+
+	cause := status.Brief(refusal.Error())
+	rc.Warn(backupsv1alpha1.ReasonReportRefused, "%s", cause)
+	rc.Checkpoint.ReportError = cause
+	rc.Checkpoint.Findings.Lost = lostControlPlanesNote(content.ControlPlanes)
 	return rc.SaveCheckpoint(ctx)
 }
 
-// lostText names some of the control planes that the snapshot lacks, if there are any.
-func lostText(c report.ControlPlanes) string {
-	const most = 10
-	if c.Lost.Count == 0 {
+// maxLostNames is how many lost control planes a message names.
+const maxLostNames = 10
+
+// lostControlPlanesNote names some of the control planes that the snapshot lacks. It returns "" if there are none.
+func lostControlPlanesNote(controlPlanes report.ControlPlanes) string {
+	lost := controlPlanes.Lost
+	if lost.Count == 0 {
 		return ""
 	}
 	return fmt.Sprintf("; %s %s not in the snapshot and %[2]s empty after the restore: %s",
-		text.Count(c.Lost.Count, "TenantControlPlane"), text.Form(c.Lost.Count, "is", "are"), c.Lost.Join(most))
+		text.Count(lost.Count, "TenantControlPlane"), text.Form(lost.Count, "is", "are"), lost.Join(maxLostNames))
 }
 
-func (rc *Context) buildReport(ctx context.Context) (report.Report, error) {
-	cp, f := rc.Checkpoint, rc.Checkpoint.Findings
-	out := report.Report{
-		FormatVersion: report.FormatVersion, Namespace: rc.Job.Namespace, RestoreJob: rc.Job.Name, Application: cp.Application,
-		Backup: rc.BackupName(), DryRun: cp.DryRun, WrittenAt: metav1.NewTime(rc.State.Now),
-		Snapshot: report.Snapshot{
-			TakenAt: cp.TakenAt, EtcdVersion: cp.EtcdVersion, Revision: cp.Verified.Revision, Keys: cp.Verified.Keys, Bytes: f.DatabaseBytes,
-			ObjectBytes: cp.Verified.SizeBytes,
-		},
-		Live: report.Live{
-			Member: f.LiveMember, Revision: f.LiveRevision, Keys: f.LiveKeys, Error: f.LiveError, OtherCluster: cp.Origin.OtherCluster,
-		},
-		Deleted: f.Deleted, Created: f.Created, ControlPlanes: rc.reportControlPlanes(ctx), Warnings: cp.Warnings(),
-		Nodes: report.Nodes{Removed: report.Names(f.RemovedNodes), Returning: report.Names(f.ReturningNodes)},
-	}
-	if out.Recovery = report.RecoveryOf(cp); out.Recovery != nil {
-		out.Snapshot.ObjectBytes = cp.Source.SizeBytes
-	}
-	if note := cp.MirrorNote(); note != "" {
-		out.Warnings = append([]string{note}, out.Warnings...)
-	}
-	out.Snapshot.EtcdVersion = cmp.Or(out.Snapshot.EtcdVersion, cp.Verified.Minor)
-	if f.LiveRevision > 0 && !cp.Origin.OtherCluster {
-		distance := f.LiveRevision - cp.Verified.Revision
-		out.RevisionDistance = &distance
-	}
-	t, err := FitTarget(cp, nil)
-	if err != nil {
-		return out, err
-	}
-	out.Compatibility = report.Compatibility{
-		Compatible: rc.State.Refusal == nil, InUseBytes: cp.Verified.InUseBytes, QuotaBytes: t.QuotaBytes, VolumeBytes: t.VolumeBytes,
-		SnapshotVersion: out.Snapshot.EtcdVersion, ClusterVersion: t.Version, SnapshotAuth: cp.Verified.AuthEnabled,
-		ClusterAuth: t.AuthEnabled,
-	}
-	if p := rc.State.Refusal; p != nil {
-		out.Compatibility.Reason, out.Compatibility.Message = p.Reason, p.Message
-	}
-	err = rc.Method.CompleteReport(ctx, rc, &out)
-	return out, err
-}
-
-// reportControlPlanes classifies the control planes. A failed read is noted in the report.
-func (rc *Context) reportControlPlanes(ctx context.Context) report.ControlPlanes {
-	survey, err := report.ReadSurvey(ctx, rc.Finder(), rc.Checkpoint, rc.Checkpoint.Findings)
-	if err != nil {
-		return report.ControlPlanes{Error: status.Brief(err.Error())}
-	}
-	return survey.ControlPlanes()
-}
-
-// UpdateReport changes a part of the report. The restore has succeeded regardless, so a permanent error is only noted in the checkpoint,
-// which the caller saves.
+// UpdateReport changes a part of the report, if the job has a report. The restore has succeeded regardless, so a
+// permanent error is only noted in the checkpoint, which the caller saves.
 func (rc *Context) UpdateReport(ctx context.Context, annotations map[string]string, change func(*report.Report)) error {
-	cm := &corev1.ConfigMap{}
-	err := rc.Reader.Get(ctx, rc.Key(report.ConfigMapName(rc.Job.Name)), cm)
-	if owner := metav1.GetControllerOf(cm); err != nil || owner == nil || owner.UID != rc.Job.UID {
+	configMap := &corev1.ConfigMap{}
+	if err := rc.Reader.Get(ctx, rc.Key(report.ConfigMapName(rc.Job.Name)), configMap); err != nil {
 		return client.IgnoreNotFound(err)
 	}
-	var stored report.Report
-	if err := json.Unmarshal([]byte(cm.Data[report.KeyJSON]), &stored); err != nil {
-		stored = report.Report{
-			FormatVersion: report.FormatVersion, Namespace: rc.Job.Namespace, RestoreJob: rc.Job.Name,
-			Application: rc.Checkpoint.Application,
-		}
+	if !metav1.IsControlledBy(configMap, rc.Job) {
+		return nil
 	}
-	change(&stored)
-	data, err := stored.Data()
+
+	content := rc.decodeReport(configMap)
+	change(&content)
+	data, err := content.Data()
 	if err != nil {
 		return err
 	}
-	before := cm.DeepCopy()
-	cm.Data = data
+
+	before := configMap.DeepCopy()
+	configMap.Data = data
 	for name, value := range annotations {
-		metav1.SetMetaDataAnnotation(&cm.ObjectMeta, name, value)
+		metav1.SetMetaDataAnnotation(&configMap.ObjectMeta, name, value)
 	}
-	if err = rc.publishReport(ctx, cm); err == nil {
-		err = rc.Client.Patch(ctx, cm, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}),
-			client.FieldOwner(fieldmanager.Restore))
+	if err := rc.patchReport(ctx, before, configMap); err != nil {
+		return rc.handleFailedReportUpdate(err)
 	}
-	switch {
-	case err == nil, apierrors.IsNotFound(err):
+	return nil
+}
+
+// decodeReport returns the report in a ConfigMap. Users can edit the ConfigMap, so an unreadable report is replaced
+// with an empty report.
+func (rc *Context) decodeReport(configMap *corev1.ConfigMap) report.Report {
+	var content report.Report
+	if err := json.Unmarshal([]byte(configMap.Data[report.KeyJSON]), &content); err != nil {
+		return report.Report{
+			FormatVersion: report.FormatVersion,
+			Namespace:     rc.Job.Namespace,
+			RestoreJob:    rc.Job.Name,
+			Application:   rc.Checkpoint.Application,
+		}
+	}
+	return content
+}
+
+// patchReport saves a changed report in the EtcdRestoreReport and in the ConfigMap.
+func (rc *Context) patchReport(ctx context.Context, before, after *corev1.ConfigMap) error {
+	if err := rc.publishReport(ctx, after); err != nil {
+		return err
+	}
+	patch := client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})
+	return rc.Client.Patch(ctx, after, patch, client.FieldOwner(fieldmanager.Restore))
+}
+
+// handleFailedReportUpdate returns an error if the update is to be retried, and nil if it is given up.
+func (rc *Context) handleFailedReportUpdate(err error) error {
+	if apierrors.IsNotFound(err) {
 		return nil
-	case apierrors.IsConflict(err):
+	}
+	if apierrors.IsConflict(err) {
 		return &fault.Error{Class: fault.Conflict, Err: err}
 	}
+
 	err = fmt.Errorf("update the report: %w", err)
 	if !isPermanent(err) && !rc.State.Expired() {
 		return err
 	}
 	rc.Checkpoint.ReportError = status.Brief(err.Error())
 	return nil
-}
-
-// FitTarget returns the properties of the recreated cluster that a snapshot has to fit.
-func FitTarget(cp *checkpoint.Checkpoint, minors []string) (artifact.Target, error) {
-	t, cluster := artifact.Target{OperatorMinors: minors, AllowMinor: cp.AllowOtherMinor}, clusterspec.WithChanges(cp)
-	t.Version, _, _ = unstructured.NestedString(cluster, "spec", "version")
-	t.AuthEnabled, _, _ = unstructured.NestedBool(cluster, "spec", "auth", "enabled")
-	t.QuotaBytes, _ = clusterspec.NestedInt(cluster, "spec", "options", "quotaBackendBytes")
-	size, found, _ := unstructured.NestedFieldNoCopy(cluster, "spec", "storage", "size")
-	if !found {
-		return t, nil
-	}
-	volume, err := resource.ParseQuantity(fmt.Sprint(size)) // it may be an unquoted number of bytes
-	if err != nil {
-		return t, fault.Terminalf(backupsv1alpha1.ReasonOptionsInvalid, "the storage size %v is not a quantity such as 2Gi: %w", size, err)
-	}
-	t.VolumeBytes = volume.Value()
-	return t, nil
 }

@@ -16,60 +16,72 @@ import (
 
 const resolvingMessage = "verifying the change log up to the recovery target"
 
-// ResolveRules turn the recovery target into a point of the change log, and pin it in the checkpoint. All later steps read exactly that
-// point, so nothing that is logged afterwards moves it, not even this restore's own writes.
+// ResolveRules turn the recovery target into a point of the change log, and pin that point in the checkpoint. All later
+// steps read exactly that point, so nothing that is logged afterwards moves it, not even this restore's own writes.
 var ResolveRules = []Rule{
-	{Name: "AwaitResolution",
+	{
+		Name: "AwaitResolution",
 		When: func(s state.Observed) bool { return s.Recovery.Unresolved && s.Working },
 		Then: func(state.Observed) Decision {
 			return Decide.Wait(RecheckBackground, backupsv1alpha1.ReasonReadingChangeLog, resolvingMessage)
-		}},
-	{Name: "RequestFlush",
+		},
+	},
+	{
+		Name: "RequestFlush",
 		When: func(s state.Observed) bool { return needsFlush(s) && !s.Recovery.FlushRequested },
-		Then: decideRequestFlush},
-	{Name: "LookUp",
+		Then: decideRequestFlush,
+	},
+	{
+		Name: "LookUp",
 		When: func(s state.Observed) bool { return needsFlush(s) && s.Recovery.LookUpFirst },
-		Then: decideLookUp},
+		Then: decideLookUp,
+	},
 	{Name: "AwaitFlush", When: needsFlush, Then: decideAwaitFlush},
-	{Name: "ResolveTarget",
+	{
+		Name: "ResolveTarget",
 		When: func(s state.Observed) bool { return s.Recovery.Unresolved },
 		Then: func(state.Observed) Decision {
 			return WithStatus(Do("ResolveTarget", resolveTarget, backupsv1alpha1.ReasonReadingChangeLog,
 				resolvingMessage))
-		}},
+		},
+	},
 }
 
 // ObserveRecovery reads the state of the change log until the target is resolved.
-func ObserveRecovery(ctx context.Context, rc *Context) (err error) {
-	cp := rc.Checkpoint
+func ObserveRecovery(ctx context.Context, rc *Context) error {
 	if !rc.State.Recovery.Unresolved {
 		return nil
 	}
-	if rc.ChangeLog, _, err = logstate.Get(ctx, rc.Reader, rc.Checkpoints.Namespace, rc.Job.Namespace, cp.Application); err != nil {
+
+	logs, _, err := logstate.Get(ctx, rc.Reader, rc.Checkpoints.Namespace, rc.Job.Namespace, rc.Checkpoint.Application)
+	if err != nil {
 		return err
 	}
+	rc.ChangeLog = logs
 	return observeFlush(rc)
 }
 
-// serving reports whether a quorum of members is ready, so that clients may still write. The EtcdCluster's readyMembers would not
-// do: it can keep its last value after all members are lost.
-func (rc *Context) serving() bool {
+// hasQuorum reports whether a quorum of members is ready, so that clients may still write. It does not use the
+// EtcdCluster's readyMembers, which can keep its last value after all members are lost.
+func (rc *Context) hasQuorum() bool {
 	return rc.State.Bootstrapped() && rc.State.Quorum.CanServe()
 }
 
-// beganBy returns a time by which the restore had begun. The checkpoints of earlier releases store only whole seconds.
+// beganBy returns a time by which the restore had begun.
 func beganBy(cp *checkpoint.Checkpoint) time.Time {
 	if !cp.BeganAt.IsZero() {
 		return cp.BeganAt.Time
 	}
+	// The checkpoints of earlier releases store only whole seconds, so the time is rounded up.
 	return cp.CreatedAt.Truncate(time.Second).Add(time.Second)
 }
 
-func targetOf(o checkpoint.Options) (changelog.Target, error) {
-	if o.RecoveryRevision > 0 {
-		return changelog.ParseTarget("", strconv.FormatInt(o.RecoveryRevision, 10))
+// targetOf returns the recovery target that the options name.
+func targetOf(options checkpoint.Options) (changelog.Target, error) {
+	if options.RecoveryRevision > 0 {
+		return changelog.ParseTarget("", strconv.FormatInt(options.RecoveryRevision, 10))
 	}
-	return changelog.ParseTarget(o.RecoveryTime, "")
+	return changelog.ParseTarget(options.RecoveryTime, "")
 }
 
 // DescribeTarget returns the time and revision of a resolved target, or "" for nil.
@@ -80,14 +92,23 @@ func DescribeTarget(point *location.LogPoint) string {
 	return fmt.Sprintf("%s, revision %d", checkpoint.FormatTime(point.Time), point.Revision)
 }
 
+// resolveTarget starts to resolve the recovery target in the background, or saves the result. An undelete without a
+// target searches for the state before the deletion instead.
 func resolveTarget(ctx context.Context, rc *Context) error {
 	target, err := targetOf(rc.Checkpoint.Options)
 	if err != nil {
 		return err
 	}
+
 	r := resolver{
-		Tools: rc.Tools, cp: *rc.Checkpoint, backup: rc.Job.Spec.BackupRef.Name, target: target, logs: rc.ChangeLog, lock: rc.Lock,
-		cluster: rc.Cluster.DeepCopy(), serving: rc.serving(),
+		Tools:      rc.Tools,
+		cp:         *rc.Checkpoint,
+		backupName: rc.Job.Spec.BackupRef.Name,
+		target:     target,
+		logs:       rc.ChangeLog,
+		lock:       rc.Lock,
+		cluster:    rc.Cluster.DeepCopy(),
+		serving:    rc.hasQuorum(),
 	}
 	if r.cp.SearchesDeletion() {
 		search := deletionSearch{resolver: r}

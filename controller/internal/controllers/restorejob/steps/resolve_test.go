@@ -110,8 +110,8 @@ func newResolverCase() *resolverCase {
 				base("new", logstate.Base{LogID: "b", Revision: 80, Start: now.Add(-30 * time.Minute)}),
 			).Build(),
 		},
-		cp:     checkpoint.Checkpoint{Application: "etcd", Lineage: lineage.Unknown, CreatedAt: metav1.NewTime(now)},
-		backup: "old", target: changelog.Target{Time: ended}, lock: &lock.Lock{},
+		cp:         checkpoint.Checkpoint{Application: "etcd", Lineage: lineage.Unknown, CreatedAt: metav1.NewTime(now)},
+		backupName: "old", target: changelog.Target{Time: ended}, lock: &lock.Lock{},
 		logs: logstate.State{Logs: logstate.Logs{Ended: []logstate.Log{log("a", 60, ended)}, Open: new(log("b", 90, now))}},
 	}
 	return c
@@ -174,7 +174,7 @@ func TestTheLastRevisionAfterAFinishedLiveRestoreIsNotHalfRestored(t *testing.T)
 		r.logs.Logs.Open.Head.Stored = 90
 		r.target, r.point.Point = changelog.Target{Revision: revision}, changelog.Point{LogID: "b", Revision: revision, Time: written.Time}
 		r.lock.RecordWrite(lock.LiveWrite{ControlPlane: "tenant/a", From: written, Until: written})
-		names, err := r.halfRestored(t.Context(), r.point)
+		names, err := r.halfRestoredAt(t.Context(), r.point)
 		require.NoError(t, err)
 		require.Len(t, names, half, revision)
 	}

@@ -25,14 +25,14 @@ func TestSearchOfAnApplicationSkipsSnapshotsFromDuringAMigration(t *testing.T) {
 		b.Spec.DriverMetadata = map[string]string{backupsv1alpha1.MetadataControlPlanes: backupstrategy.EncodeControlPlanes(listed)}
 		builder.WithObjects(b)
 	}
-	r := resolver{Tools: &Tools{}, backup: "newest"}
+	r := resolver{Tools: &Tools{}, backupName: "newest"}
 	r.Reader = builder.Build()
 	r.cp.Job.Namespace = "a"
 	r.cp.Application = "etcd"
 	r.cp.Lineage = lineage.Unknown
 	r.cp.ControlPlaneUID = "prod"
 
-	backups, err := r.backups(t.Context())
+	backups, err := r.listBackups(t.Context())
 	require.NoError(t, err)
 	var names []string
 	for i := range backups {

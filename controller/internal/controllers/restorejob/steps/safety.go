@@ -1,7 +1,6 @@
 package steps
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -15,8 +14,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -37,78 +34,116 @@ import (
 
 // SafetyRules take a snapshot of the live cluster, if it has a quorum, and store it as a Backup.
 var SafetyRules = []Rule{
-	{Name: "AwaitQuorum",
-		When: func(s state.Observed) bool {
-			return safetyUndecided(s) && s.Cluster != nil && !s.Quorum.CanServe() && s.Now.Before(quorumDeadline(s))
+	{
+		Name: "AwaitQuorum",
+		When: func(s state.Observed) bool { return safetyUndecided(s) && quorumMayReturn(s) },
+		Then: decideAwaitQuorum,
+	},
+	{
+		Name: "SkipSafety",
+		When: func(s state.Observed) bool { return safetyUndecided(s) && !canTakeSnapshot(s) },
+		Then: decideSkipSafety,
+	},
+	{
+		Name: "PlanSafety",
+		When: safetyUndecided,
+		Then: func(state.Observed) Decision {
+			return Persist("PlanSafety", planSafety, backupsv1alpha1.ReasonSnapshotRunning,
+				"taking a safety snapshot of the live cluster")
 		},
-		Then: func(s state.Observed) Decision {
-			return Decide.Wait(min(Recheck, quorumDeadline(s).Sub(s.Now)), backupsv1alpha1.ReasonWaitingForQuorum,
-				"no safety snapshot can be taken: %s; waiting until %s", describeVotes(s), quorumDeadline(s).UTC().Format(time.RFC3339))
-		}},
-	{Name: "SkipSafety",
-		When: func(s state.Observed) bool { return safetyUndecided(s) && (s.Cluster == nil || !s.Quorum.CanServe()) },
-		Then: func(s state.Observed) Decision {
-			if !replaces(s) {
-				return AbortWith(backupsv1alpha1.ReasonNotRunning, "%s", notRunningMessage)
-			}
-			skip := func(ctx context.Context, rc *Context) error { return rc.Method.SkipSafety(ctx, rc) }
-			return Persist("SkipSafety", skip, backupsv1alpha1.ReasonSafetySnapshotSkipped,
-				"there is no safety snapshot: %s", SafetySkipReason(s))
-		}},
-	{Name: "PlanSafety", When: safetyUndecided, Then: func(state.Observed) Decision {
-		return Persist("PlanSafety", planSafety, backupsv1alpha1.ReasonSnapshotRunning,
-			"taking a safety snapshot of the live cluster")
-	}},
-	{Name: "SafetyFailed",
+	},
+	{
+		Name: "SafetyFailed",
 		When: func(s state.Observed) bool { return NeedsSafety(s) && s.Safety.Problem != "" },
 		Then: func(s state.Observed) Decision {
-			return AbortWith(backupsv1alpha1.ReasonSafetySnapshotFailed, "there is no safety snapshot of the live cluster: %s; %s. %s",
+			return AbortWith(backupsv1alpha1.ReasonSafetySnapshotFailed,
+				"there is no safety snapshot of the live cluster: %s; %s. %s",
 				s.Safety.Problem, safetyAdvice, capitalize(UnchangedNote(s)))
-		}},
-	{Name: "RequestSafety",
-		When: func(s state.Observed) bool { return NeedsSafety(s) && !s.Safety.Exists && !s.Safety.Stored },
+		},
+	},
+	{
+		Name: "RequestSafety",
+		When: func(s state.Observed) bool { return needsSafetyBackup(s) && !s.Safety.Exists },
 		Then: func(s state.Observed) Decision {
 			return Do("RequestSafety", WithSafetyAdvice(requestSafety), backupsv1alpha1.ReasonSnapshotRunning,
 				"asking the operator for the safety snapshot %q", s.Safety.Name)
-		}},
-	{Name: "AwaitSafety",
-		When: func(s state.Observed) bool { return NeedsSafety(s) && !s.Safety.Complete && !s.Safety.Stored },
-		Then: func(s state.Observed) Decision {
-			detail := ""
-			if s.Safety.Detail != "" {
-				detail = " (" + s.Safety.Detail + ")"
-			}
-			return Decide.Wait(Recheck, backupsv1alpha1.ReasonSnapshotRunning, "safety snapshot %q is waiting for the etcd operator%s",
-				s.Safety.Name, detail)
-		}},
-	{Name: "StoreSafety",
-		When: func(s state.Observed) bool { return NeedsSafety(s) && !s.Safety.Stored },
+		},
+	},
+	{
+		Name: "AwaitSafety",
+		When: func(s state.Observed) bool { return needsSafetyBackup(s) && !s.Safety.Complete },
+		Then: decideAwaitSafety,
+	},
+	{
+		Name: "StoreSafety",
+		When: needsSafetyBackup,
 		Then: func(s state.Observed) Decision {
 			return Do("StoreSafety", WithSafetyAdvice(storeSafety), backupsv1alpha1.ReasonSnapshotRunning,
 				"creating Backup %q from the safety snapshot", s.Safety.Backup)
-		}},
+		},
+	},
 }
 
 // NeedsSafety reports whether a safety snapshot is neither ready nor omitted.
 func NeedsSafety(s state.Observed) bool { return !s.Gates.SafetyCopied }
 
+// safetyUndecided reports whether the restore has yet to plan or skip the safety snapshot.
 func safetyUndecided(s state.Observed) bool { return NeedsSafety(s) && !s.Safety.Decided }
 
-// QuorumGrace is how long a cluster may take to regain its quorum, from the loss or the start of the job, whichever is later. A brief
-// outage must not skip the safety snapshot, and a dead cluster must not wait long.
+// needsSafetyBackup reports whether a safety snapshot is needed, and has no Ready Backup yet.
+func needsSafetyBackup(s state.Observed) bool { return NeedsSafety(s) && !s.Safety.Stored }
+
+func canTakeSnapshot(s state.Observed) bool { return s.Cluster != nil && s.Quorum.CanServe() }
+
+// QuorumGrace is how long a cluster may take to regain its quorum, from the loss or the start of the job, whichever is
+// later. A brief outage must not skip the safety snapshot, and the restore of a dead cluster must not wait long.
 const QuorumGrace = 30 * time.Second
 
-// quorumDeadline ignores a loss in the future, which comes from a clock that is ahead.
+// quorumMayReturn reports whether the cluster has no quorum, but is still within QuorumGrace.
+func quorumMayReturn(s state.Observed) bool {
+	lacksQuorum := s.Cluster != nil && !s.Quorum.CanServe()
+	return lacksQuorum && s.Now.Before(quorumDeadline(s))
+}
+
+// quorumDeadline returns when the restore stops waiting for a quorum.
 func quorumDeadline(s state.Observed) time.Time {
-	from := s.Job.StartedAt
-	if at := s.Quorum.LostAt; at.After(from) && !at.After(s.Now.Add(QuorumGrace)) {
-		from = at
+	lostAt := s.Quorum.LostAt
+	// A loss in the future comes from a clock that is ahead, and is ignored.
+	plausible := !lostAt.After(s.Now.Add(QuorumGrace))
+	if plausible && lostAt.After(s.Job.StartedAt) {
+		return lostAt.Add(QuorumGrace)
 	}
-	return from.Add(QuorumGrace)
+	return s.Job.StartedAt.Add(QuorumGrace)
+}
+
+func decideAwaitQuorum(s state.Observed) Decision {
+	deadline := quorumDeadline(s)
+	return Decide.Wait(min(Recheck, deadline.Sub(s.Now)), backupsv1alpha1.ReasonWaitingForQuorum,
+		"no safety snapshot can be taken: %s; waiting until %s", describeVotes(s), deadline.UTC().Format(time.RFC3339))
+}
+
+// decideSkipSafety handles a cluster that is missing or has no quorum. A live restore aborts, since it could not write
+// into such a cluster either.
+func decideSkipSafety(s state.Observed) Decision {
+	if !usesReplace(s) {
+		return AbortWith(backupsv1alpha1.ReasonNotRunning, "%s", notRunningMessage)
+	}
+	return Persist("SkipSafety", skipSafety, backupsv1alpha1.ReasonSafetySnapshotSkipped,
+		"there is no safety snapshot: %s", SafetySkipReason(s))
+}
+
+func decideAwaitSafety(s state.Observed) Decision {
+	detail := ""
+	if s.Safety.Detail != "" {
+		detail = " (" + s.Safety.Detail + ")"
+	}
+	return Decide.Wait(Recheck, backupsv1alpha1.ReasonSnapshotRunning,
+		"safety snapshot %q is waiting for the etcd operator%s", s.Safety.Name, detail)
 }
 
 func describeVotes(s state.Observed) string {
-	return fmt.Sprintf("%d of %d voters are ready, %d are needed", s.Quorum.ReadyVoters, s.Quorum.Voters, s.Quorum.Needed)
+	return fmt.Sprintf("%d of %d voters are ready, %d are needed",
+		s.Quorum.ReadyVoters, s.Quorum.Voters, s.Quorum.Needed)
 }
 
 // SafetySkipReason says why no safety snapshot can be taken.
@@ -119,51 +154,91 @@ func SafetySkipReason(s state.Observed) string {
 	return "the live cluster has no quorum: " + describeVotes(s)
 }
 
+func skipSafety(ctx context.Context, rc *Context) error { return rc.Method.SkipSafety(ctx, rc) }
+
 func planSafety(ctx context.Context, rc *Context) error {
-	if before := rc.Method.BeforeSafety; before != nil {
-		if err := before(ctx, rc); err != nil {
+	if rc.Method.BeforeSafety != nil {
+		if err := rc.Method.BeforeSafety(ctx, rc); err != nil {
 			return err
 		}
 	}
 	return rc.PlanSafetySnapshot(ctx, &checkpoint.SafetySnapshot{Snapshot: backupstrategy.SnapshotName(rc.Job)})
 }
 
-// RetakeName is built like the first snapshot's name, from a different UID each time.
+// RetakeName returns the name of a safety snapshot that replaces an earlier snapshot of the same job. It has the form
+// of the first snapshot's name, but is derived from a different UID for each retake.
 func RetakeName(job metav1.Object, retakes int) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s/%d", job.GetUID(), retakes))
-	return backupstrategy.SnapshotName(&metav1.ObjectMeta{Name: job.GetName(), UID: types.UID(hex.EncodeToString(sum[:]))})
+	uid := types.UID(hex.EncodeToString(sum[:]))
+	return backupstrategy.SnapshotName(&metav1.ObjectMeta{Name: job.GetName(), UID: uid})
 }
 
-// PlanSafetySnapshot records the names of the EtcdSnapshot and the Backup before either is created. The Backup gets the job's name, or the
-// snapshot's if that is taken.
-func (rc *Context) PlanSafetySnapshot(ctx context.Context, s *checkpoint.SafetySnapshot) error {
-	s.ClusterUID, s.Backup = rc.LiveUID(), rc.Job.Name
-	taken := apis.Metadata(backupsv1alpha1.GroupVersion.WithKind("Backup"))
-	switch err := rc.Reader.Get(ctx, client.ObjectKeyFromObject(rc.Job), taken); {
-	case err == nil, rc.Checkpoint.ScalesDown() && !s.Final: // the job's name is for the snapshot that has every write
-		s.Backup = s.Snapshot
-	case !apierrors.IsNotFound(err):
-		return fmt.Errorf("read Backup %q: %w", rc.Job.Name, err)
-	}
-	if err := rc.checkSnapshotNameFree(ctx, s.Snapshot); err != nil {
+// PlanSafetySnapshot records the names of the EtcdSnapshot and the Backup before either is created. The caller has set
+// the name of the EtcdSnapshot.
+func (rc *Context) PlanSafetySnapshot(ctx context.Context, safety *checkpoint.SafetySnapshot) error {
+	backupName, err := rc.safetyBackupName(ctx, safety)
+	if err != nil {
 		return err
 	}
-	s.Source = rc.Checkpoint.Source
-	s.Source.SizeBytes, s.Source.Checksum, s.Source.Copies, s.Source.FromMirror, s.Source.Log = 0, "", nil, "", nil
-	s.Source.Key = rc.Checkpoint.Source.Folder().ObjectKey(s.Snapshot)
-	if err := rc.checkCanStore(ctx, rc.Job.Namespace, s.Source); err != nil {
+	if err := rc.checkSnapshotNameFree(ctx, safety.Snapshot); err != nil {
 		return err
 	}
-	rc.Checkpoint.Safety = s
+	source := sourceBeside(rc.Checkpoint.Source, safety.Snapshot)
+	if err := rc.checkCanStore(ctx, rc.Job.Namespace, source); err != nil {
+		return err
+	}
+
+	safety.ClusterUID = rc.LiveUID()
+	safety.Backup = backupName
+	safety.Source = source
+	rc.Checkpoint.Safety = safety
 	return rc.SaveCheckpoint(ctx)
 }
 
-// checkSnapshotNameFree refuses a snapshot of an earlier attempt whose checkpoint was deleted, since it may lack writes.
+// safetyBackupName returns the name for the Backup of a safety snapshot. That is the job's name if it is available, and
+// otherwise the name of the EtcdSnapshot.
+func (rc *Context) safetyBackupName(ctx context.Context, safety *checkpoint.SafetySnapshot) (string, error) {
+	existing := apis.Metadata(backupsv1alpha1.GroupVersion.WithKind("Backup"))
+	err := rc.Reader.Get(ctx, client.ObjectKeyFromObject(rc.Job), existing)
+
+	// If control planes are scaled down, the job's name is reserved for the final snapshot, which has every write. The
+	// result of the read then does not matter.
+	reservedForFinal := rc.Checkpoint.ScalesDown() && !safety.Final
+	if reservedForFinal {
+		return safety.Snapshot, nil
+	}
+
+	if apierrors.IsNotFound(err) {
+		return rc.Job.Name, nil
+	}
+	if err != nil {
+		return "", fmt.Errorf("read Backup %q: %w", rc.Job.Name, err)
+	}
+	return safety.Snapshot, nil
+}
+
+// sourceBeside returns the location of a new snapshot in the same S3 folder as the restored snapshot. It clears the
+// fields that describe only the restored snapshot.
+func sourceBeside(restored location.Source, snapshotName string) location.Source {
+	source := restored
+	source.Key = restored.Folder().ObjectKey(snapshotName)
+	source.SizeBytes = 0
+	source.Checksum = ""
+	source.Copies = nil
+	source.FromMirror = ""
+	source.Log = nil
+	return source
+}
+
+// checkSnapshotNameFree refuses an EtcdSnapshot that exists already. It comes from an earlier attempt whose checkpoint
+// was deleted, so it may lack later writes.
 func (rc *Context) checkSnapshotNameFree(ctx context.Context, name string) error {
-	old := apis.Metadata(etcdv1alpha2.GroupVersion.WithKind("EtcdSnapshot"))
-	if err := rc.Reader.Get(ctx, rc.Key(name), old); apierrors.IsNotFound(err) {
+	existing := apis.Metadata(etcdv1alpha2.GroupVersion.WithKind("EtcdSnapshot"))
+	err := rc.Reader.Get(ctx, rc.Key(name), existing)
+	if apierrors.IsNotFound(err) {
 		return nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return fmt.Errorf("read EtcdSnapshot %q: %w", name, err)
 	}
 	return fault.Terminalf(backupsv1alpha1.ReasonSafetySnapshotFailed,
@@ -171,27 +246,29 @@ func (rc *Context) checkSnapshotNameFree(ctx context.Context, name string) error
 			"and may be older than the data; create a new RestoreJob", name)
 }
 
-// checkCanStore makes the S3 request that the operator's Job makes before it writes, because that Job does not report why it fails. Only a
-// denial is an error here.
+// checkCanStore makes the S3 request that the operator's Job makes before it writes, because that Job does not report
+// why it fails. Only a denial is an error here.
 func (rc *Context) checkCanStore(ctx context.Context, namespace string, target location.Source) error {
 	ctx, cancel := context.WithTimeout(ctx, staging.ConfirmTimeout)
 	defer cancel()
+
 	err := rc.Artifacts.CheckExists(ctx, namespace, target, verifier.StagedSnapshot{Key: target.Key})
 	if errors.Is(err, store.ErrMissingKeyDenied) {
 		return fault.Terminalf(backupsv1alpha1.ReasonListBucketForbidden,
-			"no safety snapshot can be stored with these credentials, because %s; or set spec.options.safetySnapshot to false: %w",
-			store.MissingKeyDeniedAdvice, err)
+			"no safety snapshot can be stored with these credentials, because %s; "+
+				"or set spec.options.safetySnapshot to false: %w", store.MissingKeyDeniedAdvice, err)
 	}
-	if !errors.Is(err, store.ErrForbidden) {
-		return nil
+	if errors.Is(err, store.ErrForbidden) {
+		return fault.Terminalf(backupsv1alpha1.ReasonListBucketForbidden,
+			"the credentials cannot tell whether %q exists, so no safety snapshot can be stored with them: "+
+				"grant s3:ListBucket on the bucket, or set spec.options.safetySnapshot to false: %w", target.Key, err)
 	}
-	return fault.Terminalf(backupsv1alpha1.ReasonListBucketForbidden,
-		"the credentials cannot tell whether %q exists, so no safety snapshot can be stored with them: "+
-			"grant s3:ListBucket on the bucket, or set spec.options.safetySnapshot to false: %w", target.Key, err)
+	return nil
 }
 
+// requestSafety creates the EtcdSnapshot, which makes the operator upload the safety snapshot.
 func requestSafety(ctx context.Context, rc *Context) error {
-	facts, err := rc.snapshots().Facts(ctx, rc.Cluster)
+	facts, err := rc.snapshotManager().Facts(ctx, rc.Cluster)
 	if err != nil {
 		return err
 	}
@@ -199,16 +276,17 @@ func requestSafety(ctx context.Context, rc *Context) error {
 	if err != nil {
 		return err
 	}
-	return rc.snapshots().Submit(ctx, rc.Job, snapshot)
+	return rc.snapshotManager().Submit(ctx, rc.Job, snapshot)
 }
 
+// storeSafety creates the Backup of a complete safety snapshot.
 func storeSafety(ctx context.Context, rc *Context) error {
 	request, err := safetysnapshot.NewBackupRequest(rc.Job, rc.Checkpoint, rc.Safety.Snapshot)
 	if err != nil {
 		return err
 	}
-	request.TakenAt = rc.snapshots().TakenAt(ctx, request)
-	return rc.snapshots().CreateBackup(ctx, request)
+	request.TakenAt = rc.snapshotManager().TakenAt(ctx, request)
+	return rc.snapshotManager().CreateBackup(ctx, request)
 }
 
 const safetyAdvice = "remove the cause, or set spec.options.safetySnapshot to false, and create a new RestoreJob"
@@ -220,68 +298,7 @@ func WithSafetyAdvice(run Action) Action {
 		if fault.ClassOf(err) != fault.Terminal {
 			return err
 		}
-		return fault.Terminalf(backupsv1alpha1.ReasonSafetySnapshotFailed, "there is no safety snapshot of the live cluster (%s): %w; %s",
-			fault.ReasonOf(err, ""), err, safetyAdvice)
-	}
-}
-
-// VerifySafetyRules download and verify the safety snapshot.
-var VerifySafetyRules = BackgroundRules("AwaitSafetyVerification", "VerifySafety",
-	func(s state.Observed) bool { return NeedsSafety(s) && !s.Safety.Verified },
-	WithSafetyAdvice(verifySafety), backupsv1alpha1.ReasonProving,
-	func(s state.Observed) string {
-		return fmt.Sprintf("fetching and verifying the safety snapshot, Backup %q", s.Safety.Backup)
-	})
-
-// verifySafety skips the login check, since the snapshot is of the cluster that the login works with. It also checks that the snapshot
-// fits the new volumes, because a rollback would be impossible otherwise.
-func verifySafety(ctx context.Context, rc *Context) error {
-	namespace, source, version := rc.Job.Namespace, rc.Checkpoint.Safety.Source, rc.EtcdVersion()
-	source.SizeBytes, source.Checksum = rc.Safety.Backup.Status.Artifact.SizeBytes, rc.Safety.Backup.Status.Artifact.Checksum
-	target, err := FitTarget(rc.Checkpoint, nil)
-	if err != nil {
-		return err
-	}
-	replace := replaces(rc.State)
-	return rc.RunUntilDeadline(ctx, stepVerifySafety, func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
-		p, err := rc.Artifacts.Verify(ctx, namespace, source, verifier.Login{})
-		if err == nil && replace {
-			err = artifact.FitVolume(artifact.PreparedBytes(p.DatabaseBytes, p.InUseBytes), target)
-		}
-		p.Minor = cmp.Or(p.Minor, database.MinorOf(version))
-		return func(cp *checkpoint.Checkpoint) {
-			cp.Safety.Source, cp.Safety.Verified = source, &p
-			PlanSafetyStaging(cp)
-		}, err
-	})
-}
-
-// EtcdVersion returns the version of the captured cluster.
-func (rc *Context) EtcdVersion() string {
-	spec, _ := rc.Checkpoint.Cluster["spec"].(map[string]any)
-	version, _ := spec["version"].(string)
-	return version
-}
-
-// RollbackDistance is how far the revision of the staged safety snapshot is above that of the staged snapshot. The restored cluster cannot
-// serve that many revisions before it is given up.
-const RollbackDistance = 1_000_000_000
-
-// PlanSafetyStaging plans the staged safety snapshot once both revisions are known, and again if they have come too close.
-func PlanSafetyStaging(cp *checkpoint.Checkpoint) {
-	s := cp.Safety
-	if !s.Wanted() || s.Verified == nil || !cp.Staged.Stored() {
-		return
-	}
-	if s.Staged != nil && s.Verified.Revision+s.Staged.Bump >= cp.Staged.Revision+RollbackDistance/2 {
-		return
-	}
-	key := artifact.PreparedKey(s.Source.Key, string(cp.Job.UID))
-	if s.Staged != nil {
-		key = s.Staged.Key // overwrite the outdated object
-	}
-	s.Staged = &verifier.StagedSnapshot{
-		Key:  key,
-		Bump: max(cp.Staged.Revision, s.Verified.Revision) + RollbackDistance - s.Verified.Revision,
+		return fault.Terminalf(backupsv1alpha1.ReasonSafetySnapshotFailed,
+			"there is no safety snapshot of the live cluster (%s): %w; %s", fault.ReasonOf(err, ""), err, safetyAdvice)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -21,7 +20,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// safetyObjects are the EtcdSnapshot and the Backup of the safety snapshot; nil if they do not exist or are no longer needed.
+// safetyObjects are the EtcdSnapshot and the Backup of the safety snapshot. Each is nil if it does not exist or is no
+// longer needed.
 type safetyObjects struct {
 	Snapshot *etcdv1alpha2.EtcdSnapshot
 	Backup   *backupsv1alpha1.Backup
@@ -29,141 +29,227 @@ type safetyObjects struct {
 
 // ObserveSafety reads how far the safety snapshot is.
 func ObserveSafety(ctx context.Context, rc *Context) error {
-	cp, f := rc.Checkpoint, &rc.State.Safety
-	f.Off = cp.SkipSafetySnapshot
-	if s := cp.Safety; s != nil {
-		SafetyFromCheckpoint(f, s)
-		f.Staged = f.Staged || (cp.Live() && f.Verified) // a live restore is undone by another live restore
-		if state.Reversible(rc.State) {
-			revalidateSafety(f, s, rc.State)
-		}
-		if s.Wanted() && s.Verified == nil {
-			if err := rc.observeSafetyObjects(ctx); err != nil {
-				return err
-			}
-		}
-		if s.Final && f.Stored { // verifying it would keep control planes down while other restores use the scratch space
-			f.Verified, f.Staged = true, true
+	rc.State.Safety.Off = rc.Checkpoint.SkipSafetySnapshot
+	if rc.Checkpoint.Safety != nil {
+		if err := rc.observeDecidedSafety(ctx); err != nil {
+			return err
 		}
 	}
-	rc.State.Gates.SafetyCopied = f.SafetyCopied()
+	rc.State.Gates.SafetyCopied = rc.State.Safety.SafetyCopied()
+	return nil
+}
+
+// observeDecidedSafety reads the state of a safety snapshot that the checkpoint shows as planned or skipped.
+func (rc *Context) observeDecidedSafety(ctx context.Context) error {
+	saved := rc.Checkpoint.Safety
+	facts := &rc.State.Safety
+	SafetyFromCheckpoint(facts, saved)
+
+	// A live restore is undone by another live restore, which needs no staged snapshot.
+	if rc.Checkpoint.Live() && facts.Verified {
+		facts.Staged = true
+	}
+	if state.Reversible(rc.State) {
+		revalidateSafety(facts, saved, rc.State)
+	}
+
+	if saved.Wanted() && saved.Verified == nil {
+		if err := rc.observeSafetySnapshot(ctx); err != nil {
+			return err
+		}
+		if err := rc.observeSafetyBackup(ctx); err != nil {
+			return err
+		}
+	}
+
+	// The restore does not verify the final snapshot. That would keep the control planes down for as long as other
+	// restores use the scratch space.
+	if saved.Final && facts.Stored {
+		facts.Verified = true
+		facts.Staged = true
+	}
 	return nil
 }
 
 // SafetyFromCheckpoint sets what the checkpoint alone shows of the safety snapshot.
-func SafetyFromCheckpoint(f *state.Safety, s *checkpoint.SafetySnapshot) {
-	f.Decided, f.Skipped, f.Name, f.Backup = true, s.Skipped, s.Snapshot, s.Backup
-	f.Verified, f.Staged = s.Verified != nil, s.Ready()
-	f.Exists, f.Complete, f.Stored = f.Verified, f.Verified, f.Verified
-	if s.Staged.Pending() {
-		f.Key = s.Staged.Key
+func SafetyFromCheckpoint(facts *state.Safety, saved *checkpoint.SafetySnapshot) {
+	facts.Decided = true
+	facts.Skipped = saved.Skipped
+	facts.Name = saved.Snapshot
+	facts.Backup = saved.Backup
+	facts.Staged = saved.Ready()
+	if saved.Staged.Pending() {
+		facts.Key = saved.Staged.Key
 	}
+
+	// A verified snapshot has passed all earlier stages, so its objects need not be read.
+	verified := saved.Verified != nil
+	facts.Verified = verified
+	facts.Exists = verified
+	facts.Complete = verified
+	facts.Stored = verified
 }
 
-// revalidateSafety invalidates a decision that was made for another cluster, or for one that has since regained its quorum.
-func revalidateSafety(f *state.Safety, s *checkpoint.SafetySnapshot, now state.Observed) {
-	uid := ""
-	if now.Cluster != nil {
-		uid = now.Cluster.UID
+// revalidateSafety checks that the saved decision about the safety snapshot still fits the cluster.
+func revalidateSafety(facts *state.Safety, saved *checkpoint.SafetySnapshot, s state.Observed) {
+	currentUID := ""
+	if s.Cluster != nil {
+		currentUID = s.Cluster.UID
 	}
-	other := string(s.ClusterUID) != uid
+	sameCluster := string(saved.ClusterUID) == currentUID
+
 	switch {
-	case !s.Wanted():
-		f.Decided = !other && !now.Quorum.CanServe()
-	case uid == "":
-		f.Problem = "the EtcdCluster was deleted while its safety snapshot was being taken"
-	case other:
-		f.Problem = "the EtcdCluster was replaced after the safety snapshot was requested"
+	case !saved.Wanted():
+		// The snapshot was skipped. The restore decides again for another cluster, or if the quorum is back.
+		facts.Decided = sameCluster && !s.Quorum.CanServe()
+	case currentUID == "":
+		facts.Problem = "the EtcdCluster was deleted while its safety snapshot was being taken"
+	case !sameCluster:
+		facts.Problem = "the EtcdCluster was replaced after the safety snapshot was requested"
 	}
 }
 
-// ObserveQuorum counts the voters of the live cluster while the recovery target is unresolved, and from the staging until a safety
-// snapshot is planned.
-func ObserveQuorum(ctx context.Context, rc *Context) (err error) {
-	cp, gates := rc.Checkpoint, rc.State.Gates
-	reached := cp.Safety != nil || (gates.Verified && gates.Staged)
-	needed := rc.State.Recovery.Unresolved || (reached && !cp.SkipSafetySnapshot && !cp.Safety.Wanted())
-	if !needed || rc.Cluster == nil || !state.Reversible(rc.State) {
+// ObserveQuorum counts the voters of the live cluster, if a rule depends on them.
+func ObserveQuorum(ctx context.Context, rc *Context) error {
+	if !rc.needsQuorum() {
 		rc.State.Quorum = quorum.Count(nil)
 		return nil
 	}
-	rc.State.Quorum, err = rc.countVoters(ctx)
-	return err
+
+	votes, err := rc.countVoters(ctx)
+	if err != nil {
+		return err
+	}
+	rc.State.Quorum = votes
+	return nil
+}
+
+// needsQuorum reports whether a rule depends on the quorum of the live cluster. That is the case while the recovery
+// target is unresolved, and from the staging until a safety snapshot is planned.
+func (rc *Context) needsQuorum() bool {
+	if rc.Cluster == nil || !state.Reversible(rc.State) {
+		return false
+	}
+	if rc.State.Recovery.Unresolved {
+		return true
+	}
+
+	cp := rc.Checkpoint
+	if cp.SkipSafetySnapshot || cp.Safety.Wanted() {
+		return false
+	}
+	skippedForNow := cp.Safety != nil
+	safetyIsNext := rc.State.Gates.Verified && rc.State.Gates.Staged
+	return skippedForNow || safetyIsNext
 }
 
 func (rc *Context) countVoters(ctx context.Context) (quorum.Verdict, error) {
-	owned, err := members.Of(ctx, rc.Reader, rc.Cluster)
-	all := make([]quorum.Member, len(owned))
-	for i := range owned {
-		m := &owned[i]
-		ready := status.Find(m.Status.Conditions, etcdv1alpha2.ConditionReady)
-		all[i] = quorum.Member{
-			Ready: ready.Status == metav1.ConditionTrue, Since: ready.LastTransitionTime.Time, Voter: m.Status.IsVoter,
-			Current: m.DeletionTimestamp.IsZero(),
+	clusterMembers, err := members.Of(ctx, rc.Reader, rc.Cluster)
+	if err != nil {
+		return quorum.Verdict{}, err
+	}
+
+	counted := make([]quorum.Member, len(clusterMembers))
+	for i := range clusterMembers {
+		member := &clusterMembers[i]
+		ready := status.Find(member.Status.Conditions, etcdv1alpha2.ConditionReady)
+		counted[i] = quorum.Member{
+			Ready:   ready.Status == metav1.ConditionTrue,
+			Since:   ready.LastTransitionTime.Time,
+			Voter:   member.Status.IsVoter,
+			Current: member.DeletionTimestamp.IsZero(),
 		}
 	}
-	return quorum.Count(all), err
+	return quorum.Count(counted), nil
 }
 
-// observeLateOutage gives up a slow safety snapshot if the cluster has lost its quorum since that was planned. The operator's Job would
-// wait for half an hour.
-func (rc *Context) observeLateOutage(ctx context.Context) error {
-	if rc.Cluster == nil || rc.State.Safety.Problem != "" || state.Decided(rc.State) { // the cleanup cancels only one without a problem
+// observeSafetySnapshot reads the EtcdSnapshot. If the snapshot needs a diagnosis, it also looks for the cause.
+func (rc *Context) observeSafetySnapshot(ctx context.Context) error {
+	facts := &rc.State.Safety
+	snapshot := &etcdv1alpha2.EtcdSnapshot{}
+	err := rc.Reader.Get(ctx, rc.Key(facts.Name), snapshot)
+	if apierrors.IsNotFound(err) {
 		return nil
 	}
-	votes, err := rc.countVoters(ctx)
-	if !votes.LostAt.IsZero() && rc.State.Now.Sub(votes.LostAt) > QuorumGrace {
-		rc.State.Safety.Problem = fmt.Sprintf("the cluster has lost its quorum meanwhile, with %d of %d voters ready. "+
-			"A new RestoreJob with the method Replace needs none", votes.ReadyVoters, votes.Voters)
+	if err != nil {
+		return fmt.Errorf("read EtcdSnapshot %q: %w", facts.Name, err)
 	}
-	return err
+	rc.Safety.Snapshot = snapshot
+
+	if !snapshots.NeedsDiagnosis(snapshot, rc.State.Now) {
+		safetyFromSnapshot(facts, snapshot, rc.Job, "")
+		return nil
+	}
+	diagnosis := rc.snapshotManager().Diagnose(ctx, snapshot, rc.Checkpoint.Safety.Source.Folder(), rc.State.Now)
+	safetyFromSnapshot(facts, snapshot, rc.Job, diagnosis)
+	return rc.observeLateOutage(ctx)
 }
 
-func (rc *Context) observeSafetyObjects(ctx context.Context) error {
-	f, namespace := &rc.State.Safety, rc.Job.Namespace
-	snapshot, backup := &etcdv1alpha2.EtcdSnapshot{}, &backupsv1alpha1.Backup{}
-	switch err := rc.Reader.Get(ctx, types.NamespacedName{Namespace: namespace, Name: f.Name}, snapshot); {
-	case err == nil:
-		rc.Safety.Snapshot = snapshot
-		if !snapshots.NeedsDiagnosis(snapshot, rc.State.Now) {
-			safetyFromSnapshot(f, snapshot, rc.Job, "")
-			break
-		}
-		safetyFromSnapshot(f, snapshot, rc.Job, rc.snapshots().Diagnose(ctx, snapshot, rc.Checkpoint.Safety.Source.Folder(), rc.State.Now))
-		if err := rc.observeLateOutage(ctx); err != nil {
-			return err
-		}
-	case !apierrors.IsNotFound(err):
-		return fmt.Errorf("read EtcdSnapshot %q: %w", f.Name, err)
+// observeLateOutage gives up a slow safety snapshot if the cluster has lost its quorum since the snapshot was planned.
+// The operator's Job would wait for half an hour.
+func (rc *Context) observeLateOutage(ctx context.Context) error {
+	if rc.Cluster == nil || rc.State.Safety.Problem != "" {
+		return nil
 	}
-	switch err := rc.Reader.Get(ctx, types.NamespacedName{Namespace: namespace, Name: f.Backup}, backup); {
-	case err == nil && !snapshots.IsBackupOf(backup, f.Name):
-		f.Problem = fmt.Sprintf("Backup %q exists already and holds another snapshot", f.Backup)
-	case err == nil:
-		rc.Safety.Backup = backup
-		f.Stored = backup.Status.Phase == backupsv1alpha1.BackupReady && backup.Status.Artifact != nil
-	case !apierrors.IsNotFound(err):
-		return fmt.Errorf("read Backup %q: %w", f.Backup, err)
+	// The rule CancelSafety deletes an unfinished snapshot only if it has no problem, so none is set after the outcome.
+	if state.Decided(rc.State) {
+		return nil
+	}
+
+	votes, err := rc.countVoters(ctx)
+	if err != nil {
+		return err
+	}
+	quorumLost := !votes.LostAt.IsZero()
+	if quorumLost && rc.State.Now.Sub(votes.LostAt) > QuorumGrace {
+		rc.State.Safety.Problem = fmt.Sprintf("the cluster has lost its quorum meanwhile, with %d of %d voters ready. "+
+			"A new RestoreJob with the method Replace needs none", votes.ReadyVoters, votes.Voters)
 	}
 	return nil
 }
 
-func safetyFromSnapshot(f *state.Safety, s *etcdv1alpha2.EtcdSnapshot, job *backupsv1alpha1.RestoreJob, detail string) {
-	f.Exists, f.Complete = true, s.Status.Phase == etcdv1alpha2.SnapshotComplete
-	if c := meta.FindStatusCondition(s.Status.Conditions, etcdv1alpha2.ConditionReady); c != nil {
-		f.Detail = status.Brief(c.Reason + ": " + c.Message)
+// observeSafetyBackup reads the Backup of the safety snapshot.
+func (rc *Context) observeSafetyBackup(ctx context.Context) error {
+	facts := &rc.State.Safety
+	backup := &backupsv1alpha1.Backup{}
+	err := rc.Reader.Get(ctx, rc.Key(facts.Backup), backup)
+	if apierrors.IsNotFound(err) {
+		return nil
 	}
-	f.Detail = strings.TrimPrefix(f.Detail+detail, "; ")
+	if err != nil {
+		return fmt.Errorf("read Backup %q: %w", facts.Backup, err)
+	}
+
+	if !snapshots.IsBackupOf(backup, facts.Name) {
+		facts.Problem = fmt.Sprintf("Backup %q exists already and holds another snapshot", facts.Backup)
+		return nil
+	}
+	rc.Safety.Backup = backup
+	facts.Stored = backup.Status.Phase == backupsv1alpha1.BackupReady && backup.Status.Artifact != nil
+	return nil
+}
+
+// safetyFromSnapshot sets what the EtcdSnapshot shows. diagnosis is empty, or a clause that starts with a semicolon.
+func safetyFromSnapshot(
+	facts *state.Safety, snapshot *etcdv1alpha2.EtcdSnapshot, job *backupsv1alpha1.RestoreJob, diagnosis string,
+) {
+	facts.Exists = true
+	facts.Complete = snapshot.Status.Phase == etcdv1alpha2.SnapshotComplete
+	if ready := meta.FindStatusCondition(snapshot.Status.Conditions, etcdv1alpha2.ConditionReady); ready != nil {
+		facts.Detail = status.Brief(ready.Reason + ": " + ready.Message)
+	}
+	facts.Detail = strings.TrimPrefix(facts.Detail+diagnosis, "; ")
+
 	switch {
-	case !metav1.IsControlledBy(s, job):
-		f.Problem = fmt.Sprintf("EtcdSnapshot %q does not belong to this RestoreJob", s.Name)
-	case s.Status.Phase == etcdv1alpha2.SnapshotFailed:
-		f.Problem = fmt.Sprintf("EtcdSnapshot %q has failed: %s", s.Name, f.Detail)
-	case !s.DeletionTimestamp.IsZero() && !f.Complete:
-		f.Problem = fmt.Sprintf("EtcdSnapshot %q is being deleted", s.Name)
-	case f.Complete:
-		if _, err := backupstrategy.Artifact(s); err != nil {
-			f.Problem = err.Error()
+	case !metav1.IsControlledBy(snapshot, job):
+		facts.Problem = fmt.Sprintf("EtcdSnapshot %q does not belong to this RestoreJob", snapshot.Name)
+	case snapshot.Status.Phase == etcdv1alpha2.SnapshotFailed:
+		facts.Problem = fmt.Sprintf("EtcdSnapshot %q has failed: %s", snapshot.Name, facts.Detail)
+	case !snapshot.DeletionTimestamp.IsZero() && !facts.Complete:
+		facts.Problem = fmt.Sprintf("EtcdSnapshot %q is being deleted", snapshot.Name)
+	case facts.Complete:
+		if _, err := backupstrategy.Artifact(snapshot); err != nil {
+			facts.Problem = err.Error()
 		}
 	}
 }

@@ -15,60 +15,97 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
-// SourceOf returns the object of a Backup, with its copies. A terminal error says why it must not be read.
+// SourceOf returns the S3 object of a Backup, with its copies on mirrors. A terminal error says why the object must not
+// be read.
 func (t *Tools) SourceOf(ctx context.Context, backup *backupsv1alpha1.Backup) (location.Source, error) {
 	source, err := t.Sources.Source(ctx, backup)
+	if err != nil {
+		return location.Source{}, err
+	}
 	source.Copies = copiesOf(backup)
-	return source, err
+	return source, nil
 }
 
-// maxCopies bounds how many mirrors a Backup, which tenants can edit, makes a restore try.
+// maxCopies bounds how many mirrors a restore tries, because tenants can edit the list of copies in a Backup.
 const maxCopies = 8
 
 // copiesOf returns the copies that can stand in for a Backup's primary object.
-func copiesOf(b *backupsv1alpha1.Backup) []location.Copy {
+func copiesOf(backup *backupsv1alpha1.Backup) []location.Copy {
+	recorded := offsite.CopiesOf(backup)
+	if len(recorded) > maxCopies {
+		recorded = recorded[:maxCopies]
+	}
+
 	var copies []location.Copy
-	records := offsite.CopiesOf(b)
-	for _, r := range records[:min(len(records), maxCopies)] {
-		copies = append(copies, location.Copy{Mirror: r.Mirror, Name: r.Stored.Name, ManifestVersion: r.Stored.Manifest.Version})
+	for _, entry := range recorded {
+		copies = append(copies, location.Copy{
+			Mirror:          entry.Mirror,
+			Name:            entry.Stored.Name,
+			ManifestVersion: entry.Stored.Manifest.Version,
+		})
 	}
 	return copies
 }
 
-// setBackup describes the restored Backup in a checkpoint. Cluster is the running EtcdCluster, or nil.
-func setBackup(cp *checkpoint.Checkpoint, b *backupsv1alpha1.Backup, source location.Source, cluster *unstructured.Unstructured) {
-	cp.Source, cp.TakenAt, cp.EtcdVersion = source, b.Spec.TakenAt, b.Spec.DriverMetadata[backupsv1alpha1.MetadataEtcdVersion]
-	cp.Revision = 0
-	if revision, err := strconv.ParseInt(b.Spec.DriverMetadata[backupsv1alpha1.MetadataRevision], 10, 64); err == nil && revision > 0 {
-		cp.Revision = revision
-	}
-	cp.Strategy, cp.Parameters = b.Spec.StrategyRef.Name, proving.ParametersOf(b)
-	cp.Lineage, cp.Origin = lineage.OfBackup(b, cluster), originOf(b, cluster)
-	controlPlanes, _ := backupstrategy.ControlPlanesOf(b)
+// setBackup describes the restored Backup in a checkpoint. cluster is the running EtcdCluster, or nil.
+func setBackup(
+	cp *checkpoint.Checkpoint, backup *backupsv1alpha1.Backup, source location.Source,
+	cluster *unstructured.Unstructured,
+) {
+	cp.Source = source
+	cp.TakenAt = backup.Spec.TakenAt
+	cp.EtcdVersion = backup.Spec.DriverMetadata[backupsv1alpha1.MetadataEtcdVersion]
+	cp.Revision = recordedRevision(backup)
+	cp.Strategy = backup.Spec.StrategyRef.Name
+	cp.Parameters = proving.ParametersOf(backup)
+	cp.Lineage = lineage.OfBackup(backup, cluster)
+	cp.Origin = originOf(backup, cluster)
+
+	controlPlanes, _ := backupstrategy.ControlPlanesOf(backup)
 	cp.HalfRestored = backupstrategy.HalfRestored(controlPlanes)
 }
 
-// originOf returns what the review needs to know about a Backup. Cluster is the running EtcdCluster, or nil.
+// recordedRevision returns the revision in a Backup's metadata, or 0 if it is missing or invalid.
+func recordedRevision(backup *backupsv1alpha1.Backup) int64 {
+	revision, err := strconv.ParseInt(backup.Spec.DriverMetadata[backupsv1alpha1.MetadataRevision], 10, 64)
+	if err != nil {
+		return 0
+	}
+	return max(revision, 0)
+}
+
+// originOf returns what the Reviewer needs to know about a Backup. cluster is the running EtcdCluster, or nil.
 func originOf(backup *backupsv1alpha1.Backup, cluster *unstructured.Unstructured) checkpoint.Origin {
-	o := checkpoint.Origin{SafetySnapshot: backup.Spec.DriverMetadata[backupsv1alpha1.MetadataSafetyFor] != ""}
+	origin := checkpoint.Origin{SafetySnapshot: backup.Spec.DriverMetadata[backupsv1alpha1.MetadataSafetyFor] != ""}
+
 	if controlPlanes, recorded := backupstrategy.ControlPlanesOf(backup); recorded {
-		o.ControlPlanes = make([]checkpoint.OriginControlPlane, 0, len(controlPlanes))
-		for _, p := range controlPlanes {
-			o.ControlPlanes = append(o.ControlPlanes, checkpoint.OriginControlPlane{
-				Name: p.Namespace + "/" + p.Name, UID: p.UID, Schema: p.DataStoreSchema, DataStore: p.DataStore,
-				Version: p.KubernetesVersion, HalfRestored: p.HalfRestored,
+		origin.ControlPlanes = make([]checkpoint.OriginControlPlane, 0, len(controlPlanes))
+		for _, controlPlane := range controlPlanes {
+			origin.ControlPlanes = append(origin.ControlPlanes, checkpoint.OriginControlPlane{
+				Name:         controlPlane.Namespace + "/" + controlPlane.Name,
+				UID:          controlPlane.UID,
+				Schema:       controlPlane.DataStoreSchema,
+				DataStore:    controlPlane.DataStore,
+				Version:      controlPlane.KubernetesVersion,
+				HalfRestored: controlPlane.HalfRestored,
 			})
 		}
 	}
-	if cluster == nil {
-		return o
+
+	if cluster != nil {
+		origin.SameLineage = lineage.OfBackup(backup, cluster) == lineage.OfCluster(cluster)
+		origin.OtherCluster = isOfOtherCluster(backup, cluster)
 	}
-	o.SameLineage = lineage.OfBackup(backup, cluster) == lineage.OfCluster(cluster)
+	return origin
+}
+
+// isOfOtherCluster reports whether a Backup was taken of another EtcdCluster than the running cluster.
+func isOfOtherCluster(backup *backupsv1alpha1.Backup, cluster *unstructured.Unstructured) bool {
 	if uid := backup.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterUID]; uid != "" {
-		o.OtherCluster = uid != string(cluster.GetUID())
-	} else {
-		_, restored, _ := unstructured.NestedFieldNoCopy(cluster.Object, "spec", "bootstrap", "restore")
-		o.OtherCluster = restored && cluster.GetCreationTimestamp().After(backup.Spec.TakenAt.Time)
+		return uid != string(cluster.GetUID())
 	}
-	return o
+
+	// The Backup does not record its cluster. It counts as another cluster's if the running cluster was restored later.
+	_, restored, _ := unstructured.NestedFieldNoCopy(cluster.Object, "spec", "bootstrap", "restore")
+	return restored && cluster.GetCreationTimestamp().After(backup.Spec.TakenAt.Time)
 }

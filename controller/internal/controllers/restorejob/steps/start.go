@@ -2,8 +2,6 @@ package steps
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
@@ -24,63 +22,77 @@ import (
 
 // StartRules queue the job, take the application's lock and create the checkpoint.
 var StartRules = []Rule{
-	{Name: "QueueLimit",
-		When: func(s state.Observed) bool {
-			return s.Queued() && s.Job.StartedAt.IsZero() && !s.Now.Before(s.QueueEnd())
-		},
+	{
+		Name: "QueueLimit",
+		When: queuedTooLong,
 		Then: func(s state.Observed) Decision {
-			return Decide.Fail(backupsv1alpha1.ReasonQueueLimitExceeded, "the restore could not start within %s: %s; nothing was changed",
-				s.Lock.Limit, s.Lock.Ahead)
-		}},
-	{Name: "ExpiredUntouched", When: state.Observed.Expired, Then: func(s state.Observed) Decision {
-		return Decide.Fail(backupsv1alpha1.ReasonDeadlineExceeded, "the restore could not begin within %s; nothing was changed",
-			s.Timeout())
-	}},
+			return Decide.Fail(backupsv1alpha1.ReasonQueueLimitExceeded,
+				"the restore could not start within %s: %s; nothing was changed", s.Lock.Limit, s.Lock.Ahead)
+		},
+	},
+	{
+		Name: "ExpiredUntouched",
+		When: state.Observed.Expired,
+		Then: func(s state.Observed) Decision {
+			return Decide.Fail(backupsv1alpha1.ReasonDeadlineExceeded,
+				"the restore could not begin within %s; nothing was changed", s.Timeout())
+		},
+	},
 	{Name: "Queue", When: state.Observed.Queued, Then: decideQueue},
-	{Name: "AddFinalizer",
+	{
+		Name: "AddFinalizer",
 		When: func(s state.Observed) bool { return !s.Job.Finalizer || s.Request.LacksRunAs },
 		Then: func(state.Observed) Decision {
 			return Do("AddFinalizer", addFinalizer, backupsv1alpha1.ReasonCapturing,
 				"adding the finalizer to the RestoreJob")
-		}},
-	{Name: "Lock",
-		When: func(s state.Observed) bool { return !s.Lock.Mine },
-		Then: decideLock},
-	{Name: "Start",
+		},
+	},
+	{Name: "Lock", When: lacksLock, Then: decideLock},
+	{
+		Name: "Start",
 		When: func(s state.Observed) bool { return s.Job.StartedAt.IsZero() },
+		Then: decideStart,
+	},
+	{
+		Name: "Capture",
+		When: Always,
 		Then: func(s state.Observed) Decision {
-			d := WithStatus(Persist("Start", nil, backupsv1alpha1.ReasonProgressing, "the restore has started"))
-			d.Starts = true
-			if s.Request.SpecFrom != "" {
-				d.Message = fmt.Sprintf("the restore has started; the cluster's spec comes from: %s", s.Request.SpecFrom)
-			}
-			d.Message += verificationNote(s.Request.Backup.Verification)
-			return d
-		}},
-	{Name: "Capture", When: Always, Then: func(s state.Observed) Decision {
-		return Persist("Capture", capture, backupsv1alpha1.ReasonCapturing, "capturing the cluster's spec from: %s",
-			s.Request.SpecFrom)
-	}},
+			return Persist("Capture", capture, backupsv1alpha1.ReasonCapturing,
+				"capturing the cluster's spec from: %s", s.Request.SpecFrom)
+		},
+	},
 }
 
 // RecaptureRules keep the lock and the captured spec current until data are changed.
 var RecaptureRules = []Rule{
-	// The Lease was deleted, and another job has taken it.
+	// This rule applies if the Lease was deleted, and another job has taken the lock since.
 	{Name: "AwaitLock", When: state.Observed.Queued, Then: decideQueue},
-	{Name: "LockAgain",
-		When: func(s state.Observed) bool { return !s.Lock.Mine },
-		Then: decideLock},
-	{Name: "Recapture", When: CaptureIsStale, Then: func(state.Observed) Decision {
-		return Persist("Capture", capture, backupsv1alpha1.ReasonCapturing,
-			"the cluster was changed since it was captured: capturing it again")
-	}},
-	{Name: "ShowCaptured",
+	{Name: "LockAgain", When: lacksLock, Then: decideLock},
+	{
+		Name: "Recapture",
+		When: CaptureIsStale,
+		Then: func(state.Observed) Decision {
+			return Persist("Capture", capture, backupsv1alpha1.ReasonCapturing,
+				"the cluster was changed since it was captured: capturing it again")
+		},
+	},
+	{
+		Name: "ShowCaptured",
 		When: func(s state.Observed) bool { return s.Job.CapturedDigest != s.Checkpoint.SHA256 },
 		Then: func(s state.Observed) Decision {
-			return WithStatus(Persist("ShowCaptured", nil, backupsv1alpha1.ReasonCapturing, "the cluster's spec is captured, sha256 %s",
-				s.Checkpoint.SHA256))
-		}},
+			return WithStatus(Persist("ShowCaptured", nil, backupsv1alpha1.ReasonCapturing,
+				"the cluster's spec is captured, sha256 %s", s.Checkpoint.SHA256))
+		},
+	},
 }
+
+// queuedTooLong reports whether a job that has not started has waited for the lock beyond the queue limit.
+func queuedTooLong(s state.Observed) bool {
+	waitsToStart := s.Queued() && s.Job.StartedAt.IsZero()
+	return waitsToStart && !s.Now.Before(s.QueueEnd())
+}
+
+func lacksLock(s state.Observed) bool { return !s.Lock.Mine }
 
 func decideQueue(s state.Observed) Decision {
 	return Decide.Wait(Recheck, backupsv1alpha1.ReasonWaitingForLock, "%s", s.Lock.Ahead)
@@ -90,51 +102,15 @@ func decideLock(state.Observed) Decision {
 	return Do("Lock", takeLock, backupsv1alpha1.ReasonWaitingForLock, "taking the lock of the application")
 }
 
-func decideUnlock(state.Observed) Decision {
-	return Do("Unlock", unlock, backupsv1alpha1.ReasonSucceeded, "releasing the lock of the application")
-}
-
-// addFinalizer also annotates the job with its UID, so that a copy of it restores nothing. A dry run may be copied to run the restore.
-func addFinalizer(ctx context.Context, rc *Context) error {
-	before := rc.Job.DeepCopy()
-	controllerutil.AddFinalizer(rc.Job, backupsv1alpha1.RestoreFinalizer)
-	requester := rc.Job.Annotations[backupsv1alpha1.AnnotationRequester]
-	isDelegate := requester != "" && rc.Job.Name == backupsv1alpha1.DelegateName(requester)
-	if isDelegate && rc.Job.DeletionTimestamp.IsZero() {
-		controllerutil.AddFinalizer(rc.Job, backupsv1alpha1.ResultFinalizer) // package delegation removes it
+// decideStart sets status.startedAt, from which the deadline counts.
+func decideStart(s state.Observed) Decision {
+	d := WithStatus(Persist("Start", nil, backupsv1alpha1.ReasonProgressing, "the restore has started"))
+	d.Starts = true
+	if s.Request.SpecFrom != "" {
+		d.Message = fmt.Sprintf("the restore has started; the cluster's spec comes from: %s", s.Request.SpecFrom)
 	}
-	metav1.SetMetaDataLabel(&rc.Job.ObjectMeta, backupsv1alpha1.LabelDriver, backupsv1alpha1.LabelDriverUs)
-	if !rc.Request.Options.DryRun {
-		metav1.SetMetaDataAnnotation(&rc.Job.ObjectMeta, backupsv1alpha1.AnnotationRunAs, string(rc.Job.UID))
-	}
-	return rc.patchJob(ctx, before)
-}
-
-func takeLock(ctx context.Context, rc *Context) error {
-	rc.Lock.Acquire(lock.RestoreClaim(rc.Job))
-	return rc.Locks.Save(ctx, rc.Lock)
-}
-
-// unlock releases the lock, and stores on it the highest revision that clients may have seen, and when keys were written.
-func unlock(ctx context.Context, rc *Context) error {
-	rc.Lock.Release()
-	rc.Lock.RaiseHighWater(rc.highestRevisionServed())
-	if write, wrote := liveWriteOf(rc.Checkpoint); wrote {
-		rc.Lock.RecordWrite(write)
-	}
-	return rc.Locks.Save(ctx, rc.Lock)
-}
-
-// highestRevisionServed ignores a staged snapshot that no cluster was to start from.
-func (rc *Context) highestRevisionServed() int64 {
-	switch cp := rc.Checkpoint; {
-	case cp == nil:
-		return 0
-	case !cp.HasIntent(checkpoint.StepDelete) && cp.Staged != nil:
-		return max(cp.HighWater, cp.Staged.Live)
-	default:
-		return cp.HighestRevision()
-	}
+	d.Message += verificationNote(s.Request.Backup.Verification)
+	return d
 }
 
 // verificationNote mentions a Backup that has not passed a test restore.
@@ -150,6 +126,34 @@ func verificationNote(label string) string {
 	return "; the Backup has not been verified yet, which is done now"
 }
 
+// addFinalizer adds the finalizer, and labels the job as run by this controller.
+func addFinalizer(ctx context.Context, rc *Context) error {
+	before := rc.Job.DeepCopy()
+	controllerutil.AddFinalizer(rc.Job, backupsv1alpha1.RestoreFinalizer)
+
+	// A delegate runs on behalf of the RestoreJob of a Kubernetes application. It must stay until that job has received
+	// the result, so it gets a second finalizer, which package delegation removes.
+	requester := rc.Job.Annotations[backupsv1alpha1.AnnotationRequester]
+	isDelegate := requester != "" && rc.Job.Name == backupsv1alpha1.DelegateName(requester)
+	if isDelegate && rc.Job.DeletionTimestamp.IsZero() {
+		controllerutil.AddFinalizer(rc.Job, backupsv1alpha1.ResultFinalizer)
+	}
+
+	metav1.SetMetaDataLabel(&rc.Job.ObjectMeta, backupsv1alpha1.LabelDriver, backupsv1alpha1.LabelDriverUs)
+
+	// The job's UID in an annotation reveals a copy of the job, which must restore nothing. A dry run gets no
+	// annotation, because a user may copy it to run the restore.
+	if !rc.Request.Options.DryRun {
+		metav1.SetMetaDataAnnotation(&rc.Job.ObjectMeta, backupsv1alpha1.AnnotationRunAs, string(rc.Job.UID))
+	}
+	return rc.patchJob(ctx, before)
+}
+
+func takeLock(ctx context.Context, rc *Context) error {
+	rc.Lock.Acquire(lock.RestoreClaim(rc.Job))
+	return rc.Locks.Save(ctx, rc.Lock)
+}
+
 // CaptureIsStale reports whether the cluster was edited, replaced, created or deleted since it was captured.
 func CaptureIsStale(s state.Observed) bool {
 	if s.Cluster == nil {
@@ -162,83 +166,115 @@ func CaptureIsStale(s state.Observed) bool {
 func capture(ctx context.Context, rc *Context) error {
 	cp := rc.Checkpoint
 	if cp == nil {
-		cp = &checkpoint.Checkpoint{
-			Job:         checkpoint.Job{Namespace: rc.Job.Namespace, Name: rc.Job.Name, UID: rc.Job.UID},
-			Application: rc.Application(), CreatedAt: metav1.NewTime(rc.Now()), BeganAt: metav1.NewMicroTime(rc.Now()),
-			BackupUID: rc.Request.Backup.UID, Options: rc.Request.Options, SpecFrom: rc.State.Request.SpecFrom,
-		}
-		setBackup(cp, rc.Request.Backup, rc.Request.Source, rc.Cluster)
-		cp.HighWater = rc.Lock.HighWater
-		if older := rc.Request.Older; older != nil {
-			cp.Supersedes, cp.HighWater = checkpoint.Name(older.Job.UID), max(cp.HighWater, older.HighestRevision())
-		}
+		cp = rc.newCheckpoint()
 		if err := cp.SetCluster(rc.Request.Spec); err != nil {
 			return err
 		}
 	}
+
+	// An existing cluster takes precedence over any other source of the spec.
 	if rc.Cluster != nil {
-		cp.SpecFrom, cp.Supersedes = checkpoint.FromLive, ""
+		cp.SpecFrom = checkpoint.FromLive
+		cp.Supersedes = ""
 		if err := cp.SetCluster(clusterspec.Capture(rc.Cluster)); err != nil {
 			return err
 		}
 	}
-	if rc.LiveUID() != cp.PreviousUID {
-		delete(cp.Steps, checkpoint.StepRetainVolumes) // another cluster has other volumes
-	}
-	cp.PreviousUID, cp.PreviousClusterID, cp.MemberConfig = "", "", nil
-	cp.PreviousLineage = lineage.OfCluster(rc.Cluster)
-	if rc.Cluster != nil {
-		cp.PreviousUID, cp.PreviousClusterID = rc.Cluster.GetUID(), rc.State.Cluster.ClusterID
-		var err error
-		if cp.MemberConfig, err = rc.runningSettings(ctx, rc.Cluster); err != nil {
-			return err
-		}
+
+	if err := rc.recordPreviousCluster(ctx, cp); err != nil {
+		return err
 	}
 	return rc.Checkpoints.Save(ctx, cp)
 }
 
-// runningSettings returns the version and resources of the first ready member, or nil if none is ready.
-func (rc *Context) runningSettings(ctx context.Context, cluster *unstructured.Unstructured) (*checkpoint.MemberConfig, error) {
-	owned, err := members.Of(ctx, rc.Reader, cluster)
+// newCheckpoint returns the checkpoint for the job's request, still without the cluster.
+func (rc *Context) newCheckpoint() *checkpoint.Checkpoint {
+	cp := &checkpoint.Checkpoint{
+		Job:         checkpoint.Job{Namespace: rc.Job.Namespace, Name: rc.Job.Name, UID: rc.Job.UID},
+		Application: rc.Application(),
+		CreatedAt:   metav1.NewTime(rc.Now()),
+		BeganAt:     metav1.NewMicroTime(rc.Now()),
+		BackupUID:   rc.Request.Backup.UID,
+		Options:     rc.Request.Options,
+		SpecFrom:    rc.State.Request.SpecFrom,
+		HighWater:   rc.Lock.HighWater,
+	}
+	setBackup(cp, rc.Request.Backup, rc.Request.Source, rc.Cluster)
+
+	if older := rc.Request.Older; older != nil {
+		cp.Supersedes = checkpoint.Name(older.Job.UID)
+		cp.HighWater = max(cp.HighWater, older.HighestRevision())
+	}
+	return cp
+}
+
+// recordPreviousCluster notes in the checkpoint which cluster exists before the restore, or that none does.
+func (rc *Context) recordPreviousCluster(ctx context.Context, cp *checkpoint.Checkpoint) error {
+	if rc.LiveUID() != cp.PreviousUID {
+		delete(cp.Steps, checkpoint.StepRetainVolumes) // Another cluster has other volumes.
+	}
+
+	cp.PreviousLineage = lineage.OfCluster(rc.Cluster)
+	if rc.Cluster == nil {
+		cp.PreviousUID = ""
+		cp.PreviousClusterID = ""
+		cp.MemberConfig = nil
+		return nil
+	}
+
+	cp.PreviousUID = rc.Cluster.GetUID()
+	cp.PreviousClusterID = rc.State.Cluster.ClusterID
+	config, err := rc.runningSettings(ctx, rc.Cluster)
+	if err != nil {
+		return err
+	}
+	cp.MemberConfig = config
+	return nil
+}
+
+// runningSettings returns the version and resources of the first ready member, or nil if no member is ready. A rollback
+// uses these settings, because they are known to work, while the cluster's spec may never have been applied.
+func (rc *Context) runningSettings(
+	ctx context.Context, cluster *unstructured.Unstructured,
+) (*checkpoint.MemberConfig, error) {
+	clusterMembers, err := members.Of(ctx, rc.Reader, cluster)
 	if err != nil {
 		return nil, err
 	}
-	for i := range owned {
-		m := &owned[i]
-		if !meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady) {
-			continue
-		}
-		ran := &checkpoint.MemberConfig{Version: m.Spec.Version, Resources: m.Spec.Resources}
-		asRunning, err := etcdv1alpha2.ClusterOf(cluster)
-		if err != nil {
-			return nil, err
-		}
-		asRunning.Spec.Resources = ran.Resources
-		limits, err := rc.Preflight().LimitsOf(ctx, cluster.GetNamespace())
-		if err != nil {
-			return nil, err
-		}
-		problem, err := rc.Preflight().Refusal(ctx, limits, asRunning, true)
-		if problem != "" {
-			ran.Resources = corev1.ResourceRequirements{} // they predate the namespace's limits: use those of the spec
-		}
-		return ran, err
+	member := firstReadyMember(clusterMembers)
+	if member == nil {
+		return nil, nil
 	}
-	return nil, nil
+	config := &checkpoint.MemberConfig{Version: member.Spec.Version, Resources: member.Spec.Resources}
+
+	// The member may be older than the namespace's limits. If the limits would not admit its resources, the config
+	// leaves them out, so that a rollback uses the resources in the cluster's spec.
+	asRunning, err := etcdv1alpha2.ClusterOf(cluster)
+	if err != nil {
+		return nil, err
+	}
+	asRunning.Spec.Resources = config.Resources
+	limits, err := rc.Preflight().LimitsOf(ctx, cluster.GetNamespace())
+	if err != nil {
+		return nil, err
+	}
+	const clusterExists = true
+	refusal, err := rc.Preflight().Refusal(ctx, limits, asRunning, clusterExists)
+	if err != nil {
+		return nil, err
+	}
+	if refusal != "" {
+		config.Resources = corev1.ResourceRequirements{}
+	}
+	return config, nil
 }
 
-// liveWriteOf returns when a live restore wrote the keys of control planes. It reports false if they were never half restored.
-func liveWriteOf(cp *checkpoint.Checkpoint) (lock.LiveWrite, bool) {
-	if cp == nil || cp.Undeletes() || !cp.HasIntent(checkpoint.StepWrite) || (cp.ControlPlane == "" && !cp.AllControlPlanes()) {
-		return lock.LiveWrite{}, false
+func firstReadyMember(clusterMembers []etcdv1alpha2.EtcdMember) *etcdv1alpha2.EtcdMember {
+	for i := range clusterMembers {
+		member := &clusterMembers[i]
+		if meta.IsStatusConditionTrue(member.Status.Conditions, etcdv1alpha2.ConditionReady) {
+			return member
+		}
 	}
-	write := lock.LiveWrite{ControlPlane: cp.ControlPlane, From: cp.Steps[checkpoint.StepWrite]}
-	if cp.Written != nil {
-		write.Until = cp.Written.At
-	}
-	if cp.Partial() {
-		digest := sha256.Sum256([]byte(cp.Part()))
-		write.Part = hex.EncodeToString(digest[:8])
-	}
-	return write, true
+	return nil
 }

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -23,137 +23,168 @@ import (
 // maxSearched bounds the snapshots that one undelete downloads, because it holds the lock meanwhile.
 const maxSearched = 30
 
-// period is a Backup, and the part of the change log that is read with it.
-type period struct {
-	backup *backupsv1alpha1.Backup
-	// end is zero if the Backup is not a base. continued is true if the next period starts exactly there.
-	end       changelog.Target
-	continued bool
-}
-
-// periodsOf divides the past among the usable Backups up to a time, newest first. It leaves out those that a window makes redundant.
-func periodsOf(backups []backupsv1alpha1.Backup, windows []logstate.Window, until time.Time) (periods []period) {
-	byName := map[string]*backupsv1alpha1.Backup{}
-	for i := range backups {
-		if b := &backups[i]; deletionmark.IsUsable(b) && !b.Spec.TakenAt.After(until) {
-			byName[b.Name] = b
-		}
-	}
-	for _, w := range windows {
-		periods = append(periods, takeWindow(w, until, byName)...)
-	}
-	for i := range backups {
-		if b := byName[backups[i].Name]; b != nil {
-			periods = append(periods, period{backup: b})
-		}
-	}
-	slices.SortStableFunc(periods, func(a, b period) int { return b.backup.Spec.TakenAt.Compare(a.backup.Spec.TakenAt.Time) })
-	return periods
-}
-
-// takeWindow returns the periods of a window's bases, and removes all Backups that these cover.
-func takeWindow(w logstate.Window, until time.Time, backups map[string]*backupsv1alpha1.Backup) (periods []period) {
-	end := changelog.Target{Latest: true}
-	if logstate.Interrupted(w.Cause) {
-		end = changelog.Target{Revision: w.EndRevision}
-	}
-	for _, base := range slices.Backward(w.Bases) {
-		if b := backups[base.Backup]; b != nil {
-			periods, end = append(periods, period{b, end, len(periods) > 0}), changelog.Target{Revision: base.Revision}
-			delete(backups, base.Backup)
-		} else if base.Start.After(until) {
-			end = changelog.Target{Revision: base.Revision}
-		}
-	}
-	for name, b := range backups {
-		if n := len(periods); n > 0 && !b.Spec.TakenAt.Before(&periods[n-1].backup.Spec.TakenAt) && b.Spec.TakenAt.Time.Before(w.End) {
-			delete(backups, name)
-		}
-	}
-	return periods
-}
-
-// candidate is a state that may be the last one with the deleted object.
-type candidate struct {
-	backup *backupsv1alpha1.Backup
-	source location.Source
-	// revision is in the change log, or 0 for the Backup itself.
-	revision int64
-	// deletion begins after the revision. It is nil if no change log has it.
-	deletion *selection.Deletion
-}
-
-// deletionSearch goes back from the job's Backup to the last state in which an object was not being deleted.
+// deletionSearch finds the state that an undelete restores. It goes back from the job's Backup, period by period, to
+// the last state in which the object existed and was not being deleted.
 type deletionSearch struct {
 	resolver
 
-	object   *selection.Deleted
+	// object recognizes the deleted object in snapshots and change logs.
+	object *selection.Deleted
+	// searched counts the snapshots that were downloaded.
 	searched int
-	warning  string
-	// emptied is the state before the latest deletion inside a Namespace that exists, or nil.
+	// unreadLogWarning names the last change log that could not be searched, or is empty.
+	unreadLogWarning string
+	// emptied is set if the object is a Namespace that exists, but objects inside it were deleted. It is the state
+	// before the latest such deletion.
 	emptied *candidate
 }
 
-// run replaces the checkpoint's source with the state before the deletion.
-func (s *deletionSearch) run(ctx context.Context) (_ func(*checkpoint.Checkpoint), err error) {
-	request := keysync.Request{Members: s.Members(), Cluster: s.cluster, Prefix: s.cp.Prefix, Selection: s.cp.Selection}
-	if s.object, err = s.KeySync.LookUp(ctx, request); err != nil {
-		return nil, err
+// candidate is a state that may be the last state with the deleted object.
+type candidate struct {
+	backup *backupsv1alpha1.Backup
+	source location.Source
+	// revision is how far the Backup's change log is applied. It is 0 for the Backup itself.
+	revision int64
+	// deletion begins after the revision. It is nil if no change log has the deletion.
+	deletion *selection.Deletion
+}
+
+// searchResult is the state that the search has chosen, with everything that the checkpoint records about it.
+type searchResult struct {
+	candidate
+	// cluster is the running EtcdCluster.
+	cluster *unstructured.Unstructured
+	// pinRevision pins the candidate's revision as the recovery target. It is nil if the Backup itself is restored.
+	pinRevision      checkpointUpdate
+	unreadLogWarning string
+	// assessment says what the undelete does not bring back.
+	assessment selection.Assessment
+}
+
+// applyTo makes a checkpoint restore the chosen state in place of the job's Backup.
+func (r *searchResult) applyTo(cp *checkpoint.Checkpoint) {
+	setBackup(cp, r.backup, r.source, r.cluster)
+	cp.FoundBackup = r.backup.Name
+	cp.RecoveryRevision = r.revision
+	if r.pinRevision != nil {
+		r.pinRevision(cp)
 	}
-	backups, err := s.backups(ctx)
+
+	if r.unreadLogWarning != "" {
+		cp.RecoveryWarnings = append(cp.RecoveryWarnings, r.unreadLogWarning)
+	}
+	if r.deletion == nil {
+		cp.RecoveryWarnings = append(cp.RecoveryWarnings, fmt.Sprintf(
+			"no change log has the deletion, so changes between %s and the deletion are not restored",
+			checkpoint.FormatTime(cp.DataAt())))
+	}
+
+	cp.Remainder = r.assessment.Remainder
+	cp.SearchRefusal = r.assessment.Refusal
+	cp.RecoveryWarnings = append(cp.RecoveryWarnings, r.assessment.Warnings...)
+}
+
+// run is the background work of the search.
+func (s *deletionSearch) run(ctx context.Context) (checkpointUpdate, error) {
+	result, err := s.findState(ctx)
 	if err != nil {
 		return nil, err
 	}
+	return result.applyTo, nil
+}
+
+// findState returns the state before the deletion. If there is no such state, it returns a terminal error.
+func (s *deletionSearch) findState(ctx context.Context) (*searchResult, error) {
+	object, err := s.KeySync.LookUp(ctx, keysync.Request{
+		Members:   s.Members(),
+		Cluster:   s.cluster,
+		Prefix:    s.cp.Prefix,
+		Selection: s.cp.Selection,
+	})
+	if err != nil {
+		return nil, err
+	}
+	backups, err := s.listBackups(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	// The same search runs again after an error about missing credentials, so it resets its progress.
+	s.object = object
 	s.searched = 0
 	s.emptied = nil
-	since, remedy := s.cp.TakenAt, ""
-	for _, p := range periodsOf(backups, s.windows(backups), s.cp.TakenAt.Time) {
+
+	searchedBackTo := s.cp.TakenAt.Time
+	advice := ""
+	for _, p := range periodsOf(backups, s.windowsOf(backups), s.cp.TakenAt.Time) {
 		if s.searched >= maxSearched {
-			remedy = fmt.Sprintf(". The search ends after %s: to continue it, start from Backup %q",
-				text.Count(s.searched, "snapshot"), p.backup.Name)
-			if s.cp.ControlPlaneUID != "" { // an application's search always starts from the newest Backup
-				remedy = ". The search ends there: restore it from an older Backup, with spec.options.addOnly and a selection"
-			}
+			advice = s.limitAdvice(p.backup.Name)
 			break
 		}
-		if apply, err := s.search(ctx, p); apply != nil || err != nil {
-			return apply, err
+		result, err := s.searchPeriod(ctx, p)
+		if err != nil {
+			return nil, err
 		}
-		since = p.backup.Spec.TakenAt
+		if result != nil {
+			return result, nil
+		}
+		searchedBackTo = p.backup.Spec.TakenAt.Time
 	}
+
 	if s.emptied != nil {
 		return s.refuseEmptied(ctx)
 	}
-	if s.warning != "" {
-		remedy += ". Note that " + s.warning
-	}
-	if s.object.Exists() {
-		return nil, fault.Terminalf(backupsv1alpha1.ReasonNotDeleted, "%s exists, and no deletion of it is recorded since %s. "+
-			"For what a Backup has and it lacks, use 'kubectl cozy-etcd restore BACKUP --add-only --only-namespace %s'%s",
-			s.cp.Undelete, checkpoint.FormatTime(since.Time), s.cp.Undelete.Name, remedy)
-	}
-	return nil, fault.Terminalf(backupsv1alpha1.ReasonSelectionNotFound,
-		"no Backup or change log since %s has %s in %s. Check its name and namespace%s",
-		checkpoint.FormatTime(since.Time), s.cp.Undelete, s.cp.Subject(), remedy)
+	return nil, s.notFoundError(searchedBackTo, advice)
 }
 
-// search returns nil if the state is not in this period.
-func (s *deletionSearch) search(ctx context.Context, p period) (func(*checkpoint.Checkpoint), error) {
+// limitAdvice says how to continue a search that has reached maxSearched. nextBackup is the first Backup not searched.
+func (s *deletionSearch) limitAdvice(nextBackup string) string {
+	// The search of a Kubernetes application always starts from the newest Backup, so it cannot be continued.
+	if s.cp.ControlPlaneUID != "" {
+		return ". The search ends there: restore it from an older Backup, with spec.options.addOnly and a selection"
+	}
+	return fmt.Sprintf(". The search ends after %s: to continue it, start from Backup %q",
+		text.Count(s.searched, "snapshot"), nextBackup)
+}
+
+// notFoundError returns the refusal of a search that has found no state since the given time.
+func (s *deletionSearch) notFoundError(since time.Time, advice string) error {
+	if s.unreadLogWarning != "" {
+		advice += ". Note that " + s.unreadLogWarning
+	}
+
+	// Only a Namespace can exist here. LookUp has refused any other object that exists.
+	if s.object.Exists() {
+		return fault.Terminalf(backupsv1alpha1.ReasonNotDeleted,
+			"%s exists, and no deletion of it is recorded since %s. For what a Backup has and it lacks, "+
+				"use 'kubectl cozy-etcd restore BACKUP --add-only --only-namespace %s'%s",
+			s.cp.Undelete, checkpoint.FormatTime(since), s.cp.Undelete.Name, advice)
+	}
+	return fault.Terminalf(backupsv1alpha1.ReasonSelectionNotFound,
+		"no Backup or change log since %s has %s in %s. Check its name and namespace%s",
+		checkpoint.FormatTime(since), s.cp.Undelete, s.cp.Subject(), advice)
+}
+
+// searchPeriod returns the state before the deletion, or nil if that state is not in this period.
+func (s *deletionSearch) searchPeriod(ctx context.Context, p period) (*searchResult, error) {
 	source, err := s.SourceOf(ctx, p.backup)
 	if err != nil {
 		return nil, err
 	}
-	candidates, err := s.candidates(ctx, p, source)
+	candidates, err := s.candidatesIn(ctx, p, source)
 	if err != nil {
 		return nil, err
 	}
+
 	for _, c := range candidates {
-		apply, err := s.choose(ctx, c)
+		result, err := s.resultFor(ctx, c)
 		if err != nil {
 			return nil, err
 		}
+
+		// A copy of the checkpoint shows the source that a restore of this candidate would read.
 		trial := s.cp
-		apply(&trial)
+		result.applyTo(&trial)
 		presence, assessment, err := s.examine(ctx, trial.Source, c)
 		if err != nil {
 			return nil, fmt.Errorf("search Backup %q: %w", p.backup.Name, err)
@@ -162,116 +193,128 @@ func (s *deletionSearch) search(ctx context.Context, p period) (func(*checkpoint
 		if !presence.Intact || neverDeleted {
 			continue
 		}
-		if presence.Current && s.emptied != nil {
-			// The deletion of the Namespace was undone, so the user means the later one inside it.
-			return s.refuseEmptied(ctx)
-		}
+
 		if s.emptied != nil {
+			if presence.Current {
+				// The deletion of the Namespace was undone already, so the user means the later deletion inside it.
+				return s.refuseEmptied(ctx)
+			}
 			assessment.Warnings = append(assessment.Warnings, s.emptied.deletion.WarnAsLater())
 		}
-		return withAssessment(apply, assessment), nil
+		result.assessment = assessment
+		return result, nil
 	}
 	return nil, nil
 }
 
-// refuseEmptied refuses to undelete a Namespace that has only lost objects. A dry run continues with the state before that, so that its
-// report shows what the suggested restore creates.
-func (s *deletionSearch) refuseEmptied(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
+// refuseEmptied refuses to undelete a Namespace that exists and has only lost objects. A dry run continues with the
+// state before that loss, so that its report shows what the suggested restore would create.
+func (s *deletionSearch) refuseEmptied(ctx context.Context) (*searchResult, error) {
 	assessment := s.emptied.deletion.Refuse()
 	if !s.cp.DryRun {
 		return nil, fault.Terminalf(assessment.Refusal.Reason, "%s", assessment.Refusal.Message)
 	}
-	apply, err := s.choose(ctx, *s.emptied)
+
+	result, err := s.resultFor(ctx, *s.emptied)
 	if err != nil {
 		return nil, err
 	}
-	return withAssessment(apply, assessment), nil
+	result.assessment = assessment
+	return result, nil
 }
 
-func withAssessment(apply func(*checkpoint.Checkpoint), a selection.Assessment) func(*checkpoint.Checkpoint) {
-	return func(cp *checkpoint.Checkpoint) {
-		apply(cp)
-		cp.Remainder = a.Remainder
-		cp.SearchRefusal = a.Refusal
-		cp.RecoveryWarnings = append(cp.RecoveryWarnings, a.Warnings...)
-	}
-}
-
-// candidates reads the change log of a period, and returns its candidates, newest first.
-func (s *deletionSearch) candidates(ctx context.Context, p period, source location.Source) (all []candidate, _ error) {
-	at := func(revision int64, deletion *selection.Deletion) candidate {
-		return candidate{backup: p.backup, source: source, revision: revision, deletion: deletion}
-	}
+// candidatesIn reads the change log of a period, and returns the period's candidates, newest first. It also sets
+// s.unreadLogWarning and s.emptied.
+func (s *deletionSearch) candidatesIn(ctx context.Context, p period, source location.Source) ([]candidate, error) {
+	backupItself := candidate{backup: p.backup, source: source}
 	if p.end.IsZero() {
-		return []candidate{at(0, nil)}, nil
+		return []candidate{backupItself}, nil
 	}
-	base, _ := logstate.BaseOf(p.backup) // A period with an end is that of a base.
+
+	base, _ := logstate.BaseOf(p.backup) // Only the period of a base has an end.
 	history := s.object.History(base.Start)
-	end, err := s.ChangeLogs.Resolve(ctx, s.cp.Job.Namespace, source, p.end, s.head, history.Add)
-	switch {
-	case errors.Is(err, changelog.ErrDamaged), errors.Is(err, changelog.ErrNoLog), errors.Is(err, changelog.ErrUntrusted):
-		s.warning = fmt.Sprintf("the change log of Backup %q was not searched", p.backup.Name)
+	end, err := s.ChangeLogs.Resolve(ctx, s.cp.Job.Namespace, source, p.end, s.headOf, history.Add)
+	if isUnusableLog(err) {
+		s.unreadLogWarning = fmt.Sprintf("the change log of Backup %q was not searched", p.backup.Name)
+		// The cause may describe the store, which the restore of a Kubernetes application must not reveal.
 		if s.cp.ControlPlaneUID == "" {
-			s.warning += ": " + status.Brief(err.Error())
+			s.unreadLogWarning += ": " + status.Brief(err.Error())
 		}
-		return []candidate{at(0, nil)}, nil
-	case err != nil:
+		return []candidate{backupItself}, nil
+	}
+	if err != nil {
 		return nil, err
-	case !p.continued && !history.EndsDeleted():
-		all = append(all, at(end.Revision, nil))
+	}
+
+	var candidates []candidate
+	// If no period follows directly, the object may have been deleted in the gap after the end of this log.
+	if !p.continued && !history.EndsDeleted() {
+		candidates = append(candidates, candidate{backup: p.backup, source: source, revision: end.Revision})
 	}
 	if deletion := history.Deletion(); deletion != nil {
-		all = append(all, at(deletion.Revision, deletion))
+		candidates = append(candidates, candidateBefore(deletion, p.backup, source))
 	}
-	if emptying := history.Emptying(); emptying != nil && s.emptied == nil && s.object.Exists() {
-		s.emptied = new(at(emptying.Revision, emptying))
+
+	// The search goes backwards, so the first emptying that it finds is the latest.
+	emptying := history.Emptying()
+	isLatestEmptying := emptying != nil && s.emptied == nil
+	if isLatestEmptying && s.object.Exists() {
+		s.emptied = new(candidateBefore(emptying, p.backup, source))
 	}
-	return all, nil
+	return candidates, nil
 }
 
-// choose returns the change that makes a checkpoint restore a candidate.
-func (s *deletionSearch) choose(ctx context.Context, c candidate) (_ func(*checkpoint.Checkpoint), err error) {
-	pin := func(*checkpoint.Checkpoint) {}
-	if c.revision > 0 {
-		r := s.resolver
-		r.backup = c.backup.Name
-		r.target = changelog.Target{Revision: c.revision}
-		setBackup(&r.cp, c.backup, c.source, s.cluster)
-		if pin, err = r.resolve(ctx); err != nil {
-			return nil, err
-		}
-	}
-	return func(cp *checkpoint.Checkpoint) {
-		setBackup(cp, c.backup, c.source, s.cluster)
-		cp.FoundBackup = c.backup.Name
-		cp.RecoveryRevision = c.revision
-		pin(cp)
-		if s.warning != "" {
-			cp.RecoveryWarnings = append(cp.RecoveryWarnings, s.warning)
-		}
-		if c.deletion == nil {
-			cp.RecoveryWarnings = append(cp.RecoveryWarnings, fmt.Sprintf(
-				"no change log has the deletion, so changes between %s and the deletion are not restored", checkpoint.FormatTime(cp.DataAt())))
-		}
-	}, nil
+// candidateBefore returns the state just before a deletion in the change log of a Backup.
+func candidateBefore(deletion *selection.Deletion, backup *backupsv1alpha1.Backup, source location.Source) candidate {
+	return candidate{backup: backup, source: source, revision: deletion.Revision, deletion: deletion}
 }
 
-// examine looks for the object in the state of a candidate, and for the parts of the deletion that an undelete of that state leaves out.
-func (s *deletionSearch) examine(ctx context.Context, source location.Source, c candidate) (
-	presence selection.Presence, assessment selection.Assessment, err error,
-) {
+// isUnusableLog reports whether an error says that a change log is damaged, missing or untrusted. The search then
+// continues with the Backup alone.
+func isUnusableLog(err error) bool {
+	return errors.Is(err, changelog.ErrDamaged) ||
+		errors.Is(err, changelog.ErrNoLog) ||
+		errors.Is(err, changelog.ErrUntrusted)
+}
+
+// resultFor returns the result that restores a candidate, still without an assessment. It resolves the candidate's
+// revision like any recovery target, so that the same checks and warnings apply.
+func (s *deletionSearch) resultFor(ctx context.Context, c candidate) (*searchResult, error) {
+	result := &searchResult{candidate: c, cluster: s.cluster, unreadLogWarning: s.unreadLogWarning}
+	if c.revision <= 0 {
+		return result, nil
+	}
+
+	r := s.resolver
+	r.backupName = c.backup.Name
+	r.target = changelog.Target{Revision: c.revision}
+	setBackup(&r.cp, c.backup, c.source, s.cluster)
+	pinRevision, err := r.resolve(ctx)
+	if err != nil {
+		return nil, err
+	}
+	result.pinRevision = pinRevision
+	return result, nil
+}
+
+// examine downloads the state of a candidate, and looks for the object in it. If the object is intact there, examine
+// also assesses which parts of the deletion an undelete of that state leaves out.
+func (s *deletionSearch) examine(
+	ctx context.Context, source location.Source, c candidate,
+) (presence selection.Presence, assessment selection.Assessment, err error) {
 	s.searched++
-	opened, err := s.KeySync.Opener.Open(ctx, s.cp.Job.Namespace, source, s.cp.Prefix)
+	snapshot, err := s.KeySync.Opener.Open(ctx, s.cp.Job.Namespace, source, s.cp.Prefix)
 	if err != nil {
 		return presence, assessment, err
 	}
-	defer func() { err = errors.Join(err, opened.Close()) }()
-	presence, err = s.object.In(opened.Keys)
+	defer func() { err = errors.Join(err, snapshot.Close()) }()
+
+	presence, err = s.object.In(snapshot.Keys)
 	if err != nil {
 		return presence, assessment, err
 	}
 	if presence.Intact && c.deletion != nil {
-		assessment, err = c.deletion.Assess(opened.Keys, presence)
+		assessment, err = c.deletion.Assess(snapshot.Keys, presence)
 	}
 	return presence, assessment, err
 }

@@ -1,0 +1,84 @@
+package steps
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+)
+
+// controlPlanesNote ends the final message with what the restore did to control planes, whether it succeeded or not.
+func controlPlanesNote(s state.Observed) string {
+	note := downtimeNote(s) + ConflictNote(s)
+
+	// After an unfinished write, the cause is not the Backup, and the outcome has its own message.
+	if EndsHalfRestored(s) {
+		return note
+	}
+
+	var halfInBackup []string
+	for _, controlPlane := range s.Live.ControlPlanes {
+		if leavesHalfRestored(s, controlPlane) {
+			halfInBackup = append(halfInBackup, controlPlane.Name)
+		}
+	}
+	if len(halfInBackup) > 0 {
+		note += fmt.Sprintf(". Half restored in the Backup, and therefore left scaled to zero: %s. "+
+			"Restore a complete Backup with spec.options.controlPlane to scale each back up",
+			strings.Join(halfInBackup, ", "))
+	}
+	return note
+}
+
+// downtimeNote says how long the API servers were unavailable, or returns "" if no downtime is known.
+func downtimeNote(s state.Observed) string {
+	cp := s.Checkpoint
+	if cp.DowntimeSeconds > 0 {
+		return recordedDowntimeNote(cp)
+	}
+	if !cp.ScaleDownIntended {
+		return ""
+	}
+
+	stillDown := EndsHalfRestored(s) || slices.ContainsFunc(s.Live.ControlPlanes, observed.ControlPlane.Starting)
+	if !stillDown {
+		return ""
+	}
+	return fmt.Sprintf("; downtime of %s: %ds when the job ended, and no API server was ready yet",
+		cp.Subject(), int64(s.Now.Sub(cp.ScaleDownAt).Seconds()))
+}
+
+// recordedDowntimeNote describes a downtime that has ended.
+func recordedDowntimeNote(cp *state.Checkpoint) string {
+	if cp.Written == nil {
+		return fmt.Sprintf("; %s was scaled to zero and back up, with a downtime of up to %ds",
+			cp.Subject(), cp.DowntimeSeconds)
+	}
+	if cp.StoppedFor > 0 {
+		return fmt.Sprintf("; the API servers of %s were back after %ds, "+
+			"including %.1fs for the snapshot and the write", cp.Subject(), cp.DowntimeSeconds, cp.StoppedFor.Seconds())
+	}
+	return fmt.Sprintf("; the API servers of %s were back after %ds", cp.Subject(), cp.DowntimeSeconds)
+}
+
+// ConflictNote names the field manager that has set the replicas of a control plane back.
+func ConflictNote(s state.Observed) string {
+	if s.Live.ScaledBy == "" {
+		return ""
+	}
+	return fmt.Sprintf("; field manager %q set spec.controlPlane.deployment.replicas back during the restore",
+		s.Live.ScaledBy)
+}
+
+// maxJoinedNames is how many names JoinNames lists.
+const maxJoinedNames = 20
+
+// JoinNames lists the first names for a message, or returns "none".
+func JoinNames(names []string) string {
+	if len(names) == 0 {
+		return "none"
+	}
+	return strings.Join(names[:min(len(names), maxJoinedNames)], ", ")
+}

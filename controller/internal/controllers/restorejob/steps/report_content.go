@@ -1,0 +1,139 @@
+package steps
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+)
+
+// buildReport describes what the restore will change, from the findings of the verification.
+func (rc *Context) buildReport(ctx context.Context) (report.Report, error) {
+	cp := rc.Checkpoint
+	found := cp.Findings
+	content := report.Report{
+		FormatVersion: report.FormatVersion,
+		Namespace:     rc.Job.Namespace,
+		RestoreJob:    rc.Job.Name,
+		Application:   cp.Application,
+		Backup:        rc.BackupName(),
+		DryRun:        cp.DryRun,
+		WrittenAt:     metav1.NewTime(rc.State.Now),
+		Snapshot: report.Snapshot{
+			TakenAt:     cp.TakenAt,
+			EtcdVersion: cmp.Or(cp.EtcdVersion, cp.Verified.Minor),
+			Revision:    cp.Verified.Revision,
+			Keys:        cp.Verified.Keys,
+			Bytes:       found.DatabaseBytes,
+			ObjectBytes: cp.Verified.SizeBytes,
+		},
+		Live: report.Live{
+			Member:       found.LiveMember,
+			Revision:     found.LiveRevision,
+			Keys:         found.LiveKeys,
+			Error:        found.LiveError,
+			OtherCluster: cp.Origin.OtherCluster,
+		},
+		Deleted:       found.Deleted,
+		Created:       found.Created,
+		ControlPlanes: rc.reportControlPlanes(ctx),
+		Warnings:      cp.Warnings(),
+		Nodes: report.Nodes{
+			Removed:   report.Names(found.RemovedNodes),
+			Returning: report.Names(found.ReturningNodes),
+		},
+		Recovery: report.RecoveryOf(cp),
+	}
+
+	// With a recovery target, the verified file includes the change log. The report gives the size of the S3 object.
+	if content.Recovery != nil {
+		content.Snapshot.ObjectBytes = cp.Source.SizeBytes
+	}
+	if note := cp.MirrorNote(); note != "" {
+		content.Warnings = append([]string{note}, content.Warnings...)
+	}
+	revisionsComparable := found.LiveRevision > 0 && !cp.Origin.OtherCluster
+	if revisionsComparable {
+		distance := found.LiveRevision - cp.Verified.Revision
+		content.RevisionDistance = &distance
+	}
+
+	compatibility, err := rc.reportCompatibility(content.Snapshot.EtcdVersion)
+	if err != nil {
+		return report.Report{}, err
+	}
+	content.Compatibility = compatibility
+
+	if err := rc.Method.CompleteReport(ctx, rc, &content); err != nil {
+		return report.Report{}, err
+	}
+	return content, nil
+}
+
+// reportControlPlanes classifies the control planes. A failed read is noted in the report.
+func (rc *Context) reportControlPlanes(ctx context.Context) report.ControlPlanes {
+	survey, err := report.ReadSurvey(ctx, rc.Finder(), rc.Checkpoint, rc.Checkpoint.Findings)
+	if err != nil {
+		return report.ControlPlanes{Error: status.Brief(err.Error())}
+	}
+	return survey.ControlPlanes()
+}
+
+// reportCompatibility sets the snapshot beside the cluster, and gives the refusal of the checks if there is any.
+func (rc *Context) reportCompatibility(snapshotVersion string) (report.Compatibility, error) {
+	target, err := FitTarget(rc.Checkpoint, nil)
+	if err != nil {
+		return report.Compatibility{}, err
+	}
+
+	verified := rc.Checkpoint.Verified
+	refusal := rc.State.Refusal
+	compatibility := report.Compatibility{
+		Compatible:      refusal == nil,
+		InUseBytes:      verified.InUseBytes,
+		QuotaBytes:      target.QuotaBytes,
+		VolumeBytes:     target.VolumeBytes,
+		SnapshotVersion: snapshotVersion,
+		ClusterVersion:  target.Version,
+		SnapshotAuth:    verified.AuthEnabled,
+		ClusterAuth:     target.AuthEnabled,
+	}
+	if refusal != nil {
+		compatibility.Reason = refusal.Reason
+		compatibility.Message = refusal.Message
+	}
+	return compatibility, nil
+}
+
+// FitTarget returns the properties of the recreated cluster that a snapshot has to fit. minors are the etcd minor
+// versions that the operator can restore.
+func FitTarget(cp *checkpoint.Checkpoint, minors []string) (artifact.Target, error) {
+	cluster := clusterspec.WithChanges(cp)
+	target := artifact.Target{OperatorMinors: minors, AllowMinor: cp.AllowOtherMinor}
+	target.Version, _, _ = unstructured.NestedString(cluster, "spec", "version")
+	target.AuthEnabled, _, _ = unstructured.NestedBool(cluster, "spec", "auth", "enabled")
+	target.QuotaBytes, _ = clusterspec.NestedInt(cluster, "spec", "options", "quotaBackendBytes")
+
+	size, found, _ := unstructured.NestedFieldNoCopy(cluster, "spec", "storage", "size")
+	if !found {
+		return target, nil
+	}
+	volume, err := resource.ParseQuantity(fmt.Sprint(size)) // The size may be an unquoted number of bytes.
+	if err != nil {
+		return target, fault.Terminalf(backupsv1alpha1.ReasonOptionsInvalid,
+			"the storage size %v is not a quantity such as 2Gi: %w", size, err)
+	}
+	target.VolumeBytes = volume.Value()
+	return target, nil
+}

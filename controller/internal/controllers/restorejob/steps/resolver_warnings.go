@@ -1,0 +1,229 @@
+package steps
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+)
+
+// warnings returns how the restored data may differ from what the user expects. newerNote is the result of checkLatest,
+// and halfRestored the result of halfRestoredAtTarget.
+func (r resolver) warnings(point location.LogPoint, newerNote string, halfRestored []string) []string {
+	var warnings []string
+	at := checkpoint.FormatTime(point.Time)
+
+	if point.Uncertain {
+		warnings = append(warnings, fmt.Sprintf(
+			"the writer was catching up at %s, so the target was rounded down to revision %d, "+
+				"and changes from before that time may be missing", at, point.Revision))
+	}
+	if point.EndUnverified {
+		warnings = append(warnings, r.unverifiedEndWarning(point))
+	}
+
+	age := beganBy(&r.cp).Sub(point.Time)
+	mayBeOutdated := newerNote != "" || r.mayHaveMissedWrites(age)
+	if r.target.Latest && mayBeOutdated {
+		warnings = append(warnings, fmt.Sprintf(
+			"the change log ends at %s, %s before this restore began. "+
+				"Anything that etcd accepted since is not restored%s", at, max(age, 0).Round(time.Second), newerNote))
+	}
+
+	if len(halfRestored) > 0 {
+		warnings = append(warnings, fmt.Sprintf(
+			"at %s, a live restore had not finished writing %s. Choose a time before or after that restore",
+			at, JoinNames(halfRestored)))
+	}
+
+	// The remaining warnings apply only to the method Replace.
+	if r.cp.Live() {
+		return warnings
+	}
+	changeLog, _ := r.logs.Log(point.LogID)
+	if change, changed := changeLog.AuthChangeBetween(r.cp.TakenAt.Time, point.Time); changed {
+		warnings = append(warnings, fmt.Sprintf(
+			"etcd's users, passwords and roles return to those of Backup %q, "+
+				"because the change log does not record them. "+
+				"They changed between %s and %s: repeat that change afterwards, or restore from a later Backup",
+			r.backupName, checkpoint.FormatTime(change.From), checkpoint.FormatTime(change.To)))
+	}
+	return append(warnings,
+		"keys with an etcd lease, such as Events, are dropped, because the change log does not record them")
+}
+
+// unverifiedEndWarning says that the change log may be incomplete, and by how much if the head shows that.
+func (r resolver) unverifiedEndWarning(point location.LogPoint) string {
+	head := r.headOf(point.LogID)
+	if head == nil {
+		return fmt.Sprintf("the end of the change log is unverified, "+
+			"because its head is not recorded in this cluster. Segments after %s may be missing",
+			checkpoint.FormatTime(point.Time))
+	}
+	return fmt.Sprintf("the change log can be read only up to revision %d, but it reached revision %d at %s. "+
+		"The later changes are not restored", point.Revision, head.Revision, checkpoint.FormatTime(head.Through))
+}
+
+// mayHaveMissedWrites reports whether etcd may have accepted writes after the end of the change log. age is how long
+// before the restore the log ends.
+func (r resolver) mayHaveMissedWrites(age time.Duration) bool {
+	if r.serving && age > 0 {
+		return true
+	}
+	// Without members, only the age shows that the log had ended or stalled before the members were lost.
+	return age > logstate.MaxLag(0)
+}
+
+// newerBackupNote names the newest usable Backup that was taken after the point, or returns "".
+func (r resolver) newerBackupNote(backups []backupsv1alpha1.Backup, point location.LogPoint) string {
+	var newest *backupsv1alpha1.Backup
+	newestTime := point.Time
+	for i := range backups {
+		backup := &backups[i]
+		if backup.Name == r.backupName || !deletionmark.IsUsable(backup) {
+			continue
+		}
+		if backup.Spec.TakenAt.After(newestTime) {
+			newest = backup
+			newestTime = backup.Spec.TakenAt.Time
+		}
+	}
+	if newest == nil {
+		return ""
+	}
+
+	note := fmt.Sprintf(". Backup %q of %s is newer, and can be restored without a recovery target",
+		newest.Name, checkpoint.FormatTime(newestTime))
+	if flaw := goodstate.OfBackup(newest).Flaw; flaw != "" {
+		note += ", but it is " + flaw.Describe()
+	}
+	return note
+}
+
+// newerLogNote says that another change log of the same lineage continues after the point, or returns "".
+func (r resolver) newerLogNote(point location.LogPoint) string {
+	note := ""
+	for _, changeLog := range r.logs.All() {
+		head := changeLog.Head
+		otherLogOfLineage := head.LogID != point.LogID && head.Lineage == r.cp.Lineage
+		if otherLogOfLineage && head.Through.After(point.Time) {
+			note = fmt.Sprintf(". After a gap, etcd was still running at %s, with revision %d",
+				checkpoint.FormatTime(head.Through), head.Revision)
+		}
+	}
+	return note
+}
+
+// lostControlPlaneWarnings returns at most one warning, if the Backups up to the point show that a restored control
+// plane had been deleted or moved by then.
+func (r resolver) lostControlPlaneWarnings(ctx context.Context, point location.LogPoint) ([]string, error) {
+	backups, err := r.listBackups(ctx)
+	if err != nil {
+		return nil, err
+	}
+	backups = slices.DeleteFunc(backups, func(backup backupsv1alpha1.Backup) bool {
+		return backup.Spec.TakenAt.After(point.Time)
+	})
+
+	for _, lost := range lineage.NewestGood(backups, r.cp.Application, r.cp.Lineage, r.cluster).Lost {
+		concernsRestore := !r.cp.Live() || r.cp.ControlPlane == lost.ControlPlane
+		if !concernsRestore {
+			continue
+		}
+		warning := fmt.Sprintf("control plane %s was deleted or moved after Backup %q of %s. "+
+			"For the data that it had then, restore that Backup, or a time before the deletion",
+			lost.ControlPlane, lost.Last.Name, checkpoint.FormatTime(lost.Last.Time))
+		return []string{warning}, nil
+	}
+	return nil, nil
+}
+
+// halfRestoredAtTarget names the control planes that are half restored in the state that the target stands for.
+func (r resolver) halfRestoredAtTarget(ctx context.Context, point location.LogPoint) ([]string, error) {
+	halfRestored, err := r.halfRestoredAt(ctx, point)
+	if err != nil {
+		return nil, err
+	}
+	targetIsRevision := r.target.Revision > 0
+	if len(halfRestored) == 0 || !targetIsRevision {
+		return halfRestored, nil
+	}
+
+	// The revision may be the last write of a live restore. Its time then falls within that restore, although the state
+	// is complete. A state lasts until the next revision, so the time of the next revision decides.
+	next, reachable := r.pointAfterTarget(ctx)
+	if !reachable {
+		return halfRestored, nil
+	}
+	return r.halfRestoredAt(ctx, next)
+}
+
+// pointAfterTarget returns the point of the revision that follows the target, if the change log reaches it.
+func (r resolver) pointAfterTarget(ctx context.Context) (point location.LogPoint, reachable bool) {
+	next := changelog.Target{Revision: r.target.Revision + 1}
+	point, err := r.ChangeLogs.Resolve(ctx, r.cp.Job.Namespace, r.cp.Source, next, r.headOf, nil)
+	return point, err == nil
+}
+
+// halfRestoredAt names the control planes that a live restore was writing at the point, or had left unfinished.
+func (r resolver) halfRestoredAt(ctx context.Context, point location.LogPoint) ([]string, error) {
+	since := r.cp.TakenAt.Time
+	at := r.lastTimeOfState(point)
+
+	var names []string
+	for _, write := range r.lock.Writes {
+		if write.ControlPlane != "" {
+			names = append(names, write.ControlPlane)
+		}
+	}
+
+	// A restore of all control planes is recorded without a name, so the names come from Kamaji.
+	if r.lock.HalfWritten("", since, at) {
+		_, controlPlanes, err := r.Finder().ControlPlanes(ctx, r.cp.Job.Namespace, r.cp.Application)
+		if err != nil {
+			return nil, err
+		}
+		for i := range controlPlanes {
+			names = append(names, controlPlanes[i].Namespace+"/"+controlPlanes[i].Name)
+		}
+	}
+
+	// The restore of a Kubernetes application must not learn the names of other control planes.
+	if r.cp.ControlPlaneUID != "" {
+		names = []string{r.cp.ControlPlane}
+	}
+
+	slices.Sort(names)
+	var halfRestored []string
+	for _, name := range slices.Compact(names) {
+		if r.lock.HalfWritten(name, since, at) {
+			halfRestored = append(halfRestored, name)
+		}
+	}
+	return halfRestored, nil
+}
+
+// lastTimeOfState returns the last time at which etcd is known to have had the state at the point.
+//
+// The time of a revision is when the writer received its last change. If the target is a revision that no recorded
+// change follows, its state lasted until the head of the log, and is the same state as "latest".
+func (r resolver) lastTimeOfState(point location.LogPoint) time.Time {
+	head := r.headOf(point.LogID)
+	if head == nil {
+		return point.Time
+	}
+	targetIsLastRevision := r.target.Revision > 0 && r.target.Revision >= head.Stored
+	if targetIsLastRevision && head.Through.After(point.Time) {
+		return head.Through
+	}
+	return point.Time
+}

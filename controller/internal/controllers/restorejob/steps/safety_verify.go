@@ -1,0 +1,99 @@
+package steps
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+)
+
+// VerifySafetyRules download and verify the safety snapshot.
+var VerifySafetyRules = BackgroundRules(
+	"AwaitSafetyVerification", "VerifySafety",
+	func(s state.Observed) bool { return NeedsSafety(s) && !s.Safety.Verified },
+	WithSafetyAdvice(verifySafety),
+	backupsv1alpha1.ReasonProving,
+	func(s state.Observed) string {
+		return fmt.Sprintf("fetching and verifying the safety snapshot, Backup %q", s.Safety.Backup)
+	},
+)
+
+// verifySafety starts to verify the safety snapshot in the background, or saves the result.
+func verifySafety(ctx context.Context, rc *Context) error {
+	namespace := rc.Job.Namespace
+	clusterVersion := rc.EtcdVersion()
+	canRollBack := usesReplace(rc.State)
+
+	uploaded := rc.Safety.Backup.Status.Artifact
+	source := rc.Checkpoint.Safety.Source
+	source.SizeBytes = uploaded.SizeBytes
+	source.Checksum = uploaded.Checksum
+
+	target, err := FitTarget(rc.Checkpoint, nil)
+	if err != nil {
+		return err
+	}
+
+	return rc.RunUntilDeadline(ctx, stepVerifySafety, func(ctx context.Context) (checkpointUpdate, error) {
+		// The empty login skips the login check. The snapshot is of the very cluster that the login works with.
+		verified, err := rc.Artifacts.Verify(ctx, namespace, source, verifier.Login{})
+		if err != nil {
+			return nil, err
+		}
+
+		// A rollback is possible only if the snapshot fits the volumes of the new cluster.
+		if canRollBack {
+			stagedBytes := artifact.PreparedBytes(verified.DatabaseBytes, verified.InUseBytes)
+			if err := artifact.FitVolume(stagedBytes, target); err != nil {
+				return nil, err
+			}
+		}
+
+		verified.Minor = cmp.Or(verified.Minor, database.MinorOf(clusterVersion))
+		return func(cp *checkpoint.Checkpoint) {
+			cp.Safety.Source = source
+			cp.Safety.Verified = &verified
+			PlanSafetyStaging(cp)
+		}, nil
+	})
+}
+
+// EtcdVersion returns the version of the captured cluster.
+func (rc *Context) EtcdVersion() string {
+	spec, _ := rc.Checkpoint.Cluster["spec"].(map[string]any)
+	version, _ := spec["version"].(string)
+	return version
+}
+
+// RollbackDistance is how far the revision of the staged safety snapshot is above the revision of the staged snapshot.
+// The restored cluster cannot serve that many revisions before it is given up, so a rollback never takes the revision
+// backwards.
+const RollbackDistance = 1_000_000_000
+
+// PlanSafetyStaging plans the staged safety snapshot, once the safety snapshot is verified and the restored snapshot is
+// staged. It plans again if the two staged revisions have come closer than half of RollbackDistance.
+func PlanSafetyStaging(cp *checkpoint.Checkpoint) {
+	safety := cp.Safety
+	safetyVerified := safety.Wanted() && safety.Verified != nil
+	if !safetyVerified || !cp.Staged.Stored() {
+		return
+	}
+
+	key := artifact.PreparedKey(safety.Source.Key, string(cp.Job.UID))
+	if safety.Staged != nil {
+		plannedRevision := safety.Verified.Revision + safety.Staged.Bump
+		if plannedRevision >= cp.Staged.Revision+RollbackDistance/2 {
+			return
+		}
+		key = safety.Staged.Key // The new upload overwrites the outdated object.
+	}
+
+	rollbackRevision := max(cp.Staged.Revision, safety.Verified.Revision) + RollbackDistance
+	safety.Staged = &verifier.StagedSnapshot{Key: key, Bump: rollbackRevision - safety.Verified.Revision}
+}

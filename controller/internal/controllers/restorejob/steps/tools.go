@@ -1,0 +1,119 @@
+package steps
+
+import (
+	"context"
+	"time"
+
+	"k8s.io/client-go/tools/events"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+)
+
+// Sources resolves Backups against the administrator's configuration, since tenants can write Backups.
+type Sources interface {
+	// Source returns the S3 object of a Backup. A terminal error says why the object must not be read.
+	Source(ctx context.Context, backup *backupsv1alpha1.Backup) (location.Source, error)
+	// RestoreMethod returns the default restore method of the BackupClass, or "".
+	RestoreMethod(ctx context.Context, backup *backupsv1alpha1.Backup) (string, error)
+}
+
+// ChangeLogs reads the change log of a Backup.
+type ChangeLogs interface {
+	// Resolve verifies the log up to a target, and returns the point that the target stands for. If each is not nil,
+	// Resolve calls it for the revisions that it reads.
+	Resolve(ctx context.Context, namespace string, source location.Source, target changelog.Target,
+		heads verifier.Heads, each func(changelog.Revision) error) (location.LogPoint, error)
+}
+
+// Tools are the dependencies of a restore.
+type Tools struct {
+	Client client.Client
+	// Reader bypasses the cache.
+	Reader      client.Reader
+	Checkpoints *checkpoint.Store
+	Sources     Sources
+	// Locks bypasses the cache too.
+	Locks *lock.Store
+
+	// QueueLimit is how long a job waits for the lock. The default is 24 hours.
+	QueueLimit time.Duration
+	// MissingFence lets a restore delete a cluster although the API server does not refuse an empty cluster.
+	MissingFence bool
+	// RepairCertificates lets safety snapshots add a missing name to a server certificate.
+	RepairCertificates bool
+	// StoreCA, if set, gives the store's private CA to safety snapshots and to the first member of a recreated cluster.
+	StoreCA *storeca.Trust
+
+	// Artifacts verifies and stages snapshots.
+	Artifacts  staging.Artifacts
+	ChangeLogs ChangeLogs
+	// Background runs the long steps outside the reconciles.
+	Background *statemachine.Background[*checkpoint.Checkpoint]
+	Dialer     etcd.Dialer
+	// KeySync writes the keys of live restores.
+	KeySync *keysync.Runner
+	TLS     members.TLSConfig
+	Events  events.EventRecorder
+	Now     func() time.Time
+
+	// RestoreMinors returns the etcd minor versions that the running operator can restore, such as 3.6.
+	RestoreMinors func(context.Context) ([]string, error)
+	// OperatorRuns, if set, returns an error if no operator would recreate a deleted cluster.
+	OperatorRuns func(context.Context) error
+	// OperatorImages, if set, returns the images of the operator's Pods.
+	OperatorImages func(context.Context) (etcdoperator.Images, error)
+}
+
+// Members returns the client for the members of an etcd.
+func (t *Tools) Members() *members.Connector {
+	return &members.Connector{Reader: t.Reader, Dialer: t.Dialer, TLS: t.TLS}
+}
+
+// Preflight returns the checks that new members could start.
+func (t *Tools) Preflight() *preflight.Checks {
+	return &preflight.Checks{Reader: t.Reader, Writer: t.Client, Images: t.OperatorImages}
+}
+
+// Finder returns the finder of Kamaji's control planes.
+func (t *Tools) Finder() *kamaji.Finder { return &kamaji.Finder{Reader: t.Reader} }
+
+// Staging returns the manager of staged snapshots and their credentials.
+func (t *Tools) Staging() *staging.Cleaner {
+	return &staging.Cleaner{
+		Checkpoints: t.Checkpoints,
+		Reader:      t.Reader,
+		Artifacts:   t.Artifacts,
+		Background:  t.Background,
+		Finished:    Finished,
+		Events:      t.Events,
+		Now:         t.Now,
+	}
+}
+
+// snapshotManager returns the manager that creates the EtcdSnapshot and the Backup of a safety snapshot.
+func (t *Tools) snapshotManager() snapshots.Manager {
+	return snapshots.Manager{
+		Client:             t.Client,
+		Reader:             t.Reader,
+		Etcd:               t.Dialer,
+		Store:              t.Artifacts,
+		StoreCA:            t.StoreCA,
+		RepairCertificates: t.RepairCertificates,
+	}
+}

@@ -1,0 +1,91 @@
+package steps
+
+import (
+	"slices"
+	"time"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+)
+
+// period is a part of the past that an undelete searches at once: a Backup, and the change log that is read with it.
+type period struct {
+	backup *backupsv1alpha1.Backup
+	// end is how far the change log is read. It is zero if the Backup is not a base.
+	end changelog.Target
+	// continued is true if a newer period starts exactly at the end.
+	continued bool
+}
+
+// periodsOf divides the past up to a time among the usable Backups, newest first. It leaves out a Backup that is not a
+// base, if the change log of another period covers its state.
+func periodsOf(backups []backupsv1alpha1.Backup, windows []logstate.Window, until time.Time) []period {
+	uncovered := map[string]*backupsv1alpha1.Backup{}
+	for i := range backups {
+		backup := &backups[i]
+		if deletionmark.IsUsable(backup) && !backup.Spec.TakenAt.After(until) {
+			uncovered[backup.Name] = backup
+		}
+	}
+
+	var periods []period
+	for _, window := range windows {
+		windowPeriods := periodsOfWindow(window, until, uncovered)
+		removeCovered(uncovered, windowPeriods, window.End)
+		periods = append(periods, windowPeriods...)
+	}
+
+	// Each remaining Backup is a period without a change log. The loop over the slice keeps their order stable.
+	for i := range backups {
+		if backup := uncovered[backups[i].Name]; backup != nil {
+			periods = append(periods, period{backup: backup})
+		}
+	}
+
+	slices.SortStableFunc(periods, func(a, b period) int {
+		return b.backup.Spec.TakenAt.Compare(a.backup.Spec.TakenAt.Time)
+	})
+	return periods
+}
+
+// periodsOfWindow returns a period for each base of a window that is among the Backups, newest first. Each period ends
+// where the next newer period starts.
+func periodsOfWindow(window logstate.Window, until time.Time, backups map[string]*backupsv1alpha1.Backup) []period {
+	end := changelog.Target{Latest: true}
+	if logstate.Interrupted(window.Cause) {
+		end = changelog.Target{Revision: window.EndRevision}
+	}
+
+	var periods []period
+	for _, base := range slices.Backward(window.Bases) {
+		if backup := backups[base.Backup]; backup != nil {
+			periods = append(periods, period{backup: backup, end: end, continued: len(periods) > 0})
+			end = changelog.Target{Revision: base.Revision}
+		} else if base.Start.After(until) {
+			// This base is newer than the searched past, so the change log is not read beyond it.
+			end = changelog.Target{Revision: base.Revision}
+		}
+	}
+	return periods
+}
+
+// removeCovered removes the Backups whose states the periods of one window include: the bases of these periods, and
+// every Backup that was taken between the oldest of these bases and the end of the window.
+func removeCovered(backups map[string]*backupsv1alpha1.Backup, periods []period, windowEnd time.Time) {
+	if len(periods) == 0 {
+		return
+	}
+	for _, p := range periods {
+		delete(backups, p.backup.Name)
+	}
+
+	start := periods[len(periods)-1].backup.Spec.TakenAt.Time
+	for name, backup := range backups {
+		takenAt := backup.Spec.TakenAt.Time
+		if !takenAt.Before(start) && takenAt.Before(windowEnd) {
+			delete(backups, name)
+		}
+	}
+}
