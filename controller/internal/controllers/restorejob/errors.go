@@ -18,43 +18,44 @@ import (
 // lateRetryPeriod is how long after the deadline RetryLate applies.
 const lateRetryPeriod = 10 * time.Minute
 
+// onActionError discards what a failed action has changed in the checkpoint without saving it, and decides whether the
+// restore ends.
 func onActionError(_ state.Observed, rc *steps.Context, d steps.Decision, err error) (steps.Decision, bool) {
 	rc.Checkpoint = rc.Saved
 	return decideOnError(rc.State, d, err)
 }
 
-// decideOnError returns the decision that ends the restore after a failed action, or false to retry. Actions after the outcome is recorded
-// are retried forever, since giving up could leave the release suspended. Once a live restore has begun to write, only the deadline ends
-// it: the cause may still be fixed, and a half restored state is worse than the old or the new one.
+// decideOnError returns the decision that ends the restore after a failed action, or false to retry the action.
 func decideOnError(s state.Observed, d steps.Decision, err error) (steps.Decision, bool) {
-	class, reason := fault.ClassOf(err), fault.ReasonOf(err, backupsv1alpha1.ReasonDeadlineExceeded)
-	retried := class != fault.Terminal && !retriesExhausted(s, d.Detail.Retry) && !keepsClientsWaiting(s, reason)
-	if retried || class == fault.Conflict || state.Decided(s) || state.Terminal(s) || state.Writing(s) {
+	reason := fault.ReasonOf(err, backupsv1alpha1.ReasonDeadlineExceeded)
+	if shouldRetry(s, d.Detail.Retry, fault.ClassOf(err), reason) {
 		return steps.Decision{}, false
 	}
-	var end steps.Decision
-	switch {
-	case s.Checkpoint == nil:
-		end = steps.Decide.Fail(reason, "%s", err)
-	case state.Reversible(s):
-		end = steps.AbortWith(reason, "%s: %s", err, steps.UnchangedNote(s))
-	case s.RollingBack():
-		end = steps.RecordOutcome(replace.RollbackFailedOutcome(s, err.Error()))
-	default:
-		o := state.Outcome{Reason: reason, Message: err.Error(), Resume: s.Bootstrapped(), KeepCheckpoint: !s.Bootstrapped()}
-		if !o.Resume {
-			o.Message = fmt.Sprintf("%s. %s", err, replace.Remedy(s))
-		}
-		end = steps.RecordOutcome(o)
-	}
+
+	end := decideFailure(s, reason, err)
 	end.Rule = d.Rule
 	return end, true
 }
 
-// keepsClientsWaiting reports whether a restore with the option unwritten gives up on getting a worker.
-func keepsClientsWaiting(s state.Observed, reason string) bool {
-	return reason == backupsv1alpha1.ReasonWorkerUnavailable && s.Checkpoint != nil && s.Checkpoint.RequireUnmodified &&
-		state.Reversible(s) && !s.Now.Before(s.Job.StartedAt.Add(steps.MaxUnwrittenWait))
+// shouldRetry reports whether an action is retried after an error of this class and reason.
+func shouldRetry(s state.Observed, policy steps.RetryPolicy, class fault.Class, reason string) bool {
+	// Actions after the outcome is recorded are retried forever, since giving up could leave the release suspended.
+	if state.Decided(s) || state.Terminal(s) {
+		return true
+	}
+	// Once a live restore has begun to write, only the deadline ends it. The cause may still be fixed, and a
+	// half-restored state is worse than the old state or the new state.
+	if state.Writing(s) {
+		return true
+	}
+
+	switch class {
+	case fault.Conflict:
+		return true
+	case fault.Terminal:
+		return false
+	}
+	return !retriesExhausted(s, policy) && !waitedTooLongForWorker(s, reason)
 }
 
 // retriesExhausted reports whether a transient error is no longer retried.
@@ -62,53 +63,117 @@ func retriesExhausted(s state.Observed, policy steps.RetryPolicy) bool {
 	if !s.Expired() || policy == steps.RetryForever {
 		return false
 	}
-	return policy != steps.RetryLate || state.Reversible(s) || s.Checkpoint == nil || !s.Now.Before(s.Deadline().Add(lateRetryPeriod))
+
+	// RetryLate protects data, so it applies only once the restore can no longer be aborted.
+	irreversible := s.Checkpoint != nil && !state.Reversible(s)
+	if policy == steps.RetryLate && irreversible {
+		return !s.Now.Before(s.Deadline().Add(lateRetryPeriod))
+	}
+	return true
+}
+
+// waitedTooLongForWorker reports whether a restore with the option unwritten gives up on getting a worker. The clients
+// of such a restore are stopped, so it must not wait until its deadline.
+func waitedTooLongForWorker(s state.Observed, reason string) bool {
+	if reason != backupsv1alpha1.ReasonWorkerUnavailable {
+		return false
+	}
+	if !state.Reversible(s) || !s.Checkpoint.RequireUnmodified {
+		return false
+	}
+	return !s.Now.Before(s.Job.StartedAt.Add(steps.MaxUnwrittenWait))
+}
+
+// decideFailure returns the decision that ends a restore with an error. It depends on how far the restore has come.
+func decideFailure(s state.Observed, reason string, err error) steps.Decision {
+	switch {
+	case s.Checkpoint == nil:
+		return steps.Decide.Fail(reason, "%s", err)
+	case state.Reversible(s):
+		return steps.AbortWith(reason, "%s: %s", err, steps.UnchangedNote(s))
+	case s.RollingBack():
+		return steps.RecordOutcome(replace.RollbackFailedOutcome(s, err.Error()))
+	case s.Bootstrapped():
+		return steps.RecordOutcome(state.Outcome{Reason: reason, Message: err.Error(), Resume: true})
+	}
+
+	// No bootstrapped cluster is left. The release stays suspended, and the checkpoint keeps the cluster's spec.
+	return steps.RecordOutcome(state.Outcome{
+		Reason:         reason,
+		Message:        fmt.Sprintf("%s. %s", err, replace.Remedy(s)),
+		KeepCheckpoint: true,
+	})
 }
 
 const cannotRead = "the state of the restore cannot be read"
 
-// onObserveError reports why a restore makes no progress. The status of one that has ended is left unchanged.
+// onObserveError reports why a restore makes no progress. It leaves the status of an ended restore unchanged.
 func onObserveError(s state.Observed, err error) (steps.Decision, bool) {
-	return steps.Decide.Wait(0, backupsv1alpha1.ReasonRetrying, "%s: %v", cannotRead, err), !state.Terminal(s) && !s.Job.Ran
+	ended := state.Terminal(s) || s.Job.Ran
+	return steps.Decide.Wait(0, backupsv1alpha1.ReasonRetrying, "%s: %v", cannotRead, err), !ended
 }
 
-func observeDeadline(_ *backupsv1alpha1.RestoreJob, s state.Observed) time.Time {
+// deadlineWhileUnreadable returns when a restore expires if its state cannot be read.
+func deadlineWhileUnreadable(_ *backupsv1alpha1.RestoreJob, s state.Observed) time.Time {
 	if s.Job.StartedAt.IsZero() {
 		return s.QueueEnd()
 	}
 	return s.Deadline()
 }
 
-// abandon ends a restore whose state cannot be read, as far as its checkpoint shows that this is safe.
-// After the intent to delete or write, and while anything has to be undone, it keeps retrying.
-func abandon(s state.Observed, rc *steps.Context, u statemachine.Unreadable) (steps.Decision, bool) {
+// abandonUnreadable ends a restore whose state cannot be read, as far as its checkpoint shows that this is safe. It
+// returns false to keep retrying, which it does after the intent to delete or write, and while anything has to be
+// undone.
+func abandonUnreadable(
+	s state.Observed, rc *steps.Context, unreadable statemachine.Unreadable,
+) (steps.Decision, bool) {
+	// Without its checkpoint and lock, nothing shows what a job that has begun has changed.
 	begun := s.Job.Finalizer || !s.Job.StartedAt.IsZero()
-	switch {
-	case begun && !s.Partial:
+	if begun && !s.Partial {
 		return steps.Decision{}, false
-	case s.Checkpoint == nil:
-		return abandonWithoutCheckpoint(s, rc.Job, u)
-	case state.Reversible(s) && u.Deleting:
-		return steps.AbortWith(backupsv1alpha1.ReasonAborted, "the RestoreJob was deleted. No data were changed"), true
-	case state.Reversible(s):
-		return steps.AbortWith(backupsv1alpha1.ReasonDeadlineExceeded,
-			"the restore did not complete within %s: %s: %v. No data were changed",
-			s.Timeout(), cannotRead, u.Err), u.Expired
-	case state.Decided(s) && len(rc.Checkpoint.Steps) == 0 && !s.Lock.FenceMine:
-		return Decide(s), true
 	}
-	return steps.Decision{}, false
+	if s.Checkpoint == nil {
+		return abandonWithoutCheckpoint(s, rc.Job, unreadable)
+	}
+
+	if state.Reversible(s) {
+		if unreadable.Deleting {
+			abort := steps.AbortWith(backupsv1alpha1.ReasonAborted, "the RestoreJob was deleted. No data were changed")
+			return abort, true
+		}
+		abort := steps.AbortWith(backupsv1alpha1.ReasonDeadlineExceeded,
+			"the restore did not complete within %s: %s: %v. No data were changed",
+			s.Timeout(), cannotRead, unreadable.Err)
+		return abort, unreadable.Expired
+	}
+
+	if !state.Decided(s) {
+		return steps.Decision{}, false
+	}
+	// Without any intent and without a fence, the rules can end the job from the partial state.
+	nothingToUndo := len(rc.Checkpoint.Steps) == 0 && !s.Lock.FenceMine
+	if !nothingToUndo {
+		return steps.Decision{}, false
+	}
+	return Decide(s), true
 }
 
-// abandonWithoutCheckpoint handles a job that has changed nothing, unless its status shows that its checkpoint was lost.
-func abandonWithoutCheckpoint(s state.Observed, job *backupsv1alpha1.RestoreJob, u statemachine.Unreadable) (steps.Decision, bool) {
+// abandonWithoutCheckpoint ends an unreadable job that has no checkpoint. Such a job has changed nothing, unless its
+// conditions show that it had a checkpoint and lost it.
+func abandonWithoutCheckpoint(
+	s state.Observed, job *backupsv1alpha1.RestoreJob, unreadable statemachine.Unreadable,
+) (steps.Decision, bool) {
 	suspended := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionSuspended)
-	switch {
-	case suspended != nil && suspended.Status != metav1.ConditionFalse, s.Job.Deleted && !state.Terminal(s):
+	mayHoldRelease := suspended != nil && suspended.Status != metav1.ConditionFalse
+	deletionUnfinished := s.Job.Deleted && !state.Terminal(s)
+	if mayHoldRelease || deletionUnfinished {
 		return steps.Decision{}, false
-	case state.Terminal(s), u.Deleting:
+	}
+
+	if state.Terminal(s) || unreadable.Deleting {
 		return Decide(s), true
 	}
-	return steps.Decide.Fail(backupsv1alpha1.ReasonDeadlineExceeded, "the restore could not start in time: %s: %v; nothing was changed",
-		cannotRead, u.Err), u.Expired && !s.Job.Ran
+	fail := steps.Decide.Fail(backupsv1alpha1.ReasonDeadlineExceeded,
+		"the restore could not start in time: %s: %v; nothing was changed", cannotRead, unreadable.Err)
+	return fail, unreadable.Expired && !s.Job.Ran
 }

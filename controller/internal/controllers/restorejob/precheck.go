@@ -26,21 +26,25 @@ import (
 type Planner struct {
 	Tools    Tools
 	Verifier *verifier.Verifier
-	// Guard reports why this controller begins no new job; empty if it does.
+	// Guard returns why this controller begins no new jobs, or "" if it does begin them.
 	Guard func(context.Context) string
 }
 
-// Blocked reports why no RestoreJob may be created now; empty if one may.
+// Blocked returns why no RestoreJob may be created now, or "" if nothing prevents it.
 func (p *Planner) Blocked(ctx context.Context) string { return p.Guard(ctx) }
 
-// Precheck runs the checks of a Replace restore for a snapshot like the expected one. A terminal fault is the restore's refusal.
+// Precheck runs the checks of a restore with the method Replace, before its snapshot is taken. expected describes what
+// the verification of that snapshot is expected to find. A terminal error is the refusal that the restore would give.
 func (p *Planner) Precheck(
-	ctx context.Context, cluster types.NamespacedName, options *runtime.RawExtension, source location.Source, expected verifier.Verified,
+	ctx context.Context, cluster types.NamespacedName, options *runtime.RawExtension, source location.Source,
+	expected verifier.Verified,
 ) error {
 	rc, err := p.observePlanned(ctx, cluster, options)
 	if err != nil {
 		return err
 	}
+
+	// The rules refuse a new job for what it can see without the snapshot.
 	if d := Decide(rc.State); d.Verb == statemachine.Fail {
 		return fault.Terminalf(d.Reason, "%s", d.Message)
 	}
@@ -51,11 +55,14 @@ func (p *Planner) Precheck(
 	if problem != nil {
 		return fault.Terminalf(problem.Reason, "%s", problem.Message)
 	}
+
+	// The remaining checks cover what the verification and the staging will need.
 	if _, err := p.Verifier.Workers.Local.Tools.Etcdutl(expected.Minor); err != nil {
 		return err
 	}
 	if expected.AuthEnabled {
-		if err := p.Verifier.CheckCertificate(ctx, cluster.Namespace, replace.LoginOf(clusterspec.WithChanges(rc.Checkpoint))); err != nil {
+		login := replace.LoginOf(clusterspec.WithChanges(rc.Checkpoint))
+		if err := p.Verifier.CheckCertificate(ctx, cluster.Namespace, login); err != nil {
 			return err
 		}
 	}
@@ -65,26 +72,37 @@ func (p *Planner) Precheck(
 // precheckName is the name and UID of the RestoreJob that a precheck assumes.
 const precheckName = "precheck"
 
-// observePlanned reads the state as a new Replace restore of a running cluster would see it, from a Backup that does not exist yet.
-func (p *Planner) observePlanned(ctx context.Context, cluster types.NamespacedName, raw *runtime.RawExtension) (*steps.Context, error) {
-	job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: cluster.Namespace, Name: precheckName, UID: precheckName}}
-	backup := &backupsv1alpha1.Backup{ObjectMeta: job.ObjectMeta}
+// observePlanned reads the state as a new dry run of the method Replace would see it. The job and its Backup do not
+// exist yet, so it uses placeholders for both.
+func (p *Planner) observePlanned(
+	ctx context.Context, cluster types.NamespacedName, rawOptions *runtime.RawExtension,
+) (*steps.Context, error) {
+	placeholder := metav1.ObjectMeta{Namespace: cluster.Namespace, Name: precheckName, UID: precheckName}
+	job := &backupsv1alpha1.RestoreJob{ObjectMeta: placeholder}
+	backup := &backupsv1alpha1.Backup{ObjectMeta: placeholder}
 	backup.Spec.ApplicationRef.Name = cluster.Name
-	options, problem := state.ParseOptions(raw, "")
+
+	options, optionsProblem := state.ParseOptions(rawOptions, "")
 	options.DryRun = true
-	f := &state.Request{Options: problem, Backup: &state.Backup{Phase: backupsv1alpha1.BackupReady, Etcd: true}}
-	rc := &steps.Context{
-		Tools: &p.Tools, Job: job, Request: &steps.Request{Backup: backup, Options: options},
-		State: state.Observed{Now: p.Tools.Now(), Request: f},
+	request := &state.Request{
+		Options: optionsProblem,
+		Backup:  &state.Backup{Phase: backupsv1alpha1.BackupReady, Etcd: true},
 	}
-	var err error
-	if f.Restorable, err = p.Tools.RestoreMinors(ctx); err != nil {
+	rc := &steps.Context{
+		Tools:   &p.Tools,
+		Job:     job,
+		Request: &steps.Request{Backup: backup, Options: options},
+		State:   state.Observed{Now: p.Tools.Now(), Request: request},
+	}
+
+	minors, err := p.Tools.RestoreMinors(ctx)
+	if err != nil {
 		return nil, err
 	}
-	for _, observe := range []steps.Action{observeNamespace, steps.ObserveCluster, observeRelease, observeSpec} {
-		if err := observe(ctx, rc); err != nil {
-			return nil, err
-		}
+	request.Restorable = minors
+
+	if err := runObservers(ctx, rc, observeNamespace, steps.ObserveCluster, observeRelease, observeSpec); err != nil {
+		return nil, err
 	}
 	if rc.Cluster == nil {
 		return nil, fmt.Errorf("EtcdCluster %s was deleted meanwhile", cluster)
@@ -92,13 +110,19 @@ func (p *Planner) observePlanned(ctx context.Context, cluster types.NamespacedNa
 	return rc, nil
 }
 
-// checkPlanned returns why a planned restore would be refused once its snapshot is verified, or nil.
+// checkPlanned returns why a planned restore would be refused once its snapshot is verified, or nil. It sets
+// rc.Checkpoint to the checkpoint that the restore would have by then, but does not save it.
 func checkPlanned(
 	ctx context.Context, rc *steps.Context, source location.Source, expected verifier.Verified,
 ) (*observed.Problem, error) {
 	rc.Checkpoint = &checkpoint.Checkpoint{
-		Job: checkpoint.Job{Namespace: rc.Job.Namespace, Name: rc.Job.Name, UID: rc.Job.UID}, Application: rc.Application(),
-		Options: rc.Request.Options, Source: source, Verified: &expected, PreviousUID: rc.LiveUID(), Cluster: rc.Request.Spec,
+		Job:         checkpoint.Job{Namespace: rc.Job.Namespace, Name: rc.Job.Name, UID: rc.Job.UID},
+		Application: rc.Application(),
+		Options:     rc.Request.Options,
+		Source:      source,
+		Verified:    &expected,
+		PreviousUID: rc.LiveUID(),
+		Cluster:     rc.Request.Spec,
 	}
 	return replace.Check(ctx, rc)
 }
@@ -106,15 +130,16 @@ func checkPlanned(
 // readyTimeout bounds each check of Ready, which runs inside a reconcile.
 const readyTimeout = 10 * time.Second
 
-// Ready checks that a snapshot can be taken and restored right now: the store accepts an object there, the scratch directory has enough
-// space, and a worker starts.
+// Ready checks that a snapshot can be taken and restored right now: the store accepts an object at the source, the
+// scratch directory has enough space, and a worker starts.
 func (p *Planner) Ready(ctx context.Context, namespace string, source location.Source) error {
-	storeCtx, cancel := context.WithTimeout(ctx, readyTimeout)
-	defer cancel()
+	storeCtx, cancelStore := context.WithTimeout(ctx, readyTimeout)
+	defer cancelStore()
 	if err := p.Verifier.CheckWritable(storeCtx, namespace, source); err != nil {
 		return err
 	}
-	ctx, cancel = context.WithTimeout(ctx, readyTimeout)
-	defer cancel()
-	return p.Verifier.Workers.Probe(ctx, verifier.RestoreNeeds(namespace, source.SizeBytes))
+
+	workerCtx, cancelWorker := context.WithTimeout(ctx, readyTimeout)
+	defer cancelWorker()
+	return p.Verifier.Workers.Probe(workerCtx, verifier.RestoreNeeds(namespace, source.SizeBytes))
 }

@@ -1,8 +1,9 @@
-// Package restorejob reconciles RestoreJobs. The method Replace deletes the EtcdCluster and recreates it from a snapshot; the method Live
-// writes keys back into the running etcd.
+// Package restorejob reconciles RestoreJobs. The method Replace deletes the EtcdCluster and recreates it from a
+// snapshot. The method Live writes keys back into the running etcd.
 //
-// rules.go has the order of all steps. Packages replace and live have the steps of one method, and package steps those that both share.
-// This package reads the state that the rules decide on, and writes the status. STATES.md describes every rule.
+// rules.go has the order of all steps. Packages replace and live have the steps of one method, and package steps has
+// the steps that both methods share. This package reads the state that the rules decide on, and writes the status.
+// STATES.md describes every rule, and defines terms such as checkpoint, intent, fence and staged.
 package restorejob
 
 import (
@@ -36,6 +37,11 @@ import (
 // Tools are the dependencies of a restore.
 type Tools = steps.Tools
 
+type (
+	restoreOperation = statemachine.Operation[*backupsv1alpha1.RestoreJob, state.Observed, *steps.Context, steps.Detail]
+	restoreHooks     = statemachine.Hooks[*backupsv1alpha1.RestoreJob, state.Observed, *steps.Context, steps.Detail]
+)
+
 // Reconciler reconciles RestoreJobs.
 type Reconciler struct {
 	Tools
@@ -47,50 +53,81 @@ type Reconciler struct {
 	Concurrency int
 
 	once      sync.Once
-	operation statemachine.Operation[*backupsv1alpha1.RestoreJob, state.Observed, *steps.Context, steps.Detail]
+	operation restoreOperation
 }
 
 // Reconcile observes one RestoreJob, runs at most one action and updates the status.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	r.once.Do(r.buildOperation)
-	if others, err := r.ofOtherKind(ctx, req.NamespacedName); err != nil || others {
+
+	ignored, err := r.isForOtherKind(ctx, req.NamespacedName)
+	if err != nil {
 		return ctrl.Result{}, err
+	}
+	if ignored {
+		return ctrl.Result{}, nil
 	}
 	return r.operation.Reconcile(ctx, req)
 }
 
 func (r *Reconciler) buildOperation() {
-	r.operation = statemachine.Operation[*backupsv1alpha1.RestoreJob, state.Observed, *steps.Context, steps.Detail]{
-		Client: r.Client, Now: r.Now, Table: Table, Observe: r.observeOrPartial,
-		New: func() *backupsv1alpha1.RestoreJob { return &backupsv1alpha1.RestoreJob{} },
-		Status: func(job *backupsv1alpha1.RestoreJob) statemachine.Status {
-			s := &job.Status
-			return statemachine.Status{
-				Phase: (*string)(&s.Phase), Phases: statemachine.JobPhases, StartedAt: &s.StartedAt, CompletedAt: &s.CompletedAt,
-				Message: &s.Message, Conditions: &s.Conditions,
-			}
-		},
-		Hooks: statemachine.Hooks[*backupsv1alpha1.RestoreJob, state.Observed, *steps.Context, steps.Detail]{
-			APIReader: r.Reader, Skip: Finished, Ended: state.Terminal, RetryForever: true,
+	r.operation = restoreOperation{
+		Client:  r.Client,
+		Now:     r.Now,
+		Table:   Table,
+		Observe: r.observeOrPartial,
+		New:     func() *backupsv1alpha1.RestoreJob { return &backupsv1alpha1.RestoreJob{} },
+		Status:  statusFields,
+		Hooks: restoreHooks{
+			APIReader:    r.Reader,
+			Skip:         Finished,
+			Ended:        state.Terminal,
+			Deadline:     deadlineOnceStarted,
+			RetryForever: true,
 			OnDeleted: func(ctx context.Context, job types.NamespacedName) {
 				metrics.ForgetTenant(ctx, r.Reader, job.Namespace)
 			},
-			BeforeAction: r.refreshBeforePatch, OnActionError: onActionError,
-			Cause:        func(rc *steps.Context, d steps.Decision) string { return rc.Cause(d.Message) },
-			UpdateStatus: updateStatus, Message: r.statusMessage, AfterStatusPatch: r.emitEvents,
-			OnObserveError: onObserveError, ObserveDeadline: observeDeadline, Abandon: abandon,
-			Deadline: func(s state.Observed) time.Time {
-				if s.Job.StartedAt.IsZero() {
-					return time.Time{}
-				}
-				return s.Deadline()
-			},
+
+			BeforeAction:  r.refreshBeforePatch,
+			OnActionError: onActionError,
+			Cause:         func(rc *steps.Context, d steps.Decision) string { return rc.Cause(d.Message) },
+
+			UpdateStatus:     updateStatus,
+			Message:          r.statusMessage,
+			AfterStatusPatch: r.emitEvents,
+
+			OnObserveError:  onObserveError,
+			ObserveDeadline: deadlineWhileUnreadable,
+			Abandon:         abandonUnreadable,
 		},
 	}
 }
 
-// observeOrPartial observes the state, or at least the job's checkpoint and lock.
-func (r *Reconciler) observeOrPartial(ctx context.Context, job *backupsv1alpha1.RestoreJob) (state.Observed, *steps.Context, error) {
+// statusFields points the state machine to the fields of a job's status.
+func statusFields(job *backupsv1alpha1.RestoreJob) statemachine.Status {
+	return statemachine.Status{
+		Phase:       (*string)(&job.Status.Phase),
+		Phases:      statemachine.JobPhases,
+		StartedAt:   &job.Status.StartedAt,
+		CompletedAt: &job.Status.CompletedAt,
+		Message:     &job.Status.Message,
+		Conditions:  &job.Status.Conditions,
+	}
+}
+
+// deadlineOnceStarted returns the deadline of a restore, or the zero time if the restore has not started.
+func deadlineOnceStarted(s state.Observed) time.Time {
+	if s.Job.StartedAt.IsZero() {
+		return time.Time{}
+	}
+	return s.Deadline()
+}
+
+// observeOrPartial observes the state. If that fails, it returns the error together with a partial state, which has at
+// most the job's checkpoint and lock.
+func (r *Reconciler) observeOrPartial(
+	ctx context.Context, job *backupsv1alpha1.RestoreJob,
+) (state.Observed, *steps.Context, error) {
 	rc, err := r.observe(ctx, job)
 	if err != nil {
 		rc = r.observePartial(ctx, job)
@@ -99,23 +136,29 @@ func (r *Reconciler) observeOrPartial(ctx context.Context, job *backupsv1alpha1.
 	return rc.State, rc, err
 }
 
-// refreshBeforePatch reads the EtcdCluster and the HelmRelease again before an action patches them, and checks that the same rule
-// still applies. A reconcile may wait long for members, while the operator and Flux write these objects often, so a patch of the first
-// read could conflict every time.
+// refreshBeforePatch reads the EtcdCluster and the HelmRelease again before an action patches them, and checks that the
+// same rule still applies.
+//
+// A reconcile may wait long for members, while the operator and Flux write these objects often. A patch that is based
+// on the first read could therefore conflict every time.
 func (r *Reconciler) refreshBeforePatch(ctx context.Context, rc *steps.Context, d steps.Decision) error {
 	if !d.Detail.Refresh {
 		return nil
 	}
+
+	// The reads leave these fields unchanged if an object is gone, so they are cleared first.
 	fresh := *rc
-	fresh.Cluster, fresh.State.Cluster, fresh.Release, fresh.State.Release = nil, nil, nil, nil
-	if err := steps.ObserveCluster(ctx, &fresh); err != nil {
+	fresh.Cluster = nil
+	fresh.State.Cluster = nil
+	fresh.Release = nil
+	fresh.State.Release = nil
+	if err := runObservers(ctx, &fresh, steps.ObserveCluster, observeRelease); err != nil {
 		return err
 	}
-	if err := observeRelease(ctx, &fresh); err != nil {
-		return err
-	}
-	if now := Decide(fresh.State); now.Rule != d.Rule {
-		return fault.Conflictf(d.Reason, "the state changed after rule %s was chosen: rule %s applies now", d.Rule, now.Rule)
+
+	if current := Decide(fresh.State); current.Rule != d.Rule {
+		return fault.Conflictf(d.Reason, "the state changed after rule %s was chosen: rule %s applies now",
+			d.Rule, current.Rule)
 	}
 	*rc = fresh
 	return nil
@@ -124,54 +167,76 @@ func (r *Reconciler) refreshBeforePatch(ctx context.Context, rc *steps.Context, 
 // Finished reports whether a job needs no more reconciles.
 func Finished(job *backupsv1alpha1.RestoreJob) bool { return steps.Finished(job) }
 
-// Started returns a job and the driver that started it. A restore that this controller started runs to its end even if Cozystack's built-in
-// driver appears, because only this controller can recreate a cluster that it deleted.
+// Started returns a job and the driver that started it. It returns no job if the job cannot be read, or is for another
+// kind of application.
+//
+// A restore that this controller started runs to its end even if Cozystack's built-in driver appears, because only this
+// controller can recreate a cluster that it deleted.
 func (r *Reconciler) Started(ctx context.Context, key types.NamespacedName) (client.Object, cozystack.JobOwner) {
 	job := &backupsv1alpha1.RestoreJob{}
-	if r.Client.Get(ctx, key, job) != nil {
+	if err := r.Client.Get(ctx, key, job); err != nil {
 		return nil, cozystack.Unclaimed
 	}
-	by := cozystack.RestoreJobOwner(job)
-	if by == cozystack.Unclaimed || by == cozystack.OtherDriver {
-		if others, err := r.ofOtherKind(ctx, key); others || err != nil {
+
+	owner := cozystack.RestoreJobOwner(job)
+	if owner == cozystack.Unclaimed || owner == cozystack.OtherDriver {
+		ignored, err := r.isForOtherKind(ctx, key)
+		if err != nil {
+			return nil, cozystack.Unclaimed
+		}
+		if ignored {
 			return nil, cozystack.Unclaimed
 		}
 	}
-	return job, by
+	return job, owner
 }
 
-// ofOtherKind reports whether a RestoreJob is for an application other than etcd, as its Backup or else its target shows. If neither does,
-// the job fails with BackupNotFound, unless it is being deleted: its finalizers may be another driver's.
-func (r *Reconciler) ofOtherKind(ctx context.Context, key types.NamespacedName) (bool, error) {
+// isForOtherKind reports whether a RestoreJob is for another kind of application than etcd, so that this controller
+// must ignore it. The job's Backup shows the kind, or else the job's target does.
+func (r *Reconciler) isForOtherKind(ctx context.Context, key types.NamespacedName) (bool, error) {
 	job := &backupsv1alpha1.RestoreJob{}
-	if r.Client.Get(ctx, key, job) != nil || job.IsDelegated() || Finished(job) || claimed(job) {
-		return job.IsDelegated(), nil //nolint:nilerr // the reconcile reports the same error
+	if err := r.Client.Get(ctx, key, job); err != nil {
+		return false, nil //nolint:nilerr // the reconcile reports the same error
 	}
+	if job.IsDelegated() {
+		return true, nil // Package delegation runs the jobs of Kubernetes applications.
+	}
+	if Finished(job) || claimedByThisController(job) {
+		return false, nil
+	}
+
 	if name := job.Spec.BackupRef.Name; backupsv1alpha1.PossibleName(name) {
 		backup := &backupsv1alpha1.Backup{}
 		err := r.Reader.Get(ctx, types.NamespacedName{Namespace: job.Namespace, Name: name}, backup)
 		if err == nil {
-			return otherKind(backup.Spec.ApplicationRef), nil
+			return isOtherKind(backup.Spec.ApplicationRef), nil
 		}
 		if !apierrors.IsNotFound(err) {
 			return false, fmt.Errorf("read Backup %q, to find the kind of the application: %w", name, err)
 		}
 	}
-	if target := job.Spec.TargetApplicationRef; target != nil && !backupsv1alpha1.IsDelegateName(job.Name) {
-		return otherKind(*target), nil
+
+	// A delegate is always the job of an etcd, although its target is a Kubernetes application.
+	target := job.Spec.TargetApplicationRef
+	if target != nil && !backupsv1alpha1.IsDelegateName(job.Name) {
+		return isOtherKind(*target), nil
 	}
+
+	// The kind is unknown, so this controller fails the job with BackupNotFound. It ignores a job that is being
+	// deleted, because the finalizers may be another driver's, unless it has already reported that failure.
 	ready := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionReady)
-	reported := ready != nil && ready.Reason == backupsv1alpha1.ReasonBackupNotFound // by this controller, which then keeps the job
-	return !job.DeletionTimestamp.IsZero() && !reported, nil
+	alreadyFailedHere := ready != nil && ready.Reason == backupsv1alpha1.ReasonBackupNotFound
+	return !job.DeletionTimestamp.IsZero() && !alreadyFailedHere, nil
 }
 
-// otherKind excludes misspelled references to an etcd, which no other driver would report.
-func otherKind(ref corev1.TypedLocalObjectReference) bool {
+// isOtherKind reports whether a reference is to another kind of application than etcd. A misspelled reference to an
+// etcd is not, because no other driver would report the mistake.
+func isOtherKind(ref corev1.TypedLocalObjectReference) bool {
 	return !backupstrategy.IsEtcdApplication(ref) && !backupstrategy.Misnamed(ref)
 }
 
-// claimed reports whether this controller has started work on a RestoreJob.
-func claimed(job *backupsv1alpha1.RestoreJob) bool {
+// claimedByThisController reports whether this controller has started work on a RestoreJob.
+func claimedByThisController(job *backupsv1alpha1.RestoreJob) bool {
 	return controllerutil.ContainsFinalizer(job, backupsv1alpha1.RestoreFinalizer) ||
 		job.Annotations[backupsv1alpha1.AnnotationRunAs] == string(job.UID)
 }

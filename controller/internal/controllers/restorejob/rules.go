@@ -12,31 +12,42 @@ import (
 
 // Table lists the rules of a RestoreJob. In each reconcile, the first rule whose phase and condition hold decides.
 //
-// A restore passes through the phases that are numbered, in that order. The first two phases apply after its end, or in place of its start.
+// A restore passes through the numbered phases in the order of their numbers. The first two phases have no number,
+// because they apply after the end of a restore, or in place of its start.
 var Table = statemachine.Table[state.Observed, *steps.Context, steps.Detail]{
 	{Name: "ended", When: state.Terminal, Rules: slices.Concat(
-		steps.FinishedRules, replace.DeleteStagedRules, steps.CleanupRules, replace.OrphanedReleaseRules, steps.RemoveFinalizerRules,
+		steps.FinishedRules, replace.DeleteStagedRules, steps.CleanupRules, replace.OrphanedReleaseRules,
+		steps.RemoveFinalizerRules,
 	)},
 	{Name: "already run, or deleted early", Rules: steps.EarlyExitRules},
+
 	// 4. The status reports the outcome only after everything that users can see is back in order.
 	{Name: "outcome recorded", When: state.Decided, Rules: slices.Concat(
-		steps.ScaleUpRules, live.DowntimeRules, replace.FinalizeClusterRules, steps.HistoryRules, replace.ReleaseVolumesRules,
-		steps.KeepCheckpointRules, replace.ResumeRules, replace.RemoveFenceRules, replace.APIServerRules, steps.ResultRules,
+		steps.ScaleUpRules, live.DowntimeRules, replace.FinalizeClusterRules, steps.HistoryRules,
+		replace.ReleaseVolumesRules, steps.KeepCheckpointRules, replace.ResumeRules, replace.RemoveFenceRules,
+		replace.APIServerRules, steps.ResultRules,
 	)},
+
 	// 1. Validate the job, take the lock and capture the cluster.
-	{Name: "no checkpoint yet", When: untouched, Rules: slices.Concat(steps.ValidateRules, steps.StartRules)},
+	{Name: "no checkpoint yet", When: awaitsCheckpoint, Rules: slices.Concat(steps.ValidateRules, steps.StartRules)},
+
 	// 2. Verify the snapshot, write the report and take the safety snapshot. Replace also stages both snapshots.
 	{Name: "before any data change", When: state.Reversible, Rules: slices.Concat(
-		live.DowntimeLimitRules, steps.AbortRules, steps.RecaptureRules, steps.RecordWaitRules, steps.ResolveRules, steps.VerifyRules,
-		steps.ReportRules, replace.StageRules, steps.SafetyRules, steps.VerifySafetyRules, replace.StageSafetyRules,
+		live.DowntimeLimitRules, steps.AbortRules, steps.RecaptureRules, steps.RecordWaitRules,
+		steps.ResolveRules, steps.VerifyRules, steps.ReportRules, replace.StageRules,
+		steps.SafetyRules, steps.VerifySafetyRules, replace.StageSafetyRules,
 	)},
+
 	// 3, for Live. Stop the control planes and write the keys.
-	{Name: "method Live", When: isLive, Rules: slices.Concat(
-		live.ReadBackRules, live.LoadRules, live.ScaleDownRules, live.FinalSafetyRules, live.RecheckRules, live.WriteRules,
+	{Name: "method Live", When: liveInProgress, Rules: slices.Concat(
+		live.ReadBackRules, live.LoadRules, live.ScaleDownRules, live.FinalSafetyRules, live.RecheckRules,
+		live.WriteRules,
 	)},
+
 	// 3, for Replace. Keep Flux from creating an empty cluster, then delete the cluster and recreate it.
 	{Name: "before the deletion", When: state.Reversible, Rules: slices.Concat(
-		replace.SuspendRules, replace.KeepVolumesRules, replace.HalfRestoredRules, replace.FenceRules, replace.BeginDeleteRules,
+		replace.SuspendRules, replace.KeepVolumesRules, replace.HalfRestoredRules, replace.FenceRules,
+		replace.BeginDeleteRules,
 	)},
 	{Name: "from the intent to delete on", Rules: slices.Concat(
 		replace.DeleteRules, replace.RecreateRules, replace.RollbackRules, replace.HealthRules,
@@ -52,10 +63,13 @@ func Decide(s state.Observed) steps.Decision {
 	return d
 }
 
-// untouched reports whether there is no checkpoint yet, and so nothing to undo.
-func untouched(s state.Observed) bool { return s.Checkpoint == nil && s.Request != nil }
+// awaitsCheckpoint reports whether the request was read and there is no checkpoint yet, and so nothing to undo.
+func awaitsCheckpoint(s state.Observed) bool { return s.Checkpoint == nil && s.Request != nil }
 
-// isLive reports whether a restore with the method Live is in progress.
-func isLive(s state.Observed) bool {
-	return s.Checkpoint != nil && s.Checkpoint.Live() && !state.Decided(s) && !s.Checkpoint.DeleteIntended
+// liveInProgress reports whether a restore with the method Live is in progress.
+func liveInProgress(s state.Observed) bool {
+	if s.Checkpoint == nil || state.Decided(s) {
+		return false
+	}
+	return s.Checkpoint.Live() && !s.Checkpoint.DeleteIntended
 }

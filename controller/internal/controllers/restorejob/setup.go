@@ -44,19 +44,29 @@ import (
 // +kubebuilder:rbac:groups="",resources=namespaces,verbs=get
 // +kubebuilder:rbac:groups="",resources=secrets,verbs=get
 
-// Kinds whose events requeue restores. Only metadata is cached for those that a reconcile reads uncached anyway.
+// The events of these kinds requeue the unfinished restores in their namespace.
 var (
-	watched = []client.Object{etcdv1alpha2.WholeCluster(), &etcdv1alpha2.EtcdMember{}, &etcdv1alpha2.EtcdSnapshot{},
-		fluxv2.WholeRelease()}
-	watchedMetadata = []client.Object{&corev1.Pod{}, &corev1.PersistentVolumeClaim{}, &corev1.Service{}, &policyv1.PodDisruptionBudget{}}
+	watchedKinds = []client.Object{
+		etcdv1alpha2.WholeCluster(),
+		&etcdv1alpha2.EtcdMember{},
+		&etcdv1alpha2.EtcdSnapshot{},
+		fluxv2.WholeRelease(),
+	}
+	// Only the metadata of these kinds is cached, since a reconcile reads them from the API server anyway.
+	watchedMetadataKinds = []client.Object{
+		&corev1.Pod{},
+		&corev1.PersistentVolumeClaim{},
+		&corev1.Service{},
+		&policyv1.PodDisruptionBudget{},
+	}
 )
 
-// CacheSelectors limits the cached Pods, claims, Services and PodDisruptionBudgets to those of the etcd operator.
+// CacheSelectors limits the cached Pods, claims, Services and PodDisruptionBudgets to the etcd operator's objects.
 func CacheSelectors() map[client.Object]cache.ByObject {
 	selector := labels.SelectorFromSet(labels.Set{etcdv1alpha2.LabelManagedBy: etcdv1alpha2.ManagedByOperator})
 	selectors := map[client.Object]cache.ByObject{}
-	for _, o := range watchedMetadata {
-		selectors[o] = cache.ByObject{Label: selector}
+	for _, kind := range watchedMetadataKinds {
+		selectors[kind] = cache.ByObject{Label: selector}
 	}
 	return selectors
 }
@@ -64,32 +74,33 @@ func CacheSelectors() map[client.Object]cache.ByObject {
 // SetupWithManager starts the watches. It skips kinds that are not served, such as Flux's in a cluster without Flux.
 // The manager's cache must select the ConfigMaps that hold the states of change logs.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	b := ctrl.NewControllerManagedBy(mgr).Named("restorejob").
+	jobsInNamespace := handler.EnqueueRequestsFromMapFunc(r.unfinishedJobsIn)
+	b := ctrl.NewControllerManagedBy(mgr).
+		Named("restorejob").
 		For(&backupsv1alpha1.RestoreJob{}, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
-		Watches(&backupsv1alpha1.RestoreJob{}, handler.EnqueueRequestsFromMapFunc(r.unfinishedJobsIn),
-			builder.WithPredicates(restoreJobEnded()))
-	inNamespace := handler.EnqueueRequestsFromMapFunc(r.unfinishedJobsIn)
-	for _, o := range watched {
-		served, err := apis.Served(mgr.GetClient(), o)
+		Watches(&backupsv1alpha1.RestoreJob{}, jobsInNamespace, builder.WithPredicates(restoreJobEnded()))
+
+	for _, kind := range watchedKinds {
+		served, err := apis.Served(mgr.GetClient(), kind)
 		if err != nil {
 			return err
 		}
 		if served {
-			b = b.Watches(o, inNamespace)
+			b = b.Watches(kind, jobsInNamespace)
 		}
 	}
-	for _, o := range watchedMetadata {
-		b = b.WatchesMetadata(o, inNamespace)
+	for _, kind := range watchedMetadataKinds {
+		b = b.WatchesMetadata(kind, jobsInNamespace)
 	}
-	b = b.Watches(&backupsv1alpha1.BackupJob{}, inNamespace, builder.WithPredicates(backupJobEnded()))
+
+	b = b.Watches(&backupsv1alpha1.BackupJob{}, jobsInNamespace, builder.WithPredicates(backupJobEnded()))
 	b = b.Watches(&corev1.ConfigMap{}, handler.EnqueueRequestsFromMapFunc(r.jobsAwaitingLog))
 	if r.Leases != nil {
-		b = b.WatchesRawSource(source.Kind(r.Leases, &coordinationv1.Lease{}, handler.TypedEnqueueRequestsFromMapFunc(
-			func(ctx context.Context, lease *coordinationv1.Lease) []reconcile.Request {
-				return r.unfinishedJobsIn(ctx, lease)
-			})))
+		jobsAwaitingLock := handler.TypedEnqueueRequestsFromMapFunc(r.jobsAwaitingLock)
+		b = b.WatchesRawSource(source.Kind(r.Leases, &coordinationv1.Lease{}, jobsAwaitingLock))
 	}
 	b = b.WatchesRawSource(source.Channel(r.Background.Events, &handler.EnqueueRequestForObject{}))
+
 	if err := mgr.Add(r.Background); err != nil {
 		return err
 	}
@@ -102,14 +113,23 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 // restoreJobEnded selects the events that unblock the next RestoreJob.
 func restoreJobEnded() predicate.Predicate {
 	return predicate.Funcs{
-		CreateFunc: func(event.CreateEvent) bool { return false },
-		UpdateFunc: func(e event.UpdateEvent) bool {
-			was, ok := e.ObjectOld.(*backupsv1alpha1.RestoreJob)
-			is, ok2 := e.ObjectNew.(*backupsv1alpha1.RestoreJob)
-			return ok && ok2 && !was.Status.Phase.Terminal() && is.Status.Phase.Terminal()
-		},
+		CreateFunc:  func(event.CreateEvent) bool { return false },
+		UpdateFunc:  reachedFinalPhase,
 		GenericFunc: func(event.GenericEvent) bool { return false },
 	}
+}
+
+// reachedFinalPhase reports whether an update gives a RestoreJob its final phase.
+func reachedFinalPhase(e event.UpdateEvent) bool {
+	before, ok := e.ObjectOld.(*backupsv1alpha1.RestoreJob)
+	if !ok {
+		return false
+	}
+	after, ok := e.ObjectNew.(*backupsv1alpha1.RestoreJob)
+	if !ok {
+		return false
+	}
+	return !before.Status.Phase.Terminal() && after.Status.Phase.Terminal()
 }
 
 // backupJobEnded selects the events after which a BackupJob no longer holds the lock.
@@ -121,14 +141,19 @@ func backupJobEnded() predicate.Predicate {
 	}
 }
 
-// jobsAwaitingLog returns the unfinished jobs in the namespace of a change log's etcd. Their status is no guide, because the head can move
-// before the cache shows that a job waits for it.
-func (r *Reconciler) jobsAwaitingLog(ctx context.Context, o client.Object) []reconcile.Request {
-	state, ok := o.(*corev1.ConfigMap)
+// jobsAwaitingLock returns the jobs that may be waiting for a lock: all unfinished jobs in the Lease's namespace.
+func (r *Reconciler) jobsAwaitingLock(ctx context.Context, lease *coordinationv1.Lease) []reconcile.Request {
+	return r.unfinishedJobsIn(ctx, lease)
+}
+
+// jobsAwaitingLog returns the jobs that may be waiting for a change log: all unfinished jobs in the namespace of its
+// etcd. It does not filter by their status, because the log can advance before the cache shows that a job waits for it.
+func (r *Reconciler) jobsAwaitingLog(ctx context.Context, object client.Object) []reconcile.Request {
+	logState, ok := object.(*corev1.ConfigMap)
 	if !ok {
 		return nil
 	}
-	namespace := logstate.ApplicationOf(state).Namespace
+	namespace := logstate.ApplicationOf(logState).Namespace
 	if namespace == "" {
 		return nil
 	}
@@ -136,7 +161,8 @@ func (r *Reconciler) jobsAwaitingLog(ctx context.Context, o client.Object) []rec
 }
 
 // unfinishedJobsIn returns the unfinished jobs in an object's namespace.
-func (r *Reconciler) unfinishedJobsIn(ctx context.Context, o client.Object) []reconcile.Request {
+func (r *Reconciler) unfinishedJobsIn(ctx context.Context, object client.Object) []reconcile.Request {
 	unfinished := func(job *backupsv1alpha1.RestoreJob) bool { return !Finished(job) }
-	return enqueue.Matching(ctx, r.Client, &backupsv1alpha1.RestoreJobList{}, unfinished, client.InNamespace(o.GetNamespace()))
+	inNamespace := client.InNamespace(object.GetNamespace())
+	return enqueue.Matching(ctx, r.Client, &backupsv1alpha1.RestoreJobList{}, unfinished, inNamespace)
 }

@@ -1,0 +1,339 @@
+package restorejob
+
+import (
+	"fmt"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/live"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
+)
+
+// setConditions reports the progress of the restore. A condition that became true stays true, unless the restore undoes
+// that step at its end.
+func setConditions(rc *steps.Context, c status.Conditions) {
+	s := rc.State
+	if s.Checkpoint == nil {
+		return
+	}
+
+	c.Set(backupsv1alpha1.ConditionCaptured, metav1.ConditionTrue, backupsv1alpha1.ReasonCaptured,
+		"%s", capturedMessage(rc))
+	if note := s.Checkpoint.FromMirror; note != "" {
+		c.Set(backupsv1alpha1.ConditionFromMirror, metav1.ConditionTrue, backupsv1alpha1.ReasonPrimaryUnusable,
+			"%s", note)
+	}
+	setTargetCondition(rc, c)
+	setSafetyCondition(s, c)
+	setRollbackConditions(s, c)
+	setSuspendedCondition(s, c)
+	setReportedCondition(rc, c)
+	setAPIServersCondition(rc, c)
+	setFencedCondition(rc, c)
+	live.SetReadBackCondition(rc.Checkpoint, c)
+
+	if !s.Checkpoint.DeleteIntended {
+		// The condition may exist from an intent that was withdrawn.
+		meta.RemoveStatusCondition(c.List, backupsv1alpha1.ConditionDeleted)
+		return
+	}
+
+	// Leftovers of the restored cluster or of a rollback do not count: the previous cluster is gone by then.
+	pastFirstDeletion := s.Ours() || s.RollingBack()
+	if s.HasLeftovers() && !pastFirstDeletion {
+		c.Set(backupsv1alpha1.ConditionDeleted, metav1.ConditionFalse, backupsv1alpha1.ReasonWaitingForDeletion,
+			"%s", s.DescribeLeftovers())
+		return
+	}
+	if s.Checkpoint.Outcome == nil || s.Ours() {
+		c.Set(backupsv1alpha1.ConditionDeleted, metav1.ConditionTrue, backupsv1alpha1.ReasonFormerClusterGone,
+			"%s", deletedMessage(rc.Checkpoint))
+	}
+	setHealthConditions(s, c)
+}
+
+// capturedMessage returns the message of the condition Captured.
+func capturedMessage(rc *steps.Context) string {
+	return fmt.Sprintf("sha256 %s of the spec from %s, in checkpoint %s",
+		rc.State.Checkpoint.SHA256, rc.Checkpoint.SpecFrom, checkpoint.Name(rc.Job.UID))
+}
+
+// deletedMessage returns the message of the condition Deleted, once that is true.
+func deletedMessage(cp *checkpoint.Checkpoint) string {
+	if cp.PreviousUID == "" {
+		return "there was no cluster to delete"
+	}
+	return "nothing is left of the previous cluster " + string(cp.PreviousUID)
+}
+
+// setTargetCondition reports what the recovery target was resolved to.
+func setTargetCondition(rc *steps.Context, c status.Conditions) {
+	point := rc.Checkpoint.Source.Log
+	if point == nil {
+		return
+	}
+
+	reason := backupsv1alpha1.ReasonTargetResolved
+	note := ""
+	if point.Uncertain {
+		reason = backupsv1alpha1.ReasonTargetRounded
+		note += "; rounded to the earlier revision, because the time is uncertain"
+	}
+	if point.EndUnverified {
+		reason = backupsv1alpha1.ReasonLogEndUnverified
+		note += "; the end of the change log is unverified"
+	}
+	c.Set(backupsv1alpha1.ConditionRecoveryTarget, metav1.ConditionTrue, reason,
+		"%s%s", steps.DescribeTarget(point), note)
+}
+
+// setSafetyCondition reports the safety snapshot.
+func setSafetyCondition(s state.Observed, c status.Conditions) {
+	const condition = backupsv1alpha1.ConditionSafetyCopied
+	safety := s.Safety
+	if safety.Off {
+		c.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonSafetySnapshotOff,
+			"spec.options.safetySnapshot is false")
+		return
+	}
+	if !safety.Decided {
+		return
+	}
+
+	// The cleanup deletes the staged copy. The condition must stay true then, because the Backup remains.
+	wasReadyForDeletion := safety.Verified && s.Checkpoint.DeleteIntended
+	switch {
+	case safety.Skipped != "":
+		c.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonSafetySnapshotSkipped,
+			"there is no safety snapshot: %s", safety.Skipped)
+	case safety.Staged || wasReadyForDeletion:
+		c.Set(condition, metav1.ConditionTrue, backupsv1alpha1.ReasonSafetySnapshotStored,
+			"Backup %q holds the state before the restore", safety.Backup)
+	default:
+		c.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonSnapshotRunning,
+			"safety snapshot %q is in progress", safety.Name)
+	}
+}
+
+// setRollbackConditions reports a rollback to the safety snapshot.
+func setRollbackConditions(s state.Observed, c status.Conditions) {
+	if !s.RollingBack() {
+		return
+	}
+
+	reason := backupsv1alpha1.ReasonRollingBack
+	message := s.Checkpoint.Cause
+	if outcome := s.Checkpoint.Outcome; outcome != nil {
+		reason = outcome.Reason
+		message = outcome.Message
+	}
+	rolledBack := metav1.ConditionFalse
+	if reason == backupsv1alpha1.ReasonRolledBack {
+		rolledBack = metav1.ConditionTrue
+	}
+	c.Set(backupsv1alpha1.ConditionRolledBack, rolledBack, reason, "%s", message)
+
+	// These two conditions refer to the data of the Backup, which the cluster does not have after a rollback.
+	c.Set(backupsv1alpha1.ConditionServing, metav1.ConditionFalse, reason, "%s", message)
+	c.Set(backupsv1alpha1.ConditionWhole, metav1.ConditionFalse, reason, "%s", message)
+}
+
+// setSuspendedCondition reports whether the HelmRelease is suspended, from the intent to suspend it on.
+func setSuspendedCondition(s state.Observed, c status.Conditions) {
+	const condition = backupsv1alpha1.ConditionSuspended
+	if s.Release == nil && !s.Checkpoint.HasRelease {
+		c.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonNoHelmRelease,
+			"no HelmRelease manages the cluster")
+		return
+	}
+	if s.Release == nil || !s.Checkpoint.SuspendIntended {
+		return
+	}
+
+	switch {
+	case !s.Release.Suspended:
+		c.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonResumed,
+			"HelmRelease %q is not suspended", s.Release.Name)
+	case s.Checkpoint.WasSuspended:
+		c.Set(condition, metav1.ConditionTrue, backupsv1alpha1.ReasonSuspendedBefore,
+			"HelmRelease %q was already suspended and stays suspended", s.Release.Name)
+	default:
+		c.Set(condition, metav1.ConditionTrue, backupsv1alpha1.ReasonSuspended,
+			"HelmRelease %q is suspended by this restore", s.Release.Name)
+	}
+}
+
+// setReportedCondition points to the report, and summarizes what the restore removes.
+func setReportedCondition(rc *steps.Context, c status.Conditions) {
+	const condition = backupsv1alpha1.ConditionReported
+	cp := rc.Checkpoint
+	if cp.Findings == nil {
+		return
+	}
+	summary := changeSummary(cp)
+
+	if cp.ReportError != "" {
+		// If the condition is true already, the report exists and only a later update has failed.
+		if !rc.State.Job.Reported {
+			c.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonReportRefused,
+				"%s; %s%s", cp.ReportError, summary, cp.Findings.Lost)
+		}
+		return
+	}
+	if rc.Report == nil {
+		return
+	}
+
+	lost := rc.Report.Annotations[backupsv1alpha1.AnnotationLost]
+	reason := backupsv1alpha1.ReasonReported
+	if len(rc.State.Checkpoint.Warnings) > 0 {
+		reason = backupsv1alpha1.ReasonReportHasWarnings
+	}
+	if lost != "" {
+		reason = backupsv1alpha1.ReasonControlPlanesLost
+	}
+	c.Set(condition, metav1.ConditionTrue, reason, "%s%s; see ConfigMap %s%s",
+		summary, status.Brief(lost), rc.Report.Name, rc.State.Checkpoint.WarningsNote())
+}
+
+// changeSummary counts what the restore changes: objects for a live restore, and otherwise keys.
+func changeSummary(cp *checkpoint.Checkpoint) string {
+	found := cp.Findings
+	if scope := found.Scope; scope != nil {
+		return fmt.Sprintf("below %s, %s to delete, %d to create and %d to update",
+			cp.Prefix, text.Count(scope.Deleted, "object"), scope.Created, scope.Updated)
+	}
+	if found.Deleted != nil && found.Created != nil {
+		return fmt.Sprintf("%s to delete and %d to create", text.Count(found.Deleted.Keys, "key"), found.Created.Keys)
+	}
+	return "the live keys were not compared"
+}
+
+// setAPIServersCondition reports the restart of the tenant API servers.
+func setAPIServersCondition(rc *steps.Context, c status.Conditions) {
+	const condition = backupsv1alpha1.ConditionConsumersRestarted
+	outcome := rc.State.Checkpoint.Outcome
+	recreated := outcome != nil && outcome.ClusterRecreated()
+	if !recreated || rc.State.Checkpoint.DryRun {
+		return
+	}
+	if rc.State.Checkpoint.SkipAPIServerRestart {
+		c.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonConsumersDeclined,
+			"spec.options.restartConsumers is false: restart the API servers that use this etcd manually")
+		return
+	}
+
+	if rc.Checkpoint.APIServerRestart == nil {
+		return
+	}
+	summary := report.SummarizeRestart(rc.Checkpoint.APIServerRestart)
+	if summary.Empty() {
+		return
+	}
+
+	switch {
+	case summary.Succeeded():
+		c.Set(condition, metav1.ConditionTrue, backupsv1alpha1.ReasonConsumersRestarted,
+			"tenant API server Pods: %s", summary.Progress())
+	case summary.Done() || !replace.RestartsAPIServers(rc.State):
+		c.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonConsumersNotRestarted,
+			"tenant API server Pods: %s%s", summary.Progress(), restartProblemsNote(summary))
+	default:
+		c.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonRestartingConsumers,
+			"tenant API server Pods: %s", summary.Progress())
+	}
+}
+
+// restartProblemsNote names the first failure and the first error of a restart of API servers.
+func restartProblemsNote(summary report.RestartSummary) string {
+	note := ""
+	if len(summary.Failed.Names) > 0 {
+		note += "; " + summary.Failed.Names[0]
+	}
+	if len(summary.Errors) > 0 {
+		note += "; " + summary.Errors[0]
+	}
+	return note
+}
+
+// setFencedCondition reports whether the API server refuses an empty cluster. After the deletion, the condition keeps
+// the result of the last probe.
+func setFencedCondition(rc *steps.Context, c status.Conditions) {
+	const condition = backupsv1alpha1.ConditionFenced
+	s := rc.State
+
+	// Before the intent to delete, the condition only shows the wait for the fence to take effect.
+	if !s.Checkpoint.DeleteIntended {
+		unconfirmed := s.Lock.Fenced && !s.Gates.Fenced
+		if unconfirmed && state.Reversible(s) {
+			reason := backupsv1alpha1.ReasonFencing
+			if s.Now.Sub(s.Lock.FencedAt) >= replace.FenceGrace {
+				reason = backupsv1alpha1.ReasonFenceMissing
+			}
+			c.Set(condition, metav1.ConditionFalse, reason, "the API server does not refuse an empty EtcdCluster yet")
+		}
+		return
+	}
+
+	if s.Lock.Fenced {
+		// Without --allow-missing-fence, the restore has come this far only with a confirmed fence.
+		enforced := !rc.MissingFence || s.Gates.Fenced
+		if enforced {
+			c.Set(condition, metav1.ConditionTrue, backupsv1alpha1.ReasonFenced,
+				"only this restore can create the EtcdCluster, by Lease %s", s.Lock.Name)
+			return
+		}
+		if !state.Decided(s) {
+			c.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonFenceMissing,
+				"the API server does not refuse an empty EtcdCluster, which --allow-missing-fence permits: "+
+					"do not edit the application or resume its release now")
+			return
+		}
+	}
+
+	if state.Decided(s) && !s.Lock.Fence {
+		c.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonFenceLifted,
+			"the creation of the EtcdCluster is no longer restricted")
+	}
+}
+
+// setHealthConditions sets the conditions Serving and Whole, which describe the recreated cluster.
+func setHealthConditions(s state.Observed, c status.Conditions) {
+	if !s.Ours() || s.RollingBack() {
+		return
+	}
+
+	outcome := s.Checkpoint.Outcome
+	switch {
+	case outcome == nil:
+		if s.Serving() {
+			setServingCondition(s, c)
+		}
+		c.Set(backupsv1alpha1.ConditionWhole, metav1.ConditionFalse, backupsv1alpha1.ReasonWaitingForMembers,
+			"%s", s.Progress())
+	case outcome.Succeeded:
+		setServingCondition(s, c)
+		c.Set(backupsv1alpha1.ConditionWhole, metav1.ConditionTrue, backupsv1alpha1.ReasonAllMembersAgree,
+			"%s", outcome.Message)
+	default:
+		c.Set(backupsv1alpha1.ConditionWhole, metav1.ConditionFalse, outcome.Reason, "%s", outcome.Message)
+	}
+}
+
+// setServingCondition sets the condition Serving to true. It leaves a true condition as it is, because the time of that
+// condition is used to measure the downtime.
+func setServingCondition(s state.Observed, c status.Conditions) {
+	if s.Job.Serving {
+		return
+	}
+	c.Set(backupsv1alpha1.ConditionServing, metav1.ConditionTrue, backupsv1alpha1.ReasonRestoredRevisionServed,
+		"a member of cluster %s answers at revision %d or above", s.Cluster.ClusterID, s.Checkpoint.Revision)
+}
