@@ -3,30 +3,39 @@ package selection
 import (
 	"cmp"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
 )
 
 // Deleted recognizes the object of an undelete in snapshots and change logs.
 type Deleted struct {
-	keys   *Filter
+	// controlPlane is a Filter for all keys of the object's control plane.
+	controlPlane *Filter
+	// wanted is the object as the user named it. Its namespace is "default" if the user gave none, even if the object
+	// is cluster-scoped.
 	wanted ref
-	// current is the object that has its name now, or nil.
+	// current is the live object that has the wanted name, or nil.
 	current *object
 }
 
-// LookUp resolves an object's type with the current CRDs. It refuses an object that exists, except for a Namespace, which may have been
-// recreated empty. It also refuses while the deletion is still running.
+// LookUp resolves the type of an undelete's object with the live CRDs. It refuses the undelete while the deletion is
+// still running. It also refuses an object that exists, except for a Namespace, which may have been recreated empty.
 func LookUp(o checkpoint.Object, live Snapshot, prefix string) (*Deleted, *checkpoint.Refusal, error) {
 	d, refusal, err := resolveType(o, live, prefix)
-	if d == nil {
-		return nil, refusal, err
+	if err != nil {
+		return nil, nil, err
 	}
-	found, current, err := d.find(live)
+	if refusal != nil {
+		return nil, refusal, nil
+	}
+
+	found, current, err := d.findIn(live)
 	if err != nil {
 		return nil, nil, err
 	}
 	d.current = current
+
 	refusal, err = d.checkUnfinished(found, live)
 	if err != nil {
 		return nil, nil, err
@@ -34,75 +43,113 @@ func LookUp(o checkpoint.Object, live Snapshot, prefix string) (*Deleted, *check
 	if refusal != nil {
 		return nil, refusal, nil
 	}
+
 	if d.Exists() && !found.isNamespace() {
 		return nil, refuseExisting(found, current), nil
 	}
 	return d, nil, nil
 }
 
+// resolveType finds the resource that the type of an undelete's object names. It returns a Deleted or a refusal.
 func resolveType(o checkpoint.Object, snapshot Snapshot, prefix string) (*Deleted, *checkpoint.Refusal, error) {
-	d, found := &Deleted{keys: Whole(prefix), wanted: ref{name: o.Name}}, []string{resources.BuiltIn(o.Type)}
-	if found[0] == "" {
-		matching, err := resources.Matching(o.Type, func(func(string) bool) {}, d.keys.below(snapshot, resources.DefinitionsPath))
-		if err != nil {
-			return nil, nil, err
-		}
-		found = resources.Narrow(o.Type, matching)
+	controlPlane := Whole(prefix)
+
+	// Only the built-in types and the CRDs are searched, not the resources that have keys.
+	noResources := func(func(string) bool) {}
+	candidates, err := controlPlane.resourcesNamed(o.Type, noResources, snapshot)
+	if err != nil {
+		return nil, nil, err
 	}
-	switch {
-	case len(found) == 0:
-		return nil, notFound("the control plane has no type %q. If its CRD was deleted, undelete that first", o.Type), nil
-	case len(found) > 1:
-		return nil, notFound("the type %q is ambiguous. Write one of: %s", o.Type, list(found)), nil
-	case resources.TreatmentOf(found[0]) == resources.LeftAlone || found[0] == ipAddresses:
-		return nil, notFound("%s cannot be undeleted, because Kubernetes manages them", found[0]), nil
+	if len(candidates) == 0 {
+		return nil, refuseNotFound("the control plane has no type %q. If its CRD was deleted, undelete that first",
+			o.Type), nil
 	}
-	d.wanted.Resource, d.wanted.Namespace = found[0], cmp.Or(o.Namespace, "default")
-	return d, nil, nil
+	if len(candidates) > 1 {
+		return nil, refuseNotFound("the type %q is ambiguous. Write one of: %s", o.Type, joinNames(candidates)), nil
+	}
+
+	resource := candidates[0]
+	if !canUndelete(resource) {
+		return nil, refuseNotFound("%s cannot be undeleted, because Kubernetes manages them", resource), nil
+	}
+
+	place := keyspace.Place{Resource: resource, Namespace: cmp.Or(o.Namespace, "default")}
+	return &Deleted{controlPlane: controlPlane, wanted: ref{Place: place, name: o.Name}}, nil, nil
 }
 
-// is ignores the wanted namespace for a cluster-scoped object, as kubectl does.
-func (d *Deleted) is(r ref) bool {
-	return r.name == d.wanted.name && r.Resource == d.wanted.Resource && (r.Namespace == "" || r.Namespace == d.wanted.Namespace)
+// canUndelete is false for the resources whose objects only Kubernetes itself should create.
+func canUndelete(resource string) bool {
+	return resources.TreatmentOf(resource) != resources.LeftAlone && resource != ipAddresses
 }
 
-// find returns a nil object if the snapshot lacks it.
-func (d *Deleted) find(snapshot Snapshot) (ref, *object, error) {
-	for e, err := range d.keys.below(snapshot, "") {
+// matches reports whether an object is the wanted one. Like kubectl, it ignores the wanted namespace for a
+// cluster-scoped object.
+func (d *Deleted) matches(r ref) bool {
+	if r.name != d.wanted.name || r.Resource != d.wanted.Resource {
+		return false
+	}
+	return r.Namespace == "" || r.Namespace == d.wanted.Namespace
+}
+
+// wantsNamespace reports whether the object of the undelete is a Namespace.
+func (d *Deleted) wantsNamespace() bool {
+	return d.wanted.Resource == namespaces
+}
+
+// findIn returns the wanted object of a snapshot. The object is nil if the snapshot lacks it.
+func (d *Deleted) findIn(snapshot Snapshot) (ref, *object, error) {
+	for entry, err := range d.controlPlane.keysBelow(snapshot, "") {
 		if err != nil {
 			return ref{}, nil, err
 		}
-		if r := refOf(e.Key[len(d.keys.prefix):]); d.is(r) {
-			value, err := e.Value()
-			return r, decode(r.Resource, value), err
+
+		r := refOf(d.controlPlane.relativeKey(entry.Key))
+		if !d.matches(r) {
+			continue
 		}
+
+		value, err := entry.Value()
+		if err != nil {
+			return ref{}, nil, err
+		}
+		return r, decode(r.Resource, value), nil
 	}
 	return ref{}, nil, nil
 }
 
-// Exists reports whether an object of that name exists now, and is not being deleted.
-func (d *Deleted) Exists() bool { return d.current != nil && !d.current.terminating() }
+// Exists reports whether an object with the wanted name exists now, and is not being deleted.
+func (d *Deleted) Exists() bool {
+	return d.current != nil && !d.current.terminating()
+}
 
-// Presence is the state of the object in a snapshot.
+// Presence is the state of an undelete's object in a snapshot.
 type Presence struct {
-	// Intact is true if the snapshot has the object while neither it nor its namespace is being deleted.
+	// Intact is true if the snapshot has the object, and neither the object nor its namespace is being deleted there.
 	Intact bool
-	// Current is true if that very object exists now.
+	// Current is true if the snapshot's object exists now, with the same UID.
 	Current bool
 }
 
 // In looks for the object in a snapshot.
 func (d *Deleted) In(snapshot Snapshot) (Presence, error) {
-	r, o, err := d.find(snapshot)
+	r, inSnapshot, err := d.findIn(snapshot)
 	if err != nil {
 		return Presence{}, err
 	}
-	if o == nil || o.terminating() {
+	if inSnapshot == nil || inSnapshot.terminating() {
 		return Presence{}, nil
 	}
-	var refusal *checkpoint.Refusal
-	if r.Namespace != "" {
-		refusal, err = d.keys.findNamespace(snapshot, r.Namespace)
+
+	presence := Presence{
+		Intact:  true,
+		Current: d.Exists() && d.current.uid == inSnapshot.uid,
 	}
-	return Presence{Intact: refusal == nil, Current: d.Exists() && d.current.uid == o.uid}, err
+	if r.Namespace != "" {
+		refusal, err := d.controlPlane.checkNamespaceInSnapshot(snapshot, r.Namespace)
+		if err != nil {
+			return Presence{}, err
+		}
+		presence.Intact = refusal == nil
+	}
+	return presence, nil
 }

@@ -2,179 +2,262 @@ package selection
 
 import (
 	"slices"
-	"strings"
 	"time"
 )
 
 // The steps of one deletion are at most this far apart.
 const (
-	// pauseInNamespace allows for a user who types one command after another.
+	// pauseInNamespace applies within the anchor's namespace. It allows for a user who types one command after another.
 	pauseInNamespace = time.Minute
-	// pauseElsewhere allows for one tool that works through a list. Anything longer would join unrelated deletions in a busy cluster.
+	// pauseElsewhere allows for one tool that works through a list. A longer pause would join unrelated deletions in a
+	// busy cluster.
 	pauseElsewhere = 5 * time.Second
-	// maxSpan bounds each direction, because a cleanup that runs all day never pauses.
+	// maxSpan limits the time between the anchor and any other step, because a cleanup that runs all day never pauses.
 	maxSpan = 15 * time.Minute
 )
 
 // Deletion is one accident, as the change log shows it.
 //
-// It begins with its first step: a deletionTimestamp, Helm marking its release, or the first of a burst of deletes. It includes what these
-// steps took along. All of its objects existed just before the first step, so one restore can bring them back.
+// A step is something that a user or a tool has asked for: an object gets a deletionTimestamp or is removed, or Helm
+// marks a release as uninstalling. A Deletion is a burst of such steps, together with the objects that were deleted as
+// a result. All of its objects existed just before the first step, so one restore can bring them back.
 type Deletion struct {
-	// Revision is the state that an undelete restores unless it is given another.
+	// Revision is the state that an undelete restores, unless the user chooses another recovery target.
 	Revision int64
 
-	of *Deleted
-	// anchor is the step that the search has found. first and last are the ends of the burst around it.
-	anchor, first *life
-	last          instant
-	members       []*life
-	// earlier are the steps in the anchor's namespace that are near enough, but precede the creation of another deleted object.
-	// The oldest is last.
-	earlier []*life
+	// target is the object of the undelete.
+	target *Deleted
+	// anchor is the step that the search through the change log has found. The burst is built around it.
+	anchor *lifetime
+	// first is the earliest step of the burst, and end is the moment of its latest step.
+	first *lifetime
+	end   instant
+	// members are the objects of the steps, and the objects that were deleted as a result.
+	members []*lifetime
+	// cutOff are the steps in the anchor's namespace that are near enough to belong to the burst, but that precede the
+	// creation of another deleted object. They are ordered from the newest to the oldest.
+	cutOff []*lifetime
 }
 
-// newDeletion returns nil for surroundings without an anchor.
-func newDeletion(of *Deleted, s surroundings) *Deletion {
-	if s.anchor == nil {
+// newDeletion builds the Deletion around an anchor. It returns nil if the surroundings have no anchor.
+func newDeletion(target *Deleted, around surroundings) *Deletion {
+	if around.anchor == nil {
 		return nil
 	}
-	d := &Deletion{of: of, anchor: s.anchor, first: s.anchor, last: s.anchor.lastStep()}
-	steps := map[*life]bool{s.anchor: true}
-	d.extendForward(s.lives, steps)
-	d.extendBackward(s, steps)
-	d.collectMembers(s.lives, steps)
-	d.Revision = d.lastIntactRevision(s.lives)
+
+	d := &Deletion{
+		target: target,
+		anchor: around.anchor,
+		first:  around.anchor,
+		end:    around.anchor.lastStep(),
+	}
+	steps := map[*lifetime]bool{around.anchor: true}
+	d.extendForward(around.lifetimes, steps)
+	d.extendBackward(around, steps)
+	d.collectMembers(around.lifetimes, steps)
+	d.Revision = d.lastIntactRevision(around.lifetimes)
 	return d
 }
 
-func (d *Deletion) sharesNamespace(l *life) bool {
-	return l.home() != "" && l.home() == d.anchor.home()
+// inAnchorNamespace reports whether an object belongs to the same namespace as the anchor.
+func (d *Deletion) inAnchorNamespace(l *lifetime) bool {
+	namespace := l.homeNamespace()
+	return namespace != "" && namespace == d.anchor.homeNamespace()
 }
 
-func (d *Deletion) longestPause(l *life) time.Duration {
-	if d.sharesNamespace(l) {
+// longestPause returns how far a step may be from the burst, and still belong to it.
+func (d *Deletion) longestPause(l *lifetime) time.Duration {
+	if d.inAnchorNamespace(l) {
 		return pauseInNamespace
 	}
 	return pauseElsewhere
 }
 
-// extendForward adds the steps that follow the anchor.
-func (d *Deletion) extendForward(all []*life, steps map[*life]bool) {
-	start := d.anchor.began
-	for _, l := range all {
-		follows := l.began.revision >= start.revision && l.began.time.Sub(start.time) <= maxSpan
-		existed := l.created < start.revision
-		if !follows || !existed || !l.deliberate() || l.began.time.Sub(d.last.time) > d.longestPause(l) {
-			continue
-		}
-		d.addStep(l, steps)
-	}
-}
-
-func (d *Deletion) addStep(l *life, steps map[*life]bool) {
+// addStep adds a step to the set, and widens the burst to include it.
+func (d *Deletion) addStep(l *lifetime, steps map[*lifetime]bool) {
 	steps[l] = true
-	if l.began.revision < d.first.began.revision {
+	if l.deletionBegan.revision < d.first.deletionBegan.revision {
 		d.first = l
 	}
-	if step := l.lastStep(); step.revision > d.last.revision {
-		d.last = step
+	if step := l.lastStep(); step.revision > d.end.revision {
+		d.end = step
 	}
 }
 
-// extendBackward adds the steps that precede the anchor. It does not go back to before the creation of an object that was deleted too,
-// because no moment would have all of them. Helm's mark is exempt, since the hooks of an uninstall create and delete their own objects.
-func (d *Deletion) extendBackward(s surroundings, steps map[*life]bool) {
-	var newest int64
-	require := func(l *life) {
-		if !l.successor {
-			newest = max(newest, l.created)
-		}
-	}
-	for _, l := range s.lives {
-		isContent := steps[l.withNamespace] && !l.automatic && l.created < d.anchor.began.revision
-		if steps[l] || isContent {
-			require(l)
-		}
-	}
-	for _, l := range slices.Backward(s.lives) {
-		precedes := l.began.revision < d.first.began.revision && d.anchor.began.time.Sub(l.began.time) <= maxSpan
-		isNear := d.first.began.time.Sub(l.lastStep().time) <= d.longestPause(l)
-		allExisted := l.uninstalled || l.began.revision > newest
-		if !precedes || !isNear || !l.deliberate() || l.began.revision <= s.created {
-			continue
-		}
-		if allExisted {
-			d.addStep(l, steps)
-			require(l)
-		} else if d.sharesNamespace(l) {
-			d.earlier = append(d.earlier, l)
-		}
-	}
-}
-
-// collectMembers adds to the steps what they took along, and what else was deleted meanwhile in their namespaces or by their Helm release.
-func (d *Deletion) collectMembers(all []*life, steps map[*life]bool) {
-	homes := map[string]bool{}
-	definitionsDeleted := map[string]bool{}
-	groupsDeleted := map[string]bool{}
-	var releases []*life
-	for l := range steps {
-		homes[l.home()] = l.home() != ""
-		if l.Resource == definitions {
-			definitionsDeleted[l.name] = true
-			groupsDeleted[groupIn(l.name)] = true
-		}
-		if l.uninstalled {
-			releases = append(releases, l)
-		}
-	}
-	d.members = []*life{d.anchor}
+// extendForward adds the steps that follow the anchor.
+func (d *Deletion) extendForward(all []*lifetime, steps map[*lifetime]bool) {
+	anchorBegan := d.anchor.deletionBegan
 	for _, l := range all {
-		existed := l.created < d.first.began.revision && l.began.revision >= d.first.began.revision
-		// The API server registers the versions of a CRD again.
-		servesDefinition := l.Resource == apiServices && groupsDeleted[groupIn(l.name)]
-		if l == d.anchor || !existed || l.unwanted || servesDefinition {
+		began := l.deletionBegan
+		followsAnchor := began.revision >= anchorBegan.revision && began.time.Sub(anchorBegan.time) <= maxSpan
+		if !followsAnchor || !l.deliberate() {
 			continue
 		}
-		meanwhile := l.withNamespace == nil && l.began.time.Sub(d.last.time) <= pauseElsewhere
-		takenAlong := homes[l.home()] || definitionsDeleted[l.Resource] || duringUninstall(l, releases)
-		belongs := meanwhile && takenAlong
-		if steps[l] || steps[l.withNamespace] || belongs {
+
+		existedBeforeAnchor := l.createdRevision < anchorBegan.revision
+		nearBurst := began.time.Sub(d.end.time) <= d.longestPause(l)
+		if existedBeforeAnchor && nearBurst {
+			d.addStep(l, steps)
+		}
+	}
+}
+
+// extendBackward adds the steps that precede the anchor.
+//
+// The burst must not begin before the creation of an object that it deletes, because then no revision would have all
+// of its objects. Helm's mark is exempt, since the hooks of an uninstall create and delete their own objects.
+func (d *Deletion) extendBackward(around surroundings, steps map[*lifetime]bool) {
+	anchorBegan := d.anchor.deletionBegan
+	newestCreation := d.newestCreation(around.lifetimes, steps)
+
+	for _, l := range slices.Backward(around.lifetimes) {
+		began := l.deletionBegan
+		burstBegan := d.first.deletionBegan
+		precedesBurst := began.revision < burstBegan.revision && anchorBegan.time.Sub(began.time) <= maxSpan
+		if !precedesBurst || !l.deliberate() {
+			continue
+		}
+
+		nearBurst := burstBegan.time.Sub(l.lastStep().time) <= d.longestPause(l)
+		targetExisted := began.revision > around.targetCreatedRevision
+		if !nearBurst || !targetExisted {
+			continue
+		}
+
+		allObjectsExisted := began.revision > newestCreation
+		if allObjectsExisted || l.uninstalled {
+			d.addStep(l, steps)
+			newestCreation = max(newestCreation, l.neededRevision())
+		} else if d.inAnchorNamespace(l) {
+			d.cutOff = append(d.cutOff, l)
+		}
+	}
+}
+
+// newestCreation returns the earliest revision that has all objects of the steps. For a Namespace among the steps, that
+// includes the objects that users had created in it.
+func (d *Deletion) newestCreation(all []*lifetime, steps map[*lifetime]bool) int64 {
+	var newest int64
+	for _, l := range all {
+		existedBeforeAnchor := l.createdRevision < d.anchor.deletionBegan.revision
+		isNamespaceContent := steps[l.deletedWithNamespace] && !l.automatic && existedBeforeAnchor
+		if steps[l] || isNamespaceContent {
+			newest = max(newest, l.neededRevision())
+		}
+	}
+	return newest
+}
+
+// collectMembers finds all objects of the deletion. Besides the steps, these are the contents of deleted namespaces,
+// and the objects within the reach of the steps that were deleted during the burst.
+func (d *Deletion) collectMembers(all []*lifetime, steps map[*lifetime]bool) {
+	reach := reachOf(steps)
+	firstRevision := d.first.deletionBegan.revision
+
+	d.members = []*lifetime{d.anchor}
+	for _, l := range all {
+		if l == d.anchor || l.unwanted {
+			continue
+		}
+
+		intactBeforeBurst := l.createdRevision < firstRevision && l.deletionBegan.revision >= firstRevision
+		if !intactBeforeBurst {
+			continue
+		}
+
+		// An API server registers the APIServices of a CRD again when the CRD returns.
+		servesDeletedDefinition := l.Resource == apiServices && reach.groups[groupIn(l.name)]
+		if servesDeletedDefinition {
+			continue
+		}
+
+		duringBurst := l.deletionBegan.time.Sub(d.end.time) <= pauseElsewhere
+		isSideEffect := l.deletedWithNamespace == nil && duringBurst && reach.includes(l)
+		inDeletedNamespace := steps[l.deletedWithNamespace]
+		if steps[l] || inDeletedNamespace || isSideEffect {
 			d.members = append(d.members, l)
 		}
 	}
 }
 
-// groupIn returns the API group in the name of a CRD or an APIService.
-func groupIn(name string) string {
-	_, group, _ := strings.Cut(name, ".")
-	return group
+// stepReach describes where the steps of a deletion may have caused the deletion of other objects.
+type stepReach struct {
+	// namespaces are the namespaces in which a step happened.
+	namespaces map[string]bool
+	// customResources and groups are the resources and API groups of the deleted CRDs.
+	customResources map[string]bool
+	groups          map[string]bool
+	// releases are the Helm releases that were uninstalled.
+	releases []*lifetime
 }
 
-func duringUninstall(l *life, releases []*life) bool {
-	return l.deliberate() && slices.ContainsFunc(releases, func(release *life) bool {
-		return l.began.revision > release.began.revision && l.began.revision < release.lastStep().revision
-	})
-}
-
-// lastIntactRevision returns the revision before the anchor. For a Namespace, it goes further back while an object in it has a
-// deletionTimestamp, because that object would be deleted again. It stops where it would lose an object that was created later.
-func (d *Deletion) lastIntactRevision(all []*life) int64 {
-	revision := d.anchor.began.revision - 1
-	if !d.of.is(d.anchor.ref) || !d.anchor.isNamespace() {
-		return revision
+func reachOf(steps map[*lifetime]bool) stepReach {
+	reach := stepReach{
+		namespaces:      map[string]bool{},
+		customResources: map[string]bool{},
+		groups:          map[string]bool{},
 	}
-	var newest int64
-	for _, l := range all {
-		if l.withNamespace == d.anchor && !l.automatic && l.created <= revision {
-			newest = max(newest, l.created)
+	for step := range steps {
+		if namespace := step.homeNamespace(); namespace != "" {
+			reach.namespaces[namespace] = true
+		}
+		if step.Resource == definitions {
+			reach.customResources[step.name] = true
+			reach.groups[groupIn(step.name)] = true
+		}
+		if step.uninstalled {
+			reach.releases = append(reach.releases, step)
 		}
 	}
+	return reach
+}
+
+// includes reports whether one of the steps may have caused the deletion of an object.
+func (r stepReach) includes(l *lifetime) bool {
+	return r.namespaces[l.homeNamespace()] || r.customResources[l.Resource] || r.deletedByHelm(l)
+}
+
+// deletedByHelm reports whether an object was deleted on request while Helm was uninstalling one of the releases.
+func (r stepReach) deletedByHelm(l *lifetime) bool {
+	if !l.deliberate() {
+		return false
+	}
+
+	revision := l.deletionBegan.revision
+	for _, release := range r.releases {
+		if release.deletionBegan.revision < revision && revision < release.lastStep().revision {
+			return true
+		}
+	}
+	return false
+}
+
+// lastIntactRevision returns the revision that an undelete restores, which is normally the one before the anchor.
+//
+// For a Namespace, it goes further back while an object in the namespace has a deletionTimestamp, because Kubernetes
+// would delete that object again. It stops where going back would lose an object that was created later.
+func (d *Deletion) lastIntactRevision(all []*lifetime) int64 {
+	revision := d.anchor.deletionBegan.revision - 1
+	undeletesNamespace := d.target.matches(d.anchor.ref) && d.anchor.isNamespace()
+	if !undeletesNamespace {
+		return revision
+	}
+
+	var newestCreation int64
+	for _, l := range all {
+		isNamespaceContent := l.deletedWithNamespace == d.anchor && !l.automatic
+		if isNamespaceContent && l.createdRevision <= revision {
+			newestCreation = max(newestCreation, l.createdRevision)
+		}
+	}
+
 	for _, l := range slices.Backward(d.members) {
-		terminating := l.began.revision <= revision && l.remainsAt(revision) && !l.uninstalled
-		if terminating && l.deliberate() && l.Namespace == d.anchor.name && l.began.revision > newest {
-			revision = l.began.revision - 1
+		isStepInNamespace := l.deliberate() && l.Namespace == d.anchor.name
+		// Helm's mark is only a label, so Kubernetes does not delete a marked release again.
+		wouldBeDeletedAgain := l.isBeingDeletedAt(revision) && !l.uninstalled
+		allObjectsExisted := l.deletionBegan.revision > newestCreation
+		if isStepInNamespace && wouldBeDeletedAgain && allObjectsExisted {
+			revision = l.deletionBegan.revision - 1
 		}
 	}
 	return revision

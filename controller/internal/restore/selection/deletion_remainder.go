@@ -9,22 +9,36 @@ import (
 
 // Assessment is what the change log says about an undelete of one revision.
 type Assessment struct {
+	// Remainder is the part of the deletion that the undelete does not bring back.
 	Remainder checkpoint.Remainder
 	// Warnings are sentences without a period.
 	Warnings []string
-	// Refusal is set if the deletion is not one of the requested object.
+	// Refusal is set if the deletion took other objects than the one that the undelete names.
 	Refusal *checkpoint.Refusal
 }
 
-// Assess returns what an undelete of the deletion's Revision does not bring back. The snapshot is the state at that revision, and
-// presence is that of the undeleted object in it.
+// Each of these warnings takes a list of objects, and the option that selects the moment before the deletion.
+const (
+	warnMembersMissing = "the same deletion also took %s, which this undelete does not bring back. " +
+		"For the state before its first step, use %s"
+	warnMembersReplaced = "the same deletion also took %s, whose names other objects have now. " +
+		"For the old ones, restore the namespace with %s"
+	warnReleasesUninstalled = "Helm has marked %s as uninstalled, so helm upgrade fails. " +
+		"For the earlier record, restore that type with %s"
+)
+
+// Assess returns what an undelete of the deletion's Revision does not bring back. The snapshot is the state at that
+// revision, and presence describes the undeleted object in that snapshot.
 func (d *Deletion) Assess(snapshot Snapshot, presence Presence) (Assessment, error) {
 	a := Assessment{Remainder: d.remainder()}
 	owned, err := d.ownedMembers(snapshot)
 	if err != nil {
 		return a, err
 	}
-	inAnotherNamespace := d.of.Exists() && !presence.Current
+
+	// Only a Namespace can be undeleted while an object of its name exists.
+	namespaceRecreated := d.target.Exists() && !presence.Current
+
 	var missing, replaced, releases []string
 	for _, l := range d.members {
 		if d.staysUninstalled(l) {
@@ -32,48 +46,56 @@ func (d *Deletion) Assess(snapshot Snapshot, presence Presence) (Assessment, err
 			releases = append(releases, l.String())
 			continue
 		}
-		if l.automatic || owned[l.ref] || d.returns(l) {
+
+		followsItsOwner := l.automatic || owned[l.ref]
+		if followsItsOwner || d.bringsBack(l) {
 			continue
 		}
+
 		if !l.recreated {
 			missing = append(missing, l.String())
-		} else if inAnotherNamespace && l.Namespace == d.of.wanted.name {
+		} else if namespaceRecreated && l.Namespace == d.target.wanted.name {
 			replaced = append(replaced, l.String())
 		}
 	}
 	a.Remainder.Missing = len(missing) > 0
 	a.Remainder.Replaced = len(replaced) > 0
 
-	before := a.Remainder.Before.Option()
-	warn := func(names []string, format string) {
-		if len(names) > 0 {
-			a.Warnings = append(a.Warnings, fmt.Sprintf(format, list(names), before))
-		}
-	}
-	warn(missing, "the same deletion also took %s, which this undelete does not bring back. For the state before its first step, use %s")
-	warn(replaced, "the same deletion also took %s, whose names other objects have now. For the old ones, restore the namespace with %s")
-	warn(releases, "Helm has marked %s as uninstalled, so helm upgrade fails. For the earlier record, restore that type with %s")
-	a.Warnings = append(a.Warnings, d.earlierWarnings()...)
-	if d.Revision < d.anchor.began.revision-1 {
-		a.Warnings = append(a.Warnings, "objects in the namespace were already being deleted when its own deletion began, so the state "+
-			"before the first of them is restored")
+	a.warnAbout(missing, warnMembersMissing)
+	a.warnAbout(replaced, warnMembersReplaced)
+	a.warnAbout(releases, warnReleasesUninstalled)
+	a.Warnings = append(a.Warnings, d.cutOffWarnings()...)
+
+	wentFurtherBack := d.Revision < d.anchor.deletionBegan.revision-1
+	if wentFurtherBack {
+		a.Warnings = append(a.Warnings, "objects in the namespace were already being deleted when its own deletion "+
+			"began, so the state before the first of them is restored")
 	}
 	if presence.Current {
-		a.Warnings = append(a.Warnings, fmt.Sprintf("the deletion of %s was already undone, so only what is still missing is created, "+
-			"as it was before that deletion", checkpoint.FormatTime(d.anchor.began.time)))
+		a.Warnings = append(a.Warnings, fmt.Sprintf(
+			"the deletion of %s was already undone, so only what is still missing is created, "+
+				"as it was before that deletion",
+			checkpoint.FormatTime(d.anchor.deletionBegan.time)))
 	}
 	return a, nil
 }
 
-// earlierWarnings names what was deleted just before the deletion, but cannot return from the same moment as its members.
-func (d *Deletion) earlierWarnings() []string {
-	var (
-		names  []string
-		oldest *life
-	)
-	for _, l := range d.earlier {
-		// Helm's mark can move the first step to before such an object.
-		if l.began.revision < d.first.began.revision && !l.recreated {
+// warnAbout adds a warning about some objects, unless there are none.
+func (a *Assessment) warnAbout(names []string, format string) {
+	if len(names) > 0 {
+		a.Warnings = append(a.Warnings, fmt.Sprintf(format, joinNames(names), a.Remainder.Before.Option()))
+	}
+}
+
+// cutOffWarnings names the objects that were deleted just before the deletion, but that cannot return from the same
+// revision as its members.
+func (d *Deletion) cutOffWarnings() []string {
+	var names []string
+	var oldest *lifetime
+	for _, l := range d.cutOff {
+		// After a step was cut off, Helm's mark can still have moved the start of the burst to before that step.
+		precedesBurst := l.deletionBegan.revision < d.first.deletionBegan.revision
+		if precedesBurst && !l.recreated {
 			names = append(names, l.String())
 			oldest = l
 		}
@@ -81,11 +103,15 @@ func (d *Deletion) earlierWarnings() []string {
 	if oldest == nil {
 		return nil
 	}
-	return []string{fmt.Sprintf("an earlier deletion took %s, shortly before other deleted objects were created, so no moment has "+
-		"them all. For the earlier ones, undelete their namespace again with %s", list(names), oldest.began.before().Option())}
+
+	return []string{fmt.Sprintf(
+		"an earlier deletion took %s, shortly before other deleted objects were created, so no moment has them all. "+
+			"For the earlier ones, undelete their namespace again with %s",
+		joinNames(names), oldest.deletionBegan.momentBefore().Option())}
 }
 
-// Refuse describes a deletion inside a Namespace that still exists. An undelete does not choose it unless it is given that moment.
+// Refuse describes a deletion inside a Namespace that still exists. An undelete undoes such a deletion only if the user
+// chooses the moment before it, so the refusal names that moment.
 func (d *Deletion) Refuse() Assessment {
 	a := Assessment{Remainder: d.remainder()}
 	a.Remainder.Missing = true
@@ -94,21 +120,27 @@ func (d *Deletion) Refuse() Assessment {
 			a.Remainder.Releases.Add(l.Resource, l.Namespace)
 		}
 	}
-	a.Refusal = refuse(backupsv1alpha1.ReasonNotDeleted, "namespace %s exists, but a deletion that began at %s took %s. "+
-		"To bring back what the namespace had before, use %s",
-		printable(d.of.wanted.name), checkpoint.FormatTime(d.first.began.time), list(d.names()), a.Remainder.Before.Option())
+
+	a.Refusal = refuse(backupsv1alpha1.ReasonNotDeleted,
+		"namespace %s exists, but a deletion that began at %s took %s. "+
+			"To bring back what the namespace had before, use %s",
+		printable(d.target.wanted.name), checkpoint.FormatTime(d.first.deletionBegan.time),
+		joinNames(d.memberNames()), a.Remainder.Before.Option())
 	return a
 }
 
-// WarnAsLater describes a deletion inside a recreated Namespace, for an undelete that has chosen the deletion of its predecessor.
+// WarnAsLater describes a deletion inside a recreated Namespace. The warning is for an undelete that has chosen to undo
+// the deletion of the earlier Namespace of that name instead.
 func (d *Deletion) WarnAsLater() string {
-	return fmt.Sprintf("this is the state of an earlier namespace of that name. A later deletion, which began at %s, took %s. "+
-		"To undo that one instead, use %s",
-		checkpoint.FormatTime(d.first.began.time), list(d.names()), d.first.began.before().Option())
+	began := d.first.deletionBegan
+	return fmt.Sprintf(
+		"this is the state of an earlier namespace of that name. A later deletion, which began at %s, took %s. "+
+			"To undo that one instead, use %s",
+		checkpoint.FormatTime(began.time), joinNames(d.memberNames()), began.momentBefore().Option())
 }
 
-// names returns the members that no controller deleted.
-func (d *Deletion) names() []string {
+// memberNames returns the names of the members, except for the members that a controller deleted.
+func (d *Deletion) memberNames() []string {
 	var names []string
 	for _, l := range d.members {
 		if !l.automatic {
@@ -118,30 +150,34 @@ func (d *Deletion) names() []string {
 	return names
 }
 
+// remainder returns a Remainder with the moment before the deletion, and the namespaces and types of its members.
 func (d *Deletion) remainder() checkpoint.Remainder {
-	r := checkpoint.Remainder{Before: d.first.began.before()}
+	remainder := checkpoint.Remainder{Before: d.first.deletionBegan.momentBefore()}
 	for _, l := range d.members {
-		addToExtent(&r.Extent, l.Resource, l.selectedBy)
+		addToExtent(&remainder.Extent, l.Resource, l.selectingNamespace)
 		if l.Resource == volumes {
-			// The namespace of its claim selects a volume only if the restore also names its type.
-			r.Extent.ClusterScoped = true
+			// The namespace of its claim selects a volume only if the restore also names the type of volumes. For a
+			// cluster-scoped extent, the suggested restore does name the types.
+			remainder.Extent.ClusterScoped = true
 		}
 	}
-	return r
+	return remainder
 }
 
-// addToExtent leaves out what no option could select. Such names are not those of Kubernetes objects.
-func addToExtent(e *checkpoint.Extent, resource, namespace string) {
-	if printable(resource) == resource && printable(namespace) == namespace {
-		e.Add(resource, namespace)
+// addToExtent adds an object's resource and namespace to an extent. It skips names that are not printable, because no
+// option could select them, and no Kubernetes object has them.
+func addToExtent(extent *checkpoint.Extent, resource, namespace string) {
+	if isPrintable(resource) && isPrintable(namespace) {
+		extent.Add(resource, namespace)
 	}
 }
 
-// covers reports whether the undelete selects an object, regardless of its owner.
-func (d *Deletion) covers(r ref) bool {
-	wanted := d.of.wanted
+// undeleteSelects reports whether the undelete selects an object for another reason than its owner. It selects the
+// named object, the contents of a named Namespace, the objects of a named CRD, and the Namespace of any other object.
+func (d *Deletion) undeleteSelects(r ref) bool {
+	wanted := d.target.wanted
 	switch {
-	case d.of.is(r):
+	case d.target.matches(r):
 		return true
 	case wanted.Resource == namespaces:
 		return r.Namespace == wanted.name
@@ -151,44 +187,57 @@ func (d *Deletion) covers(r ref) bool {
 	return r.isNamespace() && r.name == wanted.Namespace
 }
 
-func (d *Deletion) returns(l *life) bool { return d.covers(l.ref) && l.began.revision > d.Revision }
+// bringsBack reports whether the undelete selects an object that was still intact at the restored revision.
+func (d *Deletion) bringsBack(l *lifetime) bool {
+	return d.undeleteSelects(l.ref) && l.deletionBegan.revision > d.Revision
+}
 
-// staysUninstalled reports whether the marked record of a Helm release exists after the undelete. No undelete can replace it.
-func (d *Deletion) staysUninstalled(l *life) bool {
+// staysUninstalled reports whether the record of a Helm release exists after the undelete, and is marked as
+// uninstalled. Another undelete could not repair that, because an undelete replaces no object.
+func (d *Deletion) staysUninstalled(l *lifetime) bool {
 	if !l.uninstalled {
 		return false
 	}
-	returnsMarked := d.covers(l.ref) && l.began.revision <= d.Revision && l.remainsAt(d.Revision)
-	return returnsMarked || !l.removed.happened()
+	returnsMarked := d.undeleteSelects(l.ref) && l.isBeingDeletedAt(d.Revision)
+	stillExists := !l.removed.happened()
+	return returnsMarked || stillExists
 }
 
-// ownedMembers returns the members that have an owner in the snapshot. The log lacks the owners of an object that it only removes.
-// The inspection of the undelete decides whether such a dependent returns, is left to its controller, or has to be named.
+// ownedMembers finds out which of the members that stay deleted have an owner in the snapshot. The change log does not
+// show the owners of an object if it has only the removal of that object.
+//
+// Assess does not name such a dependent. The inspection of the undelete decides whether the dependent returns, is left
+// to its controller, or has to be named.
 func (d *Deletion) ownedMembers(snapshot Snapshot) (map[ref]bool, error) {
-	open := map[ref]bool{}
+	candidates := map[ref]bool{}
 	for _, l := range d.members {
-		if !l.automatic && !d.returns(l) && l.remainsAt(d.Revision) {
-			open[l.ref] = true
+		mayBeNamed := !l.automatic && !d.bringsBack(l)
+		if mayBeNamed && l.remainsAt(d.Revision) {
+			candidates[l.ref] = true
 		}
 	}
+
 	owned := map[ref]bool{}
-	if len(open) == 0 {
+	if len(candidates) == 0 {
 		return owned, nil
 	}
-	keys := d.of.keys
-	for e, err := range keys.below(snapshot, "") {
+
+	controlPlane := d.target.controlPlane
+	for entry, err := range controlPlane.keysBelow(snapshot, "") {
 		if err != nil {
 			return nil, err
 		}
-		r := refOf(e.Key[len(keys.prefix):])
-		if !open[r] {
+
+		r := refOf(controlPlane.relativeKey(entry.Key))
+		if !candidates[r] {
 			continue
 		}
-		value, err := e.Value()
+
+		value, err := entry.Value()
 		if err != nil {
 			return nil, err
 		}
-		owned[r] = len(decode("", value).owners) > 0
+		owned[r] = decodeMetadata(value).hasOwners()
 	}
 	return owned, nil
 }

@@ -308,7 +308,7 @@ func TestABusyLogDoesNotHideTheEndOfAHelmUninstall(t *testing.T) {
 	cm, release := configMap("shop/settings", ""), helmRelease("deployed")
 	r := record(t, false, objects{cm, release})
 	r.put(helmRelease("uninstalling")).remove(cm, release)
-	for i := range maxLives {
+	for i := range maxLifetimes {
 		creation := changelog.Event{Key: []byte(prefix + "configmaps/blog/" + strconv.Itoa(i)), Version: 1}
 		r.revisions[0].Events = append(r.revisions[0].Events, creation)
 	}

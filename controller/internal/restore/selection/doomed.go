@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// doomedVolume is a PersistentVolume whose disk Kubernetes is going to delete or erase.
+// doomedVolume is a PersistentVolume whose disk Kubernetes is going to delete or erase, whatever the restore does.
 type doomedVolume struct {
 	name string
-	// claim is namespace/name.
+	// claim is the namespace/name of the volume's claim.
 	claim string
 	// causes are the objects that are being deleted, among the claim and its direct and indirect owners.
 	causes []ref
@@ -16,49 +16,59 @@ type doomedVolume struct {
 	untraced bool
 }
 
-// doomedVolumes returns the volumes whose claims are deleted or about to be, whatever the restore does. A released volume counts, because
-// its disk may be waiting to be detached.
-func (in *inspection) doomedVolumes() []doomedVolume {
-	terminating := map[*node]ref{}
-	for id, r := range in.terminating {
-		terminating[in.graph.find(before, id)] = r
+// doomedVolumes returns the live volumes whose claims are deleted, or are about to be. A released volume counts too,
+// because its disk may still be waiting to be detached.
+func (insp *inspection) doomedVolumes() []doomedVolume {
+	terminating := map[*graphNode]ref{}
+	for id, r := range insp.terminatingNow {
+		terminating[insp.graph.find(before, id)] = r
 	}
+
 	var doomed []doomedVolume
-	for _, v := range in.sorted(volumes) {
-		was := v.on[before]
-		if was == nil || in.exists(v) {
-			continue
+	for _, volume := range insp.sortedKeys(volumes) {
+		if volume.on[before] != nil && !insp.hasLastingDisk(volume) {
+			doomed = append(doomed, insp.traceDoomedVolume(volume, terminating))
 		}
-		volume := doomedVolume{name: v.name, claim: was.claim, untraced: true}
-		if in.holds(v, before) {
-			claim := in.claimOf(v, before)
-			lineage, complete := in.graph.withOwners(in.graph.find(before, in.graph.id(claim.ref, claim.on[before])))
-			volume.untraced = !complete
-			for _, n := range lineage {
-				if r, found := terminating[n]; found {
-					volume.causes = append(volume.causes, r)
-				}
-			}
-		}
-		doomed = append(doomed, volume)
 	}
 	return doomed
 }
 
-// withOwners returns a live object with its direct and indirect owners. They are incomplete if one is gone, or if there are too many.
-func (g *graph) withOwners(n *node) (all []*node, complete bool) {
-	all = []*node{n}
+// traceDoomedVolume finds the terminating objects whose deletion leads to the loss of a volume's disk.
+func (insp *inspection) traceDoomedVolume(volume *comparedKey, terminating map[*graphNode]ref) doomedVolume {
+	doomed := doomedVolume{name: volume.name, claim: volume.on[before].claim}
+	if !insp.isHeldByClaim(volume, before) {
+		doomed.untraced = true
+		return doomed
+	}
+
+	claim := insp.graph.findKey(insp.claimOf(volume, before), before)
+	claimAndOwners, complete := insp.graph.withOwners(claim)
+	doomed.untraced = !complete
+	for _, n := range claimAndOwners {
+		if cause, found := terminating[n]; found {
+			doomed.causes = append(doomed.causes, cause)
+		}
+	}
+	return doomed
+}
+
+// withOwners returns a live object, followed by its direct and indirect owners. The list is incomplete if an owner is
+// gone, or if there are too many owners.
+func (g *ownerGraph) withOwners(n *graphNode) (all []*graphNode, complete bool) {
+	all = []*graphNode{n}
 	complete = true
+
+	// The loop also visits the owners that it appends.
 	for i := 0; i < len(all); i++ {
-		p := all[i].on[before]
-		for _, e := range g.edges[p.firstOwner:][:p.owners] {
-			owner := g.findOwner(before, e)
-			switch {
-			case len(all) > maxDepth:
+		for _, edge := range g.edgesOf(all[i].on[before]) {
+			if len(all) > maxDepth {
 				return all, false
-			case owner == nil:
+			}
+
+			owner := g.findOwner(before, edge)
+			if owner == nil {
 				complete = false
-			case !slices.Contains(all, owner):
+			} else if !slices.Contains(all, owner) {
 				all = append(all, owner)
 			}
 		}
@@ -66,21 +76,26 @@ func (g *graph) withOwners(n *node) (all []*node, complete bool) {
 	return all, complete
 }
 
-// reachedBy reports whether the deletion of an object takes the volume's claim along. If that cannot be traced, the volume counts,
-// because a disk that is not named is lost. The deletion of a cluster-scoped object, such as a CRD, can reach claims in any namespace.
+// reachedBy reports whether the deletion of an object also deletes the volume's claim.
 func (v doomedVolume) reachedBy(deleting ref) bool {
-	isCause := func(cause ref) bool {
-		definedByIt := deleting.Resource == definitions && cause.Resource == deleting.name
-		return cause == deleting || definedByIt
+	for _, cause := range v.causes {
+		deletingDefinesCause := deleting.Resource == definitions && cause.Resource == deleting.name
+		if cause == deleting || deletingDefinesCause {
+			return true
+		}
 	}
-	atHome := strings.HasPrefix(v.claim, deleting.home()+"/")
-	switch {
-	case slices.ContainsFunc(v.causes, isCause):
-		return true
-	case deleting.isNamespace():
-		return atHome
-	case deleting.Resource == claims || !v.untraced:
+
+	namespace := deleting.homeNamespace()
+	claimInSameNamespace := strings.HasPrefix(v.claim, namespace+"/")
+	if deleting.isNamespace() {
+		return claimInSameNamespace
+	}
+	if deleting.Resource == claims || !v.untraced {
 		return false
 	}
-	return atHome || deleting.home() == ""
+
+	// The cause cannot be traced. The volume counts if the deletion could reach it, because a disk that is not named is
+	// lost. The deletion of a cluster-scoped object, such as a CRD, can reach claims in any namespace.
+	isClusterScoped := namespace == ""
+	return claimInSameNamespace || isClusterScoped
 }

@@ -2,192 +2,280 @@ package selection
 
 import "hash/maphash"
 
-// side is the state of the control plane before or after the restore.
-type side int
-
-const (
-	before side = iota
-	after
-)
-
 // outcome is what Kubernetes' garbage collector and finalizers do to an object. A higher value is worse.
 type outcome uint8
 
 const (
+	// undecided is the zero value. It is not a result.
 	undecided outcome = iota
 	stays
-	unknown // it depends on an object that cannot be read
+	// unknown means that the outcome depends on an object that cannot be read.
+	unknown
 	deleted
 )
 
-// maxDepth bounds a chain of owners.
+// maxDepth limits the length of a chain of owners.
 const maxDepth = 64
 
-// Estimates of the graph's memory, including the spare capacity of its map and slices.
+// These constants estimate the graph's memory, including the spare capacity of its map and slices.
 const (
 	nodeBytes = 80
 	edgeBytes = 48
 )
 
-// graph has the owners of all objects, on both sides. It keeps only hashes: of the UID, or of the name if the object cannot be read.
-type graph struct {
-	seed  maphash.Seed
-	index map[uint64]int
-	nodes []node
-	edges []edge
-	// namesakes has the unreadable objects by the hash of their path, and kinds the kinds of the custom resources.
+// nodeID identifies an object in the graph. It is the hash of the object's UID. The UID of an opaque object is hidden,
+// so its nodeID is the hash of its resource, namespace and name.
+type nodeID uint64
+
+// ownerGraph has the owners of all objects, before and after the restore. It predicts what the garbage collector does.
+// To save memory, it keeps hashes in place of UIDs and names.
+type ownerGraph struct {
+	seed maphash.Seed
+	// index has the position of each object in nodes.
+	index map[nodeID]int
+	nodes []graphNode
+	// edges has the owner references of all objects. Those of one object are next to each other.
+	edges []ownerEdge
+
+	// namesakes has the opaque objects, by the hash of their namespace and name.
 	namesakes     map[uint64][]namesake
 	namesakeBytes int
-	kinds         map[string]string
+	// customKinds has the kind of each custom resource whose CRD is readable.
+	customKinds map[string]string
 }
 
-type node struct {
-	on                        [2]presence
-	opaque, written, selected bool
-	// restored is true if the object equals the snapshot because it is selected, and diverged if it differs and stays so.
-	restored, diverged bool
+// graphNode is one object. The flags written, selected and restored are copied from the object's comparedKey.
+type graphNode struct {
+	on       [2]nodeState
+	opaque   bool
+	written  bool
+	selected bool
+	restored bool
+	// diverged is true if the object differs from the snapshot, and still does so after the restore.
+	diverged bool
 }
 
-// presence is an object on one side.
-type presence struct {
-	firstOwner, owners int32
-	own                outcome // without regard to its owners; undecided if the object does not exist
-	final              outcome
-	finished           bool // of a Job
+// nodeState is an object on one side.
+type nodeState struct {
+	// firstEdge and edgeCount locate the object's owner references in ownerGraph.edges.
+	firstEdge int32
+	edgeCount int32
+	// ownOutcome disregards the object's owners. It is undecided if the object does not exist on this side.
+	ownOutcome outcome
+	// finalOutcome includes the effect of the owners. It is undecided until nodeOutcome has computed it.
+	finalOutcome outcome
+	// finished is true for a Job that has finished.
+	finished bool
 }
 
-// edge has the hashes of an owner reference. Its paths are the name in the dependent's namespace, and in none.
-type edge struct {
-	uid, kind uint64
-	paths     [2]uint64
+// ownerEdge has the hashes of an owner reference.
+type ownerEdge struct {
+	id       nodeID
+	kindHash uint64
+	// pathHashes are the two places where the owner may be: in the dependent's namespace, and cluster-scoped.
+	pathHashes [2]uint64
 }
 
-func newGraph() *graph {
-	return &graph{seed: maphash.MakeSeed(), index: map[uint64]int{}, namesakes: map[uint64][]namesake{}, kinds: map[string]string{}}
+func newOwnerGraph() *ownerGraph {
+	return &ownerGraph{
+		seed:        maphash.MakeSeed(),
+		index:       map[nodeID]int{},
+		namesakes:   map[uint64][]namesake{},
+		customKinds: map[string]string{},
+	}
 }
 
-func (g *graph) bytes() int { return len(g.nodes)*nodeBytes + len(g.edges)*edgeBytes + g.namesakeBytes }
+// bytes estimates the memory of the graph.
+func (g *ownerGraph) bytes() int {
+	return len(g.nodes)*nodeBytes + len(g.edges)*edgeBytes + g.namesakeBytes
+}
 
-func (g *graph) id(r ref, o *object) uint64 {
+func (g *ownerGraph) idOf(r ref, o *object) nodeID {
 	if o.opaque {
-		return maphash.Comparable(g.seed, r)
+		return nodeID(maphash.Comparable(g.seed, r))
 	}
-	return maphash.String(g.seed, o.uid)
+	return g.idOfUID(o.uid)
 }
 
-func (g *graph) edge(namespace string, o owner) edge {
-	return edge{
-		uid:   maphash.String(g.seed, o.UID),
-		kind:  maphash.String(g.seed, o.Kind),
-		paths: [2]uint64{g.pathID(namespace, o.Name), g.pathID("", o.Name)},
+func (g *ownerGraph) idOfUID(uid string) nodeID {
+	return nodeID(maphash.String(g.seed, uid))
+}
+
+// edgeTo returns the edge for an owner reference of an object in a namespace.
+func (g *ownerGraph) edgeTo(namespace string, reference owner) ownerEdge {
+	return ownerEdge{
+		id:         g.idOfUID(reference.UID),
+		kindHash:   maphash.String(g.seed, reference.Kind),
+		pathHashes: [2]uint64{g.hashPath(namespace, reference.Name), g.hashPath("", reference.Name)},
 	}
 }
 
-// add adds both sides of a key. They are one node unless the restore replaces the object.
-func (g *graph) add(c *change) {
+// edgesOf returns the owner references of an object on one side.
+func (g *ownerGraph) edgesOf(state nodeState) []ownerEdge {
+	return g.edges[state.firstEdge : state.firstEdge+state.edgeCount]
+}
+
+// add adds the objects on both sides of a key. They share one node, unless the restore replaces the live object with an
+// object that has another UID.
+func (g *ownerGraph) add(c *comparedKey) {
 	if c.Resource == definitions {
 		g.noteKind(c)
 	}
-	var p presence
-	for s, o := range c.on {
-		if o == nil {
-			continue
-		}
-		if c.written || p.own == undecided {
-			p = g.presenceOf(c.ref, o)
-		}
-		if o.opaque && c.written && side(s) == after {
-			p.own = unknown
-		}
-		id := g.id(c.ref, o)
-		if _, known := g.index[id]; !known {
-			g.index[id] = len(g.nodes)
-			g.nodes = append(g.nodes, node{
-				opaque: o.opaque, written: c.written, selected: c.selected, restored: c.restored, diverged: c.differs && !c.written,
-			})
-			if o.opaque {
-				g.addNamesake(c.ref, id)
-			}
-		}
-		g.nodes[g.index[id]].on[s] = p
+
+	var liveState nodeState
+	if live := c.on[before]; live != nil {
+		liveState = g.newState(c.ref, live)
+		g.nodeFor(c, live).on[before] = liveState
 	}
+
+	result := c.on[after]
+	if result == nil {
+		return
+	}
+
+	// An unwritten object is the same on both sides, so the sides share their edges.
+	resultState := liveState
+	if c.written {
+		resultState = g.newState(c.ref, result)
+		if result.opaque {
+			// The written value may have a deletionTimestamp, or owners that are gone.
+			resultState.ownOutcome = unknown
+		}
+	}
+	g.nodeFor(c, result).on[after] = resultState
 }
 
+// nodeFor returns the node of a key's object, and adds that node if it is missing. The pointer is valid until the next
+// node is added.
+func (g *ownerGraph) nodeFor(c *comparedKey, o *object) *graphNode {
+	id := g.idOf(c.ref, o)
+	if i, known := g.index[id]; known {
+		return &g.nodes[i]
+	}
+
+	i := len(g.nodes)
+	g.index[id] = i
+	g.nodes = append(g.nodes, graphNode{
+		opaque:   o.opaque,
+		written:  c.written,
+		selected: c.selected,
+		restored: c.restored,
+		diverged: c.differs && !c.written,
+	})
+	if o.opaque {
+		g.addNamesake(c.ref, id)
+	}
+	return &g.nodes[i]
+}
+
+// newState adds the edges of an object, and returns the state that refers to them.
+//
 //nolint:gosec // the memory budget keeps the number of edges far below MaxInt32
-func (g *graph) presenceOf(r ref, o *object) presence {
-	p := presence{firstOwner: int32(len(g.edges)), owners: int32(len(o.owners)), own: stays, finished: o.finished}
+func (g *ownerGraph) newState(r ref, o *object) nodeState {
+	state := nodeState{
+		firstEdge:  int32(len(g.edges)),
+		edgeCount:  int32(len(o.owners)),
+		ownOutcome: stays,
+		finished:   o.finished,
+	}
 	if o.terminating() {
-		p.own = deleted
+		state.ownOutcome = deleted
 	}
-	for _, owner := range o.owners {
-		g.edges = append(g.edges, g.edge(r.Namespace, owner))
+
+	for _, reference := range o.owners {
+		g.edges = append(g.edges, g.edgeTo(r.Namespace, reference))
 	}
-	return p
+	return state
 }
 
-// find returns the object with an ID if it exists on a side, or nil.
-func (g *graph) find(s side, id uint64) *node {
-	if i, known := g.index[id]; known && g.nodes[i].on[s].own != undecided {
+func (n *graphNode) existsOn(s side) bool {
+	return n.on[s].ownOutcome != undecided
+}
+
+// find returns the object with an ID if it exists on a side, and otherwise nil.
+func (g *ownerGraph) find(s side, id nodeID) *graphNode {
+	if i, known := g.index[id]; known && g.nodes[i].existsOn(s) {
 		return &g.nodes[i]
 	}
 	return nil
 }
 
-// staying returns the object with a UID if it exists on both sides, or nil.
-func (g *graph) staying(uid string) *node {
-	if n := g.find(after, maphash.String(g.seed, uid)); n != nil && n.on[before].own != undecided {
+// findKey returns the object that a key holds on a side. The key must have been added, and must hold an object there.
+func (g *ownerGraph) findKey(c *comparedKey, s side) *graphNode {
+	return g.find(s, g.idOf(c.ref, c.on[s]))
+}
+
+// findOnBothSides returns the object with a UID if it exists before and after the restore, and otherwise nil.
+func (g *ownerGraph) findOnBothSides(uid string) *graphNode {
+	if n := g.find(after, g.idOfUID(uid)); n != nil && n.existsOn(before) {
 		return n
 	}
 	return nil
 }
 
-// endsFinished reports whether the Job with a UID exists after the restore, and has finished.
-func (g *graph) endsFinished(uid string) bool {
-	n := g.find(after, maphash.String(g.seed, uid))
-	return n != nil && n.on[after].finished
+// isFinishedAfterRestore reports whether the Job with a UID exists after the restore, and has finished.
+func (g *ownerGraph) isFinishedAfterRestore(uid string) bool {
+	job := g.find(after, g.idOfUID(uid))
+	return job != nil && job.on[after].finished
 }
 
-// outcomeOf returns the outcome of an object that was added. Call it only when the graph is complete.
-func (g *graph) outcomeOf(c *change, s side) outcome {
+// keyOutcome returns the outcome of the object that a key holds on a side. A missing object counts as deleted.
+// Call it only after all keys were added.
+func (g *ownerGraph) keyOutcome(c *comparedKey, s side) outcome {
 	if c.on[s] == nil {
 		return deleted
 	}
-	return g.outcome(g.find(s, g.id(c.ref, c.on[s])), s, 0)
+	return g.nodeOutcome(g.findKey(c, s), s, 0)
 }
 
-// outcome follows the garbage collector, which deletes an object once none of its owners is left.
-func (g *graph) outcome(n *node, s side, depth int) outcome {
-	switch {
-	case n == nil:
+// nodeOutcome follows the rule of the garbage collector, which deletes an object once none of its owners is left.
+// A nil node counts as deleted. depth counts the recursive calls.
+func (g *ownerGraph) nodeOutcome(n *graphNode, s side, depth int) outcome {
+	if n == nil {
 		return deleted
-	case depth > maxDepth:
+	}
+	if depth > maxDepth {
 		return unknown
 	}
-	p := &n.on[s]
-	if p.final != undecided {
-		return p.final
+
+	state := &n.on[s]
+	if state.finalOutcome != undecided {
+		return state.finalOutcome
 	}
-	p.final = p.own // objects that own each other are not collected
-	if p.owners == 0 {
-		return p.final
+
+	// This preliminary result ends the recursion for objects that own each other. Kubernetes does not collect those.
+	state.finalOutcome = state.ownOutcome
+	if state.edgeCount == 0 {
+		return state.finalOutcome
 	}
-	best := deleted
-	for _, e := range g.edges[p.firstOwner:][:p.owners] {
-		owner := g.findOwner(s, e)
-		f := g.outcome(owner, s, depth+1)
-		if owner != nil && owner.opaque && n.written && s == after {
-			f = max(f, unknown) // it has the owner's name, but may have another UID
+
+	isRestoredValue := n.written && s == after
+	bestOwnerOutcome := deleted
+	for _, edge := range g.edgesOf(*state) {
+		owner := g.findOwner(s, edge)
+		ownerOutcome := g.nodeOutcome(owner, s, depth+1)
+
+		// An opaque object has the owner's name, but it may have another UID than the restored reference.
+		matchedByName := owner != nil && owner.opaque
+		if matchedByName && isRestoredValue {
+			ownerOutcome = max(ownerOutcome, unknown)
 		}
-		best = min(best, f)
+		bestOwnerOutcome = min(bestOwnerOutcome, ownerOutcome)
 	}
-	p.final = max(p.own, best)
-	return p.final
+
+	state.finalOutcome = max(state.ownOutcome, bestOwnerOutcome)
+	return state.finalOutcome
 }
 
-// orphaned counts the objects that the restore does not write, and that are collected because of it.
-func (g *graph) orphaned() (count int) {
+// countOrphaned counts the objects that the restore does not write, but that are garbage-collected because of it.
+func (g *ownerGraph) countOrphaned() int {
+	count := 0
 	for i := range g.nodes {
-		if n := &g.nodes[i]; !n.written && g.outcome(n, after, 0) == deleted && g.outcome(n, before, 0) != deleted {
+		n := &g.nodes[i]
+		if n.written {
+			continue
+		}
+		if g.nodeOutcome(n, after, 0) == deleted && g.nodeOutcome(n, before, 0) != deleted {
 			count++
 		}
 	}

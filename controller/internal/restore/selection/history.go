@@ -8,122 +8,176 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
-// History follows a deleted object through a change log, together with what was deleted around the same time.
+// History follows the object of an undelete through a change log. It also records which other objects were deleted
+// around the same time.
 type History struct {
-	of    *Deleted
-	lives *lives
+	// target is the object of the undelete.
+	target  *Deleted
+	tracker *lifetimeTracker
 
-	last         int64
+	// lastRevision and lastReceived are the highest revision and the latest time that were added.
+	lastRevision int64
 	lastReceived time.Time
-	// created is the revision at which the object was last created, or 0 if that was before the log.
-	created int64
-	// deleted is true from the start of the object's deletion, and terminating while its namespace is being deleted.
-	deleted, terminating bool
-	// deletion is around the start of the object's last deletion. For an object that was deleted with its namespace, that is the
-	// namespace's. emptying is around the last deletion inside a Namespace since then.
-	deletion, emptying surroundings
+
+	// targetCreatedRevision is the revision at which the target was last created, or 0 if that was before the log.
+	targetCreatedRevision int64
+	// targetDeleted is true from the start of the target's deletion until the target is created again.
+	targetDeleted bool
+	// namespaceTerminating is true while the target's namespace is being deleted.
+	namespaceTerminating bool
+
+	// deletion surrounds the start of the target's last deletion. If the target was deleted with its namespace, the
+	// anchor is the deletion of that namespace.
+	deletion surroundings
+	// emptying is set only if the target is a Namespace. It surrounds the last deletion of an object in that namespace,
+	// unless the Namespace itself was deleted afterwards.
+	emptying surroundings
 }
 
-// surroundings are the deletions that began before and after one.
+// surroundings are the objects whose deletion began shortly before or after the deletion of one object, the anchor.
 type surroundings struct {
-	anchor *life
-	// created is the revision before which the object of the undelete did not exist.
-	created int64
-	lives   []*life
-	// later counts the lives that were added after the anchor.
-	later int
+	anchor *lifetime
+	// targetCreatedRevision is the revision before which the object of the undelete did not exist.
+	targetCreatedRevision int64
+	// lifetimes include the anchor, and are in the order in which their deletions began.
+	lifetimes []*lifetime
+	// addedSinceAnchor counts the calls of extend that took effect.
+	addedSinceAnchor int
 }
 
-// follow extends the surroundings, as long as the recent deletions still reach far enough back.
-func (s *surroundings) follow(recent []*life) {
-	if s.anchor != nil && s.later < maxLives/2 {
-		s.lives = recent
-		s.later++
+// extend updates the surroundings after another deletion has begun. The list of recent deletions drops its oldest
+// entries, so extend stops when half of that list follows the anchor. The other half then still precedes the anchor.
+func (s *surroundings) extend(recent []*lifetime) {
+	if s.anchor != nil && s.addedSinceAnchor < maxLifetimes/2 {
+		s.lifetimes = recent
+		s.addedSinceAnchor++
 	}
 }
 
 // History returns an empty History for a change log whose earliest recovery time is start.
 func (d *Deleted) History(start time.Time) *History {
-	return &History{of: d, lives: newLives(), lastReceived: start}
+	return &History{target: d, tracker: newLifetimeTracker(), lastReceived: start}
 }
 
 // EndsDeleted reports whether the object is deleted or being deleted after the last revision.
-func (h *History) EndsDeleted() bool { return h.deleted }
+func (h *History) EndsDeleted() bool {
+	return h.targetDeleted
+}
 
 // Deletion returns the last deletion of the object, or nil.
-func (h *History) Deletion() *Deletion { return newDeletion(h.of, h.deletion) }
+func (h *History) Deletion() *Deletion {
+	return newDeletion(h.target, h.deletion)
+}
 
 // Emptying returns the last deletion of objects inside a Namespace that was not deleted itself afterwards, or nil.
 func (h *History) Emptying() *Deletion {
-	d := newDeletion(h.of, h.emptying)
+	d := newDeletion(h.target, h.emptying)
 	if d != nil {
-		d.Revision = d.first.began.revision - 1
+		d.Revision = d.first.deletionBegan.revision - 1
 	}
 	return d
 }
 
-// Add adds the next revision. It ignores one that it has seen.
+// Add adds the next revision of the change log. It ignores a revision that it has already seen.
 func (h *History) Add(revision changelog.Revision) error {
-	if revision.Number <= h.last {
+	if revision.Number <= h.lastRevision {
 		return nil
 	}
-	at := instant{revision: revision.Number, time: revision.Received}
-	at.separate = revision.NotBefore.IsZero() && revision.Received.After(h.lastReceived)
-	h.last = revision.Number
-	if revision.Received.After(h.lastReceived) {
+
+	timeIsCertain := revision.NotBefore.IsZero()
+	timeAdvanced := revision.Received.After(h.lastReceived)
+	at := instant{
+		revision:        revision.Number,
+		time:            revision.Received,
+		separableByTime: timeIsCertain && timeAdvanced,
+	}
+
+	h.lastRevision = revision.Number
+	if timeAdvanced {
 		h.lastReceived = revision.Received
 	}
-	for _, e := range revision.Events {
-		if key, below := bytes.CutPrefix(e.Key, []byte(h.of.keys.prefix)); below {
-			h.add(refOf(key), e, at)
+
+	for _, event := range revision.Events {
+		key, inControlPlane := bytes.CutPrefix(event.Key, []byte(h.target.controlPlane.prefix))
+		if inControlPlane {
+			h.addEvent(refOf(key), event, at)
 		}
 	}
 	return nil
 }
 
-func (h *History) add(r ref, e changelog.Event, at instant) {
-	l, begins := h.lives.observe(r, e, at)
-	wanted := h.of.wanted
-	isHome := r.isNamespace() && r.name == wanted.Namespace
-	isWanted := h.of.is(r)
-	isInside := wanted.Resource == namespaces && r.Namespace == wanted.name
+// addEvent adds the change of one object in the target's control plane.
+func (h *History) addEvent(r ref, event changelog.Event, at instant) {
+	l, deletionBegins := h.tracker.observe(r, event, at)
 	deleting := l != nil
-	if isWanted && e.Version == 1 {
-		h.created = at.revision
+
+	wanted := h.target.wanted
+	isTarget := h.target.matches(r)
+	isNamespaceOfTarget := r.isNamespace() && r.name == wanted.Namespace
+	isInsideTarget := h.target.wantsNamespace() && r.Namespace == wanted.name
+
+	if isTarget && isCreation(event) {
+		h.targetCreatedRevision = at.revision
 	}
-	if isHome {
-		h.terminating = deleting && !e.Deleted
+	if isNamespaceOfTarget {
+		h.namespaceTerminating = deleting && !event.Deleted
 	}
-	isOwnDeletion := isHome || isWanted
+
 	switch {
-	case isOwnDeletion && deleting && !h.deleted:
-		h.deleted = true
-		h.deletion = surroundings{anchor: l, created: h.created, lives: h.lives.recent}
-		h.emptying = surroundings{}
-	case isWanted && !deleting && !isHome && !h.terminating:
-		h.deleted = false
-	case isInside && begins && !h.deleted && l.deliberate() && !generated(r.Resource):
-		h.emptying = surroundings{anchor: l, created: h.created}
+	case deleting && !h.targetDeleted:
+		if isTarget || isNamespaceOfTarget {
+			h.beginTargetDeletion(l)
+		} else if isInsideTarget && deletionBegins {
+			h.noteDeletionInsideTarget(l)
+		}
+	case isTarget && !deleting:
+		// A write does not bring the target back while its namespace is being deleted.
+		if !isNamespaceOfTarget && !h.namespaceTerminating {
+			h.targetDeleted = false
+		}
 	}
-	if begins {
-		h.deletion.follow(h.lives.recent)
-		h.emptying.follow(h.lives.recent)
+
+	if deletionBegins {
+		h.deletion.extend(h.tracker.recent)
+		h.emptying.extend(h.tracker.recent)
 	}
 }
 
-// instant is a revision with the time of its receipt.
+// beginTargetDeletion records that the target, or the namespace that contains it, is being deleted.
+func (h *History) beginTargetDeletion(anchor *lifetime) {
+	h.targetDeleted = true
+	h.deletion = surroundings{
+		anchor:                anchor,
+		targetCreatedRevision: h.targetCreatedRevision,
+		lifetimes:             h.tracker.recent,
+	}
+	h.emptying = surroundings{}
+}
+
+// noteDeletionInsideTarget records the deletion of an object in the Namespace that the undelete names, unless that
+// deletion is the routine work of a controller.
+func (h *History) noteDeletionInsideTarget(l *lifetime) {
+	if l.deliberate() && !isGenerated(l.Resource) {
+		h.emptying = surroundings{anchor: l, targetCreatedRevision: h.targetCreatedRevision}
+	}
+}
+
+// instant is a revision, with the time at which the writer of the change log received it.
 type instant struct {
 	revision int64
 	time     time.Time
-	// separate is true if a recovery time can select the revision before this one.
-	separate bool
+	// separableByTime is true if a recovery time can select the previous revision without this one.
+	separableByTime bool
 }
 
-func (i instant) happened() bool { return i.revision > 0 }
+// happened is false for the zero value.
+func (i instant) happened() bool {
+	return i.revision > 0
+}
 
-// before returns the recovery target that ends just before the revision.
-func (i instant) before() checkpoint.Moment {
-	if i.separate {
+// momentBefore returns the recovery target that ends just before the revision. It is a time wherever that is exact.
+func (i instant) momentBefore() checkpoint.Moment {
+	if i.separableByTime {
 		return checkpoint.Moment{RecoveryTime: checkpoint.FormatTime(i.time.Add(-time.Nanosecond))}
 	}
 	return checkpoint.Moment{RecoveryRevision: i.revision - 1}

@@ -1,406 +1,359 @@
 package selection
 
 import (
-	"bytes"
 	"cmp"
 	"iter"
 	"maps"
-	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
-	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
 )
 
-// maxMemory bounds what one inspection keeps. That is enough for about 500,000 objects.
+// maxMemory limits the bytes that one inspection keeps. That is enough for about 500,000 objects.
 const maxMemory = 64 << 20
 
-// entryBytes estimates an entry of a map or list, without its strings.
-const entryBytes = 150
+const (
+	// entryBytes estimates the memory of an entry in a map or list, without its strings.
+	entryBytes = 150
+	// nodeIDBytes estimates the memory of a nodeID in a list, including the spare capacity of that list.
+	nodeIDBytes = 16
+)
 
 // Findings are what Kubernetes would make of a restore.
 type Findings struct {
 	// Refusal is set if the restore must not be written.
 	Refusal *checkpoint.Refusal
-	// Displaced is the refusal that a more urgent Refusal has taken the place of. It applies if the user accepts that risk.
+	// Displaced is a second refusal, which is set if a more urgent one has taken its place in Refusal. It still applies
+	// if the user accepts the risk that Refusal describes.
 	Displaced *checkpoint.Refusal
-	// Hazard is why an undelete is unsafe while API servers run, or "".
+	// Hazard says why an undelete is unsafe while API servers run. It is empty if the undelete is safe.
 	Hazard string
-	// Needs are sorted with the unmet ones first. UnlistedNeeds counts those beyond the limit.
-	Needs         []checkpoint.Need
+
+	// Needs are what the restored objects refer to outside the selection. The unmet needs come first.
+	Needs []checkpoint.Need
+	// UnlistedNeeds counts the needs that exceed the limit of that list.
 	UnlistedNeeds int
 	// Warnings are sentences without a period.
 	Warnings []string
-	// Left has the keys that are selected and differ, but must not be written. Values replace those of the snapshot.
-	Left   map[string]bool
+
+	// Left has the withheld keys. They are selected and differ, but must not be written.
+	Left map[string]bool
+	// Values has the values that must be written in place of the snapshot's values, by key.
 	Values map[string][]byte
 	// Remainder is what an undelete does not bring back.
 	Remainder checkpoint.Remainder
 
-	// doomed is set only for a whole restore.
+	// doomed are the volumes that lose their disks whatever the restore does. It is set only for a whole restore.
 	doomed []doomedVolume
 }
 
-// change is one key on both sides of the restore.
-type change struct {
-	ref
-	// on has nil where the object does not exist. Both sides are the same unless the key is written.
-	on                [2]*object
-	key               string
-	selected, written bool
-	// differs is true if the key is not as in the snapshot now, and restored if it is written whenever it differs.
-	differs, restored, decided bool
-	// then is the object in the snapshot. It is set only for a Namespace, a CRD that differs, and any key that differs in an undelete.
-	then *object
-}
-
-// removes reports whether the restore may take an owner away from other objects.
-func (c *change) removes() bool {
-	was, is := c.on[before], c.on[after]
-	return c.written && was != nil &&
-		(is == nil || is.opaque || is.uid != was.uid || is.terminating() || !slices.Equal(is.owners, was.owners))
-}
-
-// inspection collects what the checks need, in one pass over all keys.
+// inspection collects what the checks need, in one pass over all keys. readKey compares each key, the planner decides
+// whether it is withheld, and recordKey keeps the facts about it. conclude then runs the checks.
 type inspection struct {
 	*Filter
-	graph  *graph
+	graph *ownerGraph
+	// memory estimates the bytes that the inspection keeps besides the graph.
 	memory int
-	// objects has the Namespaces, volumes, claims and CRDs, by resource and path.
-	objects map[string]map[string]*change
-	// filled are the namespaces in which the restore creates or updates something. reduced are those in which it removes something;
-	// "" stands for cluster-scoped objects.
-	filled, reduced map[string]bool
-	// opaque has the IDs of the unchanged objects that cannot be read, by namespace.
-	opaque map[string][]uint64
-	// autoscaled has the autoscalers of StatefulSets, by the path of the set.
-	autoscaled map[string]*change
-	// custom has the IDs of the custom objects after the restore, by resource.
-	custom   map[string][]uint64
-	versions map[storedVersion]string // an object of each
-	effects  map[string]*effect
-	found    Findings
+
+	// objects has all keys of the few resources that the checks look up, by resource and path.
+	objects map[string]map[string]*comparedKey
+	// filledNamespaces are the namespaces in which the restore creates or updates an object. reducedNamespaces are the
+	// namespaces in which it may remove an owner. In both sets, "" stands for the cluster-scoped objects.
+	filledNamespaces  map[string]bool
+	reducedNamespaces map[string]bool
+	// opaqueObjects has the opaque objects that are not written, by namespace.
+	opaqueObjects map[string][]nodeID
+	// setAutoscalers has the autoscalers of StatefulSets, by the path of the StatefulSet.
+	setAutoscalers map[string]*comparedKey
+	// customObjects has the custom objects that exist after the restore, by resource.
+	customObjects map[string][]nodeID
+	// storedVersions has the versions in which unwritten custom objects are stored, each with the path of one example.
+	storedVersions map[storedVersion]string
+	// terminatingNow has the objects that are being deleted before the restore.
+	terminatingNow map[nodeID]ref
 	// undeletedIsTerminating is true if the object of an undelete is still being deleted.
 	undeletedIsTerminating bool
-	// terminating has the objects that are being deleted now, by their IDs.
-	terminating map[uint64]ref
+
+	// effects has the objects that each warning is about, by the text of the warning.
+	effects map[string]*effect
+	// withheldKeys, adjustedValues and remainder become Left, Values and Remainder in the Findings.
+	withheldKeys   map[string]bool
+	adjustedValues map[string][]byte
+	remainder      checkpoint.Remainder
 
 	planner
-	needs
+	needsCollector
 	undeleteChecks
-	remainders
+	remainderCollector
 }
 
-// Inspect compares all keys of the snapshot with all live keys. writes reports whether the restore would write a key if it differed.
-func (f *Filter) Inspect(then, now iter.Seq2[keyspace.Entry, error], writes func(keyspace.Change) bool) (Findings, error) {
-	return f.inspect(then, now, writes, maxMemory)
-}
-
-func (f *Filter) inspect(then, now iter.Seq2[keyspace.Entry, error], writes func(keyspace.Change) bool, limit int) (Findings, error) {
-	in := &inspection{
-		Filter: f, graph: newGraph(), filled: map[string]bool{}, reduced: map[string]bool{}, opaque: map[string][]uint64{},
-		objects:    map[string]map[string]*change{namespaces: {}, volumes: {}, claims: {}, definitions: {}, services: {}, statefulSets: {}},
-		versions:   map[storedVersion]string{},
-		autoscaled: map[string]*change{}, custom: map[string][]uint64{}, effects: map[string]*effect{},
-		found: Findings{Left: map[string]bool{}, Values: map[string][]byte{}},
-		planner: planner{
-			byUID: map[string]*change{}, replaced: map[family]bool{}, withheld: map[string]bool{}, spared: map[string]bool{},
-			ranges: map[string]bool{}, harmful: map[string]bool{},
+func newInspection(f *Filter) *inspection {
+	return &inspection{
+		Filter: f,
+		graph:  newOwnerGraph(),
+		objects: map[string]map[string]*comparedKey{
+			namespaces:   {},
+			volumes:      {},
+			claims:       {},
+			definitions:  {},
+			services:     {},
+			statefulSets: {},
 		},
-		needs:       newNeeds(),
-		terminating: map[uint64]ref{},
-		remainders:  remainders{returning: map[string]bool{}},
+		filledNamespaces:   map[string]bool{},
+		reducedNamespaces:  map[string]bool{},
+		opaqueObjects:      map[string][]nodeID{},
+		setAutoscalers:     map[string]*comparedKey{},
+		customObjects:      map[string][]nodeID{},
+		storedVersions:     map[storedVersion]string{},
+		terminatingNow:     map[nodeID]ref{},
+		effects:            map[string]*effect{},
+		withheldKeys:       map[string]bool{},
+		adjustedValues:     map[string][]byte{},
+		planner:            newPlanner(),
+		needsCollector:     newNeedsCollector(),
+		remainderCollector: remainderCollector{returningUIDs: map[string]bool{}},
 	}
+}
+
+// InspectReplace checks a control plane whose keys are all replaced. Its findings withhold no key.
+func InspectReplace(prefix string, snapshot, live iter.Seq2[keyspace.Entry, error]) (Findings, error) {
+	f := &Filter{prefix: prefix, whole: true, methodReplace: true}
+	writesAll := func(keyspace.Change) bool { return true }
+	return f.Inspect(snapshot, live, writesAll)
+}
+
+// Inspect compares all keys of the snapshot with all live keys. The function writes reports whether the restore would
+// write a key if that key differed.
+func (f *Filter) Inspect(
+	snapshot, live iter.Seq2[keyspace.Entry, error], writes func(keyspace.Change) bool,
+) (Findings, error) {
+	return f.inspect(snapshot, live, writes, maxMemory)
+}
+
+func (f *Filter) inspect(
+	snapshot, live iter.Seq2[keyspace.Entry, error], writes func(keyspace.Change) bool, memoryLimit int,
+) (Findings, error) {
+	insp := newInspection(f)
+
+	// The checks also need the keys that do not differ, so Compare must yield every key.
 	neverSame := func(_, _ keyspace.Entry) (bool, error) { return false, nil }
-	for key, err := range keyspace.Compare(then, now, neverSame) {
-		if err == nil && !keyspace.OfServers(key.Key[len(f.prefix):]) {
-			err = in.read(key, writes(key))
-		}
+	for change, err := range keyspace.Compare(snapshot, live, neverSame) {
 		if err != nil {
 			return Findings{}, err
 		}
-		if in.memory+in.graph.bytes() > limit {
-			if f.whole {
-				return Findings{Warnings: []string{"there are too many objects to check what Kubernetes does after the restore"}}, nil
-			}
-			return Findings{Refusal: tooLarge()}, nil
-		}
-	}
-	in.decideAll()
-	in.doubtOpaqueObjects()
-	in.condemnCustomObjects()
-	return in.conclude(), nil
-}
-
-// conclude runs the checks. A whole restore is the last resort, so only the loss of an existing disk refuses it.
-func (in *inspection) conclude() (found Findings) {
-	if in.whole {
-		found.doomed = in.doomedVolumes()
-		if found.Refusal = in.checkDisks(true); found.Refusal == nil {
-			if r := in.checkDisks(false); r != nil {
-				found.Warnings = []string{r.Message}
-			}
-		}
-	} else {
-		found = in.findNeeds()
-		in.concludeUndelete()
-		found.Refusal = cmp.Or(in.checkNamespaces(), in.refusal, in.checkDefinitions(), in.checkVersions(), in.checkDisks(false))
-		found.Hazard = in.hazard
-		found.Remainder = in.found.Remainder
-		if urgent := in.checkUnfinishedDeletions(); urgent != nil {
-			found.Displaced = found.Refusal
-			found.Refusal = urgent
-		}
-	}
-	found.Left, found.Values, found.Warnings = in.found.Left, in.found.Values, append(found.Warnings, in.effectWarnings()...)
-	return found
-}
-
-// condemnCustomObjects marks the objects whose CRD is being deleted after the restore.
-func (in *inspection) condemnCustomObjects() {
-	for name, c := range in.objects[definitions] {
-		if !c.on[after].terminating() || c.on[before].terminating() {
+		if keyspace.OfServers(f.relativeKey(change.Key)) {
 			continue
 		}
-		for _, id := range in.custom[name] {
-			in.graph.find(after, id).on[after].own = deleted
+
+		if err := insp.readKey(change, writes(change)); err != nil {
+			return Findings{}, err
+		}
+		if insp.memory+insp.graph.bytes() > memoryLimit {
+			return f.uncheckedFindings(), nil
 		}
 	}
+
+	insp.decidePending()
+	insp.markOpaqueObjectsUnknown()
+	insp.markObjectsOfTerminatingDefinitions()
+	return insp.conclude(), nil
 }
 
-func tooLarge() *checkpoint.Refusal {
-	return refuse(backupsv1alpha1.ReasonSelectionUnchecked, "the control plane has too many objects to check a partial restore. "+
-		"Recreate single objects with 'kubectl cozy-etcd get', or restore the whole control plane")
+// uncheckedFindings are the findings for a control plane that exceeds the memory limit. A whole restore is the last
+// resort, so it continues with a warning.
+func (f *Filter) uncheckedFindings() Findings {
+	if f.whole {
+		const warning = "there are too many objects to check what Kubernetes does after the restore"
+		return Findings{Warnings: []string{warning}}
+	}
+	return Findings{Refusal: refuseTooManyObjects()}
 }
 
-// read decodes only the values that the control plane has before or after the restore, and those that change.then keeps.
-func (in *inspection) read(key keyspace.Change, writes bool) (err error) {
-	c := &change{ref: refOf(key.Key[len(in.prefix):]), restored: writes}
-	c.selected = in.selects(c.ref)
-	var then, now []byte
-	if key.Verdict != keyspace.Appears {
-		if now, err = key.Now.Value(); err != nil {
-			return err
-		}
-		c.on[before] = decode(c.Resource, now)
+// recordKey keeps what the checks need to know about a key. The planner calls it once the key's result is final.
+func (insp *inspection) recordKey(c *comparedKey) {
+	insp.graph.add(c)
+	insp.noteTerminating(c)
+	if insp.Undeletes() {
+		insp.checkUndelete(c)
+		insp.collectRemainder(c)
 	}
-	if key.Verdict != keyspace.Vanishes {
-		if then, err = key.Then.Value(); err != nil {
-			return err
-		}
-	}
-	if writes && c.Resource == jobs {
-		then = in.restartDeadline(key.Key, then, now)
-	}
-	c.differs = key.Verdict != keyspace.Changes || !bytes.Equal(then, now)
-	if c.written = writes && c.differs; c.written {
-		c.key = string(key.Key)
-	}
-	differsInUndelete := c.differs && in.Undeletes()
-	changedDefinition := c.differs && c.Resource == definitions && !in.whole
-	keepsThen := c.isNamespace() || changedDefinition || differsInUndelete
-	needsThen := c.written || keepsThen
-	if key.Verdict != keyspace.Vanishes && needsThen {
-		c.then = decode(c.Resource, then)
-	}
-	if c.on[after] = c.on[before]; c.written {
-		c.on[after] = c.then
-	}
-	if !keepsThen {
-		c.then = nil
-	}
-	if c.written && c.on[after] != nil && c.treatment() == resources.Scheduled {
-		in.keepSchedule(c, then, now)
-	}
-	in.plan(c, key.Verdict != keyspace.Vanishes)
-	return nil
-}
 
-func (in *inspection) keepSchedule(c *change, then, now []byte) {
-	value := keepLastRun(then, now, c.sameObject(), time.Now())
-	if in.replaces && c.sameObject() && bytes.Equal(value, then) {
-		return
-	}
-	if value == nil || in.replaces {
-		in.note(warnRepeated, c)
-		return
-	}
-	in.found.Values[c.key], in.memory = value, in.memory+entryBytes+len(c.key)+len(value)
-	if !c.sameObject() {
-		in.note(warnSkipped, c)
-	}
-}
-
-func (in *inspection) add(c *change) {
-	in.graph.add(c)
-	in.noteUnfinished(c)
-	if in.Undeletes() {
-		in.checkUndelete(c)
-		in.collectRemainder(c)
-	}
-	is := c.on[after]
-	if kept := in.objects[c.Resource]; kept != nil {
-		kept[c.path()] = c
-		in.memory += 2*(entryBytes+len(c.path())) + c.on[before].size() + c.then.size()
-		if c.written {
-			in.memory += is.size()
-		}
-	}
+	insp.keepForLookup(c)
 	if c.written {
-		in.noteEffects(c)
+		insp.noteEffects(c)
 	}
-	if c.removes() {
-		in.mark(in.reduced, c.Namespace)
+	if c.mayRemoveOwner() {
+		insp.addToSet(insp.reducedNamespaces, c.Namespace)
 	}
-	switch {
-	case is == nil:
-		return
-	case c.written:
-		in.mark(in.filled, c.home())
-	case is.opaque:
-		if in.opaque[c.Namespace] == nil {
-			in.memory += entryBytes + maxKey // the namespace is a part of its key
-		}
-		in.opaque[c.Namespace], in.memory = append(in.opaque[c.Namespace], in.graph.id(c.ref, is)), in.memory+16
-	}
-	if is.target != "" {
-		in.autoscaled[c.Namespace+"/"+is.target], in.memory = c, in.memory+entryBytes+2*is.size()
-	}
-	if strings.Contains(c.Resource, ".") {
-		in.mark(in.nonEmpty, c.Resource)
-		in.noteVersion(c)
-		in.custom[c.Resource], in.memory = append(in.custom[c.Resource], in.graph.id(c.ref, is)), in.memory+16
-	}
-	if !in.whole {
-		in.collectNeeds(c)
+
+	if c.on[after] != nil {
+		insp.recordResult(c)
 	}
 }
 
-func (in *inspection) mark(set map[string]bool, name string) {
+// keepForLookup adds a key to insp.objects, if the checks look up the objects of its resource.
+func (insp *inspection) keepForLookup(c *comparedKey) {
+	byPath := insp.objects[c.Resource]
+	if byPath == nil {
+		return
+	}
+
+	path := c.path()
+	byPath[path] = c
+	insp.memory += 2*(entryBytes+len(path)) + c.on[before].size() + c.inSnapshot.size()
+	if c.written {
+		insp.memory += c.on[after].size()
+	}
+}
+
+// recordResult keeps the facts about an object that exists after the restore.
+func (insp *inspection) recordResult(c *comparedKey) {
+	result := c.on[after]
+	if c.written {
+		insp.addToSet(insp.filledNamespaces, c.homeNamespace())
+	} else if result.opaque {
+		insp.noteOpaqueObject(c)
+	}
+
+	if result.scaledSetName != "" {
+		insp.setAutoscalers[c.Namespace+"/"+result.scaledSetName] = c
+		insp.memory += entryBytes + 2*result.size()
+	}
+
+	if hasGroup(c.Resource) {
+		insp.addToSet(insp.nonEmpty, c.Resource)
+		insp.noteStoredVersion(c)
+		insp.customObjects[c.Resource] = append(insp.customObjects[c.Resource], insp.graph.idOf(c.ref, result))
+		insp.memory += nodeIDBytes
+	}
+
+	if !insp.whole {
+		insp.collectNeeds(c)
+	}
+}
+
+func (insp *inspection) noteOpaqueObject(c *comparedKey) {
+	ids := insp.opaqueObjects[c.Namespace]
+	if ids == nil {
+		// The name of the namespace is a substring of the object's key, and keeps that whole key in memory.
+		insp.memory += entryBytes + maxKey
+	}
+	insp.opaqueObjects[c.Namespace] = append(ids, insp.graph.idOf(c.ref, c.on[after]))
+	insp.memory += nodeIDBytes
+}
+
+// addToSet adds a name to one of the inspection's sets, and counts its memory.
+func (insp *inspection) addToSet(set map[string]bool, name string) {
 	if !set[name] {
 		set[strings.Clone(name)] = true
-		in.memory += entryBytes + len(name)
+		insp.memory += entryBytes + len(name)
 	}
 }
 
-// doubtOpaqueObjects marks the objects whose hidden owners the restore may remove. An owner is in its dependent's namespace, or in none.
-func (in *inspection) doubtOpaqueObjects() {
-	for namespace, ids := range in.opaque {
-		if !in.reduced[namespace] && !in.reduced[""] {
+// adjustValue makes the restore write another value than the one in the snapshot.
+func (insp *inspection) adjustValue(key string, value []byte) {
+	insp.adjustedValues[key] = value
+	insp.memory += entryBytes + len(key) + len(value)
+}
+
+// lookUp returns the key of a resource with a path. For a key that neither side has, it returns an empty comparedKey.
+func (insp *inspection) lookUp(resource, path string) *comparedKey {
+	if c := insp.objects[resource][path]; c != nil {
+		return c
+	}
+	return &comparedKey{}
+}
+
+// sortedKeys returns the keys of a resource in the order of their paths.
+func (insp *inspection) sortedKeys(resource string) []*comparedKey {
+	byPath := insp.objects[resource]
+	var sorted []*comparedKey
+	for _, path := range slices.Sorted(maps.Keys(byPath)) {
+		sorted = append(sorted, byPath[path])
+	}
+	return sorted
+}
+
+// markOpaqueObjectsUnknown records that an opaque object may be garbage-collected, if the restore may remove one of its
+// owners. The owners of such an object are hidden, but each is either in the object's namespace or cluster-scoped.
+func (insp *inspection) markOpaqueObjectsUnknown() {
+	for namespace, ids := range insp.opaqueObjects {
+		mayLoseOwner := insp.reducedNamespaces[namespace] || insp.reducedNamespaces[""]
+		if !mayLoseOwner {
 			continue
 		}
 		for _, id := range ids {
-			in.graph.find(after, id).on[after].own = unknown
+			insp.graph.find(after, id).on[after].ownOutcome = unknown
 		}
 	}
 }
 
-// sorted returns the objects of a resource in the order of their paths.
-func (in *inspection) sorted(resource string) (all []*change) {
-	for _, path := range slices.Sorted(maps.Keys(in.objects[resource])) {
-		all = append(all, in.objects[resource][path])
-	}
-	return all
-}
-
-func (in *inspection) checkNamespaces() *checkpoint.Refusal {
-	for _, c := range in.sorted(namespaces) {
-		named := slices.Contains(in.namespaces, c.name)
-		if !named && !in.filled[c.name] {
+// markObjectsOfTerminatingDefinitions records that Kubernetes deletes the objects of a CRD whose deletion the restore
+// resumes.
+func (insp *inspection) markObjectsOfTerminatingDefinitions() {
+	for resource, definition := range insp.objects[definitions] {
+		if !definition.resumesDeletion() {
 			continue
 		}
-		if refusal := cmp.Or(refuseNamespaceThen(c.name, c.then), refuseNamespaceNow(c.name, c.on[before])); refusal != nil {
-			if !named {
-				refusal.Message += ". To leave it out, list the others in spec.options.onlyNamespaces"
-			}
-			return refusal
+		for _, id := range insp.customObjects[resource] {
+			insp.graph.find(after, id).on[after].ownOutcome = deleted
 		}
 	}
-	return nil
 }
 
-// refuseNamespaceThen refuses a namespace whose contents Kubernetes had begun to delete in the snapshot.
-func refuseNamespaceThen(name string, o *object) *checkpoint.Refusal {
-	switch {
-	case o.unreadable():
-		return hiddenNamespace(name)
-	case !o.terminating():
-		return nil
+// conclude runs the checks, after all keys are recorded.
+func (insp *inspection) conclude() Findings {
+	var findings Findings
+	if insp.whole {
+		findings = insp.checkWholeRestore()
+	} else {
+		findings = insp.checkPartialRestore()
 	}
-	// The timestamp is rounded down to a second, and comes from another clock than the times of a change log.
-	lastGood := o.deletedAt.Add(-time.Second)
-	return refuse(backupsv1alpha1.ReasonNamespaceTerminating, "namespace %s is Terminating in the snapshot: it was deleted at %s, and "+
-		"its objects may be gone already. The last good time is %s. Set spec.options.recoveryTime to that, or choose an earlier Backup",
-		printable(name), o.deletedAt.UTC().Format(time.RFC3339), lastGood.UTC().Format(time.RFC3339))
+
+	findings.Left = insp.withheldKeys
+	findings.Values = insp.adjustedValues
+	findings.Warnings = append(findings.Warnings, insp.effectWarnings()...)
+	return findings
 }
 
-func refuseNamespaceNow(name string, o *object) *checkpoint.Refusal {
-	switch {
-	case o.unreadable():
-		return hiddenNamespace(name)
-	case !o.terminating():
-		return nil
+// checkWholeRestore refuses only the loss of a disk that exists now, because a whole restore is the last resort. Any
+// other risk to a disk is a warning.
+func (insp *inspection) checkWholeRestore() Findings {
+	findings := Findings{doomed: insp.doomedVolumes()}
+
+	findings.Refusal = insp.checkDisks(existingDisks)
+	if findings.Refusal != nil {
+		return findings
 	}
-	return refuse(backupsv1alpha1.ReasonNamespaceTerminating, "namespace %s is Terminating now, since %s, so Kubernetes would delete "+
-		"what is restored into it. Wait until it is gone; its status.conditions say what it waits for",
-		printable(name), o.deletedAt.UTC().Format(time.RFC3339))
+
+	if risk := insp.checkDisks(allDisks); risk != nil {
+		findings.Warnings = []string{risk.Message}
+	}
+	return findings
 }
 
-func hiddenNamespace(name string) *checkpoint.Refusal {
-	return refuse(backupsv1alpha1.ReasonSelectionUnchecked, "Namespace %s is encrypted at rest or unreadable, so it may be Terminating. "+
-		"Restore the whole control plane", printable(name))
-}
+// checkPartialRestore runs all checks of a partial restore or an undelete.
+func (insp *inspection) checkPartialRestore() Findings {
+	findings := insp.findNeeds()
+	if insp.Undeletes() {
+		insp.concludeUndelete()
+	}
 
-// checkDefinitions refuses to resume the deletion of a CRD, which reaches all current objects of its type.
-func (in *inspection) checkDefinitions() *checkpoint.Refusal {
-	for _, c := range in.sorted(definitions) {
-		if c.written && c.on[after].terminating() && !c.on[before].terminating() {
-			return refuse(backupsv1alpha1.ReasonVolumeAtRisk, "CustomResourceDefinition %s is being deleted in the snapshot, so Kubernetes "+
-				"would delete all objects of that type, and the claims that they own. Restore a time or Backup before %s",
-				printable(c.name), c.on[after].deletedAt.UTC().Format(time.RFC3339))
-		}
-	}
-	return nil
-}
+	findings.Refusal = cmp.Or(
+		insp.checkNamespaces(),
+		insp.undeleteRefusal,
+		insp.checkTerminatingDefinitions(),
+		insp.checkStoredVersions(),
+		insp.checkDisks(allDisks),
+	)
+	findings.Hazard = insp.hazard
+	findings.Remainder = insp.remainder
 
-// storedVersion is a version in which unwritten objects of a custom resource are stored. It is empty if they are unreadable.
-type storedVersion struct{ resource, version string }
-
-func (in *inspection) noteVersion(c *change) {
-	v := storedVersion{resource: c.Resource}
-	if is := c.on[after]; !is.opaque {
-		v.version = path.Base(is.apiVersion)
+	if urgent := insp.checkUnfinishedDeletions(); urgent != nil {
+		findings.Displaced = findings.Refusal
+		findings.Refusal = urgent
 	}
-	if !c.written && in.versions[v] == "" {
-		in.versions[v], in.memory = c.path(), in.memory+entryBytes+maxKey+len(c.on[after].apiVersion)
-	}
-}
-
-// checkVersions refuses a CRD that lacks the version of an object that stays. One such object makes every list of its type fail.
-func (in *inspection) checkVersions() *checkpoint.Refusal {
-	byName := func(a, b storedVersion) int {
-		return cmp.Or(cmp.Compare(a.resource, b.resource), cmp.Compare(a.version, b.version))
-	}
-	for _, v := range slices.SortedFunc(maps.Keys(in.versions), byName) {
-		crd := in.objects[definitions][v.resource]
-		if crd == nil || !crd.written || crd.on[after] == nil || crd.on[after].opaque {
-			continue
-		}
-		needed := []string{v.version}
-		if v.version == "" && crd.on[before] != nil {
-			needed = crd.on[before].versions
-		}
-		for _, version := range needed {
-			if version != "" && !slices.Contains(crd.on[after].versions, version) {
-				return refuse(backupsv1alpha1.ReasonStoredVersionMissing, "CustomResourceDefinition %s has no version %s in the snapshot, "+
-					"which %s needs, so every list of that type would fail. Add %[1]s to spec.options.onlyResources, or set spec.options.addOnly",
-					printable(v.resource), printable(version), printable(in.versions[v]))
-			}
-		}
-	}
-	return nil
+	return findings
 }

@@ -6,34 +6,34 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 )
 
-// Field numbers of generated.proto in k8s.io/api/batch/v1.
-const (
-	jobSpec   = 2
-	jobStatus = 3
-
-	jobSpecActiveDeadlineSeconds   = 3
-	jobSpecTTLSecondsAfterFinished = 8
-
-	jobStatusStartTime = 2
-)
-
-// restartDeadline returns the value to write for a snapshot's Job, given the live value of its key. Either is nil if there is none.
+// restartDeadline returns the value to write for a snapshot's Job. Either argument is nil if its side lacks the key.
 //
-// Kubernetes counts activeDeadlineSeconds from status.startTime, so a recreated Job would fail at once. Without that field, the Job
-// controller sets it to the current time. A Job that an interrupted restore has written gets the same value, so that it does not differ.
-func (in *inspection) restartDeadline(key, then, live []byte) []byte {
-	job := bodyOf(then)
-	status := job.child(jobStatus)
-	deadlineRuns := job.child(jobSpec).hasInteger(jobSpecActiveDeadlineSeconds) && status.child(jobStatusStartTime) != nil
-	if in.replaces || !deadlineRuns || decode(jobs, then).finished {
-		return then
+// Kubernetes counts activeDeadlineSeconds from status.startTime, so a recreated Job would fail at once. The restore
+// therefore removes that field, and the Job controller sets it to the current time.
+func (insp *inspection) restartDeadline(key, snapshotValue, liveValue []byte) []byte {
+	if insp.methodReplace {
+		return snapshotValue
 	}
-	restarted := withBody(then, job.with(jobStatus, status.without(jobStatusStartTime)))
-	stillExists := keyspace.UIDOf(live) == keyspace.UIDOf(then) && !bytes.Equal(live, restarted)
-	if stillExists {
-		return then
+
+	job := bodyOf(snapshotValue)
+	status := job.child(objectStatus)
+	hasDeadline := job.child(objectSpec).hasInteger(jobSpecActiveDeadlineSeconds)
+	hasStarted := status.child(jobStatusStartTime) != nil
+	deadlineRuns := hasDeadline && hasStarted && !decode(jobs, snapshotValue).finished
+	if !deadlineRuns {
+		return snapshotValue
 	}
-	in.found.Values[string(key)] = restarted
-	in.memory += entryBytes + len(key) + len(restarted)
+
+	restarted := withBody(snapshotValue, job.with(objectStatus, status.without(jobStatusStartTime)))
+
+	// A Job that still exists keeps its deadline. If an interrupted restore has already recreated the Job, it gets the
+	// same adjusted value again, so that it no longer differs.
+	sameJob := keyspace.UIDOf(liveValue) == keyspace.UIDOf(snapshotValue)
+	alreadyRecreated := bytes.Equal(liveValue, restarted)
+	if sameJob && !alreadyRecreated {
+		return snapshotValue
+	}
+
+	insp.adjustValue(string(key), restarted)
 	return restarted
 }

@@ -3,52 +3,55 @@ package selection
 import (
 	"hash/maphash"
 
-	"k8s.io/apimachinery/pkg/runtime/schema"
-
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
 )
 
-// An owner reference has a kind, and a key has a plural. Only a CRD says which belong together: the plural of Gateway is gateways, and
-// that of Policy is policies.
+// The UID of an opaque object is hidden, so an owner reference can match such an object only by its kind and name.
+//
+// The reference has a kind, but the object's key has a plural. For a custom resource, only the CRD says which of them
+// belong together: the plural of Gateway is gateways, but the plural of Policy is policies.
 
-// maxNamesakes bounds the unreadable objects of different types that the graph keeps for one name.
+// maxNamesakes limits the opaque objects of different resources that the graph keeps for one namespace and name.
 const maxNamesakes = 16
 
-// namesake is an unreadable object, which an owner reference can match only by its kind and name.
+// namesake is an opaque object that may be the owner in a reference with the same name.
 type namesake struct {
-	id       uint64
+	id       nodeID
 	resource string
 }
 
-func (g *graph) pathID(namespace, name string) uint64 {
+func (g *ownerGraph) hashPath(namespace, name string) uint64 {
 	return maphash.Comparable(g.seed, [2]string{namespace, name})
 }
 
-func (g *graph) addNamesake(r ref, id uint64) {
-	path := g.pathID(r.Namespace, r.name)
-	if len(g.namesakes[path]) < maxNamesakes {
-		g.namesakes[path] = append(g.namesakes[path], namesake{id: id, resource: r.Resource})
-		g.namesakeBytes += entryBytes + len(r.Resource) + len(r.path())
+func (g *ownerGraph) addNamesake(r ref, id nodeID) {
+	pathHash := g.hashPath(r.Namespace, r.name)
+	if len(g.namesakes[pathHash]) >= maxNamesakes {
+		return
 	}
+	g.namesakes[pathHash] = append(g.namesakes[pathHash], namesake{id: id, resource: r.Resource})
+	g.namesakeBytes += entryBytes + len(r.Resource) + len(r.path())
 }
 
-// noteKind records the kind of a CRD on either side.
-func (g *graph) noteKind(c *change) {
-	for _, crd := range c.on {
-		if crd != nil && crd.kind != "" {
-			g.kinds[c.name] = crd.kind
+// noteKind records the kind that a CRD defines on either side. The name of a CRD is the name of its resource.
+func (g *ownerGraph) noteKind(c *comparedKey) {
+	for _, definition := range c.on {
+		if definition != nil && definition.definedKind != "" {
+			g.customKinds[c.name] = definition.definedKind
 		}
 	}
 }
 
-// findOwner returns the owner that an edge refers to on a side, or nil. Call it only when the graph is complete.
-func (g *graph) findOwner(s side, e edge) *node {
-	if n := g.find(s, e.uid); n != nil {
+// findOwner returns the owner that an edge refers to on a side, or nil. Call it only after all keys were added.
+func (g *ownerGraph) findOwner(s side, edge ownerEdge) *graphNode {
+	if n := g.find(s, edge.id); n != nil {
 		return n
 	}
-	for _, path := range e.paths {
-		for _, candidate := range g.namesakes[path] {
-			if n := g.find(s, candidate.id); n != nil && g.mayHaveKind(candidate.resource, e.kind) {
+
+	for _, pathHash := range edge.pathHashes {
+		for _, candidate := range g.namesakes[pathHash] {
+			n := g.find(s, candidate.id)
+			if n != nil && g.mayHaveKind(candidate.resource, edge.kindHash) {
 				return n
 			}
 		}
@@ -56,22 +59,12 @@ func (g *graph) findOwner(s side, e edge) *node {
 	return nil
 }
 
-// mayHaveKind is true for any kind if the resource has no readable CRD.
-func (g *graph) mayHaveKind(resource string, kind uint64) bool {
-	known := resources.KindOf(resource)
-	if known == "" {
-		known = g.kinds[resource]
+// mayHaveKind reports whether the objects of a resource may have a kind. If the resource is not built in and has no
+// readable CRD, they may have any kind.
+func (g *ownerGraph) mayHaveKind(resource string, kindHash uint64) bool {
+	kind := resources.KindOf(resource)
+	if kind == "" {
+		kind = g.customKinds[resource]
 	}
-	return known == "" || maphash.String(g.seed, known) == kind
-}
-
-// definitionsByKind returns the readable CRDs that exist after the restore.
-func (in *inspection) definitionsByKind() map[schema.GroupKind]*object {
-	all := map[schema.GroupKind]*object{}
-	for name, c := range in.objects[definitions] {
-		if crd := c.on[after]; crd != nil && crd.kind != "" {
-			all[schema.GroupKind{Group: groupIn(name), Kind: crd.kind}] = crd
-		}
-	}
-	return all
+	return kind == "" || maphash.String(g.seed, kind) == kindHash
 }

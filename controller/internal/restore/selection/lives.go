@@ -2,186 +2,242 @@ package selection
 
 import (
 	"bytes"
-	"strings"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
 )
 
-// maxLives bounds the recent deletions of a History, and the objects that it knows besides those.
-const maxLives = 20_000
+// maxLifetimes limits the recent deletions that a History keeps. It keeps at most as many other objects besides them.
+const maxLifetimes = 20_000
 
-// life is what a change log shows of one object, from its creation to its removal.
-type life struct {
+// lifetime is what a change log shows of one object, from its creation to its removal.
+type lifetime struct {
 	ref
-	// selectedBy is the namespace whose partial restore covers the object. For a volume, it is that of its claim.
-	selectedBy string
-	// created is the revision of the creation, or 0 if the log lacks it.
-	created int64
-	// began is the first step of the deletion: a deletionTimestamp, Helm's mark, or else the removal.
-	began, removed instant
-	// withNamespace is the Namespace that was being deleted when that happened, or nil.
-	withNamespace *life
+	// selectingNamespace is the namespace whose partial restore covers the object. For a volume, that is the namespace
+	// of its claim.
+	selectingNamespace string
 
-	// automatic is true if Kubernetes or a controller presumably deleted the object, and unwanted if no restore should recreate it.
-	automatic, unwanted bool
-	// uninstalled is true for the record of a Helm release that Helm has marked.
+	// createdRevision is the revision of the object's creation, or 0 if the log lacks the creation.
+	createdRevision int64
+	// deletionBegan is when the object got a deletionTimestamp or Helm's mark, or else when it was removed.
+	deletionBegan instant
+	// removed is when the object's key was deleted.
+	removed instant
+	// deletedWithNamespace is the object's Namespace, if that was already being deleted at deletionBegan.
+	deletedWithNamespace *lifetime
+
+	// automatic is true if Kubernetes or a controller presumably deleted the object.
+	automatic bool
+	// unwanted is true if no restore should recreate the object.
+	unwanted bool
+	// uninstalled is true for the record of a Helm release that Helm has marked as uninstalling or uninstalled.
 	uninstalled bool
-	// successor is true if the object took the name of a recently deleted one, and recreated if another one has taken its name.
-	successor, recreated bool
+	// isSuccessor is true if the object took the name of a recently deleted object.
+	isSuccessor bool
+	// recreated is true if a later object has taken the name of this object.
+	recreated bool
 }
 
-// deliberate reports whether a user or a tool may have asked for the deletion of this very object.
-func (l *life) deliberate() bool { return !l.automatic && !l.unwanted && l.withNamespace == nil }
+// deliberate reports whether a user or a tool may have asked for the deletion of this particular object.
+func (l *lifetime) deliberate() bool {
+	return !l.automatic && !l.unwanted && l.deletedWithNamespace == nil
+}
 
-// lastStep is the removal of a Helm release, which Helm deletes last. For other objects, only the start of the deletion is a step.
-func (l *life) lastStep() instant {
+// lastStep returns the last moment at which a user or a tool acted on the object. That is normally the start of its
+// deletion. For a Helm release it is the removal, because Helm removes the record at the end of an uninstall.
+func (l *lifetime) lastStep() instant {
 	if l.uninstalled && l.removed.happened() {
 		return l.removed
 	}
-	return l.began
+	return l.deletionBegan
 }
 
-// remainsAt reports whether the object still exists after a revision.
-func (l *life) remainsAt(revision int64) bool {
+// remainsAt reports whether the object has not yet been removed at a revision.
+func (l *lifetime) remainsAt(revision int64) bool {
 	return !l.removed.happened() || l.removed.revision > revision
 }
 
-// lives follows the objects that a change log creates and deletes.
-type lives struct {
-	byRef map[ref]*life
-	// recent has the latest objects whose deletion has begun, in that order. Its elements are never overwritten.
-	recent []*life
+// isBeingDeletedAt reports whether the object's deletion has begun at a revision, but has not yet ended.
+func (l *lifetime) isBeingDeletedAt(revision int64) bool {
+	return l.deletionBegan.revision <= revision && l.remainsAt(revision)
 }
 
-func newLives() *lives { return &lives{byRef: map[ref]*life{}} }
+// neededRevision returns the earliest revision from which a restore can bring the object back. A successor needs no
+// particular revision, because an earlier one has its predecessor under the same name.
+func (l *lifetime) neededRevision() int64 {
+	if l.isSuccessor {
+		return 0
+	}
+	return l.createdRevision
+}
 
-// observe adds a change. If that leaves the object deleted or being deleted, it returns its life, and whether its deletion begins here.
-func (all *lives) observe(r ref, e changelog.Event, at instant) (_ *life, begins bool) {
-	if resources.TreatmentOf(r.Resource) == resources.LeftAlone || r.Resource == ipAddresses {
+// classify decides whether the object's deletion is automatic, and whether the object is unwanted. It takes the latest
+// value of the object, which is nil if the log has none.
+func (l *lifetime) classify(latest *object) {
+	switch {
+	case l.Resource == volumes:
+		l.classifyVolume(latest)
+	case l.treatment() == resources.CreatedOnly:
+		l.unwanted = true
+	case l.isNamespace():
+		// The contents of a Namespace belong to the deletion, regardless of what deleted the Namespace.
+		l.automatic = false
+	case latest == nil:
+		// The owners are unknown. Users often declare Jobs, but other generated objects nearly always have an owner.
+		l.automatic = isRegenerated(l.ref) && l.Resource != jobs
+	default:
+		usersMayDeclare := l.Resource == pods || l.Resource == jobs
+		createdByKubernetes := isRegenerated(l.ref) && !usersMayDeclare
+		l.automatic = latest.hasOwners() || createdByKubernetes
+	}
+}
+
+// classifyVolume marks a volume as unwanted, unless it had a claim and its disk is known to have outlived it.
+func (l *lifetime) classifyVolume(latest *object) {
+	diskRetained := latest != nil && latest.reclaimPolicy == "Retain" && latest.claimUID != ""
+	l.unwanted = !diskRetained
+	if diskRetained {
+		l.selectingNamespace = namespaceOfClaim(latest.claim)
+	}
+}
+
+// lifetimeTracker follows the objects that a change log creates and deletes.
+type lifetimeTracker struct {
+	// byRef has the latest lifetime of each name.
+	byRef map[ref]*lifetime
+	// recent has the latest objects whose deletion has begun, in the order of those beginnings. Its elements are never
+	// overwritten, so a History can keep an earlier value of the slice.
+	recent []*lifetime
+}
+
+func newLifetimeTracker() *lifetimeTracker {
+	return &lifetimeTracker{byRef: map[ref]*lifetime{}}
+}
+
+// observe adds the change of one object. If the object is then deleted or being deleted, observe returns its lifetime,
+// and whether the deletion begins with this change. Otherwise it returns nil.
+func (t *lifetimeTracker) observe(r ref, event changelog.Event, at instant) (_ *lifetime, deletionBegins bool) {
+	if !canUndelete(r.Resource) {
 		return nil, false
 	}
-	var o *object
-	if e.Version == 1 || mayBeMarked(r, e.Value) {
-		o = decode(r.Resource, e.Value)
+
+	var decoded *object
+	if isCreation(event) || mayBeMarked(r, event.Value) {
+		decoded = decode(r.Resource, event.Value)
 	}
-	uninstalled := o != nil && isHelmRelease(r) && markedByHelm(e.Value)
-	deleting := e.Deleted || o.terminating() || uninstalled
-	// A restore can also end a deletion, by writing the earlier value over the marked one.
-	reverted := !deleting && all.byRef[r] != nil && all.byRef[r].began.happened()
-	if e.Version == 1 || reverted {
-		all.create(r, o, at)
+	uninstalled := decoded != nil && isHelmRelease(r) && markedByHelm(event.Value)
+	deleting := event.Deleted || decoded.terminating() || uninstalled
+
+	// A restore can end a deletion, by writing the earlier value over the marked one. That counts as a creation.
+	deletionReverted := !deleting && t.deletionHasBegun(r)
+	if isCreation(event) || deletionReverted {
+		t.recordCreation(r, decoded, at)
 	}
 	if !deleting {
 		return nil, false
 	}
-	l := all.byRef[r]
+
+	l := t.byRef[r]
 	if l == nil || l.removed.happened() {
-		l = all.track(r, o)
+		l = t.startLifetime(r, decoded)
 	}
-	if e.Deleted {
+	if event.Deleted {
 		l.removed = at
 	}
-	if l.began.happened() {
+	if l.deletionBegan.happened() {
 		return l, false
 	}
-	if o != nil {
-		l.describe(o)
+
+	if decoded != nil {
+		l.classify(decoded)
 	}
 	l.uninstalled = uninstalled
 	if isHelmRelease(r) {
-		// Helm also prunes the records of earlier revisions at each upgrade.
+		// Helm deletes an unmarked record when it prunes the earlier revisions of a release, at each upgrade.
 		l.automatic = !uninstalled
 	}
-	all.begin(l, at)
+	t.beginDeletion(l, at)
 	return l, true
 }
 
-func (all *lives) create(r ref, o *object, at instant) {
-	previous := all.byRef[r]
-	l := all.track(r, o)
-	l.created = at.revision
-	if previous != nil {
-		previous.recreated = true
-		l.successor = previous.began.happened() && at.time.Sub(previous.began.time) <= pauseInNamespace
-	}
+// deletionHasBegun reports whether the latest object with a name is deleted or being deleted.
+func (t *lifetimeTracker) deletionHasBegun(r ref) bool {
+	l := t.byRef[r]
+	return l != nil && l.deletionBegan.happened()
 }
 
-// track starts a life. The object is nil if the log has only its removal.
-func (all *lives) track(r ref, o *object) *life {
-	l := &life{ref: r, selectedBy: r.home()}
-	l.describe(o)
-	if _, known := all.byRef[r]; known || len(all.byRef) < maxLives+len(all.recent) {
-		all.byRef[r] = l
+// recordCreation starts the lifetime of a new object, and relates it to the previous object of the same name.
+func (t *lifetimeTracker) recordCreation(r ref, decoded *object, at instant) {
+	previous := t.byRef[r]
+
+	l := t.startLifetime(r, decoded)
+	l.createdRevision = at.revision
+	if previous == nil {
+		return
+	}
+
+	previous.recreated = true
+	deleted := previous.deletionBegan
+	l.isSuccessor = deleted.happened() && at.time.Sub(deleted.time) <= pauseInNamespace
+}
+
+// startLifetime returns a new lifetime, and remembers it if there is space. The object is nil if the log has only its
+// removal.
+func (t *lifetimeTracker) startLifetime(r ref, decoded *object) *lifetime {
+	l := &lifetime{ref: r, selectingNamespace: r.homeNamespace()}
+	l.classify(decoded)
+
+	_, known := t.byRef[r]
+	hasSpace := len(t.byRef) < maxLifetimes+len(t.recent)
+	if known || hasSpace {
+		t.byRef[r] = l
 	}
 	return l
 }
 
-func (all *lives) begin(l *life, at instant) {
-	l.began = at
-	// The later steps of a deletion must find its life, however many objects are known. It is forgotten with the recent deletions.
-	all.byRef[l.ref] = l
-	namespace := all.byRef[ref{Place: keyspace.Place{Resource: namespaces}, name: l.Namespace}]
-	if namespace != nil && namespace.began.happened() && !namespace.removed.happened() {
-		l.withNamespace = namespace
-	}
-	all.recent = append(all.recent, l)
-	if len(all.recent) <= maxLives {
-		return
-	}
-	oldest := all.recent[0]
-	all.recent = all.recent[1:]
-	if all.byRef[oldest.ref] == oldest {
-		delete(all.byRef, oldest.ref)
+// beginDeletion adds an object to the recent deletions.
+func (t *lifetimeTracker) beginDeletion(l *lifetime, at instant) {
+	l.deletionBegan = at
+
+	// The later changes of this deletion must find the lifetime, even if startLifetime had no space for it. It is
+	// forgotten when it drops out of the recent deletions.
+	t.byRef[l.ref] = l
+	l.deletedWithNamespace = t.terminatingNamespace(l.Namespace)
+
+	t.recent = append(t.recent, l)
+	if len(t.recent) > maxLifetimes {
+		t.forgetOldestDeletion()
 	}
 }
 
-// describe classifies the object by its latest value, which is nil if the log has none.
-func (l *life) describe(o *object) {
-	switch {
-	case l.Resource == volumes:
-		l.describeVolume(o)
-	case resources.TreatmentOf(l.Resource) == resources.CreatedOnly:
-		l.unwanted = true
-	case l.isNamespace():
-		// Its contents belong to the deletion, regardless of what deleted it.
-		l.automatic = false
-	case o == nil:
-		// Jobs are often declared by users. Other generated objects nearly always have an owner.
-		l.automatic = regenerated(l.ref) && l.Resource != jobs
-	default:
-		declarable := l.Resource == pods || l.Resource == jobs
-		ofKubernetes := regenerated(l.ref) && !declarable
-		l.automatic = len(o.owners) > 0 || ofKubernetes
+// terminatingNamespace returns the Namespace with a name if it is being deleted, and otherwise nil.
+func (t *lifetimeTracker) terminatingNamespace(name string) *lifetime {
+	namespace := t.byRef[ref{Place: keyspace.Place{Resource: namespaces}, name: name}]
+	if namespace == nil {
+		return nil
+	}
+	if namespace.deletionBegan.happened() && !namespace.removed.happened() {
+		return namespace
+	}
+	return nil
+}
+
+func (t *lifetimeTracker) forgetOldestDeletion() {
+	oldest := t.recent[0]
+	t.recent = t.recent[1:]
+	if t.byRef[oldest.ref] == oldest {
+		delete(t.byRef, oldest.ref)
 	}
 }
 
-// describeVolume wants only a volume whose disk has outlived it.
-func (l *life) describeVolume(o *object) {
-	l.unwanted = o == nil || o.reclaimPolicy != "Retain" || o.claimUID == ""
-	if !l.unwanted {
-		l.selectedBy, _, _ = strings.Cut(o.claim, "/")
-	}
+// isCreation reports whether an event creates its key. etcd counts the versions of a key from 1.
+func isCreation(event changelog.Event) bool {
+	return event.Version == 1
 }
 
-// mayBeMarked avoids parsing the many updates in JSON that cannot be a step of a deletion.
+// mayBeMarked reports whether a value may have a deletionTimestamp or Helm's mark. It saves parsing the many updates
+// in JSON that have neither. Protobuf is cheap to parse.
 func mayBeMarked(r ref, value []byte) bool {
-	return isHelmRelease(r) || bytes.HasPrefix(value, []byte(protobufMagic)) || bytes.Contains(value, []byte(`"deletionTimestamp"`))
-}
-
-// generated reports whether controllers create and delete the objects of a resource as they need them.
-func generated(resource string) bool {
-	switch resource {
-	case pods, jobs, "replicasets", "controllerrevisions", "endpoints", "endpointslices":
-		return true
-	}
-	return resources.TreatmentOf(resource) == resources.LeftAlone
-}
-
-// regenerated is also true for the two objects that Kubernetes puts into every namespace.
-func regenerated(r ref) bool {
-	isRootCA := r.Resource == "configmaps" && r.name == "kube-root-ca.crt"
-	isDefaultAccount := r.Resource == "serviceaccounts" && r.name == "default"
-	return isRootCA || isDefaultAccount || generated(r.Resource)
+	return isHelmRelease(r) || isProtobuf(value) || bytes.Contains(value, []byte(`"deletionTimestamp"`))
 }

@@ -12,250 +12,390 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// maxNeeds bounds what a report lists.
+// maxNeeds limits the needs that a report lists.
 const maxNeeds = 100
 
-// wanted identifies something that a restored object refers to.
-type wanted struct {
-	kind, name string
-	// owner and namespace locate an owner. version is the one in which a custom resource is stored.
-	owner              owner
-	namespace, version string
+// notListed is the state of a need that is not worth listing: an address that is free, or an object that the selection
+// itself provides.
+const notListed = ""
+
+// need identifies something that a restored object refers to: an owner, a CRD, a volume, a cluster IP or a node port.
+type need struct {
+	// needType is one of the types of checkpoint.Need.
+	needType string
+	name     string
+
+	// owner and namespace are set for an owner. They are the reference, and the namespace of the object that has it.
+	owner     owner
+	namespace string
+	// version is set for a CRD. It is the version in which the restored object is stored.
+	version string
+	// claimUID is set for a volume. It identifies the restored claim that names the volume.
+	claimUID string
 }
 
-// dependents are the restored objects that refer to something.
-type dependents struct {
+// neededBy describes the restored objects that have the same need.
+type neededBy struct {
+	// first is the name of the first such object, and others counts the rest.
 	first  string
 	others int
 }
 
-// needs collects what the restored objects refer to, and what the others hold.
-type needs struct {
-	wanted map[wanted]*dependents
-	// holders are the Services that are not written, by address.
-	holders map[wanted]string
-	// nonEmpty are the namespaces and custom resources that have objects after the restore, as "namespaces NAME" and resource.
+// needsCollector is the part of an inspection that collects what the restored objects refer to, and what the other
+// objects provide or occupy.
+type needsCollector struct {
+	needs map[need]*neededBy
+	// addressHolders has the path of the unwritten Service that holds each cluster IP and node port.
+	addressHolders map[need]string
+	// hasOpaqueServices is true if an unwritten Service is unreadable, so that it may hold any address.
+	hasOpaqueServices bool
+	// uncheckedResources are the resources of the restored objects whose needs are unknown, because they are opaque.
+	uncheckedResources map[string]bool
+	// nonEmpty has the custom resources and the namespaces that have objects after the restore. The entry for a
+	// namespace comes from nonEmptyNamespaceEntry.
 	nonEmpty map[string]bool
-	// unchecked are the resources whose unreadable objects hide a need.
-	unchecked      map[string]bool
-	opaqueServices bool
 }
 
-func newNeeds() needs {
-	return needs{wanted: map[wanted]*dependents{}, holders: map[wanted]string{}, nonEmpty: map[string]bool{}, unchecked: map[string]bool{}}
+func newNeedsCollector() needsCollector {
+	return needsCollector{
+		needs:              map[need]*neededBy{},
+		addressHolders:     map[need]string{},
+		uncheckedResources: map[string]bool{},
+		nonEmpty:           map[string]bool{},
+	}
 }
 
-func addressesOf(service *object) (all []wanted) {
+// nonEmptyNamespaceEntry returns the entry of a namespace in nonEmpty, which cannot collide with a resource.
+func nonEmptyNamespaceEntry(name string) string {
+	return namespaces + " " + name
+}
+
+// addressesOf returns the cluster IPs and node ports of a Service.
+func addressesOf(service *object) []need {
+	var addresses []need
 	for _, ip := range service.clusterIPs {
-		all = append(all, wanted{kind: checkpoint.NeedServiceIP, name: ip})
+		addresses = append(addresses, need{needType: checkpoint.NeedServiceIP, name: ip})
 	}
 	for _, port := range service.nodePorts {
-		all = append(all, wanted{kind: checkpoint.NeedNodePort, name: port})
+		addresses = append(addresses, need{needType: checkpoint.NeedNodePort, name: port})
 	}
-	return all
+	return addresses
 }
 
-// collectNeeds notes an object that exists after the restore.
-func (in *inspection) collectNeeds(c *change) {
-	is := c.on[after]
-	in.mark(in.nonEmpty, namespaces+" "+c.Namespace)
-	if !c.written {
-		in.opaqueServices = in.opaqueServices || (is.opaque && c.Resource == services)
-		for _, address := range addressesOf(is) {
-			in.holders[address], in.memory = c.path(), in.memory+2*entryBytes+len(address.name)+len(c.path())
+// collectNeeds records an object that exists after the restore.
+func (insp *inspection) collectNeeds(c *comparedKey) {
+	insp.addToSet(insp.nonEmpty, nonEmptyNamespaceEntry(c.Namespace))
+	if c.written {
+		insp.addNeedsOf(c)
+	} else {
+		insp.noteHeldAddresses(c)
+	}
+}
+
+// noteHeldAddresses records the addresses that an unwritten Service occupies.
+func (insp *inspection) noteHeldAddresses(c *comparedKey) {
+	result := c.on[after]
+	if result.opaque && c.Resource == services {
+		insp.hasOpaqueServices = true
+	}
+
+	for _, address := range addressesOf(result) {
+		insp.addressHolders[address] = c.path()
+		insp.memory += 2*entryBytes + len(address.name) + len(c.path())
+	}
+}
+
+// addNeedsOf records everything that a written object refers to.
+func (insp *inspection) addNeedsOf(c *comparedKey) {
+	result := c.on[after]
+	if result.opaque {
+		insp.addToSet(insp.uncheckedResources, c.Resource)
+	}
+
+	for _, reference := range result.owners {
+		insp.addNeed(c, need{
+			needType:  checkpoint.NeedOwner,
+			name:      reference.Kind + " " + reference.Name,
+			owner:     reference,
+			namespace: c.Namespace,
+		})
+	}
+
+	for _, address := range addressesOf(result) {
+		insp.addNeed(c, address)
+	}
+
+	if isCustom(c.Resource) {
+		// For the empty apiVersion of an opaque object, path.Base returns a dot.
+		version := strings.TrimPrefix(path.Base(result.apiVersion), ".")
+		insp.addNeed(c, need{needType: checkpoint.NeedDefinition, name: c.Resource, version: version})
+	}
+
+	if result.volumeName != "" {
+		insp.addNeed(c, need{needType: checkpoint.NeedVolume, name: result.volumeName, claimUID: result.uid})
+	}
+}
+
+func (insp *inspection) addNeed(c *comparedKey, n need) {
+	name := c.String()
+	if known := insp.needs[n]; known != nil {
+		// One object can have the same need twice, as a Service has with clusterIP and clusterIPs.
+		if known.first != name {
+			known.others++
 		}
 		return
 	}
-	if is.opaque {
-		in.mark(in.unchecked, c.Resource)
-	}
-	for _, o := range is.owners {
-		in.want(c, wanted{kind: checkpoint.NeedOwner, name: o.Kind + " " + o.Name, owner: o, namespace: c.Namespace})
-	}
-	for _, address := range addressesOf(is) {
-		in.want(c, address)
-	}
-	if isCustom(c.Resource) {
-		in.want(c, wanted{kind: checkpoint.NeedDefinition, name: c.Resource, version: strings.TrimPrefix(path.Base(is.apiVersion), ".")})
-	}
-	if is.volumeName != "" {
-		in.want(c, wanted{kind: checkpoint.NeedVolume, name: is.volumeName, owner: owner{UID: is.uid}})
-	}
+
+	insp.needs[n] = &neededBy{first: name}
+	insp.memory += 4*entryBytes + len(name) + 2*len(n.name)
+	insp.memory += len(n.owner.UID) + len(n.namespace) + len(n.version) + len(n.claimUID)
 }
 
-func (in *inspection) want(c *change, w wanted) {
-	name := c.Resource + " " + c.path()
-	switch d := in.wanted[w]; {
-	case d == nil:
-		in.wanted[w] = &dependents{first: name}
-		in.memory += 4*entryBytes + len(name) + 2*len(w.name) + len(w.owner.UID) + len(w.namespace) + len(w.version)
-	case d.first != name:
-		d.others++
-	}
-}
-
-func (in *inspection) findNeeds() (found Findings) {
-	for w, d := range in.wanted {
-		if state, holder := in.stateOf(w); state != "" {
-			found.Needs = append(found.Needs, checkpoint.Need{
-				Type: w.kind, Name: w.name, UID: w.ownerUID(), Version: w.version, State: state, TakenBy: holder,
-				NeededBy: d.first, Others: d.others,
-			})
+// findNeeds returns Findings with the needs, and with the warnings about the objects outside the selection.
+func (insp *inspection) findNeeds() Findings {
+	var all []checkpoint.Need
+	for n, dependents := range insp.needs {
+		state, takenBy := insp.stateOf(n)
+		if state == notListed {
+			continue
 		}
+		all = append(all, checkpoint.Need{
+			Type:     n.needType,
+			Name:     n.name,
+			UID:      n.owner.UID,
+			Version:  n.version,
+			State:    state,
+			TakenBy:  takenBy,
+			NeededBy: dependents.first,
+			Others:   dependents.others,
+		})
 	}
-	met := func(n checkpoint.Need) string { return fmt.Sprint(n.State == checkpoint.NeedPresent) } // "false" sorts first
-	slices.SortFunc(found.Needs, func(a, b checkpoint.Need) int {
-		return cmp.Or(cmp.Compare(met(a), met(b)), cmp.Compare(a.Type, b.Type), cmp.Compare(a.Name, b.Name),
-			cmp.Compare(a.NeededBy, b.NeededBy))
-	})
-	found.Warnings = append(in.needWarnings(found.Needs), in.otherWarnings()...)
-	found.UnlistedNeeds = max(0, len(found.Needs)-maxNeeds)
-	found.Needs = slices.Clone(found.Needs[:min(len(found.Needs), maxNeeds)])
-	for i := range found.Needs {
-		n := &found.Needs[i]
-		for _, s := range []*string{&n.Name, &n.UID, &n.Version, &n.TakenBy, &n.NeededBy} {
-			*s = printable(*s)
-		}
+	slices.SortFunc(all, compareNeeds)
+
+	listed := slices.Clone(all[:min(len(all), maxNeeds)])
+	for i := range listed {
+		makePrintable(&listed[i])
 	}
-	return found
+	return Findings{
+		Needs:         listed,
+		UnlistedNeeds: len(all) - len(listed),
+		Warnings:      append(insp.needWarnings(all), insp.sideEffectWarnings()...),
+	}
 }
 
-func (w wanted) ownerUID() string {
-	if w.kind != checkpoint.NeedOwner {
-		return ""
+// compareNeeds puts the unmet needs first, so that they are listed even if there are too many needs.
+func compareNeeds(a, b checkpoint.Need) int {
+	aIsMet := a.State == checkpoint.NeedPresent
+	bIsMet := b.State == checkpoint.NeedPresent
+	switch {
+	case !aIsMet && bIsMet:
+		return -1
+	case aIsMet && !bIsMet:
+		return 1
 	}
-	return w.owner.UID
+	return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.Name, b.Name), cmp.Compare(a.NeededBy, b.NeededBy))
 }
 
-// stateOf returns "" for what is not worth listing: an address that is free, and what the selection itself provides.
-func (in *inspection) stateOf(w wanted) (state, holder string) {
-	switch w.kind {
+// makePrintable escapes the fields of a need that come from a tenant's objects.
+func makePrintable(n *checkpoint.Need) {
+	n.Name = printable(n.Name)
+	n.UID = printable(n.UID)
+	n.Version = printable(n.Version)
+	n.TakenBy = printable(n.TakenBy)
+	n.NeededBy = printable(n.NeededBy)
+}
+
+// stateOf returns the state of a need after the restore, or notListed. For NeedTaken, it also names the holder.
+func (insp *inspection) stateOf(n need) (state, takenBy string) {
+	switch n.needType {
 	case checkpoint.NeedOwner:
-		return in.ownerState(w), ""
+		return insp.ownerState(n), ""
 	case checkpoint.NeedDefinition:
-		return in.definitionState(w), ""
+		return insp.definitionState(n), ""
 	case checkpoint.NeedVolume:
-		return in.volumeState(w)
+		return insp.volumeState(n)
+	default:
+		return insp.addressState(n)
 	}
-	switch holder := in.holders[w]; {
-	case holder != "":
-		return checkpoint.NeedTaken, "Service " + holder
-	case in.opaqueServices:
-		return checkpoint.NeedUnknown, ""
-	}
-	return "", ""
 }
 
-// presentOutside returns NeedPresent unless the object is in the selection.
-func presentOutside(selected bool) string {
-	if selected {
-		return ""
+// stateOfPresent returns the state of a need whose object is present. Only an object outside the selection is listed.
+func stateOfPresent(inSelection bool) string {
+	if inSelection {
+		return notListed
 	}
 	return checkpoint.NeedPresent
 }
 
-func (in *inspection) ownerState(w wanted) string {
-	e := in.graph.edge(w.namespace, w.owner)
-	switch n := in.graph.findOwner(after, e); {
-	case n == nil:
+func (insp *inspection) ownerState(n need) string {
+	owner := insp.graph.findOwner(after, insp.graph.edgeTo(n.namespace, n.owner))
+	if owner == nil {
 		return checkpoint.NeedMissing
-	case n.opaque && !n.written && (!n.selected || in.addOnly):
-		return checkpoint.NeedUnknown
-	case !n.written && in.graph.outcome(n, after, 0) == deleted:
-		return checkpoint.NeedTerminating
-	default:
-		return presentOutside(n.selected || n.written)
 	}
-}
+	if owner.written {
+		return notListed
+	}
 
-func (in *inspection) definitionState(w wanted) string {
-	c := cmp.Or(in.objects[definitions][w.name], &change{})
-	switch is := c.on[after]; {
-	case is.unreadable():
+	// An opaque owner has only matched by its name. It is known to have the right UID only if it equals the snapshot.
+	// That is the case if the restore would overwrite it, but has no need to.
+	equalsSnapshot := owner.selected && !insp.addOnly
+	if owner.opaque && !equalsSnapshot {
 		return checkpoint.NeedUnknown
-	case is == nil:
-		return checkpoint.NeedMissing
-	case is.terminating():
+	}
+
+	if insp.graph.nodeOutcome(owner, after, 0) == deleted {
 		return checkpoint.NeedTerminating
 	}
-	return presentOutside(c.selected)
+	return stateOfPresent(owner.selected)
 }
 
-// volumeState follows syncBoundClaim in the PersistentVolume controller. The owner is the claim.
-func (in *inspection) volumeState(w wanted) (state, holder string) {
-	c := cmp.Or(in.objects[volumes][w.name], &change{})
-	switch is := c.on[after]; {
-	case is == nil:
+func (insp *inspection) definitionState(n need) string {
+	c := insp.lookUp(definitions, n.name)
+	definition := c.on[after]
+	switch {
+	case definition == nil:
+		return checkpoint.NeedMissing
+	case definition.opaque:
+		return checkpoint.NeedUnknown
+	case definition.terminating():
+		return checkpoint.NeedTerminating
+	}
+	return stateOfPresent(c.selected)
+}
+
+// volumeState follows syncBoundClaim in Kubernetes' PersistentVolume controller.
+func (insp *inspection) volumeState(n need) (state, takenBy string) {
+	c := insp.lookUp(volumes, n.name)
+	volume := c.on[after]
+	switch {
+	case volume == nil:
 		return checkpoint.NeedMissing, ""
-	case is.opaque:
+	case volume.opaque:
 		return checkpoint.NeedUnknown, ""
-	case is.claim != "/" && is.claimUID != w.owner.UID:
-		return checkpoint.NeedTaken, "another claim, " + is.claim
-	case is.terminating():
+	case volume.claim != noClaim && volume.claimUID != n.claimUID:
+		return checkpoint.NeedTaken, "another claim, " + volume.claim
+	case volume.terminating():
 		return checkpoint.NeedTerminating, ""
 	}
-	return presentOutside(c.selected), ""
+	return stateOfPresent(c.selected), ""
 }
 
-// consequences are the warnings about unmet needs. Each has a verb for their names.
-var consequences = []struct{ kind, format string }{
-	{checkpoint.NeedOwner, "restored objects are garbage-collected unless they have another owner, because these owners are gone, " +
-		"recreated or being deleted: %s. Restore the owners first, or in the same selection"},
-	{checkpoint.NeedDefinition, "restored objects cannot be read, or are deleted again, because their CRDs are missing or being " +
-		"deleted: %s. Restore or install the CRDs first"},
-	{checkpoint.NeedVolume, "restored claims are Lost or will be, because their PersistentVolumes are gone, being deleted or bound to " +
-		"another claim: %s. A restore does not bring back the data on a disk. To start with an empty one, delete the claim and its Pod, " +
-		"and create the claim again unless a StatefulSet does"},
-	{checkpoint.NeedServiceIP, "other Services now have these cluster IPs: %s. Recreate the restored Services, which then get new ones"},
-	{checkpoint.NeedNodePort, "other Services now have these node ports: %s. Recreate the restored Services with other ports"},
+func (insp *inspection) addressState(n need) (state, takenBy string) {
+	if holder := insp.addressHolders[n]; holder != "" {
+		return checkpoint.NeedTaken, "Service " + holder
+	}
+	if insp.hasOpaqueServices {
+		return checkpoint.NeedUnknown, ""
+	}
+	return notListed, ""
 }
 
-func (in *inspection) needWarnings(all []checkpoint.Need) (warnings []string) {
-	warn := func(format string, applies func(checkpoint.Need) bool) {
-		var names []string
-		for _, n := range all {
-			if applies(n) {
-				names = append(names, n.Name+" for "+n.NeededBy)
-			}
+// unmetNeedWarnings has the warning for each type of unmet need. Each format takes the list of those needs.
+var unmetNeedWarnings = []struct{ needType, format string }{
+	{
+		needType: checkpoint.NeedOwner,
+		format: "restored objects are garbage-collected unless they have another owner, " +
+			"because these owners are gone, recreated or being deleted: %s. " +
+			"Restore the owners first, or in the same selection",
+	},
+	{
+		needType: checkpoint.NeedDefinition,
+		format: "restored objects cannot be read, or are deleted again, " +
+			"because their CRDs are missing or being deleted: %s. Restore or install the CRDs first",
+	},
+	{
+		needType: checkpoint.NeedVolume,
+		format: "restored claims are Lost or will be, " +
+			"because their PersistentVolumes are gone, being deleted or bound to another claim: %s. " +
+			"A restore does not bring back the data on a disk. To start with an empty one, " +
+			"delete the claim and its Pod, and create the claim again unless a StatefulSet does",
+	},
+	{
+		needType: checkpoint.NeedServiceIP,
+		format: "other Services now have these cluster IPs: %s. " +
+			"Recreate the restored Services, which then get new ones",
+	},
+	{
+		needType: checkpoint.NeedNodePort,
+		format:   "other Services now have these node ports: %s. Recreate the restored Services with other ports",
+	},
+}
+
+// needWarnings returns one warning for each type of unmet need, and one for the needs whose state is unknown.
+func (insp *inspection) needWarnings(all []checkpoint.Need) []string {
+	unmetByType := map[string][]string{}
+	var unknownNeeds []string
+	for _, n := range all {
+		if n.State == checkpoint.NeedPresent {
+			continue
 		}
-		if len(names) > 0 {
-			warnings = append(warnings, fmt.Sprintf(format, list(names)))
+		name := n.Name + " for " + n.NeededBy
+		if n.State == checkpoint.NeedUnknown {
+			unknownNeeds = append(unknownNeeds, name)
+		} else {
+			unmetByType[n.Type] = append(unmetByType[n.Type], name)
 		}
 	}
-	for _, c := range consequences {
-		if in.Undeletes() && (c.kind == checkpoint.NeedServiceIP || c.kind == checkpoint.NeedNodePort) {
-			c.format = "other Services now have these addresses, so the restored ones get free ones instead: %s"
+
+	var warnings []string
+	for _, warning := range unmetNeedWarnings {
+		unmet := unmetByType[warning.needType]
+		if len(unmet) == 0 {
+			continue
 		}
-		warn(c.format, func(n checkpoint.Need) bool {
-			return n.Type == c.kind && n.State != checkpoint.NeedPresent && n.State != checkpoint.NeedUnknown
-		})
+
+		format := warning.format
+		isAddress := warning.needType == checkpoint.NeedServiceIP || warning.needType == checkpoint.NeedNodePort
+		if isAddress && insp.Undeletes() {
+			format = "other Services now have these addresses, so the restored ones get free ones instead: %s"
+		}
+		warnings = append(warnings, fmt.Sprintf(format, joinNames(unmet)))
 	}
-	warn("objects that are encrypted at rest or unreadable hide whether these are available: %s",
-		func(n checkpoint.Need) bool { return n.State == checkpoint.NeedUnknown })
+
+	if len(unknownNeeds) > 0 {
+		warnings = append(warnings, fmt.Sprintf(
+			"objects that are encrypted at rest or unreadable hide whether these are available: %s",
+			joinNames(unknownNeeds)))
+	}
 	return warnings
 }
 
-func (in *inspection) otherWarnings() (warnings []string) {
-	if len(in.unchecked) > 0 {
-		warnings = append(warnings, fmt.Sprintf("restored %s are encrypted at rest or unreadable, so their owners and other needs "+
-			"were not checked", list(slices.Sorted(maps.Keys(in.unchecked)))))
+// sideEffectWarnings names the restored objects that were not checked, and the objects outside the selection that lose
+// their owner, their Namespace or their CRD.
+func (insp *inspection) sideEffectWarnings() []string {
+	var warnings []string
+	if len(insp.uncheckedResources) > 0 {
+		warnings = append(warnings, fmt.Sprintf(
+			"restored %s are encrypted at rest or unreadable, so their owners and other needs were not checked",
+			joinNames(slices.Sorted(maps.Keys(insp.uncheckedResources)))))
 	}
-	if n := in.graph.orphaned(); n > 0 {
-		warnings = append(warnings, "Kubernetes will garbage-collect "+text.Count(n, "more object")+" whose owners the restore removes")
+
+	if orphaned := insp.graph.countOrphaned(); orphaned > 0 {
+		warnings = append(warnings,
+			"Kubernetes will garbage-collect "+text.Count(orphaned, "more object")+" whose owners the restore removes")
 	}
-	var emptied []string
-	for _, c := range slices.Concat(in.sorted(namespaces), in.sorted(definitions)) {
-		name := c.name
+
+	if names := insp.deletedWithoutContents(); len(names) > 0 {
+		warnings = append(warnings,
+			"the restore deletes newer Namespaces or CRDs, but not their objects, which stay in etcd: "+
+				joinNames(names)+". Delete them yourself first, or set spec.options.addOnly")
+	}
+	return warnings
+}
+
+// deletedWithoutContents names the Namespaces and CRDs that the restore deletes while their objects stay.
+func (insp *inspection) deletedWithoutContents() []string {
+	var names []string
+	for _, c := range slices.Concat(insp.sortedKeys(namespaces), insp.sortedKeys(definitions)) {
+		entry := c.name
 		if c.isNamespace() {
-			name = namespaces + " " + name
+			entry = nonEmptyNamespaceEntry(c.name)
 		}
-		if c.written && c.on[after] == nil && in.nonEmpty[name] {
-			emptied = append(emptied, c.name)
+
+		isDeleted := c.written && c.on[after] == nil
+		if isDeleted && insp.nonEmpty[entry] {
+			names = append(names, c.name)
 		}
 	}
-	if len(emptied) > 0 {
-		warnings = append(warnings, "the restore deletes newer Namespaces or CRDs, but not their objects, which stay in etcd: "+
-			list(emptied)+". Delete them yourself first, or set spec.options.addOnly")
-	}
-	return warnings
+	return names
 }

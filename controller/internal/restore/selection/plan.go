@@ -3,117 +3,179 @@ package selection
 import (
 	"cmp"
 	"slices"
-	"time"
-
-	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
 )
 
-// The rules in this file must give the same answers after an interrupted write. An owner that an earlier attempt has recreated equals the
-// snapshot and has no newer dependents, so its dependents are still restored.
+// The rules in this file decide which differences are withheld. They must give the same answers after an interrupted
+// write. That holds because an owner that an earlier attempt has recreated equals the snapshot and has no newer
+// dependents, so its dependents are still restored.
 
-// family is the dependents of one type that a controller has.
-type family struct{ owner, resource string }
+// family identifies the dependents of one resource that a controller has, such as the Pods of one ReplicaSet.
+type family struct {
+	controllerUID string
+	resource      string
+}
 
-// planner decides which differences of the selection are not written.
+// planner is the part of an inspection that decides which differences of the selection are withheld.
 type planner struct {
-	// pending are the written changes whose treatment depends on other objects. byUID has them by the UIDs of both sides.
-	pending []*change
-	byUID   map[string]*change
-	// replaced are the families with a member that the snapshot lacks.
-	replaced map[family]bool
-	// withheld has the UIDs that only the snapshot has and that stay absent, and spared those that it lacks and that stay.
-	withheld, spared map[string]bool
-	// harmful has the withheld UIDs that would do harm, and those of their dependents.
+	// pending are the written keys that may have to be withheld, depending on other objects.
+	pending []*comparedKey
+	// pendingByUID has the same keys, by the UIDs of their objects on both sides.
+	pendingByUID map[string]*comparedKey
+
+	// replacedFamilies are the families with a live member that is newer than the snapshot.
+	replacedFamilies map[family]bool
+	// podCIDRsInUse are the Pod CIDRs of the live Nodes.
+	podCIDRsInUse map[string]bool
+
+	// staysAbsent has the UIDs of the snapshot's objects that the restore does not create.
+	staysAbsent map[string]bool
+	// staysLive has the UIDs of the live objects that the restore keeps, although the snapshot lacks them.
+	staysLive map[string]bool
+	// harmful has the UIDs of the objects that are withheld because they would do harm, and of their dependents.
 	harmful map[string]bool
-	// ranges are the Pod CIDRs of the existing Nodes.
-	ranges map[string]bool
 }
 
-func (c *change) treatment() resources.Treatment { return resources.TreatmentOf(c.Resource) }
-
-// sameObject reports whether both sides have one UID.
-func (c *change) sameObject() bool {
-	return c.on[before] != nil && c.on[after] != nil && c.on[before].uid == c.on[after].uid
-}
-
-// plan adds a change at once, or after all keys are read if it may have to be left unwritten.
-func (in *inspection) plan(c *change, inSnapshot bool) {
-	if was := c.on[before]; was != nil {
-		if was.controller != "" && (!inSnapshot || (c.treatment() == resources.Running && !c.sameObject())) {
-			in.replaced[family{was.controller, c.Resource}], in.memory = true, in.memory+entryBytes+len(was.controller)
-		}
-		for _, cidr := range was.podCIDRs {
-			in.mark(in.ranges, cidr)
-		}
-		if !inSnapshot && c.treatment() == resources.CreatedOnly {
-			in.mark(in.spared, was.uid)
-		}
+func newPlanner() planner {
+	return planner{
+		pendingByUID:     map[string]*comparedKey{},
+		replacedFamilies: map[family]bool{},
+		podCIDRsInUse:    map[string]bool{},
+		staysAbsent:      map[string]bool{},
+		staysLive:        map[string]bool{},
+		harmful:          map[string]bool{},
 	}
-	owned := slices.ContainsFunc(c.on[:], func(o *object) bool { return o != nil && len(o.owners) > 0 })
-	independent := !owned && c.treatment() == resources.Restored && !in.mayDoHarm(c)
-	if !c.written || in.replaces || independent {
-		in.add(c)
+}
+
+// plan records a key at once if its result is certain. Otherwise the key is pending until all keys are read.
+func (insp *inspection) plan(c *comparedKey, existsInSnapshot bool) {
+	if c.on[before] != nil {
+		insp.noteLiveObject(c, existsInSnapshot)
+	}
+
+	if !insp.mayWithhold(c) {
+		insp.recordKey(c)
 		return
 	}
-	in.pending, in.memory = append(in.pending, c), in.memory+2*entryBytes+2*len(c.key)
+
+	insp.pending = append(insp.pending, c)
+	insp.memory += 2*entryBytes + 2*len(c.key)
 	for _, o := range c.on {
-		if in.memory += o.size(); o != nil && !o.opaque {
-			in.byUID[o.uid] = c
+		insp.memory += o.size()
+		if o.readable() {
+			insp.pendingByUID[o.uid] = c
 		}
 	}
 }
 
-// decideAll settles the pending changes. CRDs come first, because their objects need their versions. IPAddresses come last, because they
-// depend on all Services.
-func (in *inspection) decideAll() {
-	for _, c := range in.pending {
+// noteLiveObject records the facts about a live object that affect the decisions about other keys.
+func (insp *inspection) noteLiveObject(c *comparedKey, existsInSnapshot bool) {
+	live := c.on[before]
+
+	// A controller can give a new Pod or Job the name of the previous one, as a StatefulSet does.
+	reusesName := c.treatment() == resources.Running && !c.sameObject()
+	isNewer := !existsInSnapshot || reusesName
+	if isNewer && live.controllerUID != "" {
+		insp.replacedFamilies[family{controllerUID: live.controllerUID, resource: c.Resource}] = true
+		insp.memory += entryBytes + len(live.controllerUID)
+	}
+
+	for _, cidr := range live.podCIDRs {
+		insp.addToSet(insp.podCIDRsInUse, cidr)
+	}
+
+	// A live restore never deletes a Node or a CSINode.
+	if !existsInSnapshot && c.treatment() == resources.CreatedOnly {
+		insp.addToSet(insp.staysLive, live.uid)
+	}
+}
+
+// mayWithhold reports whether one of the rules for withholding a key could apply.
+func (insp *inspection) mayWithhold(c *comparedKey) bool {
+	if !c.written || insp.methodReplace {
+		return false
+	}
+	hasOwners := c.on[before].hasOwners() || c.on[after].hasOwners()
+	hasSpecialRules := c.treatment() != resources.Restored
+	return hasOwners || hasSpecialRules || insp.mayDoHarm(c)
+}
+
+// decidePending decides about all pending keys. CRDs come first, because the decision about a custom object needs the
+// versions of its CRD. IPAddresses come last, because they depend on all Services.
+func (insp *inspection) decidePending() {
+	for _, c := range insp.pending {
 		if c.Resource == definitions {
-			in.decide(c, 0)
+			insp.decide(c, 0)
 		}
 	}
-	for _, last := range []bool{false, true} {
-		for _, c := range in.pending {
-			if last == (c.Resource == ipAddresses) {
-				in.decide(c, 0)
-			}
+	for _, c := range insp.pending {
+		if c.Resource != ipAddresses {
+			insp.decide(c, 0)
+		}
+	}
+	for _, c := range insp.pending {
+		if c.Resource == ipAddresses {
+			insp.decide(c, 0)
 		}
 	}
 }
 
-func (in *inspection) decide(c *change, depth int) {
-	if c == nil || c.decided || depth > maxDepth {
+// decide withholds a pending key or lets the restore write it, and then records the key. It first decides about the
+// parents of the key's objects. depth counts these recursive calls. A nil key and a decided key are ignored.
+func (insp *inspection) decide(c *comparedKey, depth int) {
+	if c == nil || c.decided {
+		return
+	}
+	if depth > maxDepth {
 		return
 	}
 	c.decided = true
-	if in.leaveToItsJob(c, depth) {
-		in.add(c)
+
+	if insp.leaveToItsJob(c, depth) {
+		insp.recordKey(c)
 		return
 	}
-	was, is := c.on[before], c.on[after]
-	for _, uid := range slices.Concat(was.parents(), is.parents()) {
-		in.decide(in.byUID[uid], depth+1)
+
+	snapshotObject := c.on[after]
+	for _, uid := range slices.Concat(c.on[before].parents(), snapshotObject.parents()) {
+		insp.decide(insp.pendingByUID[uid], depth+1)
 	}
-	if harm := in.harmOf(c); harm != "" || in.leaves(c) {
-		if is != nil && !c.sameObject() {
-			in.withheld[is.uid] = true
-		}
-		if was != nil && !c.sameObject() {
-			in.spared[was.uid] = true
-		}
-		c.written, c.restored, c.on[after] = false, false, was
-		in.found.Left[c.key] = true
-		in.noteWithheld(c, is, harm)
+
+	harm := insp.harmOf(c)
+	if harm != "" || insp.keepsLiveState(c) {
+		insp.withhold(c)
+		insp.noteWithheld(c, snapshotObject, harm)
 	}
-	in.add(c)
+	insp.recordKey(c)
 }
 
-// parents returns the UIDs of an object's owners, and that of a volume's claim.
-func (o *object) parents() (uids []string) {
+// withhold keeps the restore from writing a key, so that the key stays as it is now.
+func (insp *inspection) withhold(c *comparedKey) {
+	live := c.on[before]
+	snapshotObject := c.on[after]
+	if !c.sameObject() {
+		if snapshotObject != nil {
+			insp.staysAbsent[snapshotObject.uid] = true
+		}
+		if live != nil {
+			insp.staysLive[live.uid] = true
+		}
+	}
+
+	c.written = false
+	c.restored = false
+	c.on[after] = live
+	insp.withheldKeys[c.key] = true
+}
+
+// parents returns the UIDs of an object's owners. For a volume, it adds the UID of its claim. The object may be nil.
+func (o *object) parents() []string {
 	if o == nil {
 		return nil
 	}
+
+	var uids []string
 	for _, owner := range o.owners {
 		uids = append(uids, owner.UID)
 	}
@@ -123,85 +185,172 @@ func (o *object) parents() (uids []string) {
 	return uids
 }
 
-// leaves reports whether a difference stays unwritten.
-func (in *inspection) leaves(c *change) bool {
-	was, is := c.on[before], c.on[after]
-	if in.followsParents(c) {
+// keepsLiveState reports whether a key must stay as it is now, because the snapshot's state of it is outdated.
+func (insp *inspection) keepsLiveState(c *comparedKey) bool {
+	if insp.allParentsStayAbsent(c) || insp.liveParentStays(c) {
 		return true
 	}
-	controller := cmp.Or(is, was).controller
-	owner := in.graph.staying(controller)
-	movedOn := owner != nil && (owner.diverged || in.replaced[family{controller, c.Resource}])
+
 	switch c.treatment() {
 	case resources.Data:
 		return false
 	case resources.WithService:
-		return in.allocated(c, was) || (is != nil && !is.opaque && is.parent.Resource == services && !in.allocated(c, is))
+		return insp.keepsLiveIPAddress(c)
 	case resources.CreatedOnly:
-		return is != nil && slices.ContainsFunc(is.podCIDRs, func(cidr string) bool { return in.ranges[cidr] })
+		return insp.podCIDRIsTaken(c)
 	case resources.Running:
 		if c.Resource == jobs {
-			return movedOn || (c.sameObject() && !was.unreadable() && !was.terminating()) || (is != nil && !is.finished && is.controlledBy("CronJob"))
+			return insp.keepsLiveJob(c)
 		}
-		return movedOn && !c.followsClaims(owner.restored && !owner.diverged)
+		return insp.keepsLivePod(c)
 	default:
-		// No controller can be relied on to regenerate a deleted Secret or ConfigMap.
-		missingData := was == nil && (c.Resource == "secrets" || c.Resource == "configmaps")
-		return movedOn && !missingData && !owner.restored && (was == nil || is == nil)
+		return insp.keepsLiveDependent(c)
 	}
 }
 
-// followsParents reports whether all parents of the snapshot's object stay absent, or a parent of the live one stays.
-func (in *inspection) followsParents(c *change) bool {
+// allParentsStayAbsent reports whether the snapshot's object has parents, and the restore withholds all of them.
+func (insp *inspection) allParentsStayAbsent(c *comparedKey) bool {
 	parents := c.on[after].parents()
-	if len(parents) > 0 && !slices.ContainsFunc(parents, func(uid string) bool { return !in.withheld[uid] }) {
-		return true
+	for _, uid := range parents {
+		if !insp.staysAbsent[uid] {
+			return false
+		}
 	}
-	return !c.sameObject() && slices.ContainsFunc(c.on[before].parents(), func(uid string) bool { return in.spared[uid] })
+	return len(parents) > 0
 }
 
-// followsClaims reports whether a Pod is written although its controller has moved on. The Pod of a restored StatefulSet or operator has to
-// match the restored revision and claims: a newer one would keep writing to a disk whose claim the restore deletes.
-func (c *change) followsClaims(ownerRestored bool) bool {
-	was, is := c.on[before], c.on[after]
-	if !ownerRestored || was == nil || c.sameObject() {
+// liveParentStays reports whether the restore would remove a live object, although it keeps a newer parent of it.
+func (insp *inspection) liveParentStays(c *comparedKey) bool {
+	if c.sameObject() {
 		return false
 	}
-	return is != nil || !was.controlledBy("ReplicaSet", "ReplicationController", "DaemonSet", "Job")
+	for _, uid := range c.on[before].parents() {
+		if insp.staysLive[uid] {
+			return true
+		}
+	}
+	return false
 }
 
-func (o *object) controlledBy(kinds ...string) bool {
-	return slices.ContainsFunc(o.owners, func(owner owner) bool { return owner.Controller && slices.Contains(kinds, owner.Kind) })
+// controllerThatMovedOn returns the controlling owner of a key's object, if that owner exists on both sides and has
+// moved on since the snapshot. Otherwise it returns nil.
+//
+// An owner has moved on if it still differs from the snapshot after the restore, or if it has a newer dependent of the
+// same resource. The snapshot's dependent is then not the one that the owner wants.
+func (insp *inspection) controllerThatMovedOn(c *comparedKey) *graphNode {
+	controllerUID := cmp.Or(c.on[after], c.on[before]).controllerUID
+	controller := insp.graph.findOnBothSides(controllerUID)
+	if controller == nil {
+		return nil
+	}
+
+	hasNewerDependent := insp.replacedFamilies[family{controllerUID: controllerUID, resource: c.Resource}]
+	if controller.diverged || hasNewerDependent {
+		return controller
+	}
+	return nil
 }
 
-// allocated reports whether the Service of an IPAddress has that IP after the restore.
-func (in *inspection) allocated(c *change, address *object) bool {
+// keepsLiveDependent is the rule for most resources. A controller that has moved on, and that is not restored, keeps
+// its current dependents: the restore neither creates nor deletes one.
+func (insp *inspection) keepsLiveDependent(c *comparedKey) bool {
+	controller := insp.controllerThatMovedOn(c)
+	if controller == nil || controller.restored {
+		return false
+	}
+
+	creates := c.on[before] == nil
+	deletes := c.on[after] == nil
+	if creates && c.isSecretOrConfigMap() {
+		// No controller can be relied on to regenerate a deleted Secret or ConfigMap.
+		return false
+	}
+	return creates || deletes
+}
+
+// keepsLiveJob withholds a Job that its controller has replaced, a Job that still exists, and an unfinished run of a
+// CronJob. Writing any of these could run a Job again.
+func (insp *inspection) keepsLiveJob(c *comparedKey) bool {
+	if insp.controllerThatMovedOn(c) != nil {
+		return true
+	}
+
+	live := c.on[before]
+	stillExists := c.sameObject() && !live.unreadable() && !live.terminating()
+
+	job := c.on[after]
+	isUnfinishedCronJobRun := job != nil && !job.finished && job.controlledBy("CronJob")
+	return stillExists || isUnfinishedCronJobRun
+}
+
+// keepsLivePod leaves a Pod to a controller that has moved on, unless the Pod has to match that controller's restored
+// state.
+func (insp *inspection) keepsLivePod(c *comparedKey) bool {
+	controller := insp.controllerThatMovedOn(c)
+	if controller == nil {
+		return false
+	}
+
+	controllerRestored := controller.restored && !controller.diverged
+	mustMatchController := controllerRestored && c.removesStatefulPod()
+	return !mustMatchController
+}
+
+// removesStatefulPod reports whether the restore replaces or deletes a newer Pod that may have claims of its own, such
+// as the Pod of a StatefulSet or of an operator. If its controller is restored, such a Pod has to match the restored
+// revision and claims. The newer Pod would keep writing to a disk whose claim the restore deletes.
+func (c *comparedKey) removesStatefulPod() bool {
+	live := c.on[before]
+	if live == nil || c.sameObject() {
+		return false
+	}
+
+	hasStableName := c.on[after] != nil
+	isInterchangeable := live.controlledBy("ReplicaSet", "ReplicationController", "DaemonSet", "Job")
+	return hasStableName || !isInterchangeable
+}
+
+// podCIDRIsTaken reports whether a live Node has a Pod CIDR of the Node that the restore would create.
+func (insp *inspection) podCIDRIsTaken(c *comparedKey) bool {
+	node := c.on[after]
+	if node == nil {
+		return false
+	}
+	return slices.ContainsFunc(node.podCIDRs, func(cidr string) bool { return insp.podCIDRsInUse[cidr] })
+}
+
+// keepsLiveIPAddress withholds an IPAddress if the live one is still in use, or if the snapshot's one would name a
+// Service that does not have this IP after the restore.
+func (insp *inspection) keepsLiveIPAddress(c *comparedKey) bool {
+	if insp.serviceHasIP(c, before) {
+		return true
+	}
+
+	address := c.on[after]
+	belongsToService := address.readable() && address.parent.Resource == services
+	return belongsToService && !insp.serviceHasIP(c, after)
+}
+
+// serviceHasIP takes the IPAddress on one side of a key, and reports whether the Service that it names has that IP
+// after the restore.
+func (insp *inspection) serviceHasIP(c *comparedKey, s side) bool {
+	address := c.on[s]
 	if address == nil || address.parent.Resource != services {
 		return false
 	}
-	service := in.objects[services][address.parent.Namespace+"/"+address.parentName]
-	switch {
-	case service == nil || service.on[after] == nil:
-		return false
-	case service.on[after].opaque:
-		return (service.differs && !service.written) == (address == c.on[before])
-	}
-	return slices.Contains(service.on[after].clusterIPs, c.name)
-}
 
-// keepLastRun returns a snapshot's CronJob with the status of the live one. If that is gone, the last run is unknown, and is set to now.
-// It returns nil for a value that is not in protobuf.
-func keepLastRun(then, live []byte, same bool, now time.Time) []byte {
-	cronJob, status := bodyOf(then), bodyOf(live).child(3)
-	if cronJob == nil {
-		return nil
+	service := insp.lookUp(services, address.parent.Namespace+"/"+address.parentName)
+	if service.on[after] == nil {
+		return false
 	}
-	if !same || bodyOf(live) == nil {
-		seconds := protowire.AppendVarint(protowire.AppendTag(nil, 1, protowire.VarintType), uint64(now.Unix()))
-		status = cronJob.child(3).with(4, seconds)
+	if !service.on[after].opaque {
+		return slices.Contains(service.on[after].clusterIPs, c.name)
 	}
-	if status.child(4).integer(1) < cronJob.child(3).child(4).integer(1) {
-		return then
+
+	// The IPs of an unreadable Service are hidden. Assume that it has the IPAddress of the side that it comes from.
+	keepsLiveService := service.differs && !service.written
+	if keepsLiveService {
+		return s == before
 	}
-	return withBody(then, cronJob.with(3, status))
+	return s == after
 }

@@ -1,23 +1,29 @@
 package selection
 
+// After a restore beside running API servers, package keysync reads the written objects again. It uses these functions.
+
 // Describe names the object of a key for messages. The key is relative to its control plane's prefix.
 func Describe(key []byte) string {
-	r := refOf(key)
-	return printable(r.Resource + " " + r.path())
+	return printable(refOf(key).String())
 }
 
-// IsTerminating reports whether a stored object is being deleted. It returns false for one that is encrypted at rest.
-func IsTerminating(value []byte) bool { return decode("", value).terminating() }
+// IsTerminating reports whether a stored object is being deleted. It returns false if the object is encrypted at rest.
+func IsTerminating(value []byte) bool {
+	return decodeMetadata(value).terminating()
+}
 
-// IsTransient reports whether Kubernetes may remove a restored object in its normal work, so that its absence shows no fault. The object
-// that an undelete names is never transient. The key is relative to its control plane's prefix, and the Filter may be nil.
+// IsTransient reports whether Kubernetes may remove a restored object in its normal work, so that the absence of that
+// object shows no fault. The object that an undelete names is never transient.
+//
+// The key is relative to its control plane's prefix, and the Filter may be nil.
 func (f *Filter) IsTransient(key, value []byte) bool {
 	r := refOf(key)
-	named := f.Undeletes() && r == *f.undeleted
-	if named || !generated(r.Resource) {
+	if f.isUndeleted(r) || !isGenerated(r.Resource) {
 		return false
 	}
+
 	o := decode(r.Resource, value)
-	expires := o.finished && o.hasTTL
-	return o.controller != "" || o.terminating() || expires
+	hasController := o.controllerUID != ""
+	isExpiringJob := o.finished && o.hasTTL
+	return hasController || o.terminating() || isExpiringJob
 }

@@ -1,103 +1,136 @@
 package selection
 
-import (
-	"slices"
-	"strings"
-)
-
-// remainders collects what an undelete cannot bring back, although the snapshot has it.
-type remainders struct {
-	// returning has the UIDs of the written objects whose dependents no controller can be relied on to recreate.
-	returning map[string]bool
-	// absent are the owned objects outside the selection that only the snapshot has.
-	absent []*change
-	// taken are the selected objects that differ from the snapshot's, and may be other objects.
-	taken []*change
+// remainderCollector is the part of an inspection that collects what an undelete cannot bring back, although the
+// snapshot has it.
+type remainderCollector struct {
+	// returningUIDs has the written objects, except for generated ones. No controller can be relied on to recreate
+	// their dependents. noteAbsentDependents adds those dependents, to follow longer chains of owners.
+	returningUIDs map[string]bool
+	// absentDependents are the objects outside the selection that have an owner, and that only the snapshot has.
+	absentDependents []*comparedKey
+	// takenNames are the selected keys whose live object is, or may be, another object than the snapshot's.
+	takenNames []*comparedKey
 }
 
 // collectRemainder looks at one key of an undelete.
-func (in *inspection) collectRemainder(c *change) {
-	was := c.on[before]
+func (insp *inspection) collectRemainder(c *comparedKey) {
+	if c.inSnapshot == nil || !c.differs {
+		return
+	}
+
 	switch {
-	case c.then == nil:
-		return
-	case c.written && !generated(c.Resource):
-		in.mark(in.returning, c.then.uid)
-	case c.written, !c.differs:
-		return
-	case was == nil && !c.selected && len(c.then.owners) > 0 && !generated(c.Resource):
-		in.absent = append(in.absent, c)
-		in.memory += 2*entryBytes + c.then.size()
-	case was == nil, !c.selected, c.isNamespace():
-		return
-	case was.terminating():
-		in.noteNotReturning(warnStillTerminating, c)
-	case regenerated(c.ref):
-		return
-	case was.opaque || was.uid != c.then.uid:
-		in.taken = append(in.taken, c)
-		in.memory += 2*entryBytes + c.then.size() + was.size()
+	case c.written:
+		if !isGenerated(c.Resource) {
+			insp.addToSet(insp.returningUIDs, c.inSnapshot.uid)
+		}
+	case c.on[before] == nil:
+		insp.collectAbsentObject(c)
+	case c.selected && !c.isNamespace():
+		insp.collectExistingObject(c)
 	}
 }
 
-// concludeRemainder names what stays absent, or exists as another object.
-func (in *inspection) concludeRemainder() {
-	in.noteAbsentDependents()
-	for _, c := range in.taken {
-		// The UID of an encrypted object is hidden, but nothing outlives its namespace.
-		if c.on[before].opaque && !in.namespaceRecreated(c.Namespace) {
+// collectAbsentObject looks at an object of the snapshot that is missing now, and that the undelete does not write.
+func (insp *inspection) collectAbsentObject(c *comparedKey) {
+	isDependentOutsideSelection := !c.selected && c.inSnapshot.hasOwners()
+	if isDependentOutsideSelection && !isGenerated(c.Resource) {
+		insp.absentDependents = append(insp.absentDependents, c)
+		insp.memory += 2*entryBytes + c.inSnapshot.size()
+	}
+}
+
+// collectExistingObject looks at a selected object that the undelete cannot create, because its key exists.
+func (insp *inspection) collectExistingObject(c *comparedKey) {
+	live := c.on[before]
+	if live.terminating() {
+		insp.warnNotReturning(warnStillTerminating, c)
+		return
+	}
+
+	mayBeOtherObject := live.opaque || live.uid != c.inSnapshot.uid
+	if mayBeOtherObject && !isRegenerated(c.ref) {
+		insp.takenNames = append(insp.takenNames, c)
+		insp.memory += 2*entryBytes + c.inSnapshot.size() + live.size()
+	}
+}
+
+// concludeRemainder names the objects that stay absent, and the objects whose names other objects have now.
+func (insp *inspection) concludeRemainder() {
+	insp.noteAbsentDependents()
+
+	for _, c := range insp.takenNames {
+		// The UID of an encrypted object is hidden. It is known to be another object only if its namespace was
+		// recreated, because no object outlives its namespace.
+		mayBeSameObject := c.on[before].opaque && !insp.namespaceRecreated(c.Namespace)
+		if mayBeSameObject {
 			continue
 		}
-		in.noteNotReturning(warnReplaced, c)
-		in.found.Remainder.Replaced = in.undeleted.isNamespace()
+		insp.warnNotReturning(warnReplaced, c)
+		insp.remainder.Replaced = insp.undeleted.isNamespace()
 	}
-	for _, v := range in.sorted(volumes) {
-		if in.lostItsClaim(v) {
-			in.note(warnReleased, v)
+
+	for _, volume := range insp.sortedKeys(volumes) {
+		if insp.lostItsClaim(volume) {
+			insp.warn(warnReleased, volume)
 		}
 	}
 }
 
-// noteAbsentDependents follows the owner references from the written objects to those outside the selection.
-func (in *inspection) noteAbsentDependents() {
-	ownerReturns := func(o owner) bool { return in.returning[o.UID] }
+// noteAbsentDependents names the objects outside the selection that were deleted with an object that returns. Each
+// round follows the owner references at least one level further.
+func (insp *inspection) noteAbsentDependents() {
 	for range maxDepth {
-		var rest []*change
-		for _, c := range in.absent {
-			if !slices.ContainsFunc(c.then.owners, ownerReturns) {
-				rest = append(rest, c)
-				continue
-			}
-			in.returning[c.then.uid] = true
-			in.noteNotReturning(warnDependentsOutside, c)
-			// A restored volume would name a disk that may have been deleted with it.
-			if c.Resource != volumes && !in.lacksNamespace(c) {
-				in.found.Remainder.Missing = true
-				addToExtent(&in.found.Remainder.Extent, c.Resource, c.home())
+		var unreached []*comparedKey
+		for _, c := range insp.absentDependents {
+			if c.inSnapshot.hasOwnerAmong(insp.returningUIDs) {
+				insp.noteAbsentDependent(c)
+			} else {
+				unreached = append(unreached, c)
 			}
 		}
-		if len(rest) == len(in.absent) {
+
+		if len(unreached) == len(insp.absentDependents) {
 			return
 		}
-		in.absent = rest
+		insp.absentDependents = unreached
 	}
 }
 
-func (in *inspection) namespaceRecreated(name string) bool {
-	c := in.objects[namespaces][name]
-	return c != nil && c.on[before] != nil && c.then != nil && c.on[before].uid != c.then.uid
+// noteAbsentDependent warns about one such object, and adds it to the restore that the report suggests.
+func (insp *inspection) noteAbsentDependent(c *comparedKey) {
+	insp.returningUIDs[c.inSnapshot.uid] = true
+	insp.warnNotReturning(warnDependentsOutside, c)
+
+	// A volume is not suggested, because it would name a disk that may have been deleted with it.
+	worthRestoring := c.Resource != volumes && !insp.lacksNamespace(c)
+	if worthRestoring {
+		insp.remainder.Missing = true
+		addToExtent(&insp.remainder.Extent, c.Resource, c.homeNamespace())
+	}
 }
 
-// lostItsClaim reports whether a volume of the undeleted namespace was bound to a claim whose name another claim has now.
-func (in *inspection) lostItsClaim(v *change) bool {
-	volume := v.on[after]
-	if volume == nil || volume.claimUID == "" {
+// namespaceRecreated reports whether the live Namespace with a name has another UID than the one in the snapshot.
+func (insp *inspection) namespaceRecreated(name string) bool {
+	namespace := insp.lookUp(namespaces, name)
+	if namespace.on[before] == nil || namespace.inSnapshot == nil {
 		return false
 	}
-	namespace, _, _ := strings.Cut(volume.claim, "/")
-	if !in.undeleted.isNamespace() || namespace != in.undeleted.name {
+	return namespace.on[before].uid != namespace.inSnapshot.uid
+}
+
+// lostItsClaim reports whether a volume was bound to a claim in the undeleted namespace, and another claim has the name
+// of that claim now.
+func (insp *inspection) lostItsClaim(volume *comparedKey) bool {
+	result := volume.on[after]
+	if result == nil || result.claimUID == "" {
 		return false
 	}
-	claim := in.claimOf(v, after).on[after]
-	return claim != nil && !claim.opaque && claim.uid != volume.claimUID
+
+	inUndeletedNamespace := insp.undeleted.isNamespace() && namespaceOfClaim(result.claim) == insp.undeleted.name
+	if !inUndeletedNamespace {
+		return false
+	}
+
+	claim := insp.claimOf(volume, after).on[after]
+	return claim.readable() && claim.uid != result.claimUID
 }

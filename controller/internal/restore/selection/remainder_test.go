@@ -24,7 +24,7 @@ func created(t *testing.T, s checkpoint.Selection, then, now keys) (Findings, st
 	f, _, err := Resolve(s, then, prefix)
 	require.NoError(t, err)
 	var written []string
-	for e, err := range f.below(then, "") {
+	for e, err := range f.keysBelow(then, "") {
 		require.NoError(t, err)
 		key := string(e.Key)
 		if now[key] == nil && !found.Left[key] && f.Writes(keyspace.Change{Key: e.Key, Then: e, Verdict: keyspace.Appears}) {

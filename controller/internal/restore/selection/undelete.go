@@ -1,76 +1,129 @@
 package selection
 
 import (
-	"fmt"
-	"slices"
-	"strings"
-
-	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/version"
-
-	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
-// resolveUndelete returns the Filter for one object with its dependents and its missing Namespace, or for a Namespace and its contents.
-// The objects of a CRD count as its dependents.
+// maxOwnerUIDs limits the owners whose dependents an undelete looks for. They include the objects of an undeleted CRD.
+const maxOwnerUIDs = 2 * maxNames
+
+// resolveUndelete returns the Filter of an undelete, or a refusal.
+//
+// For a Namespace, the Filter selects the Namespace and its contents. For any other object, it selects the object, its
+// dependents and, if that is missing, its Namespace. The objects of a CRD count as its dependents.
 func resolveUndelete(o checkpoint.Object, snapshot Snapshot, prefix string) (*Filter, *checkpoint.Refusal, error) {
 	d, refusal, err := resolveType(o, snapshot, prefix)
-	if d == nil {
-		return nil, refusal, err
+	if err != nil {
+		return nil, nil, err
 	}
-	found, then, err := d.find(snapshot)
-	if err != nil || then == nil || then.terminating() {
-		return nil, notFound("%s is missing or being deleted at the recovery target. Choose an earlier one, or none", printable(o.String())), err
+	if refusal != nil {
+		return nil, refusal, nil
 	}
-	f := &Filter{prefix: prefix, addOnly: true, undeleted: &found, homes: map[string]bool{}}
-	if home := found.home(); home != "" {
-		f.namespaces, f.homes[home] = []string{home}, true
+
+	found, inSnapshot, err := d.findIn(snapshot)
+	if err != nil {
+		return nil, nil, err
 	}
-	f.owned = map[ref]bool{}
-	owners := map[string]bool{then.uid: true}
-	for known, depth := 0, 0; !found.isNamespace() && len(owners) > known && depth < maxDepth && err == nil; depth++ {
-		known = len(owners)
-		err = f.findOwned(snapshot, owners)
+	if inSnapshot == nil || inSnapshot.terminating() {
+		return nil, refuseNotFound(
+			"%s is missing or being deleted at the recovery target. Choose an earlier one, or none",
+			printable(o.String())), nil
 	}
-	if len(f.owned) > maxNames {
-		return nil, tooLarge(), nil
+
+	f := &Filter{
+		prefix:           prefix,
+		addOnly:          true,
+		undeleted:        &found,
+		neededNamespaces: map[string]bool{},
+		dependents:       map[ref]bool{},
 	}
-	return f, nil, err
+	if namespace := found.homeNamespace(); namespace != "" {
+		f.namespaces = []string{namespace}
+		f.neededNamespaces[namespace] = true
+	}
+	if found.isNamespace() {
+		return f, nil, nil
+	}
+
+	err = f.findDependents(snapshot, inSnapshot.uid)
+	// Too many dependents refuse the undelete even if the search has then failed, because a retry could not succeed.
+	if len(f.dependents) > maxNames {
+		return nil, refuseTooManyObjects(), nil
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	return f, nil, nil
 }
 
-// findOwned adds the dependents of the owners that no controller can be relied on to recreate, such as Secrets and claims.
-func (f *Filter) findOwned(snapshot Snapshot, owners map[string]bool) error {
-	for e, err := range f.below(snapshot, "") {
-		if err != nil || len(f.owned) > maxNames {
+// findDependents selects the direct and indirect dependents of the undeleted object. The key of a dependent may precede
+// the key of its owner, so the search reads the snapshot again until it finds no new owner.
+func (f *Filter) findDependents(snapshot Snapshot, undeletedUID string) error {
+	ownerUIDs := map[string]bool{undeletedUID: true}
+	for range maxDepth {
+		knownOwners := len(ownerUIDs)
+		if err := f.addDependentsOf(snapshot, ownerUIDs); err != nil {
 			return err
 		}
-		r := refOf(e.Key[len(f.prefix):])
-		inReach := r.home() == f.undeleted.Namespace || f.undeletesDefinition()
-		if !inReach || generated(r.Resource) {
-			continue
-		}
-		value, err := e.Value()
-		if err != nil {
-			return err
-		}
-		o := decode("", value)
-		switch {
-		case len(o.uid) > maxText || len(owners) > 2*maxNames:
-			continue
-		case f.definedByUndeleted(r):
-			owners[o.uid] = true
-		case slices.ContainsFunc(o.owners, func(o owner) bool { return owners[o.UID] }):
-			f.owned[r] = true
-			owners[o.uid] = true
+		if len(ownerUIDs) == knownOwners {
+			break
 		}
 	}
 	return nil
 }
 
-// Undeletes reports whether the Filter is that of an undelete. It may be nil.
-func (f *Filter) Undeletes() bool { return f != nil && f.undeleted != nil }
+// addDependentsOf reads the snapshot once. It selects the dependents of the given owners, and adds them to the owners.
+//
+// It skips generated objects, such as Pods. The other dependents, such as Secrets and claims, have to return, because
+// no controller can be relied on to recreate them.
+func (f *Filter) addDependentsOf(snapshot Snapshot, ownerUIDs map[string]bool) error {
+	for entry, err := range f.keysBelow(snapshot, "") {
+		if err != nil {
+			return err
+		}
+		if len(f.dependents) > maxNames {
+			return nil
+		}
 
+		// The objects of a CRD are in any namespace. Other dependents return only in the namespace of their owner.
+		r := refOf(f.relativeKey(entry.Key))
+		inReach := f.undeletesDefinition() || r.homeNamespace() == f.undeleted.Namespace
+		if !inReach || isGenerated(r.Resource) {
+			continue
+		}
+
+		value, err := entry.Value()
+		if err != nil {
+			return err
+		}
+		o := decodeMetadata(value)
+		exceedsLimits := len(o.uid) > maxText || len(ownerUIDs) > maxOwnerUIDs
+		if exceedsLimits {
+			continue
+		}
+
+		if f.definedByUndeleted(r) {
+			// The Filter selects this object by its resource.
+			ownerUIDs[o.uid] = true
+		} else if o.hasOwnerAmong(ownerUIDs) {
+			f.dependents[r] = true
+			ownerUIDs[o.uid] = true
+		}
+	}
+	return nil
+}
+
+// Undeletes reports whether the Filter belongs to an undelete. The Filter may be nil.
+func (f *Filter) Undeletes() bool {
+	return f != nil && f.undeleted != nil
+}
+
+// isUndeleted reports whether an object is the one that an undelete names. The Filter may be nil.
+func (f *Filter) isUndeleted(r ref) bool {
+	return f.Undeletes() && r == *f.undeleted
+}
+
+// undeletesDefinition reports whether the Filter belongs to the undelete of a CRD.
 func (f *Filter) undeletesDefinition() bool {
 	return f.Undeletes() && f.undeleted.Resource == definitions
 }
@@ -78,89 +131,4 @@ func (f *Filter) undeletesDefinition() bool {
 // definedByUndeleted reports whether an object is of the type whose CRD is undeleted.
 func (f *Filter) definedByUndeleted(r ref) bool {
 	return f.undeletesDefinition() && r.Resource == f.undeleted.name
-}
-
-func refuseExisting(r ref, o *object) *checkpoint.Refusal {
-	name := printable(r.Resource + " " + r.path())
-	if o.terminating() {
-		return refuse(backupsv1alpha1.ReasonNotDeleted, "%s is still being deleted. Wait until it is gone; its finalizers say what it waits for",
-			name)
-	}
-	return refuse(backupsv1alpha1.ReasonNotDeleted, "%s exists, and an undelete replaces nothing. For its earlier content, "+
-		"restore its namespace or type to an earlier time: see 'kubectl cozy-etcd restore --help'", name)
-}
-
-// undeleteChecks are the checks that only an undelete has.
-type undeleteChecks struct {
-	refusal *checkpoint.Refusal
-	// hazard is why API servers must not run during the write, or "".
-	hazard string
-}
-
-// checkUndelete checks one key.
-func (in *inspection) checkUndelete(c *change) {
-	was, is := c.on[before], c.on[after]
-	switch named := c.ref == *in.undeleted; {
-	case named && was != nil && !c.isNamespace():
-		in.refusal = refuseExisting(c.ref, was)
-	case named && was != nil:
-		in.hazard = fmt.Sprintf("namespace %s %s, so running controllers would create new Pods and claims in it before "+
-			"the deleted ones are back", printable(c.name), existence(c))
-	case named && !c.written && in.refusal == nil:
-		in.refusal = refuse(backupsv1alpha1.ReasonNotDeleted, "a controller has replaced %s, or has run it. "+
-			"Use its successor, or create a copy from 'kubectl cozy-etcd get'", printable(c.String()))
-	case !c.written:
-	case c.Resource == services && (is.opaque || is.apiVersion != ""):
-		in.refusal = refuse(backupsv1alpha1.ReasonSelectionUnchecked, "Service %s is encrypted at rest or not stored as protobuf, so its "+
-			"addresses cannot be reserved. Use a restore with spec.options.onlyNamespaces and spec.options.addOnly", printable(c.path()))
-	case slices.ContainsFunc(is.owners, func(o owner) bool { return o.Kind == "Namespace" && o.Name == c.Namespace }):
-		in.hazard = fmt.Sprintf("%s is owned by its Namespace, which is written last, so a running garbage collector could delete it",
-			printable(c.Resource+" "+c.path()))
-	case in.owned[c.ref]:
-		in.hazard = fmt.Sprintf("%s was deleted with its owner, whose running controller could create a new one before it is back",
-			printable(c.Resource+" "+c.path()))
-	}
-}
-
-// existence tells a Namespace that was recreated from the one in the snapshot.
-func existence(namespace *change) string {
-	if namespace.then != nil && namespace.then.uid == namespace.on[before].uid {
-		return "exists"
-	}
-	return "exists again"
-}
-
-// concludeUndelete runs the checks that need all keys.
-func (in *inspection) concludeUndelete() {
-	if !in.Undeletes() {
-		return
-	}
-	in.concludeRemainder()
-	if in.refusal == nil && len(in.filled) == 0 {
-		in.refusal = in.refuseNothingToCreate()
-	}
-	// The garbage collector watches the newest version of a type. For a reference to another, it trusts its memory of deleted owners.
-	crds := in.definitionsByKind()
-	for w, d := range in.wanted {
-		reference := schema.FromAPIVersionAndKind(w.owner.APIVersion, w.owner.Kind)
-		crd := crds[reference.GroupKind()]
-		if crd == nil || len(crd.versions) == 0 || in.graph.staying(w.owner.UID) != nil {
-			continue
-		}
-		if reference.Version != slices.MaxFunc(crd.versions, version.CompareKubeAwareVersionStrings) {
-			in.hazard = fmt.Sprintf("%s refers to its owner through %s, which is not the newest version, so a running garbage collector "+
-				"would delete it", printable(d.first), printable(w.owner.APIVersion))
-		}
-	}
-}
-
-// refuseNothingToCreate refuses the undelete of an existing namespace. A refused job has no warnings, so the message repeats them.
-func (in *inspection) refuseNothingToCreate() *checkpoint.Refusal {
-	name := printable(in.undeleted.name)
-	if warnings := in.effectWarnings(); len(warnings) > 0 {
-		return refuse(backupsv1alpha1.ReasonNotDeleted, "namespace %s exists, and none of its objects can be created: %s",
-			name, strings.Join(warnings, "; "))
-	}
-	return refuse(backupsv1alpha1.ReasonNotDeleted, "namespace %s exists, and has all its objects of the restored state. "+
-		"For objects that were deleted before that, choose an earlier spec.options.recoveryTime", name)
 }

@@ -11,180 +11,231 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// A restore cannot begin while its target is still being deleted. Waiting for the end of that deletion may cost disks that are still
-// intact, so the refusals in this file come first, and say how to save them.
+// A restore cannot begin while its target is still being deleted. But a user who waits for the end of that deletion may
+// lose disks that are still intact. So the refusals in this file take precedence, and say how to save those disks.
 
 const retainPatch = `{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}`
 
-// maxDoomedBytes bounds the names in one refusal, which has those of the volumes twice.
+// maxDoomedBytes limits the names in one refusal. The refusal names each volume twice: in its text and in a command.
 const maxDoomedBytes = 2800
 
-// noteUnfinished records an object that is being deleted now.
-func (in *inspection) noteUnfinished(c *change) {
-	was := c.on[before]
-	if !was.terminating() {
+// noteTerminating records the live object of a key if that object is being deleted.
+func (insp *inspection) noteTerminating(c *comparedKey) {
+	live := c.on[before]
+	if !live.terminating() {
 		return
 	}
-	in.terminating[in.graph.id(c.ref, was)] = c.ref
-	in.memory += 2*entryBytes + len(c.Resource) + len(c.path())
-	if in.Undeletes() && c.ref == *in.undeleted {
-		in.undeletedIsTerminating = true
+
+	insp.terminatingNow[insp.graph.idOf(c.ref, live)] = c.ref
+	insp.memory += 2*entryBytes + len(c.Resource) + len(c.path())
+	if insp.isUndeleted(c.ref) {
+		insp.undeletedIsTerminating = true
 	}
 }
 
-// checkUnfinishedDeletions refuses a partial restore whose object or namespace is being deleted, if that is going to destroy a disk.
-// It also refuses an undelete for the other objects that it selects.
-func (in *inspection) checkUnfinishedDeletions() *checkpoint.Refusal {
+// checkUnfinishedDeletions refuses a partial restore if its object or namespace is being deleted, and that deletion is
+// going to destroy a disk. For an undelete, the same applies to the deletion of any other selected object.
+func (insp *inspection) checkUnfinishedDeletions() *checkpoint.Refusal {
 	var unfinished []ref
-	if in.undeletedIsTerminating {
-		unfinished = append(unfinished, *in.undeleted)
+	if insp.undeletedIsTerminating {
+		unfinished = append(unfinished, *insp.undeleted)
 	}
-	for _, c := range in.sorted(namespaces) {
-		restoredInto := slices.Contains(in.namespaces, c.name) || in.filled[c.name]
-		if restoredInto && c.on[before].terminating() {
-			unfinished = append(unfinished, c.ref)
+	for _, namespace := range insp.sortedKeys(namespaces) {
+		restoredInto := slices.Contains(insp.namespaces, namespace.name) || insp.filledNamespaces[namespace.name]
+		if restoredInto && namespace.on[before].terminating() {
+			unfinished = append(unfinished, namespace.ref)
 		}
 	}
-	doomed := in.doomedVolumes()
-	for _, r := range unfinished {
-		if refusal := refuseToLoseDisks(r, doomed); refusal != nil {
+
+	doomed := insp.doomedVolumes()
+	for _, deleting := range unfinished {
+		if refusal := refuseToLoseDisks(deleting, doomed); refusal != nil {
 			return refusal
 		}
 	}
-	if !in.Undeletes() {
+
+	if !insp.Undeletes() {
 		return nil
 	}
-	return refuseToLoseDisksOfSelected(in.selects, doomed)
+	return refuseToLoseDisksOfSelected(insp.selects, doomed)
 }
 
-// checkUnfinished refuses an undelete while its object or that object's namespace is being deleted. It needs only the running etcd.
-// Found is the object that has the wanted name now, if there is one.
+// checkUnfinished refuses an undelete while its object, or the namespace of that object, is being deleted. It needs
+// only the running etcd. found identifies d.current, if that exists.
 func (d *Deleted) checkUnfinished(found ref, live Snapshot) (*checkpoint.Refusal, error) {
-	r, current := found, d.current
-	if !current.terminating() && d.wanted.Resource != namespaces {
-		var err error
-		r, current, err = d.findHome(live)
-		if err != nil {
-			return nil, err
-		}
+	if d.current.terminating() {
+		return d.refuseUnfinished(found, d.current, live)
 	}
-	if !current.terminating() {
+	if d.wantsNamespace() {
 		return d.checkTerminatingClaims(live)
 	}
-	doomed, err := d.doomedVolumes(live)
+
+	namespaceRef, namespace, err := d.findLiveNamespace(live)
 	if err != nil {
 		return nil, err
 	}
-	if refusal := refuseToLoseDisks(r, doomed); refusal != nil {
-		return refusal, nil
-	}
-	if r.isNamespace() {
-		return refuseNamespaceNow(r.name, current), nil
-	}
-	return refuseExisting(r, current), nil
-}
-
-// checkTerminatingClaims refuses the undelete of a namespace, which may be gone, while a claim in it is about to lose its disk.
-// It reads the other keys only if a claim is being deleted.
-func (d *Deleted) checkTerminatingClaims(live Snapshot) (*checkpoint.Refusal, error) {
-	if d.wanted.Resource != namespaces {
-		return nil, nil
-	}
-	for e, err := range d.keys.below(live, claims+"/"+d.wanted.name+"/") {
-		if err != nil {
-			return nil, err
-		}
-		value, err := e.Value()
-		if err != nil {
-			return nil, err
-		}
-		if !IsTerminating(value) {
-			continue
-		}
-		doomed, err := d.doomedVolumes(live)
-		if err != nil {
-			return nil, err
-		}
-		inNamespace := func(r ref) bool { return r.Namespace == d.wanted.name }
-		return refuseToLoseDisksOfSelected(inNamespace, doomed), nil
+	if namespace.terminating() {
+		return d.refuseUnfinished(namespaceRef, namespace, live)
 	}
 	return nil, nil
 }
 
-func (d *Deleted) doomedVolumes(live Snapshot) ([]doomedVolume, error) {
-	noSnapshot := func(func(keyspace.Entry, error) bool) {}
-	writesNothing := func(keyspace.Change) bool { return false }
-	findings, err := d.keys.Inspect(noSnapshot, d.keys.below(live, ""), writesNothing)
-	return findings.doomed, err
+// refuseUnfinished returns the refusal for an object that is being deleted. If its deletion is going to destroy disks,
+// the refusal says how to save them. Otherwise it advises waiting.
+func (d *Deleted) refuseUnfinished(deleting ref, o *object, live Snapshot) (*checkpoint.Refusal, error) {
+	doomed, err := d.doomedVolumes(live)
+	if err != nil {
+		return nil, err
+	}
+	if refusal := refuseToLoseDisks(deleting, doomed); refusal != nil {
+		return refusal, nil
+	}
+
+	if deleting.isNamespace() {
+		return checkLiveNamespace(deleting.name, o), nil
+	}
+	return refuseExisting(deleting, o), nil
 }
 
-// findHome returns the Namespace that the undelete names for its object. The object is nil if that does not exist.
-func (d *Deleted) findHome(live Snapshot) (ref, *object, error) {
+// checkTerminatingClaims refuses the undelete of a namespace while a claim in it is about to lose its disk. The
+// Namespace itself may already be gone. The other keys are read only if a claim is being deleted.
+func (d *Deleted) checkTerminatingClaims(live Snapshot) (*checkpoint.Refusal, error) {
+	found, err := d.hasTerminatingClaim(live)
+	if err != nil {
+		return nil, err
+	}
+	if !found {
+		return nil, nil
+	}
+
+	doomed, err := d.doomedVolumes(live)
+	if err != nil {
+		return nil, err
+	}
+	inNamespace := func(r ref) bool { return r.Namespace == d.wanted.name }
+	return refuseToLoseDisksOfSelected(inNamespace, doomed), nil
+}
+
+// hasTerminatingClaim reports whether a claim is being deleted in the namespace that the undelete names.
+func (d *Deleted) hasTerminatingClaim(live Snapshot) (bool, error) {
+	for entry, err := range d.controlPlane.keysBelow(live, claims+"/"+d.wanted.name+"/") {
+		if err != nil {
+			return false, err
+		}
+		value, err := entry.Value()
+		if err != nil {
+			return false, err
+		}
+		if IsTerminating(value) {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// doomedVolumes finds the doomed volumes of the running etcd, by inspecting a restore that writes nothing.
+func (d *Deleted) doomedVolumes(live Snapshot) ([]doomedVolume, error) {
+	emptySnapshot := func(func(keyspace.Entry, error) bool) {}
+	writesNothing := func(keyspace.Change) bool { return false }
+
+	findings, err := d.controlPlane.Inspect(emptySnapshot, d.controlPlane.keysBelow(live, ""), writesNothing)
+	if err != nil {
+		return nil, err
+	}
+	return findings.doomed, nil
+}
+
+// findLiveNamespace returns the Namespace that the undelete names for its object. The object is nil if that Namespace
+// does not exist.
+func (d *Deleted) findLiveNamespace(live Snapshot) (ref, *object, error) {
 	path := namespaces + "/" + d.wanted.Namespace
-	key := d.keys.prefix + path
-	for e, err := range live.Range([]byte(key), []byte(key+"\x00")) {
+	key := d.controlPlane.prefix + path
+
+	// This range contains at most the key itself.
+	for entry, err := range live.Range([]byte(key), []byte(key+"\x00")) {
 		if err != nil {
 			return ref{}, nil, err
 		}
-		value, err := e.Value()
-		return refOf([]byte(path)), decode(namespaces, value), err
+		value, err := entry.Value()
+		if err != nil {
+			return ref{}, nil, err
+		}
+		return refOf([]byte(path)), decode(namespaces, value), nil
 	}
 	return ref{}, nil, nil
 }
 
-// refuseToLoseDisks names the disks that the deletion of an object destroys, or returns nil if there are none.
+// refuseToLoseDisks names the disks that the deletion of an object destroys. It returns nil if there are none.
 func refuseToLoseDisks(deleting ref, doomed []doomedVolume) *checkpoint.Refusal {
-	reached := slices.DeleteFunc(slices.Clone(doomed), func(v doomedVolume) bool { return !v.reachedBy(deleting) })
-	if len(reached) == 0 {
-		return nil
-	}
-	return adviseRetain(printable(deleting.Resource+" "+deleting.path()), reached)
-}
-
-// refuseToLoseDisksOfSelected names the disks that are lost once the selected objects that are being deleted are gone, or returns nil.
-// Without it, an undelete would advise removing their finalizers. The end of a Pod or Job is routine, and does not count.
-func refuseToLoseDisksOfSelected(selects func(ref) bool, doomed []doomedVolume) *checkpoint.Refusal {
-	counts := func(r ref) bool { return selects(r) && !generated(r.Resource) }
 	var reached []doomedVolume
-	var causes []ref
-	for _, v := range doomed {
-		if i := slices.IndexFunc(v.causes, counts); i >= 0 {
-			reached = append(reached, v)
-			causes = append(causes, v.causes[i])
+	for _, volume := range doomed {
+		if volume.reachedBy(deleting) {
+			reached = append(reached, volume)
 		}
 	}
 	if len(reached) == 0 {
 		return nil
 	}
-	deleting := printable(causes[0].Resource + " " + causes[0].path())
-	if len(slices.Compact(causes)) > 1 {
+	return adviseRetain(printable(deleting.String()), reached)
+}
+
+// refuseToLoseDisksOfSelected names the disks that are lost when the deletion of selected objects ends. It returns nil
+// if there are none. Without this refusal, an undelete would advise removing the finalizers of those objects.
+//
+// Generated objects do not count, because the end of a Pod or a Job is routine.
+func refuseToLoseDisksOfSelected(selects func(ref) bool, doomed []doomedVolume) *checkpoint.Refusal {
+	var reached []doomedVolume
+	var causes []ref
+	for _, volume := range doomed {
+		for _, cause := range volume.causes {
+			if selects(cause) && !isGenerated(cause.Resource) {
+				reached = append(reached, volume)
+				causes = append(causes, cause)
+				break
+			}
+		}
+	}
+	if len(reached) == 0 {
+		return nil
+	}
+
+	deleting := printable(causes[0].String())
+	hasSeveralCauses := len(slices.Compact(causes)) > 1
+	if hasSeveralCauses {
 		deleting += ", among others,"
 	}
 	return adviseRetain(deleting, reached)
 }
 
-// adviseRetain returns the refusal with the command that saves the disks. Deleting describes the object that is being deleted.
+// adviseRetain returns the refusal with the command that saves the disks. The text deleting describes the object that
+// is being deleted.
 func adviseRetain(deleting string, doomed []doomedVolume) *checkpoint.Refusal {
-	var names, described []string
-	count := len(doomed)
+	var names, descriptions []string
 	size := 0
-	for _, v := range doomed {
-		name := printable(v.name)
-		description := fmt.Sprintf("%s (claim %s)", name, printable(v.claim))
+	for _, volume := range doomed {
+		name := printable(volume.name)
+		description := fmt.Sprintf("%s (claim %s)", name, printable(volume.claim))
 		size += len(name) + len(description)
-		if size <= maxDoomedBytes {
-			names = append(names, name)
-			described = append(described, description)
+		if size > maxDoomedBytes {
+			break
 		}
+		names = append(names, name)
+		descriptions = append(descriptions, description)
 	}
+
+	count := len(doomed)
 	more := ""
 	if count > len(names) {
 		more = fmt.Sprintf(", and %d more, which the next attempt names", count-len(names))
 	}
+
 	return refuse(backupsv1alpha1.ReasonVolumeAtRisk,
 		"act now: %s is still being deleted, and Kubernetes is about to destroy the %s of %s %s%s. "+
-			"To keep the data, run this in the control plane: kubectl patch pv %s -p '%s'. Then let the deletion end, and try again",
-		deleting, text.Form(count, "disk", "disks"),
-		text.Form(count, "PersistentVolume", "PersistentVolumes"), strings.Join(described, ", "), more,
+			"To keep the data, run this in the control plane: kubectl patch pv %s -p '%s'. "+
+			"Then let the deletion end, and try again",
+		deleting,
+		text.Form(count, "disk", "disks"),
+		text.Form(count, "PersistentVolume", "PersistentVolumes"),
+		strings.Join(descriptions, ", "), more,
 		strings.Join(names, " "), retainPatch)
 }

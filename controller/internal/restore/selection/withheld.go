@@ -3,99 +3,121 @@ package selection
 import (
 	"path"
 	"slices"
-	"strings"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
 )
 
-// maxSuggestedObjects bounds the single objects for which an undelete suggests a command.
+// maxSuggestedObjects limits the single objects for which an undelete suggests a command.
 const maxSuggestedObjects = 3
 
-func isCustom(resource string) bool {
-	return strings.Contains(resource, ".") && !resources.IsBuiltIn(resource)
-}
-
-// mayDoHarm reports whether harmOf has to see a written change, which it can only once all CRDs and Namespaces are known.
-func (in *inspection) mayDoHarm(c *change) bool {
-	is := c.on[after]
-	if in.whole || is == nil {
+// mayDoHarm reports whether harmOf has to check a written key. Such a key stays pending, because harmOf needs to know
+// all CRDs and Namespaces.
+func (insp *inspection) mayDoHarm(c *comparedKey) bool {
+	result := c.on[after]
+	if insp.whole || result == nil {
 		return false
 	}
-	returnsTerminating := in.Undeletes() && is.terminating()
-	return returnsTerminating || isCustom(c.Resource) || in.undeletesDefinition()
+	undeletesTerminatingObject := insp.Undeletes() && result.terminating()
+	return undeletesTerminatingObject || isCustom(c.Resource) || insp.undeletesDefinition()
 }
 
-// harmOf returns the warning that says why an object must not be written, or "".
-func (in *inspection) harmOf(c *change) string {
-	switch {
-	case !in.mayDoHarm(c), c.isNamespace():
+// harmOf returns the warning that says why the snapshot's object must not be written. It returns "" if writing that
+// object does no harm.
+func (insp *inspection) harmOf(c *comparedKey) string {
+	if !insp.mayDoHarm(c) || c.isNamespace() {
 		return ""
-	case in.lacksVersion(c):
+	}
+
+	switch {
+	case insp.lacksVersion(c):
 		return warnVersionDropped
-	case in.Undeletes() && c.on[after].terminating():
+	case insp.Undeletes() && c.on[after].terminating():
 		return warnLeftTerminating
-	case in.undeletesDefinition() && in.lacksNamespace(c):
+	case insp.undeletesDefinition() && insp.lacksNamespace(c):
 		return warnNamespaceGone
 	}
 	return ""
 }
 
-// lacksVersion reports whether an object is stored in a version that its CRD no longer has. One such object makes every list of its type
-// fail, in all namespaces.
-func (in *inspection) lacksVersion(c *change) bool {
-	crd := in.objects[definitions][c.Resource]
-	if crd == nil || crd.on[after] == nil || crd.on[after].opaque {
+// lacksVersion reports whether an object is stored in a version that its CRD no longer has. One such object makes every
+// list of its type fail, in all namespaces.
+func (insp *inspection) lacksVersion(c *comparedKey) bool {
+	definition := insp.lookUp(definitions, c.Resource)
+	if !definition.on[after].readable() {
 		return false
 	}
-	if is := c.on[after]; !is.opaque {
-		return !slices.Contains(crd.on[after].versions, path.Base(is.apiVersion))
+	versions := definition.on[after].versions
+
+	if result := c.on[after]; !result.opaque {
+		return !slices.Contains(versions, path.Base(result.apiVersion))
 	}
+
 	// An encrypted object may be stored in any version that its CRD had in the snapshot.
-	return crd.then != nil && slices.ContainsFunc(crd.then.versions, func(version string) bool {
-		return !slices.Contains(crd.on[after].versions, version)
-	})
+	if definition.inSnapshot == nil {
+		return false
+	}
+	for _, version := range definition.inSnapshot.versions {
+		if !slices.Contains(versions, version) {
+			return true
+		}
+	}
+	return false
 }
 
-func (in *inspection) lacksNamespace(c *change) bool {
+// lacksNamespace reports whether an object's namespace is missing after the restore, or is being deleted then or in the
+// snapshot.
+func (insp *inspection) lacksNamespace(c *comparedKey) bool {
 	if c.Namespace == "" {
 		return false
 	}
-	namespace := in.objects[namespaces][c.Namespace]
-	if namespace == nil || namespace.on[after] == nil {
+
+	namespace := insp.lookUp(namespaces, c.Namespace)
+	if namespace.on[after] == nil {
 		return true
 	}
-	return namespace.on[after].terminating() || namespace.then.terminating()
+	return namespace.on[after].terminating() || namespace.inSnapshot.terminating()
 }
 
-// noteWithheld records why the snapshot's object of a change is left unwritten. harm is the result of harmOf.
-func (in *inspection) noteWithheld(c *change, withheld *object, harm string) {
-	if harm == "" && slices.ContainsFunc(withheld.parents(), func(uid string) bool { return in.harmful[uid] }) {
+// noteWithheld records why a key is withheld. snapshotObject is the object that is not written, and is nil if the key
+// was going to be deleted. harm is the result of harmOf.
+func (insp *inspection) noteWithheld(c *comparedKey, snapshotObject *object, harm string) {
+	if harm == "" && insp.hasHarmfulParent(snapshotObject) {
 		harm = warnLeftWithOwner
 	}
 	if harm == "" {
-		in.note(warnLeft, c)
+		insp.warn(warnLeft, c)
 		return
 	}
-	in.noteNotReturning(harm, c)
-	if withheld != nil && !withheld.opaque {
-		in.mark(in.harmful, withheld.uid)
+
+	insp.warnNotReturning(harm, c)
+	if snapshotObject.readable() {
+		insp.addToSet(insp.harmful, snapshotObject.uid)
 	}
-	if harm == warnVersionDropped && in.Undeletes() && c.ref == *in.undeleted {
-		in.refusal = refuse(backupsv1alpha1.ReasonStoredVersionMissing, "%s is stored in a version that its CRD no longer has, so lists "+
-			"of that type would fail in all namespaces. Add that version to the CRD, and repeat the undelete", printable(c.String()))
+
+	if harm == warnVersionDropped && insp.isUndeleted(c.ref) {
+		insp.undeleteRefusal = refuse(backupsv1alpha1.ReasonStoredVersionMissing,
+			"%s is stored in a version that its CRD no longer has, so lists of that type would fail in all "+
+				"namespaces. Add that version to the CRD, and repeat the undelete",
+			printable(c.String()))
 	}
 	if harm == warnLeftTerminating {
-		in.suggestUndelete(c.ref)
+		insp.suggestUndelete(c.ref)
 	}
 }
 
-func (in *inspection) suggestUndelete(r ref) {
-	remainder := &in.found.Remainder
-	isNameable := printable(r.String()) == r.String()
-	if generated(r.Resource) || !isNameable || len(remainder.Terminating) == maxSuggestedObjects {
+func (insp *inspection) hasHarmfulParent(o *object) bool {
+	return slices.ContainsFunc(o.parents(), func(uid string) bool { return insp.harmful[uid] })
+}
+
+// suggestUndelete suggests a separate undelete for an object that was already being deleted in the snapshot.
+func (insp *inspection) suggestUndelete(r ref) {
+	worthSuggesting := !isGenerated(r.Resource) && isPrintable(r.String())
+	listIsFull := len(insp.remainder.Terminating) == maxSuggestedObjects
+	if !worthSuggesting || listIsFull {
 		return
 	}
-	remainder.Terminating = append(remainder.Terminating, checkpoint.Object{Type: r.Resource, Namespace: r.Namespace, Name: r.name})
+
+	suggested := checkpoint.Object{Type: r.Resource, Namespace: r.Namespace, Name: r.name}
+	insp.remainder.Terminating = append(insp.remainder.Terminating, suggested)
 }

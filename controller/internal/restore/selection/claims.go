@@ -1,0 +1,105 @@
+package selection
+
+import (
+	"strconv"
+	"strings"
+)
+
+// claimDeletionProblem says why Kubernetes deletes a claim after the restore. It returns "" if the claim stays.
+//
+// bindingRestored is true if the restore writes the claim or its volume. If it writes neither, it is blamed only for an
+// outcome that is worse than the outcome without the restore.
+func (insp *inspection) claimDeletionProblem(
+	claim *comparedKey, bindingRestored bool,
+) (problem string, uncertain bool) {
+	outcomeAfter := insp.claimOutcome(claim, after)
+	if outcomeAfter == stays {
+		return "", false
+	}
+	if !bindingRestored && outcomeAfter <= insp.claimOutcome(claim, before) {
+		return "", false
+	}
+
+	itsClaim := "its claim " + printable(claim.path())
+	switch {
+	case outcomeAfter == unknown:
+		return "whether " + itsClaim + " is deleted afterwards " +
+			"depends on objects that are encrypted at rest or unreadable", true
+	case claim.on[after].terminating():
+		return itsClaim + " is being deleted", false
+	case insp.scaleDownOutcome(claim, after) == deleted:
+		return "the restore scales down a StatefulSet whose whenScaled policy deletes " + itsClaim, false
+	}
+	return itsClaim + " would be garbage-collected, because it or its namespace is left without an owner", false
+}
+
+// claimOutcome returns the worst of three outcomes: that of the claim itself, that of its namespace, and what its
+// StatefulSet does to it.
+func (insp *inspection) claimOutcome(claim *comparedKey, s side) outcome {
+	worst := insp.graph.keyOutcome(claim, s)
+
+	namespace := insp.lookUp(namespaces, claim.Namespace)
+	if namespace.on[s] != nil {
+		worst = max(worst, insp.graph.keyOutcome(namespace, s))
+	}
+	return max(worst, insp.scaleDownOutcome(claim, s))
+}
+
+// scaleDownOutcome returns what a StatefulSet does to a claim whose name has the form TEMPLATE-SET-ORDINAL.
+func (insp *inspection) scaleDownOutcome(claim *comparedKey, s side) outcome {
+	lastDash := strings.LastIndexByte(claim.name, '-')
+	if lastDash < 0 {
+		return stays
+	}
+	ordinal, err := strconv.ParseInt(claim.name[lastDash+1:], 10, 64)
+	if err != nil {
+		return stays
+	}
+
+	// The names of both the template and the set may contain dashes, so the set's name may start after any dash.
+	worst := stays
+	rest := claim.name[:lastDash]
+	for {
+		_, setName, found := strings.Cut(rest, "-")
+		if !found {
+			return worst
+		}
+		worst = max(worst, insp.ordinalOutcome(claim.Namespace+"/"+setName, ordinal, s))
+		rest = setName
+	}
+}
+
+// ordinalOutcome returns what the StatefulSet with a path does to the claims of one ordinal. It considers only a
+// StatefulSet that the restore changes, by writing either the StatefulSet or its autoscaler.
+func (insp *inspection) ordinalOutcome(setPath string, ordinal int64, s side) outcome {
+	setKey := insp.lookUp(statefulSets, setPath)
+	set := setKey.on[s]
+	if set == nil {
+		return stays
+	}
+
+	autoscaler := insp.setAutoscalers[setPath]
+	autoscalerWritten := autoscaler != nil && autoscaler.written
+	if !setKey.written && !autoscalerWritten {
+		return stays
+	}
+
+	if set.opaque {
+		mayShrinkLiveSet := s == after && setKey.on[before] != nil
+		if mayShrinkLiveSet {
+			return unknown
+		}
+		return stays
+	}
+
+	replicas := set.replicas
+	if autoscaler != nil && autoscaler.on[s] != nil {
+		replicas = min(replicas, autoscaler.on[s].maxReplicas)
+	}
+
+	hasReplica := ordinal >= set.firstOrdinal && ordinal < set.firstOrdinal+replicas
+	if !hasReplica && set.whenScaled == "Delete" {
+		return deleted
+	}
+	return stays
+}

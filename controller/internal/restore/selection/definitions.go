@@ -1,0 +1,97 @@
+package selection
+
+import (
+	"cmp"
+	"maps"
+	"path"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+)
+
+// checkTerminatingDefinitions refuses to resume the deletion of a CRD, which would delete all current objects of its
+// type.
+func (insp *inspection) checkTerminatingDefinitions() *checkpoint.Refusal {
+	for _, definition := range insp.sortedKeys(definitions) {
+		if definition.written && definition.resumesDeletion() {
+			return refuse(backupsv1alpha1.ReasonVolumeAtRisk,
+				"CustomResourceDefinition %s is being deleted in the snapshot, so Kubernetes would delete all "+
+					"objects of that type, and the claims that they own. Restore a time or Backup before %s",
+				printable(definition.name), formatTimestamp(definition.on[after].deletedAt))
+		}
+	}
+	return nil
+}
+
+// storedVersion is a version in which unwritten objects of a custom resource are stored.
+type storedVersion struct {
+	resource string
+	// version is empty for objects that are unreadable.
+	version string
+}
+
+func compareStoredVersions(a, b storedVersion) int {
+	return cmp.Or(cmp.Compare(a.resource, b.resource), cmp.Compare(a.version, b.version))
+}
+
+// noteStoredVersion records the version of a custom object that the restore does not write.
+func (insp *inspection) noteStoredVersion(c *comparedKey) {
+	if c.written {
+		return
+	}
+
+	result := c.on[after]
+	stored := storedVersion{resource: c.Resource}
+	if !result.opaque {
+		stored.version = path.Base(result.apiVersion)
+	}
+
+	if insp.storedVersions[stored] == "" {
+		insp.storedVersions[stored] = c.path()
+		insp.memory += entryBytes + maxKey + len(result.apiVersion)
+	}
+}
+
+// checkStoredVersions refuses to write a CRD that lacks the version of an object that stays. One such object makes
+// every list of its type fail.
+func (insp *inspection) checkStoredVersions() *checkpoint.Refusal {
+	for _, stored := range slices.SortedFunc(maps.Keys(insp.storedVersions), compareStoredVersions) {
+		definition := insp.lookUp(definitions, stored.resource)
+		if !definition.written || !definition.on[after].readable() {
+			continue
+		}
+
+		needed := []string{stored.version}
+		if stored.version == "" && definition.on[before] != nil {
+			// An unreadable object may be stored in any version that its CRD has now.
+			needed = definition.on[before].versions
+		}
+
+		for _, version := range needed {
+			if version == "" || slices.Contains(definition.on[after].versions, version) {
+				continue
+			}
+			return refuse(backupsv1alpha1.ReasonStoredVersionMissing,
+				"CustomResourceDefinition %s has no version %s in the snapshot, which %s needs, "+
+					"so every list of that type would fail. "+
+					"Add %[1]s to spec.options.onlyResources, or set spec.options.addOnly",
+				printable(stored.resource), printable(version), printable(insp.storedVersions[stored]))
+		}
+	}
+	return nil
+}
+
+// definitionsByKind returns the readable CRDs that exist after the restore.
+func (insp *inspection) definitionsByKind() map[schema.GroupKind]*object {
+	byKind := map[schema.GroupKind]*object{}
+	for name, c := range insp.objects[definitions] {
+		definition := c.on[after]
+		if definition != nil && definition.definedKind != "" {
+			byKind[schema.GroupKind{Group: groupIn(name), Kind: definition.definedKind}] = definition
+		}
+	}
+	return byKind
+}

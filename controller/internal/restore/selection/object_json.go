@@ -1,0 +1,186 @@
+package selection
+
+import (
+	"bytes"
+	"encoding/json"
+	"time"
+
+	utiljson "k8s.io/apimachinery/pkg/util/json"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
+)
+
+// jsonHeader has the fields that the checks read from an object of any resource. Its lists stay encoded, because
+// decoding a very long list would take much memory.
+type jsonHeader struct {
+	APIVersion string `json:"apiVersion"`
+	Metadata   struct {
+		UID        string          `json:"uid"`
+		DeletedAt  time.Time       `json:"deletionTimestamp"`
+		Owners     json.RawMessage `json:"ownerReferences"`
+		Finalizers json.RawMessage `json:"finalizers"`
+	} `json:"metadata"`
+}
+
+// jsonSpec combines the fields that the checks read from the specs of different kinds.
+type jsonSpec struct {
+	// Fields of a PersistentVolume.
+	ClaimRef struct {
+		Namespace string `json:"namespace"`
+		Name      string `json:"name"`
+		UID       string `json:"uid"`
+	} `json:"claimRef"`
+	ReclaimPolicy string `json:"persistentVolumeReclaimPolicy"`
+
+	// Fields of a PersistentVolumeClaim.
+	VolumeName string `json:"volumeName"`
+
+	// Fields of a Service.
+	Type       string   `json:"type"`
+	ClusterIP  string   `json:"clusterIP"`
+	ClusterIPs []string `json:"clusterIPs"`
+	Ports      []struct {
+		NodePort int32 `json:"nodePort"`
+	} `json:"ports"`
+	HealthCheckNodePort int32 `json:"healthCheckNodePort"`
+
+	// Fields of an IPAddress.
+	ParentRef struct {
+		Group string `json:"group"`
+		Name  string `json:"name"`
+		keyspace.Place
+	} `json:"parentRef"`
+
+	// Fields of a Node.
+	PodCIDRs []string `json:"podCIDRs"`
+
+	// Fields of a Job.
+	TTLSecondsAfterFinished *int32 `json:"ttlSecondsAfterFinished"`
+
+	// Fields of a HorizontalPodAutoscaler.
+	Target      owner `json:"scaleTargetRef"`
+	MaxReplicas int64 `json:"maxReplicas"`
+
+	// Fields of a CustomResourceDefinition.
+	Versions []struct {
+		Name string `json:"name"`
+	} `json:"versions"`
+	Names struct {
+		Kind string `json:"kind"`
+	} `json:"names"`
+
+	// Fields of a StatefulSet.
+	Replicas int32 `json:"replicas"`
+	Ordinals struct {
+		Start int32 `json:"start"`
+	} `json:"ordinals"`
+	ClaimRetention struct {
+		WhenScaled string `json:"whenScaled"`
+	} `json:"persistentVolumeClaimRetentionPolicy"`
+}
+
+// jsonStatus combines the phase of a PersistentVolume with the conditions of a Job.
+type jsonStatus struct {
+	Phase      string `json:"phase"`
+	Conditions []struct {
+		Type   string `json:"type"`
+		Status string `json:"status"`
+	} `json:"conditions"`
+}
+
+// readJSON fills the object from a stored JSON value. It returns false if the value is invalid or exceeds a limit.
+func (o *object) readJSON(resource string, value []byte) bool {
+	var header jsonHeader
+	if err := utiljson.Unmarshal(value, &header); err != nil {
+		return false
+	}
+
+	metadata := &header.Metadata
+	if len(metadata.Owners) > maxOwnerJSON {
+		return false
+	}
+	if len(metadata.Owners) > 0 {
+		if err := utiljson.Unmarshal(metadata.Owners, &o.owners); err != nil {
+			return false
+		}
+	}
+
+	o.apiVersion = header.APIVersion
+	o.uid = metadata.UID
+	o.deletedAt = metadata.DeletedAt
+	// A list of strings contains a quotation mark unless it is empty or null.
+	o.hasFinalizers = bytes.ContainsRune(metadata.Finalizers, '"')
+
+	switch resource {
+	case volumes, claims, services, ipAddresses, statefulSets, definitions, nodes, jobs, autoscalers:
+		return o.readJSONSpecAndStatus(value)
+	}
+	return true
+}
+
+// readJSONSpecAndStatus fills the fields of all kinds at once, because a value lacks the fields of the other kinds.
+func (o *object) readJSONSpecAndStatus(value []byte) bool {
+	var body struct {
+		Spec   jsonSpec   `json:"spec"`
+		Status jsonStatus `json:"status"`
+	}
+	if err := utiljson.Unmarshal(value, &body); err != nil {
+		return false
+	}
+
+	spec := &body.Spec
+	longestList := max(len(spec.ClusterIPs), len(spec.Ports), len(spec.Versions))
+	if longestList > maxItems {
+		return false
+	}
+
+	o.claim = spec.ClaimRef.Namespace + "/" + spec.ClaimRef.Name
+	o.claimUID = spec.ClaimRef.UID
+	o.reclaimPolicy = spec.ReclaimPolicy
+	o.phase = body.Status.Phase
+	o.volumeName = spec.VolumeName
+
+	o.whenScaled = spec.ClaimRetention.WhenScaled
+	o.firstOrdinal = int64(spec.Ordinals.Start)
+	o.replicas = int64(spec.Replicas)
+	if spec.Target.Kind == "StatefulSet" {
+		o.scaledSetName = spec.Target.Name
+		o.maxReplicas = spec.MaxReplicas
+	}
+
+	o.podCIDRs = spec.PodCIDRs
+
+	o.hasTTL = spec.TTLSecondsAfterFinished != nil
+	for _, condition := range body.Status.Conditions {
+		if isFinalJobCondition(condition.Type, condition.Status) {
+			o.finished = true
+		}
+	}
+
+	o.readJSONService(spec)
+
+	o.parentName = spec.ParentRef.Name
+	if spec.ParentRef.Group == "" {
+		o.parent = spec.ParentRef.Place
+	}
+
+	o.definedKind = spec.Names.Kind
+	for _, version := range spec.Versions {
+		o.versions = append(o.versions, version.Name)
+	}
+	return true
+}
+
+func (o *object) readJSONService(spec *jsonSpec) {
+	o.isLoadBalancer = spec.Type == serviceTypeLoadBalancer
+
+	for _, ip := range spec.ClusterIPs {
+		o.addClusterIP(ip)
+	}
+	o.addClusterIP(spec.ClusterIP)
+
+	for _, port := range spec.Ports {
+		o.addNodePort(int64(port.NodePort))
+	}
+	o.addNodePort(int64(spec.HealthCheckNodePort))
+}

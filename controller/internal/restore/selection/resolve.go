@@ -1,0 +1,237 @@
+package selection
+
+import (
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
+	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
+)
+
+// maxNames limits each set of names that is collected from a snapshot, such as its resources or its namespaces.
+const maxNames = 50_000
+
+// resourceOption starts each refusal of a resource type.
+const resourceOption = "spec.options.onlyResources: "
+
+// Resolve looks up a selection in a snapshot. It returns either a Filter or a refusal.
+func Resolve(s checkpoint.Selection, snapshot Snapshot, prefix string) (*Filter, *checkpoint.Refusal, error) {
+	if s.Undeletes() {
+		return resolveUndelete(s.Undelete, snapshot, prefix)
+	}
+
+	f := &Filter{
+		prefix:           prefix,
+		namespaces:       s.OnlyNamespaces,
+		addOnly:          s.AddOnly,
+		whole:            !s.Partial(),
+		neededNamespaces: map[string]bool{},
+	}
+	for _, name := range f.namespaces {
+		refusal, err := f.checkNamespaceInSnapshot(snapshot, name)
+		if err != nil {
+			return nil, nil, err
+		}
+		if refusal != nil {
+			return nil, refusal, nil
+		}
+		f.neededNamespaces[name] = true
+	}
+	if len(s.OnlyResources) == 0 {
+		return f, nil, nil
+	}
+
+	refusal, err := f.selectResources(snapshot, s.OnlyResources)
+	if err != nil {
+		return nil, nil, err
+	}
+	if refusal != nil {
+		return nil, refusal, nil
+	}
+	return f, nil, nil
+}
+
+// checkNamespaceInSnapshot refuses a namespace that is missing, terminating or unreadable in the snapshot.
+func (f *Filter) checkNamespaceInSnapshot(snapshot Snapshot, name string) (*checkpoint.Refusal, error) {
+	suggestion := ""
+	for entry, err := range f.keysBelow(snapshot, namespaces+"/") {
+		if err != nil {
+			return nil, err
+		}
+
+		r := refOf(f.relativeKey(entry.Key))
+		if r.isNamespace() && r.name == name {
+			value, err := entry.Value()
+			if err != nil {
+				return nil, err
+			}
+			return checkSnapshotNamespace(name, decode(namespaces, value)), nil
+		}
+
+		if spelling.Closest(name, []string{r.name}) != "" {
+			suggestion = fmt.Sprintf(" (it has %s)", printable(r.name))
+		}
+	}
+	return refuseNotFound(
+		"spec.options.onlyNamespaces: the snapshot has no namespace %s%s. "+
+			"If it was deleted before, restore an earlier time or Backup: "+
+			"with a change log, 'kubectl cozy-etcd history namespace/%[1]s' shows the time",
+		name, suggestion), nil
+}
+
+// selectResources limits the Filter to the resource types that a user has named, in any of kubectl's spellings.
+func (f *Filter) selectResources(snapshot Snapshot, typeNames []string) (*checkpoint.Refusal, error) {
+	usages, err := f.findResourceUsages(snapshot)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, typeName := range typeNames {
+		candidates, err := f.resourcesNamed(typeName, maps.Keys(usages), snapshot)
+		if err != nil {
+			return nil, err
+		}
+		if len(candidates) == 0 {
+			return refuseNotFound(resourceOption+"the snapshot has no type %q. %s",
+				typeName, suggestResource(typeName, usages)), nil
+		}
+		if len(candidates) > 1 {
+			return refuseNotFound(resourceOption+"the type %q is ambiguous. Write one of: %s",
+				typeName, joinNames(candidates)), nil
+		}
+
+		resource := candidates[0]
+		if refusal := f.checkResource(resource, usages[resource]); refusal != nil {
+			return refusal, nil
+		}
+		f.resources = append(f.resources, resource)
+		if usages[resource].clusterScoped {
+			f.clusterScoped = append(f.clusterScoped, resource)
+		}
+	}
+	return f.findNeededNamespaces(snapshot)
+}
+
+// resourceUsage says where a resource has objects in the snapshot.
+type resourceUsage struct {
+	// clusterScoped is false for volumes, because the namespaces of their claims select them.
+	clusterScoped       bool
+	inSelectedNamespace bool
+}
+
+// findResourceUsages returns the resources that have objects in the snapshot.
+func (f *Filter) findResourceUsages(snapshot Snapshot) (map[string]resourceUsage, error) {
+	usages := map[string]resourceUsage{}
+	for entry, err := range f.keysBelow(snapshot, "") {
+		if err != nil {
+			return nil, err
+		}
+
+		key := f.relativeKey(entry.Key)
+		neverRestored := entry.Leased || keyspace.OfServers(key) || isAllocatorKey(key)
+		if neverRestored {
+			continue
+		}
+
+		r := refOf(key)
+		usage, known := usages[r.Resource]
+		if !known && len(usages) >= maxNames {
+			continue
+		}
+
+		usage.clusterScoped = r.homeNamespace() == "" && r.Resource != volumes
+		if !usage.inSelectedNamespace {
+			usage.inSelectedNamespace = f.isInSelectedNamespace(r, entry)
+		}
+		// Without the clone, the map would keep the whole key in memory.
+		usages[strings.Clone(r.Resource)] = usage
+	}
+	return usages, nil
+}
+
+// isInSelectedNamespace reports whether an object, or the claim of a volume, is in a selected namespace.
+func (f *Filter) isInSelectedNamespace(r ref, entry keyspace.Entry) bool {
+	if f.selectsNamespaceOf(r) {
+		return true
+	}
+	return r.Resource == volumes && f.selectsClaimOf(entry)
+}
+
+// resourcesNamed returns the resources that a type name may mean. A built-in type wins. Otherwise the candidates are
+// the resources that have keys, and the resources that the snapshot's CRDs define.
+func (f *Filter) resourcesNamed(typeName string, withKeys iter.Seq[string], snapshot Snapshot) ([]string, error) {
+	if builtIn := resources.BuiltIn(typeName); builtIn != "" {
+		return []string{builtIn}, nil
+	}
+
+	matching, err := resources.Matching(typeName, withKeys, f.keysBelow(snapshot, resources.DefinitionsPath))
+	if err != nil {
+		return nil, err
+	}
+	return resources.Narrow(typeName, matching), nil
+}
+
+// checkResource refuses a resource that the restore never writes, or that does not fit the selected namespaces.
+func (f *Filter) checkResource(resource string, usage resourceUsage) *checkpoint.Refusal {
+	name := printable(resource)
+	if resources.TreatmentOf(resource) == resources.LeftAlone {
+		return refuseNotFound(resourceOption+"a live restore never writes %s. Leave them out", name)
+	}
+
+	if usage.clusterScoped {
+		limitedToNamespaces := len(f.namespaces) > 0
+		if limitedToNamespaces && !f.addOnly {
+			return refuseNotFound(resourceOption+"%s are in no namespace. "+
+				"Restore them separately, without spec.options.onlyNamespaces, or set spec.options.addOnly", name)
+		}
+		return nil
+	}
+
+	if !usage.inSelectedNamespace {
+		selected := checkpoint.Selection{OnlyNamespaces: f.namespaces, OnlyResources: []string{name}}
+		return refuseNotFound(resourceOption+"the snapshot has no %s. "+
+			"Leave the type out, or restore another time or Backup", selected.Objects())
+	}
+	return nil
+}
+
+// suggestResource returns advice for a type name that matches no resource.
+func suggestResource(typeName string, usages map[string]resourceUsage) string {
+	if strings.EqualFold(typeName, "all") {
+		return "To restore all types, leave the option out"
+	}
+
+	withoutGroup, _, _ := strings.Cut(typeName, ".")
+	for _, resource := range slices.Sorted(maps.Keys(usages)) {
+		plural, _, _ := strings.Cut(resource, ".")
+		singular := strings.TrimSuffix(plural, "s")
+		if spelling.Closest(withoutGroup, []string{plural, singular}) != "" {
+			return "Write " + printable(resource)
+		}
+	}
+	return "'kubectl cozy-etcd ls' lists its types"
+}
+
+// findNeededNamespaces records the namespaces in which the snapshot has selected objects.
+func (f *Filter) findNeededNamespaces(snapshot Snapshot) (*checkpoint.Refusal, error) {
+	for entry, err := range f.keysBelow(snapshot, "") {
+		if err != nil {
+			return nil, err
+		}
+
+		r := refOf(f.relativeKey(entry.Key))
+		inNewNamespace := r.Namespace != "" && !f.neededNamespaces[r.Namespace]
+		if inNewNamespace && f.selects(r) {
+			f.neededNamespaces[strings.Clone(r.Namespace)] = true
+		}
+		if len(f.neededNamespaces) > maxNames {
+			return refuseTooManyObjects(), nil
+		}
+	}
+	return nil, nil
+}
