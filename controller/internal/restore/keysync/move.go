@@ -2,7 +2,6 @@ package keysync
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -13,25 +12,49 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
-// move presents a snapshot as if it had only one control plane, below the Syncer's prefix.
-func (s *Syncer) move(f *artifact.Facts, from string) {
-	s.moved = true
-	s.snapshot.MoveTo(string(s.prefix))
-	old, root := strings.Trim(from, "/"), strings.Trim(string(s.prefix), "/")
-	f.Roots, f.MoreRoots, f.Kubernetes = map[string]int64{root: f.Roots[old]}, false, []string{root}
-	f.Encryption = map[string][]database.EncryptionKey{root: f.Encryption[old]}
-	if s.hasWholeControlPlane() {
-		return
-	}
-	s.unresolved = refuseRemains(from)
+// This file restores the keys of a predecessor for its successor.
+//
+// When a control plane is deleted, Kamaji deletes all its keys before its Pods have ended. Those Pods then write a few
+// keys again. These keys are the remains of the control plane, and must never be mistaken for its data.
+
+// adminRole is the key of a ClusterRole that an API server creates only when it starts.
+const adminRole = "clusterroles/cluster-admin"
+
+// republishedConfigMaps are the ConfigMaps in kube-system that a running API server or controller manager writes again
+// as soon as they are deleted.
+var republishedConfigMaps = []string{
+	"extension-apiserver-authentication",
+	"kube-apiserver-legacy-service-account-token-tracking",
+	"kube-root-ca.crt",
 }
 
-// checkRemains refuses to replace a whole control plane with what the deletion of a predecessor has left below the same prefix.
+// move presents the snapshot and its facts as if the snapshot had only one control plane, below the Syncer's prefix.
+// The snapshot must have been opened with fromPrefix.
+func (s *Syncer) move(facts *artifact.Facts, fromPrefix string) {
+	s.moved = true
+	s.snapshot.MoveTo(string(s.prefix))
+
+	oldRoot := strings.Trim(fromPrefix, "/")
+	newRoot := strings.Trim(string(s.prefix), "/")
+	facts.Roots = map[string]int64{newRoot: facts.Roots[oldRoot]}
+	facts.MoreRoots = false
+	facts.Kubernetes = []string{newRoot}
+	facts.Encryption = map[string][]database.EncryptionKey{newRoot: facts.Encryption[oldRoot]}
+
+	if !s.hasWholeControlPlane() {
+		s.snapshotRefusal = refuseRemains(fromPrefix)
+	}
+}
+
+// checkRemains refuses to replace a whole live control plane with the remains of a predecessor that had the same
+// prefix.
 func (s *Syncer) checkRemains(ctx context.Context) (*checkpoint.Refusal, error) {
-	if s.allPrefixes || s.filter != nil || s.hasWholeControlPlane() {
+	replacesOneControlPlane := !s.allPrefixes && s.filter == nil
+	if !replacesOneControlPlane || s.hasWholeControlPlane() {
 		return nil, nil
 	}
-	_, liveIsWhole, err := readKey(ctx, s.space, []byte(string(s.prefix)+adminRole))
+
+	_, liveIsWhole, err := readKey(ctx, s.space, s.fullKey(adminRole))
 	if err != nil {
 		return nil, err
 	}
@@ -42,42 +65,47 @@ func (s *Syncer) checkRemains(ctx context.Context) (*checkpoint.Refusal, error) 
 }
 
 func refuseRemains(prefix string) *checkpoint.Refusal {
-	return &checkpoint.Refusal{Reason: backupsv1alpha1.ReasonPrefixNotFound, Message: fmt.Sprintf(
-		"the keys below %s are only what the deletion of a control plane has left. Choose a Backup or a time before that", printable(prefix))}
+	return refuse(backupsv1alpha1.ReasonPrefixNotFound,
+		"the keys below %s are only what the deletion of a control plane has left. "+
+			"Choose a Backup or a time before that",
+		printable(prefix))
 }
 
-// adminRole is the key of a ClusterRole that an API server creates only when it starts.
-const adminRole = "clusterroles/cluster-admin"
-
-// republished are the ConfigMaps in kube-system that a running API server or controller manager writes again as soon as they are deleted.
-var republished = []string{
-	"extension-apiserver-authentication", "kube-apiserver-legacy-service-account-token-tracking", "kube-root-ca.crt",
-}
-
-// hasWholeControlPlane tells a control plane from the few keys that its Pods write between Kamaji's deletion of all keys and their own
-// end. It looks for an object that they would not have written again: the ClusterRole that an API server creates only when it starts, or
-// another ConfigMap in kube-system.
+// hasWholeControlPlane reports whether the snapshot has more than the remains of a control plane. It looks for an
+// object that the Pods of a deleted control plane would not have written again: the ClusterRole adminRole, or a
+// ConfigMap in kube-system that is not republished.
 func (s *Syncer) hasWholeControlPlane() bool {
-	role := string(s.prefix) + adminRole
-	for range s.snapshot.Range([]byte(role), []byte(role+"\x00")) {
+	if s.snapshotHasKeys(singleKeySpan(s.fullKey(adminRole))) {
 		return true
 	}
-	configMaps := []byte(string(s.prefix) + "configmaps/kube-system/")
-	for e, err := range s.snapshot.Range(configMaps, rangeEnd(configMaps)) {
+
+	configMaps := s.fullKey("configmaps/kube-system/")
+	for entry, err := range s.snapshot.Range(configMaps, rangeEnd(configMaps)) {
 		if err != nil {
 			return true // The comparison fails with the same error.
 		}
-		if !slices.Contains(republished, string(e.Key[len(configMaps):])) {
+		name := string(entry.Key[len(configMaps):])
+		if !slices.Contains(republishedConfigMaps, name) {
 			return true
 		}
 	}
 	return false
 }
 
-// admitsNewNodes reports whether a key is a successor's bootstrap token. Its new machines join with that, and nothing would recreate it.
-func (s *Syncer) admitsNewNodes(c keyspace.Change) bool {
-	return s.moved && c.Verdict == keyspace.Vanishes && s.isBelow(c.Key, "secrets/kube-system/bootstrap-token-")
+// fullKey puts the Syncer's prefix before a path.
+func (s *Syncer) fullKey(path string) []byte {
+	return []byte(string(s.prefix) + path)
 }
 
-// inherits reports whether a successor lacks a key. It has no record of attachments and allocations, so it gets its predecessor's.
-func (s *Syncer) inherits(c keyspace.Change) bool { return s.moved && c.Verdict == keyspace.Appears }
+// deletesBootstrapToken reports whether a change would delete a bootstrap token of the successor. The successor's new
+// machines join with that token, and nothing would recreate it.
+func (s *Syncer) deletesBootstrapToken(change keyspace.Change) bool {
+	deletesSuccessorsKey := s.moved && change.Verdict == keyspace.Vanishes
+	return deletesSuccessorsKey && s.isBelow(change.Key, "secrets/kube-system/bootstrap-token-")
+}
+
+// inheritsFromPredecessor reports whether a change creates a key that the successor lacks. A successor has no record
+// of attachments and allocations, so it gets even the objects that a live restore otherwise never writes.
+func (s *Syncer) inheritsFromPredecessor(change keyspace.Change) bool {
+	return s.moved && change.Verdict == keyspace.Appears
+}

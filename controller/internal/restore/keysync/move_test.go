@@ -32,7 +32,7 @@ func TestWhatADyingAPIServerWritesIsNoControlPlane(t *testing.T) {
 	for prefix, whole := range map[string]bool{"/deleted/": false, "/bare/": true, "/kubeadm/": true} {
 		syncer := New(nil, openBelow(t, s, prefix), "/successor/")
 		syncer.move(&artifact.Facts{}, prefix)
-		require.Equal(t, whole, syncer.unresolved == nil, prefix)
+		require.Equal(t, whole, syncer.snapshotRefusal == nil, prefix)
 	}
 }
 
@@ -50,7 +50,7 @@ func TestKeysAreWrittenBelowANewPrefix(t *testing.T) {
 		syncer.move(&artifact.Facts{}, prefix)
 		return syncer
 	}
-	require.Equal(t, backupsv1alpha1.ReasonPrefixNotFound, from("/older/").unresolved.Reason, "it is not a whole cluster")
+	require.Equal(t, backupsv1alpha1.ReasonPrefixNotFound, from("/older/").snapshotRefusal.Reason, "it is not a whole cluster")
 
 	want, _ := dump(t, s)
 	delete(want, "/successor/configmaps/x/new")

@@ -13,71 +13,108 @@ const (
 	servicesPath   = "services/specs/"
 )
 
-// Owners are created and deleted before their dependents, because a controller recreates a Pod that is deleted before its ReplicaSet.
-// A claim comes before its volume, which would otherwise be reclaimed, and a ServiceAccount before its token Secrets, which would be
-// deleted. This order minimizes the damage of a restore that is never completed.
+// These lists give the order of the writes. All other paths come between them. The order minimizes the damage of a
+// restore that is never completed:
+//
+//   - Owners are created and deleted before their dependents, because a controller recreates a Pod that is deleted
+//     before its ReplicaSet.
+//   - A claim comes before its volume, which would otherwise be reclaimed.
+//   - A ServiceAccount comes before its token Secrets, which would otherwise be deleted.
 var (
 	writeFirst = []string{
-		"apiextensions.k8s.io/customresourcedefinitions/", namespacesPath, "persistentvolumeclaims/", "serviceaccounts/",
-		"cronjobs/", "deployments/", "jobs/", "statefulsets/", "daemonsets/", "replicasets/", "controllers/", servicesPath,
+		"apiextensions.k8s.io/customresourcedefinitions/",
+		namespacesPath,
+		"persistentvolumeclaims/",
+		"serviceaccounts/",
+		"cronjobs/",
+		"deployments/",
+		"jobs/",
+		"statefulsets/",
+		"daemonsets/",
+		"replicasets/",
+		"controllers/",
+		servicesPath,
 	}
 	writeLast = []string{"pods/", "endpointslices/", "services/endpoints/", "persistentvolumes/"}
 )
 
-// span is the key range [from, to).
-type span struct{ from, to []byte }
+// spansInWriteOrder divides all keys below a prefix into spans, in the order in which they are written.
+func spansInWriteOrder(prefix []byte) []span {
+	first := spansOfPaths(prefix, writeFirst)
+	last := spansOfPaths(prefix, writeLast)
 
-// spans divides the keys below a prefix in the order in which they are written.
-func spans(prefix []byte) []span {
-	below := func(names []string) (all []span) {
-		for _, name := range names {
-			from := append(bytes.Clone(prefix), name...)
-			all = append(all, span{from, rangeEnd(from)})
-		}
-		return all
+	listed := slices.Concat(first, last)
+	slices.SortFunc(listed, func(a, b span) int { return bytes.Compare(a.from, b.from) })
+
+	// The gaps between the listed spans contain all other keys.
+	var gaps []span
+	gapStart := prefix
+	for _, next := range listed {
+		gaps = append(gaps, span{from: gapStart, to: next.from})
+		gapStart = next.to
 	}
-	begin, finish := below(writeFirst), below(writeLast)
-	named := slices.Concat(begin, finish)
-	slices.SortFunc(named, func(a, b span) int { return bytes.Compare(a.from, b.from) })
-	var rest []span
-	from := prefix
-	for _, n := range named {
-		rest = append(rest, span{from, n.from})
-		from = n.to
-	}
-	rest = append(rest, span{from, rangeEnd(prefix)})
-	return slices.Concat(begin, rest, finish)
+	gaps = append(gaps, span{from: gapStart, to: rangeEnd(prefix)})
+
+	return slices.Concat(first, gaps, last)
 }
 
-// Bounds of the wait for owners.
+func spansOfPaths(prefix []byte, paths []string) []span {
+	var spans []span
+	for _, path := range paths {
+		spans = append(spans, prefixSpan(slices.Concat(prefix, []byte(path))))
+	}
+	return spans
+}
+
+// These limits apply to postponing an object until its owners are written.
 const (
-	// maxRounds is longer than any real chain of owners. The last round writes what is left, such as objects that own each other.
+	// maxRounds is longer than any real chain of owners. The last round writes all that is left, such as objects that
+	// own each other.
 	maxRounds = 8
-	maxUID    = 64
-	maxKey    = 1024
+	// maxUID and maxKey limit the length of a UID or key that is kept in memory.
+	maxUID = 64
+	maxKey = 1024
 )
 
-// noteMissing records the UID of a snapshot's object unless the live object has it too.
-func (s *Syncer) noteMissing(c keyspace.Change, then []byte) (err error) {
-	if s.filter.Undeletes() && s.isBelow(c.Key, namespacesPath) {
-		return nil // it comes last, so nothing can wait for it
+// noteMissingUID records the UID of a snapshot's object, unless the live object has that UID too.
+func (s *Syncer) noteMissingUID(change keyspace.Change, snapshotValue []byte) error {
+	if s.filter.Undeletes() && s.isBelow(change.Key, namespacesPath) {
+		// An undelete writes the Namespace last, so no object can wait for it.
+		return nil
 	}
-	var now []byte
-	if c.Verdict == keyspace.Changes {
-		now, err = c.Now.Value()
+
+	liveValue, err := liveValueOf(change)
+	if err != nil {
+		return err
 	}
-	if uid := keyspace.UIDOf(then); uid != "" && len(uid) <= maxUID && uid != keyspace.UIDOf(now) {
-		s.missing[uid] = true
+
+	uid := keyspace.UIDOf(snapshotValue)
+	isValid := uid != "" && len(uid) <= maxUID
+	if isValid && uid != keyspace.UIDOf(liveValue) {
+		s.missingUIDs[uid] = true
 	}
-	return err
+	return nil
 }
 
-// awaitsOwner reports whether an object has, or may have, an owner that is not written yet. A running garbage collector would delete it
-// at once. The order of the types cannot prevent that, because an object of any type may own another.
+// liveValueOf returns the live value of a key that the restore updates. It returns nil for any other change.
+func liveValueOf(change keyspace.Change) ([]byte, error) {
+	if change.Verdict != keyspace.Changes {
+		return nil, nil
+	}
+	return change.Now.Value()
+}
+
+// awaitsOwner reports whether an object has, or may have, an owner that is not written yet. A running garbage collector
+// would delete such an object at once. The order of the paths cannot prevent that, because an object of any type may
+// own another.
 func (s *Syncer) awaitsOwner(value []byte) bool {
-	if len(s.missing) == 0 {
+	if len(s.missingUIDs) == 0 {
 		return false
 	}
+
 	owners, readable := selection.Owners(value)
-	return !readable || slices.ContainsFunc(owners, func(uid string) bool { return s.missing[uid] })
+	if !readable {
+		return true
+	}
+	return slices.ContainsFunc(owners, func(uid string) bool { return s.missingUIDs[uid] })
 }

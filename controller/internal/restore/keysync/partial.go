@@ -8,181 +8,191 @@ import (
 	"slices"
 	"strings"
 
-	"k8s.io/apimachinery/pkg/types"
-
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
 )
 
-// limitTo makes the Syncer write only a selection. If the snapshot refuses the selection, it writes nothing.
-func (s *Syncer) limitTo(selected checkpoint.Selection) (err error) {
+// This file connects the Syncer with package selection, which limits a partial restore and inspects every restore.
+
+// maxWarnings limits the warnings of all control planes together.
+const maxWarnings = 20
+
+// limitTo makes the Syncer write only a selection. If the selection is refused, the Syncer writes nothing.
+func (s *Syncer) limitTo(selected checkpoint.Selection) error {
 	s.addOnly = selected.AddOnly
-	if selected.Partial() {
-		s.filter, s.unresolved, err = selection.Resolve(selected, s.snapshot, string(s.prefix))
+	if !selected.Partial() {
+		return nil
 	}
-	return err
+
+	filter, refusal, err := selection.Resolve(selected, s.snapshot, string(s.prefix))
+	if err != nil {
+		return err
+	}
+	s.filter = filter
+	s.snapshotRefusal = refusal
+	return nil
 }
 
-func (s *Syncer) outsideSelection(c keyspace.Change) bool {
-	return s.unresolved != nil || (s.filter != nil && !s.filter.Writes(c))
+// outsideSelection reports whether the selection excludes a change. A refused selection excludes all changes.
+func (s *Syncer) outsideSelection(change keyspace.Change) bool {
+	if s.snapshotRefusal != nil {
+		return true
+	}
+	return s.filter != nil && !s.filter.Writes(change)
 }
 
-// desired replaces the snapshot's values that the inspection has adjusted.
-func (s *Syncer) desired(then iter.Seq2[keyspace.Entry, error]) iter.Seq2[keyspace.Entry, error] {
+// withAdjustedValues yields the snapshot's keys, with the values that the inspection has adjusted.
+func (s *Syncer) withAdjustedValues(snapshot iter.Seq2[keyspace.Entry, error]) iter.Seq2[keyspace.Entry, error] {
 	return func(yield func(keyspace.Entry, error) bool) {
-		for e, err := range then {
-			if value, adjusted := s.values[string(e.Key)]; adjusted {
-				e.Value = func() ([]byte, error) { return value, nil }
+		for entry, err := range snapshot {
+			if value, adjusted := s.adjustedValues[string(entry.Key)]; adjusted {
+				entry.Value = func() ([]byte, error) { return value, nil }
 			}
-			if !yield(e, err) {
+			if !yield(entry, err) {
 				return
 			}
 		}
 	}
 }
 
-// findControlPlanes takes the first path segments that hold Kubernetes objects.
-func (s *Syncer) findControlPlanes(roots []string) {
-	if !s.allPrefixes {
-		if root := strings.Trim(string(s.prefix), "/"); s.filter != nil || strings.Contains(root, "/") || slices.Contains(roots, root) {
-			s.controlPlanes = []string{string(s.prefix)}
+// findControlPlanes decides which prefixes are inspected. It takes the roots below which the snapshot has Kubernetes
+// objects, because the checks make no sense for the keys of other programs.
+func (s *Syncer) findControlPlanes(kubernetesRoots []string) {
+	if s.allPrefixes {
+		for _, root := range kubernetesRoots {
+			prefix := "/" + root + "/"
+			if !s.skips([]byte(prefix)) {
+				s.controlPlanes = append(s.controlPlanes, prefix)
+			}
 		}
 		return
 	}
-	for _, root := range roots {
-		if prefix := "/" + root + "/"; !s.skips([]byte(prefix)) {
-			s.controlPlanes = append(s.controlPlanes, prefix)
-		}
+
+	path := strings.Trim(string(s.prefix), "/")
+	isPartial := s.filter != nil
+	// The roots say nothing about a prefix of several segments, so such a prefix is always inspected.
+	isNested := strings.Contains(path, "/")
+	if isPartial || isNested || slices.Contains(kubernetesRoots, path) {
+		s.controlPlanes = []string{string(s.prefix)}
 	}
 }
 
-// maxWarnings bounds the warnings of all control planes together.
-const maxWarnings = 20
+// inspect decides which keys the Syncer withholds or adjusts, and checks the result of the restore. For a resumed
+// restore, it reports no findings of those checks, because keys may have been written already.
+//
+// With an error, it returns the findings up to that error.
+func (c *connection) inspect(ctx context.Context, s *Syncer) (selection.Findings, error) {
+	if s.snapshotRefusal != nil {
+		return selection.Findings{Refusal: s.snapshotRefusal}, nil
+	}
 
-// inspect decides what is left unwritten, and checks the result. Once keys may have been written, nothing is refused.
-func (c *connection) inspect(ctx context.Context, s *Syncer) (all selection.Findings, err error) {
-	if s.unresolved != nil {
-		return selection.Findings{Refusal: s.unresolved}, nil
-	}
+	var all selection.Findings
 	if !c.request.Resumed {
-		all.Refusal, err = s.checkRemains(ctx)
+		refusal, err := s.checkRemains(ctx)
 		if err != nil {
 			return all, err
 		}
+		all.Refusal = refusal
 	}
-	s.left, s.values = map[string]bool{}, map[string][]byte{}
+
+	s.withheldKeys = map[string]bool{}
+	s.adjustedValues = map[string][]byte{}
 	for _, prefix := range s.controlPlanes {
-		from, to := []byte(prefix), rangeEnd([]byte(prefix))
-		filter := cmp.Or(s.filter, selection.Whole(prefix))
-		found, err := filter.Inspect(s.snapshot.Range(from, to), s.live(ctx, from, to, nil), func(c keyspace.Change) bool { return !s.kept(c) })
+		found, err := s.inspectControlPlane(ctx, prefix)
 		if err != nil {
 			return all, err
 		}
-		maps.Copy(s.left, found.Left)
-		maps.Copy(s.values, found.Values)
+		maps.Copy(s.withheldKeys, found.Left)
+		maps.Copy(s.adjustedValues, found.Values)
 		if c.request.Resumed {
 			continue
 		}
-		s.merge(&all, prefix, found, c.request.AllowVolumeDeletion)
-		if all.Refusal == nil && found.Hazard != "" && c.request.KeepRunning {
-			all.Refusal = &checkpoint.Refusal{Reason: backupsv1alpha1.ReasonPauseNeeded, Message: found.Hazard + ". " + pauseRemedy}
+
+		s.mergeFindings(&all, prefix, found, c.request.AllowVolumeDeletion)
+
+		needsPause := c.request.KeepRunning && found.Hazard != ""
+		if needsPause && all.Refusal == nil {
+			all.Refusal = &checkpoint.Refusal{
+				Reason:  backupsv1alpha1.ReasonPauseNeeded,
+				Message: found.Hazard + ". " + pauseRemedy,
+			}
 		}
 	}
 	return all, nil
 }
 
-// InspectReplace checks the control planes of a snapshot that replaces all keys. Space is nil if there is no running etcd.
-func InspectReplace(ctx context.Context, snapshot verifier.Keys, space etcd.KeySpace, roots []string, allowVolumeDeletion bool) (
-	all selection.Findings, err error,
-) {
+func (s *Syncer) inspectControlPlane(ctx context.Context, prefix string) (selection.Findings, error) {
+	keys := prefixSpan([]byte(prefix))
+	filter := cmp.Or(s.filter, selection.Whole(prefix))
+	writes := func(change keyspace.Change) bool { return !s.leavesUnchanged(change) }
+	return filter.Inspect(s.snapshot.Range(keys.from, keys.to), s.liveEntries(ctx, keys, nil), writes)
+}
+
+// InspectReplace checks the control planes of a snapshot that replaces all keys. roots are the first path segments that
+// hold Kubernetes objects. space is nil if there is no running etcd.
+func InspectReplace(
+	ctx context.Context, snapshot verifier.Keys, space etcd.KeySpace, roots []string, allowVolumeDeletion bool,
+) (selection.Findings, error) {
 	s := &Syncer{space: space, prefix: []byte(checkpoint.RootPrefix), allPrefixes: true}
 	s.findControlPlanes(roots)
+
+	var all selection.Findings
 	for _, prefix := range s.controlPlanes {
-		from, to := []byte(prefix), rangeEnd([]byte(prefix))
-		now := func(func(keyspace.Entry, error) bool) {}
+		keys := prefixSpan([]byte(prefix))
+		live := noEntries
 		if space != nil {
-			now = s.live(ctx, from, to, nil)
+			live = s.liveEntries(ctx, keys, nil)
 		}
-		found, err := selection.InspectReplace(prefix, snapshot(ctx, from, to), now)
+
+		found, err := selection.InspectReplace(prefix, snapshot(ctx, keys.from, keys.to), live)
 		if err != nil {
 			return all, err
 		}
-		s.merge(&all, prefix, found, allowVolumeDeletion)
+		s.mergeFindings(&all, prefix, found, allowVolumeDeletion)
 	}
 	return all, nil
 }
 
-// merge adds the findings of one control plane.
-func (s *Syncer) merge(all *selection.Findings, prefix string, found selection.Findings, allowVolumeDeletion bool) {
+// noEntries is the empty sequence of keys.
+func noEntries(func(keyspace.Entry, error) bool) {}
+
+// mergeFindings adds the findings of one control plane to all. The first refusal wins.
+func (s *Syncer) mergeFindings(
+	all *selection.Findings, prefix string, found selection.Findings, allowVolumeDeletion bool,
+) {
 	where := ""
 	if s.allPrefixes {
 		where = "below " + printable(prefix) + ", "
 	}
-	for _, r := range []*checkpoint.Refusal{found.Refusal, found.Displaced} {
-		if r == nil {
+
+	for _, refusal := range []*checkpoint.Refusal{found.Refusal, found.Displaced} {
+		if refusal == nil {
 			continue
 		}
-		if r.Reason == backupsv1alpha1.ReasonVolumeAtRisk && allowVolumeDeletion {
-			all.Warnings = slices.Insert(all.Warnings, 0, where+r.Message)
+
+		accepted := allowVolumeDeletion && refusal.Reason == backupsv1alpha1.ReasonVolumeAtRisk
+		if accepted {
+			// This warning comes first, so that the limit does not cut it off.
+			all.Warnings = slices.Insert(all.Warnings, 0, where+refusal.Message)
 		} else if all.Refusal == nil {
-			all.Refusal = &checkpoint.Refusal{Reason: r.Reason, Message: where + r.Message}
+			all.Refusal = &checkpoint.Refusal{Reason: refusal.Reason, Message: where + refusal.Message}
 		}
 	}
+
 	for _, warning := range found.Warnings {
 		all.Warnings = append(all.Warnings, where+warning)
 	}
 	if len(all.Warnings) > maxWarnings {
-		all.Warnings = append(all.Warnings[:maxWarnings], "there are more warnings. A dry run of a single control plane lists its own")
+		all.Warnings = append(all.Warnings[:maxWarnings],
+			"there are more warnings. A dry run of a single control plane lists its own")
 	}
-	all.Needs, all.UnlistedNeeds = found.Needs, found.UnlistedNeeds
+
+	// Only a partial restore has these findings, and it covers a single control plane.
+	all.Needs = found.Needs
+	all.UnlistedNeeds = found.UnlistedNeeds
 	all.Remainder = found.Remainder
-}
-
-// Recheck makes a job's Run inspect its selection once more. Progress.Rechecked reports success, and a refusal ends the Run.
-func (r *Runner) Recheck(job types.UID) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if t := r.tasks[job]; t != nil && t.Loaded && !t.Rechecking {
-		t.Rechecking = true
-		close(t.recheck)
-	}
-}
-
-// awaitStart waits for StartWriting, and serves Recheck until then. It returns the warnings of that check.
-func (c *connection) awaitStart(
-	ctx context.Context, t *task, s *Syncer, rechecked func(*checkpoint.PlannedWrites),
-) (warnings []string, err error) {
-	for recheck := t.recheck; ; recheck = nil {
-		select {
-		case <-t.begin:
-			return warnings, nil
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-recheck:
-		}
-		var planned *checkpoint.PlannedWrites
-		err = c.retry(ctx, c.firstAttempt, func(space etcd.KeySpace) error {
-			s.space = space
-			found, err := c.inspect(ctx, s)
-			if warnings = found.Warnings; found.Refusal != nil {
-				return fault.Terminalf(found.Refusal.Reason, "%s", found.Refusal.Message)
-			}
-			if err != nil {
-				return err
-			}
-			if c.request.KeepRunning {
-				planned, err = s.planWrites(ctx)
-			}
-			return err
-		})
-		if err != nil {
-			return nil, err
-		}
-		rechecked(planned)
-	}
 }

@@ -7,25 +7,26 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
 )
 
-// restartPod gives a Pod that has to run again the status of a new one. It reports whether the key still differs, which it does not if an
-// earlier attempt has written that. The values are not kept with the inspection's, because a control plane may have very many Pods.
-func (s *Syncer) restartPod(c *keyspace.Change) (differs bool, _ error) {
-	_, rest := s.split(c.Key)
-	if c.Verdict == keyspace.Vanishes || !selection.IsPod(rest) {
+// restartPod adjusts the change of a Pod that has to run again, so that the Pod gets the status of a new Pod. It
+// reports whether the key still differs. It does not if an earlier attempt has already written the adjusted value.
+//
+// Unlike other adjusted values, these are computed anew each time, because a control plane may have very many Pods.
+func (s *Syncer) restartPod(change *keyspace.Change) (stillDiffers bool, _ error) {
+	_, relativeKey := s.splitKey(change.Key)
+	if change.Verdict == keyspace.Vanishes || !selection.IsPod(relativeKey) {
 		return true, nil
 	}
-	then, err := c.Then.Value()
+
+	snapshotValue, err := change.Then.Value()
 	if err != nil {
 		return false, err
 	}
-	var live []byte
-	if c.Verdict == keyspace.Changes {
-		live, err = c.Now.Value()
-		if err != nil {
-			return false, err
-		}
+	liveValue, err := liveValueOf(*change)
+	if err != nil {
+		return false, err
 	}
-	value := selection.RestartedPod(then, live)
-	c.Then.Value = func() ([]byte, error) { return value, nil }
-	return c.Verdict == keyspace.Appears || !bytes.Equal(value, live), nil
+
+	adjusted := selection.RestartedPod(snapshotValue, liveValue)
+	change.Then.Value = func() ([]byte, error) { return adjusted, nil }
+	return change.Verdict == keyspace.Appears || !bytes.Equal(adjusted, liveValue), nil
 }

@@ -11,41 +11,49 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
 )
 
+// Running controllers can delete what a restore has just written. So a restore beside running API servers lists its
+// objects before it writes them, and reads them back afterwards.
+
 const (
-	// maxPlannedBytes bounds the keys and UIDs of the planned writes, which have to fit into the checkpoint's ConfigMap.
+	// maxPlannedBytes limits the keys and UIDs of the planned writes, which have to fit into the checkpoint.
 	maxPlannedBytes = 256 << 10
-	// maxNamedBytes bounds each list of names in the result of a read-back, so that both fit into one message.
+	// maxNamedBytes limits each list of names in the result of a read-back, so that both lists fit into one message.
 	maxNamedBytes = 1200
 )
 
-// planWrites lists the objects that Write would create or update now, and that have to stay. It returns nil if there are none.
+// planWrites lists the objects that Write would create or update now, except for the objects that Kubernetes may remove
+// in its normal work. It returns nil if there are none.
 func (s *Syncer) planWrites(ctx context.Context) (*checkpoint.PlannedWrites, error) {
 	planned := &checkpoint.PlannedWrites{}
-	size := 0
-	for c, err := range s.changesIn(ctx, span{from: s.prefix, to: rangeEnd(s.prefix)}) {
+	plannedBytes := 0
+	for change, err := range s.changesIn(ctx, prefixSpan(s.prefix)) {
 		if err != nil {
 			return nil, err
 		}
-		if c.Verdict == keyspace.Vanishes {
+		if change.Verdict == keyspace.Vanishes {
 			continue
 		}
-		value, err := c.Then.Value()
+
+		value, err := change.Then.Value()
 		if err != nil {
 			return nil, err
 		}
-		key := c.Key[len(s.prefix):]
+		key := change.Key[len(s.prefix):]
 		if s.filter.IsTransient(key, value) {
 			continue
 		}
+
 		uid := keyspace.UIDOf(value)
-		fits := len(planned.Objects) < maxChangesWhileRunning && size+len(key)+len(uid) <= maxPlannedBytes
-		if !fits || len(uid) > maxUID {
+		size := len(key) + len(uid)
+		listHasSpace := len(planned.Objects) < maxChangesWhileRunning && plannedBytes+size <= maxPlannedBytes
+		if !listHasSpace || len(uid) > maxUID {
 			planned.Unlisted++
 			continue
 		}
-		size += len(key) + len(uid)
+		plannedBytes += size
 		planned.Objects = append(planned.Objects, checkpoint.PlannedWrite{Key: bytes.Clone(key), UID: uid})
 	}
+
 	if planned.Count() == 0 {
 		return nil, nil
 	}
@@ -53,9 +61,12 @@ func (s *Syncer) planWrites(ctx context.Context) (*checkpoint.PlannedWrites, err
 }
 
 // ReadBack reads the written objects from the running etcd, one at a time. The request needs no source.
-func (r *Runner) ReadBack(ctx context.Context, req Request, planned *checkpoint.PlannedWrites) (*checkpoint.ReadBack, error) {
-	c := &connection{runner: r, request: req, report: func(error) {}}
+func (r *Runner) ReadBack(
+	ctx context.Context, req Request, planned *checkpoint.PlannedWrites,
+) (*checkpoint.ReadBack, error) {
+	c := r.newConnection(req)
 	defer c.close()
+
 	var result *checkpoint.ReadBack
 	err := c.retry(ctx, always, func(space etcd.KeySpace) (err error) {
 		result, err = readBack(ctx, space, req.Prefix, planned)
@@ -64,15 +75,22 @@ func (r *Runner) ReadBack(ctx context.Context, req Request, planned *checkpoint.
 	return result, err
 }
 
-func readBack(ctx context.Context, space etcd.KeySpace, prefix string, planned *checkpoint.PlannedWrites) (*checkpoint.ReadBack, error) {
+// readBack names the planned objects that are gone, have been replaced, or are being deleted.
+func readBack(
+	ctx context.Context, space etcd.KeySpace, prefix string, planned *checkpoint.PlannedWrites,
+) (*checkpoint.ReadBack, error) {
 	result := &checkpoint.ReadBack{Unread: planned.Unlisted}
 	for _, object := range planned.Objects {
 		value, exists, err := readKey(ctx, space, slices.Concat([]byte(prefix), object.Key))
 		if err != nil {
 			return nil, err
 		}
-		uid := keyspace.UIDOf(value)
-		replaced := uid != "" && object.UID != "" && uid != object.UID
+
+		// An object that is encrypted at rest shows no UID, so only its existence is checked.
+		liveUID := keyspace.UIDOf(value)
+		uidsKnown := liveUID != "" && object.UID != ""
+		replaced := uidsKnown && liveUID != object.UID
+
 		switch {
 		case !exists || replaced:
 			addName(&result.Deleted, selection.Describe(object.Key))
@@ -83,9 +101,14 @@ func readBack(ctx context.Context, space etcd.KeySpace, prefix string, planned *
 	return result, nil
 }
 
+// readKey reads a single key from the running etcd.
 func readKey(ctx context.Context, space etcd.KeySpace, key []byte) (value []byte, exists bool, err error) {
-	for kv, err := range space.Range(ctx, key, slices.Concat(key, []byte{0})) {
-		return kv.Value, err == nil, err
+	keys := singleKeySpan(key)
+	for kv, err := range space.Range(ctx, keys.from, keys.to) {
+		if err != nil {
+			return nil, false, err
+		}
+		return kv.Value, true, nil
 	}
 	return nil, false, nil
 }
@@ -93,11 +116,12 @@ func readKey(ctx context.Context, space etcd.KeySpace, key []byte) (value []byte
 // addName counts a name, and lists it if there is space.
 func addName(list *checkpoint.Names, name string) {
 	list.Count++
-	size := len(name)
+
+	joinedBytes := len(name)
 	for _, listed := range list.Names {
-		size += len(listed) + len(", ")
+		joinedBytes += len(listed) + len(", ")
 	}
-	if size <= maxNamedBytes {
+	if joinedBytes <= maxNamedBytes {
 		list.Names = append(list.Names, name)
 	}
 }

@@ -20,7 +20,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // Opener verifies a snapshot and opens its keys.
@@ -32,28 +31,13 @@ type Opener interface {
 type Runner struct {
 	Opener       Opener
 	DialKeySpace func(etcd.Target) (etcd.KeySpace, error)
-	// UnavailableTimeout is how long etcd may be unavailable before a restore that has written nothing fails. Default: 30s.
+	// UnavailableTimeout is how long etcd may be unavailable before a restore that has written nothing fails.
+	// The default is 30 seconds.
 	UnavailableTimeout time.Duration
 
-	mu    sync.Mutex
+	mu sync.Mutex
+	// tasks has the calls of Run that are in progress, by the UID of their job.
 	tasks map[types.UID]*task
-}
-
-type task struct {
-	Progress
-	begin, recheck chan struct{}
-}
-
-// Progress is the state of one job's work in this process.
-type Progress struct {
-	// Loaded is true once writing can begin, and Writing once it has begun.
-	Loaded, Writing bool
-	// Rechecking is true once Recheck was called, and Rechecked once that check has passed.
-	Rechecking, Rechecked bool
-	// PlannedWrites is what that check has found to write beside running API servers, or nil.
-	PlannedWrites *checkpoint.PlannedWrites
-	// LastError is the last error that was, or is being, retried.
-	LastError string
 }
 
 // Request describes what to restore, and where.
@@ -63,7 +47,7 @@ type Request struct {
 	Cluster *unstructured.Unstructured
 	Source  location.Source
 	Prefix  string
-	// FromPrefix is where the snapshot has the keys, if not below Prefix.
+	// FromPrefix is where the snapshot has the keys. It is empty if the snapshot has them below Prefix.
 	FromPrefix string
 	// Selection limits the restore to a part of the keys below Prefix.
 	Selection checkpoint.Selection
@@ -75,10 +59,16 @@ type Request struct {
 	KeepRunning bool
 	// ScaledDown are the prefixes of the control planes that are scaled to zero. No other API server may be running.
 	ScaledDown []string
-	// Skip returns the prefixes, with both slashes, that a restore of all control planes leaves unchanged. It may be nil.
+	// Skip returns the prefixes, with both slashes, that a restore of all control planes leaves unchanged.
+	// It may be nil.
 	Skip func(context.Context, artifact.Facts) ([]string, error)
 	// Resumed is true if an earlier attempt may have written keys, so the work must not give up.
 	Resumed bool
+}
+
+// snapshotPrefix returns the prefix below which the snapshot has the keys to restore.
+func (req Request) snapshotPrefix() string {
+	return cmp.Or(req.FromPrefix, req.Prefix)
 }
 
 // Preview is what a verified snapshot would change.
@@ -90,8 +80,9 @@ type Preview struct {
 	Warnings []string
 	// Remainder is what an undelete does not bring back.
 	Remainder checkpoint.Remainder
-	// Member is the member that was queried, and Revision its revision.
-	Member   string
+	// Member is the member that was queried.
+	Member string
+	// Revision is the highest revision that a member has reported.
 	Revision int64
 }
 
@@ -99,183 +90,269 @@ type Preview struct {
 var ErrNothingWritten = errors.New("no key was written")
 
 // Preview verifies the source and compares it with the live keys. It changes nothing.
-func (r *Runner) Preview(ctx context.Context, req Request) (preview *Preview, err error) {
-	c := &connection{runner: r, request: req, report: func(error) {}}
-	err = c.open(ctx, func(opened *verifier.OpenSnapshot, s *Syncer) error {
+func (r *Runner) Preview(ctx context.Context, req Request) (*Preview, error) {
+	c := r.newConnection(req)
+
+	var preview *Preview
+	err := c.withSnapshot(ctx, func(opened *verifier.OpenSnapshot, s *Syncer) error {
 		return c.retry(ctx, always, func(space etcd.KeySpace) (err error) {
-			preview, err = c.compare(ctx, space, opened, s)
+			preview, err = c.preview(ctx, space, opened, s)
 			return err
 		})
 	})
 	return preview, err
 }
 
-// Run verifies and compares, waits for StartWriting, and writes. The snapshot stays open while failures of etcd are retried. It calls
-// changed whenever the job's Progress has changed.
+// Run verifies the source, compares it with the live keys, waits for StartWriting, and then writes. The snapshot stays
+// open while failures of etcd are retried. Run calls changed whenever it has changed the job's Progress.
 func (r *Runner) Run(ctx context.Context, req Request, changed func()) (*checkpoint.WriteResult, error) {
-	t := &task{begin: make(chan struct{}), recheck: make(chan struct{})}
-	r.setTask(req.JobUID, t)
-	defer r.setTask(req.JobUID, nil)
-	update := func(change func()) {
-		r.mu.Lock()
-		change()
-		r.mu.Unlock()
-		changed()
-	}
-	c := &connection{runner: r, request: req, report: func(err error) { update(func() { t.LastError = status.Brief(err.Error()) }) }}
+	t := r.addTask(req.JobUID, changed)
+	defer r.removeTask(req.JobUID)
+
+	c := r.newConnection(req)
+	c.onFailure = t.reportFailure
+
 	var written *checkpoint.WriteResult
-	err := c.open(ctx, func(opened *verifier.OpenSnapshot, s *Syncer) error {
-		err := c.retry(ctx, c.firstAttempt, func(space etcd.KeySpace) error {
-			found, err := c.compare(ctx, space, opened, s)
-			if err == nil && found.Scope.Reason != "" {
-				return fault.Terminalf(found.Scope.Reason, "%s", found.Scope.Message)
-			}
-			return err
-		})
-		if err != nil {
-			return err
-		}
-		update(func() { t.Loaded, t.LastError = true, "" })
-		warnings, err := c.awaitStart(ctx, t, s, func(planned *checkpoint.PlannedWrites) {
-			update(func() {
-				t.Rechecked = true
-				t.PlannedWrites = planned
-				t.LastError = ""
-			})
-		})
-		if err != nil {
-			return err
-		}
-		if written, err = c.write(ctx, s); err == nil {
-			written.Warnings = append(warnings, s.warnings...)
-		}
+	err := c.withSnapshot(ctx, func(opened *verifier.OpenSnapshot, s *Syncer) (err error) {
+		written, err = c.restore(ctx, t, opened, s)
 		return err
 	})
 	return written, err
 }
 
-func (r *Runner) setTask(job types.UID, t *task) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.tasks == nil {
-		r.tasks = map[types.UID]*task{}
+// restore is the part of Run for which the snapshot is open.
+func (c *connection) restore(
+	ctx context.Context, t *task, opened *verifier.OpenSnapshot, s *Syncer,
+) (*checkpoint.WriteResult, error) {
+	if err := c.compareAndCheck(ctx, opened, s); err != nil {
+		return nil, err
 	}
-	if r.tasks[job] = t; t == nil {
-		delete(r.tasks, job)
+	t.markLoaded()
+
+	warnings, err := c.awaitStart(ctx, t, s)
+	if err != nil {
+		return nil, err
 	}
+
+	written, err := c.write(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	written.Warnings = append(warnings, s.addressWarnings...)
+	return written, nil
 }
 
-// Progress returns the state of a job's work.
-func (r *Runner) Progress(job types.UID) Progress {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if t := r.tasks[job]; t != nil {
-		return t.Progress
-	}
-	return Progress{}
-}
-
-// StartWriting lets a job's Run proceed to the writes.
-func (r *Runner) StartWriting(job types.UID) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if t := r.tasks[job]; t != nil && t.Loaded && !t.Writing {
-		t.Writing = true
-		close(t.begin)
-	}
-}
-
-func always() bool { return true }
-
-func (c *connection) firstAttempt() bool { return !c.request.Resumed }
-
-// open checks that etcd has a quorum, and only then downloads the snapshot.
-func (c *connection) open(ctx context.Context, do func(*verifier.OpenSnapshot, *Syncer) error) (err error) {
+// withSnapshot opens the snapshot, calls do with a Syncer for it, and then closes both the snapshot and the connection.
+// It downloads the snapshot only after it has seen that etcd has a quorum.
+func (c *connection) withSnapshot(ctx context.Context, do func(*verifier.OpenSnapshot, *Syncer) error) (err error) {
 	defer c.close()
 	req := c.request
-	err = c.retry(ctx, c.firstAttempt, func(space etcd.KeySpace) error {
-		for _, err := range space.Range(ctx, []byte(req.Prefix), []byte(req.Prefix+"\x00")) {
-			return err
-		}
-		return nil
-	})
-	if err != nil {
+
+	if err := c.awaitQuorum(ctx); err != nil {
 		return err
 	}
-	c.close() // the download may take long, and the comparison needs current sizes and alarms
+
+	// The download may take long, and the comparison needs current sizes and alarms, so it has to connect again. The
+	// member has not failed, so it may be chosen again.
+	c.close()
 	c.host = ""
-	opened, err := c.runner.Opener.Open(ctx, req.Cluster.GetNamespace(), req.Source, cmp.Or(req.FromPrefix, req.Prefix))
+
+	opened, err := c.runner.Opener.Open(ctx, req.Cluster.GetNamespace(), req.Source, req.snapshotPrefix())
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, opened.Close()) }()
+
+	s, err := newSyncerFor(ctx, req, opened)
+	if err != nil {
+		return err
+	}
+	return do(opened, s)
+}
+
+// awaitQuorum retries a read of one key, which succeeds only if etcd has a quorum.
+func (c *connection) awaitQuorum(ctx context.Context) error {
+	return c.retry(ctx, c.isFirstAttempt, func(space etcd.KeySpace) error {
+		_, _, err := readKey(ctx, space, []byte(c.request.Prefix))
+		return err
+	})
+}
+
+// newSyncerFor returns the Syncer for a request. It has no KeySpace yet, because each attempt brings its own.
+func newSyncerFor(ctx context.Context, req Request, opened *verifier.OpenSnapshot) (*Syncer, error) {
 	s := New(nil, opened.Keys, req.Prefix)
 	if req.FromPrefix != "" {
 		s.move(&opened.Facts, req.FromPrefix)
 	}
+
 	if req.Skip != nil {
-		if s.skipped, err = req.Skip(ctx, opened.Facts); err != nil {
-			return err
+		skipped, err := req.Skip(ctx, opened.Facts)
+		if err != nil {
+			return nil, err
 		}
+		s.skippedPrefixes = skipped
 	}
+
 	if err := s.limitTo(req.Selection); err != nil {
-		return err
+		return nil, err
 	}
 	s.findControlPlanes(opened.Facts.Kubernetes)
-	return do(opened, s)
+	return s, nil
 }
 
-func (c *connection) compare(ctx context.Context, space etcd.KeySpace, opened *verifier.OpenSnapshot, s *Syncer) (*Preview, error) {
-	s.space = space
-	part, err := c.inspect(ctx, s)
-	if err != nil {
-		return nil, err
-	}
-	found, err := s.Compare(ctx)
-	if err != nil {
-		return nil, err
-	}
-	quota, err := c.quota(ctx)
-	if err != nil {
-		return nil, err
-	}
-	req := c.request
-	scope := scopeOf(found, limits{
-		prefix: cmp.Or(req.FromPrefix, req.Prefix), keys: opened.Keys.Keys, alarms: opened.Facts.Alarms, size: c.health.size, quota: quota,
-		keepRunning: req.KeepRunning, scaledDown: req.ScaledDown, selection: part.Refusal, undelete: req.Selection.Undeletes(),
+// compareAndCheck prepares the Syncer for the write. It returns a terminal error if the restore is refused.
+func (c *connection) compareAndCheck(ctx context.Context, opened *verifier.OpenSnapshot, s *Syncer) error {
+	return c.retry(ctx, c.isFirstAttempt, func(space etcd.KeySpace) error {
+		preview, err := c.preview(ctx, space, opened, s)
+		if err != nil {
+			return err
+		}
+		if preview.Scope.Reason != "" {
+			return fault.Terminalf(preview.Scope.Reason, "%s", preview.Scope.Message)
+		}
+		return nil
 	})
-	scope.Needs, scope.UnlistedNeeds = part.Needs, part.UnlistedNeeds
-	if reason, message := c.health.alarm(); reason != "" {
-		scope.Reason, scope.Message = reason, message
+}
+
+// preview inspects the restore, compares all keys, and checks the limits. A refusal is part of the result's Scope.
+func (c *connection) preview(
+	ctx context.Context, space etcd.KeySpace, opened *verifier.OpenSnapshot, s *Syncer,
+) (*Preview, error) {
+	s.space = space
+	findings, err := c.inspect(ctx, s)
+	if err != nil {
+		return nil, err
 	}
+	diff, err := s.Compare(ctx)
+	if err != nil {
+		return nil, err
+	}
+	quota, err := c.lowestQuota(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	req := c.request
+	scope := scopeOf(diff, limits{
+		prefix:            req.snapshotPrefix(),
+		snapshotKeys:      opened.Keys.Keys,
+		snapshotAlarms:    opened.Facts.Alarms,
+		databaseBytes:     c.health.databaseBytes,
+		quotaBytes:        quota,
+		keepRunning:       req.KeepRunning,
+		undelete:          req.Selection.Undeletes(),
+		scaledDown:        req.ScaledDown,
+		inspectionRefusal: findings.Refusal,
+	})
+	scope.Needs = findings.Needs
+	scope.UnlistedNeeds = findings.UnlistedNeeds
+
+	// An alarm of the running etcd takes precedence over all other refusals, because etcd then accepts no write.
+	if reason, message := c.health.alarm(); reason != "" {
+		scope.Reason = reason
+		scope.Message = message
+	}
+
 	return &Preview{
-		Verified: opened.Verified, Facts: opened.Facts, Member: c.host, Revision: c.health.revision, Scope: scope, Warnings: part.Warnings,
-		Remainder: part.Remainder,
+		Verified:  opened.Verified,
+		Facts:     opened.Facts,
+		Scope:     scope,
+		Warnings:  findings.Warnings,
+		Remainder: findings.Remainder,
+		Member:    c.host,
+		Revision:  c.health.revision,
 	}, nil
 }
 
-// write repeats the whole write after each failure: keys that are already restored no longer differ.
-func (c *connection) write(ctx context.Context, s *Syncer) (*checkpoint.WriteResult, error) {
-	written, began := &checkpoint.WriteResult{}, time.Now()
-	target := actionlog.Object("EtcdCluster", c.request.Cluster)
-	actionlog.Log(ctx, actionlog.WriteKeys, target, fmt.Sprintf("writing the keys below %s in %s", c.request.Prefix, target))
-	untouched := func() bool { return c.firstAttempt() && !s.touched }
-	err := c.retry(ctx, untouched, func(space etcd.KeySpace) error {
+// awaitStart waits for StartWriting. If Recheck is called before that, it runs the check, and returns its warnings.
+func (c *connection) awaitStart(ctx context.Context, t *task, s *Syncer) (warnings []string, err error) {
+	select {
+	case <-t.writeRequested:
+		return nil, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case <-t.recheckRequested:
+		warnings, err = c.recheck(ctx, t, s)
+		if err != nil {
+			return nil, err
+		}
+	}
+
+	select {
+	case <-t.writeRequested:
+		return warnings, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// recheck inspects the restore again, and returns the warnings of that inspection. If the API servers keep running, it
+// also lists the objects to write.
+func (c *connection) recheck(ctx context.Context, t *task, s *Syncer) ([]string, error) {
+	var warnings []string
+	var planned *checkpoint.PlannedWrites
+	err := c.retry(ctx, c.isFirstAttempt, func(space etcd.KeySpace) error {
 		s.space = space
-		done, err := s.Write(ctx, c.request.KeepRunning)
-		written.Keys += done.Sum()
+		findings, err := c.inspect(ctx, s)
+		// A refusal that was found before an error still ends the restore, so it is checked first.
+		if findings.Refusal != nil {
+			return terminalError(findings.Refusal)
+		}
+		if err != nil {
+			return err
+		}
+
+		warnings = findings.Warnings
+		if !c.request.KeepRunning {
+			return nil
+		}
+		planned, err = s.planWrites(ctx)
 		return err
 	})
-	switch {
-	case err != nil && ctx.Err() == nil && untouched():
-		return nil, fmt.Errorf("%w: %w", ErrNothingWritten, err)
-	case err != nil:
+	if err != nil {
 		return nil, err
 	}
-	written.At, written.Milliseconds = metav1.Now(), time.Since(began).Milliseconds()
+
+	t.markRechecked(planned)
+	return warnings, nil
+}
+
+// terminalError returns the error that ends a job with a refusal.
+func terminalError(refusal *checkpoint.Refusal) error {
+	return fault.Terminalf(refusal.Reason, "%s", refusal.Message)
+}
+
+// write writes the keys. After each failure it starts over, which is cheap because the restored keys no longer differ.
+// Once a key may have been written, it continues until the context ends.
+func (c *connection) write(ctx context.Context, s *Syncer) (*checkpoint.WriteResult, error) {
+	began := time.Now()
+	target := actionlog.Object("EtcdCluster", c.request.Cluster)
+	description := fmt.Sprintf("writing the keys below %s in %s", c.request.Prefix, target)
+	actionlog.Log(ctx, actionlog.WriteKeys, target, description)
+
+	written := &checkpoint.WriteResult{}
+	nothingWritten := func() bool { return c.isFirstAttempt() && !s.touched }
+	err := c.retry(ctx, nothingWritten, func(space etcd.KeySpace) error {
+		s.space = space
+		// The counts are valid with an error too.
+		counts, err := s.Write(ctx, c.request.KeepRunning)
+		written.Keys += counts.Sum()
+		return err
+	})
+	if err != nil {
+		if ctx.Err() == nil && nothingWritten() {
+			return nil, fmt.Errorf("%w: %w", ErrNothingWritten, err)
+		}
+		return nil, err
+	}
+
+	written.At = metav1.Now()
+	written.Milliseconds = time.Since(began).Milliseconds()
+
 	if c.request.KeepRunning {
-		if later, err := s.Compare(ctx); err == nil { // only a count for the message: the restore is complete either way
-			written.ChangedSince = later.Sum()
+		// This count is only for the job's message. The restore is complete even if the comparison fails.
+		if diff, err := s.Compare(ctx); err == nil {
+			written.ChangedSince = diff.Sum()
 		}
 	}
 	return written, nil

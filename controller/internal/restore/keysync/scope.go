@@ -12,98 +12,180 @@ import (
 )
 
 const (
-	// maxGroups bounds what a report lists.
+	// maxGroups limits the groups of changed objects that a report lists.
 	maxGroups = 200
-	// maxQuotaPercent is how much of its quota the database may fill during a restore. Beyond the quota etcd refuses all writes.
+	// maxQuotaPercent is how much of its quota the database may fill during a restore. Beyond the quota, etcd refuses
+	// all writes.
 	maxQuotaPercent = 80
 	// revisionBytes estimates the database overhead of one revision, including its share of half-filled pages.
 	revisionBytes = 256
+	// maxChangesWhileRunning is how many objects may differ if the API servers keep running.
+	maxChangesWhileRunning = 1000
 )
 
-// limits are the constraints of a live restore.
-type limits struct {
-	prefix      string
-	keys        int // in the snapshot, below the prefix
-	alarms      []artifact.Alarm
-	size, quota int64 // of the database
-	keepRunning bool  // API servers run during the restore
-	undelete    bool  // it has its own checks for running API servers
-	scaledDown  []string
-	selection   *checkpoint.Refusal // of a partial restore
+const pauseRemedy = "Set spec.options.pauseControlPlane to true, " +
+	"so that the control plane is scaled to zero during the restore"
+
+// criticalResources must not be restored while controllers run. A half-restored state of these resources can destroy
+// volumes, namespaces, all objects of a kind, or tokens.
+var criticalResources = []string{
+	"persistentvolumes",
+	"persistentvolumeclaims",
+	"namespaces",
+	"customresourcedefinitions.apiextensions.k8s.io",
+	"serviceaccounts",
 }
 
-// maxChangesWhileRunning is how many objects may differ if the API servers keep running.
-const maxChangesWhileRunning = 1000
+// limits are the facts that decide whether a live restore may write a Diff.
+type limits struct {
+	// prefix is where the snapshot has the keys to restore, and snapshotKeys is their number.
+	prefix       string
+	snapshotKeys int
+	// snapshotAlarms are the alarms that etcd had when the snapshot was taken.
+	snapshotAlarms []artifact.Alarm
 
-// criticalResources are those whose half-restored state can destroy volumes, namespaces, all objects of a kind, or tokens.
-var criticalResources = []string{
-	"persistentvolumes", "persistentvolumeclaims", "namespaces", "customresourcedefinitions.apiextensions.k8s.io", "serviceaccounts",
+	// databaseBytes and quotaBytes describe the running etcd.
+	databaseBytes int64
+	quotaBytes    int64
+
+	// keepRunning is true if API servers run during the restore.
+	keepRunning bool
+	// undelete is true for an undelete, which has its own checks for running API servers.
+	undelete bool
+	// scaledDown are the prefixes of the control planes that are scaled to zero for the restore.
+	scaledDown []string
+	// inspectionRefusal is the refusal that the inspection has found, or nil.
+	inspectionRefusal *checkpoint.Refusal
 }
 
 // scopeOf summarizes a Diff for the checkpoint and the report, and checks it against the limits.
 func scopeOf(diff *Diff, l limits) checkpoint.Scope {
-	s := checkpoint.Scope{Deleted: diff.Vanish, Created: diff.Appear, Updated: diff.Change, Bytes: diff.Bytes, Unlisted: diff.Rest.Sum()}
+	scope := checkpoint.Scope{
+		Deleted:  diff.Vanish,
+		Created:  diff.Appear,
+		Updated:  diff.Change,
+		Bytes:    diff.Bytes,
+		Unlisted: diff.Rest.Sum(),
+	}
+
 	groups := diff.Groups()
-	slices.SortStableFunc(groups, func(a, b keyspace.Group) int { return int(b.Sum() - a.Sum()) })
-	for i, g := range groups {
+	largestFirst := func(a, b keyspace.Group) int { return int(b.Sum() - a.Sum()) }
+	slices.SortStableFunc(groups, largestFirst)
+	for i, group := range groups {
 		if i >= maxGroups {
-			s.Unlisted += g.Sum()
+			scope.Unlisted += group.Sum()
 			continue
 		}
-		s.Groups = append(s.Groups, checkpoint.Group{
-			Prefix: printable(g.Prefix), Resource: printable(g.Resource), Namespace: printable(g.Namespace),
-			Deleted: g.Vanish, Created: g.Appear, Updated: g.Change,
+		scope.Groups = append(scope.Groups, checkpoint.Group{
+			Prefix:    printable(group.Prefix),
+			Resource:  printable(group.Resource),
+			Namespace: printable(group.Namespace),
+			Deleted:   group.Vanish,
+			Created:   group.Appear,
+			Updated:   group.Change,
 		})
 	}
-	s.Reason, s.Message = refusal(diff, l)
-	return s
+
+	if refusal := l.check(diff); refusal != nil {
+		scope.Reason = refusal.Reason
+		scope.Message = refusal.Message
+	}
+	return scope
 }
 
-func refusal(diff *Diff, l limits) (reason, message string) {
-	corrupt := slices.IndexFunc(l.alarms, func(a artifact.Alarm) bool { return a.Type == artifact.AlarmCorrupt })
-	grown := l.size + diff.Bytes + diff.Sum()*revisionBytes
-	switch {
-	case l.keys == 0:
-		return backupsv1alpha1.ReasonPrefixNotFound, fmt.Sprintf("the snapshot has no key below %s, so all current keys "+
-			"would be deleted. Choose a newer Backup, or another control plane or prefix", l.prefix)
-	case corrupt >= 0:
-		return backupsv1alpha1.ReasonCorruptAlarm, fmt.Sprintf("the snapshot was taken under a CORRUPT alarm of member %s; "+
-			"choose a Backup from before the alarm", l.alarms[corrupt].MemberID)
-	case l.selection != nil:
-		return l.selection.Reason, l.selection.Message
-	case diff.Sum() > 0 && grown > l.quota/100*maxQuotaPercent:
-		return backupsv1alpha1.ReasonQuotaTooSmall, fmt.Sprintf("the database has %d bytes and would grow to %d, more than %d%% of the "+
-			"quota that the members run with (%d). Beyond the quota etcd refuses the writes of all control planes. Raise the EtcdCluster's "+
-			"spec.options.quotaBackendBytes (chart value quotaBackendBytes) to at least %d and wait for the rollout, or defragment the members",
-			l.size, grown, maxQuotaPercent, l.quota, (grown/maxQuotaPercent+1)*100)
-	case l.keepRunning:
-		return refusalWhileRunning(diff, l.undelete)
+// check returns the first reason not to write a Diff, or nil.
+func (l limits) check(diff *Diff) *checkpoint.Refusal {
+	if refusal := l.checkSnapshot(); refusal != nil {
+		return refusal
 	}
+	if l.inspectionRefusal != nil {
+		return l.inspectionRefusal
+	}
+	if refusal := l.checkQuota(diff); refusal != nil {
+		return refusal
+	}
+	if l.keepRunning {
+		return l.checkSafeWhileRunning(diff)
+	}
+	return l.checkAPIServersCanStop(diff)
+}
+
+// checkSnapshot refuses a snapshot that has nothing to restore, or that may be corrupt.
+func (l limits) checkSnapshot() *checkpoint.Refusal {
+	if l.snapshotKeys == 0 {
+		return refuse(backupsv1alpha1.ReasonPrefixNotFound,
+			"the snapshot has no key below %s, so all current keys would be deleted. "+
+				"Choose a newer Backup, or another control plane or prefix",
+			l.prefix)
+	}
+
+	for _, alarm := range l.snapshotAlarms {
+		if alarm.Type == artifact.AlarmCorrupt {
+			return refuse(backupsv1alpha1.ReasonCorruptAlarm,
+				"the snapshot was taken under a CORRUPT alarm of member %s; choose a Backup from before the alarm",
+				alarm.MemberID)
+		}
+	}
+	return nil
+}
+
+// checkQuota refuses writes that would bring the database too near to its quota.
+func (l limits) checkQuota(diff *Diff) *checkpoint.Refusal {
+	if diff.Sum() == 0 {
+		return nil
+	}
+
+	grownBytes := l.databaseBytes + diff.Bytes + diff.Sum()*revisionBytes
+	allowedBytes := l.quotaBytes / 100 * maxQuotaPercent
+	if grownBytes <= allowedBytes {
+		return nil
+	}
+
+	neededQuota := (grownBytes/maxQuotaPercent + 1) * 100
+	return refuse(backupsv1alpha1.ReasonQuotaTooSmall,
+		"the database has %d bytes and would grow to %d, more than %d%% of the quota that the members run with (%d). "+
+			"Beyond the quota etcd refuses the writes of all control planes. "+
+			"Raise the EtcdCluster's spec.options.quotaBackendBytes (chart value quotaBackendBytes) to at least %d "+
+			"and wait for the rollout, or defragment the members",
+		l.databaseBytes, grownBytes, maxQuotaPercent, l.quotaBytes, neededQuota)
+}
+
+// checkSafeWhileRunning refuses writes that are too risky, or too many, for running controllers.
+func (l limits) checkSafeWhileRunning(diff *Diff) *checkpoint.Refusal {
+	for _, group := range diff.Groups() {
+		if !l.undelete && slices.Contains(criticalResources, group.Resource) {
+			return refuse(backupsv1alpha1.ReasonPauseNeeded,
+				"the restore writes %s (%d), and running controllers would act on their half-restored state. %s",
+				group.Resource, group.Sum(), pauseRemedy)
+		}
+	}
+
+	if diff.Sum() > maxChangesWhileRunning {
+		return refuse(backupsv1alpha1.ReasonPauseNeeded,
+			"%d objects differ, and at most %d are written while controllers are running. %s",
+			diff.Sum(), maxChangesWhileRunning, pauseRemedy)
+	}
+	return nil
+}
+
+// checkAPIServersCanStop refuses to write below the prefix of a running API server that is not scaled to zero.
+func (l limits) checkAPIServersCanStop(diff *Diff) *checkpoint.Refusal {
 	for _, prefix := range diff.Running {
 		if !slices.Contains(l.scaledDown, prefix) {
-			return backupsv1alpha1.ReasonPauseNeeded, fmt.Sprintf("an API server that Kamaji does not manage uses the keys below %s "+
-				"and cannot be scaled to zero: its address is below %s. Stop it until the restore has ended; "+
-				"that key expires 15 seconds later", printable(prefix), printable(prefix+masterLeases))
+			return refuse(backupsv1alpha1.ReasonPauseNeeded,
+				"an API server that Kamaji does not manage uses the keys below %s and cannot be scaled to zero: "+
+					"its address is below %s. Stop it until the restore has ended; that key expires 15 seconds later",
+				printable(prefix), printable(prefix+masterLeases))
 		}
 	}
-	return "", ""
+	return nil
 }
 
-const pauseRemedy = "Set spec.options.pauseControlPlane to true, so that the control plane is scaled to zero during the restore"
-
-func refusalWhileRunning(diff *Diff, undelete bool) (reason, message string) {
-	for _, g := range diff.Groups() {
-		if !undelete && slices.Contains(criticalResources, g.Resource) {
-			return backupsv1alpha1.ReasonPauseNeeded, fmt.Sprintf(
-				"the restore writes %s (%d), and running controllers would act on their half-restored state. %s", g.Resource, g.Sum(), pauseRemedy)
-		}
-	}
-	if diff.Sum() > maxChangesWhileRunning {
-		return backupsv1alpha1.ReasonPauseNeeded, fmt.Sprintf(
-			"%d objects differ, and at most %d are written while controllers are running. %s", diff.Sum(), maxChangesWhileRunning, pauseRemedy)
-	}
-	return "", ""
+func refuse(reason, format string, args ...any) *checkpoint.Refusal {
+	return &checkpoint.Refusal{Reason: reason, Message: fmt.Sprintf(format, args...)}
 }
 
-// printable escapes the non-ASCII and control bytes in a part of a key.
-func printable(s string) string { return strings.Trim(fmt.Sprintf("%+q", s), `"`) }
+// printable escapes the non-ASCII bytes and the control characters in a part of a key.
+func printable(s string) string {
+	return strings.Trim(fmt.Sprintf("%+q", s), `"`)
+}

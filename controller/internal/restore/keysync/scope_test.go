@@ -18,7 +18,7 @@ func TestLimitsRefuseALiveRestore(t *testing.T) {
 		}
 		return f
 	}
-	generous := limits{prefix: "/a/", keys: 9, size: 100, quota: 1 << 20}
+	generous := limits{prefix: "/a/", snapshotKeys: 9, databaseBytes: 100, quotaBytes: 1 << 20}
 	with := func(change func(*limits)) limits { l := generous; change(&l); return l }
 	for _, c := range []struct {
 		name   string
@@ -27,15 +27,15 @@ func TestLimitsRefuseALiveRestore(t *testing.T) {
 		reason string
 	}{
 		{"within all limits", diffOf("pods", 3), generous, ""},
-		{"nothing in the snapshot", diffOf("pods", 3), with(func(l *limits) { l.keys = 0 }), backupsv1alpha1.ReasonPrefixNotFound},
+		{"nothing in the snapshot", diffOf("pods", 3), with(func(l *limits) { l.snapshotKeys = 0 }), backupsv1alpha1.ReasonPrefixNotFound},
 		{"a corrupt member", diffOf("pods", 3), with(func(l *limits) {
-			l.alarms = []artifact.Alarm{{MemberID: "a", Type: artifact.AlarmCorrupt}}
+			l.snapshotAlarms = []artifact.Alarm{{MemberID: "a", Type: artifact.AlarmCorrupt}}
 		}), backupsv1alpha1.ReasonCorruptAlarm},
-		{"near the quota", diffOf("pods", 3), with(func(l *limits) { l.size = 838_500 }), backupsv1alpha1.ReasonQuotaTooSmall},
-		{"near the quota, with nothing to write", &Diff{}, with(func(l *limits) { l.size = 1 << 20 }), ""},
+		{"near the quota", diffOf("pods", 3), with(func(l *limits) { l.databaseBytes = 838_500 }), backupsv1alpha1.ReasonQuotaTooSmall},
+		{"near the quota, with nothing to write", &Diff{}, with(func(l *limits) { l.databaseBytes = 1 << 20 }), ""},
 		{"small and harmless, while controllers run", diffOf("configmaps", 1000), with(func(l *limits) { l.keepRunning = true }), ""},
 		{"too many changes while controllers run", diffOf("configmaps", 1001),
-			with(func(l *limits) { l.keepRunning, l.quota = true, 1<<30 }), backupsv1alpha1.ReasonPauseNeeded},
+			with(func(l *limits) { l.keepRunning, l.quotaBytes = true, 1<<30 }), backupsv1alpha1.ReasonPauseNeeded},
 		{"a claim while controllers run", diffOf("persistentvolumeclaims", 1), with(func(l *limits) { l.keepRunning = true }),
 			backupsv1alpha1.ReasonPauseNeeded},
 		{"a CRD while controllers run", diffOf("apiextensions.k8s.io/customresourcedefinitions", 1),

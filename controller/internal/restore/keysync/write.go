@@ -9,161 +9,137 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 )
 
-const (
-	// writeOverhead is the size of a change in a request, excluding key and value.
-	writeOverhead = 32
-	// batchBytes leaves space in a request for the transaction's condition, which repeats one key. A larger change is written alone.
-	batchBytes = etcd.MaxWriteBytes / 3
-)
-
-// Write writes the differences in transactions of bounded size, and counts what it has written. If API servers keep running, each key
-// gets its own transaction, because watches resume by revision.
+// Write writes the differences in transactions of limited size. It returns the counts of what it has written, even
+// with an error.
+//
+// If API servers keep running, each key gets its own transaction, because their watches resume by revision. An undelete
+// always writes that way.
 func (s *Syncer) Write(ctx context.Context, keepRunning bool) (keyspace.Counts, error) {
-	b := &batch{write: s.write, maxWrites: etcd.MaxWrites}
-	if s.filter.Undeletes() {
-		b.maxWrites, b.createOnly = 1, true
-		err := s.undelete(ctx, b)
-		return b.done, err
-	}
-	if keepRunning {
-		b.maxWrites, b.createOnly = 1, s.addOnly
-		err := s.writeOwnersFirst(ctx, b, spans(s.prefix))
-		return b.done, err
-	}
-	for _, r := range spans(s.prefix) {
-		for c, err := range s.changesIn(ctx, r) {
-			if err == nil {
-				err = b.add(ctx, c)
-			}
-			if err != nil {
-				return b.done, err
-			}
-		}
-		if err := b.flush(ctx); err != nil {
-			return b.done, err
-		}
-	}
-	return b.done, nil
-}
+	b := &batch{send: s.sendTransaction}
 
-func (s *Syncer) changesIn(ctx context.Context, r span) iter.Seq2[keyspace.Change, error] {
-	return s.changes(s.snapshot.Range(r.from, r.to), s.live(ctx, r.from, r.to, nil), s.unchanged)
-}
-
-// writeOwnersFirst writes in rounds. Each leaves the objects whose owners are still missing to the next.
-func (s *Syncer) writeOwnersFirst(ctx context.Context, b *batch, todo []span) (err error) {
-	for round := 1; len(todo) > 0 && err == nil; round++ {
-		todo, err = s.writeRound(ctx, b, todo, round == maxRounds)
-	}
-	return err
-}
-
-func (s *Syncer) writeRound(ctx context.Context, b *batch, todo []span, last bool) (later []span, _ error) {
-	for _, r := range todo {
-		for c, err := range s.changesIn(ctx, r) {
-			if err != nil {
-				return nil, err
-			}
-			mayWait := !last && len(later) < maxChangesWhileRunning && len(c.Key) <= maxKey
-			if waits, err := s.writeOrWait(ctx, b, c, mayWait); err != nil {
-				return nil, err
-			} else if waits {
-				later = append(later, span{bytes.Clone(c.Key), append(bytes.Clone(c.Key), 0)})
-			}
-		}
-	}
-	return later, s.awaitCaches(ctx)
-}
-
-func (s *Syncer) writeOrWait(ctx context.Context, b *batch, c keyspace.Change, mayWait bool) (waits bool, err error) {
-	var value []byte
-	if c.Verdict != keyspace.Vanishes {
-		if value, err = c.Then.Value(); err != nil {
-			return false, err
-		}
-		if mayWait && s.awaitsOwner(value) {
-			return true, nil
-		}
-	}
-	if s.filter.Undeletes() && s.isBelow(c.Key, servicesPath) {
-		err = s.writeService(ctx, b, c.Key, value)
-	} else if err = b.add(ctx, c); err == nil {
-		err = b.flush(ctx)
-	}
-	switch uid := keyspace.UIDOf(value); {
-	case err != nil || !s.missing[uid]:
+	var err error
+	switch {
 	case s.filter.Undeletes():
-		s.unseen = append(s.unseen, uid)
+		b.maxWrites = 1
+		b.createOnly = true
+		err = s.undelete(ctx, b)
+	case keepRunning:
+		b.maxWrites = 1
+		b.createOnly = s.addOnly
+		err = s.writeOwnersFirst(ctx, b, spansInWriteOrder(s.prefix))
 	default:
-		delete(s.missing, uid)
+		b.maxWrites = etcd.MaxWrites
+		err = s.writeInBatches(ctx, b)
 	}
-	return false, err
+	return b.written, err
 }
 
-// write sends one transaction, and notes whether any key may have been changed.
-func (s *Syncer) write(ctx context.Context, writes []etcd.Write) error {
-	_, err := s.space.Write(ctx, writes)
-	s.touched = s.touched || !etcd.NotApplied(err)
-	return err
+// changesIn yields the differences that the restore writes in a span.
+func (s *Syncer) changesIn(ctx context.Context, keys span) iter.Seq2[keyspace.Change, error] {
+	return s.changes(s.snapshot.Range(keys.from, keys.to), s.liveEntries(ctx, keys, nil), s.compareUnlessRemembered)
 }
 
-// batch gathers changes for one transaction.
-type batch struct {
-	write     func(context.Context, []etcd.Write) error
-	maxWrites int // writes in a transaction
-	// createOnly keeps an object that a running API server has created since its key was read.
-	createOnly bool
-	writes     []etcd.Write
-	bytes      int
-	pending    []keyspace.Verdict // one for each of writes
-	done       keyspace.Counts
-}
-
-func (b *batch) add(ctx context.Context, c keyspace.Change) error {
-	write := etcd.Write{Key: c.Key, Delete: c.Verdict == keyspace.Vanishes, CreateOnly: b.createOnly}
-	if !write.Delete {
-		var err error
-		if write.Value, err = c.Then.Value(); err != nil {
-			return err
+// writeInBatches writes all differences while no API server runs.
+func (s *Syncer) writeInBatches(ctx context.Context, b *batch) error {
+	for _, keys := range spansInWriteOrder(s.prefix) {
+		for change, err := range s.changesIn(ctx, keys) {
+			if err != nil {
+				return err
+			}
+			if err := b.add(ctx, change); err != nil {
+				return err
+			}
 		}
-	}
-	if b.maxWrites == 1 && c.Verdict == keyspace.Changes {
-		if err := b.replace(ctx, c, write.Value); err != nil {
-			return err
-		}
-	}
-	size := len(write.Key) + len(write.Value) + writeOverhead
-	if len(b.writes) == b.maxWrites || b.bytes+size > batchBytes {
 		if err := b.flush(ctx); err != nil {
 			return err
 		}
 	}
-	b.writes, b.pending, b.bytes = append(b.writes, write), append(b.pending, c.Verdict), b.bytes+size
 	return nil
 }
 
-// replace first deletes a live object that has another UID, so that watchers see a deletion instead of an update.
-func (b *batch) replace(ctx context.Context, c keyspace.Change, then []byte) error {
-	now, err := c.Now.Value()
-	if err != nil || keyspace.UIDOf(now) == keyspace.UIDOf(then) {
-		return err
+// writeOwnersFirst writes the differences in some spans, in rounds. Each round postpones the objects whose owners are
+// still missing to the next round.
+func (s *Syncer) writeOwnersFirst(ctx context.Context, b *batch, spans []span) error {
+	for round := 1; len(spans) > 0; round++ {
+		postponed, err := s.writeRound(ctx, b, spans, round == maxRounds)
+		if err != nil {
+			return err
+		}
+		if err := s.awaitCaches(ctx); err != nil {
+			return err
+		}
+		spans = postponed
 	}
-	if err := b.flush(ctx); err != nil {
-		return err
-	}
-	return b.write(ctx, []etcd.Write{{Key: c.Key, Delete: true}})
+	return nil
 }
 
-func (b *batch) flush(ctx context.Context) error {
-	if len(b.writes) == 0 {
-		return nil
+// writeRound writes the differences in some spans, and returns a span for each key that it has postponed.
+func (s *Syncer) writeRound(ctx context.Context, b *batch, spans []span, isLastRound bool) ([]span, error) {
+	var postponed []span
+	for _, keys := range spans {
+		for change, err := range s.changesIn(ctx, keys) {
+			if err != nil {
+				return nil, err
+			}
+			value, err := snapshotValueOf(change)
+			if err != nil {
+				return nil, err
+			}
+
+			writesObject := change.Verdict != keyspace.Vanishes
+			withinLimits := len(postponed) < maxChangesWhileRunning && len(change.Key) <= maxKey
+			mayPostpone := writesObject && withinLimits && !isLastRound
+			if mayPostpone && s.awaitsOwner(value) {
+				postponed = append(postponed, singleKeySpan(bytes.Clone(change.Key)))
+				continue
+			}
+
+			if err := s.writeSingle(ctx, b, change, value); err != nil {
+				return nil, err
+			}
+			s.noteWritten(keyspace.UIDOf(value))
+		}
 	}
-	if err := b.write(ctx, b.writes); err != nil {
+	return postponed, nil
+}
+
+// snapshotValueOf returns the value that a change writes. It returns nil for a deletion.
+func snapshotValueOf(change keyspace.Change) ([]byte, error) {
+	if change.Verdict == keyspace.Vanishes {
+		return nil, nil
+	}
+	return change.Then.Value()
+}
+
+// writeSingle writes one change at once, in a transaction of its own.
+func (s *Syncer) writeSingle(ctx context.Context, b *batch, change keyspace.Change, value []byte) error {
+	if s.filter.Undeletes() && s.isBelow(change.Key, servicesPath) {
+		return s.writeService(ctx, b, change.Key, value)
+	}
+
+	if err := b.add(ctx, change); err != nil {
 		return err
 	}
-	for _, v := range b.pending {
-		b.done.Add(v)
+	return b.flush(ctx)
+}
+
+// noteWritten lets the dependents of a written object be written. In an undelete, they wait for the next round.
+func (s *Syncer) noteWritten(uid string) {
+	if !s.missingUIDs[uid] {
+		return
 	}
-	b.writes, b.pending, b.bytes = nil, nil, 0
-	return nil
+	if s.filter.Undeletes() {
+		s.uncachedUIDs = append(s.uncachedUIDs, uid)
+		return
+	}
+	delete(s.missingUIDs, uid)
+}
+
+// sendTransaction sends one transaction, and records whether it may have changed a key.
+func (s *Syncer) sendTransaction(ctx context.Context, writes []etcd.Write) error {
+	_, err := s.space.Write(ctx, writes)
+	if !etcd.NotApplied(err) {
+		s.touched = true
+	}
+	return err
 }

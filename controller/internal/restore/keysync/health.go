@@ -1,0 +1,108 @@
+package keysync
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+)
+
+// clusterHealth is what the members reported when a connection was last made.
+type clusterHealth struct {
+	members    int
+	responding int
+	// lastError is the error of the last member that did not answer.
+	lastError string
+
+	// revision and databaseBytes are the highest values of all responding members.
+	revision      int64
+	databaseBytes int64
+
+	// full is true if the cluster has the alarm NOSPACE.
+	full bool
+	// corruptMember names the member that has the alarm CORRUPT, if there is one.
+	corruptMember string
+}
+
+// healthOf summarizes the answers of the members. Each status belongs to the host at the same index.
+func healthOf(hosts []string, statuses []observed.MemberStatus, clusterID string) clusterHealth {
+	health := clusterHealth{members: len(hosts), lastError: "the cluster has no voting member"}
+	namesByID := map[uint64]string{}
+	var alarms []string
+	for i, status := range statuses {
+		if status.Error != "" {
+			health.lastError = status.Error
+		}
+		if !isUsable(status, clusterID) {
+			continue
+		}
+
+		health.responding++
+		health.revision = max(health.revision, status.Revision)
+		health.databaseBytes = max(health.databaseBytes, status.DBSize)
+
+		name, _, _ := strings.Cut(hosts[i], ".")
+		namesByID[status.MemberID] = name
+		alarms = append(alarms, status.Alarms...)
+	}
+
+	for _, alarm := range alarms {
+		if strings.Contains(alarm, "NOSPACE") {
+			health.full = true
+		}
+		if strings.Contains(alarm, "CORRUPT") {
+			id := memberIDOfAlarm(alarm)
+			health.corruptMember = cmp.Or(namesByID[id], fmt.Sprintf("%x", id))
+		}
+	}
+	return health
+}
+
+// memberIDOfAlarm parses the text of an alarm. It returns 0 if the text has no ID.
+func memberIDOfAlarm(alarm string) uint64 {
+	var id uint64
+	_, _ = fmt.Sscanf(alarm, "memberID:%d", &id)
+	return id
+}
+
+// alarm says why etcd refuses all writes. Both results are empty if etcd has no alarm.
+func (h clusterHealth) alarm() (reason, message string) {
+	switch {
+	case h.corruptMember != "":
+		return backupsv1alpha1.ReasonCorruptAlarm, fmt.Sprintf(
+			"the running etcd has a CORRUPT alarm for member %s and refuses all writes. "+
+				"Create an EtcdOpsRequest of type ReplaceMember with spec.member: %[1]s, "+
+				"which also clears the alarm. Then create a new RestoreJob",
+			h.corruptMember)
+	case h.full:
+		return backupsv1alpha1.ReasonQuotaTooSmall,
+			"the running etcd is full (alarm NOSPACE) and refuses all writes. " +
+				"Raise the EtcdCluster's spec.options.quotaBackendBytes (chart value quotaBackendBytes), " +
+				"which also clears the alarm. " +
+				"If much of the database is unused, an EtcdOpsRequest of type Defragment does too. " +
+				"Then create a new RestoreJob"
+	}
+	return "", ""
+}
+
+// explain turns the last of a series of failures into a terminal error that has the cause and the remedy.
+func (h clusterHealth) explain(err error) error {
+	if reason, message := h.alarm(); reason != "" {
+		return fault.Terminalf(reason, "%s", message)
+	}
+
+	hasQuorum := h.responding > h.members/2
+	if !hasQuorum {
+		return fault.Terminalf(backupsv1alpha1.ReasonNotRunning,
+			"the running etcd has no quorum, %d of %d members respond (%s). "+
+				"Bring the members back: check their Pods and nodes, and delete member Pods that have ended. "+
+				"Then create a new RestoreJob",
+			h.responding, h.members, h.lastError)
+	}
+
+	return fault.Terminalf(backupsv1alpha1.ReasonNotRunning,
+		"the running etcd cannot be used: %s. Fix that, then create a new RestoreJob", err.Error())
+}
