@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"sort"
 	"strconv"
 	"strings"
 	"unicode"
@@ -15,74 +14,79 @@ import (
 )
 
 const (
-	// maxPrefixes bounds each list of prefixes.
+	// maxPrefixes limits each list of prefixes.
 	maxPrefixes = 100
-	// maxRoots bounds the list of first path segments in the checkpoint.
+	// maxRoots limits the list of roots in the checkpoint.
 	maxRoots = 500
-	maxName  = 253
+	// maxName is the length of the longest name of a Kubernetes object.
+	maxName = 253
 )
 
 // NewFindings reduces the facts of a snapshot to what the report needs.
-func NewFindings(f artifact.Facts, live Live) *checkpoint.Findings {
-	found := &checkpoint.Findings{
-		DatabaseBytes: f.Keys.Bytes, LiveMember: live.Member, LiveRevision: live.Revision, LiveKeys: live.Keys,
-		LiveError: live.Error, MoreRoots: f.MoreRoots,
+func NewFindings(facts artifact.Facts, live Live) *checkpoint.Findings {
+	findings := &checkpoint.Findings{
+		DatabaseBytes: facts.Keys.Bytes,
+		LiveMember:    live.Member,
+		LiveRevision:  live.Revision,
+		LiveKeys:      live.Keys,
+		LiveError:     live.Error,
+		MoreRoots:     facts.MoreRoots,
 	}
-	if f.Difference != nil && live.Error == "" {
-		found.Deleted, found.Created = top(f.Difference.Vanish), top(f.Difference.Appear)
+
+	wasCompared := facts.Difference != nil && live.Error == ""
+	if wasCompared {
+		findings.Deleted = countByLargestPrefixes(facts.Difference.Vanish)
+		findings.Created = countByLargestPrefixes(facts.Difference.Appear)
 	}
-	for _, root := range slices.Sorted(maps.Keys(f.Roots)) {
-		if len(root) > maxName || len(found.Roots) == maxRoots {
-			found.MoreRoots = true
+
+	for _, root := range slices.Sorted(maps.Keys(facts.Roots)) {
+		if len(root) > maxName || len(findings.Roots) == maxRoots {
+			findings.MoreRoots = true
 			continue
 		}
-		found.Roots = append(found.Roots, root)
-		if !slices.Contains(f.Kubernetes, root) {
-			found.OtherRoots = append(found.OtherRoots, root)
+		findings.Roots = append(findings.Roots, root)
+		if !slices.Contains(facts.Kubernetes, root) {
+			findings.OtherRoots = append(findings.OtherRoots, root)
 		}
 	}
-	return found
+	return findings
 }
 
-// top keeps the prefixes with the most keys. Keys beyond the limit or without a prefix count as unlisted.
-func top(c artifact.Change) *checkpoint.KeyCounts {
-	out := &checkpoint.KeyCounts{Keys: c.Keys}
-	for prefix, keys := range c.Prefixes {
+// countByLargestPrefixes lists the prefixes with the most keys. The keys of the other prefixes, and the keys without a
+// prefix, count as unlisted.
+func countByLargestPrefixes(change artifact.Change) *checkpoint.KeyCounts {
+	counts := &checkpoint.KeyCounts{Keys: change.Keys}
+	for prefix, keys := range change.Prefixes {
 		if prefix == "" {
-			out.Unlisted += keys
+			counts.Unlisted += keys
 			continue
 		}
-		out.Prefixes = append(out.Prefixes, checkpoint.PrefixCount{Prefix: printable(prefix), Keys: keys})
+		counts.Prefixes = append(counts.Prefixes, checkpoint.PrefixCount{Prefix: printable(prefix), Keys: keys})
 	}
-	slices.SortFunc(out.Prefixes, func(a, b checkpoint.PrefixCount) int {
+
+	largestFirst := func(a, b checkpoint.PrefixCount) int {
 		return cmp.Or(cmp.Compare(b.Keys, a.Keys), cmp.Compare(a.Prefix, b.Prefix))
-	})
-	if len(out.Prefixes) > maxPrefixes {
-		for _, p := range out.Prefixes[maxPrefixes:] {
-			out.Unlisted += p.Keys
-		}
-		out.Prefixes = out.Prefixes[:maxPrefixes]
 	}
-	return out
+	slices.SortFunc(counts.Prefixes, largestFirst)
+
+	if len(counts.Prefixes) > maxPrefixes {
+		for _, unlisted := range counts.Prefixes[maxPrefixes:] {
+			counts.Unlisted += unlisted.Keys
+		}
+		counts.Prefixes = counts.Prefixes[:maxPrefixes]
+	}
+	return counts
 }
 
 // printable escapes and truncates a part of a key, which may hold any bytes.
 func printable(s string) string {
-	if strings.ContainsFunc(s, func(r rune) bool { return r == unicode.ReplacementChar || !unicode.IsPrint(r) }) {
+	if strings.ContainsFunc(s, needsEscape) {
 		s = strings.Trim(strconv.QuoteToASCII(s), `"`)
 	}
 	return text.Truncate(s, maxName+len("…"))
 }
 
-// SummarizeDowntime returns the statistics of past restores.
-func SummarizeDowntime(past []PastRestore) Downtime {
-	if len(past) == 0 {
-		return Downtime{}
-	}
-	past = slices.Clone(past)
-	sort.Slice(past, func(i, j int) bool { return past[i].EndedAt.Before(past[j].EndedAt) })
-	d := Downtime{Restores: len(past), LastSeconds: int64(past[len(past)-1].Downtime.Seconds())}
-	sort.Slice(past, func(i, j int) bool { return past[i].Downtime < past[j].Downtime })
-	d.MedianSeconds, d.MaxSeconds = int64(past[len(past)/2].Downtime.Seconds()), int64(past[len(past)-1].Downtime.Seconds())
-	return d
+// needsEscape reports whether a character is unprintable, or stands for bytes that are not valid UTF-8.
+func needsEscape(r rune) bool {
+	return r == unicode.ReplacementChar || !unicode.IsPrint(r)
 }

@@ -2,10 +2,7 @@ package report
 
 import (
 	"fmt"
-	"slices"
 	"strings"
-
-	"k8s.io/utils/ptr"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -14,8 +11,11 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
-// userOf returns the name of the control plane that has a prefix, on any DataStore, or "".
-func userOf(all []kamajiv1alpha1.TenantControlPlane, prefix string) string {
+// This file checks whose data a single control plane gets. With the option fromPrefix, a restore copies the keys of a
+// deleted control plane, the predecessor, to the prefix of its successor.
+
+// controlPlaneWithPrefix returns the name of the control plane that has a prefix on any DataStore, or "".
+func controlPlaneWithPrefix(all []kamajiv1alpha1.TenantControlPlane, prefix string) string {
 	for i := range all {
 		if prefixOf(kamaji.SchemaOf(&all[i])) == prefix {
 			return kamaji.QualifiedName(&all[i])
@@ -28,49 +28,112 @@ func refuse(reason, format string, args ...any) *checkpoint.Refusal {
 	return &checkpoint.Refusal{Reason: reason, Message: fmt.Sprintf(format, args...)}
 }
 
-// originRefusal checks whose data a single control plane would get.
-func (s Survey) originRefusal() *checkpoint.Refusal {
-	i := slices.IndexFunc(s.controlPlanes, controlPlane.uses)
-	if !s.named() || i < 0 {
+// checkOrigin refuses to give the control plane that the options name the data of another one, or no data at all.
+func (s Survey) checkOrigin() *checkpoint.Refusal {
+	plane, found := s.namedControlPlane()
+	if !found {
 		return nil
 	}
-	p, uid := s.controlPlanes[i], s.cp.ControlPlaneUID
-	predecessor := slices.IndexFunc(s.cp.Origin.ControlPlanes, func(o checkpoint.OriginControlPlane) bool {
-		return o.Name == p.name() && o.Schema != p.root
-	})
+
+	if refusal := s.checkControlPlaneUID(plane); refusal != nil {
+		return refusal
+	}
+	if refusal := s.checkFromPrefix(plane); refusal != nil {
+		return refusal
+	}
+	return s.checkForPredecessor(plane)
+}
+
+// checkControlPlaneUID enforces the option controlPlaneUID, which keeps a Kubernetes application from reaching the data
+// of any other control plane.
+func (s Survey) checkControlPlaneUID(plane controlPlane) *checkpoint.Refusal {
+	uid := s.cp.ControlPlaneUID
+	if uid == "" {
+		return nil
+	}
+
+	prefixIsShared := len(s.controlPlanes) > 1
+	matchesNow := uid == string(plane.current.UID)
+	matchesBackup := uid == plane.atBackup.UID
+	if !prefixIsShared && matchesNow && matchesBackup {
+		return nil
+	}
+	return refuse(backupsv1alpha1.ReasonControlPlaneNotInBackup,
+		"the keys below %s do not belong to the control plane with UID %s alone, both in the Backup and now",
+		s.cp.Prefix, uid)
+}
+
+// checkFromPrefix refuses the option fromPrefix if it could lead to two copies of one control plane, or if the keys may
+// not be those of a predecessor.
+func (s Survey) checkFromPrefix(plane controlPlane) *checkpoint.Refusal {
+	fromPrefix := s.cp.FromPrefix
+	if s.fromPrefixUser != "" {
+		return refuse(backupsv1alpha1.ReasonPrefixNotMovable,
+			"%s still has the prefix %s, and the controllers of a copy could delete its disks. "+
+				"Restore that control plane itself, without spec.options.fromPrefix",
+			s.fromPrefixUser, fromPrefix)
+	}
+	if fromPrefix == "" {
+		return nil
+	}
+
+	nameAtBackup := plane.atBackup.Name
 	switch {
-	case uid != "" && (len(s.controlPlanes) > 1 || uid != string(p.current.UID) || uid != p.atBackup.UID):
-		return refuse(backupsv1alpha1.ReasonControlPlaneNotInBackup,
-			"the keys below %s do not belong to the control plane with UID %s alone, both in the Backup and now", s.cp.Prefix, uid)
-	case s.original != "":
-		return refuse(backupsv1alpha1.ReasonPrefixNotMovable, "%s still has the prefix %s, and the controllers of a copy could delete its disks. "+
-			"Restore that control plane itself, without spec.options.fromPrefix", s.original, s.cp.FromPrefix)
-	case s.cp.FromPrefix != "" && p.atBackup.Name != "" && p.atBackup.Name != p.name():
-		return refuse(backupsv1alpha1.ReasonPrefixNotMovable, "the keys below %s are those of %s, and only a successor of that name gets them, "+
-			"so that there are never two copies", s.cp.FromPrefix, p.atBackup.Name)
-	case s.cp.FromPrefix != "" && p.atBackup.Name == "" && !s.lists(p):
-		return refuse(backupsv1alpha1.ReasonControlPlaneNotNamed, "the Backup does not say whose keys are below %s, and they may be left over "+
-			"from an earlier move. If they are its predecessor's, list %s in spec.options.includeControlPlanes", s.cp.FromPrefix, p.name())
-	case p.state == absent && predecessor >= 0:
-		return refuse(backupsv1alpha1.ReasonPrefixNotFound, "the snapshot has no key below %s, but it has a predecessor of %s. "+
-			"To restore its data and Secrets, set spec.options.fromPrefix to %s",
-			s.cp.Prefix, p.name(), prefixOf(s.cp.Origin.ControlPlanes[predecessor].Schema))
+	case nameAtBackup != "" && nameAtBackup != plane.name():
+		return refuse(backupsv1alpha1.ReasonPrefixNotMovable,
+			"the keys below %s are those of %s, and only a successor of that name gets them, "+
+				"so that there are never two copies",
+			fromPrefix, nameAtBackup)
+	case nameAtBackup == "" && !s.isExplicitlyIncluded(plane):
+		return refuse(backupsv1alpha1.ReasonControlPlaneNotNamed,
+			"the Backup does not say whose keys are below %s, and they may be left over from an earlier move. "+
+				"If they are its predecessor's, list %s in spec.options.includeControlPlanes",
+			fromPrefix, plane.name())
 	}
 	return nil
 }
 
-// boundEncryption refuses to move values whose provider authenticates their etcd key.
-func (s Survey) boundEncryption(facts artifact.Facts) *checkpoint.Refusal {
-	for _, key := range facts.Encryption[strings.Trim(s.cp.Prefix, "/")] {
-		if provider, _, _ := strings.Cut(key.Name, ":"); s.cp.FromPrefix != "" && (provider == "aesgcm" || provider == "kms") {
-			return refuse(backupsv1alpha1.ReasonPrefixNotMovable, "values that are encrypted with %s can be decrypted only below %s. "+
-				"Delete the control plane, restore its CA and service-account keys again, and create it with spec.dataStoreSchema: %s",
-				printable(key.Name), s.cp.FromPrefix, strings.Trim(s.cp.FromPrefix, "/"))
+// checkForPredecessor points the user to the option fromPrefix if the snapshot lacks a control plane's prefix, but has
+// a control plane of the same name below another prefix.
+func (s Survey) checkForPredecessor(plane controlPlane) *checkpoint.Refusal {
+	if plane.state != stateAbsent {
+		return nil
+	}
+
+	for _, atBackup := range s.cp.Origin.ControlPlanes {
+		isPredecessor := atBackup.Name == plane.name() && atBackup.Schema != plane.root
+		if isPredecessor {
+			return refuse(backupsv1alpha1.ReasonPrefixNotFound,
+				"the snapshot has no key below %s, but it has a predecessor of %s. "+
+					"To restore its data and Secrets, set spec.options.fromPrefix to %s",
+				s.cp.Prefix, plane.name(), prefixOf(atBackup.Schema))
 		}
 	}
 	return nil
 }
 
-func servedEmpty(s Survey, p controlPlane) bool {
-	return s.cp.FromPrefix != "" && p.uses() && ptr.Deref(p.current.Spec.ControlPlane.Deployment.Replicas, 1) > 0
+// checkEncryptionAllowsMove refuses the option fromPrefix for values that cannot be decrypted below another prefix. The
+// providers aesgcm and kms authenticate the etcd key together with the value.
+func (s Survey) checkEncryptionAllowsMove(facts artifact.Facts) *checkpoint.Refusal {
+	fromPrefix := s.cp.FromPrefix
+	if fromPrefix == "" {
+		return nil
+	}
+
+	// The facts already present the predecessor's keys below the new prefix.
+	for _, key := range facts.Encryption[rootOf(s.cp.Prefix)] {
+		provider, _, _ := strings.Cut(key.Name, ":")
+		if provider == "aesgcm" || provider == "kms" {
+			return refuse(backupsv1alpha1.ReasonPrefixNotMovable,
+				"values that are encrypted with %s can be decrypted only below %s. Delete the control plane, "+
+					"restore its CA and service-account keys again, and create it with spec.dataStoreSchema: %s",
+				printable(key.Name), fromPrefix, rootOf(fromPrefix))
+		}
+	}
+	return nil
+}
+
+// servesWithoutData reports whether a successor runs API servers although it has yet to get its predecessor's keys.
+func servesWithoutData(s Survey, plane controlPlane) bool {
+	return s.cp.FromPrefix != "" && plane.usesThisEtcd() && plane.replicas() > 0
 }

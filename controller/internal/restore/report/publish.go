@@ -18,18 +18,26 @@ import (
 
 // +kubebuilder:rbac:groups=protection.cozy-etcd.io,resources=etcdrestorereports,verbs=create;patch
 
-// Publish writes the EtcdRestoreReport of a job, unless that kind is not served.
+// Publish writes the EtcdRestoreReport of a job. It does nothing if the API server does not serve that kind.
 func Publish(ctx context.Context, c client.Client, job *backupsv1alpha1.RestoreJob, data map[string]string) error {
+	owner := metav1.NewControllerRef(job, backupsv1alpha1.GroupVersion.WithKind("RestoreJob"))
+
 	published := apis.Unstructured(protectionv1alpha1.GroupVersion.WithKind("EtcdRestoreReport"))
 	published.SetNamespace(job.Namespace)
 	published.SetName(job.Name)
-	published.SetOwnerReferences([]metav1.OwnerReference{*metav1.NewControllerRef(job, backupsv1alpha1.GroupVersion.WithKind("RestoreJob"))})
+	published.SetOwnerReferences([]metav1.OwnerReference{*owner})
 	if err := unstructured.SetNestedStringMap(published.Object, data, "data"); err != nil {
 		return err
 	}
-	err := c.Apply(ctx, client.ApplyConfigurationFromUnstructured(published), client.FieldOwner(fieldmanager.Restore), client.ForceOwnership)
-	if err == nil || meta.IsNoMatchError(err) || apierrors.IsNotFound(err) {
+
+	configuration := client.ApplyConfigurationFromUnstructured(published)
+	err := c.Apply(ctx, configuration, client.FieldOwner(fieldmanager.Restore), client.ForceOwnership)
+	kindNotServed := meta.IsNoMatchError(err) || apierrors.IsNotFound(err)
+	if kindNotServed {
 		return nil
 	}
-	return fmt.Errorf("write EtcdRestoreReport %q: %w", job.Name, err)
+	if err != nil {
+		return fmt.Errorf("write EtcdRestoreReport %q: %w", job.Name, err)
+	}
+	return nil
 }

@@ -21,36 +21,60 @@ type Recovery struct {
 	EndUnverified bool `json:"endUnverified,omitempty"`
 }
 
-// RecoveryOf returns the resolved target in a checkpoint, or nil if there is none.
+// RecoveryOf returns the resolved recovery target in a checkpoint, or nil if there is none.
 func RecoveryOf(cp *checkpoint.Checkpoint) *Recovery {
-	p := cp.Source.Log
-	if p == nil {
+	point := cp.Source.Log
+	if point == nil {
 		return nil
 	}
 	return &Recovery{
-		Requested: cp.RecoveryTarget(), Time: p.Time.UTC(), Revision: p.Revision, BaseRevision: p.BaseRevision, Uncertain: p.Uncertain,
-		EndUnverified: p.EndUnverified,
+		Requested:     cp.RecoveryTarget(),
+		Time:          point.Time.UTC(),
+		Revision:      point.Revision,
+		BaseRevision:  point.BaseRevision,
+		Uncertain:     point.Uncertain,
+		EndUnverified: point.EndUnverified,
 	}
 }
 
-func (r Report) writeRecovery(line printer) {
-	if p := r.Recovery; p != nil {
-		line("Target:    %s, revision %d (requested: %s); the change log is applied to the Backup's revision %d",
-			p.Time.UTC().Format(timeLayout), p.Revision, p.Requested, p.BaseRevision)
+func (r Report) writeRecovery(line linePrinter) {
+	recovery := r.Recovery
+	if recovery == nil {
+		return
 	}
+	line("Target:    %s, revision %d (requested: %s); the change log is applied to the Backup's revision %d",
+		formatTime(recovery.Time), recovery.Revision, recovery.Requested, recovery.BaseRevision)
 }
 
-// atTarget corrects what the Backup says about a control plane for what happened between the Backup and the recovery target.
-func (s Survey) atTarget(p controlPlane) checkpoint.OriginControlPlane {
-	then, created := p.atBackup, p.current.CreationTimestamp
+// entryAtTarget returns the Backup's entry for a control plane, corrected for what happened between the Backup and the
+// recovery target. Without a recovery target, it returns the entry unchanged.
+func (s Survey) entryAtTarget(plane controlPlane) checkpoint.OriginControlPlane {
+	entry := plane.atBackup
 	if s.cp.Source.Log == nil {
-		return then
+		return entry
 	}
-	// One that was created or moved here in between had written its own keys by the target.
-	arrived := then.Name == "" || !created.Before(&s.cp.TakenAt)
-	if arrived && s.cp.FromPrefix == "" && then.UID != string(p.current.UID) && created.Time.Before(s.cp.DataAt()) {
-		then = checkpoint.OriginControlPlane{Name: p.name(), UID: string(p.current.UID), Schema: p.root}
+
+	if s.arrivedBeforeTarget(plane) {
+		entry = checkpoint.OriginControlPlane{Name: plane.name(), UID: string(plane.current.UID), Schema: plane.root}
 	}
-	then.HalfRestored = then.HalfRestored || slices.Contains(s.cp.HalfRestored, p.name())
-	return then
+	if slices.Contains(s.cp.HalfRestored, plane.name()) {
+		entry.HalfRestored = true
+	}
+	return entry
+}
+
+// arrivedBeforeTarget reports whether a control plane was created on this etcd, or moved to it, between the Backup and
+// the recovery target. The keys at the target are then its own, whatever the Backup says about its prefix.
+func (s Survey) arrivedBeforeTarget(plane controlPlane) bool {
+	restoresOwnPrefix := s.cp.FromPrefix == ""
+	backupListsIt := plane.atBackup.UID == string(plane.current.UID)
+	if !restoresOwnPrefix || backupListsIt {
+		return false
+	}
+
+	created := plane.current.CreationTimestamp
+	prefixWasUnused := plane.atBackup.Name == ""
+	createdSinceBackup := !created.Before(&s.cp.TakenAt)
+	arrivedSinceBackup := prefixWasUnused || createdSinceBackup
+	return arrivedSinceBackup && created.Time.Before(s.cp.DataAt())
 }

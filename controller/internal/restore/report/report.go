@@ -1,6 +1,11 @@
-// Package report builds the report of a RestoreJob, which describes what the restore changes, as JSON and as text. A report is
-// bounded to fit a ConfigMap. It holds key prefixes, Node names and what a partial restore needs, but no other keys and no values. The
-// package also decides which control planes a restore may touch.
+// Package report builds the report of a RestoreJob, which describes what the restore changes, as JSON and as text.
+// A report is limited in size, so that it fits into a ConfigMap. It holds key prefixes, the names of Nodes and the
+// needs of a partial restore, but no other keys and no values.
+//
+// The package also decides which control planes a restore may touch: see Survey.
+//
+// A root is the first path segment of a key, so the keys of one control plane have the prefix /ROOT/. Kamaji calls it
+// the schema. A predecessor is a deleted control plane, and its successor is the one that was created in its place.
 package report
 
 import (
@@ -8,23 +13,22 @@ import (
 	"encoding/hex"
 	"fmt"
 	"strings"
-	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
-// FormatVersion of report.json.
+// FormatVersion is the version of the format of report.json.
 const FormatVersion = 1
 
-// Keys of the ConfigMap.
+// These are the keys of the report's ConfigMap.
 const (
 	KeyJSON = "report.json"
 	KeyText = "report.txt"
 )
 
-// maxList bounds each list of names in a report.
+// maxList limits each list of names in a report.
 const maxList = 200
 
 // Report is what report.json holds.
@@ -33,19 +37,23 @@ type Report struct {
 	Namespace     string `json:"namespace"`
 	RestoreJob    string `json:"restoreJob"`
 	Application   string `json:"application"`
-	// ControlPlaneOnly marks the report for a Kubernetes application, which says nothing about the rest of its etcd.
+	// ControlPlaneOnly is true in the report for a Kubernetes application, which says nothing about the rest of its
+	// etcd.
 	ControlPlaneOnly bool        `json:"controlPlaneOnly,omitempty"`
 	Backup           string      `json:"backup"`
 	DryRun           bool        `json:"dryRun"`
 	WrittenAt        metav1.Time `json:"writtenAt"`
 
 	Snapshot Snapshot `json:"snapshot"`
-	// Recovery is absent without a recovery target. With one, the revision, keys and bytes of Snapshot are those at the target.
+	// Recovery is absent without a recovery target. If it is present, the revision, keys and bytes of Snapshot
+	// describe the state at that target.
 	Recovery *Recovery `json:"recovery,omitempty"`
 	Live     Live      `json:"live"`
-	// RevisionDistance is how many revisions the live cluster is ahead; absent if no member answered, or if it is another cluster.
+	// RevisionDistance is how many revisions the live cluster is ahead. It is absent if no member answered, or if the
+	// live cluster is another cluster than the one in the Backup.
 	RevisionDistance *int64 `json:"revisionDistance,omitempty"`
-	// Deleted and Created count the keys that the restore deletes and creates. They are absent if nothing was compared.
+	// Deleted and Created count the keys that the restore deletes and creates. They are absent if nothing was
+	// compared.
 	Deleted *checkpoint.KeyCounts `json:"vanish,omitempty"`
 	Created *checkpoint.KeyCounts `json:"appear,omitempty"`
 
@@ -63,39 +71,47 @@ type Report struct {
 
 // Snapshot is what would be restored.
 type Snapshot struct {
-	TakenAt     metav1.Time `json:"takenAt,omitzero"`
-	EtcdVersion string      `json:"etcdVersion,omitempty"` // X.Y.Z if the Backup has it, otherwise X.Y
-	Revision    int64       `json:"revision"`
-	Keys        int64       `json:"keys"`
-	Bytes       int64       `json:"bytes"`       // of live keys and their values
-	ObjectBytes int64       `json:"objectBytes"` // in S3
+	TakenAt metav1.Time `json:"takenAt,omitzero"`
+	// EtcdVersion is X.Y.Z if the Backup has the full version, and otherwise X.Y.
+	EtcdVersion string `json:"etcdVersion,omitempty"`
+	Revision    int64  `json:"revision"`
+	Keys        int64  `json:"keys"`
+	// Bytes is the size of the snapshot's current keys and their values.
+	Bytes int64 `json:"bytes"`
+	// ObjectBytes is the size of the snapshot in S3.
+	ObjectBytes int64 `json:"objectBytes"`
 }
 
 // Live is the cluster as it was when the report was written.
 type Live struct {
-	Member   string `json:"member,omitempty"` // the member that was queried
+	// Member is the member that was queried.
+	Member   string `json:"member,omitempty"`
 	Revision int64  `json:"revision,omitempty"`
 	Keys     int64  `json:"keys,omitempty"`
-	Error    string `json:"error,omitempty"` // why nothing was compared
-	// OtherCluster is true if the cluster was created after the backup. A restore raises the revision by a million or more.
+	// Error says why nothing was compared.
+	Error string `json:"error,omitempty"`
+	// OtherCluster is true if the cluster was created after the backup. The revisions cannot be compared then, because
+	// a restore raises the revision by a million or more.
 	OtherCluster bool `json:"otherCluster,omitempty"`
 }
 
 // ControlPlanes are the TenantControlPlanes that refer to a DataStore on this etcd.
 type ControlPlanes struct {
 	DataStores []string `json:"dataStores,omitempty"`
-	// Error explains why they could not be determined.
-	Error    string `json:"error,omitempty"`
-	Affected Names  `json:"affected"` // all of them
-	// Lost have no key in the snapshot: they are empty after the restore.
+	// Error explains why the control planes could not be determined.
+	Error string `json:"error,omitempty"`
+	// Affected are the control planes that use this etcd, and whose keys the restore replaces.
+	Affected Names `json:"affected"`
+	// Lost have no key in the snapshot, so they are empty after the restore.
 	Lost Names `json:"lost"`
-	// Replaced use the prefix of another control plane, usually a predecessor of the same name, whose data are in the snapshot.
+	// Replaced use a prefix below which the snapshot has the data of another control plane. That is usually a
+	// predecessor of the same name.
 	Replaced Names `json:"replaced"`
 	// Unknown could not be classified, because the snapshot has more prefixes than the findings list.
 	Unknown Names `json:"unknown"`
-	// Deleted are the first path segments of Kubernetes clusters in the snapshot that belong to no TenantControlPlane now.
+	// Deleted are the roots of the Kubernetes clusters in the snapshot that belong to no TenantControlPlane now.
 	Deleted Names `json:"deleted"`
-	// Moved are moving to or from another DataStore, or have moved to one.
+	// Moved are moving to or from another DataStore, or have already moved away.
 	Moved Names `json:"moved,omitzero"`
 	// HalfRestored were half restored when the snapshot was taken.
 	HalfRestored Names `json:"halfRestored,omitzero"`
@@ -110,7 +126,8 @@ type ControlPlanes struct {
 // lists returns all lists of names.
 func (c *ControlPlanes) lists() []*Names {
 	return []*Names{
-		&c.Affected, &c.Lost, &c.Replaced, &c.Unknown, &c.Deleted, &c.Moved, &c.HalfRestored, &c.Skipped, &c.VersionChanged, &c.VersionUnknown,
+		&c.Affected, &c.Lost, &c.Replaced, &c.Unknown, &c.Deleted, &c.Moved,
+		&c.HalfRestored, &c.Skipped, &c.VersionChanged, &c.VersionUnknown,
 	}
 }
 
@@ -138,11 +155,17 @@ func (n *Names) Add(name string) {
 
 // Join returns at most limit names, and the number of the others.
 func (n Names) Join(limit int) string {
-	listed := n.Names[:min(len(n.Names), limit)]
+	listed := firstItems(n.Names, limit)
+	joined := strings.Join(listed, ", ")
 	if n.Count > len(listed) {
-		return fmt.Sprintf("%s and %d more", strings.Join(listed, ", "), n.Count-len(listed))
+		return fmt.Sprintf("%s and %d more", joined, n.Count-len(listed))
 	}
-	return strings.Join(listed, ", ")
+	return joined
+}
+
+// firstItems returns at most limit items from the start of a list.
+func firstItems[T any](items []T, limit int) []T {
+	return items[:min(len(items), limit)]
 }
 
 // Compatibility describes whether the snapshot can be restored into the captured cluster.
@@ -151,8 +174,10 @@ type Compatibility struct {
 	Reason     string `json:"reason,omitempty"`
 	Message    string `json:"message,omitempty"`
 
-	InUseBytes      int64  `json:"inUseBytes"` // of the snapshot's database
-	QuotaBytes      int64  `json:"quotaBytes"` // 0 means etcd's own default
+	// InUseBytes is the part of the snapshot's database that is in use.
+	InUseBytes int64 `json:"inUseBytes"`
+	// QuotaBytes is 0 if the cluster has etcd's default quota.
+	QuotaBytes      int64  `json:"quotaBytes"`
 	VolumeBytes     int64  `json:"volumeBytes"`
 	SnapshotVersion string `json:"snapshotVersion,omitempty"`
 	ClusterVersion  string `json:"clusterVersion"`
@@ -160,19 +185,15 @@ type Compatibility struct {
 	ClusterAuth     bool   `json:"clusterAuth"`
 }
 
-// Downtime describes the application's earlier restores, from the deletion of the previous cluster until a member served the restored data.
-// In the report of a live restore, it describes how long the API servers took to stop and to start.
+// Downtime describes the application's earlier restores. It measures the time from the deletion of the previous cluster
+// until a member served the restored data. In the report of a live restore, it measures how long the API servers took
+// to stop and to start.
 type Downtime struct {
-	Restores      int   `json:"restores"` // the number of measured restores
+	// Restores is the number of measured restores.
+	Restores      int   `json:"restores"`
 	LastSeconds   int64 `json:"lastSeconds,omitempty"`
 	MedianSeconds int64 `json:"medianSeconds,omitempty"`
 	MaxSeconds    int64 `json:"maxSeconds,omitempty"`
-}
-
-// PastRestore is one successful restore.
-type PastRestore struct {
-	EndedAt  time.Time
-	Downtime time.Duration
 }
 
 // A ConfigMap in a tenant's namespace is never modified if its owner has another UID.
@@ -181,12 +202,18 @@ type PastRestore struct {
 
 const reportSuffix = "-report"
 
-// ConfigMapName returns the name of a job's report. A name that is too long is truncated and gets a digest to keep it unique.
+// digestBytes is how much of the digest of a job's name is kept in a truncated name.
+const digestBytes = 5
+
+// ConfigMapName returns the name of a job's report. A name that would be too long is truncated, and gets a digest to
+// keep it unique.
 func ConfigMapName(job string) string {
 	if len(job)+len(reportSuffix) <= maxName {
 		return job + reportSuffix
 	}
-	sum := sha256.Sum256([]byte(job))
-	digest := "." + hex.EncodeToString(sum[:5])
-	return job[:maxName-len(reportSuffix)-len(digest)-1] + "x" + digest + reportSuffix
+
+	// The truncated name may end with a dot or a dash, which must not precede a dot. The x keeps the result valid.
+	digest := sha256.Sum256([]byte(job))
+	suffix := "x." + hex.EncodeToString(digest[:digestBytes]) + reportSuffix
+	return job[:maxName-len(suffix)] + suffix
 }

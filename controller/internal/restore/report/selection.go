@@ -2,9 +2,6 @@ package report
 
 import (
 	"cmp"
-	"fmt"
-
-	"k8s.io/utils/ptr"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
@@ -12,30 +9,49 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// unfinishedRefusal refuses a partial restore of a control plane that another job left half restored or stopped, unless it has that
-// job's selection. It could not start the control plane, and would check objects of which only some are restored.
-func (s Survey) unfinishedRefusal() *checkpoint.Refusal {
-	for _, p := range s.controlPlanes {
-		if !s.cp.Partial() || !p.uses() {
+// checkUnfinishedOperations refuses a partial restore of a control plane that another job has left half restored or
+// stopped. Such a restore could not start the control plane, and would check objects of which only some are restored.
+// The exception is a restore with the same selection as that job, because it completes the job's work.
+func (s Survey) checkUnfinishedOperations() *checkpoint.Refusal {
+	if !s.cp.Partial() {
+		return nil
+	}
+
+	for _, plane := range s.controlPlanes {
+		if !plane.usesThisEtcd() {
 			continue
 		}
-		value, half := p.current.Annotations[backupsv1alpha1.AnnotationHalfRestored]
-		job, part := p.current.Annotations[backupsv1alpha1.AnnotationAsleepFor], kamaji.HalfRestoredPart(value)
-		stopped := job != "" && job != string(s.cp.Job.UID) && ptr.Deref(p.current.Spec.ControlPlane.Deployment.Replicas, 1) == 0
-		if (!half && !stopped) || part == s.cp.Part() {
+
+		annotation, isHalfRestored := plane.current.Annotations[backupsv1alpha1.AnnotationHalfRestored]
+		if !isHalfRestored && !s.isStoppedByOtherJob(plane) {
 			continue
 		}
+		unfinishedPart := kamaji.HalfRestoredPart(annotation)
+		if unfinishedPart == s.cp.Part() {
+			continue
+		}
+
 		remedy := "Restore the whole control plane first"
-		if part != "" {
-			remedy = "First repeat that restore, whose options were " + printable(part) + ", or restore the whole control plane"
+		if unfinishedPart != "" {
+			remedy = "First repeat that restore, whose options were " + printable(unfinishedPart) +
+				", or restore the whole control plane"
 		}
-		return &checkpoint.Refusal{Reason: backupsv1alpha1.ReasonControlPlaneHalfRestored, Message: fmt.Sprintf(
-			"an unfinished operation left %s stopped or half restored, and this partial restore would not complete it. %s", p.name(), remedy)}
+		return refuse(backupsv1alpha1.ReasonControlPlaneHalfRestored,
+			"an unfinished operation left %s stopped or half restored, "+
+				"and this partial restore would not complete it. %s",
+			plane.name(), remedy)
 	}
 	return nil
 }
 
-func (s *Scope) writeSelection(line printer) {
+// isStoppedByOtherJob reports whether another job has scaled a control plane to zero, and it is still at zero.
+func (s Survey) isStoppedByOtherJob(plane controlPlane) bool {
+	jobUID := plane.current.Annotations[backupsv1alpha1.AnnotationAsleepFor]
+	isOtherJob := jobUID != "" && jobUID != string(s.cp.Job.UID)
+	return isOtherJob && plane.replicas() == 0
+}
+
+func (s *Scope) writeSelection(line linePrinter) {
 	switch {
 	case s.Selection.AddOnly:
 		line("Selection: %s, only where they are missing", s.Selection.Objects())
@@ -44,23 +60,27 @@ func (s *Scope) writeSelection(line printer) {
 	}
 }
 
-func (s *Scope) writeNeeds(line printer) {
+func (s *Scope) writeNeeds(line linePrinter) {
 	if len(s.Needs) == 0 {
 		return
 	}
 	line("Needs from outside the selection:")
-	listed := s.Needs[:min(len(s.Needs), textNames)]
-	for _, n := range listed {
-		name, by := n.Name, n.NeededBy
-		if detail := cmp.Or(n.UID, n.Version, n.TakenBy); detail != "" {
+
+	listed := firstItems(s.Needs, maxTextNames)
+	for _, need := range listed {
+		name := need.Name
+		if detail := cmp.Or(need.UID, need.Version, need.TakenBy); detail != "" {
 			name += " (" + detail + ")"
 		}
-		if n.Others > 0 {
-			by += " and " + text.Count(n.Others, "other")
+
+		neededBy := need.NeededBy
+		if need.Others > 0 {
+			neededBy += " and " + text.Count(need.Others, "other")
 		}
-		line("  %-11s %s %s, for %s", n.State, n.Type, name, by)
+		line("  %-11s %s %s, for %s", need.State, need.Type, name, neededBy)
 	}
-	if rest := len(s.Needs) - len(listed) + s.UnlistedNeeds; rest > 0 {
-		line("  %s", text.Count(rest, "other"))
+
+	if unlisted := len(s.Needs) - len(listed) + s.UnlistedNeeds; unlisted > 0 {
+		line("  %s", text.Count(unlisted, "other"))
 	}
 }

@@ -11,229 +11,299 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
-// relation is how a control plane relates to the snapshot.
-type relation int
-
-const (
-	same      relation = iota // the snapshot holds its data
-	absent                    // the snapshot holds nothing below its prefix
-	unlisted                  // the snapshot has more prefixes than the findings list
-	recreated                 // the snapshot holds the data of another control plane below its prefix
-	deleted                   // the snapshot holds its data, and no TenantControlPlane has its prefix
-	moved                     // the snapshot holds its data, and it uses another etcd now
-)
-
-// defaultRoot is the default prefix of an API server that Kamaji does not run.
+// defaultRoot is the default root of an API server that Kamaji does not run.
 const defaultRoot = "registry"
-
-// controlPlane is a control plane that uses the etcd now, or whose data are in the snapshot.
-type controlPlane struct {
-	root  string
-	state relation
-	// current is nil if it was deleted. atBackup is empty if the Backup does not list it.
-	current  *kamajiv1alpha1.TenantControlPlane
-	atBackup checkpoint.OriginControlPlane
-}
-
-func prefixOf(root string) string { return "/" + root + "/" }
-
-// name is namespace/name if that is known, and otherwise the prefix.
-func (p controlPlane) name() string {
-	if p.current != nil {
-		return kamaji.QualifiedName(p.current)
-	}
-	return cmp.Or(p.atBackup.Name, prefixOf(p.root))
-}
-
-// uses reports whether the control plane reads its data from this etcd now.
-func (p controlPlane) uses() bool { return p.state != deleted && p.state != moved }
-
-// migrating reports whether Kamaji is copying its keys to another DataStore, or is about to.
-func (p controlPlane) migrating() bool {
-	if !p.uses() {
-		return false
-	}
-	from, to := p.current.Status.Storage.DataStoreName, p.current.Spec.DataStore
-	return p.current.Status.Kubernetes.Version.Status == kamajiv1alpha1.VersionMigrating || (from != "" && to != "" && from != to)
-}
-
-func (p controlPlane) version() string {
-	return cmp.Or(p.current.Status.Kubernetes.Version.Version, p.current.Spec.Kubernetes.Version)
-}
 
 // Survey matches the prefixes in a snapshot with the control planes that exist now.
 type Survey struct {
-	cp            *checkpoint.Checkpoint
-	findings      *checkpoint.Findings
-	stores        []string
+	cp       *checkpoint.Checkpoint
+	findings *checkpoint.Findings
+	// dataStores are the names of the DataStores on the etcd.
+	dataStores []string
+	// controlPlanes are the control planes that the restore's options cover.
 	controlPlanes []controlPlane
-	skipped       []string
-	// original is the control plane that still uses the prefix in the option fromPrefix, if any.
-	original string
+	// skippedPrefixes are the prefixes that a live restore of all control planes leaves unchanged.
+	skippedPrefixes []string
+	// fromPrefixUser names the control plane that still uses the prefix in the option fromPrefix, if there is one.
+	fromPrefixUser string
 }
 
-// NewSurvey takes the names of the DataStores on the etcd, and the TenantControlPlanes of all DataStores.
-func NewSurvey(cp *checkpoint.Checkpoint, found *checkpoint.Findings, stores []string, all []kamajiv1alpha1.TenantControlPlane) Survey {
-	s := Survey{cp: cp, findings: found, stores: stores, original: userOf(all, cp.FromPrefix)}
-	used := map[string]bool{}
+// ReadSurvey reads the DataStores and the TenantControlPlanes, and returns the Survey of a restore.
+func ReadSurvey(
+	ctx context.Context, finder *kamaji.Finder, cp *checkpoint.Checkpoint, findings *checkpoint.Findings,
+) (Survey, error) {
+	stores, err := finder.DataStores(ctx, cp.Job.Namespace, cp.Application)
+	if err != nil {
+		return Survey{}, err
+	}
+
+	var all []kamajiv1alpha1.TenantControlPlane
+	usedByKamaji := len(stores) > 0 || len(cp.Origin.ControlPlanes) > 0
+	if usedByKamaji {
+		all, err = finder.AllControlPlanes(ctx)
+		if err != nil {
+			return Survey{}, err
+		}
+	}
+	return NewSurvey(cp, findings, kamaji.DataStoreNames(stores), all), nil
+}
+
+// NewSurvey returns the Survey of a restore. stores are the names of the DataStores on the etcd, and all are the
+// TenantControlPlanes of all DataStores.
+func NewSurvey(
+	cp *checkpoint.Checkpoint, findings *checkpoint.Findings, stores []string, all []kamajiv1alpha1.TenantControlPlane,
+) Survey {
+	s := Survey{
+		cp:             cp,
+		findings:       findings,
+		dataStores:     stores,
+		fromPrefixUser: controlPlaneWithPrefix(all, cp.FromPrefix),
+	}
+
+	usedRoots := map[string]bool{}
 	users := kamaji.UsersOf(all, stores)
 	for i := range users {
-		p := controlPlane{root: kamaji.SchemaOf(&users[i]), current: &users[i]}
-		p.atBackup = s.backupEntry(cmp.Or(strings.Trim(cp.FromPrefix, "/"), p.root), kamaji.QualifiedName(p.current))
-		p.atBackup = s.atTarget(p)
-		p.state, used[p.root] = s.stateOf(p), true
-		s.controlPlanes = append(s.controlPlanes, p)
+		plane := s.currentControlPlane(&users[i])
+		usedRoots[plane.root] = true
+		s.controlPlanes = append(s.controlPlanes, plane)
 	}
-	for _, root := range s.clusterRoots() {
-		if used[root] {
-			continue
+	for _, root := range s.controlPlaneRoots() {
+		if !usedRoots[root] {
+			s.controlPlanes = append(s.controlPlanes, s.previousControlPlane(root, all))
 		}
-		p := controlPlane{root: root, state: deleted, atBackup: s.backupEntry(root, "")}
-		if i := slices.IndexFunc(all, func(t kamajiv1alpha1.TenantControlPlane) bool { return p.is(&t) }); i >= 0 {
-			p.state, p.current = moved, &all[i]
-		}
-		s.controlPlanes = append(s.controlPlanes, p)
 	}
-	s.controlPlanes = slices.DeleteFunc(s.controlPlanes, func(p controlPlane) bool { return !s.covers(p.root) })
-	s.skipped = s.findSkipped()
+
+	outOfScope := func(plane controlPlane) bool { return !s.covers(plane.root) }
+	s.controlPlanes = slices.DeleteFunc(s.controlPlanes, outOfScope)
+	s.skippedPrefixes = s.findSkippedPrefixes()
 	return s
 }
 
-// is reports whether a TenantControlPlane on another DataStore is this control plane.
-func (p controlPlane) is(t *kamajiv1alpha1.TenantControlPlane) bool {
-	return kamaji.SchemaOf(t) == p.root && (p.atBackup.UID == "" || p.atBackup.UID == string(t.UID))
+// currentControlPlane describes a TenantControlPlane that refers to a DataStore on this etcd.
+func (s Survey) currentControlPlane(current *kamajiv1alpha1.TenantControlPlane) controlPlane {
+	plane := controlPlane{root: kamaji.SchemaOf(current), current: current}
+
+	rootInSnapshot := cmp.Or(rootOf(s.cp.FromPrefix), plane.root)
+	plane.atBackup = s.backupEntry(rootInSnapshot, plane.name())
+	plane.atBackup = s.entryAtTarget(plane)
+	plane.state = s.stateOf(plane)
+	return plane
 }
 
-// covers reports whether the restore's scope includes keys below a root.
+// previousControlPlane describes the control plane of a root in the snapshot that no TenantControlPlane on this etcd
+// uses now. That control plane was either deleted, or has moved to another etcd.
+func (s Survey) previousControlPlane(root string, all []kamajiv1alpha1.TenantControlPlane) controlPlane {
+	plane := controlPlane{root: root, state: stateDeleted, atBackup: s.backupEntry(root, "")}
+	if elsewhere := plane.findElsewhere(all); elsewhere != nil {
+		plane.state = stateMoved
+		plane.current = elsewhere
+	}
+	return plane
+}
+
+// covers reports whether the restore's options include the keys below a root.
 func (s Survey) covers(root string) bool {
-	return !s.named() || strings.HasPrefix(s.cp.Prefix, prefixOf(root))
+	return !s.namesOneTarget() || strings.HasPrefix(s.cp.Prefix, prefixOf(root))
 }
 
-// named reports whether the options name one control plane or prefix.
-func (s Survey) named() bool { return s.cp.Live() && !s.cp.AllControlPlanes() }
+// namesOneTarget reports whether the options name a single control plane or prefix.
+func (s Survey) namesOneTarget() bool {
+	return s.cp.Live() && !s.cp.AllControlPlanes()
+}
 
-// backupEntry returns the Backup's entry for a root. If several control planes shared the root, it prefers the one of that name.
-func (s Survey) backupEntry(root, name string) (then checkpoint.OriginControlPlane) {
-	for _, p := range s.cp.Origin.ControlPlanes {
-		if p.Schema == root && (then.Name == "" || p.Name == name) {
-			then = p
+// namedControlPlane returns the control plane that the options name, if it uses this etcd.
+func (s Survey) namedControlPlane() (_ controlPlane, found bool) {
+	if !s.namesOneTarget() {
+		return controlPlane{}, false
+	}
+	for _, plane := range s.controlPlanes {
+		if plane.usesThisEtcd() {
+			return plane, true
 		}
 	}
-	return then
+	return controlPlane{}, false
 }
 
-// inSnapshot reports whether the snapshot has keys below a root, as far as the findings list them.
-func (s Survey) inSnapshot(root string) bool {
-	_, present := slices.BinarySearch(s.findings.Roots, root)
-	return present
+// NamedUID returns the UID of the control plane that the options name, or "".
+func (s Survey) NamedUID() string {
+	plane, found := s.namedControlPlane()
+	if !found {
+		return ""
+	}
+	return string(plane.current.UID)
 }
 
-// clusterRoots returns the roots in the snapshot that belonged to a control plane. Keys of other programs are not among them.
-func (s Survey) clusterRoots() []string {
+// backupEntry returns the Backup's entry for a root, or an empty entry. If several control planes shared the root, it
+// prefers the entry with the given name.
+func (s Survey) backupEntry(root, name string) checkpoint.OriginControlPlane {
+	var best checkpoint.OriginControlPlane
+	for _, entry := range s.cp.Origin.ControlPlanes {
+		if entry.Schema != root {
+			continue
+		}
+		isFirst := best.Name == ""
+		if isFirst || entry.Name == name {
+			best = entry
+		}
+	}
+	return best
+}
+
+// isListedRoot reports whether the findings list a root of the snapshot. That list is incomplete if MoreRoots is set.
+func (s Survey) isListedRoot(root string) bool {
+	_, listed := slices.BinarySearch(s.findings.Roots, root)
+	return listed
+}
+
+// controlPlaneRoots returns the roots in the snapshot that belonged to a Kamaji control plane, in sorted order.
+func (s Survey) controlPlaneRoots() []string {
 	var roots []string
-	for _, p := range s.cp.Origin.ControlPlanes {
-		if s.inSnapshot(p.Schema) || s.findings.MoreRoots {
-			roots = append(roots, p.Schema)
+	for _, entry := range s.cp.Origin.ControlPlanes {
+		mayBeInSnapshot := s.isListedRoot(entry.Schema) || s.findings.MoreRoots
+		if mayBeInSnapshot {
+			roots = append(roots, entry.Schema)
 		}
 	}
-	for _, root := range s.findings.Roots {
-		if len(s.stores) > 0 && root != defaultRoot && !slices.Contains(s.findings.OtherRoots, root) {
-			roots = append(roots, root)
+
+	// On an etcd with a DataStore, a root with Kubernetes objects counts even if the Backup does not list it.
+	if len(s.dataStores) > 0 {
+		for _, root := range s.findings.Roots {
+			hasKubernetesObjects := !slices.Contains(s.findings.OtherRoots, root)
+			if hasKubernetesObjects && root != defaultRoot {
+				roots = append(roots, root)
+			}
 		}
 	}
+
 	slices.Sort(roots)
 	return slices.Compact(roots)
 }
 
 // stateOf classifies a control plane that refers to a DataStore on this etcd.
-func (s Survey) stateOf(p controlPlane) relation {
-	present, main := s.inSnapshot(p.root), cmp.Or(p.current.Status.Storage.DataStoreName, p.current.Spec.DataStore)
-	switch {
-	case !present && !s.findings.MoreRoots:
-		return absent
-	case (present || p.atBackup.Name != "") && s.isSuccessor(p):
-		return recreated
-	case !present:
-		return unlisted
-	case slices.Contains(s.stores, p.atBackup.DataStore) && !slices.Contains(s.stores, main) && !p.migrating():
-		return moved // only its overrides are still here
+func (s Survey) stateOf(plane controlPlane) controlPlaneState {
+	rootIsListed := s.isListedRoot(plane.root)
+	if !rootIsListed && !s.findings.MoreRoots {
+		return stateAbsent
 	}
-	return same
+
+	snapshotHasData := rootIsListed || plane.atBackup.Name != ""
+	switch {
+	case snapshotHasData && s.isSuccessor(plane):
+		return stateRecreated
+	case !rootIsListed:
+		return stateUnlisted
+	case s.keepsOnlyOverridesHere(plane):
+		return stateMoved
+	}
+	return stateSame
 }
 
-// isSuccessor reports whether the keys below a control plane's prefix in the snapshot were written by another one.
-// If the Backup has no UID, the creation time decides: a control plane that is newer than the snapshot cannot have written to it.
-func (s Survey) isSuccessor(p controlPlane) bool {
-	switch {
-	case p.atBackup.UID != "":
-		return p.atBackup.UID != string(p.current.UID)
-	case p.atBackup.Name == "" && s.cp.Origin.ControlPlanes != nil: // it may have had no prefix yet
-		sameUID := func(o checkpoint.OriginControlPlane) bool { return o.UID == string(p.current.UID) }
-		return !slices.ContainsFunc(s.cp.Origin.ControlPlanes, sameUID)
+// keepsOnlyOverridesHere reports whether a control plane has moved its main DataStore to another etcd since the backup.
+// It then refers to this etcd only in its DataStore overrides.
+func (s Survey) keepsOnlyOverridesHere(plane controlPlane) bool {
+	mainStore := cmp.Or(plane.current.Status.Storage.DataStoreName, plane.current.Spec.DataStore)
+	wasHere := slices.Contains(s.dataStores, plane.atBackup.DataStore)
+	isHere := slices.Contains(s.dataStores, mainStore)
+	return wasHere && !isHere && !plane.isMigrating()
+}
+
+// isSuccessor reports whether another control plane has written the snapshot's keys below this control plane's prefix.
+func (s Survey) isSuccessor(plane controlPlane) bool {
+	uid := string(plane.current.UID)
+	if plane.atBackup.UID != "" {
+		return plane.atBackup.UID != uid
 	}
-	return !s.cp.TakenAt.IsZero() && p.current.CreationTimestamp.After(s.cp.TakenAt.Time)
+
+	backupListsControlPlanes := s.cp.Origin.ControlPlanes != nil
+	hasNoEntry := plane.atBackup.Name == ""
+	if backupListsControlPlanes && hasNoEntry {
+		// The Backup may list the control plane under another root, because it had no prefix yet.
+		hasSameUID := func(entry checkpoint.OriginControlPlane) bool { return entry.UID == uid }
+		return !slices.ContainsFunc(s.cp.Origin.ControlPlanes, hasSameUID)
+	}
+
+	// The Backup has no UID, so the creation time decides. A control plane that is newer than the snapshot cannot have
+	// written the keys in it.
+	return !s.cp.TakenAt.IsZero() && plane.current.CreationTimestamp.After(s.cp.TakenAt.Time)
 }
 
 // Users returns the control planes that use the etcd and get data from the snapshot, by the root of their keys.
 func (s Survey) Users() map[string]*kamajiv1alpha1.TenantControlPlane {
 	users := map[string]*kamajiv1alpha1.TenantControlPlane{}
-	for _, p := range s.controlPlanes {
-		if p.uses() && s.restores(p) {
-			users[p.root] = p.current
+	for _, plane := range s.controlPlanes {
+		if s.isRestoredUser(plane) {
+			users[plane.root] = plane.current
 		}
 	}
 	return users
 }
 
-// NameOf returns the control plane that uses a root, or else the prefix.
+// NameOf returns the name of the control plane that has a root. If there is none, it returns the prefix.
 func (s Survey) NameOf(root string) string {
-	if i := slices.IndexFunc(s.controlPlanes, func(p controlPlane) bool { return p.root == root }); i >= 0 {
-		return s.controlPlanes[i].name()
+	for _, plane := range s.controlPlanes {
+		if plane.root == root {
+			return plane.name()
+		}
 	}
 	return prefixOf(root)
 }
 
-// ControlPlanes returns the lists of the report.
+// ControlPlanes returns the report's lists of control planes.
 func (s Survey) ControlPlanes() ControlPlanes {
-	c := ControlPlanes{DataStores: s.stores}
-	add := func(to *Names, applies bool, name string) {
-		if applies {
-			to.Add(name)
+	lists := ControlPlanes{DataStores: s.dataStores}
+	for _, plane := range s.controlPlanes {
+		s.listByEffect(&lists, plane)
+		listByState(&lists, plane)
+		if s.isRestoredUser(plane) {
+			listByVersion(&lists, plane)
 		}
 	}
-	for _, p := range s.controlPlanes {
-		replaces, restored := !s.cp.Live(), s.restores(p)
-		add(&c.Affected, p.uses() && (replaces || restored), p.name())
-		add(&c.Skipped, s.cp.AllControlPlanes() && !restored, p.name())
-		add(&c.Lost, replaces && p.state == absent, p.name())
-		add(&c.Replaced, p.state == recreated, p.name())
-		add(&c.Unknown, p.state == unlisted, p.name())
-		add(&c.Deleted, p.state == deleted, p.root)
-		add(&c.Moved, p.state == moved || p.migrating(), p.name())
-		add(&c.HalfRestored, p.halfRestored(), p.name())
-		if p.uses() && restored {
-			add(&c.VersionUnknown, p.atBackup.Version == "", p.name())
-			add(&c.VersionChanged, p.atBackup.Version != "" && p.atBackup.Version != p.version(), p.versions())
-		}
-	}
-	return c
+	return lists
 }
 
-func (p controlPlane) halfRestored() bool { return p.atBackup.HalfRestored && p.state != absent }
+// listByEffect adds a control plane to the lists that say what the restore does to it.
+func (s Survey) listByEffect(lists *ControlPlanes, plane controlPlane) {
+	replacesEtcd := !s.cp.Live()
+	restored := s.restores(plane)
 
-func (p controlPlane) versions() string {
-	return p.name() + " (" + p.atBackup.Version + " in the Backup, " + p.version() + " now)"
+	keysChange := replacesEtcd || restored
+	if keysChange && plane.usesThisEtcd() {
+		lists.Affected.Add(plane.name())
+	}
+	if s.cp.AllControlPlanes() && !restored {
+		lists.Skipped.Add(plane.name())
+	}
+	if replacesEtcd && plane.state == stateAbsent {
+		lists.Lost.Add(plane.name())
+	}
 }
 
-// ReadSurvey matches the prefixes in a restore's snapshot with the control planes that exist now.
-func ReadSurvey(ctx context.Context, f *kamaji.Finder, cp *checkpoint.Checkpoint, found *checkpoint.Findings) (Survey, error) {
-	stores, err := f.DataStores(ctx, cp.Job.Namespace, cp.Application)
-	var all []kamajiv1alpha1.TenantControlPlane
-	if err == nil && len(stores)+len(cp.Origin.ControlPlanes) > 0 {
-		all, err = f.AllControlPlanes(ctx)
+// listByState adds a control plane to the lists that say how it relates to the snapshot.
+func listByState(lists *ControlPlanes, plane controlPlane) {
+	switch plane.state {
+	case stateRecreated:
+		lists.Replaced.Add(plane.name())
+	case stateUnlisted:
+		lists.Unknown.Add(plane.name())
+	case stateDeleted:
+		lists.Deleted.Add(plane.root)
 	}
-	if err != nil {
-		return Survey{}, err
+
+	if plane.state == stateMoved || plane.isMigrating() {
+		lists.Moved.Add(plane.name())
 	}
-	return NewSurvey(cp, found, kamaji.DataStoreNames(stores), all), nil
+	if plane.isHalfRestoredInBackup() {
+		lists.HalfRestored.Add(plane.name())
+	}
+}
+
+// listByVersion lists a control plane unless it is known to run the same Kubernetes version as at the backup.
+func listByVersion(lists *ControlPlanes, plane controlPlane) {
+	if plane.atBackup.Version == "" {
+		lists.VersionUnknown.Add(plane.name())
+		return
+	}
+	if plane.atBackup.Version != plane.version() {
+		lists.VersionChanged.Add(plane.nameWithVersions())
+	}
 }

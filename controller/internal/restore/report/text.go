@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -16,189 +15,276 @@ import (
 
 const timeLayout = "2006-01-02 15:04:05 UTC"
 
-// maxDocument bounds each of the two documents, because a ConfigMap is limited to 1 MiB.
-const maxDocument = 480 << 10
+// maxDocumentBytes limits each of the two documents, because a ConfigMap is limited to 1 MiB.
+const maxDocumentBytes = 480 << 10
 
-// textPrefixes and textNames bound the lists in the text form.
+// These constants limit the lists in the text form.
 const (
-	textPrefixes = 20
-	textNames    = 20
+	maxTextPrefixes = 20
+	maxTextNames    = 20
 )
 
-// Data returns the ConfigMap's data. If the report is too large despite its bounded lists, they are shortened further.
+// Data returns the data of the report's ConfigMap. If the report is too large despite the limits of its lists, those
+// lists are shortened further.
 func (r Report) Data() (map[string]string, error) {
-	document, err := json.MarshalIndent(r, "", "  ")
+	document, err := r.encode()
 	if err != nil {
-		return nil, fmt.Errorf("encode the report: %w", err)
+		return nil, err
 	}
-	if len(document) > maxDocument {
-		r.shrink()
-		if document, err = json.MarshalIndent(r, "", "  "); err != nil {
-			return nil, fmt.Errorf("encode the report: %w", err)
+
+	if len(document) > maxDocumentBytes {
+		r.shortenLists()
+		document, err = r.encode()
+		if err != nil {
+			return nil, err
 		}
 	}
 	return map[string]string{KeyJSON: string(document) + "\n", KeyText: r.Text()}, nil
 }
 
-func (r *Report) shrink() {
-	for _, n := range append(r.ControlPlanes.lists(), &r.Nodes.Removed, &r.Nodes.Returning) {
-		n.Names = n.Names[:min(len(n.Names), textNames)]
+func (r Report) encode() ([]byte, error) {
+	document, err := json.MarshalIndent(r, "", "  ")
+	if err != nil {
+		return nil, fmt.Errorf("encode the report: %w", err)
 	}
+	return document, nil
+}
+
+// shortenLists keeps only the names that the text form shows. The counts stay complete.
+func (r *Report) shortenLists() {
+	for _, list := range append(r.ControlPlanes.lists(), &r.Nodes.Removed, &r.Nodes.Returning) {
+		list.Names = firstItems(list.Names, maxTextNames)
+	}
+
 	if r.APIServerRestart != nil {
-		c := *r.APIServerRestart
-		c.Failed.Names, c.Pending.Names = c.Failed.Names[:min(len(c.Failed.Names), textNames)], nil
-		c.Errors = c.Errors[:min(len(c.Errors), textNames)]
-		r.APIServerRestart = &c
+		// The summary is copied, because the caller of Data shares it.
+		restart := *r.APIServerRestart
+		restart.Failed.Names = firstItems(restart.Failed.Names, maxTextNames)
+		restart.Pending.Names = nil
+		restart.Errors = firstItems(restart.Errors, maxTextNames)
+		r.APIServerRestart = &restart
 	}
 }
 
+// linePrinter formats one line of the text form.
+type linePrinter func(format string, args ...any)
+
 // Text returns the human-readable report.
 func (r Report) Text() string {
-	b := &strings.Builder{}
-	line := func(format string, args ...any) { _, _ = fmt.Fprintf(b, format+"\n", args...) }
-	what := "Restore"
-	if r.DryRun {
-		what = "Dry run of a restore"
+	out := &strings.Builder{}
+	line := func(format string, args ...any) {
+		_, _ = fmt.Fprintf(out, format+"\n", args...)
 	}
-	from := ""
-	if r.Backup != "" {
-		from = " from Backup " + r.Backup
-	}
-	line("%s of %s/%s%s (RestoreJob %s), written %s", what, r.Namespace, r.Application, from, r.RestoreJob, r.WrittenAt.UTC().Format(timeLayout))
+
+	r.writeTitle(line)
 	for _, warning := range r.Warnings {
 		line("Warning:   %s.", warning)
 	}
 	r.writeRecovery(line)
-	r.writeRevisions(line)
+	r.writeSnapshot(line)
+	if !r.ControlPlaneOnly {
+		r.writeLive(line)
+	}
 	writeKeyCounts(line, "Deletes:  ", r.Deleted)
 	writeKeyCounts(line, "Creates:  ", r.Created)
 	r.writeScope(line)
 	r.writeControlPlanes(line)
+	r.writeNodes(line)
 	r.writeCompatibility(line)
-	if r.Scope != nil {
-		return b.String()
+
+	// The scope of a live restore has its own line about the downtime.
+	if r.replacesCluster() {
+		r.writeDowntime(line)
+		r.writeRestart(line)
 	}
-	if r.Downtime.Restores == 0 {
-		line("Downtime:  unknown, because no restore of this application has been measured")
-	} else {
-		line("Downtime:  last %s, median %s, maximum %s (%s measured)", seconds(r.Downtime.LastSeconds),
-			seconds(r.Downtime.MedianSeconds), seconds(r.Downtime.MaxSeconds), text.Count(r.Downtime.Restores, "restore"))
-	}
-	if c := r.APIServerRestart; c != nil {
-		line("Tenant API servers: %s", c.Progress())
-		writeNames(line, "  failed", c.Failed)
-		for _, t := range c.Errors[:min(len(c.Errors), textNames)] {
-			line("  error: %s", t)
-		}
-		if c.Omitted > 0 {
-			line("  not restarted, beyond the limit: %d", c.Omitted)
-		}
-	}
-	return b.String()
+	return out.String()
 }
 
-type printer func(format string, args ...any)
+// replacesCluster reports whether the report has no scope, which only a live restore has.
+func (r Report) replacesCluster() bool {
+	return r.Scope == nil
+}
 
-func (r Report) writeRevisions(line printer) {
+func (r Report) writeTitle(line linePrinter) {
+	operation := "Restore"
+	if r.DryRun {
+		operation = "Dry run of a restore"
+	}
+
+	fromBackup := ""
+	if r.Backup != "" {
+		fromBackup = " from Backup " + r.Backup
+	}
+
+	line("%s of %s/%s%s (RestoreJob %s), written %s",
+		operation, r.Namespace, r.Application, fromBackup, r.RestoreJob, formatTime(r.WrittenAt.Time))
+}
+
+func (r Report) writeSnapshot(line linePrinter) {
+	snapshot := r.Snapshot
+
 	taken := "at an unknown time"
-	if !r.Snapshot.TakenAt.IsZero() {
-		taken = r.Snapshot.TakenAt.UTC().Format(timeLayout)
+	if !snapshot.TakenAt.IsZero() {
+		taken = formatTime(snapshot.TakenAt.Time)
 	}
 	if r.Recovery != nil {
 		taken += " and brought up to the target"
 	}
+
 	if r.ControlPlaneOnly {
 		line("Snapshot:  taken %s", taken)
 		return
 	}
-	line("Snapshot:  taken %s, etcd %s, revision %d, %s, %s of data, %s in S3", taken,
-		cmp.Or(r.Snapshot.EtcdVersion, "of unknown version"), r.Snapshot.Revision,
-		text.Count(r.Snapshot.Keys, "key"), text.Size(r.Snapshot.Bytes), text.Size(r.Snapshot.ObjectBytes))
+	line("Snapshot:  taken %s, etcd %s, revision %d, %s, %s of data, %s in S3",
+		taken, cmp.Or(snapshot.EtcdVersion, "of unknown version"), snapshot.Revision,
+		text.Count(snapshot.Keys, "key"), text.Size(snapshot.Bytes), text.Size(snapshot.ObjectBytes))
+}
+
+// writeLive describes the running cluster, and how far it is ahead of the snapshot.
+func (r Report) writeLive(line linePrinter) {
+	live := r.Live
 	switch {
-	case r.Live.Error != "":
-		line("Live:      not compared: %s", r.Live.Error)
-	case r.Scope != nil: // keys outside the scope were not counted
-		line("Live:      member %s is at revision %d", r.Live.Member, r.Live.Revision)
+	case live.Error != "":
+		line("Live:      not compared: %s", live.Error)
+	case r.replacesCluster():
+		line("Live:      member %s is at revision %d with %s", live.Member, live.Revision, text.Count(live.Keys, "key"))
 	default:
-		line("Live:      member %s is at revision %d with %s", r.Live.Member, r.Live.Revision, text.Count(r.Live.Keys, "key"))
+		// A live restore has not counted the keys outside its scope.
+		line("Live:      member %s is at revision %d", live.Member, live.Revision)
 	}
+
 	if r.RevisionDistance != nil {
 		line("Distance:  %s", text.Count(*r.RevisionDistance, "revision"))
-	} else if r.Live.OtherCluster {
-		line("Distance:  unknown: the etcd cluster was restored or recreated after the backup, so the revisions are not comparable")
+	} else if live.OtherCluster {
+		line("Distance:  unknown: the etcd cluster was restored or recreated after the backup, " +
+			"so the revisions are not comparable")
 	}
 }
 
-func writeKeyCounts(line printer, title string, c *checkpoint.KeyCounts) {
-	if c == nil {
+func writeKeyCounts(line linePrinter, title string, counts *checkpoint.KeyCounts) {
+	if counts == nil {
 		return
 	}
-	line("%s %s", title, text.Count(c.Keys, "key"))
-	rest := c.Unlisted
-	for i, p := range c.Prefixes {
-		if i < textPrefixes {
-			line("  %10d %s", p.Keys, p.Prefix)
+	line("%s %s", title, text.Count(counts.Keys, "key"))
+
+	unlisted := counts.Unlisted
+	for i, count := range counts.Prefixes {
+		if i < maxTextPrefixes {
+			line("  %10d %s", count.Keys, count.Prefix)
 		} else {
-			rest += p.Keys
+			unlisted += count.Keys
 		}
 	}
-	if rest > 0 {
-		line("  %10d under other prefixes", rest)
+	if unlisted > 0 {
+		line("  %10d under other prefixes", unlisted)
 	}
 }
 
-func (r Report) writeControlPlanes(line printer) {
-	c := r.ControlPlanes
+func (r Report) writeControlPlanes(line linePrinter) {
+	planes := r.ControlPlanes
+	hasDataStores := len(planes.DataStores) > 0
 	switch {
-	case c.Error != "":
-		line("Control planes: unknown: %s", c.Error)
-	case len(c.DataStores) > 0 && !slices.ContainsFunc(c.lists(), func(n *Names) bool { return n.Count > 0 }):
-		line("Control planes on DataStore %s: none affected", strings.Join(c.DataStores, ", "))
-	case len(c.DataStores) > 0:
-		line("Control planes on DataStore %s:", strings.Join(c.DataStores, ", "))
-	case r.Scope == nil:
+	case planes.Error != "":
+		line("Control planes: unknown: %s", planes.Error)
+	case hasDataStores && planes.allListsEmpty():
+		line("Control planes on DataStore %s: none affected", strings.Join(planes.DataStores, ", "))
+	case hasDataStores:
+		line("Control planes on DataStore %s:", strings.Join(planes.DataStores, ", "))
+	case r.replacesCluster():
 		line("Control planes: none, because no DataStore points at this etcd")
 	}
-	writeNames(line, "  affected", c.Affected)
-	writeNames(line, "  left unchanged", c.Skipped)
-	writeNames(line, "  lost, because the snapshot has none of their keys", c.Lost)
-	writeNames(line, "  recreated since the backup", c.Replaced)
-	writeNames(line, "  unknown", c.Unknown)
-	writeNames(line, "  in the snapshot, but without a TenantControlPlane", c.Deleted)
-	writeNames(line, "  moving or moved between DataStores", c.Moved)
-	writeNames(line, "  half restored in the Backup", c.HalfRestored)
-	writeNames(line, "  Kubernetes version changed", c.VersionChanged)
-	writeNames(line, "  Kubernetes version not recorded in the Backup", c.VersionUnknown)
+
+	writeNames(line, "  affected", planes.Affected)
+	writeNames(line, "  left unchanged", planes.Skipped)
+	writeNames(line, "  lost, because the snapshot has none of their keys", planes.Lost)
+	writeNames(line, "  recreated since the backup", planes.Replaced)
+	writeNames(line, "  unknown", planes.Unknown)
+	writeNames(line, "  in the snapshot, but without a TenantControlPlane", planes.Deleted)
+	writeNames(line, "  moving or moved between DataStores", planes.Moved)
+	writeNames(line, "  half restored in the Backup", planes.HalfRestored)
+	writeNames(line, "  Kubernetes version changed", planes.VersionChanged)
+	writeNames(line, "  Kubernetes version not recorded in the Backup", planes.VersionUnknown)
+}
+
+func (c *ControlPlanes) allListsEmpty() bool {
+	for _, list := range c.lists() {
+		if list.Count > 0 {
+			return false
+		}
+	}
+	return true
+}
+
+func (r Report) writeNodes(line linePrinter) {
 	writeNames(line, "Nodes that the restore removes", r.Nodes.Removed)
 	writeNames(line, "Deleted Nodes that the restore recreates", r.Nodes.Returning)
-	if r.Scope == nil && r.Live.Error != "" && c.Affected.Count > 0 {
+
+	mayRemoveNodes := r.replacesCluster() && r.ControlPlanes.Affected.Count > 0
+	notCompared := r.Live.Error != ""
+	if mayRemoveNodes && notCompared {
 		line("Nodes:     not compared. Any Node that joined after the backup is removed. %s.", removedNodesRemedy)
 	}
 }
 
-func writeNames(line printer, title string, n Names) {
-	if n.Count > 0 {
-		line("%s: %d: %s", title, n.Count, n.Join(textNames))
+func writeNames(line linePrinter, title string, names Names) {
+	if names.Count > 0 {
+		line("%s: %d: %s", title, names.Count, names.Join(maxTextNames))
 	}
 }
 
-func (r Report) writeCompatibility(line printer) {
-	f := r.Compatibility
-	if !f.Compatible {
-		line("Checks:    FAILED: %s: %s", f.Reason, f.Message)
+func (r Report) writeCompatibility(line linePrinter) {
+	checks := r.Compatibility
+	if !checks.Compatible {
+		line("Checks:    FAILED: %s: %s", checks.Reason, checks.Message)
 		return
 	}
 	if r.ControlPlaneOnly {
 		line("Checks:    passed")
 		return
 	}
+
 	quota := "etcd's default quota"
-	if f.QuotaBytes > 0 {
-		quota = "a quota of " + text.Size(f.QuotaBytes)
+	if checks.QuotaBytes > 0 {
+		quota = "a quota of " + text.Size(checks.QuotaBytes)
 	}
-	line("Checks:    passed: %s in use, %s, a volume of %s; etcd %s onto %s; auth %v in the snapshot, %v in the cluster",
-		text.Size(f.InUseBytes), quota, text.Size(f.VolumeBytes), cmp.Or(f.SnapshotVersion, "unknown"), f.ClusterVersion,
-		f.SnapshotAuth, f.ClusterAuth)
+	line("Checks:    passed: %s in use, %s, a volume of %s; etcd %s onto %s; "+
+		"auth %v in the snapshot, %v in the cluster",
+		text.Size(checks.InUseBytes), quota, text.Size(checks.VolumeBytes),
+		cmp.Or(checks.SnapshotVersion, "unknown"), checks.ClusterVersion,
+		checks.SnapshotAuth, checks.ClusterAuth)
 }
 
-func seconds(n int64) string { return duration.HumanDuration(time.Duration(n) * time.Second) }
+func (r Report) writeDowntime(line linePrinter) {
+	downtime := r.Downtime
+	if downtime.Restores == 0 {
+		line("Downtime:  unknown, because no restore of this application has been measured")
+		return
+	}
+	line("Downtime:  last %s, median %s, maximum %s (%s measured)",
+		formatSeconds(downtime.LastSeconds), formatSeconds(downtime.MedianSeconds), formatSeconds(downtime.MaxSeconds),
+		text.Count(downtime.Restores, "restore"))
+}
+
+func (r Report) writeRestart(line linePrinter) {
+	restart := r.APIServerRestart
+	if restart == nil {
+		return
+	}
+
+	line("Tenant API servers: %s", restart.Progress())
+	writeNames(line, "  failed", restart.Failed)
+	for _, message := range firstItems(restart.Errors, maxTextNames) {
+		line("  error: %s", message)
+	}
+	if restart.Omitted > 0 {
+		line("  not restarted, beyond the limit: %d", restart.Omitted)
+	}
+}
+
+func formatTime(t time.Time) string {
+	return t.UTC().Format(timeLayout)
+}
+
+func formatSeconds(seconds int64) string {
+	return duration.HumanDuration(time.Duration(seconds) * time.Second)
+}
