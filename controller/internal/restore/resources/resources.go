@@ -1,20 +1,16 @@
-// Package resources finds the resource that one of kubectl's spellings of a type means, without an API server. A resource is named as
-// keyspace.PlaceOf does: pods, or certificates.cert-manager.io.
+// Package resources knows the resource types of Kubernetes without asking an API server. It finds the resource that one
+// of kubectl's spellings of a type means, and says how a live restore treats each built-in type.
+//
+// A resource is named as keyspace.PlaceOf names it, for example pods or certificates.cert-manager.io.
 package resources
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"iter"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
-
-	"k8s.io/apimachinery/pkg/api/meta"
-	"k8s.io/client-go/kubernetes/scheme"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 )
@@ -22,139 +18,124 @@ import (
 // DefinitionsPath is where CustomResourceDefinitions are stored, below a control plane's prefix.
 const DefinitionsPath = "apiextensions.k8s.io/customresourcedefinitions/"
 
-// spellings are the names of a type in lower case, and the API groups that serve it.
-type spellings struct {
-	names, groups []string
-	kind          string
-}
+// maxResourceLength is the length of the longest name of a CRD.
+const maxResourceLength = 253
 
+// leadingVersion matches an API version at the start of a qualifier, such as "v1beta1." in "v1beta1.example.com".
 var leadingVersion = regexp.MustCompile(`^v\d+((alpha|beta)\d+)?(\.|$)`)
 
-// match reports whether a word is NAME[.VERSION][.GROUP] for the type. As in kubectl, the first labels of the group are enough.
-func (s spellings) match(word string) bool {
+// resourceType has the ways in which a user can spell one type.
+type resourceType struct {
+	// names are the plural, the singular and the short names, in lower case.
+	names []string
+	// groups are the API groups that serve the type.
+	groups []string
+	// kind is set only for a built-in type.
+	kind string
+}
+
+// matches reports whether a word has the form NAME[.VERSION][.GROUP] for the type. The version is not checked.
+func (t resourceType) matches(word string) bool {
 	name, qualifier, _ := strings.Cut(strings.ToLower(word), ".")
-	return slices.Contains(s.names, name) && slices.ContainsFunc(s.groups, func(group string) bool {
-		is := func(q string) bool { return q == "" || strings.HasPrefix(group+".", q+".") }
-		return is(qualifier) || is(leadingVersion.ReplaceAllString(qualifier, ""))
-	})
-}
-
-// shortNames are defined by the API server's registry, which is not a library.
-var shortNames = map[string]string{
-	"certificatesigningrequests": "csr", "configmaps": "cm", "cronjobs": "cj", "daemonsets": "ds", "deployments": "deploy",
-	"endpoints": "ep", "events": "ev", "horizontalpodautoscalers": "hpa", "ingresses": "ing", "ipaddresses": "ip", "limitranges": "limits",
-	"namespaces": "ns", "networkpolicies": "netpol", "nodes": "no", "persistentvolumeclaims": "pvc", "persistentvolumes": "pv",
-	"poddisruptionbudgets": "pdb", "pods": "po", "priorityclasses": "pc", "replicasets": "rs", "replicationcontrollers": "rc",
-	"resourcequotas": "quota", "serviceaccounts": "sa", "services": "svc", "statefulsets": "sts", "storageclasses": "sc",
-	"volumeattributesclasses": "vac",
-}
-
-// builtIn has the stable built-in types, by resource. Alpha and beta types are disabled in most clusters, and must not hide a CRD.
-var builtIn = sync.OnceValue(func() map[string]spellings {
-	all := map[string]spellings{
-		"customresourcedefinitions.apiextensions.k8s.io": {
-			names: []string{"customresourcedefinitions", "customresourcedefinition", "crds", "crd"}, groups: []string{"apiextensions.k8s.io"},
-			kind: "CustomResourceDefinition",
-		},
-		"apiservices.apiregistration.k8s.io": {
-			names: []string{"apiservices", "apiservice"}, groups: []string{"apiregistration.k8s.io"}, kind: "APIService",
-		},
+	if !slices.Contains(t.names, name) {
+		return false
 	}
-	for kind, t := range scheme.Scheme.AllKnownTypes() {
-		_, hasMetadata := t.FieldByName("ObjectMeta")
-		if !hasMetadata || !Stable(kind.Version) || !scheme.Scheme.Recognizes(kind.GroupVersion().WithKind(kind.Kind+"List")) {
-			continue
-		}
-		// A test compares each of these plurals with what a real API server serves.
-		plural, singular := meta.UnsafeGuessKindToResource(kind)
-		r := plural.Resource
-		all[r] = spellings{
-			names:  []string{r, singular.Resource, cmp.Or(shortNames[r], r)},
-			groups: append(all[r].groups, kind.Group),
-			kind:   kind.Kind,
+
+	// The first label of a group may look like a version, so the qualifier is tried with and without it.
+	withoutVersion := leadingVersion.ReplaceAllString(qualifier, "")
+	for _, group := range t.groups {
+		if abbreviatesGroup(qualifier, group) || abbreviatesGroup(withoutVersion, group) {
+			return true
 		}
 	}
-	return all
-})
-
-// Stable reports whether an API version is neither alpha nor beta.
-func Stable(version string) bool {
-	return !strings.Contains(version, "alpha") && !strings.Contains(version, "beta")
+	return false
 }
 
-// IsBuiltIn reports whether a resource is built in and stable.
-func IsBuiltIn(resource string) bool { return builtIn()[resource].names != nil }
-
-// KindOf returns the kind of a built-in resource, or "".
-func KindOf(resource string) string { return builtIn()[resource].kind }
-
-// BuiltIn returns the built-in resource that a word names, or "".
-func BuiltIn(word string) string {
-	for resource, s := range builtIn() {
-		if s.match(word) {
-			return resource
-		}
-	}
-	return ""
+// abbreviatesGroup reports whether a qualifier names an API group. As in kubectl, the first labels of the group are
+// enough, and an empty qualifier fits every group.
+func abbreviatesGroup(qualifier, group string) bool {
+	return qualifier == "" || strings.HasPrefix(group+".", qualifier+".")
 }
 
-// BuiltInNames returns the names of the built-in resources, sorted.
-func BuiltInNames() []string { return slices.Sorted(maps.Keys(builtIn())) }
-
-// Matching returns the resources that a word may mean, among those that have keys and those that CRDs define. Keys are enough for a
-// plural, so that works without a readable CRD. The result may have duplicates.
-func Matching(word string, stored iter.Seq[string], definitions iter.Seq2[keyspace.Entry, error]) (found []string, err error) {
-	for resource := range stored {
-		plural, group, _ := strings.Cut(resource, ".")
-		if (spellings{names: []string{plural, strings.TrimSuffix(plural, "s")}, groups: []string{group}}).match(word) {
+// Matching returns the resources that a word may mean, among the resources that have keys and the resources that CRDs
+// define. The keys alone show the plural of a resource, so a plural works even without a readable CRD.
+//
+// The result may have duplicates. Narrow removes them.
+func Matching(word string, withKeys iter.Seq[string], definitions iter.Seq2[keyspace.Entry, error]) ([]string, error) {
+	var found []string
+	for resource := range withKeys {
+		if guessType(resource).matches(word) {
 			found = append(found, resource)
 		}
 	}
-	for e, err := range definitions {
+
+	for entry, err := range definitions {
 		if err != nil {
 			return nil, err
 		}
-		value, err := e.Value()
+		value, err := entry.Value()
 		if err != nil {
 			return nil, err
 		}
-		if resource := definedAs(word, value); resource != "" {
+		if resource := matchDefinition(word, value); resource != "" {
 			found = append(found, resource)
 		}
 	}
 	return found, nil
 }
 
-// maxResource is the longest name of a CRD.
-const maxResource = 253
+// guessType returns the spellings that follow from the name of a resource alone.
+func guessType(resource string) resourceType {
+	plural, group, _ := strings.Cut(resource, ".")
+	singular := strings.TrimSuffix(plural, "s")
+	return resourceType{names: []string{plural, singular}, groups: []string{group}}
+}
 
-// definedAs returns the resource of a stored CRD if a word names it, or "".
-func definedAs(word string, value []byte) string {
-	name, _, _ := strings.Cut(strings.ToLower(word), ".")
-	if !bytes.Contains(bytes.ToLower(value), []byte(`"`+name+`"`)) { // much faster than parsing a large schema
-		return ""
-	}
-	var crd struct {
-		Spec struct {
-			Group string
-			Names struct {
-				Plural, Singular, Kind string
-				ShortNames             []string
-			}
+// storedDefinition has the fields of a CRD that name its resource.
+type storedDefinition struct {
+	Spec struct {
+		Group string
+		Names struct {
+			Plural     string
+			Singular   string
+			Kind       string
+			ShortNames []string
 		}
 	}
-	if json.Unmarshal(value, &crd) != nil {
+}
+
+// matchDefinition returns the resource of a stored CRD if a word names that resource. Otherwise it returns "".
+func matchDefinition(word string, value []byte) string {
+	// Searching for the name first is much faster than parsing a large schema.
+	name, _, _ := strings.Cut(strings.ToLower(word), ".")
+	if !bytes.Contains(bytes.ToLower(value), []byte(`"`+name+`"`)) {
 		return ""
 	}
-	n, resource := crd.Spec.Names, crd.Spec.Names.Plural+"."+crd.Spec.Group
-	s := spellings{names: append(n.ShortNames, n.Plural, n.Singular, strings.ToLower(n.Kind)), groups: []string{crd.Spec.Group}}
-	if len(resource) > maxResource || !s.match(word) {
+
+	var definition storedDefinition
+	if err := json.Unmarshal(value, &definition); err != nil {
+		return ""
+	}
+
+	group := definition.Spec.Group
+	names := definition.Spec.Names
+	resource := names.Plural + "." + group
+	if len(resource) > maxResourceLength {
+		return ""
+	}
+
+	defined := resourceType{
+		names:  append(names.ShortNames, names.Plural, names.Singular, strings.ToLower(names.Kind)),
+		groups: []string{group},
+	}
+	if !defined.matches(word) {
 		return ""
 	}
 	return resource
 }
 
-// Narrow sorts the results of Matching and removes duplicates. A resource whose full name is the word wins over the others.
+// Narrow sorts the results of Matching, and removes duplicates. If the word is the full name of one of the resources,
+// Narrow returns only that resource.
 func Narrow(word string, found []string) []string {
 	if exact := strings.ToLower(word); slices.Contains(found, exact) {
 		return []string{exact}

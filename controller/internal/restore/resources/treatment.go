@@ -1,14 +1,13 @@
 package resources
 
-import "strings"
-
 // Treatment is what a live restore does with the objects of a type.
 type Treatment int
 
-// Custom resources are Restored.
+// These are the treatments. A resource that the table lacks, such as a custom resource, is Restored.
 const (
-	// Restored objects are written, except that a controller that is not restored keeps its current dependents. Missing
-	// Secrets and ConfigMaps are always written.
+	// Restored objects are written. The exception is a controller that is not restored, and that has changed or
+	// replaced its dependents since the snapshot: it keeps its current dependents. Missing Secrets and ConfigMaps are
+	// written even then.
 	Restored Treatment = iota
 	// Data is restored whatever its owner does, because no controller can recreate it.
 	Data
@@ -18,42 +17,105 @@ const (
 	Running
 	// Scheduled objects are restored without rewinding their last run.
 	Scheduled
-	// WithService objects exist exactly if their Service has that address.
+	// WithService objects record an allocated address. They exist exactly if their Service has that address.
 	WithService
-	// CreatedOnly objects describe a machine. A kubelet registers only at startup, and Cluster API deletes the machine of a missing Node.
+	// CreatedOnly objects describe a machine. They are created if they are missing, but never changed or deleted,
+	// because a kubelet registers only at startup, and Cluster API deletes the machine of a missing Node.
 	CreatedOnly
 	// LeftAlone objects record what has happened outside etcd, and are never written.
 	LeftAlone
 )
 
-// table lists every built-in resource.
-var table = map[Treatment]string{
-	Restored: `apiservices.apiregistration.k8s.io clusterrolebindings clusterroles clustertrustbundles compositepodgroups configmaps
-		controllerrevisions csidrivers daemonsets deployments deviceclasses devicetaintrules endpoints endpointslices flowschemas
-		horizontalpodautoscalers ingressclasses ingresses limitranges mutatingadmissionpolicies mutatingadmissionpolicybindings
-		networkpolicies poddisruptionbudgets podgroups podtemplates priorityclasses prioritylevelconfigurations replicasets
-		replicationcontrollers resourceclaimtemplates resourcequotas rolebindings roles runtimeclasses secrets serviceaccounts servicecidrs
-		services statefulsets storageclasses storageversionmigrations validatingadmissionpolicies validatingadmissionpolicybindings
-		volumeattributesclasses workloads`,
-	Data:        `customresourcedefinitions.apiextensions.k8s.io namespaces persistentvolumeclaims persistentvolumes`,
-	Warned:      `mutatingwebhookconfigurations resourceclaims validatingwebhookconfigurations`,
-	Running:     `jobs pods`,
-	Scheduled:   `cronjobs`,
-	WithService: `ipaddresses`,
-	CreatedOnly: `csinodes nodes`,
-	LeftAlone: `certificatesigningrequests csistoragecapacities events evictionrequests evictions leasecandidates leases
-		podcertificaterequests resourcepoolstatusrequests resourceslices storageversions volumeattachments`,
+// resourcesByTreatment lists every built-in resource.
+var resourcesByTreatment = map[Treatment][]string{
+	Restored: {
+		"apiservices.apiregistration.k8s.io",
+		"clusterrolebindings",
+		"clusterroles",
+		"clustertrustbundles",
+		"compositepodgroups",
+		"configmaps",
+		"controllerrevisions",
+		"csidrivers",
+		"daemonsets",
+		"deployments",
+		"deviceclasses",
+		"devicetaintrules",
+		"endpoints",
+		"endpointslices",
+		"flowschemas",
+		"horizontalpodautoscalers",
+		"ingressclasses",
+		"ingresses",
+		"limitranges",
+		"mutatingadmissionpolicies",
+		"mutatingadmissionpolicybindings",
+		"networkpolicies",
+		"poddisruptionbudgets",
+		"podgroups",
+		"podtemplates",
+		"priorityclasses",
+		"prioritylevelconfigurations",
+		"replicasets",
+		"replicationcontrollers",
+		"resourceclaimtemplates",
+		"resourcequotas",
+		"rolebindings",
+		"roles",
+		"runtimeclasses",
+		"secrets",
+		"serviceaccounts",
+		"servicecidrs",
+		"services",
+		"statefulsets",
+		"storageclasses",
+		"storageversionmigrations",
+		"validatingadmissionpolicies",
+		"validatingadmissionpolicybindings",
+		"volumeattributesclasses",
+		"workloads",
+	},
+	Data: {
+		"customresourcedefinitions.apiextensions.k8s.io",
+		"namespaces",
+		"persistentvolumeclaims",
+		"persistentvolumes",
+	},
+	Warned:      {"mutatingwebhookconfigurations", "resourceclaims", "validatingwebhookconfigurations"},
+	Running:     {"jobs", "pods"},
+	Scheduled:   {"cronjobs"},
+	WithService: {"ipaddresses"},
+	CreatedOnly: {"csinodes", "nodes"},
+	LeftAlone: {
+		"certificatesigningrequests",
+		"csistoragecapacities",
+		"events",
+		"evictionrequests",
+		"evictions",
+		"leasecandidates",
+		"leases",
+		"podcertificaterequests",
+		"resourcepoolstatusrequests",
+		"resourceslices",
+		"storageversions",
+		"volumeattachments",
+	},
 }
 
-var treatments = func() map[string]Treatment {
-	all := map[string]Treatment{}
-	for treatment, names := range table {
-		for _, name := range strings.Fields(names) {
-			all[name] = treatment
+// treatments has the same table, by resource.
+var treatments = indexByResource(resourcesByTreatment)
+
+func indexByResource(table map[Treatment][]string) map[string]Treatment {
+	index := map[string]Treatment{}
+	for treatment, resources := range table {
+		for _, resource := range resources {
+			index[resource] = treatment
 		}
 	}
-	return all
-}()
+	return index
+}
 
 // TreatmentOf returns the treatment of a resource.
-func TreatmentOf(resource string) Treatment { return treatments[resource] }
+func TreatmentOf(resource string) Treatment {
+	return treatments[resource]
+}
