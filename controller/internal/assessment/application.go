@@ -13,29 +13,35 @@ import (
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 )
 
-// maxApplicationWindows keeps a KubernetesProtection small. The newest windows remain.
+// maxApplicationWindows limits the size of a KubernetesProtection. The newest windows are kept.
 const maxApplicationWindows = 256
 
-// Application is what the assessment of a Kubernetes application follows from.
+// Application has the facts from which a Kubernetes application is assessed.
 type Application struct {
 	Name         string
 	ControlPlane *kamajiv1alpha1.TenantControlPlane
 	// Restoring means that an operation has started to stop or to write this control plane, and has not ended.
 	Restoring bool
-	// Etcd is the stored assessment of its etcd, or nil. It may describe neighbors, so none of its names or messages is copied.
+	// Etcd is the stored assessment of the application's etcd, or nil. It may describe other control planes on that
+	// etcd, so none of its names or messages may be copied into the result.
 	Etcd *protectionv1alpha1.Assessment
-	// Refusal is why the application can be neither backed up nor restored, or nil.
+	// Refusal says why the application can be neither backed up nor restored. It is nil if the application can.
 	Refusal *Refusal
-	// Sources are the Backups of the etcd that hold its data, and References are its own Backups.
-	Sources    Sources
+	// Sources are the Backups of the etcd that hold the application's data.
+	Sources Sources
+	// References are the application's own Backups.
 	References []Reference
 	Now        time.Time
 }
 
 // Refusal is the reason and the message with which the jobs of an application fail.
-type Refusal struct{ Reason, Message string }
+type Refusal struct {
+	Reason  string
+	Message string
+}
 
-// Reference is the Backup of an application.
+// Reference is the Backup of an application. It has no snapshot of its own, but refers to a Backup of the etcd, which
+// is called its source.
 type Reference struct {
 	Name         string
 	Source       types.UID
@@ -44,37 +50,47 @@ type Reference struct {
 
 const askOwner = " Ask the etcd's owner to check its status."
 
-// protectionMessages explain the protection of the etcd to an application. Another value makes the application's protection unknown.
+// protectionMessages explain to an application why its etcd is not protected.
 var protectionMessages = map[protectionv1alpha1.Protection]string{
-	protectionv1alpha1.NoBackup:          "No usable Backup has the data that its etcd runs on now.",
-	protectionv1alpha1.NotRestorable:     "The newest Backup of its etcd cannot be restored." + askOwner,
-	protectionv1alpha1.NoPlan:            "No Plan backs it up. Create one, as in examples/cozystack/plan-kubernetes.yaml.",
+	protectionv1alpha1.NoBackup:      "No usable Backup has the data that its etcd runs on now.",
+	protectionv1alpha1.NotRestorable: "The newest Backup of its etcd cannot be restored." + askOwner,
+	protectionv1alpha1.NoPlan: "No Plan backs it up. " +
+		"Create one, as in examples/cozystack/plan-kubernetes.yaml.",
 	protectionv1alpha1.PlanNotReady:      "No Plan of its etcd starts runs." + askOwner,
 	protectionv1alpha1.Overdue:           "A scheduled run of its etcd left no usable Backup." + askOwner,
 	protectionv1alpha1.MirrorBehind:      "The newest Backups of its etcd have no off-site copy." + askOwner,
 	protectionv1alpha1.ProtectionUnknown: "The protection of its etcd is unknown." + askOwner,
 }
 
-// sharedProblemMessages are the further problems of an etcd that concern every control plane on it. Those that one neighbor can cause,
-// such as ControlPlaneDown, RestoreFailed and OldCATrusted, are left out.
+// sharedProblemMessages is the allowlist of the etcd's other problems that an application may see. These problems
+// concern every control plane on the etcd. Problems that a single control plane can cause are left out, such as
+// ControlPlaneDown, RestoreFailed and OldCATrusted.
 var sharedProblemMessages = map[string]string{
-	protectionv1alpha1.ProblemMemberMissing:      "A member of its etcd does not run." + askOwner,
-	protectionv1alpha1.ProblemUnreachable:        "The controller cannot connect to its etcd, which may still be up." + askOwner,
+	protectionv1alpha1.ProblemMemberMissing: "A member of its etcd does not run." + askOwner,
+	protectionv1alpha1.ProblemUnreachable: "The controller cannot connect to its etcd, " +
+		"which may still be up." + askOwner,
 	protectionv1alpha1.ProblemCertificateOverdue: "A certificate of its etcd is overdue for renewal." + askOwner,
-	protectionv1alpha1.ProblemStoreUnreadable:    "The controller cannot read the newest Backup of its etcd." + askOwner,
-	protectionv1alpha1.ProblemEarlierLineage:     "Its etcd started empty, and lacks the data of an earlier one." + askOwner,
-	protectionv1alpha1.ProblemVersionUnsupported: "The etcd-operator does not support the etcd version of the newest Backup." + askOwner,
+	protectionv1alpha1.ProblemStoreUnreadable: "The controller cannot read " +
+		"the newest Backup of its etcd." + askOwner,
+	protectionv1alpha1.ProblemEarlierLineage: "Its etcd started empty, " +
+		"and lacks the data of an earlier one." + askOwner,
+	protectionv1alpha1.ProblemVersionUnsupported: "The etcd-operator does not support " +
+		"the etcd version of the newest Backup." + askOwner,
 }
 
-// Assess returns the verdicts of the application, and when they may change although no object does. That time is zero if they cannot.
+// Assess returns the verdicts of the application. expires is the next time at which they may change although no object
+// does. It is zero if there is no such time.
 func (a Application) Assess() (result protectionv1alpha1.ApplicationAssessment, expires time.Time) {
-	clock := &Etcd{now: a.Now} // only for its method passed, which collects the deadlines
+	// This Etcd is used only for its method passed, which collects the deadlines.
+	clock := &Etcd{now: a.Now}
+
 	health, healthProblems := a.health(clock)
 	result.Health = health
 	result.Attention = slices.Concat(
-		in(protectionv1alpha1.AreaService, healthProblems),
+		withArea(protectionv1alpha1.AreaService, healthProblems),
 		a.sharedProblems(protectionv1alpha1.AreaService, protectionv1alpha1.AreaCertificates),
 	)
+
 	if a.Refusal != nil {
 		refused := newProblem(a.Refusal.Reason, "It can be neither backed up nor restored: "+a.Refusal.Message)
 		refused.Area = protectionv1alpha1.AreaBackups
@@ -87,6 +103,7 @@ func (a Application) Assess() (result protectionv1alpha1.ApplicationAssessment, 
 	if a.Etcd != nil && a.Etcd.NextRun != nil {
 		result.NextRun = a.Etcd.NextRun.Time
 	}
+
 	protection, backupProblems := a.protection(result.NewestBackup)
 	changeLog, logProblems := a.changeLog()
 	if protection == protectionv1alpha1.Protected && changeLog.Behind {
@@ -96,132 +113,180 @@ func (a Application) Assess() (result protectionv1alpha1.ApplicationAssessment, 
 	result.ChangeLog = changeLog
 	result.Attention = slices.Concat(
 		result.Attention,
-		in(protectionv1alpha1.AreaBackups, backupProblems),
+		withArea(protectionv1alpha1.AreaBackups, backupProblems),
 		a.sharedProblems(protectionv1alpha1.AreaBackups),
-		in(protectionv1alpha1.AreaChangeLog, logProblems),
+		withArea(protectionv1alpha1.AreaChangeLog, logProblems),
 	)
 	return result, clock.Expires
 }
 
-// health combines the health of the etcd with that of the control plane. An outage of the etcd comes first, because it is the cause.
+// health combines the health of the etcd with the health of the control plane. An outage of the etcd takes precedence,
+// because it is the cause of the control plane's outage.
 func (a Application) health(clock *Etcd) (protectionv1alpha1.Health, []problem) {
-	ofEtcd, etcdProblems := a.etcdHealth()
-	own, ownProblems := a.controlPlaneHealth(clock)
-	etcdIsDown := ofEtcd == protectionv1alpha1.Unavailable || ofEtcd == protectionv1alpha1.Restoring
-	if etcdIsDown || own == protectionv1alpha1.Healthy {
-		return ofEtcd, slices.Concat(etcdProblems, ownProblems)
+	etcdHealth, etcdProblems := a.etcdHealth()
+	ownHealth, ownProblems := a.controlPlaneHealth(clock)
+
+	etcdIsDown := etcdHealth == protectionv1alpha1.Unavailable || etcdHealth == protectionv1alpha1.Restoring
+	if etcdIsDown || ownHealth == protectionv1alpha1.Healthy {
+		return etcdHealth, slices.Concat(etcdProblems, ownProblems)
 	}
-	return own, slices.Concat(ownProblems, etcdProblems)
+	return ownHealth, slices.Concat(ownProblems, etcdProblems)
 }
 
 func (a Application) etcdHealth() (protectionv1alpha1.Health, []problem) {
 	if a.Etcd == nil {
-		return verdict(protectionv1alpha1.HealthUnknown, "Its health is unknown, because the controller has not assessed its etcd.")
+		return badVerdict(protectionv1alpha1.HealthUnknown,
+			"Its health is unknown, because the controller has not assessed its etcd.")
 	}
+
 	switch a.Etcd.Health {
-	case protectionv1alpha1.Healthy, protectionv1alpha1.ControlPlaneDown: // the latter may be a neighbor's, and the members are healthy
+	case protectionv1alpha1.Healthy, protectionv1alpha1.ControlPlaneDown:
+		// With ControlPlaneDown the members are healthy, and the control plane may be that of another application.
 		return protectionv1alpha1.Healthy, nil
 	case protectionv1alpha1.Degraded:
-		return verdict(protectionv1alpha1.Degraded, "A member of its etcd is down or refuses clients, but the etcd still serves requests.")
+		return badVerdict(protectionv1alpha1.Degraded,
+			"A member of its etcd is down or refuses clients, but the etcd still serves requests.")
 	case protectionv1alpha1.Restoring:
-		return passingVerdict(protectionv1alpha1.Restoring, "Its etcd is being restored, and is unavailable until that ends.")
+		return temporaryVerdict(protectionv1alpha1.Restoring,
+			"Its etcd is being restored, and is unavailable until that ends.")
 	case protectionv1alpha1.Unavailable, protectionv1alpha1.NoQuorum, protectionv1alpha1.Alarm,
 		protectionv1alpha1.Missing, protectionv1alpha1.ScaledToZero, protectionv1alpha1.Starting:
-		return verdict(protectionv1alpha1.Unavailable, "Its etcd is unavailable."+askOwner)
+		return badVerdict(protectionv1alpha1.Unavailable, "Its etcd is unavailable."+askOwner)
+	default:
+		return badVerdict(protectionv1alpha1.HealthUnknown,
+			"Its health is unknown, because its etcd has not passed a recent check.")
 	}
-	return verdict(protectionv1alpha1.HealthUnknown, "Its health is unknown, because its etcd has not passed a recent check.")
 }
 
 func (a Application) controlPlaneHealth(clock *Etcd) (protectionv1alpha1.Health, []problem) {
-	c := controlPlaneOf(a.ControlPlane)
+	plane := controlPlaneOf(a.ControlPlane)
 	switch {
 	case a.Restoring:
-		return passingVerdict(protectionv1alpha1.Restoring, "Its control plane is being restored, and may be unavailable until that ends.")
-	case c.halfRestored:
-		return verdict(protectionv1alpha1.ControlPlaneDown, "Its control plane is half restored. Restore it again to finish.")
-	case c.stoppedBy != "":
-		return verdict(protectionv1alpha1.ControlPlaneDown, "An operation left its control plane scaled to zero."+askOwner)
-	case c.hasNoAPIServer(clock.passed):
-		return verdict(protectionv1alpha1.ControlPlaneDown, "Its control plane has no ready API server.")
-	case c.state == "Sleeping":
-		return protectionv1alpha1.ScaledToZero, nil
-	case c.state == "" || c.state == "Provisioning" || c.state == "NotReady": // a new control plane, which is not down yet
-		return passingVerdict(protectionv1alpha1.Starting, "Its control plane has not started yet.")
-	case c.state == kamajiv1alpha1.VersionMigrating:
-		moving := newProblem(protectionv1alpha1.ProblemMigrating, "Its control plane is moving to another DataStore, and refuses writes.")
-		moving.Warning = true
-		return protectionv1alpha1.Degraded, []problem{moving}
+		return temporaryVerdict(protectionv1alpha1.Restoring,
+			"Its control plane is being restored, and may be unavailable until that ends.")
+	case plane.halfRestored:
+		return badVerdict(protectionv1alpha1.ControlPlaneDown,
+			"Its control plane is half restored. Restore it again to finish.")
+	case plane.stoppedBy != "":
+		return badVerdict(protectionv1alpha1.ControlPlaneDown,
+			"An operation left its control plane scaled to zero."+askOwner)
+	case plane.hasNoAPIServer(clock.passed):
+		return badVerdict(protectionv1alpha1.ControlPlaneDown, "Its control plane has no ready API server.")
 	}
-	// Kamaji reports each of its other states only while an API server is ready.
-	return protectionv1alpha1.Healthy, nil
+
+	switch plane.state {
+	case kamajiSleeping:
+		return protectionv1alpha1.ScaledToZero, nil
+	case "", kamajiProvisioning, kamajiNotReady:
+		// The control plane is new, and still has time to start.
+		return temporaryVerdict(protectionv1alpha1.Starting, "Its control plane has not started yet.")
+	case kamajiv1alpha1.VersionMigrating:
+		migrating := newProblem(protectionv1alpha1.ProblemMigrating,
+			"Its control plane is moving to another DataStore, and refuses writes.")
+		migrating.Warning = true
+		return protectionv1alpha1.Degraded, []problem{migrating}
+	default:
+		// Kamaji reports each of its other states only while an API server is ready.
+		return protectionv1alpha1.Healthy, nil
+	}
 }
 
-// verdict returns a value of health or protection, and the problem that explains it.
-func verdict[V ~string](value V, message string, command ...string) (V, []problem) {
+// badVerdict returns a value of health or protection, together with the problem that explains it.
+func badVerdict[V ~string](value V, message string, command ...string) (V, []problem) {
 	return value, []problem{newProblem(value, message, command...)}
 }
 
-// passingVerdict is verdict for a state that is expected to pass.
-func passingVerdict[V ~string](value V, message string, command ...string) (V, []problem) {
-	p := newProblem(value, message, command...)
+// temporaryVerdict is like badVerdict, for a state that is expected to end soon. The problem is only a warning.
+func temporaryVerdict[V ~string](value V, message string) (V, []problem) {
+	p := newProblem(value, message)
 	p.Warning = true
 	return value, []problem{p}
 }
 
-// newestBackup returns the reference with the newest source that can be restored, or nil.
-func (a Application) newestBackup() (newest *protectionv1alpha1.ApplicationBackup) {
-	for _, r := range a.References {
-		takenAt := a.Sources.RestorableAt(r.Source)
+// newestBackup returns the reference with the newest source that can be restored, or nil. Within one second the name
+// decides.
+func (a Application) newestBackup() *protectionv1alpha1.ApplicationBackup {
+	var newest *protectionv1alpha1.ApplicationBackup
+	for _, reference := range a.References {
+		takenAt := a.Sources.RestorableAt(reference.Source)
 		if takenAt.IsZero() {
 			continue
 		}
-		if newest == nil || cmp.Or(takenAt.Compare(newest.TakenAt.Time), cmp.Compare(r.Name, newest.Name)) > 0 {
-			newest = &protectionv1alpha1.ApplicationBackup{Name: r.Name, TakenAt: metav1.NewTime(takenAt), Verification: r.Verification}
+		if newest != nil {
+			order := cmp.Or(takenAt.Compare(newest.TakenAt.Time), cmp.Compare(reference.Name, newest.Name))
+			if order <= 0 {
+				continue
+			}
+		}
+		newest = &protectionv1alpha1.ApplicationBackup{
+			Name:         reference.Name,
+			TakenAt:      metav1.NewTime(takenAt),
+			Verification: reference.Verification,
 		}
 	}
 	return newest
 }
 
-// protection judges everything but the change log.
-func (a Application) protection(newest *protectionv1alpha1.ApplicationBackup) (protectionv1alpha1.Protection, []problem) {
-	backUp := []string{"backup", "--wait", "--kubernetes=" + a.Name}
+// protection returns the application's protection without regard to the change log.
+func (a Application) protection(
+	newest *protectionv1alpha1.ApplicationBackup,
+) (protectionv1alpha1.Protection, []problem) {
+	backupCommand := []string{"backup", "--wait", "--kubernetes=" + a.Name}
 	if newest == nil {
-		return verdict(protectionv1alpha1.NoBackup, "It has no usable Backup.", backUp...)
+		return badVerdict(protectionv1alpha1.NoBackup, "It has no usable Backup.", backupCommand...)
 	}
-	ofEtcd := protectionv1alpha1.ProtectionUnknown
+
+	etcdProtection := protectionv1alpha1.ProtectionUnknown
 	if a.Etcd != nil {
-		ofEtcd = a.Etcd.Protection
+		etcdProtection = a.Etcd.Protection
 	}
-	if message, known := protectionMessages[ofEtcd]; known {
-		return verdict(ofEtcd, message)
+	if message, known := protectionMessages[etcdProtection]; known {
+		return badVerdict(etcdProtection, message)
 	}
-	if ofEtcd != protectionv1alpha1.Protected && ofEtcd != protectionv1alpha1.ChangeLogBehind {
-		return verdict(protectionv1alpha1.ProtectionUnknown, protectionMessages[protectionv1alpha1.ProtectionUnknown])
+	etcdIsBackedUp := etcdProtection == protectionv1alpha1.Protected ||
+		etcdProtection == protectionv1alpha1.ChangeLogBehind
+	if !etcdIsBackedUp {
+		// The etcd's protection has a value that this code does not know.
+		const unknown = protectionv1alpha1.ProtectionUnknown
+		return badVerdict(unknown, protectionMessages[unknown])
 	}
-	if a.Sources.passedOver {
-		return verdict(protectionv1alpha1.Overdue, "The newest Backup of its etcd has no complete state of this application.", backUp...)
+
+	if a.Sources.missingFromNewest {
+		return badVerdict(protectionv1alpha1.Overdue,
+			"The newest Backup of its etcd has no complete state of this application.", backupCommand...)
 	}
 	return protectionv1alpha1.Protected, nil
 }
 
-// sharedProblems returns one problem for each allowed reason that the etcd has in some areas.
-func (a Application) sharedProblems(areas ...protectionv1alpha1.Area) (found []problem) {
+// sharedProblems returns the etcd's problems in the given areas, as far as sharedProblemMessages allows them. It
+// returns at most one problem per reason.
+func (a Application) sharedProblems(areas ...protectionv1alpha1.Area) []problem {
 	if a.Etcd == nil {
 		return nil
 	}
+
+	var shared []problem
+	seenReasons := map[string]bool{}
 	for _, p := range a.Etcd.Attention {
-		message, allowed := sharedProblemMessages[p.Reason]
-		repeated := slices.ContainsFunc(found, func(earlier problem) bool { return earlier.Reason == p.Reason })
-		if allowed && !repeated && slices.Contains(areas, p.Area) {
-			found = append(found, problem{Area: p.Area, Reason: p.Reason, Message: message, Warning: p.Warning})
+		if !slices.Contains(areas, p.Area) || seenReasons[p.Reason] {
+			continue
 		}
+		message, allowed := sharedProblemMessages[p.Reason]
+		if !allowed {
+			continue
+		}
+		seenReasons[p.Reason] = true
+		shared = append(shared, problem{Area: p.Area, Reason: p.Reason, Message: message, Warning: p.Warning})
 	}
-	return found
+	return shared
 }
 
 // changeLog returns the state of the etcd's change log, with the application's own windows.
 func (a Application) changeLog() (*protectionv1alpha1.ChangeLog, []problem) {
-	windows := a.Sources.windows[max(len(a.Sources.windows)-maxApplicationWindows, 0):]
+	windows := a.Sources.windows
+	if len(windows) > maxApplicationWindows {
+		windows = windows[len(windows)-maxApplicationWindows:]
+	}
 	log := &protectionv1alpha1.ChangeLog{
 		Reason:  backupsv1alpha1.ReasonChangeLogOff,
 		Windows: append([]protectionv1alpha1.Window{}, windows...),
@@ -229,6 +294,7 @@ func (a Application) changeLog() (*protectionv1alpha1.ChangeLog, []problem) {
 	if a.Etcd == nil || !a.Etcd.ChangeLog.Enabled() {
 		return log, nil
 	}
+
 	log.Reason = a.Etcd.ChangeLog.Reason
 	log.Through = a.Etcd.ChangeLog.Through
 	if a.Etcd.ChangeLog.Behind {
@@ -236,12 +302,14 @@ func (a Application) changeLog() (*protectionv1alpha1.ChangeLog, []problem) {
 		message := "The change log of its etcd reports " + log.Reason + "." + askOwner
 		return log, []problem{newProblem(protectionv1alpha1.ChangeLogBehind, message)}
 	}
-	hasOpenWindow := slices.ContainsFunc(windows, func(w protectionv1alpha1.Window) bool { return w.Cause == "" })
-	if log.Reason != backupsv1alpha1.ReasonChangeLogCurrent || hasOpenWindow {
+	if log.Reason != backupsv1alpha1.ReasonChangeLogCurrent || slices.ContainsFunc(windows, isOpenWindow) {
 		return log, nil
 	}
+
+	// The etcd's log is current, but none of the bases of that log has this application's data.
 	log.Reason = backupsv1alpha1.ReasonWaitingForBase
 	log.Behind = true
-	_, problems := passingVerdict(protectionv1alpha1.ChangeLogBehind, "The change log covers it only from the next scheduled backup on.")
+	_, problems := temporaryVerdict(protectionv1alpha1.ChangeLogBehind,
+		"The change log covers it only from the next scheduled backup on.")
 	return log, problems
 }

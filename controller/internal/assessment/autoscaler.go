@@ -12,19 +12,31 @@ import (
 )
 
 // AutoscalerOf describes an EtcdAutoscaler. It returns nil for nil.
-func AutoscalerOf(a *autoscalingv1alpha1.EtcdAutoscaler) *protectionv1alpha1.Autoscaler {
-	if a == nil {
+func AutoscalerOf(autoscaler *autoscalingv1alpha1.EtcdAutoscaler) *protectionv1alpha1.Autoscaler {
+	if autoscaler == nil {
 		return nil
 	}
-	found := &protectionv1alpha1.Autoscaler{Name: a.Name, Size: a.Status.Size, Quota: a.Status.Quota, Memory: a.Status.Memory}
-	if ready := meta.FindStatusCondition(a.Status.Conditions, backupsv1alpha1.ConditionReady); ready != nil {
-		found.State = ready.Reason
-		if meta.IsStatusConditionTrue(a.Status.Conditions, backupsv1alpha1.ConditionStalled) {
-			found.Problems = append(found.Problems, fmt.Sprintf("EtcdAutoscaler %s is stalled: %s", a.Name, cmp.Or(ready.Message, ready.Reason)))
+	described := &protectionv1alpha1.Autoscaler{
+		Name:   autoscaler.Name,
+		Size:   autoscaler.Status.Size,
+		Quota:  autoscaler.Status.Quota,
+		Memory: autoscaler.Status.Memory,
+	}
+
+	conditions := autoscaler.Status.Conditions
+	if ready := meta.FindStatusCondition(conditions, backupsv1alpha1.ConditionReady); ready != nil {
+		described.State = ready.Reason
+		if meta.IsStatusConditionTrue(conditions, backupsv1alpha1.ConditionStalled) {
+			cause := cmp.Or(ready.Message, ready.Reason)
+			message := fmt.Sprintf("EtcdAutoscaler %s is stalled: %s", autoscaler.Name, cause)
+			described.Problems = append(described.Problems, message)
 		}
 	}
-	for _, s := range a.Shortages() {
-		found.Problems = append(found.Problems, fmt.Sprintf("EtcdAutoscaler %s cannot grow the %s: %s", a.Name, s.Resource, s.Message))
+
+	for _, shortage := range autoscaler.Shortages() {
+		message := fmt.Sprintf("EtcdAutoscaler %s cannot grow the %s: %s",
+			autoscaler.Name, shortage.Resource, shortage.Message)
+		described.Problems = append(described.Problems, message)
 	}
-	return found
+	return described
 }

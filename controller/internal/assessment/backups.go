@@ -1,7 +1,6 @@
 package assessment
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -22,154 +21,232 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 )
 
-// BackupCache keeps what an assessment has learned from the Backups, so that the next one need not list them. Its size does not grow with
-// their number. The zero value is empty, and its owner replaces it when a Backup changes.
+// BackupCache keeps what an assessment has learned from the Backups, so that the next assessment need not list them.
+// Its size does not grow with the number of Backups. The zero value is an empty cache. The owner of the cache must
+// replace it when a Backup changes.
 type BackupCache struct {
-	inputs string // what the content depends on beside the Backups
-	etcds  map[client.ObjectKey]*backups
-	// restored maps the Backups that RestoreJobs refer to to their etcd, or to "" if they are of another kind of application.
-	restored map[client.ObjectKey]string
+	// inputs is the result of backupCacheInputs at the time when the cache was filled.
+	inputs string
+	etcds  map[client.ObjectKey]*backupSummary
+	// etcdOfRestoredBackup has the name of the etcd for each Backup that a RestoreJob refers to. The name is "" if the
+	// Backup is of another kind of application.
+	etcdOfRestoredBackup map[client.ObjectKey]string
 }
 
-// backups summarizes the Backups of one etcd.
-type backups struct {
-	newest, verified    *protectionv1alpha1.Backup
+// backupSummary summarizes the Backups of one etcd.
+type backupSummary struct {
+	newest              *protectionv1alpha1.Backup
+	newestVerified      *protectionv1alpha1.Backup
+	newestAwaitingCopy  *protectionv1alpha1.Backup
 	mirror              *protectionv1alpha1.Mirror
-	newestPending       *protectionv1alpha1.Backup
 	windows             []protectionv1alpha1.Window
 	controllerNamespace string
 	restorability       restorability
 	lineages            lineages
 
-	// These are set only while the Backups are listed.
+	// These fields are set only while the Backups are listed.
 	bases   []logstate.Base
 	backlog offsite.Backlog
 }
 
-// readBackups needs the clusters, with whose lineage it compares that of the Backups, and the RestoreJobs.
+// readBackups adds the summary of its Backups to each etcd. The clusters must have been read before, because only
+// Backups of a cluster's lineage count. So must the RestoreJobs, because their Backups are looked up on the way.
 func (l *loader) readBackups(ctx context.Context, namespace string) error {
-	inputs := map[string]string{}
-	for key, c := range l.clusters {
-		inputs["cluster/"+key.String()] = fmt.Sprint(c.GetUID(), c.GetAnnotations())
+	cache := l.Backups
+	if cache == nil {
+		cache = &BackupCache{}
 	}
-	for key := range l.restores {
-		inputs["backup/"+key.String()] = ""
-	}
-	cache := cmp.Or(l.Backups, &BackupCache{})
-	if current := fmt.Sprint(inputs); cache.inputs != current {
-		listed := BackupCache{inputs: current, etcds: map[client.ObjectKey]*backups{}, restored: map[client.ObjectKey]string{}}
-		if err := l.EachBackup(ctx, namespace, func(b *backupsv1alpha1.Backup) { l.addBackup(&listed, b) }); err != nil {
+
+	inputs := l.backupCacheInputs()
+	if cache.inputs != inputs {
+		refilled := BackupCache{
+			inputs:               inputs,
+			etcds:                map[client.ObjectKey]*backupSummary{},
+			etcdOfRestoredBackup: map[client.ObjectKey]string{},
+		}
+		add := func(backup *backupsv1alpha1.Backup) { l.addBackup(&refilled, backup) }
+		if err := l.EachBackup(ctx, namespace, add); err != nil {
 			return err
 		}
-		for _, s := range listed.etcds {
-			s.conclude()
+		for _, summary := range refilled.etcds {
+			summary.conclude()
 		}
-		*cache = listed
+		*cache = refilled
 	}
+
 	l.applyBackups(cache)
 	return nil
 }
 
-func (l *loader) addBackup(c *BackupCache, b *backupsv1alpha1.Backup) {
-	etcd := client.ObjectKey{Namespace: b.Namespace}
-	if backupstrategy.IsEtcdApplication(b.Spec.ApplicationRef) {
-		etcd.Name = b.Spec.ApplicationRef.Name
-		c.etcds[etcd] = cmp.Or(c.etcds[etcd], &backups{})
-		c.etcds[etcd].add(b, describe(b, l.clusters[etcd]))
-		if cluster := l.clusters[etcd]; cluster != nil {
-			c.etcds[etcd].lineages.add(b, cluster)
-		}
+// backupCacheInputs returns a fingerprint of everything that a BackupCache depends on, apart from the Backups: the
+// lineage of each cluster, and the Backups that RestoreJobs refer to.
+func (l *loader) backupCacheInputs() string {
+	inputs := map[string]string{}
+	for key, cluster := range l.clusters {
+		inputs["cluster/"+key.String()] = fmt.Sprint(cluster.GetUID(), cluster.GetAnnotations())
 	}
-	if key := client.ObjectKeyFromObject(b); l.restores[key] != nil {
-		c.restored[key] = etcd.Name
+	for key := range l.restoresByBackup {
+		inputs["backup/"+key.String()] = ""
+	}
+	// Package fmt prints maps in the order of their keys, so equal inputs give equal strings.
+	return fmt.Sprint(inputs)
+}
+
+func (l *loader) addBackup(cache *BackupCache, backup *backupsv1alpha1.Backup) {
+	var etcdName string
+	if backupstrategy.IsEtcdApplication(backup.Spec.ApplicationRef) {
+		etcdName = backup.Spec.ApplicationRef.Name
+		etcdKey := client.ObjectKey{Namespace: backup.Namespace, Name: etcdName}
+		if cache.etcds[etcdKey] == nil {
+			cache.etcds[etcdKey] = &backupSummary{}
+		}
+		cache.etcds[etcdKey].add(backup, l.clusters[etcdKey])
+	}
+
+	backupKey := client.ObjectKeyFromObject(backup)
+	if l.restoresByBackup[backupKey] != nil {
+		cache.etcdOfRestoredBackup[backupKey] = etcdName
 	}
 }
 
-func (l *loader) applyBackups(c *BackupCache) {
+// applyBackups copies the summaries into the etcds, and assigns each restore to the etcd of its Backup.
+func (l *loader) applyBackups(cache *BackupCache) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for key, s := range c.etcds {
-		e := l.etcd(key.Namespace, key.Name)
-		e.backups = *s
-		e.NewestBackup, e.NewestVerifiedBackup, e.Mirror, e.ControllerNamespace = s.newest, s.verified, s.mirror, s.controllerNamespace
-		if s.newestPending != nil {
-			e.newestPending = s.newestPending.Name
+
+	for key, summary := range cache.etcds {
+		e := l.ensureEtcd(key.Namespace, key.Name)
+		e.backups = *summary
+		e.NewestBackup = summary.newest
+		e.NewestVerifiedBackup = summary.newestVerified
+		e.Mirror = summary.mirror
+		e.ControllerNamespace = summary.controllerNamespace
+		if summary.newestAwaitingCopy != nil {
+			e.newestAwaitingCopy = summary.newestAwaitingCopy.Name
 		}
-		if len(s.windows) > 0 {
-			e.changeLog().Windows = slices.Clone(s.windows)
+		if len(summary.windows) > 0 {
+			e.ensureChangeLog().Windows = slices.Clone(summary.windows)
 		}
 	}
-	for backup, name := range c.restored {
-		if name != "" {
-			e := l.etcd(backup.Namespace, name)
-			e.restores = append(e.restores, l.restores[backup]...)
+
+	for backup, etcdName := range cache.etcdOfRestoredBackup {
+		if etcdName != "" {
+			e := l.ensureEtcd(backup.Namespace, etcdName)
+			e.restores = append(e.restores, l.restoresByBackup[backup]...)
 		}
-		delete(l.restores, backup)
+		delete(l.restoresByBackup, backup)
 	}
 }
 
-// add counts a Backup. usable describes it if a restore could use it for the running cluster.
-func (s *backups) add(b *backupsv1alpha1.Backup, usable *protectionv1alpha1.Backup) {
-	if base, ok := logstate.OfferedBase(b); ok {
+// add includes a Backup in the summary. cluster is the etcd's running cluster, or nil.
+func (s *backupSummary) add(backup *backupsv1alpha1.Backup, cluster *unstructured.Unstructured) {
+	if base, offered := logstate.OfferedBase(backup); offered {
 		s.bases = append(s.bases, base)
 	}
-	s.newest = newer(s.newest, usable)
+
+	usable := describeIfUsable(backup, cluster)
 	if usable != nil {
-		s.restorability.add(b, usable)
+		s.newest = newerBackup(s.newest, usable)
+		s.restorability.add(backup, usable)
+		if deletionmark.IsVerified(backup) {
+			s.newestVerified = newerBackup(s.newestVerified, usable)
+		}
 	}
-	if deletionmark.IsVerified(b) {
-		s.verified = newer(s.verified, usable)
+
+	s.addMirrorState(backup, usable)
+	if cluster != nil {
+		s.lineages.add(backup, cluster)
 	}
-	state := b.Labels[mirrorv1alpha1.LabelMirror]
+}
+
+// addMirrorState records the off-site copies of a Backup. usable is the result of describeIfUsable, and may be nil.
+func (s *backupSummary) addMirrorState(backup *backupsv1alpha1.Backup, usable *protectionv1alpha1.Backup) {
+	state := backup.Labels[mirrorv1alpha1.LabelMirror]
 	if state == "" {
 		return
 	}
-	s.mirror = cmp.Or(s.mirror, &protectionv1alpha1.Mirror{})
-	s.backlog.Add(b, "")
-	if offsite.Waiting(state) {
-		s.newestPending = newer(s.newestPending, &protectionv1alpha1.Backup{Name: b.Name, TakenAt: b.Spec.TakenAt})
+	if s.mirror == nil {
+		s.mirror = &protectionv1alpha1.Mirror{}
 	}
-	if newer(s.mirror.NewestCopy, usable) == usable && usable != nil && len(offsite.CopiesOf(b)) > 0 {
+
+	const allMirrors = ""
+	s.backlog.Add(backup, allMirrors)
+	if offsite.Waiting(state) {
+		waiting := &protectionv1alpha1.Backup{Name: backup.Name, TakenAt: backup.Spec.TakenAt}
+		s.newestAwaitingCopy = newerBackup(s.newestAwaitingCopy, waiting)
+	}
+	if isNewerBackup(usable, s.mirror.NewestCopy) && len(offsite.CopiesOf(backup)) > 0 {
 		s.mirror.NewestCopy = usable
 	}
 }
 
-// newer returns the Backup that was taken later. Within one second the name decides, as it does for retention. Either may be nil.
-func newer(a, b *protectionv1alpha1.Backup) *protectionv1alpha1.Backup {
-	if a == nil || b != nil && cmp.Or(b.TakenAt.Compare(a.TakenAt.Time), cmp.Compare(b.Name, a.Name)) > 0 {
+// isNewerBackup reports whether candidate was taken after current. Within one second the name decides, as it does for
+// retention. A nil Backup is older than any other.
+func isNewerBackup(candidate, current *protectionv1alpha1.Backup) bool {
+	if candidate == nil {
+		return false
+	}
+	if current == nil {
+		return true
+	}
+	if order := candidate.TakenAt.Compare(current.TakenAt.Time); order != 0 {
+		return order > 0
+	}
+	return candidate.Name > current.Name
+}
+
+// newerBackup returns the Backup that was taken later. Either may be nil.
+func newerBackup(a, b *protectionv1alpha1.Backup) *protectionv1alpha1.Backup {
+	if isNewerBackup(b, a) {
 		return b
 	}
 	return a
 }
 
-func (s *backups) conclude() {
+// conclude completes the summary after all Backups have been added, and drops the data that grow with their number.
+func (s *backupSummary) conclude() {
 	if s.mirror != nil {
-		s.mirror.PendingBackups, s.mirror.LaggingSince = s.backlog.Pending, metav1.NewTime(s.backlog.LaggingSince())
+		s.mirror.PendingBackups = s.backlog.Pending
+		s.mirror.LaggingSince = metav1.NewTime(s.backlog.LaggingSince())
 	}
 	if len(s.bases) > 0 {
-		s.windows, s.controllerNamespace = windowsOf(s.bases), slices.MaxFunc(s.bases, logstate.CompareBases).Controller
+		s.windows = windowsOf(s.bases)
+		newestBase := slices.MaxFunc(s.bases, logstate.CompareBases)
+		s.controllerNamespace = newestBase.Controller
 	}
-	s.bases, s.backlog = nil, offsite.Backlog{}
+
+	s.bases = nil
+	s.backlog = offsite.Backlog{}
 }
 
-// describe returns nil unless a Backup is usable and of the lineage of the cluster, which may be nil.
-func describe(b *backupsv1alpha1.Backup, cluster *unstructured.Unstructured) *protectionv1alpha1.Backup {
-	if !deletionmark.IsUsable(b) || isOnlyHalfRestored(b) ||
-		cluster != nil && lineage.OfBackup(b, cluster) != lineage.OfCluster(cluster) {
+// describeIfUsable describes a Backup that protects the data of the running cluster, and returns nil for any other
+// Backup. If cluster is nil, a Backup of any lineage counts.
+func describeIfUsable(backup *backupsv1alpha1.Backup, cluster *unstructured.Unstructured) *protectionv1alpha1.Backup {
+	if !deletionmark.IsUsable(backup) || isOnlyHalfRestored(backup) {
 		return nil
 	}
-	found := &protectionv1alpha1.Backup{
-		Name: b.Name, TakenAt: b.Spec.TakenAt, Verification: b.Labels[backupsv1alpha1.LabelProof],
-		StoreError: storeFailure(b).Message,
+	ofOtherLineage := cluster != nil && lineage.OfBackup(backup, cluster) != lineage.OfCluster(cluster)
+	if ofOtherLineage {
+		return nil
 	}
-	if b.Status.Artifact != nil {
-		found.SizeBytes = b.Status.Artifact.SizeBytes
+
+	described := &protectionv1alpha1.Backup{
+		Name:         backup.Name,
+		TakenAt:      backup.Spec.TakenAt,
+		Verification: backup.Labels[backupsv1alpha1.LabelProof],
+		StoreError:   storeFailure(backup).Message,
 	}
-	return found
+	if backup.Status.Artifact != nil {
+		described.SizeBytes = backup.Status.Artifact.SizeBytes
+	}
+	return described
 }
 
-// isOnlyHalfRestored reports whether a Backup has no complete control plane. The condition saves decoding most lists.
-func isOnlyHalfRestored(b *backupsv1alpha1.Backup) bool {
-	return meta.IsStatusConditionTrue(b.Status.Conditions, backupsv1alpha1.ConditionHalfRestored) &&
-		goodstate.OfBackup(b).OnlyHalfRestored()
+// isOnlyHalfRestored reports whether all control planes in a Backup are half restored.
+func isOnlyHalfRestored(backup *backupsv1alpha1.Backup) bool {
+	// Few Backups have this condition, so checking it first saves decoding most lists of control planes.
+	if !meta.IsStatusConditionTrue(backup.Status.Conditions, backupsv1alpha1.ConditionHalfRestored) {
+		return false
+	}
+	return goodstate.OfBackup(backup).OnlyHalfRestored()
 }

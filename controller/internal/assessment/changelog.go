@@ -1,7 +1,6 @@
 package assessment
 
 import (
-	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -12,89 +11,137 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 )
 
-// startPatience is how long a change log may take to get its first base, or a new one after a gap.
-const startPatience = 30 * time.Minute
+// logStartGracePeriod is how long a change log may wait for its first base, or for a new base after a gap. A base is a
+// Backup to which a restore can apply the log.
+const logStartGracePeriod = 30 * time.Minute
 
 // LogStarting reports whether the reason of a Plan's ChangeLog condition means that the log has no base yet.
 func LogStarting(reason string) bool {
 	return reason == backupsv1alpha1.ReasonChangeLogStarting || reason == backupsv1alpha1.ReasonWaitingForBase
 }
 
-func (e *Etcd) changeLog() *protectionv1alpha1.ChangeLog {
+// ensureChangeLog returns e.ChangeLog, and creates it on first use.
+func (e *Etcd) ensureChangeLog() *protectionv1alpha1.ChangeLog {
 	if e.ChangeLog == nil {
 		e.ChangeLog = &protectionv1alpha1.ChangeLog{Windows: []protectionv1alpha1.Window{}}
 	}
 	return e.ChangeLog
 }
 
-// addChangeLogOf keeps the condition of the Plan that enables the log, or of one with a problem.
-func (e *Etcd) addChangeLogOf(p *backupsv1alpha1.Plan) {
-	found := meta.FindStatusCondition(p.Status.Conditions, backupsv1alpha1.ConditionChangeLog)
-	if found == nil || e.ChangeLog.Enabled() && (found.Status == metav1.ConditionTrue || found.Reason == backupsv1alpha1.ReasonChangeLogOff) {
+// addChangeLogOf takes the state of the change log from a Plan's condition. Once a Plan has enabled the log, another
+// Plan replaces that state only if it reports a problem.
+func (e *Etcd) addChangeLogOf(plan *backupsv1alpha1.Plan) {
+	condition := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionChangeLog)
+	if condition == nil {
 		return
 	}
-	c := e.changeLog()
-	c.Plan, c.Reason, c.Message, e.logSince = p.Name, found.Reason, found.Message, found.LastTransitionTime.Time
+	reportsProblem := condition.Status != metav1.ConditionTrue && condition.Reason != backupsv1alpha1.ReasonChangeLogOff
+	if e.ChangeLog.Enabled() && !reportsProblem {
+		return
+	}
+
+	log := e.ensureChangeLog()
+	log.Plan = plan.Name
+	log.Reason = condition.Reason
+	log.Message = condition.Message
+	e.logConditionSince = condition.LastTransitionTime.Time
 }
 
-// windowsOf joins bases into windows. The API stores whole seconds, so a start is rounded up to one that can be restored. A closed window
-// without such a second is left out.
-func windowsOf(bases []logstate.Base) (windows []protectionv1alpha1.Window) {
-	for _, w := range logstate.Windows(bases, time.Time{}) {
-		start, end := metav1.NewTime(w.Start.Add(time.Second-1).Truncate(time.Second)), metav1.NewTime(w.End)
-		if w.Cause == "" || !end.Before(&start) {
-			windows = append(windows, protectionv1alpha1.Window{Start: start, End: end, Cause: w.Cause, Bases: len(w.Bases)})
+// windowsOf joins bases into windows, which are periods in which any moment can be restored.
+//
+// The API stores whole seconds, so each start is rounded up to the first second that can be restored. A closed window
+// that contains no such second is left out.
+func windowsOf(bases []logstate.Base) []protectionv1alpha1.Window {
+	var windows []protectionv1alpha1.Window
+	for _, exact := range logstate.Windows(bases, time.Time{}) {
+		window := protectionv1alpha1.Window{
+			Start: metav1.NewTime(roundUpToSecond(exact.Start)),
+			End:   metav1.NewTime(exact.End),
+			Cause: exact.Cause,
+			Bases: len(exact.Bases),
+		}
+		if isOpenWindow(window) || !window.End.Before(&window.Start) {
+			windows = append(windows, window)
 		}
 	}
 	return windows
 }
 
-// logExpected reports whether the change log should advance. That of an etcd without members cannot.
-func (e *Etcd) logExpected() bool {
-	stopped := []protectionv1alpha1.Health{protectionv1alpha1.ScaledToZero, protectionv1alpha1.Missing, protectionv1alpha1.Restoring}
-	return e.ChangeLog.Enabled() && !slices.Contains(stopped, e.Health) &&
-		e.ChangeLog.Reason != backupsv1alpha1.ReasonClusterNotFound && e.ChangeLog.Reason != backupsv1alpha1.ReasonClusterParked
+func roundUpToSecond(t time.Time) time.Time {
+	return t.Add(time.Second - time.Nanosecond).Truncate(time.Second)
 }
 
+// isOpenWindow reports whether the change log still extends a window. Only a window that has ended has a cause.
+func isOpenWindow(window protectionv1alpha1.Window) bool { return window.Cause == "" }
+
+// logShouldAdvance reports whether new changes are expected in the change log. The log of an etcd without members
+// cannot advance.
+func (e *Etcd) logShouldAdvance() bool {
+	if !e.ChangeLog.Enabled() {
+		return false
+	}
+	switch e.Health {
+	case protectionv1alpha1.ScaledToZero, protectionv1alpha1.Missing, protectionv1alpha1.Restoring:
+		return false
+	}
+	switch e.ChangeLog.Reason {
+	case backupsv1alpha1.ReasonClusterNotFound, backupsv1alpha1.ReasonClusterParked:
+		return false
+	}
+	return true
+}
+
+// concludeChangeLog finds out whether the change log is behind, and how far a lagging log is stored.
 func (e *Etcd) concludeChangeLog() {
-	c := e.ChangeLog
-	if c == nil {
+	log := e.ChangeLog
+	if log == nil {
 		return
 	}
-	if i := slices.IndexFunc(c.Windows, func(w protectionv1alpha1.Window) bool { return w.Cause == logstate.CauseLagging }); i >= 0 {
-		c.Through = c.Windows[i].End
+	for _, window := range log.Windows {
+		if window.Cause == logstate.CauseLagging {
+			log.Through = window.End
+			break
+		}
 	}
-	c.Behind = e.logExpected() && c.Reason != backupsv1alpha1.ReasonChangeLogCurrent
+	log.Behind = e.logShouldAdvance() && log.Reason != backupsv1alpha1.ReasonChangeLogCurrent
 }
 
 func (e *Etcd) changeLogProblems() []problem {
-	c := e.ChangeLog
-	if c == nil || !c.Behind {
+	log := e.ChangeLog
+	if log == nil || !log.Behind {
 		return nil
 	}
-	p := because(protectionv1alpha1.ChangeLogBehind, "Its change log reports "+c.Reason, c.Message, "plan/"+c.Plan)
-	if c.Reason == backupsv1alpha1.ReasonChangeLogCurrent || c.Reason == backupsv1alpha1.ReasonChangeLogLagging {
+
+	what := "Its change log reports " + log.Reason
+	p := problemCausedBy("plan/"+log.Plan, protectionv1alpha1.ChangeLogBehind, what, log.Message)
+	// A log that the Plan reports as current is behind only if AddHead has found a lag.
+	if log.Reason == backupsv1alpha1.ReasonChangeLogCurrent || log.Reason == backupsv1alpha1.ReasonChangeLogLagging {
 		p.Message = "Its change log lags."
 	}
-	p.Warning = LogStarting(c.Reason) && !e.passed(e.logSince.Add(startPatience))
+	if LogStarting(log.Reason) {
+		p.Warning = !e.passed(e.logConditionSince.Add(logStartGracePeriod))
+	}
 	return []problem{p}
 }
 
-// AddHead adds how far the open change log is stored. The head moves all the time, so no EtcdProtection has it. It also reveals a lag
-// that the Plan's condition does not report because the controller is down.
+// AddHead adds the head of the open change log, which is the time up to which the log is stored. The head moves all
+// the time, so no EtcdProtection has it. The head also reveals a lag that the Plan's condition does not report because
+// the controller is down.
 func (e *Etcd) AddHead(through time.Time, lagging bool) {
-	c := e.ChangeLog
-	c.Through = metav1.NewTime(through)
-	for i, w := range c.Windows {
-		if w.Cause == "" && !through.IsZero() {
-			c.Windows[i].End.Time = slices.MaxFunc([]time.Time{w.Start.Time, through}, time.Time.Compare)
+	log := e.ChangeLog
+	log.Through = metav1.NewTime(through)
+	for i, window := range log.Windows {
+		if isOpenWindow(window) && !through.IsZero() {
+			log.Windows[i].End.Time = laterTime(window.Start.Time, through)
 		}
 	}
-	if !lagging || c.Behind || !e.logExpected() {
+
+	hasUnreportedLag := lagging && !log.Behind && e.logShouldAdvance()
+	if !hasUnreportedLag {
 		return
 	}
-	c.Behind = true
-	e.Attention = append(e.Attention, in(protectionv1alpha1.AreaChangeLog, e.changeLogProblems())...)
+	log.Behind = true
+	e.Attention = append(e.Attention, withArea(protectionv1alpha1.AreaChangeLog, e.changeLogProblems())...)
 	if e.Protection == protectionv1alpha1.Protected {
 		e.Protection = protectionv1alpha1.ChangeLogBehind
 	}

@@ -19,107 +19,189 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
-// startTime is how long a new control plane may take until its first API server is ready.
-const startTime = 10 * time.Minute
+// controlPlaneStartTimeout is how long a new control plane may take until its first API server is ready.
+const controlPlaneStartTimeout = 10 * time.Minute
 
+// States that Kamaji reports for a control plane.
+const (
+	kamajiProvisioning = "Provisioning"
+	kamajiReady        = "Ready"
+	kamajiNotReady     = "NotReady"
+	kamajiSleeping     = "Sleeping"
+)
+
+// controlPlane is the summary of a TenantControlPlane.
 type controlPlane struct {
-	name         string    // empty if it is redacted
-	state        string    // as Kamaji reports it
-	stoppedBy    types.UID // the job or request that has scaled it to zero
+	// name is NAMESPACE/NAME, or empty if the name is redacted.
+	name string
+	// state is the state that Kamaji reports.
+	state string
+	// stoppedBy is the UID of the RestoreJob or EtcdOpsRequest that has scaled the control plane to zero.
+	stoppedBy    types.UID
 	halfRestored bool
 	deleted      bool
-	// startDeadline is when its first API server must be ready. It is zero once the control plane has been ready.
+	// startDeadline is when the first API server must be ready. It is zero once the control plane has been ready.
 	startDeadline time.Time
 }
 
-func controlPlaneOf(p *kamajiv1alpha1.TenantControlPlane) controlPlane {
-	c := controlPlane{
-		name:         kamaji.QualifiedName(p),
-		state:        p.Status.Kubernetes.Version.Status,
-		stoppedBy:    types.UID(p.Annotations[backupsv1alpha1.AnnotationAsleepFor]),
-		halfRestored: metav1.HasAnnotation(p.ObjectMeta, backupsv1alpha1.AnnotationHalfRestored),
-		deleted:      !p.DeletionTimestamp.IsZero(),
+func controlPlaneOf(tcp *kamajiv1alpha1.TenantControlPlane) controlPlane {
+	plane := controlPlane{
+		name:         kamaji.QualifiedName(tcp),
+		state:        tcp.Status.Kubernetes.Version.Status,
+		stoppedBy:    types.UID(tcp.Annotations[backupsv1alpha1.AnnotationAsleepFor]),
+		halfRestored: metav1.HasAnnotation(tcp.ObjectMeta, backupsv1alpha1.AnnotationHalfRestored),
+		deleted:      !tcp.DeletionTimestamp.IsZero(),
 	}
 	// Kamaji records the version when the control plane first becomes ready.
-	if p.Status.Kubernetes.Version.Version == "" {
-		c.startDeadline = p.CreationTimestamp.Add(startTime)
+	if tcp.Status.Kubernetes.Version.Version == "" {
+		plane.startDeadline = tcp.CreationTimestamp.Add(controlPlaneStartTimeout)
 	}
-	return c
+	return plane
 }
 
-// hasNoAPIServer reports whether no API server is ready, although the control plane has had time to start. passed compares a deadline
-// with the clock.
+// hasNoAPIServer reports whether no API server is ready, although the control plane has had time to start. passed
+// compares a deadline with the clock.
 func (c controlPlane) hasNoAPIServer(passed func(deadline time.Time) bool) bool {
-	// Kamaji reports Provisioning until it has created the Deployment, which it never does if it cannot set up the storage.
-	neverStarted := c.state == "Provisioning" && !c.startDeadline.IsZero()
-	if c.state != "NotReady" && !neverStarted {
+	// Kamaji reports Provisioning until it has created the Deployment. It never creates the Deployment if it cannot
+	// set up the storage.
+	neverStarted := c.state == kamajiProvisioning && !c.startDeadline.IsZero()
+	if c.state != kamajiNotReady && !neverStarted {
 		return false
 	}
 	return passed(c.startDeadline)
 }
 
-// controlPlaneProblems finds the control planes that are down, although no operation that has started explains that.
-func (e *Etcd) controlPlaneProblems() (found []problem) {
+// controlPlaneProblems reports the control planes that are down, unless an operation in progress explains that.
+func (e *Etcd) controlPlaneProblems() []problem {
 	if e.disrupted {
 		return nil
 	}
-	waking := slices.ContainsFunc(e.restores, func(r restore) bool { return r.reason == backupsv1alpha1.ReasonWaking && !r.finished })
-	allReady := e.controlPlanesKnown
-	for _, c := range e.controlPlanes {
-		allReady = allReady && c.state == "Ready"
-		if c.deleted || e.isRestoring(c) {
+
+	var found []problem
+	for _, plane := range e.controlPlanes {
+		if plane.deleted || e.isRestoring(plane) {
 			continue
 		}
-		p := newProblem(protectionv1alpha1.ControlPlaneDown, "Control plane "+c.name)
-		if c.name == "" {
-			p = newProblem(protectionv1alpha1.ControlPlaneDown, "A control plane in another namespace", "why", "etcdcluster/"+e.Name)
-		}
-		switch {
-		case c.halfRestored:
-			p.Message += " is half restored. Restore it again to finish."
-		case c.stoppedBy != "":
-			p.Message += ` was left scaled to zero. See "Failures" in docs/guides/control-plane-restore.md.`
-		case c.hasNoAPIServer(e.passed) && e.Health == protectionv1alpha1.Missing:
-			p.Message += " has no ready API server, because its etcd is missing."
-		case c.hasNoAPIServer(e.passed) && e.Health == protectionv1alpha1.ScaledToZero:
-			p.Message += " has no ready API server, because its etcd is scaled to zero."
-		case c.hasNoAPIServer(e.passed) && e.ReadyMembers > 0 && !waking:
-			p.Message += " has no ready API server. Read the log of its Pods."
-		default:
+		symptom := e.controlPlaneSymptom(plane)
+		if symptom == "" {
 			continue
 		}
-		if !slices.ContainsFunc(found, func(other problem) bool { return other.Message == p.Message }) {
+
+		p := e.controlPlaneDownProblem(plane, symptom)
+		// Control planes with redacted names can have the same message.
+		repeated := slices.ContainsFunc(found, func(earlier problem) bool { return earlier.Message == p.Message })
+		if !repeated {
 			found = append(found, p)
 		}
 	}
-	if r := e.failedRestore(); r != nil && r.reason == backupsv1alpha1.ReasonControlPlaneNotReady && !allReady {
-		found = append(found, because(protectionv1alpha1.ProblemRestoreFailed, "RestoreJob "+r.Name+" failed", r.Message, "restorejob/"+r.Name))
+	return append(found, e.unreadyAfterRestoreProblems()...)
+}
+
+// controlPlaneSymptom returns the end of a sentence that says in which way a control plane is down. It returns "" if
+// there is nothing to report.
+func (e *Etcd) controlPlaneSymptom(plane controlPlane) string {
+	if plane.halfRestored {
+		return " is half restored. Restore it again to finish."
 	}
-	return found
+	if plane.stoppedBy != "" {
+		return ` was left scaled to zero. See "Failures" in docs/guides/control-plane-restore.md.`
+	}
+	if !plane.hasNoAPIServer(e.passed) {
+		return ""
+	}
+
+	switch {
+	case e.Health == protectionv1alpha1.Missing:
+		return " has no ready API server, because its etcd is missing."
+	case e.Health == protectionv1alpha1.ScaledToZero:
+		return " has no ready API server, because its etcd is scaled to zero."
+	case e.ReadyMembers > 0 && !e.isScalingUpControlPlanes():
+		return " has no ready API server. Read the log of its Pods."
+	default:
+		// Either the outage of the etcd is already reported, or a restore is starting the API servers.
+		return ""
+	}
+}
+
+func (e *Etcd) controlPlaneDownProblem(plane controlPlane, symptom string) problem {
+	if plane.name == "" {
+		message := "A control plane in another namespace" + symptom
+		return newProblem(protectionv1alpha1.ControlPlaneDown, message, "why", "etcdcluster/"+e.Name)
+	}
+	return newProblem(protectionv1alpha1.ControlPlaneDown, "Control plane "+plane.name+symptom)
+}
+
+func isControlPlaneDown(p problem) bool {
+	return p.Reason == string(protectionv1alpha1.ControlPlaneDown)
+}
+
+// unreadyAfterRestoreProblems reports a restore that failed because a control plane did not become ready. The problem
+// ends when all control planes are ready.
+func (e *Etcd) unreadyAfterRestoreProblems() []problem {
+	failed := e.failedRestore()
+	if failed == nil || failed.reason != backupsv1alpha1.ReasonControlPlaneNotReady {
+		return nil
+	}
+	if e.allControlPlanesReady() {
+		return nil
+	}
+
+	what := "RestoreJob " + failed.Name + " failed"
+	return []problem{
+		problemCausedBy("restorejob/"+failed.Name, protectionv1alpha1.ProblemRestoreFailed, what, failed.Message),
+	}
+}
+
+// allControlPlanesReady is false if a control plane is not ready, or if the control planes could not be listed.
+func (e *Etcd) allControlPlanesReady() bool {
+	for _, plane := range e.controlPlanes {
+		if plane.state != kamajiReady {
+			return false
+		}
+	}
+	return e.controlPlanesKnown
 }
 
 // isRestoring reports whether a restore that is still running has stopped the control plane.
-func (e *Etcd) isRestoring(c controlPlane) bool {
-	if c.stoppedBy == "" {
+func (e *Etcd) isRestoring(plane controlPlane) bool {
+	if plane.stoppedBy == "" {
 		return false
 	}
-	return slices.ContainsFunc(e.restores, func(r restore) bool { return r.uid == c.stoppedBy && !r.finished })
+	return slices.ContainsFunc(e.restores, func(restore restoreSummary) bool {
+		return restore.uid == plane.stoppedBy && !restore.finished
+	})
 }
 
-type controlPlanes struct {
+// isScalingUpControlPlanes reports whether a running restore is scaling control planes back up.
+func (e *Etcd) isScalingUpControlPlanes() bool {
+	return slices.ContainsFunc(e.restores, func(restore restoreSummary) bool {
+		return restore.reason == backupsv1alpha1.ReasonWaking && !restore.finished
+	})
+}
+
+// controlPlaneIndex leads from an etcd to its DataStores, and from each DataStore to its control planes.
+type controlPlaneIndex struct {
+	// known means that the control planes could be listed, or that Kamaji is not installed.
 	known   bool
 	stores  DataStores
 	byStore map[string][]controlPlane
 }
 
-// DataStores indexes DataStores by NamespacesOf, so that none is compared with each etcd.
+func (index *controlPlaneIndex) add(tcp *kamajiv1alpha1.TenantControlPlane) {
+	store := DataStoreOf(tcp)
+	index.byStore[store] = append(index.byStore[store], controlPlaneOf(tcp))
+}
+
+// DataStores indexes DataStores by the namespaces that NamespacesOf returns. An etcd is then compared only with the
+// DataStores that point into its namespace.
 type DataStores map[string][]kamajiv1alpha1.DataStore
 
-// Add keeps the name, the endpoints and the status of a DataStore.
-func (all DataStores) Add(s *kamajiv1alpha1.DataStore) {
-	kept := kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: s.Name}, Status: s.Status}
-	kept.Spec.Driver, kept.Spec.Endpoints = s.Spec.Driver, s.Spec.Endpoints
-	for _, namespace := range NamespacesOf(s) {
+// Add keeps the name, the driver, the endpoints and the status of a DataStore.
+func (all DataStores) Add(store *kamajiv1alpha1.DataStore) {
+	kept := kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: store.Name}, Status: store.Status}
+	kept.Spec.Driver = store.Spec.Driver
+	kept.Spec.Endpoints = store.Spec.Endpoints
+	for _, namespace := range NamespacesOf(store) {
 		all[namespace] = append(all[namespace], kept)
 	}
 }
@@ -130,64 +212,79 @@ func (all DataStores) Of(namespace, name string) []kamajiv1alpha1.DataStore {
 }
 
 // NamespacesOf returns the namespaces of the Services that a DataStore's endpoints name, as in etcd.NAMESPACE.svc:2379.
-func NamespacesOf(s *kamajiv1alpha1.DataStore) (namespaces []string) {
-	for _, endpoint := range s.Spec.Endpoints {
-		labels := strings.FieldsFunc(endpoint, func(r rune) bool { return r == '.' || r == ':' })
-		if at := slices.Index(labels, "svc"); at > 0 && !slices.Contains(namespaces, labels[at-1]) {
-			namespaces = append(namespaces, labels[at-1])
+func NamespacesOf(store *kamajiv1alpha1.DataStore) []string {
+	var namespaces []string
+	for _, endpoint := range store.Spec.Endpoints {
+		parts := strings.FieldsFunc(endpoint, func(r rune) bool { return r == '.' || r == ':' })
+		svcIndex := slices.Index(parts, "svc")
+		if svcIndex < 1 {
+			continue
+		}
+		namespace := parts[svcIndex-1]
+		if !slices.Contains(namespaces, namespace) {
+			namespaces = append(namespaces, namespace)
 		}
 	}
 	return namespaces
 }
 
 // DataStoreOf returns the name of the DataStore that holds a control plane's data.
-func DataStoreOf(p *kamajiv1alpha1.TenantControlPlane) string {
-	return cmp.Or(p.Status.Storage.DataStoreName, p.Spec.DataStore)
+func DataStoreOf(tcp *kamajiv1alpha1.TenantControlPlane) string {
+	return cmp.Or(tcp.Status.Storage.DataStoreName, tcp.Spec.DataStore)
 }
 
+// readControlPlanes lists the DataStores, and the control planes of all namespaces. A control plane may be in another
+// namespace than its etcd.
 func (l *loader) readControlPlanes(ctx context.Context) error {
-	all := &l.planes
-	all.stores, all.byStore = DataStores{}, map[string][]controlPlane{}
-	err := each(ctx, l, &kamajiv1alpha1.DataStoreList{}, all.stores.Add)
+	index := &l.controlPlanes
+	index.stores = DataStores{}
+	index.byStore = map[string][]controlPlane{}
+
+	err := addAll(ctx, l, &kamajiv1alpha1.DataStoreList{}, index.stores.Add)
 	if err == nil {
-		err = each(ctx, l, &kamajiv1alpha1.TenantControlPlaneList{}, func(p *kamajiv1alpha1.TenantControlPlane) {
-			all.byStore[DataStoreOf(p)] = append(all.byStore[DataStoreOf(p)], controlPlaneOf(p))
-		})
+		err = addAll(ctx, l, &kamajiv1alpha1.TenantControlPlaneList{}, index.add)
 	}
-	all.known = err == nil || meta.IsNoMatchError(err) // Kamaji is optional
+	kamajiNotInstalled := meta.IsNoMatchError(err)
+	index.known = err == nil || kamajiNotInstalled
 	return err
 }
 
-func (l *loader) controlPlanesOf(etcd client.ObjectKey) (found []controlPlane) {
-	for _, s := range l.planes.stores.Of(etcd.Namespace, etcd.Name) {
-		for _, p := range l.planes.byStore[s.Name] {
-			if l.Redact && !strings.HasPrefix(p.name, etcd.Namespace+"/") {
-				p.name = ""
+func (l *loader) controlPlanesOf(etcd client.ObjectKey) []controlPlane {
+	var found []controlPlane
+	for _, store := range l.controlPlanes.stores.Of(etcd.Namespace, etcd.Name) {
+		for _, plane := range l.controlPlanes.byStore[store.Name] {
+			inOtherNamespace := !strings.HasPrefix(plane.name, etcd.Namespace+"/")
+			if l.Redact && inOtherNamespace {
+				plane.name = ""
 			}
-			found = append(found, p)
+			found = append(found, plane)
 		}
 	}
 	return found
 }
 
-// NameControlPlanes replaces the problems of control planes in stored assessments, which name none of another namespace. It lists
-// nothing unless there is such a problem.
+// NameControlPlanes puts the names of control planes into stored assessments. The controller redacts the names of
+// control planes in other namespaces, so this function lists the control planes and finds their problems again. It
+// lists nothing unless a control plane is down.
 func (s Source) NameControlPlanes(ctx context.Context, stored []*Etcd) error {
-	down := func(p problem) bool { return p.Reason == string(protectionv1alpha1.ControlPlaneDown) }
 	l := &loader{Source: s}
-	read := sync.OnceValue(func() error { return l.readControlPlanes(ctx) })
+	readOnce := sync.OnceValue(func() error { return l.readControlPlanes(ctx) })
+
 	for _, e := range stored {
-		first := slices.IndexFunc(e.Attention, down)
-		if first < 0 {
+		position := slices.IndexFunc(e.Attention, isControlPlaneDown)
+		if position < 0 {
 			continue
 		}
-		if err := read(); err != nil {
+		if err := readOnce(); err != nil {
 			return err
 		}
+
 		e.now = s.Now
 		e.controlPlanes = l.controlPlanesOf(client.ObjectKey{Namespace: e.Namespace, Name: e.Name})
-		if named := in(protectionv1alpha1.AreaService, e.controlPlaneProblems()); len(named) > 0 {
-			e.Attention = slices.Insert(slices.DeleteFunc(e.Attention, down), first, named...)
+		named := withArea(protectionv1alpha1.AreaService, e.controlPlaneProblems())
+		if len(named) > 0 {
+			others := slices.DeleteFunc(e.Attention, isControlPlaneDown)
+			e.Attention = slices.Insert(others, position, named...)
 		}
 	}
 	return nil

@@ -1,5 +1,12 @@
-// Package assessment judges the health and the protection of etcds, and lists what needs attention. The controller stores the result in
-// EtcdProtections, and the plugin presents it. It makes the same few lists for one namespace as for thousands.
+// Package assessment judges the health and the protection of etcds, and lists the problems that need attention. The
+// controller stores the result in EtcdProtections, and the plugin presents it.
+//
+// An assessment has two verdicts. Health says whether the etcd and its control planes serve requests. Protection says
+// whether its data could be restored.
+//
+// Source.Assess is the entry point for etcds. It sends the same few list requests for one namespace as for thousands,
+// collects a summary per etcd, and then calls the methods named "conclude…" to derive the verdicts from that summary.
+// Application.Assess is the entry point for Kubernetes applications.
 package assessment
 
 import (
@@ -20,61 +27,91 @@ type Etcd struct {
 	Namespace string `json:"namespace"`
 	Name      string `json:"name"`
 	protectionv1alpha1.Assessment
-	// Plans has the Plans that back it up.
+	// Plans are the Plans that back up this etcd.
 	Plans []Plan `json:"-"`
-	// ControllerNamespace holds the head of its change log. It is empty if that is not known.
+	// ControllerNamespace is the namespace of the ConfigMap with the state of this etcd's change log. It is empty if
+	// that namespace is not known.
 	ControllerNamespace string `json:"-"`
-	// HasNeighbors reports whether its namespace has other etcds.
+	// HasNeighbors reports whether the namespace has other etcds.
 	HasNeighbors bool `json:"-"`
-	// Incomplete reports whether the user may not list what the health or the protection follows from.
+	// Incomplete reports whether the user may not list some objects that the health or the protection depends on.
 	Incomplete bool `json:"-"`
-	// Expires is when the assessment may change although no object does. It is zero if that cannot happen.
+	// Expires is the next time at which the assessment may change although no object does. It is zero if there is no
+	// such time.
 	Expires time.Time `json:"-"`
 
-	now, created       time.Time
-	evidence           Evidence
-	unknownCause       string // why the health is unknown
-	notChecked         bool   // it is unknown only because there is no check
-	operatorSeesAll    bool   // the operator reports all members as ready
-	outageCause        string // what a check has found, if etcd does not serve
-	disrupted          bool   // a request or a restore of the whole etcd has started, and may take members and API servers down
-	bootstrapped       bool
-	unavailable        string            // the operator's explanation
-	membersCurrent     *metav1.Condition // nil without a cluster
-	refusedCommit      *metav1.Condition
-	requests           []*opsv1alpha1.EtcdOpsRequest // oldest first
-	restores           []restore
-	lastRestore        *restore
-	backups            backups
-	protectionHidden   bool      // the user may not list Backups or Plans
-	newestPending      string    // the newest Backup that waits for its off-site copy
-	logSince           time.Time // of the status of the Plan's ChangeLog condition
-	controlPlanes      []controlPlane
+	// now is the time of the assessment. Compare with it only through the method passed.
+	now time.Time
+
+	// clusterCreatedAt is the creation time of the EtcdCluster.
+	clusterCreatedAt time.Time
+	// bootstrapped means that the EtcdCluster has a cluster ID.
+	bootstrapped bool
+	// operatorSeesAllReady means that the operator reports all members as ready.
+	operatorSeesAllReady bool
+	// operatorOutageCause is the operator's explanation of why the cluster is not available.
+	operatorOutageCause string
+
+	evidence Evidence
+	// checkedOutageCause is the cause that a health check has found, if etcd fails some or all requests.
+	checkedOutageCause string
+	// unknownHealthCause says why the health is unknown.
+	unknownHealthCause string
+	// notChecked means that the health is unknown only because there is no recent check.
+	notChecked bool
+
+	// membersCurrent is the EtcdCluster's condition MembersCurrent. It is nil if there is no cluster.
+	membersCurrent *metav1.Condition
+	// refusedCommit is the Ready condition of the GitOps Etcd, if the change that was committed to it has failed.
+	refusedCommit *metav1.Condition
+	// requests are the EtcdOpsRequests, oldest first.
+	requests []*opsv1alpha1.EtcdOpsRequest
+	restores []restoreSummary
+	// lastFinishedRestore is the element of restores that finished last, or nil.
+	lastFinishedRestore *restoreSummary
+	// disrupted means that a request or a restore of the whole etcd has started, and may take members and API servers
+	// down.
+	disrupted bool
+
+	backups backupSummary
+	// protectionHidden means that the user may not list Backups or Plans.
+	protectionHidden bool
+	// newestAwaitingCopy is the name of the newest Backup that waits for its off-site copy.
+	newestAwaitingCopy string
+	// logConditionSince is when the Plan's ChangeLog condition got its current status.
+	logConditionSince time.Time
+
+	controlPlanes []controlPlane
+	// controlPlanesKnown means that the control planes could be listed, or that Kamaji is not installed.
 	controlPlanesKnown bool
 }
 
-// restore is a RestoreJob that is running or has changed the etcd. Once it has finished, Since is when it did.
-type restore struct {
+// restoreSummary describes a RestoreJob that is running or has changed the etcd. Once the job has finished, Since is
+// the time of its end.
+type restoreSummary struct {
 	protectionv1alpha1.Operation
-	uid       types.UID
-	replacing bool // it has begun to delete the cluster
+	uid types.UID
+	// replacing means that the job has begun to delete the cluster.
+	replacing bool
 	finished  bool
-	reason    string
+	// reason is the reason of the job's Ready condition.
+	reason string
 }
 
-// Values of Operation.Type, beside the types of EtcdOpsRequests.
+// Values of Operation.Type, in addition to the types of EtcdOpsRequests.
 const (
 	typeBackup  = "Backup"
 	typeRestore = "Restore"
 )
 
-// WhyNotInspected returns why the assessment lacks the controller's inspection of the certificates, or "" if nothing is known to prevent it.
+// WhyNotInspected returns why the assessment lacks the controller's inspection of the certificates. It returns "" if
+// no obstacle is known.
 func (e *Etcd) WhyNotInspected() string { return e.evidence.WhyNotStored }
 
 // NeedsAttention reports whether the etcd has a problem.
 func (e *Etcd) NeedsAttention() bool { return len(e.Attention) > 0 }
 
-// Select adds to the arguments of a plugin command the flag that selects this etcd, if its namespace has others.
+// Select returns the arguments of a plugin command for this etcd. It adds --etcd if the namespace has other etcds.
 func (e *Etcd) Select(args ...string) []string {
 	if e.HasNeighbors {
 		return append(slices.Clone(args), "--etcd="+e.Name)
@@ -82,7 +119,8 @@ func (e *Etcd) Select(args ...string) []string {
 	return args
 }
 
-// passed reports whether a deadline has passed. Every comparison with the clock goes through it, so that Expires misses none.
+// passed reports whether a deadline has passed. It also keeps the earliest future deadline in Expires, so that the
+// controller assesses the etcd again at that time. Every comparison with the clock must use this method.
 func (e *Etcd) passed(deadline time.Time) bool {
 	if e.now.After(deadline) {
 		return true
@@ -93,34 +131,42 @@ func (e *Etcd) passed(deadline time.Time) bool {
 	return false
 }
 
-// concludeOperations orders the operations, and finds out whether one of them explains an outage.
+// concludeOperations sorts the operations, and finds out whether one of them explains an outage.
 func (e *Etcd) concludeOperations() {
 	requests.Sort(e.requests)
-	for _, r := range e.requests {
-		if r.Status.StartedAt != nil && !r.Status.Phase.Terminal() {
+	for _, request := range e.requests {
+		inProgress := request.Status.StartedAt != nil && !request.Status.Phase.Terminal()
+		if inProgress {
 			e.disrupted = true
 		}
 	}
-	slices.SortFunc(e.restores, func(a, b restore) int { return compareOperations(a.Operation, b.Operation) })
-	for _, r := range e.restores {
-		if r.finished {
-			e.lastRestore = &r
-			continue
+
+	slices.SortFunc(e.restores, func(a, b restoreSummary) int { return compareOperations(a.Operation, b.Operation) })
+	for _, restore := range e.restores {
+		if restore.finished {
+			e.lastFinishedRestore = &restore
+		} else {
+			e.Operations = append(e.Operations, restore.Operation)
 		}
-		e.Operations = append(e.Operations, r.Operation)
 	}
 	if e.beingReplaced() {
 		e.disrupted = true
 	}
+
 	slices.SortFunc(e.Operations, compareOperations)
 	slices.SortFunc(e.PendingApprovals, compareOperations)
 }
 
-// beingReplaced reports whether a restore is replacing the cluster, or restarting its API servers afterwards.
+// beingReplaced reports whether a restore is replacing the cluster, or is restarting its API servers afterwards.
 func (e *Etcd) beingReplaced() bool {
-	return slices.ContainsFunc(e.restores, func(r restore) bool { return r.replacing && !r.finished })
+	return slices.ContainsFunc(e.restores, func(r restoreSummary) bool { return r.replacing && !r.finished })
 }
 
+// compareOperations orders operations from the oldest to the newest.
 func compareOperations(a, b protectionv1alpha1.Operation) int {
-	return cmp.Or(a.Since.Compare(b.Since.Time), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Kind, b.Kind))
+	return cmp.Or(
+		a.Since.Compare(b.Since.Time),
+		cmp.Compare(a.Name, b.Name),
+		cmp.Compare(a.Kind, b.Kind),
+	)
 }

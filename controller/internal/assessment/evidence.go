@@ -12,41 +12,46 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 )
 
-// Evidence is what was recently observed of an etcd, beside the status that other controllers report.
+// Evidence is what was recently observed of an etcd, in addition to the status that other controllers report.
 type Evidence struct {
-	// Stored is the controller's last check, if that is recent.
+	// Stored is the controller's last check, if that check is recent.
 	Stored *protectionv1alpha1.HealthCheck
 	// WhyNotStored may explain why Stored is nil.
 	WhyNotStored string
-	// ControllerDown means that no controller is known to run, so nothing looks for the objects of Backups either.
+	// ControllerDown means that no controller is known to run. Then nothing checks that the snapshots of Backups still
+	// exist, either.
 	ControllerDown bool
-	// Observed is what the plugin has just found itself. It is newer than Stored.
+	// Observed is the check that the plugin itself has just made. It is newer than Stored.
 	Observed *protectionv1alpha1.HealthCheck
-	// CertificateProblems are those of the controller's last inspection.
+	// CertificateProblems are the problems that the controller's last inspection of the certificates has found.
 	CertificateProblems []protectionv1alpha1.Problem
 }
 
-// about drops the check of an earlier cluster with the same name.
-func (e Evidence) about(cluster types.UID) Evidence {
+// forCluster returns the evidence without a stored check that is about an earlier cluster with the same name.
+func (e Evidence) forCluster(cluster types.UID) Evidence {
 	if e.Stored != nil && e.Stored.ClusterUID != cluster {
 		e.Stored = nil
 	}
 	return e
 }
 
-// best returns the check that decides, or nil, and whether the plugin has made it.
-func (e Evidence) best() (check *protectionv1alpha1.HealthCheck, observed bool) {
+// decidingCheck returns the check from which the health follows, or nil. byPlugin is true if the plugin has made it.
+func (e Evidence) decidingCheck() (check *protectionv1alpha1.HealthCheck, byPlugin bool) {
 	if e.Observed == nil || !e.Observed.Result.Conclusive() {
 		return e.Stored, false
 	}
-	// Failed readiness probes have several causes, and the controller may know which.
-	if e.Observed.Result == protectionv1alpha1.CheckNotReady && e.Stored != nil && namesAnOutage(e.Stored) {
+
+	// Readiness probes fail for several reasons, and the controller's check may have found the actual one.
+	onlySawFailedProbes := e.Observed.Result == protectionv1alpha1.CheckNotReady
+	controllerSawOutage := e.Stored != nil && showsOutage(e.Stored)
+	if onlySawFailedProbes && controllerSawOutage {
 		return e.Stored, false
 	}
 	return e.Observed, true
 }
 
-func namesAnOutage(check *protectionv1alpha1.HealthCheck) bool {
+// showsOutage reports whether a check has found that etcd does not serve requests, or that it has an alarm.
+func showsOutage(check *protectionv1alpha1.HealthCheck) bool {
 	if check.Result == protectionv1alpha1.CheckServing {
 		return len(check.Alarms) > 0
 	}
@@ -56,31 +61,33 @@ func namesAnOutage(check *protectionv1alpha1.HealthCheck) bool {
 // MemberObservation is what a check has found out about one member.
 type MemberObservation struct {
 	Voter bool
-	// Running means that the member has a Pod in which etcd runs, and Ready that this Pod passes its readiness probe.
-	Running, Ready bool
+	// Running means that the member has a Pod in which etcd runs.
+	Running bool
+	// Ready means that the member's Pod passes its readiness probe.
+	Ready bool
 	// Probe is zero if the member was not asked.
 	Probe etcd.ProbeResult
 }
 
-// Summarize turns the observations of all members into the result of a check. One linearizable read proves that there is a quorum, so
-// the other members need not be asked then.
+// Summarize turns the observations of all members into the result of a check. One linearizable read shows that there
+// is a quorum, so after such a read the caller need not ask the other members.
 func Summarize(all []MemberObservation) protectionv1alpha1.HealthCheck {
 	var check protectionv1alpha1.HealthCheck
 	var voters, running int
 	probes := map[etcd.ProbeOutcome][]etcd.ProbeResult{}
-	for _, m := range all {
-		if !m.Voter {
+	for _, member := range all {
+		if !member.Voter {
 			continue
 		}
 		voters++
-		if m.Running {
+		if member.Running {
 			running++
 		}
-		if m.Ready {
+		if member.Ready {
 			check.ReadyMembers++
 		}
-		probes[m.Probe.Outcome] = append(probes[m.Probe.Outcome], m.Probe)
-		check.Alarms = append(check.Alarms, alarmsOf(m.Probe)...)
+		probes[member.Probe.Outcome] = append(probes[member.Probe.Outcome], member.Probe)
+		check.Alarms = append(check.Alarms, alarmsOf(member.Probe)...)
 	}
 	slices.Sort(check.Alarms)
 	check.Alarms = slices.Compact(check.Alarms)
@@ -107,7 +114,8 @@ func Summarize(all []MemberObservation) protectionv1alpha1.HealthCheck {
 		check.Message = "the members answer, but have no quorum"
 	case len(probes[etcd.ProbeNoLeader])+len(probes[etcd.ProbeNoRead]) >= majority:
 		check.Result = protectionv1alpha1.CheckNoRead
-		check.Message = "the members answer, but none has completed a read in time. They may be overloaded, or have slow disks"
+		check.Message = "the members answer, but none has completed a read in time. " +
+			"They may be overloaded, or have slow disks"
 	case check.ReadyMembers < majority:
 		check.Result = protectionv1alpha1.CheckNotReady
 		check.Message = NotReadyMessage
@@ -124,12 +132,15 @@ func Summarize(all []MemberObservation) protectionv1alpha1.HealthCheck {
 }
 
 // NotReadyMessage is the message of a check with the result NotReady.
-const NotReadyMessage = "most members fail their readiness probes. An alarm such as NOSPACE has that effect, and so has a lost quorum"
+const NotReadyMessage = "most members fail their readiness probes. " +
+	"An alarm such as NOSPACE has that effect, and so has a lost quorum"
 
-func alarmsOf(probe etcd.ProbeResult) (alarms []string) {
+// alarmsOf returns the types of the active alarms that a member has reported.
+func alarmsOf(probe etcd.ProbeResult) []string {
 	if probe.Status == nil {
 		return nil
 	}
+	var alarms []string
 	for _, alarm := range members.StatusOf(*probe.Status).ActiveAlarms() {
 		alarms = append(alarms, alarm.Type)
 	}

@@ -19,6 +19,6 @@ func TestABackupCountsUnlessAllOfItsControlPlanesAreHalfRestored(t *testing.T) {
 		b.Spec.DriverMetadata = map[string]string{backupsv1alpha1.MetadataControlPlanes: controlPlanes}
 		b.Status.Phase = backupsv1alpha1.BackupReady
 		b.Status.Conditions = []metav1.Condition{{Type: backupsv1alpha1.ConditionHalfRestored, Status: metav1.ConditionTrue}}
-		require.Equal(t, counts, describe(b, nil) != nil, controlPlanes)
+		require.Equal(t, counts, describeIfUsable(b, nil) != nil, controlPlanes)
 	}
 }

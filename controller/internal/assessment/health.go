@@ -12,40 +12,51 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
-// noMemberIsReady corrects the cluster's status, which the operator does not update while no member answers it.
-func (e *Etcd) noMemberIsReady() {
+// setNoMemberReady corrects the health that follows from the cluster's status. The operator does not update that status
+// while no member answers.
+func (e *Etcd) setNoMemberReady() {
 	if e.Health == protectionv1alpha1.Healthy || e.Health == protectionv1alpha1.Degraded {
-		e.Health, e.ReadyMembers = protectionv1alpha1.Unavailable, 0
+		e.Health = protectionv1alpha1.Unavailable
+		e.ReadyMembers = 0
 	}
 }
 
 // HealthOf returns the health of a cluster according to the operator alone.
-func HealthOf(c *etcdv1alpha2.EtcdCluster) protectionv1alpha1.Health {
-	replicas, ready := specdiff.Replicas(c.Spec), int(c.Status.ReadyMembers)
-	switch available := meta.IsStatusConditionTrue(c.Status.Conditions, etcdv1alpha2.ConditionAvailable); {
+func HealthOf(cluster *etcdv1alpha2.EtcdCluster) protectionv1alpha1.Health {
+	replicas := specdiff.Replicas(cluster.Spec)
+	ready := int(cluster.Status.ReadyMembers)
+	available := meta.IsStatusConditionTrue(cluster.Status.Conditions, etcdv1alpha2.ConditionAvailable)
+	bootstrapped := cluster.Status.ClusterID != ""
+	stoppedProgressing := meta.IsStatusConditionFalse(cluster.Status.Conditions, etcdv1alpha2.ConditionProgressing)
+
+	switch {
 	case replicas == 0:
 		return protectionv1alpha1.ScaledToZero
 	case available && ready >= replicas:
 		return protectionv1alpha1.Healthy
 	case available && ready > 0:
 		return protectionv1alpha1.Degraded
-	case c.Status.ClusterID == "" && !meta.IsStatusConditionFalse(c.Status.Conditions, etcdv1alpha2.ConditionProgressing):
+	case !bootstrapped && !stoppedProgressing:
 		return protectionv1alpha1.Starting
+	default:
+		return protectionv1alpha1.Unavailable
 	}
-	return protectionv1alpha1.Unavailable
 }
 
-// concludeHealth starts from the operator's view, which may be out of date, and weighs the evidence and the operations against it.
+// concludeHealth starts from the operator's view, which may be out of date. It corrects that view with the evidence,
+// the restores and the control planes.
 func (e *Etcd) concludeHealth() {
-	e.operatorSeesAll = e.Health == protectionv1alpha1.Healthy
+	e.operatorSeesAllReady = e.Health == protectionv1alpha1.Healthy
 	switch e.Health {
 	case protectionv1alpha1.Healthy, protectionv1alpha1.Degraded:
 		e.applyEvidence()
 	case protectionv1alpha1.Unavailable:
-		if e.bootstrapped { // otherwise the operator has abandoned the cluster, whatever its first member answers
+		// The operator has abandoned an unavailable cluster that never bootstrapped, whatever its first member answers.
+		if e.bootstrapped {
 			e.applyEvidence()
 		}
 	}
+
 	mayBeDown := e.Health.Bad() && e.Health != protectionv1alpha1.Degraded
 	if mayBeDown && e.beingReplaced() {
 		e.Health = protectionv1alpha1.Restoring
@@ -58,47 +69,55 @@ func (e *Etcd) concludeHealth() {
 	}
 }
 
+// applyEvidence corrects the health and the number of ready members with the result of a recent check.
 func (e *Etcd) applyEvidence() {
-	check, observed := e.evidence.best()
+	check, byPlugin := e.evidence.decidingCheck()
 	if check != nil {
 		e.ReadyMembers = min(e.ReadyMembers, check.ReadyMembers)
 	}
-	if e.evidence.Observed != nil { // it has seen the Pods, even if it has reached no member
+	if e.evidence.Observed != nil {
+		// The plugin has seen the Pods, even if it has reached no member.
 		e.ReadyMembers = min(e.ReadyMembers, e.evidence.Observed.ReadyMembers)
 	}
 	if check == nil || !check.Result.Conclusive() {
 		e.concludeWithoutEvidence(check)
 		return
 	}
-	e.outageCause = check.Message
+
+	// Only the plugin's own check leads to the values NoQuorum and Alarm. The controller stores both as Unavailable.
+	e.checkedOutageCause = check.Message
 	switch {
-	case check.Result == protectionv1alpha1.CheckNoQuorum && observed:
+	case check.Result == protectionv1alpha1.CheckNoQuorum && byPlugin:
 		e.Health = protectionv1alpha1.NoQuorum
 	case check.Result != protectionv1alpha1.CheckServing:
 		e.Health = protectionv1alpha1.Unavailable
 	case len(check.Alarms) > 0:
-		e.outageCause = "it rejects writes because of the alarm " + strings.Join(check.Alarms, " and ")
+		e.checkedOutageCause = "it rejects writes because of the alarm " + strings.Join(check.Alarms, " and ")
 		e.Health = protectionv1alpha1.Unavailable
-		if observed {
+		if byPlugin {
 			e.Health = protectionv1alpha1.Alarm
 		}
 	case check.RefusingMembers > 0:
 		e.Health = protectionv1alpha1.Degraded
-	case e.Health != protectionv1alpha1.Healthy || e.ReadyMembers < e.Replicas:
+	case !e.operatorSeesAllReady || e.ReadyMembers < e.Replicas:
 		e.Health = protectionv1alpha1.Degraded
 	}
 }
 
-// concludeWithoutEvidence handles a check that is missing (nil) or inconclusive. Only an outage that the operator reports still stands.
+// concludeWithoutEvidence handles a check that is missing (nil) or inconclusive. The health becomes unknown, unless the
+// operator reports an outage.
 func (e *Etcd) concludeWithoutEvidence(check *protectionv1alpha1.HealthCheck) {
-	switch {
-	case e.Health == protectionv1alpha1.Unavailable:
+	if e.Health == protectionv1alpha1.Unavailable {
 		return
+	}
+
+	switch {
 	case check == nil:
 		e.setHealthUnknown(cmp.Or(e.evidence.WhyNotStored, "the controller has not checked it recently"))
 		e.notChecked = true
 	case check.Result == protectionv1alpha1.CheckUnreachable:
-		e.Health = protectionv1alpha1.HealthUnknown // unreachableProblems explains it
+		// No cause is recorded, because unreachableProblems explains this case.
+		e.Health = protectionv1alpha1.HealthUnknown
 	default:
 		e.setHealthUnknown("the controller has no working credentials for it: " + check.Message)
 	}
@@ -106,33 +125,33 @@ func (e *Etcd) concludeWithoutEvidence(check *protectionv1alpha1.HealthCheck) {
 
 func (e *Etcd) setHealthUnknown(cause string) {
 	e.Health = protectionv1alpha1.HealthUnknown
-	e.unknownCause = cause
+	e.unknownHealthCause = cause
 }
 
-// unreachableProblems reports that only the controller cannot reach the members. The plugin may still find them healthy.
+// unreachableProblems reports that the controller cannot reach the members. The plugin may still find them healthy.
 func (e *Etcd) unreachableProblems() []problem {
 	check := e.evidence.Stored
 	if check == nil || check.Result != protectionv1alpha1.CheckUnreachable {
 		return nil
 	}
-	return []problem{newProblem(protectionv1alpha1.ProblemUnreachable,
-		"The controller cannot reach the members, although their Pods are ready: "+check.Message+". Other clients may be unaffected. "+
-			"Check DNS, and the network policies between the controller and port 2379.")}
+	message := "The controller cannot reach the members, although their Pods are ready: " + check.Message +
+		". Other clients may be unaffected. Check DNS, and the network policies between the controller and port 2379."
+	return []problem{newProblem(protectionv1alpha1.ProblemUnreachable, message)}
 }
 
+// healthProblems returns the problem that explains the health, if the members need attention.
 func (e *Etcd) healthProblems() []problem {
 	p := problem{Reason: string(e.Health)}
 	switch e.Health {
 	case protectionv1alpha1.NoQuorum:
-		p.Message = "There is no quorum, so etcd serves no requests. Bring the members back, or create an EtcdOpsRequest of type " +
-			"RecoverFromQuorumLoss."
+		p.Message = "There is no quorum, so etcd serves no requests. " +
+			"Bring the members back, or create an EtcdOpsRequest of type RecoverFromQuorumLoss."
 	case protectionv1alpha1.Unavailable, protectionv1alpha1.Alarm:
-		operatorsCause := cmp.Or(e.unavailable, "no member is ready") + ". An alarm such as NOSPACE also makes all members unready"
-		p.Message = "etcd is unavailable: " + cmp.Or(e.outageCause, operatorsCause) + "."
+		p.Message = "etcd is unavailable: " + e.outageCause() + "."
 	case protectionv1alpha1.Degraded:
 		p.Message = fmt.Sprintf("%d of %d members are ready.", e.ReadyMembers, e.Replicas)
-		if e.outageCause != "" {
-			p.Message += " A new client cannot connect to some of them, because " + e.outageCause + "."
+		if e.checkedOutageCause != "" {
+			p.Message += " A new client cannot connect to some of them, because " + e.checkedOutageCause + "."
 		}
 		p.Warning = e.disrupted
 		p.Command = []string{"why", "etcdcluster/" + e.Name}
@@ -142,23 +161,37 @@ func (e *Etcd) healthProblems() []problem {
 	case protectionv1alpha1.Restoring:
 		p.Message = "etcd is being restored, and is unavailable until that ends."
 		p.Warning = true
+		// An earlier restore that failed no longer matters.
 		return []problem{p}
 	case protectionv1alpha1.Missing:
 		p.Message = "There is no EtcdCluster. Find a Backup to restore."
 		p.Command = e.Select("backups")
-		p.Warning = len(e.Plans) == 0 // it may have been uninstalled
+		// An etcd without a Plan may have been uninstalled on purpose.
+		p.Warning = len(e.Plans) == 0
 	case protectionv1alpha1.HealthUnknown:
-		if e.unknownCause == "" {
+		if e.unknownHealthCause == "" {
 			return nil
 		}
-		p.Message = "Its health is unknown, because " + e.unknownCause + "."
-		p.Warning = e.notChecked // as right after an upgrade, or without the optional CRDs
+		p.Message = "Its health is unknown, because " + e.unknownHealthCause + "."
+		// A missing check is normal right after an upgrade, or without the optional CRDs.
+		p.Warning = e.notChecked
 	default:
 		return nil
 	}
-	if r := e.failedRestore(); r != nil && !e.bootstrapped {
-		what := fmt.Sprintf("RestoreJob %s failed (%s), and left no working cluster", r.Name, r.reason)
-		p = because(protectionv1alpha1.ProblemRestoreFailed, what, r.Message, "restorejob/"+r.Name)
+
+	// A failed restore that left no working cluster is the real cause, so it replaces the problem.
+	if failed := e.failedRestore(); failed != nil && !e.bootstrapped {
+		what := fmt.Sprintf("RestoreJob %s failed (%s), and left no working cluster", failed.Name, failed.reason)
+		p = problemCausedBy("restorejob/"+failed.Name, protectionv1alpha1.ProblemRestoreFailed, what, failed.Message)
 	}
 	return []problem{p}
+}
+
+// outageCause says why etcd is unavailable. It prefers the finding of a check to the operator's explanation.
+func (e *Etcd) outageCause() string {
+	if e.checkedOutageCause != "" {
+		return e.checkedOutageCause
+	}
+	return cmp.Or(e.operatorOutageCause, "no member is ready") +
+		". An alarm such as NOSPACE also makes all members unready"
 }

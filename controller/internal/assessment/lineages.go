@@ -14,70 +14,90 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 )
 
-// lineages finds the lineages that ended before the running one began with an empty etcd.
+// lineages finds the lineages that ended before the running lineage began with an empty etcd. The running etcd lacks
+// their data. Package lineage explains the term.
 //
-// A restore also leaves Backups of another lineage behind: those of the empty etcd that it replaced. That lineage began later than the
-// restored one, so it is not reported.
+// A restore also leaves Backups of another lineage behind: the Backups of the empty etcd that it replaced. That lineage
+// began later than the restored lineage, so it is not reported.
 type lineages struct {
-	// begun is a time by which the running lineage had begun, and before which none that it replaced had. Zero means that none is known.
-	begun time.Time
-	// others has the newest Backup with data of each other lineage.
-	others map[string]*protectionv1alpha1.Backup
+	// runningSince is the earliest known time at which the running lineage existed, or zero if none is known. A
+	// lineage with a Backup after that time did not end before the running lineage began.
+	runningSince time.Time
+	// newestOfOthers has, for each other lineage, the newest Backup with data that a user may still need.
+	newestOfOthers map[string]*protectionv1alpha1.Backup
 }
 
-// add counts a Backup of an etcd that has a cluster.
-func (l *lineages) add(b *backupsv1alpha1.Backup, cluster *unstructured.Unstructured) {
-	id := lineage.OfBackup(b, cluster)
-	running := lineage.OfCluster(cluster)
+// add includes a Backup of an etcd that has a running cluster.
+func (l *lineages) add(backup *backupsv1alpha1.Backup, cluster *unstructured.Unstructured) {
+	backupLineage := lineage.OfBackup(backup, cluster)
+	runningLineage := lineage.OfCluster(cluster)
 	restored := lineage.IsRestored(cluster)
 	if !restored {
-		l.begun = cluster.GetCreationTimestamp().Time
+		l.runningSince = cluster.GetCreationTimestamp().Time
 	}
-	if id == running {
-		// A restored cluster does not record when its lineage began. The Backups of that lineage's first cluster show it.
-		ofFirstCluster := b.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterUID] == running && running != string(cluster.GetUID())
-		oldest := l.begun.IsZero() || b.Spec.TakenAt.Time.Before(l.begun)
-		if ofFirstCluster && oldest {
-			l.begun = b.Spec.TakenAt.Time
+
+	if backupLineage == runningLineage {
+		// A restored cluster does not record when its lineage began. The Backups of the lineage's first cluster, whose
+		// UID names the lineage, show that instead.
+		firstClusterReplaced := runningLineage != string(cluster.GetUID())
+		ofFirstCluster := backup.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterUID] == runningLineage
+		isOldest := l.runningSince.IsZero() || backup.Spec.TakenAt.Time.Before(l.runningSince)
+		if firstClusterReplaced && ofFirstCluster && isOldest {
+			l.runningSince = backup.Spec.TakenAt.Time
 		}
 		return
 	}
-	// A safety snapshot has what a user decided to leave. So has a lineage that was imported, when another one was restored.
-	left := backupstrategy.SafetyFor(b) != "" || (restored && backupsv1alpha1.IsImported(b))
-	if left || !deletionmark.IsUsable(b) {
+
+	// A safety snapshot holds data that a user decided to replace. Likewise, a user who imported several lineages and
+	// restored one of them has decided against the others.
+	isSafetySnapshot := backupstrategy.SafetyFor(backup) != ""
+	importedButNotChosen := restored && backupsv1alpha1.IsImported(backup)
+	if isSafetySnapshot || importedButNotChosen {
 		return
 	}
-	if l.others == nil {
-		l.others = map[string]*protectionv1alpha1.Backup{}
+	if !deletionmark.IsUsable(backup) {
+		return
 	}
-	l.others[id] = newer(l.others[id], &protectionv1alpha1.Backup{Name: b.Name, TakenAt: b.Spec.TakenAt})
+
+	if l.newestOfOthers == nil {
+		l.newestOfOthers = map[string]*protectionv1alpha1.Backup{}
+	}
+	described := &protectionv1alpha1.Backup{Name: backup.Name, TakenAt: backup.Spec.TakenAt}
+	l.newestOfOthers[backupLineage] = newerBackup(l.newestOfOthers[backupLineage], described)
 }
 
 // lineageProblems reports the newest earlier lineage that no Plan has released.
 func (e *Etcd) lineageProblems() []problem {
 	var newest *protectionv1alpha1.Backup
-	var newestID string
-	for id, b := range e.backups.lineages.others {
-		released := slices.ContainsFunc(e.Plans, func(p Plan) bool { return lineage.Lists(p.releasedLineages, id) })
-		if released || b.TakenAt.After(e.backups.lineages.begun) {
+	var newestLineage string
+	for id, backup := range e.backups.lineages.newestOfOthers {
+		endedEarlier := !backup.TakenAt.After(e.backups.lineages.runningSince)
+		if !endedEarlier || e.isLineageReleased(id) {
 			continue
 		}
-		if newer(newest, b) == b {
-			newest = b
-			newestID = id
+		if isNewerBackup(backup, newest) {
+			newest = backup
+			newestLineage = id
 		}
 	}
 	if newest == nil {
 		return nil
 	}
+
 	plan := "one of its Plans"
 	if len(e.Plans) > 0 {
 		plan = "Plan " + e.Plans[0].Name
 	}
-	p := newProblem(protectionv1alpha1.ProblemEarlierLineage, fmt.Sprintf(
+	message := fmt.Sprintf(
 		"This etcd started empty, and lacks the data of an earlier one. Restore Backup %s with method Replace. "+
 			"If that data is no longer needed, release it to retention: add %s to the annotation %s of %s.",
-		newest.Name, lineage.Short(newestID), backupsv1alpha1.AnnotationReleaseLineages, plan), e.Select("backups")...)
-	p.Warning = true // the new start may be intended
+		newest.Name, lineage.Short(newestLineage), backupsv1alpha1.AnnotationReleaseLineages, plan)
+	p := newProblem(protectionv1alpha1.ProblemEarlierLineage, message, e.Select("backups")...)
+	// The user may have wanted to start with an empty etcd.
+	p.Warning = true
 	return []problem{p}
+}
+
+func (e *Etcd) isLineageReleased(id string) bool {
+	return slices.ContainsFunc(e.Plans, func(plan Plan) bool { return lineage.Lists(plan.releasedLineages, id) })
 }

@@ -32,50 +32,69 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// Source is where the objects come from. The plugin lists them from the API server, and the controller from its caches.
+// Source provides the objects for an assessment. The plugin lists them from the API server, and the controller from
+// its caches.
 type Source struct {
 	// Each visits the objects of the list's kind, ordered by namespace and name.
 	Each func(ctx context.Context, empty client.ObjectList, visit func(runtime.Object), opts ...client.ListOption) error
-	// EachBackup visits the Backups of a namespace, or of all if it is empty.
+	// EachBackup visits the Backups of a namespace, or of all namespaces if namespace is empty.
 	EachBackup func(ctx context.Context, namespace string, visit func(*backupsv1alpha1.Backup)) error
-	// Tolerate returns nil for the error of a list that may be left out of the assessment, and otherwise the error.
+	// Tolerate gets the error of each list, and the part of the assessment that depends on that list. It returns nil
+	// if the assessment may continue without that part, and otherwise the error.
 	Tolerate func(what string, err error) error
-	// Evidence returns what was recently observed of an etcd. Without it, no etcd is Healthy.
+	// Evidence returns what was recently observed of an etcd. Without evidence, no etcd is Healthy.
 	Evidence func(etcd client.ObjectKey) Evidence
-	// Backups is optional.
+	// Backups saves listing the Backups for every assessment. It is optional.
 	Backups *BackupCache
-	// Redact leaves out the names of control planes in other namespaces than their etcd's.
+	// Redact hides the names of control planes that are in another namespace than their etcd.
 	Redact bool
 	Now    time.Time
 }
 
-// loader keeps a summary per etcd, so its memory does not grow with the number of Backups.
+// loader collects the objects for one call of Assess. It keeps only a summary per etcd, so its memory does not grow
+// with the number of Backups.
 type loader struct {
 	Source
-	mu          sync.Mutex
-	etcds       map[client.ObjectKey]*Etcd
-	clusters    map[client.ObjectKey]*unstructured.Unstructured // only what determines the lineage
-	restores    map[client.ObjectKey][]restore                  // by their Backup, which names the etcd
-	requests    map[client.ObjectKey][]*opsv1alpha1.EtcdOpsRequest
-	autoscalers map[string][]autoscalingv1alpha1.EtcdAutoscaler // by namespace
-	planes      controlPlanes
-	anyReady    map[types.UID]bool // by the cluster; only for those that have members
+
+	// mu serializes the "add…" methods, because several kinds are listed at the same time.
+	mu    sync.Mutex
+	etcds map[client.ObjectKey]*Etcd
+	// clusters has only those fields of each EtcdCluster that determine its lineage.
+	clusters map[client.ObjectKey]*unstructured.Unstructured
+	// restoresByBackup has the restores whose etcd is not known yet. A RestoreJob names a Backup, and only that Backup
+	// names the etcd.
+	restoresByBackup       map[client.ObjectKey][]restoreSummary
+	requestsByEtcd         map[client.ObjectKey][]*opsv1alpha1.EtcdOpsRequest
+	autoscalersByNamespace map[string][]autoscalingv1alpha1.EtcdAutoscaler
+	controlPlanes          controlPlaneIndex
+	// anyMemberReady has an entry for the UID of each cluster that has members.
+	anyMemberReady map[types.UID]bool
 }
 
-// Assess assesses the etcds of a namespace, or of all if it is empty. It fails if neither EtcdClusters nor Backups can be listed.
-func (s Source) Assess(ctx context.Context, namespace string) ([]*Etcd, error) {
-	l := &loader{
-		Source: s, etcds: map[client.ObjectKey]*Etcd{}, clusters: map[client.ObjectKey]*unstructured.Unstructured{},
-		restores: map[client.ObjectKey][]restore{}, requests: map[client.ObjectKey][]*opsv1alpha1.EtcdOpsRequest{},
-		autoscalers: map[string][]autoscalingv1alpha1.EtcdAutoscaler{}, anyReady: map[types.UID]bool{},
+func newLoader(source Source) *loader {
+	return &loader{
+		Source:                 source,
+		etcds:                  map[client.ObjectKey]*Etcd{},
+		clusters:               map[client.ObjectKey]*unstructured.Unstructured{},
+		restoresByBackup:       map[client.ObjectKey][]restoreSummary{},
+		requestsByEtcd:         map[client.ObjectKey][]*opsv1alpha1.EtcdOpsRequest{},
+		autoscalersByNamespace: map[string][]autoscalingv1alpha1.EtcdAutoscaler{},
+		anyMemberReady:         map[types.UID]bool{},
 	}
-	in := client.InNamespace(namespace)
-	unfinished, _ := labels.NewRequirement(backupsv1alpha1.LabelFinished, selection.DoesNotExist, nil)
+}
+
+// Assess assesses the etcds of a namespace, or of all namespaces if namespace is empty. It fails if neither
+// EtcdClusters nor Backups can be listed.
+func (s Source) Assess(ctx context.Context, namespace string) ([]*Etcd, error) {
+	l := newLoader(s)
+	inNamespace := client.InNamespace(namespace)
 	var clustersErr, plansErr, backupsErr error
 	group, ctx := errgroup.WithContext(ctx)
+
+	// The Backups are read after the clusters and the RestoreJobs, because their summary depends on both.
 	group.Go(func() error {
-		clustersErr = each(ctx, l, &etcdv1alpha2.EtcdClusterList{}, l.addCluster, in)
-		restoresErr := each(ctx, l, &backupsv1alpha1.RestoreJobList{}, l.addRestore, in)
+		clustersErr = addAll(ctx, l, &etcdv1alpha2.EtcdClusterList{}, l.addCluster, inNamespace)
+		restoresErr := addAll(ctx, l, &backupsv1alpha1.RestoreJobList{}, l.addRestore, inNamespace)
 		if err := cmp.Or(s.Tolerate("health", clustersErr), s.Tolerate("restores", restoresErr)); err != nil {
 			return err
 		}
@@ -83,71 +102,102 @@ func (s Source) Assess(ctx context.Context, namespace string) ([]*Etcd, error) {
 		return s.Tolerate("Backups", backupsErr)
 	})
 	group.Go(func() error {
-		plansErr = each(ctx, l, &backupsv1alpha1.PlanList{}, l.addPlan, in)
+		plansErr = addAll(ctx, l, &backupsv1alpha1.PlanList{}, l.addPlan, inNamespace)
 		return s.Tolerate("Plans", plansErr)
 	})
 	group.Go(func() error {
-		selector := client.MatchingLabelsSelector{Selector: labels.NewSelector().Add(*unfinished)}
-		return s.Tolerate("running backups", each(ctx, l, &backupsv1alpha1.BackupJobList{}, l.addBackupJob, in, selector))
+		err := addAll(ctx, l, &backupsv1alpha1.BackupJobList{}, l.addBackupJob, inNamespace, onlyUnfinishedJobs())
+		return s.Tolerate("running backups", err)
 	})
-	for what, readOptional := range map[string]func() error{
-		"EtcdOpsRequests":        func() error { return each(ctx, l, &opsv1alpha1.EtcdOpsRequestList{}, l.addRequest, in) },
-		"the members":            func() error { return each(ctx, l, &etcdv1alpha2.EtcdMemberList{}, l.addMember, in) },
-		"the autoscaler":         func() error { return each(ctx, l, &autoscalingv1alpha1.EtcdAutoscalerList{}, l.addAutoscaler, in) },
-		"refused commits":        func() error { return each(ctx, l, &gitopsv1alpha1.EtcdList{}, l.addCommit, in) },
-		"current control planes": func() error { return l.readControlPlanes(ctx) },
-	} {
-		group.Go(func() error {
-			if err := readOptional(); !meta.IsNoMatchError(err) {
-				return s.Tolerate(what, err)
-			}
-			return nil
-		})
-	}
+
+	// The CRDs of the remaining kinds are optional.
+	group.Go(func() error {
+		err := addAll(ctx, l, &opsv1alpha1.EtcdOpsRequestList{}, l.addRequest, inNamespace)
+		return s.tolerateOptional("EtcdOpsRequests", err)
+	})
+	group.Go(func() error {
+		err := addAll(ctx, l, &etcdv1alpha2.EtcdMemberList{}, l.addMember, inNamespace)
+		return s.tolerateOptional("the members", err)
+	})
+	group.Go(func() error {
+		err := addAll(ctx, l, &autoscalingv1alpha1.EtcdAutoscalerList{}, l.addAutoscaler, inNamespace)
+		return s.tolerateOptional("the autoscaler", err)
+	})
+	group.Go(func() error {
+		err := addAll(ctx, l, &gitopsv1alpha1.EtcdList{}, l.addRefusedCommit, inNamespace)
+		return s.tolerateOptional("refused commits", err)
+	})
+	group.Go(func() error {
+		return s.tolerateOptional("current control planes", l.readControlPlanes(ctx))
+	})
+
 	if err := group.Wait(); err != nil {
 		return nil, err
 	}
-	if clustersErr != nil && backupsErr != nil {
+	nothingToShow := clustersErr != nil && backupsErr != nil
+	if nothingToShow {
 		return nil, clustersErr
 	}
-	return l.conclude(clustersErr == nil, backupsErr == nil && plansErr == nil), nil
+
+	healthKnown := clustersErr == nil
+	protectionKnown := backupsErr == nil && plansErr == nil
+	return l.conclude(healthKnown, protectionKnown), nil
 }
 
-func each[T runtime.Object](ctx context.Context, l *loader, empty client.ObjectList, add func(T), opts ...client.ListOption) error {
-	return l.Each(ctx, empty, func(o runtime.Object) {
+// tolerateOptional is like Tolerate, but also accepts that the listed kind is not installed.
+func (s Source) tolerateOptional(what string, err error) error {
+	if meta.IsNoMatchError(err) {
+		return nil
+	}
+	return s.Tolerate(what, err)
+}
+
+// onlyUnfinishedJobs selects the BackupJobs that lack the label of finished jobs.
+func onlyUnfinishedJobs() client.ListOption {
+	unfinished, _ := labels.NewRequirement(backupsv1alpha1.LabelFinished, selection.DoesNotExist, nil)
+	return client.MatchingLabelsSelector{Selector: labels.NewSelector().Add(*unfinished)}
+}
+
+// addAll lists the objects of one kind, and calls add for each of them while it holds the loader's mutex.
+func addAll[T runtime.Object](
+	ctx context.Context, l *loader, empty client.ObjectList, add func(T), opts ...client.ListOption,
+) error {
+	addLocked := func(object runtime.Object) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		add(o.(T))
-	}, opts...)
+		add(object.(T))
+	}
+	return l.Each(ctx, empty, addLocked, opts...)
 }
 
-// conclude derives what depends on several kinds of objects.
+// conclude derives the verdicts and the problems of all etcds, after all objects have been added.
 func (l *loader) conclude(healthKnown, protectionKnown bool) []*Etcd {
-	withoutBackup := map[string][]restore{} // by namespace; such a restore may be of any etcd there
-	for backup, restores := range l.restores {
-		withoutBackup[backup.Namespace] = append(withoutBackup[backup.Namespace], restores...)
+	// The Backups of the remaining restores were not found, so such a restore may be of any etcd in its namespace.
+	unassignedRestores := map[string][]restoreSummary{}
+	for backup, restores := range l.restoresByBackup {
+		unassignedRestores[backup.Namespace] = append(unassignedRestores[backup.Namespace], restores...)
 	}
-	perNamespace := map[string]int{}
+	etcdsPerNamespace := map[string]int{}
 	for key := range l.etcds {
-		perNamespace[key.Namespace]++
+		etcdsPerNamespace[key.Namespace]++
 	}
+
 	for key, e := range l.etcds {
-		e.now, e.HasNeighbors, e.requests = l.Now, perNamespace[e.Namespace] > 1, l.requests[key]
-		e.restores = append(e.restores, withoutBackup[e.Namespace]...)
-		e.controlPlanes, e.controlPlanesKnown = l.controlPlanesOf(key), l.planes.known
-		e.Autoscaler = AutoscalerOf((&autoscalingv1alpha1.EtcdAutoscalerList{Items: l.autoscalers[e.Namespace]}).For(e.Name))
-		if c := l.clusters[key]; c != nil {
-			if ready, found := l.anyReady[c.GetUID()]; found && !ready {
-				e.noMemberIsReady()
-			}
-			if l.Evidence != nil {
-				e.evidence = l.Evidence(key).about(c.GetUID())
-			}
-		}
+		e.now = l.Now
+		e.HasNeighbors = etcdsPerNamespace[e.Namespace] > 1
+		e.requests = l.requestsByEtcd[key]
+		e.restores = append(e.restores, unassignedRestores[e.Namespace]...)
+		e.controlPlanes = l.controlPlanesOf(key)
+		e.controlPlanesKnown = l.controlPlanes.known
+		autoscalers := &autoscalingv1alpha1.EtcdAutoscalerList{Items: l.autoscalersByNamespace[e.Namespace]}
+		e.Autoscaler = AutoscalerOf(autoscalers.For(e.Name))
+		l.applyMembersAndEvidence(key, e)
+
 		e.Incomplete = !healthKnown || !protectionKnown
 		if !healthKnown {
 			e.setHealthUnknown("you may not list EtcdClusters")
 		}
+
 		e.concludeOperations()
 		e.concludeHealth()
 		e.concludeProtection(protectionKnown)
@@ -156,102 +206,173 @@ func (l *loader) conclude(healthKnown, protectionKnown bool) []*Etcd {
 	return slices.Collect(maps.Values(l.etcds))
 }
 
-func (l *loader) etcd(namespace, name string) *Etcd {
+// applyMembersAndEvidence adds what is known about an etcd's current EtcdCluster from other sources than its status.
+func (l *loader) applyMembersAndEvidence(key client.ObjectKey, e *Etcd) {
+	cluster := l.clusters[key]
+	if cluster == nil {
+		return
+	}
+	anyReady, hasMembers := l.anyMemberReady[cluster.GetUID()]
+	if hasMembers && !anyReady {
+		e.setNoMemberReady()
+	}
+	if l.Evidence != nil {
+		e.evidence = l.Evidence(key).forCluster(cluster.GetUID())
+	}
+}
+
+// ensureEtcd returns the assessment of an etcd, and creates it on first use. The etcd counts as Missing until its
+// EtcdCluster is added.
+func (l *loader) ensureEtcd(namespace, name string) *Etcd {
 	key := client.ObjectKey{Namespace: namespace, Name: name}
 	if l.etcds[key] == nil {
-		l.etcds[key] = &Etcd{Namespace: namespace, Name: name, Assessment: protectionv1alpha1.Assessment{Health: protectionv1alpha1.Missing}}
+		l.etcds[key] = &Etcd{
+			Namespace:  namespace,
+			Name:       name,
+			Assessment: protectionv1alpha1.Assessment{Health: protectionv1alpha1.Missing},
+		}
 	}
 	return l.etcds[key]
 }
 
-func (l *loader) addCluster(c *etcdv1alpha2.EtcdCluster) {
-	e := l.etcd(c.Namespace, c.Name)
-	l.clusters[client.ObjectKeyFromObject(c)] = lineageFields(c)
-	e.Health, e.Replicas, e.ReadyMembers, e.Version = HealthOf(c), specdiff.Replicas(c.Spec), int(c.Status.ReadyMembers), c.Spec.Version
-	e.created, e.bootstrapped = c.CreationTimestamp.Time, c.Status.ClusterID != ""
-	e.membersCurrent = new(status.Find(c.Status.Conditions, requests.ConditionMembersCurrent))
-	if a := status.Find(c.Status.Conditions, etcdv1alpha2.ConditionAvailable); a.Status != metav1.ConditionTrue {
-		e.unavailable = cmp.Or(a.Message, a.Reason)
+func (l *loader) addCluster(cluster *etcdv1alpha2.EtcdCluster) {
+	e := l.ensureEtcd(cluster.Namespace, cluster.Name)
+	l.clusters[client.ObjectKeyFromObject(cluster)] = lineageFields(cluster)
+
+	e.Health = HealthOf(cluster)
+	e.Replicas = specdiff.Replicas(cluster.Spec)
+	e.ReadyMembers = int(cluster.Status.ReadyMembers)
+	e.Version = cluster.Spec.Version
+	e.clusterCreatedAt = cluster.CreationTimestamp.Time
+	e.bootstrapped = cluster.Status.ClusterID != ""
+
+	conditions := cluster.Status.Conditions
+	e.membersCurrent = new(status.Find(conditions, requests.ConditionMembersCurrent))
+	available := status.Find(conditions, etcdv1alpha2.ConditionAvailable)
+	if available.Status != metav1.ConditionTrue {
+		e.operatorOutageCause = cmp.Or(available.Message, available.Reason)
 	}
-	if d := status.Find(c.Status.Conditions, etcdv1alpha2.ConditionDegraded); d.Status == metav1.ConditionFalse {
-		e.ReadySince = d.LastTransitionTime
+	degraded := status.Find(conditions, etcdv1alpha2.ConditionDegraded)
+	if degraded.Status == metav1.ConditionFalse {
+		e.ReadySince = degraded.LastTransitionTime
 	}
 }
 
-func (l *loader) addMember(m *etcdv1alpha2.EtcdMember) {
-	if owner := metav1.GetControllerOf(m); owner != nil {
-		l.anyReady[owner.UID] = l.anyReady[owner.UID] || !meta.IsStatusConditionFalse(m.Status.Conditions, etcdv1alpha2.ConditionReady)
+// addMember records whether a cluster has a ready member. A member counts as ready unless its condition says False.
+func (l *loader) addMember(member *etcdv1alpha2.EtcdMember) {
+	cluster := metav1.GetControllerOf(member)
+	if cluster == nil {
+		return
 	}
+	ready := !meta.IsStatusConditionFalse(member.Status.Conditions, etcdv1alpha2.ConditionReady)
+	l.anyMemberReady[cluster.UID] = l.anyMemberReady[cluster.UID] || ready
 }
 
 // lineageFields returns the part of a cluster that package lineage reads.
-func lineageFields(c *etcdv1alpha2.EtcdCluster) *unstructured.Unstructured {
-	part := &etcdv1alpha2.EtcdCluster{Spec: etcdv1alpha2.EtcdClusterSpec{Bootstrap: c.Spec.Bootstrap}}
-	part.Namespace, part.Name, part.UID, part.CreationTimestamp = c.Namespace, c.Name, c.UID, c.CreationTimestamp
-	if stamp, found := c.Annotations[backupsv1alpha1.AnnotationRestoredLineage]; found {
+func lineageFields(cluster *etcdv1alpha2.EtcdCluster) *unstructured.Unstructured {
+	part := &etcdv1alpha2.EtcdCluster{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace:         cluster.Namespace,
+			Name:              cluster.Name,
+			UID:               cluster.UID,
+			CreationTimestamp: cluster.CreationTimestamp,
+		},
+		Spec: etcdv1alpha2.EtcdClusterSpec{Bootstrap: cluster.Spec.Bootstrap},
+	}
+	if stamp, found := cluster.Annotations[backupsv1alpha1.AnnotationRestoredLineage]; found {
 		part.Annotations = map[string]string{backupsv1alpha1.AnnotationRestoredLineage: stamp}
 	}
-	fields, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(part) // an API type always converts
+
+	fields, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(part) // An API type always converts.
 	return &unstructured.Unstructured{Object: fields}
 }
 
-func (l *loader) addBackupJob(j *backupsv1alpha1.BackupJob) {
-	if backupstrategy.IsEtcdApplication(j.Spec.ApplicationRef) && !j.Status.Phase.Terminal() {
-		e := l.etcd(j.Namespace, j.Spec.ApplicationRef.Name)
-		e.Operations = append(e.Operations, operation("BackupJob", j, typeBackup, string(j.Status.Phase), j.Status.Message))
+func (l *loader) addBackupJob(job *backupsv1alpha1.BackupJob) {
+	if !backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef) || job.Status.Phase.Terminal() {
+		return
 	}
+	e := l.ensureEtcd(job.Namespace, job.Spec.ApplicationRef.Name)
+	operation := newOperation("BackupJob", job, typeBackup, string(job.Status.Phase), job.Status.Message)
+	e.Operations = append(e.Operations, operation)
 }
 
 // addRestore keeps a restore that is running, has succeeded, or has failed after it changed the etcd.
-func (l *loader) addRestore(j *backupsv1alpha1.RestoreJob) {
-	fenced := status.Find(j.Status.Conditions, backupsv1alpha1.ConditionFenced)
-	deleting := meta.FindStatusCondition(j.Status.Conditions, backupsv1alpha1.ConditionDeleted) != nil
-	r := restore{
-		Operation: operation("RestoreJob", j, typeRestore, string(j.Status.Phase), j.Status.Message),
-		uid:       j.UID,
-		replacing: fenced.Status == metav1.ConditionTrue || deleting,
-		finished:  j.Status.Phase.Terminal(),
-		reason:    status.Find(j.Status.Conditions, backupsv1alpha1.ConditionReady).Reason,
+func (l *loader) addRestore(job *backupsv1alpha1.RestoreJob) {
+	conditions := job.Status.Conditions
+	fenced := status.Find(conditions, backupsv1alpha1.ConditionFenced)
+	deletionBegan := meta.FindStatusCondition(conditions, backupsv1alpha1.ConditionDeleted) != nil
+	restore := restoreSummary{
+		Operation: newOperation("RestoreJob", job, typeRestore, string(job.Status.Phase), job.Status.Message),
+		uid:       job.UID,
+		replacing: fenced.Status == metav1.ConditionTrue || deletionBegan,
+		finished:  job.Status.Phase.Terminal(),
+		reason:    status.Find(conditions, backupsv1alpha1.ConditionReady).Reason,
 	}
-	if r.finished {
-		r.Since = ptr.Deref(j.Status.CompletedAt, r.Since)
+
+	if restore.finished {
+		dataRestored := restore.reason == backupsv1alpha1.ReasonSucceeded ||
+			restore.reason == backupsv1alpha1.ReasonControlPlaneNotReady
+		reachedFence := fenced.Type != ""
+		changedEtcd := dataRestored || reachedFence || deletionBegan
+		if !changedEtcd {
+			return
+		}
+		restore.Since = ptr.Deref(job.Status.CompletedAt, restore.Since)
 	}
-	changed := r.reason == backupsv1alpha1.ReasonSucceeded || r.reason == backupsv1alpha1.ReasonControlPlaneNotReady ||
-		fenced.Type != "" || deleting
-	if backup := (client.ObjectKey{Namespace: j.Namespace, Name: j.Spec.BackupRef.Name}); !r.finished || changed {
-		l.restores[backup] = append(l.restores[backup], r)
-	}
+
+	backup := client.ObjectKey{Namespace: job.Namespace, Name: job.Spec.BackupRef.Name}
+	l.restoresByBackup[backup] = append(l.restoresByBackup[backup], restore)
 }
 
-func (l *loader) addCommit(g *gitopsv1alpha1.Etcd) {
-	if g.Status.GitOps.ChangeRequestStatus == gitopsv1alpha1.Failed {
-		l.etcd(g.Namespace, g.Name).refusedCommit = new(status.Find(g.Status.Conditions, backupsv1alpha1.ConditionReady))
-	}
-}
-
-func (l *loader) addAutoscaler(a *autoscalingv1alpha1.EtcdAutoscaler) {
-	a.ManagedFields = nil
-	l.autoscalers[a.Namespace] = append(l.autoscalers[a.Namespace], *a)
-}
-
-func (l *loader) addRequest(r *opsv1alpha1.EtcdOpsRequest) {
-	key := client.ObjectKey{Namespace: r.Namespace, Name: r.Spec.ClusterRef.Name}
-	l.requests[key] = append(l.requests[key], r)
-	if r.Status.Phase.Terminal() {
+func (l *loader) addRefusedCommit(committed *gitopsv1alpha1.Etcd) {
+	if committed.Status.GitOps.ChangeRequestStatus != gitopsv1alpha1.Failed {
 		return
 	}
-	e := l.etcd(r.Namespace, r.Spec.ClusterRef.Name)
-	o := operation("EtcdOpsRequest", r, string(r.Spec.Type), string(r.Status.Phase), legacy.Proposal(r.Status).Summary)
-	// A request that only waits for a slot needs nothing from a user.
-	if withheld := r.ApprovalWithheld(); r.AwaitsWord() && (withheld == nil || withheld.Reason != opsv1alpha1.ReasonWaitingForSlot) {
-		e.PendingApprovals = append(e.PendingApprovals, o)
+	e := l.ensureEtcd(committed.Namespace, committed.Name)
+	e.refusedCommit = new(status.Find(committed.Status.Conditions, backupsv1alpha1.ConditionReady))
+}
+
+func (l *loader) addAutoscaler(autoscaler *autoscalingv1alpha1.EtcdAutoscaler) {
+	autoscaler.ManagedFields = nil
+	namespace := autoscaler.Namespace
+	l.autoscalersByNamespace[namespace] = append(l.autoscalersByNamespace[namespace], *autoscaler)
+}
+
+func (l *loader) addRequest(request *opsv1alpha1.EtcdOpsRequest) {
+	key := client.ObjectKey{Namespace: request.Namespace, Name: request.Spec.ClusterRef.Name}
+	l.requestsByEtcd[key] = append(l.requestsByEtcd[key], request)
+	if request.Status.Phase.Terminal() {
+		return
+	}
+
+	e := l.ensureEtcd(key.Namespace, key.Name)
+	summary := legacy.Proposal(request.Status).Summary
+	phase := string(request.Status.Phase)
+	operation := newOperation("EtcdOpsRequest", request, string(request.Spec.Type), phase, summary)
+	if needsUserApproval(request) {
+		e.PendingApprovals = append(e.PendingApprovals, operation)
 	} else {
-		e.Operations = append(e.Operations, o)
+		e.Operations = append(e.Operations, operation)
 	}
 }
 
-func operation(kind string, o client.Object, typ, phase, message string) protectionv1alpha1.Operation {
+// needsUserApproval reports whether a request waits for a user. A request that only waits for a free slot does not,
+// because the controller will approve it.
+func needsUserApproval(request *opsv1alpha1.EtcdOpsRequest) bool {
+	withheld := request.ApprovalWithheld()
+	waitsForSlot := withheld != nil && withheld.Reason == opsv1alpha1.ReasonWaitingForSlot
+	return request.AwaitsWord() && !waitsForSlot
+}
+
+func newOperation(
+	kind string, object client.Object, operationType, phase, message string,
+) protectionv1alpha1.Operation {
 	return protectionv1alpha1.Operation{
-		Kind: kind, Name: o.GetName(), Type: typ, Phase: cmp.Or(phase, "Pending"), Since: o.GetCreationTimestamp(), Message: message,
+		Kind:    kind,
+		Name:    object.GetName(),
+		Type:    operationType,
+		Phase:   cmp.Or(phase, "Pending"),
+		Since:   object.GetCreationTimestamp(),
+		Message: message,
 	}
 }

@@ -15,100 +15,166 @@ import (
 type problem = protectionv1alpha1.Problem
 
 const (
-	// maxWait is how long a request may be blocked, and a member may be missing, before that is a problem.
+	// maxWait is how long a request may be blocked, or a member may be missing, before that is a problem.
 	maxWait = time.Minute
-	// maxStep is how long a request may take for one member.
-	maxStep = 5 * time.Minute
+	// maxTimePerMember is how long a request may work on one member before it counts as stuck.
+	maxTimePerMember = 5 * time.Minute
 )
 
 // problems returns everything that needs attention.
 func (e *Etcd) problems() []problem {
+	serviceProblems := slices.Concat(
+		e.healthProblems(),
+		e.unreachableProblems(),
+		e.controlPlaneProblems(),
+		e.refusedCommitProblems(),
+		e.failedRequestProblems(),
+		e.stuckRequestProblems(),
+		e.missingMemberProblems(),
+	)
 	return slices.Concat(
-		in(protectionv1alpha1.AreaService, slices.Concat(e.healthProblems(), e.unreachableProblems(), e.controlPlaneProblems(), e.changeProblems())),
+		withArea(protectionv1alpha1.AreaService, serviceProblems),
 		slices.Clone(e.evidence.CertificateProblems),
-		in(protectionv1alpha1.AreaAutoscaler, e.autoscalerProblems()),
-		in(protectionv1alpha1.AreaBackups, e.backupProblems()),
-		in(protectionv1alpha1.AreaChangeLog, e.changeLogProblems()),
+		withArea(protectionv1alpha1.AreaAutoscaler, e.autoscalerProblems()),
+		withArea(protectionv1alpha1.AreaBackups, e.backupProblems()),
+		withArea(protectionv1alpha1.AreaChangeLog, e.changeLogProblems()),
 	)
 }
 
-func in(area protectionv1alpha1.Area, problems []problem) []problem {
+// withArea sets the area of the problems in place, and returns them.
+func withArea(area protectionv1alpha1.Area, problems []problem) []problem {
 	for i := range problems {
 		problems[i].Area = area
 	}
 	return problems
 }
 
+// newProblem returns a problem without an area. command has the arguments of a plugin command that explains or fixes
+// the problem.
 func newProblem[R ~string](reason R, message string, command ...string) problem {
 	return problem{Reason: string(reason), Message: message, Command: command}
 }
 
-// because returns a problem with the message of the object that causes it.
-func because[R ~string](reason R, what, message, object string) problem {
-	return newProblem(reason, what+": "+strings.TrimSuffix(message, ".")+".", "why", object)
+// problemCausedBy returns a problem that quotes the status message of an object, given as KIND/NAME, and suggests to
+// run "why" on that object.
+func problemCausedBy[R ~string](object string, reason R, what, objectMessage string) problem {
+	message := what + ": " + strings.TrimSuffix(objectMessage, ".") + "."
+	return newProblem(reason, message, "why", object)
 }
 
-// AddControlPlanesOf takes the problems of control planes from a stored assessment, if they could not be listed for this one.
+// AddControlPlanesOf copies the problems of control planes from a stored assessment, if the control planes could not be
+// listed for this assessment.
 func (e *Etcd) AddControlPlanesOf(stored protectionv1alpha1.Assessment) {
+	if e.controlPlanesKnown || e.disrupted {
+		return
+	}
 	for _, p := range stored.Attention {
-		if e.controlPlanesKnown || e.disrupted || p.Reason != string(protectionv1alpha1.ControlPlaneDown) {
+		if !isControlPlaneDown(p) {
 			continue
 		}
-		if e.Attention = append(e.Attention, p); e.Health == protectionv1alpha1.Healthy {
+		e.Attention = append(e.Attention, p)
+		if e.Health == protectionv1alpha1.Healthy {
 			e.Health = protectionv1alpha1.ControlPlaneDown
 		}
 	}
 }
 
-// failedRestore returns the last restore that changed the etcd, if it failed and the cluster is not newer.
-func (e *Etcd) failedRestore() *restore {
-	if r := e.lastRestore; r != nil && r.Phase == string(backupsv1alpha1.RestoreJobFailed) && !r.Since.Time.Before(e.created) {
-		return r
+// failedRestore returns the last restore that changed the etcd, if that restore failed. It returns nil if the cluster
+// was created after the failure.
+func (e *Etcd) failedRestore() *restoreSummary {
+	last := e.lastFinishedRestore
+	if last == nil || last.Phase != string(backupsv1alpha1.RestoreJobFailed) {
+		return nil
 	}
-	return nil
+	if last.Since.Time.Before(e.clusterCreatedAt) {
+		return nil
+	}
+	return last
 }
 
-// changeProblems finds refused commits, failed and stuck requests, and members that the operator still counts although they are gone.
-func (e *Etcd) changeProblems() (found []problem) {
-	if c := e.refusedCommit; c != nil {
-		what := "The committed spec is not rolled out (" + c.Reason + ")"
-		found = append(found, because(protectionv1alpha1.ProblemCommitRefused, what, c.Message, "etcd/"+e.Name))
+func (e *Etcd) refusedCommitProblems() []problem {
+	refusal := e.refusedCommit
+	if refusal == nil {
+		return nil
 	}
-	for _, r := range requests.Failures(e.requests, e.membersCurrent) {
-		what := fmt.Sprintf("EtcdOpsRequest %s (%s) ended as %s", r.Name, r.Spec.Type, r.Status.Phase)
-		found = append(found, because(protectionv1alpha1.ProblemRequestFailed, what, r.Status.Message, "etcdops/"+r.Name))
-	}
-	for _, r := range e.requests {
-		if since, stuck := e.stuckSince(r); stuck {
-			what := fmt.Sprintf("EtcdOpsRequest %s has made no progress since %s", r.Name, since.UTC().Format(time.RFC3339))
-			found = append(found, because(protectionv1alpha1.ProblemRequestStuck, what, r.Status.Message, "etcdops/"+r.Name))
-		}
-	}
-	c := e.membersCurrent
-	waitsForMember := c != nil && c.Reason == opsv1alpha1.ReasonWaitingForMember
-	unexplained := e.operatorSeesAll && !e.disrupted
-	if waitsForMember && unexplained && e.passed(c.LastTransitionTime.Add(maxWait)) {
-		found = append(found, because(protectionv1alpha1.ProblemMemberMissing, "Not all members run", c.Message, "etcdcluster/"+e.Name))
+	what := "The committed spec is not rolled out (" + refusal.Reason + ")"
+	return []problem{problemCausedBy("etcd/"+e.Name, protectionv1alpha1.ProblemCommitRefused, what, refusal.Message)}
+}
+
+func (e *Etcd) failedRequestProblems() []problem {
+	var found []problem
+	for _, request := range requests.Failures(e.requests, e.membersCurrent) {
+		what := fmt.Sprintf("EtcdOpsRequest %s (%s) ended as %s", request.Name, request.Spec.Type, request.Status.Phase)
+		found = append(found, requestProblem(request, protectionv1alpha1.ProblemRequestFailed, what))
 	}
 	return found
 }
 
-func (e *Etcd) stuckSince(r *opsv1alpha1.EtcdOpsRequest) (since time.Time, stuck bool) {
-	switch s := r.Status; {
-	case s.Phase.Terminal() || r.AwaitsWord() || s.CarriedBy != "" || s.RestoreJob != "":
-		return since, false
-	case s.WaitingSince != nil && e.passed(s.WaitingSince.Add(maxWait)):
-		return s.WaitingSince.Time, true
+func (e *Etcd) stuckRequestProblems() []problem {
+	var found []problem
+	for _, request := range e.requests {
+		since, stuck := e.stuckSince(request)
+		if !stuck {
+			continue
+		}
+		what := fmt.Sprintf("EtcdOpsRequest %s has made no progress since %s",
+			request.Name, since.UTC().Format(time.RFC3339))
+		found = append(found, requestProblem(request, protectionv1alpha1.ProblemRequestStuck, what))
 	}
-	since = requests.LastProgress(r)
-	return since, r.Status.StartedAt != nil && e.passed(since.Add(maxStep))
+	return found
 }
 
-func (e *Etcd) autoscalerProblems() (found []problem) {
-	if e.Autoscaler != nil {
-		for _, message := range e.Autoscaler.Problems {
-			found = append(found, newProblem(protectionv1alpha1.ProblemAutoscalerBlocked, message))
-		}
+func requestProblem(request *opsv1alpha1.EtcdOpsRequest, reason, what string) problem {
+	return problemCausedBy("etcdops/"+request.Name, reason, what, request.Status.Message)
+}
+
+// stuckSince reports whether a request has made no progress for too long, and since when.
+func (e *Etcd) stuckSince(request *opsv1alpha1.EtcdOpsRequest) (since time.Time, stuck bool) {
+	if request.Status.Phase.Terminal() || request.AwaitsWord() {
+		return time.Time{}, false
+	}
+	doneByAnotherObject := request.Status.CarriedBy != "" || request.Status.RestoreJob != ""
+	if doneByAnotherObject {
+		return time.Time{}, false
+	}
+
+	waitingSince := request.Status.WaitingSince
+	if waitingSince != nil && e.passed(waitingSince.Add(maxWait)) {
+		return waitingSince.Time, true
+	}
+
+	lastProgress := requests.LastProgress(request)
+	started := request.Status.StartedAt != nil
+	return lastProgress, started && e.passed(lastProgress.Add(maxTimePerMember))
+}
+
+// missingMemberProblems reports a member that is gone, although the operator still counts it as ready.
+func (e *Etcd) missingMemberProblems() []problem {
+	condition := e.membersCurrent
+	if condition == nil || condition.Reason != opsv1alpha1.ReasonWaitingForMember {
+		return nil
+	}
+	alreadyExplained := !e.operatorSeesAllReady || e.disrupted
+	if alreadyExplained {
+		return nil
+	}
+	if !e.passed(condition.LastTransitionTime.Add(maxWait)) {
+		return nil
+	}
+
+	const what = "Not all members run"
+	return []problem{
+		problemCausedBy("etcdcluster/"+e.Name, protectionv1alpha1.ProblemMemberMissing, what, condition.Message),
+	}
+}
+
+func (e *Etcd) autoscalerProblems() []problem {
+	if e.Autoscaler == nil {
+		return nil
+	}
+	var found []problem
+	for _, message := range e.Autoscaler.Problems {
+		found = append(found, newProblem(protectionv1alpha1.ProblemAutoscalerBlocked, message))
 	}
 	return found
 }

@@ -14,52 +14,64 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// Plan describes a Plan.
+// Plan is the summary of a Plan that backs up an etcd.
 type Plan struct {
-	Name, Class string
+	Name  string
+	Class string
 
-	problem  string // why it starts no runs
+	// problem says why the Plan starts no runs. It is empty if the Plan works.
+	problem  string
 	schedule cron.Schedule
 	runs     dueRuns
 	// releasedLineages is the value of AnnotationReleaseLineages.
 	releasedLineages string
 }
 
-func (l *loader) addPlan(p *backupsv1alpha1.Plan) {
-	if !backupstrategy.IsEtcdApplication(p.Spec.ApplicationRef) || !p.DeletionTimestamp.IsZero() {
+func (l *loader) addPlan(plan *backupsv1alpha1.Plan) {
+	if !backupstrategy.IsEtcdApplication(plan.Spec.ApplicationRef) || !plan.DeletionTimestamp.IsZero() {
 		return
 	}
-	plan := Plan{
-		Name:             p.Name,
-		Class:            p.Spec.BackupClassName,
-		runs:             dueRunsOf(p),
-		releasedLineages: p.Annotations[backupsv1alpha1.AnnotationReleaseLineages],
-	}
-	var err error
-	if plan.schedule, err = cron.Parse(p.Spec.Schedule); err != nil {
-		plan.problem = err.Error()
-	} else if c := status.Find(p.Status.Conditions, backupsv1alpha1.ConditionReady); c.Status == metav1.ConditionFalse {
-		plan.problem = cmp.Or(c.Message, c.Reason)
-	}
-	e := l.etcd(p.Namespace, p.Spec.ApplicationRef.Name)
-	e.Plans = append(e.Plans, plan)
-	e.addChangeLogOf(p)
+	e := l.ensureEtcd(plan.Namespace, plan.Spec.ApplicationRef.Name)
+	e.Plans = append(e.Plans, summarizePlan(plan))
+	e.addChangeLogOf(plan)
 }
 
-// concludeProtection needs the health. listed means that both the Backups and the Plans could be listed.
+func summarizePlan(plan *backupsv1alpha1.Plan) Plan {
+	summary := Plan{
+		Name:             plan.Name,
+		Class:            plan.Spec.BackupClassName,
+		runs:             dueRunsOf(plan),
+		releasedLineages: plan.Annotations[backupsv1alpha1.AnnotationReleaseLineages],
+	}
+
+	var err error
+	summary.schedule, err = cron.Parse(plan.Spec.Schedule)
+	if err != nil {
+		summary.problem = err.Error()
+		return summary
+	}
+
+	ready := status.Find(plan.Status.Conditions, backupsv1alpha1.ConditionReady)
+	if ready.Status == metav1.ConditionFalse {
+		summary.problem = cmp.Or(ready.Message, ready.Reason)
+	}
+	return summary
+}
+
+// needsScheduledBackups reports whether Plans should back up the etcd. The data of an etcd that is scaled to zero
+// cannot change.
+func (e *Etcd) needsScheduledBackups() bool {
+	return e.Health != protectionv1alpha1.ScaledToZero
+}
+
+// concludeProtection sets the protection, and must run after concludeHealth. listed means that both the Backups and
+// the Plans could be listed.
 func (e *Etcd) concludeProtection(listed bool) {
 	e.protectionHidden = !listed
-	overdue, running := false, e.Health != protectionv1alpha1.ScaledToZero // otherwise its data cannot change
-	for _, p := range e.Plans {
-		if p.problem != "" || !running {
-			continue
-		}
-		if next := p.schedule.After(e.now); !e.passed(next) && (e.NextRun == nil || next.Before(e.NextRun.Time.Time)) {
-			e.NextRun = &protectionv1alpha1.Run{Plan: p.Name, Time: metav1.NewTime(next)}
-		}
-		overdue = overdue || e.NewestBackup != nil && e.missedRun(p)
-	}
+	e.concludeNextRun()
+	overdue := e.isOverdue()
 	e.concludeChangeLog()
+
 	switch {
 	case e.protectionHidden:
 		e.Protection = protectionv1alpha1.ProtectionUnknown
@@ -67,53 +79,90 @@ func (e *Etcd) concludeProtection(listed bool) {
 		e.Protection = protectionv1alpha1.NoBackup
 	case len(e.versionProblems()) > 0:
 		e.Protection = protectionv1alpha1.NotRestorable
-	case len(e.Plans) == 0 && running:
+	case e.needsScheduledBackups() && len(e.Plans) == 0:
 		e.Protection = protectionv1alpha1.NoPlan
-	case e.NextRun == nil && running:
+	case e.needsScheduledBackups() && e.NextRun == nil:
 		e.Protection = protectionv1alpha1.PlanNotReady
 	case overdue:
 		e.Protection = protectionv1alpha1.Overdue
-	case e.Mirror != nil && !e.Mirror.LaggingSince.IsZero() && e.passed(e.Mirror.LaggingSince.Add(offsite.MaxLag)):
+	case e.mirrorIsBehind():
 		e.Protection = protectionv1alpha1.MirrorBehind
 	case e.ChangeLog != nil && e.ChangeLog.Behind:
 		e.Protection = protectionv1alpha1.ChangeLogBehind
-	case len(e.storeProblems()) > 0, e.evidence.ControllerDown:
+	case len(e.storeProblems()) > 0 || e.evidence.ControllerDown:
 		e.Protection = protectionv1alpha1.ProtectionUnknown
 	default:
 		e.Protection = protectionv1alpha1.Protected
 	}
 }
 
-// backupProblems explains the protection. It adds a missing or broken Plan also if the protection has another value.
-func (e *Etcd) backupProblems() (found []problem) {
-	if e.protectionHidden {
-		return []problem{newProblem(e.Protection, "Its protection is unknown, because you may not list Backups and Plans.")}
+// mirrorIsBehind reports whether a Backup has waited too long for its off-site copy.
+func (e *Etcd) mirrorIsBehind() bool {
+	if e.Mirror == nil || e.Mirror.LaggingSince.IsZero() {
+		return false
 	}
-	switch e.Protection {
-	case protectionv1alpha1.NoBackup:
-		found = []problem{newProblem(e.Protection, "No usable Backup has its data.", e.Select("backup", "--wait")...)}
-		found[0].Warning = len(e.Plans) > 0 // as before a new Plan's first run
-	case protectionv1alpha1.Overdue:
-		found = []problem{newProblem(e.Protection, "A scheduled run left no usable Backup.", "why", "plan/"+e.NextRun.Plan)}
-	case protectionv1alpha1.MirrorBehind:
-		// If only the change log waits, no Backup is pending.
-		backup := cmp.Or(e.newestPending, e.NewestBackup.Name)
-		found = []problem{newProblem(e.Protection, "Its newest Backups have no off-site copy.", "why", "backup/"+backup)}
-	}
-	if e.Protection == protectionv1alpha1.ProtectionUnknown && e.evidence.ControllerDown {
-		found = append(found, newProblem(e.Protection, "Its protection is unknown, because "+e.evidence.WhyNotStored+".", "check"))
-	}
-	running := e.Health != protectionv1alpha1.ScaledToZero
-	if running && len(e.Plans) == 0 {
-		found = append(found, newProblem(protectionv1alpha1.NoPlan, "No Plan backs it up. Create one, as in examples/backup/plan.yaml."))
-	}
-	for _, p := range e.Plans {
-		if running && p.problem != "" {
-			found = append(found, newProblem(protectionv1alpha1.PlanNotReady, "Plan "+p.Name+" starts no runs: "+p.problem))
-		}
-	}
-	return slices.Concat(e.lineageProblems(), e.versionProblems(), found, e.storeProblems())
+	return e.passed(e.Mirror.LaggingSince.Add(offsite.MaxLag))
 }
 
-// ProtectionHidden reports whether the protection is unknown because the user may not read what it follows from.
+// backupProblems returns the problems of the area Backups.
+func (e *Etcd) backupProblems() []problem {
+	if e.protectionHidden {
+		const message = "Its protection is unknown, because you may not list Backups and Plans."
+		return []problem{newProblem(e.Protection, message)}
+	}
+	return slices.Concat(
+		e.lineageProblems(),
+		e.versionProblems(),
+		e.protectionProblems(),
+		e.planProblems(),
+		e.storeProblems(),
+	)
+}
+
+// protectionProblems explains those values of the protection that no other function explains.
+func (e *Etcd) protectionProblems() []problem {
+	switch e.Protection {
+	case protectionv1alpha1.NoBackup:
+		p := newProblem(e.Protection, "No usable Backup has its data.", e.Select("backup", "--wait")...)
+		// With a Plan, this is normal until the Plan's first run.
+		p.Warning = len(e.Plans) > 0
+		return []problem{p}
+	case protectionv1alpha1.Overdue:
+		const message = "A scheduled run left no usable Backup."
+		return []problem{newProblem(e.Protection, message, "why", "plan/"+e.NextRun.Plan)}
+	case protectionv1alpha1.MirrorBehind:
+		// If only the change log waits for its copy, no Backup does.
+		backup := cmp.Or(e.newestAwaitingCopy, e.NewestBackup.Name)
+		const message = "Its newest Backups have no off-site copy."
+		return []problem{newProblem(e.Protection, message, "why", "backup/"+backup)}
+	case protectionv1alpha1.ProtectionUnknown:
+		if e.evidence.ControllerDown {
+			message := "Its protection is unknown, because " + e.evidence.WhyNotStored + "."
+			return []problem{newProblem(e.Protection, message, "check")}
+		}
+	}
+	return nil
+}
+
+// planProblems reports a missing or broken Plan, even if another problem has determined the protection.
+func (e *Etcd) planProblems() []problem {
+	if !e.needsScheduledBackups() {
+		return nil
+	}
+	if len(e.Plans) == 0 {
+		const message = "No Plan backs it up. Create one, as in examples/backup/plan.yaml."
+		return []problem{newProblem(protectionv1alpha1.NoPlan, message)}
+	}
+
+	var found []problem
+	for _, plan := range e.Plans {
+		if plan.problem != "" {
+			message := "Plan " + plan.Name + " starts no runs: " + plan.problem
+			found = append(found, newProblem(protectionv1alpha1.PlanNotReady, message))
+		}
+	}
+	return found
+}
+
+// ProtectionHidden reports whether the protection is unknown because the user may not list Backups or Plans.
 func (e *Etcd) ProtectionHidden() bool { return e.protectionHidden }

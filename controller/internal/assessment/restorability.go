@@ -15,53 +15,64 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 )
 
-// storePatience is how long a Backup may be unreadable before that counts. The controller tries again within this time, so a single
-// failed attempt changes no verdict.
-const storePatience = time.Minute
+// storeGracePeriod is how long a Backup may be unreadable before that is a problem. The controller tries again within
+// this time, so a single failed attempt changes no verdict.
+const storeGracePeriod = time.Minute
 
-// evidence is what the controller has recorded on a usable Backup about restoring it.
-type evidence struct {
+// backupEvidence is what the controller has recorded on a usable Backup about whether it could be restored.
+type backupEvidence struct {
 	backup *protectionv1alpha1.Backup
 	// unreadableSince is set together with the Backup's StoreError.
 	unreadableSince time.Time
-	// etcdVersion is that of the cluster from which the Backup was taken.
+	// etcdVersion is the version of the cluster from which the Backup was taken.
 	etcdVersion string
-	// restorableMinors lists the etcd versions that the operator can restore. It is empty until the controller has recorded them.
+	// restorableMinors lists the etcd versions that the operator can restore. It is empty until the controller has
+	// recorded them.
 	restorableMinors string
 }
 
-// restorability has the evidence on an etcd's newest Backup. Until that has passed its first check, what is known of the store and
-// the operator comes from the newest one that has.
+// restorability has the evidence about whether an etcd's newest Backup could be restored.
 type restorability struct {
-	newest, newestChecked evidence
+	newest backupEvidence
+	// newestChecked is the newest Backup that has passed its first check. While the newest Backup has not, this one
+	// shows the state of the store and the operator.
+	newestChecked backupEvidence
 }
 
-func (r *restorability) add(b *backupsv1alpha1.Backup, usable *protectionv1alpha1.Backup) {
-	found := evidence{
+// add includes a usable Backup. usable is its description.
+func (r *restorability) add(backup *backupsv1alpha1.Backup, usable *protectionv1alpha1.Backup) {
+	evidence := backupEvidence{
 		backup:           usable,
-		unreadableSince:  storeFailure(b).LastTransitionTime.Time,
-		etcdVersion:      b.Spec.DriverMetadata[backupsv1alpha1.MetadataEtcdVersion],
-		restorableMinors: b.Annotations[backupsv1alpha1.AnnotationRestorableMinors],
+		unreadableSince:  storeFailure(backup).LastTransitionTime.Time,
+		etcdVersion:      backup.Spec.DriverMetadata[backupsv1alpha1.MetadataEtcdVersion],
+		restorableMinors: backup.Annotations[backupsv1alpha1.AnnotationRestorableMinors],
 	}
-	if newer(r.newest.backup, usable) == usable {
-		r.newest = found
+	if isNewerBackup(usable, r.newest.backup) {
+		r.newest = evidence
 	}
-	if usable.Verification != backupsv1alpha1.ProofPending && newer(r.newestChecked.backup, usable) == usable {
-		r.newestChecked = found
+	checked := usable.Verification != backupsv1alpha1.ProofPending
+	if checked && isNewerBackup(usable, r.newestChecked.backup) {
+		r.newestChecked = evidence
 	}
 }
 
-// storeReasons are the reasons for which a verification could not read the store.
+// storeReasons are the reasons which mean that a verification could not read the store.
 var storeReasons = []string{
-	backupsv1alpha1.ReasonObjectForbidden, backupsv1alpha1.ReasonBucketNotFound, backupsv1alpha1.ReasonListBucketForbidden,
-	backupsv1alpha1.ReasonCredentialsRejected, backupsv1alpha1.ReasonCredentialsSecretInvalid, backupsv1alpha1.ReasonStoreUnavailable,
-	backupsv1alpha1.ReasonStoreUntrusted, backupsv1alpha1.ReasonStoreRefused,
+	backupsv1alpha1.ReasonObjectForbidden,
+	backupsv1alpha1.ReasonBucketNotFound,
+	backupsv1alpha1.ReasonListBucketForbidden,
+	backupsv1alpha1.ReasonCredentialsRejected,
+	backupsv1alpha1.ReasonCredentialsSecretInvalid,
+	backupsv1alpha1.ReasonStoreUnavailable,
+	backupsv1alpha1.ReasonStoreUntrusted,
+	backupsv1alpha1.ReasonStoreRefused,
 }
 
-// storeFailure returns the condition that says why the controller could not read the object of a Backup, or an empty one.
-func storeFailure(b *backupsv1alpha1.Backup) metav1.Condition {
-	for _, c := range b.Status.Conditions {
-		// This includes a strategy that no longer leads to the object, for which a restore is refused.
+// storeFailure returns the condition that says why the controller could not read a Backup's object in the store. It
+// returns an empty condition if there was no such failure.
+func storeFailure(backup *backupsv1alpha1.Backup) metav1.Condition {
+	for _, c := range backup.Status.Conditions {
+		// The existence is also unknown if the strategy no longer leads to the object. A restore is then refused.
 		existenceUnknown := c.Type == backupsv1alpha1.ConditionStored && c.Status == metav1.ConditionUnknown
 		if existenceUnknown || slices.Contains(storeReasons, c.Reason) {
 			return c
@@ -70,33 +81,43 @@ func storeFailure(b *backupsv1alpha1.Backup) metav1.Condition {
 	return metav1.Condition{}
 }
 
-// storeProblems reports that there is no recent evidence of the newest Backup's object.
+// storeProblems reports that the controller has recently been unable to read the newest Backup from the store.
 func (e *Etcd) storeProblems() []problem {
-	r := e.backups.restorability
-	// If no Backup has passed a check, there is no earlier evidence that could outlast a failed attempt.
-	neverRead := r.newestChecked.backup == nil
-	for _, known := range []evidence{r.newest, r.newestChecked} {
-		b := known.backup
-		if b == nil || b.StoreError == "" {
+	known := e.backups.restorability
+	// If no Backup has ever passed a check, nothing suggests that the store works, so there is no grace period.
+	neverRead := known.newestChecked.backup == nil
+
+	for _, evidence := range []backupEvidence{known.newest, known.newestChecked} {
+		backup := evidence.backup
+		if backup == nil || backup.StoreError == "" {
 			continue
 		}
-		if neverRead || e.passed(known.unreadableSince.Add(storePatience)) {
-			what := "The controller cannot read Backup " + b.Name
-			return []problem{because(protectionv1alpha1.ProblemStoreUnreadable, what, b.StoreError, "backup/"+b.Name)}
+		if neverRead || e.passed(evidence.unreadableSince.Add(storeGracePeriod)) {
+			const reason = protectionv1alpha1.ProblemStoreUnreadable
+			what := "The controller cannot read Backup " + backup.Name
+			return []problem{problemCausedBy("backup/"+backup.Name, reason, what, backup.StoreError)}
 		}
 	}
 	return nil
 }
 
-// versionProblems reports that a restore would be refused, because the operator cannot start a cluster of this version from a snapshot.
+// versionProblems reports that a restore would be refused, because the operator cannot start a cluster of this version
+// from a snapshot.
 func (e *Etcd) versionProblems() []problem {
-	r := e.backups.restorability
-	minors := spelling.List(cmp.Or(r.newest.restorableMinors, r.newestChecked.restorableMinors))
-	version := cmp.Or(e.Version, r.newest.etcdVersion) // without a cluster, a restore recreates the one that the Backup describes
-	if len(minors) == 0 || version == "" || etcdoperator.CanRestore(minors, version) {
+	known := e.backups.restorability
+	minors := spelling.List(cmp.Or(known.newest.restorableMinors, known.newestChecked.restorableMinors))
+	// Without a running cluster, a restore recreates the cluster that the Backup describes.
+	version := cmp.Or(e.Version, known.newest.etcdVersion)
+	if len(minors) == 0 || version == "" {
 		return nil
 	}
-	return []problem{newProblem(protectionv1alpha1.ProblemVersionUnsupported, fmt.Sprintf(
+	if etcdoperator.CanRestore(minors, version) {
+		return nil
+	}
+
+	message := fmt.Sprintf(
 		"Backup %s cannot replace this etcd: its version is %s, and the running etcd-operator restores only %s. "+
-			"Upgrade the etcd-operator, or run one of those versions.", r.newest.backup.Name, version, strings.Join(minors, ", ")))}
+			"Upgrade the etcd-operator, or run one of those versions.",
+		known.newest.backup.Name, version, strings.Join(minors, ", "))
+	return []problem{newProblem(protectionv1alpha1.ProblemVersionUnsupported, message)}
 }

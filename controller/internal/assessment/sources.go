@@ -1,7 +1,6 @@
 package assessment
 
 import (
-	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -17,47 +16,53 @@ import (
 
 // placement identifies the data of one control plane in one etcd.
 //
-// The DataStore is part of it because of migrations. Backups of the target etcd list a control plane as soon as Kamaji starts to copy
-// its keys, but record the previous DataStore until the copy is complete.
+// The DataStore is part of the identity because of migrations. Backups of the target etcd list a control plane as soon
+// as Kamaji starts to copy its keys, but they record the previous DataStore until the copy is complete.
 type placement struct {
 	etcd         string
 	controlPlane types.UID
 	dataStore    string
 }
 
-func placementOf(etcd string, p *kamajiv1alpha1.TenantControlPlane) placement {
-	return placement{etcd: etcd, controlPlane: p.UID, dataStore: DataStoreOf(p)}
+func placementOf(etcd string, tcp *kamajiv1alpha1.TenantControlPlane) placement {
+	return placement{etcd: etcd, controlPlane: tcp.UID, dataStore: DataStoreOf(tcp)}
 }
 
-// placementsIn returns the control planes whose data a Backup holds, and whether each can be restored from it.
-func placementsIn(b *backupsv1alpha1.Backup) map[placement]bool {
-	if !backupstrategy.HoldsSnapshot(b) {
+// placementsIn returns the control planes whose data a Backup holds. The value for each says whether the control plane
+// can be restored from that Backup.
+func placementsIn(backup *backupsv1alpha1.Backup) map[placement]bool {
+	if !backupstrategy.HoldsSnapshot(backup) {
 		return nil
 	}
-	listed, _ := backupstrategy.ControlPlanesOf(b)
-	restorable := make(map[placement]bool, len(listed))
-	for _, p := range listed {
-		if p.Deleting {
+
+	recorded, _ := backupstrategy.ControlPlanesOf(backup)
+	restorable := make(map[placement]bool, len(recorded))
+	for _, plane := range recorded {
+		if plane.Deleting {
 			continue
 		}
-		at := placement{etcd: b.Spec.ApplicationRef.Name, controlPlane: types.UID(p.UID), dataStore: p.DataStore}
-		restorable[at] = deletionmark.IsUsable(b) && !p.HalfRestored
+		place := placement{
+			etcd:         backup.Spec.ApplicationRef.Name,
+			controlPlane: types.UID(plane.UID),
+			dataStore:    plane.DataStore,
+		}
+		restorable[place] = deletionmark.IsUsable(backup) && !plane.HalfRestored
 	}
 	return restorable
 }
 
-// IsSource reports whether a Backup is of an etcd, and holds the data that a control plane has there.
-func IsSource(b *backupsv1alpha1.Backup, etcd string, p *kamajiv1alpha1.TenantControlPlane) bool {
-	_, holds := placementsIn(b)[placementOf(etcd, p)]
+// IsSource reports whether a Backup is of the given etcd, and holds the data that a control plane has in that etcd.
+func IsSource(backup *backupsv1alpha1.Backup, etcd string, tcp *kamajiv1alpha1.TenantControlPlane) bool {
+	_, holds := placementsIn(backup)[placementOf(etcd, tcp)]
 	return holds
 }
 
 // CanRestore reports whether a Backup is a usable source with a complete state of a control plane.
-func CanRestore(b *backupsv1alpha1.Backup, etcd string, p *kamajiv1alpha1.TenantControlPlane) bool {
-	return placementsIn(b)[placementOf(etcd, p)]
+func CanRestore(backup *backupsv1alpha1.Backup, etcd string, tcp *kamajiv1alpha1.TenantControlPlane) bool {
+	return placementsIn(backup)[placementOf(etcd, tcp)]
 }
 
-// SourceBackup is what a reference needs to know of its source.
+// SourceBackup has the fields that a Reference needs from its source.
 type SourceBackup struct {
 	UID          types.UID
 	TakenAt      time.Time
@@ -65,33 +70,37 @@ type SourceBackup struct {
 	Strategy     corev1.TypedLocalObjectReference
 }
 
-// Sources summarizes the Backups that hold the data of one control plane.
+// Sources summarizes the sources of one control plane. A source is a Backup of an etcd that holds the control plane's
+// data. The Backups of a Kubernetes application are references to such sources.
 type Sources struct {
-	// NewestGood is the newest one that can be restored and is not a safety snapshot, or nil.
+	// NewestGood is the newest source that can be restored and is not a safety snapshot, or nil.
 	NewestGood *SourceBackup
 
 	all     []sourceState
 	windows []protectionv1alpha1.Window
-	// passedOver means that the etcd has a Backup after NewestGood that lacks a complete state of the control plane.
-	passedOver bool
+	// missingFromNewest means that the etcd has a newer Backup than NewestGood, and that this newer Backup lacks a
+	// complete state of the control plane.
+	missingFromNewest bool
 
-	bases []logstate.Base // only while the Backups are listed
+	// bases is set only while the Backups are listed.
+	bases []logstate.Base
 }
 
-// sourceState is kept for each Backup and control plane, so it must stay small.
+// sourceState describes one source. One is kept for each Backup and control plane, so the struct must stay small.
 type sourceState struct {
 	uid        types.UID
-	lineage    string // empty if the Backup records none
-	takenAt    int64  // Unix seconds
+	lineage    string // It is empty if the Backup records no lineage.
+	takenAt    int64  // The unit is Unix seconds.
 	restorable bool
 }
 
 func (s Sources) find(uid types.UID) (sourceState, bool) {
-	i := slices.IndexFunc(s.all, func(source sourceState) bool { return source.uid == uid })
-	if i < 0 {
-		return sourceState{}, false
+	for _, source := range s.all {
+		if source.uid == uid {
+			return source, true
+		}
 	}
-	return s.all[i], true
+	return sourceState{}, false
 }
 
 // Has reports whether the Backup with this UID is a source.
@@ -100,7 +109,8 @@ func (s Sources) Has(uid types.UID) bool {
 	return found
 }
 
-// RestorableAt returns when the source with this UID was taken, or the zero time if the control plane cannot be restored from it.
+// RestorableAt returns when the source with this UID was taken. It returns the zero time if the control plane cannot
+// be restored from that source.
 func (s Sources) RestorableAt(uid types.UID) time.Time {
 	source, _ := s.find(uid)
 	if !source.restorable {
@@ -124,67 +134,90 @@ type SourceIndex struct {
 func IndexSources(eachBackup func(visit func(*backupsv1alpha1.Backup)) error) (*SourceIndex, error) {
 	index := &SourceIndex{sources: map[placement]*Sources{}}
 	newestOfEtcd := map[string]time.Time{}
-	err := eachBackup(func(b *backupsv1alpha1.Backup) {
-		for at, restorable := range placementsIn(b) {
-			if index.sources[at] == nil {
-				index.sources[at] = &Sources{}
-			}
-			index.sources[at].add(b, restorable)
-		}
-		etcd := b.Spec.ApplicationRef.Name
-		isRegular := backupstrategy.HoldsSnapshot(b) && deletionmark.IsUsable(b) && backupstrategy.SafetyFor(b) == ""
-		if isRegular && b.Spec.TakenAt.After(newestOfEtcd[etcd]) {
-			newestOfEtcd[etcd] = b.Spec.TakenAt.Time
+	err := eachBackup(func(backup *backupsv1alpha1.Backup) {
+		index.add(backup)
+		etcd := backup.Spec.ApplicationRef.Name
+		if isRegularBackup(backup) && backup.Spec.TakenAt.After(newestOfEtcd[etcd]) {
+			newestOfEtcd[etcd] = backup.Spec.TakenAt.Time
 		}
 	})
 	if err != nil {
 		return nil, err
 	}
-	for at, s := range index.sources {
-		s.passedOver = s.NewestGood != nil && newestOfEtcd[at.etcd].After(s.NewestGood.TakenAt)
-		s.windows = windowsOf(s.bases)
-		for i, w := range s.windows {
-			s.windows[i].End = w.End.Rfc3339Copy() // as the API stores it, so that a stored verdict compares equal
-		}
-		s.bases = nil
+
+	for place, sources := range index.sources {
+		sources.conclude(newestOfEtcd[place.etcd])
 	}
 	return index, nil
 }
 
-func (s *Sources) add(b *backupsv1alpha1.Backup, restorable bool) {
+// isRegularBackup reports whether a Backup holds a usable snapshot that is not a safety snapshot.
+func isRegularBackup(backup *backupsv1alpha1.Backup) bool {
+	return backupstrategy.HoldsSnapshot(backup) &&
+		deletionmark.IsUsable(backup) &&
+		backupstrategy.SafetyFor(backup) == ""
+}
+
+// add makes a Backup a source of each control plane whose data it holds.
+func (index *SourceIndex) add(backup *backupsv1alpha1.Backup) {
+	for place, restorable := range placementsIn(backup) {
+		if index.sources[place] == nil {
+			index.sources[place] = &Sources{}
+		}
+		index.sources[place].add(backup, restorable)
+	}
+}
+
+func (s *Sources) add(backup *backupsv1alpha1.Backup, restorable bool) {
 	s.all = append(s.all, sourceState{
-		uid:        b.UID,
-		lineage:    backupstrategy.RecordedLineage(b),
-		takenAt:    b.Spec.TakenAt.Unix(),
+		uid:        backup.UID,
+		lineage:    backupstrategy.RecordedLineage(backup),
+		takenAt:    backup.Spec.TakenAt.Unix(),
 		restorable: restorable,
 	})
 	if !restorable {
 		return
 	}
-	// A restore of the application starts only from these bases, so they alone make its windows.
-	if base, offered := logstate.OfferedBase(b); offered {
+
+	// A restore of the application starts only from a restorable source, so only those count for its windows.
+	if base, offered := logstate.OfferedBase(backup); offered {
 		s.bases = append(s.bases, base)
 	}
-	isNewest := s.NewestGood == nil || !b.Spec.TakenAt.Time.Before(s.NewestGood.TakenAt)
-	if isNewest && backupstrategy.SafetyFor(b) == "" {
-		s.NewestGood = new(DescribeSource(b))
+
+	isNewest := s.NewestGood == nil || !backup.Spec.TakenAt.Time.Before(s.NewestGood.TakenAt)
+	isSafetySnapshot := backupstrategy.SafetyFor(backup) != ""
+	if isNewest && !isSafetySnapshot {
+		s.NewestGood = new(DescribeSource(backup))
 	}
 }
 
-// DescribeSource returns what a reference needs to know of a Backup.
-func DescribeSource(b *backupsv1alpha1.Backup) SourceBackup {
+// conclude completes the summary after all Backups have been added. newestOfEtcd is when the newest regular Backup of
+// the control plane's etcd was taken.
+func (s *Sources) conclude(newestOfEtcd time.Time) {
+	s.missingFromNewest = s.NewestGood != nil && newestOfEtcd.After(s.NewestGood.TakenAt)
+
+	s.windows = windowsOf(s.bases)
+	for i, window := range s.windows {
+		// The API stores whole seconds. With a fraction, a new verdict would never equal the stored verdict.
+		s.windows[i].End = window.End.Rfc3339Copy()
+	}
+	s.bases = nil
+}
+
+// DescribeSource returns the fields that a Reference needs from its source.
+func DescribeSource(backup *backupsv1alpha1.Backup) SourceBackup {
 	return SourceBackup{
-		UID:          b.UID,
-		TakenAt:      b.Spec.TakenAt.Time,
-		Verification: b.Labels[backupsv1alpha1.LabelProof],
-		Strategy:     b.Spec.StrategyRef,
+		UID:          backup.UID,
+		TakenAt:      backup.Spec.TakenAt.Time,
+		Verification: backup.Labels[backupsv1alpha1.LabelProof],
+		Strategy:     backup.Spec.StrategyRef,
 	}
 }
 
 // Of returns the Sources of a control plane on an etcd.
-func (index *SourceIndex) Of(etcd string, p *kamajiv1alpha1.TenantControlPlane) Sources {
-	if s := index.sources[placementOf(etcd, p)]; s != nil {
-		return *s
+func (index *SourceIndex) Of(etcd string, tcp *kamajiv1alpha1.TenantControlPlane) Sources {
+	if sources := index.sources[placementOf(etcd, tcp)]; sources != nil {
+		return *sources
 	}
 	return Sources{}
 }

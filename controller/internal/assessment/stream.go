@@ -21,78 +21,106 @@ import (
 // pageSize is the number of Backups in one response.
 const pageSize = 1000
 
-// BackupStream lists Backups, which outnumber all other objects. It decodes each one as it arrives, and only the fields of a summary.
-// The typed client would wait for a whole page, and then parse it three times.
-type BackupStream struct{ client rest.Interface }
+// BackupStream lists Backups, which outnumber all other objects. It decodes each Backup as it arrives, and only the
+// fields that a summary needs. The typed client would wait for a whole page, and then parse that page three times.
+type BackupStream struct {
+	client rest.Interface
+}
 
 // NewBackupStream returns a BackupStream for an API server.
 func NewBackupStream(config *rest.Config) (BackupStream, error) {
 	config = rest.CopyConfig(config)
-	config.APIPath, config.GroupVersion = "/apis", &backupsv1alpha1.GroupVersion
+	config.APIPath = "/apis"
+	config.GroupVersion = &backupsv1alpha1.GroupVersion
 	config.NegotiatedSerializer = scheme.Codecs.WithoutConversion()
-	c, err := rest.RESTClientFor(config)
-	return BackupStream{c}, err
+
+	restClient, err := rest.RESTClientFor(config)
+	return BackupStream{client: restClient}, err
 }
 
-// Each visits the Backups of a namespace, or of all if it is empty.
+// Each visits the Backups of a namespace, or of all namespaces if namespace is empty.
 func (s BackupStream) Each(ctx context.Context, namespace string, visit func(*backupsv1alpha1.Backup)) error {
-	for next := ""; ; {
-		body, err := s.client.Get().Namespace(namespace).Resource("backups").
-			Param("limit", strconv.Itoa(pageSize)).Param("continue", next).Stream(ctx)
+	var continueToken string
+	for {
+		body, err := s.client.Get().
+			Namespace(namespace).
+			Resource("backups").
+			Param("limit", strconv.Itoa(pageSize)).
+			Param("continue", continueToken).
+			Stream(ctx)
 		if err != nil {
 			return err
 		}
-		next, err = decodePage(body, visit)
+
+		continueToken, err = decodePage(body, visit)
 		_ = body.Close()
 		if err != nil {
 			return fmt.Errorf("list Backups: %w", err)
 		}
-		if next == "" {
+		if continueToken == "" {
 			return nil
 		}
 	}
 }
 
-// decodePage visits the items of a list, and returns its continue token.
-func decodePage(r io.Reader, visit func(*backupsv1alpha1.Backup)) (next string, err error) {
-	d := json.NewDecoder(r)
+// decodePage visits the items of one page of a BackupList, and returns the token for the next page.
+func decodePage(page io.Reader, visit func(*backupsv1alpha1.Backup)) (continueToken string, err error) {
+	decoder := json.NewDecoder(page)
 	var metadata metav1.ListMeta
-	err = within(d, func() error {
-		switch key, err := d.Token(); {
-		case err != nil:
+	err = forEachElement(decoder, func() error {
+		field, err := decoder.Token()
+		if err != nil {
 			return err
-		case key == "metadata":
-			return d.Decode(&metadata)
-		case key != "items":
-			return d.Decode(new(json.RawMessage))
 		}
-		return within(d, func() error {
-			var item backupFields
-			if err := d.Decode(&item); err != nil {
-				return err
-			}
-			visit(item.backup())
-			return nil
-		})
+		switch field {
+		case "metadata":
+			return decoder.Decode(&metadata)
+		case "items":
+			return decodeItems(decoder, visit)
+		default:
+			var ignored json.RawMessage
+			return decoder.Decode(&ignored)
+		}
 	})
 	return metadata.Continue, err
 }
 
-// within calls read for each element of the next object or array. A response that ends early is an error.
-func within(d *json.Decoder, read func() error) error {
-	if open, err := d.Token(); open == nil || err != nil {
+// decodeItems visits the Backups in the decoder's next value, which is an array.
+func decodeItems(decoder *json.Decoder, visit func(*backupsv1alpha1.Backup)) error {
+	return forEachElement(decoder, func() error {
+		var item backupFields
+		if err := decoder.Decode(&item); err != nil {
+			return err
+		}
+		visit(item.toBackup())
+		return nil
+	})
+}
+
+// forEachElement calls readElement for each element of the decoder's next value, which is an object, an array or null.
+// It returns an error if the input ends before that value does.
+func forEachElement(decoder *json.Decoder, readElement func() error) error {
+	opening, err := decoder.Token()
+	if err != nil {
 		return err
 	}
-	for d.More() {
-		if err := read(); err != nil {
+	if opening == nil {
+		return nil
+	}
+
+	for decoder.More() {
+		if err := readElement(); err != nil {
 			return err
 		}
 	}
-	_, err := d.Token()
+
+	// This reads the closing delimiter.
+	_, err = decoder.Token()
 	return err
 }
 
-// backupFields is the part of a Backup that a summary needs. Times are strings, so that one that Go cannot parse does not end the list.
+// backupFields is the part of a Backup that a summary needs. The times in its spec and status are strings, so that a
+// time that Go cannot parse does not end the list.
 type backupFields struct {
 	Metadata struct {
 		Name, Namespace     string
@@ -114,19 +142,42 @@ type backupFields struct {
 	}
 }
 
-func (f *backupFields) backup() *backupsv1alpha1.Backup {
-	b, m := &backupsv1alpha1.Backup{}, f.Metadata
-	b.Name, b.Namespace, b.Labels, b.Annotations, b.DeletionTimestamp = m.Name, m.Namespace, m.Labels, m.Annotations, m.DeletionTimestamp
-	b.CreationTimestamp = m.CreationTimestamp
-	b.UID = m.UID
-	b.Spec.StrategyRef = f.Spec.StrategyRef
-	b.Spec.ApplicationRef, b.Spec.DriverMetadata = f.Spec.ApplicationRef, f.Spec.DriverMetadata
-	b.Spec.TakenAt.Time, _ = time.Parse(time.RFC3339, strings.ToUpper(f.Spec.TakenAt))
-	b.Status.Phase, b.Status.Artifact = f.Status.Phase, f.Status.Artifact
-	for _, c := range f.Status.Conditions {
-		condition := metav1.Condition{Type: c.Type, Status: metav1.ConditionStatus(c.Status), Reason: c.Reason, Message: c.Message}
-		condition.LastTransitionTime.Time, _ = time.Parse(time.RFC3339, strings.ToUpper(c.LastTransitionTime))
-		b.Status.Conditions = append(b.Status.Conditions, condition)
+func (f *backupFields) toBackup() *backupsv1alpha1.Backup {
+	backup := &backupsv1alpha1.Backup{
+		ObjectMeta: metav1.ObjectMeta{
+			Name:              f.Metadata.Name,
+			Namespace:         f.Metadata.Namespace,
+			UID:               f.Metadata.UID,
+			Labels:            f.Metadata.Labels,
+			Annotations:       f.Metadata.Annotations,
+			CreationTimestamp: f.Metadata.CreationTimestamp,
+			DeletionTimestamp: f.Metadata.DeletionTimestamp,
+		},
+		Spec: backupsv1alpha1.BackupSpec{
+			ApplicationRef: f.Spec.ApplicationRef,
+			StrategyRef:    f.Spec.StrategyRef,
+			TakenAt:        parseTimeOrZero(f.Spec.TakenAt),
+			DriverMetadata: f.Spec.DriverMetadata,
+		},
+		Status: backupsv1alpha1.BackupStatus{
+			Phase:    f.Status.Phase,
+			Artifact: f.Status.Artifact,
+		},
 	}
-	return b
+	for _, condition := range f.Status.Conditions {
+		backup.Status.Conditions = append(backup.Status.Conditions, metav1.Condition{
+			Type:               condition.Type,
+			Status:             metav1.ConditionStatus(condition.Status),
+			Reason:             condition.Reason,
+			Message:            condition.Message,
+			LastTransitionTime: parseTimeOrZero(condition.LastTransitionTime),
+		})
+	}
+	return backup
+}
+
+// parseTimeOrZero parses an RFC 3339 time. That standard allows a lowercase "t" and "z", but Go's parser does not.
+func parseTimeOrZero(value string) metav1.Time {
+	parsed, _ := time.Parse(time.RFC3339, strings.ToUpper(value))
+	return metav1.NewTime(parsed)
 }
