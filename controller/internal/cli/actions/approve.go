@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -26,14 +27,16 @@ import (
 // approval is one run of the approve command.
 type approval struct {
 	*session
-	yes    bool
+	// yes skips the prompts.
+	yes bool
+	// member is the value of --member: the member that the user expects to survive a quorum recovery.
 	member string
 }
 
 func approveCommand(env *command.Env) *cobra.Command {
 	var (
-		o options
-		a approval
+		opts options
+		a    approval
 	)
 	cmd := &cobra.Command{
 		Use:   "approve REQUEST...",
@@ -46,31 +49,38 @@ A quorum recovery can lose writes, so you must type the name of the surviving me
 		Example: `  kubectl cozy-etcd ops approve etcd-updateversion-3fa1c07b -n tenant-a
   kubectl cozy-etcd ops approve etcd-verticalscaling-ffe9f1ff etcd-reconfigure-5d0c2a17 -n tenant-a
   kubectl cozy-etcd ops approve recover -n tenant-a --yes --member etcd-x7k2p`,
-		ValidArgsFunction: env.Complete(approvable),
+		ValidArgsFunction: env.Complete(approvableNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			refs, err := parseRequests(args)
 			if err != nil {
 				return err
 			}
-			if a.session, err = connect(env, o); err != nil {
+			a.session, err = connect(env, opts)
+			if err != nil {
 				return err
 			}
 			return a.run(cmd.Context(), refs)
 		},
 	}
-	o.addWaitFlags(cmd)
-	cmd.Flags().BoolVar(&o.wait, "wait", true, "Follow the request until it ends")
+
+	opts.addWaitFlags(cmd)
+	cmd.Flags().BoolVar(&opts.wait, "wait", true, "Follow the request until it ends")
 	cmd.Flags().BoolVarP(&a.yes, "yes", "y", false, "Do not ask for a confirmation")
 	cmd.Flags().StringVar(&a.member, "member", "", "The `name` of the member whose data a quorum recovery must keep")
 	return cmd
 }
 
-func parseRequests(args []string) (refs []kinds.Ref, err error) {
-	if args = spelling.List(args...); len(args) == 0 {
-		return nil, command.Errorf(command.ExitUsage, "name the requests to approve. '%s ops list' lists the choices", command.Name)
+// parseRequests returns the requests that the arguments name, without duplicates.
+func parseRequests(args []string) ([]kinds.Ref, error) {
+	names := spelling.List(args...)
+	if len(names) == 0 {
+		return nil, command.Errorf(command.ExitUsage,
+			"name the requests to approve. '%s ops list' lists the choices", command.Name)
 	}
-	for _, arg := range args {
-		ref, err := kinds.Parse([]string{arg}, kinds.Request)
+
+	var refs []kinds.Ref
+	for _, name := range names {
+		ref, err := kinds.Parse([]string{name}, kinds.Request)
 		if err != nil {
 			return nil, err
 		}
@@ -81,7 +91,8 @@ func parseRequests(args []string) (refs []kinds.Ref, err error) {
 	return refs, nil
 }
 
-func approvable(ctx context.Context, r client.Reader, namespace string) (names []string, err error) {
+// approvableNames returns the names of the requests that can be approved now.
+func approvableNames(ctx context.Context, r client.Reader, namespace string) (names []string, err error) {
 	err = command.Each(ctx, r, kinds.Request.NewList(), func(request *opsv1alpha1.EtcdOpsRequest) {
 		if kinds.Approvable(request) {
 			names = append(names, request.Name)
@@ -90,104 +101,141 @@ func approvable(ctx context.Context, r client.Reader, namespace string) (names [
 	return names, err
 }
 
-// run approves nothing until all requests are confirmed, and then all at once, so that they can share a rolling restart.
-func (a *approval) run(ctx context.Context, refs []kinds.Ref) (err error) {
+// run approves nothing until the user has confirmed all requests. It then approves them at once, so that they can share
+// a rolling restart.
+func (a *approval) run(ctx context.Context, refs []kinds.Ref) error {
 	requests := make([]*opsv1alpha1.EtcdOpsRequest, len(refs))
 	for i, ref := range refs {
-		if requests[i], err = a.review(ctx, ref); err != nil {
+		request, err := a.review(ctx, ref)
+		if err != nil {
+			return err
+		}
+		requests[i] = request
+	}
+
+	for _, request := range requests {
+		if !kinds.Approvable(request) {
+			continue
+		}
+		if err := a.confirmRequest(ctx, request); err != nil {
 			return err
 		}
 	}
-	for _, r := range requests {
-		if !kinds.Approvable(r) {
+
+	for i, request := range requests {
+		if !kinds.Approvable(request) {
 			continue
 		}
-		if err := a.ask(ctx, r); err != nil {
+		approved, err := a.approve(ctx, request)
+		if err != nil {
 			return err
 		}
-	}
-	for i, r := range requests {
-		if !kinds.Approvable(r) {
-			continue
-		}
-		if requests[i], err = a.approve(ctx, r); err != nil {
-			return err
-		}
+		requests[i] = approved
 		a.say("Approved %s.\n", refs[i])
 	}
 	return a.awaitAll(ctx, requests)
 }
 
-// review prints what a request would do, and returns an error if it waits for an approval that cannot be given.
+// review reads a request and prints what it would do. It returns an error if the request waits for an approval that
+// cannot be given.
 func (a *approval) review(ctx context.Context, ref kinds.Ref) (*opsv1alpha1.EtcdOpsRequest, error) {
-	r, err := a.readProposal(ctx, ref)
-	switch {
-	case err != nil:
-		return nil, err
-	case !r.AwaitsWord() || r.Status.Phase.Terminal():
-		a.say("%s is not waiting for approval.\n", ref)
-		return r, nil
-	case !kinds.Approvable(r):
-		a.printFailure(ctx, r)
-		return nil, command.Errorf(command.ExitFailed, "%s cannot run now, and was not approved", ref)
-	}
-	if err := a.show(r); err != nil {
-		return nil, err
-	}
-	// RBAC and admission policies refuse a dry run as they would the approval, so the user does not confirm in vain.
-	if err := a.client.Patch(ctx, withApproval(r), client.MergeFrom(r), client.DryRunAll); err != nil {
-		return nil, fmt.Errorf("approve %s: %w", ref, err)
-	}
-	return r, nil
-}
-
-// awaitAll follows the requests one after another. One that fails does not stop the others.
-func (a *approval) awaitAll(ctx context.Context, requests []*opsv1alpha1.EtcdOpsRequest) (failure error) {
-	wait := a.wait
-	for i, r := range requests {
-		if i > 0 && a.output == command.YAML {
-			a.Printf("---\n")
-		}
-		a.wait = wait || r.Status.Phase.Terminal() // so that a denial is reported
-		err := a.await(ctx, r)
-		if err != nil && command.ExitCode(err) != command.ExitFailed {
-			return err
-		}
-		failure = cmp.Or(failure, err)
-	}
-	return failure
-}
-
-// readProposal reads a request. If that is new, it waits until the controller has said what it would do.
-func (a *approval) readProposal(ctx context.Context, ref kinds.Ref) (*opsv1alpha1.EtcdOpsRequest, error) {
-	o, err := a.get(ctx, ref)
+	request, err := a.readProposal(ctx, ref)
 	if err != nil {
 		return nil, err
 	}
-	if o.(*opsv1alpha1.EtcdOpsRequest).AwaitsWord() {
-		f := a.follower()
-		f.Timeout, f.Printf = cmp.Or(f.Timeout, callTimeout), func(string, ...any) {}
-		if o, err = f.Until(ctx, o, func(s kinds.State) bool { return s.Phase != "" }); err != nil {
+	if !request.AwaitsWord() || request.Status.Phase.Terminal() {
+		a.say("%s is not waiting for approval.\n", ref)
+		return request, nil
+	}
+	if !kinds.Approvable(request) {
+		a.printFailure(ctx, request)
+		return nil, command.Errorf(command.ExitFailed, "%s cannot run now, and was not approved", ref)
+	}
+
+	if err := a.printProposal(request); err != nil {
+		return nil, err
+	}
+	// RBAC and admission policies refuse a dry run as they would the approval, so the user does not confirm in vain.
+	if err := a.client.Patch(ctx, withApproval(request), client.MergeFrom(request), client.DryRunAll); err != nil {
+		return nil, fmt.Errorf("approve %s: %w", ref, err)
+	}
+	return request, nil
+}
+
+// awaitAll follows the requests one after another. It continues after a failed request, and returns the first failure.
+// Any other error, such as a timeout, ends it at once.
+func (a *approval) awaitAll(ctx context.Context, requests []*opsv1alpha1.EtcdOpsRequest) error {
+	waitFlag := a.wait
+	var firstFailure error
+	for i, request := range requests {
+		if i > 0 && a.output == command.YAML {
+			a.Printf("---\n")
+		}
+
+		// The result of an ended request is printed even with --wait=false, so that a denial is reported.
+		a.wait = waitFlag || request.Status.Phase.Terminal()
+		err := a.await(ctx, request)
+		if err != nil && command.ExitCode(err) != command.ExitFailed {
+			return err
+		}
+		firstFailure = cmp.Or(firstFailure, err)
+	}
+	return firstFailure
+}
+
+// readProposal reads a request. If the request needs approval, it waits until the controller has said what the request
+// would do.
+func (a *approval) readProposal(ctx context.Context, ref kinds.Ref) (*opsv1alpha1.EtcdOpsRequest, error) {
+	object, err := a.get(ctx, ref)
+	if err != nil {
+		return nil, err
+	}
+	request := object.(*opsv1alpha1.EtcdOpsRequest)
+
+	if request.AwaitsWord() {
+		request, err = a.waitSilently(ctx, request, cmp.Or(a.timeout, callTimeout), hasPhase)
+		if err != nil {
 			return nil, fmt.Errorf("the controller has not said what %s would do, so it was not approved: %w", ref, err)
 		}
 	}
-	read := func(s kinds.State) bool { return s.Reason != opsv1alpha1.ReasonReadingVolumes }
-	if o.(*opsv1alpha1.EtcdOpsRequest).AwaitsWord() && !read(kinds.StateOf(o)) {
+
+	if request.AwaitsWord() && !volumesAreRead(kinds.StateOf(request)) {
 		a.Notef("Waiting until the controller has read the members' volumes.\n")
-		f := a.follower()
-		f.Printf = func(string, ...any) {}
-		if o, err = f.Until(ctx, o, read); err != nil {
+		request, err = a.waitSilently(ctx, request, a.timeout, volumesAreRead)
+		if err != nil {
 			return nil, fmt.Errorf("the volumes have not been read, so %s was not approved: %w", ref, err)
 		}
 	}
-	return o.(*opsv1alpha1.EtcdOpsRequest), nil
+	return request, nil
 }
 
-// show prints to stderr, like the prompt.
-func (a *approval) show(r *opsv1alpha1.EtcdOpsRequest) error {
-	a.Notef("%s: %s of %s\n  %s\n", kinds.RefOf(r), terminal.Bold(string(r.Spec.Type)), clusterOf(r), kinds.Proposal(r))
+func hasPhase(state kinds.State) bool { return state.Phase != "" }
+
+// volumesAreRead is false while a quorum recovery reads the members' volumes to find the most up-to-date member.
+func volumesAreRead(state kinds.State) bool { return state.Reason != opsv1alpha1.ReasonReadingVolumes }
+
+// waitSilently follows a request until its state satisfies done, and prints no phases. A zero timeout means no limit.
+func (a *approval) waitSilently(
+	ctx context.Context, request *opsv1alpha1.EtcdOpsRequest, timeout time.Duration, done func(kinds.State) bool,
+) (*opsv1alpha1.EtcdOpsRequest, error) {
+	follower := a.follower()
+	follower.Timeout = timeout
+	follower.Printf = func(string, ...any) {}
+	last, err := follower.Until(ctx, request, done)
+	if err != nil {
+		return nil, err
+	}
+	return last.(*opsv1alpha1.EtcdOpsRequest), nil
+}
+
+// printProposal prints what a request would do. It writes to stderr, like the prompt that follows.
+func (a *approval) printProposal(request *opsv1alpha1.EtcdOpsRequest) error {
+	spec := request.Spec
+	a.Notef("%s: %s of %s\n  %s\n",
+		kinds.RefOf(request), terminal.Bold(string(spec.Type)), clusterOf(request), kinds.Proposal(request))
+
 	var change any
-	switch spec := r.Spec; {
+	switch {
 	case spec.StorageMigration != nil:
 		change = spec.StorageMigration
 	case spec.ReconfigureTLS != nil:
@@ -202,36 +250,49 @@ func (a *approval) show(r *opsv1alpha1.EtcdOpsRequest) error {
 	return err
 }
 
+// clusterOf returns the request's EtcdCluster as NAMESPACE/NAME.
 func clusterOf(r *opsv1alpha1.EtcdOpsRequest) string {
 	return r.Namespace + "/" + r.Spec.ClusterRef.Name
 }
 
-func recreates(r *opsv1alpha1.EtcdOpsRequest) bool {
+func recreatesCluster(r *opsv1alpha1.EtcdOpsRequest) bool {
 	return r.Spec.Type == opsv1alpha1.StorageMigration || r.Spec.Type == opsv1alpha1.ReconfigureTLS
 }
 
-// ask gets the confirmation that a request needs, if any.
-func (a *approval) ask(ctx context.Context, r *opsv1alpha1.EtcdOpsRequest) error {
-	switch {
-	case r.Spec.Type == opsv1alpha1.RecoverFromQuorumLoss:
-		return a.askForSurvivor(ctx, legacy.Proposal(r.Status).Member)
-	case a.member != "":
-		return command.Errorf(command.ExitUsage, "--member applies only to a quorum recovery, and this is a %s", r.Spec.Type)
-	case !a.yes && (recreates(r) || kinds.StateOf(r).Reason == opsv1alpha1.ReasonVersionNotRestorable):
-		return a.confirm(ctx, "the cluster's name", clusterOf(r))
+// confirmRequest gets the user's confirmation for a request that cannot be undone. Other requests need none.
+func (a *approval) confirmRequest(ctx context.Context, request *opsv1alpha1.EtcdOpsRequest) error {
+	if request.Spec.Type == opsv1alpha1.RecoverFromQuorumLoss {
+		return a.confirmSurvivor(ctx, legacy.Proposal(request.Status).Member)
+	}
+	if a.member != "" {
+		return command.Errorf(command.ExitUsage,
+			"--member applies only to a quorum recovery, and this is a %s", request.Spec.Type)
+	}
+	if a.yes {
+		return nil
+	}
+
+	makesBackupsUnrestorable := kinds.StateOf(request).Reason == opsv1alpha1.ReasonVersionNotRestorable
+	if recreatesCluster(request) || makesBackupsUnrestorable {
+		return a.confirm(ctx, "the cluster's name", clusterOf(request))
 	}
 	return nil
 }
 
-func (a *approval) askForSurvivor(ctx context.Context, survivor string) error {
+// confirmSurvivor makes the user name the member whose data a quorum recovery keeps, at the prompt or with --member.
+func (a *approval) confirmSurvivor(ctx context.Context, survivor string) error {
 	switch {
 	case survivor == "":
-		return command.Errorf(command.ExitFailed, "the request proposes no member to recover from, and was not approved")
+		return command.Errorf(command.ExitFailed,
+			"the request proposes no member to recover from, and was not approved")
 	case a.member != "" && a.member != survivor:
-		return command.Errorf(command.ExitFailed, "--member is %q, but the most up-to-date member is %s. Nothing was changed", a.member, survivor)
+		return command.Errorf(command.ExitFailed,
+			"--member is %q, but the most up-to-date member is %s. Nothing was changed", a.member, survivor)
 	case a.yes && a.member == "":
-		return command.Errorf(command.ExitUsage, "--yes alone does not confirm a loss of data: add --member %s", survivor)
+		return command.Errorf(command.ExitUsage,
+			"--yes alone does not confirm a loss of data: add --member %s", survivor)
 	}
+
 	a.Notef("%s\n", terminal.Yellow("The other members are deleted. Writes that only they have are lost."))
 	if a.yes {
 		return nil
@@ -239,41 +300,58 @@ func (a *approval) askForSurvivor(ctx context.Context, survivor string) error {
 	return a.confirm(ctx, "the surviving member's name", survivor)
 }
 
-// effectOf returns the part of a proposal that the user agrees to. The rest may change meanwhile: the errors of lost members, or an
-// estimate for a change that the spec defines.
-func effectOf(r *opsv1alpha1.EtcdOpsRequest) opsv1alpha1.Proposal {
-	p := legacy.Proposal(r.Status)
-	if r.Spec.Type == opsv1alpha1.RecoverFromQuorumLoss || recreates(r) {
-		p.Summary = ""
+// effectOf returns the part of a proposal that the user agrees to. It leaves out a summary that can change although the
+// effect stays the same: a quorum recovery quotes the errors of the lost members, and a request that recreates the
+// cluster gives an estimate for a change that its spec already defines.
+func effectOf(request *opsv1alpha1.EtcdOpsRequest) opsv1alpha1.Proposal {
+	proposal := legacy.Proposal(request.Status)
+	if request.Spec.Type == opsv1alpha1.RecoverFromQuorumLoss || recreatesCluster(request) {
+		proposal.Summary = ""
 	}
-	return p
+	return proposal
+}
+
+// stillAsShown reports whether a later version of a request would do what the user was shown, and can be approved.
+func stillAsShown(current, shown *opsv1alpha1.EtcdOpsRequest) bool {
+	sameRequest := current.UID == shown.UID && equality.Semantic.DeepEqual(current.Spec, shown.Spec)
+	if !sameRequest {
+		return false
+	}
+	return kinds.Approvable(current) && effectOf(current) == effectOf(shown)
 }
 
 var errChanged = errors.New("it has changed since it was shown. Run the command again to review it")
 
-// approve writes the approval to the version that was shown, or to a later one with the same effect.
-func (a *approval) approve(ctx context.Context, shown *opsv1alpha1.EtcdOpsRequest) (*opsv1alpha1.EtcdOpsRequest, error) {
+// approve writes the approval to the version of the request that was shown, or to a later version with the same effect.
+// Ctrl-C does not interrupt the write, so that the user learns whether the request is approved.
+func (a *approval) approve(
+	ctx context.Context, shown *opsv1alpha1.EtcdOpsRequest,
+) (*opsv1alpha1.EtcdOpsRequest, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
 	defer cancel()
-	current, approved := shown, shown
+
+	current := shown
+	var approved *opsv1alpha1.EtcdOpsRequest
 	err := retry.RetryOnConflict(retry.DefaultRetry, func() error {
 		approved = withApproval(current)
-		conflict := a.client.Patch(ctx, approved, client.MergeFromWithOptions(current, client.MergeFromWithOptimisticLock{}))
-		if !apierrors.IsConflict(conflict) {
-			return conflict
+		patch := client.MergeFromWithOptions(current, client.MergeFromWithOptimisticLock{})
+		patchErr := a.client.Patch(ctx, approved, patch)
+		if !apierrors.IsConflict(patchErr) {
+			return patchErr
 		}
+
 		current = &opsv1alpha1.EtcdOpsRequest{}
 		if err := a.client.Get(ctx, client.ObjectKeyFromObject(shown), current); err != nil {
 			return err
 		}
-		if current.UID != shown.UID || !equality.Semantic.DeepEqual(current.Spec, shown.Spec) || !kinds.Approvable(current) ||
-			effectOf(current) != effectOf(shown) {
+		if !stillAsShown(current, shown) {
 			return errChanged
 		}
-		return conflict
+		// The conflict causes another attempt, now with the current version.
+		return patchErr
 	})
 	if err != nil {
 		return nil, fmt.Errorf("approve %s: %w", kinds.RefOf(shown), err)
@@ -281,12 +359,13 @@ func (a *approval) approve(ctx context.Context, shown *opsv1alpha1.EtcdOpsReques
 	return approved, nil
 }
 
+// withApproval returns an approved copy of a request. The form of an approval depends on the request's type.
 func withApproval(r *opsv1alpha1.EtcdOpsRequest) *opsv1alpha1.EtcdOpsRequest {
 	approved := r.DeepCopy()
 	switch {
 	case r.Spec.Type == opsv1alpha1.RecoverFromQuorumLoss:
 		approved.Spec.Member = legacy.Proposal(r.Status).Member
-	case recreates(r):
+	case recreatesCluster(r):
 		approved.Spec.Confirm = clusterOf(r)
 	default:
 		metav1.SetMetaDataAnnotation(&approved.ObjectMeta, opsv1alpha1.AnnotationApproved, "true")

@@ -21,7 +21,7 @@ import (
 
 func backupCommand(env *command.Env) *cobra.Command {
 	var (
-		o      options
+		opts   options
 		target command.Target
 		class  string
 	)
@@ -39,43 +39,52 @@ With --wait, the name is printed once the Backup exists, and the exit code is 3 
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			s, err := connect(env, o)
+			s, err := connect(env, opts)
 			if err != nil {
 				return err
 			}
+			// Scripts read the Backup's name from stdout, so all other text goes to stderr.
 			s.say = s.Notef
 			return s.backup(cmd.Context(), target, class)
 		},
 	}
-	o.addCreateFlags(cmd, kinds.BackupJob, false)
+
+	opts.addCreateFlags(cmd, kinds.BackupJob, false)
 	env.AddTargetFlags(cmd, &target)
 	cmd.Flags().StringVar(&class, "class", "", "The `name` of the BackupClass")
 	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("class", env.CompleteNames(&backupsv1alpha1.BackupClassList{})))
 	return cmd
 }
 
+// backup creates a BackupJob and prints its name, which is also the name of its Backup. The class may be empty.
 func (s *session) backup(ctx context.Context, target command.Target, class string) error {
 	target, err := target.Find(ctx, s.client, s.namespace)
 	if err != nil {
 		return err
 	}
-	origin := ""
+
+	classOrigin := ""
 	if class == "" {
-		if class, origin, err = s.chooseClass(ctx, target); err != nil {
+		class, classOrigin, err = s.chooseClass(ctx, target)
+		if err != nil {
 			return err
 		}
 	}
 	if err := s.checkClass(ctx, class); err != nil {
 		return err
 	}
+
 	job := &backupsv1alpha1.BackupJob{
 		ObjectMeta: metav1.ObjectMeta{Name: cmp.Or(s.name, s.newName("backup"))},
 		Spec:       backupsv1alpha1.BackupJobSpec{ApplicationRef: target.Ref(), BackupClassName: class},
 	}
 	if _, err := s.get(ctx, kinds.Ref{Kind: kinds.Backup, Name: job.Name}); err == nil {
-		return command.Errorf(command.ExitUsage, "Backup %s already exists, and is never overwritten: choose another --name", job.Name)
+		return command.Errorf(command.ExitUsage,
+			"Backup %s already exists, and is never overwritten: choose another --name", job.Name)
 	}
-	if err := s.start(ctx, job, fmt.Sprintf(" for %s/%s with BackupClass %s%s", s.namespace, target.Ref().Name, class, origin)); err != nil {
+
+	details := fmt.Sprintf(" for %s/%s with BackupClass %s%s", s.namespace, target.Ref().Name, class, classOrigin)
+	if err := s.start(ctx, job, details); err != nil {
 		return err
 	}
 	if s.output == "" {
@@ -84,81 +93,127 @@ func (s *session) backup(ctx context.Context, target command.Target, class strin
 	return nil
 }
 
-// checkClass refuses a class that is known not to exist. A job would wait half an hour for it.
+// checkClass refuses a class that is known not to exist, because a job would wait half an hour for it. Other errors are
+// ignored, since a tenant may not be allowed to read classes.
 func (s *session) checkClass(ctx context.Context, name string) error {
 	if !backupsv1alpha1.PossibleName(name) {
 		return command.Errorf(command.ExitUsage, "%q is not the name of a BackupClass: select one with --class", name)
 	}
-	if err := s.client.Get(ctx, client.ObjectKey{Name: name}, &backupsv1alpha1.BackupClass{}); apierrors.IsNotFound(err) {
-		return command.Errorf(command.ExitNotFound, "BackupClass %q does not exist. List the classes with '%s', and select one with --class",
+
+	err := s.client.Get(ctx, client.ObjectKey{Name: name}, &backupsv1alpha1.BackupClass{})
+	if apierrors.IsNotFound(err) {
+		return command.Errorf(command.ExitNotFound,
+			"BackupClass %q does not exist. List the classes with '%s', and select one with --class",
 			name, s.hints.Kubectl("get", "backupclasses"))
 	}
 	return nil
 }
 
-// chooseClass returns the class for an etcd, and a remark on where it comes from. A source that the user cannot list is skipped.
+// classSource is one way to find the BackupClasses that apply to an application.
+type classSource struct {
+	// origin is the remark that tells the user where the class comes from.
+	origin string
+	find   func(context.Context, command.Target) (sets.Set[string], error)
+}
+
+// chooseClass returns the class for an application, and a remark on where that class comes from. The first source that
+// names any class decides. A source that the user may not list is skipped.
 func (s *session) chooseClass(ctx context.Context, target command.Target) (class, origin string, err error) {
-	for _, source := range []struct {
-		origin string
-		find   func(context.Context, command.Target) (sets.Set[string], error)
-	}{
-		{" (as in its Plan)", s.classesOfPlans}, {" (as in its last backup)", s.classOfLastJob}, {"", s.matchingClasses},
-	} {
-		var names sets.Set[string]
-		switch names, err = source.find(ctx, target); {
-		case err != nil && !apierrors.IsForbidden(err):
+	sources := []classSource{
+		{origin: " (as in its Plan)", find: s.classesOfPlans},
+		{origin: " (as in its last backup)", find: s.classOfLastJob},
+		{find: s.matchingClasses},
+	}
+
+	lastSourceForbidden := false
+	for _, source := range sources {
+		names, err := source.find(ctx, target)
+		if err != nil && !apierrors.IsForbidden(err) {
 			return "", "", fmt.Errorf("choose a BackupClass: %w", err)
-		case len(names) == 1:
+		}
+		lastSourceForbidden = err != nil
+
+		if len(names) == 1 {
 			return sets.List(names)[0], source.origin, nil
-		case len(names) > 1:
-			return "", "", command.Errorf(command.ExitUsage, "several BackupClasses apply to %s/%s: %s. Select one with --class",
+		}
+		if len(names) > 1 {
+			return "", "", command.Errorf(command.ExitUsage,
+				"several BackupClasses apply to %s/%s: %s. Select one with --class",
 				s.namespace, target.Ref().Name, strings.Join(sets.List(names), ", "))
 		}
 	}
-	if err != nil {
-		return "", "", command.Errorf(command.ExitUsage, "%s/%s has no Plan or earlier backup that names a BackupClass, and you may not list "+
-			"the classes. Ask an administrator for the name, and pass it with --class", s.namespace, target.Ref().Name)
+
+	if lastSourceForbidden {
+		return "", "", command.Errorf(command.ExitUsage,
+			"%s/%s has no Plan or earlier backup that names a BackupClass, and you may not list the classes. "+
+				"Ask an administrator for the name, and pass it with --class",
+			s.namespace, target.Ref().Name)
 	}
-	return "", "", command.Errorf(command.ExitNotFound, "no BackupClass backs up etcds. Ask an administrator to create one")
+	return "", "", command.Errorf(command.ExitNotFound,
+		"no BackupClass backs up etcds. Ask an administrator to create one")
 }
 
+// classesOfPlans returns the classes that the target's Plans use.
 func (s *session) classesOfPlans(ctx context.Context, target command.Target) (sets.Set[string], error) {
 	names := sets.New[string]()
-	return names, command.Each(ctx, s.client, kinds.Plan.NewList(), func(p *backupsv1alpha1.Plan) {
-		if target.Matches(p.Spec.ApplicationRef) && (target.Etcd != "" || p.IsDelegated()) {
-			names.Insert(p.Spec.BackupClassName)
-		}
-	}, client.InNamespace(s.namespace))
-}
-
-// classOfLastJob looks at jobs, because a Backup does not record its class.
-func (s *session) classOfLastJob(ctx context.Context, target command.Target) (names sets.Set[string], err error) {
-	var last metav1.Time
-	err = command.Each(ctx, s.client, kinds.BackupJob.NewList(), func(j *backupsv1alpha1.BackupJob) {
-		ours := target.Etcd != "" || kinds.Condition(j.Status.Conditions, backupsv1alpha1.ConditionResolved).Type != ""
-		if ours && target.Matches(j.Spec.ApplicationRef) && j.Status.BackupRef != nil && !j.CreationTimestamp.Before(&last) {
-			names, last = sets.New(j.Spec.BackupClassName), j.CreationTimestamp
+	err := command.Each(ctx, s.client, kinds.Plan.NewList(), func(plan *backupsv1alpha1.Plan) {
+		// The Plan of a Kubernetes application may belong to another driver.
+		ours := target.Etcd != "" || plan.IsDelegated()
+		if ours && target.Matches(plan.Spec.ApplicationRef) {
+			names.Insert(plan.Spec.BackupClassName)
 		}
 	}, client.InNamespace(s.namespace))
 	return names, err
 }
 
-func (s *session) matchingClasses(ctx context.Context, target command.Target) (sets.Set[string], error) {
-	names := sets.New[string]()
-	return names, command.Each(ctx, s.client, &backupsv1alpha1.BackupClassList{}, func(c *backupsv1alpha1.BackupClass) {
-		if entry, err := backupstrategy.Resolve(c, target.Ref()); err == nil && backupstrategy.IsEtcdStrategy(entry.StrategyRef) {
-			names.Insert(c.Name)
+// classOfLastJob returns the class of the target's newest BackupJob that produced a Backup. It reads the jobs because
+// a Backup does not record its class.
+func (s *session) classOfLastJob(ctx context.Context, target command.Target) (sets.Set[string], error) {
+	var names sets.Set[string]
+	var newest metav1.Time
+	err := command.Each(ctx, s.client, kinds.BackupJob.NewList(), func(job *backupsv1alpha1.BackupJob) {
+		// The job of a Kubernetes application may belong to another driver, which sets no condition Resolved.
+		resolved := kinds.Condition(job.Status.Conditions, backupsv1alpha1.ConditionResolved)
+		ours := target.Etcd != "" || resolved.Type != ""
+		if !ours || !target.Matches(job.Spec.ApplicationRef) {
+			return
 		}
-	})
+		if job.Status.BackupRef == nil || job.CreationTimestamp.Before(&newest) {
+			return
+		}
+		names = sets.New(job.Spec.BackupClassName)
+		newest = job.CreationTimestamp
+	}, client.InNamespace(s.namespace))
+	return names, err
 }
 
-// printStored prints the size and location of a job's Backup, if that can be read.
-func (s *session) printStored(ctx context.Context, job *backupsv1alpha1.BackupJob) {
-	backup, ref := &backupsv1alpha1.Backup{}, job.Status.BackupRef
-	if ref == nil || s.client.Get(ctx, client.ObjectKey{Namespace: job.Namespace, Name: ref.Name}, backup) != nil {
+// matchingClasses returns the classes that back up the target with an Etcd strategy.
+func (s *session) matchingClasses(ctx context.Context, target command.Target) (sets.Set[string], error) {
+	names := sets.New[string]()
+	err := command.Each(ctx, s.client, &backupsv1alpha1.BackupClassList{}, func(class *backupsv1alpha1.BackupClass) {
+		entry, err := backupstrategy.Resolve(class, target.Ref())
+		if err != nil {
+			return
+		}
+		if backupstrategy.IsEtcdStrategy(entry.StrategyRef) {
+			names.Insert(class.Name)
+		}
+	})
+	return names, err
+}
+
+// printArtifact prints the size and location of a job's snapshot. It prints nothing if the Backup cannot be read.
+func (s *session) printArtifact(ctx context.Context, job *backupsv1alpha1.BackupJob) {
+	if job.Status.BackupRef == nil {
 		return
 	}
-	if a := backup.Status.Artifact; a != nil {
-		s.say("%s at %s\n", text.Size(a.SizeBytes), a.URI)
+	backup := &backupsv1alpha1.Backup{}
+	key := client.ObjectKey{Namespace: job.Namespace, Name: job.Status.BackupRef.Name}
+	if err := s.client.Get(ctx, key, backup); err != nil {
+		return
+	}
+
+	if artifact := backup.Status.Artifact; artifact != nil {
+		s.say("%s at %s\n", text.Size(artifact.SizeBytes), artifact.URI)
 	}
 }

@@ -1,4 +1,5 @@
-// Package actions has the plugin's commands that create, follow and explain operations.
+// Package actions has the plugin's commands that create, follow and explain operations. An operation is a BackupJob, a
+// RestoreJob or an EtcdOpsRequest. The last is called a request for short.
 package actions
 
 import (
@@ -10,6 +11,11 @@ import (
 // Commands returns the commands of this package.
 func Commands(env *command.Env) []*cobra.Command {
 	return []*cobra.Command{
-		backupCommand(env), restoreCommand(env), undeleteCommand(env), opsCommand(env), followCommand(env), whyCommand(env),
+		backupCommand(env),
+		restoreCommand(env),
+		undeleteCommand(env),
+		opsCommand(env),
+		followCommand(env),
+		whyCommand(env),
 	}
 }

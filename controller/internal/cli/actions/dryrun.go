@@ -22,7 +22,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 )
 
-// dryRun runs a dry run, prints its report and deletes its job. The report is nil if it could not be read, and may come with an error.
+// dryRun runs a RestoreJob that only checks, prints its report and deletes the job. The returned report is nil if it
+// could not be read. If the checks have failed, dryRun returns both the report and an error.
 func (r *restoration) dryRun(ctx context.Context) (*report.Report, error) {
 	options := maps.Clone(r.jobOptions)
 	options[restoreflags.DryRun] = true
@@ -34,84 +35,139 @@ func (r *restoration) dryRun(ctx context.Context) (*report.Report, error) {
 		return nil, err
 	}
 	defer r.deleteDryRun(ctx, job)
+
 	r.say("Dry run of Backup %s:\n", r.backup.Name)
 	last, err := r.follower().Until(ctx, job, follow.Ended)
-	switch {
-	case errors.Is(err, context.Canceled):
-		r.Notef("\nThe dry run was interrupted. Nothing was changed.\n")
-		return nil, interrupted(err)
-	case errors.Is(err, follow.ErrDeleted):
-		return nil, command.Errorf(command.ExitFailed, "another client deleted the dry run. Nothing was changed")
-	case errors.Is(err, follow.ErrTimeout):
-		r.printFailure(ctx, last)
-		fallthrough
-	case err != nil:
-		return nil, fmt.Errorf("the dry run did not end: %w. Nothing was changed", err)
+	if err != nil {
+		return nil, r.reportUnfinishedDryRun(ctx, last, err)
 	}
 	return r.dryRunResult(ctx, last.(*backupsv1alpha1.RestoreJob))
 }
 
+// reportUnfinishedDryRun tells the user why the wait for a dry run has ended early, and returns the command's error.
+func (r *restoration) reportUnfinishedDryRun(ctx context.Context, job client.Object, cause error) error {
+	switch {
+	case errors.Is(cause, context.Canceled):
+		r.Notef("\nThe dry run was interrupted. Nothing was changed.\n")
+		return silentIfInterrupted(cause)
+	case errors.Is(cause, follow.ErrDeleted):
+		return command.Errorf(command.ExitFailed, "another client deleted the dry run. Nothing was changed")
+	case errors.Is(cause, follow.ErrTimeout):
+		r.printFailure(ctx, job)
+	}
+	return fmt.Errorf("the dry run did not end: %w. Nothing was changed", cause)
+}
+
+// dryRunResult prints and returns the report of a dry run that has ended. If an undelete turns out to need a pause of
+// the control plane, it may repeat the dry run with that pause.
 func (r *restoration) dryRunResult(ctx context.Context, job *backupsv1alpha1.RestoreJob) (*report.Report, error) {
 	state := kinds.StateOf(job)
 	if state.Reason == backupsv1alpha1.ReasonOptionsInvalid {
 		return nil, command.Errorf(command.ExitUsage, "%s", state.Message)
 	}
-	findings, text, err := r.readReport(ctx, job)
-	switch {
-	case r.offersPause(state.Reason):
-		r.Notef("\n%s %s\nChecking that now.\n\n", terminal.Yellow("The control plane cannot keep running:"), state.Message)
+
+	findings, reportText, readErr := r.readReport(ctx, job)
+	if r.offersPause(state.Reason) {
+		r.Notef("\n%s %s\nChecking that now.\n\n",
+			terminal.Yellow("The control plane cannot keep running:"), state.Message)
 		r.jobOptions[restoreflags.PauseControlPlane] = true
 		return r.dryRun(ctx)
-	case err == nil:
-		r.say("\n%s", terminal.Lines(text))
-	case state.Succeeded && r.jobOptions[restoreflags.DryRun] == true && r.output != "":
+	}
+
+	if readErr == nil {
+		r.say("\n%s", terminal.Lines(reportText))
+	}
+	if !state.Succeeded {
+		return r.explainFailedDryRun(ctx, job, findings)
+	}
+	if readErr != nil {
+		return nil, r.tolerateMissingReport(job, readErr)
+	}
+	return findings, nil
+}
+
+// tolerateMissingReport handles a dry run that has passed, but whose report cannot be read. That is an error only if
+// the user has asked for the report with --dry-run and -o. Otherwise the summary in the job's status is enough.
+func (r *restoration) tolerateMissingReport(job *backupsv1alpha1.RestoreJob, readErr error) error {
+	if r.dryRunOnly() && r.output != "" {
+		return readErr
+	}
+	r.Notef("%s %s\n", terminal.Yellow("warning:"), command.Explain(readErr))
+	reported := kinds.Condition(job.Status.Conditions, backupsv1alpha1.ConditionReported)
+	r.say("\nThe checks passed: %s\n", reported.Message)
+	return nil
+}
+
+// explainFailedDryRun prints the cause of the failure and its remedy, and returns the result of dryRun. findings may be
+// nil.
+func (r *restoration) explainFailedDryRun(
+	ctx context.Context, job *backupsv1alpha1.RestoreJob, findings *report.Report,
+) (*report.Report, error) {
+	// The remedy suggests a command from the job's options. That command must repeat what the user ran, which may be a
+	// real restore and not only a dry run.
+	userOptions, err := r.jobOptions.Raw()
+	if err != nil {
 		return nil, err
-	case state.Succeeded:
-		r.Notef("%s %s\n", terminal.Yellow("warning:"), command.Explain(err))
-		r.say("\nThe checks passed: %s\n", kinds.Condition(job.Status.Conditions, backupsv1alpha1.ConditionReported).Message)
 	}
-	if state.Succeeded {
-		return findings, nil
-	}
-	// The suggested command must repeat what the user ran, which may be more than a dry run.
-	if job.Spec.Options, err = r.jobOptions.Raw(); err != nil {
-		return nil, err
-	}
+	job.Spec.Options = userOptions
+
+	reason := kinds.StateOf(job).Reason
 	explanation := r.explain(ctx, job)
-	if findings != nil && findings.Compatibility.Reason == state.Reason {
-		explanation.Object.Message = "" // the report has just shown it
+	reportShowedMessage := findings != nil && findings.Compatibility.Reason == reason
+	if reportShowedMessage {
+		explanation.Object.Message = ""
 	}
-	if suggestsAfterRefusal(state.Reason) {
-		explanation.Remedy = withSuggestions(explanation.Remedy, r.suggestions(findings, afterUndelete), state.Reason)
+	if suggestsAfterRefusal(reason) {
+		explanation.Remedy = withSuggestions(explanation.Remedy, r.suggestions(findings, afterUndelete), reason)
 	}
+
 	r.Notef("\n")
 	explanation.Print(r.Notef)
 	return findings, command.Errorf(command.ExitFailed, "the dry run failed. Nothing was changed")
 }
 
-func (r *restoration) readReport(ctx context.Context, job *backupsv1alpha1.RestoreJob) (findings *report.Report, text string, err error) {
-	cm, name := &corev1.ConfigMap{}, report.ConfigMapName(job.Name)
-	err = r.client.Get(ctx, client.ObjectKey{Namespace: job.Namespace, Name: name}, cm)
-	published := &protectionv1alpha1.EtcdRestoreReport{}
-	if (apierrors.IsForbidden(err) || r.delegated()) && r.client.Get(ctx, client.ObjectKeyFromObject(job), published) == nil {
-		cm.Data, err = published.Data, nil
-	}
+// readReport returns the report of a job, both as data and as text for people.
+func (r *restoration) readReport(
+	ctx context.Context, job *backupsv1alpha1.RestoreJob,
+) (findings *report.Report, text string, err error) {
+	data, err := r.readReportData(ctx, job)
 	if err != nil {
 		return nil, "", fmt.Errorf("read the report: %w", err)
 	}
+
 	findings = &report.Report{}
-	if err := json.Unmarshal([]byte(cm.Data[report.KeyJSON]), findings); err != nil {
-		return nil, "", fmt.Errorf("decode the report in ConfigMap %s: %w", name, err)
+	if err := json.Unmarshal([]byte(data[report.KeyJSON]), findings); err != nil {
+		return nil, "", fmt.Errorf("decode the report in ConfigMap %s: %w", report.ConfigMapName(job.Name), err)
 	}
-	return findings, cm.Data[report.KeyText], nil
+	return findings, data[report.KeyText], nil
 }
 
-// deleteDryRun deletes the job, and with it the report, also after Ctrl-C. That releases the lock if the job is still running.
+// readReportData returns the data of the report's ConfigMap. For a user who may not read ConfigMaps, and for a
+// Kubernetes application, it prefers the job's EtcdRestoreReport, which has the same keys.
+func (r *restoration) readReportData(ctx context.Context, job *backupsv1alpha1.RestoreJob) (map[string]string, error) {
+	configMap := &corev1.ConfigMap{}
+	key := client.ObjectKey{Namespace: job.Namespace, Name: report.ConfigMapName(job.Name)}
+	configMapErr := r.client.Get(ctx, key, configMap)
+
+	if apierrors.IsForbidden(configMapErr) || r.delegated() {
+		published := &protectionv1alpha1.EtcdRestoreReport{}
+		if err := r.client.Get(ctx, client.ObjectKeyFromObject(job), published); err == nil {
+			return published.Data, nil
+		}
+	}
+	return configMap.Data, configMapErr
+}
+
+// deleteDryRun deletes the job, and with it the report. It does so even after Ctrl-C, because a job that is still
+// running holds the etcd's lock.
 func (r *restoration) deleteDryRun(ctx context.Context, job *backupsv1alpha1.RestoreJob) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
 	defer cancel()
-	err := r.client.Delete(ctx, job, client.Preconditions{UID: &job.UID}, client.PropagationPolicy(metav1.DeletePropagationBackground))
+
+	err := r.client.Delete(ctx, job,
+		client.Preconditions{UID: &job.UID}, client.PropagationPolicy(metav1.DeletePropagationBackground))
 	if client.IgnoreNotFound(err) != nil {
-		r.Notef("%s the dry run's %s was not deleted: %s\n", terminal.Yellow("warning:"), kinds.RefOf(job), command.Explain(err))
+		r.Notef("%s the dry run's %s was not deleted: %s\n",
+			terminal.Yellow("warning:"), kinds.RefOf(job), command.Explain(err))
 	}
 }

@@ -22,7 +22,7 @@ import (
 )
 
 func followCommand(env *command.Env) *cobra.Command {
-	o := options{wait: true}
+	opts := options{wait: true}
 	cmd := &cobra.Command{
 		Use:   "follow KIND/NAME",
 		Short: "Follow a running backup, restore or request",
@@ -39,21 +39,23 @@ The exit code is 3 if the operation has failed.`,
 			if err != nil {
 				return err
 			}
-			s, err := connect(env, o)
+			s, err := connect(env, opts)
 			if err != nil {
 				return err
 			}
+
 			operation, err := s.get(cmd.Context(), ref)
 			if err != nil {
 				return err
 			}
 			if !kinds.StateOf(operation).Ended {
-				s.say("Following %s, created %s ago.\n", ref, terminal.Age(s.Now(), operation.GetCreationTimestamp().Time))
+				age := terminal.Age(s.Now(), operation.GetCreationTimestamp().Time)
+				s.say("Following %s, created %s ago.\n", ref, age)
 			}
 			return s.await(cmd.Context(), operation)
 		},
 	}
-	o.addWaitFlags(cmd)
+	opts.addWaitFlags(cmd)
 	return cmd
 }
 
@@ -61,22 +63,23 @@ func (s *session) follower() follow.Follower {
 	return follow.Follower{Env: s.Env, Client: s.client, Hints: s.hints, Printf: s.say, Timeout: s.timeout}
 }
 
-// start creates an operation, and follows it unless --wait is false.
-func (s *session) start(ctx context.Context, o client.Object, details string) error {
-	if err := s.create(ctx, o); err != nil {
+// start creates an operation, and follows it unless --wait is false. details ends the sentence "Created KIND NAME".
+func (s *session) start(ctx context.Context, operation client.Object, details string) error {
+	if err := s.create(ctx, operation); err != nil {
 		return err
 	}
-	s.say("Created %s%s.\n", kinds.RefOf(o), details)
-	return s.await(ctx, o)
+	s.say("Created %s%s.\n", kinds.RefOf(operation), details)
+	return s.await(ctx, operation)
 }
 
-// await follows an operation to its end and prints the result, unless --wait is false.
-func (s *session) await(ctx context.Context, o client.Object) error {
+// await follows an operation to its end and prints the result. If --wait is false, it only prints how to follow it.
+func (s *session) await(ctx context.Context, operation client.Object) error {
 	if !s.wait {
-		follow.HowToFollow(o, s.hints).Print(s.Notef, "")
-		return s.printObject(o)
+		follow.HowToFollow(operation, s.hints).Print(s.Notef, "")
+		return s.printObject(operation)
 	}
-	last, err := s.follower().Until(ctx, o, follow.Ended)
+
+	last, err := s.follower().Until(ctx, operation, follow.Ended)
 	if err != nil {
 		return s.detach(last, err)
 	}
@@ -84,100 +87,140 @@ func (s *session) await(ctx context.Context, o client.Object) error {
 		s.printSuccess(ctx, last)
 		return s.printObject(last)
 	}
+
 	s.printFailure(ctx, last)
-	return cmp.Or(s.printObject(last), command.Exit(command.ExitFailed))
+	if err := s.printObject(last); err != nil {
+		return err
+	}
+	return command.Exit(command.ExitFailed)
 }
 
-// detach tells the user what becomes of an operation that is no longer followed.
+// detach tells the user what becomes of an operation that is no longer followed, and returns the command's error.
 func (s *session) detach(last client.Object, cause error) error {
 	ref := kinds.RefOf(last)
 	if errors.Is(cause, follow.ErrDeleted) {
 		return command.Errorf(command.ExitFailed, "%s was deleted, and its result is unknown. Its last status was: %s",
 			ref, cmp.Or(kinds.StateOf(last).Message, "none"))
 	}
+
 	s.Notef("\nDetached. %s continues in the cluster.\n", ref)
 	follow.HowToFollow(last, s.hints).Print(s.Notef, "")
 	follow.HowToAbort(last, s.hints).Print(s.Notef, "")
 	if errors.Is(cause, follow.ErrTimeout) {
 		return fmt.Errorf("the wait for %s %w. Find the cause with: %s", ref, cause, s.hints.Plugin("why", ref.Arg()))
 	}
-	return interrupted(cause)
+	return silentIfInterrupted(cause)
 }
 
-// interrupted returns the error of a wait, or the silent one of Ctrl-C.
-func interrupted(cause error) error {
+// silentIfInterrupted turns the error of Ctrl-C into an exit without a message. It returns any other error unchanged.
+func silentIfInterrupted(cause error) error {
 	if errors.Is(cause, context.Canceled) {
 		return command.Exit(command.ExitInterrupted)
 	}
 	return cause
 }
 
-func (s *session) printSuccess(ctx context.Context, o client.Object) {
-	s.say("%s %s: %s\n", kinds.RefOf(o), terminal.Green("succeeded"), kinds.StateOf(o).Message)
-	switch o := o.(type) {
+func (s *session) printSuccess(ctx context.Context, operation client.Object) {
+	s.say("%s %s: %s\n", kinds.RefOf(operation), terminal.Green("succeeded"), kinds.StateOf(operation).Message)
+	switch job := operation.(type) {
 	case *backupsv1alpha1.BackupJob:
-		s.printStored(ctx, o)
+		s.printArtifact(ctx, job)
 	case *backupsv1alpha1.RestoreJob:
-		s.printSteps(titleAfterwards, s.nextSteps)
-		if c := kinds.Condition(o.Status.Conditions, backupsv1alpha1.ConditionSafetyCopied); c.Status == metav1.ConditionTrue {
-			s.say("%s.\n", c.Message)
-		}
-		if c := kinds.Condition(o.Status.Conditions, backupsv1alpha1.ConditionConsumersRestarted); c.Status == metav1.ConditionFalse {
-			s.Notef("%s not all API servers were restarted, and they still cache what the restore undid: %s\n",
-				terminal.Yellow("warning:"), c.Message)
-		}
-		if len(s.nextSteps) > 0 { // Only the dry run has searched the change log, so the job's message may not say this.
-			s.say("%s what was deleted is only partly back. Follow the steps above for the rest.\n", terminal.Yellow("warning:"))
-		}
-		s.printLostObjects(o)
+		s.printRestoreRemarks(job)
 	}
 }
 
-// printLostObjects warns if the written objects were not all intact afterwards. It must be the last line of a restore's output.
+// printRestoreRemarks prints what the user must still know or do after a successful restore.
+func (s *session) printRestoreRemarks(job *backupsv1alpha1.RestoreJob) {
+	s.printSteps(titleAfterwards, s.nextSteps)
+
+	safetyCopied := kinds.Condition(job.Status.Conditions, backupsv1alpha1.ConditionSafetyCopied)
+	if safetyCopied.Status == metav1.ConditionTrue {
+		s.say("%s.\n", safetyCopied.Message)
+	}
+
+	restarted := kinds.Condition(job.Status.Conditions, backupsv1alpha1.ConditionConsumersRestarted)
+	if restarted.Status == metav1.ConditionFalse {
+		s.Notef("%s not all API servers were restarted, and they still cache what the restore undid: %s\n",
+			terminal.Yellow("warning:"), restarted.Message)
+	}
+
+	// Only the dry run has searched the change log, so the job's own message may not say that a part is missing.
+	if len(s.nextSteps) > 0 {
+		s.say("%s what was deleted is only partly back. Follow the steps above for the rest.\n",
+			terminal.Yellow("warning:"))
+	}
+	s.printLostObjects(job)
+}
+
+// printLostObjects warns unless all objects that the restore wrote were still intact afterwards. The warning must be
+// the last line of a restore's output.
 func (s *session) printLostObjects(job *backupsv1alpha1.RestoreJob) {
-	c := kinds.Condition(job.Status.Conditions, backupsv1alpha1.ConditionObjectsPresent)
-	if c.Type != "" && c.Status != metav1.ConditionTrue {
-		s.say("%s %s.\n", terminal.Yellow("warning:"), c.Message)
+	present := kinds.Condition(job.Status.Conditions, backupsv1alpha1.ConditionObjectsPresent)
+	wasChecked := present.Type != ""
+	if wasChecked && present.Status != metav1.ConditionTrue {
+		s.say("%s %s.\n", terminal.Yellow("warning:"), present.Message)
 	}
 }
 
-// printFailure explains an operation that the command will not follow any further.
-func (s *session) printFailure(ctx context.Context, o client.Object) {
+// printFailure explains an operation that has failed or is stuck, and that the command will not follow any further.
+func (s *session) printFailure(ctx context.Context, operation client.Object) {
 	s.Notef("\n")
-	s.explain(ctx, o).Print(s.Notef)
+	s.explain(ctx, operation).Print(s.Notef)
 }
 
-func (s *session) explain(ctx context.Context, o client.Object) why.Explanation {
+// explain finds the cause of an operation's problem. It leaves out the advice to follow the operation, because the
+// command has just done that.
+func (s *session) explain(ctx context.Context, operation client.Object) why.Explanation {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	explanation := s.explainer().ExplainObject(ctx, o)
-	explanation.Remedy = slices.DeleteFunc(explanation.Remedy, func(step hint.Step) bool { return step == follow.HowToFollow(o, s.hints) })
+
+	explanation := s.explainer().ExplainObject(ctx, operation)
+	explanation.Remedy = slices.DeleteFunc(explanation.Remedy, func(step hint.Step) bool {
+		return step == follow.HowToFollow(operation, s.hints)
+	})
 	return explanation
 }
 
-// completeRefs completes KIND/NAME, and NAME after KIND.
+// completeRefs completes the arguments KIND/NAME or KIND NAME.
 func completeRefs(env *command.Env, among []*kinds.Kind) cobra.CompletionFunc {
-	return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
-		word, name, hasName := strings.Cut(typed, "/")
-		prefix := word + "/"
-		if len(args) > 0 {
-			word, name, hasName, prefix = args[0], typed, true, ""
+	// completeNames returns the names of a kind's objects that start with what was typed.
+	completeNames := func(cmd *cobra.Command, kindWord, typed string) []string {
+		kind := kinds.Lookup(kindWord, among)
+		if kind == nil {
+			return nil
 		}
-		var found []string
-		if !hasName {
-			for _, k := range among {
-				if strings.HasPrefix(k.Resource(), word) {
-					found = append(found, k.Resource()+"/")
-				}
-			}
-			return found, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
-		}
-		if kind := kinds.Lookup(word, among); kind != nil && len(args) < 2 {
-			found, _ = env.CompleteNames(kind.NewList())(cmd, nil, name)
-		}
-		for i := range found {
-			found[i] = prefix + found[i]
-		}
-		return found, cobra.ShellCompDirectiveNoFileComp
+		names, _ := env.CompleteNames(kind.NewList())(cmd, nil, typed)
+		return names
 	}
+
+	return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+		if len(args) > 1 {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		if len(args) == 1 {
+			return completeNames(cmd, args[0], typed), cobra.ShellCompDirectiveNoFileComp
+		}
+
+		kindWord, typedName, hasSlash := strings.Cut(typed, "/")
+		if !hasSlash {
+			return completeKinds(among, kindWord), cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
+		}
+		refs := completeNames(cmd, kindWord, typedName)
+		for i, name := range refs {
+			refs[i] = kindWord + "/" + name
+		}
+		return refs, cobra.ShellCompDirectiveNoFileComp
+	}
+}
+
+// completeKinds returns "KIND/" for each kind that starts with what was typed.
+func completeKinds(among []*kinds.Kind, typed string) []string {
+	var found []string
+	for _, kind := range among {
+		if strings.HasPrefix(kind.Resource(), typed) {
+			found = append(found, kind.Resource()+"/")
+		}
+	}
+	return found
 }

@@ -16,13 +16,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// messageWidth bounds the last column. "why" and -o print the whole message.
+// messageWidth bounds the table's last column. The command "why" and the flag -o print the whole message.
 const messageWidth = 80
 
 func listCommand(env *command.Env) *cobra.Command {
 	var (
-		o   options
-		all bool
+		opts          options
+		allNamespaces bool
 	)
 	cmd := &cobra.Command{
 		Use:   "list",
@@ -32,67 +32,106 @@ func listCommand(env *command.Env) *cobra.Command {
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			s, err := connect(env, o)
+			s, err := connect(env, opts)
 			if err != nil {
 				return err
 			}
-			return s.listRequests(cmd.Context(), all)
+			return s.listRequests(cmd.Context(), allNamespaces)
 		},
 	}
-	command.AddOutputFlag(cmd, &o.output)
-	cmd.Flags().BoolVarP(&all, "all-namespaces", "A", false, "List the requests of all namespaces")
+
+	command.AddOutputFlag(cmd, &opts.output)
+	cmd.Flags().BoolVarP(&allNamespaces, "all-namespaces", "A", false, "List the requests of all namespaces")
 	return cmd
 }
 
-func (s *session) listRequests(ctx context.Context, all bool) error {
-	namespace, where := s.namespace, " in namespace "+s.namespace
-	if all {
-		namespace, where = "", ""
+func (s *session) listRequests(ctx context.Context, allNamespaces bool) error {
+	namespace := s.namespace
+	where := " in namespace " + s.namespace
+	if allNamespaces {
+		namespace = ""
+		where = ""
 	}
+
+	// The slice is not nil, so that -o prints an empty list and not null.
 	requests := []*opsv1alpha1.EtcdOpsRequest{}
-	keep := func(r *opsv1alpha1.EtcdOpsRequest) { requests = append(requests, r.DeepCopy()) }
-	if err := command.Each(ctx, s.client, kinds.Request.NewList(), keep, client.InNamespace(namespace)); err != nil {
+	err := command.Each(ctx, s.client, kinds.Request.NewList(), func(request *opsv1alpha1.EtcdOpsRequest) {
+		requests = append(requests, request.DeepCopy())
+	}, client.InNamespace(namespace))
+	if err != nil {
 		return fmt.Errorf("list EtcdOpsRequests: %w", err)
 	}
 	slices.SortStableFunc(requests, func(a, b *opsv1alpha1.EtcdOpsRequest) int {
 		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), a.CreationTimestamp.Compare(b.CreationTimestamp.Time))
 	})
-	switch {
-	case s.output != "":
-		for _, r := range requests {
-			if err := s.prepare(r); err != nil {
-				return err
-			}
-		}
-		return s.PrintAs(s.output, map[string]any{"apiVersion": "v1", "kind": "List", "items": requests})
-	case len(requests) == 0:
-		s.Notef("No EtcdOpsRequests found%s.\n", where)
-	default:
-		s.printRequests(requests, all)
+
+	if s.output != "" {
+		return s.printRequestList(requests)
 	}
+	if len(requests) == 0 {
+		s.Notef("No EtcdOpsRequests found%s.\n", where)
+		return nil
+	}
+	s.printRequestTable(requests, allNamespaces)
+	s.suggestApproval(requests)
 	return nil
 }
 
-func (s *session) printRequests(requests []*opsv1alpha1.EtcdOpsRequest, all bool) {
-	table := s.Table("NAMESPACE", "NAME", "ETCD", "TYPE", "PHASE", "MEMBERS", "AGE", "MESSAGE")
-	for _, r := range requests {
-		table.Row(r.Namespace, r.Name, r.Spec.ClusterRef.Name, r.Spec.Type, coloredPhase(r.Status.Phase), cmp.Or(r.Status.Done, "-"),
-			terminal.Age(s.Now(), r.CreationTimestamp.Time), text.Truncate(kinds.Proposal(r), messageWidth))
-	}
-	table.KeepColumnIf("NAMESPACE", all)
-	table.Print()
-	if waiting := slices.DeleteFunc(requests, func(r *opsv1alpha1.EtcdOpsRequest) bool { return !kinds.Approvable(r) }); len(waiting) > 0 {
-		next, names := waiting[0], []string{waiting[0].Name}
-		for _, r := range waiting {
-			if clusterOf(r) == clusterOf(next) && kinds.ApproveTogether(next.Spec.Type, r.Spec.Type) {
-				names = append(names, r.Name)
-			}
+// printRequestList prints the requests as a List in the format of -o, as kubectl would.
+func (s *session) printRequestList(requests []*opsv1alpha1.EtcdOpsRequest) error {
+	for _, request := range requests {
+		if err := s.prepareForOutput(request); err != nil {
+			return err
 		}
-		s.Notef("\n%s %s for approval. To approve the first%s:\n  %s\n",
-			text.Count(len(waiting), "request"), text.Form(len(waiting), "waits", "wait"),
-			text.Form(len(names), "", ", and those that roll out with it"),
-			s.hints.In(next.Namespace).Plugin(append([]string{"ops", "approve"}, names...)...))
 	}
+	return s.PrintAs(s.output, map[string]any{"apiVersion": "v1", "kind": "List", "items": requests})
+}
+
+func (s *session) printRequestTable(requests []*opsv1alpha1.EtcdOpsRequest, allNamespaces bool) {
+	table := s.Table("NAMESPACE", "NAME", "ETCD", "TYPE", "PHASE", "MEMBERS", "AGE", "MESSAGE")
+	for _, request := range requests {
+		table.Row(
+			request.Namespace,
+			request.Name,
+			request.Spec.ClusterRef.Name,
+			request.Spec.Type,
+			coloredPhase(request.Status.Phase),
+			cmp.Or(request.Status.Done, "-"),
+			terminal.Age(s.Now(), request.CreationTimestamp.Time),
+			text.Truncate(kinds.Proposal(request), messageWidth),
+		)
+	}
+	table.KeepColumnIf("NAMESPACE", allNamespaces)
+	table.Print()
+}
+
+// suggestApproval prints the command that approves the first waiting request, together with the requests that can share
+// its rolling restart.
+func (s *session) suggestApproval(requests []*opsv1alpha1.EtcdOpsRequest) {
+	var waiting []*opsv1alpha1.EtcdOpsRequest
+	for _, request := range requests {
+		if kinds.Approvable(request) {
+			waiting = append(waiting, request)
+		}
+	}
+	if len(waiting) == 0 {
+		return
+	}
+
+	first := waiting[0]
+	names := []string{first.Name}
+	for _, other := range waiting[1:] {
+		if clusterOf(other) == clusterOf(first) && kinds.ApproveTogether(first.Spec.Type, other.Spec.Type) {
+			names = append(names, other.Name)
+		}
+	}
+
+	approve := s.hints.In(first.Namespace).Plugin(append([]string{"ops", "approve"}, names...)...)
+	s.Notef("\n%s %s for approval. To approve the first%s:\n  %s\n",
+		text.Count(len(waiting), "request"),
+		text.Form(len(waiting), "waits", "wait"),
+		text.Form(len(names), "", ", and those that roll out with it"),
+		approve)
 }
 
 func coloredPhase(phase opsv1alpha1.Phase) any {

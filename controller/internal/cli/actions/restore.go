@@ -3,8 +3,6 @@ package actions
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,19 +18,26 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// restoration is one run of the restore command.
+// restoration is one run of the command restore or undelete.
+//
+// Several methods take findings, which is the report of the dry run. It is nil if the dry run was skipped, or if its
+// report could not be read.
 type restoration struct {
 	*session
-	backup          *backupsv1alpha1.Backup
-	jobOptions      restoreflags.Options
-	target          changelog.Target
-	application     command.Target
-	yes, skipDryRun bool
+	// backup is the Backup that the RestoreJob names.
+	backup *backupsv1alpha1.Backup
+	// jobOptions become spec.options of the RestoreJob.
+	jobOptions restoreflags.Options
+	// target is the point in the change log to restore. It is zero if the Backup itself is restored.
+	target changelog.Target
+	// application is what --etcd or --kubernetes selects.
+	application command.Target
+	// yes skips the prompt.
+	yes        bool
+	skipDryRun bool
 }
 
 const restoreHelp = `Restore an etcd, one of its control planes, or a part of one, from a Backup. Everything written there later is lost.
@@ -48,8 +53,8 @@ With -o, it prints the RestoreJob, or the report of --dry-run.`
 
 func restoreCommand(env *command.Env) *cobra.Command {
 	var (
-		o options
-		r restoration
+		opts options
+		r    restoration
 	)
 	cmd := &cobra.Command{
 		Use:   "restore (BACKUP | [BACKUP] --to TIME)",
@@ -63,68 +68,82 @@ func restoreCommand(env *command.Env) *cobra.Command {
   kubectl cozy-etcd restore -n tenant-a --to latest`,
 		ValidArgsFunction: command.FirstArg(env.CompleteNames(kinds.Backup.NewList())),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ref, err := r.parse(cmd, args, env.Now())
+			if err := r.parseOptions(cmd, env.Now()); err != nil {
+				return err
+			}
+			if r.skipDryRun && r.dryRunOnly() {
+				return command.Errorf(command.ExitUsage,
+					"--dry-run and --skip-dry-run contradict each other: use only one of them")
+			}
+			backup, err := r.parseBackupArg(args)
 			if err != nil {
 				return err
 			}
-			if r.session, err = connect(env, o); err != nil {
+
+			r.session, err = connect(env, opts)
+			if err != nil {
 				return err
 			}
-			return r.run(cmd.Context(), ref)
+			return r.run(cmd.Context(), backup)
 		},
 	}
-	o.addCreateFlags(cmd, kinds.RestoreJob, true)
+
+	opts.addCreateFlags(cmd, kinds.RestoreJob, true)
 	restoreflags.Add(cmd.Flags())
 	env.AddTargetFlags(cmd, &r.application)
 	cmd.Flags().BoolVarP(&r.yes, "yes", "y", false, "Do not ask for the cluster's name")
-	cmd.Flags().BoolVar(&r.skipDryRun, "skip-dry-run", false, "Save the time of the dry run. The restore runs the same checks")
+	cmd.Flags().BoolVar(&r.skipDryRun, "skip-dry-run", false,
+		"Save the time of the dry run. The restore runs the same checks")
 	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("control-plane", completeControlPlanes(env)))
-	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("method", fixed("Replace", "Live")))
-	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("to", fixed(moment.Latest)))
+	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("method", completeFixed("Replace", "Live")))
+	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("to", completeFixed(moment.Latest)))
 	return cmd
 }
 
+// parseOptions sets the job's options and the target from the flags.
 func (r *restoration) parseOptions(cmd *cobra.Command, now time.Time) (err error) {
-	if r.jobOptions, err = restoreflags.FromFlags(cmd.Flags()); err != nil {
+	r.jobOptions, err = restoreflags.FromFlags(cmd.Flags())
+	if err != nil {
 		return command.Errorf(command.ExitUsage, "%w", err)
 	}
 	r.target, err = resolveTarget(r.jobOptions, now)
 	return err
 }
 
-// parse checks the flags and returns the Backup in the arguments. Its name is empty if the target has to select it.
-func (r *restoration) parse(cmd *cobra.Command, args []string, now time.Time) (ref kinds.Ref, err error) {
-	if err := r.parseOptions(cmd, now); err != nil {
-		return ref, err
-	}
+// parseBackupArg returns the Backup that the arguments name. It returns an empty reference if the user gave only a
+// target, for which the command has to choose the Backup.
+func (r *restoration) parseBackupArg(args []string) (kinds.Ref, error) {
 	switch {
-	case r.skipDryRun && r.jobOptions[restoreflags.DryRun] == true:
-		return ref, command.Errorf(command.ExitUsage, "--dry-run and --skip-dry-run contradict each other: use only one of them")
+	case len(args) > 1:
+		return kinds.Ref{}, command.Errorf(command.ExitUsage,
+			"the only argument is the Backup, but there are %q. "+
+				"Quote a value with spaces, and write that of a switch as in --add-only=false", args)
 	case len(args) == 1:
 		return kinds.Parse(args, kinds.Backup)
-	case len(args) == 0 && !r.target.IsZero():
-		return ref, nil
-	case len(args) > 1:
-		return ref, command.Errorf(command.ExitUsage, "the only argument is the Backup, but there are %q. "+
-			"Quote a value with spaces, and write that of a switch as in --add-only=false", args)
+	case r.target.IsZero():
+		return kinds.Ref{}, command.Errorf(command.ExitUsage,
+			"name the Backup to restore, or a time with --to. '%s backups' lists the choices", command.Name)
 	}
-	return ref, command.Errorf(command.ExitUsage, "name the Backup to restore, or a time with --to. '%s backups' lists the choices",
-		command.Name)
+	return kinds.Ref{}, nil
 }
 
-func fixed(values ...string) cobra.CompletionFunc {
+// completeFixed completes a flag with a fixed list of values.
+func completeFixed(values ...string) cobra.CompletionFunc {
 	return cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)
 }
 
+// completeControlPlanes completes the control planes of the Backup in the arguments.
 func completeControlPlanes(env *command.Env) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
-		backup, _ := kinds.Parse(args, kinds.Backup) // it may not be typed yet
+		// The error is ignored because the user may not have typed the Backup yet.
+		backup, _ := kinds.Parse(args, kinds.Backup)
 		return env.CompleteControlPlanes(backup.Name)(cmd, args, prefix)
 	}
 }
 
-func (r *restoration) run(ctx context.Context, ref kinds.Ref) error {
-	if err := r.readBackup(ctx, ref); err != nil {
+// run restores from a Backup. If the Backup's name is empty, run chooses the Backup.
+func (r *restoration) run(ctx context.Context, backup kinds.Ref) error {
+	if err := r.selectBackup(ctx, backup); err != nil {
 		return err
 	}
 	if err := check.RestoreDriver(ctx, r.client, r.backup, r.Now()); err != nil {
@@ -133,62 +152,83 @@ func (r *restoration) run(ctx context.Context, ref kinds.Ref) error {
 	if err := r.chooseControlPlane(ctx); err != nil {
 		return err
 	}
+
 	r.printTarget()
-	if r.jobOptions[restoreflags.DryRun] == true {
-		findings, err := r.dryRun(ctx)
-		if findings != nil && r.output != "" {
-			return cmp.Or(r.PrintAs(r.output, findings), err)
-		}
-		if err == nil {
-			r.printSteps(titleInPlace, r.suggestions(findings, inPlaceOfUndelete))
-		}
-		return err
+	if r.dryRunOnly() {
+		return r.printDryRun(ctx)
 	}
 	delete(r.jobOptions, restoreflags.DryRun)
 	return r.confirmAndStart(ctx)
 }
 
+// printDryRun is the whole command if --dry-run is set. With -o, it prints the report even if the checks have failed.
+func (r *restoration) printDryRun(ctx context.Context) error {
+	findings, dryRunErr := r.dryRun(ctx)
+	if findings != nil && r.output != "" {
+		if err := r.PrintAs(r.output, findings); err != nil {
+			return err
+		}
+		return dryRunErr
+	}
+	if dryRunErr != nil {
+		return dryRunErr
+	}
+	r.printSteps(titleInPlace, r.suggestions(findings, inPlaceOfUndelete))
+	return nil
+}
+
+// confirmAndStart checks the restore, tells the user its consequences, asks for a confirmation and starts the job.
 func (r *restoration) confirmAndStart(ctx context.Context) error {
 	job, err := r.newJob(cmp.Or(r.name, r.newName("restore")), r.jobOptions)
 	if err != nil {
 		return err
 	}
 	if _, err := r.get(ctx, kinds.RefOf(job)); err == nil {
-		return nameTaken(kinds.RefOf(job))
+		return nameTakenError(kinds.RefOf(job))
 	}
+
 	var findings *report.Report
 	if r.skipDryRun {
-		err = r.mayCreate(ctx, job)
+		err = r.checkCreateAllowed(ctx, job)
 	} else {
 		findings, err = r.dryRun(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	if err := r.pin(ctx, findings); err != nil {
+
+	if err := r.pinTarget(ctx, findings); err != nil {
 		return err
 	}
-	if job, err = r.newJob(job.Name, r.jobOptions); err != nil {
+	// The job is built again, because the dry run and pinTarget may have changed the options and the Backup.
+	job, err = r.newJob(job.Name, r.jobOptions)
+	if err != nil {
 		return err
 	}
-	r.warn(findings)
+
+	r.printConsequences(findings)
+	// The suggestions come now if the user can still decline, or if the command will not be there when the job ends.
 	if !r.yes || !r.wait {
 		r.printSteps(titleInPlace, r.suggestions(findings, inPlaceOfUndelete))
 	}
 	if !r.yes {
-		if err := r.confirm(ctx, "the cluster's name", r.cluster()); err != nil {
+		if err := r.confirm(ctx, "the cluster's name", r.clusterName()); err != nil {
 			return err
 		}
 	}
+
 	r.nextSteps = r.suggestions(findings, afterUndelete)
 	return r.start(ctx, job, "")
 }
 
-func (r *restoration) readBackup(ctx context.Context, ref kinds.Ref) error {
+// selectBackup sets r.backup to the named Backup, and checks that it belongs to the selected application. If the name
+// is empty, it chooses a Backup.
+func (r *restoration) selectBackup(ctx context.Context, ref kinds.Ref) error {
 	if ref.Name == "" {
-		return r.chooseBase(ctx)
+		return r.chooseBackup(ctx)
 	}
-	o, err := r.get(ctx, ref)
+
+	object, err := r.get(ctx, ref)
 	if apierrors.IsNotFound(err) {
 		return command.Errorf(command.ExitNotFound, "namespace %s has no %s. List its Backups with: %s",
 			r.namespace, ref, r.hints.Plugin("backups"))
@@ -196,86 +236,44 @@ func (r *restoration) readBackup(ctx context.Context, ref kinds.Ref) error {
 	if err != nil {
 		return err
 	}
-	r.backup = o.(*backupsv1alpha1.Backup)
-	switch app := r.backup.Spec.ApplicationRef; {
-	case !backupstrategy.IsEtcdApplication(app) && !r.delegated(): // the controller would ignore the job
+	r.backup = object.(*backupsv1alpha1.Backup)
+
+	app := r.backup.Spec.ApplicationRef
+	// The controller would ignore a job for any other kind of application.
+	supported := backupstrategy.IsEtcdApplication(app) || r.delegated()
+	if !supported {
 		return command.Errorf(command.ExitUsage, "%s is of %s %q, which is not an etcd", ref, app.Kind, app.Name)
-	case !r.application.Matches(app):
-		return command.Errorf(command.ExitUsage, "%s is of %s %q, and cannot be restored into %s", ref, app.Kind, app.Name, r.application.Flag())
+	}
+	if !r.application.Matches(app) {
+		return command.Errorf(command.ExitUsage, "%s is of %s %q, and cannot be restored into %s",
+			ref, app.Kind, app.Name, r.application.Flag())
 	}
 	return nil
 }
 
-// delegated reports whether a Kubernetes application is restored. The controller then picks the control plane and the base.
+// dryRunOnly reports whether the user has set --dry-run.
+func (r *restoration) dryRunOnly() bool { return r.jobOptions[restoreflags.DryRun] == true }
+
+// delegated reports whether a Kubernetes application is restored. The controller passes such a restore on to a job of
+// the application's etcd, and picks the control plane and the base of the change log itself.
 func (r *restoration) delegated() bool { return backupstrategy.IsReference(r.backup) }
 
-// cluster includes the namespace, because the etcds of all tenants usually have the same name.
-func (r *restoration) cluster() string { return r.namespace + "/" + r.backup.Spec.ApplicationRef.Name }
+// clusterName returns the restored application as NAMESPACE/NAME. It includes the namespace because the etcds of all
+// tenants usually have the same name.
+func (r *restoration) clusterName() string {
+	return r.namespace + "/" + r.backup.Spec.ApplicationRef.Name
+}
 
 func (r *restoration) newJob(name string, options restoreflags.Options) (*backupsv1alpha1.RestoreJob, error) {
 	raw, err := options.Raw()
+	if err != nil {
+		return nil, err
+	}
 	return &backupsv1alpha1.RestoreJob{
 		ObjectMeta: metav1.ObjectMeta{Name: name},
-		Spec:       backupsv1alpha1.RestoreJobSpec{BackupRef: corev1.LocalObjectReference{Name: r.backup.Name}, Options: raw},
-	}, err
-}
-
-// selection names the selected part of a control plane, as the start of a phrase such as "configmaps in namespace shop of ".
-func (r *restoration) selection() string {
-	var parts []string
-	if resources := r.jobOptions.Names(restoreflags.OnlyResources); len(resources) > 0 {
-		parts = append(parts, strings.Join(resources, ", "))
-	}
-	if namespaces := r.jobOptions.Names(restoreflags.OnlyNamespaces); len(namespaces) > 0 {
-		parts = append(parts, text.Form(len(namespaces), "namespace ", "namespaces ")+strings.Join(namespaces, ", "))
-	}
-	if len(parts) == 0 {
-		return ""
-	}
-	return strings.Join(parts, " in ") + " of "
-}
-
-// warn says what the restore destroys, on stderr like the prompt. findings may be nil.
-func (r *restoration) warn(findings *report.Report) {
-	if r.undeletes() {
-		r.describeUndelete(findings)
-		return
-	}
-	target, downtime := "all of "+r.cluster(), ""
-	switch controlPlane, prefix := r.jobOptions[restoreflags.ControlPlane], r.jobOptions[restoreflags.Prefix]; {
-	case r.delegated():
-		target = "Kubernetes application " + r.cluster()
-	case controlPlane != nil:
-		target = fmt.Sprintf("control plane %s on %s", controlPlane, r.cluster())
-	case prefix != nil:
-		target = fmt.Sprintf("the keys below %s in %s", prefix, r.cluster())
-	case findings != nil && findings.Scope != nil:
-		target = "all control planes on " + r.cluster()
-	case findings != nil:
-		downtime = " The cluster is recreated, and is unavailable meanwhile."
-	}
-	if findings != nil && findings.Scope != nil {
-		downtime = " The affected API servers are stopped meanwhile."
-		if r.jobOptions[restoreflags.PauseControlPlane] == false || findings.Scope.ControlPlane == "" && findings.Scope.Prefix != "/" {
-			downtime = " No client is stopped."
-		}
-	}
-	from := "Backup " + r.backup.Name
-	if !r.target.IsZero() {
-		if from += " and its change log"; r.delegated() {
-			from = "the change log"
-		}
-	}
-	r.Notef("\nThis restores %s%s from %s.%s\n", r.selection(), target, from, downtime)
-	if r.jobOptions[restoreflags.AddOnly] == true {
-		r.Notef("Missing objects are created as of %s. No object is updated or deleted.\n", r.restoredState(findings))
-	} else {
-		r.Notef("%s\n", terminal.Yellow("Everything written there since "+r.restoredState(findings)+" is lost."))
-	}
-	switch {
-	case r.jobOptions[restoreflags.SafetySnapshot] == false:
-		r.Notef("%s\n", terminal.Yellow("No safety snapshot is taken, so this cannot be undone."))
-	case findings != nil && findings.Live.Error != "":
-		r.Notef("%s\n", terminal.Yellow("The current data could not be read. Without a safety snapshot of it, this cannot be undone."))
-	}
+		Spec: backupsv1alpha1.RestoreJobSpec{
+			BackupRef: corev1.LocalObjectReference{Name: r.backup.Name},
+			Options:   raw,
+		},
+	}, nil
 }

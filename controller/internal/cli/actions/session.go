@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 	"time"
 
@@ -25,8 +26,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/why"
 )
 
-// callTimeout bounds a write that Ctrl-C must not interrupt, and the search for a cause.
-const callTimeout = 30 * time.Second
+const (
+	// callTimeout bounds a write that Ctrl-C must not interrupt, and the search for the cause of a failure.
+	callTimeout = 30 * time.Second
+	// podLogTimeout bounds the read of one Pod's log. It is short because the Pod's node may be down.
+	podLogTimeout = callTimeout / 6
+)
 
 // options are the flags that the commands of this package share.
 type options struct {
@@ -39,14 +44,15 @@ type options struct {
 // addWaitFlags adds the flags of a command that follows an operation.
 func (o *options) addWaitFlags(cmd *cobra.Command) {
 	command.AddOutputFlag(cmd, &o.output)
-	cmd.Flags().DurationVar(&o.timeout, "timeout", 0, "Stop waiting after this `duration`. The operation continues (default: no limit)")
+	cmd.Flags().DurationVar(&o.timeout, "timeout", 0,
+		"Stop waiting after this `duration`. The operation continues (default: no limit)")
 }
 
 // addCreateFlags adds the flags of a command that creates an operation.
-func (o *options) addCreateFlags(cmd *cobra.Command, kind *kinds.Kind, wait bool) {
+func (o *options) addCreateFlags(cmd *cobra.Command, kind *kinds.Kind, waitByDefault bool) {
 	o.addWaitFlags(cmd)
 	cmd.Flags().StringVar(&o.name, "name", "", "The `name` of the "+kind.Name+" (default: generated)")
-	cmd.Flags().BoolVar(&o.wait, "wait", wait, "Follow the "+kind.Name+" until it ends")
+	cmd.Flags().BoolVar(&o.wait, "wait", waitByDefault, "Follow the "+kind.Name+" until it ends")
 }
 
 // session is one run of a command in a namespace.
@@ -56,28 +62,38 @@ type session struct {
 	client    client.WithWatch
 	namespace string
 	hints     hint.Scope
-	// say prints for people. That goes to stderr if stdout is for a script.
+	// say prints text for people. It writes to stdout, or to stderr if stdout is reserved for output that scripts read.
 	say func(format string, args ...any)
 	// nextSteps are printed once a restore has succeeded.
 	nextSteps []hint.Step
 }
 
-func connect(env *command.Env, o options) (*session, error) {
-	if problems := validation.IsDNS1123Subdomain(o.name); o.name != "" && len(problems) > 0 {
-		return nil, command.Errorf(command.ExitUsage, "--name %q is invalid: use at most 253 lowercase letters, digits, dashes and dots", o.name)
+// connect checks the shared flags, and starts a session in the cluster and namespace that the user has selected.
+func connect(env *command.Env, opts options) (*session, error) {
+	if opts.name != "" && len(validation.IsDNS1123Subdomain(opts.name)) > 0 {
+		return nil, command.Errorf(command.ExitUsage,
+			"--name %q is invalid: use at most 253 lowercase letters, digits, dashes and dots", opts.name)
 	}
 	c, namespace, err := env.Connect()
 	if err != nil {
 		return nil, err
 	}
-	s := &session{Env: env, options: o, client: c, namespace: namespace, hints: hint.NewScope(env.Flags, namespace), say: env.Printf}
-	if o.output != "" {
+
+	s := &session{
+		Env:       env,
+		options:   opts,
+		client:    c,
+		namespace: namespace,
+		hints:     hint.NewScope(env.Flags, namespace),
+		say:       env.Printf,
+	}
+	if opts.output != "" {
 		s.say = env.Notef
 	}
 	return s, nil
 }
 
-// get reads an object.
+// get reads an object in the session's namespace.
 func (s *session) get(ctx context.Context, ref kinds.Ref) (client.Object, error) {
 	o := ref.Kind.New()
 	if err := s.client.Get(ctx, client.ObjectKey{Namespace: s.namespace, Name: ref.Name}, o); err != nil {
@@ -86,49 +102,66 @@ func (s *session) get(ctx context.Context, ref kinds.Ref) (client.Object, error)
 	return o, nil
 }
 
-// newName returns a name that sorts by time. Unlike with generateName, it is known even if the API server's response is lost.
+// newName returns a name for an operation that sorts by time. The plugin does not use generateName, because it must
+// know the name even if the API server's response is lost.
 func (s *session) newName(prefix string) string {
-	return strings.Join([]string{prefix, s.Now().UTC().Format("20060102-1504"), rand.String(4)}, "-")
+	const randomLength = 4
+	timestamp := s.Now().UTC().Format("20060102-1504")
+	return strings.Join([]string{prefix, timestamp, rand.String(randomLength)}, "-")
 }
 
-// create creates an operation. Ctrl-C does not interrupt the call, so that the user learns whether it exists.
-func (s *session) create(ctx context.Context, o client.Object) error {
+// create creates an operation. Ctrl-C does not interrupt the call, so that the user learns whether it has succeeded.
+func (s *session) create(ctx context.Context, operation client.Object) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
 	defer cancel()
-	o.SetNamespace(s.namespace)
-	ref := kinds.RefOf(o)
-	var answer apierrors.APIStatus
-	switch err := s.client.Create(ctx, o); {
+
+	operation.SetNamespace(s.namespace)
+	ref := kinds.RefOf(operation)
+	err := s.client.Create(ctx, operation)
+	switch {
 	case err == nil:
 		return nil
 	case apierrors.IsAlreadyExists(err):
-		return nameTaken(ref)
+		return nameTakenError(ref)
 	case apierrors.IsInvalid(err):
 		return command.Errorf(command.ExitUsage, "%w", err)
-	case command.ExitCode(err) == command.ExitNotFound, errors.As(err, &answer) && answer.Status().Code < 500:
+	case wasRefused(err):
 		return fmt.Errorf("create %s: %w", ref, err)
 	default:
-		return fmt.Errorf("create %s: %w\nIt may have been created anyway. Check with: %s", ref, err, s.hints.Plugin("follow", ref.Arg()))
+		return fmt.Errorf("create %s: %w\nIt may have been created anyway. Check with: %s",
+			ref, err, s.hints.Plugin("follow", ref.Arg()))
 	}
 }
 
-// mayCreate returns the error of RBAC or an admission policy that would refuse an operation.
-func (s *session) mayCreate(ctx context.Context, o client.Object) error {
-	trial := o.DeepCopyObject().(client.Object)
+// wasRefused reports whether an error proves that a write had no effect. After a lost connection or an internal error
+// of the API server, the outcome is unknown.
+func wasRefused(err error) bool {
+	if command.ExitCode(err) == command.ExitNotFound {
+		return true
+	}
+	var answer apierrors.APIStatus
+	return errors.As(err, &answer) && answer.Status().Code < http.StatusInternalServerError
+}
+
+// checkCreateAllowed returns the error with which RBAC or an admission policy would refuse an operation. It creates
+// nothing.
+func (s *session) checkCreateAllowed(ctx context.Context, operation client.Object) error {
+	trial := operation.DeepCopyObject().(client.Object)
 	trial.SetNamespace(s.namespace)
-	switch err := s.client.Create(ctx, trial, client.DryRunAll); {
-	case apierrors.IsInvalid(err):
+	err := s.client.Create(ctx, trial, client.DryRunAll)
+	if apierrors.IsInvalid(err) {
 		return command.Errorf(command.ExitUsage, "%w", err)
-	case err != nil:
-		return fmt.Errorf("create %s: %w", kinds.RefOf(o), err)
+	}
+	if err != nil {
+		return fmt.Errorf("create %s: %w", kinds.RefOf(operation), err)
 	}
 	return nil
 }
 
-func nameTaken(ref kinds.Ref) error {
+func nameTakenError(ref kinds.Ref) error {
 	return command.Errorf(command.ExitUsage, "%s already exists, and never runs twice: choose another --name", ref)
 }
 
@@ -137,57 +170,72 @@ func (s *session) printObject(o client.Object) error {
 	if s.output == "" {
 		return nil
 	}
-	if err := s.prepare(o); err != nil {
+	if err := s.prepareForOutput(o); err != nil {
 		return err
 	}
 	return s.PrintAs(s.output, o)
 }
 
-// prepare makes an object look as kubectl prints it.
-func (s *session) prepare(o client.Object) error {
+// prepareForOutput makes an object look as kubectl prints it: with apiVersion and kind, and without managed fields.
+func (s *session) prepareForOutput(o client.Object) error {
 	gvk, err := apiutil.GVKForObject(o, s.client.Scheme())
 	o.GetObjectKind().SetGroupVersionKind(gvk)
 	o.SetManagedFields(nil)
 	return err
 }
 
-// confirm asks the user to type a value.
+// confirm asks the user to type the value want. The prompt describes that value as what, such as "the cluster's name".
 func (s *session) confirm(ctx context.Context, what, want string) error {
 	err := s.Confirm(ctx, fmt.Sprintf("Type %s (%s) to continue: ", what, want), want)
-	switch {
-	case !errors.Is(err, terminal.ErrNotConfirmed):
+	if !errors.Is(err, terminal.ErrNotConfirmed) {
 		return err
-	case s.Interactive:
+	}
+	if s.Interactive {
 		return fmt.Errorf("%w: the answer was not %s. Nothing was changed", err, want)
 	}
-	return fmt.Errorf("%w: stdin is not a terminal, and did not contain %s. Nothing was changed. In scripts, use --yes", err, want)
+	return fmt.Errorf("%w: stdin is not a terminal, and did not contain %s. Nothing was changed. In scripts, use --yes",
+		err, want)
 }
 
+// explainer returns an Explainer for the objects in the session's namespace.
 func (s *session) explainer() why.Explainer {
-	logs := func(ctx context.Context, pod *corev1.Pod, options *corev1.PodLogOptions) ([]byte, error) {
-		config, err := s.RESTConfig()
-		if err != nil {
-			return nil, err
-		}
-		core, err := corev1client.NewForConfig(config)
-		if err != nil {
-			return nil, err
-		}
-		ctx, cancel := context.WithTimeout(ctx, callTimeout/6) // the node may be down
-		defer cancel()
-		result := core.Pods(pod.Namespace).GetLogs(pod.Name, options).Do(ctx)
-		log, _ := result.Raw()
-		return log, result.Error() // unlike that of Raw, this error has the API server's message
+	return why.Explainer{
+		Reader: s.client,
+		Logs:   s.readPodLog,
+		Alarms: s.readAlarms,
+		Etcds:  s.loadEtcds,
+		Hints:  s.hints,
+		Now:    s.Now(),
 	}
-	alarms := func(ctx context.Context, etcd string) (map[string]string, error) {
-		return status.Alarms(ctx, s.Env, s.client, client.ObjectKey{Namespace: s.namespace, Name: etcd})
+}
+
+// readPodLog reads a log through a client of its own, because the session's client cannot read logs.
+func (s *session) readPodLog(ctx context.Context, pod *corev1.Pod, options *corev1.PodLogOptions) ([]byte, error) {
+	config, err := s.RESTConfig()
+	if err != nil {
+		return nil, err
 	}
-	etcds := func(ctx context.Context, omitted *command.Omissions) ([]*fleet.Etcd, error) {
-		source, err := fleet.NewSource(s.Env)
-		if err != nil {
-			return nil, err
-		}
-		return source.Load(ctx, s.namespace, omitted)
+	core, err := corev1client.NewForConfig(config)
+	if err != nil {
+		return nil, err
 	}
-	return why.Explainer{Reader: s.client, Logs: logs, Alarms: alarms, Etcds: etcds, Hints: s.hints, Now: s.Now()}
+
+	ctx, cancel := context.WithTimeout(ctx, podLogTimeout)
+	defer cancel()
+	result := core.Pods(pod.Namespace).GetLogs(pod.Name, options).Do(ctx)
+	// The error of Raw lacks the API server's message, which result.Error has.
+	log, _ := result.Raw()
+	return log, result.Error()
+}
+
+func (s *session) readAlarms(ctx context.Context, etcd string) (map[string]string, error) {
+	return status.Alarms(ctx, s.Env, s.client, client.ObjectKey{Namespace: s.namespace, Name: etcd})
+}
+
+func (s *session) loadEtcds(ctx context.Context, omitted *command.Omissions) ([]*fleet.Etcd, error) {
+	source, err := fleet.NewSource(s.Env)
+	if err != nil {
+		return nil, err
+	}
+	return source.Load(ctx, s.namespace, omitted)
 }

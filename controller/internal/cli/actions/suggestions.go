@@ -13,12 +13,18 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 )
 
-// inheritedOptions name the control plane, or accept a risk of its data. A suggested command repeats them.
+// inheritedOptions are the options that a suggested command takes over from the user's command. They name the control
+// plane, or accept a risk that comes with its data.
 var inheritedOptions = []string{
-	restoreflags.ControlPlane, restoreflags.Prefix, restoreflags.FromPrefix, restoreflags.IncludeControlPlanes,
-	"controlPlaneUID", "allowUnknownEncryptionKeys",
+	restoreflags.ControlPlane,
+	restoreflags.Prefix,
+	restoreflags.FromPrefix,
+	restoreflags.IncludeControlPlanes,
+	"controlPlaneUID",
+	"allowUnknownEncryptionKeys",
 }
 
+// The headings above the suggested commands, before and after the undelete has run.
 const (
 	titleInPlace    = "This undelete does not bring back the whole deletion. In its place, or afterwards:"
 	titleAfterwards = "The undelete does not cover the whole deletion. Next:"
@@ -28,18 +34,20 @@ const (
 type suggestionTime int
 
 const (
-	// inPlaceOfUndelete leaves a pause to the command's own dry run.
+	// inPlaceOfUndelete means that the undelete has not run. The dry run of the suggested command then finds out
+	// whether the control plane must be paused.
 	inPlaceOfUndelete suggestionTime = iota
-	// afterUndelete asks for the pause that an existing namespace needs.
+	// afterUndelete means that the namespace already exists. An undelete into an existing namespace needs a pause, so
+	// the suggested command asks for it.
 	afterUndelete
 )
 
-// suggestsAfterRefusal reports whether the suggestions of a report can help although its checks have failed.
+// suggestsAfterRefusal reports whether the suggestions of a dry run can still help after it has failed for this reason.
 func suggestsAfterRefusal(reason string) bool {
 	return reason == backupsv1alpha1.ReasonNotDeleted || reason == backupsv1alpha1.ReasonPauseNeeded
 }
 
-// withSuggestions puts the suggestions in place of the general remedy for NotDeleted, and after that for other reasons.
+// withSuggestions adds suggestions to the general remedy for a reason. For NotDeleted, they replace that remedy.
 func withSuggestions(remedy, suggestions []hint.Step, reason string) []hint.Step {
 	if reason == backupsv1alpha1.ReasonNotDeleted && len(suggestions) > 0 {
 		return suggestions
@@ -49,21 +57,24 @@ func withSuggestions(remedy, suggestions []hint.Step, reason string) []hint.Step
 
 // suggestions returns the commands that bring back what an undelete does not. findings may be nil.
 func (r *restoration) suggestions(findings *report.Report, when suggestionTime) []hint.Step {
-	if findings == nil || findings.Scope == nil {
+	if !isLiveRestore(findings) {
 		return nil
 	}
+
 	var steps []hint.Step
-	for _, s := range findings.Scope.Suggestions {
-		args := r.suggestedArgs(s, findings.Backup, when)
+	for _, suggestion := range findings.Scope.Suggestions {
+		args := r.suggestedArgs(suggestion, findings.Backup, when)
 		if args == nil {
-			steps = append(steps, hint.Step{Text: s.Purpose + ", ask the etcd's owner for a restore with the options " + s.Options() + "."})
+			advice := ", ask the etcd's owner for a restore with the options " + suggestion.Options() + "."
+			steps = append(steps, hint.Step{Text: suggestion.Purpose + advice})
 			continue
 		}
-		steps = append(steps, hint.Step{Text: s.Purpose + ":", Command: r.hints.Plugin(args...)})
+		steps = append(steps, hint.Step{Text: suggestion.Purpose + ":", Command: r.hints.Plugin(args...)})
 	}
 	return steps
 }
 
+// printSteps prints steps under a title to stderr. Without steps, it prints nothing.
 func (s *session) printSteps(title string, steps []hint.Step) {
 	if len(steps) == 0 {
 		return
@@ -74,40 +85,50 @@ func (s *session) printSteps(title string, steps []hint.Step) {
 	}
 }
 
-// suggestedArgs returns nil if the suggestion needs a Backup that a Kubernetes application has no name for.
-func (r *restoration) suggestedArgs(s checkpoint.Suggestion, backup string, when suggestionTime) []string {
-	options := r.suggestedOptions(s)
-	object := s.Selection.Undelete
+// suggestedArgs returns the plugin's arguments that run a suggestion. reportedBackup is the Backup that the dry run's
+// report names. It is empty if a Kubernetes application has no name for that Backup of its etcd. The result is nil if
+// the suggestion needs that name, or if flags cannot express its options.
+func (r *restoration) suggestedArgs(
+	suggestion checkpoint.Suggestion, reportedBackup string, when suggestionTime,
+) []string {
+	options := r.suggestedOptions(suggestion)
+	object := suggestion.Selection.Undelete
 	undeletesNamespace := object.Type == "namespaces"
 	if undeletesNamespace && when == afterUndelete {
 		options[restoreflags.PauseControlPlane] = true
 	}
-	hasTarget := s.Moment != checkpoint.Moment{}
-	searches := s.Selection.Undeletes() && !hasTarget
 
-	args := []string{"restore"}
+	undeletes := suggestion.Selection.Undeletes()
+	hasTarget := suggestion.Moment != checkpoint.Moment{}
+	searchesForDeletion := undeletes && !hasTarget
+
+	var args []string
 	switch {
-	case s.Selection.Undeletes() && undeleteHasFlags(options):
+	case undeletes && undeleteHasFlags(options):
 		args = []string{"undelete", object.Type + "/" + object.Name}
 		if object.Namespace != "" {
 			args = append(args, "-N", object.Namespace)
 		}
-	case searches:
-		args = append(args, r.backup.Name, "--undelete="+object.String())
+	case searchesForDeletion:
+		args = []string{"restore", r.backup.Name, "--undelete=" + object.String()}
 	case hasTarget && r.delegated():
-		args = append(args, undeleteFlag(object)...)
-	case backup != "":
-		args = slices.Concat(args, []string{backup}, undeleteFlag(object))
+		// The controller picks the base for the target, so the command needs no Backup.
+		args = append([]string{"restore"}, undeleteFlag(object)...)
+	case reportedBackup != "":
+		args = append([]string{"restore", reportedBackup}, undeleteFlag(object)...)
 	default:
 		return nil
 	}
+
 	flags, ok := options.Flags()
 	if !ok {
 		return nil
 	}
-	return slices.Concat(args, flags, []string{command.TargetOf(r.backup.Spec.ApplicationRef).Flag()})
+	applicationFlag := command.TargetOf(r.backup.Spec.ApplicationRef).Flag()
+	return slices.Concat(args, flags, []string{applicationFlag})
 }
 
+// undeleteFlag returns the flag --undelete for an object, or nothing if the object is empty.
 func undeleteFlag(object checkpoint.Object) []string {
 	if object.Name == "" {
 		return nil
@@ -115,32 +136,44 @@ func undeleteFlag(object checkpoint.Object) []string {
 	return []string{"--undelete=" + object.String()}
 }
 
-// undeleteHasFlags reports whether the command undelete can express the options. Otherwise restore --undelete does.
+// undeleteHasFlags reports whether the command undelete has a flag for each of the options. If it does not, the user
+// needs "restore --undelete".
 func undeleteHasFlags(options restoreflags.Options) bool {
-	onlyOfRestore := []string{restoreflags.RecoveryRevision, restoreflags.Prefix, restoreflags.FromPrefix, "controlPlaneUID"}
-	return !slices.ContainsFunc(onlyOfRestore, func(name string) bool { return options[name] != nil })
+	onlyOfRestore := []string{
+		restoreflags.RecoveryRevision, restoreflags.Prefix, restoreflags.FromPrefix, "controlPlaneUID",
+	}
+	for _, name := range onlyOfRestore {
+		if options[name] != nil {
+			return false
+		}
+	}
+	return true
 }
 
-func (r *restoration) suggestedOptions(s checkpoint.Suggestion) restoreflags.Options {
+// suggestedOptions returns the options of a suggested restore, except for the object to undelete.
+func (r *restoration) suggestedOptions(suggestion checkpoint.Suggestion) restoreflags.Options {
 	options := restoreflags.Options{}
 	for _, name := range inheritedOptions {
 		if value, isSet := r.jobOptions[name]; isSet {
 			options[name] = value
 		}
 	}
-	if s.RecoveryTime != "" {
-		options[restoreflags.RecoveryTime] = s.RecoveryTime
+
+	if suggestion.RecoveryTime != "" {
+		options[restoreflags.RecoveryTime] = suggestion.RecoveryTime
 	}
-	if s.RecoveryRevision > 0 {
-		options[restoreflags.RecoveryRevision] = strconv.FormatInt(s.RecoveryRevision, 10)
+	if suggestion.RecoveryRevision > 0 {
+		options[restoreflags.RecoveryRevision] = strconv.FormatInt(suggestion.RecoveryRevision, 10)
 	}
-	if len(s.Selection.OnlyNamespaces) > 0 {
-		options[restoreflags.OnlyNamespaces] = s.Selection.OnlyNamespaces
+
+	selection := suggestion.Selection
+	if len(selection.OnlyNamespaces) > 0 {
+		options[restoreflags.OnlyNamespaces] = selection.OnlyNamespaces
 	}
-	if len(s.Selection.OnlyResources) > 0 {
-		options[restoreflags.OnlyResources] = s.Selection.OnlyResources
+	if len(selection.OnlyResources) > 0 {
+		options[restoreflags.OnlyResources] = selection.OnlyResources
 	}
-	if s.Selection.AddOnly {
+	if selection.AddOnly {
 		options[restoreflags.AddOnly] = true
 	}
 	return options

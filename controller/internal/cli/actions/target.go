@@ -1,7 +1,6 @@
 package actions
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -20,31 +19,48 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 )
 
-// resolveTarget parses --to or --to-revision. It makes the option absolute, so that the dry run and the restore get the same one.
-func resolveTarget(options restoreflags.Options, now time.Time) (target changelog.Target, err error) {
-	to, hasTime := options[restoreflags.RecoveryTime].(string)
-	revision, hasRevision := options[restoreflags.RecoveryRevision].(string)
-	switch {
-	case hasTime && hasRevision:
-		return target, command.Errorf(command.ExitUsage, "--to and --to-revision contradict each other: use only one of them")
-	case hasRevision:
-		if target.Revision, err = strconv.ParseInt(revision, 10, 64); err != nil || target.Revision <= 0 {
-			return target, command.Errorf(command.ExitUsage, "--to-revision %q is not a revision: must be a positive integer", revision)
-		}
-	case hasTime:
-		if target, err = moment.Parse(to, now); err != nil {
-			return target, command.Errorf(command.ExitUsage, "--to %w", err)
-		}
+// resolveTarget parses --to or --to-revision, and returns the zero target if neither is set. It replaces a relative
+// time in options with an absolute time, so that the dry run and the restore get the same target.
+func resolveTarget(options restoreflags.Options, now time.Time) (changelog.Target, error) {
+	timeText, hasTime := options[restoreflags.RecoveryTime].(string)
+	revisionText, hasRevision := options[restoreflags.RecoveryRevision].(string)
+	if hasTime && hasRevision {
+		return changelog.Target{}, command.Errorf(command.ExitUsage,
+			"--to and --to-revision contradict each other: use only one of them")
+	}
+	if hasRevision {
+		return parseRevisionTarget(revisionText)
+	}
+	if !hasTime {
+		return changelog.Target{}, nil
+	}
+
+	target, err := moment.Parse(timeText, now)
+	if err != nil {
+		return changelog.Target{}, command.Errorf(command.ExitUsage, "--to %w", err)
+	}
+	if target.Latest {
 		options[restoreflags.RecoveryTime] = moment.Latest
-		if !target.Latest {
-			options[restoreflags.RecoveryTime] = moment.Format(target.Time)
-		}
+	} else {
+		options[restoreflags.RecoveryTime] = moment.Format(target.Time)
 	}
 	return target, nil
 }
 
-// chooseBase sets the Backup from which the change log reaches the target.
-func (r *restoration) chooseBase(ctx context.Context) error {
+// parseRevisionTarget parses the value of --to-revision.
+func parseRevisionTarget(text string) (changelog.Target, error) {
+	revision, err := strconv.ParseInt(text, 10, 64)
+	isPositiveInteger := err == nil && revision > 0
+	if !isPositiveInteger {
+		return changelog.Target{}, command.Errorf(command.ExitUsage,
+			"--to-revision %q is not a revision: must be a positive integer", text)
+	}
+	return changelog.Target{Revision: revision}, nil
+}
+
+// chooseBackup sets r.backup if the user has named no Backup. For an etcd and a target, it takes the base: the Backup
+// from which the change log reaches the target.
+func (r *restoration) chooseBackup(ctx context.Context) error {
 	application, err := r.application.Find(ctx, r.client, r.namespace)
 	if err != nil {
 		return err
@@ -52,6 +68,7 @@ func (r *restoration) chooseBase(ctx context.Context) error {
 	if application.Kubernetes != "" {
 		return r.chooseReference(ctx, application)
 	}
+
 	set, err := bases.Load(ctx, r.Env, application.Etcd)
 	if err != nil {
 		return err
@@ -59,72 +76,55 @@ func (r *restoration) chooseBase(ctx context.Context) error {
 	if r.target.IsZero() {
 		return r.chooseNewest(set)
 	}
-	flags, _ := r.jobOptions.Flags() // they were flags
-	r.backup, err = set.Choose(r.target, func(backup string) string {
+
+	// The options came from flags, so flags can express them.
+	flags, _ := r.jobOptions.Flags()
+	commandWithBackup := func(backup string) string {
 		return r.hints.Plugin(slices.Concat([]string{"restore", backup}, flags)...)
-	})
+	}
+	r.backup, err = set.Choose(r.target, commandWithBackup)
 	if err != nil {
 		return err
 	}
+
 	if id, earlier := set.Lineage(r.backup); earlier {
-		r.Notef("%s the target is in lineage %s, and not in that of the running cluster.\n", terminal.Yellow("Note:"), lineage.Short(id))
+		r.Notef("%s the target is in lineage %s, and not in that of the running cluster.\n",
+			terminal.Yellow("Note:"), lineage.Short(id))
 	}
 	return nil
 }
 
+// chooseReference selects the newest Backup of a Kubernetes application. Any of its Backups would identify the control
+// plane, and the controller finds the base for the target.
 func (r *restoration) chooseReference(ctx context.Context, application command.Target) error {
 	references, err := application.References(ctx, r.client, r.namespace)
-	if err != nil || len(references) == 0 {
-		return cmp.Or(err, command.Errorf(command.ExitNotFound, "Kubernetes application %s/%s has no Backup. With one, it can also "+
-			"reach the earlier states that its etcd has recorded: %s", r.namespace, application.Kubernetes,
-			r.hints.Plugin("backup", "--wait", application.Flag())))
+	if err != nil {
+		return err
+	}
+	if len(references) == 0 {
+		return command.Errorf(command.ExitNotFound,
+			"Kubernetes application %s/%s has no Backup. "+
+				"With one, it can also reach the earlier states that its etcd has recorded: %s",
+			r.namespace, application.Kubernetes, r.hints.Plugin("backup", "--wait", application.Flag()))
 	}
 	r.backup = references[0]
 	return nil
 }
 
+// printTarget prints the target in the change log and its base, if the restore has a target.
 func (r *restoration) printTarget() {
-	target := "the end of the change log"
-	switch {
-	case r.target.IsZero():
+	if r.target.IsZero() {
 		return
-	case r.target.Revision > 0:
-		target = fmt.Sprint("revision ", r.target.Revision)
-	case !r.target.Latest:
-		target = moment.Describe(r.target.Time, r.Now())
 	}
-	if r.say("Target: %s\n", terminal.Bold(target)); !r.delegated() {
+	r.say("Target: %s\n", terminal.Bold(r.describeTarget()))
+	if !r.delegated() {
 		r.say("Base:   Backup %s of %s\n\n", r.backup.Name, moment.Format(r.backup.Spec.TakenAt.Time))
 	}
 }
 
-// pin replaces "latest", or the search for a deletion, with what the dry run found, so that the restore does what the user has confirmed.
-func (r *restoration) pin(ctx context.Context, findings *report.Report) error {
-	if findings == nil || !r.target.Latest && !r.undeletes() {
-		return nil
-	}
-	if findings.Recovery != nil {
-		r.target = changelog.Target{Revision: findings.Recovery.Revision}
-		delete(r.jobOptions, restoreflags.RecoveryTime)
-		r.jobOptions[restoreflags.RecoveryRevision] = strconv.FormatInt(r.target.Revision, 10)
-	}
-	if !r.undeletes() || r.delegated() {
-		return nil
-	}
-	return r.readBackup(ctx, kinds.Ref{Kind: kinds.Backup, Name: findings.Backup})
-}
-
-// restoredState describes the moment of the restored data. findings may be nil.
-func (r *restoration) restoredState(findings *report.Report) string {
-	taken := r.backup.Spec.TakenAt.Time
-	if findings != nil && r.delegated() {
-		taken = findings.Snapshot.TakenAt.Time
-	}
+// describeTarget describes the target, which must not be zero.
+func (r *restoration) describeTarget() string {
 	switch {
-	case r.target.IsZero():
-		return fmt.Sprintf("%s UTC (%s ago)", taken.UTC().Format(time.DateTime), terminal.Age(r.Now(), taken))
-	case findings != nil && findings.Recovery != nil:
-		return fmt.Sprintf("revision %d of %s", findings.Recovery.Revision, moment.Describe(findings.Recovery.Time, r.Now()))
 	case r.target.Latest:
 		return "the end of the change log"
 	case r.target.Revision > 0:
@@ -133,22 +133,81 @@ func (r *restoration) restoredState(findings *report.Report) string {
 	return moment.Describe(r.target.Time, r.Now())
 }
 
-// chooseControlPlane names the etcd's only control plane, if the flags need one and name none.
-func (r *restoration) chooseControlPlane(ctx context.Context) error {
-	o := r.jobOptions
-	method, _ := o[restoreflags.Method].(string)
-	needed := len(o.Names(restoreflags.OnlyNamespaces))+len(o.Names(restoreflags.OnlyResources)) > 0 ||
-		o[restoreflags.AddOnly] == true || o[restoreflags.PauseControlPlane] == false || r.undeletes()
-	if !needed || r.delegated() || o[restoreflags.ControlPlane] != nil || o[restoreflags.Prefix] != nil || strings.EqualFold(method, "Replace") {
+// pinTarget replaces the target "latest", or the search for a deletion, with the revision and Backup that the dry run
+// has found. The restore then does exactly what the user has confirmed. findings may be nil.
+func (r *restoration) pinTarget(ctx context.Context, findings *report.Report) error {
+	targetCanMove := r.target.Latest || r.undeletes()
+	if findings == nil || !targetCanMove {
 		return nil
 	}
-	switch names, complete := command.ControlPlanesOf(ctx, r.client, r.backup); {
-	case len(names) == 1 && complete:
-		o[restoreflags.ControlPlane] = names[0]
-		r.Notef("Using control plane %s, the only one on %s.\n", names[0], r.cluster())
-	case len(names) > 0:
-		return command.Errorf(command.ExitUsage, "these flags apply to a single control plane. Set --control-plane to one of: %s",
-			strings.Join(names, ", "))
+
+	if findings.Recovery != nil {
+		r.target = changelog.Target{Revision: findings.Recovery.Revision}
+		delete(r.jobOptions, restoreflags.RecoveryTime)
+		r.jobOptions[restoreflags.RecoveryRevision] = strconv.FormatInt(r.target.Revision, 10)
+	}
+
+	// The search for a deletion may have ended at an older Backup than it started from.
+	if r.undeletes() && !r.delegated() {
+		return r.selectBackup(ctx, kinds.Ref{Kind: kinds.Backup, Name: findings.Backup})
 	}
 	return nil
+}
+
+// describeRestoredMoment describes the moment to which the restore takes the data back. findings may be nil.
+func (r *restoration) describeRestoredMoment(findings *report.Report) string {
+	if r.target.IsZero() {
+		taken := r.backup.Spec.TakenAt.Time
+		if findings != nil && r.delegated() {
+			taken = findings.Snapshot.TakenAt.Time
+		}
+		return fmt.Sprintf("%s UTC (%s ago)", taken.UTC().Format(time.DateTime), terminal.Age(r.Now(), taken))
+	}
+
+	if findings != nil && findings.Recovery != nil {
+		reached := findings.Recovery
+		return fmt.Sprintf("revision %d of %s", reached.Revision, moment.Describe(reached.Time, r.Now()))
+	}
+	return r.describeTarget()
+}
+
+// chooseControlPlane sets the option controlPlane to the etcd's only control plane, if the flags need a control plane
+// and name none. If no control plane is known, it leaves the matter to the controller.
+func (r *restoration) chooseControlPlane(ctx context.Context) error {
+	if !r.appliesToOneControlPlane() {
+		return nil
+	}
+	if r.delegated() || r.namesControlPlaneOrPrefix() {
+		return nil
+	}
+	if method, _ := r.jobOptions[restoreflags.Method].(string); strings.EqualFold(method, "Replace") {
+		return nil
+	}
+
+	names, complete := command.ControlPlanesOf(ctx, r.client, r.backup)
+	switch {
+	case len(names) == 1 && complete:
+		r.jobOptions[restoreflags.ControlPlane] = names[0]
+		r.Notef("Using control plane %s, the only one on %s.\n", names[0], r.clusterName())
+	case len(names) > 0:
+		return command.Errorf(command.ExitUsage,
+			"these flags apply to a single control plane. Set --control-plane to one of: %s", strings.Join(names, ", "))
+	}
+	return nil
+}
+
+// appliesToOneControlPlane reports whether an option is set that makes sense only for a single control plane.
+func (r *restoration) appliesToOneControlPlane() bool {
+	options := r.jobOptions
+	namespaces := options.Names(restoreflags.OnlyNamespaces)
+	resources := options.Names(restoreflags.OnlyResources)
+	filtered := len(namespaces) > 0 || len(resources) > 0
+	onlyCreates := options[restoreflags.AddOnly] == true || r.undeletes()
+	keepsRunning := options[restoreflags.PauseControlPlane] == false
+	return filtered || onlyCreates || keepsRunning
+}
+
+// namesControlPlaneOrPrefix reports whether the options limit the restore to one control plane or one prefix of keys.
+func (r *restoration) namesControlPlaneOrPrefix() bool {
+	return r.jobOptions[restoreflags.ControlPlane] != nil || r.jobOptions[restoreflags.Prefix] != nil
 }

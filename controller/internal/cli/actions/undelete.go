@@ -1,6 +1,7 @@
 package actions
 
 import (
+	"context"
 	"slices"
 	"strings"
 
@@ -12,9 +13,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 const undeleteHelp = `Bring back a deleted namespace with its contents, or one deleted object, while the control plane keeps running.
@@ -28,10 +26,10 @@ With --yes, it stops them only if --pause-control-plane is set. The exit code is
 
 func undeleteCommand(env *command.Env) *cobra.Command {
 	var (
-		o         options
-		r         restoration
-		backup    = kinds.Ref{Kind: kinds.Backup}
-		namespace string
+		opts            options
+		r               restoration
+		backupName      string
+		objectNamespace string
 	)
 	cmd := &cobra.Command{
 		Use:   "undelete TYPE/NAME",
@@ -40,76 +38,113 @@ func undeleteCommand(env *command.Env) *cobra.Command {
 		Example: `  kubectl cozy-etcd undelete namespace/shop -n tenant-a
   kubectl cozy-etcd undelete configmap/settings -N shop -n tenant-a --control-plane prod`,
 		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			object := strings.Split(strings.Join(args, "/"), "/")
-			if len(object) != 2 || slices.Contains(object, "") {
-				return command.Errorf(command.ExitUsage, "name one object as TYPE/NAME, such as namespace/shop. Set its namespace with -N")
-			}
-			if namespace != "" {
-				object = slices.Insert(object, 1, namespace)
+		RunE: func(cmd *cobra.Command, args []string) error {
+			object, err := parseDeletedObject(args, objectNamespace)
+			if err != nil {
+				return err
 			}
 			if err := r.parseOptions(cmd, env.Now()); err != nil {
 				return err
 			}
-			r.jobOptions[restoreflags.Undelete] = strings.Join(object, "/")
-			if r.session, err = connect(env, o); err != nil {
+			r.jobOptions[restoreflags.Undelete] = object
+
+			r.session, err = connect(env, opts)
+			if err != nil {
 				return err
 			}
-			if backup.Name != "" && r.readBackup(cmd.Context(), backup) == nil && r.delegated() {
-				return command.Errorf(command.ExitUsage, "the search for a Kubernetes application starts at its newest state: use --to, not --backup")
-			}
-			return r.run(cmd.Context(), backup)
+			return r.runUndelete(cmd.Context(), backupName)
 		},
 	}
-	o.addCreateFlags(cmd, kinds.RestoreJob, true)
+
+	opts.addCreateFlags(cmd, kinds.RestoreJob, true)
 	env.AddTargetFlags(cmd, &r.application)
-	flags, all := cmd.Flags(), pflag.NewFlagSet("", pflag.ContinueOnError)
-	restoreflags.Add(all)
-	all.Lookup("pause-control-plane").DefValue = "false"
-	all.Lookup("pause-control-plane").Usage = "Scale the control plane to zero during the write"
-	all.Lookup("control-plane").Usage = "The TenantControlPlane, as `name` or namespace/name, if the etcd has several"
-	for _, name := range []string{
-		"dry-run", "control-plane", "pause-control-plane", "to", "deadline", "include-control-planes", "allow-unknown-encryption-keys",
-	} {
-		flags.AddFlag(all.Lookup(name))
-	}
-	flags.StringVarP(&namespace, "object-namespace", "N", "", "The object's `namespace` inside the control plane (default: default)")
-	flags.StringVar(&backup.Name, "backup", "", "Search from the Backup with this `name` backwards (default: the newest)")
+	flags := cmd.Flags()
+	addUndeleteOptionFlags(flags)
+	flags.StringVarP(&objectNamespace, "object-namespace", "N", "",
+		"The object's `namespace` inside the control plane (default: default)")
+	flags.StringVar(&backupName, "backup", "",
+		"Search from the Backup with this `name` backwards (default: the newest)")
 	flags.BoolVarP(&r.yes, "yes", "y", false, "Do not ask for the cluster's name")
 	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("control-plane", env.CompleteControlPlanes("")))
 	return cmd
 }
 
+// addUndeleteOptionFlags adds the flags of the command restore that also apply to an undelete.
+func addUndeleteOptionFlags(flags *pflag.FlagSet) {
+	restoreFlags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	restoreflags.Add(restoreFlags)
+
+	// Unlike other restores, an undelete keeps the control plane running by default.
+	pause := restoreFlags.Lookup("pause-control-plane")
+	pause.DefValue = "false"
+	pause.Usage = "Scale the control plane to zero during the write"
+
+	controlPlane := restoreFlags.Lookup("control-plane")
+	controlPlane.Usage = "The TenantControlPlane, as `name` or namespace/name, if the etcd has several"
+
+	for _, name := range []string{
+		"dry-run",
+		"control-plane",
+		"pause-control-plane",
+		"to",
+		"deadline",
+		"include-control-planes",
+		"allow-unknown-encryption-keys",
+	} {
+		flags.AddFlag(restoreFlags.Lookup(name))
+	}
+}
+
+// parseDeletedObject reads the arguments TYPE/NAME or TYPE NAME. It returns the value of the option undelete, which is
+// TYPE/NAME or TYPE/NAMESPACE/NAME.
+func parseDeletedObject(args []string, namespace string) (string, error) {
+	parts := strings.Split(strings.Join(args, "/"), "/")
+	if len(parts) != 2 || slices.Contains(parts, "") {
+		return "", command.Errorf(command.ExitUsage,
+			"name one object as TYPE/NAME, such as namespace/shop. Set its namespace with -N")
+	}
+	if namespace != "" {
+		parts = slices.Insert(parts, 1, namespace)
+	}
+	return strings.Join(parts, "/"), nil
+}
+
+// runUndelete runs the restore. backupName is the value of --backup, and may be empty.
+func (r *restoration) runUndelete(ctx context.Context, backupName string) error {
+	backup := kinds.Ref{Kind: kinds.Backup, Name: backupName}
+	if backupName != "" {
+		// If the Backup cannot be selected, run tries again and reports the error.
+		selected := r.selectBackup(ctx, backup) == nil
+		if selected && r.delegated() {
+			return command.Errorf(command.ExitUsage,
+				"the search for a Kubernetes application starts at its newest state: use --to, not --backup")
+		}
+	}
+	return r.run(ctx, backup)
+}
+
 func (r *restoration) undeletes() bool { return r.jobOptions[restoreflags.Undelete] != nil }
 
-// chooseNewest sets the Backup at which the search for a deletion starts.
+// chooseNewest selects the newest Backup of the running cluster's lineage. The search for a deletion starts there.
 func (r *restoration) chooseNewest(set *bases.Set) error {
-	for _, b := range slices.Backward(set.Backups) {
-		if _, earlier := set.Lineage(b); !earlier {
-			r.backup = b
+	for _, backup := range slices.Backward(set.Backups) {
+		if _, earlier := set.Lineage(backup); !earlier {
+			r.backup = backup
 			return nil
 		}
 	}
-	return command.Errorf(command.ExitNotFound, "the running etcd %s/%s has no usable Backup. To use one of an earlier etcd, set --backup. "+
-		"List them with: %s", set.Namespace, set.Etcd, r.hints.Plugin("backups"))
+	return command.Errorf(command.ExitNotFound,
+		"the running etcd %s/%s has no usable Backup. To use one of an earlier etcd, set --backup. List them with: %s",
+		set.Namespace, set.Etcd, r.hints.Plugin("backups"))
 }
 
-// offersPause reports whether a refused dry run is repeated with a pause. Only a user who is asked afterwards can accept that downtime.
+// offersPause reports whether an undelete's dry run that failed for this reason is repeated with a pause of the control
+// plane. The pause means downtime, so it is offered only to a user who is asked for a confirmation afterwards.
 func (r *restoration) offersPause(reason string) bool {
-	return r.undeletes() && reason == backupsv1alpha1.ReasonPauseNeeded && !r.yes &&
-		r.jobOptions[restoreflags.PauseControlPlane] == nil && r.jobOptions[restoreflags.DryRun] == nil
-}
-
-// describeUndelete says what is created, on stderr like the prompt. findings may be nil.
-func (r *restoration) describeUndelete(findings *report.Report) {
-	r.Notef("\nThis undeletes %s", r.jobOptions[restoreflags.Undelete])
-	if findings != nil && findings.Scope != nil {
-		r.Notef(": %s, as of %s", text.Count(findings.Scope.Created, "object"), r.restoredState(findings))
+	if !r.undeletes() || reason != backupsv1alpha1.ReasonPauseNeeded {
+		return false
 	}
-	r.Notef(".\nNo object is updated or deleted. ")
-	if r.jobOptions[restoreflags.PauseControlPlane] == true {
-		r.Notef("%s\n", terminal.Yellow("The API servers of the control plane are stopped meanwhile."))
-	} else {
-		r.Notef("The control plane keeps running.\n")
-	}
+	userHasDecided := r.jobOptions[restoreflags.PauseControlPlane] != nil
+	promptFollows := !r.yes && r.jobOptions[restoreflags.DryRun] == nil
+	return !userHasDecided && promptFollows
 }

@@ -1,6 +1,8 @@
 package actions
 
 import (
+	"context"
+
 	"github.com/spf13/cobra"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
@@ -8,7 +10,7 @@ import (
 )
 
 func whyCommand(env *command.Env) *cobra.Command {
-	var o options
+	var opts options
 	cmd := &cobra.Command{
 		Use:   "why KIND/NAME",
 		Short: "Follow a stuck or failed object to its cause, and print the remedy",
@@ -26,27 +28,36 @@ The command changes nothing. It lists what it could not read, and exits with 3 i
 			if err != nil {
 				return err
 			}
-			s, err := connect(env, o)
+			s, err := connect(env, opts)
 			if err != nil {
 				return err
 			}
-			explanation, err := s.explainer().Explain(cmd.Context(), ref)
-			switch {
-			case err != nil:
-				return err
-			case cmd.Context().Err() != nil: // the explanation is incomplete
-				return cmd.Context().Err()
-			case o.output == "":
-				explanation.Print(s.Printf)
-			default:
-				err = s.PrintAs(o.output, explanation)
-			}
-			if err == nil && explanation.NeedsAttention {
-				return command.Exit(command.ExitFailed)
-			}
-			return err
+			return s.printExplanation(cmd.Context(), ref)
 		},
 	}
-	command.AddOutputFlag(cmd, &o.output)
+	command.AddOutputFlag(cmd, &opts.output)
 	return cmd
+}
+
+// printExplanation explains an object. If the object needs attention, it ends the plugin with ExitFailed.
+func (s *session) printExplanation(ctx context.Context, ref kinds.Ref) error {
+	explanation, err := s.explainer().Explain(ctx, ref)
+	if err != nil {
+		return err
+	}
+	// After Ctrl-C, the explanation is incomplete.
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+
+	if s.output == "" {
+		explanation.Print(s.Printf)
+	} else if err := s.PrintAs(s.output, explanation); err != nil {
+		return err
+	}
+
+	if explanation.NeedsAttention {
+		return command.Exit(command.ExitFailed)
+	}
+	return nil
 }
