@@ -13,81 +13,115 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// placementProblems finds scheduling rules that the CRD accepts, but with which no member's Pod could be created or scheduled.
-func placementProblems(spec etcdv1alpha2.EtcdClusterSpec) (found []string) {
-	var errs field.ErrorList
-	for i, c := range spec.TopologySpreadConstraints {
-		path := field.NewPath("spec", "topologySpreadConstraints").Index(i)
-		errs = append(errs, validateTopology(c.TopologyKey, c.LabelSelector, path)...)
-		if c.MaxSkew < 1 {
-			errs = append(errs, field.Invalid(path.Child("maxSkew"), c.MaxSkew, "must be at least 1"))
+// These are the names of the two lists of terms in an affinity.
+const (
+	requiredField  = "requiredDuringSchedulingIgnoredDuringExecution"
+	preferredField = "preferredDuringSchedulingIgnoredDuringExecution"
+)
+
+// Kubernetes accepts these weights for a preferred term.
+const (
+	minWeight = 1
+	maxWeight = 100
+)
+
+// placementProblems finds scheduling rules that the CRD accepts, but with which no member's Pod could be created or
+// scheduled.
+func placementProblems(spec etcdv1alpha2.EtcdClusterSpec) []string {
+	var found []string
+	errs := validateSpreadConstraints(spec.TopologySpreadConstraints)
+
+	if affinity := spec.Affinity; affinity != nil {
+		path := field.NewPath("spec", "affinity")
+		if affinity.PodAffinity != nil {
+			errs = append(errs, validatePodAffinity(*affinity.PodAffinity, path.Child("podAffinity"))...)
 		}
-		actions := []corev1.UnsatisfiableConstraintAction{corev1.DoNotSchedule, corev1.ScheduleAnyway}
-		if !slices.Contains(actions, c.WhenUnsatisfiable) {
-			errs = append(errs, field.NotSupported(path.Child("whenUnsatisfiable"), c.WhenUnsatisfiable, actions))
+		if affinity.PodAntiAffinity != nil {
+			antiAffinity := corev1.PodAffinity(*affinity.PodAntiAffinity) // The two types have the same fields.
+			errs = append(errs, validatePodAffinity(antiAffinity, path.Child("podAntiAffinity"))...)
+		}
+		if affinity.NodeAffinity != nil {
+			found = nodeAffinityProblems(affinity.NodeAffinity, path.Child("nodeAffinity"))
 		}
 	}
-	if a, path := spec.Affinity, field.NewPath("spec", "affinity"); a != nil {
-		if a.PodAffinity != nil {
-			errs = append(errs, validatePodAffinity(*a.PodAffinity, path.Child("podAffinity"))...)
-		}
-		if a.PodAntiAffinity != nil {
-			errs = append(errs, validatePodAffinity(corev1.PodAffinity(*a.PodAntiAffinity), path.Child("podAntiAffinity"))...)
-		}
-		if a.NodeAffinity != nil {
-			found = nodeAffinityProblems(a.NodeAffinity, path.Child("nodeAffinity"))
-		}
-	}
+
 	for _, err := range errs {
 		found = append(found, err.Error())
 	}
 	return found
 }
 
-const (
-	required  = "requiredDuringSchedulingIgnoredDuringExecution"
-	preferred = "preferredDuringSchedulingIgnoredDuringExecution"
-)
+func validateSpreadConstraints(constraints []corev1.TopologySpreadConstraint) field.ErrorList {
+	actions := []corev1.UnsatisfiableConstraintAction{corev1.DoNotSchedule, corev1.ScheduleAnyway}
 
+	var errs field.ErrorList
+	for i, constraint := range constraints {
+		path := field.NewPath("spec", "topologySpreadConstraints").Index(i)
+		errs = append(errs, validateTopology(constraint.TopologyKey, constraint.LabelSelector, path)...)
+		if constraint.MaxSkew < 1 {
+			errs = append(errs, field.Invalid(path.Child("maxSkew"), constraint.MaxSkew, "must be at least 1"))
+		}
+		if action := constraint.WhenUnsatisfiable; !slices.Contains(actions, action) {
+			errs = append(errs, field.NotSupported(path.Child("whenUnsatisfiable"), action, actions))
+		}
+	}
+	return errs
+}
+
+// validateTopology checks the two fields that a spread constraint and a Pod affinity term have in common.
 func validateTopology(key string, selector *metav1.LabelSelector, path *field.Path) field.ErrorList {
-	return append(metavalidation.ValidateLabelName(key, path.Child("topologyKey")),
-		metavalidation.ValidateLabelSelector(selector, metavalidation.LabelSelectorValidationOptions{}, path.Child("labelSelector"))...)
+	keyErrs := metavalidation.ValidateLabelName(key, path.Child("topologyKey"))
+
+	options := metavalidation.LabelSelectorValidationOptions{}
+	selectorErrs := metavalidation.ValidateLabelSelector(selector, options, path.Child("labelSelector"))
+	return append(keyErrs, selectorErrs...)
 }
 
 func validateWeight(weight int32, path *field.Path) field.ErrorList {
-	if weight < 1 || weight > 100 {
+	if weight < minWeight || weight > maxWeight {
 		return field.ErrorList{field.Invalid(path.Child("weight"), weight, "must be from 1 to 100")}
 	}
 	return nil
 }
 
-func validatePodAffinity(a corev1.PodAffinity, path *field.Path) (errs field.ErrorList) {
-	for i, term := range a.RequiredDuringSchedulingIgnoredDuringExecution {
-		errs = append(errs, validateTopology(term.TopologyKey, term.LabelSelector, path.Child(required).Index(i))...)
+func validatePodAffinity(affinity corev1.PodAffinity, path *field.Path) field.ErrorList {
+	var errs field.ErrorList
+	for i, term := range affinity.RequiredDuringSchedulingIgnoredDuringExecution {
+		termPath := path.Child(requiredField).Index(i)
+		errs = append(errs, validateTopology(term.TopologyKey, term.LabelSelector, termPath)...)
 	}
-	for i, weighted := range a.PreferredDuringSchedulingIgnoredDuringExecution {
-		at, term := path.Child(preferred).Index(i), weighted.PodAffinityTerm
-		errs = slices.Concat(errs, validateWeight(weighted.Weight, at),
-			validateTopology(term.TopologyKey, term.LabelSelector, at.Child("podAffinityTerm")))
+
+	for i, weighted := range affinity.PreferredDuringSchedulingIgnoredDuringExecution {
+		weightedPath := path.Child(preferredField).Index(i)
+		errs = append(errs, validateWeight(weighted.Weight, weightedPath)...)
+
+		term := weighted.PodAffinityTerm
+		termPath := weightedPath.Child("podAffinityTerm")
+		errs = append(errs, validateTopology(term.TopologyKey, term.LabelSelector, termPath)...)
 	}
 	return errs
 }
 
-func nodeAffinityProblems(a *corev1.NodeAffinity, path *field.Path) (found []string) {
-	if selector := a.RequiredDuringSchedulingIgnoredDuringExecution; selector != nil {
-		if _, err := nodeaffinity.NewNodeSelector(selector, field.WithPath(path.Child(required))); err != nil {
+// nodeAffinityProblems parses the terms with the scheduler's own code, and adds the checks that this code omits.
+func nodeAffinityProblems(affinity *corev1.NodeAffinity, path *field.Path) []string {
+	var found []string
+	if selector := affinity.RequiredDuringSchedulingIgnoredDuringExecution; selector != nil {
+		if _, err := nodeaffinity.NewNodeSelector(selector, field.WithPath(path.Child(requiredField))); err != nil {
 			found = append(found, err.Error())
 		}
 		if len(selector.NodeSelectorTerms) == 0 {
-			found = append(found, fmt.Sprintf("%s is empty: add a term or remove the rule", path.Child(required, "nodeSelectorTerms")))
+			termsPath := path.Child(requiredField, "nodeSelectorTerms")
+			found = append(found, fmt.Sprintf("%s is empty: add a term or remove the rule", termsPath))
 		}
 	}
-	terms := a.PreferredDuringSchedulingIgnoredDuringExecution
-	if _, err := nodeaffinity.NewPreferredSchedulingTerms(terms, field.WithPath(path.Child(preferred))); err != nil {
+
+	preferred := affinity.PreferredDuringSchedulingIgnoredDuringExecution
+	preferredPath := path.Child(preferredField)
+	if _, err := nodeaffinity.NewPreferredSchedulingTerms(preferred, field.WithPath(preferredPath)); err != nil {
 		found = append(found, err.Error())
 	}
-	for i, term := range terms {
-		for _, err := range validateWeight(term.Weight, path.Child(preferred).Index(i)) {
+	for i, term := range preferred {
+		for _, err := range validateWeight(term.Weight, preferredPath.Index(i)) {
 			found = append(found, err.Error())
 		}
 	}

@@ -1,5 +1,5 @@
-// Package speccheck validates the spec of an EtcdCluster. The GitOps controller refuses what fails here, and the autoscaler asks before
-// it records a value.
+// Package speccheck validates the spec of an EtcdCluster. The GitOps controller refuses a spec that fails these checks,
+// and the autoscaler runs them before it records a value.
 package speccheck
 
 import (
@@ -17,24 +17,43 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
-// The limits are those of charts/etcd.
+// These limits are the same as in charts/etcd.
 const (
 	minStorage = 1 << 20
 	minMemory  = 16 << 20
 	maxCPUs    = 100
+
+	supportedMajorVersion = 3
+	minMinorVersion       = 5
 )
 
-// Invalid applies the checks of charts/etcd, which an Etcd that is committed directly has not passed, and returns "" if they pass. A value
-// that the running cluster already has is accepted, so that it does not block other changes. running is nil if there is none.
+// supportedReplicas are the accepted numbers of members. Zero stops the cluster.
+var supportedReplicas = []int{0, 1, 3, 5, 7}
+
+// Invalid describes the problems of a spec, or returns "" if it has none. It applies the checks of charts/etcd, because
+// an Etcd that is committed directly has not gone through the chart.
+//
+// A value that the running cluster already has is accepted, so that it does not block other changes. The argument
+// running is nil if the cluster does not exist.
 func Invalid(spec etcdv1alpha2.EtcdClusterSpec, running *etcdv1alpha2.EtcdCluster) string {
 	if running == nil {
 		return strings.Join(problems(spec), "; ")
 	}
+
+	// An unchanged quota is not checked. Its problem would look new if the volume grows but is still smaller than the
+	// quota, or if the spec spells out etcd's default.
 	if specdiff.Quota(spec.Options) == specdiff.Quota(running.Spec.Options) {
-		spec.Options = nil // also if the volume grows without reaching it, or if etcd's default is spelled out
+		spec.Options = nil
 	}
+
 	existing := problems(running.Spec)
-	return strings.Join(slices.DeleteFunc(problems(spec), func(problem string) bool { return slices.Contains(existing, problem) }), "; ")
+	var added []string
+	for _, problem := range problems(spec) {
+		if !slices.Contains(existing, problem) {
+			added = append(added, problem)
+		}
+	}
+	return strings.Join(added, "; ")
 }
 
 // Rejected reports whether the error of a dry run means that the API server does not accept the spec.
@@ -42,14 +61,25 @@ func Rejected(err error) bool {
 	return apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) || apierrors.IsForbidden(err)
 }
 
-func problems(spec etcdv1alpha2.EtcdClusterSpec) (found []string) {
-	if n := specdiff.Replicas(spec); !slices.Contains([]int{0, 1, 3, 5, 7}, n) {
-		found = append(found, fmt.Sprintf("spec.replicas is %d: use 1, 3, 5 or 7, or 0 to stop the cluster", n))
+// problems returns one message for each check that the spec fails.
+func problems(spec etcdv1alpha2.EtcdClusterSpec) []string {
+	var found []string
+	if replicas := specdiff.Replicas(spec); !slices.Contains(supportedReplicas, replicas) {
+		found = append(found, fmt.Sprintf("spec.replicas is %d: use 1, 3, 5 or 7, or 0 to stop the cluster", replicas))
 	}
-	if v, err := version.ParseGeneric(spec.Version); err != nil || v.Major() != 3 || v.Minor() < 5 {
-		found = append(found, fmt.Sprintf("spec.version %s is not supported: use 3.5 or a later etcd 3, for example 3.6.11", spec.Version))
+	if !isSupportedVersion(spec.Version) {
+		found = append(found, fmt.Sprintf(
+			"spec.version %s is not supported: use 3.5 or a later etcd 3, for example 3.6.11", spec.Version))
 	}
 	return slices.Concat(found, storageProblems(spec), resourceProblems(spec.Resources), placementProblems(spec))
+}
+
+func isSupportedVersion(etcdVersion string) bool {
+	parsed, err := version.ParseGeneric(etcdVersion)
+	if err != nil {
+		return false
+	}
+	return parsed.Major() == supportedMajorVersion && parsed.Minor() >= minMinorVersion
 }
 
 func storageProblems(spec etcdv1alpha2.EtcdClusterSpec) []string {
@@ -60,33 +90,49 @@ func storageProblems(spec etcdv1alpha2.EtcdClusterSpec) []string {
 	if spec.Options == nil || spec.Options.QuotaBackendBytes == nil {
 		return nil
 	}
-	switch quota := *spec.Options.QuotaBackendBytes; {
-	case size.CmpInt64(quota) < 0:
-		return []string{fmt.Sprintf("spec.options.quotaBackendBytes %d (%s) exceeds spec.storage.size %s: lower the quota or increase the size",
-			quota, resource.NewQuantity(quota, resource.BinarySI), resource.NewQuantity(size.Value(), resource.BinarySI))}
-	case quota > 0 && quota < minStorage: // 0 selects etcd's default
+
+	quota := *spec.Options.QuotaBackendBytes
+	if size.CmpInt64(quota) < 0 {
+		readableQuota := resource.NewQuantity(quota, resource.BinarySI)
+		readableSize := resource.NewQuantity(size.Value(), resource.BinarySI)
+		return []string{fmt.Sprintf("spec.options.quotaBackendBytes %d (%s) exceeds spec.storage.size %s: "+
+			"lower the quota or increase the size", quota, readableQuota, readableSize)}
+	}
+
+	// A quota of 0 is valid, because it selects etcd's default.
+	if quota > 0 && quota < minStorage {
 		return []string{fmt.Sprintf("spec.options.quotaBackendBytes %d is less than 1Mi: "+
 			"the unit is bytes, for example 2147483648 for 2Gi", quota)}
 	}
 	return nil
 }
 
-func resourceProblems(r corev1.ResourceRequirements) (found []string) {
-	for _, name := range slices.Sorted(maps.Keys(r.Limits)) {
-		if limit, request := r.Limits[name], r.Requests[name]; limit.Cmp(request) < 0 {
-			found = append(found, fmt.Sprintf("spec.resources.limits.%s %s is below the request of %s: raise the limit or lower the request",
-				name, &limit, &request))
+func resourceProblems(resources corev1.ResourceRequirements) []string {
+	var found []string
+	for _, name := range slices.Sorted(maps.Keys(resources.Limits)) {
+		limit := resources.Limits[name]
+		request := resources.Requests[name]
+		if limit.Cmp(request) < 0 {
+			found = append(found, fmt.Sprintf("spec.resources.limits.%s %s is below the request of %s: "+
+				"raise the limit or lower the request", name, &limit, &request))
 		}
 	}
-	if memory := r.Limits.Memory(); !memory.IsZero() && memory.CmpInt64(minMemory) < 0 {
-		found = append(found, fmt.Sprintf("spec.resources.limits.memory %s is below the 16Mi that etcd needs: use for example 512Mi", memory))
+
+	if memory := resources.Limits.Memory(); !memory.IsZero() && memory.CmpInt64(minMemory) < 0 {
+		found = append(found, fmt.Sprintf(
+			"spec.resources.limits.memory %s is below the 16Mi that etcd needs: use for example 512Mi", memory))
 	}
-	cpu, field := r.Requests.Cpu(), "requests"
-	if cpu.IsZero() { // the request defaults to the limit
-		cpu, field = r.Limits.Cpu(), "limits"
+
+	cpu := resources.Requests.Cpu()
+	cpuField := "requests"
+	if cpu.IsZero() {
+		// Kubernetes uses the limit in place of a missing request.
+		cpu = resources.Limits.Cpu()
+		cpuField = "limits"
 	}
 	if cpu.CmpInt64(maxCPUs) >= 0 {
-		found = append(found, fmt.Sprintf("spec.resources.%s.cpu %s means whole CPUs: use for example 1000m for one", field, cpu))
+		found = append(found, fmt.Sprintf(
+			"spec.resources.%s.cpu %s means whole CPUs: use for example 1000m for one", cpuField, cpu))
 	}
 	return found
 }
