@@ -19,47 +19,60 @@ import (
 // AutoscalerKind is the kind of VerticalPodAutoscalers.
 var AutoscalerKind = schema.GroupVersionKind{Group: "autoscaling.k8s.io", Version: "v1", Kind: "VerticalPodAutoscaler"}
 
-// The annotations that a VerticalPodAutoscaler sets on a Pod, at its creation and when it resizes it in place.
 const (
+	// annotationVPAUpdates is set by a VerticalPodAutoscaler when a Pod is created.
 	annotationVPAUpdates = "vpaUpdates"
+	// annotationVPAInPlace is set by a VerticalPodAutoscaler when it resizes a Pod in place.
 	annotationVPAInPlace = "vpaInPlaceUpdated"
 )
 
 // ActiveAutoscaler describes the VerticalPodAutoscaler that has changed the resources of a member's Pod, or returns "".
-// Rolling out spec.resources would then be in vain. An autoscaler that merely exists may never act on these Pods.
-func ActiveAutoscaler(ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster, members []Member) (string, error) {
+// Such an autoscaler would undo a rollout of spec.resources. An autoscaler that merely exists is not reported, because
+// it may never act on these Pods.
+func ActiveAutoscaler(
+	ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster, members []Member,
+) (string, error) {
 	if !slices.ContainsFunc(members, Member.autoscaled) {
 		return "", nil
 	}
 	return Autoscaler(ctx, reader, cluster)
 }
 
-// autoscaled reports whether a VerticalPodAutoscaler has changed the resources of the member's Pod. Its annotation alone
-// does not show that, so the resources must also differ from the member's spec.
+// autoscaled reports whether a VerticalPodAutoscaler has changed the resources of the member's Pod. The autoscaler's
+// annotation alone does not show a change, so the resources must also differ from the member's spec.
 func (m Member) autoscaled() bool {
-	c := m.container()
-	if c == nil {
+	container := m.container()
+	if container == nil {
 		return false
 	}
+
 	annotated := m.Pod.Annotations[annotationVPAUpdates] != "" || m.Pod.Annotations[annotationVPAInPlace] != ""
-	unchanged := has(c.Resources.Requests, requests(m.Spec.Resources)) && has(c.Resources.Limits, m.Spec.Resources.Limits)
+	sameRequests := containsAmounts(container.Resources.Requests, effectiveRequests(m.Spec.Resources))
+	sameLimits := containsAmounts(container.Resources.Limits, m.Spec.Resources.Limits)
+	unchanged := sameRequests && sameLimits
 	return annotated && !unchanged
 }
 
-// Autoscaler describes the VerticalPodAutoscaler that may change the cluster's resources, or returns "" if there is none.
+// Autoscaler describes the VerticalPodAutoscaler that may change the cluster's resources, or returns "" if there is
+// none.
 func Autoscaler(ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster) (string, error) {
 	list := apis.UnstructuredList(AutoscalerKind)
 	err := reader.List(ctx, list, client.InNamespace(cluster.Namespace))
-	if meta.IsNoMatchError(err) || apierrors.IsNotFound(err) {
+	if notInstalled := meta.IsNoMatchError(err) || apierrors.IsNotFound(err); notInstalled {
 		return "", nil
 	}
+	if err != nil {
+		return "", err
+	}
+
 	for _, vpa := range list.Items {
 		kind, _, _ := unstructured.NestedString(vpa.Object, "spec", "targetRef", "kind")
 		name, _, _ := unstructured.NestedString(vpa.Object, "spec", "targetRef", "name")
 		mode, _, _ := unstructured.NestedString(vpa.Object, "spec", "updatePolicy", "updateMode")
-		if kind == "EtcdCluster" && name == cluster.Name && mode != "Off" {
+		targetsCluster := kind == "EtcdCluster" && name == cluster.Name
+		if targetsCluster && mode != "Off" {
 			return fmt.Sprintf("VerticalPodAutoscaler %q (mode %s)", vpa.GetName(), cmp.Or(mode, "Auto")), nil
 		}
 	}
-	return "", err
+	return "", nil
 }

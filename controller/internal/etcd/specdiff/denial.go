@@ -11,22 +11,35 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 )
 
-// MayRestart reports whether a cluster keeps its quorum during a rolling restart, or is annotated to allow the downtime.
+// MayRestart reports whether a cluster keeps its quorum during a rolling restart, or is annotated to allow the
+// downtime.
 func MayRestart(cluster *etcdv1alpha2.EtcdCluster) bool {
-	n := Replicas(cluster.Spec)
-	return n-1 >= quorum.Of(n) || opsv1alpha1.DowntimeAllowed(cluster.Annotations)
+	replicas := Replicas(cluster.Spec)
+	keepsQuorum := replicas-1 >= quorum.Of(replicas)
+	return keepsQuorum || opsv1alpha1.DowntimeAllowed(cluster.Annotations)
 }
 
-// DenialLifted reports whether a denied request is worth retrying immediately: the downtime that it needs is allowed now, or the members
-// have recovered since the denial. deniedAt may be nil.
+// DenialLifted reports whether a denied request is worth retrying immediately. That is so if the downtime that the
+// request needs is allowed now, or if the members have recovered since the denial. deniedAt may be nil.
 func DenialLifted(cluster *etcdv1alpha2.EtcdCluster, members []Member, reason string, deniedAt *metav1.Time) bool {
 	if reason == opsv1alpha1.ReasonDowntimeNotAllowed {
 		return MayRestart(cluster)
 	}
-	if _, serving := Count(members); deniedAt == nil || serving < Replicas(cluster.Spec) {
+	if deniedAt == nil {
 		return false
 	}
-	return slices.ContainsFunc(members, func(m Member) bool {
-		return m.Serving() && !meta.FindStatusCondition(m.Status.Conditions, etcdv1alpha2.ConditionReady).LastTransitionTime.Before(deniedAt)
-	})
+
+	if _, serving := Count(members); serving < Replicas(cluster.Spec) {
+		return false
+	}
+	return slices.ContainsFunc(members, func(m Member) bool { return m.recoveredSince(deniedAt) })
+}
+
+// recoveredSince reports whether the member is serving, and became ready at or after the given time.
+func (m Member) recoveredSince(since *metav1.Time) bool {
+	if !m.Serving() {
+		return false
+	}
+	ready := meta.FindStatusCondition(m.Status.Conditions, etcdv1alpha2.ConditionReady) // A serving member has it.
+	return !ready.LastTransitionTime.Before(since)
 }

@@ -17,89 +17,152 @@ import (
 
 // Edit is a part of the spec that has not been rolled out to every member.
 type Edit struct {
+	// Type is the type of request that rolls out this part.
 	Type opsv1alpha1.Type
 	// Wanted is the desired value in canonical form. Its JSON is hashed into request names.
 	Wanted any
 
-	spec map[opsv1alpha1.Type]any // the desired value of every type, whether the members have it or not
+	// wantedByType holds the desired value of every part of the spec, whether the members have it or not.
+	wantedByType map[opsv1alpha1.Type]any
 }
 
-// Edits returns the differences between a spec and the members, in rollout order: volume and resources before options, because a larger
-// quota needs more of both, and the version last. Values are compared by meaning, not by spelling.
+// specPart is a part of the spec that one type of request rolls out.
+type specPart struct {
+	requestType opsv1alpha1.Type
+	wanted      any
+	// upToDate reports whether a member needs no rollout of this part.
+	upToDate func(Member) bool
+}
+
+// specParts splits a spec into its parts, in rollout order. The volume and the resources come before the options,
+// because a larger quota needs more of both. The version comes last.
+func specParts(want etcdv1alpha2.EtcdClusterSpec) []specPart {
+	return []specPart{
+		{
+			requestType: opsv1alpha1.VolumeExpansion,
+			wanted:      want.Storage.Size,
+			// A pending volume needs no expansion, because it will get the requested size.
+			upToDate: func(m Member) bool { return !m.volumeProvisioned() || m.HasVolume(want.Storage.Size) },
+		},
+		{
+			requestType: opsv1alpha1.VerticalScaling,
+			wanted:      want.Resources,
+			upToDate:    func(m Member) bool { return m.HasResources(want.Resources) },
+		},
+		{
+			requestType: opsv1alpha1.Reconfigure,
+			wanted:      canonicalOptionsOf(want.Options),
+			upToDate:    func(m Member) bool { return m.HasOptions(want.Options) },
+		},
+		{
+			requestType: opsv1alpha1.UpdateVersion,
+			wanted:      want.Version,
+			upToDate:    func(m Member) bool { return m.hasVersion(want.Version) },
+		},
+	}
+}
+
+// Edits returns the differences between a spec and the members, in rollout order. Values are compared by meaning, not
+// by spelling.
 func Edits(want etcdv1alpha2.EtcdClusterSpec, members []Member) []Edit {
+	parts := specParts(want)
+	wantedByType := map[opsv1alpha1.Type]any{}
+	for _, part := range parts {
+		wantedByType[part.requestType] = part.wanted
+	}
+
 	var edits []Edit
-	spec := map[opsv1alpha1.Type]any{}
-	for _, part := range []struct {
-		what   opsv1alpha1.Type
-		wanted any
-		has    func(Member) bool
-	}{
-		{opsv1alpha1.VolumeExpansion, want.Storage.Size, func(m Member) bool { return !m.bound() || m.HasVolume(want.Storage.Size) }},
-		{opsv1alpha1.VerticalScaling, want.Resources, func(m Member) bool { return m.HasResources(want.Resources) }},
-		{opsv1alpha1.Reconfigure, tuningOf(want.Options), func(m Member) bool { return m.HasOptions(want.Options) }},
-		{opsv1alpha1.UpdateVersion, want.Version, func(m Member) bool { return m.hasVersion(want.Version) }},
-	} {
-		spec[part.what] = part.wanted
-		if slices.ContainsFunc(members, func(m Member) bool { return !part.has(m) }) {
-			edits = append(edits, Edit{Type: part.what, Wanted: part.wanted, spec: spec})
+	for _, part := range parts {
+		outdated := func(m Member) bool { return !part.upToDate(m) }
+		if slices.ContainsFunc(members, outdated) {
+			edits = append(edits, Edit{Type: part.requestType, Wanted: part.wanted, wantedByType: wantedByType})
 		}
 	}
 	return edits
 }
 
-// Request returns the request that rolls out the edit: one of the existing requests, or a new one without a UID.
+// Request returns the request that rolls out the edit. That is one of the existing requests, or a new request without
+// a UID.
 //
-// Its name is derived from the cluster's UID, the type, the desired value and the attempt. So no request is created twice, a restored
-// cluster gets its own requests, and an edit that is reverted and repeated gets a new one. A denied or failed request keeps representing
-// its edit until it is deleted, or until a request that failed together with it is deleted or corrected.
-func (e Edit) Request(cluster *etcdv1alpha2.EtcdCluster, existing ...opsv1alpha1.EtcdOpsRequest) *opsv1alpha1.EtcdOpsRequest {
+// The name of a request is derived from the cluster's UID, the type, the desired value and the number of the attempt.
+// So no request is created twice, a restored cluster gets its own requests, and an edit that is reverted and repeated
+// gets a new request.
+//
+// A denied or failed request keeps representing its edit, so that the edit is not retried. That ends when the request
+// is deleted, or when a request that failed together with it is deleted or corrected.
+func (e Edit) Request(
+	cluster *etcdv1alpha2.EtcdCluster, existing ...opsv1alpha1.EtcdOpsRequest,
+) *opsv1alpha1.EtcdOpsRequest {
 	for attempt := 0; ; attempt++ {
 		name := requestName(cluster, e.Type, e.Wanted, attempt)
 		i := slices.IndexFunc(existing, func(r opsv1alpha1.EtcdOpsRequest) bool { return r.Name == name })
 		if i < 0 {
 			return e.newRequest(cluster, name)
 		}
-		if r := &existing[i]; r.Status.Phase != opsv1alpha1.Successful && r.Status.Phase != opsv1alpha1.Skipped &&
-			!e.worthRetrying(cluster, r, existing) {
-			return r
+
+		request := &existing[i]
+		completed := request.Status.Phase == opsv1alpha1.Successful || request.Status.Phase == opsv1alpha1.Skipped
+		needsNextAttempt := completed || e.worthRetrying(cluster, request, existing)
+		if !needsNextAttempt {
+			return request
 		}
 	}
 }
 
-func requestName(cluster *etcdv1alpha2.EtcdCluster, t opsv1alpha1.Type, wanted any, attempt int) string {
-	parts := []any{cluster.UID, t, wanted}
+// nameHashBytes is the length of the hash at the end of a request's name.
+const nameHashBytes = 4
+
+func requestName(cluster *etcdv1alpha2.EtcdCluster, requestType opsv1alpha1.Type, wanted any, attempt int) string {
+	parts := []any{cluster.UID, requestType, wanted}
 	if attempt > 0 {
 		parts = append(parts, attempt)
 	}
-	raw, _ := json.Marshal(parts) // strings, numbers and API types always encode
+
+	raw, _ := json.Marshal(parts) // Strings, numbers and API types always encode.
 	sum := sha256.Sum256(raw)
-	return fmt.Sprintf("%s-%s-%s", cluster.Name, strings.ToLower(string(t)), hex.EncodeToString(sum[:4]))
+	hash := hex.EncodeToString(sum[:nameHashBytes])
+	return fmt.Sprintf("%s-%s-%s", cluster.Name, strings.ToLower(string(requestType)), hash)
 }
 
-// worthRetrying reports whether a request failed in a shared rolling restart, of which another part has been deleted or has a new value.
-// That part may have been the cause.
-func (e Edit) worthRetrying(cluster *etcdv1alpha2.EtcdCluster, r *opsv1alpha1.EtcdOpsRequest, existing []opsv1alpha1.EtcdOpsRequest) bool {
-	if r.Status.Phase != opsv1alpha1.Failed {
+// worthRetrying reports whether a request failed in a rolling restart that it shared with another request, and the
+// other request has since been deleted or its value has changed. The other request may have caused the failure.
+func (e Edit) worthRetrying(
+	cluster *etcdv1alpha2.EtcdCluster, request *opsv1alpha1.EtcdOpsRequest, existing []opsv1alpha1.EtcdOpsRequest,
+) bool {
+	if request.Status.Phase != opsv1alpha1.Failed {
 		return false
 	}
-	carrier := r
-	if r.Status.CarriedBy != "" {
-		if carrier = CarrierOf(r, existing); carrier == nil {
+
+	carrier := request
+	if request.Status.CarriedBy != "" {
+		carrier = CarrierOf(request, existing)
+		if carrier == nil {
+			return true // The carrier has been deleted.
+		}
+	}
+	if carrier.Status.Phase != opsv1alpha1.Failed {
+		return false
+	}
+
+	failedTogether := []opsv1alpha1.CarriedRequest{{Name: carrier.Name, UID: carrier.UID, Type: carrier.Spec.Type}}
+	failedTogether = append(failedTogether, carrier.Status.Carries...)
+	for _, other := range failedTogether {
+		if other.UID == request.UID {
+			continue
+		}
+		exists := slices.ContainsFunc(existing, func(r opsv1alpha1.EtcdOpsRequest) bool { return r.UID == other.UID })
+		if !exists || !e.stillWanted(cluster, other, len(existing)) {
 			return true
 		}
 	}
-	first := opsv1alpha1.CarriedRequest{Name: carrier.Name, UID: carrier.UID, Type: carrier.Spec.Type}
-	together := append([]opsv1alpha1.CarriedRequest{first}, carrier.Status.Carries...)
-	return carrier.Status.Phase == opsv1alpha1.Failed && slices.ContainsFunc(together, func(c opsv1alpha1.CarriedRequest) bool {
-		exists := slices.ContainsFunc(existing, func(o opsv1alpha1.EtcdOpsRequest) bool { return o.UID == c.UID })
-		return c.UID != r.UID && (!exists || !e.stillWanted(cluster, c, len(existing)))
-	})
+	return false
 }
 
-// stillWanted reports whether a request is one of the first attempts to roll out the value that the spec has now.
-func (e Edit) stillWanted(cluster *etcdv1alpha2.EtcdCluster, c opsv1alpha1.CarriedRequest, attempts int) bool {
-	for attempt := range attempts {
-		if requestName(cluster, c.Type, e.spec[c.Type], attempt) == c.Name {
+// stillWanted reports whether a request was created for the value that the spec has now. Only the hash in the request's
+// name records that value, so the name is compared with the names of the first maxAttempts attempts.
+func (e Edit) stillWanted(cluster *etcdv1alpha2.EtcdCluster, request opsv1alpha1.CarriedRequest, maxAttempts int) bool {
+	for attempt := range maxAttempts {
+		if requestName(cluster, request.Type, e.wantedByType[request.Type], attempt) == request.Name {
 			return true
 		}
 	}
@@ -111,12 +174,19 @@ func (e Edit) newRequest(cluster *etcdv1alpha2.EtcdCluster, name string) *opsv1a
 	if e.Type == opsv1alpha1.UpdateVersion {
 		annotations = map[string]string{opsv1alpha1.AnnotationForVersion: fmt.Sprint(e.Wanted)}
 	}
+
+	owner := metav1.NewControllerRef(cluster, etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))
 	return &opsv1alpha1.EtcdOpsRequest{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: cluster.Namespace, Name: name,
-			Labels: map[string]string{opsv1alpha1.LabelEdited: cluster.Name}, Annotations: annotations,
-			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(cluster, etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))},
+			Namespace:       cluster.Namespace,
+			Name:            name,
+			Labels:          map[string]string{opsv1alpha1.LabelEdited: cluster.Name},
+			Annotations:     annotations,
+			OwnerReferences: []metav1.OwnerReference{*owner},
 		},
-		Spec: opsv1alpha1.EtcdOpsRequestSpec{ClusterRef: corev1.LocalObjectReference{Name: cluster.Name}, Type: e.Type},
+		Spec: opsv1alpha1.EtcdOpsRequestSpec{
+			ClusterRef: corev1.LocalObjectReference{Name: cluster.Name},
+			Type:       e.Type,
+		},
 	}
 }

@@ -1,5 +1,8 @@
-// Package specdiff compares an EtcdCluster's spec with what its members run. The operator applies replicas itself, but everything else
-// only to members that it creates later.
+// Package specdiff compares an EtcdCluster's spec with what its members run. The two can differ, because the operator
+// applies only spec.replicas to a running cluster. It applies all other fields only to members that it creates later.
+//
+// Each difference is an Edit, which an EtcdOpsRequest rolls out. Several requests can share one rolling restart. The
+// request that runs the restart is then the carrier, and it lists the other requests in status.carries.
 package specdiff
 
 import (
@@ -18,41 +21,51 @@ import (
 // Member is an EtcdMember with its Pod and its volume claim.
 type Member struct {
 	*etcdv1alpha2.EtcdMember
-	Pod   *corev1.Pod                   // nil if there is none
-	Claim *corev1.PersistentVolumeClaim // nil if there is none
-	// Adjusted means that admission is why the Pod's resources differ from the member's spec. Only preflight.Checks.Members sets it.
+	// Pod is nil if the member has no Pod.
+	Pod *corev1.Pod
+	// Claim is nil if the member has no claim.
+	Claim *corev1.PersistentVolumeClaim
+
+	// Only preflight.Checks.Members sets the following fields.
+
+	// Adjusted means that the Pod's resources differ from the member's spec because admission has changed them.
 	Adjusted bool
-	// Equivalent are other resources that admission would turn into those of the Pod too, or nil. It has the same source.
+	// Equivalent holds resources that differ from the member's spec, but from which admission would produce the same
+	// Pod. It is nil if none are known.
 	Equivalent *corev1.ResourceRequirements
 }
 
 // Members returns a cluster's members, sorted by name. Use an uncached reader if the result leads to a change.
 func Members(ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster) ([]Member, error) {
-	in := []client.ListOption{client.InNamespace(cluster.Namespace), client.MatchingLabels{etcdv1alpha2.LabelCluster: cluster.Name}}
-	members, pods, claims := &etcdv1alpha2.EtcdMemberList{}, &corev1.PodList{}, &corev1.PersistentVolumeClaimList{}
-	for _, list := range []client.ObjectList{members, pods, claims} {
-		if err := reader.List(ctx, list, in...); err != nil {
+	etcdMembers := &etcdv1alpha2.EtcdMemberList{}
+	pods := &corev1.PodList{}
+	claims := &corev1.PersistentVolumeClaimList{}
+	ofCluster := client.MatchingLabels{etcdv1alpha2.LabelCluster: cluster.Name}
+	for _, list := range []client.ObjectList{etcdMembers, pods, claims} {
+		if err := reader.List(ctx, list, client.InNamespace(cluster.Namespace), ofCluster); err != nil {
 			return nil, fmt.Errorf("list %T of EtcdCluster %q: %w", list, cluster.Name, err)
 		}
 	}
-	var found []Member
-	for i := range members.Items {
-		m := Member{EtcdMember: &members.Items[i]}
-		if !metav1.IsControlledBy(m, cluster) {
+
+	var members []Member
+	for i := range etcdMembers.Items {
+		member := Member{EtcdMember: &etcdMembers.Items[i]}
+		if !metav1.IsControlledBy(member, cluster) {
 			continue
 		}
 		for j := range pods.Items {
-			if metav1.IsControlledBy(&pods.Items[j], m) {
-				m.Pod = &pods.Items[j]
+			if metav1.IsControlledBy(&pods.Items[j], member) {
+				member.Pod = &pods.Items[j]
 			}
 		}
 		for j := range claims.Items {
-			if metav1.IsControlledBy(&claims.Items[j], m) {
-				m.Claim = &claims.Items[j]
+			if metav1.IsControlledBy(&claims.Items[j], member) {
+				member.Claim = &claims.Items[j]
 			}
 		}
-		found = append(found, m)
+		members = append(members, member)
 	}
-	slices.SortFunc(found, func(a, b Member) int { return cmp.Compare(a.Name, b.Name) })
-	return found, nil
+
+	slices.SortFunc(members, func(a, b Member) int { return cmp.Compare(a.Name, b.Name) })
+	return members, nil
 }

@@ -11,32 +11,42 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// OtherRootSecret returns the root Secret that the desired spec names, if the cluster uses a different one. The cluster's reference is
-// immutable, so only the password can be copied.
-func OtherRootSecret(want, has etcdv1alpha2.EtcdClusterSpec) string {
-	if rootSecret(has) == "" || rootSecret(want) == rootSecret(has) {
+// OtherRootSecret returns the name of the root Secret in the desired spec, if the running cluster uses a different
+// Secret. Otherwise it returns "". The cluster's reference is immutable, so only the password can be copied.
+func OtherRootSecret(desired, running etcdv1alpha2.EtcdClusterSpec) string {
+	desiredName := rootSecretName(desired)
+	runningName := rootSecretName(running)
+	if runningName == "" || desiredName == runningName {
 		return ""
 	}
-	return rootSecret(want)
+	return desiredName
 }
 
-func rootSecret(spec etcdv1alpha2.EtcdClusterSpec) string {
-	if a := spec.Auth; a != nil && a.Enabled && a.RootCredentialsSecretRef != nil {
-		return a.RootCredentialsSecretRef.Name
+// rootSecretName returns the name of the Secret with root's password, or "" if authentication is off.
+func rootSecretName(spec etcdv1alpha2.EtcdClusterSpec) string {
+	authEnabled := spec.Auth != nil && spec.Auth.Enabled
+	if !authEnabled || spec.Auth.RootCredentialsSecretRef == nil {
+		return ""
 	}
-	return ""
+	return spec.Auth.RootCredentialsSecretRef.Name
 }
 
-// ComparePassword reads the other Secret, and reports whether the cluster's Secret has the same password. A missing Secret is empty.
+// ComparePassword reads the Secret that OtherRootSecret has named, and reports whether the cluster's own Secret has the
+// same password. A missing Secret is treated as empty.
 func ComparePassword(
-	ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster, other string,
+	ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster, otherName string,
 ) (wanted *corev1.Secret, same bool, err error) {
-	wanted, own := &corev1.Secret{}, &corev1.Secret{}
-	for name, secret := range map[string]*corev1.Secret{other: wanted, rootSecret(cluster.Spec): own} {
-		if err := reader.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: name}, secret); client.IgnoreNotFound(err) != nil {
+	wanted = &corev1.Secret{}
+	own := &corev1.Secret{}
+	secretsByName := map[string]*corev1.Secret{otherName: wanted, rootSecretName(cluster.Spec): own}
+	for name, secret := range secretsByName {
+		key := client.ObjectKey{Namespace: cluster.Namespace, Name: name}
+		if err := reader.Get(ctx, key, secret); client.IgnoreNotFound(err) != nil {
 			return nil, false, fmt.Errorf("spec.auth.rootCredentialsSecretRef: read Secret %q: %w", name, err)
 		}
 	}
+
 	password := wanted.Data[corev1.BasicAuthPasswordKey]
-	return wanted, len(password) > 0 && bytes.Equal(password, own.Data[corev1.BasicAuthPasswordKey]), nil
+	same = len(password) > 0 && bytes.Equal(password, own.Data[corev1.BasicAuthPasswordKey])
+	return wanted, same, nil
 }

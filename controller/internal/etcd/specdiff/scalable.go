@@ -13,40 +13,53 @@ import (
 
 // Scalable is a field of the spec that an EtcdAutoscaler can own.
 type Scalable struct {
-	Name, Path string
+	// Name is the short name of the field, such as gitopsv1alpha1.FieldSize.
+	Name string
+	// Path is the place of the field in an EtcdCluster.
+	Path string
 	// Bytes returns the value of the field.
 	Bytes func(etcdv1alpha2.EtcdClusterSpec) int64
-	// Set gives a spec the field of a running cluster, with the given value. A size is never lowered.
+	// Set writes a value to the field of spec. It starts from the field in the running cluster's spec, and ignores what
+	// spec had. The size of a volume is never lowered.
 	Set func(spec *etcdv1alpha2.EtcdClusterSpec, running etcdv1alpha2.EtcdClusterSpec, bytes int64)
 }
 
-// The fields that an EtcdAutoscaler can own.
+// These are the fields that an EtcdAutoscaler can own.
 var (
 	ScalableSize = Scalable{
-		gitopsv1alpha1.FieldSize, "spec.storage.size", func(s etcdv1alpha2.EtcdClusterSpec) int64 { return s.Storage.Size.Value() }, setSize,
+		Name:  gitopsv1alpha1.FieldSize,
+		Path:  "spec.storage.size",
+		Bytes: func(spec etcdv1alpha2.EtcdClusterSpec) int64 { return spec.Storage.Size.Value() },
+		Set:   setSize,
 	}
 	ScalableQuota = Scalable{
-		gitopsv1alpha1.FieldQuota, "spec.options.quotaBackendBytes",
-		func(s etcdv1alpha2.EtcdClusterSpec) int64 { return Quota(s.Options) }, setQuota,
+		Name:  gitopsv1alpha1.FieldQuota,
+		Path:  "spec.options.quotaBackendBytes",
+		Bytes: func(spec etcdv1alpha2.EtcdClusterSpec) int64 { return Quota(spec.Options) },
+		Set:   setQuota,
 	}
 	ScalableMemory = Scalable{
-		gitopsv1alpha1.FieldMemory, "spec.resources.limits.memory",
-		func(s etcdv1alpha2.EtcdClusterSpec) int64 { return s.Resources.Limits.Memory().Value() }, setMemory,
+		Name:  gitopsv1alpha1.FieldMemory,
+		Path:  "spec.resources.limits.memory",
+		Bytes: func(spec etcdv1alpha2.EtcdClusterSpec) int64 { return spec.Resources.Limits.Memory().Value() },
+		Set:   setMemory,
 	}
 	Scalables = []Scalable{ScalableSize, ScalableQuota, ScalableMemory}
 )
 
-// Key returns the canonical form of the field. It is stored, and charts/etcd reads it, so it must not change.
-func (f Scalable) Key(spec etcdv1alpha2.EtcdClusterSpec) string {
-	if f.Name == gitopsv1alpha1.FieldMemory {
-		requested := requests(spec.Resources)
-		return fmt.Sprintf("%d/%d", f.Bytes(spec), requested.Memory().Value())
+// Key returns the field's value in canonical form: a number of bytes, or "LIMIT/REQUEST" for the memory. The format
+// must not change, because keys are stored and charts/etcd reads them.
+func (s Scalable) Key(spec etcdv1alpha2.EtcdClusterSpec) string {
+	if s.Name == gitopsv1alpha1.FieldMemory {
+		requests := effectiveRequests(spec.Resources)
+		return fmt.Sprintf("%d/%d", s.Bytes(spec), requests.Memory().Value())
 	}
-	return strconv.FormatInt(f.Bytes(spec), 10)
+	return strconv.FormatInt(s.Bytes(spec), 10)
 }
 
 func setSize(spec *etcdv1alpha2.EtcdClusterSpec, running etcdv1alpha2.EtcdClusterSpec, bytes int64) {
-	if spec.Storage.Size = running.Storage.Size; bytes > running.Storage.Size.Value() {
+	spec.Storage.Size = running.Storage.Size
+	if bytes > running.Storage.Size.Value() {
 		spec.Storage.Size = *resource.NewQuantity(bytes, resource.BinarySI)
 	}
 }
@@ -58,25 +71,33 @@ func setQuota(spec *etcdv1alpha2.EtcdClusterSpec, _ etcdv1alpha2.EtcdClusterSpec
 	spec.Options.QuotaBackendBytes = &bytes
 }
 
-// setMemory changes the request by as much as the limit, unless nothing would be left of it.
+// setMemory sets the memory limit, and changes the memory request by as much as the limit.
 func setMemory(spec *etcdv1alpha2.EtcdClusterSpec, running etcdv1alpha2.EtcdClusterSpec, bytes int64) {
 	added := bytes - running.Resources.Limits.Memory().Value()
-	set := func(to *corev1.ResourceList, from corev1.ResourceList) {
-		delete(*to, corev1.ResourceMemory)
-		amount, found := from[corev1.ResourceMemory]
-		if !found {
-			return
-		}
-		if changed := amount.Value() + added; added != 0 && changed > 0 {
-			amount = *resource.NewQuantity(changed, resource.BinarySI)
-		} else if amount.CmpInt64(bytes) > 0 {
-			amount = *resource.NewQuantity(bytes, resource.BinarySI)
-		}
-		if *to == nil {
-			*to = corev1.ResourceList{}
-		}
-		(*to)[corev1.ResourceMemory] = amount
+	spec.Resources.Limits = withShiftedMemory(spec.Resources.Limits, running.Resources.Limits, added, bytes)
+	spec.Resources.Requests = withShiftedMemory(spec.Resources.Requests, running.Resources.Requests, added, bytes)
+}
+
+// withShiftedMemory replaces the memory in a list by the running amount plus the added bytes, which may be negative.
+// If nothing is added or nothing would be left, the running amount is kept, but capped at the new limit. The result has
+// no memory if the running list has none.
+func withShiftedMemory(list, running corev1.ResourceList, added, newLimit int64) corev1.ResourceList {
+	delete(list, corev1.ResourceMemory)
+	amount, found := running[corev1.ResourceMemory]
+	if !found {
+		return list
 	}
-	set(&spec.Resources.Limits, running.Resources.Limits)
-	set(&spec.Resources.Requests, running.Resources.Requests)
+
+	shifted := amount.Value() + added
+	if added != 0 && shifted > 0 {
+		amount = *resource.NewQuantity(shifted, resource.BinarySI)
+	} else if amount.CmpInt64(newLimit) > 0 {
+		amount = *resource.NewQuantity(newLimit, resource.BinarySI)
+	}
+
+	if list == nil {
+		list = corev1.ResourceList{}
+	}
+	list[corev1.ResourceMemory] = amount
+	return list
 }

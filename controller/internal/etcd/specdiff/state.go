@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/utils/ptr"
 
@@ -18,10 +20,54 @@ func Replicas(spec etcdv1alpha2.EtcdClusterSpec) int {
 	return int(ptr.Deref(spec.Replicas, int32(etcdv1alpha2.DefaultReplicas)))
 }
 
-// Serving reports whether the member is a ready voter. The Pod is checked too, because the member's status lags behind it.
+// Serving reports whether the member is a ready voter.
 func (m Member) Serving() bool {
-	return m.Status.IsVoter && meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady) &&
-		m.DeletionTimestamp.IsZero() && m.Pod != nil && m.Pod.DeletionTimestamp.IsZero() && !pods.Ended(m.Pod)
+	readyVoter := m.Status.IsVoter && meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady)
+	if !readyVoter || !m.DeletionTimestamp.IsZero() {
+		return false
+	}
+
+	// The Pod is checked too, because the member's status lags behind the Pod.
+	return m.Pod != nil && m.Pod.DeletionTimestamp.IsZero() && !pods.Ended(m.Pod)
+}
+
+// Crashed reports whether the member's etcd has exited and is waiting to be restarted.
+func (m Member) Crashed() bool {
+	if m.Pod == nil {
+		return false
+	}
+	for _, container := range m.Pod.Status.ContainerStatuses {
+		if container.Name != etcdContainer {
+			continue
+		}
+		exited := container.State.Terminated != nil
+		awaitsRestart := container.State.Waiting != nil && container.LastTerminationState.Terminated != nil
+		if exited || awaitsRestart {
+			return true
+		}
+	}
+	return false
+}
+
+// OOMKilledSince reports whether the member's etcd was last terminated for lack of memory, at or after the given time.
+func (m Member) OOMKilledSince(since time.Time) bool {
+	if m.Pod == nil {
+		return false
+	}
+	for _, container := range m.Pod.Status.ContainerStatuses {
+		if container.Name != etcdContainer {
+			continue
+		}
+		if isOOMKillSince(container.State, since) || isOOMKillSince(container.LastTerminationState, since) {
+			return true
+		}
+	}
+	return false
+}
+
+func isOOMKillSince(state corev1.ContainerState, since time.Time) bool {
+	oomKilled := state.Terminated != nil && state.Terminated.Reason == "OOMKilled"
+	return oomKilled && !state.Terminated.FinishedAt.Time.Before(since)
 }
 
 // RunningVersion returns the etcd version that the member last ran. It is empty for a member that has never started.
@@ -29,24 +75,27 @@ func (m Member) RunningVersion() string {
 	if !m.Status.IsVoter {
 		return m.Status.Version
 	}
+	// A voter has run before, even if its status has no version.
 	return cmp.Or(m.Status.Version, m.Spec.Version)
 }
 
-// Count returns how many members exist and how many of them are serving. The dormant member of a cluster that is scaled to zero is not
-// counted once its Pod is gone.
+// Count returns how many members exist and how many of them are serving. The dormant member of a cluster that is scaled
+// to zero is not counted once its Pod is gone.
 func Count(members []Member) (present, serving int) {
-	for _, m := range members {
-		if !m.Spec.Dormant || m.Pod != nil {
+	for _, member := range members {
+		stopped := member.Spec.Dormant && member.Pod == nil
+		if !stopped {
 			present++
 		}
-		if m.Serving() {
+		if member.Serving() {
 			serving++
 		}
 	}
 	return present, serving
 }
 
-// Active returns the members that a change can be rolled out to. A cluster that is scaled to zero has none until it is scaled back up.
+// Active returns the members that a change can be rolled out to. A cluster that is scaled to zero has none until it is
+// scaled back up.
 func Active(cluster *etcdv1alpha2.EtcdCluster, members []Member) []Member {
 	if Replicas(cluster.Spec) == 0 {
 		return nil
@@ -57,25 +106,29 @@ func Active(cluster *etcdv1alpha2.EtcdCluster, members []Member) []Member {
 // StaleTarget describes how status.observed, from which the operator creates new members, differs from the spec.
 // It returns an empty string if the operator has adopted the spec.
 func StaleTarget(cluster *etcdv1alpha2.EtcdCluster) string {
-	spec, target := cluster.Spec, cluster.Status.Observed
+	target := cluster.Status.Observed
 	if target == nil {
 		return ""
 	}
+
+	spec := cluster.Spec
 	var stale []string
-	for _, field := range []struct {
-		same bool
-		text string
-	}{
-		{target.Version == spec.Version, "version " + target.Version},
-		{int(target.Replicas) == Replicas(spec), fmt.Sprintf("replicas %d", target.Replicas)},
-		{target.Storage.Size.Cmp(spec.Storage.Size) == 0, "storage.size " + target.Storage.Size.String()},
-		{SameResources(target.Resources, spec.Resources), "the previous resources"},
-		{SameOptions(target.Options, spec.Options), "the previous options"},
-	} {
-		if !field.same {
-			stale = append(stale, field.text)
-		}
+	if target.Version != spec.Version {
+		stale = append(stale, "version "+target.Version)
 	}
+	if int(target.Replicas) != Replicas(spec) {
+		stale = append(stale, fmt.Sprintf("replicas %d", target.Replicas))
+	}
+	if target.Storage.Size.Cmp(spec.Storage.Size) != 0 {
+		stale = append(stale, "storage.size "+target.Storage.Size.String())
+	}
+	if !SameResources(target.Resources, spec.Resources) {
+		stale = append(stale, "the previous resources")
+	}
+	if !SameOptions(target.Options, spec.Options) {
+		stale = append(stale, "the previous options")
+	}
+
 	if len(stale) == 0 {
 		return ""
 	}

@@ -8,55 +8,79 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 )
 
-// CheckVersionChange explains why etcd cannot, or should not, change from one version to another. It is empty if the change is safe.
+// These are the oldest patch versions from which etcd may be upgraded to the next minor version.
+const (
+	minPatchBefore36 = 26
+	minPatchBefore37 = 11
+)
+
+// CheckVersionChange explains why etcd cannot, or should not, change from one version to another. It returns "" if the
+// change is safe.
 func CheckVersionChange(from, to string) string {
-	f, t := parseVersion(from), parseVersion(to)
+	current := parseVersion(from)
+	target := parseVersion(to)
+	upgradesTo36 := current.Minor() == 5 && target.Minor() == 6
+	upgradesTo37 := current.Minor() == 6 && target.Minor() == 7
+
 	switch {
-	case f.Major() != t.Major():
+	case current.Major() != target.Major():
 		return "changing the major version requires a backup and a restore"
-	case t.Minor() < f.Minor():
+	case target.Minor() < current.Minor():
 		return "downgrading to an earlier minor version requires a backup and a restore"
-	case t.Minor() > f.Minor()+1:
-		return fmt.Sprintf("etcd upgrades one minor version at a time: go to %d.%d first", f.Major(), f.Minor()+1)
-	case f.Minor() == 5 && t.Minor() == 6 && f.Patch() < 26:
+	case target.Minor() > current.Minor()+1:
+		return fmt.Sprintf("etcd upgrades one minor version at a time: go to %d.%d first",
+			current.Major(), current.Minor()+1)
+	case upgradesTo36 && current.Patch() < minPatchBefore36:
 		return "before 3.6 every member has to run 3.5.26 or later"
-	case f.Minor() == 6 && t.Minor() == 7 && f.Patch() < 11:
+	case upgradesTo37 && current.Patch() < minPatchBefore37:
 		return "before 3.7 every member has to run 3.6.11 or later"
 	}
 	return ""
 }
 
-// MixedMinors reports whether the members run more than one minor version. etcd keeps the data in the format of the lowest one until all
-// members are upgraded, so the upgrade can still be reverted.
+// MixedMinors reports whether the members run more than one minor version. etcd keeps the data in the format of the
+// lowest minor version until all members are upgraded, so such an upgrade can still be reverted.
 func MixedMinors(members []Member) bool {
 	minors := map[string]bool{}
-	for _, m := range members {
-		if runs := m.RunningVersion(); runs != "" {
-			minors[database.MinorOf(runs)] = true
+	for _, member := range members {
+		if running := member.RunningVersion(); running != "" {
+			minors[database.MinorOf(running)] = true
 		}
 	}
 	return len(minors) > 1
 }
 
-// VersionConflict explains why the members cannot move from the versions that they run to another. It is empty if they can.
+// VersionConflict explains why the members cannot move from the versions that they run to the given version. It returns
+// "" if they can.
 func VersionConflict(members []Member, to string) string {
-	mixed, target := MixedMinors(members), parseVersion(to)
-	for _, m := range members {
-		runs := m.RunningVersion()
-		if runs == "" || mixed && parseVersion(runs).Major() == target.Major() && parseVersion(runs).Minor() == target.Minor()+1 {
+	upgradeUnfinished := MixedMinors(members)
+	for _, member := range members {
+		running := member.RunningVersion()
+		if running == "" {
 			continue
 		}
-		if why := CheckVersionChange(runs, to); why != "" {
-			return fmt.Sprintf("etcd %s, which does not fit %s of member %s: %s", to, runs, m.Name, why)
+		if revertsUpgrade := upgradeUnfinished && isOneMinorAhead(running, to); revertsUpgrade {
+			continue
+		}
+		if why := CheckVersionChange(running, to); why != "" {
+			return fmt.Sprintf("etcd %s, which does not fit %s of member %s: %s", to, running, member.Name, why)
 		}
 	}
 	return ""
 }
 
-// parseVersion returns 0.0 for an invalid version, which is then reported as another major version.
+// isOneMinorAhead reports whether the minor version of a directly follows the minor version of b.
+func isOneMinorAhead(a, b string) bool {
+	newer := parseVersion(a)
+	older := parseVersion(b)
+	return newer.Major() == older.Major() && newer.Minor() == older.Minor()+1
+}
+
+// parseVersion returns 0.0 for an invalid version, which CheckVersionChange then reports as another major version.
 func parseVersion(s string) *version.Version {
-	if v, err := version.ParseGeneric(s); err == nil {
-		return v
+	parsed, err := version.ParseGeneric(s)
+	if err != nil {
+		return version.MajorMinor(0, 0)
 	}
-	return version.MajorMinor(0, 0)
+	return parsed
 }
