@@ -19,48 +19,84 @@ import (
 
 // policy is the defragmentation policy that the annotations of an EtcdCluster define.
 type policy struct {
-	schedule     cron.Schedule
+	schedule cron.Schedule
+	// minFreeBytes is the free space in a database file from which the file is always defragmented.
 	minFreeBytes int64
-	fullPercent  int64 // of the quota
+	// fullPercent is the share of the quota from which a file is defragmented even with less free space.
+	fullPercent int64
 }
 
 const (
-	defaultFree = "200Mi"
-	defaultFull = "80"
-	// At least 1/minFreeShare of a file must be free, because a member is unavailable while it copies the rest.
+	defaultMinFree     = "200Mi"
+	defaultFullPercent = "80"
+	// At least 1/minFreeShare of a nearly full file must be free, because a member is unavailable while it copies the
+	// rest of the file.
 	minFreeShare = 20
 )
 
-// policyOf parses the annotations. It returns nil if there is no schedule.
+// policyOf parses the annotations. It returns nil if there is no schedule, or if an annotation is invalid.
 func policyOf(annotations map[string]string) (*policy, error) {
-	schedule := annotations[gitopsv1alpha1.AnnotationDefragment]
-	if strings.TrimSpace(schedule) == "" {
+	expression := annotations[gitopsv1alpha1.AnnotationDefragment]
+	if strings.TrimSpace(expression) == "" {
 		return nil, nil
 	}
-	ticks, err := cron.Parse(backupsv1alpha1.PlanSchedule{Cron: schedule})
+
+	schedule, err := cron.Parse(backupsv1alpha1.PlanSchedule{Cron: expression})
 	if err != nil {
-		return nil, errors.New(strings.ReplaceAll(err.Error(), "spec.schedule.cron", "annotation "+gitopsv1alpha1.AnnotationDefragment))
+		// The parser names the field of a Plan, but here the schedule comes from an annotation.
+		source := "annotation " + gitopsv1alpha1.AnnotationDefragment
+		return nil, errors.New(strings.ReplaceAll(err.Error(), "spec.schedule.cron", source))
 	}
-	given := func(name, fallback string) string {
-		return cmp.Or(strings.Join(strings.Fields(annotations[name]), ""), fallback)
+
+	minFree := annotations[gitopsv1alpha1.AnnotationDefragmentFree]
+	minFreeBytes, valid := parseSize(cmp.Or(withoutSpaces(minFree), defaultMinFree))
+	if !valid {
+		return nil, fmt.Errorf("annotation %s: %q is not a size: use a value such as %s",
+			gitopsv1alpha1.AnnotationDefragmentFree, minFree, defaultMinFree)
 	}
-	free, err := resource.ParseQuantity(strings.Replace(given(gitopsv1alpha1.AnnotationDefragmentFree, defaultFree), "iB", "i", 1))
-	if err != nil || free.Sign() <= 0 {
-		return nil, fmt.Errorf("annotation %s: %q is not a size: use a value such as %s", gitopsv1alpha1.AnnotationDefragmentFree,
-			annotations[gitopsv1alpha1.AnnotationDefragmentFree], defaultFree)
+
+	full := annotations[gitopsv1alpha1.AnnotationDefragmentFull]
+	fullPercent, valid := parsePercent(cmp.Or(withoutSpaces(full), defaultFullPercent))
+	if !valid {
+		return nil, fmt.Errorf("annotation %s: %q is not a percentage: use a value such as %s",
+			gitopsv1alpha1.AnnotationDefragmentFull, full, defaultFullPercent)
 	}
-	full, err := strconv.ParseInt(strings.TrimSuffix(given(gitopsv1alpha1.AnnotationDefragmentFull, defaultFull), "%"), 10, 64)
-	if err != nil || full < 1 || full > 100 {
-		return nil, fmt.Errorf("annotation %s: %q is not a percentage: use a value such as %s", gitopsv1alpha1.AnnotationDefragmentFull,
-			annotations[gitopsv1alpha1.AnnotationDefragmentFull], defaultFull)
+
+	return &policy{schedule: schedule, minFreeBytes: minFreeBytes, fullPercent: fullPercent}, nil
+}
+
+func withoutSpaces(value string) string {
+	return strings.Join(strings.Fields(value), "")
+}
+
+// parseSize parses a positive quantity. It accepts "200MiB" as well as "200Mi".
+func parseSize(value string) (bytes int64, valid bool) {
+	quantity, err := resource.ParseQuantity(strings.Replace(value, "iB", "i", 1))
+	if err != nil {
+		return 0, false
 	}
-	return &policy{schedule: ticks, minFreeBytes: free.Value(), fullPercent: full}, nil
+	return quantity.Value(), quantity.Sign() > 0
+}
+
+// parsePercent parses a number from 1 to 100, with or without a percent sign.
+func parsePercent(value string) (percent int64, valid bool) {
+	percent, err := strconv.ParseInt(strings.TrimSuffix(value, "%"), 10, 64)
+	if err != nil {
+		return 0, false
+	}
+	return percent, percent >= 1 && percent <= 100
 }
 
 // needsDefrag reports whether a member's database file has enough free space to reclaim.
-func (p *policy) needsDefrag(s etcd.Status, quota int64) bool {
-	free := s.DBSize - s.DBInUse
-	return free >= p.minFreeBytes || s.DBSize >= quota/100*p.fullPercent && free >= s.DBSize/minFreeShare
+func (p *policy) needsDefrag(member etcd.Status, quota int64) bool {
+	free := member.DBSize - member.DBInUse
+	if free >= p.minFreeBytes {
+		return true
+	}
+
+	nearlyFull := member.DBSize >= quota/100*p.fullPercent
+	worthCopying := free >= member.DBSize/minFreeShare
+	return nearlyFull && worthCopying
 }
 
 const (
@@ -70,20 +106,25 @@ const (
 	startingDeadline = 10 * time.Minute
 )
 
-// due returns the latest tick whose start time has come, or zero if its deadline has passed, and the next start time.
-func (p *policy) due(now time.Time, cluster types.UID) (tick, next time.Time) {
-	at, start := p.after(now.Add(-startingDeadline), cluster)
-	for !at.IsZero() && !start.After(now) {
-		tick = at
-		at, start = p.after(start, cluster)
+// due returns the latest tick whose start time has come, and the next start time after now. The tick is zero if that
+// start time is more than startingDeadline ago.
+func (p *policy) due(now time.Time, cluster types.UID) (dueTick, nextStart time.Time) {
+	tick, start := p.firstStartAfter(now.Add(-startingDeadline), cluster)
+	for !tick.IsZero() && !start.After(now) {
+		dueTick = tick
+		tick, start = p.firstStartAfter(start, cluster)
 	}
-	return tick, start
+	return dueTick, start
 }
 
-// after returns the cluster's first start time after t, and the tick that it belongs to.
-func (p *policy) after(t time.Time, cluster types.UID) (tick, start time.Time) {
-	first := p.schedule.After(t)
-	jitter := cron.Jitter(cluster, min(maxJitter, p.schedule.After(first).Sub(first)/2))
+// firstStartAfter returns the cluster's first start time after t, and the tick that it belongs to. A start time is a
+// tick plus the cluster's jitter, which is less than half the interval between two ticks.
+func (p *policy) firstStartAfter(t time.Time, cluster types.UID) (tick, start time.Time) {
+	nextTick := p.schedule.After(t)
+	interval := p.schedule.After(nextTick).Sub(nextTick)
+	jitter := cron.Jitter(cluster, min(maxJitter, interval/2))
+
+	// A tick shortly before t can still have its start time after t.
 	tick = p.schedule.After(t.Add(-jitter))
 	return tick, tick.Add(jitter)
 }

@@ -1,11 +1,13 @@
-// Package defrag defragments members on the schedule in their EtcdCluster's annotations, if there is enough space to reclaim.
+// Package defrag defragments members on the schedule in their EtcdCluster's annotations, if there is enough space to
+// reclaim. It only creates EtcdOpsRequests of type Defragment, which package opsrequest runs.
+//
+// A tick is a time at which the cron schedule fires. Each cluster is checked once for each tick, after a fixed delay.
 package defrag
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -30,15 +32,17 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// Reconciler creates a Defragment request at each tick for a cluster that needs one.
+// Reconciler creates a Defragment request at each tick, for each cluster that needs a defragmentation.
 type Reconciler struct {
-	Client       client.Client
-	Reader       client.Reader // uncached
+	Client client.Client
+	// Reader bypasses the cache.
+	Reader       client.Reader
 	MemberClient *members.Connector
 	Events       events.EventRecorder
 	Now          func() time.Time
 
-	lastTick map[types.NamespacedName]time.Time // the last tick for which each cluster was checked
+	// lastTick holds the last tick for which each cluster was checked.
+	lastTick map[types.NamespacedName]time.Time
 }
 
 const (
@@ -49,67 +53,87 @@ const (
 	ReasonScheduleInvalid = "ScheduleInvalid"
 )
 
-// SetupWithManager watches the annotations of EtcdClusters. One worker is enough, because a check takes only a few calls.
+// SetupWithManager watches the annotations of EtcdClusters. One worker is enough, because a check takes only a few
+// calls.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	b := ctrl.NewControllerManagedBy(mgr).Named("upkeep").
+	b := ctrl.NewControllerManagedBy(mgr).
+		Named("upkeep").
 		For(etcdv1alpha2.WholeCluster(), builder.WithPredicates(predicate.AnnotationChangedPredicate{}))
 	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: 1}, r)
 }
 
-// Reconcile checks a cluster's members if a tick is due, and requeues for the next one.
+// Reconcile checks a cluster's members if a tick is due, and requeues the cluster for the next tick.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	if r.lastTick == nil {
 		r.lastTick = map[types.NamespacedName]time.Time{}
 	}
+
 	cluster := etcdv1alpha2.WholeCluster()
 	if err := r.Client.Get(ctx, req.NamespacedName, cluster); err != nil {
 		delete(r.lastTick, req.NamespacedName)
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
+
 	policy, err := policyOf(cluster.GetAnnotations())
 	if err != nil {
-		r.Events.Eventf(cluster, nil, corev1.EventTypeWarning, ReasonScheduleInvalid, "Defragment", "%s", statemachine.EventNote(err.Error()))
+		// The error is reported and not retried. The policy is nil then, so the reconcile ends below.
+		r.Events.Eventf(cluster, nil, corev1.EventTypeWarning, ReasonScheduleInvalid, "Defragment",
+			"%s", statemachine.EventNote(err.Error()))
 	}
 	if policy == nil || cluster.GetDeletionTimestamp() != nil {
 		return ctrl.Result{}, nil
 	}
+
 	now := r.Now()
-	tick, next := policy.due(now, cluster.GetUID())
+	tick, nextStart := policy.due(now, cluster.GetUID())
 	if tick.After(r.lastTick[req.NamespacedName]) {
-		if err := r.check(ctx, cluster, policy, tick); err != nil {
+		if err := r.createRequestIfNeeded(ctx, cluster, policy, tick); err != nil {
 			return ctrl.Result{}, err
 		}
 		r.lastTick[req.NamespacedName] = tick
 	}
-	return ctrl.Result{RequeueAfter: max(0, next.Sub(now))}, nil
+	return ctrl.Result{RequeueAfter: max(0, nextStart.Sub(now))}, nil
 }
 
-// check creates the request for one tick if a member needs it. The request is named after the tick, so a repeat creates no second one.
-func (r *Reconciler) check(ctx context.Context, cluster *unstructured.Unstructured, policy *policy, tick time.Time) error {
-	c, err := etcdv1alpha2.ClusterOf(cluster)
-	if err != nil || c.Status.ClusterID == "" || etcdv1alpha2.Parked(cluster) {
+// createRequestIfNeeded creates the request for one tick, if a member needs a defragmentation and the request of an
+// earlier tick is not still in progress.
+func (r *Reconciler) createRequestIfNeeded(
+	ctx context.Context, rawCluster *unstructured.Unstructured, policy *policy, tick time.Time,
+) error {
+	cluster, err := etcdv1alpha2.ClusterOf(rawCluster)
+	if err != nil {
 		return err
 	}
+	formed := cluster.Status.ClusterID != ""
+	if !formed || etcdv1alpha2.Parked(rawCluster) {
+		return nil
+	}
+
 	existing := &opsv1alpha1.EtcdOpsRequestList{}
-	if err := r.Reader.List(ctx, existing, client.InNamespace(c.Namespace), client.MatchingLabels{labelScheduled: c.Name}); err != nil {
+	scheduledForCluster := client.MatchingLabels{labelScheduled: cluster.Name}
+	if err := r.Reader.List(ctx, existing, client.InNamespace(cluster.Namespace), scheduledForCluster); err != nil {
 		return fmt.Errorf("list EtcdOpsRequests: %w", err)
 	}
-	request := &opsv1alpha1.EtcdOpsRequest{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: c.Namespace, Name: fmt.Sprintf("%s-defragment-%d", c.Name, tick.Unix()/60), Labels: map[string]string{labelScheduled: c.Name},
-			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(c, etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))},
-		},
-		Spec: opsv1alpha1.EtcdOpsRequestSpec{ClusterRef: corev1.LocalObjectReference{Name: c.Name}, Type: opsv1alpha1.Defragment},
-	}
+
+	request := newRequest(cluster, tick)
 	for i := range existing.Items {
-		if o := &existing.Items[i]; o.Name == request.Name || !o.Status.Phase.Terminal() {
+		sameTick := existing.Items[i].Name == request.Name
+		inProgress := !existing.Items[i].Status.Phase.Terminal()
+		if sameTick || inProgress {
 			return nil
 		}
 	}
-	if needed, err := r.needsDefrag(ctx, cluster, c, policy, existing.Items); err != nil || !needed {
+
+	needed, err := r.needsDefrag(ctx, rawCluster, cluster, policy, existing.Items)
+	if err != nil {
 		return err
 	}
-	for i := range existing.Items { // keep only the latest request
+	if !needed {
+		return nil
+	}
+
+	// Only the latest request is kept.
+	for i := range existing.Items {
 		if err := client.IgnoreNotFound(r.Client.Delete(ctx, &existing.Items[i], actionlog.Quiet)); err != nil {
 			return err
 		}
@@ -117,37 +141,75 @@ func (r *Reconciler) check(ctx context.Context, cluster *unstructured.Unstructur
 	return client.IgnoreAlreadyExists(r.Client.Create(ctx, request, client.FieldOwner(fieldManager)))
 }
 
-// wouldRunOutOfMemory reports whether an earlier request had a member OOM-killed, and that member still has the same Pod and so the same
-// memory. The schedule resumes when the member is restarted or that request is deleted.
-func wouldRunOutOfMemory(earlier []opsv1alpha1.EtcdOpsRequest, found []specdiff.Member) bool {
-	return slices.ContainsFunc(earlier, func(o opsv1alpha1.EtcdOpsRequest) bool {
-		return status.ReadyReason(o.Status.Conditions) == opsv1alpha1.ReasonOutOfMemory && o.Status.StartedAt != nil &&
-			slices.ContainsFunc(found, func(m specdiff.Member) bool { return m.OOMKilledSince(o.Status.StartedAt.Time) })
-	})
+// newRequest builds the Defragment request for a tick. The request is named after the tick, so that a repeated check
+// creates no second request.
+func newRequest(cluster *etcdv1alpha2.EtcdCluster, tick time.Time) *opsv1alpha1.EtcdOpsRequest {
+	unixMinutes := tick.Unix() / 60
+	owner := metav1.NewControllerRef(cluster, etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))
+	return &opsv1alpha1.EtcdOpsRequest{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace:       cluster.Namespace,
+			Name:            fmt.Sprintf("%s-defragment-%d", cluster.Name, unixMinutes),
+			Labels:          map[string]string{labelScheduled: cluster.Name},
+			OwnerReferences: []metav1.OwnerReference{*owner},
+		},
+		Spec: opsv1alpha1.EtcdOpsRequestSpec{
+			ClusterRef: corev1.LocalObjectReference{Name: cluster.Name},
+			Type:       opsv1alpha1.Defragment,
+		},
+	}
 }
 
-// needsDefrag compares each member's database size with the quota that it runs with. It fails only if no member responds.
+// wouldRunOutOfMemory reports whether a member was OOM-killed during an earlier request, and still has the same Pod and
+// so the same memory. The schedule resumes when the member is restarted or the earlier request is deleted.
+func wouldRunOutOfMemory(earlierRequests []opsv1alpha1.EtcdOpsRequest, clusterMembers []specdiff.Member) bool {
+	for i := range earlierRequests {
+		result := &earlierRequests[i].Status
+		ranOutOfMemory := status.ReadyReason(result.Conditions) == opsv1alpha1.ReasonOutOfMemory
+		if !ranOutOfMemory || result.StartedAt == nil {
+			continue
+		}
+		for _, member := range clusterMembers {
+			if member.OOMKilledSince(result.StartedAt.Time) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// needsDefrag asks each member for the size of its database, and applies the policy with the quota that the member
+// runs with. A member that does not respond is skipped. That is an error only if no member responds.
 func (r *Reconciler) needsDefrag(
-	ctx context.Context, raw *unstructured.Unstructured, cluster *etcdv1alpha2.EtcdCluster, policy *policy,
-	earlier []opsv1alpha1.EtcdOpsRequest,
+	ctx context.Context, rawCluster *unstructured.Unstructured, cluster *etcdv1alpha2.EtcdCluster, policy *policy,
+	earlierRequests []opsv1alpha1.EtcdOpsRequest,
 ) (bool, error) {
-	found, err := specdiff.Members(ctx, r.Reader, cluster)
-	if err != nil || wouldRunOutOfMemory(earlier, found) {
+	clusterMembers, err := specdiff.Members(ctx, r.Reader, cluster)
+	if err != nil {
 		return false, err
 	}
-	hosts := make([]string, len(found))
-	for i, m := range found {
-		hosts[i] = m.Host()
+	if wouldRunOutOfMemory(earlierRequests, clusterMembers) {
+		return false, nil
 	}
+
+	hosts := make([]string, len(clusterMembers))
+	for i, member := range clusterMembers {
+		hosts[i] = member.Host()
+	}
+
 	var errs []error
-	for i, answer := range r.MemberClient.Statuses(ctx, raw, hosts) {
+	for i, answer := range r.MemberClient.Statuses(ctx, rawCluster, hosts) {
 		if answer.Error != "" {
 			errs = append(errs, fmt.Errorf("query member %s: %s", hosts[i], answer.Error))
-		} else if policy.needsDefrag(etcd.Status{DBSize: answer.DBSize, DBInUse: answer.DBInUse}, found[i].RunningQuota()) {
+			continue
+		}
+		sizes := etcd.Status{DBSize: answer.DBSize, DBInUse: answer.DBInUse}
+		if policy.needsDefrag(sizes, clusterMembers[i].RunningQuota()) {
 			return true, nil
 		}
 	}
-	if len(errs) < len(hosts) {
+
+	if anyResponded := len(errs) < len(hosts); anyResponded {
 		return false, nil
 	}
 	return false, errors.Join(errs...)
