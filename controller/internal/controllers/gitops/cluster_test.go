@@ -35,7 +35,7 @@ func TestSettingsOverrideAnnotations(t *testing.T) {
 			Changes: "Manual", AllowDowntime: new(false), BackupClassName: "new",
 			Defragment: gitopsv1alpha1.DefragmentSettings{Schedule: "@daily", MinFree: "2Gi", FullPercent: 90},
 		}
-		class, err := (&reconcileContext{etcd: e}).backupClass(t.Context())
+		class, err := (&reconcileContext{etcd: e}).chooseBackupClass(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, "new", class)
 	})

@@ -17,67 +17,87 @@ import (
 )
 
 func addFinalizer(Observed) Decision {
-	return do("AddFinalizer", func(p *reconcileContext, ctx context.Context) error {
-		return p.patchFinalizer(ctx, controllerutil.AddFinalizer)
-	}, gitopsv1alpha1.ReasonChanging, "adding the finalizer, because the EtcdCluster is to be deleted with the Etcd").WithoutStatus()
+	action := func(rc *reconcileContext, ctx context.Context) error {
+		return rc.patchFinalizer(ctx, controllerutil.AddFinalizer)
+	}
+	return do("AddFinalizer", action, gitopsv1alpha1.ReasonChanging,
+		"adding the finalizer, because the EtcdCluster is to be deleted with the Etcd").WithoutStatus()
 }
 
 func removeFinalizer(Observed) Decision {
-	return do("RemoveFinalizer", func(p *reconcileContext, ctx context.Context) error {
-		return client.IgnoreNotFound(p.patchFinalizer(ctx, controllerutil.RemoveFinalizer))
-	}, gitopsv1alpha1.ReasonDeleting, "removing the finalizer").WithoutStatus()
+	action := func(rc *reconcileContext, ctx context.Context) error {
+		return client.IgnoreNotFound(rc.patchFinalizer(ctx, controllerutil.RemoveFinalizer))
+	}
+	return do("RemoveFinalizer", action, gitopsv1alpha1.ReasonDeleting, "removing the finalizer").WithoutStatus()
 }
 
-func (p *reconcileContext) patchFinalizer(ctx context.Context, change func(client.Object, string) bool) error {
-	before := p.etcd.DeepCopy()
-	change(p.etcd, gitopsv1alpha1.Finalizer)
-	return p.Client.Patch(ctx, p.etcd, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}), fieldOwner)
+func (rc *reconcileContext) patchFinalizer(ctx context.Context, addOrRemove func(client.Object, string) bool) error {
+	before := rc.etcd.DeepCopy()
+	addOrRemove(rc.etcd, gitopsv1alpha1.Finalizer)
+	patch := client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})
+	return rc.Client.Patch(ctx, rc.etcd, patch, fieldOwner)
 }
 
-func inUse(s Observed) Decision {
+func waitWhileInUse(s Observed) Decision {
 	return wait(gitopsv1alpha1.Pending, gitopsv1alpha1.ReasonDataStoreInUse,
 		"EtcdCluster %q was not deleted: it holds the data of %s. Delete those TenantControlPlanes first. "+
-			"To keep the cluster, annotate this Etcd with %s=%s. To delete it with their data, annotate it with %s=true",
-		s.Name, s.InUse, gitopsv1alpha1.AnnotationDeletionPolicy, gitopsv1alpha1.DeletionKeep, gitopsv1alpha1.AnnotationAllowDeletion)
+			"To keep the cluster, annotate this Etcd with %s=%s. "+
+			"To delete it with their data, annotate it with %s=true",
+		s.Name, s.InUse,
+		gitopsv1alpha1.AnnotationDeletionPolicy, gitopsv1alpha1.DeletionKeep,
+		gitopsv1alpha1.AnnotationAllowDeletion)
 }
 
-// deleteCluster deletes only the cluster that was observed, not a newer one of the same name.
+// deleteCluster deletes only the cluster that was observed, and not a newer cluster of the same name.
 func deleteCluster(s Observed) Decision {
-	return do("DeleteCluster", func(p *reconcileContext, ctx context.Context) error {
-		uid := p.live.GetUID()
-		err := p.Client.Delete(ctx, p.live, client.Preconditions{UID: &uid}, client.PropagationPolicy(metav1.DeletePropagationBackground))
-		if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
+	action := func(rc *reconcileContext, ctx context.Context) error {
+		uid := rc.live.GetUID()
+		inBackground := client.PropagationPolicy(metav1.DeletePropagationBackground)
+		err := rc.Client.Delete(ctx, rc.live, client.Preconditions{UID: &uid}, inBackground)
+		if alreadyGone := apierrors.IsNotFound(err) || apierrors.IsConflict(err); alreadyGone {
 			return nil
 		}
 		return err
-	}, gitopsv1alpha1.ReasonDeleting, "deleting EtcdCluster %q, because the deletion policy is Delete", s.Name)
+	}
+	return do("DeleteCluster", action, gitopsv1alpha1.ReasonDeleting,
+		"deleting EtcdCluster %q, because the deletion policy is Delete", s.Name)
 }
 
 func awaitDeletion(s Observed) Decision {
 	return wait(gitopsv1alpha1.Pending, gitopsv1alpha1.ReasonDeleting, "EtcdCluster %q is being deleted", s.Name)
 }
 
-// observeDeletionPolicy reads whether the EtcdCluster is deleted with the Etcd.
-func (p *reconcileContext) observeDeletionPolicy() {
-	switch policy := strings.TrimSpace(p.etcd.Setting(gitopsv1alpha1.AnnotationDeletionPolicy)); {
-	case policy == "" || strings.EqualFold(policy, gitopsv1alpha1.DeletionKeep):
-	case strings.EqualFold(policy, gitopsv1alpha1.DeletionDelete):
-		p.state.DeleteCluster = true
-	default:
-		p.state.Unreadable = fmt.Sprintf("annotation %s is %q: use %s or %s",
-			gitopsv1alpha1.AnnotationDeletionPolicy, policy, gitopsv1alpha1.DeletionKeep, gitopsv1alpha1.DeletionDelete)
+// observeDeletionPolicy reads whether the EtcdCluster is deleted with the Etcd. By default it is kept.
+func (rc *reconcileContext) observeDeletionPolicy() {
+	policy := strings.TrimSpace(rc.etcd.Setting(gitopsv1alpha1.AnnotationDeletionPolicy))
+	if policy == "" || strings.EqualFold(policy, gitopsv1alpha1.DeletionKeep) {
+		return
 	}
+	if strings.EqualFold(policy, gitopsv1alpha1.DeletionDelete) {
+		rc.state.DeleteCluster = true
+		return
+	}
+	rc.state.Unreadable = fmt.Sprintf("annotation %s is %q: use %s or %s",
+		gitopsv1alpha1.AnnotationDeletionPolicy, policy, gitopsv1alpha1.DeletionKeep, gitopsv1alpha1.DeletionDelete)
 }
 
-// observeUsers finds the control planes whose data would be deleted with the cluster. The admission policy etcd-in-use.cozy-etcd.io
-// exempts the controller, which restores need, so the same check is made here on behalf of the user who deleted the Etcd.
-func (p *reconcileContext) observeUsers(ctx context.Context) error {
-	s := &p.state
-	if !s.Deleting || !s.DeleteCluster || s.Cluster == nil || !s.Cluster.Started || deletionAllowed(p.etcd) || deletionAllowed(p.cluster) {
+// observeControlPlanes finds the control planes whose data would be deleted with the cluster.
+//
+// The admission policy etcd-in-use.cozy-etcd.io exempts the controller, because restores have to delete clusters that
+// are in use. So the controller makes the same check here, on behalf of the user who deleted the Etcd.
+func (rc *reconcileContext) observeControlPlanes(ctx context.Context) error {
+	s := &rc.state
+	deletionRequested := s.Deleting && s.DeleteCluster
+	hasData := s.Cluster != nil && s.Cluster.Started
+	if !deletionRequested || !hasData {
 		return nil
 	}
-	finder := &kamaji.Finder{Reader: p.Reader}
-	stores, err := finder.DataStores(ctx, p.etcd.Namespace, p.etcd.Name)
+	if deletionAllowed(rc.etcd) || deletionAllowed(rc.cluster) {
+		return nil
+	}
+
+	finder := &kamaji.Finder{Reader: rc.Reader}
+	stores, err := finder.DataStores(ctx, rc.etcd.Namespace, rc.etcd.Name)
 	if err != nil {
 		return err
 	}
@@ -85,19 +105,24 @@ func (p *reconcileContext) observeUsers(ctx context.Context) error {
 	for i := range stores {
 		users.Insert(stores[i].Status.UsedBy...)
 	}
-	_, controlPlanes, err := finder.ControlPlanes(ctx, p.etcd.Namespace, p.etcd.Name) // status.usedBy may lag behind
+
+	// A DataStore's status.usedBy may lag behind, so the control planes are listed too.
+	_, controlPlanes, err := finder.ControlPlanes(ctx, rc.etcd.Namespace, rc.etcd.Name)
 	if err != nil {
 		return err
 	}
 	for i := range controlPlanes {
 		users.Insert(client.ObjectKeyFromObject(&controlPlanes[i]).String())
 	}
+
 	if users.Len() > 0 {
 		s.InUse = fmt.Sprintf("%s, such as %s", text.Count(users.Len(), "control plane"), sets.List(users)[0])
 	}
 	return nil
 }
 
-func deletionAllowed(o client.Object) bool {
-	return strings.EqualFold(strings.TrimSpace(o.GetAnnotations()[gitopsv1alpha1.AnnotationAllowDeletion]), "true")
+// deletionAllowed reports whether an object is annotated to allow the deletion of a cluster that is in use.
+func deletionAllowed(object client.Object) bool {
+	value := object.GetAnnotations()[gitopsv1alpha1.AnnotationAllowDeletion]
+	return strings.EqualFold(strings.TrimSpace(value), "true")
 }

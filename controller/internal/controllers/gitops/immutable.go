@@ -15,113 +15,155 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
-// immutable is an EtcdCluster field that cannot be updated, and that only a request can change.
-type immutable struct {
+// immutableField is a field of the EtcdCluster that cannot be updated. Only an EtcdOpsRequest can apply a new value.
+type immutableField struct {
 	path string
-	// request returns the existing request, a new one without a UID, or nil if the members already match the field.
-	request func(*reconcileContext, context.Context) (*opsv1alpha1.EtcdOpsRequest, error)
+	// request returns the existing request for the field, or a new request that has no UID yet. It returns nil if
+	// the members already match the field.
+	request func(context.Context) (*opsv1alpha1.EtcdOpsRequest, error)
 }
 
-// immutables returns the immutable fields in which the spec differs from the cluster, in rollout order. A difference that no request can
-// apply is left to the dry run, which rejects it.
-func (p *reconcileContext) immutables() (fields []immutable) {
-	if !p.state.Cluster.Started {
+// changedImmutableFields returns the immutable fields in which the spec differs from the cluster, in rollout order.
+// It omits a difference that no request can apply, so that the dry run rejects that difference.
+func (rc *reconcileContext) changedImmutableFields() []immutableField {
+	if !rc.state.Cluster.Started {
 		return nil
 	}
-	want, has := p.etcd.Spec, p.cluster.Spec
-	if specdiff.OtherRootSecret(want, has) != "" {
-		fields = append(fields, immutable{"spec.auth", (*reconcileContext).rotation})
+	committed, live := rc.etcd.Spec, rc.cluster.Spec
+
+	var fields []immutableField
+	if specdiff.OtherRootSecret(committed, live) != "" {
+		fields = append(fields, immutableField{path: "spec.auth", request: rc.rotateAuthRequest})
 	}
-	if class := ptr.Deref(want.Storage.StorageClassName, ""); class != "" && class != ptr.Deref(has.Storage.StorageClassName, "") {
-		fields = append(fields, immutable{"spec.storage.storageClassName", (*reconcileContext).migration})
+
+	committedClass := ptr.Deref(committed.Storage.StorageClassName, "")
+	liveClass := ptr.Deref(live.Storage.StorageClassName, "")
+	if committedClass != "" && committedClass != liveClass {
+		fields = append(fields, immutableField{path: "spec.storage.storageClassName", request: rc.migrationRequest})
 	}
-	if want.TLS != nil && !equality.Semantic.DeepEqual(want.TLS, has.TLS) {
-		fields = append(fields, immutable{"spec.tls", (*reconcileContext).tlsChange})
+
+	if committed.TLS != nil && !equality.Semantic.DeepEqual(committed.TLS, live.TLS) {
+		fields = append(fields, immutableField{path: "spec.tls", request: rc.reconfigureTLSRequest})
 	}
 	return fields
 }
 
-// keepImmutables resets those fields of the desired cluster to their live values.
-func (p *reconcileContext) keepImmutables() error {
-	for _, field := range p.immutables() {
+// keepImmutableFields resets the changed immutable fields of the desired cluster to their live values. The dry run
+// would reject them, although a request can apply them.
+func (rc *reconcileContext) keepImmutableFields() error {
+	for _, field := range rc.changedImmutableFields() {
 		path := strings.Split(field.path, ".")
-		unstructured.RemoveNestedField(p.desired.Object, path...)
-		if value, has, _ := unstructured.NestedFieldNoCopy(p.live.Object, path...); has {
-			if err := unstructured.SetNestedField(p.desired.Object, value, path...); err != nil {
-				return err
-			}
+		unstructured.RemoveNestedField(rc.desired.Object, path...)
+
+		liveValue, found, _ := unstructured.NestedFieldNoCopy(rc.live.Object, path...)
+		if !found {
+			continue
+		}
+		if err := unstructured.SetNestedField(rc.desired.Object, liveValue, path...); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// fieldRequest is the request for an immutable field.
+// fieldRequest is the request for an immutable field. It has no UID if it is still to be created.
 type fieldRequest struct {
 	path string
 	*opsv1alpha1.EtcdOpsRequest
 }
 
 // observeFieldRequests finds the requests that the immutable fields need, and any obsolete request.
-func (p *reconcileContext) observeFieldRequests(ctx context.Context) error {
-	for _, field := range p.immutables() {
-		request, err := field.request(p, ctx)
+func (rc *reconcileContext) observeFieldRequests(ctx context.Context) error {
+	for _, field := range rc.changedImmutableFields() {
+		request, err := field.request(ctx)
 		if err != nil {
 			return err
 		}
 		if request == nil {
 			continue
 		}
-		if request.UID == "" { // if the EtcdCluster owned it, recreating the cluster would delete it
+		if isNew(request) {
+			// The Etcd owns the request. If the EtcdCluster owned it, recreating the cluster would delete it.
 			request.OwnerReferences = []metav1.OwnerReference{{
-				APIVersion: gitopsv1alpha1.GroupVersion.String(), Kind: "Etcd", Name: p.etcd.Name, UID: p.etcd.UID, Controller: ptr.To(true),
+				APIVersion: gitopsv1alpha1.GroupVersion.String(),
+				Kind:       "Etcd",
+				Name:       rc.etcd.Name,
+				UID:        rc.etcd.UID,
+				Controller: ptr.To(true),
 			}}
 		}
-		p.fieldRequests = append(p.fieldRequests, fieldRequest{field.path, request})
+		rc.fieldRequests = append(rc.fieldRequests, fieldRequest{path: field.path, EtcdOpsRequest: request})
 	}
-	for i := range p.requests {
-		if r := &p.requests[i]; p.isObsolete(r) || p.supersededScaling(r) {
-			p.obsolete, p.state.Cluster.Obsolete = r, r.Name
+
+	for i := range rc.requests {
+		request := &rc.requests[i]
+		if rc.isObsoleteFieldRequest(request) || rc.isSupersededScaling(request) {
+			rc.obsoleteRequest = request
+			rc.state.Cluster.Obsolete = request.Name
 		}
 	}
 	return nil
 }
 
-// isObsolete reports whether a request has not started, and is either no longer needed or was denied long enough ago to retry.
-func (p *reconcileContext) isObsolete(r *opsv1alpha1.EtcdOpsRequest) bool {
-	if !metav1.IsControlledBy(r, p.etcd) || r.Status.StartedAt != nil || !r.DeletionTimestamp.IsZero() {
+// isObsoleteFieldRequest reports whether a request for an immutable field can be deleted. Such a request has not
+// started, and is either no longer needed or was denied long enough ago to be retried.
+func (rc *reconcileContext) isObsoleteFieldRequest(request *opsv1alpha1.EtcdOpsRequest) bool {
+	if !metav1.IsControlledBy(request, rc.etcd) {
 		return false
 	}
-	needed := slices.ContainsFunc(p.fieldRequests, func(a fieldRequest) bool { return a.UID == r.UID })
-	if r.Status.Phase == opsv1alpha1.Denied {
-		return !needed || r.Status.CompletedAt != nil && p.Now().Sub(r.Status.CompletedAt.Time) >= denialTTL
+	if request.Status.StartedAt != nil || !request.DeletionTimestamp.IsZero() {
+		return false
 	}
-	return !needed && !r.Status.Phase.Terminal()
+
+	needed := slices.ContainsFunc(rc.fieldRequests, func(field fieldRequest) bool { return field.UID == request.UID })
+	if request.Status.Phase == opsv1alpha1.Denied {
+		return !needed || rc.denialExpired(request.Status.CompletedAt)
+	}
+	return !needed && !request.Status.Phase.Terminal()
 }
 
 // setNextStep makes the request for an immutable field the next step.
-func (p *reconcileContext) setNextStep(a fieldRequest) {
-	step := &Step{Part: a.path, NeedsRequest: true, Policy: p.policy()}
-	switch {
-	case a.UID != "":
-		step.Request = requestOf(a.EtcdOpsRequest)
-	case recreates(a.EtcdOpsRequest):
-		step.NoBackupClass = p.noBackupClass
+func (rc *reconcileContext) setNextStep(field fieldRequest) {
+	request := field.EtcdOpsRequest
+	step := &Step{Part: field.path, NeedsRequest: true, Policy: rc.changesPolicy()}
+	if !isNew(request) {
+		step.Request = requestOf(request)
+	} else if recreatesCluster(request) {
+		step.NoBackupClass = rc.noBackupClass
 	}
-	p.state.Cluster.Next, p.request = step, a.EtcdOpsRequest
+	rc.state.Cluster.Next = step
+	rc.nextRequest = request
 }
 
-// rotation returns the request that changes root's password. It is named after the Secret's resource version, because a hash would
-// reveal a weak password. Only the first attempt is approved automatically: a client that wrote the old password back would do so again.
-func (p *reconcileContext) rotation(ctx context.Context) (*opsv1alpha1.EtcdOpsRequest, error) {
-	p.state.Cluster.RootSecret = p.cluster.Spec.Auth.RootCredentialsSecretRef.Name
-	other := specdiff.OtherRootSecret(p.etcd.Spec, p.cluster.Spec)
-	secret, applied, err := specdiff.ComparePassword(ctx, p.Reader, p.cluster, other)
-	if err != nil || applied {
+// rotateAuthRequest returns the request that changes root's password, or nil if the cluster already has the password.
+func (rc *reconcileContext) rotateAuthRequest(ctx context.Context) (*opsv1alpha1.EtcdOpsRequest, error) {
+	rc.state.Cluster.RootSecret = rc.cluster.Spec.Auth.RootCredentialsSecretRef.Name
+
+	secretName := specdiff.OtherRootSecret(rc.etcd.Spec, rc.cluster.Spec)
+	secret, applied, err := specdiff.ComparePassword(ctx, rc.Reader, rc.cluster, secretName)
+	if err != nil {
 		return nil, err
 	}
-	edit := specdiff.Edit{Type: opsv1alpha1.RotateAuth, Wanted: []any{other, secret.ResourceVersion, p.policy(), p.etcd.Generation}}
-	request := edit.Request(p.cluster, p.requests...)
-	if request.UID == "" && request.Name == edit.Request(p.cluster).Name && p.policy() == "" {
+	if applied {
+		return nil, nil
+	}
+
+	// The request's name is derived from the Secret's resource version, because a hash of the password would reveal
+	// a weak password.
+	edit := specdiff.Edit{
+		Type:   opsv1alpha1.RotateAuth,
+		Wanted: []any{secretName, secret.ResourceVersion, rc.changesPolicy(), rc.etcd.Generation},
+	}
+	request := edit.Request(rc.cluster, rc.requests...)
+	if !isNew(request) {
+		return request, nil
+	}
+
+	// Only the first attempt is approved automatically. If another is needed, a client has written the old password
+	// back, and would do so again.
+	isFirstAttempt := request.Name == edit.Request(rc.cluster).Name
+	changesAreAutomatic := rc.changesPolicy() == ""
+	if isFirstAttempt && changesAreAutomatic {
 		autoApprove(request)
 	}
 	return request, nil

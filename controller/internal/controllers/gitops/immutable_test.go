@@ -57,13 +57,13 @@ func TestBackupClassSelection(t *testing.T) {
 	require.Contains(t, decided(t, migrating(map[string]string{"a": "Postgres"})).Message, "no BackupClass backs up etcds")
 	p := migrating(map[string]string{"a": "Postgres", "b": "Etcd"})
 	require.Equal(t, "CreateRequest", decided(t, p).Rule)
-	require.Equal(t, "b", p.request.Spec.BackupClassName)
+	require.Equal(t, "b", p.nextRequest.Spec.BackupClassName)
 
 	p = migrating(map[string]string{"a": "Etcd", "b": "Etcd"})
 	require.Contains(t, decided(t, p).Message, "(a, b): name one")
 	p.etcd.Annotations = map[string]string{gitopsv1alpha1.AnnotationBackupClass: "a"}
 	require.Equal(t, "CreateRequest", decided(t, p).Rule)
-	require.Equal(t, "a", p.request.Spec.BackupClassName)
+	require.Equal(t, "a", p.nextRequest.Spec.BackupClassName)
 }
 
 func TestNamingTheDefaultClassNeedsNoMigration(t *testing.T) {
@@ -93,8 +93,8 @@ func TestMigrationRequestLifecycle(t *testing.T) {
 	} {
 		p := migrating(map[string]string{"a": "Etcd"})
 		decided(t, p)
-		p.request.UID, p.request.Status = "request", c.status
-		p.requests = append(p.requests, *p.request)
+		p.nextRequest.UID, p.nextRequest.Status = "request", c.status
+		p.requests = append(p.requests, *p.nextRequest)
 		c.then(p)
 		require.Equal(t, c.rule, decided(t, p).Rule, name)
 	}
@@ -110,9 +110,9 @@ func TestRevertedPasswordIsNotRotatedAgainAutomatically(t *testing.T) {
 	}
 	for _, phase := range []opsv1alpha1.Phase{opsv1alpha1.Successful, opsv1alpha1.Proposed} {
 		require.Equal(t, "CreateRequest", decided(t, p).Rule)
-		require.Equal(t, phase == opsv1alpha1.Successful, requestOf(p.request).Automatic)
-		p.request.UID, p.request.Status.Phase = "request", phase
-		p.requests = append(p.requests, *p.request)
+		require.Equal(t, phase == opsv1alpha1.Successful, requestOf(p.nextRequest).Automatic)
+		p.nextRequest.UID, p.nextRequest.Status.Phase = "request", phase
+		p.requests = append(p.requests, *p.nextRequest)
 	}
 	require.Contains(t, decided(t, p).Message, `another password to Secret "first"`)
 }

@@ -17,204 +17,221 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/readable"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/speccheck"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // reconcileContext holds the objects that one reconcile has read, for its action and its status.
 type reconcileContext struct {
 	*Reconciler
-	etcd          *gitopsv1alpha1.Etcd
-	spec          etcdv1alpha2.EtcdClusterSpec // the Etcd's, with the overrides
-	overrides     []gitopsv1alpha1.Override
-	live          *unstructured.Unstructured // the EtcdCluster; nil if there is none
-	cluster       *etcdv1alpha2.EtcdCluster  // the same, typed
-	desired       *unstructured.Unstructured // the EtcdCluster with the Etcd's spec, as the API server would store it
-	members       []specdiff.Member
-	requests      []opsv1alpha1.EtcdOpsRequest // owned by this cluster or this Etcd, oldest first
-	next          *part
-	later         []part // written together with next
+
+	etcd *gitopsv1alpha1.Etcd
+	// spec is the spec to roll out: the Etcd's spec with the overrides.
+	spec      etcdv1alpha2.EtcdClusterSpec
+	overrides []gitopsv1alpha1.Override
+
+	// live is the EtcdCluster with all its fields, and cluster is the same object in typed form. Both are nil if
+	// there is no EtcdCluster.
+	live    *unstructured.Unstructured
+	cluster *etcdv1alpha2.EtcdCluster
+	// desired is the EtcdCluster with the spec to roll out, as the API server would store it. It is nil if the spec
+	// was refused.
+	desired *unstructured.Unstructured
+	members []specdiff.Member
+
+	// nextPart is the first part of the spec that is not fully rolled out.
+	nextPart *part
+	// laterParts are written together with nextPart, because they share its rolling restart.
+	laterParts []part
+
+	// requests are the EtcdOpsRequests that this cluster or this Etcd owns, oldest first.
+	requests      []opsv1alpha1.EtcdOpsRequest
 	fieldRequests []fieldRequest
-	request       *opsv1alpha1.EtcdOpsRequest // the one to create for the next step
-	obsolete      *opsv1alpha1.EtcdOpsRequest
+	// nextRequest is the request for the next step, if it is this controller's task to create it.
+	nextRequest     *opsv1alpha1.EtcdOpsRequest
+	obsoleteRequest *opsv1alpha1.EtcdOpsRequest
 	// noBackupClass explains why no BackupClass could be chosen for a recreation.
 	noBackupClass string
-	state         Observed
+
+	state Observed
 }
 
-// observe reads everything uncached, except for the requests and BackupClasses.
-func (r *Reconciler) observe(ctx context.Context, e *gitopsv1alpha1.Etcd) (Observed, *reconcileContext, error) {
-	p := &reconcileContext{Reconciler: r, etcd: e, spec: e.Spec}
-	s := &p.state
-	s.Name, s.Deleting, s.HasFinalizer = e.Name, !e.DeletionTimestamp.IsZero(), controllerutil.ContainsFinalizer(e, gitopsv1alpha1.Finalizer)
-	s.Unreadable, s.HadData = readable.Problem(e), e.Status.ClusterID != ""
-	p.observeDeletionPolicy()
-	for _, observe := range []func(context.Context) error{p.observeRestore, p.observeCluster, p.observeRequests, p.observeUsers} {
-		if err := observe(ctx); err != nil {
-			return *s, p, err
-		}
+// observe reads the state from which the rules decide. Only the requests and BackupClasses come from the cache.
+func (r *Reconciler) observe(ctx context.Context, etcd *gitopsv1alpha1.Etcd) (Observed, *reconcileContext, error) {
+	rc := &reconcileContext{
+		Reconciler: r,
+		etcd:       etcd,
+		spec:       etcd.Spec,
+		state: Observed{
+			Name:         etcd.Name,
+			Deleting:     !etcd.DeletionTimestamp.IsZero(),
+			HasFinalizer: controllerutil.ContainsFinalizer(etcd, gitopsv1alpha1.Finalizer),
+			Unreadable:   readable.Problem(etcd),
+			HadData:      etcd.Status.ClusterID != "",
+		},
 	}
-	if s.Deleting || s.Unreadable != "" || s.Restore != "" || s.Recreating != "" {
-		return *s, p, nil
-	}
-	err := p.observeDesired(ctx)
-	return *s, p, err
+	err := rc.fillState(ctx)
+	return rc.state, rc, err
 }
 
-// observeRestore checks for a restore, which captures, deletes and recreates the cluster. After a failed restore, only another restore
-// may create it.
-func (p *reconcileContext) observeRestore(ctx context.Context) error {
-	l, err := p.Locks.Get(ctx, p.etcd.Namespace, p.etcd.Name)
+func (rc *reconcileContext) fillState(ctx context.Context) error {
+	rc.observeDeletionPolicy()
+	if err := rc.observeRestore(ctx); err != nil {
+		return err
+	}
+	if err := rc.observeCluster(ctx); err != nil {
+		return err
+	}
+	if err := rc.observeRequests(ctx); err != nil {
+		return err
+	}
+	if err := rc.observeControlPlanes(ctx); err != nil {
+		return err
+	}
+
+	// In these states the rules do not apply the spec, so there is no need to compare it.
+	s := &rc.state
+	beingReplaced := s.Restore != "" || s.Recreating != ""
+	if s.Deleting || s.Unreadable != "" || beingReplaced {
+		return nil
+	}
+	return rc.observeDesired(ctx)
+}
+
+// observeRestore checks for a restore, which captures, deletes and recreates the cluster. If a failed restore left no
+// cluster, its fence stays on, and only another restore may create the cluster.
+func (rc *reconcileContext) observeRestore(ctx context.Context) error {
+	etcdLock, err := rc.Locks.Get(ctx, rc.etcd.Namespace, rc.etcd.Name)
 	if err != nil {
 		return err
 	}
-	restoring, err := p.Locks.Restoring(ctx, l)
+	restoring, err := rc.Locks.Restoring(ctx, etcdLock)
 	if err != nil {
 		return err
 	}
+
 	if restoring {
-		p.state.Restore = fmt.Sprintf("%s is restoring this etcd", l.Holder)
+		rc.state.Restore = fmt.Sprintf("%s is restoring this etcd", etcdLock.Holder)
 		job := &backupsv1alpha1.RestoreJob{}
-		err := p.Reader.Get(ctx, client.ObjectKey{Namespace: l.Namespace, Name: l.Holder.Name}, job)
-		suspended := status.Find(job.Status.Conditions, backupsv1alpha1.ConditionSuspended).LastTransitionTime
-		p.state.RestoreAwaitsFlux = status.ReadyReason(job.Status.Conditions) == backupsv1alpha1.ReasonSuspending &&
-			!suspended.IsZero() && p.Now().Sub(suspended.Time) > 2*flux.SuspendGracePeriod
-		return client.IgnoreNotFound(err)
+		jobKey := client.ObjectKey{Namespace: etcdLock.Namespace, Name: etcdLock.Holder.Name}
+		if err := rc.Reader.Get(ctx, jobKey, job); err != nil {
+			return client.IgnoreNotFound(err)
+		}
+		rc.state.RestoreAwaitsFlux = rc.awaitsFlux(job)
+		return nil
 	}
-	if l.Fence != nil {
-		p.state.Restore = fmt.Sprintf("RestoreJob %q left no EtcdCluster: create another RestoreJob. "+
-			"To start with an empty etcd instead, delete Lease %s and this Etcd, and apply it again", l.Fence.Job, l.Key())
+
+	if etcdLock.Fence != nil {
+		rc.state.Restore = fmt.Sprintf("RestoreJob %q left no EtcdCluster: create another RestoreJob. "+
+			"To start with an empty etcd instead, delete Lease %s and this Etcd, and apply it again",
+			etcdLock.Fence.Job, etcdLock.Key())
 	}
 	return nil
 }
 
-func (p *reconcileContext) observeCluster(ctx context.Context) error {
-	live, err := lineage.RunningCluster(ctx, p.Reader, p.etcd.Namespace, p.etcd.Name)
+// awaitsFlux reports whether a restore waits for a Helm action. That is the case if the restore is still suspending
+// the HelmRelease well after the grace period in which helm-controller should have observed the suspension.
+func (rc *reconcileContext) awaitsFlux(job *backupsv1alpha1.RestoreJob) bool {
+	if status.ReadyReason(job.Status.Conditions) != backupsv1alpha1.ReasonSuspending {
+		return false
+	}
+	suspendedAt := status.Find(job.Status.Conditions, backupsv1alpha1.ConditionSuspended).LastTransitionTime
+	return !suspendedAt.IsZero() && rc.Now().Sub(suspendedAt.Time) > 2*flux.SuspendGracePeriod
+}
+
+// observeCluster reads the EtcdCluster, if there is one, and the overrides that apply to it.
+func (rc *reconcileContext) observeCluster(ctx context.Context) error {
+	live, err := lineage.RunningCluster(ctx, rc.Reader, rc.etcd.Namespace, rc.etcd.Name)
+	if err != nil {
+		return err
+	}
 	if live == nil {
+		return nil
+	}
+	rc.cluster, err = etcdv1alpha2.ClusterOf(live)
+	if err != nil {
 		return err
 	}
-	if p.cluster, err = etcdv1alpha2.ClusterOf(live); err != nil {
+	rc.live = live
+
+	// The overrides come first, because the cluster's metadata lists them.
+	if err := rc.observeOverrides(ctx); err != nil {
 		return err
 	}
-	p.live = live
-	if err := p.observeOverrides(ctx); err != nil {
-		return err
+
+	state := &Cluster{
+		Deleting:       live.GetDeletionTimestamp() != nil,
+		MetadataSynced: rc.metadataSynced(),
+		Started:        rc.cluster.Status.ClusterID != "",
+		Desired:        specdiff.Replicas(rc.cluster.Spec),
 	}
-	c := &Cluster{
-		Deleting: live.GetDeletionTimestamp() != nil, MetadataSynced: p.metadataSynced(), Started: p.cluster.Status.ClusterID != "",
-		Desired: specdiff.Replicas(p.cluster.Spec),
-	}
-	for _, condition := range p.cluster.Status.Conditions {
+	for _, condition := range rc.cluster.Status.Conditions {
 		if condition.Reason == etcdv1alpha2.ReasonBootstrapFailed {
-			c.BootstrapError = cmp.Or(condition.Message, condition.Reason)
+			state.BootstrapError = cmp.Or(condition.Message, condition.Reason)
 		}
 	}
-	p.state.Cluster = c
+	rc.state.Cluster = state
 	return nil
 }
 
 // observeDesired compares the spec with the EtcdCluster, and both with what the members run.
-func (p *reconcileContext) observeDesired(ctx context.Context) error {
-	if err := p.dryRunSpec(ctx); err != nil || p.live == nil || p.desired == nil {
+func (rc *reconcileContext) observeDesired(ctx context.Context) error {
+	if err := rc.dryRunSpec(ctx); err != nil {
 		return err
 	}
-	var err error
-	if p.members, err = (&preflight.Checks{Reader: p.Reader, Writer: p.Client}).Members(ctx, p.cluster); err != nil {
-		return err
+	specRefused := rc.desired == nil
+	if rc.live == nil || specRefused {
+		return nil
 	}
-	c := p.state.Cluster
-	c.Present, c.Ready = specdiff.Count(p.members)
-	c.StaleTarget = specdiff.StaleTarget(p.cluster)
-	if err := p.observeFieldRequests(ctx); err != nil {
-		return err
-	}
-	return p.observeStep(ctx)
-}
 
-// dryRunSpec validates the spec and has the API server apply its defaults. It is skipped if the EtcdCluster already has that spec.
-func (p *reconcileContext) dryRunSpec(ctx context.Context) error {
-	if p.live != nil && sameSpec(p.spec, p.cluster.Spec) {
-		p.desired = p.live
-		return nil
-	}
-	if p.live != nil {
-		p.state.Shrinks = p.shrinks()
-	}
-	if p.state.Refused = speccheck.Invalid(p.spec, p.cluster); p.state.Refused != "" || p.state.Shrinks != "" {
-		return nil
-	}
-	raw := apis.Unstructured(gitopsv1alpha1.GroupVersion.WithKind("Etcd"))
-	if err := p.Reader.Get(ctx, client.ObjectKeyFromObject(p.etcd), raw); err != nil {
-		return fmt.Errorf("read Etcd %q: %w", p.etcd.Name, err)
-	}
-	if raw.GetGeneration() != p.etcd.Generation {
-		return fmt.Errorf("Etcd %q was changed after it was validated", p.etcd.Name)
-	}
-	spec, _, _ := unstructured.NestedMap(raw.Object, "spec")
-	err := p.applyOverrides(spec)
+	checks := &preflight.Checks{Reader: rc.Reader, Writer: rc.Client}
+	var err error
+	rc.members, err = checks.Members(ctx, rc.cluster)
 	if err != nil {
 		return err
 	}
-	if p.live == nil {
-		p.desired = p.newCluster(spec)
-		err = p.Client.Create(ctx, p.desired.DeepCopy(), client.DryRunAll, fieldOwner)
-	} else {
-		p.desired = p.live.DeepCopy()
-		if err = replaceSpec(p.desired, p.cluster, spec); err != nil {
-			return err
-		}
-		if err = p.keepImmutables(); err != nil {
-			return err
-		}
-		err = p.Client.Patch(ctx, p.desired, client.MergeFrom(p.live), client.DryRunAll, fieldOwner)
+	state := rc.state.Cluster
+	state.Present, state.Ready = specdiff.Count(rc.members)
+	state.StaleTarget = specdiff.StaleTarget(rc.cluster)
+
+	if err := rc.observeFieldRequests(ctx); err != nil {
+		return err
 	}
-	if speccheck.Rejected(err) {
-		p.state.Refused, p.desired = "the API server refuses this spec: "+err.Error()+p.storageClassHint(), nil
-		return nil
-	}
-	return err
+	return rc.observeStep(ctx)
 }
 
-// storageClassHint returns the remedy for reverting the commit that first set a StorageClass.
-func (p *reconcileContext) storageClassHint() string {
-	if p.cluster == nil || p.cluster.Spec.Storage.StorageClassName == nil || p.etcd.Spec.Storage.StorageClassName != nil {
-		return ""
-	}
-	return fmt.Sprintf(". Set spec.storage.storageClassName to %q, or to the class to migrate to", *p.cluster.Spec.Storage.StorageClassName)
-}
-
-func (p *reconcileContext) shrinks() string {
-	want, has := p.spec.Storage.Size, p.cluster.Spec.Storage.Size
-	if want.Cmp(has) >= 0 {
-		return ""
-	}
-	return fmt.Sprintf("spec.storage.size: %s is less than the %s of the running etcd, and volumes cannot shrink: use %s or more",
-		&want, &has, &has)
-}
-
-// observeRequests lists the requests owned by the Etcd or by this cluster, but not by an earlier cluster of the same name.
-func (p *reconcileContext) observeRequests(ctx context.Context) error {
+// observeRequests lists the requests that the Etcd or this cluster owns, but not those of an earlier cluster of the
+// same name. It also looks for a request that is recreating the cluster, whichever object owns that request.
+func (rc *reconcileContext) observeRequests(ctx context.Context) error {
 	list := &opsv1alpha1.EtcdOpsRequestList{}
-	labels := client.MatchingLabels{opsv1alpha1.LabelEdited: p.etcd.Name}
-	if err := p.Client.List(ctx, list, client.InNamespace(p.etcd.Namespace), labels); err != nil {
+	labels := client.MatchingLabels{opsv1alpha1.LabelEdited: rc.etcd.Name}
+	if err := rc.Client.List(ctx, list, client.InNamespace(rc.etcd.Namespace), labels); err != nil {
 		return fmt.Errorf("list EtcdOpsRequests: %w", err)
 	}
-	p.requests = []opsv1alpha1.EtcdOpsRequest{}
-	for _, r := range list.Items {
-		if metav1.IsControlledBy(&r, p.etcd) || p.cluster != nil && metav1.IsControlledBy(&r, p.cluster) {
-			p.requests = append(p.requests, r)
+
+	// The slice is not nil even if it stays empty, which tells updateStatus that the requests were read.
+	rc.requests = []opsv1alpha1.EtcdOpsRequest{}
+	for _, request := range list.Items {
+		ownedByCluster := rc.cluster != nil && metav1.IsControlledBy(&request, rc.cluster)
+		if ownedByCluster || metav1.IsControlledBy(&request, rc.etcd) {
+			rc.requests = append(rc.requests, request)
 		}
-		if recreates(&r) && !r.AwaitsWord() && !r.Status.Phase.Terminal() {
-			p.state.Recreating, p.state.Replaced = r.Name, p.cluster == nil || r.CreationTimestamp.Before(&p.cluster.CreationTimestamp)
+
+		inProgress := !request.AwaitsWord() && !request.Status.Phase.Terminal()
+		if recreatesCluster(&request) && inProgress {
+			rc.state.Recreating = request.Name
+			rc.state.Replaced = rc.cluster == nil || request.CreationTimestamp.Before(&rc.cluster.CreationTimestamp)
 		}
 	}
-	slices.SortFunc(p.requests, func(a, b opsv1alpha1.EtcdOpsRequest) int {
-		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time),
-			cmp.Compare(specdiff.Rank(a.Spec.Type), specdiff.Rank(b.Spec.Type)), cmp.Compare(a.Name, b.Name))
+
+	slices.SortFunc(rc.requests, func(a, b opsv1alpha1.EtcdOpsRequest) int {
+		return cmp.Or(
+			a.CreationTimestamp.Compare(b.CreationTimestamp.Time),
+			cmp.Compare(specdiff.Rank(a.Spec.Type), specdiff.Rank(b.Spec.Type)),
+			cmp.Compare(a.Name, b.Name),
+		)
 	})
 	return nil
 }

@@ -19,127 +19,178 @@ import (
 
 // +kubebuilder:rbac:groups=autoscaling.cozy-etcd.io,resources=etcdautoscalers,verbs=get;list;watch
 
-// claim is an autoscaler's hold on one field.
-type claim struct {
-	// wanted is nil unless the autoscaler owns the field.
+// autoscalerClaim is what an autoscaler demands of one field of the spec.
+type autoscalerClaim struct {
+	// wanted is the autoscaler's value for the field. It is nil unless the autoscaler owns the field.
 	wanted *resource.Quantity
-	// announced reports, without wanted, that the autoscaler is about to own it. A commit may still raise it, but not lower it.
+	// announced matters only while wanted is nil. It means that the autoscaler is about to own the field. Until then a
+	// commit may still raise the field, but not lower it.
 	announced bool
-	// withdrawn reports that wanted replaces a larger value that could not be rolled out.
+	// withdrawn means that wanted replaces a larger value that could not be rolled out.
 	withdrawn bool
 }
 
-// claimsOf returns the claims of an autoscaler, which may be nil, by field.
-func claimsOf(a *autoscalingv1alpha1.EtcdAutoscaler, e *gitopsv1alpha1.Etcd) map[string]claim {
-	claims := map[string]claim{}
-	if a == nil {
+// claimsOf returns an autoscaler's claims, by field. The autoscaler may be nil.
+func claimsOf(autoscaler *autoscalingv1alpha1.EtcdAutoscaler, etcd *gitopsv1alpha1.Etcd) map[string]autoscalerClaim {
+	claims := map[string]autoscalerClaim{}
+	if autoscaler == nil {
 		return claims
 	}
-	storage, compute := a.Sections(e)
+
+	storage, compute := autoscaler.Sections(etcd)
 	if storage != nil {
-		claims[gitopsv1alpha1.FieldSize] = claim{wanted: a.Status.Size, announced: true}
-		claims[gitopsv1alpha1.FieldQuota] = claim{wanted: a.Status.Quota, announced: true}
+		claims[gitopsv1alpha1.FieldSize] = autoscalerClaim{wanted: autoscaler.Status.Size, announced: true}
+		claims[gitopsv1alpha1.FieldQuota] = autoscalerClaim{wanted: autoscaler.Status.Quota, announced: true}
 	}
 	if compute != nil {
-		limit := meta.FindStatusCondition(a.Status.Conditions, autoscalingv1alpha1.ConditionMemoryLimited)
-		claims[gitopsv1alpha1.FieldMemory] = claim{
-			wanted: a.Status.Memory, announced: limit == nil, withdrawn: limit != nil && limit.Reason == autoscalingv1alpha1.ReasonRolloutFailed,
+		limited := meta.FindStatusCondition(autoscaler.Status.Conditions, autoscalingv1alpha1.ConditionMemoryLimited)
+		claims[gitopsv1alpha1.FieldMemory] = autoscalerClaim{
+			wanted:    autoscaler.Status.Memory,
+			announced: limited == nil,
+			withdrawn: limited != nil && limited.Reason == autoscalingv1alpha1.ReasonRolloutFailed,
 		}
 	}
 	return claims
 }
 
 // observeOverrides replaces the committed values that an autoscaler owns, or has left behind.
-func (p *reconcileContext) observeOverrides(ctx context.Context) error {
-	if p.state.Unreadable != "" {
+func (rc *reconcileContext) observeOverrides(ctx context.Context) error {
+	if rc.state.Unreadable != "" {
 		return nil
 	}
-	a, err := p.autoscaler(ctx)
+	autoscaler, err := rc.findAutoscaler(ctx)
 	if err != nil {
 		return err
 	}
-	p.spec, p.overrides = override(p.etcd, p.cluster, a)
-	for _, o := range p.overrides {
-		p.state.Overrides = append(p.state.Overrides, o.Message)
+
+	rc.spec, rc.overrides = overrideSpec(rc.etcd, rc.cluster, autoscaler)
+	for _, override := range rc.overrides {
+		rc.state.Overrides = append(rc.state.Overrides, override.Message)
 	}
 	return nil
 }
 
-// autoscaler confirms a cached autoscaler with the API server: a commit that follows its deletion must not be ignored.
-func (p *reconcileContext) autoscaler(ctx context.Context) (a *autoscalingv1alpha1.EtcdAutoscaler, err error) {
-	if !p.Autoscalers {
+// findAutoscaler returns the Etcd's autoscaler, or nil. If the cache has an autoscaler, the API server is asked too:
+// a commit that follows the autoscaler's deletion must not be ignored because the cache is stale.
+func (rc *reconcileContext) findAutoscaler(ctx context.Context) (*autoscalingv1alpha1.EtcdAutoscaler, error) {
+	if !rc.Autoscalers {
 		return nil, nil
 	}
-	for _, reader := range []client.Reader{p.Client, p.Reader} {
-		list := &autoscalingv1alpha1.EtcdAutoscalerList{}
-		if err := reader.List(ctx, list, client.InNamespace(p.etcd.Namespace)); err != nil {
-			return nil, fmt.Errorf("list EtcdAutoscalers: %w", err)
-		}
-		if a = list.For(p.etcd.Name); a == nil {
-			break
-		}
+	cached, err := rc.readAutoscaler(ctx, rc.Client)
+	if err != nil {
+		return nil, err
 	}
-	return a, nil
+	if cached == nil {
+		return nil, nil
+	}
+	return rc.readAutoscaler(ctx, rc.Reader)
 }
 
-// override returns the spec to roll out, and the fields in which it differs from the committed one.
-func override(
-	e *gitopsv1alpha1.Etcd, cluster *etcdv1alpha2.EtcdCluster, a *autoscalingv1alpha1.EtcdAutoscaler,
+func (rc *reconcileContext) readAutoscaler(
+	ctx context.Context, reader client.Reader,
+) (*autoscalingv1alpha1.EtcdAutoscaler, error) {
+	list := &autoscalingv1alpha1.EtcdAutoscalerList{}
+	if err := reader.List(ctx, list, client.InNamespace(rc.etcd.Namespace)); err != nil {
+		return nil, fmt.Errorf("list EtcdAutoscalers: %w", err)
+	}
+	return list.For(rc.etcd.Name), nil
+}
+
+// overrideSpec returns the spec to roll out, and the fields in which it differs from the committed spec. The
+// autoscaler may be nil.
+func overrideSpec(
+	etcd *gitopsv1alpha1.Etcd, cluster *etcdv1alpha2.EtcdCluster, autoscaler *autoscalingv1alpha1.EtcdAutoscaler,
 ) (spec etcdv1alpha2.EtcdClusterSpec, overrides []gitopsv1alpha1.Override) {
-	spec = *e.Spec.DeepCopy()
-	claims, previous := claimsOf(a, e), e.Overridden(cluster)
-	for _, f := range specdiff.Scalables {
-		c, committed, value := claims[f.Name], f.Key(e.Spec), f.Bytes(cluster.Spec)
+	spec = *etcd.Spec.DeepCopy()
+	claims := claimsOf(autoscaler, etcd)
+	overriddenBefore := etcd.Overridden(cluster)
+
+	for _, field := range specdiff.Scalables {
+		claim := claims[field.Name]
+		committedKey := field.Key(etcd.Spec)
+		committedBytes := field.Bytes(etcd.Spec)
+		liveBytes := field.Bytes(cluster.Spec)
+
+		owned := claim.wanted != nil
+		// An override outlives its autoscaler, until a commit changes the field.
+		leftBehind := overriddenBefore[field.Name] == committedKey
+		lowersAnnouncedField := claim.announced && committedBytes < liveBytes
+		overridden := owned || leftBehind || lowersAnnouncedField
+		if !overridden {
+			continue
+		}
+
+		// The field keeps the cluster's value, unless the autoscaler wants more or has withdrawn that value.
+		bytes := liveBytes
 		why := "an EtcdAutoscaler set it, and it stays until a commit changes that field"
-		switch {
-		case c.wanted != nil:
-			why = fmt.Sprintf("EtcdAutoscaler %q owns it, so commits to it are ignored", a.Name)
-			if c.withdrawn || c.wanted.Value() > value {
-				value = c.wanted.Value()
+		if owned {
+			why = fmt.Sprintf("EtcdAutoscaler %q owns it, so commits to it are ignored", autoscaler.Name)
+			if claim.withdrawn || claim.wanted.Value() > liveBytes {
+				bytes = claim.wanted.Value()
 			}
-		case previous[f.Name] == committed, c.announced && value > f.Bytes(e.Spec):
-		default:
-			continue
 		}
+
 		changed := spec.DeepCopy()
-		if f.Set(changed, cluster.Spec, value); f.Key(*changed) == committed {
+		field.Set(changed, cluster.Spec, bytes)
+		if sameAsCommitted := field.Key(*changed) == committedKey; sameAsCommitted {
 			continue
 		}
+
 		spec = *changed
 		overrides = append(overrides, gitopsv1alpha1.Override{
-			Field: f.Name, Committed: committed, Message: fmt.Sprintf("%s is %s instead of the committed %s: %s", f.Path,
-				resource.NewQuantity(value, resource.BinarySI), resource.NewQuantity(f.Bytes(e.Spec), resource.BinarySI), why),
+			Field:     field.Name,
+			Committed: committedKey,
+			Message: fmt.Sprintf("%s is %s instead of the committed %s: %s",
+				field.Path,
+				resource.NewQuantity(bytes, resource.BinarySI),
+				resource.NewQuantity(committedBytes, resource.BinarySI),
+				why),
 		})
 	}
 	return spec, overrides
 }
 
-// applyOverrides writes the overridden values to the Etcd's raw spec.
-func (p *reconcileContext) applyOverrides(spec map[string]any) error {
-	typed, err := runtime.DefaultUnstructuredConverter.ToUnstructured(&p.spec)
-	for _, o := range p.overrides {
-		path := rawPaths[o.Field]
-		unstructured.RemoveNestedField(spec, path...)
-		if value, set, _ := unstructured.NestedFieldNoCopy(typed, path...); set && err == nil {
-			err = unstructured.SetNestedField(spec, value, path...)
-		}
-	}
-	return err
-}
-
-var rawPaths = map[string][]string{
-	gitopsv1alpha1.FieldSize: {"storage", "size"}, gitopsv1alpha1.FieldQuota: {"options", "quotaBackendBytes"},
+// overridePaths maps each field that an autoscaler can own to its path in an unstructured spec.
+var overridePaths = map[string][]string{
+	gitopsv1alpha1.FieldSize:   {"storage", "size"},
+	gitopsv1alpha1.FieldQuota:  {"options", "quotaBackendBytes"},
 	gitopsv1alpha1.FieldMemory: {"resources"},
 }
 
-// annotateOverrides records the overrides on the cluster. That precedes the write of an autoscaler's value, which so outlives it.
-func (p *reconcileContext) annotateOverrides(annotations map[string]string) {
+// applyOverrides copies the overridden values from rc.spec to the Etcd's unstructured spec.
+func (rc *reconcileContext) applyOverrides(rawSpec map[string]any) error {
+	overriddenSpec, err := runtime.DefaultUnstructuredConverter.ToUnstructured(&rc.spec)
+	if err != nil {
+		return err
+	}
+
+	for _, override := range rc.overrides {
+		path := overridePaths[override.Field]
+		unstructured.RemoveNestedField(rawSpec, path...)
+
+		value, found, _ := unstructured.NestedFieldNoCopy(overriddenSpec, path...)
+		if !found {
+			continue
+		}
+		if err := unstructured.SetNestedField(rawSpec, value, path...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// annotateOverrides records the overrides in the cluster's annotations. The rules write the annotations before they
+// write an autoscaler's value, so that the value stays even if the autoscaler is deleted right afterwards.
+func (rc *reconcileContext) annotateOverrides(annotations map[string]string) {
 	delete(annotations, gitopsv1alpha1.AnnotationOverridden)
+	if len(rc.overrides) == 0 {
+		return
+	}
+
 	committed := map[string]string{}
-	for _, o := range p.overrides {
-		committed[o.Field] = o.Committed
+	for _, override := range rc.overrides {
+		committed[override.Field] = override.Committed
 	}
-	if raw, err := json.Marshal(committed); err == nil && len(committed) > 0 { // a map of strings always encodes
-		annotations[gitopsv1alpha1.AnnotationOverridden] = string(raw)
-	}
+	encoded, _ := json.Marshal(committed) // A map of strings always encodes.
+	annotations[gitopsv1alpha1.AnnotationOverridden] = string(encoded)
 }

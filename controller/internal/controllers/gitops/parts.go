@@ -1,9 +1,6 @@
 package gitops
 
 import (
-	"maps"
-	"slices"
-
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -15,80 +12,141 @@ import (
 
 // part is a group of spec fields that are written to the EtcdCluster together.
 type part struct {
-	field       string           // empty for all fields that have no part of their own
-	requestType opsv1alpha1.Type // of the request that rolls it out, if it needs one
-	value       func(etcdv1alpha2.EtcdClusterSpec) any
+	// field is the name of a top-level field of the spec. It is empty for the part that collects all other fields.
+	field string
+	// requestType is the type of the request that rolls the part out to running members, or empty if there is none.
+	requestType opsv1alpha1.Type
+	// value extracts the part from a spec, for comparison.
+	value func(etcdv1alpha2.EtcdClusterSpec) any
 }
 
-// parts lists the parts in rollout order. The first affects no running member. The volume and the resources come before options such as
-// the quota that depend on them, and the version is last.
+// bootstrapField belongs to no part. The operator reads it only once, and a restore changes it.
+const bootstrapField = "bootstrap"
+
+// parts lists the parts in rollout order. The first part affects no running member. The volume and the resources come
+// before the options, because options such as the quota depend on them. The version is last.
 var parts = []part{
-	{"", "", otherFields},
-	{"storage", opsv1alpha1.VolumeExpansion, func(s etcdv1alpha2.EtcdClusterSpec) any { return s.Storage }},
-	{"resources", opsv1alpha1.VerticalScaling, func(s etcdv1alpha2.EtcdClusterSpec) any { return s.Resources }},
-	{"options", opsv1alpha1.Reconfigure, func(s etcdv1alpha2.EtcdClusterSpec) any { return s.Options }},
-	{"replicas", "", func(s etcdv1alpha2.EtcdClusterSpec) any { return s.Replicas }},
-	{"version", opsv1alpha1.UpdateVersion, func(s etcdv1alpha2.EtcdClusterSpec) any { return s.Version }},
+	{
+		value: otherFields,
+	},
+	{
+		field:       "storage",
+		requestType: opsv1alpha1.VolumeExpansion,
+		value:       func(spec etcdv1alpha2.EtcdClusterSpec) any { return spec.Storage },
+	},
+	{
+		field:       "resources",
+		requestType: opsv1alpha1.VerticalScaling,
+		value:       func(spec etcdv1alpha2.EtcdClusterSpec) any { return spec.Resources },
+	},
+	{
+		field:       "options",
+		requestType: opsv1alpha1.Reconfigure,
+		value:       func(spec etcdv1alpha2.EtcdClusterSpec) any { return spec.Options },
+	},
+	{
+		field: "replicas",
+		value: func(spec etcdv1alpha2.EtcdClusterSpec) any { return spec.Replicas },
+	},
+	{
+		field:       "version",
+		requestType: opsv1alpha1.UpdateVersion,
+		value:       func(spec etcdv1alpha2.EtcdClusterSpec) any { return spec.Version },
+	},
 }
 
-// otherFields returns the fields that have no part of their own. It omits bootstrap, which is read only once and which a restore
-// changes.
-func otherFields(s etcdv1alpha2.EtcdClusterSpec) any {
-	s.Storage, s.Resources = etcdv1alpha2.StorageSpec{}, corev1.ResourceRequirements{}
-	s.Options, s.Replicas, s.Version, s.Bootstrap = nil, nil, "", nil
-	return s
+// otherFields returns the fields that have no part of their own, except for bootstrap.
+func otherFields(spec etcdv1alpha2.EtcdClusterSpec) any {
+	spec.Storage = etcdv1alpha2.StorageSpec{}
+	spec.Resources = corev1.ResourceRequirements{}
+	spec.Options = nil
+	spec.Replicas = nil
+	spec.Version = ""
+	spec.Bootstrap = nil
+	return spec
+}
+
+// partsAfter returns the parts that follow a part in rollout order.
+func partsAfter(p part) []part {
+	for i := range parts {
+		if parts[i].field == p.field {
+			return parts[i+1:]
+		}
+	}
+	return nil
 }
 
 // sameSpec compares specs by value, regardless of spelling.
 func sameSpec(a, b etcdv1alpha2.EtcdClusterSpec) bool {
-	return !slices.ContainsFunc(parts, func(pt part) bool { return !pt.same(a, b) })
+	for _, p := range parts {
+		if !p.sameIn(a, b) {
+			return false
+		}
+	}
+	return true
 }
 
-func (pt part) same(a, b etcdv1alpha2.EtcdClusterSpec) bool {
-	return equality.Semantic.DeepEqual(pt.value(a), pt.value(b))
+// sameIn reports whether the part has the same value in two specs.
+func (p part) sameIn(a, b etcdv1alpha2.EtcdClusterSpec) bool {
+	return equality.Semantic.DeepEqual(p.value(a), p.value(b))
 }
 
-func (pt part) String() string {
-	if pt.field == "" {
+// String names the part in messages.
+func (p part) String() string {
+	if p.field == "" {
 		return "the fields that need no rollout"
 	}
-	return "spec." + pt.field
+	return "spec." + p.field
 }
 
-// owns reports whether a field of the spec belongs to the part.
-func (pt part) owns(field string) bool {
-	if pt.field != "" {
-		return field == pt.field
+// includes reports whether a top-level field of the spec belongs to the part.
+func (p part) includes(field string) bool {
+	if p.field != "" {
+		return field == p.field
 	}
-	return field != "bootstrap" && !slices.ContainsFunc(parts, func(other part) bool { return other.field == field })
+	for _, other := range parts {
+		if other.field == field {
+			return false
+		}
+	}
+	return field != bootstrapField
 }
 
-// copy copies the part's fields from one cluster to another.
-func (pt part) copy(from, to *unstructured.Unstructured) error {
+// copyFields replaces the part's fields in one cluster with those of another.
+func (p part) copyFields(from, to *unstructured.Unstructured) error {
 	source, _, _ := unstructured.NestedMap(from.Object, "spec")
-	spec, _, _ := unstructured.NestedMap(to.Object, "spec")
-	maps.DeleteFunc(spec, func(field string, _ any) bool { return pt.owns(field) })
-	maps.DeleteFunc(source, func(field string, _ any) bool { return !pt.owns(field) })
-	maps.Copy(spec, source)
-	return unstructured.SetNestedMap(to.Object, spec, "spec")
+	target, _, _ := unstructured.NestedMap(to.Object, "spec")
+	for field := range target {
+		if p.includes(field) {
+			delete(target, field)
+		}
+	}
+	for field, value := range source {
+		if p.includes(field) {
+			target[field] = value
+		}
+	}
+	return unstructured.SetNestedMap(to.Object, target, "spec")
 }
 
-// replaceSpec sets a cluster's spec to that of an Etcd. Fields that the Etcd omits are removed, unless the Go type does not know them.
-func replaceSpec(u *unstructured.Unstructured, cluster *etcdv1alpha2.EtcdCluster, spec map[string]any) error {
-	known, err := runtime.DefaultUnstructuredConverter.ToUnstructured(&cluster.Spec)
+// replaceSpec sets the spec of an unstructured cluster to the spec of an Etcd, except for bootstrap. typed is the
+// same cluster in typed form. A field that the Etcd omits is removed, unless the Go type does not know that field.
+func replaceSpec(cluster *unstructured.Unstructured, typed *etcdv1alpha2.EtcdCluster, etcdSpec map[string]any) error {
+	knownFields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(&typed.Spec)
 	if err != nil {
 		return err
 	}
-	now, _, _ := unstructured.NestedMap(u.Object, "spec")
-	for field := range known {
-		if field != "bootstrap" {
-			delete(now, field)
+
+	spec, _, _ := unstructured.NestedMap(cluster.Object, "spec")
+	for field := range knownFields {
+		if field != bootstrapField {
+			delete(spec, field)
 		}
 	}
-	for field, value := range spec {
-		if field != "bootstrap" {
-			now[field] = value
+	for field, value := range etcdSpec {
+		if field != bootstrapField {
+			spec[field] = value
 		}
 	}
-	return unstructured.SetNestedMap(u.Object, now, "spec")
+	return unstructured.SetNestedMap(cluster.Object, spec, "spec")
 }

@@ -1,4 +1,13 @@
-// Package gitops applies Etcd objects, which are meant to be kept in Git, to their EtcdClusters without endangering running members.
+// Package gitops applies Etcd objects, which are meant to be kept in Git, to their EtcdClusters without endangering
+// running members. A change to an Etcd is called a commit.
+//
+// The spec is divided into parts, which are written to the EtcdCluster in a fixed order. A part is written only when
+// the members have the parts before it, or can get them in the same restart. The drift controller creates the
+// EtcdOpsRequests that roll a written part out to the members. This controller creates only the requests for the number
+// of members and for immutable fields.
+//
+// An override is a value from an EtcdAutoscaler that takes the place of a committed value.
+//
 // STATES.md lists the rules.
 package gitops
 
@@ -35,8 +44,10 @@ import (
 // Reconciler reconciles Etcds.
 type Reconciler struct {
 	Client client.Client
-	Reader client.Reader // uncached
-	Locks  *lock.Store   // must read uncached
+	// Reader bypasses the cache.
+	Reader client.Reader
+	// Locks must bypass the cache too.
+	Locks  *lock.Store
 	Events events.EventRecorder
 	Now    func() time.Time
 	// Autoscalers reports whether EtcdAutoscalers are served.
@@ -45,24 +56,32 @@ type Reconciler struct {
 
 // Reconcile implements reconcile.Reconciler.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+	// Only a missing Etcd matters here. The operation reads the Etcd again, and handles any other error.
 	if err := r.Client.Get(ctx, req.NamespacedName, &gitopsv1alpha1.Etcd{}); apierrors.IsNotFound(err) {
 		return ctrl.Result{}, r.releaseCluster(ctx, req.NamespacedName)
 	}
+
 	operation := statemachine.Operation[*gitopsv1alpha1.Etcd, Observed, *reconcileContext, effects]{
-		Client: r.Client, Now: r.Now, Table: Table, Observe: r.observe,
-		New: func() *gitopsv1alpha1.Etcd { return &gitopsv1alpha1.Etcd{} },
-		Status: func(e *gitopsv1alpha1.Etcd) statemachine.Status {
-			return statemachine.Status{Conditions: &e.Status.Conditions}
+		Client:  r.Client,
+		Now:     r.Now,
+		Table:   Table,
+		Observe: r.observe,
+		New:     func() *gitopsv1alpha1.Etcd { return &gitopsv1alpha1.Etcd{} },
+		Status: func(etcd *gitopsv1alpha1.Etcd) statemachine.Status {
+			return statemachine.Status{Conditions: &etcd.Status.Conditions}
 		},
 		Hooks: statemachine.Hooks[*gitopsv1alpha1.Etcd, Observed, *reconcileContext, effects]{
-			APIReader: r.Reader, UpdateStatus: updateStatus, AfterStatusPatch: r.emitEvent,
+			APIReader:        r.Reader,
+			UpdateStatus:     updateStatus,
+			AfterStatusPatch: r.emitEvent,
 		},
 	}
 	return operation.Reconcile(ctx, req)
 }
 
-// releaseCluster removes the wrapper annotation from a cluster whose Etcd was deleted. The annotations that prevent pruning stay: a Helm
-// release that takes the EtcdCluster back still deletes it on uninstall.
+// releaseCluster removes the wrapper annotation from a cluster whose Etcd was deleted, and resets the cluster's policy
+// for changes. The annotations that prevent pruning can stay, because a Helm release that takes the EtcdCluster back
+// still deletes it on uninstall.
 func (r *Reconciler) releaseCluster(ctx context.Context, key client.ObjectKey) error {
 	cluster := etcdv1alpha2.WholeCluster()
 	if err := r.Client.Get(ctx, key, cluster); err != nil {
@@ -72,18 +91,25 @@ func (r *Reconciler) releaseCluster(ctx context.Context, key client.ObjectKey) e
 	if !managed {
 		return nil
 	}
-	if err := r.Reader.Get(ctx, key, &gitopsv1alpha1.Etcd{}); !apierrors.IsNotFound(err) {
-		return err // the cache was stale
+
+	err := r.Reader.Get(ctx, key, &gitopsv1alpha1.Etcd{})
+	if err == nil {
+		// The cache was stale, and the Etcd exists.
+		return nil
 	}
-	after := cluster.DeepCopy()
-	annotations := after.GetAnnotations()
+	if !apierrors.IsNotFound(err) {
+		return err
+	}
+
+	released := cluster.DeepCopy()
+	annotations := released.GetAnnotations()
 	delete(annotations, gitopsv1alpha1.AnnotationWrapper)
 	delete(annotations, opsv1alpha1.AnnotationChanges)
 	if policy != "" {
 		annotations[opsv1alpha1.AnnotationChanges] = policy
 	}
-	after.SetAnnotations(annotations)
-	return client.IgnoreNotFound(r.Client.Patch(ctx, after, client.MergeFrom(cluster), fieldOwner))
+	released.SetAnnotations(annotations)
+	return client.IgnoreNotFound(r.Client.Patch(ctx, released, client.MergeFrom(cluster), fieldOwner))
 }
 
 // emitEvent records an event for each change to the cluster, and for each success or failure.
@@ -91,11 +117,11 @@ func (r *Reconciler) emitEvent(_, after *gitopsv1alpha1.Etcd, _ *reconcileContex
 	if !changed || d.Verb == statemachine.Wait {
 		return
 	}
-	kind := corev1.EventTypeNormal
+	eventType := corev1.EventTypeNormal
 	if d.Verb == statemachine.Fail || d.Detail.warning {
-		kind = corev1.EventTypeWarning
+		eventType = corev1.EventTypeWarning
 	}
-	r.Events.Eventf(after, nil, kind, d.Reason, "Follow", "%s", statemachine.EventNote(d.Message))
+	r.Events.Eventf(after, nil, eventType, d.Reason, "Follow", "%s", statemachine.EventNote(d.Message))
 }
 
 // concurrency is the number of workers. A reconcile mostly waits for the API server.
@@ -103,15 +129,19 @@ const concurrency = 4
 
 // SetupWithManager watches Etcds and their clusters, members, requests and autoscalers.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	edited := predicate.Or(predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}, predicate.LabelChangedPredicate{})
+	edited := predicate.Or(
+		predicate.GenerationChangedPredicate{},
+		predicate.AnnotationChangedPredicate{},
+		predicate.LabelChangedPredicate{},
+	)
 	b := ctrl.NewControllerManagedBy(mgr).Named("gitops").
 		For(&gitopsv1alpha1.Etcd{}, builder.WithPredicates(edited)).
 		Watches(etcdv1alpha2.WholeCluster(), &handler.EnqueueRequestForObject{}).
 		Watches(&etcdv1alpha2.EtcdMember{}, enqueue.Named(enqueue.Label(etcdv1alpha2.LabelCluster))).
 		Watches(&opsv1alpha1.EtcdOpsRequest{}, enqueue.Named(enqueue.Label(opsv1alpha1.LabelEdited)))
 	if r.Autoscalers {
-		target := func(a *autoscalingv1alpha1.EtcdAutoscaler) string { return a.Spec.EtcdRef.Name }
-		b = b.Watches(&autoscalingv1alpha1.EtcdAutoscaler{}, enqueue.Named(target))
+		etcdName := func(a *autoscalingv1alpha1.EtcdAutoscaler) string { return a.Spec.EtcdRef.Name }
+		b = b.Watches(&autoscalingv1alpha1.EtcdAutoscaler{}, enqueue.Named(etcdName))
 	}
 	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: concurrency}, r)
 }

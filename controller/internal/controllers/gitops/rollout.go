@@ -19,141 +19,189 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// writePart writes the next part and those that share its rolling restart at once, so that their requests are approved together.
+// writePart writes the next part to the EtcdCluster. The same patch has the parts that share its rolling restart, so
+// that their requests are approved together.
 func writePart(s Observed) Decision {
-	return do("WritePart", func(p *reconcileContext, ctx context.Context) error {
-		return p.patchCluster(ctx, func(u *unstructured.Unstructured) error {
-			for _, pt := range append(p.later, *p.next) {
-				if err := pt.copy(p.desired, u); err != nil {
-					return err
-				}
+	action := func(rc *reconcileContext, ctx context.Context) error {
+		changed := rc.live.DeepCopy()
+		for _, p := range append(rc.laterParts, *rc.nextPart) {
+			if err := p.copyFields(rc.desired, changed); err != nil {
+				return err
 			}
-			return nil
-		})
-	}, gitopsv1alpha1.ReasonChanging, "writing %s to the EtcdCluster", s.next().Part)
+		}
+		return rc.patchCluster(ctx, changed)
+	}
+	return do("WritePart", action, gitopsv1alpha1.ReasonChanging, "writing %s to the EtcdCluster", s.nextStep().Part)
 }
 
-// createRequest tolerates an existing request, which has not reached the cache yet.
+// createRequest creates the request for the next step. The request may already exist without having reached the cache.
 func createRequest(s Observed) Decision {
-	return do("CreateRequest", func(p *reconcileContext, ctx context.Context) error {
-		return client.IgnoreAlreadyExists(p.Client.Create(ctx, p.request, fieldOwner))
-	}, gitopsv1alpha1.ReasonChanging, "creating an EtcdOpsRequest for %s", s.next().Part)
+	action := func(rc *reconcileContext, ctx context.Context) error {
+		return client.IgnoreAlreadyExists(rc.Client.Create(ctx, rc.nextRequest, fieldOwner))
+	}
+	return do("CreateRequest", action, gitopsv1alpha1.ReasonChanging,
+		"creating an EtcdOpsRequest for %s", s.nextStep().Part)
 }
 
 // deleteObsoleteRequest deletes only the version that was observed, because the request may have started since.
 func deleteObsoleteRequest(s Observed) Decision {
-	return do("DeleteObsoleteRequest", func(p *reconcileContext, ctx context.Context) error {
-		unchanged := client.Preconditions{UID: &p.obsolete.UID, ResourceVersion: &p.obsolete.ResourceVersion}
-		return client.IgnoreNotFound(p.Client.Delete(ctx, p.obsolete, unchanged, actionlog.Quiet))
-	}, gitopsv1alpha1.ReasonChanging, "deleting EtcdOpsRequest %q, which has changed nothing", s.Cluster.Obsolete).WithoutStatus()
+	action := func(rc *reconcileContext, ctx context.Context) error {
+		request := rc.obsoleteRequest
+		unchanged := client.Preconditions{UID: &request.UID, ResourceVersion: &request.ResourceVersion}
+		return client.IgnoreNotFound(rc.Client.Delete(ctx, request, unchanged, actionlog.Quiet))
+	}
+	return do("DeleteObsoleteRequest", action, gitopsv1alpha1.ReasonChanging,
+		"deleting EtcdOpsRequest %q, which has changed nothing", s.Cluster.Obsolete).WithoutStatus()
 }
 
-// recordFailure saves the failure before the rollback. The rollback causes a denied request to be deleted, and without this entry the
-// value would be written and requested again.
+// recordFailure saves the failure in the status history before the rollback. The rollback causes a denied request to
+// be deleted, so without this entry the same value would be written and requested again.
 func recordFailure(s Observed) Decision {
-	name := s.next().Request.Name
-	return decide.Wait(statemachine.Immediately, gitopsv1alpha1.ReasonRequestFailed, "EtcdOpsRequest %q did not roll out %s",
-		name, s.next().Part).With(effects{summary: gitopsv1alpha1.InProgress, failedRequest: name})
+	step := s.nextStep()
+	d := decide.Wait(statemachine.Immediately, gitopsv1alpha1.ReasonRequestFailed,
+		"EtcdOpsRequest %q did not roll out %s", step.Request.Name, step.Part)
+	return d.With(effects{summary: gitopsv1alpha1.InProgress, failedRequest: step.Request.Name})
 }
 
-// rollBack resets the next part of the EtcdCluster to the value that the members run with, and so the parts that were written with it.
+// rollBack resets the next part of the EtcdCluster to the value that the members run with. It also resets the parts
+// that were written together with that part.
 func rollBack(s Observed) Decision {
-	d := do("RollBack", func(p *reconcileContext, ctx context.Context) error {
-		return p.patchCluster(ctx, func(u *unstructured.Unstructured) error {
-			err := p.reset(*p.next, u)
-			for _, pt := range p.partsAfterNext() {
-				if specdiff.Restarts(p.next.requestType) && specdiff.Restarts(pt.requestType) {
-					err = errors.Join(err, p.reset(pt, u))
-				}
-			}
-			return err
-		})
-	}, gitopsv1alpha1.ReasonRequestFailed, "EtcdOpsRequest %q did not roll out %s. "+
-		"Resetting the EtcdCluster to the previous value, so that no new member is created with the new one",
-		s.next().Request.Name, s.next().Part)
+	step := s.nextStep()
+	d := do("RollBack", (*reconcileContext).resetFailedParts, gitopsv1alpha1.ReasonRequestFailed,
+		"EtcdOpsRequest %q did not roll out %s. "+
+			"Resetting the EtcdCluster to the previous value, so that no new member is created with the new one",
+		step.Request.Name, step.Part)
 	d.Detail.warning = true
 	return d
 }
 
-// reset sets a part of a cluster to the value that all members run with. It changes nothing if they differ.
-func (p *reconcileContext) reset(pt part, cluster *unstructured.Unstructured) error {
-	spec, uniform := p.runningSpec(pt.requestType)
-	if !uniform || pt.same(spec, p.cluster.Spec) {
-		return nil
+func (rc *reconcileContext) resetFailedParts(ctx context.Context) error {
+	failedPart := *rc.nextPart
+	changed := rc.live.DeepCopy()
+
+	err := rc.resetPart(failedPart, changed)
+	for _, later := range partsAfter(failedPart) {
+		sharesRestart := specdiff.Restarts(failedPart.requestType) && specdiff.Restarts(later.requestType)
+		if sharesRestart {
+			err = errors.Join(err, rc.resetPart(later, changed))
+		}
 	}
-	raw, err := runtime.DefaultUnstructuredConverter.ToUnstructured(&spec)
 	if err != nil {
 		return err
 	}
-	return pt.copy(&unstructured.Unstructured{Object: map[string]any{"spec": raw}}, cluster)
+	return rc.patchCluster(ctx, changed)
 }
 
-func requestFailed(s Observed) Decision {
-	r := s.next().Request
-	return fail(gitopsv1alpha1.ReasonRequestFailed, "%s was not rolled out: %s. "+
-		"Commit another value, or fix the cause and delete EtcdOpsRequest %q if it still exists", s.next().Part, r.Message, r.Name)
+// resetPart sets a part of a cluster to the value that all members run with. It changes nothing if the members differ
+// from each other.
+func (rc *reconcileContext) resetPart(p part, cluster *unstructured.Unstructured) error {
+	spec, uniform := rc.runningSpec(p.requestType)
+	if !uniform || p.sameIn(spec, rc.cluster.Spec) {
+		return nil
+	}
+	rawSpec, err := runtime.DefaultUnstructuredConverter.ToUnstructured(&spec)
+	if err != nil {
+		return err
+	}
+	previous := &unstructured.Unstructured{Object: map[string]any{"spec": rawSpec}}
+	return p.copyFields(previous, cluster)
 }
 
-func noBackupClass(s Observed) Decision {
-	return fail(gitopsv1alpha1.ReasonSpecRefused, "changing %s recreates the cluster from a Backup, but %s",
-		s.next().Part, s.next().NoBackupClass)
+func failRollout(s Observed) Decision {
+	step := s.nextStep()
+	return fail(gitopsv1alpha1.ReasonRequestFailed,
+		"%s was not rolled out: %s. "+
+			"Commit another value, or fix the cause and delete EtcdOpsRequest %q if it still exists",
+		step.Part, step.Request.Message, step.Request.Name)
+}
+
+func failNoBackupClass(s Observed) Decision {
+	step := s.nextStep()
+	return fail(gitopsv1alpha1.ReasonSpecRefused,
+		"changing %s recreates the cluster from a Backup, but %s", step.Part, step.NoBackupClass)
 }
 
 func awaitMembers(s Observed) Decision {
-	c := s.Cluster
+	cluster := s.Cluster
 	d := wait(gitopsv1alpha1.InProgress, gitopsv1alpha1.ReasonWaitingForMembers,
-		"Members: %d ready, %d present, %d desired", c.Ready, c.Present, c.Desired)
-	if c.StaleTarget != "" {
-		d.Message += ". " + c.StaleTarget
+		"Members: %d ready, %d present, %d desired", cluster.Ready, cluster.Present, cluster.Desired)
+	if cluster.StaleTarget != "" {
+		d.Message += ". " + cluster.StaleTarget
 	}
 	return d
 }
 
-// stall reports a wait as Stalled although nothing has failed, so that a Flux upgrade stops waiting for the Etcd. The restore waits for
-// that upgrade, and the control planes would stay scaled to zero until it timed out.
-func stall(d Decision) Decision {
+// reportAsStalled makes a wait appear as Stalled although nothing has failed, so that a Flux upgrade stops waiting for
+// the Etcd. Otherwise the two would block each other: a restore waits for that upgrade, and the control planes would
+// stay scaled to zero until the upgrade timed out.
+func reportAsStalled(d Decision) Decision {
 	d.Verb = statemachine.Fail
 	return d
 }
 
 func awaitConfirmation(s Observed) Decision {
-	r := s.next().Request
-	return stall(wait(gitopsv1alpha1.Pending, gitopsv1alpha1.ReasonWaitingForConfirmation, "changing %s needs downtime. EtcdOpsRequest %q: %s",
-		s.next().Part, r.Name, cmp.Or(r.Message, "the estimate is not available yet")))
+	step := s.nextStep()
+	estimate := cmp.Or(step.Request.Message, "the estimate is not available yet")
+	d := wait(gitopsv1alpha1.Pending, gitopsv1alpha1.ReasonWaitingForConfirmation,
+		"changing %s needs downtime. EtcdOpsRequest %q: %s", step.Part, step.Request.Name, estimate)
+	return reportAsStalled(d)
 }
 
 func awaitRecreation(s Observed) Decision {
-	d := wait(gitopsv1alpha1.InProgress, gitopsv1alpha1.ReasonRecreating, "EtcdOpsRequest %q is recreating the cluster", s.Recreating)
-	if s.Replaced { // the Flux upgrade that follows the restore should wait, and then succeed
+	d := wait(gitopsv1alpha1.InProgress, gitopsv1alpha1.ReasonRecreating,
+		"EtcdOpsRequest %q is recreating the cluster", s.Recreating)
+	if s.Replaced {
+		// The Flux upgrade that follows the restore should wait for the Etcd, and then succeed.
 		return d
 	}
-	return stall(d)
+	return reportAsStalled(d)
 }
 
+// awaitRequest explains what the request for the next step waits for, or that it is in progress.
 func awaitRequest(s Observed) Decision {
-	const pending, reason = gitopsv1alpha1.Pending, gitopsv1alpha1.ReasonWaitingForRequest
-	step, r := s.next(), s.next().Request
+	const reason = gitopsv1alpha1.ReasonWaitingForRequest
+	step := s.nextStep()
+	request := step.Request
+
+	exists := request != nil
+	unapproved := !exists || request.AwaitsApproval
+	needsUserApproval := exists && request.AwaitsApproval && !request.Automatic
+
 	switch {
-	case r != nil && r.Withheld != "":
-		return wait(pending, reason, "EtcdOpsRequest %q for %s is not approved yet. %s", r.Name, step.Part, r.Withheld)
-	case step.Policy != "" && (r == nil || r.AwaitsApproval):
-		return wait(pending, reason, "the running members keep their previous %s until a user approves the change, because annotation %s is %s",
+	case exists && request.Withheld != "":
+		return wait(gitopsv1alpha1.Pending, reason,
+			"EtcdOpsRequest %q for %s is not approved yet. %s", request.Name, step.Part, request.Withheld)
+
+	case step.Policy != "" && unapproved:
+		return wait(gitopsv1alpha1.Pending, reason,
+			"the running members keep their previous %s until a user approves the change, because annotation %s is %s",
 			step.Part, opsv1alpha1.AnnotationChanges, step.Policy)
-	case step.NeedsRequest && r != nil && r.AwaitsApproval && !r.Automatic:
-		return wait(pending, reason, "a client wrote another password to Secret %q, which the operator reads. Stop that client. "+
-			"EtcdOpsRequest %q: %s", s.Cluster.RootSecret, r.Name, r.Message)
-	case r != nil:
-		return wait(gitopsv1alpha1.InProgress, reason, "EtcdOpsRequest %q is rolling out %s", r.Name, step.Part)
+
+	case step.NeedsRequest && needsUserApproval:
+		// Changes are automatic here, so this is a repeated change of root's password. See rotateAuthRequest.
+		return wait(gitopsv1alpha1.Pending, reason,
+			"a client wrote another password to Secret %q, which the operator reads. Stop that client. "+
+				"EtcdOpsRequest %q: %s",
+			s.Cluster.RootSecret, request.Name, request.Message)
+
+	case exists:
+		return wait(gitopsv1alpha1.InProgress, reason, "EtcdOpsRequest %q is rolling out %s", request.Name, step.Part)
+
+	default:
+		return wait(gitopsv1alpha1.Pending, reason,
+			"the running members have a different %s: waiting for its EtcdOpsRequest", step.Part)
 	}
-	return wait(pending, reason, "the running members have a different %s: waiting for its EtcdOpsRequest", step.Part)
 }
 
-func current(s Observed) Decision {
-	n := s.Cluster.Desired
-	d := decide.Succeed(gitopsv1alpha1.ReasonCurrent, "%s %s the spec", text.Count(n, "member"), text.Form(n, "matches", "match"))
-	if name := s.Cluster.RootSecret; name != "" {
-		d.RequeueAfter = slowPollInterval // Secrets are not watched
-		d.Message += fmt.Sprintf(". Keep Secret %q: the operator reads the password there", name)
+// reportCurrent reports that all members match the spec.
+func reportCurrent(s Observed) Decision {
+	members := s.Cluster.Desired
+	d := decide.Succeed(gitopsv1alpha1.ReasonCurrent,
+		"%s %s the spec", text.Count(members, "member"), text.Form(members, "matches", "match"))
+	if secret := s.Cluster.RootSecret; secret != "" {
+		// Secrets are not watched, so only polling notices a new password.
+		d.RequeueAfter = slowPollInterval
+		d.Message += fmt.Sprintf(". Keep Secret %q: the operator reads the password there", secret)
 	}
 	d.Message = strings.Join(append([]string{d.Message}, s.Overrides...), ". ")
 	return d.With(effects{summary: gitopsv1alpha1.Current})

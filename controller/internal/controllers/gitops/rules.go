@@ -16,70 +16,70 @@ type (
 
 // effects is what a decision adds to the status and the events.
 type effects struct {
+	// summary becomes status.gitops.changeRequestStatus, unless it is empty.
 	summary gitopsv1alpha1.ChangeRequestStatus
 	// warning makes the event a Warning although the decision is not a failure.
 	warning bool
-	// failedRequest is added to the status history of the current generation.
+	// failedRequest is the name of a request to add to the status history of the current generation.
 	failedRequest string
 }
 
-// Table lists the rules for an Etcd. Each decision is defined next to its action, in deletion.go, cluster.go and rollout.go.
+// Table lists the rules for an Etcd. Each decision is defined next to its action, in deletion.go, cluster.go and
+// rollout.go. The named conditions are in state.go.
 var Table = statemachine.Table[Observed, *reconcileContext, effects]{
 	{Name: "being deleted", When: func(s Observed) bool { return s.Deleting }, Rules: []rule{
-		statemachine.On("KeepCluster", func(s Observed) bool { return s.HasFinalizer && !s.DeleteCluster }, removeFinalizer),
-		statemachine.On("AwaitRestoreToDelete", func(s Observed) bool { return s.HasFinalizer && s.Restore != "" }, awaitRestore),
-		statemachine.On("InUse", func(s Observed) bool { return s.HasFinalizer && s.InUse != "" && !s.Cluster.Deleting }, inUse),
-		statemachine.On("DeleteCluster", func(s Observed) bool {
-			return s.HasFinalizer && s.Cluster != nil && !s.Cluster.Deleting
-		}, deleteCluster),
-		statemachine.On("AwaitDeletion", func(s Observed) bool { return s.HasFinalizer && s.Cluster != nil }, awaitDeletion),
+		statemachine.On("KeepCluster", Observed.hasUnusedFinalizer, removeFinalizer),
+		statemachine.On("AwaitRestoreToDelete", Observed.restoreBlocksDeletion, awaitRestore),
+		statemachine.On("InUse", Observed.controlPlanesBlockDeletion, waitWhileInUse),
+		statemachine.On("DeleteCluster", Observed.mustDeleteCluster, deleteCluster),
+		statemachine.On("AwaitDeletion", Observed.finalizerAwaitsCluster, awaitDeletion),
 		statemachine.On("RemoveFinalizer", func(s Observed) bool { return s.HasFinalizer }, removeFinalizer),
 		statemachine.On("Deleted", always, func(Observed) Decision { return decide.Idle() }),
 	}},
 	{Name: "preconditions", Rules: []rule{
-		statemachine.On("Unreadable", func(s Observed) bool { return s.Unreadable != "" }, unreadable),
-		statemachine.On("AddFinalizer", func(s Observed) bool { return s.DeleteCluster && !s.HasFinalizer }, addFinalizer),
-		statemachine.On("RemoveUnusedFinalizer", func(s Observed) bool { return !s.DeleteCluster && s.HasFinalizer }, removeFinalizer),
+		statemachine.On("Unreadable", func(s Observed) bool { return s.Unreadable != "" }, failUnreadable),
+		statemachine.On("AddFinalizer", Observed.lacksFinalizer, addFinalizer),
+		statemachine.On("RemoveUnusedFinalizer", Observed.hasUnusedFinalizer, removeFinalizer),
 		statemachine.On("AwaitRecreation", func(s Observed) bool { return s.Recreating != "" }, awaitRecreation),
 		statemachine.On("AwaitRestore", func(s Observed) bool { return s.Restore != "" }, awaitRestore),
 	}},
 	{Name: "without an EtcdCluster", When: func(s Observed) bool { return s.Cluster == nil }, Rules: []rule{
-		statemachine.On("ClusterDeleted", func(s Observed) bool { return s.HadData }, clusterDeleted),
-		statemachine.On("NotCreated", func(s Observed) bool { return s.Refused != "" }, refused),
-		statemachine.On("Create", always, create),
+		statemachine.On("ClusterDeleted", func(s Observed) bool { return s.HadData }, failClusterDeleted),
+		statemachine.On("NotCreated", func(s Observed) bool { return s.Refused != "" }, failSpecRefused),
+		statemachine.On("Create", always, createCluster),
 	}},
 	{Name: "with an EtcdCluster", Rules: []rule{
 		statemachine.On("AwaitPreviousCluster", func(s Observed) bool { return s.Cluster.Deleting }, awaitDeletion),
 		statemachine.On("SyncMetadata", func(s Observed) bool { return !s.Cluster.MetadataSynced }, syncMetadata),
-		statemachine.On("VolumeShrinks", func(s Observed) bool { return s.Shrinks != "" }, shrinks),
-		statemachine.On("NotChanged", func(s Observed) bool { return s.Refused != "" }, refused),
-		statemachine.On("BootstrapFailed", func(s Observed) bool { return s.Cluster.BootstrapError != "" && !s.hasQuorum() }, bootstrapFailed),
-		statemachine.On("DeleteObsoleteRequest", func(s Observed) bool { return s.Cluster.Obsolete != "" }, deleteObsoleteRequest),
-		statemachine.On("RecordFailure", func(s Observed) bool {
-			return s.requestFailed() && s.next().Written && !s.next().Request.Recorded
-		}, recordFailure),
-		statemachine.On("RollBack", func(s Observed) bool { return s.requestFailed() && s.next().Written && s.next().Uniform }, rollBack),
-		statemachine.On("RequestFailed", Observed.requestFailed, requestFailed),
+		statemachine.On("VolumeShrinks", func(s Observed) bool { return s.Shrinks != "" }, failVolumeShrinks),
+		statemachine.On("NotChanged", func(s Observed) bool { return s.Refused != "" }, failSpecRefused),
+		statemachine.On("BootstrapFailed", Observed.bootstrapFailed, failBootstrap),
+		statemachine.On("DeleteObsoleteRequest", Observed.hasObsoleteRequest, deleteObsoleteRequest),
+		statemachine.On("RecordFailure", Observed.mustRecordFailure, recordFailure),
+		statemachine.On("RollBack", Observed.canRollBack, rollBack),
+		statemachine.On("RequestFailed", Observed.requestFailed, failRollout),
 		statemachine.On("AwaitMembers", Observed.awaitsMembers, awaitMembers),
-		statemachine.On("NoBackupClass", func(s Observed) bool { return s.requestMissing() && s.next().NoBackupClass != "" }, noBackupClass),
-		statemachine.On("CreateRequest", Observed.requestMissing, createRequest),
+		statemachine.On("NoBackupClass", Observed.lacksBackupClass, failNoBackupClass),
+		statemachine.On("CreateRequest", Observed.mustCreateRequest, createRequest),
 		statemachine.On("AwaitConfirmation", Observed.awaitsConfirmation, awaitConfirmation),
-		statemachine.On("WritePart", func(s Observed) bool { return s.next() != nil && !s.next().Written && !s.next().NeedsRequest }, writePart),
-		statemachine.On("AwaitRequest", func(s Observed) bool { return s.next() != nil }, awaitRequest),
-		statemachine.On("Current", always, current),
+		statemachine.On("WritePart", Observed.mustWritePart, writePart),
+		statemachine.On("AwaitRequest", func(s Observed) bool { return s.nextStep() != nil }, awaitRequest),
+		statemachine.On("Current", always, reportCurrent),
 	}},
 }
 
 func always(Observed) bool { return true }
 
 const (
-	// pollInterval is for locks and admission policies, which this controller does not watch.
-	pollInterval     = 30 * time.Second
+	// pollInterval paces every wait, because this controller does not watch locks and admission policies.
+	pollInterval = 30 * time.Second
+	// slowPollInterval paces the reconciles after a failure, and the checks for a new root password.
 	slowPollInterval = 5 * time.Minute
 )
 
 var decide statemachine.Decider[*reconcileContext, effects]
 
+// do decides to run an action, and reports the rollout as in progress.
 func do(name string, run func(*reconcileContext, context.Context) error, reason, format string, args ...any) Decision {
 	action := statemachine.Action[*reconcileContext]{Name: name, Do: run}
 	return decide.Do(action, reason, format, args...).With(effects{summary: gitopsv1alpha1.InProgress})
@@ -89,7 +89,8 @@ func wait(summary gitopsv1alpha1.ChangeRequestStatus, reason, format string, arg
 	return decide.Wait(pollInterval, reason, format, args...).With(effects{summary: summary})
 }
 
-// fail reports what needs another commit or a user's action. It still polls, because the API server may accept later what it rejects now.
+// fail reports a problem that needs another commit or a user's action. The controller still polls, because the API
+// server may accept later what it rejects now.
 func fail(reason, format string, args ...any) Decision {
 	return decide.Fail(reason, format, args...).Requeue(slowPollInterval).With(effects{summary: gitopsv1alpha1.Failed})
 }

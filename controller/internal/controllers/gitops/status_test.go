@@ -17,15 +17,15 @@ import (
 func TestDenialIsRecordedForTheCurrentGeneration(t *testing.T) {
 	e := &gitopsv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Generation: 2}}
 	request := opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Name: "r"}}
-	all := history(nil, e, []opsv1alpha1.EtcdOpsRequest{request}, "")
+	all := updateHistory(nil, e, []opsv1alpha1.EtcdOpsRequest{request}, "")
 	e.Generation = 3
 	request.Status.Phase = opsv1alpha1.Denied
-	e.Status.GitOps.Generations = history(all, e, []opsv1alpha1.EtcdOpsRequest{request}, "")
+	e.Status.GitOps.Generations = updateHistory(all, e, []opsv1alpha1.EtcdOpsRequest{request}, "")
 	require.Len(t, e.Status.GitOps.Generations, 1)
 	require.False(t, isRecorded(e, "r"))
-	e.Status.GitOps.Generations = history(e.Status.GitOps.Generations, e, []opsv1alpha1.EtcdOpsRequest{request}, "r")
+	e.Status.GitOps.Generations = updateHistory(e.Status.GitOps.Generations, e, []opsv1alpha1.EtcdOpsRequest{request}, "r")
 	require.True(t, isRecorded(e, "r"))
-	e.Status.GitOps.Generations = history(e.Status.GitOps.Generations, e, []opsv1alpha1.EtcdOpsRequest{request}, "r")
+	e.Status.GitOps.Generations = updateHistory(e.Status.GitOps.Generations, e, []opsv1alpha1.EtcdOpsRequest{request}, "r")
 	require.Len(t, e.Status.GitOps.Generations, 2)
 	e.Status.Conditions = []metav1.Condition{{Type: "Ready", Reason: gitopsv1alpha1.ReasonRequestFailed}}
 	require.NotNil(t, (&reconcileContext{etcd: e, cluster: &etcdv1alpha2.EtcdCluster{}}).recentDenial("r"), "although the request was deleted")
@@ -42,8 +42,8 @@ func TestRequestsDroppedFromTheHistoryAreNotAddedAgain(t *testing.T) {
 		}}
 		r.Status.Phase = opsv1alpha1.Successful
 		requests = append(requests, r)
-		all = history(history(all, e, requests, ""), e, requests, "")
-		require.Equal(t, []gitopsv1alpha1.ChangeRequest{summarize(&r)}, all[0].Requests)
+		all = updateHistory(updateHistory(all, e, requests, ""), e, requests, "")
+		require.Equal(t, []gitopsv1alpha1.ChangeRequest{historyEntry(&r)}, all[0].Requests)
 	}
 	require.Len(t, all, maxGenerations)
 }

@@ -1,0 +1,106 @@
+package gitops
+
+import (
+	"context"
+	"fmt"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/speccheck"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+)
+
+// dryRunSpec validates the spec, and has the API server apply its defaults. The result is either rc.desired, or an
+// explanation in the observed state of why the spec is refused. No dry run is needed if the EtcdCluster already has
+// the spec.
+func (rc *reconcileContext) dryRunSpec(ctx context.Context) error {
+	if rc.live != nil {
+		if sameSpec(rc.spec, rc.cluster.Spec) {
+			rc.desired = rc.live
+			return nil
+		}
+		rc.state.Shrinks = rc.describeShrinkingVolume()
+	}
+	rc.state.Refused = speccheck.Invalid(rc.spec, rc.cluster)
+	if rc.state.Refused != "" || rc.state.Shrinks != "" {
+		return nil
+	}
+
+	spec, err := rc.readRawSpec(ctx)
+	if err != nil {
+		return err
+	}
+	if err := rc.applyOverrides(spec); err != nil {
+		return err
+	}
+
+	if rc.live == nil {
+		err = rc.dryRunCreate(ctx, spec)
+	} else {
+		err = rc.dryRunUpdate(ctx, spec)
+	}
+	if speccheck.Rejected(err) {
+		rc.state.Refused = "the API server refuses this spec: " + err.Error() + rc.storageClassHint()
+		rc.desired = nil
+		return nil
+	}
+	return err
+}
+
+// readRawSpec reads the Etcd's spec again in unstructured form, so that it has exactly the fields that are stored.
+func (rc *reconcileContext) readRawSpec(ctx context.Context) (map[string]any, error) {
+	raw := apis.Unstructured(gitopsv1alpha1.GroupVersion.WithKind("Etcd"))
+	if err := rc.Reader.Get(ctx, client.ObjectKeyFromObject(rc.etcd), raw); err != nil {
+		return nil, fmt.Errorf("read Etcd %q: %w", rc.etcd.Name, err)
+	}
+	if raw.GetGeneration() != rc.etcd.Generation {
+		return nil, fmt.Errorf("Etcd %q was changed after it was validated", rc.etcd.Name)
+	}
+	spec, _, _ := unstructured.NestedMap(raw.Object, "spec")
+	return spec, nil
+}
+
+// dryRunCreate sets rc.desired to a new cluster. It sends a copy, so that rc.desired stays without defaults.
+func (rc *reconcileContext) dryRunCreate(ctx context.Context, spec map[string]any) error {
+	rc.desired = rc.newCluster(spec)
+	return rc.Client.Create(ctx, rc.desired.DeepCopy(), client.DryRunAll, fieldOwner)
+}
+
+// dryRunUpdate sets rc.desired to the live cluster with the new spec, as the API server would store it.
+func (rc *reconcileContext) dryRunUpdate(ctx context.Context, spec map[string]any) error {
+	rc.desired = rc.live.DeepCopy()
+	if err := replaceSpec(rc.desired, rc.cluster, spec); err != nil {
+		return err
+	}
+	if err := rc.keepImmutableFields(); err != nil {
+		return err
+	}
+	return rc.Client.Patch(ctx, rc.desired, client.MergeFrom(rc.live), client.DryRunAll, fieldOwner)
+}
+
+// storageClassHint returns advice for a user who has reverted the commit that first set a StorageClass, which cannot
+// be unset. In all other cases it returns "".
+func (rc *reconcileContext) storageClassHint() string {
+	if rc.cluster == nil {
+		return ""
+	}
+	liveClass := rc.cluster.Spec.Storage.StorageClassName
+	classRemoved := liveClass != nil && rc.etcd.Spec.Storage.StorageClassName == nil
+	if !classRemoved {
+		return ""
+	}
+	return fmt.Sprintf(". Set spec.storage.storageClassName to %q, or to the class to migrate to", *liveClass)
+}
+
+// describeShrinkingVolume explains that the spec asks for a smaller volume than the cluster has, or returns "".
+func (rc *reconcileContext) describeShrinkingVolume() string {
+	wanted, live := rc.spec.Storage.Size, rc.cluster.Spec.Storage.Size
+	if wanted.Cmp(live) >= 0 {
+		return ""
+	}
+	return fmt.Sprintf(
+		"spec.storage.size: %s is less than the %s of the running etcd, and volumes cannot shrink: use %s or more",
+		&wanted, &live, &live)
+}

@@ -1,0 +1,97 @@
+package gitops
+
+import (
+	"cmp"
+	"maps"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	k8slabels "k8s.io/apimachinery/pkg/labels"
+
+	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+)
+
+// These annotations and their values keep Helm and Argo CD from deleting an object that they no longer render.
+const (
+	helmResourcePolicy = "helm.sh/resource-policy"
+	helmKeep           = "keep"
+
+	argoSyncOptions = "argocd.argoproj.io/sync-options"
+	argoNoPrune     = "Prune=false"
+
+	argoCompareOptions   = "argocd.argoproj.io/compare-options"
+	argoIgnoreExtraneous = "IgnoreExtraneous"
+)
+
+// argoLabelPrefix is the prefix of Argo CD's own labels, which the EtcdCluster does not get.
+const argoLabelPrefix = "argocd.argoproj.io/"
+
+// helmOwnershipAnnotations tie an object to a Helm release. They are copied from the Etcd, so that the release can
+// take its EtcdCluster back.
+var helmOwnershipAnnotations = []string{"meta.helm.sh/release-name", "meta.helm.sh/release-namespace"}
+
+// mirroredAnnotations are set on the EtcdCluster if, and only if, the Etcd has the annotation or the matching setting.
+var mirroredAnnotations = []string{
+	gitopsv1alpha1.AnnotationDefragment,
+	gitopsv1alpha1.AnnotationDefragmentFree,
+	gitopsv1alpha1.AnnotationDefragmentFull,
+	opsv1alpha1.AnnotationAllowDowntime,
+}
+
+// setMetadata annotates a cluster as managed by the Etcd, and protects it from pruning. It also copies the Etcd's
+// labels, through which a restore finds the HelmRelease.
+func (rc *reconcileContext) setMetadata(cluster *unstructured.Unstructured) {
+	labels := k8slabels.Merge(cluster.GetLabels(), rc.etcd.Labels)
+	for name := range labels {
+		if strings.HasPrefix(name, argoLabelPrefix) {
+			delete(labels, name)
+		}
+	}
+	cluster.SetLabels(labels)
+
+	annotations := map[string]string{}
+	maps.Copy(annotations, cluster.GetAnnotations())
+
+	// The wrapper annotation keeps the policy without its default, so that releaseCluster can put it back.
+	policy := opsv1alpha1.ChangesPolicy(rc.etcd.Setting(opsv1alpha1.AnnotationChanges))
+	annotations[gitopsv1alpha1.AnnotationWrapper] = policy
+	annotations[opsv1alpha1.AnnotationChanges] = cmp.Or(policy, opsv1alpha1.ChangesAutomatic)
+
+	annotations[helmResourcePolicy] = helmKeep
+	annotations[argoSyncOptions] = appendOption(annotations[argoSyncOptions], argoNoPrune)
+	annotations[argoCompareOptions] = appendOption(annotations[argoCompareOptions], argoIgnoreExtraneous)
+
+	for _, name := range helmOwnershipAnnotations {
+		if value := rc.etcd.Annotations[name]; value != "" {
+			annotations[name] = value
+		}
+	}
+	for _, name := range mirroredAnnotations {
+		delete(annotations, name)
+		if value := rc.etcd.Setting(name); value != "" {
+			annotations[name] = value
+		}
+	}
+	rc.annotateOverrides(annotations)
+	cluster.SetAnnotations(annotations)
+}
+
+// appendOption adds an option to a comma-separated list, unless it is already there.
+func appendOption(options, option string) string {
+	if options == "" {
+		return option
+	}
+	if alreadyListed := strings.Contains(","+options+",", ","+option+","); alreadyListed {
+		return options
+	}
+	return options + "," + option
+}
+
+// metadataSynced reports whether the live EtcdCluster already has the labels and annotations of setMetadata.
+func (rc *reconcileContext) metadataSynced() bool {
+	synced := rc.live.DeepCopy()
+	rc.setMetadata(synced)
+	return maps.Equal(synced.GetLabels(), rc.live.GetLabels()) &&
+		maps.Equal(synced.GetAnnotations(), rc.live.GetAnnotations())
+}
