@@ -7,56 +7,68 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/requests"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 )
 
 // historyLimit is how many finished requests of a cluster's edits are always kept.
 const historyLimit = 10
 
-// trimHistory deletes the requests beyond historyLimit. It waits until every edit is rolled out, because until then the finished
+// trimHistory deletes old finished requests. It waits until every edit is rolled out, because until then the finished
 // requests decide whether an edit is tried again.
 func (r *Reconciler) trimHistory(
 	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, existing []opsv1alpha1.EtcdOpsRequest, want desiredState,
 ) error {
-	if !want.compared || len(want.requests) > 0 || want.inProgress != nil {
+	allRolledOut := want.compared && len(want.requests) == 0 && want.inProgress == nil
+	if !allRolledOut {
 		return nil
 	}
-	for _, o := range beyondHistory(cluster, existing) {
-		err := r.Client.Delete(ctx, o, client.Preconditions{UID: &o.UID, ResourceVersion: &o.ResourceVersion}, actionlog.Quiet)
-		if client.IgnoreNotFound(err) != nil {
-			return fmt.Errorf("delete the finished EtcdOpsRequest %q: %w", o.Name, err)
+
+	for _, request := range requestsToTrim(cluster, existing) {
+		if err := r.deleteIfUnchanged(ctx, request); err != nil {
+			return fmt.Errorf("delete the finished EtcdOpsRequest %q: %w", request.Name, err)
 		}
 	}
 	return nil
 }
 
-// beyondHistory returns the old requests that the controller created, and that a later success of the same type has superseded. So an
-// unresolved failure stays, and so does the success that resolves a failure of a user's request.
-func beyondHistory(cluster *etcdv1alpha2.EtcdCluster, existing []opsv1alpha1.EtcdOpsRequest) (old []*opsv1alpha1.EtcdOpsRequest) {
+// requestsToTrim returns the cluster's own finished requests beyond historyLimit that were skipped, or that a later
+// success of the same type has superseded.
+//
+// So an unresolved failure stays. The newest success of each type stays too, because it may be what resolves the
+// failure of a request that a user created.
+func requestsToTrim(
+	cluster *etcdv1alpha2.EtcdCluster, existing []opsv1alpha1.EtcdOpsRequest,
+) []*opsv1alpha1.EtcdOpsRequest {
 	var finished []*opsv1alpha1.EtcdOpsRequest
 	for i := range existing {
-		if o := &existing[i]; o.Status.Phase.Terminal() && metav1.IsControlledBy(o, cluster) {
-			finished = append(finished, o)
+		request := &existing[i]
+		if request.Status.Phase.Terminal() && metav1.IsControlledBy(request, cluster) {
+			finished = append(finished, request)
 		}
 	}
+
+	// The loop visits the newest request first.
 	requests.Sort(finished)
 	slices.Reverse(finished)
-	succeeded := sets.New[opsv1alpha1.Type]()
-	for newer, o := range finished {
-		superseded := succeeded.Has(o.Spec.Type) || o.Status.Phase == opsv1alpha1.Skipped
-		// The autoscaler does not repeat a raise of memory that took a member down, until a user has deleted its request.
-		stopsAutoscaler := o.Spec.Type == opsv1alpha1.VerticalScaling && o.Status.Phase == opsv1alpha1.Failed
-		if newer >= historyLimit && superseded && !stopsAutoscaler {
-			old = append(old, o)
+
+	var toTrim []*opsv1alpha1.EtcdOpsRequest
+	succeededLater := sets.New[opsv1alpha1.Type]()
+	for i, request := range finished {
+		phase := request.Status.Phase
+		beyondLimit := i >= historyLimit
+		superseded := succeededLater.Has(request.Spec.Type) || phase == opsv1alpha1.Skipped
+		// If a memory increase took a member down, the autoscaler does not repeat it until a user deletes its request.
+		stopsAutoscaler := request.Spec.Type == opsv1alpha1.VerticalScaling && phase == opsv1alpha1.Failed
+		if beyondLimit && superseded && !stopsAutoscaler {
+			toTrim = append(toTrim, request)
 		}
-		if o.Status.Phase == opsv1alpha1.Successful {
-			succeeded.Insert(o.Spec.Type)
+
+		if phase == opsv1alpha1.Successful {
+			succeededLater.Insert(request.Spec.Type)
 		}
 	}
-	return old
+	return toTrim
 }

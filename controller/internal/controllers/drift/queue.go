@@ -22,21 +22,27 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
-// queue holds the clusters that wait for a slot. The newest edit comes first, because a user is probably waiting for it. The queue is
-// kept in memory, since every cluster is reconciled after a restart.
-type queue struct {
-	mu         sync.Mutex
-	waiting    map[types.NamespacedName]time.Time // with the time of the edit
-	reconciled map[types.NamespacedName]bool      // since the controller started
-	synced     bool                               // every cluster has been reconciled once
+// slotQueue holds the clusters that wait for a slot. The newest edit comes first, because a user is probably waiting
+// for it. The queue is kept only in memory, because every cluster is reconciled after a restart and joins again.
+type slotQueue struct {
+	mu sync.Mutex
+	// waiting maps each waiting cluster to the time of its edit.
+	waiting map[types.NamespacedName]time.Time
+	// reconciled has the clusters that were reconciled since the controller started. It is dropped once synced is set.
+	reconciled map[types.NamespacedName]bool
+	// synced reports that every cluster has been reconciled once.
+	synced bool
 }
 
-// leave removes a cluster at the start of its reconcile, which adds it again if it still waits.
-func (q *queue) leave(cluster types.NamespacedName) {
+// leave removes a cluster from the queue, and notes that it was reconciled. Every reconcile starts with this call, and
+// adds the cluster again if it still has to wait.
+func (q *slotQueue) leave(cluster types.NamespacedName) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	if q.waiting == nil {
-		q.waiting, q.reconciled = map[types.NamespacedName]time.Time{}, map[types.NamespacedName]bool{}
+		q.waiting = map[types.NamespacedName]time.Time{}
+		q.reconciled = map[types.NamespacedName]bool{}
 	}
 	delete(q.waiting, cluster)
 	if !q.synced {
@@ -44,50 +50,65 @@ func (q *queue) leave(cluster types.NamespacedName) {
 	}
 }
 
-// join queues a cluster. It returns how many namespaces will get a slot before the cluster's own, and whether the cluster is the next
-// in its namespace. Namespaces in busy already hold their slot.
-func (q *queue) join(cluster types.NamespacedName, since time.Time, busy sets.Set[string]) (ahead int, first bool) {
+// join adds a cluster to the queue. busy has the namespaces that already hold a slot.
+//
+// nextInNamespace is false if the cluster's namespace is busy, or if another of its clusters comes first. Otherwise
+// namespacesAhead is the number of namespaces that get a slot before the cluster's own.
+func (q *slotQueue) join(
+	cluster types.NamespacedName, editedAt time.Time, busy sets.Set[string],
+) (namespacesAhead int, nextInNamespace bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.waiting[cluster] = since
-	eligible := slices.DeleteFunc(q.order(), func(c types.NamespacedName) bool { return busy.Has(c.Namespace) })
-	ahead = slices.Index(eligible, cluster)
-	return ahead, ahead >= 0
+
+	q.waiting[cluster] = editedAt
+	isBusy := func(other types.NamespacedName) bool { return busy.Has(other.Namespace) }
+	eligible := slices.DeleteFunc(q.nextOfEachNamespace(), isBusy)
+	position := slices.Index(eligible, cluster)
+	return position, position >= 0
 }
 
-// first returns the next n clusters.
-func (q *queue) first(n int) (requests []reconcile.Request) {
+// first returns reconcile requests for the n clusters at the front of the queue.
+func (q *slotQueue) first(n int) []reconcile.Request {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	order := q.order()
-	for _, cluster := range order[:min(n, len(order))] {
+
+	clusters := q.nextOfEachNamespace()
+	var requests []reconcile.Request
+	for _, cluster := range clusters[:min(n, len(clusters))] {
 		requests = append(requests, reconcile.Request{NamespacedName: cluster})
 	}
 	return requests
 }
 
-// order returns the next cluster of each namespace, newest edit first.
-func (q *queue) order() []types.NamespacedName {
-	order := slices.SortedFunc(maps.Keys(q.waiting), func(a, b types.NamespacedName) int {
+// nextOfEachNamespace returns the next cluster of each namespace, newest edit first. The caller holds the mutex.
+func (q *slotQueue) nextOfEachNamespace() []types.NamespacedName {
+	newestFirst := slices.SortedFunc(maps.Keys(q.waiting), func(a, b types.NamespacedName) int {
 		return cmp.Or(q.waiting[b].Compare(q.waiting[a]), strings.Compare(a.String(), b.String()))
 	})
-	listed := sets.New[string]()
-	return slices.DeleteFunc(order, func(c types.NamespacedName) bool {
-		later := listed.Has(c.Namespace)
-		listed.Insert(c.Namespace)
-		return later
-	})
+
+	var next []types.NamespacedName
+	listedNamespaces := sets.New[string]()
+	for _, cluster := range newestFirst {
+		if !listedNamespaces.Has(cluster.Namespace) {
+			listedNamespaces.Insert(cluster.Namespace)
+			next = append(next, cluster)
+		}
+	}
+	return next
 }
 
-// hasSynced reports whether every cluster has been reconciled since the start. Until then, the newest edit is unknown.
-func (q *queue) hasSynced(ctx context.Context, cached client.Reader) (bool, error) {
+// hasSynced reports whether every cluster has been reconciled since the controller started. Until then, the cluster
+// with the newest edit may be missing from the queue.
+func (q *slotQueue) hasSynced(ctx context.Context, cached client.Reader) (bool, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.synced {
 		return true, nil
 	}
+
+	// The clusters are only read, so they need not be copied.
 	all := apis.UnstructuredList(etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))
-	if err := cached.List(ctx, all, client.UnsafeDisableDeepCopy); err != nil { // they are only read
+	if err := cached.List(ctx, all, client.UnsafeDisableDeepCopy); err != nil {
 		return false, fmt.Errorf("list EtcdClusters: %w", err)
 	}
 	for i := range all.Items {
@@ -95,21 +116,29 @@ func (q *queue) hasSynced(ctx context.Context, cached client.Reader) (bool, erro
 			return false, nil
 		}
 	}
-	q.synced, q.reconciled = true, nil
+
+	q.synced = true
+	q.reconciled = nil
 	return true, nil
 }
 
-// editTime returns the latest time at which the edit can have been made: when its request was created, or when a manager of the spec last
-// changed the cluster, whichever is earlier.
-func editTime(raw *unstructured.Unstructured, request *opsv1alpha1.EtcdOpsRequest) time.Time {
-	var last time.Time
-	for _, entry := range raw.GetManagedFields() {
-		if _, spec := clusterspec.DecodeFields(entry)["f:spec"]; spec && entry.Subresource == "" && entry.Time != nil && entry.Time.After(last) {
-			last = entry.Time.Time
+// editTime estimates when an edit was made. The edit cannot be newer than its request, nor newer than the last change
+// to the cluster by a field manager of the spec. So the estimate is the earlier of these two times.
+func editTime(cluster *unstructured.Unstructured, request *opsv1alpha1.EtcdOpsRequest) time.Time {
+	var lastChange time.Time
+	for _, entry := range cluster.GetManagedFields() {
+		if entry.Subresource != "" || entry.Time == nil {
+			continue
+		}
+		_, managesSpec := clusterspec.DecodeFields(entry)["f:spec"]
+		if managesSpec && entry.Time.After(lastChange) {
+			lastChange = entry.Time.Time
 		}
 	}
-	if created := request.CreationTimestamp.Time; last.IsZero() || created.Before(last) {
-		return created
+
+	requestCreated := request.CreationTimestamp.Time
+	if lastChange.IsZero() || requestCreated.Before(lastChange) {
+		return requestCreated
 	}
-	return last
+	return lastChange
 }

@@ -1,5 +1,10 @@
-// Package drift creates an EtcdOpsRequest for each edit of an EtcdCluster that has not reached the members, and approves it if the
-// cluster's policy is Automatic.
+// Package drift creates an EtcdOpsRequest for each edit of an EtcdCluster that has not reached the members. It approves
+// the request if the cluster's policy for changes is Automatic.
+//
+// An automatic approval needs a slot. There are Reconciler.MaxChanging slots, and a namespace holds at most one.
+//
+// One rolling restart can apply several edits. The first of their requests is the carrier, which restarts the members.
+// The other requests are carried, and share the carrier's slot.
 package drift
 
 import (
@@ -15,7 +20,6 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -28,15 +32,19 @@ import (
 // Reconciler keeps one request for each edit that has not reached the members.
 type Reconciler struct {
 	Client client.Client
-	Reader client.Reader // uncached
+	// Reader bypasses the cache.
+	Reader client.Reader
 	Now    func() time.Time
-	// MaxChanging limits the clusters that are changed automatically at a time. At installation, many clusters may have old edits.
+	// MaxChanging limits how many clusters are changed automatically at a time. When the controller is first
+	// installed, many clusters may have old edits that were never rolled out.
 	MaxChanging int
-	// RestorableMinors returns the etcd minor versions whose backups can be restored. If it is nil, all can.
+	// RestorableMinors returns the etcd minor versions whose backups can be restored. If the function is nil, all
+	// versions count as restorable.
 	RestorableMinors func(context.Context) ([]string, error)
 
-	queue            queue
-	watchAutoscalers func() error // starts the watch on its first call
+	queue slotQueue
+	// watchAutoscalers starts the watch on VerticalPodAutoscalers when it is first called.
+	watchAutoscalers func() error
 }
 
 // DefaultMaxChanging is the default of MaxChanging.
@@ -46,22 +54,26 @@ const (
 	fieldManager = "cozy-etcd-ops"
 	// recheckSlot is the polling interval for a free slot. The end of another request triggers a reconcile earlier.
 	recheckSlot = 30 * time.Second
-	// recheckStart replaces recheckSlot until every cluster has been reconciled once.
-	recheckStart = time.Second
+	// recheckSoon is the delay after a conflict. It also replaces recheckSlot until every cluster has been reconciled
+	// once.
+	recheckSoon = time.Second
 	// deniedRetry is the delay before a denied edit is retried, because the cause may be gone by then.
 	deniedRetry = 10 * time.Minute
-	// stalledAfter is how long a request that has started may wait for its members before it gives up its slot.
-	stalledAfter = time.Minute
 	// liftedRetry replaces deniedRetry once the cause of the denial is known to be gone.
 	liftedRetry = 3 * time.Second
+	// stalledAfter is how long a request that has started may wait for its members before it gives up its slot.
+	stalledAfter = time.Minute
 )
 
-// Reconcile creates the missing requests, deletes obsolete ones, reports on the cluster, and approves the next request if it may.
+// Reconcile creates the missing requests, deletes obsolete requests, sets the cluster's conditions, and approves the
+// next request if it may.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	r.queue.leave(req.NamespacedName)
+
 	recheck, err := r.reconcile(ctx, req.NamespacedName)
-	if apierrors.IsConflict(err) { // the statuses of clusters and requests have other writers
-		return ctrl.Result{RequeueAfter: recheckStart}, nil
+	if apierrors.IsConflict(err) {
+		// Conflicts are expected, because other controllers also write the status of clusters and requests.
+		return ctrl.Result{RequeueAfter: recheckSoon}, nil
 	}
 	if err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
@@ -69,177 +81,176 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	return ctrl.Result{RequeueAfter: recheck}, nil
 }
 
-func (r *Reconciler) reconcile(ctx context.Context, key client.ObjectKey) (recheck time.Duration, err error) {
-	raw := etcdv1alpha2.WholeCluster()
-	if err := r.Reader.Get(ctx, key, raw); err != nil {
+// reconcile returns the time until the cluster has to be checked again, or zero if only an event can change anything.
+func (r *Reconciler) reconcile(ctx context.Context, key client.ObjectKey) (time.Duration, error) {
+	rawCluster := etcdv1alpha2.WholeCluster()
+	if err := r.Reader.Get(ctx, key, rawCluster); err != nil {
 		return 0, err
 	}
-	cluster, err := etcdv1alpha2.ClusterOf(raw)
-	if err != nil || !cluster.DeletionTimestamp.IsZero() || cluster.Status.ClusterID == "" && specdiff.Replicas(cluster.Spec) > 0 {
-		return 0, err
-	}
-	existing := &opsv1alpha1.EtcdOpsRequestList{}
-	err = r.Reader.List(ctx, existing, client.InNamespace(key.Namespace), client.MatchingLabels{opsv1alpha1.LabelEdited: key.Name})
-	if err != nil {
-		return 0, fmt.Errorf("list EtcdOpsRequests: %w", err)
-	}
-	want, err := r.desiredStateOf(ctx, cluster, existing.Items)
+	cluster, err := etcdv1alpha2.ClusterOf(rawCluster)
 	if err != nil {
 		return 0, err
 	}
-	if err := r.deleteObsolete(ctx, cluster, existing.Items, want); err != nil {
+	bootstrapping := cluster.Status.ClusterID == "" && specdiff.Replicas(cluster.Spec) > 0
+	if bootstrapping || !cluster.DeletionTimestamp.IsZero() {
+		return 0, nil
+	}
+
+	existing, err := r.listRequests(ctx, key)
+	if err != nil {
 		return 0, err
 	}
-	if err := r.trimHistory(ctx, cluster, existing.Items, want); err != nil {
+	want, err := r.desiredStateOf(ctx, cluster, existing)
+	if err != nil {
 		return 0, err
 	}
-	if err := r.create(ctx, want.requests); err != nil {
+
+	if err := r.deleteObsolete(ctx, cluster, existing, want); err != nil {
 		return 0, err
 	}
-	if err := r.report(ctx, cluster, want); err != nil {
+	if err := r.trimHistory(ctx, cluster, existing, want); err != nil {
 		return 0, err
 	}
-	next := candidate(cluster, existing.Items, want)
+	if err := r.createMissing(ctx, want.requests); err != nil {
+		return 0, err
+	}
+	if err := r.updateClusterConditions(ctx, cluster, want); err != nil {
+		return 0, err
+	}
+
+	next := nextToApprove(cluster, existing, want)
 	blocked, err := r.reportBlocked(ctx, want)
 	if err != nil {
 		return 0, err
 	}
-	if err := r.clearApprovals(ctx, existing.Items, append(slices.Concat(want.sharingSlot(), blocked), next)); err != nil {
+	keep := append(slices.Concat(want.requestsSharingSlot(), blocked), next)
+	if err := r.clearStaleAutoApproved(ctx, existing, keep); err != nil {
 		return 0, err
 	}
+
 	if next == nil {
-		err = r.shareSlot(ctx, want) // with edits made since the approval
-	} else {
-		recheck, err = r.approve(ctx, raw, next, want)
+		// A rolling restart that is already approved can still carry the edits that were made since.
+		if err := r.shareSlot(ctx, want); err != nil {
+			return 0, err
+		}
+		return r.recheckAfter(cluster, want), nil
 	}
-	if err != nil || recheck > 0 {
-		return recheck, err
+
+	recheck, err := r.approveOrDelay(ctx, rawCluster, next, want)
+	if err != nil {
+		return 0, err
+	}
+	if recheck > 0 {
+		return recheck, nil
 	}
 	return r.recheckAfter(cluster, want), nil
 }
 
-func (r *Reconciler) create(ctx context.Context, requests []*opsv1alpha1.EtcdOpsRequest) error {
+// listRequests returns the requests that were created for edits of a cluster. It bypasses the cache.
+func (r *Reconciler) listRequests(ctx context.Context, cluster client.ObjectKey) ([]opsv1alpha1.EtcdOpsRequest, error) {
+	list := &opsv1alpha1.EtcdOpsRequestList{}
+	labels := client.MatchingLabels{opsv1alpha1.LabelEdited: cluster.Name}
+	if err := r.Reader.List(ctx, list, client.InNamespace(cluster.Namespace), labels); err != nil {
+		return nil, fmt.Errorf("list EtcdOpsRequests: %w", err)
+	}
+	return list.Items, nil
+}
+
+// wasCreated reports whether a request came from the API server, and was not only built in memory.
+func wasCreated(request *opsv1alpha1.EtcdOpsRequest) bool {
+	return request.UID != ""
+}
+
+func (r *Reconciler) createMissing(ctx context.Context, requests []*opsv1alpha1.EtcdOpsRequest) error {
 	for _, request := range requests {
-		if request.UID != "" {
+		if wasCreated(request) {
 			continue
 		}
-		if err := r.Client.Create(ctx, request, client.FieldOwner(fieldManager)); client.IgnoreAlreadyExists(err) != nil {
+		err := r.Client.Create(ctx, request, client.FieldOwner(fieldManager))
+		if client.IgnoreAlreadyExists(err) != nil {
 			return fmt.Errorf("create EtcdOpsRequest %q: %w", request.Name, err)
 		}
 	}
 	return nil
 }
 
-// recheckAfter returns when a denied request is due for a retry, or zero if only an event can change anything.
-func (r *Reconciler) recheckAfter(cluster *etcdv1alpha2.EtcdCluster, want desiredState) (after time.Duration) {
-	if want.autoscaler != "" { // in case it was deleted before its watch started
-		after = deniedRetry
-	}
-	for _, request := range want.requests {
-		left := max(time.Second, r.untilRetry(cluster, want.members, request))
-		if request.Status.Phase == opsv1alpha1.Denied && (after == 0 || left < after) {
-			after = left
-		}
-	}
-	return after
-}
-
-// policyOf returns the cluster's changes policy. The default is Manual.
-func policyOf(o client.Object) string {
-	switch mode := opsv1alpha1.ChangesPolicy(o.GetAnnotations()[opsv1alpha1.AnnotationChanges]); mode {
-	case opsv1alpha1.ChangesAutomatic, opsv1alpha1.ChangesOff:
-		return mode
-	}
-	return opsv1alpha1.ChangesManual
-}
-
-// desiredState is the result of comparing a cluster's spec with its members.
-type desiredState struct {
-	// compared is false if the members are not compared with the spec.
-	compared bool
-	// automatic is true if the controller approves the requests.
-	automatic bool
-	version   string
-	members   []specdiff.Member
-	// requests has one entry for each edit that has not reached the members, in order. New ones have no UID.
-	requests []*opsv1alpha1.EtcdOpsRequest
-	// inProgress is a request that has started and not ended. It may only be waiting for the changed members to become healthy.
-	inProgress *opsv1alpha1.EtcdOpsRequest
-	// autoscaler names the autoscaler that owns the members' resources, if they differ from the spec.
-	autoscaler string
-}
-
-func (r *Reconciler) desiredStateOf(
-	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, existing []opsv1alpha1.EtcdOpsRequest,
-) (want desiredState, err error) {
-	want.version, want.automatic = cluster.Spec.Version, policyOf(cluster) == opsv1alpha1.ChangesAutomatic
-	if want.members, err = (&preflight.Checks{Reader: r.Reader, Writer: r.Client}).Members(ctx, cluster); err != nil {
-		return want, err
-	}
-	if want.compared = policyOf(cluster) != opsv1alpha1.ChangesOff && cluster.Spec.Storage.Medium == ""; !want.compared {
-		return want, nil
-	}
-	for i := range existing {
-		if o := &existing[i]; o.Status.StartedAt != nil && !o.Status.Phase.Terminal() && (want.inProgress == nil || o.Status.CarriedBy == "") {
-			want.inProgress = o
-		}
-	}
-	for _, edit := range specdiff.Edits(cluster.Spec, specdiff.Active(cluster, want.members)) {
-		if edit.Type == opsv1alpha1.VerticalScaling {
-			if want.autoscaler, err = r.autoscalerOf(ctx, cluster, want.members); err != nil {
-				return want, err
-			}
-			if want.autoscaler != "" {
-				continue
-			}
-		}
-		want.requests = append(want.requests, edit.Request(cluster, existing...))
-	}
-	return want, nil
-}
-
-// autoscalerOf names the autoscaler that owns the resources of a cluster, and makes sure that its removal is noticed.
-func (r *Reconciler) autoscalerOf(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, members []specdiff.Member) (string, error) {
-	name, err := specdiff.ActiveAutoscaler(ctx, r.Reader, cluster, members)
-	if name != "" && r.watchAutoscalers != nil {
-		err = r.watchAutoscalers()
-	}
-	return name, err
-}
-
-// gitOnlyTypes are created for an Etcd in Git or its autoscaler, never for an edit of the EtcdCluster.
+// gitOnlyTypes are the types of requests that are created for an Etcd in Git or for its autoscaler, and never for an
+// edit of the EtcdCluster.
 var gitOnlyTypes = []opsv1alpha1.Type{
-	opsv1alpha1.HorizontalScaling, opsv1alpha1.RotateAuth, opsv1alpha1.StorageMigration, opsv1alpha1.ReconfigureTLS, opsv1alpha1.Defragment,
+	opsv1alpha1.HorizontalScaling,
+	opsv1alpha1.RotateAuth,
+	opsv1alpha1.StorageMigration,
+	opsv1alpha1.ReconfigureTLS,
+	opsv1alpha1.Defragment,
 }
 
-// deleteObsolete deletes unapproved requests that no edit needs any more, and denied requests that are due for a retry.
+// deleteObsolete deletes the unapproved and the denied requests that no edit needs any more. It also deletes a denied
+// request that is due for a retry, so that a later reconcile creates the request again.
 func (r *Reconciler) deleteObsolete(
 	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, existing []opsv1alpha1.EtcdOpsRequest, want desiredState,
 ) error {
 	for i := range existing {
-		o := &existing[i]
-		if slices.Contains(gitOnlyTypes, o.Spec.Type) {
+		request := &existing[i]
+		if slices.Contains(gitOnlyTypes, request.Spec.Type) {
 			continue
 		}
-		needed := slices.ContainsFunc(want.requests, func(wanted *opsv1alpha1.EtcdOpsRequest) bool { return wanted.UID == o.UID })
-		denied := o.Status.Phase == opsv1alpha1.Denied && (!needed || r.untilRetry(cluster, want.members, o) <= 0)
-		if !denied && (needed || o.Status.Phase.Terminal() || !o.AwaitsWord()) {
+
+		denied := request.Status.Phase == opsv1alpha1.Denied
+		var obsolete bool
+		if want.needs(request) {
+			obsolete = denied && r.untilRetry(cluster, want.members, request) <= 0
+		} else {
+			obsolete = denied || isUnapproved(request)
+		}
+		if !obsolete {
 			continue
 		}
-		err := r.Client.Delete(ctx, o, client.Preconditions{UID: &o.UID, ResourceVersion: &o.ResourceVersion}, actionlog.Quiet)
-		if client.IgnoreNotFound(err) != nil {
+
+		if err := r.deleteIfUnchanged(ctx, request); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (r *Reconciler) untilRetry(cluster *etcdv1alpha2.EtcdCluster, members []specdiff.Member, o *opsv1alpha1.EtcdOpsRequest) time.Duration {
-	if o.Status.CompletedAt == nil {
+// deleteIfUnchanged deletes a request, unless it was changed since it was read. A request that is gone is no error.
+func (r *Reconciler) deleteIfUnchanged(ctx context.Context, request *opsv1alpha1.EtcdOpsRequest) error {
+	unchanged := client.Preconditions{UID: &request.UID, ResourceVersion: &request.ResourceVersion}
+	return client.IgnoreNotFound(r.Client.Delete(ctx, request, unchanged, actionlog.Quiet))
+}
+
+// recheckAfter returns when the first denied request is due for a retry, or zero if only an event can change anything.
+func (r *Reconciler) recheckAfter(cluster *etcdv1alpha2.EtcdCluster, want desiredState) time.Duration {
+	var after time.Duration
+	if want.autoscaler != "" {
+		// No event arrives if the autoscaler was deleted before its watch started.
+		after = deniedRetry
+	}
+
+	for _, request := range want.requests {
+		if request.Status.Phase != opsv1alpha1.Denied {
+			continue
+		}
+		remaining := max(time.Second, r.untilRetry(cluster, want.members, request))
+		if after == 0 || remaining < after {
+			after = remaining
+		}
+	}
+	return after
+}
+
+// untilRetry returns the time that is left until a denied request is retried. It is negative if the retry is overdue.
+func (r *Reconciler) untilRetry(
+	cluster *etcdv1alpha2.EtcdCluster, members []specdiff.Member, denied *opsv1alpha1.EtcdOpsRequest,
+) time.Duration {
+	deniedAt := denied.Status.CompletedAt
+	if deniedAt == nil {
 		return deniedRetry
 	}
-	if specdiff.DenialLifted(cluster, members, status.ReadyReason(o.Status.Conditions), o.Status.CompletedAt) {
-		return o.Status.CompletedAt.Add(liftedRetry).Sub(r.Now())
+
+	retryAfter := deniedRetry
+	if specdiff.DenialLifted(cluster, members, status.ReadyReason(denied.Status.Conditions), deniedAt) {
+		retryAfter = liftedRetry
 	}
-	return o.Status.CompletedAt.Add(deniedRetry).Sub(r.Now())
+	return deniedAt.Add(retryAfter).Sub(r.Now())
 }

@@ -19,111 +19,154 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// ConditionMembersCurrent on an EtcdCluster reports whether all members exist and run with the spec. The operator preserves it.
+// ConditionMembersCurrent on an EtcdCluster reports whether all members exist and run with the spec. The operator
+// preserves the condition. While the members wait for a request, its reason is the phase of that request.
 const ConditionMembersCurrent = "MembersCurrent"
 
 // ConditionMixedVersions is on an EtcdCluster while its members run different minor versions. The admission policy
-// etcd-versions.cozy-etcd.io sees one member at a time, and learns from this condition that the upgrade can still be reverted.
+// etcd-versions.cozy-etcd.io sees one member at a time, and learns from this condition that the upgrade can still be
+// reverted.
 const ConditionMixedVersions = "MixedVersions"
 
 // ReasonUpgradeIncomplete is the reason of ConditionMixedVersions.
 const ReasonUpgradeIncomplete = "UpgradeIncomplete"
 
-// ReasonResourcesAutoscaled means that the members' resources differ from the spec because a VerticalPodAutoscaler owns them. When the
-// condition is False, its reason is the phase of the next request.
+// ReasonResourcesAutoscaled is a reason of ConditionMembersCurrent. It means that the members' resources differ from
+// the spec because a VerticalPodAutoscaler owns them.
 const ReasonResourcesAutoscaled = "ResourcesAutoscaled"
 
-// report sets the conditions of the cluster, so that tools such as Flux can wait for a rollout.
-func (r *Reconciler) report(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, want desiredState) error {
-	after := cluster.DeepCopy()
-	conditions := status.Conditions{List: &after.Status.Conditions, Generation: cluster.Generation}
+// updateClusterConditions sets the conditions of the cluster, so that tools such as Flux can wait for a rollout.
+func (r *Reconciler) updateClusterConditions(
+	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, want desiredState,
+) error {
+	updated := cluster.DeepCopy()
+	conditions := status.Conditions{List: &updated.Status.Conditions, Generation: cluster.Generation}
+
 	if want.compared {
-		if err := r.recordBlocker(ctx, want.next(), cluster.Generation); err != nil {
+		if err := r.recordBlockedGeneration(ctx, want.awaitedRequest(), cluster.Generation); err != nil {
 			return err
 		}
-		state, reason, message := want.state(cluster)
+		state, reason, message := want.membersCurrent(cluster)
 		conditions.Set(ConditionMembersCurrent, state, reason, "%s", message)
 	} else {
-		meta.RemoveStatusCondition(&after.Status.Conditions, ConditionMembersCurrent)
+		meta.RemoveStatusCondition(&updated.Status.Conditions, ConditionMembersCurrent)
 	}
+
 	if specdiff.MixedMinors(want.members) {
 		conditions.Set(ConditionMixedVersions, metav1.ConditionTrue, ReasonUpgradeIncomplete,
 			"The members run different minor versions. spec.version can be reverted until all of them are upgraded")
 	} else {
-		meta.RemoveStatusCondition(&after.Status.Conditions, ConditionMixedVersions)
+		meta.RemoveStatusCondition(&updated.Status.Conditions, ConditionMixedVersions)
 	}
-	_, err := status.Patch(ctx, r.Client, cluster, after)
+
+	_, err := status.Patch(ctx, r.Client, cluster, updated)
 	return err
 }
 
-// recordBlocker records on the next request, if it has failed or was denied, that it stops the rollout of this generation.
-func (r *Reconciler) recordBlocker(ctx context.Context, next *opsv1alpha1.EtcdOpsRequest, generation int64) error {
-	if next == nil || next.Status.Phase != opsv1alpha1.Failed && next.Status.Phase != opsv1alpha1.Denied {
+// recordBlockedGeneration records on a failed or denied request that it stops the rollout of this generation of the
+// cluster. It does nothing if the request is nil or in any other phase.
+func (r *Reconciler) recordBlockedGeneration(
+	ctx context.Context, request *opsv1alpha1.EtcdOpsRequest, generation int64,
+) error {
+	if request == nil {
 		return nil
 	}
-	before := next.DeepCopy()
-	next.Status.BlocksGeneration = generation
-	_, err := status.Patch(ctx, r.Client, before, next)
+	if request.Status.Phase != opsv1alpha1.Failed && request.Status.Phase != opsv1alpha1.Denied {
+		return nil
+	}
+
+	before := request.DeepCopy()
+	request.Status.BlocksGeneration = generation
+	_, err := status.Patch(ctx, r.Client, before, request)
 	return client.IgnoreNotFound(err)
 }
 
-func (want desiredState) state(cluster *etcdv1alpha2.EtcdCluster) (state metav1.ConditionStatus, reason, message string) {
-	stale := specdiff.StaleTarget(cluster)
-	if next := want.next(); next != nil {
-		phase := cmp.Or(next.Status.Phase, opsv1alpha1.Pending)
-		message = fmt.Sprintf("EtcdOpsRequest %q, %s: %s", next.Name, next.Spec.Type, phase)
-		if phase.Terminal() {
-			message += ": " + status.Brief(next.Status.Message)
-		}
-		if c := next.ApprovalWithheld(); c != nil {
-			message = sentences(message, c.Message)
-		}
-		return metav1.ConditionFalse, string(phase), sentences(message, unknownPolicy(cluster), stale, versionWarning(cluster, want.members))
+// membersCurrent returns the content of ConditionMembersCurrent.
+func (want desiredState) membersCurrent(
+	cluster *etcdv1alpha2.EtcdCluster,
+) (state metav1.ConditionStatus, reason, message string) {
+	staleTarget := specdiff.StaleTarget(cluster)
+	if request := want.awaitedRequest(); request != nil {
+		message = joinSentences(
+			describeRequest(request),
+			unknownPolicyWarning(cluster),
+			staleTarget,
+			versionWarning(cluster, want.members),
+		)
+		return metav1.ConditionFalse, string(phaseOf(request)), message
 	}
-	wanted := specdiff.Replicas(cluster.Spec)
+
+	desired := specdiff.Replicas(cluster.Spec)
+	present, serving := specdiff.Count(want.members)
+	operatorCaughtUp := present == desired && serving == desired && staleTarget == ""
 	unready := unreadyPods(want.members)
-	switch present, serving := specdiff.Count(want.members); {
-	case present != wanted || serving != wanted || stale != "":
-		message = fmt.Sprintf("Members: %d ready, %d present, %d desired", serving, present, wanted)
-		return metav1.ConditionFalse, opsv1alpha1.ReasonWaitingForMember, sentences(message, endedPods(want.members), stale)
+
+	switch {
+	case !operatorCaughtUp:
+		counts := fmt.Sprintf("Members: %d ready, %d present, %d desired", serving, present, desired)
+		return metav1.ConditionFalse, opsv1alpha1.ReasonWaitingForMember,
+			joinSentences(counts, describeEndedPods(want.members), staleTarget)
 	case len(unready) > 0:
-		return metav1.ConditionFalse, opsv1alpha1.ReasonWaitingForMember, "Pods that are not ready: " + strings.Join(unready, ", ")
-	case wanted == 0:
+		return metav1.ConditionFalse, opsv1alpha1.ReasonWaitingForMember,
+			"Pods that are not ready: " + strings.Join(unready, ", ")
+	case desired == 0:
 		return metav1.ConditionTrue, opsv1alpha1.ReasonAllMembersCurrent,
 			"The cluster is scaled to zero. Edits are rolled out when it is scaled up"
 	case want.autoscaler != "":
 		return metav1.ConditionTrue, ReasonResourcesAutoscaled,
-			want.autoscaler + " owns the resources of members, so spec.resources applies only to new members; everything else is rolled out"
+			want.autoscaler + " owns the resources of members, so spec.resources applies only to new members; " +
+				"everything else is rolled out"
+	default:
+		return metav1.ConditionTrue, opsv1alpha1.ReasonAllMembersCurrent, "All members run with the current spec"
 	}
-	return metav1.ConditionTrue, opsv1alpha1.ReasonAllMembersCurrent, "All members run with the current spec"
 }
 
-// sentences joins those that are not empty.
-func sentences(all ...string) string {
-	return strings.Join(slices.DeleteFunc(all, func(s string) bool { return s == "" }), ". ")
+// phaseOf returns a request's phase. A request that has no status yet counts as Pending.
+func phaseOf(request *opsv1alpha1.EtcdOpsRequest) opsv1alpha1.Phase {
+	return cmp.Or(request.Status.Phase, opsv1alpha1.Pending)
 }
 
-// unreadyPods names the Pods that report that they are not ready. Their members do not show it while the operator is down.
+// describeRequest names a request and its phase, and adds why it has ended or is not approved.
+func describeRequest(request *opsv1alpha1.EtcdOpsRequest) string {
+	phase := phaseOf(request)
+	message := fmt.Sprintf("EtcdOpsRequest %q, %s: %s", request.Name, request.Spec.Type, phase)
+	if phase.Terminal() {
+		message += ": " + status.Brief(request.Status.Message)
+	}
+	if withheld := request.ApprovalWithheld(); withheld != nil {
+		message = joinSentences(message, withheld.Message)
+	}
+	return message
+}
+
+// joinSentences joins the sentences that are not empty.
+func joinSentences(sentences ...string) string {
+	return strings.Join(slices.DeleteFunc(sentences, func(s string) bool { return s == "" }), ". ")
+}
+
+// unreadyPods names the Pods that report that they are not ready. While the operator is down, the status of their
+// EtcdMembers does not show that.
 func unreadyPods(members []specdiff.Member) []string {
 	var names []string
-	for _, m := range members {
-		if m.Pod == nil {
+	for _, member := range members {
+		if member.Pod == nil {
 			continue
 		}
-		for _, c := range m.Pod.Status.Conditions {
-			if c.Type == corev1.PodReady && c.Status != corev1.ConditionTrue {
-				names = append(names, m.Pod.Name)
+		for _, condition := range member.Pod.Status.Conditions {
+			if condition.Type == corev1.PodReady && condition.Status != corev1.ConditionTrue {
+				names = append(names, member.Pod.Name)
 			}
 		}
 	}
 	return names
 }
 
-func endedPods(members []specdiff.Member) string {
+// describeEndedPods returns a sentence that names the members' Pods that have ended, or "" if there are none.
+func describeEndedPods(members []specdiff.Member) string {
 	var names []string
-	for _, m := range members {
-		if pods.Ended(m.Pod) {
-			names = append(names, m.Pod.Name)
+	for _, member := range members {
+		if pods.Ended(member.Pod) {
+			names = append(names, member.Pod.Name)
 		}
 	}
 	if len(names) == 0 {
@@ -132,38 +175,26 @@ func endedPods(members []specdiff.Member) string {
 	return "Ended Pods, which the operator recreates once they are deleted: " + strings.Join(names, ", ")
 }
 
-func unknownPolicy(cluster *etcdv1alpha2.EtcdCluster) string {
-	policy := opsv1alpha1.ChangesPolicy(cluster.Annotations[opsv1alpha1.AnnotationChanges])
-	if policy == "" || policy == policyOf(cluster) {
+// unknownPolicyWarning returns a warning if the cluster's policy for changes is misspelled, or else "".
+func unknownPolicyWarning(cluster *etcdv1alpha2.EtcdCluster) string {
+	annotated := opsv1alpha1.ChangesPolicy(cluster.Annotations[opsv1alpha1.AnnotationChanges])
+	if annotated == "" || annotated == policyOf(cluster) {
 		return ""
 	}
-	return fmt.Sprintf("Annotation %s is %q, which is treated as Manual: use Automatic, Manual or Off", opsv1alpha1.AnnotationChanges, policy)
+	return fmt.Sprintf("Annotation %s is %q, which is treated as Manual: use Automatic, Manual or Off",
+		opsv1alpha1.AnnotationChanges, annotated)
 }
 
-// next returns the request that the members are waiting for. A denied request blocks no other.
-func (want desiredState) next() *opsv1alpha1.EtcdOpsRequest {
-	if want.inProgress != nil {
-		return want.inProgress
-	}
-	for _, request := range want.requests {
-		if request.Status.Phase != opsv1alpha1.Denied {
-			return request
-		}
-	}
-	if len(want.requests) > 0 {
-		return want.requests[0]
-	}
-	return nil
-}
-
-// versionWarning warns if a member created now could not join the others. The admission policy may be missing, or newer than the edit.
+// versionWarning returns a warning if a member that is created now could not join the others, or else "". An admission
+// policy normally rejects such a version, but the policy may be missing, or may be newer than the edit.
 func versionWarning(cluster *etcdv1alpha2.EtcdCluster, members []specdiff.Member) string {
-	why := specdiff.VersionConflict(members, cluster.Spec.Version)
-	if target := cluster.Status.Observed; why == "" && target != nil {
-		why = specdiff.VersionConflict(members, target.Version)
+	conflict := specdiff.VersionConflict(members, cluster.Spec.Version)
+	if conflict == "" && cluster.Status.Observed != nil {
+		// The operator creates members from status.observed, which may lag behind the spec.
+		conflict = specdiff.VersionConflict(members, cluster.Status.Observed.Version)
 	}
-	if why == "" {
+	if conflict == "" {
 		return ""
 	}
-	return "Scaling or a lost member would now start " + why
+	return "Scaling or a lost member would now start " + conflict
 }

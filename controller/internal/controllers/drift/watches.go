@@ -28,70 +28,85 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
-// SetupWithManager watches EtcdClusters and their members, Pods, requests and autoscalers. A single worker hands out the slots.
+// SetupWithManager watches EtcdClusters and their members, Pods, requests and autoscalers. The controller has a single
+// worker, so that no two reconciles hand out the same slot.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	byLabel := enqueue.Named(enqueue.Label(etcdv1alpha2.LabelCluster))
+	clusterByLabel := enqueue.Named(enqueue.Label(etcdv1alpha2.LabelCluster))
+	affectedClusters := handler.EnqueueRequestsFromMapFunc(r.affectedClusters)
 	b := ctrl.NewControllerManagedBy(mgr).Named("drift").
 		For(etcdv1alpha2.WholeCluster(), builder.WithPredicates(clusterChanged)).
-		Watches(&etcdv1alpha2.EtcdMember{}, byLabel, builder.WithPredicates(memberChanged)).
-		WatchesMetadata(&corev1.Pod{}, byLabel).
-		Watches(&opsv1alpha1.EtcdOpsRequest{}, handler.EnqueueRequestsFromMapFunc(r.affectedClusters), builder.WithPredicates(requestChanged)).
+		Watches(&etcdv1alpha2.EtcdMember{}, clusterByLabel, builder.WithPredicates(memberChanged)).
+		WatchesMetadata(&corev1.Pod{}, clusterByLabel).
+		Watches(&opsv1alpha1.EtcdOpsRequest{}, affectedClusters, builder.WithPredicates(requestChanged)).
 		WatchesRawSource(r.autoscalerSource(mgr))
 	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: 1}, r)
 }
 
-// changed accepts only the updates that change one of the selected values.
-func changed[O client.Object](values func(O) []any) predicate.Predicate {
+// valuesChanged returns a predicate that accepts an update only if it changes one of the selected values.
+func valuesChanged[O client.Object](selectValues func(O) []any) predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: enqueue.Update(func(before, after O) bool {
-		return !equality.Semantic.DeepEqual(values(before), values(after))
+		return !equality.Semantic.DeepEqual(selectValues(before), selectValues(after))
 	})}
 }
 
 var (
-	clusterChanged = changed(func(c *unstructured.Unstructured) []any {
-		observed, _, _ := unstructured.NestedFieldNoCopy(c.Object, "status", "observed")
-		return []any{c.GetGeneration(), c.GetAnnotations(), members.ClusterID(c), observed}
+	clusterChanged = valuesChanged(func(cluster *unstructured.Unstructured) []any {
+		observed, _, _ := unstructured.NestedFieldNoCopy(cluster.Object, "status", "observed")
+		return []any{cluster.GetGeneration(), cluster.GetAnnotations(), members.ClusterID(cluster), observed}
 	})
-	memberChanged = changed(func(m *etcdv1alpha2.EtcdMember) []any {
-		return []any{
-			m.Generation, m.Status.IsVoter, m.Status.Version, meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady),
-		}
+	memberChanged = valuesChanged(func(member *etcdv1alpha2.EtcdMember) []any {
+		ready := meta.IsStatusConditionTrue(member.Status.Conditions, etcdv1alpha2.ConditionReady)
+		return []any{member.Generation, member.Status.IsVoter, member.Status.Version, ready}
 	})
-	requestChanged = changed(func(r *opsv1alpha1.EtcdOpsRequest) []any {
-		return []any{r.Status.Phase, r.AwaitsWord(), r.ApprovalWithheld()}
+	requestChanged = valuesChanged(func(request *opsv1alpha1.EtcdOpsRequest) []any {
+		return []any{request.Status.Phase, request.AwaitsWord(), request.ApprovalWithheld()}
 	})
 )
 
-// affectedClusters returns the cluster of a request and, if the request has ended, the clusters that may get its slot.
-func (r *Reconciler) affectedClusters(_ context.Context, o client.Object) []reconcile.Request {
-	request, ok := o.(*opsv1alpha1.EtcdOpsRequest)
-	if !ok || request.Labels[opsv1alpha1.LabelEdited] == "" && !request.Status.Phase.Terminal() {
+// affectedClusters returns the cluster of a request. If the request has ended, it also returns the clusters that may
+// get its slot.
+func (r *Reconciler) affectedClusters(_ context.Context, object client.Object) []reconcile.Request {
+	request, ok := object.(*opsv1alpha1.EtcdOpsRequest)
+	if !ok {
 		return nil
 	}
-	var clusters []reconcile.Request
-	if request.Status.Phase.Terminal() {
-		clusters = r.queue.first(2 * r.MaxChanging) // up to MaxChanging of these are in namespaces that already hold a slot
+	ended := request.Status.Phase.Terminal()
+	belongsToEdit := request.Labels[opsv1alpha1.LabelEdited] != ""
+	if !belongsToEdit && !ended {
+		return nil
 	}
-	if name := request.Spec.ClusterRef.Name; len(validation.IsDNS1123Subdomain(name)) == 0 {
-		clusters = append(clusters, reconcile.Request{NamespacedName: client.ObjectKey{Namespace: request.Namespace, Name: name}})
+
+	var clusters []reconcile.Request
+	if ended {
+		// Twice the number of slots is needed, because up to MaxChanging of these clusters are in namespaces that
+		// already hold a slot.
+		clusters = r.queue.first(2 * r.MaxChanging)
+	}
+
+	name := request.Spec.ClusterRef.Name
+	if validName := len(validation.IsDNS1123Subdomain(name)) == 0; validName {
+		key := client.ObjectKey{Namespace: request.Namespace, Name: name}
+		clusters = append(clusters, reconcile.Request{NamespacedName: key})
 	}
 	return clusters
 }
 
-// autoscalerSource defers the watch on VerticalPodAutoscalers until the first one is found, because their CRD may never be installed.
+// autoscalerSource prepares the watch on VerticalPodAutoscalers, but does not start it, because their CRD may never be
+// installed. The reconcile that finds the first autoscaler starts the watch, through r.watchAutoscalers.
 func (r *Reconciler) autoscalerSource(mgr ctrl.Manager) source.Source {
 	return source.Func(func(ctx context.Context, queue workqueue.TypedRateLimitingInterface[reconcile.Request]) error {
 		kind := apis.Metadata(specdiff.AutoscalerKind)
 		r.watchAutoscalers = sync.OnceValue(func() error {
-			inNamespace := handler.EnqueueRequestsFromMapFunc(r.clustersInNamespace)
-			return source.Kind[client.Object](mgr.GetCache(), kind, inNamespace, predicate.GenerationChangedPredicate{}).Start(ctx, queue)
+			clusters := handler.EnqueueRequestsFromMapFunc(r.clustersInNamespace)
+			watch := source.Kind[client.Object](mgr.GetCache(), kind, clusters, predicate.GenerationChangedPredicate{})
+			return watch.Start(ctx, queue)
 		})
 		return nil
 	})
 }
 
 // clustersInNamespace returns the clusters in the namespace of an object.
-func (r *Reconciler) clustersInNamespace(ctx context.Context, o client.Object) []reconcile.Request {
+func (r *Reconciler) clustersInNamespace(ctx context.Context, object client.Object) []reconcile.Request {
 	clusters := apis.UnstructuredList(etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))
-	return enqueue.All(ctx, r.Client, clusters, client.InNamespace(o.GetNamespace()))
+	return enqueue.All(ctx, r.Client, clusters, client.InNamespace(object.GetNamespace()))
 }
