@@ -15,47 +15,70 @@ import (
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 )
 
-// Application returns the stored assessment of a Kubernetes application. Its tenant cannot read what that follows from, so both verdicts
-// are Unknown unless the controller's Lease shows that it is current.
-func (s Source) Application(ctx context.Context, key client.ObjectKey) (protectionv1alpha1.ApplicationAssessment, error) {
-	const notFound = "the controller has no verdict on this application. Write its name without \"kubernetes-\", and wait until it is " +
-		"installed. If it is, ask an administrator to check the controller"
+// Application returns the stored assessment of a Kubernetes application. The application's tenant cannot read the
+// objects behind that assessment, so the plugin cannot compute it. Both verdicts are therefore Unknown unless the
+// controller's Lease shows that the stored assessment is current.
+func (s Source) Application(
+	ctx context.Context, key client.ObjectKey,
+) (protectionv1alpha1.ApplicationAssessment, error) {
+	const noVerdict = "the controller has no verdict on this application. Write its name without \"kubernetes-\", " +
+		"and wait until it is installed. If it is, ask an administrator to check the controller"
 	if !backupsv1alpha1.PossibleName(key.Name) {
-		return unknownBecause(notFound), nil
-	}
-	stored := &protectionv1alpha1.KubernetesProtection{}
-	switch err := s.Reader.Get(ctx, key, stored); {
-	case meta.IsNoMatchError(err):
-		return unknownBecause("the kind KubernetesProtection is not installed. Ask an administrator to upgrade the chart etcd-controller, " +
-			"with crds.ops=true"), nil
-	case apierrors.IsForbidden(err):
-		return unknownBecause("you may not get kubernetesprotections." + protectionv1alpha1.Group + ". Ask an administrator for that"), nil
-	case apierrors.IsNotFound(err):
-		return unknownBecause(notFound), nil
-	case err != nil:
-		return protectionv1alpha1.ApplicationAssessment{}, fmt.Errorf("read KubernetesProtection %s: %w", key, err)
-	case !backupsv1alpha1.PossibleName(stored.Status.ControllerNamespace): // a user has created it
-		return unknownBecause(notFound), nil
+		return unknownBecause(noVerdict), nil
 	}
 
-	const askAdministrator = ". Ask an administrator to check the controller"
+	stored := &protectionv1alpha1.KubernetesProtection{}
+	err := s.Reader.Get(ctx, key, stored)
+	switch {
+	case meta.IsNoMatchError(err):
+		return unknownBecause("the kind KubernetesProtection is not installed. " +
+			"Ask an administrator to upgrade the chart etcd-controller, with crds.ops=true"), nil
+	case apierrors.IsForbidden(err):
+		return unknownBecause("you may not get kubernetesprotections." + protectionv1alpha1.Group +
+			". Ask an administrator for that"), nil
+	case apierrors.IsNotFound(err):
+		return unknownBecause(noVerdict), nil
+	case err != nil:
+		return protectionv1alpha1.ApplicationAssessment{}, fmt.Errorf("read KubernetesProtection %s: %w", key, err)
+	}
+
+	createdByUser := !backupsv1alpha1.PossibleName(stored.Status.ControllerNamespace)
+	if createdByUser {
+		return unknownBecause(noVerdict), nil
+	}
+
+	cause, err := s.whyNotCurrent(ctx, stored)
+	if err != nil {
+		return protectionv1alpha1.ApplicationAssessment{}, err
+	}
+	if cause != "" {
+		return unknownBecause(cause + ". Ask an administrator to check the controller"), nil
+	}
+	return stored.Status.ApplicationAssessment, nil
+}
+
+// whyNotCurrent says why a KubernetesProtection may be out of date. It returns "" if the controller's Lease shows that
+// the object is current.
+func (s Source) whyNotCurrent(ctx context.Context, stored *protectionv1alpha1.KubernetesProtection) (string, error) {
 	lease, err := s.currentLease(ctx, stored.Status.ControllerNamespace)
 	switch {
 	case errors.Is(err, ErrStale):
-		return unknownBecause("the controller does not renew Lease " + protectionv1alpha1.LeaseName + askAdministrator), nil
+		return "the controller does not renew Lease " + protectionv1alpha1.LeaseName, nil
 	case apierrors.IsForbidden(err):
-		return unknownBecause("you may not get Lease " + protectionv1alpha1.LeaseName + askAdministrator), nil
+		return "you may not get Lease " + protectionv1alpha1.LeaseName, nil
 	case err != nil:
-		return protectionv1alpha1.ApplicationAssessment{}, err
+		return "", err
 	}
-	outdated, maintained := lease.Annotations[protectionv1alpha1.AnnotationOutdatedKubernetes]
+
+	// Earlier releases renew the Lease too, but do not set this annotation.
+	outdatedUIDs, maintained := lease.Annotations[protectionv1alpha1.AnnotationOutdatedKubernetes]
 	if !maintained {
-		return unknownBecause("the running controller does not update KubernetesProtections" + askAdministrator), nil
+		return "the running controller does not update KubernetesProtections", nil
 	}
-	if slices.Contains(strings.Fields(outdated), string(stored.UID)) {
-		return unknownBecause("the controller cannot update the verdict on this application or its etcd" + askAdministrator), nil
+	if slices.Contains(strings.Fields(outdatedUIDs), string(stored.UID)) {
+		return "the controller cannot update the verdict on this application or its etcd", nil
 	}
-	return stored.Status.ApplicationAssessment, nil
+	return "", nil
 }
 
 func unknownBecause(cause string) protectionv1alpha1.ApplicationAssessment {

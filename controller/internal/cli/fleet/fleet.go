@@ -1,4 +1,5 @@
-// Package fleet gets the assessment of etcds for the plugin: from their objects, or from the controller's EtcdProtections.
+// Package fleet gets the assessments of etcds for the plugin. Source.Load assesses the etcds from their own objects,
+// and Source.Stored reads the assessments that the controller has stored in EtcdProtections.
 package fleet
 
 import (
@@ -8,22 +9,20 @@ import (
 	"slices"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 )
 
-// Etcd is an assessment, and the connection that suggested commands repeat.
+// Etcd is the assessment of an etcd, together with what is needed to suggest commands for it.
 type Etcd struct {
 	*assessment.Etcd
+	// hints has the user's connection flags, which suggested commands repeat.
 	hints hint.Scope
 }
 
@@ -32,35 +31,40 @@ func New(namespace, name string) *Etcd {
 	return &Etcd{Etcd: &assessment.Etcd{Namespace: namespace, Name: name}}
 }
 
-// Command returns a command of the plugin for this etcd's cluster and namespace.
-func (e *Etcd) Command(args ...string) string { return e.hints.In(e.Namespace).Plugin(args...) }
-
-// CommandOn is Command for the commands that select an etcd. It names this one if its namespace has others.
-func (e *Etcd) CommandOn(args ...string) string { return e.Command(e.Select(args...)...) }
-
-// Describe returns the message of a problem, followed by its command.
-func (e *Etcd) Describe(p protectionv1alpha1.Problem) string {
-	switch {
-	case len(p.Command) == 0:
-		return p.Message
-	case p.Command[0] == "why":
-		return p.Message + " See: " + e.Command(p.Command...)
-	}
-	return p.Message + " Run: " + e.Command(p.Command...)
+func (e *Etcd) key() client.ObjectKey {
+	return client.ObjectKey{Namespace: e.Namespace, Name: e.Name}
 }
 
-// IsIncomplete reports whether the user may not read what an etcd's health or protection follows from.
+// Command returns a command of the plugin for this etcd's Kubernetes cluster and namespace.
+func (e *Etcd) Command(args ...string) string { return e.hints.In(e.Namespace).Plugin(args...) }
+
+// CommandOn is like Command, for the commands that select an etcd. It names this etcd if the namespace has others.
+func (e *Etcd) CommandOn(args ...string) string { return e.Command(e.Select(args...)...) }
+
+// Describe returns the message of a problem, followed by the command that explains or fixes the problem.
+func (e *Etcd) Describe(problem protectionv1alpha1.Problem) string {
+	switch {
+	case len(problem.Command) == 0:
+		return problem.Message
+	case problem.Command[0] == "why":
+		return problem.Message + " See: " + e.Command(problem.Command...)
+	default:
+		return problem.Message + " Run: " + e.Command(problem.Command...)
+	}
+}
+
+// IsIncomplete reports whether the user may not list some objects that an etcd's health or protection depends on.
 func IsIncomplete(e *Etcd) bool { return e.Incomplete }
 
-// Source is where the assessments come from.
+// Source provides the assessments of one Kubernetes cluster.
 type Source struct {
 	Reader client.Reader
-	// EachBackup visits the Backups of a namespace, or of all if it is empty.
+	// EachBackup visits the Backups of a namespace, or of all namespaces if namespace is empty.
 	EachBackup func(ctx context.Context, namespace string, visit func(*backupsv1alpha1.Backup)) error
 	Now        time.Time
-	// Hints is the connection that suggested commands repeat.
+	// Hints has the user's connection flags, which suggested commands repeat.
 	Hints hint.Scope
-	// Observed has what the plugin itself has just found out about some etcds.
+	// Observed has the checks that the plugin itself has just made, for some etcds.
 	Observed map[client.ObjectKey]*protectionv1alpha1.HealthCheck
 }
 
@@ -75,11 +79,20 @@ func NewSource(env *command.Env) (Source, error) {
 		return Source{}, err
 	}
 	backups, err := assessment.NewBackupStream(config)
-	return Source{Reader: c, EachBackup: backups.Each, Now: env.Now(), Hints: hint.NewScope(env.Flags, "")}, err
+	if err != nil {
+		return Source{}, err
+	}
+
+	return Source{
+		Reader:     c,
+		EachBackup: backups.Each,
+		Now:        env.Now(),
+		Hints:      hint.NewScope(env.Flags, ""),
+	}, nil
 }
 
-// Load assesses the etcds of a namespace, or of all if it is empty. Those that need attention come first. Kinds that the user may not
-// list are added to omitted, unless that leaves nothing to show.
+// Load assesses the etcds of a namespace, or of all namespaces if namespace is empty. The etcds that need attention
+// come first. Kinds that the user may not list are added to omitted. Load fails if that leaves nothing to show.
 func (s Source) Load(ctx context.Context, namespace string, omitted *command.Omissions) ([]*Etcd, error) {
 	source := assessment.Source{
 		Each:       s.each,
@@ -92,96 +105,77 @@ func (s Source) Load(ctx context.Context, namespace string, omitted *command.Omi
 	if err != nil {
 		return nil, err
 	}
-	return s.complete(ctx, assessed)
+	return s.completeAndSort(ctx, assessed)
 }
 
-// Reassess assesses again the namespaces of the etcds in s.Observed, and returns all etcds with those that need attention first. An etcd
-// stays as it is if the user may not read its objects.
+// Reassess assesses the namespaces of the etcds in s.Observed again. It returns all etcds, and those that need
+// attention come first. An etcd keeps its assessment if the user may not read its objects.
 func (s Source) Reassess(ctx context.Context, etcds []*Etcd) []*Etcd {
 	namespaces := map[string]bool{}
 	for key := range s.Observed {
 		namespaces[key.Namespace] = true
 	}
-	again := map[client.ObjectKey]*Etcd{}
+
+	reassessed := map[client.ObjectKey]*Etcd{}
 	for namespace := range namespaces {
 		loaded, _ := s.Load(ctx, namespace, &command.Omissions{})
 		for _, e := range loaded {
-			again[client.ObjectKey{Namespace: e.Namespace, Name: e.Name}] = e
+			reassessed[e.key()] = e
 		}
 	}
+
 	for i, e := range etcds {
-		if newer := again[client.ObjectKey{Namespace: e.Namespace, Name: e.Name}]; newer != nil && !newer.Incomplete {
+		if newer := reassessed[e.key()]; newer != nil && !newer.Incomplete {
 			etcds[i] = newer
 		}
 	}
-	slices.SortFunc(etcds, compare)
+	slices.SortFunc(etcds, compareByUrgency)
 	return etcds
 }
 
-func (s Source) each(ctx context.Context, empty client.ObjectList, visit func(runtime.Object), opts ...client.ListOption) error {
+// each implements assessment.Source.Each with requests to the API server.
+func (s Source) each(
+	ctx context.Context, empty client.ObjectList, visit func(runtime.Object), opts ...client.ListOption,
+) error {
 	return command.Each(ctx, s.Reader, empty, visit, opts...)
 }
 
-// complete adds what only the plugin knows, and sorts the etcds.
-func (s Source) complete(ctx context.Context, assessed []*assessment.Etcd) (etcds []*Etcd, _ error) {
+// completeAndSort adds what only the plugin knows to the assessments, and puts the most urgent etcds first.
+func (s Source) completeAndSort(ctx context.Context, assessed []*assessment.Etcd) ([]*Etcd, error) {
 	if err := s.readHeads(ctx, assessed); err != nil {
 		return nil, fmt.Errorf("read the heads of the change logs: %w", err)
 	}
+
+	var etcds []*Etcd
 	for _, e := range assessed {
 		etcds = append(etcds, &Etcd{Etcd: e, hints: s.Hints})
 	}
-	slices.SortFunc(etcds, compare)
+	slices.SortFunc(etcds, compareByUrgency)
 	return etcds, nil
 }
 
-// readHeads reads how far the open logs are stored, with one request or list. Tenants may not, and then rely on the Plan's condition.
-func (s Source) readHeads(ctx context.Context, etcds []*assessment.Etcd) error {
-	// An etcd accepts only the ConfigMap in its controller's namespace, since any tenant can create a namesake.
-	wanted := map[client.ObjectKey]*assessment.Etcd{}
-	var one client.ObjectKey
-	for _, e := range etcds {
-		if e.ChangeLog.Enabled() && len(e.ChangeLog.Windows) > 0 {
-			one = client.ObjectKey{Namespace: e.ControllerNamespace, Name: logstate.Name(e.Namespace, e.Name)}
-			wanted[one] = e
-		}
-	}
-	add := func(cm *corev1.ConfigMap) {
-		e := wanted[client.ObjectKeyFromObject(cm)]
-		if e == nil {
-			return
-		}
-		if state, err := logstate.Decode(cm); err == nil && state.Logs.Open != nil && state.Assignment != nil {
-			through := state.Logs.Open.Head.Through
-			e.AddHead(through, s.Now.Sub(through) > logstate.MaxLag(state.Assignment.FlushInterval.Duration))
-		}
-	}
-	var err error
-	switch cm := new(corev1.ConfigMap); {
-	case len(wanted) > 1:
-		err = command.Each(ctx, s.Reader, &corev1.ConfigMapList{}, add, client.HasLabels{logstate.Label})
-	case len(wanted) == 1 && backupsv1alpha1.PossibleName(one.Namespace):
-		if err = s.Reader.Get(ctx, one, cm); err == nil {
-			add(cm)
-		}
-	}
-	if apierrors.IsForbidden(err) {
-		return nil
-	}
-	return client.IgnoreNotFound(err)
+// urgencyCriteria decide the order of etcds, starting with the most important criterion.
+var urgencyCriteria = []func(*Etcd) bool{
+	func(e *Etcd) bool { return e.Health.Bad() && e.Health != protectionv1alpha1.Degraded },
+	func(e *Etcd) bool { return e.Protection == protectionv1alpha1.NoBackup },
+	func(e *Etcd) bool { return e.Health.Bad() },
+	func(e *Etcd) bool { return e.Autoscaler.Blocked() },
+	func(e *Etcd) bool { return e.Protection.Bad() },
+	func(e *Etcd) bool { return e.NeedsAttention() },
+	func(e *Etcd) bool { return len(e.PendingApprovals) > 0 },
 }
 
-// compare puts what needs attention first.
-func compare(a, b *Etcd) int {
-	urgency := func(e *Etcd) (n int) {
-		for _, applies := range []bool{
-			e.Health.Bad() && e.Health != protectionv1alpha1.Degraded, e.Protection == protectionv1alpha1.NoBackup, e.Health.Bad(),
-			e.Autoscaler.Blocked(), e.Protection.Bad(), e.NeedsAttention(), len(e.PendingApprovals) > 0,
-		} {
-			if n *= 2; applies {
-				n++
-			}
+// compareByUrgency puts the more urgent etcd first. The first criterion that only one of the two etcds meets decides.
+// Equally urgent etcds are ordered by namespace and name.
+func compareByUrgency(a, b *Etcd) int {
+	for _, isUrgent := range urgencyCriteria {
+		if isUrgent(a) == isUrgent(b) {
+			continue
 		}
-		return n
+		if isUrgent(a) {
+			return -1
+		}
+		return 1
 	}
-	return cmp.Or(cmp.Compare(urgency(b), urgency(a)), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
+	return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
 }

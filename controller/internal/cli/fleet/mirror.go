@@ -14,23 +14,34 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 )
 
-// MirrorFindings returns what is wrong with a BackupMirror. A mirror may be unable to delete on purpose, so that is only a warning.
-func MirrorFindings(m *mirrorv1alpha1.BackupMirror, now time.Time) (failures, warnings []string) {
-	for _, c := range m.Status.Conditions {
-		finding := fmt.Sprintf("%s (%s): %s", c.Type, c.Reason, cmp.Or(c.Message, "no details"))
-		switch {
-		case c.Status == metav1.ConditionTrue, c.Reason == mirrorv1alpha1.ReasonNoIdentity:
-		case c.Type == mirrorv1alpha1.ConditionPruned:
-			warnings = append(warnings, "Not "+finding)
-		case c.Type == backupsv1alpha1.ConditionReady, c.Type == mirrorv1alpha1.ConditionChecked, c.Type == mirrorv1alpha1.ConditionTestRestored:
-			failures = append(failures, "Not "+finding)
+// MirrorFindings returns what is wrong with a BackupMirror.
+func MirrorFindings(mirror *mirrorv1alpha1.BackupMirror, now time.Time) (failures, warnings []string) {
+	for _, condition := range mirror.Status.Conditions {
+		// The reason NoIdentity only means that the controller has no private key for test restores, which is optional.
+		if condition.Status == metav1.ConditionTrue || condition.Reason == mirrorv1alpha1.ReasonNoIdentity {
+			continue
+		}
+
+		details := cmp.Or(condition.Message, "no details")
+		finding := fmt.Sprintf("Not %s (%s): %s", condition.Type, condition.Reason, details)
+		switch condition.Type {
+		case mirrorv1alpha1.ConditionPruned:
+			// An administrator may have made the mirror unable to delete on purpose.
+			warnings = append(warnings, finding)
+		case backupsv1alpha1.ConditionReady, mirrorv1alpha1.ConditionChecked, mirrorv1alpha1.ConditionTestRestored:
+			failures = append(failures, finding)
 		}
 	}
-	if meta.FindStatusCondition(m.Status.Conditions, backupsv1alpha1.ConditionReady) == nil {
+
+	if meta.FindStatusCondition(mirror.Status.Conditions, backupsv1alpha1.ConditionReady) == nil {
 		warnings = append(warnings, "The controller has not checked it yet.")
 	}
-	if since := m.Status.LaggingSince; since != nil && !m.Spec.ReadOnly && now.Sub(since.Time) > offsite.MaxLag {
-		failures = append(failures, "A Backup has waited "+terminal.Age(now, since.Time)+" for its copy. 'status -A' shows which etcds lag.")
+
+	laggingSince := mirror.Status.LaggingSince
+	lagsTooLong := laggingSince != nil && now.Sub(laggingSince.Time) > offsite.MaxLag
+	if lagsTooLong && !mirror.Spec.ReadOnly {
+		lag := terminal.Age(now, laggingSince.Time)
+		failures = append(failures, "A Backup has waited "+lag+" for its copy. 'status -A' shows which etcds lag.")
 	}
 	return failures, warnings
 }

@@ -3,7 +3,6 @@ package fleet
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -16,63 +15,78 @@ import (
 )
 
 const (
-	// probeLifetime is how long a failed probe counts. The kubelet probes every 5 seconds, and renews the Event each time.
+	// probeLifetime is how long a failed probe counts. The kubelet probes every 5 seconds, and renews the Event each
+	// time.
 	probeLifetime = 12 * time.Second
-	// probeRefused is in the Event for a member that runs, but has an alarm or no leader.
-	probeRefused = "Readiness probe failed: HTTP probe failed with statuscode: 503"
+	// probeRefusedMessage is in the Event for a member that runs, but has an alarm or no leader.
+	probeRefusedMessage = "Readiness probe failed: HTTP probe failed with statuscode: 503"
 )
 
-// Probes are the members' recently failed readiness probes. The operator reports a member only after three of them.
+// Probes are the members' recently failed readiness probes. They show an outage earlier than the operator does, which
+// reports a member as not ready only after three failed probes.
 type Probes struct {
-	done   chan error
-	failed map[client.ObjectKey]map[string]time.Time // by etcd and Pod
+	// listResult receives the result of listing the Events. lastFailure may be read only after that.
+	listResult chan error
+	// lastFailure has the time of the last failed probe, by etcd and then by the name of the Pod.
+	lastFailure map[client.ObjectKey]map[string]time.Time
 }
 
-// ReadProbes starts one list of the Events of all namespaces.
+// ReadProbes starts to list the Events about failed probes in all namespaces. It does not wait for the result.
 func (s Source) ReadProbes(ctx context.Context) *Probes {
-	p := &Probes{done: make(chan error, 1), failed: map[client.ObjectKey]map[string]time.Time{}}
-	add := func(e *corev1.Event) {
-		pod := e.InvolvedObject.Name // the cluster's name, a dash and a generated suffix
-		dash := strings.LastIndex(pod, "-")
-		if dash < 0 || !strings.Contains(e.Message, probeRefused) || s.Now.Sub(e.LastTimestamp.Time) > probeLifetime {
-			return
-		}
-		etcd := client.ObjectKey{Namespace: e.Namespace, Name: pod[:dash]}
-		if p.failed[etcd] == nil {
-			p.failed[etcd] = map[string]time.Time{}
-		}
-		p.failed[etcd][pod] = e.LastTimestamp.Time
+	probes := &Probes{
+		listResult:  make(chan error, 1),
+		lastFailure: map[client.ObjectKey]map[string]time.Time{},
 	}
+	add := func(event *corev1.Event) { probes.add(event, s.Now) }
+	aboutEtcdProbes := client.MatchingFields{"reason": "Unhealthy", "involvedObject.fieldPath": "spec.containers{etcd}"}
 	go func() {
-		p.done <- command.Each(ctx, s.Reader, &corev1.EventList{}, add,
-			client.MatchingFields{"reason": "Unhealthy", "involvedObject.fieldPath": "spec.containers{etcd}"})
+		probes.listResult <- command.Each(ctx, s.Reader, &corev1.EventList{}, add, aboutEtcdProbes)
 	}()
-	return p
+	return probes
 }
 
-// Observations returns a check for each etcd that still counts as serving, although most of its members have failed a probe since the
-// operator last saw it recover. ctx bounds the wait for the Events.
-func (p *Probes) Observations(ctx context.Context, etcds []*Etcd) (map[client.ObjectKey]*protectionv1alpha1.HealthCheck, error) {
+// add records an Event if it shows that a member has recently refused a readiness probe.
+func (p *Probes) add(event *corev1.Event, now time.Time) {
+	refused := strings.Contains(event.Message, probeRefusedMessage)
+	recent := now.Sub(event.LastTimestamp.Time) <= probeLifetime
+	if !refused || !recent {
+		return
+	}
+
+	// The name of a member's Pod consists of the cluster's name, a dash and a generated suffix.
+	pod := event.InvolvedObject.Name
+	dash := strings.LastIndex(pod, "-")
+	if dash < 0 {
+		return
+	}
+	etcd := client.ObjectKey{Namespace: event.Namespace, Name: pod[:dash]}
+
+	if p.lastFailure[etcd] == nil {
+		p.lastFailure[etcd] = map[string]time.Time{}
+	}
+	p.lastFailure[etcd][pod] = event.LastTimestamp.Time
+}
+
+// Observations returns a check for each etcd that is assessed as serving, although most of its members have just failed
+// a probe. It waits for the Events until ctx ends.
+func (p *Probes) Observations(
+	ctx context.Context, etcds []*Etcd,
+) (map[client.ObjectKey]*protectionv1alpha1.HealthCheck, error) {
 	select {
-	case err := <-p.done:
+	case err := <-p.listResult:
 		if err != nil {
 			return nil, err
 		}
 	case <-ctx.Done():
 		return nil, fmt.Errorf("list Events: %w", ctx.Err())
 	}
-	serving := []protectionv1alpha1.Health{protectionv1alpha1.Healthy, protectionv1alpha1.Degraded, protectionv1alpha1.ControlPlaneDown}
+
 	observed := map[client.ObjectKey]*protectionv1alpha1.HealthCheck{}
 	for _, e := range etcds {
-		key := client.ObjectKey{Namespace: e.Namespace, Name: e.Name}
-		failing := 0
-		for _, at := range p.failed[key] {
-			if at.After(e.ReadySince.Time) {
-				failing++
-			}
-		}
-		if slices.Contains(serving, e.Health) && failing > e.Replicas/2 {
-			observed[key] = &protectionv1alpha1.HealthCheck{
+		failing := p.countFailingMembers(e)
+		mostAreFailing := failing > e.Replicas/2
+		if isServing(e.Health) && mostAreFailing {
+			observed[e.key()] = &protectionv1alpha1.HealthCheck{
 				Result:       protectionv1alpha1.CheckNotReady,
 				Message:      assessment.NotReadyMessage,
 				ReadyMembers: max(e.Replicas-failing, 0),
@@ -80,4 +94,25 @@ func (p *Probes) Observations(ctx context.Context, etcds []*Etcd) (map[client.Ob
 		}
 	}
 	return observed, nil
+}
+
+// countFailingMembers counts the members that have failed a probe since the operator last saw the etcd recover.
+func (p *Probes) countFailingMembers(e *Etcd) int {
+	failing := 0
+	for _, failedAt := range p.lastFailure[e.key()] {
+		if failedAt.After(e.ReadySince.Time) {
+			failing++
+		}
+	}
+	return failing
+}
+
+// isServing reports whether a value of health means that the members serve requests.
+func isServing(health protectionv1alpha1.Health) bool {
+	switch health {
+	case protectionv1alpha1.Healthy, protectionv1alpha1.Degraded, protectionv1alpha1.ControlPlaneDown:
+		return true
+	default:
+		return false
+	}
 }

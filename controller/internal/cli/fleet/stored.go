@@ -20,134 +20,182 @@ import (
 )
 
 // ErrStale means that EtcdProtections exist, but nothing shows that they are current.
-var ErrStale = errors.New("the controller does not renew Lease " + protectionv1alpha1.LeaseName + ", so they may be out of date")
+var ErrStale = errors.New(
+	"the controller does not renew Lease " + protectionv1alpha1.LeaseName + ", so they may be out of date")
 
 // ErrIncomplete means that the EtcdProtections of a namespace are missing or out of date, although the controller runs.
-var ErrIncomplete = errors.New("the controller cannot write those of a namespace. It may be Terminating, or have a quota or a policy")
+var ErrIncomplete = errors.New(
+	"the controller cannot write those of a namespace. It may be Terminating, or have a quota or a policy")
 
-var errNotListed = errors.New("you may not list EtcdProtections")
+var errListForbidden = errors.New("you may not list EtcdProtections")
 
-// protections are the EtcdProtections that the Lease shows to be current.
-type protections struct {
+// storedProtections is the result of reading the EtcdProtections.
+type storedProtections struct {
+	// current has the EtcdProtections that the controller's Lease shows to be current.
 	current []*protectionv1alpha1.EtcdProtection
-	// incomplete means that the controller cannot write those of some namespace.
+	// incomplete means that the controller cannot write the EtcdProtections of some namespace.
 	incomplete bool
 }
 
-// readProtections lists the EtcdProtections of a namespace, or of all if it is empty. It returns ErrStale if the controller is down.
-func (s Source) readProtections(ctx context.Context, namespace string) (protections, error) {
+// readProtections lists the EtcdProtections of a namespace, or of all namespaces if namespace is empty. It returns
+// ErrStale if the controller is down.
+func (s Source) readProtections(ctx context.Context, namespace string) (storedProtections, error) {
 	var all []*protectionv1alpha1.EtcdProtection
-	namespaceOf := map[string]string{} // by UID
-	err := command.Each(ctx, s.Reader, &protectionv1alpha1.EtcdProtectionList{}, func(p *protectionv1alpha1.EtcdProtection) {
-		namespaceOf[string(p.UID)] = p.Namespace
-		if p.Status.Health != "" { // otherwise a user has created it, to wait for it
-			kept := &protectionv1alpha1.EtcdProtection{Status: p.Status}
-			kept.Namespace = p.Namespace
-			kept.Name = p.Name
-			all = append(all, kept)
+	namespaceByUID := map[string]string{}
+	add := func(protection *protectionv1alpha1.EtcdProtection) {
+		namespaceByUID[string(protection.UID)] = protection.Namespace
+		// A user may create an EtcdProtection without a status, to wait until the controller fills it in.
+		if protection.Status.Health == "" {
+			return
 		}
-	}, client.InNamespace(namespace))
+		kept := &protectionv1alpha1.EtcdProtection{Status: protection.Status}
+		kept.Namespace = protection.Namespace
+		kept.Name = protection.Name
+		all = append(all, kept)
+	}
+	err := command.Each(ctx, s.Reader, &protectionv1alpha1.EtcdProtectionList{}, add, client.InNamespace(namespace))
 	if apierrors.IsForbidden(err) {
-		return protections{}, errNotListed
+		return storedProtections{}, errListForbidden
 	}
 	if err != nil {
-		return protections{}, err
+		return storedProtections{}, err
 	}
 	if len(all) == 0 {
-		return protections{}, nil
+		return storedProtections{}, nil
 	}
+
+	// One Lease can show that all of the objects are current only if the same controller has written them all.
 	controllerNamespace := all[0].Status.ControllerNamespace
-	for _, p := range all {
-		if p.Status.ControllerNamespace != controllerNamespace { // one controller has not written them all
-			return protections{}, ErrStale
+	for _, protection := range all {
+		if protection.Status.ControllerNamespace != controllerNamespace {
+			return storedProtections{}, ErrStale
 		}
 	}
 	lease, err := s.currentLease(ctx, controllerNamespace)
 	if err != nil {
-		return protections{}, err
+		return storedProtections{}, err
 	}
-	outdated, incomplete := lease.Annotations[protectionv1alpha1.AnnotationOutdated]
-	for uid := range strings.FieldsSeq(outdated) {
-		all = slices.DeleteFunc(all, func(p *protectionv1alpha1.EtcdProtection) bool { return p.Namespace == namespaceOf[uid] })
+
+	// The Lease identifies each outdated namespace by the UID of one of its EtcdProtections, because tenants must not
+	// learn the names of other namespaces.
+	outdatedUIDs, incomplete := lease.Annotations[protectionv1alpha1.AnnotationOutdated]
+	outdatedNamespaces := map[string]bool{}
+	for uid := range strings.FieldsSeq(outdatedUIDs) {
+		outdatedNamespaces[namespaceByUID[uid]] = true
 	}
-	return protections{current: all, incomplete: incomplete}, nil
+	current := slices.DeleteFunc(all, func(protection *protectionv1alpha1.EtcdProtection) bool {
+		return outdatedNamespaces[protection.Namespace]
+	})
+	return storedProtections{current: current, incomplete: incomplete}, nil
 }
 
-func notServed(err error) bool { return meta.IsNoMatchError(err) || apierrors.IsNotFound(err) }
+// isKindNotServed reports whether a list has failed because the kind is not installed.
+func isKindNotServed(err error) bool {
+	return meta.IsNoMatchError(err) || apierrors.IsNotFound(err)
+}
 
-// readEvidence returns the Evidence of an assessment.Source: the controller's checks if they are current, and the plugin's own.
+// readEvidence returns the function for assessment.Source.Evidence. That function provides the plugin's own checks, and
+// the controller's checks if they are current.
 func (s Source) readEvidence(ctx context.Context, namespace string) func(client.ObjectKey) assessment.Evidence {
 	stored, err := s.readProtections(ctx, namespace)
+	controllerDown := errors.Is(err, ErrStale)
 	var whyNotStored string
 	switch {
-	case errors.Is(err, ErrStale):
+	case controllerDown:
 		whyNotStored = "the controller that checks it does not renew Lease " + protectionv1alpha1.LeaseName
-	case notServed(err):
+	case isKindNotServed(err):
 		whyNotStored = "the kind EtcdProtection, in which the controller stores its checks, is not installed"
 	case err != nil:
 		whyNotStored = "the controller's checks cannot be read: " + command.Explain(err)
 	}
+
 	byEtcd := map[client.ObjectKey]*protectionv1alpha1.EtcdProtection{}
-	for _, p := range stored.current {
-		byEtcd[client.ObjectKeyFromObject(p)] = p
+	for _, protection := range stored.current {
+		byEtcd[client.ObjectKeyFromObject(protection)] = protection
 	}
+
 	return func(etcd client.ObjectKey) assessment.Evidence {
-		evidence := assessment.Evidence{WhyNotStored: whyNotStored, ControllerDown: errors.Is(err, ErrStale), Observed: s.Observed[etcd]}
-		if p := byEtcd[etcd]; p != nil {
-			evidence.Stored = p.Status.Check
-			evidence.CertificateProblems = p.Status.Certificates.Problems
+		evidence := assessment.Evidence{
+			WhyNotStored:   whyNotStored,
+			ControllerDown: controllerDown,
+			Observed:       s.Observed[etcd],
+		}
+		if protection := byEtcd[etcd]; protection != nil {
+			evidence.Stored = protection.Status.Check
+			evidence.CertificateProblems = protection.Status.Certificates.Problems
 		}
 		return evidence
 	}
 }
 
-// Stored is Load from the controller's EtcdProtections. It returns no etcds if the kind is not served, or the user may not list it.
-// With ErrIncomplete, it returns the etcds of the other namespaces.
+// Stored is like Load, but takes the assessments from the controller's EtcdProtections. It returns no etcds if that
+// kind is not installed, or if the user may not list it. Together with ErrIncomplete, it returns the etcds of the
+// namespaces that are current.
 func (s Source) Stored(ctx context.Context, namespace string) ([]*Etcd, error) {
 	stored, err := s.readProtections(ctx, namespace)
-	if notServed(err) || errors.Is(err, errNotListed) {
+	if isKindNotServed(err) || errors.Is(err, errListForbidden) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	perNamespace := map[string]int{}
-	for _, p := range stored.current {
-		perNamespace[p.Namespace]++
+
+	assessed := assessmentsOf(stored.current)
+	allNamespaces := namespace == ""
+	if allNamespaces {
+		// If the control planes cannot be listed, they stay unnamed.
+		source := assessment.Source{Each: s.each, Now: s.Now}
+		_ = source.NameControlPlanes(ctx, assessed)
 	}
-	var assessed []*assessment.Etcd
-	for _, p := range stored.current {
-		assessed = append(assessed, &assessment.Etcd{
-			Namespace:           p.Namespace,
-			Name:                p.Name,
-			Assessment:          p.Status.Assessment,
-			ControllerNamespace: p.Status.ControllerNamespace,
-			HasNeighbors:        perNamespace[p.Namespace] > 1,
-		})
-	}
-	if namespace == "" {
-		_ = assessment.Source{Each: s.each, Now: s.Now}.NameControlPlanes(ctx, assessed) // if they cannot be listed, they stay unnamed
-	}
-	etcds, err := s.complete(ctx, assessed)
+	etcds, err := s.completeAndSort(ctx, assessed)
 	if err != nil {
 		return nil, err
 	}
-	concernsUser := namespace == "" || len(etcds) == 0
-	if stored.incomplete && concernsUser {
+
+	// A single namespace that has current EtcdProtections is not among those that the controller cannot write.
+	mayLackEtcds := allNamespaces || len(etcds) == 0
+	if stored.incomplete && mayLackEtcds {
 		return etcds, ErrIncomplete
 	}
 	return etcds, nil
 }
 
+func assessmentsOf(protections []*protectionv1alpha1.EtcdProtection) []*assessment.Etcd {
+	etcdsPerNamespace := map[string]int{}
+	for _, protection := range protections {
+		etcdsPerNamespace[protection.Namespace]++
+	}
+
+	var assessed []*assessment.Etcd
+	for _, protection := range protections {
+		assessed = append(assessed, &assessment.Etcd{
+			Namespace:           protection.Namespace,
+			Name:                protection.Name,
+			Assessment:          protection.Status.Assessment,
+			ControllerNamespace: protection.Status.ControllerNamespace,
+			HasNeighbors:        etcdsPerNamespace[protection.Namespace] > 1,
+		})
+	}
+	return assessed
+}
+
+// currentLease returns the Lease that the controller renews while its assessments are current. It returns ErrStale if
+// that Lease is missing or has expired.
 func (s Source) currentLease(ctx context.Context, namespace string) (*coordinationv1.Lease, error) {
 	lease := &coordinationv1.Lease{}
 	err := s.Reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: protectionv1alpha1.LeaseName}, lease)
 	if client.IgnoreNotFound(err) != nil {
 		return nil, fmt.Errorf("check that they are current: %w", err)
 	}
+	if lease.Spec.RenewTime == nil {
+		return nil, ErrStale
+	}
+
+	// A renewal far in the future does not count either. It means that the user's clock is behind, which would make
+	// an expired Lease look current.
+	sinceRenewal := s.Now.Sub(lease.Spec.RenewTime.Time).Abs()
 	duration := time.Duration(ptr.Deref(lease.Spec.LeaseDurationSeconds, 0)) * time.Second
-	// A renewal in the future means that the user's clock is behind, and would make an expired Lease look current.
-	if renewed := lease.Spec.RenewTime; renewed == nil || s.Now.Sub(renewed.Time).Abs() > duration {
+	if sinceRenewal > duration {
 		return nil, ErrStale
 	}
 	return lease, nil

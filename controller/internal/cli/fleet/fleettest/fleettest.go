@@ -3,7 +3,6 @@ package fleettest
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -40,26 +39,44 @@ type Tenant struct {
 
 // NewTenant returns a Tenant in a namespace.
 func NewTenant(namespace string) *Tenant {
+	createdAt := metav1.NewTime(Now.AddDate(0, -1, 0))
 	named := func(name string) metav1.ObjectMeta {
-		return metav1.ObjectMeta{Namespace: namespace, Name: name, CreationTimestamp: metav1.NewTime(Now.AddDate(0, -1, 0))}
+		return metav1.ObjectMeta{Namespace: namespace, Name: name, CreationTimestamp: createdAt}
 	}
-	ref := corev1.TypedLocalObjectReference{Kind: backupsv1alpha1.EtcdApplicationKind, Name: "etcd"}
-	t := &Tenant{
-		Cluster: &etcdv1alpha2.EtcdCluster{ObjectMeta: named("etcd"), Spec: etcdv1alpha2.EtcdClusterSpec{Version: "3.6.11"}},
-		Plan:    &backupsv1alpha1.Plan{ObjectMeta: named("nightly")},
-		Backup:  &backupsv1alpha1.Backup{ObjectMeta: named("last-night")},
+	application := corev1.TypedLocalObjectReference{Kind: backupsv1alpha1.EtcdApplicationKind, Name: "etcd"}
+
+	cluster := &etcdv1alpha2.EtcdCluster{
+		ObjectMeta: named("etcd"),
+		Spec:       etcdv1alpha2.EtcdClusterSpec{Version: "3.6.11"},
+		Status: etcdv1alpha2.EtcdClusterStatus{
+			ClusterID:    "1",
+			ReadyMembers: 3,
+			Conditions:   True(etcdv1alpha2.ConditionAvailable),
+		},
 	}
-	t.Cluster.UID = "running"
-	t.Cluster.Status = etcdv1alpha2.EtcdClusterStatus{ClusterID: "1", ReadyMembers: 3, Conditions: True(etcdv1alpha2.ConditionAvailable)}
-	t.Plan.Spec = backupsv1alpha1.PlanSpec{ApplicationRef: ref, BackupClassName: "s3"}
-	t.Plan.Spec.Schedule.Cron = "0 2 * * *"
-	t.Backup.Labels = map[string]string{backupsv1alpha1.LabelProof: backupsv1alpha1.ProofVerified}
-	t.Backup.Spec = backupsv1alpha1.BackupSpec{
-		ApplicationRef: ref, TakenAt: metav1.NewTime(Now.Add(-10 * time.Hour)),
-		DriverMetadata: map[string]string{backupsv1alpha1.MetadataLineage: "running"},
+	cluster.UID = "running"
+
+	plan := &backupsv1alpha1.Plan{
+		ObjectMeta: named("nightly"),
+		Spec:       backupsv1alpha1.PlanSpec{ApplicationRef: application, BackupClassName: "s3"},
 	}
-	t.Backup.Status = backupsv1alpha1.BackupStatus{Phase: backupsv1alpha1.BackupReady, Conditions: True(backupsv1alpha1.ConditionVerified)}
-	return t
+	plan.Spec.Schedule.Cron = "0 2 * * *"
+
+	backup := &backupsv1alpha1.Backup{
+		ObjectMeta: named("last-night"),
+		Spec: backupsv1alpha1.BackupSpec{
+			ApplicationRef: application,
+			TakenAt:        metav1.NewTime(Now.Add(-10 * time.Hour)),
+			DriverMetadata: map[string]string{backupsv1alpha1.MetadataLineage: "running"},
+		},
+		Status: backupsv1alpha1.BackupStatus{
+			Phase:      backupsv1alpha1.BackupReady,
+			Conditions: True(backupsv1alpha1.ConditionVerified),
+		},
+	}
+	backup.Labels = map[string]string{backupsv1alpha1.LabelProof: backupsv1alpha1.ProofVerified}
+
+	return &Tenant{Cluster: cluster, Plan: plan, Backup: backup}
 }
 
 // True returns a list with one condition that is True.
@@ -85,83 +102,129 @@ func Builder(tenants ...*Tenant) *fake.ClientBuilder {
 	return b
 }
 
-// Source returns a Source that reads everything through a client, for a plugin that has just got a read from each etcd that
-// has a quorum.
+// Source returns a Source that reads everything through a client. It simulates a plugin that has just completed a read
+// on each etcd with a quorum.
 func Source(c client.Reader) fleet.Source {
-	each := func(ctx context.Context, namespace string, visit func(*backupsv1alpha1.Backup)) error {
+	eachBackup := func(ctx context.Context, namespace string, visit func(*backupsv1alpha1.Backup)) error {
 		return command.Each(ctx, c, &backupsv1alpha1.BackupList{}, visit, client.InNamespace(namespace))
 	}
+
 	observed := map[client.ObjectKey]*protectionv1alpha1.HealthCheck{}
-	_ = command.Each(context.Background(), c, &etcdv1alpha2.EtcdClusterList{}, func(cluster *etcdv1alpha2.EtcdCluster) {
-		if cluster.Status.ReadyMembers > 1 {
+	observe := func(cluster *etcdv1alpha2.EtcdCluster) {
+		hasQuorum := cluster.Status.ReadyMembers > 1
+		if hasQuorum {
 			observed[client.ObjectKeyFromObject(cluster)] = Serving(cluster)
 		}
-	})
-	return fleet.Source{Reader: c, Now: Now, EachBackup: each, Observed: observed}
+	}
+	_ = command.Each(context.Background(), c, &etcdv1alpha2.EtcdClusterList{}, observe)
+
+	return fleet.Source{Reader: c, Now: Now, EachBackup: eachBackup, Observed: observed}
 }
 
-// Serving returns a check that has found three ready members, and has got a read.
+// Serving returns a check that has found three ready members, and has completed a read.
 func Serving(cluster client.Object) *protectionv1alpha1.HealthCheck {
-	return &protectionv1alpha1.HealthCheck{ClusterUID: cluster.GetUID(), Result: protectionv1alpha1.CheckServing, ReadyMembers: 3}
+	return &protectionv1alpha1.HealthCheck{
+		ClusterUID:   cluster.GetUID(),
+		Result:       protectionv1alpha1.CheckServing,
+		ReadyMembers: 3,
+	}
 }
 
-// Mirror adds a BackupMirror with this Ready status, and records the state of the Backup's copy since it was taken.
+// Mirror adds a BackupMirror whose Ready condition has the given status. It also records that the Backup's copy on
+// that mirror has been in the given state since the Backup was taken.
 func (t *Tenant) Mirror(ready metav1.ConditionStatus, state string) {
-	m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "offsite"}}
-	m.Status.Conditions = []metav1.Condition{{Type: backupsv1alpha1.ConditionReady, Status: ready, Reason: "Why", Message: "details"}}
-	t.Others = append(t.Others, m)
+	backupMirror := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "offsite"}}
+	backupMirror.Status.Conditions = []metav1.Condition{
+		{Type: backupsv1alpha1.ConditionReady, Status: ready, Reason: "Why", Message: "details"},
+	}
+	t.Others = append(t.Others, backupMirror)
+
 	t.Backup.CreationTimestamp = t.Backup.Spec.TakenAt
-	record := offsite.Record{Mirror: m.Name, State: state, Since: t.Backup.Spec.TakenAt.Time}
+	record := offsite.Record{Mirror: backupMirror.Name, State: state, Since: t.Backup.Spec.TakenAt.Time}
 	if state == mirrorv1alpha1.StateCopied {
 		record.Stored.Name = mirror.Name{
-			Namespace: t.Backup.Namespace, Application: "etcd", Lineage: "running", Time: t.Backup.Spec.TakenAt.Time, ID: "0123456789abcdef",
+			Namespace:   t.Backup.Namespace,
+			Application: "etcd",
+			Lineage:     "running",
+			Time:        t.Backup.Spec.TakenAt.Time,
+			ID:          "0123456789abcdef",
 		}
 	}
 	offsite.SetRecords(t.Backup, []offsite.Record{record}, func(string) bool { return true })
 }
 
-// Autoscale adds an autoscaler that owns the storage, and has these conditions.
+// Autoscale adds an autoscaler that owns the volume size and the quota. Ready and the given conditions are True.
 func (t *Tenant) Autoscale(conditions ...string) {
-	a := &autoscalingv1alpha1.EtcdAutoscaler{ObjectMeta: metav1.ObjectMeta{Namespace: t.Cluster.Namespace, Name: "scaler"}}
-	a.Spec.EtcdRef.Name, a.Status.Size, a.Status.Quota = t.Cluster.Name, new(resource.MustParse("4Gi")), new(resource.MustParse("1Gi"))
-	for _, c := range append(conditions, backupsv1alpha1.ConditionReady) {
-		a.Status.Conditions = append(a.Status.Conditions,
-			metav1.Condition{Type: c, Status: metav1.ConditionTrue, Reason: "Why", Message: "remedy"})
+	autoscaler := &autoscalingv1alpha1.EtcdAutoscaler{
+		ObjectMeta: metav1.ObjectMeta{Namespace: t.Cluster.Namespace, Name: "scaler"},
 	}
-	t.Others = append(t.Others, a)
+	autoscaler.Spec.EtcdRef.Name = t.Cluster.Name
+	autoscaler.Status.Size = new(resource.MustParse("4Gi"))
+	autoscaler.Status.Quota = new(resource.MustParse("1Gi"))
+	for _, conditionType := range append(conditions, backupsv1alpha1.ConditionReady) {
+		autoscaler.Status.Conditions = append(autoscaler.Status.Conditions,
+			metav1.Condition{Type: conditionType, Status: metav1.ConditionTrue, Reason: "Why", Message: "remedy"})
+	}
+	t.Others = append(t.Others, autoscaler)
 }
 
-// Log makes the Backup the base of an open change log, and sets the Plan's condition as of an hour ago. It adds an earlier window that
-// ended an hour before that Backup. If lag is not zero, it also adds the head.
+// Log makes the Backup the base of an open change log, and sets the Plan's condition as of an hour ago. It adds an
+// earlier window that ended an hour before that Backup. If lag is not zero, it also adds the log's head.
 func (t *Tenant) Log(reason string, lag time.Duration) {
-	t.Plan.Status.Conditions = []metav1.Condition{
-		{Type: backupsv1alpha1.ConditionChangeLog, Reason: reason, Message: "details", LastTransitionTime: metav1.NewTime(Now.Add(-time.Hour))},
-	}
-	earlier, taken := t.Backup.DeepCopy(), t.Backup.Spec.TakenAt.Time
-	earlier.Name, earlier.Spec.TakenAt.Time = "earlier", taken.AddDate(0, 0, -1)
-	for b, base := range map[*backupsv1alpha1.Backup]logstate.Base{
-		earlier:  {LogID: "a", Start: earlier.Spec.TakenAt.Time, End: taken.Add(-time.Hour), Cause: logstate.CauseCompacted},
-		t.Backup: {LogID: "b", Start: taken, Controller: "system"},
-	} {
-		b.Annotations = map[string]string{backupsv1alpha1.AnnotationChangeLog: base.Annotation()}
-	}
-	if t.Others = append(t.Others, earlier); lag != 0 {
+	t.Plan.Status.Conditions = []metav1.Condition{{
+		Type:               backupsv1alpha1.ConditionChangeLog,
+		Reason:             reason,
+		Message:            "details",
+		LastTransitionTime: metav1.NewTime(Now.Add(-time.Hour)),
+	}}
+
+	takenAt := t.Backup.Spec.TakenAt.Time
+	earlier := t.Backup.DeepCopy()
+	earlier.Name = "earlier"
+	earlier.Spec.TakenAt.Time = takenAt.AddDate(0, 0, -1)
+	makeBase(earlier, logstate.Base{
+		LogID: "a",
+		Start: earlier.Spec.TakenAt.Time,
+		End:   takenAt.Add(-time.Hour),
+		Cause: logstate.CauseCompacted,
+	})
+	t.Others = append(t.Others, earlier)
+
+	makeBase(t.Backup, logstate.Base{LogID: "b", Start: takenAt, Controller: "system"})
+	if lag != 0 {
 		t.Others = append(t.Others, Head("system", t.Backup.Namespace, changelog.Head{Through: Now.Add(-lag)}))
 	}
 }
 
-// Head returns the ConfigMap in a controller's namespace with the open log of a tenant's etcd.
+// makeBase replaces the annotations of a Backup with the one that makes it the base of a change log.
+func makeBase(backup *backupsv1alpha1.Backup, base logstate.Base) {
+	backup.Annotations = map[string]string{backupsv1alpha1.AnnotationChangeLog: base.Annotation()}
+}
+
+// Head returns the ConfigMap in a controller's namespace that describes the open change log of a tenant's etcd. Package
+// logstate writes the ConfigMap to a fake cluster, so that it has the real format.
 func Head(controller, namespace string, head changelog.Head) *corev1.ConfigMap {
-	ctx, c, cm := context.Background(), Builder().Build(), &corev1.ConfigMap{}
-	s, _, getErr := logstate.Get(ctx, c, controller, namespace, "etcd")
-	s.Assignment = &logstate.Assignment{}
-	s, saveErr := logstate.Save(ctx, c, s)
-	_, setErr := logstate.SetLogs(ctx, c, c, s, logstate.Logs{Open: &logstate.Log{Head: head}})
+	ctx := context.Background()
+	c := Builder().Build()
+
+	state, _, err := logstate.Get(ctx, c, controller, namespace, "etcd")
+	panicOnError(err)
+	state.Assignment = &logstate.Assignment{}
+	state, err = logstate.Save(ctx, c, state)
+	panicOnError(err)
+	_, err = logstate.SetLogs(ctx, c, c, state, logstate.Logs{Open: &logstate.Log{Head: head}})
+	panicOnError(err)
+
+	configMap := &corev1.ConfigMap{}
 	key := client.ObjectKey{Namespace: controller, Name: logstate.Name(namespace, "etcd")}
-	if err := errors.Join(getErr, saveErr, setErr, c.Get(ctx, key, cm)); err != nil {
+	panicOnError(c.Get(ctx, key, configMap))
+	return configMap
+}
+
+func panicOnError(err error) {
+	if err != nil {
 		panic(err)
 	}
-	return cm
 }
 
 // PublicKeys returns the ConfigMap in a controller's namespace that trusts the key of package changelogtest.
