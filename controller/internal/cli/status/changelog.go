@@ -12,54 +12,72 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// logState says how far behind a change log is, or why it records nothing.
-func logState(c *protectionv1alpha1.ChangeLog, now time.Time) string {
-	switch current := c.Reason == backupsv1alpha1.ReasonChangeLogCurrent; {
-	case !c.Enabled():
-		return "off"
-	case !c.Through.IsZero() && (current || c.Reason == backupsv1alpha1.ReasonChangeLogLagging):
-		return "lag " + terminal.Age(now, c.Through.Time)
-	case current:
-		return "current"
+// formatChangeLog returns a table cell with the state of a change log, how far its windows reach back, and the number
+// of gaps between them.
+func formatChangeLog(log *protectionv1alpha1.ChangeLog, now time.Time) any {
+	if log == nil {
+		return emptyCell
 	}
-	return c.Reason
-}
 
-// logSummary returns how far the windows reach back, their gaps, and the lag.
-func logSummary(c *protectionv1alpha1.ChangeLog, now time.Time) any {
-	if c == nil {
-		return none
+	summary := formatLogState(log, now)
+	if len(log.Windows) > 0 {
+		reach := terminal.Age(now, log.Windows[0].Start.Time)
+		gaps := len(log.Windows) - 1
+		summary = fmt.Sprintf("%s back, %s, %s", reach, text.Count(gaps, "gap"), summary)
 	}
-	summary := logState(c, now)
-	if gaps := len(c.Windows) - 1; gaps >= 0 {
-		summary = fmt.Sprintf("%s back, %s, %s", terminal.Age(now, c.Windows[0].Start.Time), text.Count(gaps, "gap"), summary)
-	}
-	if c.Behind {
+	if log.Behind {
 		return terminal.Red(summary)
 	}
 	return summary
 }
 
-// printWindows prints the newest windows, and the gap after each. Their times can be given to --to.
-func printWindows(t *terminal.Terminal, c *protectionv1alpha1.ChangeLog, now time.Time) {
-	if c == nil || len(c.Windows) == 0 {
+// formatLogState says how far behind a change log is, or why it records nothing.
+func formatLogState(log *protectionv1alpha1.ChangeLog, now time.Time) string {
+	current := log.Reason == backupsv1alpha1.ReasonChangeLogCurrent
+	recording := current || log.Reason == backupsv1alpha1.ReasonChangeLogLagging
+	lagKnown := !log.Through.IsZero()
+
+	switch {
+	case !log.Enabled():
+		return "off"
+	case recording && lagKnown:
+		return "lag " + terminal.Age(now, log.Through.Time)
+	case current:
+		return "current"
+	default:
+		return log.Reason
+	}
+}
+
+// printWindows prints the newest restorable windows, and the gap after each. The times have the format of --to.
+func printWindows(t *terminal.Terminal, log *protectionv1alpha1.ChangeLog, now time.Time) {
+	if log == nil || len(log.Windows) == 0 {
 		return
 	}
+	windows := log.Windows
+	if len(windows) > maxRows {
+		windows = windows[len(windows)-maxRows:]
+	}
+
 	t.Printf("\n")
 	table := t.Table("RESTORABLE FROM", "TO", "BASES", "THEN")
-	windows := c.Windows[max(len(c.Windows)-maxRows, 0):]
-	for i, w := range windows {
-		end, then := "now", none
-		if !w.End.IsZero() {
-			end = moment.Format(w.End.Truncate(time.Second))
+	for i, window := range windows {
+		end := "now"
+		if !window.End.IsZero() {
+			end = moment.Format(window.End.Truncate(time.Second))
 		}
-		if i+1 < len(windows) {
-			then = fmt.Sprintf("gap of %s (%s)", terminal.Age(windows[i+1].Start.Time, w.End.Time), cmp.Or(w.Cause, "cause unknown"))
-		} else if w.Cause != "" {
-			then = fmt.Sprintf("nothing for %s (%s)", terminal.Age(now, w.End.Time), w.Cause)
+
+		afterwards := emptyCell
+		hasNext := i+1 < len(windows)
+		if hasNext {
+			gap := terminal.Age(windows[i+1].Start.Time, window.End.Time)
+			afterwards = fmt.Sprintf("gap of %s (%s)", gap, cmp.Or(window.Cause, "cause unknown"))
+		} else if window.Cause != "" {
+			afterwards = fmt.Sprintf("nothing for %s (%s)", terminal.Age(now, window.End.Time), window.Cause)
 		}
-		table.Row(moment.Format(w.Start.Time), end, w.Bases, then)
+
+		table.Row(moment.Format(window.Start.Time), end, window.Bases, afterwards)
 	}
 	table.Print()
-	printRest(t, len(c.Windows))
+	printOmittedRows(t, len(log.Windows))
 }

@@ -35,8 +35,8 @@ func TestStatusShowsWindowsGapsAndLag(t *testing.T) {
 	} {
 		a := fleettest.NewTenant("a")
 		a.Log(c.reason, c.lag)
-		r := &reader{Reader: fleettest.Builder(a).Build(), now: fleettest.Now}
-		s, err := r.read(t.Context(), &command.Env{}, fleettest.Source(r), client.ObjectKeyFromObject(a.Cluster))
+		r := &collector{Reader: fleettest.Builder(a).Build(), now: fleettest.Now}
+		s, err := r.readReport(t.Context(), &command.Env{}, fleettest.Source(r), client.ObjectKeyFromObject(a.Cluster))
 		require.NoError(t, err)
 		assert.Regexp(t, c.output, printed(s))
 	}

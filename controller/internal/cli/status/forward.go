@@ -1,7 +1,6 @@
 package status
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,54 +20,71 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 )
 
-// forwardTimeout limits opening a port-forward. The API server would wait half a minute for the kubelet of a dead node.
+// forwardTimeout limits the time for opening a port-forward. The API server would wait half a minute for the kubelet of
+// a dead node.
 const forwardTimeout = 4 * time.Second
 
-// forward calls use with a dialer that reaches the member through the API server. The member's certificate is verified as usual.
-func (r *reader) forward(ctx context.Context, m *member, use func(etcd.NetDialer) error) error {
-	dialer, err := r.forwardDialer(m.pod)
+// withPortForward opens a port-forward to a member, and calls use with a dialer that connects through it. The member's
+// certificate is verified as usual. The port-forward is closed when use returns.
+func (c *collector) withPortForward(ctx context.Context, m *member, use func(etcd.NetDialer) error) error {
+	streamDialer, err := c.portForwardDialer(m.pod)
 	if err != nil {
 		return err
 	}
-	stop, ready, ended := make(chan struct{}), make(chan struct{}), make(chan error, 1)
+
+	stop := make(chan struct{})
 	defer close(stop)
+	ready := make(chan struct{})
+	addresses := []string{"127.0.0.1"}
+	// The local port 0 makes the system choose a free port.
 	ports := []string{fmt.Sprintf("0:%d", members.MemberTarget(m.host, nil).Port)}
-	forwarder, err := portforward.NewOnAddressesForStreaming(dialer, []string{"127.0.0.1"}, ports, stop, ready, io.Discard, io.Discard)
+	forwarder, err := portforward.NewOnAddressesForStreaming(
+		streamDialer, addresses, ports, stop, ready, io.Discard, io.Discard)
 	if err != nil {
 		return err
 	}
+
+	ended := make(chan error, 1)
 	go func() { ended <- forwarder.ForwardPorts() }()
 	select {
 	case <-ready:
 	case err := <-ended:
-		return fmt.Errorf("port-forward to Pod %s: %w", m.pod, typed(cmp.Or(err, errors.New("it ended"))))
+		if err == nil {
+			err = errors.New("it ended")
+		}
+		return fmt.Errorf("port-forward to Pod %s: %w", m.pod, recognizeForbidden(err))
 	case <-time.After(forwardTimeout):
 		return fmt.Errorf("port-forward to Pod %s: node %s did not answer within %s", m.pod, m.Node, forwardTimeout)
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	local, err := forwarder.GetPorts()
+
+	forwarded, err := forwarder.GetPorts()
 	if err != nil {
 		return err
 	}
-	var through etcd.NetDialer
-	if err := through.Resolve.Set(fmt.Sprintf("*=127.0.0.1:%d", local[0].Local)); err != nil {
+	// The dialer sends the connections for all host names to the local end of the port-forward.
+	var dialer etcd.NetDialer
+	if err := dialer.Resolve.Set(fmt.Sprintf("*=127.0.0.1:%d", forwarded[0].Local)); err != nil {
 		return err
 	}
-	return use(through)
+	return use(dialer)
 }
 
-// typed restores the type of an RBAC denial, which the client library reduces to text.
-func typed(err error) error {
-	if forbidden := apierrors.NewForbidden(corev1.Resource("pods"), "", err); command.MissingPermission(forbidden) != "" {
+// recognizeForbidden turns the text of an RBAC denial back into a Forbidden error, because the client library drops the
+// type. It returns any other error unchanged.
+func recognizeForbidden(err error) error {
+	forbidden := apierrors.NewForbidden(corev1.Resource("pods"), "", err)
+	if command.MissingPermission(forbidden) != "" {
 		return forbidden
 	}
 	return err
 }
 
-// forwardDialer tries WebSockets first and then SPDY, as kubectl does: proxies often pass only one of them.
-func (r *reader) forwardDialer(pod string) (httpstream.Dialer, error) {
-	config, err := r.config()
+// portForwardDialer returns a dialer for the port-forward to a Pod. It tries WebSockets first and then SPDY, as kubectl
+// does, because proxies often pass only one of the two.
+func (c *collector) portForwardDialer(pod string) (httpstream.Dialer, error) {
+	config, err := c.restConfig()
 	if err != nil {
 		return nil, err
 	}
@@ -77,8 +93,14 @@ func (r *reader) forwardDialer(pod string) (httpstream.Dialer, error) {
 	if err != nil {
 		return nil, err
 	}
-	url := core.RESTClient().Post().Namespace(r.cluster.GetNamespace()).Resource("pods").Name(pod).SubResource("portforward").URL()
-	websocket, err := portforward.NewSPDYOverWebsocketDialerForStreaming(url, config)
+	url := core.RESTClient().Post().
+		Namespace(c.cluster.GetNamespace()).
+		Resource("pods").
+		Name(pod).
+		SubResource("portforward").
+		URL()
+
+	websocketDialer, err := portforward.NewSPDYOverWebsocketDialerForStreaming(url, config)
 	if err != nil {
 		return nil, err
 	}
@@ -86,8 +108,10 @@ func (r *reader) forwardDialer(pod string) (httpstream.Dialer, error) {
 	if err != nil {
 		return nil, err
 	}
-	fallback := spdy.NewDialerForStreaming(upgrader, &http.Client{Transport: transport}, http.MethodPost, url)
-	return portforward.NewFallbackDialerForStreaming(websocket, fallback, func(err error) bool {
+	spdyDialer := spdy.NewDialerForStreaming(upgrader, &http.Client{Transport: transport}, http.MethodPost, url)
+
+	shouldFallBack := func(err error) bool {
 		return httpstream.IsUpgradeFailure(err) || httpstream.IsHTTPSProxyError(err)
-	}), nil
+	}
+	return portforward.NewFallbackDialerForStreaming(websocketDialer, spdyDialer, shouldFallBack), nil
 }

@@ -17,16 +17,16 @@ func TestKeysAreCountedOnAnyMemberThatAnswers(t *testing.T) {
 		return map[*member]int64{full: 7}[m], nil
 	}
 
-	keys, err := firstCount([]*member{stopped, silent, empty, full}, count)
+	keys, err := firstNonZeroCount([]*member{stopped, silent, empty, full}, count)
 	require.NoError(t, err)
 	require.EqualValues(t, 7, keys)
 
-	_, err = firstCount([]*member{stopped, empty}, count)
+	_, err = firstNonZeroCount([]*member{stopped, empty}, count)
 	require.EqualError(t, err, "member stopped is not running")
-	_, err = firstCount([]*member{empty, silent}, count)
+	_, err = firstNonZeroCount([]*member{empty, silent}, count)
 	require.EqualError(t, err, "no answer")
 
-	keys, err = firstCount([]*member{empty, empty}, count)
+	keys, err = firstNonZeroCount([]*member{empty, empty}, count)
 	require.NoError(t, err)
 	require.Zero(t, keys)
 }

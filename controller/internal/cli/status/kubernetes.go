@@ -19,7 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 )
 
-// application is the status of a Kubernetes application.
+// application is the status of a Kubernetes application. Its JSON form is the output of "status -o json".
 type application struct {
 	Namespace    string                        `json:"namespace"`
 	Kubernetes   string                        `json:"kubernetes"`
@@ -33,24 +33,28 @@ type application struct {
 	// Problems has Attention as text, and the problems of the application's own Plans.
 	Problems []string `json:"problems,omitempty"`
 
+	// newest describes the Backup that NewestBackup names, or is nil.
 	newest *protectionv1alpha1.ApplicationBackup
 }
 
-func runKubernetes(ctx context.Context, env *command.Env, namespace string, o options) error {
+// runKubernetes prints the status of a Kubernetes application.
+func runKubernetes(ctx context.Context, env *command.Env, namespace string, opts options) error {
 	source, err := fleet.NewSource(env)
 	if err != nil {
 		return err
 	}
-	a, err := readApplication(ctx, source, client.ObjectKey{Namespace: namespace, Name: o.target.Kubernetes})
+	app, err := readApplication(ctx, source, client.ObjectKey{Namespace: namespace, Name: opts.target.Kubernetes})
 	if err != nil {
 		return err
 	}
-	if o.output == "" {
-		a.print(env.Terminal, source.Now)
-	} else if err := env.PrintAs(o.output, a); err != nil {
+
+	if opts.output == "" {
+		app.print(env.Terminal, source.Now)
+	} else if err := env.PrintAs(opts.output, app); err != nil {
 		return err
 	}
-	if len(a.Problems) > 0 {
+
+	if len(app.Problems) > 0 {
 		return command.Exit(command.ExitFailed)
 	}
 	return nil
@@ -61,7 +65,7 @@ func readApplication(ctx context.Context, source fleet.Source, key client.Object
 	if err != nil {
 		return nil, err
 	}
-	a := &application{
+	app := &application{
 		Namespace:  key.Namespace,
 		Kubernetes: key.Name,
 		Health:     assessed.Health,
@@ -72,80 +76,114 @@ func readApplication(ctx context.Context, source fleet.Source, key client.Object
 		Attention:  assessed.Attention,
 		newest:     assessed.NewestBackup,
 	}
-	if a.newest == nil && a.Protection != protectionv1alpha1.NoBackup { // the verdict is unknown, or the etcd is not shared
-		if a.newest, err = newestReference(ctx, source.Reader, key); err != nil {
+
+	// The assessment says nothing about Backups if its verdict is unknown, or if the etcd is not shared with this
+	// application. The application may still have Backups then.
+	backupsNotAssessed := app.newest == nil && app.Protection != protectionv1alpha1.NoBackup
+	if backupsNotAssessed {
+		app.newest, err = newestReference(ctx, source.Reader, key)
+		if err != nil {
 			return nil, err
 		}
 	}
-	if a.newest != nil {
-		a.NewestBackup = a.newest.Name
+	if app.newest != nil {
+		app.NewestBackup = app.newest.Name
 	}
-	for _, p := range a.Attention {
-		problem := p.Message
-		if len(p.Command) > 0 {
-			problem += " Run: " + source.Hints.In(key.Namespace).Plugin(p.Command...)
+
+	for _, problem := range app.Attention {
+		message := problem.Message
+		if len(problem.Command) > 0 {
+			message += " Run: " + source.Hints.In(key.Namespace).Plugin(problem.Command...)
 		}
-		a.Problems = append(a.Problems, problem)
+		app.Problems = append(app.Problems, message)
 	}
-	if err := command.Each(ctx, source.Reader, &backupsv1alpha1.PlanList{}, a.addPlan, client.InNamespace(key.Namespace)); err != nil {
+
+	err = command.Each(ctx, source.Reader, &backupsv1alpha1.PlanList{}, app.addPlan, client.InNamespace(key.Namespace))
+	if err != nil {
 		return nil, err
 	}
-	return a, nil
+	return app, nil
 }
 
-// newestReference returns the application's newest Backup or nil, without knowing whether it can be restored.
-func newestReference(ctx context.Context, r client.Reader, key client.ObjectKey) (*protectionv1alpha1.ApplicationBackup, error) {
-	references, err := command.Target{Kubernetes: key.Name}.References(ctx, r, key.Namespace)
+// newestReference returns the application's newest Backup, or nil. It cannot tell whether that Backup can be restored.
+func newestReference(
+	ctx context.Context, reader client.Reader, key client.ObjectKey,
+) (*protectionv1alpha1.ApplicationBackup, error) {
+	references, err := command.Target{Kubernetes: key.Name}.References(ctx, reader, key.Namespace)
 	if err != nil {
 		return nil, err
 	}
 	if len(references) == 0 {
 		return nil, nil
 	}
-	b := references[0]
+
+	newest := references[0]
 	return &protectionv1alpha1.ApplicationBackup{
-		Name: b.Name, TakenAt: b.Spec.TakenAt, Verification: b.Labels[backupsv1alpha1.LabelSourceProof],
+		Name:         newest.Name,
+		TakenAt:      newest.Spec.TakenAt,
+		Verification: newest.Labels[backupsv1alpha1.LabelSourceProof],
 	}, nil
 }
 
-func (a *application) addPlan(p *backupsv1alpha1.Plan) {
-	if !p.IsDelegated() || p.Spec.ApplicationRef.Name != a.Kubernetes {
+// addPlan adds the conditions and the first problem of a Plan, if the Plan backs up this application.
+func (a *application) addPlan(plan *backupsv1alpha1.Plan) {
+	if !plan.IsDelegated() || plan.Spec.ApplicationRef.Name != a.Kubernetes {
 		return
 	}
-	a.Plans[p.Name] = slices.Clone(p.Status.Conditions)
-	for _, kind := range []string{backupsv1alpha1.ConditionDelegated, backupsv1alpha1.ConditionReady, backupsv1alpha1.ConditionChangeLog} {
-		if c := kinds.Condition(p.Status.Conditions, kind); c.Status == metav1.ConditionFalse && c.Reason != backupsv1alpha1.ReasonChangeLogOff {
-			a.Problems = append(a.Problems, fmt.Sprintf("Plan %s: %s", p.Name, c.Reason))
+	a.Plans[plan.Name] = slices.Clone(plan.Status.Conditions)
+
+	conditionTypes := []string{
+		backupsv1alpha1.ConditionDelegated,
+		backupsv1alpha1.ConditionReady,
+		backupsv1alpha1.ConditionChangeLog,
+	}
+	for _, conditionType := range conditionTypes {
+		condition := kinds.Condition(plan.Status.Conditions, conditionType)
+		isProblem := condition.Status == metav1.ConditionFalse && condition.Reason != backupsv1alpha1.ReasonChangeLogOff
+		if isProblem {
+			a.Problems = append(a.Problems, fmt.Sprintf("Plan %s: %s", plan.Name, condition.Reason))
 			return
 		}
 	}
 }
 
 func (a *application) print(t *terminal.Terminal, now time.Time) {
+	a.printSummary(t, now)
+	printWindows(t, a.ChangeLog, now)
+	a.printPlans(t)
+	terminal.PrintProblems(t.Printf, a.Problems)
+}
+
+func (a *application) printSummary(t *terminal.Terminal, now time.Time) {
 	newest := "none"
-	if b := a.newest; b != nil {
-		newest = fmt.Sprintf("%s, %s ago, %s", b.Name, terminal.Age(now, b.TakenAt.Time), cmp.Or(b.Verification, none))
+	if a.newest != nil {
+		age := terminal.Age(now, a.newest.TakenAt.Time)
+		newest = fmt.Sprintf("%s, %s ago, %s", a.newest.Name, age, cmp.Or(a.newest.Verification, emptyCell))
 	}
+
 	table := t.Table()
 	table.Row("Kubernetes:", terminal.Bold(a.Namespace+"/"+a.Kubernetes))
-	table.Row("Health:", health(a.Health))
-	table.Row("Protection:", protection(a.Protection))
+	table.Row("Health:", coloredHealth(a.Health))
+	table.Row("Protection:", coloredProtection(a.Protection))
 	table.Row("Newest Backup:", newest)
 	if a.ChangeLog != nil {
-		table.Row("Change log:", logSummary(a.ChangeLog, now))
+		table.Row("Change log:", formatChangeLog(a.ChangeLog, now))
 	}
 	if !a.NextRun.IsZero() {
-		table.Row("Next run:", fmt.Sprintf("in %s (%s)", terminal.Duration(a.NextRun.Sub(now)), a.NextRun.UTC().Format(time.RFC3339)))
+		remaining := terminal.Duration(a.NextRun.Sub(now))
+		table.Row("Next run:", fmt.Sprintf("in %s (%s)", remaining, a.NextRun.UTC().Format(time.RFC3339)))
 	}
 	table.Print()
-	printWindows(t, a.ChangeLog, now)
+}
+
+func (a *application) printPlans(t *terminal.Terminal) {
 	for _, name := range slices.Sorted(maps.Keys(a.Plans)) {
 		t.Printf("\nPlan %s:\n", name)
 		for _, c := range a.Plans[name] {
-			if c.Type != backupsv1alpha1.ConditionNextRun && c.Type != backupsv1alpha1.ConditionStalled { // they repeat Ready
+			repeatsReady := c.Type == backupsv1alpha1.ConditionNextRun || c.Type == backupsv1alpha1.ConditionStalled
+			if !repeatsReady {
 				t.Printf("  %-13s %s (%s): %s\n", c.Type+":", c.Status, c.Reason, c.Message)
 			}
 		}
 	}
-	terminal.PrintProblems(t.Printf, a.Problems)
 }

@@ -7,53 +7,73 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 )
 
-// nearQuota is the percentage of the quota at which a database needs attention.
-const nearQuota = 80
+// nearQuotaPercent is the percentage of the quota at which a database needs attention.
+const nearQuotaPercent = 80
 
-// listProblems lists the assessment's problems, and the details that only the members' own answers have.
-func (s *report) listProblems() {
-	s.explainAlarms()
-	for _, p := range s.Attention {
-		if p.Reason != string(protectionv1alpha1.Alarm) { // explainAlarms has said more
-			s.Problems = append(s.Problems, s.Describe(p))
+// listProblems fills r.Problems with the assessment's problems, and with those that only the report's details show.
+func (r *report) listProblems() {
+	r.explainAlarms()
+	for _, problem := range r.Attention {
+		// explainAlarms has said more about an alarm than the assessment does.
+		if problem.Reason != string(protectionv1alpha1.Alarm) {
+			r.Problems = append(r.Problems, r.Describe(problem))
 		}
 	}
-	for _, m := range s.Members {
+
+	membersShouldRun := r.Health != protectionv1alpha1.Restoring && r.Health != protectionv1alpha1.ScaledToZero
+	for _, m := range r.Members {
 		switch {
-		case m.Problem != "" && s.Health != protectionv1alpha1.Restoring && s.Health != protectionv1alpha1.ScaledToZero:
-			s.problemf("Member %s: %s", m.Name, m.Problem)
-		case m.Status != nil && len(s.Alarms) == 0 && !s.Autoscaler.OwnsQuota() && 100*m.Status.SizeBytes/m.QuotaBytes >= nearQuota:
-			s.problemf("Member %s is near its quota. Raise quotaBackendBytes, or run: %s", m.Name, s.CommandOn("ops", "defrag"))
+		case m.Problem != "" && membersShouldRun:
+			r.problemf("Member %s: %s", m.Name, m.Problem)
+		case r.needsQuotaWarning(m):
+			r.problemf("Member %s is near its quota. Raise quotaBackendBytes, or run: %s",
+				m.Name, r.CommandOn("ops", "defrag"))
 		}
 	}
-	if j := s.failedBackup; j != nil {
-		s.problemf("The last backup failed. See: %s", s.Command("why", "backupjob/"+j.Name))
+
+	if r.failedBackup != nil {
+		r.problemf("The last backup failed. See: %s", r.Command("why", "backupjob/"+r.failedBackup.Name))
 	}
 }
 
-func (s *report) problemf(format string, args ...any) {
-	s.Problems = append(s.Problems, fmt.Sprintf(format, args...))
+// needsQuotaWarning reports whether a member is near its quota, and a user has to act on that. An alarm is more urgent,
+// and an autoscaler that owns the quota raises it without a user.
+func (r *report) needsQuotaWarning(m *member) bool {
+	if len(r.Alarms) > 0 || r.Autoscaler.OwnsQuota() {
+		return false
+	}
+	return m.Status != nil && m.quotaPercent() >= nearQuotaPercent
 }
 
-func (s *report) explainAlarms() {
-	full := false
-	for _, a := range s.Alarms {
+func (r *report) problemf(format string, args ...any) {
+	r.Problems = append(r.Problems, fmt.Sprintf(format, args...))
+}
+
+// explainAlarms adds a problem with a remedy for each alarm. NOSPACE gets only one problem, although each member may
+// raise that alarm.
+func (r *report) explainAlarms() {
+	noSpace := false
+	for _, a := range r.Alarms {
 		switch {
 		case a.Type == observed.AlarmNoSpace:
-			full = true // each member may raise its own
+			noSpace = true
 		case a.Type == observed.AlarmCorrupt && a.Member != "":
-			s.problemf("Alarm CORRUPT: the data of member %s differs from the others. Run: %s", a.Member,
-				s.Command("ops", "replace-member", a.Member))
+			r.problemf("Alarm CORRUPT: the data of member %s differs from the others. Run: %s",
+				a.Member, r.Command("ops", "replace-member", a.Member))
 		default:
-			s.problemf("Alarm %s: etcd rejects writes, and names no current member. Restore a Backup if the data is damaged.", a.Type)
+			r.problemf("Alarm %s: etcd rejects writes, and names no current member. "+
+				"Restore a Backup if the data is damaged.", a.Type)
 		}
 	}
-	switch {
-	case full && s.Autoscaler.OwnsQuota():
-		s.problemf("Alarm NOSPACE: etcd rejects writes. The autoscaler owns the quota. See: %s",
-			s.Command("why", "etcdautoscaler/"+s.Autoscaler.Name))
-	case full:
-		s.problemf("Alarm NOSPACE: etcd rejects writes. Raise quotaBackendBytes, or delete keys and then run: %s && %s",
-			s.CommandOn("ops", "compact"), s.CommandOn("ops", "defrag"))
+	if !noSpace {
+		return
 	}
+
+	if r.Autoscaler.OwnsQuota() {
+		r.problemf("Alarm NOSPACE: etcd rejects writes. The autoscaler owns the quota. See: %s",
+			r.Command("why", "etcdautoscaler/"+r.Autoscaler.Name))
+		return
+	}
+	r.problemf("Alarm NOSPACE: etcd rejects writes. Raise quotaBackendBytes, or delete keys and then run: %s && %s",
+		r.CommandOn("ops", "compact"), r.CommandOn("ops", "defrag"))
 }

@@ -3,7 +3,6 @@ package status
 import (
 	"cmp"
 	"context"
-	"slices"
 	"strings"
 	"time"
 
@@ -30,7 +29,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
-// report is the status of one etcd. Its JSON form is the output of "status -o json".
+// report is the status of one etcd: its assessment, and details. Its JSON form is the output of "status -o json".
 type report struct {
 	*fleet.Etcd
 	Members       []*member       `json:"members,omitempty"`
@@ -38,15 +37,21 @@ type report struct {
 	ControlPlanes []*controlPlane `json:"controlPlanes,omitempty"`
 	// Keys is the number of all keys, if the control planes' keys were counted.
 	Keys int64 `json:"keys,omitempty"`
-	// DataBytes is the size of all keys and values in the newest verified Backup, if that records it.
+	// DataBytes is the size of all keys and values in the newest verified Backup, if that Backup records it.
 	DataBytes *int64 `json:"dataBytes,omitempty"`
 	// Problems says what needs attention, and what to do.
 	Problems []string `json:"problems,omitempty"`
-	// Errors and Omitted say what could not be read.
-	Errors  []string           `json:"errors,omitempty"`
+	// Errors says what could not be read because of an error.
+	Errors []string `json:"errors,omitempty"`
+	// Omitted says what could not be read for lack of RBAC permissions.
 	Omitted []command.Omission `json:"omitted,omitempty"`
 
+	// failedBackup is the last BackupJob that failed after the newest Backup, or nil.
 	failedBackup *backupsv1alpha1.BackupJob
+}
+
+func newReport(key client.ObjectKey) *report {
+	return &report{Etcd: fleet.New(key.Namespace, key.Name)}
 }
 
 type member struct {
@@ -57,15 +62,19 @@ type member struct {
 	Version string `json:"version,omitempty"`
 	// QuotaBytes is the quota that the member was started with.
 	QuotaBytes int64 `json:"quotaBytes"`
-	// Problem is why it does not run or does not respond.
+	// Problem says why the member does not run or does not respond.
 	Problem string `json:"problem,omitempty"`
 	// Status is the member's own answer. It is nil if the member was not asked or did not respond.
 	Status *memberStatus `json:"status,omitempty"`
 
-	host, id string
-	pod      string // empty unless the Pod's etcd is running
-	down     bool   // it is known not to run or not to respond
-	probe    etcd.ProbeResult
+	host string
+	// id is etcd's ID of the member, in hexadecimal.
+	id string
+	// pod is the name of the member's Pod. It is empty unless etcd is running in that Pod.
+	pod string
+	// down means that the member is known not to run or not to respond.
+	down  bool
+	probe etcd.ProbeResult
 }
 
 type memberStatus struct {
@@ -82,199 +91,286 @@ type alarm struct {
 }
 
 type controlPlane struct {
-	Name    string `json:"name"` // namespace/name
+	// Name has the form NAMESPACE/NAME.
+	Name    string `json:"name"`
 	Version string `json:"version,omitempty"`
 	// State is empty for a control plane that is known only from the newest Backup.
 	State string `json:"state,omitempty"`
 	Keys  *int64 `json:"keys,omitempty"`
-	// DataBytes is its part of the report's DataBytes.
+	// DataBytes is the control plane's part of the report's DataBytes.
 	DataBytes *int64 `json:"dataBytes,omitempty"`
 
+	// prefix is the common prefix of the control plane's keys in etcd.
 	prefix string
 }
 
-// States of a control plane, beside those that Kamaji reports.
+// States of a control plane, in addition to those that Kamaji reports.
 const (
-	halfRestored = "HalfRestored"
-	scaledToZero = "ScaledToZero"
+	stateHalfRestored = "HalfRestored"
+	stateScaledToZero = "ScaledToZero"
 )
 
-// reader adds the details to a summary. None of them is essential, so each failure only leaves a note.
-type reader struct {
+// collector reads the parts of a report. None of the details is essential, so a failure to read one only leaves a note.
+type collector struct {
 	client.Reader
-	config  func() (*rest.Config, error)
-	now     time.Time
+	restConfig func() (*rest.Config, error)
+	now        time.Time
+
+	// omitted and errors are the notes, which become the fields of the same names in the report.
 	omitted command.Omissions
 	errors  []string
-	// firstError is the cause of the first omission or error.
+	// firstError is the cause of the first note.
 	firstError error
+
 	// cluster and connector are set once the members have been asked.
 	cluster   *unstructured.Unstructured
 	connector members.Connector
 }
 
-// ok records an error, and reports whether there was none.
-func (r *reader) ok(what string, err error) bool {
-	r.firstError = cmp.Or(r.firstError, err)
-	if other := r.omitted.Tolerate(what, err); other != nil {
-		r.errors = append(r.errors, what+": "+command.Explain(other))
+// noteFailure records that a part of the report could not be read.
+func (c *collector) noteFailure(what string, err error) {
+	if c.firstError == nil {
+		c.firstError = err
 	}
-	return err == nil
+	if otherErr := c.omitted.Tolerate(what, err); otherErr != nil {
+		c.errors = append(c.errors, what+": "+command.Explain(otherErr))
+	}
 }
 
-// read asks the members first, because the assessment depends on their answers.
-func (r *reader) read(ctx context.Context, env *command.Env, source fleet.Source, key client.ObjectKey) (*report, error) {
-	s := &report{Etcd: fleet.New(key.Namespace, key.Name)}
-	r.readCluster(ctx, s)
-	if len(s.Members) > 0 {
-		source.Observed = map[client.ObjectKey]*protectionv1alpha1.HealthCheck{key: s.observation()}
+// readReport reads the whole report. It asks the members first, because the assessment depends on their answers.
+func (c *collector) readReport(
+	ctx context.Context, env *command.Env, source fleet.Source, key client.ObjectKey,
+) (*report, error) {
+	r := newReport(key)
+	c.readMembers(ctx, r)
+	if len(r.Members) > 0 {
+		source.Observed = map[client.ObjectKey]*protectionv1alpha1.HealthCheck{key: r.observation()}
 	}
+
+	// The assessment gets its own list of omissions, because it clears that list if it uses the EtcdProtection.
 	var omitted command.Omissions
-	var err error
-	if s.Etcd, err = assess(ctx, env, source, key, &omitted); err != nil {
+	assessed, err := assessOne(ctx, env, source, key, &omitted)
+	if err != nil {
 		return nil, err
 	}
-	r.omitted.Add(omitted.List()...)
-	if why := s.WhyNotInspected(); why != "" && s.Health != protectionv1alpha1.HealthUnknown {
-		r.errors = append(r.errors, "problems with certificates: "+why)
+	r.Etcd = assessed
+	c.omitted.Add(omitted.List()...)
+
+	// If the health is unknown, its problem already has the same cause.
+	if why := r.WhyNotInspected(); why != "" && r.Health != protectionv1alpha1.HealthUnknown {
+		c.errors = append(c.errors, "problems with certificates: "+why)
 	}
-	r.readControlPlanes(ctx, s)
-	r.readKeyCounts(ctx, s)
-	r.readSizes(ctx, s)
-	r.readFailedJobs(ctx, s)
-	s.listProblems()
-	s.Errors = r.errors
-	s.Omitted = r.omitted.List()
-	return s, nil
+
+	c.readControlPlanes(ctx, r)
+	c.readKeyCounts(ctx, r)
+	c.readSizes(ctx, r)
+	c.readFailedBackup(ctx, r)
+
+	r.listProblems()
+	r.Errors = c.errors
+	r.Omitted = c.omitted.List()
+	return r, nil
 }
 
-// Alarms asks the members of an etcd for its alarms. It maps each type to a member that it was raised for, or to "" if it names none.
-func Alarms(ctx context.Context, env *command.Env, c client.Reader, key client.ObjectKey) (map[string]string, error) {
-	r := &reader{Reader: c, config: env.RESTConfig}
-	s := &report{Etcd: fleet.New(key.Namespace, key.Name)}
-	r.readCluster(ctx, s)
-	alarms := map[string]string{}
-	for _, a := range s.Alarms {
-		alarms[a.Type] = cmp.Or(alarms[a.Type], a.Member)
+// Alarms asks the members of an etcd for its alarms. It maps the type of each alarm to a member for which the alarm was
+// raised, or to "" if the alarm names no current member.
+func Alarms(
+	ctx context.Context, env *command.Env, kube client.Reader, key client.ObjectKey,
+) (map[string]string, error) {
+	c := &collector{Reader: kube, restConfig: env.RESTConfig}
+	r := newReport(key)
+	c.readMembers(ctx, r)
+
+	memberByType := map[string]string{}
+	for _, a := range r.Alarms {
+		if memberByType[a.Type] == "" {
+			memberByType[a.Type] = a.Member
+		}
 	}
-	return alarms, r.firstError
+	return memberByType, c.firstError
 }
 
-func (r *reader) readCluster(ctx context.Context, s *report) {
-	u, err := lineage.RunningCluster(ctx, r, s.Namespace, s.Name)
-	if !r.ok("members", err) || u == nil {
+// readMembers adds the members of the running cluster to the report, with their own answers and their alarms.
+func (c *collector) readMembers(ctx context.Context, r *report) {
+	const what = "members"
+	rawCluster, err := lineage.RunningCluster(ctx, c, r.Namespace, r.Name)
+	if err != nil {
+		c.noteFailure(what, err)
 		return
 	}
-	cluster, err := etcdv1alpha2.ClusterOf(u)
-	if !r.ok("members", err) {
+	if rawCluster == nil {
 		return
 	}
-	in := []client.ListOption{client.InNamespace(s.Namespace), client.MatchingLabels{etcdv1alpha2.LabelCluster: s.Name}}
-	memberList, podList := &etcdv1alpha2.EtcdMemberList{}, &corev1.PodList{}
-	if !r.ok("members", r.List(ctx, memberList, in...)) {
+	cluster, err := etcdv1alpha2.ClusterOf(rawCluster)
+	if err != nil {
+		c.noteFailure(what, err)
 		return
 	}
-	podsKnown := r.ok("nodes, leader, sizes and alarms", r.List(ctx, podList, in...))
+
+	ofCluster := []client.ListOption{
+		client.InNamespace(r.Namespace),
+		client.MatchingLabels{etcdv1alpha2.LabelCluster: r.Name},
+	}
+	memberList := &etcdv1alpha2.EtcdMemberList{}
+	if err := c.List(ctx, memberList, ofCluster...); err != nil {
+		c.noteFailure(what, err)
+		return
+	}
+	podList := &corev1.PodList{}
+	podsKnown := true
+	if err := c.List(ctx, podList, ofCluster...); err != nil {
+		c.noteFailure("nodes, leader, sizes and alarms", err)
+		podsKnown = false
+	}
+
 	for i := range memberList.Items {
-		m := specdiff.Member{EtcdMember: &memberList.Items[i]}
-		if !metav1.IsControlledBy(m, cluster) || m.Spec.Dormant {
+		etcdMember := &memberList.Items[i]
+		if !metav1.IsControlledBy(etcdMember, cluster) || etcdMember.Spec.Dormant {
 			continue
 		}
-		if at := slices.IndexFunc(podList.Items, func(p corev1.Pod) bool { return metav1.IsControlledBy(&p, m) }); at >= 0 {
-			m.Pod = &podList.Items[at]
-		}
-		s.Members = append(s.Members, newMember(m, podsKnown, r.now))
+		withPod := specdiff.Member{EtcdMember: etcdMember, Pod: podOf(etcdMember, podList)}
+		r.Members = append(r.Members, newMember(withPod, podsKnown, c.now))
 	}
-	r.askMembers(ctx, s, u, cluster)
+	c.askMembers(ctx, r, rawCluster, cluster)
 }
 
-func newMember(m specdiff.Member, podsKnown bool, now time.Time) *member {
-	found := &member{
-		Name: m.Name, Ready: meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady), Learner: !m.Status.IsVoter,
-		Version: m.RunningVersion(), QuotaBytes: m.RunningQuota(), host: m.Host(), id: m.Status.MemberID,
+// podOf returns the Pod of a member, or nil.
+func podOf(etcdMember *etcdv1alpha2.EtcdMember, podList *corev1.PodList) *corev1.Pod {
+	for i := range podList.Items {
+		if pod := &podList.Items[i]; metav1.IsControlledBy(pod, etcdMember) {
+			return pod
+		}
 	}
-	if m.Pod != nil {
-		found.Node = m.Pod.Spec.NodeName
+	return nil
+}
+
+// newMember describes a member from its EtcdMember and its Pod. podsKnown is false if the Pods could not be listed.
+func newMember(objects specdiff.Member, podsKnown bool, now time.Time) *member {
+	m := &member{
+		Name:       objects.Name,
+		Ready:      meta.IsStatusConditionTrue(objects.Status.Conditions, etcdv1alpha2.ConditionReady),
+		Learner:    !objects.Status.IsVoter,
+		Version:    objects.RunningVersion(),
+		QuotaBytes: objects.RunningQuota(),
+		host:       objects.Host(),
+		id:         objects.Status.MemberID,
+	}
+	pod := objects.Pod
+	if pod != nil {
+		m.Node = pod.Spec.NodeName
 	}
 	if !podsKnown {
-		return found
+		return m
 	}
-	if m.Pod == nil {
-		found.setDown("it has no Pod")
-		return found
+
+	if pod == nil {
+		m.setDown("it has no Pod")
+		return m
 	}
-	if _, running := pods.RunningSince(m.Pod, "etcd"); running {
-		found.pod = m.Pod.Name
-		found.Ready = pods.Serving(m.Pod)
-	} else {
-		found.setDown(cmp.Or(pods.Diagnose(m.Pod, now), "etcd is not running; its Pod is "+string(m.Pod.Status.Phase)))
+	if _, running := pods.RunningSince(pod, "etcd"); !running {
+		m.setDown(cmp.Or(pods.Diagnose(pod, now), "etcd is not running; its Pod is "+string(pod.Status.Phase)))
+		return m
 	}
-	return found
+	m.pod = pod.Name
+	m.Ready = pods.Serving(pod)
+	return m
 }
 
-// setDown overrides the operator's view, which lags.
-func (m *member) setDown(why string) { m.down, m.Ready, m.Problem = true, false, why }
+// setDown records that a member is down. It overrides the operator's view, which may be out of date.
+func (m *member) setDown(why string) {
+	m.down = true
+	m.Ready = false
+	m.Problem = why
+}
 
-func (r *reader) readControlPlanes(ctx context.Context, s *report) {
-	finder := kamaji.Finder{Reader: r}
-	_, users, err := finder.ControlPlanes(ctx, s.Namespace, s.Name)
-	if !r.ok("current control planes", err) {
-		r.readRecordedControlPlanes(ctx, s)
+// quotaPercent returns how much of its quota the member's database takes. The member must have a Status.
+func (m *member) quotaPercent() int64 {
+	return 100 * m.Status.SizeBytes / m.QuotaBytes
+}
+
+// readControlPlanes adds the control planes that use the etcd. If they cannot be listed, it adds those that the newest
+// Backup records.
+func (c *collector) readControlPlanes(ctx context.Context, r *report) {
+	finder := kamaji.Finder{Reader: c}
+	_, tcps, err := finder.ControlPlanes(ctx, r.Namespace, r.Name)
+	if err != nil {
+		c.noteFailure("current control planes", err)
+		c.readRecordedControlPlanes(ctx, r)
 		return
 	}
-	for i := range users {
-		p := &users[i]
-		found := &controlPlane{
-			Name: kamaji.QualifiedName(p), Version: cmp.Or(p.Status.Kubernetes.Version.Version, p.Spec.Kubernetes.Version),
-			State: cmp.Or(p.Status.Kubernetes.Version.Status, "Unknown"), prefix: "/" + kamaji.SchemaOf(p) + "/",
+
+	for i := range tcps {
+		tcp := &tcps[i]
+		plane := &controlPlane{
+			Name:    kamaji.QualifiedName(tcp),
+			Version: cmp.Or(tcp.Status.Kubernetes.Version.Version, tcp.Spec.Kubernetes.Version),
+			State:   cmp.Or(tcp.Status.Kubernetes.Version.Status, "Unknown"),
+			prefix:  "/" + kamaji.SchemaOf(tcp) + "/",
 		}
-		if _, half := p.Annotations[backupsv1alpha1.AnnotationHalfRestored]; half {
-			found.State = halfRestored
-		} else if ptr.Deref(p.Spec.ControlPlane.Deployment.Replicas, 1) == 0 {
-			found.State = scaledToZero
+		if metav1.HasAnnotation(tcp.ObjectMeta, backupsv1alpha1.AnnotationHalfRestored) {
+			plane.State = stateHalfRestored
+		} else if ptr.Deref(tcp.Spec.ControlPlane.Deployment.Replicas, 1) == 0 {
+			plane.State = stateScaledToZero
 		}
-		s.ControlPlanes = append(s.ControlPlanes, found)
+		r.ControlPlanes = append(r.ControlPlanes, plane)
 	}
 }
 
-// readRecordedControlPlanes uses the list in the newest Backup, which a tenant may read.
-func (r *reader) readRecordedControlPlanes(ctx context.Context, s *report) {
-	b := &backupsv1alpha1.Backup{}
-	if s.NewestBackup == nil || r.Get(ctx, client.ObjectKey{Namespace: s.Namespace, Name: s.NewestBackup.Name}, b) != nil {
+// readRecordedControlPlanes adds the control planes that the newest Backup records. A tenant may read that Backup.
+func (c *collector) readRecordedControlPlanes(ctx context.Context, r *report) {
+	if r.NewestBackup == nil {
 		return
 	}
-	recorded, _ := backupstrategy.ControlPlanesOf(b)
-	for _, p := range recorded {
-		s.ControlPlanes = append(s.ControlPlanes,
-			&controlPlane{Name: p.Namespace + "/" + p.Name, Version: p.KubernetesVersion, prefix: "/" + p.DataStoreSchema + "/"})
+	backup := &backupsv1alpha1.Backup{}
+	if err := c.Get(ctx, client.ObjectKey{Namespace: r.Namespace, Name: r.NewestBackup.Name}, backup); err != nil {
+		return
+	}
+
+	recorded, _ := backupstrategy.ControlPlanesOf(backup)
+	for _, plane := range recorded {
+		r.ControlPlanes = append(r.ControlPlanes, &controlPlane{
+			Name:    plane.Namespace + "/" + plane.Name,
+			Version: plane.KubernetesVersion,
+			prefix:  "/" + plane.DataStoreSchema + "/",
+		})
 	}
 }
 
-// readSizes adds the size of each control plane in the newest verified Backup.
-func (r *reader) readSizes(ctx context.Context, s *report) {
-	b := &backupsv1alpha1.Backup{}
-	if s.NewestVerifiedBackup == nil || r.Get(ctx, client.ObjectKey{Namespace: s.Namespace, Name: s.NewestVerifiedBackup.Name}, b) != nil {
+// readSizes adds the size that each control plane has in the newest verified Backup.
+func (c *collector) readSizes(ctx context.Context, r *report) {
+	if r.NewestVerifiedBackup == nil {
 		return
 	}
-	sizes, recorded := datasize.Parse(b.Annotations[backupsv1alpha1.AnnotationDataBytes])
+	backup := &backupsv1alpha1.Backup{}
+	key := client.ObjectKey{Namespace: r.Namespace, Name: r.NewestVerifiedBackup.Name}
+	if err := c.Get(ctx, key, backup); err != nil {
+		return
+	}
+	sizes, recorded := datasize.Parse(backup.Annotations[backupsv1alpha1.AnnotationDataBytes])
 	if !recorded {
 		return
 	}
-	s.DataBytes = &sizes.Total
-	for _, p := range s.ControlPlanes {
-		if bytes, listed := sizes.Roots[strings.Trim(p.prefix, "/")]; listed {
-			p.DataBytes = &bytes
+
+	r.DataBytes = &sizes.Total
+	for _, plane := range r.ControlPlanes {
+		if bytes, listed := sizes.Roots[strings.Trim(plane.prefix, "/")]; listed {
+			plane.DataBytes = &bytes
 		}
 	}
 }
 
-// readFailedJobs finds the last backup that failed after the newest Backup. The summary has already reported the error of this list.
-func (r *reader) readFailedJobs(ctx context.Context, s *report) {
-	_ = command.Each(ctx, r, &backupsv1alpha1.BackupJobList{}, func(j *backupsv1alpha1.BackupJob) {
-		superseded := s.NewestBackup != nil && !j.CreationTimestamp.After(s.NewestBackup.TakenAt.Time) ||
-			s.failedBackup != nil && j.CreationTimestamp.Before(&s.failedBackup.CreationTimestamp)
-		if command.RefersTo(j.Spec.ApplicationRef, s.Name) && !superseded && j.Status.Phase == backupsv1alpha1.BackupJobFailed {
-			s.failedBackup = j.DeepCopy()
+// readFailedBackup finds the last BackupJob that failed after the newest Backup.
+func (c *collector) readFailedBackup(ctx context.Context, r *report) {
+	keepIfLast := func(job *backupsv1alpha1.BackupJob) {
+		if !command.RefersTo(job.Spec.ApplicationRef, r.Name) || job.Status.Phase != backupsv1alpha1.BackupJobFailed {
+			return
 		}
-	}, client.InNamespace(s.Namespace))
+		backedUpSince := r.NewestBackup != nil && !job.CreationTimestamp.After(r.NewestBackup.TakenAt.Time)
+		failedAgainSince := r.failedBackup != nil && job.CreationTimestamp.Before(&r.failedBackup.CreationTimestamp)
+		if !backedUpSince && !failedAgainSince {
+			r.failedBackup = job.DeepCopy()
+		}
+	}
+	// The assessment has listed BackupJobs too, and has already reported the error.
+	_ = command.Each(ctx, c, &backupsv1alpha1.BackupJobList{}, keepIfLast, client.InNamespace(r.Namespace))
 }

@@ -62,8 +62,8 @@ func TestStatusWithoutMembers(t *testing.T) {
 	} {
 		a := fleettest.NewTenant("a")
 		c.change(a)
-		r := &reader{Reader: fleettest.Builder(a).Build(), now: fleettest.Now}
-		s, err := r.read(t.Context(), &command.Env{}, fleettest.Source(r), client.ObjectKey{Namespace: "a", Name: "etcd"})
+		r := &collector{Reader: fleettest.Builder(a).Build(), now: fleettest.Now}
+		s, err := r.readReport(t.Context(), &command.Env{}, fleettest.Source(r), client.ObjectKey{Namespace: "a", Name: "etcd"})
 		require.NoError(t, err)
 		require.Regexp(t, c.output, printed(s))
 		require.Len(t, s.Problems, c.problems, printed(s))
@@ -101,9 +101,9 @@ func TestTheMembersAnswersDecide(t *testing.T) {
 		}
 		for i, a := range c.answers {
 			if a == nil {
-				s.record(s.Members[i], etcd.ProbeResult{}, errors.New("timeout"))
+				s.addAnswer(s.Members[i], etcd.ProbeResult{}, errors.New("timeout"))
 			} else {
-				s.record(s.Members[i], *a, nil)
+				s.addAnswer(s.Members[i], *a, nil)
 			}
 		}
 		source := fleettest.Source(fleettest.Builder(fleettest.NewTenant("a")).Build())
@@ -130,7 +130,7 @@ func TestSharesAreBytesOfTheNewestVerifiedBackup(t *testing.T) {
 		for name, keys := range map[string]int64{"many": 900, "few": 1, "new": 5} {
 			s.ControlPlanes = append(s.ControlPlanes, &controlPlane{Name: name, State: "Ready", Keys: &keys, prefix: "/" + name + "/"})
 		}
-		(&reader{Reader: fleettest.Builder(a).Build()}).readSizes(t.Context(), s)
+		(&collector{Reader: fleettest.Builder(a).Build()}).readSizes(t.Context(), s)
 		require.Regexp(t, want, printed(s))
 	}
 }

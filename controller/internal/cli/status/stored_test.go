@@ -91,7 +91,7 @@ func TestAUserWhoMayNotReadTheClusterGetsOnlyACurrentEtcdProtection(t *testing.T
 		}).Build()
 		var out strings.Builder
 		env := &command.Env{Terminal: terminal.New(strings.NewReader(""), &out, &out)}
-		e, err := assess(t.Context(), env, fleettest.Source(cluster), client.ObjectKeyFromObject(a.Cluster), &command.Omissions{})
+		e, err := assessOne(t.Context(), env, fleettest.Source(cluster), client.ObjectKeyFromObject(a.Cluster), &command.Omissions{})
 		require.NoError(t, err, name)
 		require.Equal(t, c.want, e.Health, name)
 		require.Regexp(t, c.note, out.String(), name)
@@ -115,7 +115,7 @@ func TestATenantGetsTheCurrentHealthAndTheStoredControlPlanes(t *testing.T) {
 			return next.List(ctx, list, opts...)
 		},
 	}).Build()
-	e, err := assess(t.Context(), &command.Env{}, fleettest.Source(cluster), client.ObjectKeyFromObject(a.Cluster), &command.Omissions{})
+	e, err := assessOne(t.Context(), &command.Env{}, fleettest.Source(cluster), client.ObjectKeyFromObject(a.Cluster), &command.Omissions{})
 	require.NoError(t, err)
 	require.Equal(t, protectionv1alpha1.Protected, e.Protection)
 	require.Equal(t, protectionv1alpha1.ControlPlaneDown, e.Health)
