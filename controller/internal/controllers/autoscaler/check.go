@@ -2,12 +2,10 @@ package autoscaler
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	apiresource "k8s.io/apimachinery/pkg/api/resource"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	autoscalingv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/autoscaling/v1alpha1"
@@ -18,82 +16,141 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 )
 
-// checkNextStep holds back each value that the Etcd or the namespace would refuse. Such a value would block every later commit, and a
-// size could not be taken back. Each refusal changes the values that are checked after it.
-func (rc *reconcileContext) checkNextStep(ctx context.Context) (err error) {
+// checkNextStep holds back each value that the Etcd or the namespace would refuse. Such a value would block every later
+// commit, and a size could not be taken back.
+//
+// The refusals are stored in the observed state. Each refusal changes the values that are checked after it, so the next
+// values are computed again for each check.
+func (rc *reconcileContext) checkNextStep(ctx context.Context) error {
 	s := &rc.state
-	if v := s.next(); v.size > s.recorded().size {
-		if s.Storage.Refused, err = rc.refusal(ctx, values{size: v.size}, corev1.ResourceStorage); err != nil {
+
+	if next := s.nextValues(); next.size > s.recordedValues().size {
+		refusal, err := rc.growthRefusal(ctx, values{size: next.size}, corev1.ResourceStorage)
+		if err != nil {
 			return err
 		}
+		s.Storage.SizeRefused = refusal
 	}
-	if v := s.next(); v.quota > s.recorded().quota {
-		if s.Storage.QuotaRefused, err = rc.specRefusal(ctx, rc.withValues(values{size: v.size, quota: v.quota})); err != nil {
+
+	if next := s.nextValues(); next.quota > s.recordedValues().quota {
+		refusal, err := rc.specRefusal(ctx, rc.clusterWith(values{size: next.size, quota: next.quota}))
+		if err != nil {
 			return err
 		}
+		s.Storage.QuotaRefused = refusal
 	}
-	if v := s.next(); v.memory > s.recorded().memory {
-		s.Memory.Fixed, err = rc.refusal(ctx, values{memory: v.memory}, corev1.ResourceMemory)
+
+	if next := s.nextValues(); next.memory > s.recordedValues().memory {
+		refusal, err := rc.growthRefusal(ctx, values{memory: next.memory}, corev1.ResourceMemory)
+		if err != nil {
+			return err
+		}
+		s.Memory.Refused = refusal
 	}
-	return err
+	return nil
 }
 
-// withValues returns the EtcdCluster as the GitOps controller would write it for the values that are not 0.
-func (rc *reconcileContext) withValues(v values) *etcdv1alpha2.EtcdCluster {
+// clusterWith returns the EtcdCluster as the GitOps controller would write it for the values that are not 0.
+func (rc *reconcileContext) clusterWith(v values) *etcdv1alpha2.EtcdCluster {
 	grown := rc.cluster.DeepCopy()
-	set := func(f specdiff.Scalable, value int64) {
-		if value > 0 {
-			f.Set(&grown.Spec, rc.cluster.Spec, value)
-		}
+	if v.size > 0 {
+		specdiff.ScalableSize.Set(&grown.Spec, rc.cluster.Spec, v.size)
 	}
-	set(specdiff.ScalableSize, v.size)
-	set(specdiff.ScalableQuota, v.quota)
-	set(specdiff.ScalableMemory, v.memory)
+	if v.quota > 0 {
+		specdiff.ScalableQuota.Set(&grown.Spec, rc.cluster.Spec, v.quota)
+	}
+	if v.memory > 0 {
+		specdiff.ScalableMemory.Set(&grown.Spec, rc.cluster.Spec, v.memory)
+	}
 	return grown
 }
 
-// specRefusal runs the checks and the dry run of the GitOps controller. It returns nil if they pass.
-func (rc *reconcileContext) specRefusal(ctx context.Context, grown *etcdv1alpha2.EtcdCluster) (*observed.Problem, error) {
+// growthRefusal explains why the Etcd or the namespace would not admit more of a resource, or returns nil.
+func (rc *reconcileContext) growthRefusal(
+	ctx context.Context, v values, resource corev1.ResourceName,
+) (*observed.Problem, error) {
+	grown := rc.clusterWith(v)
+	refusal, err := rc.specRefusal(ctx, grown)
+	if err != nil {
+		return nil, err
+	}
+	if refusal != nil {
+		return refusal, nil
+	}
+	return rc.namespaceRefusal(ctx, grown, resource)
+}
+
+// specRefusal runs the validation and the dry run of the GitOps controller. It returns nil if both pass.
+func (rc *reconcileContext) specRefusal(
+	ctx context.Context, grown *etcdv1alpha2.EtcdCluster,
+) (*observed.Problem, error) {
 	refusal := speccheck.Invalid(grown.Spec, rc.cluster)
 	if refusal == "" {
 		err := rc.Client.Patch(ctx, grown.DeepCopy(), client.MergeFrom(rc.cluster), client.DryRunAll, fieldOwner)
+		if err == nil {
+			return nil, nil
+		}
 		if !speccheck.Rejected(err) {
 			return nil, err
 		}
 		refusal = err.Error()
 	}
-	return problem(autoscalingv1alpha1.ReasonRolloutBlocked, "Etcd %q would refuse the next step: %s", rc.etcd.Name, refusal), nil
+	return problem(autoscalingv1alpha1.ReasonRolloutBlocked,
+		"Etcd %q would refuse the next step: %s", rc.etcd.Name, refusal), nil
 }
 
-// refusal explains why the Etcd or the namespace would not admit more of a resource, or returns nil. A refusal that the value has no part
-// in is ignored.
-func (rc *reconcileContext) refusal(ctx context.Context, v values, resource corev1.ResourceName) (*observed.Problem, error) {
-	grown := rc.withValues(v)
-	if refused, err := rc.specRefusal(ctx, grown); refused != nil || err != nil {
-		return refused, err
-	}
+// namespaceRefusal explains why the namespace's ResourceQuotas or LimitRanges would not admit the grown cluster, or
+// returns nil. A refusal that applies to the current cluster too is ignored, because the new value is not its cause.
+func (rc *reconcileContext) namespaceRefusal(
+	ctx context.Context, grown *etcdv1alpha2.EtcdCluster, resource corev1.ResourceName,
+) (*observed.Problem, error) {
 	checks := &preflight.Checks{Reader: rc.Reader}
 	limits, err := checks.LimitsOf(ctx, rc.cluster.Namespace)
 	if err != nil {
 		return nil, err
 	}
-	// Only the first refusal is reported, so one for another resource would hide this one.
+	// Only the first refusal is reported, so a refusal for another resource would hide the refusal for this resource.
+	dropUnrelatedLimits(&limits, resource)
+
+	const clusterIsLive = true
+	refusal, err := checks.Refusal(ctx, limits, grown, clusterIsLive)
+	if err != nil {
+		return nil, err
+	}
+	if refusal == "" {
+		return nil, nil
+	}
+
+	currentRefusal, err := checks.Refusal(ctx, limits, rc.cluster, clusterIsLive)
+	if err != nil {
+		return nil, err
+	}
+	if currentRefusal == refusal {
+		return nil, nil
+	}
+	return problem(autoscalingv1alpha1.ReasonNamespaceLimit,
+		"the namespace would not admit the next step: %s", refusal), nil
+}
+
+// dropUnrelatedLimits removes the quotas on other resources. Of the LimitRanges it keeps the items for volume claims if
+// the resource is storage, and otherwise all other items.
+func dropUnrelatedLimits(limits *preflight.Limits, resource corev1.ResourceName) {
 	for i := range limits.Quotas {
-		maps.DeleteFunc(limits.Quotas[i].Status.Hard, func(name corev1.ResourceName, _ apiresource.Quantity) bool {
-			return !strings.HasSuffix(string(name), string(resource))
-		})
+		hard := limits.Quotas[i].Status.Hard
+		for name := range hard {
+			if !strings.HasSuffix(string(name), string(resource)) {
+				delete(hard, name)
+			}
+		}
+	}
+
+	checksStorage := resource == corev1.ResourceStorage
+	unrelated := func(item corev1.LimitRangeItem) bool {
+		limitsStorage := item.Type == corev1.LimitTypePersistentVolumeClaim
+		return limitsStorage != checksStorage
 	}
 	for i := range limits.Ranges {
-		limits.Ranges[i].Spec.Limits = slices.DeleteFunc(limits.Ranges[i].Spec.Limits, func(item corev1.LimitRangeItem) bool {
-			return (item.Type == corev1.LimitTypePersistentVolumeClaim) != (resource == corev1.ResourceStorage)
-		})
+		spec := &limits.Ranges[i].Spec
+		spec.Limits = slices.DeleteFunc(spec.Limits, unrelated)
 	}
-	refusal, err := checks.Refusal(ctx, limits, grown, true)
-	if err != nil || refusal == "" {
-		return nil, err
-	}
-	if existing, err := checks.Refusal(ctx, limits, rc.cluster, true); err != nil || existing == refusal {
-		return nil, err
-	}
-	return problem(autoscalingv1alpha1.ReasonNamespaceLimit, "the namespace would not admit the next step: %s", refusal), nil
 }

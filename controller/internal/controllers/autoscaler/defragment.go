@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -16,87 +15,123 @@ import (
 )
 
 const (
-	// defragInterval is the time after a defragmentation in which the quota is raised instead of defragmenting again.
+	// defragInterval is the time after a defragmentation during which new pressure raises the quota, instead of
+	// causing another defragmentation.
 	defragInterval = time.Hour
-	// defragRetry replaces it after a success if the quota cannot be raised.
+	// defragRetry replaces defragInterval if the quota cannot be raised, after a success or under the NOSPACE alarm.
 	defragRetry = 5 * time.Minute
-	// deniedRetry replaces both after a denial, which has disturbed no member.
+	// deniedRetry replaces both intervals after a denial, because a denied request has disturbed no member.
 	deniedRetry = time.Minute
 )
 
-// observeRequests reads the requests of the cluster. It must precede the measurement, which then includes the effect of those that ended.
+// observeRequests reads the cluster's requests. It must precede the measurement, so that the measurement includes the
+// effect of every request that is seen as ended.
 func (rc *reconcileContext) observeRequests(ctx context.Context) error {
 	list := &opsv1alpha1.EtcdOpsRequestList{}
-	err := rc.Client.List(ctx, list, client.InNamespace(rc.cluster.Namespace), client.MatchingLabels{opsv1alpha1.LabelEdited: rc.cluster.Name})
-	if err != nil {
+	labels := client.MatchingLabels{opsv1alpha1.LabelEdited: rc.cluster.Name}
+	if err := rc.Client.List(ctx, list, client.InNamespace(rc.cluster.Namespace), labels); err != nil {
 		return fmt.Errorf("list EtcdOpsRequests: %w", err)
 	}
+
 	rc.defragments = map[string]*opsv1alpha1.EtcdOpsRequest{}
 	for i := range list.Items {
-		r := &list.Items[i]
-		if specdiff.Restarts(r.Spec.Type) && r.Status.StartedAt != nil && !r.Status.Phase.Terminal() {
+		request := &list.Items[i]
+		inProgress := request.Status.StartedAt != nil && !request.Status.Phase.Terminal()
+		if inProgress && specdiff.Restarts(request.Spec.Type) {
 			rc.state.Restarting = true
 		}
-		if !metav1.IsControlledBy(r, rc.cluster) || !r.DeletionTimestamp.IsZero() {
+		if !metav1.IsControlledBy(request, rc.cluster) || !request.DeletionTimestamp.IsZero() {
 			continue
 		}
-		if m := rc.state.Memory; m != nil && r.Spec.Type == opsv1alpha1.VerticalScaling && r.Status.Phase == opsv1alpha1.Failed {
-			m.FailedRequest = max(m.FailedRequest, r.Name)
-		}
-		if r.Spec.Type != opsv1alpha1.Defragment {
-			continue
-		}
-		if rc.defragments[r.Name] = r; rc.latest == nil ||
-			cmp.Or(r.CreationTimestamp.Compare(rc.latest.CreationTimestamp.Time), cmp.Compare(r.Name, rc.latest.Name)) > 0 {
-			rc.latest = r
+
+		switch request.Spec.Type {
+		case opsv1alpha1.VerticalScaling:
+			if memory := rc.state.Memory; memory != nil && request.Status.Phase == opsv1alpha1.Failed {
+				// If several have failed, max picks the same name in whatever order they are listed.
+				memory.FailedRequest = max(memory.FailedRequest, request.Name)
+			}
+		case opsv1alpha1.Defragment:
+			rc.defragments[request.Name] = request
+			if rc.latestDefragment == nil || isNewer(request, rc.latestDefragment) {
+				rc.latestDefragment = request
+			}
 		}
 	}
+
 	rc.observeDefragments()
 	return nil
 }
 
+// isNewer reports whether a was created after b. The names decide a tie.
+func isNewer(a, b *opsv1alpha1.EtcdOpsRequest) bool {
+	return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.Name, b.Name)) > 0
+}
+
+// observeDefragments summarizes the Defragment requests for the rules.
 func (rc *reconcileContext) observeDefragments() {
-	d := &rc.state.Defrag
-	for _, r := range rc.defragments {
+	defrag := &rc.state.Defrag
+	for _, request := range rc.defragments {
+		phase := request.Status.Phase
 		switch {
-		case !r.Status.Phase.Terminal():
-			d.Open, d.AwaitsApproval = r.Name, r.AwaitsWord() && r.Annotations[opsv1alpha1.AnnotationAutoApprove] != "true"
-		case r != rc.latest:
-			d.Old = r.Name
+		case !phase.Terminal():
+			approvedAutomatically := request.Annotations[opsv1alpha1.AnnotationAutoApprove] == "true"
+			defrag.Open = request.Name
+			defrag.AwaitsApproval = request.AwaitsWord() && !approvedAutomatically
+
+		case request != rc.latestDefragment:
+			defrag.Old = request.Name
+
 		default:
-			age := rc.Now().Sub(cmp.Or(r.Status.CompletedAt, &r.CreationTimestamp).Time)
-			d.Recent = age < defragInterval && (r.Status.Phase != opsv1alpha1.Denied || age < deniedRetry)
-			d.Retry, d.RetryIfFull = r.Status.Phase == opsv1alpha1.Successful && age >= defragRetry, age >= defragRetry
+			endedAt := cmp.Or(request.Status.CompletedAt, &request.CreationTimestamp)
+			age := rc.Now().Sub(endedAt.Time)
+			if phase == opsv1alpha1.Denied {
+				defrag.Recent = age < deniedRetry
+			} else {
+				defrag.Recent = age < defragInterval
+			}
+			defrag.Retry = phase == opsv1alpha1.Successful && age >= defragRetry
+			defrag.RetryIfFull = age >= defragRetry
 		}
 	}
 }
 
-// killedByDefragment returns the name of the latest request if it had a member OOM-killed that still has the same Pod, or "".
-func (rc *reconcileContext) killedByDefragment(pods []podDetails) string {
-	r := rc.latest
-	if r != nil && status.ReadyReason(r.Status.Conditions) == opsv1alpha1.ReasonOutOfMemory && r.Status.StartedAt != nil &&
-		slices.ContainsFunc(pods, func(pod podDetails) bool { return !pod.killedAt.Before(r.Status.StartedAt.Time) }) {
-		return r.Name
+// defragmentThatKilled returns the name of the latest Defragment request if it caused the OOM kill of a member that
+// still has the same Pod. Otherwise it returns "".
+func (rc *reconcileContext) defragmentThatKilled(pods []podDetails) string {
+	request := rc.latestDefragment
+	if request == nil || request.Status.StartedAt == nil {
+		return ""
+	}
+	if status.ReadyReason(request.Status.Conditions) != opsv1alpha1.ReasonOutOfMemory {
+		return ""
+	}
+
+	for _, pod := range pods {
+		if killedSinceStart := !pod.oomKilledAt.Before(request.Status.StartedAt.Time); killedSinceStart {
+			return request.Name
+		}
 	}
 	return ""
 }
 
-// createDefragment names the request after the previous one, so that a repeat creates no second one. Like a commit's request, it waits for
-// a slot, or for a user if the policy says so.
+// createDefragment creates a Defragment request. Its name is derived from the name of the previous request, so that a
+// repeated reconcile creates no second request. Like the request of a commit, it waits for a slot, or for a user's
+// approval if the policy for changes demands that.
 func (rc *reconcileContext) createDefragment(ctx context.Context) error {
 	previous := ""
-	if rc.latest != nil {
-		previous = rc.latest.Name
+	if rc.latestDefragment != nil {
+		previous = rc.latestDefragment.Name
 	}
-	request := specdiff.Edit{Type: opsv1alpha1.Defragment, Wanted: previous}.Request(rc.cluster)
-	if rc.automatic() {
+	edit := specdiff.Edit{Type: opsv1alpha1.Defragment, Wanted: previous}
+	request := edit.Request(rc.cluster)
+	if rc.changesAreAutomatic() {
 		metav1.SetMetaDataAnnotation(&request.ObjectMeta, opsv1alpha1.AnnotationAutoApprove, "true")
 	}
 	return client.IgnoreAlreadyExists(rc.Client.Create(ctx, request, fieldOwner))
 }
 
-// automatic reports whether changes need no approval.
-func (rc *reconcileContext) automatic() bool {
+// changesAreAutomatic reports whether the Etcd's changes need no approval by a user.
+func (rc *reconcileContext) changesAreAutomatic() bool {
 	policy := opsv1alpha1.ChangesPolicy(rc.etcd.Setting(opsv1alpha1.AnnotationChanges))
 	return policy == "" || policy == opsv1alpha1.ChangesAutomatic
 }

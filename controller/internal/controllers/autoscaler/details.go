@@ -1,7 +1,6 @@
 package autoscaler
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -13,100 +12,155 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 )
 
-// detailsTTL limits how long a change of a StorageClass or a VerticalPodAutoscaler goes unnoticed while nothing is needed.
+// detailsTTL limits how long a change of a StorageClass or a VerticalPodAutoscaler goes unnoticed while nothing needs
+// to grow.
 const detailsTTL = 30 * time.Minute
 
-// details is what neither the cache nor the members' metrics have. It is kept between checks, so it must stay small.
+// details are the facts that neither the cache nor the members' metrics have. They are kept between checks, so they
+// must stay small.
 type details struct {
-	readAt        time.Time
-	version       uint32 // of the Pods and claims
-	volume        int64  // the smallest capacity; 0 if no claim is bound
-	wal           int64
-	noSpace       bool
+	readAt time.Time
+	// checksum identifies the autoscaler's spec, the Pods and the claims for which the details were read.
+	checksum uint32
+	// smallestVolume is the smallest capacity of a member's volume, or 0 if no claim is bound.
+	smallestVolume int64
+	// walSize is the largest estimated size of a member's write-ahead log.
+	walSize      int64
+	noSpaceAlarm bool
+	// notExpandable explains why the volumes cannot be expanded.
 	notExpandable string
-	vpa           string
-	pods          []podDetails // one for each member
+	// podAutoscaler describes the VerticalPodAutoscaler of the cluster, if there is one.
+	podAutoscaler string
+	// pods has one entry for each member.
+	pods []podDetails
 }
 
+// podDetails are the details of one member's Pod.
 type podDetails struct {
-	name     string
-	serving  bool
-	limit    int64     // 0 if there is none
-	killedAt time.Time // by the OOM killer
+	// name is the member's name.
+	name    string
+	serving bool
+	// memoryLimit is 0 if there is no limit.
+	memoryLimit int64
+	// oomKilledAt is the time of the last OOM kill, or zero.
+	oomKilledAt time.Time
 }
 
-// down reports whether the member is neither ready nor returns its metrics. An alarm makes every member unready.
-func (d podDetails) down(usages map[string]etcd.Usage) bool {
+// isDown reports whether the member is neither ready nor returns its metrics. Readiness alone is not enough, because
+// an alarm makes every member unready.
+func (d podDetails) isDown(usages map[string]etcd.Usage) bool {
 	_, responds := usages[d.name]
 	return !responds && !d.serving
 }
 
-// readDetails reads uncached.
-func (rc *reconcileContext) readDetails(ctx context.Context) (d details, err error) {
-	found, err := specdiff.Members(ctx, rc.Reader, rc.cluster)
+// readDetails reads the details, bypassing the cache.
+func (rc *reconcileContext) readDetails(ctx context.Context) (details, error) {
+	all, err := specdiff.Members(ctx, rc.Reader, rc.cluster)
 	if err != nil {
-		return d, err
+		return details{}, err
 	}
-	found = specdiff.Active(rc.cluster, found[:min(len(found), maxMembers)])
-	d.readAt = rc.Now()
-	for _, m := range found {
-		d.pods = append(d.pods, detailsOf(m))
+	active := specdiff.Active(rc.cluster, all[:min(len(all), maxMembers)])
+
+	d := details{readAt: rc.Now()}
+	for _, member := range active {
+		d.pods = append(d.pods, podDetailsOf(member))
 	}
+
 	if rc.state.Storage != nil {
-		err = rc.readStorage(ctx, found, &d)
+		if err := rc.readVolumes(ctx, active, &d); err != nil {
+			return details{}, err
+		}
+		rc.readAlarmAndWAL(ctx, active, &d)
 	}
-	if err == nil && rc.state.Memory != nil {
-		d.vpa, err = specdiff.Autoscaler(ctx, rc.Reader, rc.cluster)
+	if rc.state.Memory != nil {
+		d.podAutoscaler, err = specdiff.Autoscaler(ctx, rc.Reader, rc.cluster)
+		if err != nil {
+			return details{}, err
+		}
 	}
-	return d, err
+	return d, nil
 }
 
-func (rc *reconcileContext) readStorage(ctx context.Context, found []specdiff.Member, d *details) (err error) {
-	if rc.cluster.Spec.Storage.Medium != "" {
+// readVolumes adds the size of the smallest volume to the details, and whether the volumes can be expanded.
+func (rc *reconcileContext) readVolumes(ctx context.Context, active []specdiff.Member, d *details) error {
+	if rc.keepsDataInMemory() {
 		d.notExpandable = "the members have no volumes"
 	}
-	var hosts []string
-	for _, m := range found {
-		hosts = append(hosts, m.Host())
-		if m.Claim == nil || m.Claim.Status.Capacity.Storage().IsZero() {
+
+	for _, member := range active {
+		if member.Claim == nil || member.Claim.Status.Capacity.Storage().IsZero() {
 			continue
 		}
-		capacity := m.Claim.Status.Capacity.Storage().Value()
-		if d.volume = min(cmp.Or(d.volume, capacity), capacity); d.notExpandable == "" {
-			if d.notExpandable, err = preflight.NotExpandable(ctx, rc.Reader, m.Claim); err != nil {
+		capacity := member.Claim.Status.Capacity.Storage().Value()
+		if d.smallestVolume == 0 || capacity < d.smallestVolume {
+			d.smallestVolume = capacity
+		}
+
+		if d.notExpandable == "" {
+			why, err := preflight.NotExpandable(ctx, rc.Reader, member.Claim)
+			if err != nil {
 				return err
 			}
-		}
-	}
-	// An alarm makes every member unready.
-	if _, serving := specdiff.Count(found); rc.state.Unavailable || serving > 0 && rc.state.Storage.pressure() == nil {
-		return nil
-	}
-	for _, answer := range rc.Members.Statuses(ctx, rc.raw, hosts) {
-		d.wal = max(d.wal, answer.WALSize())
-		for _, alarm := range answer.ActiveAlarms() {
-			d.noSpace = d.noSpace || alarm.Type == observed.AlarmNoSpace
+			d.notExpandable = why
 		}
 	}
 	return nil
 }
 
-// detailsOf returns the memory limit that a member runs with, and its last OOM kill.
-func detailsOf(m specdiff.Member) podDetails {
-	d := podDetails{name: m.Name, serving: m.Serving(), limit: m.Spec.Resources.Limits.Memory().Value()}
-	if m.Pod == nil {
-		return d
+// readAlarmAndWAL asks the members for their alarms and the size of their logs, but only if the answers can matter.
+func (rc *reconcileContext) readAlarmAndWAL(ctx context.Context, active []specdiff.Member, d *details) {
+	if rc.state.Unavailable {
+		return
 	}
-	const container = "etcd"
-	for i := range m.Pod.Spec.Containers {
-		if c := &m.Pod.Spec.Containers[i]; c.Name == container {
-			d.limit = c.Resources.Limits.Memory().Value()
+	// An alarm makes every member unready, so a member that serves shows that there is no alarm.
+	_, serving := specdiff.Count(active)
+	if serving > 0 && rc.state.Storage.pressure() == nil {
+		return
+	}
+
+	var hosts []string
+	for _, member := range active {
+		hosts = append(hosts, member.Host())
+	}
+	for _, answer := range rc.Members.Statuses(ctx, rc.rawCluster, hosts) {
+		d.walSize = max(d.walSize, answer.WALSize())
+		for _, alarm := range answer.ActiveAlarms() {
+			if alarm.Type == observed.AlarmNoSpace {
+				d.noSpaceAlarm = true
+			}
 		}
 	}
-	for _, c := range m.Pod.Status.ContainerStatuses {
-		for _, end := range []*corev1.ContainerStateTerminated{c.LastTerminationState.Terminated, c.State.Terminated} {
-			if c.Name == container && end != nil && end.Reason == "OOMKilled" {
-				d.killedAt = end.FinishedAt.Time
+}
+
+// etcdContainer is the name of etcd's container in a member's Pod.
+const etcdContainer = "etcd"
+
+// podDetailsOf returns the memory limit that a member runs with, and its last OOM kill. A member without a Pod has the
+// limit of its spec.
+func podDetailsOf(member specdiff.Member) podDetails {
+	d := podDetails{
+		name:        member.Name,
+		serving:     member.Serving(),
+		memoryLimit: member.Spec.Resources.Limits.Memory().Value(),
+	}
+	if member.Pod == nil {
+		return d
+	}
+
+	for i := range member.Pod.Spec.Containers {
+		if container := &member.Pod.Spec.Containers[i]; container.Name == etcdContainer {
+			d.memoryLimit = container.Resources.Limits.Memory().Value()
+		}
+	}
+
+	for _, container := range member.Pod.Status.ContainerStatuses {
+		if container.Name != etcdContainer {
+			continue
+		}
+		oldestFirst := []corev1.ContainerState{container.LastTerminationState, container.State}
+		for _, state := range oldestFirst {
+			if state.Terminated != nil && state.Terminated.Reason == "OOMKilled" {
+				d.oomKilledAt = state.Terminated.FinishedAt.Time
 			}
 		}
 	}

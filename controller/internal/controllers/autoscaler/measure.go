@@ -22,187 +22,291 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
-// measure reads the members' metrics. That and their TLS Secrets is all that the check of an etcd without pressure costs: the details
-// are read again only if a Pod or a claim has changed, and before anything is done.
+// measure reads the members' metrics, and adds them to the observed state.
+//
+// For an etcd without pressure, a check costs only the metrics and the TLS Secrets. The details are read again only if
+// a Pod or a claim has changed, if they are older than detailsTTL, or before the autoscaler acts.
 func (rc *reconcileContext) measure(ctx context.Context) error {
-	key, s := client.ObjectKeyFromObject(rc.autoscaler), &rc.state
-	w := rc.watchOf(key)
-	if w.cluster != rc.cluster.UID {
-		w = watch{cluster: rc.cluster.UID}
+	key := client.ObjectKeyFromObject(rc.autoscaler)
+	check := rc.lastCheckOf(key)
+	if check.clusterUID != rc.cluster.UID {
+		check = lastCheck{clusterUID: rc.cluster.UID}
 	}
-	w.checkedAt = rc.Now()
-	defer func() { rc.watches.Store(key, w) }()
-	running, version, err := rc.cachedMembers(ctx)
+	check.checkedAt = rc.Now()
+	defer func() { rc.lastChecks.Store(key, check) }()
+
+	checksum, err := rc.detailsChecksum(ctx)
 	if err != nil {
 		return err
 	}
-	usages := rc.usages(ctx, running)
-	rc.applyUsages(running, usages)
-	if st := s.Storage; st != nil && !s.Unavailable {
-		if !rc.restoredAt.Before(w.trend.since.Truncate(time.Second)) { // its writes do not continue
-			w.trend = trend{}
-		}
-		var responding uint32
-		for name := range usages {
-			responding += crc32.ChecksumIEEE([]byte(name))
-		}
-		w.trend.add(w.checkedAt, st.DB, st.RunningQuota, responding)
-		st.Rate = w.trend.rate
+	running, err := rc.cachedMembers(ctx)
+	if err != nil {
+		return err
 	}
-	rc.applyDetails(w.details, usages)
-	if s.quiet() && w.details.version == version && rc.Now().Sub(w.details.readAt) < detailsTTL {
+
+	usages := rc.readUsages(ctx, running)
+	rc.applyUsages(running, usages)
+	rc.updateTrend(&check.trend, check.checkedAt, usages)
+	rc.applyDetails(check.details, usages)
+
+	detailsAreCurrent := check.details.checksum == checksum && rc.Now().Sub(check.details.readAt) < detailsTTL
+	if detailsAreCurrent && rc.state.needsNothing() {
 		return nil
 	}
+
 	fresh, err := rc.readDetails(ctx)
 	if err != nil {
 		return err
 	}
-	fresh.version = version
-	w.details = fresh
-	if fresh.noSpace {
+	fresh.checksum = checksum
+	check.details = fresh
+
+	if fresh.noSpaceAlarm {
 		rc.refreshUsage(ctx, running)
-		usages = rc.usages(ctx, running)
+		usages = rc.readUsages(ctx, running)
 		rc.applyUsages(running, usages)
 	}
 	rc.applyDetails(fresh, usages)
 	return rc.checkNextStep(ctx)
 }
 
-// quiet reports whether nothing is needed.
-func (s Observed) quiet() bool {
-	return (s.Storage == nil || s.Storage.pressure() == nil) && (!s.ownsMemory() || !s.Memory.insufficient()) && s.next() == s.recorded()
+// updateTrend adds the size of the database to its trend, and copies the rate of growth to the observed state.
+func (rc *reconcileContext) updateTrend(growth *trend, now time.Time, usages map[string]etcd.Usage) {
+	storage := rc.state.Storage
+	if storage == nil || rc.state.Unavailable {
+		return
+	}
+
+	// The writes of a live restore do not continue, so a measurement that includes them is discarded.
+	includesRestore := !rc.restoredAt.Before(growth.since.Truncate(time.Second))
+	if includesRestore {
+		*growth = trend{}
+	}
+
+	var respondingMembers uint32
+	for name := range usages {
+		respondingMembers += crc32.ChecksumIEEE([]byte(name))
+	}
+	growth.add(now, storage.DB, storage.RunningQuota, respondingMembers)
+	storage.Rate = growth.rate
 }
 
-// cachedMembers returns the cluster's members, and a checksum that changes with the autoscaler's spec, their Pods and their claims.
-func (rc *reconcileContext) cachedMembers(ctx context.Context) (running []etcdv1alpha2.EtcdMember, version uint32, err error) {
-	of := []client.ListOption{
-		client.InNamespace(rc.cluster.Namespace), client.MatchingLabels{etcdv1alpha2.LabelCluster: rc.cluster.Name},
-		client.UnsafeDisableDeepCopy, // they are only read
+// needsNothing reports whether there is no pressure, and no value has to grow.
+func (s Observed) needsNothing() bool {
+	if s.Storage != nil && s.Storage.pressure() != nil {
+		return false
 	}
-	version = uint32(rc.autoscaler.Generation)
+	return !s.lacksMemory() && !s.wantsGrowth()
+}
+
+// cachedListOptions select the objects of the cluster in the cache. The objects are only read, so they are not copied.
+func (rc *reconcileContext) cachedListOptions() []client.ListOption {
+	return []client.ListOption{
+		client.InNamespace(rc.cluster.Namespace),
+		client.MatchingLabels{etcdv1alpha2.LabelCluster: rc.cluster.Name},
+		client.UnsafeDisableDeepCopy,
+	}
+}
+
+// detailsChecksum returns a checksum that changes with the autoscaler's spec, and with the cluster's Pods and claims.
+func (rc *reconcileContext) detailsChecksum(ctx context.Context) (uint32, error) {
+	options := rc.cachedListOptions()
+	checksum := uint32(rc.autoscaler.Generation)
 	for _, kind := range []string{"Pod", "PersistentVolumeClaim"} {
-		objects, err := apis.CachedMetadata(ctx, rc.Client, corev1.SchemeGroupVersion.WithKind(kind), of...)
+		objects, err := apis.CachedMetadata(ctx, rc.Client, corev1.SchemeGroupVersion.WithKind(kind), options...)
 		if err != nil {
-			return nil, 0, err
+			return 0, err
 		}
 		for i := range objects {
-			version += crc32.ChecksumIEEE([]byte(objects[i].Name + objects[i].ResourceVersion))
+			checksum += crc32.ChecksumIEEE([]byte(objects[i].Name + objects[i].ResourceVersion))
 		}
 	}
-	list := &etcdv1alpha2.EtcdMemberList{}
-	if err := rc.Client.List(ctx, list, of...); err != nil {
-		return nil, 0, fmt.Errorf("list EtcdMembers: %w", err)
-	}
-	running = slices.DeleteFunc(list.Items, func(m etcdv1alpha2.EtcdMember) bool {
-		return !metav1.IsControlledBy(&m, rc.cluster) || m.Spec.Dormant
-	})
-	return running[:min(len(running), maxMembers)], version, nil
+	return checksum, nil
 }
 
 // maxMembers bounds the connections of one check.
 const maxMembers = 9
 
-// usages returns the metrics of the members that respond, by name.
-func (rc *reconcileContext) usages(ctx context.Context, running []etcdv1alpha2.EtcdMember) map[string]etcd.Usage {
-	results, errs := make([]etcd.Usage, len(running)), make([]error, len(running))
-	usages := map[string]etcd.Usage{}
-	config, err := rc.Members.TLS(ctx, rc.raw)
-	if err == nil {
-		ctx, cancel := context.WithTimeout(ctx, members.RequestTimeout)
-		defer cancel()
-		members.InParallel(len(running), func(i int) {
-			results[i], errs[i] = rc.Usage(ctx, members.MemberTarget(running[i].Host(), config))
-		})
-		for i := range running {
-			if errs[i] == nil {
-				usages[running[i].Name] = results[i]
-			}
-		}
+// cachedMembers returns up to maxMembers of the cluster's members that are not scaled to zero.
+func (rc *reconcileContext) cachedMembers(ctx context.Context) ([]etcdv1alpha2.EtcdMember, error) {
+	list := &etcdv1alpha2.EtcdMemberList{}
+	if err := rc.Client.List(ctx, list, rc.cachedListOptions()...); err != nil {
+		return nil, fmt.Errorf("list EtcdMembers: %w", err)
 	}
-	if err = errors.Join(err, errors.Join(errs...)); err != nil && len(usages) == 0 {
+	running := slices.DeleteFunc(list.Items, func(member etcdv1alpha2.EtcdMember) bool {
+		return !metav1.IsControlledBy(&member, rc.cluster) || member.Spec.Dormant
+	})
+	return running[:min(len(running), maxMembers)], nil
+}
+
+// readUsages returns the metrics of the members that respond, by name. It logs the cause if no member responds.
+func (rc *reconcileContext) readUsages(ctx context.Context, running []etcdv1alpha2.EtcdMember) map[string]etcd.Usage {
+	usages, err := rc.queryUsages(ctx, running)
+	if err != nil && len(usages) == 0 {
 		log.FromContext(ctx).Info("no member returns its metrics", "cause", err.Error())
 	}
 	return usages
 }
 
-// refreshUsage makes the members count the pages that a compaction has freed. Under an alarm they commit nothing, so that count is stale.
+// queryUsages asks all members at once. It returns the metrics of those that respond, and the errors of the others.
+func (rc *reconcileContext) queryUsages(
+	ctx context.Context, running []etcdv1alpha2.EtcdMember,
+) (map[string]etcd.Usage, error) {
+	usages := map[string]etcd.Usage{}
+	tlsConfig, err := rc.Members.TLS(ctx, rc.rawCluster)
+	if err != nil {
+		return usages, err
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, members.RequestTimeout)
+	defer cancel()
+	results := make([]etcd.Usage, len(running))
+	errs := make([]error, len(running))
+	members.InParallel(len(running), func(i int) {
+		results[i], errs[i] = rc.Usage(ctx, members.MemberTarget(running[i].Host(), tlsConfig))
+	})
+
+	for i := range running {
+		if errs[i] == nil {
+			usages[running[i].Name] = results[i]
+		}
+	}
+	return usages, errors.Join(errs...)
+}
+
+// refreshUsage makes the members count the pages that a compaction has freed. Under an alarm the members commit
+// nothing, so that count is stale.
 func (rc *reconcileContext) refreshUsage(ctx context.Context, running []etcdv1alpha2.EtcdMember) {
 	ctx, cancel := context.WithTimeout(ctx, members.RequestTimeout)
 	defer cancel()
-	refresh := func(ctx context.Context, c etcd.Maintenance) error { return c.RefreshUsage(ctx) }
+
 	members.InParallel(len(running), func(i int) {
-		target, err := rc.Members.AdminTarget(ctx, rc.raw, running[i].Host())
-		if err == nil {
-			err = members.Call(ctx, rc.Members.Dialer.DialMaintenance, target, refresh)
-		}
-		if err != nil { // the autoscaler then only overestimates the data
-			log.FromContext(ctx).V(1).Info("could not refresh the usage", "member", running[i].Name, "cause", err.Error())
+		member := &running[i]
+		if err := rc.refreshUsageOf(ctx, member.Host()); err != nil {
+			// The failure is harmless, because the autoscaler then only overestimates the data.
+			log.FromContext(ctx).V(1).Info("could not refresh the usage", "member", member.Name, "cause", err.Error())
 		}
 	})
 }
 
-// applyUsages adds the measurements to the state. A member that does not respond is taken to run with the quota in its spec.
+func (rc *reconcileContext) refreshUsageOf(ctx context.Context, host string) error {
+	target, err := rc.Members.AdminTarget(ctx, rc.rawCluster, host)
+	if err != nil {
+		return err
+	}
+	refresh := func(ctx context.Context, member etcd.Maintenance) error { return member.RefreshUsage(ctx) }
+	return members.Call(ctx, rc.Members.Dialer.DialMaintenance, target, refresh)
+}
+
+// applyUsages adds the members' metrics to the observed state.
 func (rc *reconcileContext) applyUsages(running []etcdv1alpha2.EtcdMember, usages map[string]etcd.Usage) {
 	rc.state.Unavailable = len(usages) == 0
-	st := rc.state.Storage
-	if st == nil {
+	storage := rc.state.Storage
+	if storage == nil {
 		return
 	}
-	st.DB, st.InUse, st.RunningQuota = 0, 0, st.Quota
+
+	storage.DB = 0
+	storage.InUse = 0
+	storage.RunningQuota = storage.Quota
 	for i := range running {
-		u := usages[running[i].Name]
-		st.DB, st.InUse = max(st.DB, u.DBSize), max(st.InUse, u.DBInUse)
-		st.RunningQuota = min(st.RunningQuota, cmp.Or(u.Quota, specdiff.Quota(running[i].Spec.Options)))
+		usage := usages[running[i].Name]
+		storage.DB = max(storage.DB, usage.DBSize)
+		storage.InUse = max(storage.InUse, usage.DBInUse)
+
+		// A member that does not respond is taken to run with the quota in its spec.
+		quota := cmp.Or(usage.Quota, specdiff.Quota(running[i].Spec.Options))
+		storage.RunningQuota = min(storage.RunningQuota, quota)
 	}
 }
 
-// oomWindow is how long after the cool-down an OOM kill still counts. A Pod reports its last one for as long as it exists.
-const oomWindow = time.Hour
-
-// applyDetails adds the details to the state, replacing any earlier ones.
+// applyDetails adds the details to the observed state, replacing any earlier details.
 func (rc *reconcileContext) applyDetails(d details, usages map[string]etcd.Usage) {
 	s := &rc.state
-	s.Down, s.Defrag.Killed = "", rc.killedByDefragment(d.pods)
-	down := func(pod podDetails) bool { return pod.down(usages) }
-	if i := slices.IndexFunc(d.pods, down); i >= 0 {
-		s.Down = fmt.Sprintf("member %s is down", d.pods[i].name)
-	} else if len(d.pods) < min(specdiff.Replicas(rc.cluster.Spec), maxMembers) {
-		s.Down = "a member is missing"
+	s.Defrag.Killed = rc.defragmentThatKilled(d.pods)
+	s.Down = rc.describeDownMember(d.pods, usages)
+	if s.Storage != nil {
+		rc.applyStorageDetails(d)
 	}
-	if st := s.Storage; st != nil {
-		st.Volume, st.WAL, st.Fixed = cmp.Or(d.volume, st.Size), d.wal, nil
-		// A rolling restart clears the alarm only after the last member is back with its new quota.
-		st.NoSpace = d.noSpace && (!rc.state.Restarting || st.DB+maxRequest >= st.RunningQuota)
-		if d.notExpandable != "" {
-			st.Fixed = problem(autoscalingv1alpha1.ReasonNotExpandable, "%s. Allow expansion, or commit a storageClass that does", d.notExpandable)
-		}
-	}
-	if m := s.Memory; m != nil && m.Written > 0 {
-		rc.applyMemory(d, usages)
+	if hasMemoryLimit := s.Memory != nil && s.Memory.Written > 0; hasMemoryLimit {
+		rc.applyMemoryDetails(d, usages)
 	}
 }
 
-func (rc *reconcileContext) applyMemory(d details, usages map[string]etcd.Usage) {
-	m := rc.state.Memory
-	m.Running, m.Strained, m.Killed, m.Crashing, m.Usage, m.Used, m.Disowned = m.Limit, 0, 0, 0, 0, 0, nil
-	if d.vpa != "" {
-		m.Disowned = problem(autoscalingv1alpha1.ReasonOwnedByVPA, "%s manages the members' resources. Remove it, or spec.compute", d.vpa)
+// describeDownMember explains that a member is down or missing, or returns "".
+func (rc *reconcileContext) describeDownMember(pods []podDetails, usages map[string]etcd.Usage) string {
+	for _, pod := range pods {
+		if pod.isDown(usages) {
+			return fmt.Sprintf("member %s is down", pod.name)
+		}
+	}
+	if expected := min(specdiff.Replicas(rc.cluster.Spec), maxMembers); len(pods) < expected {
+		return "a member is missing"
+	}
+	return ""
+}
+
+func (rc *reconcileContext) applyStorageDetails(d details) {
+	storage := rc.state.Storage
+	storage.Volume = cmp.Or(d.smallestVolume, storage.Size)
+	storage.WAL = d.walSize
+
+	// A rolling restart clears the alarm only after the last member is back with its new quota. So the alarm is
+	// ignored during a restart if the quota already has enough free space.
+	hasFreeSpace := storage.DB+maxRequest < storage.RunningQuota
+	alarmIsAboutToClear := rc.state.Restarting && hasFreeSpace
+	storage.NoSpace = d.noSpaceAlarm && !alarmIsAboutToClear
+
+	storage.NotExpandable = nil
+	if d.notExpandable != "" {
+		storage.NotExpandable = problem(autoscalingv1alpha1.ReasonNotExpandable,
+			"%s. Allow expansion, or commit a storageClass that does", d.notExpandable)
+	}
+}
+
+// oomWindow is how long after the cool-down an OOM kill still counts. The limit is needed because a Pod reports its
+// last OOM kill for as long as the Pod exists.
+const oomWindow = time.Hour
+
+func (rc *reconcileContext) applyMemoryDetails(d details, usages map[string]etcd.Usage) {
+	memory := rc.state.Memory
+	memory.Running = memory.Limit
+	memory.Strained = 0
+	memory.Killed = 0
+	memory.Crashing = 0
+	memory.UsedPercent = 0
+	memory.UsedBytes = 0
+	memory.NotOwned = nil
+
+	if d.podAutoscaler != "" {
+		memory.NotOwned = problem(autoscalingv1alpha1.ReasonOwnedByVPA,
+			"%s manages the members' resources. Remove it, or spec.compute", d.podAutoscaler)
 		return
 	}
+
 	for _, pod := range d.pods {
-		if pod.limit == 0 {
+		limit := pod.memoryLimit
+		if limit == 0 {
 			continue
 		}
-		m.Running, m.Used = min(m.Running, pod.limit), max(m.Used, usages[pod.name].Memory)
-		if rc.Now().Sub(pod.killedAt) < rc.cooldown()+oomWindow {
-			if m.Killed = max(m.Killed, pod.limit); pod.down(usages) {
-				m.Crashing = max(m.Crashing, pod.limit)
+		memory.Running = min(memory.Running, limit)
+
+		if recentlyKilled := rc.Now().Sub(pod.oomKilledAt) < rc.cooldown()+oomWindow; recentlyKilled {
+			memory.Killed = max(memory.Killed, limit)
+			if pod.isDown(usages) {
+				memory.Crashing = max(memory.Crashing, limit)
 			}
 		}
-		usage := usages[pod.name].Memory * 100 / pod.limit
-		if m.Usage = max(m.Usage, usage); usage >= m.Threshold {
-			m.Strained = max(m.Strained, pod.limit)
+
+		usedBytes := usages[pod.name].Memory
+		usedPercent := usedBytes * 100 / limit
+		memory.UsedBytes = max(memory.UsedBytes, usedBytes)
+		memory.UsedPercent = max(memory.UsedPercent, usedPercent)
+		if usedPercent >= memory.Threshold {
+			memory.Strained = max(memory.Strained, limit)
 		}
 	}
-	m.Failed = rc.requestFailed && min(m.Written, m.Running) < m.Limit
+
+	notRolledOut := min(memory.Written, memory.Running) < memory.Limit
+	memory.Failed = rc.rolloutFailed && notRolledOut
 }

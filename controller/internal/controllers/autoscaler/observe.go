@@ -22,184 +22,290 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// writeGrace is how long the Etcd's controller gets to write a recorded value, before an earlier failure is held against that value.
+// writeGrace is how long the GitOps controller gets to write a newly recorded value. Until then, a failure that the
+// Etcd reports may belong to an earlier value.
 const writeGrace = 10 * time.Second
 
 // reconcileContext holds the objects that one reconcile has read.
 type reconcileContext struct {
 	*Reconciler
-	autoscaler    *autoscalingv1alpha1.EtcdAutoscaler
-	etcd          *gitopsv1alpha1.Etcd
-	raw           *unstructured.Unstructured // the EtcdCluster
-	cluster       *etcdv1alpha2.EtcdCluster  // the same, typed
-	defragments   map[string]*opsv1alpha1.EtcdOpsRequest
-	latest        *opsv1alpha1.EtcdOpsRequest // of those
-	restoredAt    time.Time                   // when the last live restore began to write
-	requestFailed bool                        // the Etcd reports that, and has had the time to write the recorded memory
-	state         Observed
+
+	autoscaler *autoscalingv1alpha1.EtcdAutoscaler
+	etcd       *gitopsv1alpha1.Etcd
+	// rawCluster is the EtcdCluster with all its fields, and cluster is the same object in typed form.
+	rawCluster *unstructured.Unstructured
+	cluster    *etcdv1alpha2.EtcdCluster
+
+	// defragments has the cluster's Defragment requests by name, and latestDefragment is the newest of them.
+	defragments      map[string]*opsv1alpha1.EtcdOpsRequest
+	latestDefragment *opsv1alpha1.EtcdOpsRequest
+	// restoredAt is when the last live restore began to write.
+	restoredAt time.Time
+	// rolloutFailed is true if the Etcd reports a failed request, and has had the time to write the recorded memory.
+	rolloutFailed bool
+
+	state Observed
 }
 
-// observe reads objects from the cache. Only what concerns the members comes from elsewhere: see measure.
-func (r *Reconciler) observe(ctx context.Context, a *autoscalingv1alpha1.EtcdAutoscaler) (Observed, *reconcileContext, error) {
-	rc := &reconcileContext{Reconciler: r, autoscaler: a, etcd: &gitopsv1alpha1.Etcd{}, raw: etcdv1alpha2.WholeCluster()}
+// observe reads the state from which the rules decide. Objects come from the cache. Only the facts about the members
+// come from elsewhere, as measure describes.
+func (r *Reconciler) observe(
+	ctx context.Context, autoscaler *autoscalingv1alpha1.EtcdAutoscaler,
+) (Observed, *reconcileContext, error) {
+	rc := &reconcileContext{
+		Reconciler: r,
+		autoscaler: autoscaler,
+		etcd:       &gitopsv1alpha1.Etcd{},
+		rawCluster: etcdv1alpha2.WholeCluster(),
+		state:      Observed{Etcd: autoscaler.Spec.EtcdRef.Name, Refused: readable.Problem(autoscaler)},
+	}
+	err := rc.fillState(ctx)
+	return rc.state, rc, err
+}
+
+func (rc *reconcileContext) fillState(ctx context.Context) error {
 	s := &rc.state
-	s.Etcd, s.Refused = a.Spec.EtcdRef.Name, readable.Problem(a)
-	if err := rc.observeTarget(ctx); err != nil || s.Refused != "" || s.EtcdMissing || s.Suspended != "" {
-		return *s, rc, err
-	}
-	s.WasUnavailable = status.ReadyReason(a.Status.Conditions) == autoscalingv1alpha1.ReasonMembersUnavailable
-	rc.observeValues()
-	rc.observeObstacles()
-	err := rc.observeRequests(ctx)
-	if err == nil {
-		rc.observeMemoryRollout()
-		err = rc.measure(ctx)
-	}
-	return *s, rc, err
-}
-
-func (rc *reconcileContext) observeTarget(ctx context.Context) (err error) {
-	s, key := &rc.state, client.ObjectKey{Namespace: rc.autoscaler.Namespace, Name: rc.state.Etcd}
-	all := &autoscalingv1alpha1.EtcdAutoscalerList{}
-	if err := rc.Client.List(ctx, all, client.InNamespace(key.Namespace), client.UnsafeDisableDeepCopy); err != nil { // they are only read
-		return fmt.Errorf("list EtcdAutoscalers: %w", err)
-	}
-	switch winner := all.For(key.Name); {
-	case !rc.autoscaler.DeletionTimestamp.IsZero():
-		s.Suspended = "this autoscaler is being deleted"
-	case winner != nil && winner.Name != rc.autoscaler.Name:
-		s.Refused = fmt.Sprintf("spec.etcdRef.name: Etcd %q already has EtcdAutoscaler %q. Delete one of them", key.Name, winner.Name)
+	if err := rc.observeClaimToEtcd(ctx); err != nil {
+		return err
 	}
 	if s.Refused != "" || s.Suspended != "" {
 		return nil
 	}
-	if err := rc.Client.Get(ctx, key, rc.etcd); err != nil {
-		s.EtcdMissing = apierrors.IsNotFound(err)
-		return client.IgnoreNotFound(err)
-	}
-	if err := rc.Client.Get(ctx, key, rc.raw); client.IgnoreNotFound(err) != nil {
-		return fmt.Errorf("read EtcdCluster %q: %w", key.Name, err)
-	}
-	if rc.cluster, err = etcdv1alpha2.ClusterOf(rc.raw); err != nil {
+
+	if err := rc.observeEtcd(ctx); err != nil {
 		return err
 	}
-	restoring, err := rc.observeRestore(ctx)
-	storage, compute := rc.autoscaler.Sections(rc.etcd)
-	s.Disabled = storage == nil && compute == nil
-	s.Suspended = rc.suspension(restoring)
-	return err
+	if s.EtcdMissing || s.Suspended != "" {
+		return nil
+	}
+
+	previousReason := status.ReadyReason(rc.autoscaler.Status.Conditions)
+	s.WasUnavailable = previousReason == autoscalingv1alpha1.ReasonMembersUnavailable
+	rc.observeValues()
+	rc.observeObstacles()
+	if err := rc.observeRequests(ctx); err != nil {
+		return err
+	}
+	rc.observeMemoryRollout()
+	return rc.measure(ctx)
 }
 
-// observeRestore reads the lock. The Etcd does not report a live restore, which changes no object that its controller watches.
+// observeClaimToEtcd checks that this autoscaler is the one that applies to its Etcd. It does not apply while it is
+// being deleted, or if an older autoscaler names the same Etcd.
+func (rc *reconcileContext) observeClaimToEtcd(ctx context.Context) error {
+	// The autoscalers are only read, so they need not be copied.
+	all := &autoscalingv1alpha1.EtcdAutoscalerList{}
+	err := rc.Client.List(ctx, all, client.InNamespace(rc.autoscaler.Namespace), client.UnsafeDisableDeepCopy)
+	if err != nil {
+		return fmt.Errorf("list EtcdAutoscalers: %w", err)
+	}
+
+	s := &rc.state
+	oldest := all.For(s.Etcd)
+	switch {
+	case !rc.autoscaler.DeletionTimestamp.IsZero():
+		s.Suspended = "this autoscaler is being deleted"
+	case oldest != nil && oldest.Name != rc.autoscaler.Name:
+		s.Refused = fmt.Sprintf("spec.etcdRef.name: Etcd %q already has EtcdAutoscaler %q. Delete one of them",
+			s.Etcd, oldest.Name)
+	}
+	return nil
+}
+
+// observeEtcd reads the Etcd and its EtcdCluster, and finds out whether autoscaling is suspended.
+func (rc *reconcileContext) observeEtcd(ctx context.Context) error {
+	s := &rc.state
+	key := client.ObjectKey{Namespace: rc.autoscaler.Namespace, Name: s.Etcd}
+	err := rc.Client.Get(ctx, key, rc.etcd)
+	if apierrors.IsNotFound(err) {
+		s.EtcdMissing = true
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	// A missing EtcdCluster stays empty, and so counts as an etcd that is not running.
+	if err := rc.Client.Get(ctx, key, rc.rawCluster); client.IgnoreNotFound(err) != nil {
+		return fmt.Errorf("read EtcdCluster %q: %w", key.Name, err)
+	}
+	rc.cluster, err = etcdv1alpha2.ClusterOf(rc.rawCluster)
+	if err != nil {
+		return err
+	}
+
+	restoring, err := rc.observeRestore(ctx)
+	if err != nil {
+		return err
+	}
+	storage, compute := rc.autoscaler.Sections(rc.etcd)
+	s.Disabled = storage == nil && compute == nil
+	s.Suspended = rc.describeSuspension(restoring)
+	return nil
+}
+
+// observeRestore reads the lock. The Etcd's status is not enough: it does not report a live restore, which changes no
+// object that the GitOps controller watches.
 func (rc *reconcileContext) observeRestore(ctx context.Context) (restoring bool, err error) {
-	l, err := rc.Locks.Get(ctx, rc.etcd.Namespace, rc.etcd.Name)
+	etcdLock, err := rc.Locks.Get(ctx, rc.etcd.Namespace, rc.etcd.Name)
 	if err != nil {
 		return false, err
 	}
-	if len(l.Writes) > 0 {
-		rc.restoredAt = l.Writes[len(l.Writes)-1].From.Time
+	if writes := etcdLock.Writes; len(writes) > 0 {
+		rc.restoredAt = writes[len(writes)-1].From.Time
 	}
-	return rc.Locks.Restoring(ctx, l)
+	return rc.Locks.Restoring(ctx, etcdLock)
 }
 
-func (rc *reconcileContext) suspension(restoring bool) string {
-	switch reason, _ := rc.rollout(); {
-	case rc.state.Disabled:
-		return fmt.Sprintf("annotation %s of the Etcd lists no section of this autoscaler", autoscalingv1alpha1.AnnotationAutoscaling)
-	case restoring || reason == gitopsv1alpha1.ReasonWaitingForRestore || reason == gitopsv1alpha1.ReasonRecreating:
+// describeSuspension explains why nothing can be measured or changed for now, or returns "".
+func (rc *reconcileContext) describeSuspension(restoring bool) string {
+	if rc.state.Disabled {
+		return fmt.Sprintf("annotation %s of the Etcd lists no section of this autoscaler",
+			autoscalingv1alpha1.AnnotationAutoscaling)
+	}
+
+	reason, _ := rc.etcdReadiness()
+	etcdReportsRestore := reason == gitopsv1alpha1.ReasonWaitingForRestore || reason == gitopsv1alpha1.ReasonRecreating
+	if restoring || etcdReportsRestore {
 		return "the etcd is being restored"
-	case rc.cluster.Status.ClusterID == "" || !rc.cluster.DeletionTimestamp.IsZero() || specdiff.Replicas(rc.cluster.Spec) == 0:
+	}
+
+	neverStarted := rc.cluster.Status.ClusterID == ""
+	deleting := !rc.cluster.DeletionTimestamp.IsZero()
+	scaledToZero := specdiff.Replicas(rc.cluster.Spec) == 0
+	if neverStarted || deleting || scaledToZero {
 		return "the etcd is not running"
 	}
 	return ""
 }
 
-// rollout returns the reason and the message of the Etcd's Ready condition.
-func (rc *reconcileContext) rollout() (reason, message string) {
+// etcdReadiness returns the reason and the message of the Etcd's Ready condition.
+func (rc *reconcileContext) etcdReadiness() (reason, message string) {
 	ready := status.Find(rc.etcd.Status.Conditions, status.Ready)
 	return ready.Reason, ready.Message
 }
 
-// recordedValue returns the autoscaler's value of a field, which is never below the cluster's. It starts from the committed value, so that
-// the commit which adds the autoscaler still applies, unless an earlier autoscaler has overridden that.
-func (rc *reconcileContext) recordedValue(f specdiff.Scalable, recorded *resource.Quantity) int64 {
-	has := f.Bytes(rc.cluster.Spec)
-	switch {
-	case recorded != nil:
-		return max(has, recorded.Value())
-	case rc.etcd.Overridden(rc.cluster)[f.Name] == f.Key(rc.etcd.Spec), rc.etcd.Status.GitOps.ChangeRequestStatus == gitopsv1alpha1.Failed:
-		return has
+// recordedValue returns the autoscaler's value of a field, which is never below the cluster's value. inStatus is the
+// value in the autoscaler's status, or nil if the autoscaler does not own the field yet.
+func (rc *reconcileContext) recordedValue(field specdiff.Scalable, inStatus *resource.Quantity) int64 {
+	live := field.Bytes(rc.cluster.Spec)
+	if inStatus != nil {
+		return max(live, inStatus.Value())
 	}
-	return max(has, f.Bytes(rc.etcd.Spec))
+
+	// The autoscaler starts from the committed value, so that the commit which adds the autoscaler still applies. It
+	// does not if an earlier autoscaler has overridden that value, or if the commit has failed.
+	overridden := rc.etcd.Overridden(rc.cluster)[field.Name] == field.Key(rc.etcd.Spec)
+	commitFailed := rc.etcd.Status.GitOps.ChangeRequestStatus == gitopsv1alpha1.Failed
+	if overridden || commitFailed {
+		return live
+	}
+	return max(live, field.Bytes(rc.etcd.Spec))
 }
 
-// observeValues reads the spec and the recorded values. The defaults are those of the CRD. Values that the Etcd refuses are dropped,
-// because they would block every commit.
+// observeValues reads the autoscaler's spec and its recorded values. The CRD has already applied the defaults.
 func (rc *reconcileContext) observeValues() {
 	storage, compute := rc.autoscaler.Sections(rc.etcd)
-	recorded := &rc.autoscaler.Status
 	if storage != nil {
-		rc.state.Storage = &Storage{
-			Threshold: int64(storage.Threshold), Step: int64(storage.Step), MaxSize: storage.MaxSize.Value(), MaxQuota: storage.MaxQuota.Value(),
-			Size: rc.recordedValue(specdiff.ScalableSize, recorded.Size), Quota: rc.recordedValue(specdiff.ScalableQuota, recorded.Quota),
-		}
-		if st := rc.state.Storage; speccheck.Invalid(rc.withValues(values{size: st.Size, quota: st.Quota}).Spec, rc.cluster) != "" {
-			st.Size, st.Quota = specdiff.ScalableSize.Bytes(rc.cluster.Spec), specdiff.ScalableQuota.Bytes(rc.cluster.Spec)
-		}
+		rc.state.Storage = rc.storageState(storage)
 	}
-	if compute == nil {
-		return
+	if compute != nil {
+		rc.state.Memory = rc.memoryState(compute)
 	}
-	m := &Memory{
-		Threshold: int64(compute.Threshold), Step: int64(compute.Step), Max: compute.MaxMemory.Value(),
-		Limit: rc.recordedValue(specdiff.ScalableMemory, recorded.Memory), Written: specdiff.ScalableMemory.Bytes(rc.cluster.Spec),
+}
+
+func (rc *reconcileContext) storageState(spec *autoscalingv1alpha1.StorageSpec) *Storage {
+	storage := &Storage{
+		Threshold: int64(spec.Threshold),
+		Step:      int64(spec.Step),
+		MaxSize:   spec.MaxSize.Value(),
+		MaxQuota:  spec.MaxQuota.Value(),
+		Size:      rc.recordedValue(specdiff.ScalableSize, rc.autoscaler.Status.Size),
+		Quota:     rc.recordedValue(specdiff.ScalableQuota, rc.autoscaler.Status.Quota),
 	}
-	if m.Written == 0 {
-		m.Disowned = problem(autoscalingv1alpha1.ReasonNoMemoryLimit,
+
+	// Recorded values that the Etcd refuses are dropped, because they would block every commit.
+	withRecorded := rc.clusterWith(values{size: storage.Size, quota: storage.Quota})
+	if speccheck.Invalid(withRecorded.Spec, rc.cluster) != "" {
+		storage.Size = specdiff.ScalableSize.Bytes(rc.cluster.Spec)
+		storage.Quota = specdiff.ScalableQuota.Bytes(rc.cluster.Spec)
+	}
+	return storage
+}
+
+func (rc *reconcileContext) memoryState(spec *autoscalingv1alpha1.ComputeSpec) *Memory {
+	memory := &Memory{
+		Threshold: int64(spec.Threshold),
+		Step:      int64(spec.Step),
+		Max:       spec.MaxMemory.Value(),
+		Limit:     rc.recordedValue(specdiff.ScalableMemory, rc.autoscaler.Status.Memory),
+		Written:   specdiff.ScalableMemory.Bytes(rc.cluster.Spec),
+	}
+	if memory.Written == 0 {
+		memory.NotOwned = problem(autoscalingv1alpha1.ReasonNoMemoryLimit,
 			"the members have no memory limit. Commit spec.resources.limits.memory (chart value resources.memory)")
 	}
-	rc.state.Memory = m
+	return memory
 }
 
 // observeMemoryRollout finds out whether the recorded memory has failed to roll out, or was withdrawn.
 func (rc *reconcileContext) observeMemoryRollout() {
-	m, recorded := rc.state.Memory, &rc.autoscaler.Status
-	if m == nil {
+	memory := rc.state.Memory
+	if memory == nil {
 		return
 	}
-	settled := true
-	if at := recorded.MemoryChangedAt; at != nil {
-		age := rc.Now().Sub(at.Time)
-		m.Cooldown, settled = max(0, rc.cooldown()-age), age >= writeGrace
+	recorded := &rc.autoscaler.Status
+
+	hadTimeToWrite := true
+	if recorded.MemoryChangedAt != nil {
+		age := rc.Now().Sub(recorded.MemoryChangedAt.Time)
+		memory.Cooldown = max(0, rc.cooldown()-age)
+		hadTimeToWrite = age >= writeGrace
 	}
-	reason, _ := rc.rollout()
-	rc.requestFailed = reason == gitopsv1alpha1.ReasonRequestFailed && settled
-	limit := meta.FindStatusCondition(recorded.Conditions, autoscalingv1alpha1.ConditionMemoryLimited)
-	m.Withdrawn = limit != nil && limit.Reason == autoscalingv1alpha1.ReasonRolloutFailed && (m.Cooldown > 0 || m.FailedRequest != "")
-	if m.Withdrawn && recorded.Memory != nil { // the EtcdCluster may still have the larger value
-		m.Limit = recorded.Memory.Value()
+	reason, _ := rc.etcdReadiness()
+	rc.rolloutFailed = reason == gitopsv1alpha1.ReasonRequestFailed && hadTimeToWrite
+
+	limited := meta.FindStatusCondition(recorded.Conditions, autoscalingv1alpha1.ConditionMemoryLimited)
+	wasWithdrawn := limited != nil && limited.Reason == autoscalingv1alpha1.ReasonRolloutFailed
+	retryMustWait := memory.Cooldown > 0 || memory.FailedRequest != ""
+	memory.Withdrawn = wasWithdrawn && retryMustWait
+	if memory.Withdrawn && recorded.Memory != nil {
+		// The status counts even if it is below the EtcdCluster, which may still have the larger value.
+		memory.Limit = recorded.Memory.Value()
 	}
 }
 
+// cooldown returns spec.compute.cooldown.
 func (rc *reconcileContext) cooldown() time.Duration {
-	if c := rc.autoscaler.Spec.Compute; c != nil && c.Cooldown != nil {
-		return c.Cooldown.Duration
+	compute := rc.autoscaler.Spec.Compute
+	if compute == nil || compute.Cooldown == nil {
+		return 0
 	}
-	return 0
+	return compute.Cooldown.Duration
 }
 
-// observeObstacles finds what would refuse or hold up a change. No volume is expanded for a quota that would be refused.
+func (rc *reconcileContext) keepsDataInMemory() bool {
+	return rc.cluster.Spec.Storage.Medium != etcdv1alpha2.StorageMediumDisk
+}
+
+// observeObstacles finds what would refuse or hold up a change. The autoscaler needs to know that beforehand, so that
+// it expands no volume for a quota that would then be refused.
 func (rc *reconcileContext) observeObstacles() {
 	s := &rc.state
 	switch {
-	case rc.cluster.Spec.Storage.Medium != "":
-		s.CannotRestart = "spec.storage.medium is Memory, so a member that restarts would lose its data. Restore a Backup to an etcd with volumes"
+	case rc.keepsDataInMemory():
+		s.CannotRestart = "spec.storage.medium is Memory, so a member that restarts would lose its data. " +
+			"Restore a Backup to an etcd with volumes"
 	case !specdiff.MayRestart(rc.cluster):
-		s.CannotRestart = "the only member is unavailable while it restarts or defragments. Commit replicas: 3, or allowDowntime: true"
+		s.CannotRestart = "the only member is unavailable while it restarts or defragments. " +
+			"Commit replicas: 3, or allowDowntime: true"
 	}
-	reason, message := rc.rollout()
-	if summary := rc.etcd.Status.GitOps.ChangeRequestStatus; summary == gitopsv1alpha1.Failed ||
-		summary == gitopsv1alpha1.Pending && (!rc.automatic() || reason == gitopsv1alpha1.ReasonWaitingForConfirmation) {
+
+	reason, message := rc.etcdReadiness()
+	summary := rc.etcd.Status.GitOps.ChangeRequestStatus
+	needsApproval := !rc.changesAreAutomatic() || reason == gitopsv1alpha1.ReasonWaitingForConfirmation
+	waitsForUser := summary == gitopsv1alpha1.Pending && needsApproval
+	if summary == gitopsv1alpha1.Failed || waitsForUser {
 		s.Blocked = fmt.Sprintf("Etcd %q does not roll out the values: %s", rc.etcd.Name, cmp.Or(message, reason))
 	}
 }

@@ -1,5 +1,8 @@
-// Package autoscaler records in each EtcdAutoscaler how large the volumes, the quota and the memory of its etcd should be. The GitOps
-// controller rolls those values out. STATES.md lists the rules.
+// Package autoscaler records in each EtcdAutoscaler how large the volumes, the quota and the memory of its etcd should
+// be. The GitOps controller rolls those values out.
+//
+// A value in the autoscaler's status is called recorded, and it is pending while a member lacks it. A step is one
+// increase of a value. Pressure is a sign that a value is too small. STATES.md has the details, and lists the rules.
 package autoscaler
 
 import (
@@ -43,59 +46,73 @@ const (
 
 // Reconciler reconciles EtcdAutoscalers.
 type Reconciler struct {
-	Client  client.Client
-	Reader  client.Reader // uncached
+	Client client.Client
+	// Reader bypasses the cache.
+	Reader  client.Reader
 	Members *members.Connector
-	Locks   *lock.Store // reads from caches
+	// Locks reads from the cache.
+	Locks *lock.Store
 	// Usage reads the metrics of a member.
 	Usage  func(context.Context, etcd.Target) (etcd.Usage, error)
 	Events events.EventRecorder
 	Now    func() time.Time
 
-	once      sync.Once
+	initOnce  sync.Once
 	operation statemachine.Operation[*autoscalingv1alpha1.EtcdAutoscaler, Observed, *reconcileContext, effects]
-	watches   sync.Map // of watch, by autoscaler
-	busy      sync.Map // the namespaces that have a worker
+	// lastChecks maps the key of each autoscaler to its lastCheck.
+	lastChecks sync.Map
+	// busyNamespaces has the namespaces in which a worker is reconciling an autoscaler.
+	busyNamespaces sync.Map
 }
 
-// watch is what is remembered about an etcd between two checks. After a restart of the controller it is measured again.
-type watch struct {
-	cluster   types.UID
-	checkedAt time.Time
-	trend     trend
-	details   details
+// lastCheck is what the controller remembers about an etcd between two checks. After a restart of the controller, all
+// of it is measured again.
+type lastCheck struct {
+	clusterUID types.UID
+	checkedAt  time.Time
+	trend      trend
+	details    details
 }
 
-func (r *Reconciler) watchOf(autoscaler client.ObjectKey) watch {
-	stored, _ := r.watches.Load(autoscaler)
-	found, _ := stored.(watch)
-	return found
+// lastCheckOf returns the last check of an autoscaler's etcd, or the zero value if there has been none.
+func (r *Reconciler) lastCheckOf(autoscaler client.ObjectKey) lastCheck {
+	value, _ := r.lastChecks.Load(autoscaler)
+	check, _ := value.(lastCheck)
+	return check
 }
 
-// Reconcile implements reconcile.Reconciler. A namespace gets one worker at a time, so that members which do not respond delay no other
-// tenant.
+// Reconcile implements reconcile.Reconciler.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
-	r.once.Do(r.initOperation)
-	if pause := minPause - r.Now().Sub(r.watchOf(req.NamespacedName).checkedAt); pause > 0 {
+	r.initOnce.Do(r.initOperation)
+
+	sinceLastCheck := r.Now().Sub(r.lastCheckOf(req.NamespacedName).checkedAt)
+	if pause := minPause - sinceLastCheck; pause > 0 {
 		return ctrl.Result{RequeueAfter: pause}, nil
 	}
-	if _, busy := r.busy.LoadOrStore(req.Namespace, true); busy {
+
+	// A namespace gets one worker at a time, so that members which do not respond delay no other tenant.
+	if _, busy := r.busyNamespaces.LoadOrStore(req.Namespace, true); busy {
 		return ctrl.Result{RequeueAfter: minPause}, nil
 	}
-	defer r.busy.Delete(req.Namespace)
+	defer r.busyNamespaces.Delete(req.Namespace)
+
 	return r.operation.Reconcile(ctx, req)
 }
 
 func (r *Reconciler) initOperation() {
 	r.operation = statemachine.Operation[*autoscalingv1alpha1.EtcdAutoscaler, Observed, *reconcileContext, effects]{
-		Client: r.Client, Now: r.Now, Table: Table, Observe: r.observe,
-		New: func() *autoscalingv1alpha1.EtcdAutoscaler { return &autoscalingv1alpha1.EtcdAutoscaler{} },
+		Client:  r.Client,
+		Now:     r.Now,
+		Table:   Table,
+		Observe: r.observe,
+		New:     func() *autoscalingv1alpha1.EtcdAutoscaler { return &autoscalingv1alpha1.EtcdAutoscaler{} },
 		Status: func(a *autoscalingv1alpha1.EtcdAutoscaler) statemachine.Status {
 			return statemachine.Status{Conditions: &a.Status.Conditions}
 		},
 		Hooks: statemachine.Hooks[*autoscalingv1alpha1.EtcdAutoscaler, Observed, *reconcileContext, effects]{
-			UpdateStatus: updateStatus, AfterStatusPatch: r.emitEvent,
-			OnDeleted: func(_ context.Context, key types.NamespacedName) { r.watches.Delete(key) },
+			UpdateStatus:     updateStatus,
+			AfterStatusPatch: r.emitEvent,
+			OnDeleted:        func(_ context.Context, key types.NamespacedName) { r.lastChecks.Delete(key) },
 		},
 	}
 }
@@ -104,16 +121,15 @@ func (r *Reconciler) initOperation() {
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	byName := r.autoscalersOf(client.Object.GetName)
 	byLabel := func(label string) handler.EventHandler { return r.autoscalersOf(enqueue.Label(label)) }
-	rivals := r.autoscalersOf(func(o client.Object) string {
-		if a, ok := o.(*autoscalingv1alpha1.EtcdAutoscaler); ok {
-			return a.Spec.EtcdRef.Name
-		}
-		return ""
-	})
-	edited := builder.WithPredicates(predicate.Or(predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}))
+	// Only the oldest autoscaler of an Etcd applies, so a change to one autoscaler concerns the others too.
+	ofSameEtcd := r.autoscalersOf(etcdOfAutoscaler)
+	edited := builder.WithPredicates(
+		predicate.Or(predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}),
+	)
+
 	b := ctrl.NewControllerManagedBy(mgr).Named("autoscaler").
 		For(&autoscalingv1alpha1.EtcdAutoscaler{}, edited).
-		Watches(&autoscalingv1alpha1.EtcdAutoscaler{}, rivals, edited).
+		Watches(&autoscalingv1alpha1.EtcdAutoscaler{}, ofSameEtcd, edited).
 		Watches(&gitopsv1alpha1.Etcd{}, byName).
 		Watches(etcdv1alpha2.WholeCluster(), byName).
 		Watches(&opsv1alpha1.EtcdOpsRequest{}, byLabel(opsv1alpha1.LabelEdited)).
@@ -122,10 +138,21 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: concurrency}, r)
 }
 
-// autoscalersOf enqueues the autoscalers of the Etcd that an object belongs to.
-func (r *Reconciler) autoscalersOf(etcd func(client.Object) string) handler.EventHandler {
-	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, o client.Object) []reconcile.Request {
-		ofEtcd := func(a *autoscalingv1alpha1.EtcdAutoscaler) bool { return a.Spec.EtcdRef.Name == etcd(o) }
-		return enqueue.Matching(ctx, r.Client, &autoscalingv1alpha1.EtcdAutoscalerList{}, ofEtcd, client.InNamespace(o.GetNamespace()))
+// etcdOfAutoscaler returns the name of the Etcd that an autoscaler refers to.
+func etcdOfAutoscaler(object client.Object) string {
+	if autoscaler, ok := object.(*autoscalingv1alpha1.EtcdAutoscaler); ok {
+		return autoscaler.Spec.EtcdRef.Name
+	}
+	return ""
+}
+
+// autoscalersOf enqueues the autoscalers of the Etcd that an object belongs to. etcdName returns the name of that Etcd.
+func (r *Reconciler) autoscalersOf(etcdName func(client.Object) string) handler.EventHandler {
+	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, object client.Object) []reconcile.Request {
+		refersToEtcd := func(a *autoscalingv1alpha1.EtcdAutoscaler) bool {
+			return a.Spec.EtcdRef.Name == etcdName(object)
+		}
+		list := &autoscalingv1alpha1.EtcdAutoscalerList{}
+		return enqueue.Matching(ctx, r.Client, list, refersToEtcd, client.InNamespace(object.GetNamespace()))
 	})
 }

@@ -21,11 +21,13 @@ type (
 
 // effects is what a decision adds to the status and the events.
 type effects struct {
-	// record replaces the values in the status. That is the only way in which the autoscaler changes an etcd's spec.
-	record *values
-	// keepsValues leaves them as they are, although none was observed.
+	// newValues replace the values in the status. That is the only way in which the autoscaler changes an etcd's spec.
+	newValues *values
+	// keepsValues leaves the values in the status as they are. Otherwise a reconcile that has not observed any values
+	// would remove them.
 	keepsValues bool
-	event       bool
+	// event asks for an event if the status changes.
+	event bool
 }
 
 var decide statemachine.Decider[*reconcileContext, effects]
@@ -33,69 +35,81 @@ var decide statemachine.Decider[*reconcileContext, effects]
 // Table lists the rules for an EtcdAutoscaler.
 var Table = statemachine.Table[Observed, *reconcileContext, effects]{
 	{Name: "preconditions", Rules: []rule{
-		statemachine.On("Refused", func(s Observed) bool { return s.Refused != "" }, refused),
+		statemachine.On("Refused", func(s Observed) bool { return s.Refused != "" }, failRefused),
 		statemachine.On("AwaitEtcd", func(s Observed) bool { return s.EtcdMissing }, awaitEtcd),
-		statemachine.On("Suspended", func(s Observed) bool { return s.Suspended != "" }, suspended),
+		statemachine.On("Suspended", func(s Observed) bool { return s.Suspended != "" }, reportSuspended),
 	}},
 	{Name: "changes", Rules: []rule{
-		statemachine.On("WithdrawMemory", Observed.withdrawsMemory, withdrawMemory),
-		statemachine.On("Grow", func(s Observed) bool { return s.next() != s.recorded() }, grow),
-		statemachine.On("Unavailable", func(s Observed) bool { return s.Unavailable }, unavailable),
-		statemachine.On("DeleteRequest", func(s Observed) bool { return s.obsolete() != "" }, deleteRequest),
-		statemachine.On("Defragment", func(s Observed) bool { return s.wantsDefrag() && s.Defrag.Open == "" && s.Down == "" }, defragment),
+		statemachine.On("WithdrawMemory", Observed.shouldWithdrawMemory, withdrawMemory),
+		statemachine.On("Grow", Observed.wantsGrowth, grow),
+		statemachine.On("Unavailable", func(s Observed) bool { return s.Unavailable }, reportUnavailable),
+		statemachine.On("DeleteRequest", func(s Observed) bool { return s.obsoleteDefragment() != "" }, deleteRequest),
+		statemachine.On("Defragment", Observed.shouldCreateDefragment, defragment),
 	}},
 	{Name: "reports", Rules: []rule{
-		statemachine.On("Limited", func(s Observed) bool { return s.shortage() != nil }, limited),
+		statemachine.On("Limited", func(s Observed) bool { return s.shortage() != nil }, reportLimited),
 		statemachine.On("AwaitDefragment", func(s Observed) bool { return s.Defrag.Open != "" }, awaitDefragment),
 		statemachine.On("AwaitRollout", Observed.pending, awaitRollout),
-		statemachine.On("CoolDown", func(s Observed) bool { return s.ownsMemory() && s.Memory.insufficient() }, coolDown),
-		statemachine.On("Watch", func(Observed) bool { return true }, watching),
+		statemachine.On("CoolDown", Observed.lacksMemory, awaitCooldown),
+		statemachine.On("Watch", func(Observed) bool { return true }, reportWatching),
 	}},
 }
 
-// ready reports an autoscaler that works. Helm 4 and Flux wait for Ready, and must be able to upgrade a release whatever its etcd does.
+// ready reports an autoscaler that works, and schedules the next check. Even an autoscaler that waits or has reached a
+// limit is Ready. Helm 4 and Flux wait for that condition, and they must be able to upgrade a release whatever state
+// its etcd is in.
 func ready(s Observed, reason, format string, args ...any) Decision {
 	return decide.Succeed(reason, format, args...).Requeue(s.interval())
 }
 
-func refused(s Observed) Decision {
+func failRefused(s Observed) Decision {
 	return decide.Fail(autoscalingv1alpha1.ReasonAutoscalerRefused, "%s", s.Refused)
 }
 
 func awaitEtcd(s Observed) Decision {
-	return decide.Wait(0, autoscalingv1alpha1.ReasonEtcdNotFound, "spec.etcdRef.name: Etcd %q (gitops.cozy-etcd.io) does not exist. "+
-		"An EtcdCluster cannot be autoscaled without one: set the chart value gitops.enabled, or correct the name", s.Etcd)
+	return decide.Wait(0, autoscalingv1alpha1.ReasonEtcdNotFound,
+		"spec.etcdRef.name: Etcd %q (gitops.cozy-etcd.io) does not exist. "+
+			"An EtcdCluster cannot be autoscaled without one: set the chart value gitops.enabled, or correct the name",
+		s.Etcd)
 }
 
-func suspended(s Observed) Decision {
-	return decide.Succeed(autoscalingv1alpha1.ReasonSuspended, "%s", s.Suspended).With(effects{keepsValues: !s.Disabled}).
-		Requeue(stuckInterval) // locks are not watched
+// reportSuspended polls, because the lock that a restore holds is not watched.
+func reportSuspended(s Observed) Decision {
+	d := decide.Succeed(autoscalingv1alpha1.ReasonSuspended, "%s", s.Suspended)
+	return d.With(effects{keepsValues: !s.Disabled}).Requeue(stuckInterval)
 }
 
-func unavailable(s Observed) Decision {
+func reportUnavailable(s Observed) Decision {
 	return ready(s, autoscalingv1alpha1.ReasonMembersUnavailable,
-		"no member returns its metrics on port 2379. If the members are ready, check the network policies and the controller's log")
+		"no member returns its metrics on port 2379. "+
+			"If the members are ready, check the network policies and the controller's log")
 }
 
-// withdrawMemory gives up a value that a member could not get. The Etcd would otherwise roll out nothing that follows it, such as a quota.
+// withdrawMemory gives up a memory limit that a member could not get. Otherwise the Etcd would roll out nothing that
+// comes after the memory, such as a quota.
 func withdrawMemory(s Observed) Decision {
-	v := s.recorded()
-	v.memory = min(s.Memory.Written, s.Memory.Running)
-	return ready(s, autoscalingv1alpha1.ReasonLimited, "memory of %s could not be rolled out, so it stays at %s",
-		quantity(s.Memory.Limit), quantity(v.memory)).With(effects{record: &v, event: true}).Requeue(statemachine.Immediately)
+	next := s.recordedValues()
+	next.memory = min(s.Memory.Written, s.Memory.Running)
+	d := ready(s, autoscalingv1alpha1.ReasonLimited,
+		"memory of %s could not be rolled out, so it stays at %s", quantity(s.Memory.Limit), quantity(next.memory))
+	return d.With(effects{newValues: &next, event: true}).Requeue(statemachine.Immediately)
 }
 
+// grow records the next values, and says what is raised and why.
 func grow(s Observed) Decision {
-	from, to := s.recorded(), s.next()
-	var changes, causes []string
-	for _, c := range []struct {
-		name     string
-		from, to int64
-	}{{"the volumes", from.size, to.size}, {"the quota", from.quota, to.quota}, {"the memory", from.memory, to.memory}} {
-		if c.to != c.from {
-			changes = append(changes, fmt.Sprintf("%s from %s to %s", c.name, quantity(c.from), quantity(c.to)))
+	from, to := s.recordedValues(), s.nextValues()
+
+	var changes []string
+	addChange := func(name string, before, after int64) {
+		if after != before {
+			changes = append(changes, fmt.Sprintf("%s from %s to %s", name, quantity(before), quantity(after)))
 		}
 	}
+	addChange("the volumes", from.size, to.size)
+	addChange("the quota", from.quota, to.quota)
+	addChange("the memory", from.memory, to.memory)
+
+	var causes []string
 	if to.quota != from.quota {
 		causes = append(causes, s.Storage.pressure().Message)
 	} else if to.size != from.size {
@@ -104,38 +118,35 @@ func grow(s Observed) Decision {
 	if to.memory != from.memory && s.Memory.insufficient() {
 		causes = append(causes, s.Memory.pressure().Message)
 	}
-	return ready(s, autoscalingv1alpha1.ReasonScaling, "raising %s: %s", strings.Join(changes, ", "), strings.Join(causes, "; ")).
-		With(effects{record: &to, event: true}).Requeue(statemachine.Immediately)
+
+	d := ready(s, autoscalingv1alpha1.ReasonScaling,
+		"raising %s: %s", strings.Join(changes, ", "), strings.Join(causes, "; "))
+	return d.With(effects{newValues: &to, event: true}).Requeue(statemachine.Immediately)
 }
 
-// obsolete returns a Defragment request to delete: one that a later one has replaced, or a proposal that is no longer needed.
-func (s Observed) obsolete() string {
-	if s.Defrag.AwaitsApproval && !s.wantsDefrag() {
-		return s.Defrag.Open
-	}
-	return s.Defrag.Old
-}
-
-// deleteRequest deletes only the version that was observed, because a user may have approved the request since.
+// deleteRequest deletes an obsolete Defragment request. It deletes only the version that was observed, because a user
+// may have approved the request since.
 func deleteRequest(s Observed) Decision {
+	name := s.obsoleteDefragment()
 	remove := func(rc *reconcileContext, ctx context.Context) error {
-		r := rc.defragments[s.obsolete()]
-		return client.IgnoreNotFound(rc.Client.Delete(ctx, r, client.Preconditions{UID: &r.UID, ResourceVersion: &r.ResourceVersion},
-			actionlog.Quiet))
+		request := rc.defragments[name]
+		unchanged := client.Preconditions{UID: &request.UID, ResourceVersion: &request.ResourceVersion}
+		return client.IgnoreNotFound(rc.Client.Delete(ctx, request, unchanged, actionlog.Quiet))
 	}
-	return ready(s, autoscalingv1alpha1.ReasonWatching, "deleting EtcdOpsRequest %q", s.obsolete()).
-		WithAction(statemachine.Action[*reconcileContext]{Name: "DeleteRequest", Do: remove}).WithoutStatus()
+	action := statemachine.Action[*reconcileContext]{Name: "DeleteRequest", Do: remove}
+	d := ready(s, autoscalingv1alpha1.ReasonWatching, "deleting EtcdOpsRequest %q", name)
+	return d.WithAction(action).WithoutStatus()
 }
 
 func defragment(s Observed) Decision {
-	return ready(s, autoscalingv1alpha1.ReasonDefragmenting, "defragmenting: %s", s.Storage.pressure().Message).
-		WithAction(statemachine.Action[*reconcileContext]{Name: "Defragment", Do: (*reconcileContext).createDefragment}).
-		With(effects{event: true})
+	action := statemachine.Action[*reconcileContext]{Name: "Defragment", Do: (*reconcileContext).createDefragment}
+	d := ready(s, autoscalingv1alpha1.ReasonDefragmenting, "defragmenting: %s", s.Storage.pressure().Message)
+	return d.WithAction(action).With(effects{event: true})
 }
 
-func limited(s Observed) Decision {
-	return ready(s, autoscalingv1alpha1.ReasonLimited, "the etcd needs to grow, and cannot: %s", s.shortage().Message).
-		With(effects{event: true})
+func reportLimited(s Observed) Decision {
+	d := ready(s, autoscalingv1alpha1.ReasonLimited, "the etcd needs to grow, and cannot: %s", s.shortage().Message)
+	return d.With(effects{event: true})
 }
 
 func awaitDefragment(s Observed) Decision {
@@ -143,16 +154,20 @@ func awaitDefragment(s Observed) Decision {
 }
 
 func awaitRollout(s Observed) Decision {
-	return ready(s, autoscalingv1alpha1.ReasonScaling, "%s", cmp.Or(s.Blocked, fmt.Sprintf("Etcd %q is rolling out the values", s.Etcd)))
+	message := cmp.Or(s.Blocked, fmt.Sprintf("Etcd %q is rolling out the values", s.Etcd))
+	return ready(s, autoscalingv1alpha1.ReasonScaling, "%s", message)
 }
 
-func coolDown(s Observed) Decision {
-	return ready(s, autoscalingv1alpha1.ReasonCoolingDown, "the memory is raised after spec.compute.cooldown: %s", s.Memory.pressure().Message)
+func awaitCooldown(s Observed) Decision {
+	return ready(s, autoscalingv1alpha1.ReasonCoolingDown,
+		"the memory is raised after spec.compute.cooldown: %s", s.Memory.pressure().Message)
 }
 
-func watching(s Observed) Decision {
-	if s.Memory != nil && s.Memory.Disowned != nil {
-		return ready(s, autoscalingv1alpha1.ReasonLimited, "spec.compute is refused: %s", s.Memory.Disowned.Message).With(effects{event: true})
+// reportWatching reports that nothing needs to grow, or else that the autoscaler cannot own the memory.
+func reportWatching(s Observed) Decision {
+	if s.Memory != nil && s.Memory.NotOwned != nil {
+		d := ready(s, autoscalingv1alpha1.ReasonLimited, "spec.compute is refused: %s", s.Memory.NotOwned.Message)
+		return d.With(effects{event: true})
 	}
 	return ready(s, autoscalingv1alpha1.ReasonWatching, "nothing needs to grow")
 }

@@ -47,7 +47,7 @@ func layout(size, quota int64) func(*Observed) {
 
 func defrag(d Defrag) func(*Observed) { return func(s *Observed) { s.Defrag = d } }
 
-func fixedClass(s *Observed)   { s.Storage.Fixed = problem("NotExpandable", "no") }
+func fixedClass(s *Observed)   { s.Storage.NotExpandable = problem("NotExpandable", "no") }
 func atMaxQuota(s *Observed)   { s.Storage.MaxQuota = s.Storage.Quota }
 func noSpace(s *Observed)      { s.Storage.NoSpace = true }
 func fast(s *Observed)         { s.Storage.Rate = mi / 2 }
@@ -140,7 +140,7 @@ var examples = []struct {
 		want: values{3072, 1024, 512}},
 	{name: "memory was withdrawn", state: idle(killed, cooling, func(s *Observed) { s.Memory.Withdrawn = true }), rule: "Limited",
 		limit: "RolloutFailed"},
-	{name: "storage beside a VerticalPodAutoscaler", state: idle(full, func(s *Observed) { s.Memory.Disowned = problem("OwnedByVPA", "") }),
+	{name: "storage beside a VerticalPodAutoscaler", state: idle(full, func(s *Observed) { s.Memory.NotOwned = problem("OwnedByVPA", "") }),
 		rule: "Grow", want: values{4096, 1552, 0}},
 }
 
@@ -154,7 +154,7 @@ func TestDecide(t *testing.T) {
 			require.Contains(t, page, "| "+d.Reason+" |")
 			require.Equal(t, e.rule != "Refused" && e.rule != "AwaitEtcd", d.Verb == statemachine.Succeed, "Flux waits for Ready")
 			var got values
-			if v := d.Detail.record; v != nil {
+			if v := d.Detail.newValues; v != nil {
 				got = values{v.size / mi, v.quota / mi, v.memory / mi}
 			}
 			require.Equal(t, e.want, got)
@@ -176,10 +176,10 @@ func TestAStepNeverLowersExceedsOrCrampsAnything(t *testing.T) {
 		if random.IntN(4) == 0 {
 			fixedClass(&s)
 		}
-		v := s.next()
+		v := s.nextValues()
 		within := func(from, to, limit int64) bool { return to == from || to > from && to <= limit }
 		if !within(st.Size, v.size, st.MaxSize) || !within(st.Quota, v.quota, st.MaxQuota) || !within(m.Limit, v.memory, m.Max) ||
-			v.quota > st.Quota && (volumeFor(v.quota) > v.size || v.quota <= st.DB) || st.Fixed != nil && v.size != st.Size {
+			v.quota > st.Quota && (volumeFor(v.quota) > v.size || v.quota <= st.DB) || st.NotExpandable != nil && v.size != st.Size {
 			t.Fatalf("%+v for %+v and %+v", v, *st, *m)
 		}
 	}
@@ -193,7 +193,7 @@ func TestSteadyGrowthIsNoticedEarly(t *testing.T) {
 		for now := time.Duration(0); now < 10*time.Minute; now += s.interval() {
 			size := mi/10 + min(total, int64(max(0, now-start).Seconds()*mi/2))
 			growth.add(time.Unix(1, 0).Add(now), size, 64*mi, 0)
-			if s.Storage.DB, s.Storage.InUse, s.Storage.Rate = size, size, growth.rate; s.next().quota > 64*mi {
+			if s.Storage.DB, s.Storage.InUse, s.Storage.Rate = size, size, growth.rate; s.nextValues().quota > 64*mi {
 				return now - start
 			}
 		}

@@ -8,97 +8,168 @@ import (
 
 // Observed is the state of one EtcdAutoscaler and its etcd, from which the rules decide.
 type Observed struct {
+	// Etcd is the name of the Etcd.
 	Etcd        string
-	Refused     string // why the autoscaler does not apply
 	EtcdMissing bool
-	Suspended   string // why nothing can be measured or changed for now
-	Disabled    bool   // suspended because no section applies
-	// Unavailable reports that no member returned its metrics, and WasUnavailable that none did at the previous check.
-	Unavailable, WasUnavailable bool
-	Storage                     *Storage // nil without that section
-	Memory                      *Memory  // nil without that section
+	// Refused explains why the autoscaler does not apply.
+	Refused string
+	// Suspended explains why nothing can be measured or changed for now.
+	Suspended string
+	// Disabled reports that the autoscaler is suspended because no section of its spec applies to the Etcd.
+	Disabled bool
+
+	// Unavailable reports that no member returned its metrics.
+	Unavailable bool
+	// WasUnavailable reports that no member returned its metrics at the previous check.
+	WasUnavailable bool
+	// Down explains that a member is missing, or is neither ready nor returns its metrics.
+	Down string
+	// Restarting reports that a rolling restart is in progress.
+	Restarting bool
 	// CannotRestart explains why members can be neither restarted nor defragmented.
 	CannotRestart string
 	// Blocked explains why the Etcd does not roll out what the autoscaler records.
 	Blocked string
-	// Down explains that a member is missing, or is neither ready nor returns its metrics. Restarting reports a rolling restart.
-	Down       string
-	Restarting bool
-	Defrag     Defrag
+
+	// Storage is nil unless spec.storage applies.
+	Storage *Storage
+	// Memory is nil unless spec.compute applies.
+	Memory *Memory
+	Defrag Defrag
 }
 
-// Storage is the state of the database and its volumes. Sizes are in bytes, and those of the fullest member.
+// Storage is the state of the database and its volumes. Sizes are in bytes.
 type Storage struct {
-	Threshold, Step   int64 // percent
+	// These come from the autoscaler's spec. Threshold and Step are percentages.
+	Threshold, Step   int64
 	MaxSize, MaxQuota int64
-	// Size and Quota are the recorded values. Volume and RunningQuota are the smallest that a member has.
-	Size, Quota          int64
+
+	// Size and Quota are the recorded values.
+	Size, Quota int64
+	// Volume and RunningQuota are the smallest volume and the smallest quota that a member has.
 	Volume, RunningQuota int64
-	DB, InUse            int64
-	Rate                 int64 // at which the database file grows, per second
-	WAL                  int64 // estimated; known only under pressure
-	NoSpace              bool  // the alarm is raised
-	// Fixed explains why the volumes cannot grow, and Refused why not even spec.storage.size can.
-	Fixed, Refused *observed.Problem
+
+	// DB is the size of the largest database file.
+	DB int64
+	// InUse is the largest amount of data in a file. A defragmentation would shrink the file to about this size.
+	InUse int64
+	// Rate is by how much the database file grows per second.
+	Rate int64
+	// WAL is the estimated size of the write-ahead log. It is known only under pressure.
+	WAL int64
+	// NoSpace reports that the NOSPACE alarm is raised.
+	NoSpace bool
+
+	// NotExpandable explains why the volumes cannot be expanded.
+	NotExpandable *observed.Problem
+	// SizeRefused explains why the Etcd or the namespace would not accept the next spec.storage.size.
+	SizeRefused *observed.Problem
 	// QuotaRefused explains why the Etcd would not accept the next quota.
 	QuotaRefused *observed.Problem
 }
 
 // Memory is the state of the members' memory. Sizes are in bytes.
 type Memory struct {
-	Threshold, Step int64 // percent
+	// These come from the autoscaler's spec. Threshold and Step are percentages.
+	Threshold, Step int64
 	Max             int64
-	// Limit is the recorded value, Written that of the EtcdCluster, and Running the smallest that a member has.
-	Limit, Written, Running int64
-	// Strained is the largest limit with which a member is above the threshold, and Killed the largest with which one was OOM-killed.
-	Strained, Killed int64
-	// Crashing is Killed for the members that are down.
+
+	// Limit is the recorded memory limit.
+	Limit int64
+	// Written is the limit in the EtcdCluster.
+	Written int64
+	// Running is the smallest limit that a member has.
+	Running int64
+
+	// Strained is the largest limit with which a member is above the threshold, or 0.
+	Strained int64
+	// Killed is the largest limit with which a member was recently OOM-killed, or 0.
+	Killed int64
+	// Crashing is like Killed, but counts only the members that are down.
 	Crashing int64
-	// Usage is the largest percentage of its limit that a member uses, and Used the largest amount.
-	Usage, Used int64
-	// Cooldown is the time that is left of it.
+	// UsedPercent is the largest percentage of its limit that a member uses.
+	UsedPercent int64
+	// UsedBytes is the largest amount that a member uses.
+	UsedBytes int64
+
+	// Cooldown is the time that is left of the cool-down after the last change.
 	Cooldown time.Duration
-	// Failed reports that a failed request keeps the recorded value from a member, and Withdrawn that the last one was given up.
-	Failed, Withdrawn bool
-	// FailedRequest is a failed VerticalScaling. It took a member down, so withdrawn memory waits until a user has deleted it.
+	// Failed reports that a failed request keeps the recorded limit from a member.
+	Failed bool
+	// Withdrawn reports that the last increase was given up, and may not be tried again yet.
+	Withdrawn bool
+	// FailedRequest is the name of a failed VerticalScaling request. Such a request took a member down, so withdrawn
+	// memory is not tried again until a user has deleted the request.
 	FailedRequest string
-	// Disowned explains why the autoscaler does not own the memory, and Fixed why it cannot grow.
-	Disowned, Fixed *observed.Problem
+
+	// NotOwned explains why the autoscaler does not own the memory.
+	NotOwned *observed.Problem
+	// Refused explains why the Etcd or the namespace would not accept the next limit.
+	Refused *observed.Problem
 }
 
 // Defrag is the state of the autoscaler's Defragment requests.
 type Defrag struct {
-	Open           string // the name of one that has not ended
-	AwaitsApproval bool   // by a user
-	// Recent reports that one ended within defragInterval. If the quota cannot grow, it may be repeated nevertheless with Retry, or with
-	// RetryIfFull under the NOSPACE alarm.
-	Recent, Retry, RetryIfFull bool
-	Old                        string // the name of one that has ended and is not the latest
-	// Killed is the name of one that had a member OOM-killed, while that member still has the same Pod and so the same memory.
+	// Open is the name of a request that has not ended.
+	Open string
+	// AwaitsApproval reports that the open request waits for a user's approval.
+	AwaitsApproval bool
+	// Old is the name of a request that has ended and is not the latest.
+	Old string
+
+	// Recent reports that the latest request ended within defragInterval, or was denied within deniedRetry.
+	Recent bool
+	// Retry reports that a recent request may be repeated all the same, if the quota cannot grow.
+	Retry bool
+	// RetryIfFull is like Retry, but applies only under the NOSPACE alarm.
+	RetryIfFull bool
+	// Killed is the name of a request that caused the OOM kill of a member. It is set for as long as that member has
+	// the same Pod, and so the same memory.
 	Killed string
 }
 
-// values are what the autoscaler records, in bytes. 0 means that it does not own the field.
-type values struct{ size, quota, memory int64 }
-
-// recorded returns the values before any growth.
-func (s Observed) recorded() (v values) {
-	if s.Storage != nil {
-		v.size, v.quota = s.Storage.Size, s.Storage.Quota
-	}
-	if s.ownsMemory() {
-		v.memory = s.Memory.Limit
-	}
-	return v
+// values are what the autoscaler records, in bytes. A value of 0 means that the autoscaler does not own the field.
+type values struct {
+	size   int64
+	quota  int64
+	memory int64
 }
 
-func (s Observed) ownsMemory() bool { return s.Memory != nil && s.Memory.Disowned == nil }
+// recordedValues returns the values before any growth.
+func (s Observed) recordedValues() values {
+	var recorded values
+	if s.Storage != nil {
+		recorded.size = s.Storage.Size
+		recorded.quota = s.Storage.Quota
+	}
+	if s.ownsMemory() {
+		recorded.memory = s.Memory.Limit
+	}
+	return recorded
+}
+
+func (s Observed) ownsMemory() bool {
+	return s.Memory != nil && s.Memory.NotOwned == nil
+}
 
 // pending reports whether a member lacks a recorded value.
 func (s Observed) pending() bool {
-	return s.Storage != nil && s.Storage.pending() || s.ownsMemory() && s.Memory.pending()
+	storagePending := s.Storage != nil && s.Storage.pending()
+	memoryPending := s.ownsMemory() && s.Memory.pending()
+	return storagePending || memoryPending
 }
 
-func (st *Storage) pending() bool { return st.Volume < st.Size || st.RunningQuota < st.Quota }
+// pending reports whether a member lacks the recorded size or quota.
+func (s *Storage) pending() bool {
+	return s.Volume < s.Size || s.quotaPending()
+}
 
-func (m *Memory) pending() bool { return m.Running < m.Limit }
+// quotaPending reports whether a member lacks the recorded quota.
+func (s *Storage) quotaPending() bool {
+	return s.RunningQuota < s.Quota
+}
+
+// pending reports whether a member lacks the recorded limit.
+func (m *Memory) pending() bool {
+	return m.Running < m.Limit
+}

@@ -15,62 +15,94 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// updateStatus records the values and the conditions. An autoscaler that does not apply has neither, and so owns nothing.
-func updateStatus(a *autoscalingv1alpha1.EtcdAutoscaler, s Observed, rc *reconcileContext, d Decision, conditions status.Conditions) {
-	st := &a.Status
-	st.ObservedGeneration = a.Generation
-	v := s.recorded()
-	if next := d.Detail.record; next != nil {
-		if next.memory != v.memory {
-			st.MemoryChangedAt = new(metav1.NewTime(rc.Now()))
+// updateStatus records the values and the conditions. An autoscaler that does not apply has neither, and so owns
+// nothing.
+func updateStatus(
+	autoscaler *autoscalingv1alpha1.EtcdAutoscaler,
+	s Observed,
+	rc *reconcileContext,
+	d Decision,
+	conditions status.Conditions,
+) {
+	autoscaler.Status.ObservedGeneration = autoscaler.Generation
+
+	recorded := s.recordedValues()
+	if next := d.Detail.newValues; next != nil {
+		if next.memory != recorded.memory {
+			autoscaler.Status.MemoryChangedAt = new(metav1.NewTime(rc.Now()))
 		}
-		v = *next
+		recorded = *next
 	}
 	if !d.Detail.keepsValues {
-		st.Size, st.Quota, st.Memory = owned(v.size), owned(v.quota), owned(v.memory)
+		autoscaler.Status.Size = quantityIfOwned(recorded.size)
+		autoscaler.Status.Quota = quantityIfOwned(recorded.quota)
+		autoscaler.Status.Memory = quantityIfOwned(recorded.memory)
 	}
-	set := func(kind string, p *observed.Problem) {
-		if p == nil {
-			meta.RemoveStatusCondition(conditions.List, kind)
-		} else {
-			conditions.Set(kind, metav1.ConditionTrue, p.Reason, "%s", p.Message)
-		}
-	}
-	var storage, memory struct{ pressure, limit *observed.Problem }
-	if s.Storage != nil {
-		storage.pressure, storage.limit = s.Storage.pressure(), s.storageLimit()
-	}
-	if s.Memory != nil {
-		memory.pressure, memory.limit = s.Memory.pressure(), s.memoryLimit()
-	}
-	if s.Storage == nil || !s.Unavailable {
-		set(autoscalingv1alpha1.ConditionStoragePressure, storage.pressure)
-		set(autoscalingv1alpha1.ConditionStorageLimited, storage.limit)
-	}
-	set(autoscalingv1alpha1.ConditionMemoryPressure, memory.pressure)
-	set(autoscalingv1alpha1.ConditionMemoryLimited, memory.limit)
+
+	setStorageConditions(conditions, s)
+	setMemoryConditions(conditions, s)
 }
 
-func owned(bytes int64) *resource.Quantity {
+func setStorageConditions(conditions status.Conditions, s Observed) {
+	var pressure, limit *observed.Problem
+	if s.Storage != nil {
+		if s.Unavailable {
+			// The database could not be measured, so the conditions of the previous check stay.
+			return
+		}
+		pressure = s.Storage.pressure()
+		limit = s.storageLimit()
+	}
+	setProblemCondition(conditions, autoscalingv1alpha1.ConditionStoragePressure, pressure)
+	setProblemCondition(conditions, autoscalingv1alpha1.ConditionStorageLimited, limit)
+}
+
+func setMemoryConditions(conditions status.Conditions, s Observed) {
+	var pressure, limit *observed.Problem
+	if s.Memory != nil {
+		pressure = s.Memory.pressure()
+		limit = s.memoryLimit()
+	}
+	setProblemCondition(conditions, autoscalingv1alpha1.ConditionMemoryPressure, pressure)
+	setProblemCondition(conditions, autoscalingv1alpha1.ConditionMemoryLimited, limit)
+}
+
+// setProblemCondition sets a condition to True for a problem, or removes the condition if the problem is nil.
+func setProblemCondition(conditions status.Conditions, conditionType string, p *observed.Problem) {
+	if p == nil {
+		meta.RemoveStatusCondition(conditions.List, conditionType)
+		return
+	}
+	conditions.Set(conditionType, metav1.ConditionTrue, p.Reason, "%s", p.Message)
+}
+
+// quantityIfOwned returns nil for the value 0, which stands for a field that the autoscaler does not own.
+func quantityIfOwned(bytes int64) *resource.Quantity {
 	if bytes == 0 {
 		return nil
 	}
 	return quantity(bytes)
 }
 
-// emitEvent records an event for each step, and for what needs a user. Unlike the status, it has the measurements.
-func (r *Reconciler) emitEvent(_, after *autoscalingv1alpha1.EtcdAutoscaler, rc *reconcileContext, d Decision, changed bool) {
-	if !changed || !d.Detail.event && d.Verb != statemachine.Fail {
+// emitEvent records an event for each step, and for each problem that needs a user. Unlike the status, the event has
+// the measurements.
+func (r *Reconciler) emitEvent(
+	_, after *autoscalingv1alpha1.EtcdAutoscaler, rc *reconcileContext, d Decision, changed bool,
+) {
+	failed := d.Verb == statemachine.Fail
+	wantsEvent := d.Detail.event || failed
+	if !changed || !wantsEvent {
 		return
 	}
-	kind := corev1.EventTypeNormal
-	if d.Verb == statemachine.Fail || d.Reason == autoscalingv1alpha1.ReasonLimited {
-		kind = corev1.EventTypeWarning
+
+	eventType := corev1.EventTypeNormal
+	if failed || d.Reason == autoscalingv1alpha1.ReasonLimited {
+		eventType = corev1.EventTypeWarning
 	}
 	note := d.Message
-	if st := rc.state.Storage; st != nil && st.DB > 0 {
+	if storage := rc.state.Storage; storage != nil && storage.DB > 0 {
 		note += fmt.Sprintf(". The database has %s, of which %s are in use, and grows by %s/s",
-			text.Size(st.DB), text.Size(st.InUse), text.Size(st.Rate))
+			text.Size(storage.DB), text.Size(storage.InUse), text.Size(storage.Rate))
 	}
-	r.Events.Eventf(after, nil, kind, d.Reason, "Autoscale", "%s", statemachine.EventNote(note))
+	r.Events.Eventf(after, nil, eventType, d.Reason, "Autoscale", "%s", statemachine.EventNote(note))
 }

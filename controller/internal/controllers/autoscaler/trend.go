@@ -3,31 +3,50 @@ package autoscaler
 import "time"
 
 const (
-	// A rate is measured over a twentieth of the quota or over rateWindow, whichever is reached first. A short burst has no rate.
+	// A measurement ends when rateWindow has passed, or earlier when the file has grown by the quota divided by
+	// rateShare. So a short burst is averaged over the window, and does not count as fast growth.
 	rateShare  = 20
 	rateWindow = 30 * time.Second
 	// maxRate keeps projections from overflowing.
 	maxRate = gibibyte
 )
 
-// trend measures how fast a database file grows. A file whose free pages are reused does not grow, however much is written.
+// trend measures how fast a database file grows. A file whose free pages are reused does not grow, however much is
+// written.
 type trend struct {
-	since time.Time // the start of the measurement
-	size  int64     // at that time
-	// members identifies the members that were measured. The largest file also changes when its member stops or starts to respond.
+	// since is the start of the current measurement, and size is the size of the file at that time.
+	since time.Time
+	size  int64
+	// members is a checksum of the members that were measured. The size of the largest file also changes when its
+	// member stops or starts to respond, which is no growth.
 	members uint32
-	rate    int64 // bytes per second
+	// rate is the result of the last complete measurement, in bytes per second.
+	rate int64
 }
 
-// add takes a sample.
+// add takes a sample. If the sample completes the current measurement, add updates the rate and starts a new
+// measurement.
 func (t *trend) add(now time.Time, size, quota int64, members uint32) {
-	grown, elapsed := size-t.size, now.Sub(t.since)
-	switch {
-	case t.since.IsZero(), members != t.members, grown < 0, grown == 0 && t.rate == 0: // a defragmentation does not stop the client that writes
-	case elapsed >= rateWindow, grown >= quota/rateShare && elapsed >= time.Second:
-		t.rate = min(int64(float64(grown)/elapsed.Seconds()), maxRate)
-	default:
+	grown := size - t.size
+	elapsed := now.Sub(t.since)
+
+	// A file that has shrunk was defragmented. The rate is kept, because that does not stop the client that writes.
+	canCompare := !t.since.IsZero() && members == t.members && grown >= 0
+	noGrowth := grown == 0 && t.rate == 0
+	if !canCompare || noGrowth {
+		t.startMeasurement(now, size, members)
 		return
 	}
-	t.since, t.size, t.members = now, size, members
+
+	grewEnough := grown >= quota/rateShare && elapsed >= time.Second
+	if elapsed >= rateWindow || grewEnough {
+		t.rate = min(int64(float64(grown)/elapsed.Seconds()), maxRate)
+		t.startMeasurement(now, size, members)
+	}
+}
+
+func (t *trend) startMeasurement(now time.Time, size int64, members uint32) {
+	t.since = now
+	t.size = size
+	t.members = members
 }
