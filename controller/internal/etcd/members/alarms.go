@@ -7,20 +7,28 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 )
 
-// DisarmNoSpace clears the cluster's NOSPACE alarms through the first target that accepts the request. Each target gets RequestTimeout.
-// Repeating the call is harmless. With probe, it then verifies that etcd accepts a write, which any other active alarm would reject.
-func (a *Connector) DisarmNoSpace(ctx context.Context, probe bool, targets ...etcd.Target) error {
+// DisarmNoSpace clears the cluster's NOSPACE alarms through the first target that accepts the request. Each target gets
+// RequestTimeout. Repeating the call is harmless.
+//
+// If probe is true, DisarmNoSpace then verifies that etcd accepts a write, which any other active alarm would reject.
+func (c *Connector) DisarmNoSpace(ctx context.Context, probe bool, targets ...etcd.Target) error {
 	var failures error
 	for _, target := range targets {
 		disarmed := false
-		err := Call(ctx, a.Dialer.DialMaintenance, target, func(ctx context.Context, c etcd.Maintenance) error {
-			err := c.DisarmNoSpace(ctx)
-			if disarmed = err == nil; disarmed && probe {
-				return c.ProbeWrite(ctx)
+		disarm := func(ctx context.Context, member etcd.Maintenance) error {
+			if err := member.DisarmNoSpace(ctx); err != nil {
+				return err
 			}
-			return err
-		})
+			disarmed = true
+			if !probe {
+				return nil
+			}
+			return member.ProbeWrite(ctx)
+		}
+
+		err := Call(ctx, c.Dialer.DialMaintenance, target, disarm)
 		if disarmed {
+			// An error can only be that of the probe, for which no other target is tried.
 			return err
 		}
 		failures = errors.Join(failures, err)

@@ -2,6 +2,7 @@ package members
 
 import (
 	"context"
+	"crypto/tls"
 	"io"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -13,47 +14,60 @@ import (
 func Call[C io.Closer](
 	ctx context.Context, dial func(etcd.Target) (C, error), member etcd.Target, do func(context.Context, C) error,
 ) error {
-	c, err := dial(member)
+	connection, err := dial(member)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = c.Close() }()
+	defer func() { _ = connection.Close() }()
+
 	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
 	defer cancel()
-	return do(ctx, c)
+	return do(ctx, connection)
 }
 
 // ReadOne reads a key as any client would.
-func (a *Connector) ReadOne(ctx context.Context, target etcd.Target) error {
-	return Call(ctx, a.Dialer.DialLogin, target, func(ctx context.Context, login etcd.Login) error { return login.ReadOne(ctx) })
+func (c *Connector) ReadOne(ctx context.Context, target etcd.Target) error {
+	read := func(ctx context.Context, login etcd.Login) error { return login.ReadOne(ctx) }
+	return Call(ctx, c.Dialer.DialLogin, target, read)
 }
 
 // AsRoot returns the target with root's password from spec.auth. It returns the target unchanged if auth is disabled.
-func (a *Connector) AsRoot(ctx context.Context, cluster *unstructured.Unstructured, target etcd.Target) (etcd.Target, error) {
-	name := RootSecret(cluster.Object)
-	if name == "" {
+func (c *Connector) AsRoot(
+	ctx context.Context, cluster *unstructured.Unstructured, target etcd.Target,
+) (etcd.Target, error) {
+	secretName := RootSecret(cluster.Object)
+	if secretName == "" {
 		return target, nil
 	}
-	return withRootPassword(ctx, a.Reader, cluster.GetNamespace(), name, target)
+	return withRootPassword(ctx, c.Reader, cluster.GetNamespace(), secretName, target)
 }
 
 // rootUser is the only user that the operator creates, regardless of the user name in the Secret.
 const rootUser = "root"
 
-// AdminTarget returns a member with credentials for administrative calls: the operator's client certificate, and root's password if
-// auth is enabled and that certificate is not root's.
-func (a *Connector) AdminTarget(ctx context.Context, cluster *unstructured.Unstructured, host string) (etcd.Target, error) {
-	config, err := a.TLS(ctx, cluster)
+// AdminTarget returns a member with the credentials for administrative calls. These are the operator's client
+// certificate, and also root's password if auth is enabled and the certificate is not root's.
+func (c *Connector) AdminTarget(
+	ctx context.Context, cluster *unstructured.Unstructured, host string,
+) (etcd.Target, error) {
+	config, err := c.TLS(ctx, cluster)
 	target := MemberTarget(host, config)
 	if err != nil {
 		return target, err
 	}
-	if config != nil && len(config.Certificates) > 0 {
-		if leaf := config.Certificates[0].Leaf; leaf != nil && leaf.Subject.CommonName == rootUser {
-			return target, nil
-		}
+	if hasRootCertificate(config) {
+		return target, nil
 	}
-	return a.AsRoot(ctx, cluster, target)
+	return c.AsRoot(ctx, cluster, target)
+}
+
+// hasRootCertificate reports whether the client certificate identifies etcd's user root. config may be nil.
+func hasRootCertificate(config *tls.Config) bool {
+	if config == nil || len(config.Certificates) == 0 {
+		return false
+	}
+	leaf := config.Certificates[0].Leaf
+	return leaf != nil && leaf.Subject.CommonName == rootUser
 }
 
 // RootSecret returns the name of the Secret with root's password, or "" if auth is disabled.
@@ -65,7 +79,9 @@ func RootSecret(cluster map[string]any) string {
 	return name
 }
 
-// WithBackend connects to a member's backend and calls do, within RequestTimeout.
-func (a *Connector) WithBackend(ctx context.Context, member etcd.Target, do func(context.Context, etcd.Backend) error) error {
-	return Call(ctx, a.Dialer.DialBackend, member, do)
+// WithBackend connects to a member's backend, and calls do within RequestTimeout.
+func (c *Connector) WithBackend(
+	ctx context.Context, member etcd.Target, do func(context.Context, etcd.Backend) error,
+) error {
+	return Call(ctx, c.Dialer.DialBackend, member, do)
 }

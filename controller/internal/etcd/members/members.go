@@ -29,23 +29,24 @@ const (
 
 // Connector connects to the members of clusters.
 type Connector struct {
-	Reader client.Reader // uncached
+	// Reader bypasses the cache.
+	Reader client.Reader
 	Dialer etcd.Dialer
 	TLS    TLSConfig
 }
 
-// TLSConfig returns the TLS configuration for a cluster's clients; nil means plaintext.
+// TLSConfig returns the TLS configuration for a cluster's clients, or nil for a cluster without TLS.
 type TLSConfig func(ctx context.Context, cluster *unstructured.Unstructured) (*tls.Config, error)
 
 // FromSecrets returns a TLSConfig that reads the Secrets in a cluster's spec. reader should be uncached.
 func FromSecrets(reader client.Reader) TLSConfig {
-	return func(ctx context.Context, u *unstructured.Unstructured) (*tls.Config, error) {
-		cluster, err := etcdv1alpha2.ClusterOf(u)
+	return func(ctx context.Context, rawCluster *unstructured.Unstructured) (*tls.Config, error) {
+		cluster, err := etcdv1alpha2.ClusterOf(rawCluster)
 		if err != nil {
 			return nil, err
 		}
-		access, err := etcd.LoadClientTLS(ctx, reader, cluster)
-		return access.TLS, err
+		clientTLS, err := etcd.LoadClientTLS(ctx, reader, cluster)
+		return clientTLS.TLS, err
 	}
 }
 
@@ -60,111 +61,156 @@ func MemberTarget(host string, config *tls.Config) etcd.Target {
 	return etcd.Target{Host: host, Port: clientPort, TLS: config}
 }
 
-// Status queries one member. Errors are reported in the result. The caller must close the reader, which is nil if dialing failed.
-func (a *Connector) Status(ctx context.Context, target etcd.Target) (etcd.Reader, observed.MemberStatus) {
-	reader, err := a.Dialer.Dial(target)
+// Status queries one member, and reports any error in the returned status. The caller must close the reader, which is
+// nil if dialing failed.
+func (c *Connector) Status(ctx context.Context, target etcd.Target) (etcd.Reader, observed.MemberStatus) {
+	reader, err := c.Dialer.Dial(target)
 	if err != nil {
-		return nil, failure(err)
+		return nil, failedStatus(err)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
 	defer cancel()
-	s, err := reader.Status(ctx)
+	answer, err := reader.Status(ctx)
 	if err != nil {
-		return reader, failure(err)
+		return reader, failedStatus(err)
 	}
-	return reader, StatusOf(s)
+	return reader, StatusOf(answer)
 }
 
-// StatusOf converts a member's answer.
-func StatusOf(s etcd.Status) observed.MemberStatus {
+// StatusOf converts a member's answer to the form from which rules decide.
+func StatusOf(answer etcd.Status) observed.MemberStatus {
+	hasLeader := answer.Leader != 0
 	return observed.MemberStatus{
-		Queried: true, ClusterID: strconv.FormatUint(s.ClusterID, 16), Revision: s.Revision, Applied: s.Applied, Alarms: s.Errors,
-		Learner: s.Learner, IsLeader: s.Leader != 0 && s.Leader == s.MemberID, HasLeader: s.Leader != 0, MemberID: s.MemberID,
-		Version: s.Version, DBSize: s.DBSize, DBInUse: s.DBInUse,
+		Queried:   true,
+		ClusterID: strconv.FormatUint(answer.ClusterID, 16),
+		MemberID:  answer.MemberID,
+		Version:   answer.Version,
+		Revision:  answer.Revision,
+		Applied:   answer.Applied,
+		Alarms:    answer.Errors,
+		Learner:   answer.Learner,
+		HasLeader: hasLeader,
+		IsLeader:  hasLeader && answer.Leader == answer.MemberID,
+		DBSize:    answer.DBSize,
+		DBInUse:   answer.DBInUse,
 	}
 }
 
-func failure(err error) observed.MemberStatus {
+func failedStatus(err error) observed.MemberStatus {
 	return observed.MemberStatus{Queried: true, Error: status.Brief(err.Error()), Unauthorized: etcd.Unauthorized(err)}
 }
 
-// Of returns the EtcdMembers that a cluster owns. Those of an earlier cluster with the same name are left out.
+// Of returns the EtcdMembers that a cluster owns. The members of an earlier cluster with the same name are left out.
 func Of(ctx context.Context, reader client.Reader, cluster metav1.Object) ([]etcdv1alpha2.EtcdMember, error) {
 	list := &etcdv1alpha2.EtcdMemberList{}
 	labels := client.MatchingLabels{etcdv1alpha2.LabelCluster: cluster.GetName()}
 	if err := reader.List(ctx, list, client.InNamespace(cluster.GetNamespace()), labels); err != nil {
 		return nil, fmt.Errorf("list EtcdMembers: %w", err)
 	}
-	return slices.DeleteFunc(list.Items, func(m etcdv1alpha2.EtcdMember) bool { return !metav1.IsControlledBy(&m, cluster) }), nil
+	notOwned := func(member etcdv1alpha2.EtcdMember) bool { return !metav1.IsControlledBy(&member, cluster) }
+	return slices.DeleteFunc(list.Items, notOwned), nil
 }
 
 // MemberHosts returns the DNS names of the members that the cluster owns.
-func (a *Connector) MemberHosts(ctx context.Context, cluster *unstructured.Unstructured) (hosts []string, err error) {
-	owned, err := Of(ctx, a.Reader, cluster)
+func (c *Connector) MemberHosts(ctx context.Context, cluster *unstructured.Unstructured) ([]string, error) {
+	owned, err := Of(ctx, c.Reader, cluster)
+	if err != nil {
+		return nil, err
+	}
+	var hosts []string
 	for i := range owned {
 		hosts = append(hosts, owned[i].Host())
 	}
-	return hosts, err
+	return hosts, nil
 }
 
-// Statuses queries the given members in parallel.
-func (a *Connector) Statuses(ctx context.Context, cluster *unstructured.Unstructured, hosts []string) []observed.MemberStatus {
+// Statuses queries the given members in parallel. It returns one status for each host, in the same order.
+func (c *Connector) Statuses(
+	ctx context.Context, cluster *unstructured.Unstructured, hosts []string,
+) []observed.MemberStatus {
 	results := make([]observed.MemberStatus, len(hosts))
-	config, err := a.TLS(ctx, cluster)
+	config, err := c.TLS(ctx, cluster)
+	if err != nil {
+		for i := range results {
+			results[i].Error = status.Brief(err.Error())
+		}
+		return results
+	}
+
 	InParallel(len(hosts), func(i int) {
-		if err != nil {
-			results[i].Error = status.Brief(err.Error())
-			return
-		}
-		// Try the password last, because logging in with it is slow and needs quorum.
-		target := MemberTarget(hosts[i], config)
-		if results[i] = a.statusOnce(ctx, target); !results[i].Unauthorized || RootSecret(cluster.Object) == "" {
-			return
-		}
-		if target, err := a.AsRoot(ctx, cluster, target); err != nil {
-			results[i].Error = status.Brief(err.Error())
-		} else {
-			results[i] = a.statusOnce(ctx, target)
-		}
+		results[i] = c.statusWithAnyLogin(ctx, cluster, MemberTarget(hosts[i], config))
 	})
 	return results
 }
 
-func (a *Connector) statusOnce(ctx context.Context, target etcd.Target) observed.MemberStatus {
-	reader, result := a.Status(ctx, target)
+// statusWithAnyLogin queries a member with the client certificate, and if that is not authorized, with root's password.
+// The password comes last, because logging in with it is slow and needs quorum.
+func (c *Connector) statusWithAnyLogin(
+	ctx context.Context, cluster *unstructured.Unstructured, target etcd.Target,
+) observed.MemberStatus {
+	result := c.statusAndClose(ctx, target)
+	if !result.Unauthorized || RootSecret(cluster.Object) == "" {
+		return result
+	}
+
+	asRoot, err := c.AsRoot(ctx, cluster, target)
+	if err != nil {
+		result.Error = status.Brief(err.Error())
+		return result
+	}
+	return c.statusAndClose(ctx, asRoot)
+}
+
+func (c *Connector) statusAndClose(ctx context.Context, target etcd.Target) observed.MemberStatus {
+	reader, result := c.Status(ctx, target)
 	if reader != nil {
 		_ = reader.Close()
 	}
 	return result
 }
 
-// FetchHashes sets each member's hash at the highest revision that all of them have. Compacted revisions are not hashed, so hashes are
-// comparable only between members with the same compaction revision.
+// FetchHashes sets each member's hash at the highest revision that all members have. readers has the connection of each
+// member, in the same order. It does nothing unless all members have reported their status.
 func FetchHashes(ctx context.Context, members []observed.Member, readers []etcd.Reader) {
-	var revision int64
-	for i := range members {
-		e := members[i].Etcd
-		if !e.Queried || e.Error != "" {
-			return
-		}
-		if revision == 0 || e.Revision < revision {
-			revision = e.Revision
-		}
+	revision, known := commonRevision(members)
+	if !known {
+		return
 	}
+
 	hashes := make([]etcd.Hash, len(members))
 	InParallel(len(members), func(i int) {
 		ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
 		defer cancel()
-		h, err := readers[i].HashKV(ctx, revision)
+		hash, err := readers[i].HashKV(ctx, revision)
 		if err != nil {
 			members[i].Etcd.Error = status.Brief(err.Error())
 			return
 		}
-		hashes[i], members[i].Etcd.Hash = h, h.Hash
+		hashes[i] = hash
+		members[i].Etcd.Hash = hash.Hash
 	})
+
+	// Compacted revisions are not hashed, so only the hashes of members with the same compaction revision can be
+	// compared. The first member's compaction revision is the one that counts.
 	for i := range members {
-		members[i].Etcd.HashKnown = members[i].Etcd.Error == "" && hashes[i].CompactRevision == hashes[0].CompactRevision
+		sameCompaction := hashes[i].CompactRevision == hashes[0].CompactRevision
+		members[i].Etcd.HashKnown = members[i].Etcd.Error == "" && sameCompaction
 	}
+}
+
+// commonRevision returns the highest revision that all members have. known is false if a member's status is missing.
+func commonRevision(members []observed.Member) (revision int64, known bool) {
+	for i := range members {
+		answer := members[i].Etcd
+		if !answer.Queried || answer.Error != "" {
+			return 0, false
+		}
+		if revision == 0 || answer.Revision < revision {
+			revision = answer.Revision
+		}
+	}
+	return revision, true
 }
 
 // InParallel calls f for 0 to n-1 concurrently, and waits for all calls.

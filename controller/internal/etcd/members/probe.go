@@ -11,7 +11,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 )
 
-// Probe probes a member with the client certificate. If etcd does not let that user read, it repeats the probe with root's password.
+// Probe probes a member with the client certificate. If etcd does not let the certificate's user read, it repeats the
+// probe with root's password.
 func Probe(
 	ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster, target etcd.Target,
 	probe func(context.Context, etcd.Target) etcd.ProbeResult,
@@ -22,18 +23,22 @@ func Probe(
 	if result.Outcome != etcd.ProbeUnauthorized || !hasPassword {
 		return result
 	}
-	target, err := withRootPassword(ctx, reader, cluster.Namespace, auth.RootCredentialsSecretRef.Name, target)
+
+	asRoot, err := withRootPassword(ctx, reader, cluster.Namespace, auth.RootCredentialsSecretRef.Name, target)
 	if err != nil {
 		result.Cause = err.Error()
 		return result
 	}
-	return probe(ctx, target)
+	return probe(ctx, asRoot)
 }
 
-func withRootPassword(ctx context.Context, reader client.Reader, namespace, name string, target etcd.Target) (etcd.Target, error) {
+// withRootPassword returns the target with the user root, and the password from a Secret.
+func withRootPassword(
+	ctx context.Context, reader client.Reader, namespace, secretName string, target etcd.Target,
+) (etcd.Target, error) {
 	secret := &corev1.Secret{}
-	if err := reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, secret); err != nil {
-		return target, fmt.Errorf("spec.auth.rootCredentialsSecretRef: read Secret %q: %w", name, err)
+	if err := reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: secretName}, secret); err != nil {
+		return target, fmt.Errorf("spec.auth.rootCredentialsSecretRef: read Secret %q: %w", secretName, err)
 	}
 	target.User = rootUser
 	target.Password = string(secret.Data[corev1.BasicAuthPasswordKey])

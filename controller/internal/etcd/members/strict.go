@@ -10,8 +10,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api/readable"
 )
 
-// StrictReader fails a list of EtcdMembers if any of them could be decoded only in part. A member without its conditions would count as
-// not ready, and a cluster with data would then seem to need no safety snapshot.
+// StrictReader fails a list of EtcdMembers if any of them could be decoded only in part. A member without its
+// conditions would count as not ready, and a cluster with data would then seem to need no safety snapshot.
 type StrictReader struct{ client.Reader }
 
 // List implements client.Reader.
@@ -23,9 +23,11 @@ func (r StrictReader) List(ctx context.Context, list client.ObjectList, opts ...
 	if !ok {
 		return nil
 	}
+
 	for i := range members.Items {
-		if problem := readable.Problem(&members.Items[i]); problem != "" {
-			return fmt.Errorf("EtcdMember %q: %s", members.Items[i].Name, problem)
+		member := &members.Items[i]
+		if problem := readable.Problem(member); problem != "" {
+			return fmt.Errorf("EtcdMember %q: %s", member.Name, problem)
 		}
 	}
 	return nil
