@@ -8,11 +8,13 @@ import (
 
 // Member is the state of one EtcdMember.
 type Member struct {
-	Ready bool // condition Ready is True
-	Voter bool // status.isVoter; false for a learner
-	// Since is when Ready last changed, or zero if unknown.
+	// Ready reports that the member's condition Ready is True.
+	Ready bool
+	// Voter is the member's status.isVoter, which is false for a learner.
+	Voter bool
+	// Since is when Ready last changed, or zero if that is unknown.
 	Since time.Time
-	// Current is false for a member that an earlier incarnation of the cluster owns (owner UID differs) or that is being deleted.
+	// Current is false for a member that is being deleted, or that an earlier cluster of the same name owns.
 	Current bool
 }
 
@@ -20,61 +22,76 @@ type Member struct {
 type Verdict struct {
 	ReadyVoters int
 	Voters      int
-	Needed      int // voters/2 + 1; at least 1
-	// LostAt is when the quorum was lost, according to the members' transition times. It is zero while there is a quorum.
+	// Needed is the number of ready voters that form a quorum. It is at least 1.
+	Needed int
+	// LostAt is when the quorum was lost, according to the members' transition times. It is zero while there is a
+	// quorum.
 	LostAt time.Time
 }
 
 // CanServe reports whether the ready voters form a quorum.
-func (v Verdict) CanServe() bool { return v.ReadyVoters >= v.Needed }
+func (v Verdict) CanServe() bool {
+	return v.ReadyVoters >= v.Needed
+}
 
-// Count counts the current voters. It ignores the cluster's own status: the Available condition appears before any member is ready, and
-// readyMembers is stale while a member is being added.
+// Count counts the current voters. The cluster's own status is of no use for this: its Available condition appears
+// before any member is ready, and its readyMembers is stale while a member is being added.
 func Count(members []Member) Verdict {
-	var v Verdict
-	var down []time.Time
-	for _, m := range members {
-		if !m.Current || !m.Voter {
+	var verdict Verdict
+	var failureTimes []time.Time
+	for _, member := range members {
+		if !member.Current || !member.Voter {
 			continue
 		}
-		v.Voters++
-		if m.Ready {
-			v.ReadyVoters++
+		verdict.Voters++
+		if member.Ready {
+			verdict.ReadyVoters++
 		} else {
-			down = append(down, m.Since)
+			failureTimes = append(failureTimes, member.Since)
 		}
 	}
-	v.Needed = Of(v.Voters)
-	if spare := v.Voters - v.Needed; len(down) > spare && spare >= 0 {
-		slices.SortFunc(down, time.Time.Compare)
-		v.LostAt = down[spare] // the first failure beyond what the cluster tolerates
+	verdict.Needed = Of(verdict.Voters)
+
+	if verdict.Voters > 0 && !verdict.CanServe() {
+		// The quorum was lost with the first failure beyond the number that the cluster tolerates.
+		tolerated := verdict.Voters - verdict.Needed
+		slices.SortFunc(failureTimes, time.Time.Compare)
+		verdict.LostAt = failureTimes[tolerated]
 	}
-	return v
+	return verdict
 }
 
 // Of returns the quorum of n voters.
-func Of(n int) int { return n/2 + 1 }
-
-// NextSize returns the next cluster size when scaling from one size to another. It is odd, so that the cluster has the full fault
-// tolerance of its size if the scaling stops there.
-func NextSize(from, to int) int {
-	switch {
-	case from < to:
-		return min(to, from+1+from%2)
-	case from > to:
-		return max(to, from-1-from%2)
-	}
-	return to
+func Of(n int) int {
+	return n/2 + 1
 }
 
-// CanShrink reports whether a cluster keeps its quorum while voters are removed one by one from the end of healthy, until to remain.
+// NextSize returns the next cluster size when scaling from one size to another. Each size on the way is odd, so that
+// the cluster has the full fault tolerance of its size if the scaling stops there.
+func NextSize(from, to int) int {
+	// The nearest odd size is one away from an even size, and two away from an odd size.
+	step := 1 + from%2
+	switch {
+	case from < to:
+		return min(to, from+step)
+	case from > to:
+		return max(to, from-step)
+	default:
+		return to
+	}
+}
+
+// CanShrink reports whether a cluster keeps its quorum at every size while it shrinks to the size to. healthy has one
+// entry for each voter, and the voters are removed one by one from its end.
 func CanShrink(healthy []bool, to int) bool {
-	up := 0
-	for i, one := range healthy {
-		if one {
-			up++
+	healthyCount := 0
+	for i, isHealthy := range healthy {
+		if isHealthy {
+			healthyCount++
 		}
-		if n := i + 1; n >= to && up < Of(n) {
+		// When the cluster has this size, it consists of the voters that were counted so far.
+		size := i + 1
+		if size >= to && healthyCount < Of(size) {
 			return false
 		}
 	}
