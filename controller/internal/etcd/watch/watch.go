@@ -1,8 +1,9 @@
-// Package watch follows all keys of one etcd member. It does not use clientv3, which buffers events without a bound. Here a reader that
-// falls behind makes the member wait.
+// Package watch follows all keys of one etcd member. It does not use clientv3, which buffers events without a bound.
+// With this package, a reader that falls behind makes the member wait.
 //
-// It sends its four gRPC calls with net/http. One process holds a thousand connections, and one of grpc-go has six more goroutines and
-// holds about 128 KiB of events for a reader that waits.
+// It does not use grpc-go either, but sends its four gRPC calls with net/http. One process holds a thousand
+// connections. With grpc-go, each would have six more goroutines, and would hold about 128 KiB of events for a reader
+// that waits.
 package watch
 
 import (
@@ -26,12 +27,12 @@ import (
 const (
 	// maxMessageBytes is twice the size of the fragments that etcd sends by default.
 	maxMessageBytes = 4 << 20
-	// requestTimeout limits each request other than the watch.
+	// requestTimeout limits connecting, and each request other than the login and the watch.
 	requestTimeout = 5 * time.Second
 )
 
-// ErrTooLarge means that a message exceeds the limit. It has a single event, or is the start of a backlog: etcd does not fragment the
-// events that are ready before it has confirmed the watch.
+// ErrTooLarge means that a message exceeds the limit. Either the message has a single large event, or it is the start
+// of a backlog: etcd does not fragment the events that are ready before it has confirmed the watch.
 var ErrTooLarge = errors.New("a message of the watch is larger than 4 MiB")
 
 // Position is a point in the history of a cluster.
@@ -50,96 +51,137 @@ type Batch struct {
 
 // Member is a connection to one member. Its requests fail if the member is a learner or has no leader.
 type Member struct {
-	conn            *http.ClientConn
-	scheme, address string
-	token           string
+	conn    *http.ClientConn
+	scheme  string
+	address string
+	// token is the result of the login. It is empty without a login.
+	token string
 }
 
 // Dial connects to a member, and logs in if the target has a user.
 func Dial(ctx context.Context, resolve etcd.Resolver, target etcd.Target) (*Member, error) {
-	m := &Member{scheme: scheme(target.TLS), address: net.JoinHostPort(target.Host, strconv.Itoa(target.Port))}
-	var err error
-	if m.conn, err = connect(ctx, m.address, resolve.Address(m.address), target.TLS); err != nil {
-		return nil, m.wrap("connection", err)
+	m := &Member{
+		scheme:  schemeFor(target.TLS),
+		address: net.JoinHostPort(target.Host, strconv.Itoa(target.Port)),
 	}
+	conn, err := connect(ctx, m.address, resolve.Address(m.address), target.TLS)
+	if err != nil {
+		return nil, m.wrapError("connection", err)
+	}
+	m.conn = conn
+
 	if err := m.login(ctx, target); err != nil {
 		return nil, errors.Join(err, m.Close())
 	}
 	return m, nil
 }
 
+// login gets the token for later requests. It is no error if the member has authentication disabled.
 func (m *Member) login(ctx context.Context, target etcd.Target) error {
 	if target.User == "" {
 		return nil
 	}
-	request, response := &pb.AuthenticateRequest{Name: target.User, Password: target.Password}, &pb.AuthenticateResponse{}
-	err := m.call(ctx, etcd.PasswordTimeout, pb.Auth_Authenticate_FullMethodName, request, response)
-	if err != nil && !errors.Is(rpctypes.Error(err), rpctypes.ErrAuthNotEnabled) {
-		return m.wrap("login", err)
+
+	request := &pb.AuthenticateRequest{Name: target.User, Password: target.Password}
+	response := &pb.AuthenticateResponse{}
+	err := m.callUnary(ctx, etcd.PasswordTimeout, pb.Auth_Authenticate_FullMethodName, request, response)
+	authDisabled := errors.Is(rpctypes.Error(err), rpctypes.ErrAuthNotEnabled)
+	if err != nil && !authDisabled {
+		return m.wrapError("login", err)
 	}
 	m.token = response.GetToken()
 	return nil
 }
 
-// Current returns the cluster's revision by a linearizable read. A member that lags responds only when it has caught up.
+// Current returns the cluster's revision by a linearizable read. A member that lags responds only when it has caught
+// up.
 func (m *Member) Current(ctx context.Context) (Position, error) {
-	request, response := &pb.RangeRequest{Key: []byte{0}, CountOnly: true}, &pb.RangeResponse{}
-	if err := m.call(ctx, requestTimeout, pb.KV_Range_FullMethodName, request, response); err != nil {
-		return Position{}, m.wrap("read of the revision", err)
+	request := &pb.RangeRequest{Key: []byte{0}, CountOnly: true}
+	response := &pb.RangeResponse{}
+	if err := m.callUnary(ctx, requestTimeout, pb.KV_Range_FullMethodName, request, response); err != nil {
+		return Position{}, m.wrapError("read of the revision", err)
 	}
-	return Position{ClusterID: response.GetHeader().GetClusterId(), Revision: response.GetHeader().GetRevision()}, nil
+	header := response.GetHeader()
+	return Position{ClusterID: header.GetClusterId(), Revision: header.GetRevision()}, nil
 }
 
-// Auth returns a value that changes with every change of users, passwords or roles, none of which appears in a watch.
+// Auth returns a value that changes with every change of users, passwords or roles. A watch shows none of these
+// changes.
 func (m *Member) Auth(ctx context.Context) (string, error) {
+	request := &pb.AuthStatusRequest{}
 	response := &pb.AuthStatusResponse{}
-	if err := m.call(ctx, requestTimeout, pb.Auth_AuthStatus_FullMethodName, &pb.AuthStatusRequest{}, response); err != nil {
-		return "", m.wrap("authentication status", err)
+	if err := m.callUnary(ctx, requestTimeout, pb.Auth_AuthStatus_FullMethodName, request, response); err != nil {
+		return "", m.wrapError("authentication status", err)
 	}
-	// Enabling authentication does not raise the revision.
+	// The revision alone is not enough, because enabling authentication does not raise it.
 	return fmt.Sprintf("%t/%d", response.GetEnabled(), response.GetAuthRevision()), nil
 }
 
-// AuthEnabled reports whether a result of Auth is of an etcd with authentication on.
-func AuthEnabled(auth string) bool { return strings.HasPrefix(auth, "true/") }
+// AuthEnabled reports whether a value that Member.Auth returned comes from an etcd with authentication enabled.
+func AuthEnabled(auth string) bool {
+	return strings.HasPrefix(auth, "true/")
+}
 
-// Watch yields the events of all keys from a revision on. It always ends with an error, which may be etcd.ErrCompacted or ErrTooLarge.
+// Watch yields the events of all keys from a revision on. Unless the caller stops first, it ends with an error, which
+// may be etcd.ErrCompacted or ErrTooLarge.
 func (m *Member) Watch(ctx context.Context, from int64) iter.Seq2[Batch, error] {
 	return func(yield func(Batch, error) bool) {
+		// In etcd's API, the range from a zero byte to a zero byte stands for all keys.
 		create := &pb.WatchCreateRequest{Key: []byte{0}, RangeEnd: []byte{0}, StartRevision: from, Fragment: true}
 		request := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}
-		s, err := m.open(ctx, pb.Watch_Watch_FullMethodName, request)
-		if err == nil {
-			defer func() { _ = s.Body.Close() }()
+		s, err := m.openStream(ctx, pb.Watch_Watch_FullMethodName, request)
+		if err != nil {
+			yield(Batch{}, m.wrapError("watch", err))
+			return
 		}
-		for err == nil {
-			var batch Batch
-			if batch, err = nextBatch(s); len(batch.Events) > 0 && !yield(batch, nil) {
+		defer func() { _ = s.Body.Close() }()
+
+		for {
+			batch, err := nextBatch(s)
+			if err != nil {
+				yield(Batch{}, m.wrapError("watch", err))
+				return
+			}
+			if len(batch.Events) == 0 {
+				continue
+			}
+			if !yield(batch, nil) {
 				return
 			}
 		}
-		yield(Batch{}, m.wrap("watch", err))
 	}
 }
 
+// nextBatch reads the next message of a watch. A message such as the confirmation of the watch has no events.
 func nextBatch(s stream) (Batch, error) {
 	response := &pb.WatchResponse{}
-	switch err := s.receive(response, maxMessageBytes); {
-	case errors.Is(err, errMessageTooLarge):
+	err := s.receive(response, maxMessageBytes)
+	if errors.Is(err, errMessageTooLarge) {
 		return Batch{}, ErrTooLarge
-	case err != nil:
+	}
+	if err != nil {
 		return Batch{}, err
-	case response.GetCompactRevision() > 0:
+	}
+
+	if response.GetCompactRevision() > 0 {
 		return Batch{}, etcd.ErrCompacted
-	case response.GetCanceled():
+	}
+	if response.GetCanceled() {
 		return Batch{}, fmt.Errorf("the member cancelled it: %s", response.GetCancelReason())
 	}
-	return Batch{ClusterID: response.GetHeader().GetClusterId(), Events: response.GetEvents(), Fragment: response.GetFragment()}, nil
+	return Batch{
+		ClusterID: response.GetHeader().GetClusterId(),
+		Events:    response.GetEvents(),
+		Fragment:  response.GetFragment(),
+	}, nil
 }
 
 // Close closes the connection, which ends its watches.
-func (m *Member) Close() error { return m.conn.Close() }
+func (m *Member) Close() error {
+	return m.conn.Close()
+}
 
-func (m *Member) wrap(what string, err error) error {
-	return fmt.Errorf("etcd %s of %s: %w", what, m.address, rpctypes.Error(err))
+// wrapError adds the name of the call and the member to an error, and converts a gRPC status to etcd's own error.
+func (m *Member) wrapError(call string, err error) error {
+	return fmt.Errorf("etcd %s of %s: %w", call, m.address, rpctypes.Error(err))
 }
