@@ -12,29 +12,33 @@ import (
 
 // Backend maintains the database file of one member.
 type Backend interface {
-	// AwaitCompaction returns once the member has physically deleted all compacted revisions. It needs quorum. The revision must already
-	// be compacted, as that of a staged snapshot is; a later one would be compacted by this call.
+	// AwaitCompaction returns once the member has physically deleted all compacted revisions. It needs quorum. The
+	// revision must already be compacted, as the revision of a staged snapshot is. Otherwise this call compacts it.
 	AwaitCompaction(ctx context.Context, revision int64) error
-	// Defragment releases the file's free pages. The member serves no requests meanwhile, and continues if the call is cancelled.
+	// Defragment releases the file's free pages. The member serves no requests meanwhile, and continues if the call is
+	// cancelled.
 	Defragment(ctx context.Context) error
 	Close() error
 }
 
 // DialBackend implements Dialer.
-func (d NetDialer) DialBackend(t Target) (Backend, error) { return dialAs[Backend](d, t) }
+func (d NetDialer) DialBackend(target Target) (Backend, error) {
+	return dialAs[Backend](d, target)
+}
 
-// AwaitCompaction repeats the compaction. etcd rejects that, but for a physical compaction only after the earlier ones have finished.
-func (r *conn) AwaitCompaction(ctx context.Context, revision int64) error {
-	_, err := r.c.Compact(ctx, revision, clientv3.WithCompactPhysical())
+// AwaitCompaction requests the same compaction again. etcd rejects the repeat with ErrCompacted. But if the request is
+// for a physical compaction, etcd answers only after the earlier compactions have finished.
+func (c *conn) AwaitCompaction(ctx context.Context, revision int64) error {
+	_, err := c.client.Compact(ctx, revision, clientv3.WithCompactPhysical())
 	if errors.Is(err, rpctypes.ErrCompacted) {
 		return nil
 	}
-	return r.wrap("compaction", err)
+	return c.wrapError("compaction", err)
 }
 
-// Defragment logs before the call, which often times out while the member continues.
-func (r *conn) Defragment(ctx context.Context) error {
-	r.logAction(ctx, actionlog.Defragment, "defragmenting")
-	_, err := r.c.Defragment(ctx, r.endpoint)
-	return r.wrap("defragmentation", err)
+// Defragment logs the action before the call, because the call often times out while the member continues.
+func (c *conn) Defragment(ctx context.Context) error {
+	c.logAction(ctx, actionlog.Defragment, "defragmenting")
+	_, err := c.client.Defragment(ctx, c.endpoint)
+	return c.wrapError("defragmentation", err)
 }

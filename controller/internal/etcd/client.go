@@ -17,14 +17,26 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 )
 
-// NetDialer dials real members. Resolve can redirect a "host:port"; the certificate is still verified against the original host.
+const (
+	// loginTimeout limits a password login.
+	loginTimeout = 3 * time.Second
+
+	keepAliveInterval = 10 * time.Second
+	keepAliveTimeout  = 5 * time.Second
+)
+
+// lowestKey sorts before or equal to every key in etcd.
+const lowestKey = "\x00"
+
+// NetDialer dials real members. Resolve can redirect a "host:port" to another address. The certificate is still
+// verified against the original host.
 type NetDialer struct {
 	Resolve Resolver
 }
 
 var _ Dialer = NetDialer{}
 
-// capabilities lists the interfaces that dialAs can return.
+// capabilities lists the interfaces that dialAs can return. The compiler checks that conn implements them all.
 type capabilities interface {
 	Reader
 	History
@@ -34,48 +46,64 @@ type capabilities interface {
 	Backend
 }
 
-// dialAs returns a connection as one of its capabilities. On error the interface is nil, not a typed nil pointer.
-func dialAs[T any](d NetDialer, t Target) (c T, err error) {
-	r, err := d.dial(t)
-	if err == nil {
-		c, _ = capabilities(r).(T)
+// dialAs returns a connection as one of its capabilities. On error the interface is nil, and not a typed nil pointer.
+func dialAs[T any](d NetDialer, target Target) (T, error) {
+	c, err := d.dial(target)
+	if err != nil {
+		var none T
+		return none, err
 	}
-	return c, err
+	capability, _ := capabilities(c).(T)
+	return capability, nil
 }
 
 // Dial implements Dialer.
-func (d NetDialer) Dial(t Target) (Reader, error) { return dialAs[Reader](d, t) }
+func (d NetDialer) Dial(target Target) (Reader, error) {
+	return dialAs[Reader](d, target)
+}
 
-func (d NetDialer) dial(t Target) (*conn, error) { return d.dialWithin(t, loginTimeout) }
+func (d NetDialer) dial(target Target) (*conn, error) {
+	return d.dialWithin(target, loginTimeout)
+}
 
-func (d NetDialer) dialWithin(t Target, login time.Duration) (*conn, error) {
-	if t.Host == "" || t.Port <= 0 {
-		return nil, fmt.Errorf("etcd endpoint %q port %d: host and port are required", t.Host, t.Port)
+// dialWithin creates a client of one member. If the target has a password, it also logs in, within the timeout.
+func (d NetDialer) dialWithin(target Target, timeout time.Duration) (*conn, error) {
+	if target.Host == "" || target.Port <= 0 {
+		return nil, fmt.Errorf("etcd endpoint %q port %d: host and port are required", target.Host, target.Port)
 	}
-	scheme := "http"
-	if t.TLS != nil {
-		scheme = "https"
-	}
-	endpoint := scheme + "://" + net.JoinHostPort(t.Host, strconv.Itoa(t.Port))
-	c, err := clientv3.New(clientv3.Config{
-		Endpoints: []string{endpoint},
-		TLS:       t.TLS,
-		Username:  t.User,
-		Password:  t.Password,
-		// With a password, dialing includes the login.
-		DialTimeout: login,
+
+	endpoint := target.scheme() + "://" + target.address()
+	connect := func(ctx context.Context, address string) (net.Conn, error) { return d.connect(ctx, "tcp", address) }
+	client, err := clientv3.New(clientv3.Config{
+		Endpoints:   []string{endpoint},
+		TLS:         target.TLS,
+		Username:    target.User,
+		Password:    target.Password,
+		DialTimeout: timeout,
 		Logger:      zap.NewNop(),
 		DialOptions: []grpc.DialOption{
-			grpc.WithNoProxy(), // HTTPS_PROXY is for S3
-			grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) { return d.connect(ctx, "tcp", address) }),
+			grpc.WithNoProxy(), // HTTPS_PROXY is meant for S3.
+			grpc.WithContextDialer(connect),
 		},
-		DialKeepAliveTime:    10 * time.Second,
-		DialKeepAliveTimeout: 5 * time.Second,
+		DialKeepAliveTime:    keepAliveInterval,
+		DialKeepAliveTimeout: keepAliveTimeout,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("etcd endpoint %s: %w", endpoint, err)
 	}
-	return &conn{c: c, host: t.Host, endpoint: endpoint}, nil
+	return &conn{client: client, host: target.Host, endpoint: endpoint}, nil
+}
+
+// address returns the target's "host:port".
+func (t Target) address() string {
+	return net.JoinHostPort(t.Host, strconv.Itoa(t.Port))
+}
+
+func (t Target) scheme() string {
+	if t.TLS == nil {
+		return "http"
+	}
+	return "https"
 }
 
 // connect opens a network connection to the address that Resolve selects.
@@ -83,66 +111,74 @@ func (d NetDialer) connect(ctx context.Context, network, address string) (net.Co
 	return new(net.Dialer).DialContext(ctx, network, d.Resolve.Address(address))
 }
 
-// loginTimeout limits a password login.
-const loginTimeout = 3 * time.Second
-
+// conn is a client of exactly one member. Its methods are spread over the files of the interfaces that they implement.
 type conn struct {
-	c        *clientv3.Client
+	client   *clientv3.Client
 	host     string
 	endpoint string
 }
 
-func (r *conn) Status(ctx context.Context) (Status, error) {
-	s, err := r.c.Status(ctx, r.endpoint)
+func (c *conn) Status(ctx context.Context) (Status, error) {
+	response, err := c.client.Status(ctx, c.endpoint)
 	if err != nil {
-		return Status{}, r.wrap("status", err)
+		return Status{}, c.wrapError("status", err)
 	}
-	return statusOf((*etcdserverpb.StatusResponse)(s)), nil
+	return statusOf((*etcdserverpb.StatusResponse)(response)), nil
 }
 
-func statusOf(s *etcdserverpb.StatusResponse) Status {
+func statusOf(response *etcdserverpb.StatusResponse) Status {
 	return Status{
-		ClusterID: s.Header.ClusterId, MemberID: s.Header.MemberId, Leader: s.Leader, Version: s.Version, Revision: s.Header.Revision,
-		Applied: s.RaftAppliedIndex, DBSize: s.DbSize, DBInUse: s.DbSizeInUse, Learner: s.IsLearner, Errors: s.Errors,
+		ClusterID: response.Header.ClusterId,
+		MemberID:  response.Header.MemberId,
+		Leader:    response.Leader,
+		Version:   response.Version,
+		Revision:  response.Header.Revision,
+		Applied:   response.RaftAppliedIndex,
+		DBSize:    response.DbSize,
+		DBInUse:   response.DbSizeInUse,
+		Learner:   response.IsLearner,
+		Errors:    response.Errors,
 	}
 }
 
-func (r *conn) HashKV(ctx context.Context, revision int64) (Hash, error) {
-	h, err := r.c.HashKV(ctx, r.endpoint, revision)
+func (c *conn) HashKV(ctx context.Context, revision int64) (Hash, error) {
+	response, err := c.client.HashKV(ctx, c.endpoint, revision)
 	if err != nil {
-		return Hash{}, r.wrap("hash", err)
+		return Hash{}, c.wrapError("hash", err)
 	}
-	return Hash{Hash: h.Hash, CompactRevision: h.CompactRevision}, nil
+	return Hash{Hash: response.Hash, CompactRevision: response.CompactRevision}, nil
 }
 
-func (r *conn) CountKeys(ctx context.Context, revision int64) (int64, error) {
-	g, err := r.c.Get(ctx, "\x00", clientv3.WithFromKey(), clientv3.WithCountOnly(), clientv3.WithRev(revision))
+func (c *conn) CountKeys(ctx context.Context, revision int64) (int64, error) {
+	response, err := c.client.Get(ctx, lowestKey,
+		clientv3.WithFromKey(), clientv3.WithCountOnly(), clientv3.WithRev(revision))
 	if errors.Is(err, rpctypes.ErrCompacted) {
-		return 0, r.wrap("key count", ErrCompacted)
+		return 0, c.wrapError("key count", ErrCompacted)
 	}
 	if err != nil {
-		return 0, r.wrap("key count", err)
+		return 0, c.wrapError("key count", err)
 	}
-	return g.Count, nil
+	return response.Count, nil
 }
 
-func (r *conn) Close() error {
-	if err := r.c.Close(); err != nil && !errors.Is(err, context.Canceled) {
-		return r.wrap("close", err)
+func (c *conn) Close() error {
+	err := c.client.Close()
+	if errors.Is(err, context.Canceled) {
+		return nil
 	}
-	return nil
+	return c.wrapError("close", err)
 }
 
-// logAction logs a disruptive call. Its message ends with the member.
-func (r *conn) logAction(ctx context.Context, action actionlog.Action, message string) {
-	target := actionlog.Member(r.host)
-	actionlog.Log(ctx, action, target, message+" "+target)
+// logAction logs a disruptive call. It appends the member's name to the message.
+func (c *conn) logAction(ctx context.Context, action actionlog.Action, message string) {
+	member := actionlog.Member(c.host)
+	actionlog.Log(ctx, action, member, message+" "+member)
 }
 
-// wrap names the call and the member in an error. It returns nil for nil.
-func (r *conn) wrap(what string, err error) error {
+// wrapError adds the name of the call and the member to an error. It returns nil if the error is nil.
+func (c *conn) wrapError(call string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("etcd %s of %s: %w", what, r.endpoint, err)
+	return fmt.Errorf("etcd %s of %s: %w", call, c.endpoint, err)
 }

@@ -6,18 +6,21 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// CountPrefixes counts one member's keys under each prefix; the empty prefix counts all. It reads no values and needs no quorum.
-func (d NetDialer) CountPrefixes(ctx context.Context, t Target, prefixes []string) ([]int64, error) {
-	r, err := d.dial(t)
+// CountPrefixes counts one member's keys under each prefix. The empty prefix counts all keys. The call reads no values,
+// and needs no quorum.
+func (d NetDialer) CountPrefixes(ctx context.Context, target Target, prefixes []string) ([]int64, error) {
+	c, err := d.dial(target)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = r.Close() }()
+	defer func() { _ = c.Close() }()
+
 	counts := make([]int64, len(prefixes))
 	for i, prefix := range prefixes {
-		response, err := r.c.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithCountOnly(), clientv3.WithSerializable())
+		response, err := c.client.Get(ctx, prefix,
+			clientv3.WithPrefix(), clientv3.WithCountOnly(), clientv3.WithSerializable())
 		if err != nil {
-			return nil, r.wrap("key count", err)
+			return nil, c.wrapError("key count", err)
 		}
 		counts[i] = response.Count
 	}

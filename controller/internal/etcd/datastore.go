@@ -12,29 +12,36 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 )
 
-// WithDataStoreLogin returns the target with the CA, client certificate and user of a Kamaji DataStore. It reads only the Secrets that
-// the DataStore names, so reader should be uncached.
-func WithDataStoreLogin(ctx context.Context, reader client.Reader, store *kamajiv1alpha1.DataStore, target Target) (Target, error) {
-	d := dataStore{reader: reader, store: store}
+// WithDataStoreLogin returns the target with the CA, client certificate and user of a Kamaji DataStore. It reads only
+// the Secrets that the DataStore names, so reader should be uncached.
+func WithDataStoreLogin(
+	ctx context.Context, reader client.Reader, store *kamajiv1alpha1.DataStore, target Target,
+) (Target, error) {
 	spec := store.Spec.TLSConfig
 	if spec == nil || spec.ClientCertificate == nil {
-		return target, fmt.Errorf("DataStore %s: spec.tlsConfig.clientCertificate is not set: Kamaji cannot log in without it", store.Name)
+		return target, fmt.Errorf(
+			"DataStore %s: spec.tlsConfig.clientCertificate is not set: Kamaji cannot log in without it", store.Name)
 	}
+	contents := contentReader{reader: reader, store: store}
+
+	ca := contents.read(ctx, "tlsConfig.certificateAuthority.certificate", spec.CertificateAuthority.Certificate)
 	roots := x509.NewCertPool()
-	ca := d.content(ctx, "tlsConfig.certificateAuthority.certificate", spec.CertificateAuthority.Certificate)
-	if d.err == nil && !roots.AppendCertsFromPEM(ca) {
-		return target, fmt.Errorf("DataStore %s: spec.tlsConfig.certificateAuthority.certificate%s contains no PEM certificate",
+	if caWasRead := contents.err == nil; caWasRead && !roots.AppendCertsFromPEM(ca) {
+		return target, fmt.Errorf(
+			"DataStore %s: spec.tlsConfig.certificateAuthority.certificate%s contains no PEM certificate",
 			store.Name, secretSuffix(spec.CertificateAuthority.Certificate))
 	}
-	certificate := d.content(ctx, "tlsConfig.clientCertificate.certificate", spec.ClientCertificate.Certificate)
-	key := d.content(ctx, "tlsConfig.clientCertificate.privateKey", spec.ClientCertificate.PrivateKey)
+
+	certificate := contents.read(ctx, "tlsConfig.clientCertificate.certificate", spec.ClientCertificate.Certificate)
+	key := contents.read(ctx, "tlsConfig.clientCertificate.privateKey", spec.ClientCertificate.PrivateKey)
 	if basic := store.Spec.BasicAuth; basic != nil {
-		target.User = string(d.content(ctx, "basicAuth.username", basic.Username))
-		target.Password = string(d.content(ctx, "basicAuth.password", basic.Password))
+		target.User = string(contents.read(ctx, "basicAuth.username", basic.Username))
+		target.Password = string(contents.read(ctx, "basicAuth.password", basic.Password))
 	}
-	if d.err != nil {
-		return target, d.err
+	if contents.err != nil {
+		return target, contents.err
 	}
+
 	pair, err := tls.X509KeyPair(certificate, key)
 	if err != nil {
 		return target, fmt.Errorf("DataStore %s: spec.tlsConfig.clientCertificate%s is not a valid key pair: %w",
@@ -44,32 +51,50 @@ func WithDataStoreLogin(ctx context.Context, reader client.Reader, store *kamaji
 	return target, nil
 }
 
-// dataStore collects errors, so that one message lists everything that is missing.
-type dataStore struct {
+// contentReader reads the fields of a DataStore, each of which is either inline or in a Secret. It collects the errors,
+// so that one message lists everything that is missing.
+type contentReader struct {
 	reader client.Reader
 	store  *kamajiv1alpha1.DataStore
 	err    error
 }
 
-func (d *dataStore) content(ctx context.Context, field string, ref kamajiv1alpha1.ContentRef) []byte {
-	if len(ref.Content) > 0 || ref.SecretReference == nil {
-		return ref.Content
-	}
-	s := ref.SecretReference
-	secret, err := secretOf(ctx, d.reader, s.Namespace, s.Name)
-	if err == nil && len(secret.Data[s.KeyPath]) == 0 {
-		err = fmt.Errorf("Secret %s/%s has no value for key %s", s.Namespace, s.Name, s.KeyPath)
-	}
+// read returns the content of a field. If that fails, it adds to r.err and returns nil.
+func (r *contentReader) read(ctx context.Context, field string, ref kamajiv1alpha1.ContentRef) []byte {
+	content, err := contentOf(ctx, r.reader, ref)
 	if err != nil {
-		d.err = errors.Join(d.err, fmt.Errorf("DataStore %s: spec.%s: %w", d.store.Name, field, err))
+		r.err = errors.Join(r.err, fmt.Errorf("DataStore %s: spec.%s: %w", r.store.Name, field, err))
 		return nil
 	}
-	return secret.Data[s.KeyPath]
+	return content
 }
 
-func secretSuffix(ref kamajiv1alpha1.ContentRef) string {
-	if s := ref.SecretReference; s != nil && len(ref.Content) == 0 {
-		return fmt.Sprintf(", Secret %s/%s,", s.Namespace, s.Name)
+func contentOf(ctx context.Context, reader client.Reader, ref kamajiv1alpha1.ContentRef) ([]byte, error) {
+	if !isInSecret(ref) {
+		return ref.Content, nil
 	}
-	return ""
+
+	source := ref.SecretReference
+	secret, err := readSecret(ctx, reader, source.Namespace, source.Name)
+	if err != nil {
+		return nil, err
+	}
+	content := secret.Data[source.KeyPath]
+	if len(content) == 0 {
+		return nil, fmt.Errorf("Secret %s/%s has no value for key %s", source.Namespace, source.Name, source.KeyPath)
+	}
+	return content, nil
+}
+
+// isInSecret reports whether a field's content comes from a Secret. Inline content takes precedence.
+func isInSecret(ref kamajiv1alpha1.ContentRef) bool {
+	return len(ref.Content) == 0 && ref.SecretReference != nil
+}
+
+// secretSuffix names the Secret of a field, for use after the field's name in a message. It is "" for inline content.
+func secretSuffix(ref kamajiv1alpha1.ContentRef) string {
+	if !isInSecret(ref) {
+		return ""
+	}
+	return fmt.Sprintf(", Secret %s/%s,", ref.SecretReference.Namespace, ref.SecretReference.Name)
 }

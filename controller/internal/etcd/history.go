@@ -16,7 +16,7 @@ import (
 // Baseline describes the keys at one revision.
 type Baseline struct {
 	Revision int64
-	// UnleasedKeys is the number of keys without a lease; nil if unknown.
+	// UnleasedKeys is the number of keys without a lease, or nil if that is unknown.
 	UnleasedKeys *int64
 }
 
@@ -25,85 +25,114 @@ const historyTimeout = 10 * time.Second
 
 // History detects writes to a cluster.
 type History interface {
-	// WrittenSince returns a revision after the baseline at or before which a client wrote or deleted a key; 0 if none did.
-	// Keys that expired with their lease do not count, as that happens while all clients are stopped. It needs quorum.
-	// ErrCompacted means that the history is gone and the baseline has no key count to compare with.
+	// WrittenSince returns 0 if no client has written or deleted a key since the baseline. Otherwise it returns a later
+	// revision, at or before which a client did. It needs quorum.
+	//
+	// Keys that expired with their lease do not count, because they expire even while all clients are stopped.
+	// ErrCompacted means that the history is gone, and that the baseline has no key count to compare with.
 	WrittenSince(ctx context.Context, since Baseline) (int64, error)
 	Close() error
 }
 
 // DialHistory implements Dialer.
-func (d NetDialer) DialHistory(t Target) (History, error) { return dialAs[History](d, t) }
+func (d NetDialer) DialHistory(target Target) (History, error) {
+	return dialAs[History](d, target)
+}
 
-// WrittenSince reads the history. If that is compacted, it compares the current keys with the baseline.
-func (r *conn) WrittenSince(ctx context.Context, since Baseline) (int64, error) {
-	at, err := r.firstWrite(ctx, since.Revision)
-	if !errors.Is(err, ErrCompacted) || since.UnleasedKeys == nil {
-		return at, err
+// WrittenSince reads the history. If the history is compacted, it compares the current keys with the baseline instead.
+func (c *conn) WrittenSince(ctx context.Context, since Baseline) (int64, error) {
+	writtenAt, err := c.firstWriteAfter(ctx, since.Revision)
+	if errors.Is(err, ErrCompacted) && since.UnleasedKeys != nil {
+		return c.compareWithBaseline(ctx, since)
 	}
-	current, unleased := &keys{conn: r}, int64(0)
+	return writtenAt, err
+}
+
+// compareWithBaseline answers WrittenSince from the current keys. The baseline must have a key count.
+func (c *conn) compareWithBaseline(ctx context.Context, baseline Baseline) (int64, error) {
+	current := &keyLister{conn: c}
+	var unleasedKeys int64
 	for kv, err := range current.entries(ctx) {
 		if err != nil {
 			return 0, err
 		}
-		if kv.ModRevision > since.Revision {
+		if kv.ModRevision > baseline.Revision {
 			return kv.ModRevision, nil
 		}
 		if kv.Lease == 0 {
-			unleased++
+			unleasedKeys++
 		}
 	}
+
 	// No key was created or changed, so an equal count means that no key without a lease was deleted.
-	if unleased != *since.UnleasedKeys {
+	if unleasedKeys != *baseline.UnleasedKeys {
 		return current.revision, nil
 	}
-	return r.firstWrite(ctx, current.revision) // writes made during the comparison
+
+	// A client may have written during the comparison.
+	return c.firstWriteAfter(ctx, current.revision)
 }
 
-// firstWrite reads the events after a revision, up to the current one. Each revision has at least one event.
-func (r *conn) firstWrite(ctx context.Context, revision int64) (int64, error) {
+// firstWriteAfter returns the revision of a client's first write after the given revision, or 0 if there is none.
+func (c *conn) firstWriteAfter(ctx context.Context, revision int64) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
 	defer cancel()
-	now, err := r.c.Get(ctx, "\x00", clientv3.WithCountOnly())
+
+	response, err := c.client.Get(ctx, lowestKey, clientv3.WithCountOnly())
 	if err != nil {
-		return 0, r.wrap("read of the revision", err)
+		return 0, c.wrapError("read of the revision", err)
 	}
-	if now.Header.Revision <= revision {
+	current := response.Header.Revision
+	if current <= revision {
 		return 0, nil
 	}
-	at, err := r.scanHistory(ctx, revision, now.Header.Revision)
-	if status.Code(err) == codes.ResourceExhausted { // treat a history larger than one page as unavailable
+
+	writtenAt, err := c.scanHistory(ctx, revision, current)
+	if status.Code(err) == codes.ResourceExhausted {
+		// A history that is larger than one page is treated as unavailable.
 		err = ErrCompacted
 	}
-	return at, r.wrap("read of the history", err)
+	return writtenAt, c.wrapError("read of the history", err)
 }
 
-// scanHistory uses the gRPC API directly, because only there can the size of a watch response be limited.
-func (r *conn) scanHistory(ctx context.Context, after, until int64) (int64, error) {
-	stream, err := pb.NewWatchClient(r.c.ActiveConnection()).Watch(ctx, grpc.MaxCallRecvMsgSize(pageBytes))
+// scanHistory returns the revision of a client's first write after one revision, or 0 if there is none by the time the
+// scan has reached the revision until. The scan is certain to get there, because each revision has at least one event.
+//
+// It uses the gRPC API directly, because only there can the size of a watch response be limited.
+func (c *conn) scanHistory(ctx context.Context, after, until int64) (int64, error) {
+	stream, err := pb.NewWatchClient(c.client.ActiveConnection()).Watch(ctx, grpc.MaxCallRecvMsgSize(pageBytes))
 	if err != nil {
 		return 0, err
 	}
-	create := &pb.WatchCreateRequest{Key: []byte{0}, RangeEnd: openEnd, StartRevision: after + 1, PrevKv: true}
-	if err := stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}); err != nil {
+	create := &pb.WatchCreateRequest{Key: []byte(lowestKey), RangeEnd: openEnd, StartRevision: after + 1, PrevKv: true}
+	request := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}
+	if err := stream.Send(request); err != nil {
 		return 0, err
 	}
-	for after < until {
+
+	reached := after
+	for reached < until {
 		response, err := stream.Recv()
-		switch {
-		case err != nil:
+		if err != nil {
 			return 0, err
-		case response.CompactRevision > 0:
+		}
+		if response.CompactRevision > 0 {
 			return 0, ErrCompacted
-		case response.Canceled:
+		}
+		if response.Canceled {
 			return 0, fmt.Errorf("the watch was cancelled: %s", response.CancelReason)
 		}
-		for _, e := range response.Events {
-			switch after = e.Kv.ModRevision; {
-			case e.Type == clientv3.EventTypeDelete && e.PrevKv == nil: // compacted at exactly this revision
+
+		for _, event := range response.Events {
+			reached = event.Kv.ModRevision
+			deleted := event.Type == clientv3.EventTypeDelete
+			if deleted && event.PrevKv == nil {
+				// The history was compacted at exactly this revision, so it is unknown whether the key had a lease.
 				return 0, ErrCompacted
-			case e.Type != clientv3.EventTypeDelete || e.PrevKv.Lease == 0:
-				return after, nil
+			}
+			leaseExpired := deleted && event.PrevKv.Lease != 0
+			if !leaseExpired {
+				return reached, nil
 			}
 		}
 	}

@@ -14,8 +14,10 @@ import (
 
 // Keys lists the keys of one member.
 type Keys interface {
-	// List returns all keys, without values, at the revision of the first page. It is a local read and needs no quorum. An error ends
-	// the list; ErrCompacted means that the revision was compacted meanwhile. Each key is valid until the next iteration.
+	// List returns all keys, without values, at the revision of the first page. It is a local read and needs no quorum.
+	// Each key is valid until the next iteration.
+	//
+	// An error ends the list. ErrCompacted means that the revision was compacted meanwhile.
 	List(ctx context.Context) iter.Seq2[[]byte, error]
 	// Revision returns the revision of the list, or 0 before its first page.
 	Revision() int64
@@ -23,24 +25,28 @@ type Keys interface {
 }
 
 // DialKeys implements Dialer.
-func (d NetDialer) DialKeys(t Target) (Keys, error) {
-	r, err := d.dial(t)
+func (d NetDialer) DialKeys(target Target) (Keys, error) {
+	c, err := d.dial(target)
 	if err != nil {
 		return nil, err
 	}
-	return &keys{conn: r}, nil
+	return &keyLister{conn: c}, nil
 }
 
-type keys struct {
+// keyLister implements Keys.
+type keyLister struct {
 	*conn
+	// revision is the revision at which all pages are read. It is 0 until the first page sets it.
 	revision int64
 }
 
-func (k *keys) Revision() int64 { return k.revision }
+func (l *keyLister) Revision() int64 {
+	return l.revision
+}
 
-func (k *keys) List(ctx context.Context) iter.Seq2[[]byte, error] {
+func (l *keyLister) List(ctx context.Context) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
-		for kv, err := range k.entries(ctx) {
+		for kv, err := range l.entries(ctx) {
 			if !yield(kv.GetKey(), err) {
 				return
 			}
@@ -48,20 +54,29 @@ func (k *keys) List(ctx context.Context) iter.Seq2[[]byte, error] {
 	}
 }
 
-// entries returns all keys at k.revision without their values. If that is 0, it is set to the member's current revision.
-func (k *keys) entries(ctx context.Context) iter.Seq2[*mvccpb.KeyValue, error] {
+// entries returns all keys at l.revision, with their metadata but without their values.
+func (l *keyLister) entries(ctx context.Context) iter.Seq2[*mvccpb.KeyValue, error] {
 	return func(yield func(*mvccpb.KeyValue, error) bool) {
-		request := &pb.RangeRequest{Key: []byte{0}, RangeEnd: openEnd, KeysOnly: true, Serializable: true, Revision: k.revision}
-		for page, err := range k.pages(ctx, request) {
+		request := &pb.RangeRequest{
+			Key:          []byte(lowestKey),
+			RangeEnd:     openEnd,
+			KeysOnly:     true,
+			Serializable: true,
+			Revision:     l.revision,
+		}
+		for page, err := range l.pages(ctx, request) {
 			if errors.Is(err, rpctypes.ErrCompacted) {
-				err = fmt.Errorf("%w: %d", ErrCompacted, k.revision)
+				err = fmt.Errorf("%w: %d", ErrCompacted, l.revision)
 			}
 			if err != nil {
-				yield(nil, k.wrap("list of keys", err))
+				yield(nil, l.wrapError("list of keys", err))
 				return
 			}
-			k.revision = cmp.Or(k.revision, page.Header.Revision)
-			request.Revision = k.revision
+
+			// The following pages are read at the revision of the first page.
+			l.revision = cmp.Or(l.revision, page.Header.Revision)
+			request.Revision = l.revision
+
 			for _, kv := range page.Kvs {
 				if !yield(kv, nil) {
 					return

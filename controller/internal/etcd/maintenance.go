@@ -15,8 +15,8 @@ import (
 
 // Maintenance repairs, copies or rearranges a cluster through one member.
 type Maintenance interface {
-	// DisarmNoSpace clears all NOSPACE alarms, including those of removed members, and no others. It needs quorum, and succeeds if
-	// there are none.
+	// DisarmNoSpace clears all NOSPACE alarms, including those of removed members, and no other alarms. It needs
+	// quorum, and succeeds if there is no such alarm.
 	DisarmNoSpace(ctx context.Context) error
 	// DisarmRemoved clears the CORRUPT alarm of a member. It fails if that member still belongs to the cluster.
 	DisarmRemoved(ctx context.Context, member uint64) error
@@ -24,7 +24,8 @@ type Maintenance interface {
 	ProbeWrite(ctx context.Context) error
 	// AwaitIdle returns once the member is not defragmenting. It needs no quorum.
 	AwaitIdle(ctx context.Context) error
-	// RefreshUsage brings Status.DBInUse up to date. It lags by a few commits, and a cluster under an alarm commits nothing.
+	// RefreshUsage brings Status.DBInUse up to date. That value lags by a few commits, and a cluster under an alarm
+	// commits nothing.
 	RefreshUsage(ctx context.Context) error
 	// MoveTo transfers the leadership to another voter. Only the leader accepts this request.
 	MoveTo(ctx context.Context, member uint64) error
@@ -34,89 +35,100 @@ type Maintenance interface {
 }
 
 // DialMaintenance implements Dialer.
-func (d NetDialer) DialMaintenance(t Target) (Maintenance, error) { return dialAs[Maintenance](d, t) }
+func (d NetDialer) DialMaintenance(target Target) (Maintenance, error) {
+	return dialAs[Maintenance](d, target)
+}
 
-func (r *conn) DisarmNoSpace(ctx context.Context) error {
-	raised, err := r.c.AlarmList(ctx)
+func (c *conn) DisarmNoSpace(ctx context.Context) error {
+	response, err := c.client.AlarmList(ctx)
 	if err != nil {
-		return r.wrap("alarm list", err)
+		return c.wrapError("alarm list", err)
 	}
-	for _, a := range raised.Alarms {
-		if a.Alarm != pb.AlarmType_NOSPACE {
+	for _, raised := range response.Alarms {
+		if raised.Alarm != pb.AlarmType_NOSPACE {
 			continue
 		}
-		if err := r.disarm(ctx, a.MemberID, a.Alarm); err != nil {
+		if err := c.disarm(ctx, raised.MemberID, raised.Alarm); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (r *conn) DisarmRemoved(ctx context.Context, member uint64) error {
-	list, err := r.c.MemberList(ctx) // linearizable: it fails without quorum
+func (c *conn) DisarmRemoved(ctx context.Context, member uint64) error {
+	// The list is linearizable, so the call fails without quorum.
+	list, err := c.client.MemberList(ctx)
 	if err != nil {
-		return r.wrap("member list", err)
+		return c.wrapError("member list", err)
 	}
-	if member == 0 || slices.ContainsFunc(list.Members, func(m *pb.Member) bool { return m.ID == member }) {
+
+	stillInCluster := slices.ContainsFunc(list.Members, func(m *pb.Member) bool { return m.ID == member })
+	if member == 0 || stillInCluster {
 		return fmt.Errorf("the CORRUPT alarm was not cleared: member %x has not been removed from etcd", member)
 	}
-	return r.disarm(ctx, member, pb.AlarmType_CORRUPT)
+	return c.disarm(ctx, member, pb.AlarmType_CORRUPT)
 }
 
-// disarm names the alarm: a request without one clears alarms of every type.
-func (r *conn) disarm(ctx context.Context, member uint64, alarm pb.AlarmType) error {
-	if _, err := r.c.AlarmDisarm(ctx, &clientv3.AlarmMember{MemberID: member, Alarm: alarm}); err != nil {
-		return r.wrap(fmt.Sprintf("clearing of the %s alarm", alarm), err)
+// disarm clears one alarm. It always names the type, because a request without a type clears alarms of every type.
+func (c *conn) disarm(ctx context.Context, member uint64, alarm pb.AlarmType) error {
+	if _, err := c.client.AlarmDisarm(ctx, &clientv3.AlarmMember{MemberID: member, Alarm: alarm}); err != nil {
+		return c.wrapError(fmt.Sprintf("clearing of the %s alarm", alarm), err)
 	}
-	r.logAction(ctx, actionlog.DisarmAlarm, fmt.Sprintf("cleared the %s alarm of member ID %x through", alarm, member))
+	c.logAction(ctx, actionlog.DisarmAlarm, fmt.Sprintf("cleared the %s alarm of member ID %x through", alarm, member))
 	return nil
 }
 
 // ProbeWrite grants a lease, which expires after a few seconds.
-func (r *conn) ProbeWrite(ctx context.Context) error {
-	_, err := r.c.Grant(ctx, 1)
-	return r.wrap("test write", err)
+func (c *conn) ProbeWrite(ctx context.Context) error {
+	const ttlSeconds = 1
+	_, err := c.client.Grant(ctx, ttlSeconds)
+	return c.wrapError("test write", err)
 }
 
-// AwaitIdle reads from the local database, which a defragmentation locks. The status of etcd 3.5 does not wait for that lock.
-func (r *conn) AwaitIdle(ctx context.Context) error {
-	_, err := r.c.Get(ctx, "health", clientv3.WithSerializable(), clientv3.WithCountOnly())
-	return r.wrap("local read", err)
+// AwaitIdle reads from the member's own database, which a defragmentation locks. A status request would not do, because
+// in etcd 3.5 it does not wait for that lock.
+func (c *conn) AwaitIdle(ctx context.Context) error {
+	_, err := c.client.Get(ctx, probeKey, clientv3.WithSerializable(), clientv3.WithCountOnly())
+	return c.wrapError("local read", err)
 }
 
 // usageLag is the number of commits after which freed pages count as free.
 const usageLag = 3
 
-// RefreshUsage opens and abandons snapshots: etcd commits before each one, and no other request does that at constant cost.
-func (r *conn) RefreshUsage(ctx context.Context) error {
+// RefreshUsage makes the member commit several times.
+func (c *conn) RefreshUsage(ctx context.Context) error {
 	for range usageLag {
-		if err := r.openSnapshot(ctx); err != nil {
-			return r.wrap("commit", err)
+		if err := c.forceCommit(ctx); err != nil {
+			return c.wrapError("commit", err)
 		}
 	}
 	return nil
 }
 
-func (r *conn) openSnapshot(ctx context.Context) error {
+// forceCommit opens a snapshot and abandons it. etcd commits before each snapshot, and no other request makes it commit
+// at constant cost.
+func (c *conn) forceCommit(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	stream, err := pb.NewMaintenanceClient(r.c.ActiveConnection()).Snapshot(ctx, &pb.SnapshotRequest{})
-	if err == nil {
-		_, err = stream.Recv()
+
+	stream, err := pb.NewMaintenanceClient(c.client.ActiveConnection()).Snapshot(ctx, &pb.SnapshotRequest{})
+	if err != nil {
+		return err
 	}
+	_, err = stream.Recv()
 	return err
 }
 
-func (r *conn) MoveTo(ctx context.Context, member uint64) error {
-	_, err := r.c.MoveLeader(ctx, member)
-	return r.wrap("leadership transfer", err)
+func (c *conn) MoveTo(ctx context.Context, member uint64) error {
+	_, err := c.client.MoveLeader(ctx, member)
+	return c.wrapError("leadership transfer", err)
 }
 
-func (r *conn) Snapshot(ctx context.Context, to io.Writer) error {
-	from, err := r.c.Snapshot(ctx)
+func (c *conn) Snapshot(ctx context.Context, to io.Writer) error {
+	snapshot, err := c.client.Snapshot(ctx)
 	if err != nil {
-		return r.wrap("snapshot", err)
+		return c.wrapError("snapshot", err)
 	}
-	_, err = io.Copy(to, from)
-	return errors.Join(r.wrap("snapshot", err), from.Close())
+	_, err = io.Copy(to, snapshot)
+	return errors.Join(c.wrapError("snapshot", err), snapshot.Close())
 }

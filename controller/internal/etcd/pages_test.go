@@ -54,7 +54,7 @@ func walk(keys [][]byte, c cursor) (read [][]byte, requests, counted int) {
 	for more := true; more; requests++ {
 		from, _ := slices.BinarySearchFunc(keys, c.from, bytes.Compare)
 		to := len(keys)
-		if end := c.end(); !bytes.Equal(end, openEnd) {
+		if end := c.windowEnd(); !bytes.Equal(end, openEnd) {
 			to, _ = slices.BinarySearchFunc(keys, end, bytes.Compare)
 		}
 		page := &pb.RangeResponse{Count: int64(to - from), More: to-from > pageKeys}
@@ -114,7 +114,7 @@ func TestADelayedTransactionDoesNotOverwriteLaterWrites(t *testing.T) {
 	_, err = c.Put(ctx, "/a", "later")
 	require.NoError(t, err)
 
-	delayed, err := r.commit(ctx, write, before, nil, []clientv3.Op{clientv3.OpPut("/a", "restored")})
+	delayed, err := r.commitGuarded(ctx, write, before, nil, []clientv3.Op{clientv3.OpPut("/a", "restored")})
 	require.NoError(t, err)
 	require.False(t, delayed.Succeeded)
 }

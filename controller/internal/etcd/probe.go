@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"strconv"
 	"sync"
 	"syscall"
 	"time"
@@ -35,7 +34,8 @@ const (
 	ProbeUnauthorized
 	// ProbeNoLeader means that the member answered, and has no leader.
 	ProbeNoLeader
-	// ProbeNoRead means that the member has a leader, but served no linearizable read in time. It is slow, or a learner.
+	// ProbeNoRead means that the member has a leader, but served no linearizable read in time. The member is slow, or
+	// it is a learner.
 	ProbeNoRead
 	// ProbeServed means that the member served a linearizable read.
 	ProbeServed
@@ -50,33 +50,21 @@ type ProbeResult struct {
 	Status *Status
 }
 
-// probeKey need not exist. Reading one key takes the same time in a database of any size.
+// probeKey is the key of a test read, and need not exist. Reading one key takes the same time in a database of any
+// size.
 const probeKey = "health"
 
-// Probe opens one new connection to a member, asks for its status, and makes a linearizable read. ctx must have a deadline.
+// Probe opens one new connection to a member, asks for its status, and makes a linearizable read. ctx must have a
+// deadline.
 //
-// It uses gRPC directly, because etcd's client library reconnects until the deadline, and then reports every failure as a timeout.
+// It uses gRPC directly, because etcd's client library reconnects until the deadline, and then reports every failure as
+// a timeout.
 func (d NetDialer) Probe(ctx context.Context, target Target) ProbeResult {
 	attempt := &connectionAttempt{TransportCredentials: insecure.NewCredentials()}
 	if target.TLS != nil {
 		attempt.TransportCredentials = credentials.NewTLS(target.TLS)
 	}
-	connect := func(ctx context.Context, address string) (net.Conn, error) {
-		c, err := d.connect(ctx, "tcp", address)
-		if err != nil {
-			attempt.record(err)
-		}
-		return c, err
-	}
-	address := net.JoinHostPort(target.Host, strconv.Itoa(target.Port))
-	connection, err := grpc.NewClient("passthrough:///"+address,
-		grpc.WithTransportCredentials(attempt),
-		grpc.WithContextDialer(connect),
-		grpc.WithNoProxy(), // HTTPS_PROXY is for S3
-		// The messages are tiny, and many probes run at once.
-		grpc.WithReadBufferSize(0),
-		grpc.WithWriteBufferSize(0),
-	)
+	connection, err := d.newProbeConnection(target, attempt)
 	if err != nil {
 		return ProbeResult{Outcome: ProbeNoAnswer, Cause: err.Error()}
 	}
@@ -86,13 +74,14 @@ func (d NetDialer) Probe(ctx context.Context, target Target) ProbeResult {
 		login := &etcdserverpb.AuthenticateRequest{Name: target.User, Password: target.Password}
 		session, err := etcdserverpb.NewAuthClient(connection).Authenticate(ctx, login)
 		if err != nil {
-			return attempt.explain(err)
+			return attempt.explainFailure(err)
 		}
 		ctx = metadata.AppendToOutgoingContext(ctx, rpctypes.TokenFieldNameGRPC, session.Token)
 	}
+
 	response, err := etcdserverpb.NewMaintenanceClient(connection).Status(ctx, &etcdserverpb.StatusRequest{})
 	if err != nil {
-		return attempt.explain(err)
+		return attempt.explainFailure(err)
 	}
 	result := ProbeResult{Status: new(statusOf(response))}
 	if response.Leader == 0 {
@@ -100,7 +89,9 @@ func (d NetDialer) Probe(ctx context.Context, target Target) ProbeResult {
 		result.Cause = "the member has no leader"
 		return result
 	}
-	_, err = etcdserverpb.NewKVClient(connection).Range(ctx, &etcdserverpb.RangeRequest{Key: []byte(probeKey), CountOnly: true})
+
+	read := &etcdserverpb.RangeRequest{Key: []byte(probeKey), CountOnly: true}
+	_, err = etcdserverpb.NewKVClient(connection).Range(ctx, read)
 	switch {
 	case err == nil:
 		result.Outcome = ProbeServed
@@ -114,77 +105,114 @@ func (d NetDialer) Probe(ctx context.Context, target Target) ProbeResult {
 	return result
 }
 
+// newProbeConnection returns a gRPC client that connects on its first call, and records in attempt how that ended.
+func (d NetDialer) newProbeConnection(target Target, attempt *connectionAttempt) (*grpc.ClientConn, error) {
+	connect := func(ctx context.Context, address string) (net.Conn, error) {
+		connection, err := d.connect(ctx, "tcp", address)
+		if err != nil {
+			attempt.recordError(err)
+		}
+		return connection, err
+	}
+	return grpc.NewClient("passthrough:///"+target.address(),
+		grpc.WithTransportCredentials(attempt),
+		grpc.WithContextDialer(connect),
+		grpc.WithNoProxy(), // HTTPS_PROXY is meant for S3.
+		// The connection has no buffers, because the messages are tiny and many probes run at once.
+		grpc.WithReadBufferSize(0),
+		grpc.WithWriteBufferSize(0),
+	)
+}
+
 // connectionAttempt records how connecting and the TLS handshake ended. gRPC passes their errors on only as text.
 type connectionAttempt struct {
 	credentials.TransportCredentials
 
-	mu        sync.Mutex
-	err       error
-	encrypted bool // the TLS handshake has succeeded
+	mu  sync.Mutex
+	err error
+	// encrypted reports that the TLS handshake has succeeded.
+	encrypted bool
 }
 
 // ClientHandshake implements credentials.TransportCredentials.
-func (a *connectionAttempt) ClientHandshake(ctx context.Context, authority string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	c, info, err := a.TransportCredentials.ClientHandshake(ctx, authority, raw)
+func (a *connectionAttempt) ClientHandshake(
+	ctx context.Context, authority string, raw net.Conn,
+) (net.Conn, credentials.AuthInfo, error) {
+	connection, info, err := a.TransportCredentials.ClientHandshake(ctx, authority, raw)
 	if err != nil {
-		a.record(err)
+		a.recordError(err)
 		return nil, nil, err
 	}
+
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	_, a.encrypted = info.(credentials.TLSInfo)
-	return c, info, nil
+	return connection, info, nil
 }
 
-func (a *connectionAttempt) record(err error) {
+func (a *connectionAttempt) recordError(err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.err = err
 }
 
-// explain returns the result of a probe whose first call has failed with callErr.
-func (a *connectionAttempt) explain(callErr error) ProbeResult {
+// explainFailure returns the result of a probe whose login or status call has failed with callErr.
+func (a *connectionAttempt) explainFailure(callErr error) ProbeResult {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if err := rpctypes.Error(callErr); Unauthorized(err) {
-		return ProbeResult{Outcome: ProbeUnauthorized, Cause: err.Error()}
+
+	etcdErr := rpctypes.Error(callErr)
+	if Unauthorized(etcdErr) {
+		return ProbeResult{Outcome: ProbeUnauthorized, Cause: etcdErr.Error()}
 	}
-	if err := rpctypes.Error(callErr); errors.Is(err, rpctypes.ErrNoLeader) || errors.Is(err, rpctypes.ErrTimeout) {
-		return ProbeResult{Outcome: ProbeNoRead, Cause: err.Error()} // a login needs a quorum
+	// A login needs a quorum, and fails with one of these errors without it.
+	if errors.Is(etcdErr, rpctypes.ErrNoLeader) || errors.Is(etcdErr, rpctypes.ErrTimeout) {
+		return ProbeResult{Outcome: ProbeNoRead, Cause: etcdErr.Error()}
 	}
 	if a.err != nil {
 		return explainConnectionError(a.err)
 	}
+
 	// With TLS 1.3, a server rejects the client's certificate only after the client has finished the handshake.
 	if a.encrypted && status.Code(callErr) == codes.Unavailable {
-		return ProbeResult{
-			Outcome: ProbeRefused,
-			Cause:   "the member closed the connection after the TLS handshake, as it does when it rejects the client certificate",
-		}
+		return certificateRefused("the member closed the connection after the TLS handshake, " +
+			"as it does when it rejects the client certificate")
 	}
-	return ProbeResult{Outcome: ProbeNoAnswer, Cause: "the member did not answer"}
+	return noAnswer("the member did not answer")
 }
 
+// explainConnectionError returns the result of a probe that could not connect, or whose TLS handshake has failed.
 func explainConnectionError(err error) ProbeResult {
 	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
-		cause := fmt.Sprintf("certificate %q is valid only from %s to %s", invalid.Cert.Subject.CommonName,
-			invalid.Cert.NotBefore.UTC().Format(time.RFC3339), invalid.Cert.NotAfter.UTC().Format(time.RFC3339))
-		return ProbeResult{Outcome: ProbeRefused, Cause: cause}
+		return certificateRefused(fmt.Sprintf("certificate %q is valid only from %s to %s",
+			invalid.Cert.Subject.CommonName,
+			invalid.Cert.NotBefore.UTC().Format(time.RFC3339),
+			invalid.Cert.NotAfter.UTC().Format(time.RFC3339)))
 	}
 	if _, ok := errors.AsType[x509.HostnameError](err); ok {
-		return ProbeResult{Outcome: ProbeRefused, Cause: "the server certificate is not valid for the member's name"}
+		return certificateRefused("the server certificate is not valid for the member's name")
 	}
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		return ProbeResult{Outcome: ProbeRefused, Cause: "the server certificate cannot be verified with the ca.crt of its Secret"}
+		return certificateRefused("the server certificate cannot be verified with the ca.crt of its Secret")
 	}
+	// This is how crypto/tls reports an alert from the other side.
 	if alert, ok := errors.AsType[*net.OpError](err); ok && alert.Op == "remote error" {
-		return ProbeResult{Outcome: ProbeRefused, Cause: "the member ended the TLS handshake: " + alert.Err.Error()}
+		return certificateRefused("the member ended the TLS handshake: " + alert.Err.Error())
 	}
+
 	if _, ok := errors.AsType[*net.DNSError](err); ok {
-		return ProbeResult{Outcome: ProbeNoAnswer, Cause: "the member's name cannot be resolved"}
+		return noAnswer("the member's name cannot be resolved")
 	}
 	if errors.Is(err, syscall.ECONNREFUSED) {
-		return ProbeResult{Outcome: ProbeNoAnswer, Cause: "the connection was refused"}
+		return noAnswer("the connection was refused")
 	}
-	return ProbeResult{Outcome: ProbeNoAnswer, Cause: "the member did not answer"}
+	return noAnswer("the member did not answer")
+}
+
+func certificateRefused(cause string) ProbeResult {
+	return ProbeResult{Outcome: ProbeRefused, Cause: cause}
+}
+
+func noAnswer(cause string) ProbeResult {
+	return ProbeResult{Outcome: ProbeNoAnswer, Cause: cause}
 }

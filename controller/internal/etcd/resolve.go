@@ -6,13 +6,24 @@ import (
 	"strings"
 )
 
-// Resolver overrides addresses when cluster DNS is unavailable, as with a port-forward or in tests. It is a flag.Value that takes one
-// PATTERN=HOST:PORT rule per use. PATTERN is a host name, `*`, or `*.suffix` (any number of labels). The first match wins.
+// Resolver overrides addresses when cluster DNS is unavailable, as with a port-forward or in tests. It is a flag.Value
+// that takes one PATTERN=HOST:PORT rule per use. PATTERN is a host name, `*`, or `*.suffix`, where the star stands for
+// any number of labels. The first rule that matches wins.
 type Resolver struct {
-	rules []rule
+	rules []resolverRule
 }
 
-type rule struct{ pattern, address string }
+type resolverRule struct {
+	pattern string
+	address string
+}
+
+func (r resolverRule) matches(host string) bool {
+	if suffix, isWildcard := strings.CutPrefix(r.pattern, "*"); isWildcard {
+		return strings.HasSuffix(host, suffix)
+	}
+	return r.pattern == host
+}
 
 // Address returns the address to dial for "host:port", which is unchanged if no rule matches.
 func (r Resolver) Address(hostPort string) string {
@@ -21,44 +32,44 @@ func (r Resolver) Address(hostPort string) string {
 		return hostPort
 	}
 	for _, rule := range r.rules {
-		if matches(rule.pattern, host) {
+		if rule.matches(host) {
 			return rule.address
 		}
 	}
 	return hostPort
 }
 
-func matches(pattern, host string) bool {
-	if suffix, ok := strings.CutPrefix(pattern, "*"); ok {
-		return strings.HasSuffix(host, suffix)
+// Set adds a rule. It implements flag.Value.
+func (r *Resolver) Set(rule string) error {
+	pattern, address, found := strings.Cut(rule, "=")
+	if !found || pattern == "" {
+		return fmt.Errorf("%q is not PATTERN=HOST:PORT", rule)
 	}
-	return pattern == host
-}
-
-// Set adds a rule (flag.Value).
-func (r *Resolver) Set(s string) error {
-	pattern, address, ok := strings.Cut(s, "=")
-	if !ok || pattern == "" {
-		return fmt.Errorf("%q is not PATTERN=HOST:PORT", s)
-	}
-	if star := strings.LastIndex(pattern, "*"); star > 0 || (star == 0 && len(pattern) > 1 && pattern[1] != '.') {
+	if hasMisplacedStar(pattern) {
 		return fmt.Errorf("%q: * is allowed only alone or before the first dot", pattern)
 	}
 	if _, _, err := net.SplitHostPort(address); err != nil {
-		return fmt.Errorf("%q: the address is not HOST:PORT: %w", s, err)
+		return fmt.Errorf("%q: the address is not HOST:PORT: %w", rule, err)
 	}
-	r.rules = append(r.rules, rule{pattern, address})
+	r.rules = append(r.rules, resolverRule{pattern: pattern, address: address})
 	return nil
 }
 
-// String lists the rules (flag.Value).
+func hasMisplacedStar(pattern string) bool {
+	if pattern == "*" {
+		return false
+	}
+	return strings.Contains(strings.TrimPrefix(pattern, "*."), "*")
+}
+
+// String lists the rules. It implements flag.Value.
 func (r *Resolver) String() string {
 	if r == nil {
 		return ""
 	}
-	parts := make([]string, 0, len(r.rules))
+	rules := make([]string, 0, len(r.rules))
 	for _, rule := range r.rules {
-		parts = append(parts, rule.pattern+"="+rule.address)
+		rules = append(rules, rule.pattern+"="+rule.address)
 	}
-	return strings.Join(parts, ",")
+	return strings.Join(rules, ",")
 }

@@ -5,9 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"net"
 	"net/http"
-	"strconv"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -19,39 +17,48 @@ import (
 // peerPort is where members listen for each other.
 const peerPort = 2380
 
-// RejectsCA implements Dialer. It sends a request, because a server may reject the certificate only after the handshake.
-func (d NetDialer) RejectsCA(ctx context.Context, t Target) bool {
-	address := net.JoinHostPort(t.Host, strconv.Itoa(t.Port))
-	if t.Port == peerPort && d.Resolve.Address(address) != address {
-		return false // resolver rules point to client ports
-	}
-	if t.TLS == nil || len(t.TLS.Certificates) == 0 {
+// RejectsCA implements Dialer. It sends a whole request, because a server may reject the certificate only after the
+// handshake.
+func (d NetDialer) RejectsCA(ctx context.Context, target Target) bool {
+	address := target.address()
+	if target.Port == peerPort && d.Resolve.Address(address) != address {
+		// The resolver's rules point to client ports, so the peer port cannot be reached through them.
 		return false
 	}
-	config := t.TLS.Clone()
-	// Send the certificate even if the server lists other CAs.
-	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &config.Certificates[0], nil }
+	if hasCertificate := target.TLS != nil && len(target.TLS.Certificates) > 0; !hasCertificate {
+		return false
+	}
+
+	// The certificate is sent even if the server says that it accepts only other CAs.
+	config := target.TLS.Clone()
+	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		return &config.Certificates[0], nil
+	}
 	transport := &http.Transport{TLSClientConfig: config, DisableKeepAlives: true, DialContext: d.connect}
+
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address+"/version", nil)
 	if err != nil {
 		return false
 	}
 	response, err := transport.RoundTrip(request)
-	if err == nil {
-		_ = response.Body.Close()
-		return false
+	if err != nil {
+		return strings.Contains(err.Error(), "unknown certificate authority")
 	}
-	return strings.Contains(err.Error(), "unknown certificate authority")
+	_ = response.Body.Close()
+	return false
 }
 
-// PeerTarget returns a member's peer endpoint, with the certificate that a member that starts now would present. TLS is nil if the
-// cluster has no peer Secret.
-func PeerTarget(ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster, host string) (Target, error) {
+// PeerTarget returns a member's peer endpoint, with the certificate that a member would present if it started now.
+// The target's TLS is nil if the cluster has no peer Secret.
+func PeerTarget(
+	ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster, host string,
+) (Target, error) {
 	target := Target{Host: host, Port: peerPort}
 	if cluster.PeerSecret() == "" {
 		return target, nil
 	}
-	secret, err := secretOf(ctx, reader, cluster.Namespace, cluster.PeerSecret())
+
+	secret, err := readSecret(ctx, reader, cluster.Namespace, cluster.PeerSecret())
 	if err != nil {
 		return target, err
 	}
@@ -59,6 +66,7 @@ func PeerTarget(ctx context.Context, reader client.Reader, cluster *etcdv1alpha2
 	if err != nil {
 		return target, fmt.Errorf("Secret %s/%s: %w", secret.Namespace, secret.Name, err)
 	}
+
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(secret.Data[caKey])
 	target.TLS = &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots, Certificates: []tls.Certificate{pair}}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -16,13 +15,15 @@ import (
 // Usage is what a member's metrics report about its database and its memory, in bytes.
 type Usage struct {
 	DBSize, DBInUse int64
-	Quota           int64 // that it runs with
-	// Memory is what the Go runtime holds. Unlike the resident set, it excludes the mapped database file, which the kernel can reclaim.
+	// Quota is the quota that the member runs with.
+	Quota int64
+	// Memory is what the Go runtime holds. Unlike the resident set, it excludes the mapped database file, which the
+	// kernel can reclaim.
 	Memory int64
 }
 
 const (
-	// maxMetricsBytes bounds the response of a tenant's server. etcd's has about 200 kB.
+	// maxMetricsBytes bounds the response, because a tenant controls the server. The response of etcd has about 200 kB.
 	maxMetricsBytes = 4 << 20
 	maxHeaderBytes  = 16 << 10
 	// maxUsage keeps arithmetic on reported values from overflowing.
@@ -30,62 +31,85 @@ const (
 )
 
 // Usage reads a member's metrics from its client port. That needs neither quorum nor root's password.
-func (d NetDialer) Usage(ctx context.Context, t Target) (Usage, error) {
-	address := url.URL{Scheme: "http", Host: net.JoinHostPort(t.Host, strconv.Itoa(t.Port)), Path: "/metrics"}
-	if t.TLS != nil {
-		address.Scheme = "https"
-	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address.String(), nil)
+func (d NetDialer) Usage(ctx context.Context, target Target) (Usage, error) {
+	metricsURL := &url.URL{Scheme: target.scheme(), Host: target.address(), Path: "/metrics"}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, metricsURL.String(), nil)
 	if err != nil {
 		return Usage{}, err
 	}
-	// A bare transport uses no proxy and follows no redirect. It continues a handshake after the request has ended, unless it is told not to.
+
+	// A transport without an http.Client follows no redirect, and this one uses no proxy.
 	transport := &http.Transport{
-		TLSClientConfig: t.TLS, DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: maxHeaderBytes,
-		DialContext: d.connect,
+		TLSClientConfig:        target.TLS,
+		DisableKeepAlives:      true,
+		DisableCompression:     true,
+		MaxResponseHeaderBytes: maxHeaderBytes,
+		DialContext:            d.connect,
 	}
+	// Without this call, the transport would continue a TLS handshake after the request has ended.
 	defer transport.CloseIdleConnections()
+
 	response, err := transport.RoundTrip(request)
 	if err != nil {
-		return Usage{}, fmt.Errorf("read %s: %w", &address, err)
+		return Usage{}, fmt.Errorf("read %s: %w", metricsURL, err)
 	}
 	defer func() { _ = response.Body.Close() }()
 	if response.StatusCode != http.StatusOK {
-		return Usage{}, fmt.Errorf("read %s: status %d", &address, response.StatusCode)
+		return Usage{}, fmt.Errorf("read %s: status %d", metricsURL, response.StatusCode)
 	}
+
 	usage, err := parseUsage(io.LimitReader(response.Body, maxMetricsBytes))
 	if err != nil {
-		return Usage{}, fmt.Errorf("read %s: %w", &address, err)
+		return Usage{}, fmt.Errorf("read %s: %w", metricsURL, err)
 	}
 	return usage, nil
 }
 
-// parseUsage picks five gauges without labels from Prometheus' text format. A full parser would hold all series in memory.
+// parseUsage picks five gauges without labels from Prometheus' text format. A full parser would hold all series in
+// memory.
 func parseUsage(metrics io.Reader) (Usage, error) {
-	var u Usage
-	var released int64
+	var usage Usage
+	var obtainedMemory, releasedMemory int64
+	// missing maps each gauge that is still to be found to the variable for its value.
 	missing := map[string]*int64{
-		"etcd_mvcc_db_total_size_in_bytes": &u.DBSize, "etcd_mvcc_db_total_size_in_use_in_bytes": &u.DBInUse,
-		"etcd_server_quota_backend_bytes": &u.Quota, "go_memstats_sys_bytes": &u.Memory, "go_memstats_heap_released_bytes": &released,
+		"etcd_mvcc_db_total_size_in_bytes":        &usage.DBSize,
+		"etcd_mvcc_db_total_size_in_use_in_bytes": &usage.DBInUse,
+		"etcd_server_quota_backend_bytes":         &usage.Quota,
+		"go_memstats_sys_bytes":                   &obtainedMemory,
+		"go_memstats_heap_released_bytes":         &releasedMemory,
 	}
+
 	lines := bufio.NewScanner(metrics)
 	for len(missing) > 0 && lines.Scan() {
 		name, text, _ := bytes.Cut(lines.Bytes(), []byte(" "))
-		into := missing[string(name)]
-		if into == nil {
+		variable := missing[string(name)]
+		if variable == nil {
 			continue
 		}
-		if value, err := strconv.ParseFloat(string(text), 64); err == nil && value >= 0 && value <= maxUsage {
-			*into = int64(value)
+		if value, valid := parseGauge(string(text)); valid {
+			*variable = value
 			delete(missing, string(name))
 		}
 	}
 	if err := lines.Err(); err != nil {
 		return Usage{}, err
 	}
-	if len(missing) > 0 || u.Quota == 0 {
+	if len(missing) > 0 || usage.Quota == 0 {
 		return Usage{}, errors.New("the metrics lack a valid database size, quota or memory usage")
 	}
-	u.Memory = max(0, u.Memory-released)
-	return u, nil
+
+	usage.Memory = max(0, obtainedMemory-releasedMemory)
+	return usage, nil
+}
+
+// parseGauge parses a number of bytes. A value is valid only if it is from 0 to maxUsage, which excludes NaN.
+func parseGauge(text string) (value int64, valid bool) {
+	number, err := strconv.ParseFloat(text, 64)
+	if err != nil {
+		return 0, false
+	}
+	if number >= 0 && number <= maxUsage {
+		return int64(number), true
+	}
+	return 0, false
 }
