@@ -1,16 +1,15 @@
 // Package check implements the commands about the installation as a whole: "check" and "version".
+//
+// Each check is a method of checker that adds its findings to a result. checker.run lists the checks.
 package check
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
-	appsv1 "k8s.io/api/apps/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -24,147 +23,47 @@ import (
 const (
 	// requestTimeout is the default of --request-timeout.
 	requestTimeout = 30 * time.Second
-	// parallelRequests bounds the requests of a check that needs many.
-	parallelRequests = 8
 	// maxFindings is the number of findings that the table shows per check.
 	maxFindings = 5
 )
 
-// Outcomes of a check.
-const (
-	passed  = "Passed"
-	warning = "Warning"
-	failed  = "Failed"
-	skipped = "Skipped"
-)
-
-// result is the outcome of one check. Its JSON form is the output of "check -o json".
-type result struct {
-	Name    string `json:"name"`
-	Outcome string `json:"outcome"`
-	// Summary says what was found, if nothing is wrong.
-	Summary string `json:"summary,omitempty"`
-	// Failures and Warnings each end with their remedy.
-	Failures []string `json:"failures,omitempty"`
-	Warnings []string `json:"warnings,omitempty"`
-}
-
-func (r *result) failf(format string, args ...any) {
-	r.Failures = append(r.Failures, fmt.Sprintf(format, args...))
-}
-
-func (r *result) warnf(format string, args ...any) {
-	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
-}
-
-// checker holds what several checks read.
-type checker struct {
-	client.Client
-	now        time.Time
-	omitted    *command.Omissions // of etcds
-	etcds      func() ([]*fleet.Etcd, error)
-	controller func() (*appsv1.Deployment, error)
-}
-
-// newChecker returns a checker for the etcds of a namespace, or of all if it is empty.
-func newChecker(ctx context.Context, c client.Client, source fleet.Source, namespace string) *checker {
-	omitted := &command.Omissions{}
-	return &checker{
-		Client: c, omitted: omitted, now: source.Now,
-		controller: sync.OnceValues(func() (*appsv1.Deployment, error) { return findDeployment(ctx, c, controllerName) }),
-		etcds: sync.OnceValues(func() ([]*fleet.Etcd, error) {
-			etcds, err := source.Load(ctx, namespace, omitted)
-			if err == nil && slices.ContainsFunc(etcds, fleet.IsIncomplete) {
-				return nil, missingPermission(omitted.List()[0].Permission)
-			}
-			return etcds, err
-		}),
-	}
-}
-
-// skip is an error that says why a check could not be made.
-type skip string
-
-func (s skip) Error() string { return string(s) }
-
-func missingPermission(permission string) skip {
-	return skip("needs the RBAC permission to " + permission)
-}
-
-func (c *checker) run(ctx context.Context) []result {
-	var results []result
-	for _, check := range []struct {
-		name string
-		run  func(context.Context, *result) error
-	}{
-		{"CRDs", c.checkCRDs}, {"Controller", c.checkController}, {"Operator", c.checkOperator}, {"Policies", c.checkPolicies},
-		{"RBAC", c.checkRBAC}, {"Store", c.checkStore}, {"StoreCA", c.checkStoreCA}, {"DataStores", c.checkDataStores},
-		{"Drivers", c.checkDrivers}, {"Health", c.checkHealth},
-		{"Plans", c.checkPlans}, {"Autoscalers", c.checkAutoscalers}, {"Mirrors", c.checkMirrors}, {"ChangeLogs", c.checkChangeLogs},
-	} {
-		r := result{Name: check.name}
-		if err := check.run(ctx, &r); !errors.Is(err, errUnused) {
-			r.conclude(err)
-			results = append(results, r)
-		}
-	}
-	return results
-}
-
-func (r *result) conclude(err error) {
-	if permission := command.MissingPermission(err); permission != "" {
-		err = missingPermission(permission)
-	}
-	why, isSkip := errors.AsType[skip](err)
-	switch {
-	case meta.IsNoMatchError(err):
-		why, isSkip = "needs the missing CRDs", true
-	case err != nil && !isSkip:
-		r.failf("%s", command.Explain(err))
-	}
-	switch {
-	case len(r.Failures) > 0:
-		r.Outcome, r.Summary = failed, ""
-	case isSkip:
-		r.Outcome, r.Summary = skipped, string(why)
-	case len(r.Warnings) > 0:
-		r.Outcome, r.Summary = warning, ""
-	default:
-		r.Outcome = passed
-	}
-}
-
-// Command returns the command "check".
-func Command(env *command.Env) *cobra.Command {
-	var (
-		all    bool
-		output command.Output
-	)
-	cmd := &cobra.Command{
-		Use:   "check",
-		Short: "Check that the installation is sound",
-		Long: `Check the CRDs, the controller and its RBAC permissions, the etcd-operator's version, the admission policies, the store, the
+const longHelp = `Check the CRDs, the controller and its RBAC permissions, the etcd-operator's version, the admission policies, the store, the
 DataStores, that each etcd is healthy and has a Plan, and the writer of the change log if a Plan uses it.
 Other backup drivers that could serve etcds are reported. Each finding names its remedy. Nothing is changed.
 
 The etcds of all namespaces are checked, unless -n is given or you may not list them. The store is judged by its configuration, the
 credentials and the controller's last read of it, because it is often reachable only from inside the cluster.
 
-The exit code is 3 if a check fails, and otherwise 4 if one was skipped for lack of RBAC permissions.`,
+The exit code is 3 if a check fails, and otherwise 4 if one was skipped for lack of RBAC permissions.`
+
+// Command returns the command "check".
+func Command(env *command.Env) *cobra.Command {
+	var (
+		allNamespaces bool
+		output        command.Output
+	)
+	cmd := &cobra.Command{
+		Use:   "check",
+		Short: "Check that the installation is sound",
+		Long:  longHelp,
 		Example: `  kubectl cozy-etcd check
   kubectl cozy-etcd check -n tenant-a -o yaml`,
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE:              func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), env, all, output) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return runCheck(cmd.Context(), env, allNamespaces, output)
+		},
 	}
-	cmd.Flags().BoolVarP(&all, "all-namespaces", "A", false, "Check the etcds of all namespaces, and never only your own")
+
+	cmd.Flags().BoolVarP(&allNamespaces, "all-namespaces", "A", false,
+		"Check the etcds of all namespaces, and never only your own")
 	command.AddOutputFlag(cmd, &output)
 	return cmd
 }
 
-func run(ctx context.Context, env *command.Env, all bool, output command.Output) error {
+func runCheck(ctx context.Context, env *command.Env, allNamespaces bool, output command.Output) error {
 	env.LimitRequests(requestTimeout)
-	c, namespace, err := env.Connect()
+	c, ownNamespace, err := env.Connect()
 	if err != nil {
 		return err
 	}
@@ -173,53 +72,82 @@ func run(ctx context.Context, env *command.Env, all bool, output command.Output)
 		return err
 	}
 	env.Progressf("Checking…")
-	switch err := c.List(ctx, &backupsv1alpha1.PlanList{}, client.Limit(1)); {
-	case apierrors.IsForbidden(err) && !all:
-	case err != nil && !meta.IsNoMatchError(err):
+
+	// Without -n, the flag's value is empty, which selects all namespaces.
+	namespace := *env.Flags.Namespace
+	err = tryListInAllNamespaces(ctx, c)
+	switch {
+	case apierrors.IsForbidden(err) && !allNamespaces:
+		namespace = ownNamespace
+	case err != nil:
 		return err
-	case all:
+	case allNamespaces:
 		namespace = ""
-	default:
-		namespace = *env.Flags.Namespace
 	}
+
 	results := newChecker(ctx, c, source, namespace).run(ctx)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
+
 	if output == "" {
 		printResults(env.Terminal, results)
 	} else if err := env.PrintAs(output, map[string]any{"items": results}); err != nil {
 		return err
 	}
-	has := func(outcome string) bool {
-		return slices.ContainsFunc(results, func(r result) bool { return r.Outcome == outcome })
-	}
+
 	switch {
-	case has(failed):
+	case hasOutcome(results, failed):
 		return command.Exit(command.ExitFailed)
-	case has(skipped):
+	case hasOutcome(results, skipped):
 		return command.Exit(command.ExitForbidden)
+	default:
+		return nil
 	}
-	return nil
+}
+
+// tryListInAllNamespaces finds out whether the user may read all namespaces, by listing one Plan. A missing CRD is not
+// an error here, because the check CRDs reports it.
+func tryListInAllNamespaces(ctx context.Context, reader client.Reader) error {
+	err := reader.List(ctx, &backupsv1alpha1.PlanList{}, client.Limit(1))
+	if meta.IsNoMatchError(err) {
+		return nil
+	}
+	return err
+}
+
+func hasOutcome(results []result, outcome string) bool {
+	return slices.ContainsFunc(results, func(r result) bool { return r.Outcome == outcome })
 }
 
 func printResults(t *terminal.Terminal, results []result) {
 	colors := map[string]func(string) terminal.Colored{
-		passed: terminal.Green, warning: terminal.Yellow, skipped: terminal.Yellow, failed: terminal.Red,
+		passed:  terminal.Green,
+		warning: terminal.Yellow,
+		skipped: terminal.Yellow,
+		failed:  terminal.Red,
 	}
+
 	table := t.Table("CHECK", "RESULT", "DETAILS")
 	for _, r := range results {
-		details := slices.Concat(r.Failures, r.Warnings)
-		if more := len(details) - maxFindings; more > 0 {
-			details = append(details[:maxFindings], fmt.Sprintf("… and %d more; -o yaml shows all", more))
-		}
-		if r.Summary != "" || len(details) == 0 {
-			details = slices.Insert(details, 0, r.Summary)
-		}
-		table.Row(r.Name, colors[r.Outcome](r.Outcome), details[0])
+		details := detailLines(r)
+		colorize := colors[r.Outcome]
+		table.Row(r.Name, colorize(r.Outcome), details[0])
 		for _, detail := range details[1:] {
 			table.Row("", "", detail)
 		}
 	}
 	table.Print()
+}
+
+// detailLines returns the lines that the table shows for a result. There is always at least one.
+func detailLines(r result) []string {
+	findings := slices.Concat(r.Failures, r.Warnings)
+	if hidden := len(findings) - maxFindings; hidden > 0 {
+		findings = append(findings[:maxFindings], fmt.Sprintf("… and %d more; -o yaml shows all", hidden))
+	}
+	if r.Summary == "" && len(findings) > 0 {
+		return findings
+	}
+	return append([]string{r.Summary}, findings...)
 }

@@ -18,57 +18,106 @@ import (
 )
 
 const (
+	// restorePolicy keeps other drivers from running the RestoreJobs of etcds.
 	restorePolicy = "etcd-takeover-restores" + policySuffix
-	driverRisk    = "Cozystack's built-in driver ignores dryRun and controlPlane, and would replace the whole etcd. Nothing was changed"
+	driverRisk    = "Cozystack's built-in driver ignores dryRun and controlPlane, and would replace the whole etcd. " +
+		"Nothing was changed"
+	// maxClockSkew is how far the user's clock may be ahead when it is compared with the built-in driver's Lease.
+	maxClockSkew = time.Minute
 )
 
-// RestoreDriver returns an error if Cozystack's built-in driver might run a RestoreJob of the Backup. That driver ignores unknown options,
-// so it would carry out a dry run for real. A tenant cannot read its Lease, and relies on the label that our controller gives Backups.
+// RestoreDriver returns an error if Cozystack's built-in driver might run a RestoreJob of the Backup. That driver
+// ignores unknown options, so it would carry out a dry run for real.
 func RestoreDriver(ctx context.Context, r client.Reader, backup *backupsv1alpha1.Backup, now time.Time) error {
-	unblocked, err := driverUnblocked(ctx, r, now)
-	switch {
-	case unblocked:
-		return command.Errorf(command.ExitFailed, "the admission policy %s is not in effect. %s. %s with takeover.enabled=true, "+
-			"and wait until it is ready", restorePolicy, driverRisk, upgradeChart)
-	case err != nil && !apierrors.IsForbidden(err):
+	unblocked, err := builtInDriverUnblocked(ctx, r, now)
+	if apierrors.IsForbidden(err) {
+		// A tenant cannot read the driver's Lease or the policies.
+		return requireSignOfController(ctx, r, backup)
+	}
+	if err != nil {
 		return fmt.Errorf("look for Cozystack's built-in driver: %w", err)
-	case err == nil, backup.Labels[backupsv1alpha1.LabelProof] != "", backupstrategy.IsReference(backup):
-		return nil
 	}
-	// Of the built-in driver's Backups, the controller labels only the newest.
-	labeled := &backupsv1alpha1.BackupList{}
-	err = r.List(ctx, labeled, client.InNamespace(backup.Namespace), client.HasLabels{backupsv1alpha1.LabelProof}, client.Limit(1))
-	if err != nil || len(labeled.Items) > 0 {
-		return err
+
+	if unblocked {
+		return command.Errorf(command.ExitFailed,
+			"the admission policy %s is not in effect. %s. %s with takeover.enabled=true, and wait until it is ready",
+			restorePolicy, driverRisk, upgradeChart)
 	}
-	return command.Errorf(command.ExitFailed, "no Backup here has the label %s, so the etcd-controller may not be installed. %s. "+
-		"Take a backup first, or ask an administrator to run '%s check'", backupsv1alpha1.LabelProof, driverRisk, command.Name)
+	return nil
 }
 
-// driverUnblocked reports whether the built-in driver is running, and no policy keeps it from RestoreJobs.
-func driverUnblocked(ctx context.Context, r client.Reader, now time.Time) (bool, error) {
-	if runs, err := driverRuns(ctx, r, cozystack.DefaultNamespace, now); !runs {
+// requireSignOfController returns an error unless the Backups in a tenant's namespace show that the etcd-controller is
+// installed. Only that controller creates references, and sets the label with a Backup's verification.
+func requireSignOfController(ctx context.Context, r client.Reader, backup *backupsv1alpha1.Backup) error {
+	if backup.Labels[backupsv1alpha1.LabelProof] != "" || backupstrategy.IsReference(backup) {
+		return nil
+	}
+
+	// Of the built-in driver's Backups, the controller labels only the newest. So any labeled Backup counts.
+	labeled := &backupsv1alpha1.BackupList{}
+	err := r.List(ctx, labeled,
+		client.InNamespace(backup.Namespace), client.HasLabels{backupsv1alpha1.LabelProof}, client.Limit(1))
+	if err != nil {
+		return err
+	}
+	if len(labeled.Items) > 0 {
+		return nil
+	}
+
+	return command.Errorf(command.ExitFailed,
+		"no Backup here has the label %s, so the etcd-controller may not be installed. %s. "+
+			"Take a backup first, or ask an administrator to run '%s check'",
+		backupsv1alpha1.LabelProof, driverRisk, command.Name)
+}
+
+// builtInDriverUnblocked reports whether the built-in driver is running, and no policy keeps it from RestoreJobs.
+func builtInDriverUnblocked(ctx context.Context, r client.Reader, now time.Time) (bool, error) {
+	runs, err := builtInDriverRuns(ctx, r, cozystack.DefaultNamespace, now)
+	if err != nil {
 		return false, err
 	}
-	for _, o := range []client.Object{&admissionv1.ValidatingAdmissionPolicy{}, &admissionv1.ValidatingAdmissionPolicyBinding{}} {
-		if err := r.Get(ctx, client.ObjectKey{Name: restorePolicy}, o); err != nil {
-			return apierrors.IsNotFound(err), client.IgnoreNotFound(err)
+	if !runs {
+		return false, nil
+	}
+
+	policyAndBinding := []client.Object{
+		&admissionv1.ValidatingAdmissionPolicy{},
+		&admissionv1.ValidatingAdmissionPolicyBinding{},
+	}
+	for _, object := range policyAndBinding {
+		err := r.Get(ctx, client.ObjectKey{Name: restorePolicy}, object)
+		if apierrors.IsNotFound(err) {
+			return true, nil
+		}
+		if err != nil {
+			return false, err
 		}
 	}
+
+	// The policy exists, but it has no effect until the controller has been ready.
 	controller, err := findDeployment(ctx, r, controllerName)
 	if controller == nil {
 		return false, err
 	}
-	_, pending, err := takeoverState(ctx, r, controller.Namespace)
-	return pending, err
+	state, err := readTakeoverState(ctx, r, controller.Namespace)
+	if err != nil {
+		return false, err
+	}
+	return state == takeoverPending, nil
 }
 
-// driverRuns reports whether the built-in driver holds its Lease in a namespace.
-func driverRuns(ctx context.Context, r client.Reader, namespace string, now time.Time) (bool, error) {
+// builtInDriverRuns reports whether the built-in driver holds its Lease in a namespace.
+func builtInDriverRuns(ctx context.Context, r client.Reader, namespace string, now time.Time) (bool, error) {
 	lease := &coordinationv1.Lease{}
-	if err := r.Get(ctx, client.ObjectKey{Namespace: namespace, Name: backupsv1alpha1.CozystackStrategyLease}, lease); err != nil {
+	key := client.ObjectKey{Namespace: namespace, Name: backupsv1alpha1.CozystackStrategyLease}
+	if err := r.Get(ctx, key, lease); err != nil {
 		return false, client.IgnoreNotFound(err)
 	}
+	if lease.Spec.RenewTime == nil {
+		return false, nil
+	}
+
 	duration := time.Duration(ptr.Deref(lease.Spec.LeaseDurationSeconds, 0)) * time.Second
-	return lease.Spec.RenewTime != nil && now.Before(lease.Spec.RenewTime.Add(duration+time.Minute)), nil // allows for clock skew
+	expiry := lease.Spec.RenewTime.Add(duration + maxClockSkew)
+	return now.Before(expiry), nil
 }

@@ -12,36 +12,47 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// checkMirrors checks the BackupMirrors. A tenant cannot read them, but still learns of the lag from the Backups.
+// checkMirrors checks the BackupMirrors. A tenant cannot read them, but still learns of a lag from the Backups.
 func (c *checker) checkMirrors(ctx context.Context, r *result) error {
-	etcds, _ := c.etcds() // other checks report the error
-	copied := 0
+	etcds, _ := c.etcds() // Other checks report the error.
+	mirroredEtcds := 0
 	for _, e := range etcds {
 		if e.Mirror != nil {
-			copied++
+			mirroredEtcds++
 		}
-		r.present(e, protectionv1alpha1.AreaBackups, string(protectionv1alpha1.MirrorBehind))
+		r.addProblems(e, protectionv1alpha1.AreaBackups, string(protectionv1alpha1.MirrorBehind))
 	}
+
 	mirrors := &mirrorv1alpha1.BackupMirrorList{}
-	switch err := c.List(ctx, mirrors); {
-	case meta.IsNoMatchError(err), err == nil && len(mirrors.Items) == 0, apierrors.IsForbidden(err) && copied == 0:
+	err := c.List(ctx, mirrors)
+	switch {
+	case meta.IsNoMatchError(err):
+		return errUnused
+	case apierrors.IsForbidden(err) && mirroredEtcds == 0:
 		return errUnused
 	case err != nil:
 		return err
 	}
-	lagging := r.Failures // they follow their causes
+	if len(mirrors.Items) == 0 {
+		return errUnused
+	}
+
+	// The mirrors' failures come first, because they may be why etcds lag.
+	laggingEtcds := r.Failures
 	r.Failures = nil
 	for i := range mirrors.Items {
-		m := &mirrors.Items[i]
-		failures, warnings := fleet.MirrorFindings(m, c.now)
+		mirror := &mirrors.Items[i]
+		failures, warnings := fleet.MirrorFindings(mirror, c.now)
 		for _, finding := range failures {
-			r.failf("BackupMirror %s: %s", m.Name, finding)
+			r.failf("BackupMirror %s: %s", mirror.Name, finding)
 		}
 		for _, finding := range warnings {
-			r.warnf("BackupMirror %s: %s", m.Name, finding)
+			r.warnf("BackupMirror %s: %s", mirror.Name, finding)
 		}
 	}
-	r.Failures = append(r.Failures, lagging...)
-	r.Summary = text.Count(len(mirrors.Items), "BackupMirror") + " for the Backups of " + text.Count(copied, "etcd")
+	r.Failures = append(r.Failures, laggingEtcds...)
+
+	r.Summary = text.Count(len(mirrors.Items), "BackupMirror") +
+		" for the Backups of " + text.Count(mirroredEtcds, "etcd")
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	authorizationv1 "k8s.io/api/authorization/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
@@ -22,13 +23,49 @@ import (
 //go:embed role.yaml
 var roles string
 
-// requiredPermissions returns what the controller needs, given its namespace. Rules for named objects belong to optional features.
-func requiredPermissions(namespace string) (all []authorizationv1.ResourceAttributes, err error) {
+// permission is one verb on one resource.
+type permission = authorizationv1.ResourceAttributes
+
+// checkRBAC checks that the controller has all its permissions. It asks the API server's authorizer, so the names of
+// roles and bindings do not matter.
+func (c *checker) checkRBAC(ctx context.Context, r *result) error {
+	controller, err := c.requireController()
+	if controller == nil {
+		return err
+	}
+	namespace := controller.Namespace
+	account := cmp.Or(controller.Spec.Template.Spec.ServiceAccountName, "default")
+
+	required, err := chartPermissions(namespace)
+	if err != nil {
+		return err
+	}
+	required = c.withoutUnneededPermissions(required)
+
+	allowed, err := c.reviewPermissions(ctx, namespace, account, required)
+	if err != nil {
+		return err
+	}
+	for i, p := range required {
+		if !allowed[i] {
+			r.failf("ServiceAccount %s/%s may not %s %s. %s.",
+				namespace, account, p.Verb, qualifiedResource(p), upgradeChart)
+		}
+	}
+	r.Summary = fmt.Sprintf("ServiceAccount %s/%s has all %d permissions", namespace, account, len(required))
+	return nil
+}
+
+// chartPermissions returns the permissions that the chart gives a controller in this namespace. It leaves out the rules
+// for named objects, because they belong to optional features.
+func chartPermissions(namespace string) ([]permission, error) {
+	var all []permission
 	for document := range strings.SplitSeq(roles, "---\n") {
 		var role rbacv1.Role
 		if err := yaml.Unmarshal([]byte(document), &role); err != nil {
 			return nil, fmt.Errorf("read the embedded roles: %w", err)
 		}
+
 		scope := namespace
 		if role.Kind == "ClusterRole" {
 			scope = ""
@@ -42,13 +79,18 @@ func requiredPermissions(namespace string) (all []authorizationv1.ResourceAttrib
 	return all, nil
 }
 
-func permissionsOf(rule rbacv1.PolicyRule, namespace string) (all []authorizationv1.ResourceAttributes) {
+func permissionsOf(rule rbacv1.PolicyRule, namespace string) []permission {
+	var all []permission
 	for _, group := range rule.APIGroups {
 		for _, path := range rule.Resources {
 			resource, subresource, _ := strings.Cut(path, "/")
 			for _, verb := range rule.Verbs {
-				all = append(all, authorizationv1.ResourceAttributes{
-					Namespace: namespace, Verb: verb, Group: group, Resource: resource, Subresource: subresource,
+				all = append(all, permission{
+					Namespace:   namespace,
+					Verb:        verb,
+					Group:       group,
+					Resource:    resource,
+					Subresource: subresource,
 				})
 			}
 		}
@@ -56,49 +98,71 @@ func permissionsOf(rule rbacv1.PolicyRule, namespace string) (all []authorizatio
 	return all
 }
 
-// checkRBAC asks the API server's authorizer, so the names of roles and bindings do not matter.
-func (c *checker) checkRBAC(ctx context.Context, r *result) error {
-	d, err := c.controller()
-	if d == nil {
-		return cmp.Or(err, error(skip("needs the controller's Deployment")))
-	}
-	required, err := requiredPermissions(d.Namespace)
-	if err != nil {
-		return err
-	}
-	// A controller without EtcdProtections, such as an earlier version, needs neither them nor a watch of DataStores.
-	if _, err := c.IsObjectNamespaced(&protectionv1alpha1.EtcdProtection{}); meta.IsNoMatchError(err) {
-		required = slices.DeleteFunc(required, func(p authorizationv1.ResourceAttributes) bool {
-			return p.Group == protectionv1alpha1.Group || p.Resource == "datastores" && p.Verb == "watch"
+// withoutUnneededPermissions drops the permissions that the controller needs only for kinds that are not installed. An
+// earlier release of the controller, for example, has no EtcdProtections, and does not watch DataStores for them.
+func (c *checker) withoutUnneededPermissions(permissions []permission) []permission {
+	if c.isKindMissing(&protectionv1alpha1.EtcdProtection{}) {
+		permissions = slices.DeleteFunc(permissions, func(p permission) bool {
+			watchesDataStores := p.Resource == "datastores" && p.Verb == "watch"
+			return p.Group == protectionv1alpha1.Group || watchesDataStores
 		})
 	}
-	if _, err := c.IsObjectNamespaced(&protectionv1alpha1.KubernetesProtection{}); meta.IsNoMatchError(err) {
-		required = slices.DeleteFunc(required, func(p authorizationv1.ResourceAttributes) bool { return p.Resource == "kubernetesprotections" })
+	if c.isKindMissing(&protectionv1alpha1.KubernetesProtection{}) {
+		permissions = slices.DeleteFunc(permissions, func(p permission) bool {
+			return p.Resource == "kubernetesprotections"
+		})
 	}
-	account := cmp.Or(d.Spec.Template.Spec.ServiceAccountName, "default")
-	allowed := make([]bool, len(required))
+	return permissions
+}
+
+// isKindMissing reports whether the API server is known not to serve an object's kind.
+func (c *checker) isKindMissing(object client.Object) bool {
+	_, err := c.IsObjectNamespaced(object)
+	return meta.IsNoMatchError(err)
+}
+
+// reviewPermissions reports for each permission whether a ServiceAccount has it.
+func (c *checker) reviewPermissions(
+	ctx context.Context, namespace, account string, permissions []permission,
+) ([]bool, error) {
+	allowed := make([]bool, len(permissions))
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(parallelRequests)
-	for i := range required {
+	for i := range permissions {
 		group.Go(func() error {
-			review := &authorizationv1.SubjectAccessReview{Spec: authorizationv1.SubjectAccessReviewSpec{
-				User: "system:serviceaccount:" + d.Namespace + ":" + account, ResourceAttributes: &required[i],
-				Groups: []string{"system:serviceaccounts", "system:serviceaccounts:" + d.Namespace, "system:authenticated"},
-			}}
-			err := c.Create(ctx, review)
+			review := newAccessReview(namespace, account, &permissions[i])
+			if err := c.Create(ctx, review); err != nil {
+				return err
+			}
 			allowed[i] = review.Status.Allowed
-			return err
+			return nil
 		})
 	}
 	if err := group.Wait(); err != nil {
-		return err
+		return nil, err
 	}
-	for i, p := range required {
-		if !allowed[i] {
-			resource := strings.TrimSuffix(strings.TrimSuffix(p.Resource+"."+p.Group, ".")+"/"+p.Subresource, "/")
-			r.failf("ServiceAccount %s/%s may not %s %s. %s.", d.Namespace, account, p.Verb, resource, upgradeChart)
-		}
+	return allowed, nil
+}
+
+func newAccessReview(namespace, account string, p *permission) *authorizationv1.SubjectAccessReview {
+	groups := []string{"system:serviceaccounts", "system:serviceaccounts:" + namespace, "system:authenticated"}
+	return &authorizationv1.SubjectAccessReview{
+		Spec: authorizationv1.SubjectAccessReviewSpec{
+			User:               "system:serviceaccount:" + namespace + ":" + account,
+			Groups:             groups,
+			ResourceAttributes: p,
+		},
 	}
-	r.Summary = fmt.Sprintf("ServiceAccount %s/%s has all %d permissions", d.Namespace, account, len(required))
-	return nil
+}
+
+// qualifiedResource returns the resource of a permission in the form RESOURCE[.GROUP][/SUBRESOURCE].
+func qualifiedResource(p permission) string {
+	name := p.Resource
+	if p.Group != "" {
+		name += "." + p.Group
+	}
+	if p.Subresource != "" {
+		name += "/" + p.Subresource
+	}
+	return name
 }

@@ -22,14 +22,17 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// store is what a BackupClass configures for etcds.
-type store struct {
+// classEntry is what a BackupClass configures for etcds.
+type classEntry struct {
 	parameters map[string]string
-	strategy   *strategyv1alpha1.Etcd // nil if it is missing or invalid
+	// strategy is nil if the strategy is missing or invalid.
+	strategy *strategyv1alpha1.Etcd
 }
 
+// checkStore checks the configuration of the store, its credentials, and the controller's last reads. It does not
+// contact the store, which is often reachable only from inside the cluster.
 func (c *checker) checkStore(ctx context.Context, r *result) error {
-	stores, err := c.checkClasses(ctx, r)
+	entries, err := c.checkClasses(ctx, r)
 	if err != nil {
 		return err
 	}
@@ -37,107 +40,165 @@ func (c *checker) checkStore(ctx context.Context, r *result) error {
 	if err != nil {
 		return err
 	}
-	secrets, read := sets.New[client.ObjectKey](), 0
+
+	secrets := sets.New[client.ObjectKey]()
+	foundInStore := 0
 	for _, e := range etcds {
-		secrets.Insert(checkDestinations(r, e, stores)...)
-		r.present(e, protectionv1alpha1.AreaBackups, protectionv1alpha1.ProblemStoreUnreadable)
-		if b := e.NewestBackup; b != nil && b.Verification != "" && b.Verification != backupsv1alpha1.ProofPending && b.StoreError == "" {
-			read++
+		secrets.Insert(checkDestinations(r, e, entries)...)
+		r.addProblems(e, protectionv1alpha1.AreaBackups, protectionv1alpha1.ProblemStoreUnreadable)
+		if wasFoundInStore(e.NewestBackup) {
+			foundInStore++
 		}
 	}
-	if read == 0 && len(r.Failures) == 0 {
+
+	if foundInStore == 0 && len(r.Failures) == 0 {
 		remedy := "Install an etcd, and back it up."
 		if len(etcds) > 0 {
 			remedy = "Run: " + etcds[0].CommandOn("backup", "--wait")
 		}
 		r.warnf("The store is untested, because the controller has read no Backup from it. %s", remedy)
 	}
+
 	r.Summary = fmt.Sprintf("%d valid %s; the newest Backup of %s was found in the store",
-		len(stores), text.Form(len(stores), "BackupClass", "BackupClasses"), text.Count(read, "etcd"))
+		len(entries), text.Form(len(entries), "BackupClass", "BackupClasses"), text.Count(foundInStore, "etcd"))
 	return c.checkCredentials(ctx, r, secrets.UnsortedList())
 }
 
-// checkClasses validates the BackupClasses that have an entry for etcds, and returns them by name.
-func (c *checker) checkClasses(ctx context.Context, r *result) (map[string]store, error) {
-	classes, strategies := &backupsv1alpha1.BackupClassList{}, &strategyv1alpha1.EtcdList{}
-	for _, list := range []client.ObjectList{classes, strategies} {
-		if err := c.List(ctx, list); err != nil {
-			return nil, err
-		}
+// wasFoundInStore reports whether the controller's last check of a Backup has found its object. backup may be nil.
+func wasFoundInStore(backup *protectionv1alpha1.Backup) bool {
+	if backup == nil {
+		return false
 	}
-	stores := map[string]store{}
-	for i := range classes.Items {
-		class := &classes.Items[i]
-		entry, err := backupstrategy.Resolve(class, command.Application(""))
-		if err != nil {
-			continue
-		}
-		s := store{parameters: entry.Parameters}
-		at := slices.IndexFunc(strategies.Items, func(s strategyv1alpha1.Etcd) bool { return s.Name == entry.StrategyRef.Name })
-		if at < 0 || !backupstrategy.IsEtcdStrategy(entry.StrategyRef) {
-			r.failf("BackupClass %s refers to %s %q, which is not an existing Etcd strategy. Create it, or correct strategyRef.",
-				class.Name, entry.StrategyRef.Kind, entry.StrategyRef.Name)
-		} else if problems := backupstrategy.Check(&strategies.Items[at], classes.Items[i:i+1]); len(problems) > 0 {
-			r.failf("Strategy %s: %s", entry.StrategyRef.Name, strings.Join(problems, "; "))
-		} else {
-			s.strategy = &strategies.Items[at]
-		}
-		stores[class.Name] = s
-	}
-	if len(stores) == 0 {
-		r.failf("No BackupClass has an entry for kind Etcd. Create a strategy and a class, as in examples/backup.")
-	}
-	return stores, nil
+	checked := backup.Verification != "" && backup.Verification != backupsv1alpha1.ProofPending
+	return checked && backup.StoreError == ""
 }
 
-// checkDestinations checks that each Plan of an etcd has a destination, and returns the Secrets with their credentials.
-func checkDestinations(r *result, e *fleet.Etcd, stores map[string]store) (secrets []client.ObjectKey) {
-	for _, p := range e.Plans {
-		s, found := stores[p.Class]
-		if !found {
-			r.failf("Plan %s/%s: BackupClass %q does not exist or has no entry for kind Etcd. Create it, or correct backupClassName.",
-				e.Namespace, p.Name, p.Class)
-		}
-		if s.strategy == nil {
-			continue
-		}
-		object := backupstrategy.Application(command.Application(e.Name), e.Namespace, nil)
-		to, err := backupstrategy.Render(s.strategy.Spec.Template, object, s.parameters)
+// checkClasses validates the BackupClasses that have an entry for etcds. It returns these entries by the class's name.
+func (c *checker) checkClasses(ctx context.Context, r *result) (map[string]classEntry, error) {
+	classes := &backupsv1alpha1.BackupClassList{}
+	if err := c.List(ctx, classes); err != nil {
+		return nil, err
+	}
+	strategies := &strategyv1alpha1.EtcdList{}
+	if err := c.List(ctx, strategies); err != nil {
+		return nil, err
+	}
+
+	entries := map[string]classEntry{}
+	for i := range classes.Items {
+		class := &classes.Items[i]
+		resolved, err := backupstrategy.Resolve(class, command.Application(""))
 		if err != nil {
-			r.failf("Plan %s/%s: %s. Correct strategy %s.", e.Namespace, p.Name, err, s.strategy.Name)
+			// The class has no entry for etcds.
 			continue
 		}
-		secrets = append(secrets, client.ObjectKey{Namespace: e.Namespace, Name: to.CredentialsSecretName})
+		entries[class.Name] = classEntry{
+			parameters: resolved.Parameters,
+			strategy:   checkStrategy(r, class, resolved.StrategyRef, strategies.Items),
+		}
+	}
+
+	if len(entries) == 0 {
+		r.failf("No BackupClass has an entry for kind Etcd. Create a strategy and a class, as in examples/backup.")
+	}
+	return entries, nil
+}
+
+// checkStrategy returns the strategy that a BackupClass refers to. If that strategy is missing, or invalid with the
+// class's parameters, it fails the check and returns nil.
+func checkStrategy(
+	r *result, class *backupsv1alpha1.BackupClass, ref corev1.TypedLocalObjectReference, all []strategyv1alpha1.Etcd,
+) *strategyv1alpha1.Etcd {
+	i := slices.IndexFunc(all, func(strategy strategyv1alpha1.Etcd) bool { return strategy.Name == ref.Name })
+	if i < 0 || !backupstrategy.IsEtcdStrategy(ref) {
+		r.failf("BackupClass %s refers to %s %q, which is not an existing Etcd strategy. "+
+			"Create it, or correct strategyRef.", class.Name, ref.Kind, ref.Name)
+		return nil
+	}
+
+	strategy := &all[i]
+	problems := backupstrategy.Check(strategy, []backupsv1alpha1.BackupClass{*class})
+	if len(problems) > 0 {
+		r.failf("Strategy %s: %s", ref.Name, strings.Join(problems, "; "))
+		return nil
+	}
+	return strategy
+}
+
+// checkDestinations checks that each Plan of an etcd has a destination. It returns the Secrets with the credentials for
+// those destinations.
+func checkDestinations(r *result, e *fleet.Etcd, entries map[string]classEntry) []client.ObjectKey {
+	var secrets []client.ObjectKey
+	for _, plan := range e.Plans {
+		entry, found := entries[plan.Class]
+		if !found {
+			r.failf("Plan %s/%s: BackupClass %q does not exist or has no entry for kind Etcd. "+
+				"Create it, or correct backupClassName.", e.Namespace, plan.Name, plan.Class)
+			continue
+		}
+		if entry.strategy == nil {
+			// checkClasses has reported this.
+			continue
+		}
+
+		application := backupstrategy.Application(command.Application(e.Name), e.Namespace, nil)
+		destination, err := backupstrategy.Render(entry.strategy.Spec.Template, application, entry.parameters)
+		if err != nil {
+			r.failf("Plan %s/%s: %s. Correct strategy %s.", e.Namespace, plan.Name, err, entry.strategy.Name)
+			continue
+		}
+		secrets = append(secrets, client.ObjectKey{Namespace: e.Namespace, Name: destination.CredentialsSecretName})
 	}
 	return secrets
 }
 
-// checkCredentials gets each Secret by name. A list would transfer every Secret of the cluster.
+// checkCredentials checks the Secrets with the store's credentials. It gets each Secret by name, because a list would
+// transfer every Secret of the cluster.
 func (c *checker) checkCredentials(ctx context.Context, r *result, secrets []client.ObjectKey) error {
-	controller, _ := c.controller() // its own check reports the error
-	copied := flagOf(controller, "credentials-source") != ""
+	controller, _ := c.controller() // The check Controller reports the error.
+	controllerCopies := flagOf(controller, "credentials-source") != ""
+
 	problems := make([]string, len(secrets))
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(parallelRequests)
 	for i, key := range secrets {
 		group.Go(func() error {
-			secret := &corev1.Secret{}
-			switch err := c.Get(ctx, key, secret); {
-			case apierrors.IsNotFound(err) && copied && key.Name == credentials.SecretName: // the first job copies it
-			case apierrors.IsNotFound(err):
-				problems[i] = fmt.Sprintf("Secret %s with the store's credentials is missing. Create it, as in examples/backup/credentials.yaml.", key)
-			case err != nil:
-				return err
-			default:
-				if name, problem := backupstrategy.CredentialsProblem(secret.Data); problem != "" {
-					problems[i] = fmt.Sprintf("Secret %s: %s %s.", key, name, problem)
-				}
-			}
-			return nil
+			var err error
+			problems[i], err = c.secretProblem(ctx, key, controllerCopies)
+			return err
 		})
 	}
 	err := group.Wait()
+
+	// The problems that were found are reported even if another Secret could not be read.
 	slices.Sort(problems)
-	r.Failures = append(r.Failures, slices.DeleteFunc(problems, func(p string) bool { return p == "" })...)
+	for _, problem := range problems {
+		if problem != "" {
+			r.Failures = append(r.Failures, problem)
+		}
+	}
 	return err
+}
+
+// secretProblem says what is wrong with a Secret with the store's credentials, or returns "". controllerCopies means
+// that the controller copies shared credentials into each namespace.
+func (c *checker) secretProblem(ctx context.Context, key client.ObjectKey, controllerCopies bool) (string, error) {
+	secret := &corev1.Secret{}
+	err := c.Get(ctx, key, secret)
+	if apierrors.IsNotFound(err) {
+		copiedByFirstJob := controllerCopies && key.Name == credentials.SecretName
+		if copiedByFirstJob {
+			return "", nil
+		}
+		return fmt.Sprintf("Secret %s with the store's credentials is missing. "+
+			"Create it, as in examples/backup/credentials.yaml.", key), nil
+	}
+	if err != nil {
+		return "", err
+	}
+
+	if name, problem := backupstrategy.CredentialsProblem(secret.Data); problem != "" {
+		return fmt.Sprintf("Secret %s: %s %s.", key, name, problem), nil
+	}
+	return "", nil
 }

@@ -2,7 +2,6 @@ package check
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -20,62 +19,76 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// expiryWarning is how long before its end a CA is reported.
-const expiryWarning = 30 * 24 * time.Hour
+// caExpiryWarningPeriod is how long before a CA certificate expires the check warns of that.
+const caExpiryWarningPeriod = 30 * 24 * time.Hour
 
-// errUnused omits the check of a feature that is not configured.
-var errUnused = errors.New("the feature is not used")
-
-// checkStoreCA checks that the chart's CA bundle is valid, and that the operator's Pods get it.
+// checkStoreCA checks that the chart's CA bundle for the store is valid, and that the operator's Pods get it.
 func (c *checker) checkStoreCA(ctx context.Context, r *result) error {
-	controller, _ := c.controller() // its own check reports the error
+	controller, _ := c.controller() // The check Controller reports the error.
 	if flagOf(controller, "store-ca-bundle") == "" {
 		return errUnused
 	}
+
 	if err := c.checkCABundle(ctx, r, controller); err != nil {
 		return err
 	}
-	_, err := storeca.FindPolicy(ctx, c)
-	for _, agent := range []etcdoperator.Agent{etcdoperator.SnapshotAgent, etcdoperator.RestoreAgent} {
-		if err == nil {
-			err = storeca.CheckMounted(ctx, c, controller.Namespace, agent, "https://s3.example")
-		}
-	}
-	switch {
-	case storeca.CannotMount(err):
+
+	err := c.tryMountingCABundle(ctx, controller.Namespace)
+	if storeca.CannotMount(err) {
 		r.failf("Backups and Replace restores with a private CA are refused: %s.", err)
 		return nil
-	case err != nil:
+	}
+	if err != nil {
 		return err
 	}
+
 	return c.checkCACopies(ctx, r, controller)
 }
 
-func (c *checker) checkCABundle(ctx context.Context, r *result, controller *appsv1.Deployment) error {
-	const remedy = "Correct store.caBundle of the chart etcd-controller"
-	bundle := &corev1.ConfigMap{}
-	key := client.ObjectKey{Namespace: controller.Namespace, Name: controller.Name + "-ca"}
-	switch err := c.Get(ctx, key, bundle); {
-	case apierrors.IsNotFound(err):
-		r.failf("ConfigMap %s is missing, so no new Pod of the controller can start. %s.", key, upgradeChart)
-		return nil
-	case err != nil:
+// tryMountingCABundle returns an error unless the chart's admission policy mounts the bundle into both kinds of the
+// operator's Pods that talk to the store.
+func (c *checker) tryMountingCABundle(ctx context.Context, namespace string) error {
+	if _, err := storeca.FindPolicy(ctx, c); err != nil {
 		return err
 	}
+	for _, agent := range []etcdoperator.Agent{etcdoperator.SnapshotAgent, etcdoperator.RestoreAgent} {
+		if err := storeca.CheckMounted(ctx, c, namespace, agent, "https://s3.example"); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkCABundle checks that the controller's ConfigMap with the bundle exists, and has a CA that has not expired.
+func (c *checker) checkCABundle(ctx context.Context, r *result, controller *appsv1.Deployment) error {
+	const remedy = "Correct store.caBundle of the chart etcd-controller"
+
+	bundle := &corev1.ConfigMap{}
+	key := client.ObjectKey{Namespace: controller.Namespace, Name: controller.Name + "-ca"}
+	err := c.Get(ctx, key, bundle)
+	if apierrors.IsNotFound(err) {
+		r.failf("ConfigMap %s is missing, so no new Pod of the controller can start. %s.", key, upgradeChart)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
 	certificates, err := s3.ParseBundle([]byte(bundle.Data["ca.crt"]))
 	if err != nil {
 		r.failf("ConfigMap %s: %s. %s.", key, err, remedy)
 		return nil
 	}
+
 	valid := 0
 	for _, certificate := range certificates {
-		end := certificate.NotAfter
-		if end.After(c.now) {
+		expiry := certificate.NotAfter
+		if expiry.After(c.now) {
 			valid++
 		}
-		if end.Before(c.now.Add(expiryWarning)) {
-			r.warnf("CA %q is valid until %s. Replace it in store.caBundle of the chart etcd-controller.", certificate.Subject,
-				end.UTC().Format(time.DateOnly))
+		if expiry.Before(c.now.Add(caExpiryWarningPeriod)) {
+			r.warnf("CA %q is valid until %s. Replace it in store.caBundle of the chart etcd-controller.",
+				certificate.Subject, expiry.UTC().Format(time.DateOnly))
 		}
 	}
 	if valid == 0 {
@@ -85,32 +98,40 @@ func (c *checker) checkCABundle(ctx context.Context, r *result, controller *apps
 	return nil
 }
 
-// checkCACopies reads only metadata, because each copy holds all public roots.
+// checkCACopies checks that the controller has copied the bundle into the namespace of each etcd. It reads only the
+// metadata of the copies, because each copy holds all public roots.
 func (c *checker) checkCACopies(ctx context.Context, r *result, controller *appsv1.Deployment) error {
 	etcds, err := c.etcds()
 	if err != nil {
 		return err
 	}
-	missing := sets.New[string]()
+	namespacesWithoutCopy := sets.New[string]()
 	for _, e := range etcds {
-		missing.Insert(e.Namespace)
+		namespacesWithoutCopy.Insert(e.Namespace)
 	}
+
 	copies := apis.MetadataList(corev1.SchemeGroupVersion.WithKind("ConfigMap"))
 	options := []client.ListOption{client.MatchingFields{"metadata.name": storeca.ConfigMapName}}
-	if missing.Len() == 1 {
+	if namespacesWithoutCopy.Len() == 1 {
 		options = append(options, client.InNamespace(etcds[0].Namespace))
 	}
 	if err := c.List(ctx, copies, options...); err != nil {
 		return err
 	}
-	for _, o := range copies.Items {
-		// The controller sets the owner together with the content.
-		if slices.ContainsFunc(o.OwnerReferences, func(owner metav1.OwnerReference) bool { return owner.Name == storeca.PolicyName }) {
-			missing.Delete(o.Namespace)
+
+	for _, configMap := range copies.Items {
+		// The controller sets this owner together with the content.
+		writtenByController := slices.ContainsFunc(configMap.OwnerReferences, func(owner metav1.OwnerReference) bool {
+			return owner.Name == storeca.PolicyName
+		})
+		if writtenByController {
+			namespacesWithoutCopy.Delete(configMap.Namespace)
 		}
 	}
-	for _, namespace := range sets.List(missing) {
-		r.failf("The controller has not written ConfigMap %s/%s. A quota or policy may refuse it. See: kubectl -n %s logs deployment/%s",
+
+	for _, namespace := range sets.List(namespacesWithoutCopy) {
+		r.failf("The controller has not written ConfigMap %s/%s. A quota or policy may refuse it. "+
+			"See: kubectl -n %s logs deployment/%s",
 			namespace, storeca.ConfigMapName, controller.Namespace, controller.Name)
 	}
 	return nil

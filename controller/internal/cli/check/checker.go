@@ -1,0 +1,103 @@
+package check
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
+)
+
+// parallelRequests limits the concurrent requests of a check that needs many.
+const parallelRequests = 8
+
+// errUnused is returned by the check of a feature that is not configured. Such a check is left out of the output.
+var errUnused = errors.New("the feature is not used")
+
+// checker runs the checks, and holds what several of them read.
+type checker struct {
+	client.Client
+	now time.Time
+	// etcds returns the assessed etcds. It reads them only once.
+	etcds func() ([]*fleet.Etcd, error)
+	// omitted has the parts that are missing from the assessments for lack of RBAC permissions.
+	omitted *command.Omissions
+	// controller returns the controller's Deployment, or nil. It reads the Deployment only once.
+	controller func() (*appsv1.Deployment, error)
+}
+
+// newChecker returns a checker for the etcds of a namespace, or of all namespaces if namespace is empty.
+func newChecker(ctx context.Context, c client.Client, source fleet.Source, namespace string) *checker {
+	omitted := &command.Omissions{}
+	loadEtcds := func() ([]*fleet.Etcd, error) {
+		etcds, err := source.Load(ctx, namespace, omitted)
+		if err != nil {
+			return nil, err
+		}
+		if slices.ContainsFunc(etcds, fleet.IsIncomplete) {
+			return nil, missingPermission(omitted.List()[0].Permission)
+		}
+		return etcds, nil
+	}
+	findController := func() (*appsv1.Deployment, error) {
+		return findDeployment(ctx, c, controllerName)
+	}
+
+	return &checker{
+		Client:     c,
+		now:        source.Now,
+		etcds:      sync.OnceValues(loadEtcds),
+		omitted:    omitted,
+		controller: sync.OnceValues(findController),
+	}
+}
+
+// requireController returns the controller's Deployment. If there is none, it returns an error that skips the check.
+func (c *checker) requireController() (*appsv1.Deployment, error) {
+	controller, err := c.controller()
+	if controller == nil && err == nil {
+		return nil, skipError("needs the controller's Deployment")
+	}
+	return controller, err
+}
+
+// run makes all checks, and returns their results in the order of the output.
+func (c *checker) run(ctx context.Context) []result {
+	checks := []struct {
+		name string
+		run  func(context.Context, *result) error
+	}{
+		{name: "CRDs", run: c.checkCRDs},
+		{name: "Controller", run: c.checkController},
+		{name: "Operator", run: c.checkOperator},
+		{name: "Policies", run: c.checkPolicies},
+		{name: "RBAC", run: c.checkRBAC},
+		{name: "Store", run: c.checkStore},
+		{name: "StoreCA", run: c.checkStoreCA},
+		{name: "DataStores", run: c.checkDataStores},
+		{name: "Drivers", run: c.checkDrivers},
+		{name: "Health", run: c.checkHealth},
+		{name: "Plans", run: c.checkPlans},
+		{name: "Autoscalers", run: c.checkAutoscalers},
+		{name: "Mirrors", run: c.checkMirrors},
+		{name: "ChangeLogs", run: c.checkChangeLogs},
+	}
+
+	var results []result
+	for _, check := range checks {
+		r := result{Name: check.name}
+		err := check.run(ctx, &r)
+		if errors.Is(err, errUnused) {
+			continue
+		}
+		r.conclude(err)
+		results = append(results, r)
+	}
+	return results
+}

@@ -1,0 +1,174 @@
+package check
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	admissionv1 "k8s.io/api/admissionregistration/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumereader"
+)
+
+// policySuffix turns the short name of an admission policy into the name of its object.
+const policySuffix = ".cozy-etcd.io"
+
+// policies maps the short names of the chart's admission policies to the action of their bindings. The policies whose
+// names start with etcd-takeover can be disabled in the chart.
+var policies = map[string]admissionv1.ValidationAction{
+	"etcd-authority":            admissionv1.Deny,
+	"etcd-in-use":               admissionv1.Deny,
+	"etcd-versions":             admissionv1.Deny,
+	"etcd-restore-fence":        admissionv1.Deny,
+	"etcd-restore-credentials":  admissionv1.Deny,
+	"etcd-restore-pods":         admissionv1.Deny,
+	"etcd-restore-leases":       admissionv1.Audit,
+	"etcd-restorable-versions":  admissionv1.Warn,
+	"etcd-spelling":             admissionv1.Warn,
+	"etcd-volume-reader":        admissionv1.Deny,
+	"etcd-volume-reader-claims": admissionv1.Deny,
+	"etcd-worker":               admissionv1.Deny,
+	"etcd-takeover":             admissionv1.Deny,
+	"etcd-takeover-restores":    admissionv1.Deny,
+	"etcd-takeover-snapshots":   admissionv1.Deny,
+	"etcd-takeover-classes":     admissionv1.Deny,
+	"etcd-restore-options":      admissionv1.Deny,
+}
+
+func isTakeoverPolicy(shortName string) bool {
+	return strings.HasPrefix(shortName, "etcd-takeover")
+}
+
+// policyMayBeMissing reports whether a sound installation can lack a policy. takeoverNeeded means that Cozystack's
+// built-in driver is running. currentChart means that the installed chart is known not to be an earlier one.
+func policyMayBeMissing(shortName string, takeoverNeeded, currentChart bool) bool {
+	if isTakeoverPolicy(shortName) && !takeoverNeeded {
+		return true
+	}
+	switch shortName {
+	case "etcd-spelling", "etcd-worker":
+		// Earlier charts lack etcd-spelling. The policy etcd-worker is missing if the workers are disabled.
+		return true
+	case "etcd-takeover-classes", "etcd-restore-options":
+		return !currentChart
+	default:
+		return false
+	}
+}
+
+// checkPolicies checks that the chart's admission policies exist, and are bound with the right action.
+func (c *checker) checkPolicies(ctx context.Context, r *result) error {
+	exists := map[string]bool{}
+	currentChart := false
+	addPolicy := func(policy *admissionv1.ValidatingAdmissionPolicy) {
+		exists[policy.Name] = true
+		switch policy.Name {
+		case takeoverPolicy:
+			// Only this policy shows that the chart is not an earlier one.
+			currentChart = takeoverCondition(policy) != ""
+		case "etcd-volume-reader" + policySuffix:
+			c.checkReaderImage(ctx, r, policy)
+		}
+	}
+	if err := command.Each(ctx, c, &admissionv1.ValidatingAdmissionPolicyList{}, addPolicy); err != nil {
+		return err
+	}
+	boundActions, err := c.boundActionsByPolicy(ctx)
+	if err != nil {
+		return err
+	}
+	takeoverNeeded, err := c.needsTakeover(ctx)
+	if err != nil {
+		return err
+	}
+
+	checked := 0
+	for _, shortName := range slices.Sorted(maps.Keys(policies)) {
+		name := shortName + policySuffix
+		if !exists[name] && policyMayBeMissing(shortName, takeoverNeeded, currentChart) {
+			continue
+		}
+		checked++
+
+		remedy := upgradeChart
+		if isTakeoverPolicy(shortName) {
+			remedy += " with takeover.enabled=true, or stop Cozystack's built-in driver"
+		}
+		action := policies[shortName]
+		if !exists[name] {
+			r.failf("ValidatingAdmissionPolicy %s is missing. %s.", name, remedy)
+		} else if !slices.Contains(boundActions[name], action) {
+			r.failf("ValidatingAdmissionPolicy %s has no binding with the action %s. %s.", name, action, remedy)
+		}
+	}
+	r.Summary = fmt.Sprintf("%d admission policies are installed and bound", checked)
+	return nil
+}
+
+// boundActionsByPolicy returns the actions of all bindings, by the name of their policy.
+func (c *checker) boundActionsByPolicy(ctx context.Context) (map[string][]admissionv1.ValidationAction, error) {
+	actions := map[string][]admissionv1.ValidationAction{}
+	add := func(binding *admissionv1.ValidatingAdmissionPolicyBinding) {
+		policy := binding.Spec.PolicyName
+		actions[policy] = append(actions[policy], binding.Spec.ValidationActions...)
+	}
+	err := command.Each(ctx, c, &admissionv1.ValidatingAdmissionPolicyBindingList{}, add)
+	return actions, err
+}
+
+// variableOf returns the expression of one of a policy's variables, or "".
+func variableOf(policy *admissionv1.ValidatingAdmissionPolicy, name string) string {
+	for _, variable := range policy.Spec.Variables {
+		if variable.Name == name {
+			return variable.Expression
+		}
+	}
+	return ""
+}
+
+// checkReaderImage fails the check if admission rewrites the image of volume readers to an image that their policy does
+// not allow. A volume reader is the Pod with which a quorum recovery reads a member's volume. The check creates such a
+// Pod in a dry run, in the namespace of each etcd.
+func (c *checker) checkReaderImage(ctx context.Context, r *result, policy *admissionv1.ValidatingAdmissionPolicy) {
+	// The policy of an earlier chart has no list of images.
+	var allowedImages []string
+	if err := json.Unmarshal([]byte(variableOf(policy, "images")), &allowedImages); err != nil {
+		return
+	}
+	if len(allowedImages) == 0 {
+		return
+	}
+
+	etcds, _ := c.etcds() // The check Health reports the error.
+	for _, e := range etcds {
+		pod := volumereader.Probe(e.Namespace, allowedImages[0])
+		if err := c.Create(ctx, pod, client.DryRunAll); err != nil {
+			// A refused dry run does not show the image, so this namespace cannot be checked.
+			continue
+		}
+		for _, container := range pod.Spec.Containers {
+			if container.Name == volumereader.Container && !slices.Contains(allowedImages, container.Image) {
+				r.failf("In namespace %s, admission rewrites the controller's image to %s, "+
+					"so a quorum recovery could not read volumes. "+
+					"Add that repository to image.mirrors of the chart etcd-controller.", e.Namespace, container.Image)
+				return
+			}
+		}
+	}
+}
+
+// needsTakeover reports whether Cozystack's built-in driver is running. The controller then starts no job without the
+// takeover policies.
+func (c *checker) needsTakeover(ctx context.Context) (bool, error) {
+	controller, err := c.controller()
+	driverNamespace := flagOf(controller, "stock-driver-namespace")
+	if driverNamespace == "" {
+		return false, err
+	}
+	return builtInDriverRuns(ctx, c, driverNamespace, c.now)
+}
