@@ -1,10 +1,11 @@
-// Package catalog finds Kubernetes objects in a snapshot, by control plane, resource, namespace and name. It reads the snapshot once, and
-// keeps only the keys that a query can need.
+// Package catalog finds Kubernetes objects in a snapshot, by control plane, resource, namespace and name. It reads the
+// snapshot once, and keeps only the keys that a query can need.
+//
+// Several control planes can share an etcd. Each keeps its keys below a prefix of its own, such as "/registry/".
 package catalog
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -18,12 +19,11 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
 )
 
-const (
-	// defaultNamespaceKey reveals a control plane whatever the query is: every API server creates this object, and refuses to delete it.
-	defaultNamespaceKey = "namespaces/default"
-)
+// defaultNamespaceKey is kept for every query, so that a control plane is found even if the query selects none of its
+// objects. Every API server creates this Namespace, and refuses to delete it.
+const defaultNamespaceKey = "namespaces/default"
 
-// internalPaths hold state of API servers that no API serves.
+// internalPaths hold the internal state of API servers. No API serves these keys, so they do not count as objects.
 var internalPaths = []string{"ranges/", "masterleases/", "peerserverleases/"}
 
 // Catalog has the live keys of a snapshot that one query needs.
@@ -34,15 +34,14 @@ type Catalog struct {
 	keys *keyspace.Snapshot
 }
 
-// Open reads a snapshot, which must stay open until Close. The names of its control planes come from known.
-func Open(ctx context.Context, f *os.File, q Query, known []backupstrategy.ManifestControlPlane) (*Catalog, error) {
-	keys, err := keyspace.Read(ctx, f, keyspace.Options{SpillDir: os.TempDir(), Keep: func(key []byte) bool {
-		prefix, rest := split(key)
-		return prefix != nil && (q.matches(rest) || string(rest) == defaultNamespaceKey || hasPrefix(rest, resources.DefinitionsPath))
-	}})
+// Open reads a snapshot file, which must stay open until Close. A snapshot does not contain the names of its control
+// planes, so Open takes them from known.
+func Open(ctx context.Context, file *os.File, q Query, known []backupstrategy.ManifestControlPlane) (*Catalog, error) {
+	keys, err := keyspace.Read(ctx, file, keyspace.Options{SpillDir: os.TempDir(), Keep: q.needsKey})
 	if err != nil {
 		return nil, err
 	}
+
 	c := &Catalog{keys: keys}
 	if err := c.findControlPlanes(known); err != nil {
 		return nil, errors.Join(err, c.Close())
@@ -50,119 +49,203 @@ func Open(ctx context.Context, f *os.File, q Query, known []backupstrategy.Manif
 	return c, nil
 }
 
+// needsKey reports whether a catalog for the query must keep a key of etcd. It keeps all CRDs, because they are needed
+// to resolve and print custom types.
+func (q Query) needsKey(key []byte) bool {
+	prefix, rest := splitKey(key)
+	if prefix == nil {
+		return false
+	}
+	if q.matches(rest) {
+		return true
+	}
+	return string(rest) == defaultNamespaceKey || hasPrefix(rest, resources.DefinitionsPath)
+}
+
 // Close removes the catalog's temporary files.
 func (c *Catalog) Close() error { return c.keys.Close() }
 
-// split divides a key after its first segment, as in "/registry/" and "pods/a/b". The prefix is nil for a key of another shape.
-func split(key []byte) (prefix, rest []byte) {
+// splitKey divides a key after its first segment, as in "/registry/" and "pods/a/b". The prefix is nil for a key of
+// another shape.
+func splitKey(key []byte) (prefix, rest []byte) {
 	if len(key) == 0 || key[0] != '/' {
 		return nil, nil
 	}
-	end := bytes.IndexByte(key[1:], '/') + 2
-	if end < 2 {
+	segmentLength := bytes.IndexByte(key[1:], '/')
+	if segmentLength < 0 {
 		return nil, nil
 	}
+	// The prefix is the segment with a slash on both sides.
+	end := segmentLength + len("//")
 	return key[:end], key[end:]
 }
 
+// hasPrefix is bytes.HasPrefix for a prefix that is a string.
 func hasPrefix(key []byte, prefix string) bool {
 	return len(key) >= len(prefix) && string(key[:len(prefix)]) == prefix
 }
 
+// isObject reports whether a key, without its control plane's prefix, can be that of a Kubernetes object.
 func isObject(key []byte) bool {
-	return bytes.IndexByte(key, '/') > 0 && !slices.ContainsFunc(internalPaths, func(path string) bool { return hasPrefix(key, path) })
+	hasResource := bytes.IndexByte(key, '/') > 0
+	if !hasResource {
+		return false
+	}
+	for _, path := range internalPaths {
+		if hasPrefix(key, path) {
+			return false
+		}
+	}
+	return true
 }
 
-// findControlPlanes finds the prefixes that have objects of a built-in type. The etcd may hold the keys of other applications too.
+// findControlPlanes sets c.ControlPlanes. The etcd may also hold the keys of other applications, so a prefix counts
+// only if it has objects of a built-in type.
 func (c *Catalog) findControlPlanes(known []backupstrategy.ManifestControlPlane) error {
-	stored := map[string]map[string]bool{}
-	for e, err := range c.keys.Range(nil, nil) {
-		if err != nil {
-			return err
+	resourcesByPrefix, err := c.resourcesByPrefix()
+	if err != nil {
+		return err
+	}
+
+	for _, prefix := range slices.Sorted(maps.Keys(resourcesByPrefix)) {
+		if !hasBuiltInResource(resourcesByPrefix[prefix]) {
+			continue
 		}
-		prefix, rest := split(e.Key)
+		controlPlane := ControlPlane{
+			Prefix:      prefix,
+			keys:        c.keys,
+			resources:   resourcesByPrefix[prefix],
+			definitions: map[string]*manifest.Definition{},
+		}
+		for _, listed := range known {
+			if prefixOf(listed) == prefix {
+				controlPlane.Name = qualifiedName(listed)
+				controlPlane.HalfRestored = listed.HalfRestored
+			}
+		}
+		c.ControlPlanes = append(c.ControlPlanes, controlPlane)
+	}
+	return nil
+}
+
+// resourcesByPrefix returns, for each prefix, the set of resources that have objects among the kept keys.
+func (c *Catalog) resourcesByPrefix() (map[string]map[string]bool, error) {
+	byPrefix := map[string]map[string]bool{}
+	for entry, err := range c.keys.Range(nil, nil) {
+		if err != nil {
+			return nil, err
+		}
+		prefix, rest := splitKey(entry.Key)
 		if !isObject(rest) {
 			continue
 		}
-		if stored[string(prefix)] == nil {
-			stored[string(prefix)] = map[string]bool{}
+		if byPrefix[string(prefix)] == nil {
+			byPrefix[string(prefix)] = map[string]bool{}
 		}
-		stored[string(prefix)][keyspace.PlaceOf(rest).Resource] = true
+		byPrefix[string(prefix)][keyspace.PlaceOf(rest).Resource] = true
 	}
-	for _, prefix := range slices.Sorted(maps.Keys(stored)) {
-		if !slices.ContainsFunc(slices.Collect(maps.Keys(stored[prefix])), resources.IsBuiltIn) {
-			continue
+	return byPrefix, nil
+}
+
+func hasBuiltInResource(set map[string]bool) bool {
+	for resource := range set {
+		if resources.IsBuiltIn(resource) {
+			return true
 		}
-		p := ControlPlane{Prefix: prefix, keys: c.keys, resources: stored[prefix], definitions: map[string]*manifest.Definition{}}
-		for _, k := range known {
-			if "/"+k.DataStoreSchema+"/" == prefix {
-				p.Name, p.HalfRestored = k.Namespace+"/"+k.Name, k.HalfRestored
-			}
-		}
-		c.ControlPlanes = append(c.ControlPlanes, p)
 	}
-	return nil
+	return false
+}
+
+// prefixOf returns the prefix of the keys of a control plane that a Backup lists.
+func prefixOf(listed backupstrategy.ManifestControlPlane) string {
+	return "/" + listed.DataStoreSchema + "/"
+}
+
+func qualifiedName(listed backupstrategy.ManifestControlPlane) string {
+	return listed.Namespace + "/" + listed.Name
 }
 
 // keysUnder yields the live keys that start with a path, in order and without the control plane's prefix.
 func (p ControlPlane) keysUnder(path string) iter.Seq2[keyspace.Entry, error] {
 	return func(yield func(keyspace.Entry, error) bool) {
-		for e, err := range p.keys.Range([]byte(p.Prefix+path), nil) {
+		start := p.Prefix + path
+		for entry, err := range p.keys.Range([]byte(start), nil) {
 			if err != nil {
-				yield(e, err)
+				yield(entry, err)
 				return
 			}
-			if !hasPrefix(e.Key, p.Prefix+path) {
+			if !hasPrefix(entry.Key, start) {
 				return
 			}
-			if e.Key = e.Key[len(p.Prefix):]; !yield(e, nil) {
+			entry.Key = entry.Key[len(p.Prefix):]
+			if !yield(entry, nil) {
 				return
 			}
 		}
 	}
 }
 
-// Objects yields the objects that a resolved query selects, in the order of their keys. The keys have no prefix; see RefOf.
+// Objects yields the objects that a resolved query selects, in the order of their keys. The keys lack the control
+// plane's prefix, as RefOf expects.
 func (p ControlPlane) Objects(ctx context.Context, q Query) iter.Seq2[keyspace.Entry, error] {
 	return func(yield func(keyspace.Entry, error) bool) {
-		for e, err := range p.keysUnder("") {
-			if err = cmp.Or(err, ctx.Err()); err != nil {
-				yield(e, err)
+		for entry, err := range p.keysUnder("") {
+			if err == nil {
+				err = ctx.Err()
+			}
+			if err != nil {
+				yield(entry, err)
 				return
 			}
-			if isObject(e.Key) && q.matches(e.Key) && !yield(e, nil) {
+
+			selected := isObject(entry.Key) && q.matches(entry.Key)
+			if selected && !yield(entry, nil) {
 				return
 			}
 		}
 	}
 }
 
-// Decode decodes an entry of Objects, and returns the CRD of its type, or nil if there is none.
-func (p ControlPlane) Decode(e keyspace.Entry) (*manifest.Object, *manifest.Definition, error) {
-	value, err := e.Value()
+// Decode decodes an entry of Objects. It also returns the CRD of the object's type, or nil if there is none.
+func (p ControlPlane) Decode(entry keyspace.Entry) (*manifest.Object, *manifest.Definition, error) {
+	value, err := entry.Value()
 	if err != nil {
 		return nil, nil, err
 	}
-	o, err := manifest.Decode(value)
+	object, err := manifest.Decode(value)
 	if err != nil {
 		return nil, nil, err
 	}
-	d, err := p.definition(keyspace.PlaceOf(e.Key).Resource)
-	return o, d, err
+	definition, err := p.definitionOf(keyspace.PlaceOf(entry.Key).Resource)
+	return object, definition, err
 }
 
-func (p ControlPlane) definition(resource string) (*manifest.Definition, error) {
-	if d, cached := p.definitions[resource]; cached || resources.IsBuiltIn(resource) {
-		return d, nil
+// definitionOf returns the CRD of a resource, or nil if there is none. It reads each CRD only once, even if that fails.
+func (p ControlPlane) definitionOf(resource string) (*manifest.Definition, error) {
+	if definition, cached := p.definitions[resource]; cached {
+		return definition, nil
 	}
-	p.definitions[resource] = nil
-	for e, err := range p.keysUnder(resources.DefinitionsPath + resource) {
-		if err != nil || string(e.Key) != resources.DefinitionsPath+resource {
+	if resources.IsBuiltIn(resource) {
+		return nil, nil
+	}
+
+	definition, err := p.readDefinition(resource)
+	p.definitions[resource] = definition
+	return definition, err
+}
+
+func (p ControlPlane) readDefinition(resource string) (*manifest.Definition, error) {
+	key := resources.DefinitionsPath + resource
+	// If the key exists, it is the first of all keys that start with it.
+	for entry, err := range p.keysUnder(key) {
+		if err != nil {
 			return nil, err
 		}
-		value, err := e.Value()
-		p.definitions[resource] = manifest.DefinitionOf(value)
-		return p.definitions[resource], err
+		if string(entry.Key) != key {
+			return nil, nil
+		}
+		value, err := entry.Value()
+		return manifest.DefinitionOf(value), err
 	}
 	return nil, nil
 }

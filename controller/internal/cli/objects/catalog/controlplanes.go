@@ -16,34 +16,39 @@ type ControlPlane struct {
 	Prefix string
 	// Name is NAMESPACE/NAME of the TenantControlPlane. A snapshot does not contain it, so it may be empty.
 	Name string
-	// HalfRestored means that a restore had written only some of its keys.
+	// HalfRestored means that a restore had written only some of the control plane's keys when the snapshot was taken.
 	HalfRestored bool
 
-	keys        *keyspace.Snapshot
-	resources   map[string]bool                 // of the kept keys
-	definitions map[string]*manifest.Definition // a cache, by resource
+	keys *keyspace.Snapshot
+	// resources is the set of resources that have objects among the keys that the catalog has kept.
+	resources map[string]bool
+	// definitions caches the CRD of each resource.
+	definitions map[string]*manifest.Definition
 }
 
-// String returns what selects the control plane in Select.
+// String returns the control plane's name, or else its prefix. Select accepts both.
 func (p ControlPlane) String() string { return cmp.Or(p.Name, p.Prefix) }
 
-// Select returns the control plane with this NAME, NAMESPACE/NAME or prefix. Without a selector, there must be exactly one.
+// Select returns the control plane that a selector names. The selector is NAME, NAMESPACE/NAME or a prefix. If it is
+// empty, the catalog must have exactly one control plane.
 func (c *Catalog) Select(selector string) (ControlPlane, error) {
 	found := c.Matching(selector)
 	switch {
 	case len(found) == 1:
 		return found[0], nil
 	case len(c.ControlPlanes) == 0:
-		return ControlPlane{}, command.Errorf(command.ExitNotFound, "the snapshot has no Kubernetes objects. Run inspect to see its keys")
+		return ControlPlane{}, command.Errorf(command.ExitNotFound,
+			"the snapshot has no Kubernetes objects. Run inspect to see its keys")
 	case len(found) == 0:
-		return ControlPlane{}, command.Errorf(command.ExitNotFound, "the snapshot has no control plane %q. Set --control-plane to one of: %s",
-			selector, names(c.ControlPlanes))
+		return ControlPlane{}, command.Errorf(command.ExitNotFound,
+			"the snapshot has no control plane %q. Set --control-plane to one of: %s",
+			selector, listControlPlanes(c.ControlPlanes))
 	}
-	return ControlPlane{}, command.Errorf(command.ExitUsage, "the snapshot has several control planes. Set --control-plane to one of: %s",
-		names(found))
+	return ControlPlane{}, command.Errorf(command.ExitUsage,
+		"the snapshot has several control planes. Set --control-plane to one of: %s", listControlPlanes(found))
 }
 
-// SelectAll is Select, but returns all control planes if there is no selector.
+// SelectAll is like Select, but returns all control planes if the selector is empty.
 func (c *Catalog) SelectAll(selector string) ([]ControlPlane, error) {
 	if selector == "" && len(c.ControlPlanes) > 0 {
 		return c.ControlPlanes, nil
@@ -52,28 +57,54 @@ func (c *Catalog) SelectAll(selector string) ([]ControlPlane, error) {
 	return []ControlPlane{p}, err
 }
 
-// Matching returns the control planes that a selector may mean. It applies the first rule that finds anything. The last one is for a
-// file, or for a control plane that was deleted before the Backup: Kamaji's default prefix was NAMESPACE_NAME with underscores for dashes,
-// until it became the UID.
+// Matching returns the control planes that a selector may mean. It tries the selector as a name, then as a prefix, and
+// last as a name from which a prefix was derived. The first attempt that finds anything decides.
 func (c *Catalog) Matching(selector string) []ControlPlane {
-	asPrefix := strings.NewReplacer("-", "_", "/", "_").Replace(selector) + "/"
-	for _, rule := range []func(ControlPlane) bool{
-		func(p ControlPlane) bool {
-			return selector == "" || p.Name == selector || strings.HasSuffix(p.Name, "/"+selector)
-		},
-		func(p ControlPlane) bool { return p.Prefix == "/"+strings.Trim(selector, "/")+"/" },
-		func(p ControlPlane) bool {
-			return p.Name == "" && (p.Prefix == "/"+asPrefix || !strings.Contains(selector, "/") && strings.HasSuffix(p.Prefix, "_"+asPrefix))
-		},
-	} {
-		if found := slices.DeleteFunc(slices.Clone(c.ControlPlanes), func(p ControlPlane) bool { return !rule(p) }); len(found) > 0 {
+	rules := []func(ControlPlane, string) bool{matchesName, matchesPrefix, matchesDerivedPrefix}
+	for _, matches := range rules {
+		var found []ControlPlane
+		for _, controlPlane := range c.ControlPlanes {
+			if matches(controlPlane, selector) {
+				found = append(found, controlPlane)
+			}
+		}
+		if len(found) > 0 {
 			return found
 		}
 	}
 	return nil
 }
 
-func names(controlPlanes []ControlPlane) string {
+// matchesName reports whether a selector is the control plane's NAMESPACE/NAME or NAME. An empty selector matches all.
+func matchesName(p ControlPlane, selector string) bool {
+	if selector == "" {
+		return true
+	}
+	return p.Name == selector || strings.HasSuffix(p.Name, "/"+selector)
+}
+
+// matchesPrefix reports whether a selector is the control plane's prefix, with or without the slashes.
+func matchesPrefix(p ControlPlane, selector string) bool {
+	return p.Prefix == "/"+strings.Trim(selector, "/")+"/"
+}
+
+// matchesDerivedPrefix recognizes a control plane whose name is unknown. That is the case in a file, and for a control
+// plane that was deleted before the Backup. Kamaji's default prefix used to be NAMESPACE_NAME with underscores for
+// dashes, before it became the UID.
+func matchesDerivedPrefix(p ControlPlane, selector string) bool {
+	if p.Name != "" {
+		return false
+	}
+	derived := strings.NewReplacer("-", "_", "/", "_").Replace(selector)
+	if p.Prefix == "/"+derived+"/" {
+		return true
+	}
+	hasNamespace := strings.Contains(selector, "/")
+	return !hasNamespace && strings.HasSuffix(p.Prefix, "_"+derived+"/")
+}
+
+// listControlPlanes names control planes in a message.
+func listControlPlanes(controlPlanes []ControlPlane) string {
 	all := make([]string, len(controlPlanes))
 	for i, p := range controlPlanes {
 		all[i] = p.String()
@@ -81,38 +112,52 @@ func names(controlPlanes []ControlPlane) string {
 	return List(all)
 }
 
-// Pair is one control plane in two snapshots. It has no objects in a snapshot that lacks it.
+// Pair is the same control plane in two snapshots. If a snapshot lacks the control plane, that side has no objects.
 type Pair struct{ Old, New ControlPlane }
 
 // String returns the best name of the control plane.
 func (p Pair) String() string { return cmp.Or(p.New.Name, p.Old.Name, p.New.Prefix) }
 
-// Pairs matches the control planes of two snapshots by prefix. The prefixes may differ for the one that a selector names, and if each
-// snapshot has only one.
-func Pairs(before, after *Catalog, selector string) (pairs []Pair, err error) {
-	a, b := before.Matching(selector), after.Matching(selector)
-	switch {
-	case len(a)+len(b) == 0, selector != "" && len(a) > 1:
-		_, err = before.Select(selector)
+// Pairs matches the control planes of two snapshots by prefix. If the selector leaves exactly one control plane in each
+// snapshot, those two are a pair even if their prefixes differ.
+func Pairs(before, after *Catalog, selector string) ([]Pair, error) {
+	inBefore := before.Matching(selector)
+	inAfter := after.Matching(selector)
+
+	// Select words the error for a selector that matches nothing, or that is ambiguous.
+	inNeither := len(inBefore) == 0 && len(inAfter) == 0
+	ambiguousBefore := selector != "" && len(inBefore) > 1
+	ambiguousAfter := selector != "" && len(inAfter) > 1
+	if inNeither || ambiguousBefore {
+		_, err := before.Select(selector)
 		return nil, err
-	case selector != "" && len(b) > 1:
-		_, err = after.Select(selector)
-		return nil, err
-	case len(a) == 1 && len(b) == 1:
-		return []Pair{{a[0], b[0]}}, nil
 	}
-	for _, p := range slices.Concat(a, b) {
-		if !slices.ContainsFunc(pairs, func(other Pair) bool { return other.Old.Prefix == p.Prefix }) {
-			pairs = append(pairs, Pair{before.At(p.Prefix), after.At(p.Prefix)})
+	if ambiguousAfter {
+		_, err := after.Select(selector)
+		return nil, err
+	}
+
+	if len(inBefore) == 1 && len(inAfter) == 1 {
+		return []Pair{{Old: inBefore[0], New: inAfter[0]}}, nil
+	}
+	var pairs []Pair
+	paired := map[string]bool{}
+	for _, controlPlane := range slices.Concat(inBefore, inAfter) {
+		prefix := controlPlane.Prefix
+		if !paired[prefix] {
+			paired[prefix] = true
+			pairs = append(pairs, Pair{Old: before.At(prefix), New: after.At(prefix)})
 		}
 	}
 	return pairs, nil
 }
 
-// At returns the control plane at a prefix, or one without objects.
+// At returns the control plane at a prefix. If there is none, it returns a control plane without objects.
 func (c *Catalog) At(prefix string) ControlPlane {
-	if i := slices.IndexFunc(c.ControlPlanes, func(p ControlPlane) bool { return p.Prefix == prefix }); i >= 0 {
-		return c.ControlPlanes[i]
+	for _, controlPlane := range c.ControlPlanes {
+		if controlPlane.Prefix == prefix {
+			return controlPlane
+		}
 	}
 	return ControlPlane{Prefix: prefix, keys: c.keys, definitions: map[string]*manifest.Definition{}}
 }

@@ -9,34 +9,44 @@ import (
 
 // Object identifies an object within an etcd.
 type Object struct {
-	// Prefix is that of its control plane.
+	// Prefix is the key prefix of the object's control plane.
 	Prefix string
 	Ref
 }
 
-// Selects returns the object at a key of etcd, if the query selects it. A type that is not resolved selects all that are not built in.
+// Selects returns the object at a key of etcd, and whether the query selects that object. A term that is not resolved
+// selects all types that are not built in.
 func (q Query) Selects(key []byte) (Object, bool) {
-	prefix, rest := split(key)
-	if prefix == nil || !q.matches(rest) || !isObject(rest) {
+	prefix, rest := splitKey(key)
+	if prefix == nil {
+		return Object{}, false
+	}
+	if !q.matches(rest) || !isObject(rest) {
 		return Object{}, false
 	}
 	return Object{Prefix: string(prefix), Ref: RefOf(rest)}, true
 }
 
-// WithoutSnapshot returns a catalog that can only select control planes: the known ones, and those at further prefixes.
+// WithoutSnapshot returns a catalog that has no keys, and can only select control planes. It has the known control
+// planes, and a nameless one for each further prefix. If two have the same prefix, the first is kept.
 func WithoutSnapshot(known []backupstrategy.ManifestControlPlane, prefixes []string) *Catalog {
 	c := &Catalog{}
-	add := func(p ControlPlane) {
-		if !slices.ContainsFunc(c.ControlPlanes, func(other ControlPlane) bool { return other.Prefix == p.Prefix }) {
-			c.ControlPlanes = append(c.ControlPlanes, p)
-		}
-	}
-	for _, k := range known {
-		add(ControlPlane{Prefix: "/" + k.DataStoreSchema + "/", Name: k.Namespace + "/" + k.Name})
+	for _, listed := range known {
+		c.addIfNew(ControlPlane{Prefix: prefixOf(listed), Name: qualifiedName(listed)})
 	}
 	for _, prefix := range prefixes {
-		add(ControlPlane{Prefix: prefix})
+		c.addIfNew(ControlPlane{Prefix: prefix})
 	}
 	slices.SortFunc(c.ControlPlanes, func(a, b ControlPlane) int { return strings.Compare(a.Prefix, b.Prefix) })
 	return c
+}
+
+// addIfNew adds a control plane unless the catalog already has one at its prefix.
+func (c *Catalog) addIfNew(controlPlane ControlPlane) {
+	for _, existing := range c.ControlPlanes {
+		if existing.Prefix == controlPlane.Prefix {
+			return
+		}
+	}
+	c.ControlPlanes = append(c.ControlPlanes, controlPlane)
 }

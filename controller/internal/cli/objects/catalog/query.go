@@ -31,77 +31,122 @@ func (r Ref) String() string {
 	return fmt.Sprintf("%s %q in namespace %q", r.Resource, r.Name, r.Namespace)
 }
 
-// Term selects the objects of one type, or only those with a name.
+// Term selects all objects of one type, or only those with a given name.
 type Term struct {
-	// Type is the user's spelling. Resource is the name that keyspace.PlaceOf uses: for a custom type, it is empty until Query.Resolve.
-	Type, Resource, Name string
+	// Type is the type as the user wrote it.
+	Type string
+	// Resource is the type as keyspace.PlaceOf names it. For a custom type, it is empty until Query.Resolve sets it.
+	Resource string
+	// Name is empty to select all objects of the type.
+	Name string
 }
 
 // Query selects objects. Without terms, it selects all types.
 type Query struct {
 	Terms []Term
-	// Namespaces are inside the control plane. As in kubectl, they do not apply to a cluster-scoped type that a term asks for.
+	// Namespaces are inside the control plane. As in kubectl, they do not apply to a cluster-scoped type that a term
+	// asks for.
 	Namespaces []string
 }
 
-// ParseQuery parses kubectl's forms TYPE[,TYPE...] [NAME...] and TYPE/NAME....
+// ParseQuery parses the two forms of arguments that kubectl accepts: "TYPE[,TYPE...] [NAME...]" and "TYPE/NAME...".
 func ParseQuery(args []string, namespaces []string) (Query, error) {
 	q := Query{Namespaces: namespaces}
 	if len(args) == 0 {
 		return q, nil
 	}
-	pairs := strings.Contains(args[0], "/")
-	if pairs && strings.Count(args[0], "/") > 1 { // TYPE/NAME,TYPE/NAME
+
+	// The first argument decides the form. With several slashes, it is a list such as TYPE/NAME,TYPE/NAME.
+	slashes := strings.Count(args[0], "/")
+	slashForm := slashes > 0
+	if slashes > 1 {
 		args = append(spelling.List(args[0]), args[1:]...)
 	}
 	for _, arg := range args {
-		word, name, isPair := strings.Cut(arg, "/")
-		switch {
-		case isPair != pairs:
-			return q, errors.New("write either TYPE NAME... or TYPE/NAME..., and give the namespace with --object-namespace")
-		case len(spelling.List(word)) == 0 || isPair && (name == "" || strings.Contains(name, "/")):
-			return q, fmt.Errorf("%q is not TYPE, NAME or TYPE/NAME. Give the namespace with --object-namespace", arg)
-		case isPair:
-			q.add(word, name)
+		if err := checkArgument(arg, slashForm); err != nil {
+			return q, err
 		}
 	}
-	if pairs {
+
+	if slashForm {
+		for _, arg := range args {
+			typeWord, name, _ := strings.Cut(arg, "/")
+			q.addTerm(typeWord, name)
+		}
 		return q, nil
 	}
-	for _, word := range spelling.List(args[0]) {
-		if len(args) == 1 {
-			q.add(word, "")
+
+	names := args[1:]
+	for _, typeWord := range spelling.List(args[0]) {
+		if len(names) == 0 {
+			q.addTerm(typeWord, "")
 		}
-		for _, name := range args[1:] {
-			q.add(word, name)
+		for _, name := range names {
+			q.addTerm(typeWord, name)
 		}
 	}
 	return q, nil
 }
 
-func (q *Query) add(word, name string) {
-	q.Terms = append(q.Terms, Term{Type: word, Resource: resources.BuiltIn(word), Name: name})
+// checkArgument refuses an argument that is malformed, or that is in the other form than the first argument.
+func checkArgument(arg string, slashForm bool) error {
+	word, name, hasSlash := strings.Cut(arg, "/")
+	if hasSlash != slashForm {
+		return errors.New("write either TYPE NAME... or TYPE/NAME..., and give the namespace with --object-namespace")
+	}
+
+	blank := len(spelling.List(word)) == 0
+	lacksName := hasSlash && name == ""
+	hasSecondSlash := strings.Contains(name, "/")
+	if blank || lacksName || hasSecondSlash {
+		return fmt.Errorf("%q is not TYPE, NAME or TYPE/NAME. Give the namespace with --object-namespace", arg)
+	}
+	return nil
+}
+
+func (q *Query) addTerm(typeWord, name string) {
+	q.Terms = append(q.Terms, Term{Type: typeWord, Resource: resources.BuiltIn(typeWord), Name: name})
 }
 
 // Named reports whether the query asks for objects by name.
 func (q Query) Named() bool { return len(q.Terms) > 0 && q.Terms[0].Name != "" }
 
-// Only returns the query with one term.
+// Only returns a query with the same namespaces and a single term.
 func (q Query) Only(t Term) Query { return Query{Terms: []Term{t}, Namespaces: q.Namespaces} }
 
-// matches reports whether a key, without its prefix, is selected. A term that is not resolved yet matches every type that is not built in.
-// It is called for each revision in a snapshot, so it rejects other names before it allocates anything.
+// matches reports whether the query selects a key that lacks its control plane's prefix. It is called for each revision
+// in a snapshot, so it rejects other names before it allocates anything.
 func (q Query) matches(key []byte) bool {
 	if len(q.Terms) == 0 {
 		return len(q.Namespaces) == 0 || slices.Contains(q.Namespaces, keyspace.PlaceOf(key).Namespace)
 	}
+
 	name := lastSegment(key)
-	return slices.ContainsFunc(q.Terms, func(t Term) bool {
-		if t.Name != "" && t.Name != string(name) {
-			return false
+	for _, term := range q.Terms {
+		if term.Name != "" && term.Name != string(name) {
+			continue
 		}
-		p := keyspace.PlaceOf(key)
-		inNamespace := len(q.Namespaces) == 0 || p.Namespace == "" || slices.Contains(q.Namespaces, p.Namespace)
-		return inNamespace && (t.Resource == p.Resource || t.Resource == "" && !resources.IsBuiltIn(p.Resource))
-	})
+		place := keyspace.PlaceOf(key)
+		if q.allowsNamespace(place.Namespace) && term.matchesResource(place.Resource) {
+			return true
+		}
+	}
+	return false
+}
+
+// allowsNamespace reports whether a term may select an object in a namespace. A cluster-scoped object always passes.
+func (q Query) allowsNamespace(namespace string) bool {
+	if len(q.Namespaces) == 0 || namespace == "" {
+		return true
+	}
+	return slices.Contains(q.Namespaces, namespace)
+}
+
+// matchesResource reports whether a term is for a resource. A term that is not resolved yet matches every resource that
+// is not built in.
+func (t Term) matchesResource(resource string) bool {
+	if t.Resource == resource {
+		return true
+	}
+	return t.Resource == "" && !resources.IsBuiltIn(resource)
 }

@@ -57,7 +57,7 @@ func TestParseQuery(t *testing.T) {
 
 // checkKey requires that the query for an object's own resource, namespace and name selects its key.
 func checkKey(t *testing.T, key []byte) {
-	prefix, rest := split(key)
+	prefix, rest := splitKey(key)
 	if prefix == nil {
 		return
 	}

@@ -10,42 +10,48 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
 )
 
-// Resolve finds the types that are not built in among the CRDs and keys of the control planes.
+// Resolve returns the query with a Resource in each term. It looks up custom types among the CRDs and the keys of the
+// control planes.
 func (q Query) Resolve(controlPlanes ...ControlPlane) (Query, error) {
 	q.Terms = slices.Clone(q.Terms)
-	resolved := map[string]string{}
-	for i, t := range q.Terms {
-		if t.Resource != "" {
+	resourceOfType := map[string]string{}
+	for i, term := range q.Terms {
+		if term.Resource != "" {
 			continue
 		}
-		if resolved[t.Type] == "" {
-			resource, err := resolve(t.Type, controlPlanes)
+		if resourceOfType[term.Type] == "" {
+			resource, err := resolveType(term.Type, controlPlanes)
 			if err != nil {
 				return q, err
 			}
-			resolved[t.Type] = resource
+			resourceOfType[term.Type] = resource
 		}
-		q.Terms[i].Resource = resolved[t.Type]
+		q.Terms[i].Resource = resourceOfType[term.Type]
 	}
 	return q, nil
 }
 
-func resolve(word string, controlPlanes []ControlPlane) (string, error) {
+// resolveType returns the one resource that a user's word for a custom type means.
+func resolveType(word string, controlPlanes []ControlPlane) (string, error) {
 	var found []string
-	for _, p := range controlPlanes {
-		more, err := resources.Matching(word, maps.Keys(p.resources), p.keysUnder(resources.DefinitionsPath))
+	for _, controlPlane := range controlPlanes {
+		definitions := controlPlane.keysUnder(resources.DefinitionsPath)
+		matching, err := resources.Matching(word, maps.Keys(controlPlane.resources), definitions)
 		if err != nil {
 			return "", err
 		}
-		found = append(found, more...)
+		found = append(found, matching...)
 	}
-	switch found = resources.Narrow(word, found); {
-	case len(found) == 1:
-		return found[0], nil
-	case len(found) > 1:
+
+	found = resources.Narrow(word, found)
+	if len(found) == 0 {
+		return "", command.Errorf(command.ExitNotFound,
+			"the snapshot has no type %q. Run ls without a type to see its resources", word)
+	}
+	if len(found) > 1 {
 		return "", command.Errorf(command.ExitUsage, "the type %q is ambiguous. Use one of: %s", word, List(found))
 	}
-	return "", command.Errorf(command.ExitNotFound, "the snapshot has no type %q. Run ls without a type to see its resources", word)
+	return found[0], nil
 }
 
 // List joins the first few names for a message.
