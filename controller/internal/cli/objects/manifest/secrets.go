@@ -11,8 +11,8 @@ const (
 	hiddenAfter  = "<hidden, after>"
 )
 
-// HideSecret replaces the values of a Secret with placeholders, and reports whether it had any. Annotations are hidden too, because
-// several tools keep a copy of the object in one.
+// HideSecret replaces the values of a Secret with placeholders, and reports whether the object had any such values. It
+// hides the annotations too, because several tools keep a copy of the object in an annotation.
 func (o *Object) HideSecret() bool {
 	if len(o.secretValues("data")) == 0 {
 		return false
@@ -21,28 +21,37 @@ func (o *Object) HideSecret() bool {
 	return true
 }
 
-// HideSecrets is HideSecret for two states of a Secret, with placeholders that differ where the values do. Either may be nil.
+// HideSecrets is like HideSecret for two states of a Secret, either of which may be nil. The placeholders differ where
+// the values do, so that a diff still shows what has changed.
 func HideSecrets(before, after *Object) {
-	for _, path := range [][]string{{"data"}, {"metadata", "annotations"}} {
-		a, b := before.secretValues(path...), after.secretValues(path...)
-		for key := range b {
-			if _, both := a[key]; !both {
-				b[key] = hidden
-			}
+	hideValues(before.secretValues("data"), after.secretValues("data"))
+	hideValues(before.secretValues("metadata", "annotations"), after.secretValues("metadata", "annotations"))
+}
+
+// hideValues replaces all values in two states of a map. Either map may be nil.
+func hideValues(before, after map[string]any) {
+	for key := range after {
+		if _, inBefore := before[key]; !inBefore {
+			after[key] = hidden
 		}
-		for key, value := range a {
-			switch other, both := b[key]; {
-			case !both:
-				a[key] = hidden
-			case reflect.DeepEqual(value, other):
-				a[key], b[key] = hidden, hidden
-			default:
-				a[key], b[key] = hiddenBefore, hiddenAfter
-			}
+	}
+
+	for key, oldValue := range before {
+		newValue, inAfter := after[key]
+		switch {
+		case !inAfter:
+			before[key] = hidden
+		case reflect.DeepEqual(oldValue, newValue):
+			before[key] = hidden
+			after[key] = hidden
+		default:
+			before[key] = hiddenBefore
+			after[key] = hiddenAfter
 		}
 	}
 }
 
+// secretValues returns the map at a path in a Secret. It returns nil for any other object, and for a nil object.
 func (o *Object) secretValues(path ...string) map[string]any {
 	if o == nil || o.GroupVersionKind().GroupKind().String() != "Secret" {
 		return nil

@@ -11,67 +11,99 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// mapValueField is the number of the value in the entries that protobuf encodes a map as.
+// mapValueField is the field number of a map's value. Protobuf encodes a map as a list of messages, each with the key
+// in field 1 and the value in field 2.
 const mapValueField = 2
 
-// unknownFields returns the fields of a valid message that its Go type lacks, such as ".spec.#45". The generated decoders skip them
-// silently, and a newer API server may have written them.
-func unknownFields(message []byte, t reflect.Type, path string) (unknown []string) {
-	fields := fieldsOf(t)
-	for len(fields) > 0 && len(message) > 0 {
-		number, kind, length := protowire.ConsumeField(message)
+// unknownFields returns the paths of the fields that a valid message has and its Go type lacks, such as ".spec.#45". A
+// newer API server may have written such fields, and the generated decoders skip them silently.
+func unknownFields(message []byte, goType reflect.Type, path string) (unknown []string) {
+	fields := fieldsOf(goType)
+	if len(fields) == 0 {
+		return nil
+	}
+
+	for len(message) > 0 {
+		number, wireType, length := protowire.ConsumeField(message)
 		if length < 0 {
 			break
 		}
 		var content []byte
-		if kind == protowire.BytesType {
-			_, _, tag := protowire.ConsumeTag(message)
-			content, _ = protowire.ConsumeBytes(message[tag:])
+		if wireType == protowire.BytesType {
+			_, _, tagLength := protowire.ConsumeTag(message)
+			content, _ = protowire.ConsumeBytes(message[tagLength:])
 		}
 		message = message[length:]
-		switch f, known := fields[number]; {
-		case known:
-			unknown = append(unknown, unknownFields(content, f.content, path+f.path)...)
-		case t.Kind() == reflect.Map: // the key
-		case t == reflect.TypeFor[metav1.ObjectMeta]() && kind == protowire.BytesType && len(content) == 0: // clusterName, until 1.25
-		default:
+
+		if field, known := fields[number]; known {
+			unknown = append(unknown, unknownFields(content, field.content, path+field.path)...)
+		} else if !isHarmless(goType, wireType, content) {
 			unknown = append(unknown, fmt.Sprintf("%s.#%d", path, number))
 		}
 	}
 	return unknown
 }
 
+// isHarmless reports whether no data is lost with a field that fieldsOf does not list.
+func isHarmless(goType reflect.Type, wireType protowire.Type, content []byte) bool {
+	// The only other field of a map's entry is its key.
+	if goType.Kind() == reflect.Map {
+		return true
+	}
+	// Until Kubernetes 1.25, API servers stored an empty metadata.clusterName in every object.
+	isEmptyString := wireType == protowire.BytesType && len(content) == 0
+	return goType == reflect.TypeFor[metav1.ObjectMeta]() && isEmptyString
+}
+
+// protobufField describes one field of a message.
 type protobufField struct {
-	path    string // a dot and the JSON name, or empty for an inline struct
+	// path is a dot and the field's JSON name. It is empty for an inline struct.
+	path string
+	// content is the Go type of the field, or of its elements.
 	content reflect.Type
 }
 
-var fieldCache sync.Map // the results of fieldsOf
+// fieldCache has the result of fieldsOf for each type.
+var fieldCache sync.Map
 
-// fieldsOf returns the fields of a type by number. Scalars have none, and neither have types with their own encoding, such as Time.
-func fieldsOf(t reflect.Type) map[protowire.Number]protobufField {
-	if cached, ok := fieldCache.Load(t); ok {
+// fieldsOf returns the protobuf fields of a Go type by number. Scalars have no fields, and neither have types with
+// their own encoding, such as Time.
+func fieldsOf(goType reflect.Type) map[protowire.Number]protobufField {
+	if cached, ok := fieldCache.Load(goType); ok {
 		return cached.(map[protowire.Number]protobufField)
 	}
+
 	fields := map[protowire.Number]protobufField{}
-	if t.Kind() == reflect.Map {
-		fields[mapValueField] = protobufField{content: elementOf(t.Elem())}
-	}
-	for i := 0; t.Kind() == reflect.Struct && i < t.NumField(); i++ {
-		f := t.Field(i)
-		_, tag, _ := strings.Cut(f.Tag.Get("protobuf"), ",")
-		digits, _, _ := strings.Cut(tag, ",")
-		number, err := strconv.ParseInt(digits, 10, 32)
-		if err != nil {
-			continue
+	switch goType.Kind() {
+	case reflect.Map:
+		fields[mapValueField] = protobufField{content: elementOf(goType.Elem())}
+	case reflect.Struct:
+		for i := range goType.NumField() {
+			field := goType.Field(i)
+			if number, ok := protobufNumber(field); ok {
+				fields[number] = protobufField{path: jsonPath(field), content: elementOf(field.Type)}
+			}
 		}
-		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		fields[protowire.Number(number)] = protobufField{path: strings.TrimSuffix("."+name, "."), content: elementOf(f.Type)}
 	}
-	fieldCache.Store(t, fields)
+	fieldCache.Store(goType, fields)
 	return fields
 }
 
+// protobufNumber returns the number in a tag such as `protobuf:"bytes,2,opt,name=spec"`.
+func protobufNumber(field reflect.StructField) (protowire.Number, bool) {
+	_, afterWireType, _ := strings.Cut(field.Tag.Get("protobuf"), ",")
+	digits, _, _ := strings.Cut(afterWireType, ",")
+	number, err := strconv.ParseInt(digits, 10, 32)
+	return protowire.Number(number), err == nil
+}
+
+// jsonPath returns the value of protobufField.path.
+func jsonPath(field reflect.StructField) string {
+	name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+	return strings.TrimSuffix("."+name, ".")
+}
+
+// elementOf returns the type behind any pointers and slices.
 func elementOf(t reflect.Type) reflect.Type {
 	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
 		t = t.Elem()

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"slices"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes/scheme"
@@ -12,7 +11,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
 )
 
-// Definition is the part of a stored CustomResourceDefinition that is needed to print its objects. It fits v1 and v1beta1.
+// Definition is the part of a stored CustomResourceDefinition that is needed to print its objects. It fits both v1 and
+// v1beta1.
 type Definition struct {
 	Conversion   struct{ Strategy string }
 	Subresources subresources
@@ -36,16 +36,26 @@ func DefinitionOf(value []byte) *Definition {
 	return crd.Spec
 }
 
-// statusIsData reports whether clients write the status together with the rest of an object, because there is no status subresource.
+// statusIsData reports whether a custom resource has no status subresource. Clients then write the status together with
+// the rest of the object. A nil definition stands for a built-in kind.
 func (d *Definition) statusIsData() bool {
-	return d != nil && d.Subresources.Status == nil &&
-		!slices.ContainsFunc(d.Versions, func(v definedVersion) bool { return v.Subresources.Status != nil })
+	if d == nil || d.Subresources.Status != nil {
+		return false
+	}
+	for _, version := range d.Versions {
+		if version.Subresources.Status != nil {
+			return false
+		}
+	}
+	return true
 }
 
-// upgrade converts the two kinds that API servers may store in a version that they have not served since Kubernetes 1.22.
-func (o *Object) upgrade() {
+// upgradeToV1 converts an APIService or a CRD from v1beta1 to v1. API servers may still store these two kinds in
+// v1beta1, although they have not served that version since Kubernetes 1.22.
+func (o *Object) upgradeToV1() {
 	switch o.GetAPIVersion() {
-	case "apiregistration.k8s.io/v1beta1": // has the fields of v1
+	case "apiregistration.k8s.io/v1beta1":
+		// An APIService has the same fields in both versions.
 		o.SetAPIVersion("apiregistration.k8s.io/v1")
 	case "apiextensions.k8s.io/v1beta1":
 		o.SetAPIVersion("apiextensions.k8s.io/v1")
@@ -53,59 +63,71 @@ func (o *Object) upgrade() {
 	}
 }
 
-// upgradeDefinition moves the fields of a CRD's spec from v1beta1 to v1. Unlike a conversion through Go types, it keeps unknown fields.
+// upgradeDefinition moves the fields of a CRD's spec from their places in v1beta1 to those in v1. Unlike a conversion
+// through Go types, it keeps unknown fields.
 func upgradeDefinition(spec map[string]any) {
+	// In v1beta1, these fields can be set once for all versions. In v1, each version has its own.
 	shared := map[string]any{}
 	for _, name := range []string{"subresources", "additionalPrinterColumns", "selectableFields"} {
-		move(spec, name, shared, name)
+		moveField(spec, name, shared, name)
 	}
-	move(spec, "validation", shared, "schema")
+	moveField(spec, "validation", shared, "schema")
 	for _, version := range mapsOf(spec["versions"]) {
 		maps.Copy(version, shared)
 		for _, column := range mapsOf(version["additionalPrinterColumns"]) {
-			move(column, "JSONPath", column, "jsonPath")
+			moveField(column, "JSONPath", column, "jsonPath")
 		}
 	}
+
 	conversion, _ := spec["conversion"].(map[string]any)
 	webhook := map[string]any{}
-	move(conversion, "webhookClientConfig", webhook, "clientConfig")
-	move(conversion, "conversionReviewVersions", webhook, "conversionReviewVersions")
+	moveField(conversion, "webhookClientConfig", webhook, "clientConfig")
+	moveField(conversion, "conversionReviewVersions", webhook, "conversionReviewVersions")
 	if len(webhook) > 0 {
 		conversion["webhook"] = webhook
 	}
+
 	delete(spec, "version")
 	if spec["preserveUnknownFields"] == false {
 		delete(spec, "preserveUnknownFields")
 	}
 }
 
-func move(from map[string]any, name string, to map[string]any, newName string) {
+// moveField moves a field to another map or another name, if the field is set.
+func moveField(from map[string]any, name string, to map[string]any, newName string) {
 	if value, ok := from[name]; ok {
 		delete(from, name)
 		to[newName] = value
 	}
 }
 
-// useServedVersion switches a custom resource to a served version if that needs no webhook, as the API server would. Otherwise it
-// returns a warning.
-func (o *Object) useServedVersion(d *Definition) []string {
-	stored, served := o.GroupVersionKind(), ""
-	for _, v := range d.Versions {
-		if v.Served && v.Name == stored.Version {
+// useServedVersion switches a custom resource to a version that its CRD serves, as the API server would. It prefers the
+// storage version. If no version is served or the conversion needs a webhook, it returns a warning instead.
+func (o *Object) useServedVersion(definition *Definition) []string {
+	stored := o.GroupVersionKind()
+	served := ""
+	for _, version := range definition.Versions {
+		if !version.Served {
+			continue
+		}
+		if version.Name == stored.Version {
 			return nil
 		}
-		if v.Served && (served == "" || v.Storage) {
-			served = v.Name
+		if served == "" || version.Storage {
+			served = version.Name
 		}
 	}
-	if served == "" || d.Conversion.Strategy == "Webhook" {
-		return []string{fmt.Sprintf("is stored as %s, which its CRD does not serve. Convert it before you apply it", o.GetAPIVersion())}
+
+	if served == "" || definition.Conversion.Strategy == "Webhook" {
+		return []string{fmt.Sprintf("is stored as %s, which its CRD does not serve. Convert it before you apply it",
+			o.GetAPIVersion())}
 	}
 	o.SetAPIVersion(schema.GroupVersion{Group: stored.Group, Version: served}.String())
 	return nil
 }
 
-// checkBuiltInVersion warns about an alpha or beta version of a kind that has a stable one. The conversion is only in the API server.
+// checkBuiltInVersion warns if an object has an alpha or beta version although its kind has a stable version. The
+// plugin cannot convert it, because only the API server has the code for that.
 func (o *Object) checkBuiltInVersion() []string {
 	stored := o.GroupVersionKind()
 	stable := stored.GroupKind().WithVersion("v1")
