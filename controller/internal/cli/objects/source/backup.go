@@ -1,11 +1,9 @@
 package source
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -16,27 +14,25 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// checkEndpoint rejects an invalid --endpoint before any request.
+// checkEndpoint rejects an invalid --endpoint before any request is made.
 func (o Options) checkEndpoint() error {
-	if _, err := backupstrategy.CanonicalEndpoint(o.endpoint); o.endpoint != "" && err != nil {
+	if o.endpoint == "" {
+		return nil
+	}
+	if _, err := backupstrategy.CanonicalEndpoint(o.endpoint); err != nil {
 		return command.Errorf(command.ExitUsage, "--endpoint: %w", err)
 	}
 	return nil
 }
 
+// openBackup reads the Backup with this name, and downloads its snapshot.
 func (o Options) openBackup(ctx context.Context, env *command.Env, name string) (*Snapshot, error) {
 	if err := o.checkEndpoint(); err != nil {
 		return nil, err
@@ -45,59 +41,91 @@ func (o Options) openBackup(ctx context.Context, env *command.Env, name string) 
 	if err != nil {
 		return nil, fmt.Errorf("%q is not a file, and cannot be read as a Backup: %w", name, err)
 	}
-	b := &backupsv1alpha1.Backup{}
-	if err := c.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, b); apierrors.IsNotFound(err) {
-		return nil, command.Errorf(command.ExitNotFound, "%q is neither a file nor a Backup in namespace %q. "+
-			"-n is the tenant's namespace on the management cluster, not a namespace inside a control plane", name, namespace)
-	} else if err != nil {
-		return nil, fmt.Errorf("read Backup %q: %w", name, err)
-	}
-	if backupstrategy.IsReference(b) {
-		return nil, command.Errorf(command.ExitUsage, "Backup %q is of a Kubernetes application, and has no snapshot of its own. "+
-			"Use undelete or restore, with --dry-run to see what would return. Only the etcd's administrator can read its snapshots", name)
-	}
-	return o.fetch(ctx, env, c, b)
-}
 
-// fetch downloads a Backup, or opens a kept download.
-func (o Options) fetch(ctx context.Context, env *command.Env, c client.Client, b *backupsv1alpha1.Backup) (_ *Snapshot, err error) {
-	s := &Snapshot{ControlPlanes: controlPlanesOf(ctx, c, b)}
-	if a := b.Status.Artifact; a != nil {
-		s.Record = artifact.Record{SizeBytes: a.SizeBytes, Checksum: a.Checksum}
-	}
-	download := func(out *os.File) error {
-		s.verified = true
-		return o.download(ctx, env, c, b, s.Record, out)
-	}
-	if o.downloadDir == "" {
-		s.File, err = intoTempFile(download)
-	} else {
-		s.remedy = ". Delete the file to download the Backup again"
-		// The UID distinguishes Backups of the same name, also in different clusters.
-		s.File, err = intoKeptFile(filepath.Join(o.downloadDir, fmt.Sprintf("%s_%.150s_%.8s.db", b.Namespace, b.Name, b.UID)), download)
-	}
-	if copies := offsite.CopiesOf(b); err != nil && len(copies) > 0 {
-		return nil, fmt.Errorf("%w\nThis command reads only the primary store. BackupMirror %q has the copy %s: "+
-			"download and decrypt it as in docs/guides/mirror.md, and pass the file", err, copies[0].Mirror, copies[0].Stored.Name)
+	backup := &backupsv1alpha1.Backup{}
+	err = c.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, backup)
+	if apierrors.IsNotFound(err) {
+		return nil, command.Errorf(command.ExitNotFound, "%q is neither a file nor a Backup in namespace %q. "+
+			"-n is the tenant's namespace on the management cluster, not a namespace inside a control plane",
+			name, namespace)
 	}
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("read Backup %q: %w", name, err)
 	}
-	return s, nil
+
+	if backupstrategy.IsReference(backup) {
+		return nil, command.Errorf(command.ExitUsage,
+			"Backup %q is of a Kubernetes application, and has no snapshot of its own. "+
+				"Use undelete or restore, with --dry-run to see what would return. "+
+				"Only the etcd's administrator can read its snapshots", name)
+	}
+	return o.fetch(ctx, env, c, backup)
 }
 
-// controlPlanesOf returns the control planes that a Backup lists, or else the current ones in its namespace. Without names, control planes
-// can still be selected by prefix, so errors are ignored.
-func controlPlanesOf(ctx context.Context, c client.Reader, b *backupsv1alpha1.Backup) []backupstrategy.ManifestControlPlane {
-	controlPlanes, recorded := backupstrategy.ControlPlanesOf(b)
+// fetch downloads the snapshot of a Backup, or opens an earlier download in --download-dir.
+func (o Options) fetch(
+	ctx context.Context, env *command.Env, c client.Client, backup *backupsv1alpha1.Backup,
+) (*Snapshot, error) {
+	snapshot := &Snapshot{ControlPlanes: controlPlanesOf(ctx, c, backup)}
+	if stored := backup.Status.Artifact; stored != nil {
+		snapshot.Record = artifact.Record{SizeBytes: stored.SizeBytes, Checksum: stored.Checksum}
+	}
+	download := func(out *os.File) error {
+		// A download checks the checksum itself. Only a file from an earlier run must still be verified.
+		snapshot.verified = true
+		return o.download(ctx, env, c, backup, snapshot.Record, out)
+	}
+
+	var err error
+	if o.downloadDir == "" {
+		snapshot.File, err = intoTempFile(download)
+	} else {
+		snapshot.remedy = ". Delete the file to download the Backup again"
+		snapshot.File, err = intoKeptFile(filepath.Join(o.downloadDir, keptFileName(backup)), download)
+	}
+	if err != nil {
+		return nil, withMirrorAdvice(err, backup)
+	}
+	return snapshot, nil
+}
+
+// keptFileName names the file of a Backup in --download-dir. The UID distinguishes Backups of the same name, even in
+// different clusters.
+func keptFileName(backup *backupsv1alpha1.Backup) string {
+	return fmt.Sprintf("%s_%.150s_%.8s.db", backup.Namespace, backup.Name, backup.UID)
+}
+
+// withMirrorAdvice adds to the error of a download where a copy of the snapshot is, if a mirror has one.
+func withMirrorAdvice(err error, backup *backupsv1alpha1.Backup) error {
+	copies := offsite.CopiesOf(backup)
+	if len(copies) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w\nThis command reads only the primary store. BackupMirror %q has the copy %s: "+
+		"download and decrypt it as in docs/guides/mirror.md, and pass the file",
+		err, copies[0].Mirror, copies[0].Stored.Name)
+}
+
+// controlPlanesOf returns the control planes that a Backup lists, or else those that are in its namespace now. It
+// ignores errors, because the user can still select a control plane by its prefix if its name is unknown.
+func controlPlanesOf(
+	ctx context.Context, c client.Reader, backup *backupsv1alpha1.Backup,
+) []backupstrategy.ManifestControlPlane {
+	controlPlanes, recorded := backupstrategy.ControlPlanesOf(backup)
+	if recorded {
+		return controlPlanes
+	}
+
 	current := &kamajiv1alpha1.TenantControlPlaneList{}
-	if recorded || c.List(ctx, current, client.InNamespace(b.Namespace)) != nil {
+	if err := c.List(ctx, current, client.InNamespace(backup.Namespace)); err != nil {
 		return controlPlanes
 	}
 	for i := range current.Items {
-		p := &current.Items[i]
+		controlPlane := &current.Items[i]
 		controlPlanes = append(controlPlanes, backupstrategy.ManifestControlPlane{
-			Namespace: p.Namespace, Name: p.Name, DataStoreSchema: kamaji.SchemaOf(p),
+			Namespace:       controlPlane.Namespace,
+			Name:            controlPlane.Name,
+			DataStoreSchema: kamaji.SchemaOf(controlPlane),
 		})
 	}
 	return controlPlanes
@@ -115,11 +143,17 @@ func intoTempFile(download func(*os.File) error) (*os.File, error) {
 	return f, nil
 }
 
-// intoKeptFile opens an earlier download, or else downloads. The file gets its name only when it is complete.
+// intoKeptFile opens an earlier download at the path, or else downloads to that path. The file gets its name only when
+// it is complete.
 func intoKeptFile(path string, download func(*os.File) error) (*os.File, error) {
-	if f, err := os.Open(path); !errors.Is(err, os.ErrNotExist) {
-		return f, err
+	earlier, err := os.Open(path)
+	if err == nil {
+		return earlier, nil
 	}
+	if !errors.Is(err, os.ErrNotExist) {
+		return nil, err
+	}
+
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, fmt.Errorf("--download-dir: %w", err)
 	}
@@ -128,6 +162,7 @@ func intoKeptFile(path string, download func(*os.File) error) (*os.File, error) 
 		return nil, fmt.Errorf("--download-dir: %w", err)
 	}
 	defer func() { _ = os.Remove(partial.Name()) }()
+
 	if err := errors.Join(download(partial), partial.Close()); err != nil {
 		return nil, err
 	}
@@ -137,95 +172,23 @@ func intoKeptFile(path string, download func(*os.File) error) (*os.File, error) 
 	return os.Open(path)
 }
 
-// bucket is the store of a Backup.
-type bucket struct {
-	changelog.Bucket
-	key                         string // of the Backup's snapshot
-	ownEndpoint, ownCredentials bool   // the user gave them
-}
-
-func (o Options) openBucket(ctx context.Context, c client.Client, b *backupsv1alpha1.Backup) (*bucket, error) {
-	endpoint, _ := backupstrategy.CanonicalEndpoint(o.endpoint) // see checkEndpoint
-	object, err := locate(ctx, c, b, endpoint)
-	if err != nil {
-		return nil, err
-	}
-	config := location.StoreConfig(object.Folder(), nil, "") // setCredentials adds the credentials
-	config.TrustAdvice = "pass the store's CA with --ca-bundle"
-	if config.Roots, err = storeca.ReadRoots(cmp.Or(o.caBundle, os.Getenv("AWS_CA_BUNDLE"))); err != nil {
-		return nil, command.Errorf(command.ExitUsage, "--ca-bundle or AWS_CA_BUNDLE: %w", err)
-	}
-	if err := setCredentials(ctx, c, client.ObjectKey{Namespace: b.Namespace, Name: object.CredentialsSecretName}, &config); err != nil {
-		return nil, err
-	}
-	return &bucket{
-		Bucket: s3.New(config), key: object.Key, ownEndpoint: endpoint != "", ownCredentials: config.CredentialsFrom == fromEnvironment,
-	}, nil
-}
-
-// remedy returns a sentence to append to an error of the store, or "".
-func (b *bucket) remedy(err error) string {
-	switch {
-	case errors.Is(err, store.ErrUnavailable) && !b.ownEndpoint:
-		return ". If the endpoint is reachable only inside the cluster, forward a port to it and pass --endpoint http://127.0.0.1:PORT"
-	case (errors.Is(err, store.ErrUnauthorized) || errors.Is(err, store.ErrForbidden)) && b.ownCredentials:
-		return ". Without AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, the strategy's Secret is used"
-	}
-	return ""
-}
-
+// download writes the snapshot of a Backup to out, and checks it against the expected size and checksum.
 func (o Options) download(
-	ctx context.Context, env *command.Env, c client.Client, b *backupsv1alpha1.Backup, r artifact.Record, out *os.File,
+	ctx context.Context, env *command.Env, c client.Client, backup *backupsv1alpha1.Backup,
+	expected artifact.Record, out *os.File,
 ) error {
-	from, err := o.openBucket(ctx, c, b)
+	bucket, err := o.openBucket(ctx, c, backup)
 	if err != nil {
 		return err
 	}
-	switch err := artifact.Download(ctx, &progress{Reader: from, env: env, backup: b.Name}, from.key, r, out); {
-	case errors.Is(err, syscall.ENOSPC):
-		return fmt.Errorf("download Backup %q: %w. Select another directory with --download-dir", b.Name, err)
-	case err != nil:
-		return fmt.Errorf("download Backup %q: %w%s", b.Name, err, from.remedy(err))
+
+	reader := &progressReader{Reader: bucket, env: env, backup: backup.Name}
+	err = artifact.Download(ctx, reader, bucket.snapshotKey, expected, out)
+	if errors.Is(err, syscall.ENOSPC) {
+		return fmt.Errorf("download Backup %q: %w. Select another directory with --download-dir", backup.Name, err)
+	}
+	if err != nil {
+		return fmt.Errorf("download Backup %q: %w%s", backup.Name, err, bucket.remedy(err))
 	}
 	return nil
-}
-
-// progress shows how much of an object has been read.
-type progress struct {
-	store.Reader
-	env    *command.Env
-	backup string
-	size   int64
-}
-
-func (p *progress) Head(ctx context.Context, key string) (store.Info, error) {
-	p.env.Progressf("Downloading Backup %s", p.backup)
-	info, err := p.Reader.Head(ctx, key)
-	p.size = max(info.Size, 1) // a divisor
-	return info, err
-}
-
-func (p *progress) Get(ctx context.Context, key string, r store.Range) (io.ReadCloser, error) {
-	body, err := p.Reader.Get(ctx, key, r)
-	if err != nil {
-		return nil, err
-	}
-	return &progressBody{ReadCloser: body, progress: p, offset: r.Offset}, nil
-}
-
-type progressBody struct {
-	io.ReadCloser
-	progress *progress
-	offset   int64
-}
-
-func (b *progressBody) Read(buffer []byte) (int, error) {
-	n, err := b.ReadCloser.Read(buffer)
-	p := b.progress
-	before := 100 * b.offset / p.size
-	b.offset += int64(n)
-	if percent := 100 * b.offset / p.size; percent != before {
-		p.env.Progressf("Downloading Backup %s: %d%% of %s", p.backup, percent, text.Size(p.size))
-	}
-	return n, err
 }

@@ -22,24 +22,28 @@ import (
 
 const defaultControllerNamespace = "cozy-etcd-system"
 
-// EndUnverified says what it means that a log was read without its head.
-const EndUnverified = "The end of the change log is unverified, because its head in the controller's namespace is missing or only " +
-	"administrators may read it. All that was read has a valid signature, but later segments could have been removed from the bucket."
+// EndUnverified is the warning for a log that was read without its head. The head says how far the log has been
+// written, and is kept in the cluster and not in the bucket.
+const EndUnverified = "The end of the change log is unverified, " +
+	"because its head in the controller's namespace is missing or only administrators may read it. " +
+	"All that was read has a valid signature, but later segments could have been removed from the bucket."
 
-// AddLogFlags adds the flags that OpenLog needs in addition.
+// AddLogFlags adds the flags that OpenLog needs besides those of AddFlags.
 func (o *Options) AddLogFlags(env *command.Env, cmd *cobra.Command) {
 	env.AddEtcdFlag(cmd, &o.Etcd)
 	cmd.Flags().StringVar(&o.controllerNamespace, "controller-namespace", "",
-		"The `namespace` with the public keys of the change log (default: what the base records, or "+defaultControllerNamespace+")")
+		"The `namespace` with the public keys of the change log (default: what the base records, or "+
+			defaultControllerNamespace+")")
 }
 
 // Log reads the change logs of one etcd.
 type Log struct {
 	*bases.Set
 
-	options   Options
-	env       *command.Env
-	downloads map[string]*Snapshot // by Backup
+	options Options
+	env     *command.Env
+	// downloads has the open snapshots by the name of their Backup.
+	downloads map[string]*Snapshot
 }
 
 // OpenLog reads the etcd's Backups. It makes no request to the store.
@@ -48,7 +52,10 @@ func (o Options) OpenLog(ctx context.Context, env *command.Env) (*Log, error) {
 		return nil, err
 	}
 	set, err := bases.Load(ctx, env, o.Etcd)
-	return &Log{Set: set, options: o, env: env, downloads: map[string]*Snapshot{}}, err
+	if err != nil {
+		return nil, err
+	}
+	return &Log{Set: set, options: o, env: env, downloads: map[string]*Snapshot{}}, nil
 }
 
 // Close closes the downloaded Backups.
@@ -58,67 +65,93 @@ func (l *Log) Close() {
 	}
 }
 
-// Download returns a Backup's snapshot, which stays open until Close. It downloads each Backup once.
-func (l *Log) Download(ctx context.Context, b *backupsv1alpha1.Backup) (*Snapshot, error) {
-	if l.downloads[b.Name] == nil {
-		s, err := l.options.fetch(ctx, l.env, l.Client, b)
-		if err != nil {
-			return nil, err
-		}
-		l.downloads[b.Name] = s
+// Download returns a Backup's snapshot, which stays open until Close. It downloads each Backup only once.
+func (l *Log) Download(ctx context.Context, backup *backupsv1alpha1.Backup) (*Snapshot, error) {
+	if snapshot := l.downloads[backup.Name]; snapshot != nil {
+		return snapshot, nil
 	}
-	return l.downloads[b.Name], nil
+	snapshot, err := l.options.fetch(ctx, l.env, l.Client, backup)
+	if err != nil {
+		return nil, err
+	}
+	l.downloads[backup.Name] = snapshot
+	return snapshot, nil
 }
 
-// ControlPlanes returns the control planes that a Backup knows by name.
+// ControlPlanes returns the names and prefixes of the control planes in a Backup, as far as they are known.
 func (l *Log) ControlPlanes(ctx context.Context, b *backupsv1alpha1.Backup) []backupstrategy.ManifestControlPlane {
 	return controlPlanesOf(ctx, l.Client, b)
 }
 
-// Reader reads the change log that follows one base.
+// Reader reads the change log that follows one base. A base is a Backup to which the log can be applied.
 type Reader struct {
 	Backup *backupsv1alpha1.Backup
-	// Base is the Backup's signed record.
+	// Base is the signed record in the bucket that makes the Backup a base.
 	Base changelog.Base
 
 	log     *Log
-	bucket  *bucket
+	bucket  *backupBucket
 	archive changelog.Archive
 	keys    changelog.Keys
-	head    *changelog.Head // nil for a tenant
+	// head is nil if it is missing or the user may not read it, which is the case for tenants.
+	head *changelog.Head
 }
 
 // From finds the change log that follows a Backup, without downloading the snapshot.
-func (l *Log) From(ctx context.Context, b *backupsv1alpha1.Backup) (*Reader, error) {
-	recorded, _ := logstate.BaseOf(b)
-	controller := cmp.Or(l.options.controllerNamespace, recorded.Controller, defaultControllerNamespace)
-	keys, err := logstate.TrustedKeys(ctx, l.Client, controller)
+func (l *Log) From(ctx context.Context, backup *backupsv1alpha1.Backup) (*Reader, error) {
+	recorded, _ := logstate.BaseOf(backup)
+	controllerNamespace := cmp.Or(l.options.controllerNamespace, recorded.Controller, defaultControllerNamespace)
+	keys, err := l.trustedKeys(ctx, controllerNamespace)
+	if err != nil {
+		return nil, err
+	}
+	bucket, err := l.options.openBucket(ctx, l.Client, backup)
+	if err != nil {
+		return nil, err
+	}
+	reader := &Reader{
+		Backup:  backup,
+		log:     l,
+		bucket:  bucket,
+		archive: changelog.Beside(bucket.Bucket, bucket.snapshotKey),
+		keys:    keys,
+	}
+
+	checksum := ""
+	if backup.Status.Artifact != nil {
+		checksum = backup.Status.Artifact.Checksum
+	}
+	reader.Base, err = changelog.FindBase(ctx, reader.archive, keys, backup.Namespace, checksum)
+	if err != nil {
+		return nil, reader.explain(err)
+	}
+
+	state, _, err := logstate.Get(ctx, l.Client, controllerNamespace, backup.Namespace, backup.Spec.ApplicationRef.Name)
+	if err != nil && !apierrors.IsForbidden(err) {
+		return nil, fmt.Errorf("read the head of the change log: %w", err)
+	}
+	if log, found := state.Log(reader.Base.LogID); found {
+		reader.head = &log.Head
+	}
+	return reader, nil
+}
+
+// trustedKeys returns the public keys with which the signatures in a change log are checked.
+func (l *Log) trustedKeys(ctx context.Context, controllerNamespace string) (changelog.Keys, error) {
+	keys, err := logstate.TrustedKeys(ctx, l.Client, controllerNamespace)
 	if err != nil {
 		return nil, fmt.Errorf("read the public keys of the change log: %w", err)
 	}
 	if len(keys) == 0 {
-		return nil, command.Errorf(command.ExitNotFound, "the change log cannot be verified: ConfigMap %s/%s has no public keys. "+
-			"Pass the controller's namespace with --controller-namespace", controller, logstate.KeysConfigMap)
+		return nil, command.Errorf(command.ExitNotFound,
+			"the change log cannot be verified: ConfigMap %s/%s has no public keys. "+
+				"Pass the controller's namespace with --controller-namespace",
+			controllerNamespace, logstate.KeysConfigMap)
 	}
-	r := &Reader{Backup: b, log: l, keys: keys}
-	if r.bucket, err = l.options.openBucket(ctx, l.Client, b); err != nil {
-		return nil, err
-	}
-	r.archive = changelog.Beside(r.bucket.Bucket, r.bucket.key)
-	checksum := cmp.Or(b.Status.Artifact, &backupsv1alpha1.BackupArtifact{}).Checksum
-	if r.Base, err = changelog.FindBase(ctx, r.archive, keys, b.Namespace, checksum); err != nil {
-		return nil, r.explain(err)
-	}
-	state, _, err := logstate.Get(ctx, l.Client, controller, b.Namespace, b.Spec.ApplicationRef.Name)
-	if err != nil && !apierrors.IsForbidden(err) {
-		return nil, fmt.Errorf("read the head of the change log: %w", err)
-	}
-	if log, found := state.Log(r.Base.LogID); found {
-		r.head = &log.Head
-	}
-	return r, nil
+	return keys, nil
 }
 
+// explain adds the Backup's name, a remedy and the exit code to an error from reading the log.
 func (r *Reader) explain(err error) error {
 	code := command.ExitError
 	if errors.Is(err, changelog.ErrUnreachable) {
@@ -127,36 +160,42 @@ func (r *Reader) explain(err error) error {
 	return command.Errorf(code, "read the change log after Backup %q: %w%s", r.Backup.Name, err, r.bucket.remedy(err))
 }
 
-// Read calls each for the verified revisions from the base to the target. They are valid only during the call.
-func (r *Reader) Read(ctx context.Context, target changelog.Target, each func(changelog.Revision) error) (changelog.Point, error) {
+// Read calls visit for each verified revision from the base to the target. A revision is valid only during that call.
+func (r *Reader) Read(
+	ctx context.Context, target changelog.Target, visit func(changelog.Revision) error,
+) (changelog.Point, error) {
 	r.log.env.Progressf("Reading the change log after Backup %s", r.Backup.Name)
-	point, err := changelog.Read(ctx, r.archive, r.keys, r.Backup.Namespace, r.Base, r.head, target, each)
+	point, err := changelog.Read(ctx, r.archive, r.keys, r.Backup.Namespace, r.Base, r.head, target, visit)
 	if err != nil {
 		return point, r.explain(err)
 	}
 	return point, nil
 }
 
-// End returns the revision and the time at which the log ends, from its last segment.
+// End returns the revision and the time at which the log ends. It reads only the last segment.
 func (r *Reader) End(ctx context.Context) (changelog.Point, error) {
 	return changelog.End(ctx, r.archive, r.keys, r.Backup.Namespace, r.Base, r.head)
 }
 
-// At applies the log to the base. The caller must close the result.
+// At builds the snapshot of a target, by applying the log to the base. The caller must close the result.
 func (r *Reader) At(ctx context.Context, target changelog.Target) (*Snapshot, changelog.Point, error) {
 	base, err := r.log.Download(ctx, r.Backup)
 	if err != nil {
 		return nil, changelog.Point{}, err
 	}
-	if err := base.WhileVerifying(ctx, func() error { return nil }); err != nil {
+	readNothing := func() error { return nil }
+	if err := base.WhileVerifying(ctx, readNothing); err != nil {
 		return nil, changelog.Point{}, err
 	}
+
 	out, err := scratch.TempFile("")
 	if err != nil {
 		return nil, changelog.Point{}, err
 	}
-	log := func(each func(changelog.Revision) error) (changelog.Point, error) { return r.Read(ctx, target, each) }
-	result, err := overlay.Write(ctx, out, base.File, log, overlay.Options{SpillDir: os.TempDir()})
+	readLog := func(visit func(changelog.Revision) error) (changelog.Point, error) {
+		return r.Read(ctx, target, visit)
+	}
+	result, err := overlay.Write(ctx, out, base.File, readLog, overlay.Options{SpillDir: os.TempDir()})
 	if err != nil {
 		return nil, changelog.Point{}, errors.Join(err, out.Close())
 	}
