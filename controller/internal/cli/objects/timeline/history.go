@@ -1,7 +1,6 @@
 package timeline
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -14,40 +13,48 @@ type Type string
 
 // Values of Type.
 const (
-	Exists      Type = "Exists" // it was there when the history begins
-	Created     Type = "Created"
-	Changed     Type = "Changed"
-	Terminating Type = "Terminating" // it got its deletionTimestamp
+	// Exists means that the object is already there when its history begins.
+	Exists  Type = "Exists"
+	Created Type = "Created"
+	Changed Type = "Changed"
+	// Terminating means that the object got its deletionTimestamp.
+	Terminating Type = "Terminating"
 	Removed     Type = "Removed"
-	Restored    Type = "Restored" // a restore brought it back
-	Gap         Type = "Gap"      // nothing was recorded from NotBefore until Time
+	// Restored means that a restore brought the object back.
+	Restored Type = "Restored"
+	// Gap means that nothing was recorded from the entry's NotBefore until its Time.
+	Gap Type = "Gap"
 )
 
 // Entry is one line of a history.
 type Entry struct {
 	Type Type `json:"type"`
-	// Time is the first at which a restore includes the change.
+	// Time is the earliest target of a restore that includes the change.
 	Time time.Time `json:"time"`
-	// Uncertain means that it may have happened earlier, but not before NotBefore if that is set.
+	// Uncertain means that the change may have happened earlier than Time, but not before NotBefore if that is set.
 	Uncertain bool      `json:"uncertain,omitempty"`
 	NotBefore time.Time `json:"notBefore,omitzero"`
 	Revision  int64     `json:"revision,omitempty"`
 	// Fields are the paths that have changed, if the previous value is known.
 	Fields []string `json:"fields,omitempty"`
-	Cause  string   `json:"cause,omitempty"`
-	// RestoreJob was running at the time. Other clients may have written then too.
+	// Cause is the reason for a gap.
+	Cause string `json:"cause,omitempty"`
+	// RestoreJob names a job that was running at the time. Another client may still have made the change.
 	RestoreJob string `json:"restoreJob,omitempty"`
 
-	born   time.Time // the creationTimestamp afterwards, if it is known
-	alive  bool      // the object exists afterwards, and has no deletionTimestamp
-	before *Point    // nil if no window has the state before
+	// creationTimestamp is that of the object after the change. It is zero if it is not known.
+	creationTimestamp time.Time
+	// alive means that the object exists after the change, and has no deletionTimestamp.
+	alive bool
+	// before is the last state before the change. It is nil if no window has that state.
+	before *Point
 }
 
 // Deletion describes the last deletion of an object.
 type Deletion struct {
-	// Began is the first entry of the deletion, which may be of the object's Namespace.
+	// Began is the first entry of the deletion, which may be an entry of the object's Namespace.
 	Began Entry
-	// Before is the last state before that. It is nil if it cannot be determined.
+	// Before is the last state before the deletion began. It is nil if it cannot be determined.
 	Before *Point
 	// WithNamespace means that the object's Namespace was being deleted.
 	WithNamespace bool
@@ -60,171 +67,91 @@ type History struct {
 	Entries []Entry
 	// Deletion is nil unless the object got a deletionTimestamp or was removed.
 	Deletion *Deletion
-	// Exists is its last known state.
+	// Exists says whether the object exists in its last known state.
 	Exists bool
-	// Opaque means that a value was encrypted or could not be decoded, so that a deletionTimestamp may have gone unnoticed.
+	// Opaque means that a value was encrypted or could not be decoded, so a deletionTimestamp may have gone unnoticed.
 	Opaque bool
 }
 
 // History returns the history of an object.
-func (r *Recorder) History(o catalog.Object) History {
-	b := r.build(o)
-	h := History{Entries: b.entries, Exists: b.now.exists, Opaque: r.track(o).opaque}
-	began, found := lastDeletion(b.entries)
-	if !found {
-		return h
+func (r *Recorder) History(object catalog.Object) History {
+	built := r.build(object)
+	history := History{Entries: built.entries, Exists: built.current.exists, Opaque: r.track(object).opaque}
+
+	began, deleted := lastDeletion(built.entries)
+	if !deleted {
+		return history
 	}
-	h.Deletion = &Deletion{Began: began, Before: began.before}
-	h.Deletion.Undone = slices.ContainsFunc(b.entries, func(e Entry) bool { return e.Type == Restored && e.Time.After(began.Time) })
-	if o.Namespace == "" || h.Deletion.Undone {
-		return h
+	undone := restoredAfter(built.entries, began.Time)
+	history.Deletion = &Deletion{Began: began, Before: began.before, Undone: undone}
+	if object.Namespace == "" || undone {
+		return history
 	}
-	namespace := catalog.Object{Prefix: o.Prefix, Ref: catalog.Ref{Place: keyspace.Place{Resource: namespaces}, Name: o.Namespace}}
-	h.Opaque = h.Opaque || r.track(namespace).opaque
-	earlier := slices.DeleteFunc(r.build(namespace).entries, func(e Entry) bool {
-		return e.Type == Gap || e.Time.After(began.Time) || e.Time.Equal(began.Time) && began.Revision > 0 && e.Revision > began.Revision
-	})
-	if first, found := lastDeletion(earlier); found && !earlier[len(earlier)-1].alive {
-		h.Deletion = &Deletion{Began: first, Before: first.before, WithNamespace: true}
+
+	// If the object's Namespace was being deleted, the deletion began with that of the Namespace.
+	namespace := namespaceOf(object)
+	if r.track(namespace).opaque {
+		history.Opaque = true
 	}
-	return h
+	earlier := entriesUpTo(r.build(namespace).entries, began)
+	namespaceBegan, namespaceDeleted := lastDeletion(earlier)
+	if namespaceDeleted && !earlier[len(earlier)-1].alive {
+		history.Deletion = &Deletion{Began: namespaceBegan, Before: namespaceBegan.before, WithNamespace: true}
+	}
+	return history
 }
 
-// lastDeletion returns the first entry of the last deletion.
-func lastDeletion(entries []Entry) (began Entry, found bool) {
-	inProgress := false
-	for _, e := range entries {
-		if e.Type == Terminating || e.Type == Removed && !inProgress {
-			began, found = e, true
+// restoredAfter reports whether a restore brought the object back after a time.
+func restoredAfter(entries []Entry, t time.Time) bool {
+	return slices.ContainsFunc(entries, func(entry Entry) bool { return entry.Type == Restored && entry.Time.After(t) })
+}
+
+// namespaceOf returns the Namespace that a namespaced object is in.
+func namespaceOf(object catalog.Object) catalog.Object {
+	return catalog.Object{
+		Prefix: object.Prefix,
+		Ref:    catalog.Ref{Place: keyspace.Place{Resource: namespacesResource}, Name: object.Namespace},
+	}
+}
+
+// entriesUpTo returns the entries that did not happen after limit. It leaves out the gaps.
+func entriesUpTo(entries []Entry, limit Entry) []Entry {
+	var earlier []Entry
+	for _, entry := range entries {
+		if entry.Type != Gap && !happenedAfter(entry, limit) {
+			earlier = append(earlier, entry)
 		}
-		inProgress = e.Type == Terminating || inProgress && e.Type != Removed && !e.alive
+	}
+	return earlier
+}
+
+// happenedAfter reports whether an entry is later than another. If both have the same time, their revisions decide.
+func happenedAfter(entry, other Entry) bool {
+	if !entry.Time.Equal(other.Time) {
+		return entry.Time.After(other.Time)
+	}
+	return other.Revision > 0 && entry.Revision > other.Revision
+}
+
+// lastDeletion returns the first entry of the last deletion. A deletion begins with Terminating, or with Removed if the
+// object was not terminating before.
+func lastDeletion(entries []Entry) (began Entry, found bool) {
+	terminating := false
+	for _, entry := range entries {
+		switch {
+		case entry.Type == Terminating:
+			began = entry
+			found = true
+			terminating = true
+		case entry.Type == Removed:
+			if !terminating {
+				began = entry
+				found = true
+			}
+			terminating = false
+		case entry.alive:
+			terminating = false
+		}
 	}
 	return began, found
-}
-
-// builder goes through the windows in order.
-type builder struct {
-	entries     []Entry
-	isNamespace bool
-	opaque      bool
-	now         state
-	// known is the end of the last window in which the object's state is known, or nil.
-	known   *Point
-	knownAt time.Time
-}
-
-func (r *Recorder) build(o catalog.Object) *builder {
-	t := r.track(o)
-	b := &builder{isNamespace: o.Resource == namespaces, opaque: t.opaque}
-	for i, w := range r.Windows {
-		if i > 0 {
-			b.entries = append(b.entries, Entry{Type: Gap, Time: w.Start, NotBefore: r.Windows[i-1].End, Cause: r.Windows[i-1].Cause})
-		}
-		start, known := t.inBase[i]
-		if writes := t.writes[i]; !known && len(writes) > 0 {
-			start, known = b.before(writes[0], w.Start), true
-		}
-		if !known {
-			continue
-		}
-		b.cross(start, w.Start)
-		for _, write := range t.writes[i] {
-			b.apply(write)
-		}
-		b.known, b.knownAt = &Point{Window: i, Revision: w.EndRevision}, w.End
-	}
-	r.markRestores(b.entries)
-	return b
-}
-
-// clockSkew is how far the clock of an API server may be behind that of the writer.
-const clockSkew = time.Minute
-
-// markRestores recognizes a restore by what no API server does: an object appears with an old creationTimestamp, or goes back to one.
-// That needs no RestoreJob, which may have been deleted.
-func (r *Recorder) markRestores(entries []Entry) {
-	var born time.Time // of the previous entry
-	for i := range entries {
-		e := &entries[i]
-		earliest := cmp.Or(e.NotBefore, e.Time)
-		old := !e.born.IsZero() && e.born.Before(earliest.Add(-clockSkew))
-		for _, restore := range r.Restores {
-			if e.Type != Exists && !restore.From.After(e.Time) && !restore.Until.Before(earliest) {
-				e.RestoreJob, old = restore.Job, old || e.born.Before(restore.From)
-			}
-		}
-		if e.Type == Created && old || e.Type == Changed && !e.born.IsZero() && e.born.Before(born) {
-			e.Type = Restored
-		}
-		if e.Type != Gap {
-			born = e.born
-		}
-	}
-}
-
-// before infers the state at the start of a window from its first write, which saves the download of the base.
-func (b *builder) before(first write, start time.Time) state {
-	switch {
-	case !first.exists:
-		return state{exists: true, deletion: b.now.deletion}
-	case first.version == 1:
-		return state{}
-	}
-	s := state{exists: true, born: first.born, created: first.created, version: first.version - 1}
-	if first.deletion.Before(start.Truncate(time.Second)) { // a deletionTimestamp has whole seconds
-		s.deletion = first.deletion
-	}
-	return s
-}
-
-// cross adds what must have happened while nothing was recorded.
-func (b *builder) cross(next state, at time.Time) {
-	add := func(t Type) {
-		b.entries = append(b.entries,
-			Entry{Type: t, Time: at, Uncertain: true, NotBefore: b.knownAt, before: b.known, born: next.born, alive: t != Removed && next.alive()})
-	}
-	differ := func(x, y int64) bool { return x != 0 && y != 0 && x != y }
-	if b.now.exists && (!next.exists || differ(b.now.created, next.created)) {
-		add(Removed)
-		b.now = state{}
-	}
-	switch {
-	case !next.exists:
-	case b.known == nil:
-		b.entries = append(b.entries, Entry{Type: Exists, Time: at, Revision: next.modified, alive: next.alive()})
-	case !b.now.exists:
-		add(Created)
-		b.known = nil // that state lacks the object
-	case differ(b.now.version, next.version), differ(b.now.modified, next.modified):
-		if next.alive() || !b.now.alive() {
-			add(Changed)
-		}
-	}
-	if !next.deletion.IsZero() && b.now.deletion.IsZero() {
-		add(Terminating)
-	}
-	b.now = next
-}
-
-func (b *builder) apply(w write) {
-	e := Entry{Time: w.received, Uncertain: !w.notBefore.IsZero(), NotBefore: w.notBefore, Revision: w.modified, before: &w.before}
-	switch e.alive, e.born = w.alive(), w.born; {
-	case !w.exists:
-		e.Type = Removed
-		switch { // a Namespace is empty by now, unless it is known not to be Terminating
-		case b.isNamespace && b.opaque:
-			e.before = nil
-		case b.isNamespace && b.now.modified == 0:
-			e.before = b.known
-		}
-	case w.version == 1:
-		e.Type = Created
-	case !w.deletion.IsZero() && b.now.deletion.IsZero():
-		e.Type = Terminating
-	case e.alive && !b.opaque && !b.now.deletion.IsZero(): // no API server removes a deletionTimestamp
-		e.Type = Restored
-	default:
-		e.Type, e.Fields = Changed, w.fields
-	}
-	b.entries, b.now = append(b.entries, e), w.state
 }

@@ -1,10 +1,13 @@
-// Package timeline turns the revisions of change logs into the history of single objects. It keeps no values.
+// Package timeline turns the revisions of change logs into the history of single objects. A history has no values.
+//
+// A change log consists of windows, which are periods in which every change was recorded. Between two windows is a gap.
+// Each window starts with a base, which is a Backup with the state at its start. Windows are numbered from 0, oldest
+// first. A Recorder collects what the windows and their bases say, and History derives an object's history from that.
 package timeline
 
 import (
 	"cmp"
 	"maps"
-	"reflect"
 	"slices"
 	"time"
 
@@ -13,50 +16,69 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/manifest"
 )
 
-const namespaces = "namespaces"
+const namespacesResource = "namespaces"
 
-var allNamespaces = catalog.Query{Terms: []catalog.Term{{Resource: namespaces}}}
+var allNamespaces = catalog.Query{Terms: []catalog.Term{{Resource: namespacesResource}}}
 
-// Point is a state that can be restored. Time is zero if no time identifies it for certain.
+// Point is a state of the etcd that can be restored.
 type Point struct {
 	Window   int
 	Revision int64
-	Time     time.Time
+	// Time is zero if no time identifies the state for certain.
+	Time time.Time
 }
 
-// state is what is known of an object. A number is zero if it is not known.
-type state struct {
-	exists                     bool
-	modified, created, version int64
-	// deletion is when the object got its deletionTimestamp, by the API server's clock.
-	deletion time.Time
-	// born is its creationTimestamp.
-	born time.Time
+// objectState is what is known of an object at one moment. A number or a time is zero if it is not known.
+type objectState struct {
+	exists bool
+
+	// These are etcd's numbers for the object's key. The version counts the writes, and is 1 after the creation.
+	modRevision    int64
+	createRevision int64
+	version        int64
+
+	// terminatingSince is when the object got its deletionTimestamp, by the API server's clock.
+	terminatingSince  time.Time
+	creationTimestamp time.Time
 }
 
-func (s state) alive() bool { return s.exists && s.deletion.IsZero() }
+// terminating reports whether the object is known to have a deletionTimestamp.
+func (s objectState) terminating() bool { return !s.terminatingSince.IsZero() }
 
-// write is a change of one object in a log.
+// alive reports whether the object exists and is not being deleted.
+func (s objectState) alive() bool { return s.exists && !s.terminating() }
+
+// write is one change of an object in a log, with the object's state afterwards.
 type write struct {
-	state
-	received, notBefore time.Time
-	before              Point
-	fields              []string
+	objectState
+	// received is when the writer of the log received the change.
+	received time.Time
+	// notBefore is set if the change may have happened earlier than that. It is the earliest possible time.
+	notBefore time.Time
+	// before is the state of the etcd just before the change.
+	before Point
+	// changedFields are the paths that differ from the previous value, if that value is known.
+	changedFields []string
 }
 
-// track is what is known of one object.
-type track struct {
-	writes map[int][]write // by window
-	inBase map[int]state   // by window, if its base was read
+// trackedObject is all that the recorder knows of one object.
+type trackedObject struct {
+	// writes has the object's changes in each window.
+	writes map[int][]write
+	// inBase has the object's state at the start of each window whose base was read.
+	inBase map[int]objectState
 	kind   string
-	opaque bool // a value could not be decoded
-	last   *manifest.Object
+	// opaque means that one of the object's values could not be decoded.
+	opaque bool
+	// lastValue is the value that was decoded last. The next write is compared with it.
+	lastValue *manifest.Object
 }
 
 // Window is one unbroken part of a change log.
 type Window struct {
-	Start, End time.Time
-	// EndRevision is a revision with the state at End.
+	Start time.Time
+	End   time.Time
+	// EndRevision is a revision at which the etcd had the same state as at End.
 	EndRevision int64
 	// Cause is why the log ended, if that is known.
 	Cause string
@@ -64,174 +86,187 @@ type Window struct {
 
 // Restore is the period in which a RestoreJob ran.
 type Restore struct {
-	Job         string
-	From, Until time.Time
+	Job   string
+	From  time.Time
+	Until time.Time
 }
 
-// Recorder collects the changes of the objects that a query selects, and of all Namespaces.
+// Recorder collects the changes of the objects that a query selects. It also collects those of all Namespaces, because
+// an object's deletion may have begun with that of its Namespace.
 type Recorder struct {
-	// Windows are those that were read, oldest first.
+	// Windows are the windows that were read, oldest first.
 	Windows []Window
-	// Restores are the RestoreJobs that may have written the object. History reads them.
+	// Restores are the RestoreJobs that may have written the object. The caller sets them before it calls History.
 	Restores []Restore
 
-	query    catalog.Query
-	tracks   map[catalog.Object]*track
-	received time.Time // of the previous revision
+	query   catalog.Query
+	objects map[catalog.Object]*trackedObject
+	// lastReceived is the latest time at which a revision of the current window was received, or else its start.
+	lastReceived time.Time
 }
 
 // NewRecorder returns an empty Recorder.
 func NewRecorder(q catalog.Query) *Recorder {
-	return &Recorder{query: q, tracks: map[catalog.Object]*track{}}
+	return &Recorder{query: q, objects: map[catalog.Object]*trackedObject{}}
 }
 
 // Begin starts the next window.
 func (r *Recorder) Begin(start time.Time) {
-	r.Windows, r.received = append(r.Windows, Window{Start: start}), start
-	for _, t := range r.tracks {
-		t.last = nil
+	r.Windows = append(r.Windows, Window{Start: start})
+	r.lastReceived = start
+	// Objects may have changed in the gap, so their last values say nothing about the next write.
+	for _, tracked := range r.objects {
+		tracked.lastValue = nil
 	}
 }
 
 // End ends the current window.
 func (r *Recorder) End(end changelog.Point, cause string) {
-	w := &r.Windows[len(r.Windows)-1]
-	w.End, w.EndRevision, w.Cause = end.Time, end.Recorded, cause
+	window := &r.Windows[len(r.Windows)-1]
+	window.End = end.Time
+	window.EndRevision = end.Recorded
+	window.Cause = cause
 }
 
 // Add records the next revision of the current window, and reports whether it changes an object that the query selects.
 func (r *Recorder) Add(revision changelog.Revision) (matches bool) {
-	window := len(r.Windows) - 1
-	for _, e := range revision.Events {
-		o, selected := r.query.Selects(e.Key)
-		if matches = matches || selected; !selected {
-			if o, selected = allNamespaces.Selects(e.Key); !selected {
-				continue
-			}
+	for _, event := range revision.Events {
+		if object, selected := r.query.Selects(event.Key); selected {
+			matches = true
+			r.addWrite(object, revision, event)
+		} else if namespace, isNamespace := allNamespaces.Selects(event.Key); isNamespace {
+			r.addWrite(namespace, revision, event)
 		}
-		t, w := r.track(o), r.timing(revision)
-		previous := t.last
-		if t.last = nil; !e.Deleted {
-			w.state = t.decode(e.Value)
-			w.created, w.version, w.fields = e.CreateRevision, e.Version, changedFields(previous, t.last)
-		}
-		w.modified = revision.Number
-		t.writes[window] = append(t.writes[window], w)
 	}
-	if revision.Received.After(r.received) {
-		r.received = revision.Received
+	if revision.Received.After(r.lastReceived) {
+		r.lastReceived = revision.Received
 	}
 	return matches
 }
 
-// timing returns a write that has only its times.
-func (r *Recorder) timing(revision changelog.Revision) write {
+// addWrite records one event of a revision in the current window.
+func (r *Recorder) addWrite(object catalog.Object, revision changelog.Revision, event changelog.Event) {
+	tracked := r.track(object)
+	change := r.newWrite(revision)
+	if event.Deleted {
+		tracked.lastValue = nil
+	} else {
+		previous := tracked.lastValue
+		change.objectState = tracked.observe(event.Value)
+		change.createRevision = event.CreateRevision
+		change.version = event.Version
+		change.changedFields = changedFields(previous, tracked.lastValue)
+	}
+	change.modRevision = revision.Number
+
 	window := len(r.Windows) - 1
-	w := write{received: revision.Received, notBefore: revision.NotBefore, before: Point{Window: window, Revision: revision.Number - 1}}
-	if start := r.Windows[window].Start; w.received.Before(start) { // it happened during the backup, and that time cannot be restored
-		w.received, w.notBefore = start, cmp.Or(w.notBefore, w.received)
-	}
-	if w.notBefore.IsZero() {
-		w.before.Time = between(r.received, w.received)
-	}
-	return w
+	tracked.writes[window] = append(tracked.writes[window], change)
 }
 
-// InBase records an object that the base of a window has. A nil value means that the base lacks it.
-func (r *Recorder) InBase(window int, o catalog.Object, revision int64, value []byte) {
-	t, s := r.track(o), state{}
+// newWrite returns a write that has the times of a revision, and no state yet.
+func (r *Recorder) newWrite(revision changelog.Revision) write {
+	window := len(r.Windows) - 1
+	change := write{
+		received:  revision.Received,
+		notBefore: revision.NotBefore,
+		before:    Point{Window: window, Revision: revision.Number - 1},
+	}
+
+	// A change from before the window's start happened while the base was taken. No time before the start can be
+	// restored, so the change counts as an uncertain one at the start.
+	start := r.Windows[window].Start
+	if revision.Received.Before(start) {
+		change.received = start
+		change.notBefore = cmp.Or(revision.NotBefore, revision.Received)
+	}
+
+	// A time identifies the previous state only if the time of this change is certain.
+	if change.notBefore.IsZero() {
+		change.before.Time = roundestTimeBetween(r.lastReceived, change.received)
+	}
+	return change
+}
+
+// InBase records the state of an object in the base of a window. A nil value means that the base lacks the object.
+func (r *Recorder) InBase(window int, object catalog.Object, revision int64, value []byte) {
+	tracked := r.track(object)
+	var state objectState
 	if value != nil {
-		s = t.decode(value)
-		s.modified = revision
+		state = tracked.observe(value)
+		state.modRevision = revision
 	}
-	t.inBase[window] = s
+	tracked.inBase[window] = state
 }
 
-// Written returns the objects with writes, and the kind of each if it is known. They include all Namespaces.
+// Written returns the objects that have writes, including all such Namespaces. Each has its kind, if that is known.
 func (r *Recorder) Written() map[catalog.Object]string {
 	kinds := map[catalog.Object]string{}
-	for o, t := range r.tracks {
-		if len(t.writes) > 0 {
-			kinds[o] = t.kind
+	for object, tracked := range r.objects {
+		if len(tracked.writes) > 0 {
+			kinds[object] = tracked.kind
 		}
 	}
 	return kinds
 }
 
-// LastWrite returns the last window in which an object was written and whether it existed afterwards, or -1.
-func (r *Recorder) LastWrite(o catalog.Object) (window int, exists bool) {
-	t := r.track(o)
-	if len(t.writes) == 0 {
+// LastWrite returns the last window in which an object was written, and whether the object existed afterwards. The
+// window is -1 if the object was never written.
+func (r *Recorder) LastWrite(object catalog.Object) (window int, exists bool) {
+	tracked := r.track(object)
+	if len(tracked.writes) == 0 {
 		return -1, false
 	}
-	window = slices.Max(slices.Collect(maps.Keys(t.writes)))
-	return window, t.writes[window][len(t.writes[window])-1].exists
+	window = slices.Max(slices.Collect(maps.Keys(tracked.writes)))
+	writes := tracked.writes[window]
+	return window, writes[len(writes)-1].exists
 }
 
-// Knows reports whether an object's state in a window is known, from its writes or the base.
-func (r *Recorder) Knows(o catalog.Object, window int) bool {
-	_, inBase := r.track(o).inBase[window]
-	return inBase || len(r.track(o).writes[window]) > 0
+// Knows reports whether an object's state in a window is known, either from its writes or from the window's base.
+func (r *Recorder) Knows(object catalog.Object, window int) bool {
+	tracked := r.track(object)
+	_, baseWasRead := tracked.inBase[window]
+	return baseWasRead || len(tracked.writes[window]) > 0
 }
 
-func (r *Recorder) track(o catalog.Object) *track {
-	if r.tracks[o] == nil {
-		r.tracks[o] = &track{writes: map[int][]write{}, inBase: map[int]state{}}
+// track returns what is known of an object, and starts to track the object if it is new.
+func (r *Recorder) track(object catalog.Object) *trackedObject {
+	if r.objects[object] == nil {
+		r.objects[object] = &trackedObject{writes: map[int][]write{}, inBase: map[int]objectState{}}
 	}
-	return r.tracks[o]
+	return r.objects[object]
 }
 
-func (t *track) decode(value []byte) state {
-	s := state{exists: true}
-	o, err := manifest.Decode(value)
-	if t.last = o; err != nil {
+// observe decodes a value of the object, keeps it as the last value, and returns the state that the value shows.
+func (t *trackedObject) observe(value []byte) objectState {
+	state := objectState{exists: true}
+	object, err := manifest.Decode(value)
+	if err != nil {
+		t.lastValue = nil
 		t.opaque = true
-		return s
+		return state
 	}
-	t.kind, s.born = o.GetKind(), o.GetCreationTimestamp().Time
-	if deadline := o.GetDeletionTimestamp(); deadline != nil {
-		s.deletion = deadline.Time
-		if grace := o.GetDeletionGracePeriodSeconds(); grace != nil {
-			s.deletion = s.deletion.Add(-time.Duration(*grace) * time.Second)
+	t.lastValue = object
+	t.kind = object.GetKind()
+
+	state.creationTimestamp = object.GetCreationTimestamp().Time
+	// The deletionTimestamp is a deadline: the time of the request to delete, plus the grace period.
+	if deadline := object.GetDeletionTimestamp(); deadline != nil {
+		state.terminatingSince = deadline.Time
+		if grace := object.GetDeletionGracePeriodSeconds(); grace != nil {
+			state.terminatingSince = deadline.Add(-time.Duration(*grace) * time.Second)
 		}
 	}
-	return s
+	return state
 }
 
-// between returns the time with the fewest digits from one receipt up to, but excluding, the next. It is zero if there is none.
-func between(previous, next time.Time) time.Time {
+// roundestTimeBetween returns the time with the fewest digits that is not before previous, and is before next. It is
+// zero if there is no such time.
+func roundestTimeBetween(previous, next time.Time) time.Time {
+	latest := next.Add(-time.Nanosecond)
 	for _, unit := range []time.Duration{time.Second, time.Millisecond, time.Microsecond, time.Nanosecond} {
-		if t := next.Add(-time.Nanosecond).Truncate(unit); !t.Before(previous) {
-			return t.UTC()
+		if rounded := latest.Truncate(unit); !rounded.Before(previous) {
+			return rounded.UTC()
 		}
 	}
 	return time.Time{}
-}
-
-// bookkeeping has the fields that change along with others.
-var bookkeeping = []string{"metadata.managedFields", "metadata.generation", "metadata.resourceVersion"}
-
-// changedFields returns the paths that differ, two levels deep. Either object may be nil, and then nothing is known.
-func changedFields(before, after *manifest.Object) (paths []string) {
-	if before == nil || after == nil {
-		return nil
-	}
-	for _, field := range changedKeys(before.Object, after.Object) {
-		a, okA := before.Object[field].(map[string]any)
-		b, okB := after.Object[field].(map[string]any)
-		if !okA || !okB {
-			paths = append(paths, field)
-			continue
-		}
-		for _, key := range changedKeys(a, b) {
-			paths = append(paths, field+"."+key)
-		}
-	}
-	return slices.DeleteFunc(paths, func(path string) bool { return slices.Contains(bookkeeping, path) })
-}
-
-func changedKeys(a, b map[string]any) []string {
-	keys := slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b))
-	slices.Sort(keys)
-	return slices.DeleteFunc(slices.Compact(keys), func(key string) bool { return reflect.DeepEqual(a[key], b[key]) })
 }
