@@ -24,141 +24,170 @@ const atHelp = `
 --at takes the place of a source, and reads the state at that time from the change log. Write a time like
 ` + moment.Examples + `, or latest.`
 
-// awaitingFlush applies to the end of every open log.
+// awaitingFlush is the remark on the end of a log that is still being written.
 const awaitingFlush = "Later changes appear with the next flush of the change log, by default within a minute. " +
 	"If one is missing, run the command again."
 
-// input is a source among the arguments, or a moment in the change log.
+// input is a state that a command reads: either a source among the arguments, or a moment in the change log.
 type input struct {
 	// arg is the source. For a moment, it is the base if the user has named one.
-	arg    string
+	arg string
+	// target is the moment. It is zero for a source.
 	target changelog.Target
 }
+
+func (in input) isMoment() bool { return !in.target.IsZero() }
 
 // String names the input in messages.
 func (in input) String() string {
 	switch {
 	case in.target.Latest:
 		return moment.Latest
-	case !in.target.IsZero():
+	case in.isMoment():
 		return moment.Format(in.target.Time)
 	}
 	return in.arg
 }
 
-// needsSources is needs for a command whose sources --at can replace.
-func (s *selection) needsSources(sources, others int, what string) cobra.PositionalArgs {
+// needsSources requires sourceCount sources and otherCount further arguments. With --at, the sources are optional.
+func (s *session) needsSources(sourceCount, otherCount int, what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(s.at) > 0 {
-			return needs(others, what)(cmd, args)
+			return needsArgs(otherCount, what)(cmd, args)
 		}
-		return needs(sources+others, what)(cmd, args)
+		return needsArgs(sourceCount+otherCount, what)(cmd, args)
 	}
 }
 
-// inputs returns a command's sources, and the arguments after them.
-//
-// With --at, a source is optional. A command with one input takes it as the base. One with two compares it with the moment, and
-// compares a single moment with the end of the log.
-func (s *selection) inputs(ctx context.Context, args []string, count int) (all []input, rest []string, err error) {
+// parseInputs returns the count inputs of a command, and the arguments after them.
+func (s *session) parseInputs(
+	ctx context.Context, args []string, count int,
+) (inputs []input, rest []string, err error) {
 	if len(s.at) == 0 {
 		for _, arg := range args[:count] {
-			all = append(all, input{arg: arg})
+			inputs = append(inputs, input{arg: arg})
 		}
-		return all, args[count:], nil
+		return inputs, args[count:], nil
 	}
-	if all, err = s.moments(count); err != nil {
+
+	moments, err := s.parseMoments(count)
+	if err != nil {
 		return nil, nil, err
 	}
-	s.again = slices.Clone(args)
-	for _, in := range all {
-		s.again = append(s.again, "--at="+in.String())
+	s.repeatedArgs = slices.Clone(args)
+	for _, in := range moments {
+		s.repeatedArgs = append(s.repeatedArgs, "--at="+in.String())
 	}
-	if s.log, err = s.source.OpenLog(ctx, s.env); err != nil {
+
+	s.log, err = s.sourceOptions.OpenLog(ctx, s.env)
+	if err != nil {
 		return nil, nil, err
 	}
-	isFile := len(args) > 0 && isSnapshotFile(args[0])
-	switch named := isFile || len(args) > 0 && s.backupNamed(args[0]) != nil; {
-	case named && len(all) < count:
-		s.again = s.again[1:]
-		return slices.Insert(all, 0, input{arg: args[0]}), args[1:], nil
-	case isFile:
-		return nil, nil, command.Errorf(command.ExitUsage, "%s is a file, and --at needs the change log of a Backup: leave out one", args[0])
-	case named:
-		for i := range all {
-			all[i].arg = args[0]
-		}
-		return all, args[1:], nil
-	case len(all) < count:
-		all, s.again = append(all, input{target: changelog.Target{Latest: true}}), append(s.again, "--at="+moment.Latest)
-	}
-	return all, args, nil
+	return s.completeMoments(moments, args, count)
 }
 
-func (s *selection) moments(limit int) (all []input, err error) {
-	if len(s.at) > limit {
-		return nil, command.Errorf(command.ExitUsage, "--at is given %d times, and this command takes at most %d", len(s.at), limit)
+// completeMoments makes count inputs from the moments of --at and from the first argument, if that is a source.
+//
+// If diff has only one moment, it compares the source with that moment. Without a source, it compares the moment with
+// the end of the log. If there are enough moments, the source is their base.
+func (s *session) completeMoments(
+	moments []input, args []string, count int,
+) (inputs []input, rest []string, err error) {
+	lacksInput := len(moments) < count
+	hasSource := len(args) > 0 && s.isSource(args[0])
+	if !hasSource {
+		if lacksInput {
+			moments = append(moments, input{target: changelog.Target{Latest: true}})
+			s.repeatedArgs = append(s.repeatedArgs, "--at="+moment.Latest)
+		}
+		return moments, args, nil
 	}
+
+	sourceArg := args[0]
+	if lacksInput {
+		// In a suggested command, the base takes the place of this source.
+		s.repeatedArgs = s.repeatedArgs[1:]
+		return slices.Insert(moments, 0, input{arg: sourceArg}), args[1:], nil
+	}
+
+	if isSnapshotFile(sourceArg) {
+		return nil, nil, command.Errorf(command.ExitUsage,
+			"%s is a file, and --at needs the change log of a Backup: leave out one", sourceArg)
+	}
+	for i := range moments {
+		moments[i].arg = sourceArg
+	}
+	return moments, args[1:], nil
+}
+
+// isSource reports whether an argument is an existing snapshot file or Backup, and not the start of the query.
+func (s *session) isSource(arg string) bool {
+	return isSnapshotFile(arg) || s.backupNamed(arg) != nil
+}
+
+// parseMoments returns an input for each value of --at.
+func (s *session) parseMoments(limit int) ([]input, error) {
+	if len(s.at) > limit {
+		return nil, command.Errorf(command.ExitUsage,
+			"--at is given %d times, and this command takes at most %d", len(s.at), limit)
+	}
+
 	now := s.env.Now()
+	var moments []input
 	for _, at := range s.at {
 		target, err := moment.Parse(at, now)
 		if err != nil {
 			return nil, command.Errorf(command.ExitUsage, "--at %w", err)
 		}
-		all = append(all, input{target: target})
+		moments = append(moments, input{target: target})
 	}
-	return all, nil
+	return moments, nil
 }
 
-// isSnapshotFile is stricter than source.IsFile, which would take TYPE/NAME for a path.
+// isSnapshotFile reports whether an argument is an existing file with a dot or a slash in its path. It is stricter than
+// source.IsFile, which would take TYPE/NAME for a path.
 func isSnapshotFile(arg string) bool {
 	info, err := os.Stat(arg)
-	return err == nil && info.Mode().IsRegular() && strings.ContainsAny(arg, "./")
+	if err != nil {
+		return false
+	}
+	return info.Mode().IsRegular() && strings.ContainsAny(arg, "./")
 }
 
-func (s *selection) backupNamed(arg string) *backupsv1alpha1.Backup {
+// backupNamed returns the etcd's Backup that an argument names, or nil.
+func (s *session) backupNamed(arg string) *backupsv1alpha1.Backup {
 	return s.log.Backup(source.BackupName(arg))
 }
 
-func (s *selection) close() {
-	for _, c := range slices.Backward(s.opened) {
-		_ = c.Close()
-	}
-	if s.log != nil {
-		s.log.Close()
-	}
-}
-
-// commandWith returns the user's command with a base.
-func (s *selection) commandWith(backup string) string {
-	args := append([]string{s.verb, backup}, s.again...)
-	s.flags.Visit(func(f *pflag.Flag) {
+// commandWithBase returns the user's command with a Backup as its base.
+func (s *session) commandWithBase(backup string) string {
+	args := append([]string{s.commandName, backup}, s.repeatedArgs...)
+	s.flags.Visit(func(flag *pflag.Flag) {
 		switch {
-		case f.Name == "object-namespace":
+		case flag.Name == "object-namespace":
 			args = append(args, "-N", strings.Join(s.namespaces, ","))
-		case slices.Contains(repeatedFlags, f.Name):
-			args = append(args, "--"+f.Name+"="+f.Value.String())
+		case slices.Contains(repeatedFlags, flag.Name):
+			args = append(args, "--"+flag.Name+"="+flag.Value.String())
 		}
 	})
 	return hint.NewScope(s.env.Flags, s.log.Namespace).Plugin(args...)
 }
 
-// repeatedFlags are those that a suggested command takes over unchanged.
+// repeatedFlags are the flags that a suggested command takes over unchanged.
 var repeatedFlags = []string{
-	"control-plane", "etcd", "names", "show-secrets", "output", "endpoint", "ca-bundle", "download-dir", "controller-namespace",
+	"control-plane", "etcd", "names", "show-secrets", "output",
+	"endpoint", "ca-bundle", "download-dir", "controller-namespace",
 }
 
 // snapshotOf opens a source, or builds the snapshot of a moment.
-func (s *selection) snapshotOf(ctx context.Context, in input) (*source.Snapshot, error) {
-	if in.target.IsZero() {
-		return s.source.Open(ctx, s.env, in.arg)
+func (s *session) snapshotOf(ctx context.Context, in input) (*source.Snapshot, error) {
+	if !in.isMoment() {
+		return s.sourceOptions.Open(ctx, s.env, in.arg)
 	}
-	base := s.backupNamed(in.arg)
-	if base == nil {
-		var err error
-		if base, err = s.log.Choose(in.target, s.commandWith); err != nil {
-			return nil, err
-		}
+
+	base, err := s.baseFor(in)
+	if err != nil {
+		return nil, err
 	}
 	reader, err := s.log.From(ctx, base)
 	if err != nil {
@@ -168,16 +197,33 @@ func (s *selection) snapshotOf(ctx context.Context, in input) (*source.Snapshot,
 	if err != nil {
 		return nil, err
 	}
+	s.printReachedPoint(in.target, base, point)
+	return snapshot, nil
+}
+
+// baseFor returns the base that the user has named for a moment, or else chooses one.
+func (s *session) baseFor(in input) (*backupsv1alpha1.Backup, error) {
+	if named := s.backupNamed(in.arg); named != nil {
+		return named, nil
+	}
+	return s.log.Choose(in.target, s.commandWithBase)
+}
+
+// printReachedPoint tells the user which state a target has led to, and how far that state can be relied on.
+func (s *session) printReachedPoint(target changelog.Target, base *backupsv1alpha1.Backup, point changelog.Point) {
 	s.env.Notef("Reading revision %d of %s, from Backup %s and its change log.\n",
 		point.Revision, moment.Describe(point.Time, s.env.Now()), base.Name)
-	if recorded, _ := logstate.BaseOf(base); in.target.Latest && recorded.Cause == "" {
+
+	recorded, _ := logstate.BaseOf(base)
+	logIsOpen := recorded.Cause == ""
+	if target.Latest && logIsOpen {
 		s.env.Notef("%s\n", awaitingFlush)
 	}
 	if point.Uncertain {
-		s.warn("The time", "is uncertain, because the change log was catching up then. It was rounded to the earlier revision")
+		s.warn("The time",
+			"is uncertain, because the change log was catching up then. It was rounded to the earlier revision")
 	}
 	if point.EndUnverified {
 		s.env.Notef("%s %s\n", terminal.Yellow("Warning:"), source.EndUnverified)
 	}
-	return snapshot, nil
 }

@@ -1,4 +1,8 @@
-// Package objects has the plugin's commands that read Backups from the object store, and the objects in their snapshots.
+// Package objects has the plugin's commands that read Backups from the object store, and the Kubernetes objects in
+// their snapshots and change logs.
+//
+// A source is a Backup or a snapshot file. A base is a Backup to which the change log can be applied, to get the state
+// at a later moment.
 package objects
 
 import (
@@ -24,7 +28,14 @@ import (
 
 // Commands returns the commands of this package.
 func Commands(env *command.Env) []*cobra.Command {
-	return []*cobra.Command{lsCommand(env), getCommand(env), diffCommand(env), historyCommand(env), inspectCommand(env), importCommand(env)}
+	return []*cobra.Command{
+		lsCommand(env),
+		getCommand(env),
+		diffCommand(env),
+		historyCommand(env),
+		inspectCommand(env),
+		importCommand(env),
+	}
 }
 
 const sourceHelp = `
@@ -37,54 +48,81 @@ const namespaceHelp = `
 -n is the tenant's namespace on the management cluster, where the Backup is.
 -N is the namespace of the objects inside the control plane.`
 
-// selection has the flags that ls, get, diff and history share.
-type selection struct {
-	env          *command.Env
-	source       source.Options
+// session is one run of ls, get, diff or history. It has the flags that these commands share, and what they open.
+type session struct {
+	env           *command.Env
+	sourceOptions source.Options
+	// controlPlane is the value of --control-plane.
 	controlPlane string
-	namespaces   []string
-	output       command.Output
-	at           []string
+	// namespaces are the values of -N.
+	namespaces []string
+	output     command.Output
+	// at has each value of --at.
+	at []string
 
-	verb   string   // the command's name
-	again  []string // the arguments and flags after the base, for suggested commands
-	flags  *pflag.FlagSet
-	log    *source.Log // nil unless the change log is read
+	// commandName, repeatedArgs and flags are what commandWithBase needs to suggest the user's command again. They are
+	// not set for history, which takes neither a source nor --at.
+	commandName  string
+	repeatedArgs []string
+	flags        *pflag.FlagSet
+
+	// log is nil unless the change log is read.
+	log *source.Log
+	// opened has the files and catalogs that close must close.
 	opened []io.Closer
 }
 
-// addFlags adds the flags and the completion of a command whose arguments are some sources and a query.
-func (s *selection) addFlags(cmd *cobra.Command, sources int) {
+// addFlags adds the flags and the completion of a command whose arguments are sourceCount sources and then a query.
+func (s *session) addFlags(cmd *cobra.Command, sourceCount int) {
 	cmd.Long += sourceHelp + atHelp + namespaceHelp
-	s.verb, s.flags = cmd.Name(), cmd.Flags()
-	cmd.Flags().StringArrayVar(&s.at, "at", nil, "Read the state at this `time` from the change log, instead of a source")
-	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("at", cobra.FixedCompletions([]string{moment.Latest}, cobra.ShellCompDirectiveNoFileComp)))
-	s.addObjectFlags(cmd, sources)
+	s.commandName = cmd.Name()
+	s.flags = cmd.Flags()
+
+	cmd.Flags().StringArrayVar(&s.at, "at", nil,
+		"Read the state at this `time` from the change log, instead of a source")
+	completeAt := cobra.FixedCompletions([]string{moment.Latest}, cobra.ShellCompDirectiveNoFileComp)
+	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("at", completeAt))
+	s.addObjectFlags(cmd, sourceCount)
 }
 
-// addObjectFlags is addFlags without --at.
-func (s *selection) addObjectFlags(cmd *cobra.Command, sources int) {
+// addObjectFlags is like addFlags, but does not add --at.
+func (s *session) addObjectFlags(cmd *cobra.Command, sourceCount int) {
 	cmd.Flags().StringVar(&s.controlPlane, "control-plane", "",
-		"The TenantControlPlane, as `NAME` or NAMESPACE/NAME, or its key prefix in etcd. Optional if the snapshot has only one")
-	cmd.Flags().StringSliceVarP(&s.namespaces, "object-namespace", "N", nil, "The `namespaces` inside the control plane. Defaults to all")
+		"The TenantControlPlane, as `NAME` or NAMESPACE/NAME, or its key prefix in etcd. "+
+			"Optional if the snapshot has only one")
+	cmd.Flags().StringSliceVarP(&s.namespaces, "object-namespace", "N", nil,
+		"The `namespaces` inside the control plane. Defaults to all")
 	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("control-plane", s.completeControlPlanes))
 	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("object-namespace", cobra.NoFileCompletions))
-	s.source.AddFlags(cmd)
-	s.source.AddLogFlags(s.env, cmd)
+	s.sourceOptions.AddFlags(cmd)
+	s.sourceOptions.AddLogFlags(s.env, cmd)
 	command.AddOutputFlag(cmd, &s.output)
-	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
-		expected := max(sources-len(s.at), 0)
-		if len(args) < expected {
+	cmd.ValidArgsFunction = s.completeArgs(sourceCount)
+}
+
+// completeArgs completes the sources, and then one built-in type. Each --at takes the place of a source.
+func (s *session) completeArgs(sourceCount int) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+		expectedSources := max(sourceCount-len(s.at), 0)
+		if len(args) < expectedSources {
 			return completeSource(s.env)(cmd, args, prefix)
 		}
-		unwanted := func(resource string) bool { return len(args) > expected || !strings.HasPrefix(resource, prefix) }
-		return slices.DeleteFunc(resources.BuiltInNames(), unwanted), cobra.ShellCompDirectiveNoFileComp
+
+		typeIsGiven := len(args) > expectedSources
+		types := slices.DeleteFunc(resources.BuiltInNames(), func(resource string) bool {
+			return typeIsGiven || !strings.HasPrefix(resource, prefix)
+		})
+		return types, cobra.ShellCompDirectiveNoFileComp
 	}
 }
 
-// completeControlPlanes completes the control planes of the first source, if that is a Backup.
-func (s *selection) completeControlPlanes(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
-	if len(s.at) > 0 || s.verb == "" { // there is no source
+// completeControlPlanes completes the control planes of the first source, if that is a Backup. Without a source, it
+// completes those that use the etcd now.
+func (s *session) completeControlPlanes(
+	cmd *cobra.Command, args []string, prefix string,
+) ([]string, cobra.ShellCompDirective) {
+	takesSource := len(s.at) == 0 && s.commandName != ""
+	if !takesSource {
 		return s.env.CompleteControlPlanes("")(cmd, args, prefix)
 	}
 	if len(args) == 0 || source.IsFile(args[0]) {
@@ -93,8 +131,8 @@ func (s *selection) completeControlPlanes(cmd *cobra.Command, args []string, pre
 	return s.env.CompleteControlPlanes(path.Base(args[0]))(cmd, args, prefix)
 }
 
-// needs requires a minimum number of arguments, and says which.
-func needs(count int, what string) cobra.PositionalArgs {
+// needsArgs requires a minimum number of arguments. Its error describes them as what.
+func needsArgs(count int, what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) < count {
 			return fmt.Errorf("%s needs %s", cmd.Name(), what)
@@ -113,63 +151,104 @@ func completeSource(env *command.Env) cobra.CompletionFunc {
 	}
 }
 
-// parse returns a command's inputs, and the query in the arguments after them. The caller must call close.
-func (s *selection) parse(ctx context.Context, args []string, count int) (inputs []input, q catalog.Query, err error) {
-	if inputs, args, err = s.inputs(ctx, args, count); err != nil {
-		return nil, q, err
+// parseArgs returns a command's inputs, and the query in the arguments after them. The caller must call close.
+func (s *session) parseArgs(ctx context.Context, args []string, inputCount int) ([]input, catalog.Query, error) {
+	inputs, queryArgs, err := s.parseInputs(ctx, args, inputCount)
+	if err != nil {
+		return nil, catalog.Query{}, err
 	}
-	onlyFiles := !slices.ContainsFunc(inputs, func(in input) bool { return !in.target.IsZero() || !source.IsFile(in.arg) })
-	if n := *s.env.Flags.Namespace; onlyFiles && n != "" && len(s.namespaces) == 0 {
-		return nil, q, command.Errorf(command.ExitUsage, "-n is the tenant's namespace on the management cluster, "+
-			"which does not apply to a file. For objects in a namespace of the control plane, use -N %s", terminal.ShellQuote(n))
+
+	// A file has no tenant, so a user who sets only -n has probably meant -N.
+	tenantNamespace := *s.env.Flags.Namespace
+	setsOnlyTenantNamespace := tenantNamespace != "" && len(s.namespaces) == 0
+	if setsOnlyTenantNamespace && allAreFiles(inputs) {
+		return nil, catalog.Query{}, command.Errorf(command.ExitUsage,
+			"-n is the tenant's namespace on the management cluster, which does not apply to a file. "+
+				"For objects in a namespace of the control plane, use -N %s", terminal.ShellQuote(tenantNamespace))
 	}
-	if q, err = catalog.ParseQuery(args, s.namespaces); err != nil {
-		return nil, q, command.Errorf(command.ExitUsage, "%w", err)
+
+	query, err := catalog.ParseQuery(queryArgs, s.namespaces)
+	if err != nil {
+		return nil, catalog.Query{}, command.Errorf(command.ExitUsage, "%w", err)
 	}
-	return inputs, q, nil
+	return inputs, query, nil
 }
 
-// open reads and verifies an input. It stays open until close.
-func (s *selection) open(ctx context.Context, in input, q catalog.Query) (*catalog.Catalog, error) {
+func allAreFiles(inputs []input) bool {
+	for _, in := range inputs {
+		if in.isMoment() || !source.IsFile(in.arg) {
+			return false
+		}
+	}
+	return true
+}
+
+// selectsEverything reports whether a query names neither a type nor a namespace.
+func selectsEverything(query catalog.Query) bool {
+	return len(query.Terms) == 0 && len(query.Namespaces) == 0
+}
+
+// openCatalog reads and verifies an input. The catalog stays open until close.
+func (s *session) openCatalog(ctx context.Context, in input, query catalog.Query) (*catalog.Catalog, error) {
 	snapshot, err := s.snapshotOf(ctx, in)
 	if err != nil {
 		return nil, err
 	}
 	s.opened = append(s.opened, snapshot.File)
-	c, err := s.read(ctx, snapshot, in.String(), q)
-	if err == nil {
-		s.opened = append(s.opened, c)
+
+	contents, err := s.readCatalog(ctx, snapshot, in.String(), query)
+	if err != nil {
+		return nil, err
 	}
-	return c, err
+	s.opened = append(s.opened, contents)
+	return contents, nil
 }
 
-func (s *selection) read(ctx context.Context, snapshot *source.Snapshot, name string, q catalog.Query) (c *catalog.Catalog, err error) {
+// readCatalog reads and verifies an open snapshot. The caller must close the catalog.
+func (s *session) readCatalog(
+	ctx context.Context, snapshot *source.Snapshot, name string, query catalog.Query,
+) (*catalog.Catalog, error) {
 	s.env.Progressf("Reading %s", name)
-	err = snapshot.WhileVerifying(ctx, func() (err error) {
-		c, err = catalog.Open(ctx, snapshot.File, q, snapshot.ControlPlanes)
+	var contents *catalog.Catalog
+	err := snapshot.WhileVerifying(ctx, func() (err error) {
+		contents, err = catalog.Open(ctx, snapshot.File, query, snapshot.ControlPlanes)
 		return err
 	})
-	if err != nil && c != nil {
-		_ = c.Close()
+	if err != nil {
+		// The read may have succeeded although the verification has failed.
+		if contents != nil {
+			_ = contents.Close()
+		}
+		return nil, err
 	}
-	return c, err
+	return contents, nil
 }
 
-// warn prints sentences about a subject to stderr.
-func (s *selection) warn(subject any, predicates ...string) {
+// close closes all that the session has opened, in reverse order.
+func (s *session) close() {
+	for _, closer := range slices.Backward(s.opened) {
+		_ = closer.Close()
+	}
+	if s.log != nil {
+		s.log.Close()
+	}
+}
+
+// warn prints one warning to stderr for each predicate. A predicate is the rest of a sentence about the subject.
+func (s *session) warn(subject any, predicates ...string) {
 	for _, predicate := range predicates {
 		s.env.Notef("%s %v %s.\n", terminal.Yellow("Warning:"), subject, predicate)
 	}
 }
 
-// notFound returns the error for a term of a resolved query that has selected nothing.
-func notFound(q catalog.Query, t catalog.Term, where string) error {
-	what := t.Resource
-	if t.Name != "" {
-		what += fmt.Sprintf(" %q", t.Name)
+// notFoundError returns the error for a term of a resolved query that has selected nothing.
+func notFoundError(query catalog.Query, term catalog.Term, where string) error {
+	what := term.Resource
+	if term.Name != "" {
+		what += fmt.Sprintf(" %q", term.Name)
 	}
-	if len(q.Namespaces) > 0 {
-		what += ` in namespace "` + strings.Join(q.Namespaces, `" or "`) + `"`
+	if len(query.Namespaces) > 0 {
+		what += ` in namespace "` + strings.Join(query.Namespaces, `" or "`) + `"`
 	}
 	return command.Errorf(command.ExitNotFound, "%s not found in %s", what, where)
 }

@@ -15,79 +15,116 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 )
 
-// changes yields the differences within one control plane. In each, Now is the old entry and Then the new one.
-func changes(ctx context.Context, p catalog.Pair, q catalog.Query) iter.Seq2[keyspace.Change, error] {
-	return keyspace.Compare(compared(ctx, p.New, q), compared(ctx, p.Old, q), func(after, before keyspace.Entry) (bool, error) {
-		if same, err := keyspace.SameValue(after, before); same || err != nil {
-			return same, err
+// changesOf yields the differences within one control plane. keyspace.Compare was made for restores, and describes the
+// way from the state Now to the state Then. So in each change, Now is the old entry and Then is the new entry.
+func changesOf(ctx context.Context, pair catalog.Pair, query catalog.Query) iter.Seq2[keyspace.Change, error] {
+	isSame := func(after, before keyspace.Entry) (bool, error) {
+		sameBytes, err := keyspace.SameValue(after, before)
+		if err != nil {
+			return sameBytes, err
 		}
-		return sameContent(p, before, after), nil
-	})
+		return sameBytes || sameContent(pair, before, after), nil
+	}
+	return keyspace.Compare(objectsToCompare(ctx, pair.New, query), objectsToCompare(ctx, pair.Old, query), isSame)
 }
 
-// compared yields the objects to compare. Events and Leases change all the time, so they count only if the query names their type.
-func compared(ctx context.Context, p catalog.ControlPlane, q catalog.Query) iter.Seq2[keyspace.Entry, error] {
+// objectsToCompare yields the objects of one side. Events and Leases change all the time, so they are compared only if
+// the query names types. keyspace.Compare skips leased entries, so Leased is set to mean "skip this entry".
+func objectsToCompare(
+	ctx context.Context, controlPlane catalog.ControlPlane, query catalog.Query,
+) iter.Seq2[keyspace.Entry, error] {
+	namesTypes := len(query.Terms) > 0
 	return func(yield func(keyspace.Entry, error) bool) {
-		for e, err := range p.Objects(ctx, q) {
-			// keyspace.Compare skips what is leased.
-			e.Leased = len(q.Terms) == 0 && (e.Leased || keyspace.OfServers(e.Key))
-			if !yield(e, err) {
+		for entry, err := range controlPlane.Objects(ctx, query) {
+			if namesTypes {
+				entry.Leased = false
+			} else {
+				entry.Leased = entry.Leased || keyspace.OfServers(entry.Key)
+			}
+			if !yield(entry, err) {
 				return
 			}
 		}
 	}
 }
 
-// sameContent reports whether two different values are known to differ only in fields that the server sets.
-func sameContent(p catalog.Pair, before, after keyspace.Entry) bool {
-	a, errA := content(p.Old, before)
-	b, errB := content(p.New, after)
-	return errA == nil && errB == nil && len(a.Losses)+len(b.Losses) == 0 && reflect.DeepEqual(a.Object, b.Object)
+// sameContent reports whether two different values are known to differ only in fields that the server sets. That is
+// not known if a value cannot be decoded completely.
+func sameContent(pair catalog.Pair, before, after keyspace.Entry) bool {
+	oldObject, oldErr := contentOf(pair.Old, before)
+	newObject, newErr := contentOf(pair.New, after)
+	if oldErr != nil || newErr != nil {
+		return false
+	}
+	if len(oldObject.Losses) > 0 || len(newObject.Losses) > 0 {
+		return false
+	}
+	return reflect.DeepEqual(oldObject.Object, newObject.Object)
 }
 
-// content returns an object without the fields that the server sets, or nil for the missing side of a change.
-func content(p catalog.ControlPlane, e keyspace.Entry) (*manifest.Object, error) {
-	if e.Value == nil {
+// contentOf returns an object without the fields that the server sets. It returns nil for the side of a change on
+// which the object does not exist.
+func contentOf(controlPlane catalog.ControlPlane, entry keyspace.Entry) (*manifest.Object, error) {
+	if entry.Value == nil {
 		return nil, nil
 	}
-	o, definition, err := p.Decode(e)
-	if err == nil {
-		o.RemoveServerFields(definition)
+	object, definition, err := controlPlane.Decode(entry)
+	if err != nil {
+		return nil, err
 	}
-	return o, err
+	object.RemoveServerFields(definition)
+	return object, nil
 }
 
-// unified returns a change as a unified diff of YAML. If a side cannot be decoded, it warns and returns "".
-func (d *diff) unified(p catalog.Pair, c keyspace.Change) (string, error) {
-	ref := catalog.RefOf(c.Key)
-	var (
-		objects       [2]*manifest.Object
-		texts, labels [2]string
-		err           error
-	)
-	for i, side := range []catalog.ControlPlane{p.Old, p.New} {
-		if objects[i], err = content(side, []keyspace.Entry{c.Now, c.Then}[i]); err != nil {
-			d.warn(ref, fmt.Sprintf("differs, but cannot be read from %s: %v", d.sources[i], err))
+// diffSide is the old or the new side of a unified diff.
+type diffSide struct {
+	// inputName names the Backup, file or time that the side comes from.
+	inputName    string
+	controlPlane catalog.ControlPlane
+	entry        keyspace.Entry
+	// object is nil, and yaml is empty, if the object does not exist on this side.
+	object *manifest.Object
+	yaml   string
+}
+
+// label returns the side's name in the header of the diff. It escapes line breaks, so that a key cannot forge a line.
+func (s *diffSide) label(key []byte) string {
+	return strings.ReplaceAll(s.inputName+":"+s.controlPlane.Prefix+string(key), "\n", `\n`)
+}
+
+// unifiedDiff returns a change as a unified diff of YAML. If a side cannot be decoded, it warns and returns "".
+func (d *diffRun) unifiedDiff(pair catalog.Pair, change keyspace.Change) (string, error) {
+	ref := catalog.RefOf(change.Key)
+	before := &diffSide{inputName: d.oldName, controlPlane: pair.Old, entry: change.Now}
+	after := &diffSide{inputName: d.newName, controlPlane: pair.New, entry: change.Then}
+	sides := []*diffSide{before, after}
+
+	for _, side := range sides {
+		object, err := contentOf(side.controlPlane, side.entry)
+		if err != nil {
+			d.warn(ref, fmt.Sprintf("differs, but cannot be read from %s: %v", side.inputName, err))
 			return "", nil
 		}
-		labels[i] = escapeLine(d.sources[i] + ":" + side.Prefix + string(c.Key))
+		side.object = object
 	}
 	if !d.showSecrets {
-		manifest.HideSecrets(objects[0], objects[1])
+		manifest.HideSecrets(before.object, after.object)
 	}
-	for i, o := range objects {
-		if o == nil {
+
+	for _, side := range sides {
+		if side.object == nil {
 			continue
 		}
-		d.warn(fmt.Sprintf("%v of %s", ref, d.sources[i]), o.Losses...)
-		if texts[i], err = terminal.EncodeYAML(o.Object); err != nil {
+		d.warn(fmt.Sprintf("%v of %s", ref, side.inputName), side.object.Losses...)
+		encoded, err := terminal.EncodeYAML(side.object.Object)
+		if err != nil {
 			return "", err
 		}
+		side.yaml = encoded
 	}
-	out := string(textdiff.Diff(labels[0], []byte(texts[0]), labels[1], []byte(texts[1])))
-	_, withoutCommand, _ := strings.Cut(out, "\n")
-	return withoutCommand, nil
-}
 
-// escapeLine keeps a key from forging a line of the diff.
-func escapeLine(s string) string { return strings.ReplaceAll(s, "\n", `\n`) }
+	unified := textdiff.Diff(before.label(change.Key), []byte(before.yaml), after.label(change.Key), []byte(after.yaml))
+	// The first line is "diff OLD NEW", which the two lines after it repeat.
+	_, withoutFirstLine, _ := strings.Cut(string(unified), "\n")
+	return withoutFirstLine, nil
+}

@@ -12,14 +12,19 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 )
 
-type diff struct {
-	selection
-	names, showSecrets bool
-	sources            []string // old and new
+// diffRun is one run of the command diff.
+type diffRun struct {
+	session
+	// names asks for a list of the objects that differ, instead of counts or a unified diff.
+	names       bool
+	showSecrets bool
+	// oldName and newName name the two inputs in messages.
+	oldName string
+	newName string
 }
 
 func diffCommand(env *command.Env) *cobra.Command {
-	d := &diff{selection: selection{env: env}}
+	d := &diffRun{session: session{env: env}}
 	cmd := &cobra.Command{
 		Use:   "diff (OLD NEW | [OLD] --at TIME | --at TIME --at TIME) [TYPE[,TYPE...] [NAME...] | TYPE/NAME...]",
 		Short: "Compare the objects in two Backups, snapshot files or points in time",
@@ -51,60 +56,74 @@ The exit code is 0 without differences and 3 with differences. Any other code is
 	return cmd
 }
 
-func (d *diff) run(ctx context.Context, args []string) error {
+func (d *diffRun) run(ctx context.Context, args []string) error {
 	defer d.close()
-	inputs, q, err := d.parse(ctx, args, 2)
+	inputs, query, err := d.parseArgs(ctx, args, 2)
 	if err != nil {
 		return err
 	}
-	var catalogs [2]*catalog.Catalog
-	for i, in := range inputs {
-		d.sources = append(d.sources, in.String())
-		if catalogs[i], err = d.open(ctx, in, q); err != nil {
-			return err
-		}
-	}
-	pairs, err := catalog.Pairs(catalogs[0], catalogs[1], d.controlPlane)
+	d.oldName = inputs[0].String()
+	d.newName = inputs[1].String()
+
+	oldContents, err := d.openCatalog(ctx, inputs[0], query)
 	if err != nil {
 		return err
 	}
-	if q, err = d.resolve(ctx, pairs, q); err != nil {
+	newContents, err := d.openCatalog(ctx, inputs[1], query)
+	if err != nil {
 		return err
 	}
-	show := d.printChanges
-	if !d.names && len(q.Terms) == 0 && len(q.Namespaces) == 0 {
-		show = d.printCounts
-	}
-	switch differ, err := show(ctx, pairs, q); {
-	case err != nil:
+	pairs, err := catalog.Pairs(oldContents, newContents, d.controlPlane)
+	if err != nil {
 		return err
-	case differ:
+	}
+	query, err = d.resolveQuery(ctx, pairs, query)
+	if err != nil {
+		return err
+	}
+
+	printDifferences := d.printChanges
+	if !d.names && selectsEverything(query) {
+		printDifferences = d.printCounts
+	}
+	differ, err := printDifferences(ctx, pairs, query)
+	if err != nil {
+		return err
+	}
+	if differ {
 		return command.Exit(command.ExitFailed)
 	}
 	d.env.Notef("No differences.\n")
 	return nil
 }
 
-// resolve resolves the query's types, and rejects a name that neither snapshot has: it would look like an object that has not changed.
-func (d *diff) resolve(ctx context.Context, pairs []catalog.Pair, q catalog.Query) (catalog.Query, error) {
+// resolveQuery resolves the query's types. It rejects a name that neither snapshot has, because a misspelled name would
+// look like an object that has not changed.
+func (d *diffRun) resolveQuery(ctx context.Context, pairs []catalog.Pair, query catalog.Query) (catalog.Query, error) {
 	var controlPlanes []catalog.ControlPlane
-	for _, p := range pairs {
-		controlPlanes = append(controlPlanes, p.Old, p.New)
-		if p.Old.Prefix != p.New.Prefix {
-			d.env.Notef("Comparing the key prefix %s with %s.\n", p.Old.Prefix, p.New.Prefix)
+	for _, pair := range pairs {
+		controlPlanes = append(controlPlanes, pair.Old, pair.New)
+		if pair.Old.Prefix != pair.New.Prefix {
+			d.env.Notef("Comparing the key prefix %s with %s.\n", pair.Old.Prefix, pair.New.Prefix)
 		}
 	}
-	q, err := q.Resolve(controlPlanes...)
-	if err != nil || !q.Named() {
-		return q, err
-	}
-	objects, err := listObjects(ctx, controlPlanes, q)
+
+	query, err := query.Resolve(controlPlanes...)
 	if err != nil {
-		return q, err
+		return query, err
 	}
-	return q, checkNames(q, objects, strings.Join(d.sources, " or "))
+	if !query.Named() {
+		return query, nil
+	}
+
+	objects, err := listObjects(ctx, controlPlanes, query)
+	if err != nil {
+		return query, err
+	}
+	return query, checkNames(query, objects, d.oldName+" or "+d.newName)
 }
 
+// changeCount is one row of the counts.
 type changeCount struct {
 	ControlPlane string `json:"controlPlane"`
 	keyspace.Place
@@ -113,35 +132,60 @@ type changeCount struct {
 	Changed int64 `json:"changed"`
 }
 
-func (d *diff) printCounts(ctx context.Context, pairs []catalog.Pair, q catalog.Query) (differ bool, err error) {
+// printCounts prints how many objects differ, by control plane, resource and namespace. It reports whether any differ.
+func (d *diffRun) printCounts(ctx context.Context, pairs []catalog.Pair, query catalog.Query) (differ bool, err error) {
+	rows, err := countChanges(ctx, pairs, query)
+	if err != nil {
+		return false, err
+	}
+
+	differ = len(rows) > 0
+	if d.output != "" {
+		return differ, d.env.PrintAs(d.output, asItems(rows))
+	}
+	if differ {
+		table := d.env.Table("CONTROL PLANE", "RESOURCE", "NAMESPACE", "ADDED", "REMOVED", "CHANGED")
+		for _, row := range rows {
+			table.Row(orDash(row.ControlPlane), row.Resource, orDash(row.Namespace),
+				row.Added, row.Removed, row.Changed)
+		}
+		table.Print()
+	}
+	return differ, nil
+}
+
+func countChanges(ctx context.Context, pairs []catalog.Pair, query catalog.Query) ([]changeCount, error) {
 	tally := &keyspace.Tally{}
-	for _, p := range pairs {
-		for c, err := range changes(ctx, p, q) {
+	for _, pair := range pairs {
+		for change, err := range changesOf(ctx, pair, query) {
 			if err != nil {
-				return false, err
+				return nil, err
 			}
-			tally.Add(p.String(), c.Key, c.Verdict)
+			// The tally groups by any string that it is given as the prefix, here by the control plane's name.
+			tally.Add(pair.String(), change.Key, change.Verdict)
 		}
 	}
+
+	// The tally has a limit of groups, and counts what is beyond it in Rest.
 	groups := tally.Groups()
 	if tally.Rest.Sum() > 0 {
 		groups = append(groups, keyspace.Group{Place: keyspace.Place{Resource: "others"}, Counts: tally.Rest})
 	}
+
 	var rows []changeCount
-	table := d.env.Table("CONTROL PLANE", "RESOURCE", "NAMESPACE", "ADDED", "REMOVED", "CHANGED")
-	for _, g := range groups {
-		rows = append(rows, changeCount{ControlPlane: g.Prefix, Place: g.Place, Added: g.Appear, Removed: g.Vanish, Changed: g.Change})
-		table.Row(orDash(g.Prefix), g.Resource, orDash(g.Namespace), g.Appear, g.Vanish, g.Change)
+	for _, group := range groups {
+		rows = append(rows, changeCount{
+			ControlPlane: group.Prefix,
+			Place:        group.Place,
+			Added:        group.Appear,
+			Removed:      group.Vanish,
+			Changed:      group.Change,
+		})
 	}
-	if d.output != "" {
-		return len(rows) > 0, d.env.PrintAs(d.output, list(rows))
-	}
-	if len(rows) > 0 {
-		table.Print()
-	}
-	return len(rows) > 0, nil
+	return rows, nil
 }
 
+// objectChange is one row of the list of objects that differ.
 type objectChange struct {
 	ControlPlane string `json:"controlPlane"`
 	catalog.Ref
@@ -149,45 +193,60 @@ type objectChange struct {
 	Diff   string `json:"diff,omitempty"`
 }
 
-var verdicts = map[keyspace.Verdict]terminal.Colored{
-	keyspace.Appears: terminal.Green("added"), keyspace.Vanishes: terminal.Red("removed"), keyspace.Changes: terminal.Yellow("changed"),
+// verdictLabels has the word for each kind of difference.
+var verdictLabels = map[keyspace.Verdict]terminal.Colored{
+	keyspace.Appears:  terminal.Green("added"),
+	keyspace.Vanishes: terminal.Red("removed"),
+	keyspace.Changes:  terminal.Yellow("changed"),
 }
 
-func (d *diff) printChanges(ctx context.Context, pairs []catalog.Pair, q catalog.Query) (differ bool, err error) {
+// printChanges prints each object that differs: as a unified diff if the query names objects, or else as a row of a
+// table. It reports whether any object differs.
+func (d *diffRun) printChanges(
+	ctx context.Context, pairs []catalog.Pair, query catalog.Query,
+) (differ bool, err error) {
+	unified := query.Named() && !d.names
 	var rows []objectChange
-	unified := q.Named() && !d.names
 	table := d.env.Table("CONTROL PLANE", "RESOURCE", "NAMESPACE", "NAME", "CHANGE")
-	for _, p := range pairs {
-		for c, err := range changes(ctx, p, q) {
-			row := objectChange{ControlPlane: p.String(), Ref: catalog.RefOf(c.Key), Change: verdicts[c.Verdict].String()}
-			if err == nil && unified {
-				row.Diff, err = d.unified(p, c)
-			}
+	for _, pair := range pairs {
+		for change, err := range changesOf(ctx, pair, query) {
 			if err != nil {
 				return false, err
 			}
+			label := verdictLabels[change.Verdict]
+			row := objectChange{ControlPlane: pair.String(), Ref: catalog.RefOf(change.Key), Change: label.String()}
+			if unified {
+				row.Diff, err = d.unifiedDiff(pair, change)
+				if err != nil {
+					return false, err
+				}
+			}
 			rows = append(rows, row)
-			table.Row(row.ControlPlane, row.Resource, orDash(row.Namespace), row.Name, verdicts[c.Verdict])
+			table.Row(row.ControlPlane, row.Resource, orDash(row.Namespace), row.Name, label)
 		}
 	}
+
+	differ = len(rows) > 0
 	switch {
 	case d.output != "":
-		err = d.env.PrintAs(d.output, list(rows))
+		return differ, d.env.PrintAs(d.output, asItems(rows))
 	case unified:
 		for _, row := range rows {
 			d.printUnified(row.Diff)
 		}
-	case len(rows) > 0:
+	case differ:
 		table.Print()
 	}
-	return len(rows) > 0, err
+	return differ, nil
 }
 
-func (d *diff) printUnified(text string) {
+// printUnified prints a unified diff, with colors for the added and removed lines.
+func (d *diffRun) printUnified(text string) {
 	for line := range strings.Lines(text) {
 		line = strings.TrimSuffix(line, "\n")
 		switch {
-		case strings.Contains(line, "\t"): // only Lines keeps tabs
+		case strings.Contains(line, "\t"):
+			// Such a line gets no color, because only terminal.Lines prints a tab without escaping it.
 			d.env.Printf("%s\n", terminal.Lines(line))
 		case strings.HasPrefix(line, "+"):
 			d.env.Printf("%s\n", terminal.Green(line))

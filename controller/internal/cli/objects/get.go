@@ -15,13 +15,14 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-type get struct {
-	selection
+// getRun is one run of the command get.
+type getRun struct {
+	session
 	showSecrets bool
 }
 
 func getCommand(env *command.Env) *cobra.Command {
-	g := &get{selection: selection{env: env, output: command.YAML}}
+	g := &getRun{session: session{env: env, output: command.YAML}}
 	cmd := &cobra.Command{
 		Use:   "get (SOURCE | --at TIME) (TYPE[,TYPE...] [NAME...] | TYPE/NAME...)",
 		Short: "Print objects from a Backup or snapshot file, ready for kubectl apply",
@@ -48,114 +49,148 @@ Warnings about an object go to stderr.`,
 	return cmd
 }
 
-func (g *get) run(ctx context.Context, args []string) error {
+func (g *getRun) run(ctx context.Context, args []string) error {
 	defer g.close()
-	inputs, q, err := g.parse(ctx, args, 1)
+	inputs, query, err := g.parseArgs(ctx, args, 1)
 	if err != nil {
 		return err
 	}
-	if len(q.Terms) == 0 {
+	if len(query.Terms) == 0 {
 		return command.Errorf(command.ExitUsage, "get needs a type such as configmap")
 	}
-	c, err := g.open(ctx, inputs[0], q)
+
+	contents, err := g.openCatalog(ctx, inputs[0], query)
 	if err != nil {
 		return err
 	}
-	p, err := c.Select(g.controlPlane)
+	controlPlane, err := contents.Select(g.controlPlane)
 	if err != nil {
 		return err
 	}
-	if q, err = q.Resolve(p); err != nil {
-		return err
-	}
-	entries, err := find(ctx, p, q, fmt.Sprintf("control plane %s of %s", p, inputs[0]))
+	query, err = query.Resolve(controlPlane)
 	if err != nil {
 		return err
 	}
-	if p.HalfRestored {
-		g.warn(p, "was half restored when the snapshot was taken, so its objects are from two points in time")
+	where := fmt.Sprintf("control plane %s of %s", controlPlane, inputs[0])
+	entries, err := findObjects(ctx, controlPlane, query, where)
+	if err != nil {
+		return err
 	}
-	if p.Name == "" && g.controlPlane != "" && strings.Trim(g.controlPlane, "/") != strings.Trim(p.Prefix, "/") {
-		g.env.Notef("Using the key prefix %s for control plane %s.\n", p.Prefix, g.controlPlane)
+
+	if controlPlane.HalfRestored {
+		g.warn(controlPlane,
+			"was half restored when the snapshot was taken, so its objects are from two points in time")
 	}
-	return g.print(ctx, p, entries, q.Named() && len(q.Terms) == 1)
+	if g.wasGuessed(controlPlane) {
+		g.env.Notef("Using the key prefix %s for control plane %s.\n", controlPlane.Prefix, g.controlPlane)
+	}
+	singleObject := query.Named() && len(query.Terms) == 1
+	return g.printObjects(ctx, controlPlane, entries, singleObject)
 }
 
-// creationOrder has the types that must be applied before others. A token Secret is deleted if its ServiceAccount does not exist yet.
+// wasGuessed reports whether the user gave a name, and the control plane was selected only because its prefix looks as
+// if it was derived from that name.
+func (g *getRun) wasGuessed(controlPlane catalog.ControlPlane) bool {
+	if controlPlane.Name != "" || g.controlPlane == "" {
+		return false
+	}
+	return strings.Trim(g.controlPlane, "/") != strings.Trim(controlPlane.Prefix, "/")
+}
+
+// creationOrder ranks the types that must be applied before all others, which have the rank 0. ServiceAccounts come
+// early because Kubernetes deletes a token Secret whose ServiceAccount does not exist yet.
 var creationOrder = map[string]int{"namespaces": -2, "serviceaccounts": -1}
 
-// find returns the objects in creationOrder, and otherwise in that of the terms. Each name must identify exactly one, so that a typo
-// applies nothing.
-func find(ctx context.Context, p catalog.ControlPlane, q catalog.Query, where string) (entries []keyspace.Entry, err error) {
+// findObjects returns the objects that a query selects, in creationOrder and otherwise in the order of the terms. Each
+// name must identify exactly one object, so that a command with a typo prints nothing that could be applied.
+func findObjects(
+	ctx context.Context, controlPlane catalog.ControlPlane, query catalog.Query, where string,
+) ([]keyspace.Entry, error) {
+	var entries []keyspace.Entry
 	seen := map[int]bool{}
-	for _, t := range q.Terms {
+	for _, term := range query.Terms {
 		var namespaces []string
-		for e, err := range p.Objects(ctx, q.Only(t)) {
+		for entry, err := range controlPlane.Objects(ctx, query.Only(term)) {
 			if err != nil {
 				return nil, err
 			}
-			namespaces = append(namespaces, catalog.RefOf(e.Key).Namespace)
-			if !seen[e.Number] {
-				e.Key = slices.Clone(e.Key)
-				entries, seen[e.Number] = append(entries, e), true
+			namespaces = append(namespaces, catalog.RefOf(entry.Key).Namespace)
+			if seen[entry.Number] {
+				continue
 			}
+			seen[entry.Number] = true
+			// The key is valid only until the next entry.
+			entry.Key = slices.Clone(entry.Key)
+			entries = append(entries, entry)
 		}
-		switch {
-		case t.Name == "":
-		case len(namespaces) == 0:
-			return nil, notFound(q, t, where)
-		case len(namespaces) > 1:
+
+		if term.Name == "" {
+			continue
+		}
+		if len(namespaces) == 0 {
+			return nil, notFoundError(query, term, where)
+		}
+		if len(namespaces) > 1 {
 			return nil, command.Errorf(command.ExitUsage, "%s %q exists in several namespaces. Set -N to one of: %s",
-				t.Resource, t.Name, catalog.List(namespaces))
+				term.Resource, term.Name, catalog.List(namespaces))
 		}
 	}
 	if len(entries) == 0 {
-		return nil, notFound(q, q.Terms[0], where)
+		return nil, notFoundError(query, query.Terms[0], where)
 	}
-	rank := func(e keyspace.Entry) int { return creationOrder[keyspace.PlaceOf(e.Key).Resource] }
+
+	rank := func(entry keyspace.Entry) int { return creationOrder[keyspace.PlaceOf(entry.Key).Resource] }
 	slices.SortStableFunc(entries, func(a, b keyspace.Entry) int { return rank(a) - rank(b) })
 	return entries, nil
 }
 
-// print prints every object that can be decoded, and reports the others. YAML is printed as a stream, and JSON as a List unless single.
-func (g *get) print(ctx context.Context, p catalog.ControlPlane, entries []keyspace.Entry, single bool) error {
-	items, printed, failed, hidden := []any{}, 0, 0, 0
-	for _, e := range entries {
+// printObjects prints every object that can be decoded, and reports the others. YAML is printed as a stream of
+// documents. JSON is printed as a List, unless the user has asked for a single object.
+func (g *getRun) printObjects(
+	ctx context.Context, controlPlane catalog.ControlPlane, entries []keyspace.Entry, singleObject bool,
+) error {
+	asList := g.output == command.JSON && !singleObject
+	var listItems []any
+	var printed, failed, hiddenSecrets int
+	for _, entry := range entries {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		o, definition, err := p.Decode(e)
+		ref := catalog.RefOf(entry.Key)
+		object, definition, err := controlPlane.Decode(entry)
 		if err != nil {
-			g.env.Notef("%s %v cannot be printed: %v\n", terminal.Red("error:"), catalog.RefOf(e.Key), err)
+			g.env.Notef("%s %v cannot be printed: %v\n", terminal.Red("error:"), ref, err)
 			failed++
 			continue
 		}
-		g.warn(catalog.RefOf(e.Key), append(o.PrepareForApply(definition), o.Losses...)...)
-		if !g.showSecrets && o.HideSecret() {
-			hidden++
+
+		g.warn(ref, object.PrepareForApply(definition)...)
+		g.warn(ref, object.Losses...)
+		if !g.showSecrets && object.HideSecret() {
+			hiddenSecrets++
 		}
-		if g.output == command.JSON && !single {
-			items = append(items, o.Object)
+
+		if asList {
+			listItems = append(listItems, object.Object)
 			continue
 		}
-		if printed++; printed > 1 {
+		if printed > 0 {
 			g.env.Printf("---\n")
 		}
-		if err := g.env.PrintAs(g.output, o.Object); err != nil {
+		if err := g.env.PrintAs(g.output, object.Object); err != nil {
 			return err
 		}
+		printed++
 	}
-	return g.finish(items, hidden, failed)
-}
 
-func (g *get) finish(items []any, hidden, failed int) error {
-	if len(items) > 0 {
-		if err := g.env.JSON(map[string]any{"apiVersion": "v1", "kind": "List", "items": items}); err != nil {
+	if len(listItems) > 0 {
+		if err := g.env.JSON(map[string]any{"apiVersion": "v1", "kind": "List", "items": listItems}); err != nil {
 			return err
 		}
 	}
-	if hidden > 0 {
-		g.warn("The values of", text.Count(hidden, "Secret")+" are hidden, and cannot be applied. Add --show-secrets to print them")
+	if hiddenSecrets > 0 {
+		g.warn("The values of",
+			text.Count(hiddenSecrets, "Secret")+" are hidden, and cannot be applied. Add --show-secrets to print them")
 	}
 	if failed > 0 {
 		return command.Exit(command.ExitError)

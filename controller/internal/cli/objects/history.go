@@ -18,7 +18,7 @@ import (
 )
 
 func historyCommand(env *command.Env) *cobra.Command {
-	h := &history{selection: selection{env: env}}
+	h := &historyRun{session: session{env: env}}
 	var since string
 	cmd := &cobra.Command{
 		Use:   "history (TYPE/NAME | TYPE NAME)",
@@ -35,10 +35,11 @@ A Backup is downloaded only if the log does not tell whether the object exists.`
 
   # The changes of a Deployment in the last two hours
   kubectl cozy-etcd history deploy/web -n tenant-a -N shop --since 2h`,
-		Args: cobra.MatchAll(needs(1, "an object, such as namespace/shop"), cobra.MaximumNArgs(2)),
+		Args: cobra.MatchAll(needsArgs(1, "an object, such as namespace/shop"), cobra.MaximumNArgs(2)),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if cmd.Flags().Changed("since") {
-				if h.since, err = moment.ParseTime(since, env.Now()); err != nil {
+				h.since, err = moment.ParseTime(since, env.Now())
+				if err != nil {
 					return command.Errorf(command.ExitUsage, "--since %w", err)
 				}
 			}
@@ -46,7 +47,8 @@ A Backup is downloaded only if the log does not tell whether the object exists.`
 		},
 	}
 	h.addObjectFlags(cmd, 0)
-	cmd.Flags().StringVar(&since, "since", "", "Show only what happened after this `time`, such as 2h or 2026-12-24T14:00:00Z")
+	cmd.Flags().StringVar(&since, "since", "",
+		"Show only what happened after this `time`, such as 2h or 2026-12-24T14:00:00Z")
 	return cmd
 }
 
@@ -65,7 +67,8 @@ type objectHistory struct {
 	Warnings      []string `json:"warnings,omitempty"`
 }
 
-// suggestion is the restore to the moment before a deletion. It has a time, or else a revision and its base.
+// suggestion is the restore to the moment before a deletion. It gives that moment as a time if possible, and otherwise
+// as a revision together with its base.
 type suggestion struct {
 	hint.Step
 	Time     time.Time `json:"time,omitzero"`
@@ -73,128 +76,190 @@ type suggestion struct {
 	Backup   string    `json:"backup,omitempty"`
 }
 
-func (h *history) run(ctx context.Context, args []string) error {
-	q, err := catalog.ParseQuery(args, h.namespaces)
-	switch {
-	case err != nil:
-		return command.Errorf(command.ExitUsage, "%w", err)
-	case len(q.Terms) != 1 || !q.Named():
-		return command.Errorf(command.ExitUsage, "history needs one object, as TYPE/NAME or TYPE NAME")
-	case q.Terms[0].Resource == "events" || q.Terms[0].Resource == "leases":
-		return command.Errorf(command.ExitUsage, "the change log does not record %s. Read them from a Backup with get", q.Terms[0].Resource)
-	}
-	if h.log, err = h.source.OpenLog(ctx, h.env); err != nil {
-		return err
-	}
-	defer h.close()
-	if err := h.readLogs(ctx, q); err != nil {
-		return err
-	}
-	o, err := h.find(ctx, q)
+func (h *historyRun) run(ctx context.Context, args []string) error {
+	query, err := parseHistoryQuery(args, h.namespaces)
 	if err != nil {
 		return err
 	}
-	if err := h.findRestores(ctx, o); err != nil {
+	h.log, err = h.sourceOptions.OpenLog(ctx, h.env)
+	if err != nil {
 		return err
 	}
-	result := h.describe(o)
+	defer h.close()
+
+	if err := h.readLogs(ctx, query); err != nil {
+		return err
+	}
+	object, err := h.findObject(ctx, query)
+	if err != nil {
+		return err
+	}
+	if err := h.findRestores(ctx, object); err != nil {
+		return err
+	}
+
+	result := h.buildResult(object)
+	var printErr error
 	if h.output != "" {
-		err = h.env.PrintAs(h.output, result)
+		printErr = h.env.PrintAs(h.output, result)
 	} else {
-		h.print(result)
+		h.printRest(result)
 	}
 	for _, warning := range result.Warnings {
 		h.env.Notef("%s %s\n", terminal.Yellow("Warning:"), warning)
 	}
-	return err
+	return printErr
 }
 
-func (h *history) from() time.Time {
-	return slices.MaxFunc([]time.Time{h.recorder.Windows[0].Start, h.since}, time.Time.Compare).UTC()
+// parseHistoryQuery returns a query that has exactly one term, with a name.
+func parseHistoryQuery(args, namespaces []string) (catalog.Query, error) {
+	query, err := catalog.ParseQuery(args, namespaces)
+	if err != nil {
+		return query, command.Errorf(command.ExitUsage, "%w", err)
+	}
+	if len(query.Terms) != 1 || !query.Named() {
+		return query, command.Errorf(command.ExitUsage, "history needs one object, as TYPE/NAME or TYPE NAME")
+	}
+	if resource := query.Terms[0].Resource; resource == "events" || resource == "leases" {
+		return query, command.Errorf(command.ExitUsage,
+			"the change log does not record %s. Read them from a Backup with get", resource)
+	}
+	return query, nil
 }
 
-// items returns the entries in the time asked for.
-func (h *history) items(found timeline.History) []timeline.Entry {
-	items := []timeline.Entry{}
-	for _, e := range found.Entries {
-		if e.Time, e.NotBefore = e.Time.UTC(), e.NotBefore.UTC(); !e.Time.Before(h.since) {
-			items = append(items, e)
+// startTime returns when the history begins: at --since, but not before the first window that was read.
+func (h *historyRun) startTime() time.Time {
+	start := h.recorder.Windows[0].Start
+	if h.since.After(start) {
+		start = h.since
+	}
+	return start.UTC()
+}
+
+// entriesToShow returns the entries from --since on, with their times in UTC. The result is never nil, so that -o
+// prints a list.
+func (h *historyRun) entriesToShow(history timeline.History) []timeline.Entry {
+	entries := []timeline.Entry{}
+	for _, entry := range history.Entries {
+		if entry.Time.Before(h.since) {
+			continue
 		}
+		entry.Time = entry.Time.UTC()
+		entry.NotBefore = entry.NotBefore.UTC()
+		entries = append(entries, entry)
 	}
-	return items
+	return entries
 }
 
-func (h *history) describe(o catalog.Object) objectHistory {
-	found, windows := h.recorder.History(o), h.recorder.Windows
+// buildResult returns the complete history of an object, with its warnings and the restore that undoes its deletion.
+func (h *historyRun) buildResult(object catalog.Object) objectHistory {
+	history := h.recorder.History(object)
+	lastWindow := h.recorder.Windows[len(h.recorder.Windows)-1]
 	result := objectHistory{
-		ControlPlane: h.controlPlaneAt(o.Prefix).String(), Ref: o.Ref, Exists: found.Exists, EndUnverified: h.endUnverified,
-		From: h.from(), Through: windows[len(windows)-1].End.UTC(), Items: h.items(found),
+		ControlPlane:  h.controlPlaneAt(object.Prefix).String(),
+		Ref:           object.Ref,
+		From:          h.startTime(),
+		Through:       lastWindow.End.UTC(),
+		Exists:        history.Exists,
+		Items:         h.entriesToShow(history),
+		EndUnverified: h.endUnverified,
 	}
-	end := "The change log ends at " + moment.Describe(result.Through.Truncate(time.Second), h.env.Now()) + ". "
-	if cause := windows[len(windows)-1].Cause; cause != "" {
-		result.Warnings = append(result.Warnings, end+"Later changes cannot be shown ("+cause+").")
+
+	logEnd := "The change log ends at " + moment.Describe(result.Through.Truncate(time.Second), h.env.Now()) + ". "
+	if lastWindow.Cause != "" {
+		result.warn(logEnd + "Later changes cannot be shown (" + lastWindow.Cause + ").")
 	} else {
-		result.Warnings = append(result.Warnings, end+awaitingFlush)
+		result.warn(logEnd + awaitingFlush)
 	}
-	deletes := func(e timeline.Entry) bool { return e.Type == timeline.Removed || e.Type == timeline.Terminating }
-	switch job := h.unrecordedRestore(result.Through); {
-	case job != "":
-		result.Warnings = append(result.Warnings, "RestoreJob "+job+" may have restored the object after that time.")
-	case !slices.ContainsFunc(result.Items, deletes), found.Deletion.Undone:
-	case found.Deletion.Before == nil:
-		result.Warnings = append(result.Warnings, "The part of the change log that was read does not show when the deletion began. "+
-			"Try an earlier --since, or look for the last complete state with ls --at.")
-	default:
-		result.Restore = h.suggest(o, found)
-	}
-	if found.Opaque {
-		result.Warnings = append(result.Warnings, "The object or its Namespace is encrypted at rest or cannot be decoded. "+
+
+	h.addRestoreAdvice(&result, object, history)
+	if history.Opaque {
+		result.warn("The object or its Namespace is encrypted at rest or cannot be decoded. " +
 			"Its changed fields are unknown, and a deletionTimestamp shows as Changed.")
 	}
 	if h.endUnverified {
-		result.Warnings = append(result.Warnings, source.EndUnverified)
+		result.warn(source.EndUnverified)
 	}
 	return result
 }
 
-func (h *history) suggest(o catalog.Object, found timeline.History) *suggestion {
-	s, before, p := &suggestion{}, found.Deletion.Before, h.controlPlaneAt(o.Prefix)
+func (r *objectHistory) warn(warning string) { r.Warnings = append(r.Warnings, warning) }
+
+// addRestoreAdvice suggests the restore that undoes a deletion in the result, or adds a warning on why it cannot.
+func (h *historyRun) addRestoreAdvice(result *objectHistory, object catalog.Object, history timeline.History) {
+	if job := h.unrecordedRestore(result.Through); job != "" {
+		result.warn("RestoreJob " + job + " may have restored the object after that time.")
+		return
+	}
+
+	showsDeletion := slices.ContainsFunc(result.Items, func(entry timeline.Entry) bool {
+		return entry.Type == timeline.Removed || entry.Type == timeline.Terminating
+	})
+	if !showsDeletion || history.Deletion.Undone {
+		return
+	}
+	if history.Deletion.Before == nil {
+		result.warn("The part of the change log that was read does not show when the deletion began. " +
+			"Try an earlier --since, or look for the last complete state with ls --at.")
+		return
+	}
+	result.Restore = h.suggestRestore(object, history)
+}
+
+// suggestRestore returns the restore to the last state before an object's deletion. That state must be known.
+func (h *historyRun) suggestRestore(object catalog.Object, history timeline.History) *suggestion {
+	before := history.Deletion.Before
+	restore := &suggestion{Time: before.Time}
 	args := []string{"restore"}
-	if s.Time = before.Time; s.Time.IsZero() {
-		s.Revision, s.Backup = before.Revision, baseOf(h.spans[before.Window], before.Revision)
-		args = append(args, s.Backup, "--to-revision", fmt.Sprint(s.Revision))
+	if before.Time.IsZero() {
+		restore.Revision = before.Revision
+		restore.Backup = newestBaseUpTo(h.windows[before.Window], before.Revision)
+		args = append(args, restore.Backup, "--to-revision", fmt.Sprint(restore.Revision))
 	} else {
-		args = append(args, "--to", moment.Format(s.Time))
+		args = append(args, "--to", moment.Format(before.Time))
 	}
-	if p.Name != "" {
-		args = append(args, "--control-plane", p.Name)
+
+	controlPlane := h.controlPlaneAt(object.Prefix)
+	if controlPlane.Name != "" {
+		args = append(args, "--control-plane", controlPlane.Name)
 	} else {
-		args = append(args, "--prefix", p.Prefix)
+		args = append(args, "--prefix", controlPlane.Prefix)
 	}
-	var selection []string
-	s.Text, selection = whatToRestore(o, found)
-	if args = append(args, selection...); h.source.Etcd != "" {
+
+	text, selectionFlags := whatToRestore(object, history)
+	args = append(args, selectionFlags...)
+	if h.sourceOptions.Etcd != "" {
 		args = append(args, "--etcd", h.log.Etcd)
 	}
-	s.Command = hint.NewScope(h.env.Flags, h.log.Namespace).Plugin(args...)
-	return s
+
+	restore.Text = text
+	restore.Command = hint.NewScope(h.env.Flags, h.log.Namespace).Plugin(args...)
+	return restore
 }
 
 // whatToRestore returns the narrowest restore that undoes the deletion, in words and as flags.
-func whatToRestore(o catalog.Object, found timeline.History) (text string, flags []string) {
-	switch {
-	case found.Deletion.WithNamespace:
-		return fmt.Sprintf("It was deleted with its namespace, which began at %s. To restore namespace %s as it was before:",
-			moment.Format(found.Deletion.Began.Time), o.Namespace), []string{"--only-namespace", o.Namespace}
-	case o.Resource == "namespaces":
-		return "To restore the namespace as it was before its deletion began:", []string{"--only-namespace", o.Name}
+func whatToRestore(object catalog.Object, history timeline.History) (text string, flags []string) {
+	if history.Deletion.WithNamespace {
+		text = fmt.Sprintf(
+			"It was deleted with its namespace, which began at %s. To restore namespace %s as it was before:",
+			moment.Format(history.Deletion.Began.Time), object.Namespace)
+		return text, []string{"--only-namespace", object.Namespace}
 	}
-	flags, others := []string{"--only-resource", o.Resource}, o.Resource
-	if o.Namespace != "" {
-		flags, others = append(flags, "--only-namespace", o.Namespace), others+" in its namespace"
+	if object.Resource == "namespaces" {
+		text = "To restore the namespace as it was before its deletion began:"
+		return text, []string{"--only-namespace", object.Name}
 	}
-	if found.Exists {
-		return "It exists now. To restore it and all other " + others + " as they were before its deletion began:", flags
+
+	flags = []string{"--only-resource", object.Resource}
+	others := object.Resource
+	if object.Namespace != "" {
+		flags = append(flags, "--only-namespace", object.Namespace)
+		others += " in its namespace"
 	}
-	return "To recreate it, and any other missing " + others + ", as of before its deletion began:", append(flags, "--add-only")
+	if history.Exists {
+		text = "It exists now. To restore it and all other " + others + " as they were before its deletion began:"
+		return text, flags
+	}
+	text = "To recreate it, and any other missing " + others + ", as of before its deletion began:"
+	return text, append(flags, "--add-only")
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -15,161 +14,232 @@ import (
 )
 
 const (
-	// Each print builds the whole history. Changes therefore wait until they are a share of those before, or for printInterval.
+	// Each attempt to print builds the whole history again, which would take quadratic time if it followed every
+	// change. New changes therefore wait until they amount to 1/printShare of the earlier ones, or for printInterval.
 	printShare    = 16
 	printInterval = time.Second
-	// timeWidth is that of a time with nanoseconds.
+	// timeWidth is the width of a time with nanoseconds.
 	timeWidth = len("2006-01-02T15:04:05.999999999Z")
 )
 
-// stream is the part of the table that has been printed.
-type stream struct {
-	table *terminal.Table // nil until the first row
+// printedTable is the part of the history that has been printed. Reading a long log takes time, so the command prints
+// rows as soon as they are known.
+type printedTable struct {
+	// table is nil until the title has been printed.
+	table *terminal.Table
 	title string
-	rows  []row
-	// pending counts the changes since the last attempt to print, and seen those before it.
-	pending, seen int
-	attempted     time.Time
+	rows  []historyRow
+
+	// pendingChanges counts the changes since the last attempt to print, and earlierChanges those before it.
+	pendingChanges int
+	earlierChanges int
+	lastAttempt    time.Time
 }
 
-type row struct {
-	time, revision string
-	event          timeline.Type
-	details        string
+// attemptIsDue reports whether enough changes or enough time have accumulated for another attempt to print.
+func (p *printedTable) attemptIsDue() bool {
+	if p.pendingChanges == 0 {
+		return false
+	}
+	enoughChanges := p.pendingChanges >= p.earlierChanges/printShare
+	return enoughChanges || time.Since(p.lastAttempt) >= printInterval
 }
 
-// printEarly prints the rows that are known while the log is still being read.
-func (h *history) printEarly(ctx context.Context, q catalog.Query) error {
-	s := &h.stream
-	if h.last == nil || s.pending == 0 || s.pending < s.seen/printShare && time.Since(s.attempted) < printInterval {
+// historyRow is one line of the table.
+type historyRow struct {
+	time     string
+	revision string
+	event    timeline.Type
+	details  string
+}
+
+// printEarly prints the rows that are already known while the log is still being read.
+func (h *historyRun) printEarly(ctx context.Context, query catalog.Query) error {
+	printed := &h.printed
+	logEndIsKnown := h.lastReader != nil
+	if !logEndIsKnown || !printed.attemptIsDue() {
 		return nil
 	}
-	s.pending, s.seen = 0, s.seen+s.pending
-	defer func() { s.attempted = time.Now() }()
-	// Unless the flags leave only one object, a later change of another one with this name makes the command fail.
-	candidates := h.candidates(q)
-	if len(candidates) != 1 || len(h.controlPlanes().Matching(h.controlPlane)) != 1 ||
-		candidates[0].Namespace != "" && len(q.Namespaces) != 1 {
+	printed.earlierChanges += printed.pendingChanges
+	printed.pendingChanges = 0
+	defer func() { printed.lastAttempt = time.Now() }()
+
+	object, certain := h.onlyPossibleObject(query)
+	if !certain {
 		return nil
 	}
-	o := candidates[0]
-	if err := h.findRestores(ctx, o); err != nil {
+	if err := h.findRestores(ctx, object); err != nil {
 		return err
 	}
-	found := h.recorder.History(o)
-	if h.mayReadEarlierBase(o, found) {
+	history := h.recorder.History(object)
+	if h.mayReadEarlierBase(object, history) {
 		return nil
 	}
-	items := h.items(found)
-	for len(items) > 0 && items[len(items)-1].Type == timeline.Gap { // a base may show that something happened before the last gap
-		items = items[:len(items)-1]
+
+	partial := objectHistory{
+		ControlPlane: h.controlPlaneAt(object.Prefix).String(),
+		Ref:          object.Ref,
+		From:         h.startTime(),
+		Through:      h.logEnd.Time.UTC(),
+		Items:        withoutTrailingGaps(h.entriesToShow(history)),
 	}
-	r := objectHistory{ControlPlane: h.controlPlaneAt(o.Prefix).String(), Ref: o.Ref, From: h.from(), Through: h.end.Time.UTC(), Items: items}
-	if len(items) > 0 && s.continues(r) {
-		h.printRows(r, timeWidth, len(fmt.Sprint(h.end.Revision)), len(timeline.Terminating))
+	if len(partial.Items) > 0 && printed.isStartOf(partial) {
+		revisionWidth := len(fmt.Sprint(h.logEnd.Revision))
+		eventWidth := len(timeline.Terminating)
+		h.printRows(partial, timeWidth, revisionWidth, eventWidth)
 	}
 	return nil
 }
 
-// mayReadEarlierBase reports whether traceDeletion would read a base, which can add rows before those that are known.
-func (h *history) mayReadEarlierBase(o catalog.Object, found timeline.History) bool {
-	if !needsTracing(found) {
+// onlyPossibleObject returns the object that the query means, if the flags rule out all others. Otherwise a later part
+// of the log could show another object with this name, and the command would fail after it has printed rows.
+func (h *historyRun) onlyPossibleObject(query catalog.Query) (catalog.Object, bool) {
+	candidates := h.candidates(query)
+	if len(candidates) != 1 {
+		return catalog.Object{}, false
+	}
+	object := candidates[0]
+	controlPlaneIsFixed := len(h.controlPlanes().Matching(h.controlPlane)) == 1
+	namespaceIsFixed := object.Namespace == "" || len(query.Namespaces) == 1
+	return object, controlPlaneIsFixed && namespaceIsFixed
+}
+
+// withoutTrailingGaps holds back the gaps at the end, because a base may still show that something happened before the
+// last of them.
+func withoutTrailingGaps(entries []timeline.Entry) []timeline.Entry {
+	for len(entries) > 0 && entries[len(entries)-1].Type == timeline.Gap {
+		entries = entries[:len(entries)-1]
+	}
+	return entries
+}
+
+// mayReadEarlierBase reports whether traceDeletion would read a base. That can add rows before those that are known.
+func (h *historyRun) mayReadEarlierBase(object catalog.Object, history timeline.History) bool {
+	if !needsTracing(history) {
 		return false
 	}
 	for window := range h.recorder.Windows {
-		if !h.recorder.Knows(o, window) {
+		if !h.recorder.Knows(object, window) {
 			return true
 		}
 	}
 	return false
 }
 
-// continues reports whether a history begins with what has been printed.
-func (s *stream) continues(r objectHistory) bool {
-	return s.table == nil || s.title == titleOf(r) && len(s.rows) <= len(r.Items) &&
-		slices.EqualFunc(s.rows, r.Items[:len(s.rows)], func(printed row, e timeline.Entry) bool { return printed == rowOf(e) })
-}
-
-func titleOf(r objectHistory) string {
-	return fmt.Sprintf("%v of control plane %s", r.Ref, r.ControlPlane)
-}
-
-// printRows prints what has not been printed yet. The widths leave space for later rows.
-func (h *history) printRows(r objectHistory, widths ...int) {
-	s := &h.stream
-	if s.table == nil {
-		s.title, s.table = titleOf(r), h.env.Table("TIME", "REVISION", "EVENT", "DETAILS")
-		s.table.Reserve(widths...)
-		h.env.Printf("%s, from %s to %s\n\n", s.title, moment.Format(r.From.Truncate(time.Second)),
-			moment.Describe(r.Through.Truncate(time.Second), h.env.Now()))
+// isStartOf reports whether a history begins with what has been printed.
+func (p *printedTable) isStartOf(result objectHistory) bool {
+	if p.table == nil {
+		return true
 	}
-	for _, e := range r.Items[len(s.rows):] {
-		next, event := rowOf(e), any(e.Type)
-		if color := eventColors[e.Type]; color != nil {
-			event = color(string(e.Type))
+	if p.title != titleOf(result) || len(p.rows) > len(result.Items) {
+		return false
+	}
+	for i, row := range p.rows {
+		if row != rowOf(result.Items[i]) {
+			return false
 		}
-		s.rows = append(s.rows, next)
-		s.table.Row(next.time, next.revision, event, next.details)
 	}
-	if len(s.rows) > 0 {
-		s.table.Print()
+	return true
+}
+
+func titleOf(result objectHistory) string {
+	return fmt.Sprintf("%v of control plane %s", result.Ref, result.ControlPlane)
+}
+
+// printRows prints the title and the rows that have not been printed yet. minWidths are the least widths of the first
+// columns, which leave space for later rows.
+func (h *historyRun) printRows(result objectHistory, minWidths ...int) {
+	printed := &h.printed
+	if printed.table == nil {
+		printed.title = titleOf(result)
+		printed.table = h.env.Table("TIME", "REVISION", "EVENT", "DETAILS")
+		printed.table.Reserve(minWidths...)
+		from := moment.Format(result.From.Truncate(time.Second))
+		through := moment.Describe(result.Through.Truncate(time.Second), h.env.Now())
+		h.env.Printf("%s, from %s to %s\n\n", printed.title, from, through)
+	}
+
+	for _, entry := range result.Items[len(printed.rows):] {
+		row := rowOf(entry)
+		printed.rows = append(printed.rows, row)
+		printed.table.Row(row.time, row.revision, coloredEvent(row.event), row.details)
+	}
+	if len(printed.rows) > 0 {
+		printed.table.Print()
 	}
 }
 
-// print prints the rest of the result.
-func (h *history) print(r objectHistory) {
-	if !h.stream.continues(r) {
-		h.env.Notef("%s A later part of the log has changed the events above. The complete history follows.\n", terminal.Yellow("Warning:"))
+// printRest prints the part of the result that printEarly has not printed. If the early rows have turned out to be
+// wrong, it prints the whole result again.
+func (h *historyRun) printRest(result objectHistory) {
+	if !h.printed.isStartOf(result) {
+		h.env.Notef("%s A later part of the log has changed the events above. The complete history follows.\n",
+			terminal.Yellow("Warning:"))
 		h.env.Printf("\n")
-		h.stream = stream{}
+		h.printed = printedTable{}
 	}
-	switch h.printRows(r); {
-	case len(r.Items) > 0:
-	case r.Exists:
-		h.env.Printf("It existed, and did not change in that time.\n")
-	default:
-		h.env.Printf("It did not exist in that time.\n")
+
+	h.printRows(result)
+	if len(result.Items) == 0 {
+		if result.Exists {
+			h.env.Printf("It existed, and did not change in that time.\n")
+		} else {
+			h.env.Printf("It did not exist in that time.\n")
+		}
 	}
-	if r.Restore != nil {
+
+	if result.Restore != nil {
 		h.env.Printf("\n")
-		r.Restore.Print(h.env.Printf, "")
+		result.Restore.Print(h.env.Printf, "")
 	}
 }
 
-func rowOf(e timeline.Entry) row {
-	r := row{time: moment.Format(e.Time), revision: "-", event: e.Type, details: details(e)}
-	if e.Revision > 0 {
-		r.revision = fmt.Sprint(e.Revision)
+func rowOf(entry timeline.Entry) historyRow {
+	row := historyRow{time: moment.Format(entry.Time), revision: "-", event: entry.Type, details: detailsOf(entry)}
+	if entry.Revision > 0 {
+		row.revision = fmt.Sprint(entry.Revision)
 	}
-	if e.Uncertain {
-		r.time += " ~"
+	if entry.Uncertain {
+		row.time += " ~"
 	}
-	return r
+	return row
 }
 
-var eventColors = map[timeline.Type]func(string) terminal.Colored{
-	timeline.Created: terminal.Green, timeline.Restored: terminal.Green,
-	timeline.Terminating: terminal.Red, timeline.Removed: terminal.Red, timeline.Gap: terminal.Yellow,
+// coloredEvent returns the cell for the column EVENT.
+func coloredEvent(event timeline.Type) any {
+	switch event {
+	case timeline.Created, timeline.Restored:
+		return terminal.Green(string(event))
+	case timeline.Terminating, timeline.Removed:
+		return terminal.Red(string(event))
+	case timeline.Gap:
+		return terminal.Yellow(string(event))
+	}
+	return event
 }
 
-func details(e timeline.Entry) string {
+// detailsOf returns the cell for the column DETAILS.
+func detailsOf(entry timeline.Entry) string {
 	var parts []string
 	switch {
-	case e.Type == timeline.Gap:
-		parts = append(parts, fmt.Sprintf("nothing was recorded since %s (%s)", moment.Format(e.NotBefore), cmp.Or(e.Cause, "cause unknown")))
-	case e.Type == timeline.Terminating:
+	case entry.Type == timeline.Gap:
+		cause := cmp.Or(entry.Cause, "cause unknown")
+		parts = append(parts, fmt.Sprintf("nothing was recorded since %s (%s)", moment.Format(entry.NotBefore), cause))
+	case entry.Type == timeline.Terminating:
 		parts = append(parts, "got its deletionTimestamp")
-	case len(e.Fields) > 0:
-		parts = append(parts, catalog.List(e.Fields))
+	case len(entry.Fields) > 0:
+		parts = append(parts, catalog.List(entry.Fields))
 	}
+
 	switch {
-	case e.Uncertain && e.NotBefore.IsZero():
+	case entry.Uncertain && entry.NotBefore.IsZero():
 		parts = append(parts, "at some earlier time")
-	case e.Uncertain:
-		parts = append(parts, "at some time after "+moment.Format(e.NotBefore))
+	case entry.Uncertain:
+		parts = append(parts, "at some time after "+moment.Format(entry.NotBefore))
 	}
-	if e.RestoreJob != "" {
-		parts = append(parts, "during RestoreJob "+e.RestoreJob)
+
+	if entry.RestoreJob != "" {
+		parts = append(parts, "during RestoreJob "+entry.RestoreJob)
 	}
 	return strings.Join(parts, "; ")
 }

@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
@@ -19,306 +19,205 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/timeline"
 )
 
-// history is one run of the command.
-type history struct {
-	selection
+// historyRun is one run of the command history. It first reads the change log, window by window. A window is a period
+// in which every change was recorded. It then downloads only as many bases as it needs to fill the gaps between them.
+type historyRun struct {
+	session
+	// since is the value of --since, or zero.
 	since time.Time
 
-	spans         []logstate.Window // the recorder's windows, each from the base at which reading starts
-	recorder      *timeline.Recorder
-	known         []backupstrategy.ManifestControlPlane
+	// windows are the windows to read, each from its first base. They have the same indexes as in the recorder.
+	windows  []logstate.Window
+	recorder *timeline.Recorder
+	// namedControlPlanes are the control planes that the bases list, those of the newest window first.
+	namedControlPlanes []backupstrategy.ManifestControlPlane
+	// endUnverified means that the last window was read without the log's head.
 	endUnverified bool
-	inBase        map[int]map[catalog.Object]bool // by window, once its base has been read
-	restoresOf    catalog.Object                  // the object whose RestoreJobs the recorder has
+	// inBase has the matching objects in the base of each window, once that base has been read.
+	inBase map[int]map[catalog.Object]bool
+	// restoresOf is the object whose RestoreJobs the recorder has.
+	restoresOf catalog.Object
 
-	// last reads the last window, and end is where that ends. They are known in advance only if rows are printed while the log is read.
-	last   *source.Reader
-	end    changelog.Point
-	stream stream
+	// lastReader reads the last window, and logEnd is where that window ends. They are set before the log is read, but
+	// only if rows are printed while it is read.
+	lastReader *source.Reader
+	logEnd     changelog.Point
+	printed    printedTable
 }
 
-// baseOf returns the newest base that does not have more than a revision.
-func baseOf(s logstate.Window, revision int64) string {
-	name := s.Bases[0].Backup
-	for _, b := range s.Bases {
-		if b.Revision <= revision {
-			name = b.Backup
+// newestBaseUpTo returns the name of a window's newest base that is not past a revision, or else of its first base.
+func newestBaseUpTo(window logstate.Window, revision int64) string {
+	name := window.Bases[0].Backup
+	for _, base := range window.Bases {
+		if base.Revision <= revision {
+			name = base.Backup
 		}
 	}
 	return name
 }
 
-// findSpans returns the windows that reach into the time asked for. Imported Backups add theirs from the signed base records.
-func (h *history) findSpans(ctx context.Context) (spans []logstate.Window, err error) {
-	recorded := h.log.Recorded()
-	for _, b := range h.log.Imported() {
-		reader, err := h.log.From(ctx, b)
-		if errors.Is(err, changelog.ErrNoLog) {
-			continue
-		} else if err != nil {
-			return nil, err
-		}
-		recorded = append(recorded,
-			logstate.Base{Backup: b.Name, LogID: reader.Base.LogID, Revision: reader.Base.Revision, Start: reader.Base.TakenBy})
+// findWindows returns the windows that are needed for the time from --since on. Each starts at its last base before
+// that time, so that no more of the log is read than necessary.
+func (h *historyRun) findWindows(ctx context.Context) ([]logstate.Window, error) {
+	bases, err := h.findBases(ctx)
+	if err != nil {
+		return nil, err
 	}
-	windows := logstate.Windows(recorded, time.Time{})
-	if len(windows) == 0 {
+	all := logstate.Windows(bases, time.Time{})
+	if len(all) == 0 {
 		return nil, h.log.NoLog()
 	}
-	for i, w := range windows {
-		if !w.End.IsZero() && w.End.Before(h.since) && (i == len(windows)-1 || !windows[i+1].Start.After(h.since)) {
-			continue // the window before a gap is needed to see what happened in it
+
+	var needed []logstate.Window
+	for i, window := range all {
+		endedEarlier := !window.End.IsZero() && window.End.Before(h.since)
+		// If --since is in a gap, the window before that gap is needed to see what has changed in it.
+		sinceIsInGap := i+1 < len(all) && all[i+1].Start.After(h.since)
+		if endedEarlier && !sinceIsInGap {
+			continue
 		}
-		for len(w.Bases) > 1 && !w.Bases[1].Start.After(h.since) {
-			w.Bases = w.Bases[1:]
+		for len(window.Bases) > 1 && !window.Bases[1].Start.After(h.since) {
+			window.Bases = window.Bases[1:]
 		}
-		spans = append(spans, w)
+		needed = append(needed, window)
 	}
-	if len(spans) == 0 {
-		return nil, command.Errorf(command.ExitFailed, "the change log ends at %s, before --since", moment.Format(windows[len(windows)-1].End))
+	if len(needed) == 0 {
+		return nil, command.Errorf(command.ExitFailed,
+			"the change log ends at %s, before --since", moment.Format(all[len(all)-1].End))
 	}
-	return spans, nil
+	return needed, nil
 }
 
-func (h *history) readLogs(ctx context.Context, q catalog.Query) (err error) {
-	if h.spans, err = h.findSpans(ctx); err != nil {
+// findBases returns the bases that the controller has recorded. It adds the imported Backups that have a signed base
+// record in the bucket.
+func (h *historyRun) findBases(ctx context.Context) ([]logstate.Base, error) {
+	bases := h.log.Recorded()
+	for _, backup := range h.log.Imported() {
+		reader, err := h.log.From(ctx, backup)
+		if errors.Is(err, changelog.ErrNoLog) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		bases = append(bases, logstate.Base{
+			Backup:   backup.Name,
+			LogID:    reader.Base.LogID,
+			Revision: reader.Base.Revision,
+			Start:    reader.Base.TakenBy,
+		})
+	}
+	return bases, nil
+}
+
+// readLogs reads all needed windows into a new recorder.
+func (h *historyRun) readLogs(ctx context.Context, query catalog.Query) error {
+	windows, err := h.findWindows(ctx)
+	if err != nil {
 		return err
 	}
-	h.recorder, h.inBase = timeline.NewRecorder(q), map[int]map[catalog.Object]bool{}
-	for _, s := range h.spans {
-		h.known = slices.Concat(h.log.ControlPlanes(ctx, h.log.Backup(s.Bases[len(s.Bases)-1].Backup)), h.known)
+	h.windows = windows
+	h.recorder = timeline.NewRecorder(query)
+	h.inBase = map[int]map[catalog.Object]bool{}
+
+	for _, window := range h.windows {
+		newestBase := h.log.Backup(window.Bases[len(window.Bases)-1].Backup)
+		h.namedControlPlanes = slices.Concat(h.log.ControlPlanes(ctx, newestBase), h.namedControlPlanes)
 	}
 	if h.output == "" {
-		h.findEnd(ctx)
+		h.findLogEnd(ctx)
 	}
-	for i := range h.spans {
-		if err := h.readLog(ctx, i, q); err != nil && i+1 < len(h.spans) {
-			return fmt.Errorf("%w\nTo skip this part of the log, add --since %s", err, moment.Format(h.spans[i+1].Start))
-		} else if err != nil {
-			return err
+
+	for i := range h.windows {
+		if err := h.readWindow(ctx, i, query); err != nil {
+			return h.withSkipAdvice(err, i)
 		}
 	}
 	return nil
 }
 
-// findEnd finds the end of the last window, which the first line names. If that fails, nothing is printed early, and readLog reports why.
-func (h *history) findEnd(ctx context.Context) {
-	s := h.spans[len(h.spans)-1]
-	reader, err := h.log.From(ctx, h.log.Backup(s.Bases[0].Backup))
+// withSkipAdvice adds to the error of a window how to start after that window, unless it is the last.
+func (h *historyRun) withSkipAdvice(err error, index int) error {
+	if index == len(h.windows)-1 {
+		return err
+	}
+	return fmt.Errorf("%w\nTo skip this part of the log, add --since %s", err, moment.Format(h.windows[index+1].Start))
+}
+
+// firstBase returns the Backup from which a window is read.
+func (h *historyRun) firstBase(window logstate.Window) *backupsv1alpha1.Backup {
+	return h.log.Backup(window.Bases[0].Backup)
+}
+
+// findLogEnd finds the end of the last window in advance, because the first line of the output names it. If that fails,
+// no row is printed early, and readWindow reports the error.
+func (h *historyRun) findLogEnd(ctx context.Context) {
+	window := h.windows[len(h.windows)-1]
+	reader, err := h.log.From(ctx, h.firstBase(window))
 	if err != nil {
 		return
 	}
-	if logstate.Interrupted(s.Cause) {
-		h.last, h.end = reader, interruption(s, reader)
-	} else if end, err := reader.End(ctx); err == nil {
-		h.last, h.end = reader, end
+
+	if logstate.Interrupted(window.Cause) {
+		h.lastReader = reader
+		h.logEnd = interruptionPoint(window, reader)
+		return
 	}
+	end, err := reader.End(ctx)
+	if err != nil {
+		return
+	}
+	h.lastReader = reader
+	h.logEnd = end
 }
 
-// interruption returns the end of a window after which a part of the log is missing or failed its audit.
-func interruption(s logstate.Window, reader *source.Reader) changelog.Point {
-	return changelog.Point{Revision: max(s.EndRevision, reader.Base.Revision), Time: s.End}
+// interruptionPoint returns the end of a window after which a part of the log is missing or has failed its audit. The
+// log itself continues, so reading must stop at this point.
+func interruptionPoint(window logstate.Window, reader *source.Reader) changelog.Point {
+	return changelog.Point{Revision: max(window.EndRevision, reader.Base.Revision), Time: window.End}
 }
 
-// readLog reads a window to its end.
-func (h *history) readLog(ctx context.Context, window int, q catalog.Query) (err error) {
-	s, reader, known := h.spans[window], h.last, h.end
-	if reader == nil || window < len(h.spans)-1 {
-		if reader, err = h.log.From(ctx, h.log.Backup(s.Bases[0].Backup)); err != nil {
-			return err
-		}
-		if known = (changelog.Point{}); logstate.Interrupted(s.Cause) {
-			known = interruption(s, reader)
-		}
+// openWindow returns the reader of a window, and the window's end. The end is zero if it is not known in advance.
+func (h *historyRun) openWindow(ctx context.Context, index int) (*source.Reader, changelog.Point, error) {
+	isLast := index == len(h.windows)-1
+	if isLast && h.lastReader != nil {
+		return h.lastReader, h.logEnd, nil
 	}
-	target := changelog.Target{Revision: known.Revision, Latest: known.Revision == 0}
+
+	window := h.windows[index]
+	reader, err := h.log.From(ctx, h.firstBase(window))
+	if err != nil {
+		return nil, changelog.Point{}, err
+	}
+	if logstate.Interrupted(window.Cause) {
+		return reader, interruptionPoint(window, reader), nil
+	}
+	return reader, changelog.Point{}, nil
+}
+
+// readWindow reads a window into the recorder, and prints the rows that are already certain.
+func (h *historyRun) readWindow(ctx context.Context, index int, query catalog.Query) error {
+	reader, knownEnd, err := h.openWindow(ctx, index)
+	if err != nil {
+		return err
+	}
+	endIsKnown := knownEnd.Revision != 0
+	target := changelog.Target{Revision: knownEnd.Revision, Latest: !endIsKnown}
+
 	h.recorder.Begin(reader.Base.TakenBy)
-	end, err := reader.Read(ctx, target, func(r changelog.Revision) error {
-		if h.recorder.Add(r) {
-			h.stream.pending++
+	end, err := reader.Read(ctx, target, func(revision changelog.Revision) error {
+		if h.recorder.Add(revision) {
+			h.printed.pendingChanges++
 		}
-		return cmp.Or(ctx.Err(), h.printEarly(ctx, q))
+		return cmp.Or(ctx.Err(), h.printEarly(ctx, query))
 	})
-	if !target.Latest {
-		end.Time, end.EndUnverified = known.Time, known.EndUnverified
+
+	// A read up to a revision returns the time of the last change, and not the time at which the window ends.
+	if endIsKnown {
+		end.Time = knownEnd.Time
+		end.EndUnverified = knownEnd.EndUnverified
 	}
-	h.recorder.End(end, s.Cause)
+	h.recorder.End(end, h.windows[index].Cause)
 	h.endUnverified = end.EndUnverified
 	return err
-}
-
-// controlPlanes has those that the bases name, and those in which the object may be.
-func (h *history) controlPlanes() *catalog.Catalog {
-	var prefixes []string
-	for o := range h.recorder.Written() {
-		prefixes = append(prefixes, o.Prefix)
-	}
-	for _, objects := range h.inBase {
-		for o := range objects {
-			prefixes = append(prefixes, o.Prefix)
-		}
-	}
-	return catalog.WithoutSnapshot(h.known, prefixes)
-}
-
-func (h *history) controlPlaneAt(prefix string) catalog.ControlPlane {
-	return h.controlPlanes().At(prefix)
-}
-
-// find returns the object that the query means, and reads the bases that its history needs. Those are the ones after its last write,
-// from the newest back to the first that agrees with the log: only a gap can hide a creation or a removal.
-func (h *history) find(ctx context.Context, q catalog.Query) (catalog.Object, error) {
-	if c := h.controlPlanes(); len(h.known) > 0 && !strings.HasPrefix(h.controlPlane, "/") && len(c.Matching(h.controlPlane)) == 0 {
-		_, err := c.Select(h.controlPlane) // a misspelled name must not cost downloads
-		return catalog.Object{}, err
-	}
-	for window := len(h.spans) - 1; ; window-- {
-		found := h.candidates(q)
-		switch {
-		case len(found) > 1:
-			return catalog.Object{}, h.ambiguous(q, found)
-		case len(found) == 1 && h.settled(found[0], window):
-			return found[0], h.traceDeletion(ctx, found[0], window, q)
-		case window < 0:
-			return catalog.Object{}, h.notFound(q)
-		}
-		var err error
-		if q, err = h.readBase(ctx, window, q); err != nil {
-			return catalog.Object{}, err
-		}
-	}
-}
-
-// notFound names the objects that an unknown type may mean, such as the short name of a CRD that is newer than the bases.
-func (h *history) notFound(q catalog.Query) error {
-	t := q.Terms[0]
-	var others []string
-	for o := range h.recorder.Written() {
-		if t.Resource == "" && o.Name == t.Name && o.Resource != "namespaces" {
-			others = append(others, o.Resource+"/"+o.Name)
-		}
-	}
-	if slices.Sort(others); len(others) > 0 {
-		return command.Errorf(command.ExitNotFound, "no base has the type %q, and a short name works only if a base has its CRD. "+
-			"The change log has: %s", t.Type, catalog.List(slices.Compact(others)))
-	}
-	return notFound(q, catalog.Term{Resource: cmp.Or(t.Resource, t.Type), Name: t.Name},
-		"the change log or its bases since "+moment.Format(h.recorder.Windows[0].Start))
-}
-
-// traceDeletion reads further bases, from a window backwards, while the state before a deletion is unknown: it may have begun in a gap.
-func (h *history) traceDeletion(ctx context.Context, o catalog.Object, window int, q catalog.Query) error {
-	for ; window >= 0; window-- {
-		if !needsTracing(h.recorder.History(o)) {
-			break
-		}
-		if h.recorder.Knows(o, window) {
-			continue
-		}
-		if _, err := h.readBase(ctx, window, q); err != nil {
-			return err
-		}
-		h.recordAbsence(o)
-	}
-	return nil
-}
-
-func needsTracing(found timeline.History) bool {
-	return found.Deletion != nil && found.Deletion.Before == nil && !found.Opaque
-}
-
-// recordAbsence records which of the bases that were read lack an object.
-func (h *history) recordAbsence(o catalog.Object) {
-	for window, objects := range h.inBase {
-		if !objects[o] {
-			h.recorder.InBase(window, o, 0, nil)
-		}
-	}
-}
-
-// settled reports whether the bases after a window complete the object's history.
-func (h *history) settled(o catalog.Object, window int) bool {
-	h.recordAbsence(o)
-	last, exists := h.recorder.LastWrite(o)
-	objects, read := h.inBase[window+1]
-	return window <= last || read && objects[o] == (exists || last < 0)
-}
-
-// candidates returns the objects that the query may mean, among those that were written or found in a base.
-func (h *history) candidates(q catalog.Query) (found []catalog.Object) {
-	kinds := h.recorder.Written()
-	for _, objects := range h.inBase {
-		for o := range objects {
-			if _, written := kinds[o]; !written {
-				kinds[o] = ""
-			}
-		}
-	}
-	t, selected := q.Terms[0], h.controlPlanes().Matching(h.controlPlane)
-	for o, kind := range kinds {
-		isType := o.Resource == t.Resource || t.Resource == "" && namesResource(t.Type, o.Resource, kind)
-		if isType && o.Name == t.Name && slices.ContainsFunc(selected, func(p catalog.ControlPlane) bool { return p.Prefix == o.Prefix }) {
-			found = append(found, o)
-		}
-	}
-	return found
-}
-
-// namesResource reports whether a word is the plural or the kind of a custom resource. Short names need the CRD, which is in the base.
-func namesResource(word, resource, kind string) bool {
-	name, qualifier, _ := strings.Cut(strings.ToLower(word), ".")
-	plural, group, custom := strings.Cut(resource, ".")
-	return custom && (name == plural || strings.EqualFold(name, kind)) && (qualifier == "" || strings.HasPrefix(group+".", qualifier+"."))
-}
-
-func (h *history) ambiguous(q catalog.Query, found []catalog.Object) error {
-	var choices []string
-	for _, o := range found {
-		p := h.controlPlaneAt(o.Prefix)
-		if len(h.controlPlanes().Matching(p.Name)) > 1 { // it was recreated with another prefix
-			p.Name = ""
-		}
-		choice := fmt.Sprintf("%s/%s --control-plane %s", o.Resource, o.Name, p)
-		if o.Namespace != "" {
-			choice += " -N " + o.Namespace
-		}
-		choices = append(choices, choice)
-	}
-	slices.Sort(choices)
-	return command.Errorf(command.ExitUsage, "several objects are named %q. Select one of: %s", q.Terms[0].Name, catalog.List(choices))
-}
-
-// readBase records the objects in the base of a window. It returns the query with its type resolved, if the base knows that type.
-func (h *history) readBase(ctx context.Context, window int, q catalog.Query) (catalog.Query, error) {
-	base := h.log.Backup(h.spans[window].Bases[0].Backup)
-	snapshot, err := h.log.Download(ctx, base)
-	if err != nil {
-		return q, err
-	}
-	c, err := h.read(ctx, snapshot, base.Name, q)
-	if err != nil {
-		return q, err
-	}
-	defer func() { _ = c.Close() }()
-	if resolved, err := q.Resolve(c.ControlPlanes...); err == nil {
-		q = resolved
-	} else if command.ExitCode(err) != command.ExitNotFound {
-		return q, err
-	}
-	h.inBase[window] = map[catalog.Object]bool{}
-	for _, p := range c.ControlPlanes {
-		for e, err := range p.Objects(ctx, q) {
-			if err != nil {
-				return q, err
-			}
-			value, err := e.Value()
-			if err != nil {
-				return q, err
-			}
-			o := catalog.Object{Prefix: p.Prefix, Ref: catalog.RefOf(e.Key)}
-			h.inBase[window][o] = true
-			h.recorder.InBase(window, o, e.Revision, value)
-		}
-	}
-	return q, nil
 }

@@ -21,22 +21,19 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
 )
 
-// findRestores tells the recorder of the RestoreJobs that cover an object, and are running or have succeeded.
-func (h *history) findRestores(ctx context.Context, o catalog.Object) error {
-	if h.restoresOf == o {
+// findRestores gives the recorder the RestoreJobs that may have written an object. It lists the jobs only once for the
+// same object. A user who may not list them gets the history without the names of jobs.
+func (h *historyRun) findRestores(ctx context.Context, object catalog.Object) error {
+	if h.restoresOf == object {
 		return nil
 	}
-	h.restoresOf, h.recorder.Restores = o, nil
+	h.restoresOf = object
+	h.recorder.Restores = nil
+
 	err := command.Each(ctx, h.log.Client, &backupsv1alpha1.RestoreJobList{}, func(job *backupsv1alpha1.RestoreJob) {
-		s := kinds.StateOf(job)
-		if !s.Started || s.Ended && !s.Succeeded || h.log.Backup(job.Spec.BackupRef.Name) == nil || !h.covers(restoreflags.Of(job), o) {
-			return
+		if h.mayHaveWritten(job, object) {
+			h.recorder.Restores = append(h.recorder.Restores, h.periodOf(job))
 		}
-		restore := timeline.Restore{Job: job.Name, From: job.Status.StartedAt.Time, Until: h.env.Now()}
-		if done := job.Status.CompletedAt; done != nil {
-			restore.Until = done.Add(time.Second) // the status has whole seconds
-		}
-		h.recorder.Restores = append(h.recorder.Restores, restore)
 	}, client.InNamespace(h.log.Namespace))
 	if err != nil && !apierrors.IsForbidden(err) {
 		return fmt.Errorf("list RestoreJobs: %w", err)
@@ -44,32 +41,92 @@ func (h *history) findRestores(ctx context.Context, o catalog.Object) error {
 	return nil
 }
 
-// covers reports whether a restore with these options may write an object.
-func (h *history) covers(options restoreflags.Options, o catalog.Object) bool {
-	controlPlane, _ := options[restoreflags.ControlPlane].(string)
-	prefix, _ := options[restoreflags.Prefix].(string)
-	prefix = strings.Trim(prefix, "/")
-	namespaces, types := options.Names(restoreflags.OnlyNamespaces), options.Names(restoreflags.OnlyResources)
-	namespace := o.Namespace
-	if o.Resource == "namespaces" {
-		namespace = o.Name
-	}
-	if undeleted, ok := options[restoreflags.Undelete].(string); ok && !slices.Contains([]string{o.Name, namespace}, path.Base(undeleted)) {
+// mayHaveWritten reports whether a job restores this etcd, covers the object, and is running or has succeeded.
+func (h *historyRun) mayHaveWritten(job *backupsv1alpha1.RestoreJob, object catalog.Object) bool {
+	state := kinds.StateOf(job)
+	failed := state.Ended && !state.Succeeded
+	if !state.Started || failed {
 		return false
 	}
-	isType := func(word string) bool {
-		return resources.BuiltIn(word) == o.Resource || resources.BuiltIn(word) == "" && !resources.IsBuiltIn(o.Resource)
-	}
-	return options[restoreflags.DryRun] != true && (prefix == "" || "/"+prefix+"/" == o.Prefix) &&
-		slices.ContainsFunc(h.controlPlanes().Matching(controlPlane), func(p catalog.ControlPlane) bool { return p.Prefix == o.Prefix }) &&
-		(len(namespaces) == 0 || slices.Contains(namespaces, namespace)) && (len(types) == 0 || slices.ContainsFunc(types, isType))
+	ofThisEtcd := h.log.Backup(job.Spec.BackupRef.Name) != nil
+	return ofThisEtcd && h.covers(restoreflags.Of(job), object)
 }
 
-// unrecordedRestore returns a RestoreJob whose writes the log may not have yet, or "".
-func (h *history) unrecordedRestore(through time.Time) string {
-	for _, r := range h.recorder.Restores {
-		if r.From.After(through) || r.Until.After(through) && h.env.Now().Sub(r.Until) < logstate.MaxLag(0) {
-			return r.Job
+// periodOf returns when a started job was running.
+func (h *historyRun) periodOf(job *backupsv1alpha1.RestoreJob) timeline.Restore {
+	restore := timeline.Restore{Job: job.Name, From: job.Status.StartedAt.Time, Until: h.env.Now()}
+	if completed := job.Status.CompletedAt; completed != nil {
+		// The status has whole seconds, so the job may have run for up to a second longer.
+		restore.Until = completed.Add(time.Second)
+	}
+	return restore
+}
+
+// covers reports whether a restore with these options may write an object.
+func (h *historyRun) covers(options restoreflags.Options, object catalog.Object) bool {
+	if options[restoreflags.DryRun] == true {
+		return false
+	}
+	return h.coversControlPlane(options, object.Prefix) && selectionCovers(options, object)
+}
+
+// coversControlPlane reports whether a restore with these options writes to the control plane at a prefix.
+func (h *historyRun) coversControlPlane(options restoreflags.Options, prefix string) bool {
+	restoredPrefix, _ := options[restoreflags.Prefix].(string)
+	restoredPrefix = strings.Trim(restoredPrefix, "/")
+	if restoredPrefix != "" && "/"+restoredPrefix+"/" != prefix {
+		return false
+	}
+	selector, _ := options[restoreflags.ControlPlane].(string)
+	return containsPrefix(h.controlPlanes().Matching(selector), prefix)
+}
+
+// selectionCovers reports whether the options that select a part of a control plane may include an object.
+func selectionCovers(options restoreflags.Options, object catalog.Object) bool {
+	// A Namespace is selected together with the objects in it.
+	namespace := object.Namespace
+	if object.Resource == "namespaces" {
+		namespace = object.Name
+	}
+
+	if undeleted, isUndelete := options[restoreflags.Undelete].(string); isUndelete {
+		undeletedName := path.Base(undeleted)
+		if undeletedName != object.Name && undeletedName != namespace {
+			return false
+		}
+	}
+
+	namespaces := options.Names(restoreflags.OnlyNamespaces)
+	if len(namespaces) > 0 && !slices.Contains(namespaces, namespace) {
+		return false
+	}
+
+	types := options.Names(restoreflags.OnlyResources)
+	if len(types) == 0 {
+		return true
+	}
+	return slices.ContainsFunc(types, func(word string) bool { return mayMeanResource(word, object.Resource) })
+}
+
+// mayMeanResource reports whether a user's word for a type may mean a resource. Without the CRDs, any word that is not
+// a built-in type may mean any custom resource.
+func mayMeanResource(word, resource string) bool {
+	builtIn := resources.BuiltIn(word)
+	if builtIn == resource {
+		return true
+	}
+	return builtIn == "" && !resources.IsBuiltIn(resource)
+}
+
+// unrecordedRestore returns the name of a RestoreJob whose writes the log may not have yet, or "".
+func (h *historyRun) unrecordedRestore(logEnd time.Time) string {
+	for _, restore := range h.recorder.Restores {
+		if restore.From.After(logEnd) {
+			return restore.Job
+		}
+		// A job that began before the log's end counts only while its last writes can still be on their way to the log.
+		if restore.Until.After(logEnd) && h.env.Now().Sub(restore.Until) < logstate.MaxLag(0) {
+			return restore.Job
 		}
 	}
 	return ""

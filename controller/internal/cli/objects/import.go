@@ -2,6 +2,7 @@ package objects
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"flag"
 
@@ -36,29 +37,42 @@ It imports the snapshots of all tenants, unless -n or --tenant selects one.`,
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			namespace := *env.Flags.Namespace
-			if options.Tenant = cmp.Or(options.Tenant, namespace); namespace != "" && namespace != options.Tenant {
-				return command.Errorf(command.ExitUsage, "-n is %q, but --tenant is %q. Set only one", namespace, options.Tenant)
-			}
-			report, err := options.Run(cmd.Context(), func() (client.Client, error) { return env.Client() })
-			if report == nil {
-				return err
-			}
-			if options.JSON {
-				output = command.JSON
-			}
-			if output == "" {
-				return errors.Join(err, report.Table(env.Out))
-			}
-			report.Items = append([]*importer.Item{}, report.Items...) // a list even if it is empty
-			return errors.Join(err, env.PrintAs(output, report))
+			return runImport(cmd.Context(), env, &options, output)
 		},
 	}
+
+	// These flags are the same as those of "etcd-controller import".
 	shared := flag.NewFlagSet(cmd.Name(), flag.ContinueOnError)
 	options.Register(shared)
 	cmd.Flags().AddGoFlagSet(shared)
 	command.AddOutputFlag(cmd, &output)
-	cobra.CheckErr(cmd.Flags().MarkHidden("json")) // accepted for scripts that call "etcd-controller import"
+	// The plugin has -o, and accepts --json only for scripts that were written for "etcd-controller import".
+	cobra.CheckErr(cmd.Flags().MarkHidden("json"))
 	cobra.CheckErr(cmd.MarkFlagRequired("class"))
 	return cmd
+}
+
+// runImport imports the snapshots, and prints the report. An import that fails in part has both a report and an error.
+func runImport(ctx context.Context, env *command.Env, options *importer.Options, output command.Output) error {
+	namespace := *env.Flags.Namespace
+	options.Tenant = cmp.Or(options.Tenant, namespace)
+	if namespace != "" && namespace != options.Tenant {
+		return command.Errorf(command.ExitUsage,
+			"-n is %q, but --tenant is %q. Set only one", namespace, options.Tenant)
+	}
+
+	report, importErr := options.Run(ctx, func() (client.Client, error) { return env.Client() })
+	if report == nil {
+		return importErr
+	}
+
+	if options.JSON {
+		output = command.JSON
+	}
+	if output == "" {
+		return errors.Join(importErr, report.Table(env.Out))
+	}
+	// Without items, the output must have an empty list and not null.
+	report.Items = append([]*importer.Item{}, report.Items...)
+	return errors.Join(importErr, env.PrintAs(output, report))
 }

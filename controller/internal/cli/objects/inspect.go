@@ -14,9 +14,9 @@ import (
 
 func inspectCommand(env *command.Env) *cobra.Command {
 	var (
-		options source.Options
-		record  artifact.Record
-		output  = command.YAML
+		options  source.Options
+		expected artifact.Record
+		output   = command.YAML
 	)
 	cmd := &cobra.Command{
 		Use:   "inspect SOURCE",
@@ -25,7 +25,7 @@ func inspectCommand(env *command.Env) *cobra.Command {
 versions, revisions, keys by prefix, authentication state, alarms and members.` + sourceHelp,
 		Example: `  kubectl cozy-etcd inspect nightly -n tenant-a
   kubectl cozy-etcd inspect snapshot.db -o json`,
-		Args:              cobra.MatchAll(needs(1, "a Backup or snapshot file"), cobra.MaximumNArgs(1)),
+		Args:              cobra.MatchAll(needsArgs(1, "a Backup or snapshot file"), cobra.MaximumNArgs(1)),
 		ValidArgsFunction: command.FirstArg(completeSource(env)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			snapshot, err := options.Open(cmd.Context(), env, args[0])
@@ -33,18 +33,23 @@ versions, revisions, keys by prefix, authentication state, alarms and members.` 
 				return err
 			}
 			defer snapshot.Close()
-			record.SizeBytes, record.Checksum = snapshot.Record.SizeBytes, cmp.Or(record.Checksum, snapshot.Record.Checksum)
+
+			expected.SizeBytes = snapshot.Record.SizeBytes
+			expected.Checksum = cmp.Or(expected.Checksum, snapshot.Record.Checksum)
 			env.Progressf("Reading %s", args[0])
-			description, err := artifact.Describe(cmd.Context(), snapshot.File, record, os.TempDir())
+			description, err := artifact.Describe(cmd.Context(), snapshot.File, expected, os.TempDir())
 			if err != nil {
 				return fmt.Errorf("verify %s: %w", args[0], err)
 			}
 			return env.PrintAs(output, description)
 		},
 	}
+
 	options.AddFlags(cmd)
 	command.AddOutputFlag(cmd, &output)
-	cmd.Flags().StringVar(&record.Checksum, "checksum", "", "The expected checksum, as `sha256:HEX`. Defaults to that of the Backup")
-	cmd.Flags().BoolVar(&record.AllowBare, "bare", false, "Accept a file without etcd's trailing sha256, such as a member's database")
+	cmd.Flags().StringVar(&expected.Checksum, "checksum", "",
+		"The expected checksum, as `sha256:HEX`. Defaults to that of the Backup")
+	cmd.Flags().BoolVar(&expected.AllowBare, "bare", false,
+		"Accept a file without etcd's trailing sha256, such as a member's database")
 	return cmd
 }

@@ -15,13 +15,15 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-type ls struct {
-	selection
+// lsRun is one run of the command ls.
+type lsRun struct {
+	session
+	// names asks for a list of the objects instead of counts.
 	names bool
 }
 
 func lsCommand(env *command.Env) *cobra.Command {
-	l := &ls{selection: selection{env: env}}
+	l := &lsRun{session: session{env: env}}
 	cmd := &cobra.Command{
 		Use:   "ls (SOURCE | --at TIME) [TYPE[,TYPE...] [NAME...] | TYPE/NAME...]",
 		Short: "List the objects in a Backup or snapshot file",
@@ -47,12 +49,14 @@ It counts them by control plane, resource and namespace. With a type, -N or --na
 	return cmd
 }
 
+// objectCount is one row of the counts.
 type objectCount struct {
 	ControlPlane string `json:"controlPlane"`
 	keyspace.Place
 	Objects int `json:"objects"`
 }
 
+// objectInfo is one row of the list of objects.
 type objectInfo struct {
 	ControlPlane string `json:"controlPlane"`
 	catalog.Ref
@@ -62,107 +66,139 @@ type objectInfo struct {
 	Encryption string `json:"encryption,omitempty"`
 }
 
-func (l *ls) run(ctx context.Context, args []string) error {
+func (l *lsRun) run(ctx context.Context, args []string) error {
 	defer l.close()
-	inputs, q, err := l.parse(ctx, args, 1)
+	inputs, query, err := l.parseArgs(ctx, args, 1)
 	if err != nil {
 		return err
 	}
-	c, err := l.open(ctx, inputs[0], q)
+	contents, err := l.openCatalog(ctx, inputs[0], query)
 	if err != nil {
 		return err
 	}
-	controlPlanes, err := c.SelectAll(l.controlPlane)
+	controlPlanes, err := contents.SelectAll(l.controlPlane)
 	if err != nil {
 		return err
 	}
-	if !l.names && len(q.Terms) == 0 && len(q.Namespaces) == 0 {
+
+	if !l.names && selectsEverything(query) {
 		return l.printCounts(ctx, controlPlanes)
 	}
-	if q, err = q.Resolve(controlPlanes...); err != nil {
-		return err
-	}
-	objects, err := listObjects(ctx, controlPlanes, q)
+
+	query, err = query.Resolve(controlPlanes...)
 	if err != nil {
 		return err
 	}
-	if err := checkNames(q, objects, inputs[0].String()); err != nil {
+	objects, err := listObjects(ctx, controlPlanes, query)
+	if err != nil {
+		return err
+	}
+	if err := checkNames(query, objects, inputs[0].String()); err != nil {
 		return err
 	}
 	return l.printObjects(objects)
 }
 
 // checkNames returns an error if the query has a name that is not among the objects.
-func checkNames(q catalog.Query, objects []objectInfo, where string) error {
-	for _, t := range q.Terms {
-		if t.Name != "" && !slices.ContainsFunc(objects, func(o objectInfo) bool { return o.Resource == t.Resource && o.Name == t.Name }) {
-			return notFound(q, t, where)
+func checkNames(query catalog.Query, objects []objectInfo, where string) error {
+	for _, term := range query.Terms {
+		if term.Name == "" {
+			continue
+		}
+		found := slices.ContainsFunc(objects, func(object objectInfo) bool {
+			return object.Resource == term.Resource && object.Name == term.Name
+		})
+		if !found {
+			return notFoundError(query, term, where)
 		}
 	}
 	return nil
 }
 
-func (l *ls) printCounts(ctx context.Context, controlPlanes []catalog.ControlPlane) error {
+func (l *lsRun) printCounts(ctx context.Context, controlPlanes []catalog.ControlPlane) error {
 	var rows []objectCount
-	for _, p := range controlPlanes {
-		counts := map[keyspace.Place]int{}
-		for e, err := range p.Objects(ctx, catalog.Query{}) {
-			if err != nil {
-				return err
-			}
-			counts[keyspace.PlaceOf(e.Key)]++
+	for _, controlPlane := range controlPlanes {
+		counts, err := countObjects(ctx, controlPlane)
+		if err != nil {
+			return err
 		}
-		for _, place := range slices.SortedFunc(maps.Keys(counts), func(a, b keyspace.Place) int {
-			return cmp.Or(cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Namespace, b.Namespace))
-		}) {
-			rows = append(rows, objectCount{ControlPlane: p.String(), Place: place, Objects: counts[place]})
-		}
+		rows = append(rows, counts...)
 	}
+
 	if l.output != "" {
-		return l.env.PrintAs(l.output, list(rows))
+		return l.env.PrintAs(l.output, asItems(rows))
 	}
 	table := l.env.Table("CONTROL PLANE", "RESOURCE", "NAMESPACE", "OBJECTS")
-	for _, r := range rows {
-		table.Row(r.ControlPlane, r.Resource, orDash(r.Namespace), r.Objects)
+	for _, row := range rows {
+		table.Row(row.ControlPlane, row.Resource, orDash(row.Namespace), row.Objects)
 	}
 	table.Print()
 	return nil
 }
 
-func listObjects(ctx context.Context, controlPlanes []catalog.ControlPlane, q catalog.Query) (objects []objectInfo, err error) {
-	for _, p := range controlPlanes {
-		for e, err := range p.Objects(ctx, q) {
+// countObjects counts the objects of a control plane by resource and namespace, and sorts the rows in that order.
+func countObjects(ctx context.Context, controlPlane catalog.ControlPlane) ([]objectCount, error) {
+	counts := map[keyspace.Place]int{}
+	for entry, err := range controlPlane.Objects(ctx, catalog.Query{}) {
+		if err != nil {
+			return nil, err
+		}
+		counts[keyspace.PlaceOf(entry.Key)]++
+	}
+
+	places := slices.SortedFunc(maps.Keys(counts), func(a, b keyspace.Place) int {
+		return cmp.Or(cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Namespace, b.Namespace))
+	})
+	var rows []objectCount
+	for _, place := range places {
+		rows = append(rows, objectCount{ControlPlane: controlPlane.String(), Place: place, Objects: counts[place]})
+	}
+	return rows, nil
+}
+
+// listObjects describes each object that a resolved query selects in the control planes.
+func listObjects(ctx context.Context, controlPlanes []catalog.ControlPlane, query catalog.Query) ([]objectInfo, error) {
+	var objects []objectInfo
+	for _, controlPlane := range controlPlanes {
+		for entry, err := range controlPlane.Objects(ctx, query) {
 			if err != nil {
 				return nil, err
 			}
-			value, err := e.Value()
+			value, err := entry.Value()
 			if err != nil {
 				return nil, err
 			}
 			objects = append(objects, objectInfo{
-				ControlPlane: p.String(), Ref: catalog.RefOf(e.Key), Revision: e.Revision, SizeBytes: int64(len(value)),
-				Encryption: database.EncryptionKeyOf(value),
+				ControlPlane: controlPlane.String(),
+				Ref:          catalog.RefOf(entry.Key),
+				Revision:     entry.Revision,
+				SizeBytes:    int64(len(value)),
+				Encryption:   database.EncryptionKeyOf(value),
 			})
 		}
 	}
 	return objects, nil
 }
 
-func (l *ls) printObjects(objects []objectInfo) error {
+func (l *lsRun) printObjects(objects []objectInfo) error {
 	if l.output != "" {
-		return l.env.PrintAs(l.output, list(objects))
+		return l.env.PrintAs(l.output, asItems(objects))
 	}
 	if len(objects) == 0 {
 		l.env.Notef("No objects found.\n")
 		return nil
 	}
+
 	table := l.env.Table("CONTROL PLANE", "RESOURCE", "NAMESPACE", "NAME", "REVISION", "SIZE", "ENCRYPTION")
 	for _, o := range objects {
-		table.Row(o.ControlPlane, o.Resource, orDash(o.Namespace), o.Name, o.Revision, text.Size(o.SizeBytes), orDash(o.Encryption))
+		table.Row(o.ControlPlane, o.Resource, orDash(o.Namespace), o.Name,
+			o.Revision, text.Size(o.SizeBytes), orDash(o.Encryption))
 	}
 	table.Print()
 	return nil
 }
 
-// list wraps rows for -o, as kubectl does. Without rows, items is an empty list and not null.
-func list[T any](rows []T) map[string][]T { return map[string][]T{"items": append([]T{}, rows...)} }
+// asItems wraps rows for -o, as kubectl does. Without rows, items is an empty list and not null.
+func asItems[T any](rows []T) map[string][]T {
+	return map[string][]T{"items": append([]T{}, rows...)}
+}
