@@ -18,24 +18,26 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 )
 
-// Target is the etcd or the Kubernetes application that the flags name. Both may be empty.
+// Target is the etcd or the Kubernetes application that the flags name. At most one of the fields is set.
 type Target struct{ Etcd, Kubernetes string }
 
 // AddTargetFlags adds --etcd and --kubernetes to a command.
 func (e *Env) AddTargetFlags(cmd *cobra.Command, t *Target) {
 	e.AddEtcdFlag(cmd, &t.Etcd)
 	cmd.Flags().StringVar(&t.Kubernetes, "kubernetes", "",
-		"The `name` of a Kubernetes application, in place of an etcd (default: the only one of a namespace without an etcd)")
+		"The `name` of a Kubernetes application, in place of an etcd "+
+			"(default: the only one of a namespace without an etcd)")
 	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("kubernetes", e.Complete(kubernetesNames)))
 	cmd.MarkFlagsMutuallyExclusive("etcd", "kubernetes")
 }
 
-// Matches reports whether an application is the named one. Any is, if none is named.
+// Matches reports whether an application is the target. An empty target matches every application.
 func (t Target) Matches(app corev1.TypedLocalObjectReference) bool {
 	return t == Target{} || t == TargetOf(app)
 }
 
-// TargetOf returns the flags for an application. They are empty for other kinds.
+// TargetOf returns the target that selects an application. It is empty unless that is an etcd or a Kubernetes
+// application.
 func TargetOf(app corev1.TypedLocalObjectReference) Target {
 	switch {
 	case backupstrategy.IsEtcdApplication(app):
@@ -58,62 +60,82 @@ func (t Target) Flag() string {
 func (t Target) Ref() corev1.TypedLocalObjectReference {
 	ref := Application(t.Etcd)
 	if t.Kubernetes != "" {
-		ref.Kind, ref.Name = backupsv1alpha1.KubernetesApplicationKind, t.Kubernetes
+		ref.Kind = backupsv1alpha1.KubernetesApplicationKind
+		ref.Name = t.Kubernetes
 	}
 	return ref
 }
 
-// Find completes an empty target with the namespace's only etcd or, if it has none, with its only Kubernetes application.
-func (t Target) Find(ctx context.Context, r client.Reader, namespace string) (_ Target, err error) {
+// Find fills in an empty target with the namespace's only etcd. If the namespace has no etcd, it takes the only
+// Kubernetes application.
+func (t Target) Find(ctx context.Context, r client.Reader, namespace string) (Target, error) {
 	if t.Kubernetes != "" {
 		return t, nil
 	}
-	if t.Etcd, err = FindEtcd(ctx, r, namespace, t.Etcd); err == nil || ExitCode(err) == ExitUsage {
-		return t, err
+	etcd, etcdErr := FindEtcd(ctx, r, namespace, t.Etcd)
+	if etcdErr == nil {
+		return Target{Etcd: etcd}, nil
 	}
-	switch names, _ := kubernetesNames(ctx, r, namespace); len(names) { // the error about etcds stands for both
-	case 0:
-		if ExitCode(err) == ExitNotFound {
-			err = fmt.Errorf("%w. For a cluster on an ancestor's etcd, set --kubernetes", err)
-		}
-		return t, err
-	case 1:
-		return Target{Kubernetes: names[0]}, nil
-	default:
-		return t, Errorf(ExitUsage, "namespace %s has several Kubernetes applications: %s. Select one with --kubernetes",
-			namespace, strings.Join(names, ", "))
+	if ExitCode(etcdErr) == ExitUsage {
+		return Target{}, etcdErr
 	}
+
+	// If the applications cannot be listed either, the error about etcds is enough.
+	applications, _ := kubernetesNames(ctx, r, namespace)
+	if len(applications) == 1 {
+		return Target{Kubernetes: applications[0]}, nil
+	}
+	if len(applications) > 1 {
+		return Target{}, Errorf(ExitUsage,
+			"namespace %s has several Kubernetes applications: %s. Select one with --kubernetes",
+			namespace, strings.Join(applications, ", "))
+	}
+	if ExitCode(etcdErr) == ExitNotFound {
+		return Target{}, fmt.Errorf("%w. For a cluster on an ancestor's etcd, set --kubernetes", etcdErr)
+	}
+	return Target{}, etcdErr
 }
 
-// References returns the Backups of the target, or of all Kubernetes applications if it is empty, newest first.
-func (t Target) References(ctx context.Context, r client.Reader, namespace string) (all []*backupsv1alpha1.Backup, _ error) {
-	err := Each(ctx, r, &backupsv1alpha1.BackupList{}, func(b *backupsv1alpha1.Backup) {
-		if backupstrategy.IsReference(b) && t.Matches(b.Spec.ApplicationRef) && deletionmark.IsUsable(b) {
-			all = append(all, b.DeepCopy())
+// References returns the usable Backups of a Kubernetes application, newest first. Such a Backup is a reference to a
+// Backup of the application's etcd. For an empty target, it returns those of all applications in the namespace.
+func (t Target) References(ctx context.Context, r client.Reader, namespace string) ([]*backupsv1alpha1.Backup, error) {
+	var references []*backupsv1alpha1.Backup
+	err := Each(ctx, r, &backupsv1alpha1.BackupList{}, func(backup *backupsv1alpha1.Backup) {
+		ofTarget := backupstrategy.IsReference(backup) && t.Matches(backup.Spec.ApplicationRef)
+		if ofTarget && deletionmark.IsUsable(backup) {
+			references = append(references, backup.DeepCopy())
 		}
 	}, client.InNamespace(namespace))
-	slices.SortStableFunc(all, func(a, b *backupsv1alpha1.Backup) int { return b.Spec.TakenAt.Compare(a.Spec.TakenAt.Time) })
-	return all, err
+
+	slices.SortStableFunc(references, func(a, b *backupsv1alpha1.Backup) int {
+		return b.Spec.TakenAt.Compare(a.Spec.TakenAt.Time)
+	})
+	return references, err
 }
 
-// kubernetesNames returns the applications that have a Backup or a Plan of ours. If there are none, it returns all that the
-// controller has assessed.
+// kubernetesNames returns the Kubernetes applications that have a Backup or a Plan of this controller. If there are
+// none, it returns the applications that have a KubernetesProtection. It can return names together with an error.
 func kubernetesNames(ctx context.Context, r client.Reader, namespace string) ([]string, error) {
 	names := sets.New[string]()
-	references, err := Target{}.References(ctx, r, namespace)
-	for _, b := range references {
-		names.Insert(b.Spec.ApplicationRef.Name)
+	references, backupsErr := Target{}.References(ctx, r, namespace)
+	for _, backup := range references {
+		names.Insert(backup.Spec.ApplicationRef.Name)
 	}
-	err = errors.Join(err, Each(ctx, r, &backupsv1alpha1.PlanList{}, func(p *backupsv1alpha1.Plan) {
-		if p.IsDelegated() {
-			names.Insert(p.Spec.ApplicationRef.Name)
+	plansErr := Each(ctx, r, &backupsv1alpha1.PlanList{}, func(plan *backupsv1alpha1.Plan) {
+		if plan.IsDelegated() {
+			names.Insert(plan.Spec.ApplicationRef.Name)
 		}
-	}, client.InNamespace(namespace)))
-	if err == nil && len(names) == 0 {
-		// The kind may be missing, or the user's Role may predate it.
-		_ = Each(ctx, r, &protectionv1alpha1.KubernetesProtectionList{}, func(p *protectionv1alpha1.KubernetesProtection) {
-			names.Insert(p.Name)
+	}, client.InNamespace(namespace))
+	if err := errors.Join(backupsErr, plansErr); err != nil {
+		return sets.List(names), err
+	}
+
+	if len(names) == 0 {
+		// The error is ignored because the CRD may be missing, or the user's Role may be older than the kind.
+		protections := &protectionv1alpha1.KubernetesProtectionList{}
+		_ = Each(ctx, r, protections, func(protection *protectionv1alpha1.KubernetesProtection) {
+			names.Insert(protection.Name)
 		}, client.InNamespace(namespace))
 	}
-	return sets.List(names), err
+	return sets.List(names), nil
 }

@@ -14,24 +14,31 @@ import (
 // completionTimeout keeps an unreachable cluster from blocking the shell.
 const completionTimeout = 5 * time.Second
 
-// CompleteNames completes the names of the objects of a kind in the namespace. Errors yield no suggestions.
+// CompleteNames completes the names of the objects of a kind in the namespace. The list empty only selects the kind.
+// Errors are not shown.
 func (e *Env) CompleteNames(empty client.ObjectList) cobra.CompletionFunc {
-	return e.Complete(func(ctx context.Context, r client.Reader, namespace string) (names []string, err error) {
-		err = Each(ctx, r, empty, func(o client.Object) { names = append(names, o.GetName()) }, client.InNamespace(namespace))
+	return e.Complete(func(ctx context.Context, r client.Reader, namespace string) ([]string, error) {
+		var names []string
+		err := Each(ctx, r, empty, func(object client.Object) {
+			names = append(names, object.GetName())
+		}, client.InNamespace(namespace))
 		return names, err
 	})
 }
 
-// Complete completes what find returns. Errors yield no suggestions.
-func (e *Env) Complete(find func(ctx context.Context, r client.Reader, namespace string) ([]string, error)) cobra.CompletionFunc {
+// Complete completes the names that find returns. Errors are not shown.
+func (e *Env) Complete(
+	find func(ctx context.Context, r client.Reader, namespace string) ([]string, error),
+) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
-		e.LimitRequests(completionTimeout) // discovery takes no context
+		// A deadline in the context would not be enough, because the client's discovery requests take no context.
+		e.LimitRequests(completionTimeout)
 		c, namespace, err := e.Connect()
 		if err != nil {
-			return matching(nil, prefix)
+			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		names, _ := find(cmd.Context(), c, namespace)
-		return matching(names, prefix)
+		return withPrefix(names, prefix), cobra.ShellCompDirectiveNoFileComp
 	}
 }
 
@@ -39,17 +46,19 @@ func (e *Env) Complete(find func(ctx context.Context, r client.Reader, namespace
 func FirstArg(complete cobra.CompletionFunc) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 		if len(args) > 0 {
-			return matching(nil, prefix)
+			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		return complete(cmd, args, prefix)
 	}
 }
 
 func (e *Env) completeContexts(_ *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
-	raw, _ := e.Flags.ToRawKubeConfigLoader().RawConfig()
-	return matching(slices.Sorted(maps.Keys(raw.Contexts)), prefix)
+	kubeconfig, _ := e.Flags.ToRawKubeConfigLoader().RawConfig()
+	contexts := slices.Sorted(maps.Keys(kubeconfig.Contexts))
+	return withPrefix(contexts, prefix), cobra.ShellCompDirectiveNoFileComp
 }
 
-func matching(names []string, prefix string) ([]string, cobra.ShellCompDirective) {
-	return slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, prefix) }), cobra.ShellCompDirectiveNoFileComp
+// withPrefix removes the names that do not start with a prefix.
+func withPrefix(names []string, prefix string) []string {
+	return slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, prefix) })
 }

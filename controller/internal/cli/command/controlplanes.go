@@ -15,55 +15,82 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
-// CompleteControlPlanes completes the control planes in a Backup, as NAMESPACE/NAME. If the Backup's name is empty or it does not list
-// them, it completes those that use the namespace's etcds now.
-func (e *Env) CompleteControlPlanes(backup string) cobra.CompletionFunc {
-	return e.Complete(func(ctx context.Context, r client.Reader, namespace string) (names []string, err error) {
-		b := &backupsv1alpha1.Backup{}
-		if !backupsv1alpha1.PossibleName(backup) || r.Get(ctx, client.ObjectKey{Namespace: namespace, Name: backup}, b) != nil {
+// CompleteControlPlanes completes the control planes in a Backup, as NAMESPACE/NAME. If the Backup does not list them,
+// it completes those that use its etcd now. Without a readable Backup, it does so for all etcds of the namespace.
+func (e *Env) CompleteControlPlanes(backupName string) cobra.CompletionFunc {
+	return e.Complete(func(ctx context.Context, r client.Reader, namespace string) ([]string, error) {
+		backup := backupIfReadable(ctx, r, namespace, backupName)
+		if backup == nil {
 			etcds, _ := etcdNames(ctx, r, namespace)
 			return currentControlPlanes(ctx, r, namespace, etcds...)
 		}
-		listed, recorded := backupstrategy.ControlPlanesOf(b)
+
+		listed, recorded := backupstrategy.ControlPlanesOf(backup)
 		if !recorded {
-			return currentControlPlanes(ctx, r, namespace, b.Spec.ApplicationRef.Name)
+			return currentControlPlanes(ctx, r, namespace, backup.Spec.ApplicationRef.Name)
 		}
-		return namesOf(listed), nil
+		return validNamesOf(listed), nil
 	})
 }
 
-// ControlPlanesOf returns the control planes that a Backup lists and those that use its etcd now, as far as the user may see them.
-// complete reports whether the Backup has a list.
-func ControlPlanesOf(ctx context.Context, r client.Reader, b *backupsv1alpha1.Backup) (names []string, complete bool) {
-	listed, complete := backupstrategy.ControlPlanesOf(b)
-	names, _ = currentControlPlanes(ctx, r, b.Namespace, b.Spec.ApplicationRef.Name)
-	return slices.Compact(slices.Sorted(slices.Values(append(names, namesOf(listed)...)))), complete
+// backupIfReadable returns a Backup, or nil if the name is empty or invalid, or the Backup cannot be read.
+func backupIfReadable(ctx context.Context, r client.Reader, namespace, name string) *backupsv1alpha1.Backup {
+	if !backupsv1alpha1.PossibleName(name) {
+		return nil
+	}
+	backup := &backupsv1alpha1.Backup{}
+	if err := r.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, backup); err != nil {
+		return nil
+	}
+	return backup
 }
 
-func namesOf(listed []backupstrategy.ManifestControlPlane) (names []string) {
-	for _, p := range listed {
-		// The list may come from a bucket that tenants write, and a shell inserts what it is given.
-		if len(validation.IsDNS1123Label(p.Namespace))+len(validation.IsDNS1123Subdomain(p.Name)) == 0 {
-			names = append(names, p.Namespace+"/"+p.Name)
+// ControlPlanesOf returns the control planes that a Backup lists, and those that use its etcd now as far as the user
+// may see them. complete reports whether the Backup has such a list.
+func ControlPlanesOf(ctx context.Context, r client.Reader, b *backupsv1alpha1.Backup) (names []string, complete bool) {
+	listed, complete := backupstrategy.ControlPlanesOf(b)
+	current, _ := currentControlPlanes(ctx, r, b.Namespace, b.Spec.ApplicationRef.Name)
+	return sortedUnique(append(current, validNamesOf(listed)...)), complete
+}
+
+// validNamesOf returns NAMESPACE/NAME of each listed control plane whose name is valid. The list may come from a bucket
+// that tenants write to, and a shell inserts a completion as it is.
+func validNamesOf(listed []backupstrategy.ManifestControlPlane) (names []string) {
+	for _, controlPlane := range listed {
+		nameIsValid := len(validation.IsDNS1123Subdomain(controlPlane.Name)) == 0
+		if nameIsValid && isNamespaceName(controlPlane.Namespace) {
+			names = append(names, controlPlane.Namespace+"/"+controlPlane.Name)
 		}
 	}
 	return names
 }
 
-// currentControlPlanes returns the control planes that use the etcds. For a user who may not see that, it returns those of the namespace.
-func currentControlPlanes(ctx context.Context, r client.Reader, namespace string, etcds ...string) (names []string, err error) {
-	add := func(p *kamajiv1alpha1.TenantControlPlane) { names = append(names, kamaji.QualifiedName(p)) }
+// currentControlPlanes returns the control planes that use the etcds now. For a user who may not find that out, it
+// returns the control planes in the namespace instead.
+func currentControlPlanes(ctx context.Context, r client.Reader, namespace string, etcds ...string) ([]string, error) {
+	var names []string
+	add := func(controlPlane *kamajiv1alpha1.TenantControlPlane) {
+		names = append(names, kamaji.QualifiedName(controlPlane))
+	}
+
+	finder := &kamaji.Finder{Reader: r}
 	for _, etcd := range etcds {
-		_, users, err := (&kamaji.Finder{Reader: r}).ControlPlanes(ctx, namespace, etcd)
+		_, controlPlanes, err := finder.ControlPlanes(ctx, namespace, etcd)
 		if apierrors.IsForbidden(err) {
 			err = Each(ctx, r, &kamajiv1alpha1.TenantControlPlaneList{}, add, client.InNamespace(namespace))
 		}
 		if err != nil {
 			return nil, err
 		}
-		for i := range users {
-			add(&users[i])
+		for i := range controlPlanes {
+			add(&controlPlanes[i])
 		}
 	}
-	return slices.Compact(slices.Sorted(slices.Values(names))), nil
+	return sortedUnique(names), nil
+}
+
+// sortedUnique sorts names in place, and removes duplicates.
+func sortedUnique(names []string) []string {
+	slices.Sort(names)
+	return slices.Compact(names)
 }

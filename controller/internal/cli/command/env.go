@@ -1,4 +1,5 @@
-// Package command has what all commands of the plugin share: the connection to the cluster, common flags, errors and exit codes.
+// Package command has what all commands of the plugin share: the connection to the cluster, common flags, errors
+// and exit codes.
 package command
 
 import (
@@ -40,7 +41,8 @@ type Env struct {
 // NewEnv returns an Env that connects to the cluster that its flags select.
 func NewEnv(t *terminal.Terminal) *Env {
 	e := &Env{Terminal: t, Flags: genericclioptions.NewConfigFlags(false), Now: time.Now}
-	e.Flags.CacheDir = nil // nothing is cached, so the flag is not offered
+	// The plugin caches nothing, so it does not offer --cache-dir.
+	e.Flags.CacheDir = nil
 	e.Client = sync.OnceValues(e.newClient)
 	return e
 }
@@ -53,42 +55,56 @@ func (e *Env) AddFlags(root *cobra.Command) {
 }
 
 // ErrNoCluster means that the kubeconfig is missing or selects no cluster.
-var ErrNoCluster = errors.New("no cluster is configured. Set KUBECONFIG or --kubeconfig, and select a context with --context")
+var ErrNoCluster = errors.New(
+	"no cluster is configured. Set KUBECONFIG or --kubeconfig, and select a context with --context")
 
 // RESTConfig returns the connection that the flags select. Unlike kubectl, it does not fall back to localhost:8080.
 func (e *Env) RESTConfig() (*rest.Config, error) {
 	config, err := e.Flags.ToRESTConfig()
-	switch {
-	case clientcmd.IsEmptyConfig(err), errors.Is(err, genericclioptions.ErrEmptyConfig):
-		return nil, ErrNoCluster
-	case err != nil:
-		return nil, fmt.Errorf("read the kubeconfig: %w", err)
-	case config.Host == clientcmd.ClusterDefaults.Server && !e.configures(config.Host):
+	if clientcmd.IsEmptyConfig(err) || errors.Is(err, genericclioptions.ErrEmptyConfig) {
 		return nil, ErrNoCluster
 	}
-	config.QPS = -1 // a command makes few requests, and the API server has its own flow control
+	if err != nil {
+		return nil, fmt.Errorf("read the kubeconfig: %w", err)
+	}
+	isDefaultServer := config.Host == clientcmd.ClusterDefaults.Server
+	if isDefaultServer && !e.userSelectedServer(config.Host) {
+		return nil, ErrNoCluster
+	}
+
+	// The client needs no rate limit: a command makes few requests, and the API server has its own flow control.
+	config.QPS = -1
 	config.UserAgent = FieldManager
 	config.WarningHandler = rest.NewWarningWriter(e.Err, rest.WarningWriterOptions{Deduplicate: true})
 	return config, nil
 }
 
-// LimitRequests sets the default of --request-timeout, for a command that watches nothing. Call it before the client is created.
+// LimitRequests sets the default of --request-timeout. The timeout would also end a watch, so it is only for commands
+// that watch nothing. Call it before the client is created.
 func (e *Env) LimitRequests(timeout time.Duration) {
 	if *e.Flags.Timeout == "0" {
 		*e.Flags.Timeout = timeout.String()
 	}
 }
 
-// configures reports whether the user selected the server, by a flag or through the kubeconfig.
-func (e *Env) configures(server string) bool {
-	raw, err := e.Flags.ToRawKubeConfigLoader().RawConfig()
-	if err != nil || *e.Flags.APIServer != "" {
-		return err == nil
+// userSelectedServer reports whether the user has selected a server, by a flag or through the kubeconfig.
+func (e *Env) userSelectedServer(server string) bool {
+	kubeconfig, err := e.Flags.ToRawKubeConfigLoader().RawConfig()
+	if err != nil {
+		return false
 	}
+	if *e.Flags.APIServer != "" {
+		return true
+	}
+
+	// Unlike the overrides of kubectl's flags, these have no default server.
 	overrides := &clientcmd.ConfigOverrides{CurrentContext: *e.Flags.Context}
 	overrides.Context.Cluster = *e.Flags.ClusterName
-	config, err := clientcmd.NewDefaultClientConfig(raw, overrides).ClientConfig()
-	return err == nil && config.Host == server
+	config, err := clientcmd.NewDefaultClientConfig(kubeconfig, overrides).ClientConfig()
+	if err != nil {
+		return false
+	}
+	return config.Host == server
 }
 
 func (e *Env) newClient() (client.WithWatch, error) {
@@ -125,16 +141,25 @@ func (e *Env) Connect() (client.WithWatch, string, error) {
 	return c, namespace, err
 }
 
-// Confirm names the kubeconfig's context before it prompts, because management clusters often have tenants of the same name.
+// Confirm prompts like Terminal.Confirm. It first names the kubeconfig's context, because different management clusters
+// often have tenants of the same name.
 func (e *Env) Confirm(ctx context.Context, prompt, want string) error {
-	raw, _ := e.Flags.ToRawKubeConfigLoader().RawConfig() // without a kubeconfig, there is no context to name
-	name := cmp.Or(*e.Flags.Context, raw.CurrentContext)
-	switch {
-	case name == "":
-	case *e.Flags.APIServer != "" || *e.Flags.ClusterName != "":
+	e.noteKubeconfigContext()
+	return e.Terminal.Confirm(ctx, prompt, want)
+}
+
+func (e *Env) noteKubeconfigContext() {
+	// Without a readable kubeconfig, there is no current context to name.
+	kubeconfig, _ := e.Flags.ToRawKubeConfigLoader().RawConfig()
+	name := cmp.Or(*e.Flags.Context, kubeconfig.CurrentContext)
+	if name == "" {
+		return
+	}
+
+	clusterIsOverridden := *e.Flags.APIServer != "" || *e.Flags.ClusterName != ""
+	if clusterIsOverridden {
 		e.Notef("Kubeconfig context: %s, with the cluster of --server or --cluster\n", name)
-	default:
+	} else {
 		e.Notef("Kubeconfig context: %s\n", terminal.Bold(name))
 	}
-	return e.Terminal.Confirm(ctx, prompt, want)
 }

@@ -26,15 +26,22 @@ var ExitCodes = []struct {
 	Code    int
 	Meaning string
 }{
-	{ExitOK, "Success"},
-	{ExitError, "The command could not finish, for example because the API server is unreachable or a wait timed out"},
-	{ExitUsage, "Invalid flags or arguments"},
-	{ExitFailed, "The result is negative: a failed operation or check, an etcd that needs attention, or a difference"},
-	{ExitForbidden, "An RBAC permission is missing"},
-	{ExitNotFound, "An object or CRD does not exist"},
-	{ExitInterrupted, "Interrupted. An operation that has started continues in the cluster"},
+	{Code: ExitOK, Meaning: "Success"},
+	{
+		Code:    ExitError,
+		Meaning: "The command could not finish, for example because the API server is unreachable or a wait timed out",
+	},
+	{Code: ExitUsage, Meaning: "Invalid flags or arguments"},
+	{
+		Code:    ExitFailed,
+		Meaning: "The result is negative: a failed operation or check, an etcd that needs attention, or a difference",
+	},
+	{Code: ExitForbidden, Meaning: "An RBAC permission is missing"},
+	{Code: ExitNotFound, Meaning: "An object or CRD does not exist"},
+	{Code: ExitInterrupted, Meaning: "Interrupted. An operation that has started continues in the cluster"},
 }
 
+// exitError is an error with the exit code that it causes.
 type exitError struct {
 	error
 	code int
@@ -44,11 +51,12 @@ func (e exitError) Unwrap() error { return e.error }
 
 // Errorf returns an error that ends the plugin with the code.
 func Errorf(code int, format string, args ...any) error {
-	return exitError{fmt.Errorf(format, args...), code}
+	return exitError{error: fmt.Errorf(format, args...), code: code}
 }
 
-// Exit ends the plugin with the code and no message, for a command that has already printed its result.
-func Exit(code int) error { return exitError{errors.New(""), code} }
+// Exit returns an error that ends the plugin with the code and no message. It is for a command that has already printed
+// its result.
+func Exit(code int) error { return exitError{error: errors.New(""), code: code} }
 
 // ExitCode returns the exit code for an error.
 func ExitCode(err error) int {
@@ -66,41 +74,54 @@ func ExitCode(err error) int {
 	return ExitError
 }
 
-// denial matches the API server's message for a request that no RBAC rule allows. The status has no field for the verb.
-var denial = regexp.MustCompile(`cannot (\w+) resource "([^"/]+)(/[^"]+)?" in API group "([^"]*)"(?: in the namespace "([^"]+)")?`)
+// rbacDenial matches the API server's message for a request that no RBAC rule allows. The plugin has to parse that
+// message, because the error's status has no field for the verb.
+var rbacDenial = regexp.MustCompile(
+	`cannot (\w+) resource "([^"/]+)(/[^"]+)?" in API group "([^"]*)"(?: in the namespace "([^"]+)")?`)
 
-// MissingPermission returns the permission that the API server asked for, such as "list pods in namespace tenant-a". It is empty for other
-// errors, including the denials of admission policies.
+// MissingPermission returns the permission that the API server asked for, such as "list pods in namespace tenant-a". It
+// is empty for other errors, including the denials of admission policies.
 func MissingPermission(err error) string {
 	if !apierrors.IsForbidden(err) {
 		return ""
 	}
-	m := denial.FindStringSubmatch(err.Error())
-	if m == nil {
+	match := rbacDenial.FindStringSubmatch(err.Error())
+	if match == nil {
 		return ""
 	}
+	verb := match[1]
+	resource := match[2]
+	slashAndSubresource := match[3]
+	group := match[4]
+	namespace := match[5]
+
 	scope := " cluster-wide"
-	if m[5] != "" {
-		scope = " in namespace " + m[5]
+	if namespace != "" {
+		scope = " in namespace " + namespace
 	}
-	return m[1] + " " + strings.TrimSuffix(m[2]+"."+m[4], ".") + m[3] + scope
+	// The core group has no name.
+	groupResource := strings.TrimSuffix(resource+"."+group, ".")
+	return verb + " " + groupResource + slashAndSubresource + scope
 }
 
-// Explain returns the message of an error. It rewords missing permissions and missing CRDs, and keeps the context around them.
+// Explain returns the message of an error for the user. It rewords a missing permission, and keeps the context around
+// it. It replaces the whole message for a missing CRD.
 func Explain(err error) string {
-	var (
-		status     *apierrors.StatusError
-		noKind     *meta.NoKindMatchError
-		noResource *meta.NoResourceMatchError
-	)
+	var status *apierrors.StatusError
+	if permission := MissingPermission(err); permission != "" && errors.As(err, &status) {
+		reworded := "you lack the RBAC permission to " + permission + ". Ask an administrator for it."
+		return strings.Replace(err.Error(), status.Error(), reworded, 1)
+	}
+
 	const remedy = " Run '" + Name + " check' to see what is missing."
-	switch permission := MissingPermission(err); {
-	case permission != "" && errors.As(err, &status):
-		return strings.Replace(err.Error(), status.Error(), "you lack the RBAC permission to "+permission+". Ask an administrator for it.", 1)
-	case errors.As(err, &noKind):
+	var noKind *meta.NoKindMatchError
+	if errors.As(err, &noKind) {
 		return fmt.Sprintf("the CRD of %s is not installed in this cluster.", noKind.GroupKind) + remedy
-	case errors.As(err, &noResource):
-		return fmt.Sprintf("the CRDs of %s are not installed in this cluster.", noResource.PartialResource.GroupVersion()) + remedy
+	}
+	var noResource *meta.NoResourceMatchError
+	if errors.As(err, &noResource) {
+		groupVersion := noResource.PartialResource.GroupVersion()
+		return fmt.Sprintf("the CRDs of %s are not installed in this cluster.", groupVersion) + remedy
 	}
 	return err.Error()
 }

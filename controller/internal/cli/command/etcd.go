@@ -23,7 +23,8 @@ func (e *Env) AddEtcdFlag(cmd *cobra.Command, name *string) {
 	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("etcd", e.Complete(etcdNames)))
 }
 
-// FindEtcd returns the name of the namespace's only etcd, or name if that is set. The EtcdCluster need not exist.
+// FindEtcd returns name if that is set, and otherwise the name of the namespace's only etcd. The etcd's EtcdCluster
+// need not exist.
 func FindEtcd(ctx context.Context, r client.Reader, namespace, name string) (string, error) {
 	if name != "" {
 		if !backupsv1alpha1.PossibleName(name) {
@@ -31,61 +32,88 @@ func FindEtcd(ctx context.Context, r client.Reader, namespace, name string) (str
 		}
 		return name, nil
 	}
+
 	names, err := etcdNames(ctx, r, namespace)
-	switch {
-	case err != nil:
+	if err != nil {
 		return "", err
-	case len(names) == 0:
-		if applications, _ := kubernetesNames(ctx, r, namespace); len(applications) > 0 { // otherwise the error below applies
-			return "", Errorf(ExitNotFound, "no etcd found in namespace %s, and this command is for an etcd's administrator. "+
-				"For a Kubernetes application (%s), use status, backups, backup, restore or undelete", namespace, strings.Join(applications, ", "))
-		}
-		return "", Errorf(ExitNotFound, "no etcd found in namespace %s. Select another namespace with -n, or list all with '%s status -A'",
-			namespace, Name)
-	case len(names) > 1:
-		return "", Errorf(ExitUsage, "namespace %s has several etcds: %s. Select one with --etcd", namespace, strings.Join(names, ", "))
+	}
+	if len(names) == 0 {
+		return "", noEtcdError(ctx, r, namespace)
+	}
+	if len(names) > 1 {
+		return "", Errorf(ExitUsage, "namespace %s has several etcds: %s. Select one with --etcd",
+			namespace, strings.Join(names, ", "))
 	}
 	return names[0], nil
 }
 
-// etcdNames returns the names of the EtcdClusters. There are none during a restore, and a user may be unable to list them. Then it returns
-// the etcds that Plans refer to, or else those that Backups refer to.
+// noEtcdError returns the error for a namespace without an etcd. If the namespace has Kubernetes applications, the
+// error names the commands that work for those.
+func noEtcdError(ctx context.Context, r client.Reader, namespace string) error {
+	// If the applications cannot be listed, the general advice below applies.
+	applications, _ := kubernetesNames(ctx, r, namespace)
+	if len(applications) > 0 {
+		return Errorf(ExitNotFound, "no etcd found in namespace %s, and this command is for an etcd's administrator. "+
+			"For a Kubernetes application (%s), use status, backups, backup, restore or undelete",
+			namespace, strings.Join(applications, ", "))
+	}
+	return Errorf(ExitNotFound,
+		"no etcd found in namespace %s. Select another namespace with -n, or list all with '%s status -A'",
+		namespace, Name)
+}
+
+// etcdNames returns the names of the EtcdClusters in a namespace. There is no EtcdCluster during a restore, and a user
+// may not be allowed to list them. It then returns the etcds that Plans refer to, or else those that Backups refer to.
+// An error from a kind that is forbidden or not installed is returned only if no other kind gives a name.
 func etcdNames(ctx context.Context, r client.Reader, namespace string) ([]string, error) {
 	names := sets.New[string]()
-	add := func(ref corev1.TypedLocalObjectReference) {
-		if backupstrategy.IsEtcdApplication(ref) {
-			names.Insert(ref.Name)
+	collect := func(object client.Object) {
+		if name, ok := etcdNameOf(object); ok {
+			names.Insert(name)
 		}
 	}
-	visit := func(o client.Object) {
-		switch o := o.(type) {
-		case *backupsv1alpha1.Plan:
-			add(o.Spec.ApplicationRef)
-		case *backupsv1alpha1.Backup:
-			add(o.Spec.ApplicationRef)
-		default:
-			names.Insert(o.GetName())
-		}
+
+	lists := []client.ObjectList{
+		&etcdv1alpha2.EtcdClusterList{}, &backupsv1alpha1.PlanList{}, &backupsv1alpha1.BackupList{},
 	}
-	var skipped error
-	for _, list := range []client.ObjectList{&etcdv1alpha2.EtcdClusterList{}, &backupsv1alpha1.PlanList{}, &backupsv1alpha1.BackupList{}} {
-		err := Each(ctx, r, list, visit, client.InNamespace(namespace))
-		switch {
-		case apierrors.IsForbidden(err), meta.IsNoMatchError(err):
-			skipped = cmp.Or(skipped, err)
-		case err != nil:
+	var firstSkipped error
+	for _, list := range lists {
+		err := Each(ctx, r, list, collect, client.InNamespace(namespace))
+		if apierrors.IsForbidden(err) || meta.IsNoMatchError(err) {
+			firstSkipped = cmp.Or(firstSkipped, err)
+			continue
+		}
+		if err != nil {
 			return nil, err
-		case len(names) > 0:
+		}
+		if len(names) > 0 {
 			return sets.List(names), nil
 		}
 	}
-	return nil, skipped
+	return nil, firstSkipped
+}
+
+// etcdNameOf returns the name of an EtcdCluster, or of the etcd that a Plan or a Backup refers to. It reports false for
+// a Plan or a Backup of another kind of application.
+func etcdNameOf(object client.Object) (string, bool) {
+	var app corev1.TypedLocalObjectReference
+	switch object := object.(type) {
+	case *backupsv1alpha1.Plan:
+		app = object.Spec.ApplicationRef
+	case *backupsv1alpha1.Backup:
+		app = object.Spec.ApplicationRef
+	default:
+		return object.GetName(), true
+	}
+	return app.Name, backupstrategy.IsEtcdApplication(app)
 }
 
 // Application returns the reference to an etcd, as BackupJobs and Plans have it.
 func Application(etcd string) corev1.TypedLocalObjectReference {
 	return corev1.TypedLocalObjectReference{
-		APIGroup: new(backupsv1alpha1.DefaultApplicationGroup), Kind: backupsv1alpha1.EtcdApplicationKind, Name: etcd,
+		APIGroup: new(backupsv1alpha1.DefaultApplicationGroup),
+		Kind:     backupsv1alpha1.EtcdApplicationKind,
+		Name:     etcd,
 	}
 }
 

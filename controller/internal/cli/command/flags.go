@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -18,10 +17,14 @@ import (
 // OptionAnnotation on a flag holds the name of the RestoreJob option that the flag sets.
 const OptionAnnotation = "option"
 
-// selectors are the flags that select one thing. As in kubectl, the last value wins, so that an alias can set a default.
-var selectors = []string{"namespace", "tenant", "etcd", "control-plane", "prefix", "backup", "mirror", "class", "member", "to", "to-revision"}
+// selectorFlags are the flags that select one thing. If a user repeats such a flag with another value, the plugin
+// warns. The last value still wins, as in kubectl, so that a shell alias can set a default.
+var selectorFlags = []string{
+	"namespace", "tenant", "etcd", "control-plane", "prefix", "backup",
+	"mirror", "class", "member", "to", "to-revision",
+}
 
-// synonyms are names that users try for the same flag, because another command or tool has them.
+// synonyms has groups of names that users try for the same flag, because another command or tool has those names.
 var synonyms = [][]string{
 	{"to", "at", "since", "time", "target-time", "recovery-time"},
 	{"to-revision", "revision"},
@@ -30,177 +33,180 @@ var synonyms = [][]string{
 	{"yes", "force"},
 }
 
-// UseCommonGrammar makes the flags of a tree of commands read durations, lists and booleans as the controller does, and refuse
-// impossible namespaces. The error for an unknown flag names the right spelling.
+// UseCommonGrammar changes the flags of a tree of commands. They then read durations, lists and booleans as the
+// controller does, and refuse impossible namespaces. The error for an unknown flag names the right spelling.
 func UseCommonGrammar(cmd *cobra.Command) {
 	cmd.SetFlagErrorFunc(suggestFlag)
-	wrap := func(f *pflag.Flag) {
-		placeholder, _ := pflag.UnquoteUsage(f)
-		namespaces := f.Name == "namespace" || strings.HasPrefix(placeholder, "namespace") && !strings.Contains(placeholder, "/")
-		f.Value = &spelledValue{Value: f.Value, flag: f, namespaces: namespaces, notef: cmd.PrintErrf}
-		if f.DefValue == "[]" || f.DefValue == "0s" { // pflag recognizes these as empty only for its own types
-			f.DefValue = ""
+	wrap := func(flag *pflag.Flag) {
+		flag.Value = &spelledValue{
+			Value:           flag.Value,
+			flag:            flag,
+			takesNamespaces: takesNamespaces(flag),
+			notef:           cmd.PrintErrf,
+		}
+		// The help leaves out these empty defaults only for pflag's own types of values, and the wrapper is not one.
+		if flag.DefValue == "[]" || flag.DefValue == "0s" {
+			flag.DefValue = ""
 		}
 	}
 	cmd.PersistentFlags().VisitAll(wrap)
 	cmd.Flags().VisitAll(wrap)
+
 	for _, child := range cmd.Commands() {
 		UseCommonGrammar(child)
 	}
 }
 
+// takesNamespaces reports whether the values of a flag are namespaces. The placeholder in the flag's help says so, as
+// in "namespace" or "namespaces", but not in "namespace/name".
+func takesNamespaces(flag *pflag.Flag) bool {
+	if flag.Name == "namespace" {
+		return true
+	}
+	placeholder, _ := pflag.UnquoteUsage(flag)
+	return strings.HasPrefix(placeholder, "namespace") && !strings.Contains(placeholder, "/")
+}
+
 // spelledValue translates what the user wrote into what pflag accepts.
 type spelledValue struct {
 	pflag.Value
-	flag       *pflag.Flag
-	namespaces bool
-	notef      func(format string, args ...any)
+	flag            *pflag.Flag
+	takesNamespaces bool
+	notef           func(format string, args ...any)
 }
 
 // Set implements pflag.Value.
-func (v *spelledValue) Set(text string) (err error) {
-	switch v.Type() {
-	case "duration":
-		d, ok := spelling.Duration(text)
-		if !ok {
-			return errors.New("write a duration such as 90s, 1h30m or 2d")
-		}
-		text = d.String()
-	case "bool":
-		b, ok := spelling.Bool(text)
-		if !ok {
-			return errors.New("write true or false")
-		}
-		text = strconv.FormatBool(b)
-	case "stringSlice":
-		names := spelling.List(text)
-		if len(names) == 0 && text != "" {
-			return errors.New("the list has no name")
-		}
-		text, err = strings.Join(names, ","), v.checkNames(names...)
-	case "string":
-		if v.flag.Changed && text != v.String() && slices.Contains(selectors, v.flag.Name) {
-			v.notef("warning: --%s takes one value: using %q instead of %q\n", v.flag.Name, text, v.String())
-		}
-		if d, ok := spelling.Duration(text); ok && d > 0 && v.flag.Name == "request-timeout" { // kubectl declares it as a string
-			text = d.String()
-		}
-		err = v.checkNames(text)
-	}
+func (v *spelledValue) Set(text string) error {
+	translated, err := v.translate(text)
 	if err != nil {
 		return err
 	}
-	return v.Value.Set(text)
+	return v.Value.Set(translated)
 }
 
-// checkNames refuses a name that no namespace can have. It would select nothing, which looks like an empty result.
-func (v *spelledValue) checkNames(names ...string) error {
+// translate checks what the user wrote, and returns it in the form that the wrapped value accepts.
+func (v *spelledValue) translate(text string) (string, error) {
+	switch v.Type() {
+	case "duration":
+		duration, ok := spelling.Duration(text)
+		if !ok {
+			return "", errors.New("write a duration such as 90s, 1h30m or 2d")
+		}
+		return duration.String(), nil
+	case "bool":
+		value, ok := spelling.Bool(text)
+		if !ok {
+			return "", errors.New("write true or false")
+		}
+		return strconv.FormatBool(value), nil
+	case "stringSlice":
+		names := spelling.List(text)
+		if len(names) == 0 && text != "" {
+			return "", errors.New("the list has no name")
+		}
+		return strings.Join(names, ","), v.checkNamespaces(names...)
+	case "string":
+		return v.translateString(text)
+	}
+	return text, nil
+}
+
+func (v *spelledValue) translateString(text string) (string, error) {
+	replacesValue := v.flag.Changed && text != v.String()
+	if replacesValue && slices.Contains(selectorFlags, v.flag.Name) {
+		v.notef("warning: --%s takes one value: using %q instead of %q\n", v.flag.Name, text, v.String())
+	}
+
+	// This flag is a duration, although kubectl declares it as a string.
+	if v.flag.Name == "request-timeout" {
+		if duration, ok := spelling.Duration(text); ok && duration > 0 {
+			text = duration.String()
+		}
+	}
+	return text, v.checkNamespaces(text)
+}
+
+// checkNamespaces refuses a name that no namespace can have, if the flag takes namespaces. Such a name would select
+// nothing, which looks like an empty result.
+func (v *spelledValue) checkNamespaces(names ...string) error {
+	if !v.takesNamespaces {
+		return nil
+	}
 	for _, name := range names {
-		switch lower := strings.ToLower(name); {
-		case !v.namespaces || name == "" || len(validation.IsDNS1123Label(name)) == 0:
-		case len(validation.IsDNS1123Label(lower)) == 0:
-			return fmt.Errorf("the name of a namespace has no capital letters: write %s", lower)
-		case len(spelling.List(name)) > 1:
-			return errors.New("it takes one namespace. Run the command once for each")
-		default:
-			return fmt.Errorf("%q is not the name of a namespace, which has at most 63 lowercase letters, digits and dashes", name)
+		if name != "" && !isNamespaceName(name) {
+			return invalidNamespaceError(name)
 		}
 	}
 	return nil
 }
 
+func isNamespaceName(name string) bool { return len(validation.IsDNS1123Label(name)) == 0 }
+
+// invalidNamespaceError says what is wrong with the name of a namespace.
+func invalidNamespaceError(name string) error {
+	if lower := strings.ToLower(name); isNamespaceName(lower) {
+		return fmt.Errorf("the name of a namespace has no capital letters: write %s", lower)
+	}
+	if len(spelling.List(name)) > 1 {
+		return errors.New("it takes one namespace. Run the command once for each")
+	}
+	return fmt.Errorf("%q is not the name of a namespace, which has at most 63 lowercase letters, digits and dashes",
+		name)
+}
+
+// suggestFlag adds to the error for an unknown flag which flag the user may have meant, or else the command's usage.
 func suggestFlag(cmd *cobra.Command, err error) error {
 	var unknown *pflag.NotExistError
 	if !errors.As(err, &unknown) {
 		return err
 	}
-	var names []string
-	flagOf := map[string]string{}
-	add := func(flag string, spellings ...string) {
-		for _, name := range spellings {
-			if flagOf[name] == "" {
-				names, flagOf[name] = append(names, name), flag
-			}
-		}
-	}
-	cmd.Flags().VisitAll(func(f *pflag.Flag) { add(f.Name, append([]string{f.Name}, f.Annotations[OptionAnnotation]...)...) })
-	for _, group := range synonyms {
-		if i := slices.IndexFunc(group, func(name string) bool { return cmd.Flags().Lookup(name) != nil }); i >= 0 {
-			add(group[i], group...)
-		}
-	}
+
+	known := flagSpellingsOf(cmd)
 	written := unknown.GetSpecifiedName()
-	if len(written) > 2 { // every short name is close to another
-		written = spelling.Closest(written, names)
+	// Every short name is close to some other name, so a short name must match exactly.
+	const longestShortName = 2
+	if len(written) > longestShortName {
+		written = spelling.Closest(written, known.names)
 	}
-	if meant := flagOf[written]; meant != "" {
+	if meant := known.flagOf[written]; meant != "" {
 		return fmt.Errorf("%w. Did you mean --%s?", err, meant)
 	}
 	return fmt.Errorf("%w\nUsage: %s", err, cmd.UseLine())
 }
 
-// JoinValues puts values together again that the shell has split, as in --add-only false, --at 10m ago and -N store, shop. The later
-// words would count as the names of Backups or objects.
-func JoinValues(root *cobra.Command, args []string, now time.Time) []string {
-	joined := []string{}
-	cmd, _, err := root.Find(args)
-	if err != nil { // also a request for completions
-		return append(joined, args...)
+// flagSpellings are the names under which a user may look for the flags of a command.
+type flagSpellings struct {
+	// names has the keys of flagOf in a fixed order.
+	names  []string
+	flagOf map[string]string
+}
+
+// add adds spellings for a flag. A spelling that already stands for a flag keeps its meaning.
+func (s *flagSpellings) add(flag string, spellings ...string) {
+	for _, name := range spellings {
+		if s.flagOf[name] == "" {
+			s.names = append(s.names, name)
+			s.flagOf[name] = flag
+		}
 	}
-	for len(args) > 0 && args[0] != "--" {
-		word, rest := args[0], args[1:]
-		name, value, hasValue := strings.Cut(word, "=")
-		switch f := lookupFlag(cmd, name); {
-		case f == nil:
-			word, rest = joinList(word, rest)
-		case f.NoOptDefVal != "":
-			if !hasValue && len(rest) > 0 && isBoolWord(rest[0]) {
-				word, rest = name+"="+rest[0], rest[1:]
+}
+
+// flagSpellingsOf returns the names of a command's flags, the RestoreJob options that they set, and their synonyms.
+func flagSpellingsOf(cmd *cobra.Command) *flagSpellings {
+	spellings := &flagSpellings{flagOf: map[string]string{}}
+	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
+		spellings.add(flag.Name, flag.Name)
+		spellings.add(flag.Name, flag.Annotations[OptionAnnotation]...)
+	})
+
+	// A group of synonyms stands for the first of its names that the command has as a flag.
+	for _, group := range synonyms {
+		for _, name := range group {
+			if cmd.Flags().Lookup(name) != nil {
+				spellings.add(name, group...)
+				break
 			}
-		case hasValue:
-			value, rest = joinValue(f, value, rest, now)
-			word = name + "=" + value
-		case len(rest) > 0:
-			joined = append(joined, name)
-			word, rest = joinValue(f, rest[0], rest[1:], now)
-		}
-		joined, args = append(joined, word), rest
-	}
-	return append(joined, args...)
-}
-
-func lookupFlag(cmd *cobra.Command, word string) *pflag.Flag {
-	if name, isLong := strings.CutPrefix(word, "--"); isLong {
-		return cmd.Flag(name)
-	}
-	if len(word) == 2 && word[0] == '-' {
-		return cmd.Flags().ShorthandLookup(word[1:])
-	}
-	return nil
-}
-
-// isBoolWord leaves out 1, y and the like, which may well be names.
-func isBoolWord(word string) bool {
-	_, ok := spelling.Bool(word)
-	return ok && len(word) > 1
-}
-
-// joinValue returns a flag's value with the longest run of words that still is a time or a duration, and the words after that.
-func joinValue(f *pflag.Flag, value string, rest []string, now time.Time) (string, []string) {
-	placeholder, _ := pflag.UnquoteUsage(f)
-	for n := len(rest); n > 0 && (placeholder == "time" || placeholder == "duration"); n-- {
-		longer := value + " " + strings.Join(rest[:n], " ")
-		if _, err := (spelling.Clock{Now: now, Local: now.Location()}).Time(longer); err == nil {
-			return longer, rest[n:]
 		}
 	}
-	return joinList(value, rest)
-}
-
-// joinList appends the words that follow a comma.
-func joinList(word string, rest []string) (string, []string) {
-	for len(rest) > 0 && !strings.HasPrefix(rest[0], "-") && (strings.HasSuffix(word, ",") || strings.HasPrefix(rest[0], ",")) {
-		word, rest = word+rest[0], rest[1:]
-	}
-	return word, rest
+	return spellings
 }

@@ -11,20 +11,30 @@ import (
 // PageSize is the number of objects in one response. It bounds the memory that a list takes.
 const PageSize = 1000
 
-// Each lists objects page by page, and calls visit for each. empty only selects the kind. To let a page be freed, visit must not keep
-// the pointer.
-func Each[T runtime.Object](ctx context.Context, r client.Reader, empty client.ObjectList, visit func(T), opts ...client.ListOption) error {
-	for next := ""; ; {
+// Each lists objects page by page, and calls visit for each object. The list empty only selects the kind. visit must
+// not keep the pointer that it gets, because that would keep the whole page in memory.
+func Each[T runtime.Object](
+	ctx context.Context, r client.Reader, empty client.ObjectList, visit func(T), opts ...client.ListOption,
+) error {
+	continueToken := ""
+	for {
 		page := empty.DeepCopyObject().(client.ObjectList)
-		if err := r.List(ctx, page, append([]client.ListOption{client.Limit(PageSize), client.Continue(next)}, opts...)...); err != nil {
+		pageOptions := append([]client.ListOption{client.Limit(PageSize), client.Continue(continueToken)}, opts...)
+		if err := r.List(ctx, page, pageOptions...); err != nil {
 			return err
 		}
-		err := meta.EachListItem(page, func(o runtime.Object) error {
-			visit(o.(T))
+
+		err := meta.EachListItem(page, func(item runtime.Object) error {
+			visit(item.(T))
 			return nil
 		})
-		if next = page.GetContinue(); next == "" || err != nil {
+		if err != nil {
 			return err
+		}
+
+		continueToken = page.GetContinue()
+		if continueToken == "" {
+			return nil
 		}
 	}
 }

@@ -18,7 +18,8 @@ type Omission struct {
 	Permission string `json:"permission"`
 }
 
-// Tolerate records a missing permission and returns nil. It returns any other error.
+// Tolerate takes the error from reading a part of the output. If the cause is a missing permission, it records the
+// omission and returns nil. It returns any other error unchanged.
 func (o *Omissions) Tolerate(what string, err error) error {
 	permission := MissingPermission(err)
 	if permission == "" {
@@ -46,11 +47,11 @@ func (o *Omissions) List() []Omission {
 	return slices.SortedFunc(slices.Values(o.all), func(a, b Omission) int { return strings.Compare(a.What, b.What) })
 }
 
-// NoteOmissions prints one line to stderr, unless nothing was left out.
+// NoteOmissions lists the omissions in one line on stderr. It prints nothing if there are none.
 func (e *Env) NoteOmissions(o *Omissions) {
 	var parts []string
-	for _, each := range o.List() {
-		parts = append(parts, each.What+" ("+each.Permission+")")
+	for _, omission := range o.List() {
+		parts = append(parts, omission.What+" ("+omission.Permission+")")
 	}
 	if len(parts) > 0 {
 		e.Notef("Not shown for lack of RBAC permissions: %s.\n", strings.Join(parts, "; "))
