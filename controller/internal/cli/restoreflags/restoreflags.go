@@ -1,11 +1,10 @@
-// Package restoreflags converts between the flags of the restore command and spec.options of a RestoreJob. The controller validates the
-// values.
+// Package restoreflags converts between the flags of the restore command and spec.options of a RestoreJob. It leaves
+// the validation of the values to the controller.
 package restoreflags
 
 import (
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -39,48 +38,131 @@ const (
 	RecoveryRevision     = "recoveryRevision"
 )
 
+// valueType says what kind of value an option has.
 type valueType int
 
 const (
-	text valueType = iota
+	textValue valueType = iota
+	// offByDefault and onByDefault are the two kinds of switches.
 	offByDefault
 	onByDefault
-	list
-	object
+	listValue
+	objectValue
 )
 
+// option is one field of spec.options, with the flag that sets it.
 type option struct {
-	name, flag string
-	value      valueType
-	usage      string
+	name  string
+	flag  string
+	value valueType
+	usage string
 }
 
+func (o option) isSwitch() bool { return o.value == offByDefault || o.value == onByDefault }
+
+// options has all options of a RestoreJob. Suggested commands have their flags in this order.
 var options = []option{
-	{DryRun, "dry-run", offByDefault, "Only run the checks and print the report"},
-	{RecoveryTime, "to", text, "Restore the state at this `time` from the change log, or the latest one"},
-	{RecoveryRevision, "to-revision", text, "Restore the state at this etcd `revision` from the change log"},
-	{ControlPlane, "control-plane", text, "Restore only this TenantControlPlane, as `name` or namespace/name, into the running etcd"},
-	{Prefix, "prefix", text, "Restore only the keys below this `prefix`, into the running etcd"},
-	{FromPrefix, "from-prefix", text, "Give the control plane the keys that its deleted predecessor had below this `prefix`"},
-	{"controlPlaneUID", "control-plane-uid", text, "Restore only if the control plane has this `UID`, both now and in the Backup"},
-	{OnlyNamespaces, "only-namespace", list, "Restore only these `namespaces` of the control plane, with their Namespace objects"},
-	{OnlyResources, "only-resource", list, "Restore only objects of these `types` in the control plane, such as configmaps,deploy"},
-	{AddOnly, "add-only", offByDefault, "Only create the control plane's missing objects. Update and delete nothing"},
-	{Undelete, "undelete", text, "Do what the command undelete does for this `TYPE/[NAMESPACE/]NAME`, and search from the Backup backwards"},
-	{"method", "method", text, "The `method`: Replace recreates the cluster, Live writes into the running one (default: the class's)"},
-	{SafetySnapshot, "safety-snapshot", onByDefault, "Back up the current data first. Without that, no rollback is possible"},
-	{"restoreTimeoutSeconds", "deadline", text, "Fail the restore if it takes longer than this `duration` (default 30m)"},
-	{IncludeControlPlanes, "include-control-planes", list, "Also restore these recreated or deleted control planes, as `namespace/name`"},
-	{"allowUnknownEncryptionKeys", "allow-unknown-encryption-keys", offByDefault, "Only warn if an API server lacks an encryption key"},
-	{AllowVolumeDeletion, "allow-volume-deletion", offByDefault, "Only warn if Kubernetes would then delete a disk"},
-	{PauseControlPlane, "pause-control-plane", onByDefault, "Live: scale the control plane to zero during the write"},
-	{"allowOtherMinor", "allow-other-minor", offByDefault, "Replace: accept a snapshot of the previous or an unknown etcd minor version"},
-	{"restartConsumers", "restart-api-servers", onByDefault, "Replace: restart the tenant API servers afterwards"},
-	{"keepOldVolumes", "keep-old-volumes", text, "Replace: keep the previous volumes for this `duration`, from 1h to 90d"},
-	{"unwritten", "unwritten", offByDefault, "Replace: change nothing if etcd was modified after the Backup"},
-	{"storageClassName", "storage-class", text, "Replace: the `name` of the new volumes' StorageClass"},
-	{"storageSize", "storage-size", text, "Replace: the `size` of the new volumes, such as 8Gi"},
-	{"tls", "tls", object, "Replace: the whole spec.tls of the new EtcdCluster, as `YAML` or JSON"},
+	{
+		name: DryRun, flag: "dry-run", value: offByDefault,
+		usage: "Only run the checks and print the report",
+	},
+	{
+		name: RecoveryTime, flag: "to", value: textValue,
+		usage: "Restore the state at this `time` from the change log, or the latest one",
+	},
+	{
+		name: RecoveryRevision, flag: "to-revision", value: textValue,
+		usage: "Restore the state at this etcd `revision` from the change log",
+	},
+	{
+		name: ControlPlane, flag: "control-plane", value: textValue,
+		usage: "Restore only this TenantControlPlane, as `name` or namespace/name, into the running etcd",
+	},
+	{
+		name: Prefix, flag: "prefix", value: textValue,
+		usage: "Restore only the keys below this `prefix`, into the running etcd",
+	},
+	{
+		name: FromPrefix, flag: "from-prefix", value: textValue,
+		usage: "Give the control plane the keys that its deleted predecessor had below this `prefix`",
+	},
+	{
+		name: "controlPlaneUID", flag: "control-plane-uid", value: textValue,
+		usage: "Restore only if the control plane has this `UID`, both now and in the Backup",
+	},
+	{
+		name: OnlyNamespaces, flag: "only-namespace", value: listValue,
+		usage: "Restore only these `namespaces` of the control plane, with their Namespace objects",
+	},
+	{
+		name: OnlyResources, flag: "only-resource", value: listValue,
+		usage: "Restore only objects of these `types` in the control plane, such as configmaps,deploy",
+	},
+	{
+		name: AddOnly, flag: "add-only", value: offByDefault,
+		usage: "Only create the control plane's missing objects. Update and delete nothing",
+	},
+	{
+		name: Undelete, flag: "undelete", value: textValue,
+		usage: "Do what the command undelete does for this `TYPE/[NAMESPACE/]NAME`, " +
+			"and search from the Backup backwards",
+	},
+	{
+		name: "method", flag: "method", value: textValue,
+		usage: "The `method`: Replace recreates the cluster, Live writes into the running one (default: the class's)",
+	},
+	{
+		name: SafetySnapshot, flag: "safety-snapshot", value: onByDefault,
+		usage: "Back up the current data first. Without that, no rollback is possible",
+	},
+	{
+		name: "restoreTimeoutSeconds", flag: "deadline", value: textValue,
+		usage: "Fail the restore if it takes longer than this `duration` (default 30m)",
+	},
+	{
+		name: IncludeControlPlanes, flag: "include-control-planes", value: listValue,
+		usage: "Also restore these recreated or deleted control planes, as `namespace/name`",
+	},
+	{
+		name: "allowUnknownEncryptionKeys", flag: "allow-unknown-encryption-keys", value: offByDefault,
+		usage: "Only warn if an API server lacks an encryption key",
+	},
+	{
+		name: AllowVolumeDeletion, flag: "allow-volume-deletion", value: offByDefault,
+		usage: "Only warn if Kubernetes would then delete a disk",
+	},
+	{
+		name: PauseControlPlane, flag: "pause-control-plane", value: onByDefault,
+		usage: "Live: scale the control plane to zero during the write",
+	},
+	{
+		name: "allowOtherMinor", flag: "allow-other-minor", value: offByDefault,
+		usage: "Replace: accept a snapshot of the previous or an unknown etcd minor version",
+	},
+	{
+		name: "restartConsumers", flag: "restart-api-servers", value: onByDefault,
+		usage: "Replace: restart the tenant API servers afterwards",
+	},
+	{
+		name: "keepOldVolumes", flag: "keep-old-volumes", value: textValue,
+		usage: "Replace: keep the previous volumes for this `duration`, from 1h to 90d",
+	},
+	{
+		name: "unwritten", flag: "unwritten", value: offByDefault,
+		usage: "Replace: change nothing if etcd was modified after the Backup",
+	},
+	{
+		name: "storageClassName", flag: "storage-class", value: textValue,
+		usage: "Replace: the `name` of the new volumes' StorageClass",
+	},
+	{
+		name: "storageSize", flag: "storage-size", value: textValue,
+		usage: "Replace: the `size` of the new volumes, such as 8Gi",
+	},
+	{
+		name: "tls", flag: "tls", value: objectValue,
+		usage: "Replace: the whole spec.tls of the new EtcdCluster, as `YAML` or JSON",
+	},
 }
 
 // Add adds a flag for each option.
@@ -89,7 +171,7 @@ func Add(flags *pflag.FlagSet) {
 		switch o.value {
 		case offByDefault, onByDefault:
 			flags.Bool(o.flag, o.value == onByDefault, o.usage)
-		case list:
+		case listValue:
 			flags.StringSlice(o.flag, nil, o.usage)
 		default:
 			flags.String(o.flag, "", o.usage)
@@ -101,35 +183,46 @@ func Add(flags *pflag.FlagSet) {
 // Options are the fields of spec.options.
 type Options map[string]any
 
-// FromFlags returns the options whose flags were set. An empty value is an error: an unset shell variable must not widen the restore.
+// FromFlags returns the options whose flags were set. An empty value is an error, because an unset shell variable must
+// not widen the restore.
 func FromFlags(flags *pflag.FlagSet) (Options, error) {
 	set := Options{}
 	for _, o := range options {
 		if !flags.Changed(o.flag) {
 			continue
 		}
-		value := flags.Lookup(o.flag).Value.String()
-		var err error
-		switch {
-		case strings.TrimSpace(value) == "":
+		text := flags.Lookup(o.flag).Value.String()
+		if strings.TrimSpace(text) == "" {
 			return nil, fmt.Errorf("--%s is empty: set a value, or remove the flag", o.flag)
-		case o.value == offByDefault && value == "false": // the controller would refuse it for the other method
-		case o.value == text:
-			set[o.name] = value
-		case o.value == list:
-			set[o.name], err = flags.GetStringSlice(o.flag)
-		case o.value == object:
-			var fields map[string]any
-			err = yaml.Unmarshal([]byte(value), &fields)
-			set[o.name] = fields
-		default:
-			set[o.name], err = strconv.ParseBool(value)
 		}
+		// The controller refuses an option of the other restore method even if it is false, so the default is left out.
+		if o.value == offByDefault && text == "false" {
+			continue
+		}
+
+		value, err := o.parse(flags, text)
 		if err != nil {
 			return nil, fmt.Errorf("--%s is invalid: %w", o.flag, err)
 		}
+		set[o.name] = value
 	}
 	return set, nil
+}
+
+// parse returns the option's value. text is the value of its flag as a string.
+func (o option) parse(flags *pflag.FlagSet, text string) (any, error) {
+	switch o.value {
+	case textValue:
+		return text, nil
+	case listValue:
+		return flags.GetStringSlice(o.flag)
+	case objectValue:
+		var fields map[string]any
+		err := yaml.Unmarshal([]byte(text), &fields)
+		return fields, err
+	default:
+		return strconv.ParseBool(text)
+	}
 }
 
 // Raw returns the value of spec.options.
@@ -141,13 +234,16 @@ func (o Options) Raw() (*runtime.RawExtension, error) {
 	return &runtime.RawExtension{Raw: raw}, err
 }
 
-// Of returns the options of a job in the form that flags give them. A relative time is made absolute, so that it means the same later.
-// It returns nil if they are not an object.
+// Of returns the options of a job in the form that FromFlags returns. It makes a relative time absolute, so that it
+// still means the same moment later. It returns nil if spec.options is not an object.
 func Of(job *backupsv1alpha1.RestoreJob) Options {
 	set := Options{}
-	if raw := job.Spec.Options; raw != nil && json.Unmarshal(raw.Raw, &set) != nil {
-		return nil
+	if job.Spec.Options != nil {
+		if err := json.Unmarshal(job.Spec.Options.Raw, &set); err != nil {
+			return nil
+		}
 	}
+
 	for _, o := range options {
 		if value, isSet := set[o.name]; isSet {
 			set[o.name] = o.normalize(value, job.CreationTimestamp.Time)
@@ -156,26 +252,38 @@ func Of(job *backupsv1alpha1.RestoreJob) Options {
 	return set
 }
 
-// normalize returns a value that it does not understand unchanged.
+// normalize converts a value from any spelling that a job may use. A relative time counts from the job's creation. A
+// value that normalize does not understand is returned unchanged.
 func (o option) normalize(value any, created time.Time) any {
-	s, isString := value.(string)
-	if items, isList := value.([]any); isList && o.value == list {
-		for _, item := range items {
-			s += fmt.Sprint(item) + ","
-		}
-		isString = true
-	}
 	switch {
-	case o.value == offByDefault || o.value == onByDefault:
-		if b, ok := spelling.Bool(fmt.Sprint(value)); ok {
-			return b
+	case o.isSwitch():
+		if on, ok := spelling.Bool(fmt.Sprint(value)); ok {
+			return on
 		}
-	case o.value == list && isString:
-		return spelling.List(s)
+	case o.value == listValue:
+		return normalizeList(value)
 	case o.name == RecoveryTime:
-		if t, err := (spelling.Clock{Now: created}).Time(s); err == nil {
-			return moment.Format(t)
+		text, _ := value.(string)
+		clock := spelling.Clock{Now: created}
+		if absolute, err := clock.Time(text); err == nil {
+			return moment.Format(absolute)
 		}
+	}
+	return value
+}
+
+// normalizeList returns the names in a string or a JSON array, whose items may each have several names. It returns any
+// other value unchanged.
+func normalizeList(value any) any {
+	switch value := value.(type) {
+	case string:
+		return spelling.List(value)
+	case []any:
+		joined := ""
+		for _, item := range value {
+			joined += fmt.Sprint(item) + ","
+		}
+		return spelling.List(joined)
 	}
 	return value
 }
@@ -186,66 +294,48 @@ func (o Options) Names(option string) []string {
 	return names
 }
 
-// Flags returns the flags that repeat the options. It reports false if they cannot, since a dropped option could widen the restore.
+// Flags returns the flags that set these options. It reports false if flags cannot express all of them. The caller must
+// then suggest no command, because a dropped option could widen the restore.
 func (o Options) Flags() (flags []string, ok bool) {
-	for _, each := range options {
-		value, isSet := o[each.name]
+	for _, known := range options {
+		value, isSet := o[known.name]
 		if !isSet {
 			continue
 		}
-		s, ok := each.format(value)
+		suffix, ok := known.flagSuffix(value)
 		if !ok {
 			return nil, false
 		}
-		flags = append(flags, "--"+each.flag+s)
+		flags = append(flags, "--"+known.flag+suffix)
 	}
-	return flags, o != nil && len(flags) == len(o)
+
+	// Nil options are those that Of could not decode.
+	decoded := o != nil
+	allAreKnown := len(flags) == len(o)
+	return flags, decoded && allAreKnown
 }
 
-// format returns what follows the name of the flag.
-func (o option) format(value any) (string, bool) {
-	isBool := o.value == offByDefault || o.value == onByDefault
+// flagSuffix returns what follows the name of the flag, such as "=false". It reports false if the flag cannot take the
+// value.
+func (o option) flagSuffix(value any) (string, bool) {
 	switch value := value.(type) {
 	case bool:
 		if value {
-			return "", isBool
+			return "", o.isSwitch()
 		}
-		return "=false", isBool
+		return "=false", o.isSwitch()
 	case string:
-		return "=" + value, !isBool
+		return "=" + value, !o.isSwitch()
 	case float64:
-		return "=" + strconv.FormatFloat(value, 'f', -1, 64), o.value == text
+		return "=" + strconv.FormatFloat(value, 'f', -1, 64), o.value == textValue
 	case []string:
 		return "=" + strings.Join(value, ","), len(value) > 0
 	case map[string]any:
 		encoded, err := json.Marshal(value)
-		return "=" + string(encoded), o.value == object && err == nil
+		if err != nil {
+			return "", false
+		}
+		return "=" + string(encoded), o.value == objectValue
 	}
 	return "", false
-}
-
-// mention matches an option in a message, and the value that the message proposes. Without its path, only a name in camel case counts.
-var mention = regexp.MustCompile(`(?:spec\.options\.(\w+)|( )([a-z]+[A-Z]\w*))(?:(?: to|:) (true|false|Replace|Live)\b)?`)
-
-// Reword returns a function that replaces the options in a message of the controller with their flags, if a command has those.
-func Reword(flags *pflag.FlagSet) func(string) string {
-	flagOf := map[string]string{}
-	flags.VisitAll(func(f *pflag.Flag) {
-		for _, name := range f.Annotations[command.OptionAnnotation] {
-			flagOf[name] = "--" + f.Name
-		}
-	})
-	return func(message string) string {
-		return mention.ReplaceAllStringFunc(message, func(found string) string {
-			m := mention.FindStringSubmatch(found)
-			switch flag := flagOf[m[1]+m[3]]; {
-			case flag == "" || m[3] == "storageClassName": // that is also a field of claims
-				return found
-			case m[4] == "" || m[4] == "true":
-				return m[2] + flag
-			default:
-				return m[2] + flag + "=" + m[4]
-			}
-		})
-	}
 }
