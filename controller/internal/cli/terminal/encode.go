@@ -13,7 +13,8 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// JSON prints v to stdout. Control characters become JSON escapes, so the output is safe on a terminal and decodes to the same value.
+// JSON prints v to stdout. Control characters become JSON escapes, so the output is safe on a terminal and decodes to
+// the same value.
 func (t *Terminal) JSON(v any) error {
 	s, err := encodeJSON(v)
 	if err != nil {
@@ -22,7 +23,8 @@ func (t *Terminal) JSON(v any) error {
 	return t.write(&t.out, s)
 }
 
-// YAML prints v to stdout as one document, by its JSON field names. Like JSON, it is safe on a terminal and loses nothing.
+// YAML prints v to stdout as one document, by its JSON field names. Like that of JSON, the output is safe on a terminal
+// and loses nothing.
 func (t *Terminal) YAML(v any) error {
 	s, err := EncodeYAML(v)
 	if err != nil {
@@ -39,26 +41,28 @@ func encodeJSON(v any) (string, error) {
 	if err := encoder.Encode(v); err != nil {
 		return "", fmt.Errorf("encode as JSON: %w", err)
 	}
-	return escape(b.String(), unsafeInLines, func(r rune) (s string) {
-		for _, unit := range utf16.Encode([]rune{r}) {
-			s += fmt.Sprintf(`\u%04x`, unit)
-		}
-		return s
-	}), nil
+	return escape(b.String(), isUnsafeInLines, jsonEscape), nil
 }
 
-// EncodeYAML returns what YAML prints.
+// jsonEscape returns the escape of a rune in JSON. A rune above U+FFFF takes two escapes.
+func jsonEscape(r rune) string {
+	escaped := ""
+	for _, unit := range utf16.Encode([]rune{r}) {
+		escaped += fmt.Sprintf(`\u%04x`, unit)
+	}
+	return escaped
+}
+
+// yamlEscape returns the escape of a rune in a double-quoted string of YAML.
+func yamlEscape(r rune) string { return fmt.Sprintf(`\U%08X`, r) }
+
+// EncodeYAML returns the text that Terminal.YAML prints.
 func EncodeYAML(v any) (string, error) {
-	data, err := json.Marshal(v)
+	value, err := toJSONValue(v)
 	if err != nil {
 		return "", err
 	}
-	var value any
-	decoder := json.NewDecoder(bytes.NewReader(data))
-	decoder.UseNumber()
-	if err := decoder.Decode(&value); err != nil {
-		return "", err
-	}
+
 	var b strings.Builder
 	encoder := yamlv3.NewEncoder(&b)
 	encoder.SetIndent(2)
@@ -69,10 +73,28 @@ func EncodeYAML(v any) (string, error) {
 	if err := encoder.Close(); err != nil {
 		return "", err
 	}
-	// The encoder considers bidi overrides printable. They occur only inside double quotes, where an escape has the same meaning.
-	return escape(b.String(), unsafeInLines, func(r rune) string { return fmt.Sprintf(`\U%08X`, r) }), nil
+
+	// The encoder does not escape the characters that override the direction of text. yamlNode has put them in double
+	// quotes, where an escape has the same meaning.
+	return escape(b.String(), isUnsafeInLines, yamlEscape), nil
 }
 
+// toJSONValue converts a value to the maps, lists and scalars of its JSON form. Numbers keep all their digits.
+func toJSONValue(v any) (any, error) {
+	data, err := json.Marshal(v)
+	if err != nil {
+		return nil, err
+	}
+	var value any
+	decoder := json.NewDecoder(bytes.NewReader(data))
+	decoder.UseNumber()
+	if err := decoder.Decode(&value); err != nil {
+		return nil, err
+	}
+	return value, nil
+}
+
+// yamlNode converts a result of toJSONValue. It sorts the keys of maps, and decides which strings get quotes.
 func yamlNode(value any) *yamlv3.Node {
 	switch value := value.(type) {
 	case map[string]any:
@@ -99,18 +121,25 @@ func yamlNode(value any) *yamlv3.Node {
 	return &yamlv3.Node{Kind: yamlv3.ScalarNode, Value: fmt.Sprint(value)}
 }
 
-// needsQuotes reports whether the encoder's own choice of style would be unsafe, or would change the value for kubectl. kubectl reads
-// YAML 1.1, in which words such as "no" are not strings, and "<<" merges mappings.
+// needsQuotes reports whether the encoder's own choice of style would be unsafe, or would change the value for kubectl.
+// kubectl reads YAML 1.1, in which words such as "no" are not strings, and "<<" merges mappings.
 func needsQuotes(s string) bool {
-	const longestKeyword = 32
-	switch {
-	case strings.ContainsFunc(s, unsafeInLines), s == "<<":
+	if strings.ContainsFunc(s, isUnsafeInLines) || s == "<<" {
 		return true
-	case strings.Contains(s, "\n"):
-		return strings.ContainsAny(s[:1], " \t\n") // the encoder gets the indentation of such a block wrong
-	case len(s) > longestKeyword:
+	}
+	// The encoder gets the indentation of a block wrong if the block starts with white space.
+	if strings.Contains(s, "\n") {
+		return strings.ContainsAny(s[:1], " \t\n")
+	}
+	const longestKeyword = 32
+	if len(s) > longestKeyword {
 		return false
 	}
+
+	// Ask kubectl's parser whether it reads the word as this same string.
 	var decoded any
-	return yaml.Unmarshal([]byte(s), &decoded) != nil || decoded != s
+	if err := yaml.Unmarshal([]byte(s), &decoded); err != nil {
+		return true
+	}
+	return decoded != s
 }

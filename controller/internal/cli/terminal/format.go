@@ -8,7 +8,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 )
 
-// Duration formats a duration as kubectl formats ages: "45s", "3h20m", "12d". A negative one, from clock skew, is "0s".
+// Duration formats a duration as kubectl formats ages: "45s", "3h20m", "12d". A negative duration, which comes from
+// clock skew, is "0s".
 func Duration(d time.Duration) string { return duration.HumanDuration(max(d, 0)) }
 
 // Age formats the time since t, or "-" for the zero time.
@@ -19,6 +20,7 @@ func Age(now, t time.Time) string {
 	return Duration(now.Sub(t))
 }
 
+// shellWord matches the arguments that need no quotes.
 var shellWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
 
 // ShellQuote quotes an argument of a printed command for POSIX shells, if it needs quotes.

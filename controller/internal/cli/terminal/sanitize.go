@@ -8,33 +8,43 @@ import (
 	"unicode/utf8"
 )
 
-// unsafe reports whether a rune can move the cursor, start an escape sequence, or hide or reorder text.
-func unsafe(r rune) bool {
+// isUnsafe reports whether a rune can move the cursor, start an escape sequence, or hide or reorder text.
+func isUnsafe(r rune) bool {
 	if r < utf8.RuneSelf {
-		return r < ' ' || r == 0x7f
+		const del = 0x7f
+		return r < ' ' || r == del
 	}
 	return unicode.In(r, unicode.Cc, unicode.Cf, unicode.Zl, unicode.Zp)
 }
 
-func unsafeInLines(r rune) bool { return r != '\n' && r != '\t' && unsafe(r) }
+// isUnsafeInLines is like isUnsafe, but allows line breaks and tabs.
+func isUnsafeInLines(r rune) bool {
+	if r == '\n' || r == '\t' {
+		return false
+	}
+	return isUnsafe(r)
+}
 
 // sanitize writes the selected runes and invalid UTF-8 as Go escapes, such as \x1b and \u202e.
 func sanitize(s string, selected func(rune) bool) string {
 	return escape(s, selected, func(r rune) string { return strings.Trim(strconv.QuoteRuneToASCII(r), "'") })
 }
 
-func escape(s string, selected func(rune) bool, as func(rune) string) string {
+// escape replaces each selected rune with the result of escapeRune, and each byte that is not UTF-8 with \xNN.
+func escape(s string, selected func(rune) bool, escapeRune func(rune) string) string {
 	if utf8.ValidString(s) && !strings.ContainsFunc(s, selected) {
 		return s
 	}
+
 	var b strings.Builder
 	for s != "" {
 		r, size := utf8.DecodeRuneInString(s)
+		isInvalidByte := r == utf8.RuneError && size == 1
 		switch {
-		case r == utf8.RuneError && size == 1:
+		case isInvalidByte:
 			fmt.Fprintf(&b, `\x%02x`, s[0])
 		case selected(r):
-			b.WriteString(as(r))
+			b.WriteString(escapeRune(r))
 		default:
 			b.WriteString(s[:size])
 		}
@@ -43,76 +53,94 @@ func escape(s string, selected func(rune) bool, as func(rune) string) string {
 	return b.String()
 }
 
-// Lines is text whose line breaks and tabs are printed as such. In any other argument they are escaped, so a value cannot forge a line.
+// Lines is text whose line breaks and tabs are printed as such. In any other argument they are escaped, so that a
+// value cannot forge a line.
 type Lines string
 
 // Colored is text that has a color on a terminal.
-type Colored struct{ code, text string }
+type Colored struct {
+	// code is the parameter of the ANSI escape sequence that sets the color.
+	code string
+	text string
+}
 
 // Red marks a failure.
-func Red(s string) Colored { return Colored{"31", s} }
+func Red(s string) Colored { return Colored{code: "31", text: s} }
 
 // Green marks a success.
-func Green(s string) Colored { return Colored{"32", s} }
+func Green(s string) Colored { return Colored{code: "32", text: s} }
 
 // Yellow marks a warning or a wait.
-func Yellow(s string) Colored { return Colored{"33", s} }
+func Yellow(s string) Colored { return Colored{code: "33", text: s} }
 
 // Bold marks a heading.
-func Bold(s string) Colored { return Colored{"1", s} }
+func Bold(s string) Colored { return Colored{code: "1", text: s} }
 
 // String returns the text without color.
 func (c Colored) String() string { return c.text }
 
-// argument formats a value, and then sanitizes the result.
-type argument struct {
+// safeArgument wraps an argument of Printf, so that it is sanitized after it has been formatted.
+type safeArgument struct {
 	value any
+	// color means that the stream can show colors.
 	color bool
 }
 
-func (a argument) Format(f fmt.State, verb rune) {
-	selected := unsafe
-	if _, ok := a.value.(Lines); ok {
-		selected = unsafeInLines
+// Format implements fmt.Formatter. It adds a color only after sanitizing, which would escape the color's sequences.
+func (a safeArgument) Format(f fmt.State, verb rune) {
+	selected := isUnsafe
+	if _, isLines := a.value.(Lines); isLines {
+		selected = isUnsafeInLines
 	}
-	s := sanitize(fmt.Sprintf(fmt.FormatString(f, verb), a.value), selected)
-	if c, ok := a.value.(Colored); ok && a.color && c.code != "" {
-		s = "\x1b[" + c.code + "m" + s + "\x1b[0m"
+	text := sanitize(fmt.Sprintf(fmt.FormatString(f, verb), a.value), selected)
+
+	colored, _ := a.value.(Colored)
+	if a.color && colored.code != "" {
+		text = "\x1b[" + colored.code + "m" + text + "\x1b[0m"
 	}
-	fmt.Fprint(f, s)
+	fmt.Fprint(f, text)
 }
 
+// sprintf is fmt.Sprintf with a sanitized format and sanitized arguments.
 func sprintf(color bool, format string, args ...any) string {
 	safe := make([]any, len(args))
 	for i, value := range args {
-		safe[i] = argument{value, color}
+		safe[i] = safeArgument{value: value, color: color}
 	}
-	return fmt.Sprintf(sanitize(format, unsafeInLines), safe...)
+	return fmt.Sprintf(sanitize(format, isUnsafeInLines), safe...)
 }
 
 // safeWriter sanitizes a stream of lines.
 type safeWriter struct {
 	terminal *Terminal
 	stream   *stream
-	partial  []byte // the start of a rune that the next write completes
+	// partial has the first bytes of a rune that the next write completes.
+	partial []byte
 }
 
+// Write implements io.Writer. It holds back an incomplete rune at the end, which would be escaped as invalid UTF-8.
 func (w *safeWriter) Write(p []byte) (int, error) {
 	w.terminal.mu.Lock()
 	defer w.terminal.mu.Unlock()
-	s := string(w.partial) + string(p)
-	end := len(s)
-	for i := len(s) - 1; i >= max(0, len(s)-utf8.UTFMax); i-- {
-		if utf8.RuneStart(s[i]) {
-			if !utf8.FullRuneInString(s[i:]) {
-				end = i
-			}
-			break
-		}
-	}
-	w.partial = []byte(s[end:])
-	if err := w.terminal.writeLocked(w.stream, sanitize(s[:end], unsafeInLines)); err != nil {
+
+	complete, partial := cutPartialRune(string(w.partial) + string(p))
+	w.partial = []byte(partial)
+	if err := w.terminal.writeLocked(w.stream, sanitize(complete, isUnsafeInLines)); err != nil {
 		return 0, err
 	}
 	return len(p), nil
+}
+
+// cutPartialRune splits off the last rune of a text if some of its bytes are missing.
+func cutPartialRune(s string) (complete, partial string) {
+	for i := len(s) - 1; i >= max(0, len(s)-utf8.UTFMax); i-- {
+		if !utf8.RuneStart(s[i]) {
+			continue
+		}
+		if utf8.FullRuneInString(s[i:]) {
+			return s, ""
+		}
+		return s[:i], s[i:]
+	}
+	return s, ""
 }

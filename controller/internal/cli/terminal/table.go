@@ -14,6 +14,7 @@ type Table struct {
 }
 
 type cell struct {
+	// text may include the escape sequences of a color, which width does not count.
 	text  string
 	width int
 }
@@ -31,7 +32,10 @@ func (t *Terminal) Table(header ...any) *Table {
 func (t *Table) Row(values ...any) {
 	row := make([]cell, len(values))
 	for i, value := range values {
-		row[i] = cell{sprintf(t.terminal.out.color, "%v", value), utf8.RuneCountInString(sprintf(false, "%v", value))}
+		row[i] = cell{
+			text:  sprintf(t.terminal.out.color, "%v", value),
+			width: utf8.RuneCountInString(sprintf(false, "%v", value)),
+		}
 		if i == len(t.widths) {
 			t.widths = append(t.widths, 0)
 		}
@@ -42,17 +46,18 @@ func (t *Table) Row(values ...any) {
 
 // KeepColumnIf removes the column with this header unless keep is set. Call it after the last row was added.
 func (t *Table) KeepColumnIf(header string, keep bool) {
-	at := slices.IndexFunc(t.rows[0], func(c cell) bool { return c.text == header })
-	if keep || at < 0 {
+	column := slices.IndexFunc(t.rows[0], func(c cell) bool { return c.text == header })
+	if keep || column < 0 {
 		return
 	}
-	t.widths = slices.Delete(t.widths, at, at+1)
+	t.widths = slices.Delete(t.widths, column, column+1)
 	for i := range t.rows {
-		t.rows[i] = slices.Delete(t.rows[i], at, at+1)
+		t.rows[i] = slices.Delete(t.rows[i], column, column+1)
 	}
 }
 
-// Reserve sets the least widths of the first columns, for a table that is printed in parts. Call it after the header was added.
+// Reserve sets the minimum widths of the first columns, so that a table that is printed in parts stays aligned. Call it
+// after the header was added.
 func (t *Table) Reserve(widths ...int) {
 	for i, width := range widths {
 		t.widths[i] = max(t.widths[i], width)

@@ -1,5 +1,5 @@
-// Package terminal is the plugin's only way to print. It escapes control characters in everything, because names and messages come from
-// clusters and snapshots that tenants write to. Color and progress appear only on a terminal.
+// Package terminal is the plugin's only way to print. It escapes control characters in everything, because names and
+// messages come from clusters and snapshots that tenants write to. Color and progress appear only on a terminal.
 package terminal
 
 import (
@@ -18,40 +18,55 @@ import (
 
 // Terminal wraps the standard streams. Its output methods are safe for concurrent use.
 type Terminal struct {
-	// Out and Err are stdout and stderr, for code that needs a writer. They escape all control characters but line breaks and tabs.
+	// Out and Err are stdout and stderr, for code that needs a writer. They escape all control characters except line
+	// breaks and tabs.
 	Out, Err io.Writer
 	// Interactive reports whether stdin is a terminal.
 	Interactive bool
 	// Reword is applied to all text for people, but not to JSON and YAML. Set it before anything is printed.
 	Reword func(string) string
 
-	in       *bufio.Reader
-	out, err stream
-	mu       sync.Mutex
-	progress bool // a progress line is on the screen
+	in  *bufio.Reader
+	out stream
+	err stream
+
+	// mu guards the writes to both streams, and progressShown.
+	mu sync.Mutex
+	// progressShown means that a progress line is on the screen.
+	progressShown bool
 }
 
+// stream is stdout or stderr.
 type stream struct {
 	io.Writer
 	color bool
-	width int // zero unless the stream is a terminal that can rewrite a line
+	// width is the number of columns. It is zero unless the stream is a terminal that can rewrite a line.
+	width int
 }
 
 // New returns a Terminal for the streams.
 func New(in io.Reader, out, errOut io.Writer) *Terminal {
-	t := &Terminal{Interactive: printers.IsTerminal(in), in: bufio.NewReader(in), out: newStream(out), err: newStream(errOut)}
-	t.Reword = func(s string) string { return s }
-	t.Out, t.Err = &safeWriter{terminal: t, stream: &t.out}, &safeWriter{terminal: t, stream: &t.err}
+	t := &Terminal{
+		Interactive: printers.IsTerminal(in),
+		Reword:      func(s string) string { return s },
+		in:          bufio.NewReader(in),
+		out:         newStream(out),
+		err:         newStream(errOut),
+	}
+	t.Out = &safeWriter{terminal: t, stream: &t.out}
+	t.Err = &safeWriter{terminal: t, stream: &t.err}
 	return t
 }
 
 func newStream(w io.Writer) stream {
-	s := stream{Writer: w}
-	if f, ok := w.(*os.File); ok && term.IsTerminal(int(f.Fd())) && os.Getenv("TERM") != "dumb" {
-		s.color = printers.AllowsColorOutput(w)
-		s.width, _, _ = term.GetSize(int(f.Fd()))
+	file, isFile := w.(*os.File)
+	isTerminal := isFile && term.IsTerminal(int(file.Fd()))
+	if !isTerminal || os.Getenv("TERM") == "dumb" {
+		return stream{Writer: w}
 	}
-	return s
+	color := printers.AllowsColorOutput(w)
+	width, _, _ := term.GetSize(int(file.Fd()))
+	return stream{Writer: w, color: color, width: width}
 }
 
 // Printf prints a result to stdout. Arguments may be Colored or Lines.
@@ -69,11 +84,14 @@ func (t *Terminal) Progressf(format string, args ...any) {
 	if t.err.width == 0 {
 		return
 	}
-	line := []rune(sanitize(t.Reword(sprintf(false, format, args...)), unsafe))
+	line := []rune(sanitize(t.Reword(sprintf(false, format, args...)), isUnsafe))
+	// The line is cut off because a line that wraps could not be erased.
+	line = line[:min(len(line), t.err.width-1)]
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	_ = t.writeLocked(&t.err, string(line[:min(len(line), t.err.width-1)])) // a wrapped line could not be erased
-	t.progress = true
+	_ = t.writeLocked(&t.err, string(line))
+	t.progressShown = true
 }
 
 // ClearProgress erases the progress line.
@@ -85,10 +103,12 @@ func (t *Terminal) write(to *stream, s string) error {
 	return t.writeLocked(to, s)
 }
 
+// writeLocked erases the progress line, and writes text that is already safe. The caller must hold t.mu.
 func (t *Terminal) writeLocked(to *stream, s string) error {
-	if t.progress {
-		t.progress = false
-		fmt.Fprint(t.err, "\r"+strings.Repeat(" ", t.err.width-1)+"\r") // works without ANSI support
+	if t.progressShown {
+		t.progressShown = false
+		// Overwriting with spaces also works on a terminal without ANSI escape sequences.
+		fmt.Fprint(t.err, "\r"+strings.Repeat(" ", t.err.width-1)+"\r")
 	}
 	_, err := io.WriteString(to, s)
 	return err
@@ -97,20 +117,24 @@ func (t *Terminal) writeLocked(to *stream, s string) error {
 // ErrNotConfirmed means that the user typed something else, or that stdin ended.
 var ErrNotConfirmed = errors.New("not confirmed")
 
-// Confirm prints the prompt to stderr and reads one line, which must be want.
+// Confirm prints the prompt to stderr and reads one line. It returns ErrNotConfirmed unless that line is want.
 func (t *Terminal) Confirm(ctx context.Context, prompt, want string) error {
 	t.Notef("%s", prompt)
+
+	// A read from stdin cannot be canceled, so it gets a goroutine of its own.
 	answer := make(chan string, 1)
-	go func() { // a read from stdin cannot be canceled
+	go func() {
 		line, _ := t.in.ReadString('\n')
 		answer <- line
 	}()
+
 	select {
 	case <-ctx.Done():
 		t.Notef("\n")
 		return ctx.Err()
 	case line := <-answer:
-		if !t.Interactive || !strings.HasSuffix(line, "\n") {
+		lineBreakWasEchoed := t.Interactive && strings.HasSuffix(line, "\n")
+		if !lineBreakWasEchoed {
 			t.Notef("\n")
 		}
 		if strings.TrimSpace(line) != want {

@@ -111,7 +111,7 @@ func TestJSONAndYAMLAreSafeAndLoseNothing(t *testing.T) {
 		for format, encode := range map[string]func(any) (string, error){"json": encodeJSON, "yaml": EncodeYAML} {
 			text, err := encode(value)
 			require.NoError(t, err)
-			require.True(t, utf8.ValidString(text) && !strings.ContainsFunc(text, unsafeInLines), "%q", text)
+			require.True(t, utf8.ValidString(text) && !strings.ContainsFunc(text, isUnsafeInLines), "%q", text)
 			var decoded map[string]any
 			if format == "json" {
 				err = json.Unmarshal([]byte(text), &decoded)
