@@ -20,29 +20,84 @@ import (
 
 // Kind is a kind of object that a user can name on the command line.
 type Kind struct {
-	Name         string
-	group, short string
-	object       client.Object
-	list         client.ObjectList
+	Name string
+
+	group string
+	// shortName is empty if the kind has none.
+	shortName string
+	// object and list are the empty values that New and NewList copy.
+	object client.Object
+	list   client.ObjectList
 }
 
-// The kinds. Etcd is the GitOps wrapper. Mirror is cluster-scoped, so the client ignores the namespace for it.
+// The kinds that a user can name. Etcd is the wrapper of GitOps mode. Mirror is cluster-scoped, so the client ignores
+// the namespace for it.
 var (
-	BackupJob  = &Kind{"BackupJob", backupsv1alpha1.Group, "bjob", &backupsv1alpha1.BackupJob{}, &backupsv1alpha1.BackupJobList{}}
-	RestoreJob = &Kind{"RestoreJob", backupsv1alpha1.Group, "rjob", &backupsv1alpha1.RestoreJob{}, &backupsv1alpha1.RestoreJobList{}}
-	Request    = &Kind{"EtcdOpsRequest", opsv1alpha1.Group, "etcdops", &opsv1alpha1.EtcdOpsRequest{}, &opsv1alpha1.EtcdOpsRequestList{}}
-	Backup     = &Kind{"Backup", backupsv1alpha1.Group, "bkp", &backupsv1alpha1.Backup{}, &backupsv1alpha1.BackupList{}}
-	Plan       = &Kind{"Plan", backupsv1alpha1.Group, "bplan", &backupsv1alpha1.Plan{}, &backupsv1alpha1.PlanList{}}
-	Cluster    = &Kind{"EtcdCluster", etcdv1alpha2.Group, "", &etcdv1alpha2.EtcdCluster{}, &etcdv1alpha2.EtcdClusterList{}}
-	Etcd       = &Kind{"Etcd", gitopsv1alpha1.Group, "etcdgit", &gitopsv1alpha1.Etcd{}, &gitopsv1alpha1.EtcdList{}}
-	Autoscaler = &Kind{
-		"EtcdAutoscaler", autoscalingv1alpha1.Group, "etcdas", &autoscalingv1alpha1.EtcdAutoscaler{}, &autoscalingv1alpha1.EtcdAutoscalerList{},
+	BackupJob = &Kind{
+		Name:      "BackupJob",
+		group:     backupsv1alpha1.Group,
+		shortName: "bjob",
+		object:    &backupsv1alpha1.BackupJob{},
+		list:      &backupsv1alpha1.BackupJobList{},
 	}
-	Mirror = &Kind{"BackupMirror", mirrorv1alpha1.Group, "", &mirrorv1alpha1.BackupMirror{}, &mirrorv1alpha1.BackupMirrorList{}}
+	RestoreJob = &Kind{
+		Name:      "RestoreJob",
+		group:     backupsv1alpha1.Group,
+		shortName: "rjob",
+		object:    &backupsv1alpha1.RestoreJob{},
+		list:      &backupsv1alpha1.RestoreJobList{},
+	}
+	Request = &Kind{
+		Name:      "EtcdOpsRequest",
+		group:     opsv1alpha1.Group,
+		shortName: "etcdops",
+		object:    &opsv1alpha1.EtcdOpsRequest{},
+		list:      &opsv1alpha1.EtcdOpsRequestList{},
+	}
+	Backup = &Kind{
+		Name:      "Backup",
+		group:     backupsv1alpha1.Group,
+		shortName: "bkp",
+		object:    &backupsv1alpha1.Backup{},
+		list:      &backupsv1alpha1.BackupList{},
+	}
+	Plan = &Kind{
+		Name:      "Plan",
+		group:     backupsv1alpha1.Group,
+		shortName: "bplan",
+		object:    &backupsv1alpha1.Plan{},
+		list:      &backupsv1alpha1.PlanList{},
+	}
+	Cluster = &Kind{
+		Name:   "EtcdCluster",
+		group:  etcdv1alpha2.Group,
+		object: &etcdv1alpha2.EtcdCluster{},
+		list:   &etcdv1alpha2.EtcdClusterList{},
+	}
+	Etcd = &Kind{
+		Name:      "Etcd",
+		group:     gitopsv1alpha1.Group,
+		shortName: "etcdgit",
+		object:    &gitopsv1alpha1.Etcd{},
+		list:      &gitopsv1alpha1.EtcdList{},
+	}
+	Autoscaler = &Kind{
+		Name:      "EtcdAutoscaler",
+		group:     autoscalingv1alpha1.Group,
+		shortName: "etcdas",
+		object:    &autoscalingv1alpha1.EtcdAutoscaler{},
+		list:      &autoscalingv1alpha1.EtcdAutoscalerList{},
+	}
+	Mirror = &Kind{
+		Name:   "BackupMirror",
+		group:  mirrorv1alpha1.Group,
+		object: &mirrorv1alpha1.BackupMirror{},
+		list:   &mirrorv1alpha1.BackupMirrorList{},
+	}
 )
 
 var (
-	// Operations are the kinds that run once and take the lock, in the order of their priority.
+	// Operations are the kinds that run once and take the etcd's lock, in the order of their priority for that lock.
 	Operations = []*Kind{RestoreJob, Request, BackupJob}
 	// All lists every kind.
 	All = []*Kind{BackupJob, RestoreJob, Request, Backup, Mirror, Plan, Cluster, Etcd, Autoscaler}
@@ -57,31 +112,36 @@ func (k *Kind) NewList() client.ObjectList { return k.list.DeepCopyObject().(cli
 // Resource returns the kind as it is written in commands.
 func (k *Kind) Resource() string { return strings.ToLower(k.Name) }
 
-// Lookup returns the kind that kubectl would take a word for, or nil. The word may end in a group, or in a version and a group.
+// Lookup returns the kind that kubectl would take a word for, or nil. The word may end in a group, or in a version and
+// a group. As in kubectl, the start of the group is enough.
 func Lookup(word string, among []*Kind) *Kind {
 	name, group, _ := strings.Cut(strings.ToLower(word), ".")
-	version, rest, _ := strings.Cut(group, ".")
-	if strings.HasPrefix(version, "v1") {
-		group = rest
+	if name == "" {
+		return nil
 	}
-	for _, k := range among {
-		if name != "" && slices.Contains([]string{k.Resource(), k.Resource() + "s", k.short}, name) && strings.HasPrefix(k.group, group) {
-			return k
+	if version, afterVersion, _ := strings.Cut(group, "."); strings.HasPrefix(version, "v1") {
+		group = afterVersion
+	}
+
+	for _, kind := range among {
+		spellings := []string{kind.Resource(), kind.Resource() + "s", kind.shortName}
+		if slices.Contains(spellings, name) && strings.HasPrefix(kind.group, group) {
+			return kind
 		}
 	}
 	return nil
 }
 
-// Ref names an object in the namespace of the run.
+// Ref names an object in the namespace that the user has selected.
 type Ref struct {
 	Kind *Kind
 	Name string
 }
 
-// RefOf returns the reference to an object of one of the kinds.
+// RefOf returns the reference to an object. It panics unless the object's kind is in All.
 func RefOf(o client.Object) Ref {
 	i := slices.IndexFunc(All, func(k *Kind) bool { return reflect.TypeOf(k.object) == reflect.TypeOf(o) })
-	return Ref{All[i], o.GetName()}
+	return Ref{Kind: All[i], Name: o.GetName()}
 }
 
 // String describes the object for messages.
@@ -97,19 +157,24 @@ func Parse(args []string, among ...*Kind) (Ref, error) {
 		parts = []string{among[0].Name, parts[0]}
 	}
 	if len(parts) != 2 {
-		return Ref{}, command.Errorf(command.ExitUsage, "name one object as KIND/NAME, such as %s/NAME", among[0].Resource())
+		return Ref{}, command.Errorf(command.ExitUsage,
+			"name one object as KIND/NAME, such as %s/NAME", among[0].Resource())
 	}
-	ref := Ref{Lookup(parts[0], among), parts[1]}
-	switch {
-	case ref.Kind == nil:
-		return ref, command.Errorf(command.ExitUsage, "kind %q is not supported here: use %s", parts[0], names(among))
-	case !backupsv1alpha1.PossibleName(ref.Name):
+
+	kindWord := parts[0]
+	ref := Ref{Kind: Lookup(kindWord, among), Name: parts[1]}
+	if ref.Kind == nil {
+		return ref, command.Errorf(command.ExitUsage,
+			"kind %q is not supported here: use %s", kindWord, listAlternatives(among))
+	}
+	if !backupsv1alpha1.PossibleName(ref.Name) {
 		return ref, command.Errorf(command.ExitUsage, "%q is not the name of an object", ref.Name)
 	}
 	return ref, nil
 }
 
-func names(among []*Kind) string {
+// listAlternatives names kinds for a message, as in "backupjob, restorejob or plan".
+func listAlternatives(among []*Kind) string {
 	all := make([]string, len(among))
 	for i, k := range among {
 		all[i] = k.Resource()

@@ -15,13 +15,28 @@ func Proposal(r *opsv1alpha1.EtcdOpsRequest) string {
 
 // Approvable reports whether a request waits for approval and would not be denied.
 func Approvable(r *opsv1alpha1.EtcdOpsRequest) bool {
-	waiting := []string{opsv1alpha1.ReasonProposed, opsv1alpha1.ReasonWaitingForSlot, opsv1alpha1.ReasonVersionNotRestorable}
-	return r.Status.Phase == opsv1alpha1.Proposed && r.AwaitsWord() && r.DeletionTimestamp.IsZero() &&
-		slices.Contains(waiting, Ready(r.Status.Conditions).Reason)
+	waitsForApproval := r.Status.Phase == opsv1alpha1.Proposed && r.AwaitsWord()
+	beingDeleted := !r.DeletionTimestamp.IsZero()
+	if !waitsForApproval || beingDeleted {
+		return false
+	}
+	return slices.Contains(approvableReasons, Ready(r.Status.Conditions).Reason)
 }
 
-// ApproveTogether reports whether requests of these types belong in one approval: approved one by one, each may restart all members.
+// approvableReasons are the reasons of a proposed request that could run. Any other reason says why it would be denied.
+var approvableReasons = []string{
+	opsv1alpha1.ReasonProposed, opsv1alpha1.ReasonWaitingForSlot, opsv1alpha1.ReasonVersionNotRestorable,
+}
+
+// ApproveTogether reports whether requests of two different types belong in one approval. If a user approves them one
+// by one, each may restart all members.
 func ApproveTogether(a, b opsv1alpha1.Type) bool {
-	rollsOut := func(t opsv1alpha1.Type) bool { return t == opsv1alpha1.VolumeExpansion || specdiff.Restarts(t) }
-	return a != b && rollsOut(a) && rollsOut(b)
+	if a == b {
+		return false
+	}
+	return mayRestartMembers(a) && mayRestartMembers(b)
+}
+
+func mayRestartMembers(requestType opsv1alpha1.Type) bool {
+	return requestType == opsv1alpha1.VolumeExpansion || specdiff.Restarts(requestType)
 }

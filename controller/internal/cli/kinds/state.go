@@ -19,48 +19,81 @@ type State struct {
 	Reason  string
 	Message string
 
-	Started, Ended, Succeeded bool
-	// Committed means that deleting the object is known not to stop the operation. The status lags, so false does not mean the opposite.
+	Started   bool
+	Ended     bool
+	Succeeded bool
+	// Committed means that the operation would continue even if its object were deleted. The status lags behind, so an
+	// operation may be committed although this is false.
 	Committed bool
 }
 
-// committedReasons are reported only after a restore has recorded its intent to delete or write, or its outcome.
+// committedReasons are the reasons that a restore reports only after it has saved its outcome, or its intent to delete
+// the cluster or to write keys.
 var committedReasons = []string{
-	backupsv1alpha1.ReasonWaitingForDeletion, backupsv1alpha1.ReasonWriting, backupsv1alpha1.ReasonWaking,
+	backupsv1alpha1.ReasonWaitingForDeletion,
+	backupsv1alpha1.ReasonWriting,
+	backupsv1alpha1.ReasonWaking,
 	backupsv1alpha1.ReasonRestartingConsumers,
 }
 
 // StateOf returns the state of a BackupJob, RestoreJob or EtcdOpsRequest. For other kinds it is empty.
 func StateOf(o client.Object) State {
-	var s State
-	var conditions []metav1.Condition
+	var state State
+	var ready metav1.Condition
 	switch o := o.(type) {
 	case *backupsv1alpha1.BackupJob:
-		conditions = o.Status.Conditions
-		s = State{
-			Phase: string(o.Status.Phase), Message: o.Status.Message, Started: o.Status.StartedAt != nil, Ended: o.Status.Phase.Terminal(),
-			Succeeded: o.Status.Phase == backupsv1alpha1.BackupJobSucceeded,
-		}
+		state = stateOfBackupJob(o)
+		ready = Ready(o.Status.Conditions)
 	case *backupsv1alpha1.RestoreJob:
-		conditions = o.Status.Conditions
-		s = State{
-			Phase: string(o.Status.Phase), Message: o.Status.Message, Started: o.Status.StartedAt != nil,
-			// Any client can write a final phase. That alone does not end a restore.
-			Ended:     o.Status.Phase.Terminal() && !meta.IsStatusConditionTrue(conditions, backupsv1alpha1.ConditionReconciling),
-			Succeeded: o.Status.Phase == backupsv1alpha1.RestoreJobSucceeded,
-			Committed: meta.FindStatusCondition(conditions, backupsv1alpha1.ConditionDeleted) != nil ||
-				slices.Contains(committedReasons, Ready(conditions).Reason),
-		}
+		state = stateOfRestoreJob(o)
+		ready = Ready(o.Status.Conditions)
 	case *opsv1alpha1.EtcdOpsRequest:
-		conditions = o.Status.Conditions
-		s = State{
-			Phase: string(o.Status.Phase), Message: o.Status.Message, Started: o.Status.StartedAt != nil, Ended: o.Status.Phase.Terminal(),
-			Succeeded: o.Status.Phase == opsv1alpha1.Successful, Committed: o.Status.RestoreJob != "",
-		}
+		state = stateOfRequest(o)
+		ready = Ready(o.Status.Conditions)
 	}
-	ready := Ready(conditions)
-	s.Reason, s.Succeeded = ready.Reason, s.Succeeded && s.Ended && ready.Status != metav1.ConditionFalse
-	return s
+
+	state.Reason = ready.Reason
+	// Any client can write the phase, so a successful phase counts only if the conditions do not contradict it.
+	if !state.Ended || ready.Status == metav1.ConditionFalse {
+		state.Succeeded = false
+	}
+	return state
+}
+
+func stateOfBackupJob(job *backupsv1alpha1.BackupJob) State {
+	return State{
+		Phase:     string(job.Status.Phase),
+		Message:   job.Status.Message,
+		Started:   job.Status.StartedAt != nil,
+		Ended:     job.Status.Phase.Terminal(),
+		Succeeded: job.Status.Phase == backupsv1alpha1.BackupJobSucceeded,
+	}
+}
+
+func stateOfRestoreJob(job *backupsv1alpha1.RestoreJob) State {
+	conditions := job.Status.Conditions
+	// Any client can write a final phase. That alone does not end a restore.
+	stillRunning := meta.IsStatusConditionTrue(conditions, backupsv1alpha1.ConditionReconciling)
+	reachedDeletion := meta.FindStatusCondition(conditions, backupsv1alpha1.ConditionDeleted) != nil
+	return State{
+		Phase:     string(job.Status.Phase),
+		Message:   job.Status.Message,
+		Started:   job.Status.StartedAt != nil,
+		Ended:     job.Status.Phase.Terminal() && !stillRunning,
+		Succeeded: job.Status.Phase == backupsv1alpha1.RestoreJobSucceeded,
+		Committed: reachedDeletion || slices.Contains(committedReasons, Ready(conditions).Reason),
+	}
+}
+
+func stateOfRequest(request *opsv1alpha1.EtcdOpsRequest) State {
+	return State{
+		Phase:     string(request.Status.Phase),
+		Message:   request.Status.Message,
+		Started:   request.Status.StartedAt != nil,
+		Ended:     request.Status.Phase.Terminal(),
+		Succeeded: request.Status.Phase == opsv1alpha1.Successful,
+		Committed: request.Status.RestoreJob != "",
+	}
 }
 
 // Ready returns the Ready condition, or an empty one.
