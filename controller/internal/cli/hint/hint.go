@@ -11,30 +11,33 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 )
 
-// Scope is the cluster and namespace of a run. A suggested command names both, so that it cannot act on a namesake elsewhere.
+// Scope is the cluster and the namespace that the user has selected. A suggested command names both, so that it cannot
+// act on an object of the same name elsewhere.
 type Scope struct {
-	Namespace  string
-	connection []string
+	Namespace string
+	// connectionFlags are the user's flags that select the cluster and the identity, each followed by its value.
+	connectionFlags []string
 }
 
-// NewScope returns the scope that the flags select. Flags that hold credentials are left out.
+// NewScope returns the scope that the flags select. It leaves out the flags that hold credentials.
 func NewScope(flags *genericclioptions.ConfigFlags, namespace string) Scope {
-	s := Scope{Namespace: namespace}
-	for _, f := range []struct {
-		name  string
-		value *string
-	}{
-		{"--kubeconfig", flags.KubeConfig}, {"--context", flags.Context}, {"--cluster", flags.ClusterName}, {"--server", flags.APIServer},
-		{"--user", flags.AuthInfoName}, {"--as", flags.Impersonate},
-	} {
-		if value := ptr.Deref(f.value, ""); value != "" {
-			s.connection = append(s.connection, f.name, value)
+	var connection []string
+	addIfSet := func(flag string, value *string) {
+		if ptr.Deref(value, "") != "" {
+			connection = append(connection, flag, *value)
 		}
 	}
+	addIfSet("--kubeconfig", flags.KubeConfig)
+	addIfSet("--context", flags.Context)
+	addIfSet("--cluster", flags.ClusterName)
+	addIfSet("--server", flags.APIServer)
+	addIfSet("--user", flags.AuthInfoName)
+	addIfSet("--as", flags.Impersonate)
+
 	for _, group := range ptr.Deref(flags.ImpersonateGroup, nil) {
-		s.connection = append(s.connection, "--as-group", group)
+		connection = append(connection, "--as-group", group)
 	}
-	return s
+	return Scope{Namespace: namespace, connectionFlags: connection}
 }
 
 // In returns the scope of another namespace in the same cluster.
@@ -43,9 +46,10 @@ func (s Scope) In(namespace string) Scope {
 	return s
 }
 
-// Kubectl returns a kubectl command for a POSIX shell. The flags come last, because kubectl accepts none before a plugin's name.
+// Kubectl returns a kubectl command for a POSIX shell. The scope's flags come last, because kubectl accepts no flag
+// before a plugin's name.
 func (s Scope) Kubectl(args ...string) string {
-	words := slices.Concat([]string{"kubectl"}, args, []string{"-n", s.Namespace}, s.connection)
+	words := slices.Concat([]string{"kubectl"}, args, []string{"-n", s.Namespace}, s.connectionFlags)
 	for i, word := range words {
 		words[i] = terminal.ShellQuote(word)
 	}
