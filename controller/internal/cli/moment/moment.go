@@ -1,4 +1,5 @@
-// Package moment parses the times that users type, and prints times that they can type back. It never guesses a time zone.
+// Package moment parses the times that users type, and prints times in a form that they can type again. It never
+// guesses a time zone.
 package moment
 
 import (
@@ -12,16 +13,17 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 )
 
-// Latest is the end of the change log.
+// Latest is the word for the end of the change log.
 const Latest = "latest"
 
-// Examples lists spellings for help texts and errors.
+// Examples lists ways to write a time, for help texts and errors.
 const Examples = spelling.TimeExamples
 
 // clockSkew is how far the user's clock may be behind that of the cluster.
 const clockSkew = time.Minute
 
-// Parse parses a time in the past, or "latest". The local zone is that of now. An error reads well after the name of a flag.
+// Parse parses a time in the past, or "latest". It takes the local time zone from now. Its errors are worded to follow
+// the name of a flag.
 func Parse(s string, now time.Time) (changelog.Target, error) {
 	if strings.EqualFold(strings.TrimSpace(s), Latest) {
 		return changelog.Target{Latest: true}, nil
@@ -33,15 +35,17 @@ func Parse(s string, now time.Time) (changelog.Target, error) {
 	return changelog.Target{Time: t}, err
 }
 
-// ParseTime is Parse without "latest".
+// ParseTime is like Parse, but does not accept "latest".
 func ParseTime(s string, now time.Time) (time.Time, error) {
 	t, err := spelling.Clock{Now: now, Local: now.Location()}.Time(s)
-	switch {
-	case err != nil:
+	if err != nil {
 		return time.Time{}, fmt.Errorf("%q %w", s, err)
-	case t.After(now.Add(clockSkew)):
-		return time.Time{}, fmt.Errorf("%q is in the future: that is %s, and it is now %s", s, Format(t), Format(now.Truncate(time.Second)))
-	case t.Unix() <= 0:
+	}
+	if t.After(now.Add(clockSkew)) {
+		return time.Time{}, fmt.Errorf("%q is in the future: that is %s, and it is now %s",
+			s, Format(t), Format(now.Truncate(time.Second)))
+	}
+	if t.Unix() <= 0 {
 		return time.Time{}, fmt.Errorf("%q is before any Backup", s)
 	}
 	return t, nil
@@ -50,11 +54,12 @@ func ParseTime(s string, now time.Time) (time.Time, error) {
 // Format returns a time in RFC 3339 and UTC, with all its digits.
 func Format(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 
-// Describe returns Format, the time in the zone of now if that differs, and the age.
+// Describe returns a time in UTC and with its age. It adds the time in the zone of now, unless that is the same as UTC.
 func Describe(t, now time.Time) string {
+	age := terminal.Age(now, t)
 	local := t.In(now.Location())
 	if _, offset := local.Zone(); offset == 0 {
-		return fmt.Sprintf("%s (UTC, %s ago)", Format(t), terminal.Age(now, t))
+		return fmt.Sprintf("%s (UTC, %s ago)", Format(t), age)
 	}
-	return fmt.Sprintf("%s (UTC; %s local time, %s ago)", Format(t), local.Format(time.DateTime+" -07:00"), terminal.Age(now, t))
+	return fmt.Sprintf("%s (UTC; %s local time, %s ago)", Format(t), local.Format(time.DateTime+" -07:00"), age)
 }
