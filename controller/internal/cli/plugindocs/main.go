@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -32,67 +33,85 @@ func main() {
 		fmt.Fprintln(os.Stderr, "usage: plugindocs OUTPUT")
 		os.Exit(2)
 	}
+
 	root := cli.Root(command.NewEnv(terminal.New(strings.NewReader(""), io.Discard, io.Discard)))
-	if err := os.WriteFile(os.Args[1], []byte(generate(root)), 0o644); err != nil { //nolint:gosec // the caller names the file
+	page := []byte(generate(root))
+	if err := os.WriteFile(os.Args[1], page, 0o644); err != nil { //nolint:gosec // the caller names the file
 		fmt.Fprintln(os.Stderr, "plugindocs:", err)
 		os.Exit(1)
 	}
 }
 
+// generate returns the page: a table of the commands, a table of the exit codes, and a section for each command.
 func generate(root *cobra.Command) string {
-	var index, body strings.Builder
-	for _, group := range append(root.Groups(), &cobra.Group{}) {
+	var index, sections strings.Builder
+	// The commands without a group come last.
+	noGroup := &cobra.Group{}
+	for _, group := range append(root.Groups(), noGroup) {
 		for _, cmd := range root.Commands() {
 			if cmd.GroupID == group.ID {
-				describe(cmd, &index, &body)
+				addCommand(cmd, &index, &sections)
 			}
 		}
 	}
+
 	index.WriteString("\n| Exit code | Meaning |\n|---|---|\n")
-	for _, c := range command.ExitCodes {
-		fmt.Fprintf(&index, "| %d | %s |\n", c.Code, c.Meaning)
+	for _, exit := range command.ExitCodes {
+		fmt.Fprintf(&index, "| %d | %s |\n", exit.Code, exit.Meaning)
 	}
-	return header + "| Command | Purpose |\n|---|---|\n" + index.String() + body.String()
+	return header + "| Command | Purpose |\n|---|---|\n" + index.String() + sections.String()
 }
 
-var escape = strings.NewReplacer("<", "&lt;", ">", "&gt;", "|", `\|`)
+// markdownEscaper keeps text from being read as an HTML tag, or as the end of a table's cell.
+var markdownEscaper = strings.NewReplacer("<", "&lt;", ">", "&gt;", "|", `\|`)
 
-// describe adds a command and its subcommands. A command that only groups others gets no section.
-func describe(cmd *cobra.Command, index, body *strings.Builder) {
+// addCommand adds a command to the index, and adds its section. For a command that only groups others, it adds the
+// subcommands instead.
+func addCommand(cmd *cobra.Command, index, sections *strings.Builder) {
 	if !cmd.IsAvailableCommand() {
 		return
 	}
 	if cmd.HasAvailableSubCommands() {
 		for _, child := range cmd.Commands() {
-			describe(child, index, body)
+			addCommand(child, index, sections)
 		}
 		return
 	}
+
 	name := strings.TrimPrefix(cmd.CommandPath(), command.Name+" ")
 	usage := name + strings.TrimPrefix(cmd.Use, cmd.Name())
-	fmt.Fprintf(index, "| [`%s`](#%s) | %s |\n", strings.ReplaceAll(usage, "|", `\|`),
-		strings.ReplaceAll(name, " ", "-"), escape.Replace(cmd.Short))
-	fmt.Fprintf(body, "\n## %s\n\n%s\n\n", name, escape.Replace(cmp.Or(cmd.Long, cmd.Short+".")))
-	body.WriteString("```sh\n" + strings.TrimSpace(strings.ReplaceAll("\n"+cmd.Example, "\n  ", "\n")) + "\n```\n")
+	anchor := strings.ReplaceAll(name, " ", "-")
+	fmt.Fprintf(index, "| [`%s`](#%s) | %s |\n",
+		strings.ReplaceAll(usage, "|", `\|`), anchor, markdownEscaper.Replace(cmd.Short))
+
+	description := cmp.Or(cmd.Long, cmd.Short+".")
+	fmt.Fprintf(sections, "\n## %s\n\n%s\n\n", name, markdownEscaper.Replace(description))
+
+	unindentedExample := strings.TrimSpace(strings.ReplaceAll("\n"+cmd.Example, "\n  ", "\n"))
+	sections.WriteString("```sh\n" + unindentedExample + "\n```\n")
+
 	if cmd.HasAvailableLocalFlags() {
-		body.WriteString("\n| Flag | Description |\n|---|---|\n")
-		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) { body.WriteString(flagRow(f)) })
+		sections.WriteString("\n| Flag | Description |\n|---|---|\n")
+		cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) { sections.WriteString(flagRow(flag)) })
 	}
 }
 
-func flagRow(f *pflag.Flag) string {
-	if f.Hidden {
+// emptyDefaults are the default values that the page does not mention.
+var emptyDefaults = []string{"", "false", "0", "0s", "[]"}
+
+// flagRow returns a flag's row in the table of its command, or "" for a hidden flag.
+func flagRow(flag *pflag.Flag) string {
+	if flag.Hidden {
 		return ""
 	}
-	value, usage := pflag.UnquoteUsage(f)
-	flag := strings.TrimSpace("--" + f.Name + " " + strings.ToUpper(value))
-	if f.Shorthand != "" {
-		flag = "-" + f.Shorthand + ", " + flag
+
+	placeholder, usage := pflag.UnquoteUsage(flag)
+	syntax := strings.TrimSpace("--" + flag.Name + " " + strings.ToUpper(placeholder))
+	if flag.Shorthand != "" {
+		syntax = "-" + flag.Shorthand + ", " + syntax
 	}
-	switch f.DefValue {
-	case "", "false", "0", "0s", "[]":
-	default:
-		usage += " (default " + f.DefValue + ")"
+	if !slices.Contains(emptyDefaults, flag.DefValue) {
+		usage += " (default " + flag.DefValue + ")"
 	}
-	return fmt.Sprintf("| `%s` | %s |\n", flag, escape.Replace(usage))
+	return fmt.Sprintf("| `%s` | %s |\n", syntax, markdownEscaper.Replace(usage))
 }
