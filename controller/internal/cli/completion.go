@@ -25,7 +25,8 @@ func completionCommand(env *command.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "completion",
 		Short: "Print or install the script for shell completion",
-		Long: "kubectl completes the plugin's commands, flags and object names through an executable named kubectl_complete-cozy_etcd in PATH. " +
+		Long: "kubectl completes the plugin's commands, flags and object names " +
+			"through an executable named kubectl_complete-cozy_etcd in PATH. " +
 			"This works in every shell for which kubectl's own completion is set up.",
 		Example:           "  kubectl cozy-etcd completion --install ~/.local/bin",
 		Args:              cobra.NoArgs,
@@ -36,6 +37,7 @@ func completionCommand(env *command.Env) *cobra.Command {
 				env.Printf("%s", terminal.Lines(content))
 				return nil
 			}
+
 			path := filepath.Join(dir, name)
 			if err := os.WriteFile(path, []byte(content), 0o755); err != nil {
 				return fmt.Errorf("install the completion script: %w", err)

@@ -1,5 +1,5 @@
-// Package cli assembles the commands of "kubectl cozy-etcd". The plugin has no logic of its own that changes a cluster: it creates the
-// objects that a user could write, follows them, and prints them.
+// Package cli assembles the commands of "kubectl cozy-etcd". The plugin has no logic of its own that changes a cluster:
+// it creates the objects that a user could write, follows them, and prints them.
 package cli
 
 import (
@@ -35,29 +35,45 @@ func Run(ctx context.Context, env *command.Env, args []string) int {
 	root := Root(env) //nolint:contextcheck // commands get the context from ExecuteContextC
 	root.SetArgs(command.JoinValues(root, args, env.Now()))
 	started := false
-	onStart(root, func(cmd *cobra.Command) { started, env.Reword = true, restoreflags.Reword(cmd.Flags()) })
+	onStart(root, func(cmd *cobra.Command) {
+		started = true
+		env.Reword = restoreflags.Reword(cmd.Flags())
+	})
+
 	cmd, err := root.ExecuteContextC(ctx)
 	env.ClearProgress()
 	if err == nil {
 		return command.ExitOK
 	}
+
 	code := command.ExitCode(err)
+	interrupted := ctx.Err() != nil
 	switch {
 	case !started:
+		// cobra has refused the flags or arguments. Its errors have no type by which they could be recognized.
 		code = command.ExitUsage
-	case ctx.Err() != nil && code == command.ExitError:
+	case interrupted && code == command.ExitError:
 		code = command.ExitInterrupted
 	}
-	if message := command.Explain(err); message != "" && !errors.Is(err, context.Canceled) {
-		env.Notef("%s %s\n", terminal.Red("error:"), terminal.Lines(strings.TrimSpace(message)))
-	}
+
+	printError(env, err)
 	if code == command.ExitUsage {
 		env.Notef("See '%s --help'.\n", cmd.CommandPath())
 	}
 	return code
 }
 
-// onStart calls started when a command's flags and arguments have been accepted. cobra's own errors have no type to recognize them by.
+// printError prints the error of a command, unless it has no message or is only the effect of Ctrl-C.
+func printError(env *command.Env, err error) {
+	message := command.Explain(err)
+	if message == "" || errors.Is(err, context.Canceled) {
+		return
+	}
+	env.Notef("%s %s\n", terminal.Red("error:"), terminal.Lines(strings.TrimSpace(message)))
+}
+
+// onStart makes each command in a tree call started before it runs, which is after cobra has accepted its flags and
+// arguments.
 func onStart(cmd *cobra.Command, started func(*cobra.Command)) {
 	if run := cmd.RunE; run != nil {
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -75,7 +91,7 @@ func Root(env *command.Env) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "cozy-etcd",
 		Short: "Inspect, back up, restore and operate the etcds of tenants",
-		Long:  "Inspect, back up, restore and operate the etcds of tenants.\n\n" + exitCodes(),
+		Long:  "Inspect, back up, restore and operate the etcds of tenants.\n\n" + exitCodesHelp(),
 		Example: `  kubectl cozy-etcd status -n tenant-a
   kubectl cozy-etcd status -A`,
 		Annotations:       map[string]string{cobra.CommandDisplayNameAnnotation: command.Name},
@@ -86,15 +102,18 @@ func Root(env *command.Env) *cobra.Command {
 	root.SetOut(env.Out)
 	root.SetErr(env.Err)
 	env.AddFlags(root)
+
 	addGroup(root, "Inspect:", status.Command(env), backups.Command(env), check.Command(env))
 	addGroup(root, "Back up, restore and operate:", actions.Commands(env)...)
 	addGroup(root, "Recover from a disaster:", recovery.Command(env))
 	addGroup(root, "Read objects in a Backup or the change log:", objects.Commands(env)...)
 	root.AddCommand(completionCommand(env), check.VersionCommand(env))
+
 	command.UseCommonGrammar(root)
 	return root
 }
 
+// addGroup adds commands that the help lists under a title.
 func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
 	root.AddGroup(&cobra.Group{ID: title, Title: title})
 	for _, cmd := range commands {
@@ -103,7 +122,7 @@ func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
 	}
 }
 
-func exitCodes() string {
+func exitCodesHelp() string {
 	var b strings.Builder
 	b.WriteString("Exit codes:")
 	for _, c := range command.ExitCodes {
