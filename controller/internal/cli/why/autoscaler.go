@@ -3,7 +3,6 @@ package why
 import (
 	"context"
 
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -16,45 +15,56 @@ import (
 // autoscalerOf returns the autoscaler of an etcd, or nil.
 func (w *walker) autoscalerOf(ctx context.Context, etcd string) *autoscalingv1alpha1.EtcdAutoscaler {
 	all := &autoscalingv1alpha1.EtcdAutoscalerList{}
-	_ = w.record(w.Reader.List(ctx, all, client.InNamespace(w.Hints.Namespace)))
+	w.noteReadError(w.Reader.List(ctx, all, client.InNamespace(w.Hints.Namespace)))
 	return all.For(etcd)
 }
 
-func (w *walker) autoscaler(ctx context.Context, f *Finding, a *autoscalingv1alpha1.EtcdAutoscaler) {
-	f.fromReady(a.Status.Conditions)
-	f.because(w.controller(ctx, f, a, f.Reason == ""))
-	for _, problem := range assessment.AutoscalerOf(a).Problems {
+func (w *walker) describeAutoscaler(ctx context.Context, f *Finding, autoscaler *autoscalingv1alpha1.EtcdAutoscaler) {
+	etcd := autoscaler.Spec.EtcdRef.Name
+	f.setStateFromReady(autoscaler.Status.Conditions)
+	w.checkController(ctx, f, autoscaler, f.Reason == "")
+	for _, problem := range assessment.AutoscalerOf(autoscaler).Problems {
 		f.advise(problem, "")
 	}
+
+	// The cause may be in another object, according to the autoscaler's own reason or that of a resource that is short.
+	shortages := autoscaler.Shortages()
 	reasons := sets.New(f.Reason)
-	for _, s := range a.Shortages() {
-		reasons.Insert(s.Reason)
+	for _, shortage := range shortages {
+		reasons.Insert(shortage.Reason)
 	}
 	if reasons.HasAny(autoscalingv1alpha1.ReasonDefragmenting, autoscalingv1alpha1.ReasonRolloutBlocked) {
-		f.because(w.requestOn(ctx, a.Spec.EtcdRef.Name, func(r *opsv1alpha1.EtcdOpsRequest) bool {
-			return rollsOut(r) && r.Spec.Type == opsv1alpha1.Defragment
+		f.addCauses(w.explainFirstRequest(ctx, etcd, func(request *opsv1alpha1.EtcdOpsRequest) bool {
+			return isUnfinishedRollout(request) && request.Spec.Type == opsv1alpha1.Defragment
 		}))
 	}
 	if reasons.HasAny(autoscalingv1alpha1.ReasonRolloutBlocked, autoscalingv1alpha1.ReasonRolloutFailed) {
-		f.because(w.follow(ctx, kinds.Ref{Kind: kinds.Etcd, Name: a.Spec.EtcdRef.Name}))
+		f.addCauses(w.explainRef(ctx, kinds.Ref{Kind: kinds.Etcd, Name: etcd}))
 	}
-	pressure := meta.FindStatusCondition(a.Status.Conditions, autoscalingv1alpha1.ConditionStoragePressure)
-	if pressure != nil && pressure.Reason == autoscalingv1alpha1.ReasonNoSpaceAlarm && len(a.Shortages()) == 0 {
-		f.advise("etcd rejects writes until the autoscaler's requests have made space. To see them:", w.Hints.Plugin("ops", "list"))
+
+	// Without a shortage, the autoscaler can still make space.
+	pressure := kinds.Condition(autoscaler.Status.Conditions, autoscalingv1alpha1.ConditionStoragePressure)
+	if pressure.Reason == autoscalingv1alpha1.ReasonNoSpaceAlarm && len(shortages) == 0 {
+		f.advise("etcd rejects writes until the autoscaler's requests have made space. To see them:",
+			w.Hints.Plugin("ops", "list"))
 	}
+
 	if f.Reason == autoscalingv1alpha1.ReasonMembersUnavailable {
-		f.because(w.clusterNamed(ctx, a.Spec.EtcdRef.Name))
+		f.addCauses(w.explainClusterByName(ctx, etcd))
 	}
 }
 
-// adviseOnSpace chooses the remedy for a full database. A commit of a higher quota has no effect while an autoscaler owns it.
-func (w *walker) adviseOnSpace(ctx context.Context, f *Finding, etcd string) {
-	a := w.autoscalerOf(ctx, etcd)
-	if !assessment.AutoscalerOf(a).OwnsQuota() {
-		w.apply(f, databaseFull, etcd, nil)
+// adviseOnFullDatabase chooses the remedy for the alarm NOSPACE. The usual advice is to raise the quota, but a commit
+// of a higher quota has no effect while an autoscaler owns the quota.
+func (w *walker) adviseOnFullDatabase(ctx context.Context, f *Finding, etcd string) {
+	autoscaler := w.autoscalerOf(ctx, etcd)
+	if !assessment.AutoscalerOf(autoscaler).OwnsQuota() {
+		w.applyAdvice(f, databaseFull, etcd, nil)
 		return
 	}
-	f.because(w.explain(ctx, a))
-	f.advise("The database is full (alarm NOSPACE). EtcdAutoscaler "+a.Name+" owns the quota, and clears the alarm unless it is at a limit. "+
+
+	f.addCauses(w.explain(ctx, autoscaler))
+	f.advise("The database is full (alarm NOSPACE). EtcdAutoscaler "+autoscaler.Name+
+		" owns the quota, and clears the alarm unless it is at a limit. "+
 		"To see its requests, which may wait for approval:", w.Hints.Plugin("ops", "list"))
 }

@@ -9,220 +9,245 @@ import (
 	"strings"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
-	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/requests"
 )
 
-// States that several kinds have.
-const (
-	stateMissing = "does not exist"
-	stateNew     = "no status"
-)
-
-// maxMembers is the size of the largest supported cluster.
-const maxMembers = 7
-
 const checkOperator = "Check that the etcd-operator is running:"
 
-// clusterNamed explains an EtcdCluster that may not exist.
-func (w *walker) clusterNamed(ctx context.Context, name string) *Finding {
+// explainClusterByName explains an EtcdCluster that may not exist.
+func (w *walker) explainClusterByName(ctx context.Context, name string) *Finding {
 	cluster := &etcdv1alpha2.EtcdCluster{}
 	err := w.get(ctx, name, cluster)
-	if err == nil {
-		return w.explain(ctx, cluster)
+	if apierrors.IsNotFound(err) {
+		return w.explainMissingCluster(ctx, name)
 	}
+	if err != nil {
+		return nil
+	}
+	return w.explain(ctx, cluster)
+}
+
+// explainMissingCluster explains why an EtcdCluster does not exist. It returns nil if that has been explained already.
+func (w *walker) explainMissingCluster(ctx context.Context, name string) *Finding {
 	ref := kinds.Ref{Kind: kinds.Cluster, Name: name}
-	if !apierrors.IsNotFound(err) || slices.Contains(w.visited, ref) {
+	if slices.Contains(w.visited, ref) {
 		return nil
 	}
 	w.visited = append(w.visited, ref)
 	f := &Finding{Kind: ref.Kind.Name, Name: name, State: stateMissing}
+
 	if !w.disrupting {
-		f.because(w.runningOn(ctx, name))
+		// This call sets w.disrupting if it finds an operation that is replacing the cluster.
+		f.addCauses(w.explainRunningRestoreOrRequest(ctx, name))
 	}
 	if w.disrupting {
-		f.because(w.members(ctx, name)...)
+		// The operation has deleted the cluster, and may be waiting until the members are gone.
+		f.addCauses(w.explainUnreadyMembers(ctx, name)...)
 		return f
 	}
+
 	f.Problem = true
-	if lease := (&coordinationv1.Lease{}); w.get(ctx, lock.Name(name), lease) == nil && lease.Labels[lock.LabelFence] == lock.LabelFenceValue {
-		f.because(w.follow(ctx, kinds.Ref{Kind: kinds.RestoreJob, Name: lease.Annotations[lock.AnnotationFenceJob]}))
-		f.advise("A failed restore left no cluster, and its fence prevents an empty one. Restore a Backup:", w.Hints.Plugin("backups"))
-	}
-	f.because(w.helmRelease(ctx, name))
-	f.fallback = []hint.Step{{Text: "Install the etcd, or restore one of its Backups:", Command: w.Hints.Plugin("backups")}}
+	w.describeFence(ctx, f, name)
+	f.addCauses(w.explainHelmRelease(ctx, name))
+	f.setFallback("Install the etcd, or restore one of its Backups:", w.Hints.Plugin("backups"))
 	return f
 }
 
-// runningOn explains the restore or request that is working on an etcd, if there is one.
-func (w *walker) runningOn(ctx context.Context, etcd string) *Finding {
-	if o := w.running(ctx, etcd, nil); o != nil && kinds.RefOf(o).Kind != kinds.BackupJob {
-		return w.explain(ctx, o)
+// describeFence adds the failed restore whose fence is still on, if there is one. The fence is the admission policy
+// that lets only a restore create the cluster.
+func (w *walker) describeFence(ctx context.Context, f *Finding, etcd string) {
+	lease := &coordinationv1.Lease{}
+	if err := w.get(ctx, lock.Name(etcd), lease); err != nil {
+		return
 	}
-	return nil
+	if lease.Labels[lock.LabelFence] != lock.LabelFenceValue {
+		return
+	}
+
+	restore := kinds.Ref{Kind: kinds.RestoreJob, Name: lease.Annotations[lock.AnnotationFenceJob]}
+	f.addCauses(w.explainRef(ctx, restore))
+	f.advise("A failed restore left no cluster, and its fence prevents an empty one. Restore a Backup:",
+		w.Hints.Plugin("backups"))
 }
 
-func (w *walker) cluster(ctx context.Context, f *Finding, c *etcdv1alpha2.EtcdCluster) {
-	replicas := ptr.Deref(c.Spec.Replicas, etcdv1alpha2.DefaultReplicas)
-	available := kinds.Condition(c.Status.Conditions, etcdv1alpha2.ConditionAvailable)
-	f.State, f.Reason, f.Message = fmt.Sprintf("%d of %d members ready", c.Status.ReadyMembers, replicas), available.Reason, available.Message
-	healthy := assessment.HealthOf(c) == protectionv1alpha1.Healthy && c.DeletionTimestamp.IsZero()
-	if !healthy && !w.disrupting {
-		f.because(w.runningOn(ctx, c.Name))
-	}
-	members := w.members(ctx, c.Name)
-	f.because(members...)
-	alarms := w.alarms(ctx, f, c)
-	switch {
-	case !c.DeletionTimestamp.IsZero():
-		f.State, f.Problem = "being deleted", w.Now.Sub(c.DeletionTimestamp.Time) > slow
-		f.detail("finalizers: " + strings.Join(c.Finalizers, ", "))
-	case replicas == 0:
-		f.State = "scaled to zero"
-	case len(c.Status.Conditions) == 0 && w.Now.Sub(c.CreationTimestamp.Time) > slow:
-		f.State = stateNew
-		f.advise(checkOperator, w.Hints.Plugin("check"))
-	case !w.disrupting && (!healthy || len(members) > 0 || len(alarms) > 0):
-		f.Problem = true
-		w.adviseOnMembers(ctx, f, c.Name, available, members, alarms)
-	}
-	if a := w.autoscalerOf(ctx, c.Name); assessment.AutoscalerOf(a).Blocked() {
-		f.because(w.explain(ctx, a))
-	}
-	progress := kinds.Condition(c.Status.Conditions, etcdv1alpha2.ConditionProgressing)
-	if progress.Reason != etcdv1alpha2.ReasonReconciled && progress.Message != f.Message {
-		f.detail(progress.Message)
-	}
-	// An operation further up in the chain is the cause of outdated members, not their effect.
-	waits := slices.ContainsFunc(w.visited, func(r kinds.Ref) bool { return slices.Contains(kinds.Operations, r.Kind) })
-	current := kinds.Condition(c.Status.Conditions, requests.ConditionMembersCurrent)
-	if current.Status == metav1.ConditionFalse && !waits {
-		f.because(w.requestOn(ctx, c.Name, func(r *opsv1alpha1.EtcdOpsRequest) bool {
-			// The condition's reason is the phase of the request that the members wait for.
-			return string(cmp.Or(r.Status.Phase, opsv1alpha1.Pending)) == current.Reason && (rollsOut(r) || legacy.Blocks(r, &current))
-		}))
-	}
-}
-
-// alarms asks the members for their alarms, and adds them to the cluster's finding. The Pods turn unready only about 20 seconds later.
-func (w *walker) alarms(ctx context.Context, f *Finding, c *etcdv1alpha2.EtcdCluster) map[string]string {
-	if w.disrupting || c.Status.ClusterID == "" || !c.DeletionTimestamp.IsZero() {
+// explainRunningRestoreOrRequest explains the restore or request that is working on an etcd, or returns nil.
+func (w *walker) explainRunningRestoreOrRequest(ctx context.Context, etcd string) *Finding {
+	running := w.findRunningOperation(ctx, etcd, nil)
+	if running == nil || kinds.RefOf(running).Kind == kinds.BackupJob {
 		return nil
 	}
-	alarms, err := w.Alarms(ctx, c.Name)
+	return w.explain(ctx, running)
+}
+
+func (w *walker) describeCluster(ctx context.Context, f *Finding, cluster *etcdv1alpha2.EtcdCluster) {
+	replicas := ptr.Deref(cluster.Spec.Replicas, etcdv1alpha2.DefaultReplicas)
+	available := kinds.Condition(cluster.Status.Conditions, etcdv1alpha2.ConditionAvailable)
+	f.State = fmt.Sprintf("%d of %d members ready", cluster.Status.ReadyMembers, replicas)
+	f.Reason = available.Reason
+	f.Message = available.Message
+
+	beingDeleted := !cluster.DeletionTimestamp.IsZero()
+	healthy := assessment.HealthOf(cluster) == protectionv1alpha1.Healthy && !beingDeleted
+	if !healthy && !w.disrupting {
+		f.addCauses(w.explainRunningRestoreOrRequest(ctx, cluster.Name))
+	}
+	unreadyMembers := w.explainUnreadyMembers(ctx, cluster.Name)
+	f.addCauses(unreadyMembers...)
+	alarms := w.describeAlarms(ctx, f, cluster)
+
+	ignoredByOperator := len(cluster.Status.Conditions) == 0 && w.ageOf(cluster.CreationTimestamp.Time) > maxStepTime
+	impaired := !healthy || len(unreadyMembers) > 0 || len(alarms) > 0
+	switch {
+	case beingDeleted:
+		f.State = stateBeingDeleted
+		f.Problem = w.ageOf(cluster.DeletionTimestamp.Time) > maxStepTime
+		f.addDetail("finalizers: " + strings.Join(cluster.Finalizers, ", "))
+	case replicas == 0:
+		f.State = "scaled to zero"
+	case ignoredByOperator:
+		f.State = stateNoStatus
+		f.advise(checkOperator, w.Hints.Plugin("check"))
+	case impaired && !w.disrupting:
+		f.Problem = true
+		w.adviseOnImpairedCluster(ctx, f, cluster.Name, available, unreadyMembers, alarms)
+	}
+
+	if autoscaler := w.autoscalerOf(ctx, cluster.Name); assessment.AutoscalerOf(autoscaler).Blocked() {
+		f.addCauses(w.explain(ctx, autoscaler))
+	}
+
+	progressing := kinds.Condition(cluster.Status.Conditions, etcdv1alpha2.ConditionProgressing)
+	if progressing.Reason != etcdv1alpha2.ReasonReconciled && progressing.Message != f.Message {
+		f.addDetail(progressing.Message)
+	}
+	f.addCauses(w.explainOutdatedMembers(ctx, cluster))
+}
+
+// explainOutdatedMembers explains the request that keeps the members from running the cluster's spec, or returns nil.
+func (w *walker) explainOutdatedMembers(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster) *Finding {
+	membersCurrent := kinds.Condition(cluster.Status.Conditions, requests.ConditionMembersCurrent)
+	if membersCurrent.Status != metav1.ConditionFalse {
+		return nil
+	}
+
+	// If the explanation already has an operation, that operation is the cause of the outdated members.
+	hasOperation := slices.ContainsFunc(w.visited, func(ref kinds.Ref) bool {
+		return slices.Contains(kinds.Operations, ref.Kind)
+	})
+	if hasOperation {
+		return nil
+	}
+
+	return w.explainFirstRequest(ctx, cluster.Name, func(request *opsv1alpha1.EtcdOpsRequest) bool {
+		// The condition's reason is the phase of the request that the members wait for.
+		phase := cmp.Or(request.Status.Phase, opsv1alpha1.Pending)
+		if string(phase) != membersCurrent.Reason {
+			return false
+		}
+		return isUnfinishedRollout(request) || legacy.Blocks(request, &membersCurrent)
+	})
+}
+
+// describeAlarms asks the members for their alarms, adds them to the cluster's finding, and returns them. The Pods
+// would show an alarm only about 20 seconds later, when they turn unready.
+func (w *walker) describeAlarms(ctx context.Context, f *Finding, cluster *etcdv1alpha2.EtcdCluster) map[string]string {
+	membersShouldRun := cluster.Status.ClusterID != "" && cluster.DeletionTimestamp.IsZero()
+	if w.disrupting || !membersShouldRun {
+		return nil
+	}
+
+	alarms, err := w.Alarms(ctx, cluster.Name)
 	if err != nil {
-		_ = w.record(fmt.Errorf("ask the members for alarms: %w", err))
+		w.noteReadError(fmt.Errorf("ask the members for alarms: %w", err))
 	}
 	for _, alarm := range slices.Sorted(maps.Keys(alarms)) {
-		f.detail("The members report the alarm " + alarm + ", so etcd rejects writes.")
+		f.addDetail("The members report the alarm " + alarm + ", so etcd rejects writes.")
 	}
 	return alarms
 }
 
-// adviseOnMembers chooses the remedy for the cluster as a whole. The operator reports QuorumLost under an alarm too.
-func (w *walker) adviseOnMembers(
-	ctx context.Context, f *Finding, etcd string, available metav1.Condition, members []*Finding, alarms map[string]string,
+// adviseOnImpairedCluster chooses the remedy for the cluster as a whole. It looks at alarms first, because the operator
+// reports QuorumLost under an alarm too.
+func (w *walker) adviseOnImpairedCluster(
+	ctx context.Context, f *Finding, etcd string,
+	available metav1.Condition, unreadyMembers []*Finding, alarms map[string]string,
 ) {
-	raised := func(alarm string) bool {
-		_, reported := alarms[alarm]
-		return reported || slices.ContainsFunc(members, func(m *Finding) bool { return len(m.Causes) > 0 && m.Causes[0].Reason == alarm })
-	}
-	f.fallback = []hint.Step{{Text: "Look at the members and their alarms:", Command: w.Hints.Plugin("status", "--etcd="+etcd)}}
+	f.setFallback("Look at the members and their alarms:", w.Hints.Plugin("status", "--etcd="+etcd))
+
+	corruptMember := alarms[alarmCorrupt]
 	switch {
-	case alarms[alarmCorrupt] != "":
-		f.advise("Member "+alarms[alarmCorrupt]+" has different data. If most members are corrupt, restore a Backup from before the alarm. "+
-			"Otherwise replace it:", w.Hints.Plugin("ops", "replace-member", alarms[alarmCorrupt], "--etcd="+etcd))
-	case raised(alarmCorrupt):
-		w.apply(f, corrupt, etcd, nil)
-	case raised(alarmNoSpace):
-		w.adviseOnSpace(ctx, f, etcd)
+	case corruptMember != "":
+		f.advise("Member "+corruptMember+" has different data. "+
+			"If most members are corrupt, restore a Backup from before the alarm. Otherwise replace it:",
+			w.Hints.Plugin("ops", "replace-member", corruptMember, "--etcd="+etcd))
+	case isAlarmRaised(alarmCorrupt, alarms, unreadyMembers):
+		w.applyAdvice(f, replaceCorruptMember, etcd, nil)
+	case isAlarmRaised(alarmNoSpace, alarms, unreadyMembers):
+		w.adviseOnFullDatabase(ctx, f, etcd)
 	case available.Reason == etcdv1alpha2.ReasonQuorumLost:
-		f.lastSteps = []hint.Step{{Text: "Bring back enough members, and do not restart the remaining ones. " +
-			"If the others are lost for good, see \"Quorum lost\" in docs/guides/incidents.md."}}
-		if len(w.unreadable) > 0 { // a log with an alarm may be among them
-			f.lastSteps = slices.Insert(f.lastSteps, 0, hint.Step{Text: "If all member Pods are running, first rule out a full database: " +
-				"its alarm also makes them unready. Their logs then say ALARM NOSPACE."})
-		}
+		w.adviseOnLostQuorum(f)
 	case available.Status == metav1.ConditionTrue:
-		for _, m := range members {
-			if m.needsAttention() && !m.lacksPod { // a new member would get no Pod either
-				f.lastSteps = append(f.lastSteps, hint.Step{
-					Text:    "If member " + m.Name + " cannot be repaired, replace it and its volume. The new one gets its data from the others:",
-					Command: w.Hints.Plugin("ops", "replace-member", m.Name, "--etcd="+etcd),
-				})
-			}
-		}
+		w.adviseReplacingMembers(f, etcd, unreadyMembers)
 	}
 }
 
-// members explains the members of a cluster that are not ready.
-func (w *walker) members(ctx context.Context, cluster string) (findings []*Finding) {
-	unready, _ := list(ctx, w, &etcdv1alpha2.EtcdMemberList{}, func(m *etcdv1alpha2.EtcdMember) bool {
-		return m.Spec.ClusterName == cluster && !m.Spec.Dormant &&
-			(kinds.Ready(m.Status.Conditions).Status != metav1.ConditionTrue || !m.DeletionTimestamp.IsZero() || w.lacksPod(ctx, m))
+// isAlarmRaised reports whether the members have reported an alarm, or whether the log of a member's Pod names it.
+func isAlarmRaised(alarm string, reported map[string]string, unreadyMembers []*Finding) bool {
+	if _, found := reported[alarm]; found {
+		return true
+	}
+	// The cause of a member is its Pod, whose reason is the alarm in the log.
+	return slices.ContainsFunc(unreadyMembers, func(member *Finding) bool {
+		return len(member.Causes) > 0 && member.Causes[0].Reason == alarm
 	})
-	for _, m := range unready[:min(len(unready), maxMembers)] {
-		findings = append(findings, w.member(ctx, m))
-	}
-	return findings
 }
 
-// lacksPod reports whether a member's Pod is known not to exist. If the operator cannot create it, it leaves the member's status at Ready.
-func (w *walker) lacksPod(ctx context.Context, m *etcdv1alpha2.EtcdMember) bool {
-	return !w.disrupting && apierrors.IsNotFound(w.get(ctx, cmp.Or(m.Status.PodName, m.Name), &corev1.Pod{}))
+func (w *walker) adviseOnLostQuorum(f *Finding) {
+	// A log that names an alarm may be among what could not be read.
+	if len(w.unreadable) > 0 {
+		f.addLastStep("If all member Pods are running, first rule out a full database: "+
+			"its alarm also makes them unready. Their logs then say ALARM NOSPACE.", "")
+	}
+	f.addLastStep("Bring back enough members, and do not restart the remaining ones. "+
+		"If the others are lost for good, see \"Quorum lost\" in docs/guides/incidents.md.", "")
 }
 
-func (w *walker) member(ctx context.Context, m *etcdv1alpha2.EtcdMember) *Finding {
-	ready := kinds.Ready(m.Status.Conditions)
-	f := &Finding{Kind: "EtcdMember", Name: m.Name, State: "Not ready", Reason: ready.Reason, Message: ready.Message}
-	since := m.CreationTimestamp.Time
-	if m.DeletionTimestamp != nil {
-		f.State, since = "being deleted", m.DeletionTimestamp.Time
-	} else if ready.Type != "" {
-		since = ready.LastTransitionTime.Time
+// adviseReplacingMembers suggests to replace the broken members of a cluster that has a quorum.
+func (w *walker) adviseReplacingMembers(f *Finding, etcd string, unreadyMembers []*Finding) {
+	for _, member := range unreadyMembers {
+		// If a member gets no Pod, its replacement would get none either.
+		if !member.needsAttention() || member.lacksPod {
+			continue
+		}
+		f.addLastStep("If member "+member.Name+" cannot be repaired, replace it and its volume. "+
+			"The new one gets its data from the others:",
+			w.Hints.Plugin("ops", "replace-member", member.Name, "--etcd="+etcd))
 	}
-	f.Problem = w.Now.Sub(since) > slow
-	if ready.Status == metav1.ConditionTrue && m.DeletionTimestamp == nil {
-		f.Reason, f.Message, f.Problem = "", "The operator still reports it as ready.", true
-	}
-	pod := &corev1.Pod{}
-	switch err := w.get(ctx, cmp.Or(m.Status.PodName, m.Name), pod); {
-	case err == nil:
-		f.because(w.pod(ctx, pod))
-	case apierrors.IsNotFound(err) && f.Problem:
-		f.detail("It has no Pod.")
-		f.lacksPod = true
-		f.detail(m.Annotations[opsv1alpha1.AnnotationPodMissing])
-		f.advise("A quota, limit or admission policy may reject the Pod. The operator's log has the error. To see the first two:",
-			w.Hints.Kubectl("describe", "resourcequota,limitrange"))
-		f.advise(checkOperator, w.Hints.Plugin("check"))
-	}
-	return f
 }
 
-// helmRelease explains the HelmRelease of an etcd, if there is one.
-func (w *walker) helmRelease(ctx context.Context, name string) *Finding {
+// explainHelmRelease explains the HelmRelease of an etcd, or returns nil if there is none.
+func (w *walker) explainHelmRelease(ctx context.Context, name string) *Finding {
 	release := &fluxv2.HelmRelease{}
-	if w.get(ctx, name, release) != nil {
+	if err := w.get(ctx, name, release); err != nil {
 		return nil
 	}
+
 	f := &Finding{Kind: "HelmRelease", Name: name}
-	f.fromReady(release.Status.Conditions)
-	f.Message = redact(f.Message) // Helm's errors can quote values
+	f.setStateFromReady(release.Status.Conditions)
+	// Helm's errors can quote the release's values.
+	f.Message = redact(f.Message)
 	if release.Spec.Suspend {
 		f.State += ", suspended"
 	}
@@ -230,9 +255,4 @@ func (w *walker) helmRelease(ctx context.Context, name string) *Finding {
 		f.advise("Fix the release, so that Flux can install it:", w.Hints.Kubectl("describe", "helmrelease", name))
 	}
 	return f
-}
-
-// labeled selects objects in a namespace by one label.
-func labeled(namespace, key, value string) []client.ListOption {
-	return []client.ListOption{client.InNamespace(namespace), client.MatchingLabels{key: value}}
 }

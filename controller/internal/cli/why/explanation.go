@@ -1,9 +1,14 @@
 package why
 
 import (
+	"cmp"
 	"slices"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 )
 
@@ -12,11 +17,11 @@ type Explanation struct {
 	// NeedsAttention is false if the object has succeeded, is healthy, or is making progress as far as can be seen.
 	NeedsAttention bool     `json:"needsAttention"`
 	Object         *Finding `json:"object"`
-	// Problems are those of the etcd that concern the object, as "status" lists them.
+	// Problems are those problems of the etcd that concern the object, as "status" lists them.
 	Problems []string `json:"problems,omitempty"`
-	// Remedy starts with the deepest cause.
+	// Remedy has the steps that fix the problem, starting with the deepest cause.
 	Remedy []hint.Step `json:"remedy,omitempty"`
-	// Unreadable lists the reads that failed. The cause may be there.
+	// Unreadable lists the reads that failed. The cause may be in an object that could not be read.
 	Unreadable []string `json:"unreadable,omitempty"`
 }
 
@@ -33,78 +38,153 @@ type Finding struct {
 	Details []string   `json:"details,omitempty"`
 	Causes  []*Finding `json:"causes,omitempty"`
 
+	// remedy has the steps that fix this object's problem.
 	remedy []hint.Step
-	// fallback is used only if no finding has a remedy.
+	// fallback has more general steps. They are used only if no finding in the explanation has a remedy.
 	fallback []hint.Step
 	// lastSteps follow the remedies of all findings.
 	lastSteps []hint.Step
-	// retry comes at the very end, and only for the object that the user asked about.
+	// retry says how to repeat or follow an operation. It comes at the very end, and only for the object that the user
+	// has asked about.
 	retry []hint.Step
 	// lacksPod marks a member whose Pod has not been created.
 	lacksPod bool
 }
 
-func (f *Finding) because(causes ...*Finding) {
-	for _, c := range causes {
-		if c != nil {
-			f.Causes = append(f.Causes, c)
+// Values of Finding.State that several kinds have.
+const (
+	stateMissing      = "does not exist"
+	stateNoStatus     = "no status"
+	stateNotReady     = "Not ready"
+	stateBeingDeleted = "being deleted"
+)
+
+// setStateFromReady sets the state of a kind without phases from its conditions Ready and Stalled.
+func (f *Finding) setStateFromReady(conditions []metav1.Condition) {
+	ready := kinds.Ready(conditions)
+	switch ready.Status {
+	case metav1.ConditionTrue:
+		f.State = "Ready"
+	case "":
+		f.State = stateNoStatus
+	default:
+		f.State = stateNotReady
+	}
+	f.Reason = ready.Reason
+	f.Message = ready.Message
+	f.Problem = kinds.Condition(conditions, backupsv1alpha1.ConditionStalled).Status == metav1.ConditionTrue
+}
+
+// setOperationState sets the state of a BackupJob, RestoreJob or EtcdOpsRequest.
+func (f *Finding) setOperationState(state kinds.State) {
+	f.State = cmp.Or(state.Phase, stateNoStatus)
+	f.Reason = state.Reason
+	f.Message = state.Message
+	f.Problem = hasFailed(state)
+}
+
+func hasFailed(state kinds.State) bool { return state.Ended && !state.Succeeded }
+
+// addCauses adds the findings that are not nil.
+func (f *Finding) addCauses(causes ...*Finding) {
+	for _, cause := range causes {
+		if cause != nil {
+			f.Causes = append(f.Causes, cause)
 		}
 	}
 }
 
-func (f *Finding) detail(line string) {
+// addDetail adds a line, unless it is empty.
+func (f *Finding) addDetail(line string) {
 	if line != "" {
 		f.Details = append(f.Details, line)
 	}
 }
 
-// advise marks the finding as a problem, and adds a step to its remedy.
+func (f *Finding) addConditionDetail(condition metav1.Condition) {
+	f.addDetail(condition.Type + " (" + condition.Reason + "): " + condition.Message)
+}
+
+// advise marks the finding as a problem, and adds a step to its remedy. command may be empty.
 func (f *Finding) advise(text, command string) {
-	f.Problem, f.remedy = true, append(f.remedy, hint.Step{Text: text, Command: command})
+	f.Problem = true
+	f.remedy = append(f.remedy, hint.Step{Text: text, Command: command})
 }
 
+func (f *Finding) setFallback(text, command string) {
+	f.fallback = []hint.Step{{Text: text, Command: command}}
+}
+
+func (f *Finding) addLastStep(text, command string) {
+	f.lastSteps = append(f.lastSteps, hint.Step{Text: text, Command: command})
+}
+
+func (f *Finding) setRetry(text, command string) {
+	f.retry = []hint.Step{{Text: text, Command: command}}
+}
+
+// needsAttention reports whether the finding or any of its causes is a problem. f may be nil.
 func (f *Finding) needsAttention() bool {
-	return f != nil && (f.Problem || slices.ContainsFunc(f.Causes, (*Finding).needsAttention))
+	if f == nil {
+		return false
+	}
+	return f.Problem || f.causeNeedsAttention()
 }
 
-// steps collects distinct steps, deepest first.
-func (f *Finding) steps(of func(*Finding) []hint.Step) (all []hint.Step) {
-	var visit func(*Finding)
-	visit = func(f *Finding) {
-		for _, c := range f.Causes {
-			visit(c)
-		}
-		for _, step := range of(f) {
-			if !slices.Contains(all, step) {
-				all = append(all, step)
-			}
-		}
+func (f *Finding) causeNeedsAttention() bool {
+	return slices.ContainsFunc(f.Causes, (*Finding).needsAttention)
+}
+
+// deepestFirst returns the finding and all its causes. Each finding comes after its own causes.
+func (f *Finding) deepestFirst() []*Finding {
+	var all []*Finding
+	for _, cause := range f.Causes {
+		all = append(all, cause.deepestFirst()...)
 	}
-	visit(f)
-	return all
+	return append(all, f)
 }
 
 func explanationOf(root *Finding, unreadable []string) Explanation {
-	remedy := root.steps(func(f *Finding) []hint.Step { return f.remedy })
+	var remedy, fallback, lastSteps []hint.Step
+	for _, f := range root.deepestFirst() {
+		remedy = appendDistinct(remedy, f.remedy)
+		fallback = appendDistinct(fallback, f.fallback)
+		lastSteps = appendDistinct(lastSteps, f.lastSteps)
+	}
 	if len(remedy) == 0 {
-		remedy = root.steps(func(f *Finding) []hint.Step { return f.fallback })
+		remedy = fallback
 	}
-	last := root.steps(func(f *Finding) []hint.Step { return f.lastSteps })
+
 	return Explanation{
-		NeedsAttention: root.needsAttention(), Object: root, Remedy: slices.Concat(remedy, last, root.retry), Unreadable: unreadable,
+		NeedsAttention: root.needsAttention(),
+		Object:         root,
+		Remedy:         slices.Concat(remedy, lastSteps, root.retry),
+		Unreadable:     unreadable,
 	}
+}
+
+// appendDistinct appends the additional steps that the list does not have yet.
+func appendDistinct(steps, additional []hint.Step) []hint.Step {
+	for _, step := range additional {
+		if !slices.Contains(steps, step) {
+			steps = append(steps, step)
+		}
+	}
+	return steps
 }
 
 // Print prints the chain of causes, and then the remedy.
 func (e Explanation) Print(printf func(format string, args ...any)) {
 	e.Object.print(printf, "", "  ")
 	terminal.PrintProblems(printf, e.Problems)
+
 	if len(e.Unreadable) > 0 {
 		printf("\n%s\n", terminal.Bold("Could not check:"))
 		for _, line := range e.Unreadable {
 			printf("  %s\n", line)
 		}
 	}
+
 	switch {
 	case e.NeedsAttention && len(e.Remedy) > 0:
 		printf("\n%s\n", terminal.Bold("Remedy:"))
@@ -118,7 +198,8 @@ func (e Explanation) Print(printf func(format string, args ...any)) {
 	}
 }
 
-func (f *Finding) print(printf func(format string, args ...any), first, rest string) {
+// print prints the finding and its causes as a tree. titlePrefix starts the first line, and indent starts the others.
+func (f *Finding) print(printf func(format string, args ...any), titlePrefix, indent string) {
 	state := f.State
 	if f.Reason != "" && f.Reason != f.State {
 		state += " (" + f.Reason + ")"
@@ -127,14 +208,15 @@ func (f *Finding) print(printf func(format string, args ...any), first, rest str
 	if f.Problem {
 		color = terminal.Red
 	}
-	printf("%s%s %s: %s\n", first, f.Kind, f.Name, color(state))
+	printf("%s%s %s: %s\n", titlePrefix, f.Kind, f.Name, color(state))
+
 	if f.Message != "" {
-		printf("%s%s\n", rest, f.Message)
+		printf("%s%s\n", indent, f.Message)
 	}
 	for _, line := range f.Details {
-		printf("%s%s\n", rest, line)
+		printf("%s%s\n", indent, line)
 	}
-	for _, c := range f.Causes {
-		c.print(printf, rest+"└ ", rest+"    ")
+	for _, cause := range f.Causes {
+		cause.print(printf, indent+"└ ", indent+"    ")
 	}
 }

@@ -1,9 +1,7 @@
 package why
 
 import (
-	"cmp"
 	"context"
-	"slices"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -15,29 +13,45 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 )
 
-// delegated explains a job of a Kubernetes application. Its etcd may be another tenant's, so only advice that changes a flag applies.
-func (w *walker) delegated(f *Finding, job client.Object, again []string) {
-	s := kinds.StateOf(job)
-	f.State, f.Reason, f.Message, f.Problem = cmp.Or(s.Phase, stateNew), s.Reason, s.Message, s.Ended && !s.Succeeded
-	a, _ := lookup(s.Reason, restoreAdvice, recoveryAdvice, jobAdvice)
-	again = slices.DeleteFunc(again, func(arg string) bool { return arg == a.without })
-	switch {
-	case !s.Ended:
+// describeDelegatedJob describes a job of a Kubernetes application, which the controller passes on to a job of the
+// application's etcd. repeatArgs are the plugin's arguments that create the same job, or nil.
+//
+// The etcd may belong to another tenant, so the only advice that applies is to change a flag.
+func (w *walker) describeDelegatedJob(f *Finding, job client.Object, repeatArgs []string) {
+	state := kinds.StateOf(job)
+	f.setOperationState(state)
+	if !state.Ended {
 		f.retry = []hint.Step{follow.HowToFollow(job, w.Hints)}
-	case s.Succeeded, again == nil:
-	case strings.HasPrefix(a.flag, "--allow-"):
-		w.apply(f, a, "", again)
+		return
+	}
+	if state.Succeeded || repeatArgs == nil {
+		return
+	}
+
+	a, _ := lookupAdvice(state.Reason, restoreAdvice, recoveryAdvice, jobAdvice)
+	repeatArgs = withoutArg(repeatArgs, a.dropFlag)
+	switch {
+	case strings.HasPrefix(a.addFlag, "--allow-"):
+		w.applyAdvice(f, a, "", repeatArgs)
 	case !a.noRetry:
-		f.retry = []hint.Step{{Text: startAnother, Command: w.Hints.Plugin(again...)}}
+		f.setRetry(startAnother, w.Hints.Plugin(repeatArgs...))
 	}
 }
 
-// delegatedPlan explains the Plan of a Kubernetes application, and its last run.
-func (w *walker) delegatedPlan(ctx context.Context, f *Finding, p *backupsv1alpha1.Plan) {
-	f.fromReady(p.Status.Conditions)
-	if c := kinds.Condition(p.Status.Conditions, backupsv1alpha1.ConditionDelegated); c.Status == metav1.ConditionFalse {
-		f.State, f.Reason, f.Message, f.Problem = "Not ready", c.Reason, c.Message, true
-	} else if job := w.lastRun(ctx, p); job != nil {
-		f.because(w.explain(ctx, job))
+// describeDelegatedPlan describes the Plan of a Kubernetes application, and its last run.
+func (w *walker) describeDelegatedPlan(ctx context.Context, f *Finding, plan *backupsv1alpha1.Plan) {
+	f.setStateFromReady(plan.Status.Conditions)
+
+	delegated := kinds.Condition(plan.Status.Conditions, backupsv1alpha1.ConditionDelegated)
+	if delegated.Status == metav1.ConditionFalse {
+		f.State = stateNotReady
+		f.Reason = delegated.Reason
+		f.Message = delegated.Message
+		f.Problem = true
+		return
+	}
+
+	if job := w.lastJobOf(ctx, plan); job != nil {
+		f.addCauses(w.explain(ctx, job))
 	}
 }

@@ -15,66 +15,98 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 )
 
-// lockHolder explains the operation that another one waits for. The Lease comes first. Tenants cannot read it, so the operation that is
-// running comes next. If none runs, the cause is a request in the queue that waits for something other than the lock.
-func (w *walker) lockHolder(ctx context.Context, waiter operation) *Finding {
-	holder, foreign := w.leaseHolder(ctx, waiter.etcd)
-	if foreign != nil {
-		return foreign
+// explainLockHolder explains why an operation waits for the lock of its etcd. It tries three sources in turn:
+//
+//  1. The Lease names the holder.
+//  2. Tenants cannot read the Lease, so an operation that is running on the etcd counts as the holder.
+//  3. If no operation runs, the cause is a request in the queue that waits for something other than the lock.
+func (w *walker) explainLockHolder(ctx context.Context, waiter operation) *Finding {
+	holder, unknownHolder := w.readLeaseHolder(ctx, waiter.etcd)
+	if unknownHolder != nil {
+		return unknownHolder
 	}
-	if holder == nil || holder.GetUID() == waiter.GetUID() {
-		holder = w.running(ctx, waiter.etcd, waiter.Object)
+	if holder == nil || holder.GetUID() == waiter.object.GetUID() {
+		holder = w.findRunningOperation(ctx, waiter.etcd, waiter.object)
 	}
 	if holder == nil {
-		return w.requestOn(ctx, waiter.etcd, func(r *opsv1alpha1.EtcdOpsRequest) bool {
-			s := kinds.StateOf(r)
-			return !s.Ended && !r.AwaitsWord() && s.Reason != backupsv1alpha1.ReasonWaitingForLock
-		})
+		return w.explainFirstRequest(ctx, waiter.etcd, blocksQueue)
 	}
+
 	f := w.explain(ctx, holder)
 	if f == nil {
 		return nil
 	}
-	f.lastSteps = []hint.Step{{Text: kinds.RefOf(waiter.Object).String() + " continues when " + kinds.RefOf(holder).String() + " has ended."}}
+	f.lastSteps = []hint.Step{{
+		Text: kinds.RefOf(waiter.object).String() + " continues when " + kinds.RefOf(holder).String() + " has ended.",
+	}}
 	if f.needsAttention() {
 		f.lastSteps = append(f.lastSteps, follow.HowToAbort(holder, w.Hints))
 	}
 	return f
 }
 
-// leaseHolder returns the unfinished operation that the Lease names, or a finding if the holder is of an unknown kind.
-func (w *walker) leaseHolder(ctx context.Context, etcd string) (client.Object, *Finding) {
+// blocksQueue reports whether an unfinished request waits for something other than an approval or the lock.
+func blocksQueue(request *opsv1alpha1.EtcdOpsRequest) bool {
+	state := kinds.StateOf(request)
+	if state.Ended || request.AwaitsWord() {
+		return false
+	}
+	return state.Reason != backupsv1alpha1.ReasonWaitingForLock
+}
+
+// readLeaseHolder returns the unfinished operation that the Lease of an etcd names. If the holder is of an unknown
+// kind, it returns a finding about the Lease instead. Both results are nil if it finds no holder.
+func (w *walker) readLeaseHolder(ctx context.Context, etcd string) (holder client.Object, unknownHolder *Finding) {
+	if etcd == "" {
+		return nil, nil
+	}
 	lease := &coordinationv1.Lease{}
-	if etcd == "" || w.get(ctx, lock.Name(etcd), lease) != nil {
+	if err := w.get(ctx, lock.Name(etcd), lease); err != nil {
 		return nil, nil
 	}
 	claim := lock.HolderOf(lease)
 	if claim == nil {
 		return nil, nil
 	}
+
 	kind := kinds.Lookup(claim.Kind, kinds.Operations)
 	if kind == nil {
 		f := &Finding{Kind: "Lease", Name: lease.Name, State: "held by " + claim.String()}
-		// Deleting the Lease would also drop the fence and the highest revision.
-		f.advise("The controller ignores an unknown holder after 24 hours. If you know that it has ended, release the lock now:",
+		// The command only clears the holder. Deleting the Lease would also drop the fence and the highest revision.
+		f.advise("The controller ignores an unknown holder after 24 hours. "+
+			"If you know that it has ended, release the lock now:",
 			w.Hints.Kubectl("patch", "lease", lease.Name, "--type=merge", "-p", `{"spec":{"holderIdentity":null}}`))
 		return nil, f
 	}
-	holder := kind.New()
-	if w.get(ctx, claim.Name, holder) != nil || holder.GetUID() != claim.UID || kinds.StateOf(holder).Ended {
+
+	holder = kind.New()
+	if err := w.get(ctx, claim.Name, holder); err != nil {
+		return nil, nil
+	}
+	recreated := holder.GetUID() != claim.UID
+	if recreated || kinds.StateOf(holder).Ended {
 		return nil, nil
 	}
 	return holder, nil
 }
 
-// running returns an operation that is working on the etcd, other than except, or nil.
-func (w *walker) running(ctx context.Context, etcd string, except client.Object) client.Object {
+// findRunningOperation returns an operation that is working on the etcd, or nil. It ignores the operation except, which
+// may be nil.
+func (w *walker) findRunningOperation(ctx context.Context, etcd string, except client.Object) client.Object {
+	isRunningOnEtcd := func(candidate client.Object) bool {
+		state := kinds.StateOf(candidate)
+		inProgress := state.Started && !state.Ended
+		if !inProgress || state.Reason == backupsv1alpha1.ReasonWaitingForLock {
+			return false
+		}
+		if except != nil && candidate.GetUID() == except.GetUID() {
+			return false
+		}
+		return w.holdsLockOf(ctx, candidate, etcd)
+	}
+
 	for _, kind := range kinds.Operations {
-		found, _ := list(ctx, w, kind.NewList(), func(o client.Object) bool {
-			s := kinds.StateOf(o)
-			return s.Started && !s.Ended && s.Reason != backupsv1alpha1.ReasonWaitingForLock &&
-				(except == nil || o.GetUID() != except.GetUID()) && w.worksOn(ctx, o, etcd)
-		})
+		found, _ := listMatching(ctx, w, kind.NewList(), isRunningOnEtcd)
 		if len(found) > 0 {
 			return found[0]
 		}
@@ -82,17 +114,24 @@ func (w *walker) running(ctx context.Context, etcd string, except client.Object)
 	return nil
 }
 
-// worksOn reports whether an operation that has started holds the lock of the etcd.
-func (w *walker) worksOn(ctx context.Context, o client.Object, etcd string) bool {
-	switch o := o.(type) {
+// holdsLockOf reports whether an operation that has started holds the lock of the etcd, without reading the Lease.
+func (w *walker) holdsLockOf(ctx context.Context, started client.Object, etcd string) bool {
+	switch started := started.(type) {
 	case *opsv1alpha1.EtcdOpsRequest:
-		return o.Spec.ClusterRef.Name == etcd && kinds.StateOf(o).Reason != opsv1alpha1.ReasonCarried
-	case *backupsv1alpha1.BackupJob: // it takes the lock only for its snapshot
-		return command.RefersTo(o.Spec.ApplicationRef, etcd) &&
-			kinds.Condition(o.Status.Conditions, backupsv1alpha1.ConditionSnapshotStored).Type != ""
+		// A carried request leaves the lock to the request that applies its change.
+		return started.Spec.ClusterRef.Name == etcd && kinds.StateOf(started).Reason != opsv1alpha1.ReasonCarried
+	case *backupsv1alpha1.BackupJob:
+		// A BackupJob takes the lock only for its snapshot.
+		snapshotBegan := kinds.Condition(started.Status.Conditions, backupsv1alpha1.ConditionSnapshotStored).Type != ""
+		return command.RefersTo(started.Spec.ApplicationRef, etcd) && snapshotBegan
 	case *backupsv1alpha1.RestoreJob:
 		backup := &backupsv1alpha1.Backup{}
-		return w.get(ctx, o.Spec.BackupRef.Name, backup) != nil || command.RefersTo(backup.Spec.ApplicationRef, etcd)
+		if err := w.get(ctx, started.Spec.BackupRef.Name, backup); err != nil {
+			// Only the Backup names the etcd, so this restore may be of any etcd in the namespace.
+			return true
+		}
+		return command.RefersTo(backup.Spec.ApplicationRef, etcd)
+	default:
+		return false
 	}
-	return false
 }

@@ -2,49 +2,61 @@ package why
 
 import (
 	"context"
+	"slices"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 )
 
-// copies adds the state of a Backup's off-site copies, and the mirrors that it waits for.
-func (w *walker) copies(ctx context.Context, f *Finding, b *backupsv1alpha1.Backup) {
-	if c := kinds.Condition(b.Status.Conditions, mirrorv1alpha1.ConditionMirrored); c.Type != "" {
-		f.detail(c.Type + " (" + c.Reason + "): " + c.Message)
+// describeCopies adds the state of a Backup's off-site copies, and the mirrors on which a copy is still missing.
+func (w *walker) describeCopies(ctx context.Context, f *Finding, backup *backupsv1alpha1.Backup) {
+	if mirrored := kinds.Condition(backup.Status.Conditions, mirrorv1alpha1.ConditionMirrored); mirrored.Type != "" {
+		f.addConditionDetail(mirrored)
 	}
-	for _, r := range offsite.RecordsOf(b) {
-		if !offsite.Waiting(r.State) || b.Labels[mirrorv1alpha1.LabelMirror] == "" { // records outlive their mirror
+
+	// A Backup keeps the records of its copies after their mirrors are deleted, but it loses this label.
+	if backup.Labels[mirrorv1alpha1.LabelMirror] == "" {
+		return
+	}
+
+	for _, record := range offsite.RecordsOf(backup) {
+		if !offsite.Waiting(record.State) {
 			continue
 		}
-		f.because(w.follow(ctx, kinds.Ref{Kind: kinds.Mirror, Name: r.Mirror}))
+		f.addCauses(w.explainRef(ctx, kinds.Ref{Kind: kinds.Mirror, Name: record.Mirror}))
+
+		waitsTooLong := !record.Since.IsZero() && w.ageOf(record.Since) > offsite.MaxLag
 		switch {
-		case r.State == mirrorv1alpha1.StateLimited:
-			f.advise("Take fewer backups, or ask an administrator to raise spec.dailyLimit of BackupMirror "+r.Mirror+".", "")
-		case r.State == mirrorv1alpha1.StateDamaged, !r.Since.IsZero() && w.Now.Sub(r.Since) > offsite.MaxLag:
+		case record.State == mirrorv1alpha1.StateLimited:
+			f.advise("Take fewer backups, or ask an administrator to raise spec.dailyLimit of BackupMirror "+
+				record.Mirror+".", "")
+		case record.State == mirrorv1alpha1.StateDamaged || waitsTooLong:
 			f.Problem = true
-			f.fallback = []hint.Step{{
-				Text:    "The controller keeps trying to write the copy. An administrator can check the mirror:",
-				Command: w.Hints.Plugin("why", "backupmirror/"+r.Mirror),
-			}}
+			f.setFallback("The controller keeps trying to write the copy. An administrator can check the mirror:",
+				w.Hints.Plugin("why", "backupmirror/"+record.Mirror))
 		}
 	}
 }
 
-func (w *walker) mirror(ctx context.Context, f *Finding, m *mirrorv1alpha1.BackupMirror) {
-	f.fromReady(m.Status.Conditions)
-	f.because(w.controller(ctx, f, m, f.Reason == ""))
-	failures, warnings := fleet.MirrorFindings(m, w.Now)
-	for _, finding := range append(warnings, failures...) {
-		if finding != "Not Ready ("+f.Reason+"): "+f.Message {
-			f.detail(finding)
+func (w *walker) describeMirror(ctx context.Context, f *Finding, mirror *mirrorv1alpha1.BackupMirror) {
+	f.setStateFromReady(mirror.Status.Conditions)
+	w.checkController(ctx, f, mirror, f.Reason == "")
+
+	failures, warnings := fleet.MirrorFindings(mirror, w.Now)
+	// The finding's own reason and message already show the Ready condition.
+	alreadyShown := "Not Ready (" + f.Reason + "): " + f.Message
+	for _, line := range slices.Concat(warnings, failures) {
+		if line != alreadyShown {
+			f.addDetail(line)
 		}
 	}
+
 	if len(failures) > 0 {
-		f.advise("Fix what BackupMirror "+m.Name+" reports. Backups continue meanwhile, and the mirror catches up:",
-			w.Hints.Kubectl("describe", "backupmirror", m.Name))
+		f.advise("Fix what BackupMirror "+mirror.Name+" reports. "+
+			"Backups continue meanwhile, and the mirror catches up:",
+			w.Hints.Kubectl("describe", "backupmirror", mirror.Name))
 	}
 }

@@ -1,4 +1,10 @@
-// Package why follows a stuck or failed object to its cause, and suggests a remedy. It only reads, and never prints the data of a Secret.
+// Package why follows a stuck or failed object to its cause, and suggests a remedy. It only reads, and never prints the
+// data of a Secret.
+//
+// An explanation is a tree of Findings. The root describes the object that the user has asked about, and the causes of
+// each Finding describe the objects that it depends on. The path from the root to a cause is called a chain. The
+// methods of walker build that tree: those named "explain…" return a new Finding, and those named "describe…" fill in
+// the Finding for one kind of object. advice.go has the remedies for the reasons that the controller reports.
 package why
 
 import (
@@ -24,7 +30,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 )
 
-// maxObjects bounds a chain of operations that wait for each other.
+// maxObjects limits the length of a chain of operations that wait for each other.
 const maxObjects = 10
 
 // Explainer explains the objects in the namespace of its Hints.
@@ -32,9 +38,10 @@ type Explainer struct {
 	Reader client.Reader
 	// Logs returns the log of a Pod's container.
 	Logs func(ctx context.Context, pod *corev1.Pod, options *corev1.PodLogOptions) ([]byte, error)
-	// Alarms asks the members of an etcd for its alarms. It maps each type to the member that it names, if any.
+	// Alarms asks the members of an etcd for its alarms. It maps the type of each alarm to the member that the alarm
+	// names, or to "".
 	Alarms func(ctx context.Context, etcd string) (map[string]string, error)
-	// Etcds returns the summaries of the namespace, whose problems an explanation includes. It may be nil.
+	// Etcds returns the assessments of the namespace's etcds, whose problems an explanation includes. It may be nil.
 	Etcds func(context.Context, *command.Omissions) ([]*fleet.Etcd, error)
 	Hints hint.Scope
 	Now   time.Time
@@ -42,161 +49,134 @@ type Explainer struct {
 
 // Explain explains the object that a reference names. It returns an error only if that object cannot be read.
 func (e Explainer) Explain(ctx context.Context, ref kinds.Ref) (Explanation, error) {
-	o := ref.Kind.New()
-	err := e.Reader.Get(ctx, client.ObjectKey{Namespace: e.Hints.Namespace, Name: ref.Name}, o)
 	w := &walker{Explainer: e}
+	object := ref.Kind.New()
+	err := e.Reader.Get(ctx, client.ObjectKey{Namespace: e.Hints.Namespace, Name: ref.Name}, object)
+
 	var root *Finding
 	switch {
 	case err == nil:
-		root = w.explain(ctx, o)
-		root.because(w.terminating(ctx))
+		root = w.explain(ctx, object)
+		root.addCauses(w.explainTerminatingNamespace(ctx))
 	case apierrors.IsNotFound(err) || meta.IsNoMatchError(err):
-		if root = w.terminating(ctx); root == nil {
-			root = w.missing(ctx, ref)
-		}
+		root = w.explainMissingObject(ctx, ref)
 	}
 	if root == nil {
 		return Explanation{}, fmt.Errorf("read %s in namespace %s: %w", ref, e.Hints.Namespace, err)
 	}
-	problems := w.problems(ctx, ref, o)
+
+	problems := w.etcdProblems(ctx, ref, object)
 	explanation := explanationOf(root, w.unreadable)
-	explanation.Problems, explanation.NeedsAttention = problems, explanation.NeedsAttention || len(problems) > 0
+	explanation.Problems = problems
+	if len(problems) > 0 {
+		explanation.NeedsAttention = true
+	}
 	return explanation, nil
 }
 
 // ExplainObject explains an object that the caller has read.
-func (e Explainer) ExplainObject(ctx context.Context, o client.Object) Explanation {
+func (e Explainer) ExplainObject(ctx context.Context, object client.Object) Explanation {
 	w := &walker{Explainer: e}
-	return explanationOf(w.explain(ctx, o), w.unreadable)
+	root := w.explain(ctx, object)
+	return explanationOf(root, w.unreadable)
 }
 
-// walker is the state of one explanation.
+// walker holds the state while one explanation is built.
 type walker struct {
 	Explainer
-	visited    []kinds.Ref
+	// visited lists the objects that have a Finding, so that none is explained twice.
+	visited []kinds.Ref
+	// unreadable describes the reads that have failed.
 	unreadable []string
-	// disrupting means that the chain has a running restore or request. Members are then expected to be down, and cannot be replaced.
-	disrupting        bool
+	// disrupting means that the chain has a running restore or request. Members are then expected to be down, and
+	// cannot be replaced.
+	disrupting bool
+	// controllerChecked means that the controller's Deployment has been looked at. Once per explanation is enough.
 	controllerChecked bool
 }
 
-// missing explains an object that does not exist, by the one that would create it or that the user probably meant. It may return nil.
-func (w *walker) missing(ctx context.Context, ref kinds.Ref) *Finding {
+// ageOf returns the time that has passed since t.
+func (w *walker) ageOf(t time.Time) time.Duration { return w.Now.Sub(t) }
+
+// explainMissingObject explains an object that does not exist, by the object that would create it or that the user
+// probably meant. It returns nil if there is nothing more to say than that the object does not exist.
+func (w *walker) explainMissingObject(ctx context.Context, ref kinds.Ref) *Finding {
+	if namespace := w.explainTerminatingNamespace(ctx); namespace != nil {
+		return namespace
+	}
+
 	switch ref.Kind {
 	case kinds.Backup:
-		job := w.follow(ctx, kinds.Ref{Kind: kinds.BackupJob, Name: ref.Name})
+		// A Backup gets the name of its BackupJob.
+		job := w.explainRef(ctx, kinds.Ref{Kind: kinds.BackupJob, Name: ref.Name})
 		if job == nil || job.State == string(backupsv1alpha1.BackupJobSucceeded) {
 			return nil
 		}
 		return job
 	case kinds.Etcd, kinds.Cluster:
-		if f := w.clusterNamed(ctx, ref.Name); f != nil && (f.State != stateMissing || len(f.Causes) > 0) {
-			return f
+		cluster := w.explainClusterByName(ctx, ref.Name)
+		if cluster == nil {
+			return nil
 		}
+		missingWithoutCause := cluster.State == stateMissing && len(cluster.Causes) == 0
+		if missingWithoutCause {
+			return nil
+		}
+		return cluster
+	default:
+		return nil
 	}
-	return nil
 }
 
-// follow explains another object. It returns nil if that is already in the chain, does not exist or cannot be read.
-func (w *walker) follow(ctx context.Context, ref kinds.Ref) *Finding {
+// explainRef reads an object and explains it. It returns nil if the object has been explained already, does not exist
+// or cannot be read.
+func (w *walker) explainRef(ctx context.Context, ref kinds.Ref) *Finding {
 	if ref.Kind == nil || slices.Contains(w.visited, ref) {
 		return nil
 	}
-	o := ref.Kind.New()
-	if w.get(ctx, ref.Name, o) != nil {
+	object := ref.Kind.New()
+	if err := w.get(ctx, ref.Name, object); err != nil {
 		return nil
 	}
-	return w.explain(ctx, o)
+	return w.explain(ctx, object)
 }
 
-func (w *walker) explain(ctx context.Context, o client.Object) *Finding {
-	ref := kinds.RefOf(o)
+// explain explains an object. It returns nil if the object has been explained already, or if the chain is too long.
+func (w *walker) explain(ctx context.Context, object client.Object) *Finding {
+	ref := kinds.RefOf(object)
 	if slices.Contains(w.visited, ref) || len(w.visited) >= maxObjects {
 		return nil
 	}
 	w.visited = append(w.visited, ref)
+
 	f := &Finding{Kind: ref.Kind.Name, Name: ref.Name}
-	switch o := o.(type) {
+	switch object := object.(type) {
 	case *backupsv1alpha1.BackupJob:
-		w.backupJob(ctx, f, o)
+		w.describeBackupJob(ctx, f, object)
 	case *backupsv1alpha1.RestoreJob:
-		w.restoreJob(ctx, f, o)
+		w.describeRestoreJob(ctx, f, object)
 	case *opsv1alpha1.EtcdOpsRequest:
-		w.request(ctx, f, o)
+		w.describeRequest(ctx, f, object)
 	case *backupsv1alpha1.Backup:
-		w.backup(f, o)
-		w.copies(ctx, f, o)
+		w.describeBackup(f, object)
+		w.describeCopies(ctx, f, object)
 	case *mirrorv1alpha1.BackupMirror:
-		w.mirror(ctx, f, o)
+		w.describeMirror(ctx, f, object)
 	case *backupsv1alpha1.Plan:
-		w.plan(ctx, f, o)
+		w.describePlan(ctx, f, object)
 	case *etcdv1alpha2.EtcdCluster:
-		w.cluster(ctx, f, o)
+		w.describeCluster(ctx, f, object)
 	case *gitopsv1alpha1.Etcd:
-		w.gitops(ctx, f, o)
+		w.describeGitOpsEtcd(ctx, f, object)
 	case *autoscalingv1alpha1.EtcdAutoscaler:
-		w.autoscaler(ctx, f, o)
+		w.describeAutoscaler(ctx, f, object)
 	}
-	if f.Problem && f.Reason != "" && len(f.fallback) == 0 && !slices.ContainsFunc(f.Causes, (*Finding).needsAttention) {
-		f.fallback = []hint.Step{{Text: fmt.Sprintf("Fix what the message of %s names. See %s in docs/reference/reasons.md.", ref, f.Reason)}}
+
+	// If nothing better is known about the deepest problem of a chain, the manual explains its reason.
+	isDeepestProblem := f.Problem && !f.causeNeedsAttention()
+	if isDeepestProblem && f.Reason != "" && len(f.fallback) == 0 {
+		step := fmt.Sprintf("Fix what the message of %s names. See %s in docs/reference/reasons.md.", ref, f.Reason)
+		f.setFallback(step, "")
 	}
 	return f
-}
-
-// get reads an object in the namespace, and records a failure.
-func (w *walker) get(ctx context.Context, name string, o client.Object) error {
-	if !backupsv1alpha1.PossibleName(name) {
-		return fmt.Errorf("%q is not the name of an object", name)
-	}
-	return w.record(w.Reader.Get(ctx, client.ObjectKey{Namespace: w.Hints.Namespace, Name: name}, o))
-}
-
-// list returns the objects that match, and records a failure. Without an option for it, the namespace is that of the explanation.
-func list[T client.Object](
-	ctx context.Context, w *walker, empty client.ObjectList, match func(T) bool, opts ...client.ListOption,
-) ([]T, error) {
-	var found []T
-	err := command.Each(ctx, w.Reader, empty, func(o T) {
-		if match == nil || match(o) {
-			found = append(found, o.DeepCopyObject().(T))
-		}
-	}, append([]client.ListOption{client.InNamespace(w.Hints.Namespace)}, opts...)...)
-	return found, w.record(err)
-}
-
-// record notes a failed read, and returns its error. What does not exist is not a failure.
-func (w *walker) record(err error) error {
-	switch permission := command.MissingPermission(err); {
-	case permission != "":
-		w.noteUnreadable(lacksPermission + permission)
-	case client.IgnoreNotFound(err) != nil && !meta.IsNoMatchError(err):
-		w.noteUnreadable(err.Error())
-	}
-	return err
-}
-
-const lacksPermission = "you lack the RBAC permission to "
-
-func (w *walker) noteUnreadable(line string) {
-	if !slices.Contains(w.unreadable, line) {
-		w.unreadable = append(w.unreadable, line)
-	}
-}
-
-// newest returns the object that was created last. It returns nil for an empty list.
-func newest[T client.Object](objects []T) (last T) {
-	if len(objects) == 0 {
-		return last
-	}
-	return slices.MaxFunc(objects, func(a, b T) int { return a.GetCreationTimestamp().Compare(b.GetCreationTimestamp().Time) })
-}
-
-// lastWarning describes the newest Warning event of an object, or returns "".
-func (w *walker) lastWarning(ctx context.Context, o client.Object) string {
-	events, _ := list[*corev1.Event](ctx, w, &corev1.EventList{}, nil, client.InNamespace(o.GetNamespace()),
-		client.MatchingFields{"involvedObject.uid": string(o.GetUID()), "type": corev1.EventTypeWarning})
-	if e := newest(events); e != nil {
-		return "event " + e.Reason + ": " + redact(e.Message)
-	}
-	return ""
 }

@@ -14,106 +14,147 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 )
 
-// How long a step may take before its delay counts as a problem.
+// These are the times after which a delay counts as a problem.
 const (
-	slow        = time.Minute
-	slowToStart = 10 * time.Second
+	// maxStepTime is for a step of an operation, the start of a member, or a deletion.
+	maxStepTime = time.Minute
+	// maxPickUpTime is for the controller to write the first status of a new object.
+	maxPickUpTime = 10 * time.Second
+	// maxSnapshotPendingTime is for the operator to start a snapshot.
+	maxSnapshotPendingTime = 30 * time.Second
 )
 
 // controllerName is the label app.kubernetes.io/name of the controller's Deployment and Pods.
 const controllerName = "etcd-controller"
 
-// controller explains the controller's Deployment if it is not available. If the object has no status, it also advises on that.
-func (w *walker) controller(ctx context.Context, f *Finding, o client.Object, unseen bool) *Finding {
-	ignored := unseen && w.Now.Sub(o.GetCreationTimestamp().Time) > slowToStart
-	if ignored {
+// checkController adds the controller as a cause of an object's finding, if the controller is not available.
+// neverReconciled means that the object has no status. That becomes a problem of the object after a short time.
+func (w *walker) checkController(ctx context.Context, f *Finding, object client.Object, neverReconciled bool) {
+	createdAt := object.GetCreationTimestamp().Time
+	if neverReconciled && w.ageOf(createdAt) > maxPickUpTime {
 		f.Problem = true
-		f.Message = "no controller has picked it up in " + terminal.Age(w.Now, o.GetCreationTimestamp().Time)
-		f.detail(w.lastWarning(ctx, o))
-		f.fallback = []hint.Step{{
-			Text:    "The controller is not installed, is not ready, or lacks a permission. An administrator can check it:",
-			Command: w.Hints.Plugin("check"),
-		}}
+		f.Message = "no controller has picked it up in " + terminal.Age(w.Now, createdAt)
+		f.addDetail(w.lastWarning(ctx, object))
+		f.setFallback("The controller is not installed, is not ready, or lacks a permission. "+
+			"An administrator can check it:", w.Hints.Plugin("check"))
 	}
+
 	if w.controllerChecked {
-		return nil
+		return
 	}
 	w.controllerChecked = true
-	deployments, _ := list[*appsv1.Deployment](ctx, w, &appsv1.DeploymentList{}, nil, labeled("", etcdv1alpha2.LabelName, controllerName)...)
-	if len(deployments) == 0 || slices.ContainsFunc(deployments, func(d *appsv1.Deployment) bool { return d.Status.AvailableReplicas > 0 }) {
-		return nil
+
+	deployments, _ := listMatching[*appsv1.Deployment](ctx, w, &appsv1.DeploymentList{}, nil,
+		withLabel(metav1.NamespaceAll, etcdv1alpha2.LabelName, controllerName)...)
+	anyAvailable := slices.ContainsFunc(deployments, func(deployment *appsv1.Deployment) bool {
+		return deployment.Status.AvailableReplicas > 0
+	})
+	if len(deployments) > 0 && !anyAvailable {
+		f.addCauses(w.explainUnavailableController(ctx, deployments[0]))
 	}
-	return w.unavailableController(ctx, deployments[0])
 }
 
-func (w *walker) unavailableController(ctx context.Context, d *appsv1.Deployment) *Finding {
-	f := &Finding{Kind: "Deployment", Name: d.Namespace + "/" + d.Name, State: "the controller is not available", Problem: true}
-	hints := w.Hints.In(d.Namespace)
-	if d.Spec.Replicas != nil && *d.Spec.Replicas == 0 {
+func (w *walker) explainUnavailableController(ctx context.Context, deployment *appsv1.Deployment) *Finding {
+	f := &Finding{
+		Kind:    "Deployment",
+		Name:    deployment.Namespace + "/" + deployment.Name,
+		State:   "the controller is not available",
+		Problem: true,
+	}
+	hints := w.Hints.In(deployment.Namespace)
+
+	scaledToZero := deployment.Spec.Replicas != nil && *deployment.Spec.Replicas == 0
+	if scaledToZero {
 		f.advise("The controller is scaled to zero. Operations continue when it runs:",
-			hints.Kubectl("scale", "deployment/"+d.Name, "--replicas=1"))
+			hints.Kubectl("scale", "deployment/"+deployment.Name, "--replicas=1"))
 		return f
 	}
-	pods, _ := list[*corev1.Pod](ctx, w, &corev1.PodList{}, nil, labeled(d.Namespace, etcdv1alpha2.LabelName, controllerName)...)
-	if pod := newest(pods); pod != nil {
-		f.because(w.pod(ctx, pod))
+
+	pods, _ := listMatching[*corev1.Pod](ctx, w, &corev1.PodList{}, nil,
+		withLabel(deployment.Namespace, etcdv1alpha2.LabelName, controllerName)...)
+	if pod := newestOf(pods); pod != nil {
+		f.addCauses(w.explainPod(ctx, pod))
 	}
-	f.advise("Operations continue when the controller is ready. See \"The controller is not ready\" in docs/guides/troubleshooting.md:",
-		hints.Kubectl("describe", "deployment/"+d.Name))
+	f.advise("Operations continue when the controller is ready. "+
+		"See \"The controller is not ready\" in docs/guides/troubleshooting.md:",
+		hints.Kubectl("describe", "deployment/"+deployment.Name))
 	return f
 }
 
-// snapshotOf explains the newest EtcdSnapshot of a job, through the operator's Job to its Pod.
-func (w *walker) snapshotOf(ctx context.Context, owner client.Object) *Finding {
-	snapshots, _ := list(ctx, w, &etcdv1alpha2.EtcdSnapshotList{}, func(s *etcdv1alpha2.EtcdSnapshot) bool {
-		return metav1.IsControlledBy(s, owner)
-	})
-	s := newest(snapshots)
-	if s == nil {
+// explainSnapshotOf explains the newest EtcdSnapshot of a job, or returns nil. The chain continues with the operator's
+// Job for that snapshot, and the Job's Pod.
+func (w *walker) explainSnapshotOf(ctx context.Context, owner client.Object) *Finding {
+	isOwned := func(snapshot *etcdv1alpha2.EtcdSnapshot) bool { return metav1.IsControlledBy(snapshot, owner) }
+	snapshots, _ := listMatching(ctx, w, &etcdv1alpha2.EtcdSnapshotList{}, isOwned)
+	snapshot := newestOf(snapshots)
+	if snapshot == nil {
 		return nil
 	}
-	ready := kinds.Ready(s.Status.Conditions)
+
+	phase := snapshot.Status.Phase
+	ready := kinds.Ready(snapshot.Status.Conditions)
 	f := &Finding{
-		Kind: "EtcdSnapshot", Name: s.Name, State: cmp.Or(string(s.Status.Phase), stateNew), Reason: ready.Reason, Message: ready.Message,
-		Problem: s.Status.Phase == etcdv1alpha2.SnapshotFailed,
+		Kind:    "EtcdSnapshot",
+		Name:    snapshot.Name,
+		State:   cmp.Or(string(phase), stateNoStatus),
+		Reason:  ready.Reason,
+		Message: ready.Message,
+		Problem: phase == etcdv1alpha2.SnapshotFailed,
 	}
-	if to := s.Spec.Destination.S3; to != nil {
-		f.detail(fmt.Sprintf("destination: bucket %s at %s, with Secret %s", to.Bucket, redact(to.Endpoint), to.CredentialsSecretRef.Name))
+	if destination := snapshot.Spec.Destination.S3; destination != nil {
+		f.addDetail(fmt.Sprintf("destination: bucket %s at %s, with Secret %s",
+			destination.Bucket, redact(destination.Endpoint), destination.CredentialsSecretRef.Name))
 	}
-	switch s.Status.Phase {
-	case etcdv1alpha2.SnapshotComplete:
-	case "", etcdv1alpha2.SnapshotPending:
-		if w.Now.Sub(s.CreationTimestamp.Time) > slow/2 {
+
+	if phase == etcdv1alpha2.SnapshotComplete {
+		return f
+	}
+	notStarted := phase == "" || phase == etcdv1alpha2.SnapshotPending
+	if notStarted {
+		if w.ageOf(snapshot.CreationTimestamp.Time) > maxSnapshotPendingTime {
 			f.advise(checkOperator, w.Hints.Plugin("check"))
 		}
-	default:
-		f.because(w.snapshotJob(ctx, s.Name+"-snapshot"))
+		return f
 	}
+	f.addCauses(w.explainSnapshotJob(ctx, snapshot.Name+"-snapshot"))
 	return f
 }
 
-func (w *walker) snapshotJob(ctx context.Context, name string) *Finding {
+// explainSnapshotJob explains the Job with which the operator takes a snapshot, or returns nil.
+func (w *walker) explainSnapshotJob(ctx context.Context, name string) *Finding {
 	job := &batchv1.Job{}
-	if w.get(ctx, name, job) != nil {
+	if err := w.get(ctx, name, job); err != nil {
 		return nil
 	}
+
 	f := &Finding{Kind: "Job", Name: name, State: "Running"}
-	for _, c := range job.Status.Conditions {
-		if c.Status == corev1.ConditionTrue {
-			f.State, f.Reason, f.Message, f.Problem = string(c.Type), c.Reason, c.Message, c.Type == batchv1.JobFailed
+	for _, condition := range job.Status.Conditions {
+		if condition.Status == corev1.ConditionTrue {
+			f.State = string(condition.Type)
+			f.Reason = condition.Reason
+			f.Message = condition.Message
+			f.Problem = condition.Type == batchv1.JobFailed
 		}
 	}
-	pods, err := list[*corev1.Pod](ctx, w, &corev1.PodList{}, nil, labeled(job.Namespace, batchv1.JobNameLabel, name)...)
-	if pod := newest(pods); pod != nil {
-		f.because(w.pod(ctx, pod))
-	} else if warning := w.lastWarning(ctx, job); err == nil && warning != "" && !f.Problem {
-		f.detail(warning)
-		f.advise("The Job cannot create its Pod. Change the ResourceQuota, LimitRange or policy that the event names.", "")
+
+	pods, err := listMatching[*corev1.Pod](ctx, w, &corev1.PodList{}, nil,
+		withLabel(job.Namespace, batchv1.JobNameLabel, name)...)
+	if pod := newestOf(pods); pod != nil {
+		f.addCauses(w.explainPod(ctx, pod))
+		return f
+	}
+
+	// A Job that has not failed and is known to have no Pod gets an event that says why.
+	warning := w.lastWarning(ctx, job)
+	waitsForPod := err == nil && !f.Problem
+	if waitsForPod && warning != "" {
+		f.addDetail(warning)
+		f.advise("The Job cannot create its Pod. "+
+			"Change the ResourceQuota, LimitRange or policy that the event names.", "")
 	}
 	return f
 }

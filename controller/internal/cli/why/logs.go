@@ -1,0 +1,74 @@
+package why
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
+)
+
+// The alarms that etcd logs when its health check fails.
+const (
+	alarmNoSpace = "NOSPACE"
+	alarmCorrupt = "CORRUPT"
+)
+
+const (
+	// searchedLines and searchedBytes limit the end of a log that is read, and searched for an alarm.
+	searchedLines = 100
+	searchedBytes = 1 << 20
+	// shownLines and shownBytesPerLine limit the part that an explanation shows.
+	shownLines        = 5
+	shownBytesPerLine = 300
+)
+
+// describeLog adds the end of a container's log to the finding of its Pod. If the log of a running member names an
+// alarm, that alarm becomes the finding's reason.
+func (w *walker) describeLog(
+	ctx context.Context, f *Finding, pod *corev1.Pod, container *corev1.ContainerStatus, usePreviousLog bool,
+) {
+	raw, err := w.Logs(ctx, pod, &corev1.PodLogOptions{
+		Container:  container.Name,
+		TailLines:  ptr.To[int64](searchedLines),
+		LimitBytes: ptr.To[int64](searchedBytes),
+		Previous:   usePreviousLog,
+	})
+	if err != nil {
+		w.noteReadError(fmt.Errorf("read the log of Pod %s: %w", pod.Name, err))
+		return
+	}
+
+	log := redact(strings.TrimSpace(string(raw)))
+	lines := slices.Collect(strings.Lines(log))
+	shown := lines[max(0, len(lines)-shownLines):]
+
+	alarm, alarmLine := loggedAlarm(lines)
+	isLogOfRunningProcess := container.State.Running != nil && !usePreviousLog
+	if alarm != "" && isLogOfRunningProcess {
+		f.Reason = alarm
+		f.Problem = true
+		// Under an alarm, the end of the log has mostly rejected writes.
+		shown = []string{alarmLine}
+	}
+
+	for _, line := range shown {
+		f.addDetail("| " + text.Truncate(strings.TrimSpace(line), shownBytesPerLine))
+	}
+}
+
+// loggedAlarm returns the most serious alarm in a member's log, and the last line that names that alarm.
+func loggedAlarm(lines []string) (string, string) {
+	for _, alarm := range []string{alarmCorrupt, alarmNoSpace} {
+		for _, line := range slices.Backward(lines) {
+			if strings.Contains(line, "ALARM "+alarm) {
+				return alarm, line
+			}
+		}
+	}
+	return "", ""
+}

@@ -1,0 +1,98 @@
+package why
+
+import (
+	"cmp"
+	"context"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
+)
+
+// maxMembers is the size of the largest supported cluster.
+const maxMembers = 7
+
+// explainUnreadyMembers explains the members of a cluster that are not ready.
+func (w *walker) explainUnreadyMembers(ctx context.Context, cluster string) []*Finding {
+	isUnready := func(member *etcdv1alpha2.EtcdMember) bool {
+		if member.Spec.ClusterName != cluster || member.Spec.Dormant {
+			return false
+		}
+		reportedReady := kinds.Ready(member.Status.Conditions).Status == metav1.ConditionTrue
+		if !reportedReady || !member.DeletionTimestamp.IsZero() {
+			return true
+		}
+		// If the operator cannot create a member's Pod, it leaves the member's status at Ready.
+		return w.isPodMissing(ctx, member)
+	}
+	unready, _ := listMatching(ctx, w, &etcdv1alpha2.EtcdMemberList{}, isUnready)
+
+	var findings []*Finding
+	for _, member := range unready[:min(len(unready), maxMembers)] {
+		findings = append(findings, w.explainUnreadyMember(ctx, member))
+	}
+	return findings
+}
+
+// isPodMissing reports whether a member's Pod is known not to exist, although no operation explains that.
+func (w *walker) isPodMissing(ctx context.Context, member *etcdv1alpha2.EtcdMember) bool {
+	if w.disrupting {
+		return false
+	}
+	err := w.get(ctx, podNameOf(member), &corev1.Pod{})
+	return apierrors.IsNotFound(err)
+}
+
+func podNameOf(member *etcdv1alpha2.EtcdMember) string {
+	return cmp.Or(member.Status.PodName, member.Name)
+}
+
+func (w *walker) explainUnreadyMember(ctx context.Context, member *etcdv1alpha2.EtcdMember) *Finding {
+	ready := kinds.Ready(member.Status.Conditions)
+	f := &Finding{
+		Kind:    "EtcdMember",
+		Name:    member.Name,
+		State:   stateNotReady,
+		Reason:  ready.Reason,
+		Message: ready.Message,
+	}
+
+	switch {
+	case member.DeletionTimestamp != nil:
+		f.State = stateBeingDeleted
+		f.Problem = w.ageOf(member.DeletionTimestamp.Time) > maxStepTime
+	case ready.Status == metav1.ConditionTrue:
+		f.Reason = ""
+		f.Message = "The operator still reports it as ready."
+		f.Problem = true
+	case ready.Type != "":
+		f.Problem = w.ageOf(ready.LastTransitionTime.Time) > maxStepTime
+	default:
+		// The member has never had a Ready condition.
+		f.Problem = w.ageOf(member.CreationTimestamp.Time) > maxStepTime
+	}
+
+	pod := &corev1.Pod{}
+	err := w.get(ctx, podNameOf(member), pod)
+	switch {
+	case err == nil:
+		f.addCauses(w.explainPod(ctx, pod))
+	case apierrors.IsNotFound(err) && f.Problem:
+		w.describeMissingPod(f, member)
+	}
+	return f
+}
+
+func (w *walker) describeMissingPod(f *Finding, member *etcdv1alpha2.EtcdMember) {
+	f.lacksPod = true
+	f.addDetail("It has no Pod.")
+	f.addDetail(member.Annotations[opsv1alpha1.AnnotationPodMissing])
+	f.advise("A quota, limit or admission policy may reject the Pod. "+
+		"The operator's log has the error. To see the first two:",
+		w.Hints.Kubectl("describe", "resourcequota,limitrange"))
+	f.advise(checkOperator, w.Hints.Plugin("check"))
+}
