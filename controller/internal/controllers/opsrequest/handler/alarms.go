@@ -3,7 +3,6 @@ package handler
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,17 +10,16 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 )
 
 // alarms returns the active alarms of one type that any member reports.
-func (h *Context) alarms(kind string) []observed.Alarm {
+func (h *Context) alarms(alarmType string) []observed.Alarm {
 	var all []observed.Alarm
 	for _, m := range h.Members {
-		for _, a := range m.Answer.ActiveAlarms() {
-			if a.Type == kind && !slices.Contains(all, a) {
-				all = append(all, a)
+		for _, alarm := range m.Answer.ActiveAlarms() {
+			if alarm.Type == alarmType && !slices.Contains(all, alarm) {
+				all = append(all, alarm)
 			}
 		}
 	}
@@ -30,146 +28,189 @@ func (h *Context) alarms(kind string) []observed.Alarm {
 
 // AlarmNames lists the types of the active alarms. It is empty if there are none.
 func (h *Context) AlarmNames() string {
-	active := slices.DeleteFunc([]string{observed.AlarmCorrupt, observed.AlarmNoSpace}, func(kind string) bool {
-		return len(h.alarms(kind)) == 0
-	})
+	var active []string
+	for _, alarmType := range []string{observed.AlarmCorrupt, observed.AlarmNoSpace} {
+		if len(h.alarms(alarmType)) > 0 {
+			active = append(active, alarmType)
+		}
+	}
 	return strings.Join(active, ", ")
 }
 
 // NoSpace reports whether the NOSPACE alarm is active.
-func (h *Context) NoSpace() bool { return len(h.alarms(observed.AlarmNoSpace)) > 0 }
+func (h *Context) NoSpace() bool {
+	return len(h.alarms(observed.AlarmNoSpace)) > 0
+}
 
+// hasID reports whether the member has this etcd member ID, according to its response or to its EtcdMember. The status
+// of the EtcdMember has no ID until the member has been ready once.
 func (m *Member) hasID(id uint64) bool {
-	recorded, _ := strconv.ParseUint(m.Status.MemberID, 16, 64) // empty until the member has been ready once
-	return id != 0 && (id == m.Answer.MemberID || id == recorded)
+	if id == 0 {
+		return false
+	}
+	recordedID, _ := strconv.ParseUint(m.Status.MemberID, 16, 64)
+	return id == m.Answer.MemberID || id == recordedID
 }
 
 // IsCorrupt reports whether a CORRUPT alarm names the member.
 func (h *Context) IsCorrupt(m *Member) bool {
-	return slices.ContainsFunc(h.alarms(observed.AlarmCorrupt), func(a observed.Alarm) bool { return m.hasID(a.MemberID) })
+	for _, alarm := range h.alarms(observed.AlarmCorrupt) {
+		if m.hasID(alarm.MemberID) {
+			return true
+		}
+	}
+	return false
 }
 
-// Corruption refuses a request while a CORRUPT alarm is active.
-func (h *Context) Corruption() *Refusal {
+// corruptMembers returns the names of the members for which a CORRUPT alarm is active.
+func (h *Context) corruptMembers() []string {
 	var names []string
 	for _, m := range h.Members {
 		if h.IsCorrupt(m) {
 			names = append(names, m.Name)
 		}
 	}
-	const cause = "etcd has raised the CORRUPT alarm %s and rejects all reads and writes. %s"
-	switch {
-	case h.lacksIntactQuorum():
-		return Refuse(opsv1alpha1.ReasonMemberCorrupt, cause, "without a quorum of members that are known to be intact",
+	return names
+}
+
+// Corruption refuses a request while a CORRUPT alarm is active.
+func (h *Context) Corruption() *Refusal {
+	if h.lacksIntactQuorum() {
+		return corruptionRefusal("without a quorum of members that are known to be intact",
 			"Restore a Backup from before the alarm")
-	case h.orphanedAlarm() != nil:
-		return Refuse(opsv1alpha1.ReasonMemberCorrupt, cause, "for a member that was removed",
-			"If the data is correct (compare the members with "+
-				"etcdctl endpoint hashkv), clear the alarm with etcdctl alarm disarm. Otherwise restore a Backup from before the alarm")
-	case len(names) > 0:
-		return Refuse(opsv1alpha1.ReasonMemberCorrupt, cause, "for member "+strings.Join(names, ", "),
+	}
+	if h.orphanedAlarm() != nil {
+		return corruptionRefusal("for a member that was removed",
+			"If the data is correct (compare the members with etcdctl endpoint hashkv), "+
+				"clear the alarm with etcdctl alarm disarm. Otherwise restore a Backup from before the alarm")
+	}
+	if names := h.corruptMembers(); len(names) > 0 {
+		return corruptionRefusal("for member "+strings.Join(names, ", "),
 			"Create a ReplaceMember request with spec.member: "+names[0]+", which also clears the alarm")
 	}
 	return nil
 }
 
-// Unrepairable reports whether a corruption is active that replacing members would not remove.
-func (h *Context) Unrepairable() bool { return h.lacksIntactQuorum() || h.orphanedAlarm() != nil }
+func corruptionRefusal(circumstance, remedy string) *Refusal {
+	return Refuse(opsv1alpha1.ReasonMemberCorrupt,
+		"etcd has raised the CORRUPT alarm %s and rejects all reads and writes. %s", circumstance, remedy)
+}
 
-// orphanedAlarm returns a CORRUPT alarm that names no current member, or nil.
+// Unrepairable reports whether a CORRUPT alarm is active that replacing members would not resolve.
+func (h *Context) Unrepairable() bool {
+	return h.lacksIntactQuorum() || h.orphanedAlarm() != nil
+}
+
+// orphanedAlarm returns a CORRUPT alarm for a member that is no longer in the cluster, or nil.
 func (h *Context) orphanedAlarm() *observed.Alarm {
-	for _, a := range h.alarms(observed.AlarmCorrupt) {
-		if a.MemberID != 0 && h.FindMember(func(m *Member) bool { return m.hasID(a.MemberID) }) == nil {
-			return &a
+	for _, alarm := range h.alarms(observed.AlarmCorrupt) {
+		namesMember := alarm.MemberID != 0
+		memberExists := slices.ContainsFunc(h.Members, func(m *Member) bool { return m.hasID(alarm.MemberID) })
+		if namesMember && !memberExists {
+			return &alarm
 		}
 	}
 	return nil
 }
 
+// lacksIntactQuorum reports whether a CORRUPT alarm is active, and the members that are known to be intact are too few
+// for a quorum.
 func (h *Context) lacksIntactQuorum() bool {
-	intact := slices.DeleteFunc(slices.Clone(h.Members), h.IsCorrupt)
-	unidentified := slices.Contains(h.alarms(observed.AlarmCorrupt), observed.Alarm{Type: observed.AlarmCorrupt})
-	return unidentified || len(intact) < len(h.Members) && len(intact) < quorum.Of(len(h.Members))
+	// An alarm without a member ID leaves open which members are intact.
+	unidentified := observed.Alarm{Type: observed.AlarmCorrupt}
+	if slices.Contains(h.alarms(observed.AlarmCorrupt), unidentified) {
+		return true
+	}
+
+	corrupt := len(h.corruptMembers())
+	intact := len(h.Members) - corrupt
+	return corrupt > 0 && intact < quorum.Of(len(h.Members))
 }
 
-// maxHeadroom exceeds etcd's largest request.
+// maxHeadroom is more than the largest request that etcd accepts.
 const maxHeadroom = 2 << 20
 
-// Fits reports whether a database of this size accepts writes. etcd raises NOSPACE for the write that would exceed the quota, so a full
-// database may be slightly smaller than its quota.
-func Fits(size, quota int64) bool { return size+min(maxHeadroom, quota/4) < quota }
-
-// FreeSpaceRemedy is the advice for a full database.
-const FreeSpaceRemedy = "Raise spec.options.quotaBackendBytes (chart value quotaBackendBytes), which also clears the alarm; " +
-	"or delete keys, then create a Compact and a Defragment request"
-
-// LargestDatabase returns the largest database size that any member reports.
-func (h *Context) LargestDatabase() (size int64) {
-	for _, m := range h.Members {
-		size = max(size, m.Answer.DBSize)
-	}
-	return size
+// Fits reports whether a database of this size accepts writes. etcd raises NOSPACE for the write that would exceed the
+// quota, so a full database may be slightly smaller than its quota.
+func Fits(size, quota int64) bool {
+	headroom := min(maxHeadroom, quota/4)
+	return size+headroom < quota
 }
 
-// DatabaseFull refuses a request while the NOSPACE alarm is active and a member has no space left below the quota that it runs with.
-// A member that does not respond is assumed to have the largest size that any other reports.
-func (h *Context) DatabaseFull() *Refusal {
+// FreeSpaceRemedy is the advice for a full database.
+const FreeSpaceRemedy = "Raise spec.options.quotaBackendBytes (chart value quotaBackendBytes), " +
+	"which also clears the alarm; or delete keys, then create a Compact and a Defragment request"
+
+// LargestDatabase returns the largest database size that any member reports.
+func (h *Context) LargestDatabase() int64 {
+	var largest int64
 	for _, m := range h.Members {
-		if size := cmp.Or(m.Answer.DBSize, h.LargestDatabase()); h.NoSpace() && !Fits(size, m.RunningQuota()) {
+		largest = max(largest, m.Answer.DBSize)
+	}
+	return largest
+}
+
+// DatabaseFull refuses a request while the NOSPACE alarm is active and a member has no space left below the quota that
+// it runs with.
+func (h *Context) DatabaseFull() *Refusal {
+	if !h.NoSpace() {
+		return nil
+	}
+	for _, m := range h.Members {
+		// A member that does not respond is assumed to have the largest size that any other member reports.
+		size := cmp.Or(m.Answer.DBSize, h.LargestDatabase())
+		if !Fits(size, m.RunningQuota()) {
 			return Refuse(opsv1alpha1.ReasonDatabaseFull, "etcd has raised the NOSPACE alarm and rejects writes: "+
-				"the database of member %s has %d bytes, with a quota of %d. %s", m.Name, size, m.RunningQuota(), FreeSpaceRemedy)
+				"the database of member %s has %d bytes, with a quota of %d. %s",
+				m.Name, size, m.RunningQuota(), FreeSpaceRemedy)
 		}
 	}
 	return nil
 }
 
-// ResolvedAlarm returns an alarm whose cause is gone and that can be cleared now, or nil. etcd never clears an alarm automatically.
+// ResolvedAlarm returns an alarm whose cause is gone and that can be cleared now, or nil. etcd never clears an alarm
+// automatically.
 func (h *Context) ResolvedAlarm() *observed.Alarm {
 	if h.healthyMember() == nil {
 		return nil
 	}
-	// Only the request that removed the member knows that the corruption left with it. The alarm may also come from a restored snapshot.
-	if a := h.orphanedAlarm(); a != nil && h.Request.Spec.Type == opsv1alpha1.ReplaceMember && h.Request.Status.StartedAt != nil {
-		return a
+
+	// Only the request that removed a corrupt member knows that the corruption left with that member. Any other request
+	// must assume that the alarm may come from a restored snapshot.
+	replacingMember := h.Request.Spec.Type == opsv1alpha1.ReplaceMember && h.Request.Status.StartedAt != nil
+	if alarm := h.orphanedAlarm(); alarm != nil && replacingMember {
+		return alarm
 	}
+
 	if h.NoSpace() && h.DatabaseFull() == nil {
 		return &observed.Alarm{Type: observed.AlarmNoSpace}
 	}
 	return nil
 }
 
-// ClearAlarm clears the alarm that ResolvedAlarm returns. If that was the last one, it verifies that etcd accepts a write.
+// ClearAlarm clears the alarm that ResolvedAlarm returns. If no other alarm is active, it then verifies that etcd
+// accepts a write.
 func (h *Context) ClearAlarm(ctx context.Context) error {
-	alarm, corrupt := h.ResolvedAlarm(), len(h.alarms(observed.AlarmCorrupt))
+	alarm := h.ResolvedAlarm()
+	corruptAlarms := len(h.alarms(observed.AlarmCorrupt))
+
 	if alarm.Type == observed.AlarmNoSpace {
 		target, err := h.Target(ctx, h.healthyMember())
 		if err != nil {
 			return err
 		}
-		return h.MemberClient.DisarmNoSpace(ctx, corrupt == 0, target)
+		probeWrite := corruptAlarms == 0
+		return h.MemberClient.DisarmNoSpace(ctx, probeWrite, target)
 	}
-	return h.Maintain(ctx, h.healthyMember(), func(ctx context.Context, c etcd.Maintenance) error {
-		if err := c.DisarmRemoved(ctx, alarm.MemberID); err != nil || corrupt > 1 || h.NoSpace() {
+
+	otherAlarmsRemain := corruptAlarms > 1 || h.NoSpace()
+	return h.Maintain(ctx, h.healthyMember(), func(ctx context.Context, maintenance etcd.Maintenance) error {
+		if err := maintenance.DisarmRemoved(ctx, alarm.MemberID); err != nil {
 			return err
 		}
-		return c.ProbeWrite(ctx)
+		if otherAlarmsRemain {
+			return nil
+		}
+		return maintenance.ProbeWrite(ctx)
 	})
-}
-
-// Target returns the address and credentials for administrative calls to a member.
-func (h *Context) Target(ctx context.Context, m *Member) (etcd.Target, error) {
-	target, err := h.MemberClient.AdminTarget(ctx, h.RawCluster, m.Host())
-	if err != nil {
-		return target, fmt.Errorf("connect to member %s: %w", m.Name, err)
-	}
-	return target, nil
-}
-
-// Maintain runs maintenance calls against one member, within members.RequestTimeout.
-func (h *Context) Maintain(ctx context.Context, m *Member, do func(context.Context, etcd.Maintenance) error) error {
-	target, err := h.Target(ctx, m)
-	if err != nil {
-		return err
-	}
-	return members.Call(ctx, h.Dialer.DialMaintenance, target, do)
 }

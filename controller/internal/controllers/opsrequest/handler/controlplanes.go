@@ -10,51 +10,66 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
-// Scaler scales control planes down and up on behalf of the request.
+// Scaler returns a scaler that scales control planes down and up on behalf of the request.
 func (h *Context) Scaler() kamaji.Scaler {
 	return kamaji.Scaler{Client: h.Client, Reader: h.Reader, Job: h.Request.UID}
 }
 
-// LoadControlPlanes reads the control planes that store their data in this etcd.
+// LoadControlPlanes reads the control planes that store their data in this etcd, and sets h.ControlPlanes.
 func (h *Context) LoadControlPlanes(ctx context.Context) error {
 	finder := &kamaji.Finder{Reader: h.Reader}
-	_, all, err := finder.ControlPlanes(ctx, h.Request.Namespace, h.Request.Spec.ClusterRef.Name)
+	_, found, err := finder.ControlPlanes(ctx, h.Request.Namespace, h.Request.Spec.ClusterRef.Name)
 	if err != nil {
 		return err
 	}
-	loaded, errs := make([]*kamaji.ControlPlane, len(all)), make([]error, len(all))
-	members.InParallel(len(all), func(i int) { loaded[i], errs[i] = h.Scaler().Get(ctx, all[i].Namespace+"/"+all[i].Name) })
+
+	loaded := make([]*kamaji.ControlPlane, len(found))
+	errs := make([]error, len(found))
+	members.InParallel(len(found), func(i int) {
+		loaded[i], errs[i] = h.Scaler().Get(ctx, found[i].Namespace+"/"+found[i].Name)
+	})
+
 	h.ControlPlanes = slices.DeleteFunc(loaded, func(p *kamaji.ControlPlane) bool { return p == nil })
 	return errors.Join(errs...)
 }
 
-// ScaledDown reports whether any control plane is still scaled to zero for the request.
+// ScaledDown reports whether any control plane is still scaled to zero for the request, or its owner is still
+// suspended.
 func (h *Context) ScaledDown() bool {
-	return slices.ContainsFunc(h.ControlPlanes, func(p *kamaji.ControlPlane) bool {
-		return p.Observed.ScaledDownByJob || p.Observed.OwnerSuspendedByJob
-	})
+	for _, controlPlane := range h.ControlPlanes {
+		if controlPlane.Observed.ScaledDownByJob || controlPlane.Observed.OwnerSuspendedByJob {
+			return true
+		}
+	}
+	return false
 }
 
-// HasData reports whether the EtcdCluster has the control planes' data: it predates the request, or a restore created it.
+// HasData reports whether the EtcdCluster has the data of the control planes. That is so if the cluster existed when
+// the request started, or if a restore created it.
 func (h *Context) HasData() bool {
 	started := h.Request.Status.StartedAt
 	if h.Cluster == nil || started == nil {
 		return false
 	}
-	return !h.Cluster.CreationTimestamp.After(started.Time) ||
-		h.Cluster.Status.ClusterID != "" && h.Cluster.Annotations[backupsv1alpha1.AnnotationRestoredBy] != ""
+	if original := !h.Cluster.CreationTimestamp.After(started.Time); original {
+		return true
+	}
+
+	restored := h.Cluster.Annotations[backupsv1alpha1.AnnotationRestoredBy] != ""
+	formed := h.Cluster.Status.ClusterID != ""
+	return restored && formed
 }
 
-// ScaleUp scales the control planes back up.
+// ScaleUp scales the control planes back up. An error for one control plane does not keep the others down.
 func (h *Context) ScaleUp(ctx context.Context) error {
-	var all error
-	for _, p := range h.ControlPlanes {
-		if p.Observed.OwnerSuspendedByJob {
-			all = errors.Join(all, h.Scaler().ResumeOwner(ctx, p))
+	var errs error
+	for _, controlPlane := range h.ControlPlanes {
+		if controlPlane.Observed.OwnerSuspendedByJob {
+			errs = errors.Join(errs, h.Scaler().ResumeOwner(ctx, controlPlane))
 		}
-		if p.Observed.ScaledDownByJob {
-			all = errors.Join(all, h.Scaler().ScaleUp(ctx, p))
+		if controlPlane.Observed.ScaledDownByJob {
+			errs = errors.Join(errs, h.Scaler().ScaleUp(ctx, controlPlane))
 		}
 	}
-	return all
+	return errs
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -17,21 +16,21 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 )
 
-// maxLag is how many revisions a member may be behind. It exceeds what clients write while the members are queried.
+// maxLag is how many revisions a member may be behind. It is more than clients write while the members are queried.
 const maxLag = 5000
 
-// NoPod is the problem of a member without a Pod, until the cause is known.
+// NoPod is the problem of a member without a Pod, for as long as the cause is unknown.
 const NoPod = "it has no Pod"
 
-// Problem explains why a member is not healthy, or returns an empty string. Any alarm fails the readiness probe of every member, so
-// readiness is ignored while one is active.
+// Problem explains why a member is not healthy. It returns an empty string for a healthy member.
 func (h *Context) Problem(m *Member) string {
-	a := m.Answer
+	answer := m.Answer
 	switch {
 	case !m.DeletionTimestamp.IsZero():
 		return "it is being deleted"
 	case m.Pod == nil:
-		return strings.TrimSuffix(NoPod+": "+m.Annotations[opsv1alpha1.AnnotationPodMissing], ": ")
+		cause := m.Annotations[opsv1alpha1.AnnotationPodMissing] // The cause may be empty.
+		return strings.TrimSuffix(NoPod+": "+cause, ": ")
 	case m.StuckReason != "":
 		return "its Pod is unreachable and cannot terminate: " + m.StuckReason
 	case !m.Pod.DeletionTimestamp.IsZero():
@@ -40,73 +39,107 @@ func (h *Context) Problem(m *Member) string {
 		return fmt.Sprintf("its Pod has ended (phase %s)", m.Pod.Status.Phase)
 	case h.IsCorrupt(m):
 		return "etcd has raised the CORRUPT alarm for it"
-	case !a.Responded() && !m.Ready():
+	case !answer.Responded() && !m.Ready():
 		return cmp.Or(pods.Diagnose(m.Pod, h.Now), "it is not ready, and does not respond")
-	case a.Error != "":
-		return a.Error
-	case a.Learner || !m.Status.IsVoter:
+	case answer.Error != "":
+		return answer.Error
+	case answer.Learner || !m.Status.IsVoter:
 		return "it does not vote yet"
-	case !a.HasLeader:
+	case !answer.HasLeader:
 		return "it sees no leader"
-	case !m.Ready() && len(a.ActiveAlarms()) == 0:
+	case !m.Ready() && len(answer.ActiveAlarms()) == 0:
+		// Any alarm fails the readiness probe of every member, so readiness counts only while no alarm is active.
 		return "it is not ready yet"
 	}
+
 	for _, other := range h.Members {
-		if other.Answer.ClusterID == a.ClusterID && other.Answer.Revision > a.Revision+maxLag {
-			return fmt.Sprintf("it is at revision %d, and %s is already at %d", a.Revision, other.Name, other.Answer.Revision)
+		sameCluster := other.Answer.ClusterID == answer.ClusterID
+		farAhead := other.Answer.Revision > answer.Revision+maxLag
+		if sameCluster && farAhead {
+			return fmt.Sprintf("it is at revision %d, and %s is already at %d",
+				answer.Revision, other.Name, other.Answer.Revision)
 		}
 	}
 	return ""
 }
 
-// Unresponsive returns the error of a member's status call, or an empty string if it responded.
-func Unresponsive(_ *Context, m *Member) string { return m.Answer.Error }
+// Healthy reports whether the member has no Problem.
+func (h *Context) Healthy(m *Member) bool {
+	return h.Problem(m) == ""
+}
+
+// Unresponsive returns the error of a member's status call, or an empty string if the member responded. It has the
+// signature of Handler.WaitingFor.
+func Unresponsive(_ *Context, m *Member) string {
+	return m.Answer.Error
+}
 
 // Ready reports whether the operator considers the member ready.
 func (m *Member) Ready() bool {
 	return meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady)
 }
 
-// PodEnded reports whether the member's Pod is in a final phase. Neither the kubelet nor the operator restarts such a Pod.
-func (m *Member) PodEnded() bool { return pods.Ended(m.Pod) }
+// PodEnded reports whether the member's Pod is in a final phase. Neither the kubelet nor the operator restarts such a
+// Pod.
+func (m *Member) PodEnded() bool {
+	return pods.Ended(m.Pod)
+}
 
-// Down reports whether the member's Pod shows that its etcd is not running. A call that timed out does not show that.
+// Down reports whether the member's Pod shows that its etcd is not running. A status call that timed out is not enough
+// to show that.
 func (m *Member) Down() bool {
-	return !m.Answer.Responded() &&
-		(m.Pod == nil || m.Pod.Status.Phase == corev1.PodPending || m.PodEnded() || m.Crashed() || m.StuckReason != "")
+	if m.Answer.Responded() {
+		return false
+	}
+	if notStarted := m.Pod == nil || m.Pod.Status.Phase == corev1.PodPending; notStarted {
+		return true
+	}
+	return m.PodEnded() || m.Crashed() || m.StuckReason != ""
 }
 
 // healthyMember returns any healthy member, or nil.
 func (h *Context) healthyMember() *Member {
-	return h.FindMember(func(m *Member) bool { return h.Problem(m) == "" })
+	return h.FindMember(h.Healthy)
 }
 
-// maxAnswerAge is how old a response may be when a restart is based on it: a fraction of the election timeout.
+// maxAnswerAge is how old a response may be when a restart is based on it. It is a fraction of the election timeout.
 const maxAnswerAge = 200 * time.Millisecond
 
-// QueryMembers gets the status of each member. If one was slow, the others are queried again: they may have failed or been elected since.
+// QueryMembers gets the status of each member, and stores it in the member's Answer.
 func (h *Context) QueryMembers(ctx context.Context) {
+	// A member whose etcd is known to have stopped is not queried, because waiting for it would delay every reconcile.
 	for _, m := range h.Members {
-		switch { // waiting for these would delay every reconcile
+		switch {
 		case m.PodEnded():
 			m.Answer = observed.MemberStatus{Queried: true, Error: "its Pod has ended"}
 		case m.Crashed():
-			m.Answer = observed.MemberStatus{Queried: true, Error: "its etcd has crashed and has not been restarted yet"}
+			m.Answer = observed.MemberStatus{
+				Queried: true,
+				Error:   "its etcd has crashed and has not been restarted yet",
+			}
 		}
 	}
+
 	started := time.Now()
-	if h.query(ctx); time.Since(started) > maxAnswerAge {
-		h.query(ctx)
+	h.queryResponsiveMembers(ctx)
+
+	// While one member was slow, another may have failed or been elected. So the answers are refreshed once.
+	if time.Since(started) > maxAnswerAge {
+		h.queryResponsiveMembers(ctx)
 	}
 }
 
-// query skips the members that are known not to respond.
-func (h *Context) query(ctx context.Context) {
-	queried := slices.DeleteFunc(slices.Clone(h.Members), func(m *Member) bool { return m.Answer.Error != "" })
+// queryResponsiveMembers queries all members except those that are already known not to respond.
+func (h *Context) queryResponsiveMembers(ctx context.Context) {
+	var queried []*Member
 	var hosts []string
-	for _, m := range queried {
-		hosts = append(hosts, m.Host())
+	for _, m := range h.Members {
+		if m.Answer.Error == "" {
+			queried = append(queried, m)
+			hosts = append(hosts, m.Host())
+		}
 	}
+
 	for i, answer := range h.MemberClient.Statuses(ctx, h.RawCluster, hosts) {
 		queried[i].Answer = answer
 	}

@@ -17,72 +17,108 @@ import (
 // +kubebuilder:rbac:groups="",resources=nodes,verbs=get;list
 // +kubebuilder:rbac:groups="",resources=persistentvolumes,verbs=get
 
-// CheckReschedulable explains why a member would stay down if it were restarted with these values. It returns nil if no cause is known.
+// CheckReschedulable explains why a member would stay down if it were restarted with these values. It returns nil if no
+// cause is known.
 func (h *Context) CheckReschedulable(ctx context.Context, m *Member, values Values) (*Refusal, error) {
-	const remedy = "Make the node available (if it is cordoned, uncordon it), or move the member with a ReplaceMember request"
+	const remedy = "Make the node available (if it is cordoned, uncordon it), " +
+		"or move the member with a ReplaceMember request"
 	if m.StuckReason != "" {
-		return Refuse(opsv1alpha1.ReasonNodeUnavailable, "the Pod of member %s would not terminate: %s. %s", m.Name, m.StuckReason, remedy), nil
+		return Refuse(opsv1alpha1.ReasonNodeUnavailable,
+			"the Pod of member %s would not terminate: %s. %s", m.Name, m.StuckReason, remedy), nil
 	}
+
 	node, err := h.nodeOf(ctx, m)
+	if err != nil {
+		return nil, err
+	}
 	if node == nil {
+		return nil, nil
+	}
+
+	candidate := h.successorCandidate(m.Pod, m, values)
+	candidate.Volume, err = h.volumeOf(ctx, m)
+	if err != nil {
 		return nil, err
 	}
-	candidate := h.candidate(m.Pod, m, values)
-	if candidate.Volume, err = h.volumeOf(ctx, m); err != nil {
+
+	// In the usual case the Pod can return to its node, and no list of all nodes is needed.
+	if samePlacement(m.Pod, candidate.Pod) && candidate.Rejection(node) == "" {
+		return nil, nil
+	}
+
+	why, err := h.whyUnschedulable(ctx, candidate)
+	if err != nil {
 		return nil, err
 	}
-	before, after := &m.Pod.Spec, &candidate.Pod.Spec
-	samePlacement := equality.Semantic.DeepEqual(before.Affinity, after.Affinity) &&
-		equality.Semantic.DeepEqual(before.TopologySpreadConstraints, after.TopologySpreadConstraints)
-	if samePlacement && candidate.Rejection(node) == "" {
-		return nil, nil // the usual case needs no list of all nodes
-	}
-	why, err := h.unschedulable(ctx, candidate)
 	if why == "" {
-		return nil, err
+		return nil, nil
 	}
 	return Refuse(opsv1alpha1.ReasonNodeUnavailable,
 		"member %s could not be scheduled again after a restart: %s. %s", m.Name, why, remedy), nil
 }
 
-// CheckReplaceable explains why no node could run a replacement for the member. It returns nil if nothing indicates that.
+func samePlacement(a, b *corev1.Pod) bool {
+	return equality.Semantic.DeepEqual(a.Spec.Affinity, b.Spec.Affinity) &&
+		equality.Semantic.DeepEqual(a.Spec.TopologySpreadConstraints, b.Spec.TopologySpreadConstraints)
+}
+
+// CheckReplaceable explains why no node could run a replacement for the member. It returns nil if no cause is known.
 func (h *Context) CheckReplaceable(ctx context.Context, m *Member) (*Refusal, error) {
-	model := h.healthyMember() // its Pod shows which tolerations and node selector admission adds
+	// The Pod of a healthy member shows which tolerations and which node selector admission adds.
+	model := h.healthyMember()
 	if model == nil {
 		return nil, nil
 	}
-	if node, err := h.nodeOf(ctx, model); node == nil {
+
+	node, err := h.nodeOf(ctx, model)
+	if err != nil {
 		return nil, err
 	}
-	why, err := h.unschedulable(ctx, h.candidate(model.Pod, m, h.Values()))
-	if why == "" {
+	if node == nil {
+		return nil, nil // Without a readable Node, the check cannot be made.
+	}
+
+	why, err := h.whyUnschedulable(ctx, h.successorCandidate(model.Pod, m, h.Values()))
+	if err != nil {
 		return nil, err
+	}
+	if why == "" {
+		return nil, nil
 	}
 	return Refuse(opsv1alpha1.ReasonNodeUnavailable,
-		"a replacement for member %s could not be scheduled: %s. Make one of the nodes available, or add one", m.Name, why), nil
+		"a replacement for member %s could not be scheduled: %s. Make one of the nodes available, or add one",
+		m.Name, why), nil
 }
 
-// candidate describes the Pod that takes the place of a member's current one.
-func (h *Context) candidate(model *corev1.Pod, leaving *Member, values Values) pods.Candidate {
+// successorCandidate describes the Pod that would take the place of the leaving member's Pod. It is a copy of the model
+// with the given values. Its peers are the Pods of the other members that stay on their nodes.
+func (h *Context) successorCandidate(model *corev1.Pod, leaving *Member, values Values) pods.Candidate {
 	pod := model.DeepCopy()
-	pod.Spec.Affinity, pod.Spec.TopologySpreadConstraints = values.Placement.Affinity, values.Placement.Spread
+	pod.Spec.Affinity = values.Placement.Affinity
+	pod.Spec.TopologySpreadConstraints = values.Placement.Spread
 	pod.Spec.Containers = []corev1.Container{{Resources: values.Resources}}
-	c := pods.Candidate{Pod: pod}
+
+	candidate := pods.Candidate{Pod: pod}
 	for _, m := range h.Members {
-		if m != leaving && m.Pod != nil && m.Pod.DeletionTimestamp.IsZero() && !m.PodEnded() {
-			c.Peers = append(c.Peers, m.Pod)
+		if m == leaving || m.Pod == nil {
+			continue
+		}
+		if staysOnNode := m.Pod.DeletionTimestamp.IsZero() && !m.PodEnded(); staysOnNode {
+			candidate.Peers = append(candidate.Peers, m.Pod)
 		}
 	}
-	return c
+	return candidate
 }
 
-func (h *Context) unschedulable(ctx context.Context, c pods.Candidate) (string, error) {
+// whyUnschedulable explains why no node accepts the candidate. It returns an empty string if a node does, or if the
+// controller may not list the nodes.
+func (h *Context) whyUnschedulable(ctx context.Context, candidate pods.Candidate) (string, error) {
 	nodes := &corev1.NodeList{}
 	fromWatchCache := &client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: "0"}}
 	if err := h.Reader.List(ctx, nodes, fromWatchCache); err != nil {
-		return "", unlessUnknown(err, "list Nodes")
+		return "", ignoreMissingOrForbidden(err, "list Nodes")
 	}
-	return c.Unschedulable(nodes.Items), nil
+	return candidate.Unschedulable(nodes.Items), nil
 }
 
 // nodeOf returns the Node of a member's Pod, or nil if there is none to read.
@@ -92,26 +128,28 @@ func (h *Context) nodeOf(ctx context.Context, m *Member) (*corev1.Node, error) {
 	}
 	node := &corev1.Node{}
 	if err := h.Reader.Get(ctx, client.ObjectKey{Name: m.Pod.Spec.NodeName}, node); err != nil {
-		return nil, unlessUnknown(err, "read Node "+m.Pod.Spec.NodeName)
+		return nil, ignoreMissingOrForbidden(err, "read Node "+m.Pod.Spec.NodeName)
 	}
 	return node, nil
 }
 
+// volumeOf returns the PersistentVolume of a member's claim, or nil if there is none to read.
 func (h *Context) volumeOf(ctx context.Context, m *Member) (*corev1.PersistentVolume, error) {
 	if m.Claim == nil || m.Claim.Spec.VolumeName == "" {
 		return nil, nil
 	}
 	volume := &corev1.PersistentVolume{}
 	if err := h.Reader.Get(ctx, client.ObjectKey{Name: m.Claim.Spec.VolumeName}, volume); err != nil {
-		return nil, unlessUnknown(err, "read PersistentVolume "+m.Claim.Spec.VolumeName)
+		return nil, ignoreMissingOrForbidden(err, "read PersistentVolume "+m.Claim.Spec.VolumeName)
 	}
 	return volume, nil
 }
 
-// unlessUnknown drops the errors that only mean that a check cannot be made: the object is gone, or the role predates the permission.
-func unlessUnknown(err error, what string) error {
+// ignoreMissingOrForbidden drops the errors that only mean that a check cannot be made: the object is gone, or the
+// controller's role is from a release without this permission. Any other error is prefixed with the action.
+func ignoreMissingOrForbidden(err error, action string) error {
 	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {
 		return nil
 	}
-	return fmt.Errorf("%s: %w", what, err)
+	return fmt.Errorf("%s: %w", action, err)
 }

@@ -23,19 +23,39 @@ type Placement struct {
 
 // Values returns the EtcdCluster's current values.
 func (h *Context) Values() Values {
-	s := &h.Cluster.Spec
-	return Values{s.Version, s.Resources, s.Options, Placement{s.Affinity, s.TopologySpreadConstraints, s.ImagePullSecrets}}
+	spec := &h.Cluster.Spec
+	return Values{
+		Version:   spec.Version,
+		Resources: spec.Resources,
+		Options:   spec.Options,
+		Placement: Placement{
+			Affinity:    spec.Affinity,
+			Spread:      spec.TopologySpreadConstraints,
+			PullSecrets: spec.ImagePullSecrets,
+		},
+	}
 }
 
 // Values returns the values that the member's next Pod is created from.
 func (m *Member) Values() Values {
-	s := &m.Spec
-	return Values{s.Version, s.Resources, s.Options, Placement{s.Affinity, s.TopologySpreadConstraints, s.ImagePullSecrets}}
+	return Values{
+		Version:   m.Spec.Version,
+		Resources: m.Spec.Resources,
+		Options:   m.Spec.Options,
+		Placement: Placement{
+			Affinity:    m.Spec.Affinity,
+			Spread:      m.Spec.TopologySpreadConstraints,
+			PullSecrets: m.Spec.ImagePullSecrets,
+		},
+	}
 }
 
 // SetValues changes the member's spec in memory.
-func (m *Member) SetValues(v Values) {
-	s := &m.Spec
-	s.Version, s.Resources, s.Options = v.Version, v.Resources, v.Options
-	s.Affinity, s.TopologySpreadConstraints, s.ImagePullSecrets = v.Placement.Affinity, v.Placement.Spread, v.Placement.PullSecrets
+func (m *Member) SetValues(values Values) {
+	m.Spec.Version = values.Version
+	m.Spec.Resources = values.Resources
+	m.Spec.Options = values.Options
+	m.Spec.Affinity = values.Placement.Affinity
+	m.Spec.TopologySpreadConstraints = values.Placement.Spread
+	m.Spec.ImagePullSecrets = values.Placement.PullSecrets
 }

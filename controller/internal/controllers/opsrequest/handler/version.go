@@ -12,35 +12,58 @@ import (
 
 // NewerMinor reports whether a is a later minor version than b. It is false if either is invalid.
 func NewerMinor(a, b string) bool {
-	va, errA := version.ParseMajorMinor(a)
-	vb, errB := version.ParseMajorMinor(b)
-	return errA == nil && errB == nil && va.GreaterThan(vb)
+	minorA, err := version.ParseMajorMinor(a)
+	if err != nil {
+		return false
+	}
+	minorB, err := version.ParseMajorMinor(b)
+	if err != nil {
+		return false
+	}
+	return minorA.GreaterThan(minorB)
 }
 
-// CheckVersion refuses a request if the members cannot be updated to spec.version, or run beside a member that has it.
+// CheckVersion refuses a request if the members cannot be updated to spec.version, or cannot run beside a member with
+// that version.
 func (h *Context) CheckVersion() *Refusal {
-	return h.checkVersion("spec.version", h.Cluster.Spec.Version)
+	return h.checkVersionChange("spec.version", h.Cluster.Spec.Version)
 }
 
-// CheckReplacementVersion also checks status.observed, which the operator creates members from until it adopts the spec.
+// CheckReplacementVersion is CheckVersion for a request that replaces a member. It also checks status.observed, because
+// the operator creates members from there until it adopts the spec.
 func (h *Context) CheckReplacementVersion() *Refusal {
-	if refusal, observed := h.CheckVersion(), h.Cluster.Status.Observed; refusal != nil || observed == nil {
+	if refusal := h.CheckVersion(); refusal != nil {
 		return refusal
 	}
-	return h.checkVersion("status.observed.version", h.Cluster.Status.Observed.Version)
+	if h.Cluster.Status.Observed == nil {
+		return nil
+	}
+	return h.checkVersionChange("status.observed.version", h.Cluster.Status.Observed.Version)
 }
 
-func (h *Context) checkVersion(field, to string) *Refusal {
-	// etcd keeps the data in the format of the lowest minor version that runs, so an unfinished upgrade can be reverted.
-	reverts := slices.ContainsFunc(h.Members, func(m *Member) bool {
-		return m.Answer.Version != "" && database.MinorOf(m.Answer.Version) == database.MinorOf(to)
+// checkVersionChange refuses a target version to which a responding member cannot change. The refusal names the field
+// that holds the target.
+func (h *Context) checkVersionChange(field, target string) *Refusal {
+	targetMinorRuns := slices.ContainsFunc(h.Members, func(m *Member) bool {
+		return m.Answer.Version != "" && database.MinorOf(m.Answer.Version) == database.MinorOf(target)
 	})
+
 	for _, m := range h.Members {
-		if reverts && specdiff.CheckVersionChange(to, m.Answer.Version) == "" {
+		running := m.Answer.Version
+		if running == "" {
 			continue
 		}
-		if why := specdiff.CheckVersionChange(m.Answer.Version, to); m.Answer.Version != "" && why != "" {
-			return Refuse(opsv1alpha1.ReasonVersionPath, "member %s runs %s, and %s is %s: %s", m.Name, m.Answer.Version, field, to, why)
+
+		// etcd keeps the data in the format of the lowest minor version that runs. So an upgrade can be reverted for as
+		// long as one member has not been upgraded.
+		revertsUpgrade := targetMinorRuns && specdiff.CheckVersionChange(target, running) == ""
+		if revertsUpgrade {
+			continue
+		}
+
+		if why := specdiff.CheckVersionChange(running, target); why != "" {
+			return Refuse(opsv1alpha1.ReasonVersionPath,
+				"member %s runs %s, and %s is %s: %s", m.Name, running, field, target, why)
 		}
 	}
 	return nil

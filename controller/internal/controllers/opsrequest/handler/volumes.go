@@ -23,7 +23,8 @@ type VolumePlan struct {
 	Source *Member
 }
 
-// ReadVolume takes the next step to read a member's volume. It returns nil until there is a result, which may be a failure.
+// ReadVolume takes the next step to read a member's volume. It returns nil until there is a result. A volume that
+// cannot be read is a result too, and its Message says why.
 func (h *Context) ReadVolume(ctx context.Context, m *Member) (*opsv1alpha1.VolumeStatus, error) {
 	report, err := h.Readers.Report(ctx, h.Request, m.Member)
 	switch class := fault.ClassOf(err); {
@@ -37,19 +38,35 @@ func (h *Context) ReadVolume(ctx context.Context, m *Member) (*opsv1alpha1.Volum
 	return new(h.volumeStatus(m, report)), nil
 }
 
-func (h *Context) volumeStatus(m *Member, r volumereader.Report) opsv1alpha1.VolumeStatus {
-	v := opsv1alpha1.VolumeStatus{Member: m.Name, ClaimUID: m.Claim.UID, ReadAt: metav1.NewTime(h.Now)}
-	id, err := strconv.ParseUint(h.Cluster.Status.ClusterID, 16, 64)
+// volumeStatus turns the report of a reader Pod into an entry of status.volumes. The entry has a revision only if the
+// database on the volume can be used.
+func (h *Context) volumeStatus(m *Member, report volumereader.Report) opsv1alpha1.VolumeStatus {
+	volume := opsv1alpha1.VolumeStatus{Member: m.Name, ClaimUID: m.Claim.UID, ReadAt: metav1.NewTime(h.Now)}
 	switch {
-	case r.Problem != "":
-		v.Message, v.Empty = status.Brief(r.Problem), r.Problem == volumereader.NoData
-	case r.LogProblem != "":
-		v.Revision, v.RaftIndex, v.Message = r.Revision, int64(r.RaftIndex), status.Brief(r.LogProblem)
-	case err == nil && r.Log.ClusterID != 0 && r.Log.ClusterID != id:
-		v.Message = fmt.Sprintf("it holds the data of another etcd cluster, with the ID %016x", r.Log.ClusterID)
+	case report.Problem != "":
+		volume.Message = status.Brief(report.Problem)
+		volume.Empty = report.Problem == volumereader.NoData
+	case report.LogProblem != "":
+		volume.Revision = report.Revision
+		volume.RaftIndex = int64(report.RaftIndex)
+		volume.Message = status.Brief(report.LogProblem)
+	case h.isOtherCluster(report.Log.ClusterID):
+		volume.Message = fmt.Sprintf("it holds the data of another etcd cluster, with the ID %016x",
+			report.Log.ClusterID)
 	default:
-		v.Revision, v.RaftIndex = r.Revision, int64(r.RaftIndex)
-		v.LogOnlyEntries, v.UncommittedEntries = new(int64(r.Log.Committed)), int64(r.Log.Uncommitted)
+		volume.Revision = report.Revision
+		volume.RaftIndex = int64(report.RaftIndex)
+		volume.LogOnlyEntries = new(int64(report.Log.Committed))
+		volume.UncommittedEntries = int64(report.Log.Uncommitted)
 	}
-	return v
+	return volume
+}
+
+// isOtherCluster reports whether an etcd cluster ID differs from this cluster's ID. It is false if either is unknown.
+func (h *Context) isOtherCluster(id uint64) bool {
+	ownID, err := strconv.ParseUint(h.Cluster.Status.ClusterID, 16, 64)
+	if err != nil {
+		return false
+	}
+	return id != 0 && id != ownID
 }
