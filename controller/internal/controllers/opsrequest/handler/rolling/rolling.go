@@ -13,26 +13,35 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
-// Restart restarts each member once, with the placement of the EtcdCluster. That of the Pod is not compared: policies often rewrite it.
+// Restart restarts each member once, with the placement of the EtcdCluster.
 var Restart = handler.Handler{
 	Outcome:    "were restarted",
+	Current:    wasRestarted,
 	CopyValues: func(to, from *handler.Values) { to.Placement = from.Placement },
-	Current: func(h *handler.Context, m *handler.Member) bool {
-		started := h.Request.Status.StartedAt
-		return started != nil && m.Pod.CreationTimestamp.After(started.Time) &&
-			equality.Semantic.DeepEqual(m.Values().Placement, h.Values().Placement)
-	},
+}
+
+// wasRestarted reports whether the member has got a new Pod since the request started, and has the placement of the
+// EtcdCluster. The placement in the Pod itself is not compared, because admission policies often rewrite it.
+func wasRestarted(h *handler.Context, m *handler.Member) bool {
+	started := h.Request.Status.StartedAt
+	hasNewPod := started != nil && m.Pod.CreationTimestamp.After(started.Time)
+	return hasNewPod && equality.Semantic.DeepEqual(m.Values().Placement, h.Values().Placement)
 }
 
 // VerticalScaling rolls out spec.resources.
 var VerticalScaling = handler.Handler{
-	Desired:  func(etcdv1alpha2.EtcdClusterSpec) string { return "spec.resources of the EtcdCluster" },
-	WhenFull: handler.RunsWhenFull, // a larger quota may need more memory first
-	Admit: func(ctx context.Context, h *handler.Context) (*handler.Refusal, error) {
-		return handler.DenyUnlessAdmitted(h.Preflight.CheckResources(ctx, h.Cluster, h.SpecMembers(), h.Cluster.Spec.Resources))
-	},
+	Desired: func(etcdv1alpha2.EtcdClusterSpec) string { return "spec.resources of the EtcdCluster" },
+	// A full database needs a larger quota, and a larger quota may need more memory first.
+	WhenFull:   handler.RunsWhenFull,
+	Admit:      admitResources,
 	Current:    func(h *handler.Context, m *handler.Member) bool { return m.HasResources(h.Cluster.Spec.Resources) },
 	CopyValues: func(to, from *handler.Values) { to.Resources = from.Resources },
+}
+
+// admitResources refuses resources with which the members' new Pods would not be admitted.
+func admitResources(ctx context.Context, h *handler.Context) (*handler.Refusal, error) {
+	err := h.Preflight.CheckResources(ctx, h.Cluster, h.SpecMembers(), h.Cluster.Spec.Resources)
+	return handler.DenyUnlessAdmitted(err)
 }
 
 // Reconfigure rolls out spec.options.
@@ -44,23 +53,32 @@ var Reconfigure = handler.Handler{
 	CopyValues: func(to, from *handler.Values) { to.Options = from.Options },
 }
 
+// admitQuota refuses a quota that is too small for a member's database, or that is raised beyond a member's volume.
 func admitQuota(_ context.Context, h *handler.Context) (*handler.Refusal, error) {
 	quota := specdiff.Quota(h.Cluster.Spec.Options)
+
 	for _, m := range h.Members {
-		if m.Answer.DBSize >= quota || h.NoSpace() && !handler.Fits(m.Answer.DBSize, quota) {
+		reachesQuota := m.Answer.DBSize >= quota
+		staysFull := h.NoSpace() && !handler.Fits(m.Answer.DBSize, quota)
+		if reachesQuota || staysFull {
 			return handler.Refuse(opsv1alpha1.ReasonQuotaTooSmall,
-				"the database of member %s has %d bytes, and spec.options.quotaBackendBytes would be %d: etcd would refuse all writes; "+
-					"raise it to at least 2 MiB above the size of the database", m.Name, m.Answer.DBSize, quota), nil
+				"the database of member %s has %d bytes, and spec.options.quotaBackendBytes would be %d: "+
+					"etcd would refuse all writes; raise it to at least 2 MiB above the size of the database",
+				m.Name, m.Answer.DBSize, quota), nil
 		}
 	}
+
 	for _, m := range h.Members {
-		if m.Claim == nil || specdiff.Quota(m.Spec.Options) >= quota {
-			continue // the quota does not grow
+		quotaGrows := specdiff.Quota(m.Spec.Options) < quota
+		if m.Claim == nil || !quotaGrows {
+			continue
 		}
-		if has := m.Claim.Status.Capacity[corev1.ResourceStorage]; has.CmpInt64(quota) < 0 {
+		capacity := m.Claim.Status.Capacity[corev1.ResourceStorage]
+		if capacity.CmpInt64(quota) < 0 {
 			return handler.Refuse(opsv1alpha1.ReasonQuotaTooLarge,
 				"spec.options.quotaBackendBytes would be %d, and the volume of member %s has %s: "+
-					"raise spec.storage.size first, and apply it with a VolumeExpansion", quota, m.Name, has.String()), nil
+					"raise spec.storage.size first, and apply it with a VolumeExpansion",
+				quota, m.Name, capacity.String()), nil
 		}
 	}
 	return nil, nil

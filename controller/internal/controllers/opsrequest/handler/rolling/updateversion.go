@@ -14,39 +14,58 @@ import (
 
 // UpdateVersion rolls out spec.version.
 var UpdateVersion = handler.Handler{
-	Desired: func(spec etcdv1alpha2.EtcdClusterSpec) string { return "spec.version " + spec.Version },
-	Current: func(h *handler.Context, m *handler.Member) bool {
-		return m.Spec.Version == h.Cluster.Spec.Version && m.Answer.Version == h.Cluster.Spec.Version
-	},
+	Desired:      func(spec etcdv1alpha2.EtcdClusterSpec) string { return "spec.version " + spec.Version },
+	Admit:        admitVersion,
+	Current:      runsDesiredVersion,
 	CopyValues:   func(to, from *handler.Values) { to.Version = from.Version },
-	Admit:        func(_ context.Context, h *handler.Context) (*handler.Refusal, error) { return h.CheckVersion(), nil },
-	Irreversible: func(h *handler.Context, previous handler.Values) string { return upgraded(h, previous.Version) },
-	Overruled: func(h *handler.Context) string {
-		if why := upgraded(h, h.Cluster.Spec.Version); why != "" {
-			return "spec.version was reverted, but " + why + ". Set it to the new version again"
-		}
-		return ""
-	},
+	Irreversible: func(h *handler.Context, previous handler.Values) string { return whyTooOld(h, previous.Version) },
+	Overruled:    revertedTooLate,
 }
 
-// upgraded explains why an earlier minor version can no longer start on the members' data. It is empty while it can.
-// etcd upgrades the data once all members have run the new minor version, however briefly.
-func upgraded(h *handler.Context, earlier string) string {
-	holdsBack := func(m *handler.Member) bool { return !handler.NewerMinor(lastStarted(m), earlier) }
-	if len(h.Members) == 0 || slices.ContainsFunc(h.Members, holdsBack) {
+func admitVersion(_ context.Context, h *handler.Context) (*handler.Refusal, error) {
+	return h.CheckVersion(), nil
+}
+
+func runsDesiredVersion(h *handler.Context, m *handler.Member) bool {
+	desired := h.Cluster.Spec.Version
+	return m.Spec.Version == desired && m.Answer.Version == desired
+}
+
+// revertedTooLate explains that a user has set spec.version back to a version that can no longer start.
+func revertedTooLate(h *handler.Context) string {
+	why := whyTooOld(h, h.Cluster.Spec.Version)
+	if why == "" {
 		return ""
 	}
-	return fmt.Sprintf("every member has started a newer minor version, so etcd may have upgraded the data, and %s would not start", earlier)
+	return "spec.version was reverted, but " + why + ". Set it to the new version again"
 }
 
-// lastStarted returns the newest version that the member may have run. In doubt, that is the version in its spec.
-func lastStarted(m *handler.Member) string {
-	if m.Pod != nil && !slices.ContainsFunc(m.Pod.Status.ContainerStatuses, hasStarted) {
+// whyTooOld explains why a version can no longer start on the members' data. It returns an empty string while the
+// version can. etcd upgrades the data once all members have run a newer minor version, however briefly.
+func whyTooOld(h *handler.Context, version string) string {
+	if len(h.Members) == 0 {
+		return ""
+	}
+	for _, m := range h.Members {
+		if upgraded := handler.NewerMinor(lastStartedVersion(m), version); !upgraded {
+			return ""
+		}
+	}
+	return fmt.Sprintf("every member has started a newer minor version, so etcd may have upgraded the data, "+
+		"and %s would not start", version)
+}
+
+// lastStartedVersion returns the newest version that the member may have run. For a member that does not respond, that
+// is the version in its spec, unless its current Pod has never started.
+func lastStartedVersion(m *handler.Member) string {
+	podNeverStarted := m.Pod != nil && !slices.ContainsFunc(m.Pod.Status.ContainerStatuses, hasStarted)
+	if podNeverStarted {
 		return cmp.Or(m.Answer.Version, m.Status.Version)
 	}
 	return cmp.Or(m.Answer.Version, m.Spec.Version)
 }
 
-func hasStarted(c corev1.ContainerStatus) bool {
-	return c.State.Waiting == nil || c.RestartCount > 0 || c.LastTerminationState.Terminated != nil
+func hasStarted(container corev1.ContainerStatus) bool {
+	ranBefore := container.RestartCount > 0 || container.LastTerminationState.Terminated != nil
+	return container.State.Waiting == nil || ranBefore
 }
