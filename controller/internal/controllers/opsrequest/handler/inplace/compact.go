@@ -13,25 +13,37 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 )
 
-// Compact compacts to spec.revision, or to the revision at the start of the request. The call to the first member compacts all of them.
-// The calls to the others wait until they have deleted the old revisions.
+// Compact compacts to spec.revision, or to the revision at the start of the request. The call to the first member
+// compacts all members. The calls to the other members only wait until each has deleted its old revisions.
 var Compact = handler.Handler{
-	Outcome: "were compacted",
-	Impact:  handler.Online,
-	Admit: func(_ context.Context, h *handler.Context) (*handler.Refusal, error) {
-		if now := highestRevision(h); h.Request.Spec.Revision > now {
-			return handler.Refuse(opsv1alpha1.ReasonRevisionAhead, "spec.revision is %d, and etcd is at %d", h.Request.Spec.Revision, now), nil
-		}
-		return h.Corruption(), nil
-	},
-	OnStart: func(h *handler.Context, s *opsv1alpha1.EtcdOpsRequestStatus) {
-		if s.Revision = h.Request.Spec.Revision; s.Revision == 0 {
-			s.Revision = highestRevision(h)
-		}
-	},
-	Current:    func(_ *handler.Context, m *handler.Member) bool { return m.Done },
+	Outcome:    "were compacted",
+	Impact:     handler.Online,
+	Admit:      admitCompaction,
+	OnStart:    recordCompactionRevision,
+	Current:    markedDone,
 	Apply:      compactMember,
 	WaitingFor: handler.Unresponsive,
+}
+
+// markedDone is Handler.Current for a change whose result cannot be observed, so that Apply has to record it.
+func markedDone(_ *handler.Context, m *handler.Member) bool {
+	return m.Done
+}
+
+func admitCompaction(_ context.Context, h *handler.Context) (*handler.Refusal, error) {
+	if current := highestRevision(h); h.Request.Spec.Revision > current {
+		return handler.Refuse(opsv1alpha1.ReasonRevisionAhead,
+			"spec.revision is %d, and etcd is at %d", h.Request.Spec.Revision, current), nil
+	}
+	return h.Corruption(), nil
+}
+
+// recordCompactionRevision stores the target in the status, so that all members are compacted to the same revision.
+func recordCompactionRevision(h *handler.Context, status *opsv1alpha1.EtcdOpsRequestStatus) {
+	status.Revision = h.Request.Spec.Revision
+	if status.Revision == 0 {
+		status.Revision = highestRevision(h)
+	}
 }
 
 func highestRevision(h *handler.Context) int64 {
@@ -42,19 +54,35 @@ func highestRevision(h *handler.Context) int64 {
 	return highest
 }
 
+// compactMember marks the member as done once it has deleted its old revisions. A call that times out is repeated.
 func compactMember(ctx context.Context, h *handler.Context, m *handler.Member) error {
-	target, err := h.Target(ctx, m)
-	if err == nil {
-		err = h.MemberClient.WithBackend(ctx, target, func(ctx context.Context, u etcd.Backend) error {
-			return u.AwaitCompaction(ctx, h.Request.Status.Revision)
-		})
-	}
+	err := awaitCompaction(ctx, h, m)
 	if errors.Is(err, context.DeadlineExceeded) {
 		return fault.Waitingf(opsv1alpha1.ReasonWaitingForMember, "member %s is still deleting old revisions", m.Name)
 	}
-	if m.Done = err == nil; m.Done {
-		actionlog.Log(ctx, actionlog.Compact, actionlog.Member(target.Host),
-			fmt.Sprintf("compacted member %s to revision %d", m.Name, h.Request.Status.Revision))
+	if err != nil {
+		return err
 	}
-	return err
+
+	m.Done = true
+	return nil
+}
+
+func awaitCompaction(ctx context.Context, h *handler.Context, m *handler.Member) error {
+	target, err := h.Target(ctx, m)
+	if err != nil {
+		return err
+	}
+
+	revision := h.Request.Status.Revision
+	err = h.MemberClient.WithBackend(ctx, target, func(ctx context.Context, backend etcd.Backend) error {
+		return backend.AwaitCompaction(ctx, revision)
+	})
+	if err != nil {
+		return err
+	}
+
+	actionlog.Log(ctx, actionlog.Compact, actionlog.Member(target.Host),
+		fmt.Sprintf("compacted member %s to revision %d", m.Name, revision))
+	return nil
 }

@@ -23,61 +23,76 @@ var Defragment = handler.Handler{
 	Impact:     handler.Pauses,
 	WhenFull:   handler.FreesSpace,
 	Admit:      admitDefragment,
-	Current:    func(_ *handler.Context, m *handler.Member) bool { return m.Done },
+	Current:    markedDone,
 	Apply:      defragmentMember,
 	WaitingFor: handler.Unresponsive,
 	Aborted:    outOfMemory,
 }
 
 const (
+	// recheckBusy is the polling interval for a member that is defragmenting.
 	recheckBusy = 2 * time.Second
-	// A file counts as defragmented if no more than minFree bytes, or one in freeShare, are free.
-	minFree   = 1 << 20
-	freeShare = 20
 
-	growRemedy = "Raise spec.storage.size (chart value size), wait for the VolumeExpansion, and create another request"
+	// A file that has not shrunk still counts as defragmented if its free space is at most toleratedFreeBytes, or at
+	// most 1/toleratedFreeShare of its size.
+	toleratedFreeBytes = 1 << 20
+	toleratedFreeShare = 20
+
+	growVolumeRemedy = "Raise spec.storage.size (chart value size), wait for the VolumeExpansion, " +
+		"and create another request"
 )
 
-// defragmentMember starts the defragmentation of a member, or verifies the one that an earlier reconcile started. etcd continues when the
-// call times out, so a timeout says nothing about the result.
+// defragmentMember starts the defragmentation of a member, unless an earlier reconcile has started it, and then
+// verifies the result. etcd continues when the call times out, so a timeout says nothing about the result.
 func defragmentMember(ctx context.Context, h *handler.Context, m *handler.Member) error {
 	if err := awaitIdle(ctx, h); err != nil {
 		return err
 	}
-	if m.SizeBefore == 0 {
+	if started := m.SizeBefore != 0; !started {
 		if err := startDefragment(ctx, h, m); err != nil {
 			return err
 		}
 	}
+
 	after, err := memberStatus(ctx, h, m)
 	if err != nil {
 		return err
 	}
-	if free := after.DBSize - after.DBInUse; after.DBSize >= m.SizeBefore && free > max(minFree, after.DBSize/freeShare) {
-		return fault.Terminalf(opsv1alpha1.ReasonNotDefragmented, "the database of member %s has not shrunk: it has %d bytes, of which %d "+
-			"are free. The remaining members were not changed. The member's log has the cause. If it is \"no space left on device\": %s",
-			m.Name, after.DBSize, free, growRemedy)
+	free := after.DBSize - after.DBInUse
+	shrunk := after.DBSize < m.SizeBefore
+	stillFragmented := free > max(toleratedFreeBytes, after.DBSize/toleratedFreeShare)
+	if !shrunk && stillFragmented {
+		return fault.Terminalf(opsv1alpha1.ReasonNotDefragmented,
+			"the database of member %s has not shrunk: it has %d bytes, of which %d are free. "+
+				"The remaining members were not changed. The member's log has the cause. "+
+				"If it is \"no space left on device\": %s",
+			m.Name, after.DBSize, free, growVolumeRemedy)
 	}
+
 	m.Done = true
 	return nil
 }
 
-// outOfMemory ends the request once a member was OOM-killed. Another attempt would kill it again, and the other members have the same
-// data and limit. After five kills the operator would replace the member and its volume.
+// outOfMemory ends the request once a member was OOM-killed. Another attempt would kill the member again, and the other
+// members have the same data and the same limit. After five kills the operator would replace the member and its volume.
 func outOfMemory(h *handler.Context) *handler.Refusal {
-	m := h.FindMember(func(m *handler.Member) bool { return m.OOMKilledSince(h.Request.Status.StartedAt.Time) })
-	if m == nil {
+	killed := h.FindMember(func(m *handler.Member) bool { return m.OOMKilledSince(h.Request.Status.StartedAt.Time) })
+	if killed == nil {
 		return nil
 	}
+
 	limit := "no memory limit"
-	if memory := m.Spec.Resources.Limits.Memory(); !memory.IsZero() {
+	if memory := killed.Spec.Resources.Limits.Memory(); !memory.IsZero() {
 		limit = "a memory limit of " + memory.String()
 	}
-	return handler.Refuse(opsv1alpha1.ReasonOutOfMemory, "member %s was OOM-killed during the defragmentation, with %s and a database of %d "+
-		"bytes, and is not tried again. Raise the memory in spec.resources (chart value resources.memory), wait for the VerticalScaling, "+
-		"and create another request", m.Name, limit, h.LargestDatabase())
+	return handler.Refuse(opsv1alpha1.ReasonOutOfMemory,
+		"member %s was OOM-killed during the defragmentation, with %s and a database of %d bytes, "+
+			"and is not tried again. Raise the memory in spec.resources (chart value resources.memory), "+
+			"wait for the VerticalScaling, and create another request",
+		killed.Name, limit, h.LargestDatabase())
 }
 
+// memberStatus queries the member again, to get the current size of its database.
 func memberStatus(ctx context.Context, h *handler.Context, m *handler.Member) (observed.MemberStatus, error) {
 	answer := h.MemberClient.Statuses(ctx, h.RawCluster, []string{m.Host()})[0]
 	if answer.Error != "" {
@@ -86,39 +101,49 @@ func memberStatus(ctx context.Context, h *handler.Context, m *handler.Member) (o
 	return answer, nil
 }
 
+// startDefragment asks the member to defragment. It sets m.SizeBefore if the member has finished or is still at work,
+// so that a later reconcile does not start the defragmentation again.
 func startDefragment(ctx context.Context, h *handler.Context, m *handler.Member) error {
 	target, err := h.Target(ctx, m)
 	if err != nil {
 		return err
 	}
-	err = h.MemberClient.WithBackend(ctx, target, func(ctx context.Context, u etcd.Backend) error {
-		err := u.Defragment(ctx)
-		if err == nil || errors.Is(err, context.DeadlineExceeded) {
+
+	err = h.MemberClient.WithBackend(ctx, target, func(ctx context.Context, backend etcd.Backend) error {
+		err := backend.Defragment(ctx)
+		if started := err == nil || errors.Is(err, context.DeadlineExceeded); started {
 			m.SizeBefore = m.Answer.DBSize
 		}
 		return err
 	})
-	switch {
-	case err == nil:
+	if err == nil {
 		return nil
-	case m.SizeBefore != 0:
-		return errBusy(m)
-	case strings.Contains(err.Error(), "no space left on device"):
-		return fault.Terminalf(opsv1alpha1.ReasonNotEnoughSpace, "the volume of member %s has no space for a copy of %d bytes (%w). "+
-			"Its database and the remaining members were not changed. %s", m.Name, m.Answer.DBInUse, err, growRemedy)
+	}
+
+	if started := m.SizeBefore != 0; started {
+		return busyError(m)
+	}
+	if strings.Contains(err.Error(), "no space left on device") {
+		return fault.Terminalf(opsv1alpha1.ReasonNotEnoughSpace,
+			"the volume of member %s has no space for a copy of %d bytes (%w). "+
+				"Its database and the remaining members were not changed. %s",
+			m.Name, m.Answer.DBInUse, err, growVolumeRemedy)
 	}
 	return fmt.Errorf("defragment member %s: %w", m.Name, err)
 }
 
-// awaitIdle fails while any member is defragmenting, including one that another client or an earlier controller started.
+// awaitIdle fails while any member is defragmenting, even if another client or an earlier controller started that.
 func awaitIdle(ctx context.Context, h *handler.Context) error {
 	for _, m := range h.Members {
 		if !m.Answer.Responded() {
-			continue // the quorum check counts it as unavailable
+			continue // The quorum check already counts this member as unavailable.
 		}
-		err := h.Maintain(ctx, m, func(ctx context.Context, c etcd.Maintenance) error { return c.AwaitIdle(ctx) })
+
+		err := h.Maintain(ctx, m, func(ctx context.Context, maintenance etcd.Maintenance) error {
+			return maintenance.AwaitIdle(ctx)
+		})
 		if errors.Is(err, context.DeadlineExceeded) {
-			return errBusy(m)
+			return busyError(m)
 		}
 		if err != nil {
 			return err
@@ -127,7 +152,8 @@ func awaitIdle(ctx context.Context, h *handler.Context) error {
 	return nil
 }
 
-func errBusy(m *handler.Member) error {
+// busyError makes the request wait for the member, and try again after recheckBusy.
+func busyError(m *handler.Member) error {
 	err := fault.Waitingf(opsv1alpha1.ReasonWaitingForMember, "member %s is busy, or still defragmenting", m.Name)
 	return statemachine.NewBackoffError(err, time.Now().Add(recheckBusy))
 }
@@ -137,44 +163,65 @@ func admitDefragment(ctx context.Context, h *handler.Context) (*handler.Refusal,
 	if checkDefragmentSpace(h) == nil {
 		return nil, nil
 	}
-	// The bytes in use may predate the last compaction.
-	for _, m := range h.Members {
-		if !m.Answer.Responded() {
-			continue
-		}
-		if err := h.Maintain(ctx, m, func(ctx context.Context, c etcd.Maintenance) error { return c.RefreshUsage(ctx) }); err != nil {
-			return nil, err
-		}
-		answer, err := memberStatus(ctx, h, m)
-		if err != nil {
-			return nil, err
-		}
-		m.Answer.DBInUse = answer.DBInUse
+
+	// The bytes in use that the members report may be from before the last compaction. So a refusal is based only on
+	// refreshed figures.
+	if err := refreshUsage(ctx, h); err != nil {
+		return nil, err
 	}
 	return checkDefragmentSpace(h), nil
 }
 
-func checkDefragmentSpace(h *handler.Context) *handler.Refusal {
+// refreshUsage makes each responding member count its bytes in use again, and updates the member's Answer.
+func refreshUsage(ctx context.Context, h *handler.Context) error {
 	for _, m := range h.Members {
-		a := m.Answer
-		if !a.Responded() {
+		if !m.Answer.Responded() {
 			continue
 		}
-		if h.NoSpace() && !handler.Fits(a.DBInUse, m.RunningQuota()) {
-			return handler.Refuse(opsv1alpha1.ReasonDatabaseFull, "a defragmentation would not clear the NOSPACE alarm: "+
-				"member %s uses %d bytes, with a quota of %d. %s", m.Name, a.DBInUse, m.RunningQuota(), handler.FreeSpaceRemedy)
+
+		err := h.Maintain(ctx, m, func(ctx context.Context, maintenance etcd.Maintenance) error {
+			return maintenance.RefreshUsage(ctx)
+		})
+		if err != nil {
+			return err
 		}
-		if has, needs := capacity(m), a.DBSize+a.DBInUse+a.WALSize(); has > 0 && has < needs {
-			return handler.Refuse(opsv1alpha1.ReasonNotEnoughSpace, "member %s needs a volume of %d bytes to defragment, and has %d: "+
-				"%d for the database, %d for its copy, and about %d for the write-ahead log. %s",
-				m.Name, needs, has, a.DBSize, a.DBInUse, a.WALSize(), growRemedy)
+
+		answer, err := memberStatus(ctx, h, m)
+		if err != nil {
+			return err
+		}
+		m.Answer.DBInUse = answer.DBInUse
+	}
+	return nil
+}
+
+func checkDefragmentSpace(h *handler.Context) *handler.Refusal {
+	for _, m := range h.Members {
+		answer := m.Answer
+		if !answer.Responded() {
+			continue
+		}
+
+		if staysFull := h.NoSpace() && !handler.Fits(answer.DBInUse, m.RunningQuota()); staysFull {
+			return handler.Refuse(opsv1alpha1.ReasonDatabaseFull,
+				"a defragmentation would not clear the NOSPACE alarm: member %s uses %d bytes, with a quota of %d. %s",
+				m.Name, answer.DBInUse, m.RunningQuota(), handler.FreeSpaceRemedy)
+		}
+
+		capacity := volumeCapacity(m)
+		needed := answer.DBSize + answer.DBInUse + answer.WALSize()
+		if capacity > 0 && capacity < needed {
+			return handler.Refuse(opsv1alpha1.ReasonNotEnoughSpace,
+				"member %s needs a volume of %d bytes to defragment, and has %d: "+
+					"%d for the database, %d for its copy, and about %d for the write-ahead log. %s",
+				m.Name, needed, capacity, answer.DBSize, answer.DBInUse, answer.WALSize(), growVolumeRemedy)
 		}
 	}
 	return nil
 }
 
-// capacity returns the size of a member's volume, or 0 if it is unknown.
-func capacity(m *handler.Member) int64 {
+// volumeCapacity returns the size of a member's volume, or 0 if it is unknown.
+func volumeCapacity(m *handler.Member) int64 {
 	if m.Claim == nil {
 		return m.Spec.Storage.Size.Value()
 	}

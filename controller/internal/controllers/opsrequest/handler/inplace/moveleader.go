@@ -6,31 +6,45 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 )
 
-// MoveLeader makes the member that spec.member names the leader.
+// MoveLeader transfers the leadership to the member that spec.member names.
 var MoveLeader = handler.Handler{
-	Outcome: "lead or follow as requested",
-	Impact:  handler.Online,
-	Admit: func(_ context.Context, h *handler.Context) (*handler.Refusal, error) {
-		_, refusal := h.RequestedMember()
-		return refusal, nil
-	},
-	Current: func(h *handler.Context, m *handler.Member) bool {
-		successor := h.Member(h.Request.Spec.Member) // a member that is down follows when it is back
-		return successor != nil && m.Answer.IsLeader == (m == successor)
-	},
-	WaitingFor: func(h *handler.Context, _ *handler.Member) string {
-		successor, leader := h.Member(h.Request.Spec.Member), leaderOf(h)
-		switch {
-		case successor == nil:
-			return "the requested leader no longer exists"
-		case leader == nil:
-			return "the cluster has no leader"
-		}
-		return h.Problem(successor)
-	},
-	Apply: func(ctx context.Context, h *handler.Context, _ *handler.Member) error {
-		return h.MoveLeader(ctx, leaderOf(h), h.Member(h.Request.Spec.Member))
-	},
+	Outcome:    "lead or follow as requested",
+	Impact:     handler.Online,
+	Admit:      admitLeaderMove,
+	Current:    hasRequestedRole,
+	WaitingFor: leaderMoveWaitReason,
+	Apply:      moveLeader,
+}
+
+func admitLeaderMove(_ context.Context, h *handler.Context) (*handler.Refusal, error) {
+	_, refusal := h.RequestedMember()
+	return refusal, nil
+}
+
+// hasRequestedRole reports whether the member leads if it is the requested leader, and does not lead otherwise. Another
+// member that is down needs no change, because it follows when it is back.
+func hasRequestedRole(h *handler.Context, m *handler.Member) bool {
+	successor := h.Member(h.Request.Spec.Member)
+	if successor == nil {
+		return false
+	}
+	shouldLead := m == successor
+	return m.Answer.IsLeader == shouldLead
+}
+
+func leaderMoveWaitReason(h *handler.Context, _ *handler.Member) string {
+	successor := h.Member(h.Request.Spec.Member)
+	if successor == nil {
+		return "the requested leader no longer exists"
+	}
+	if leaderOf(h) == nil {
+		return "the cluster has no leader"
+	}
+	return h.Problem(successor)
+}
+
+func moveLeader(ctx context.Context, h *handler.Context, _ *handler.Member) error {
+	return h.MoveLeader(ctx, leaderOf(h), h.Member(h.Request.Spec.Member))
 }
 
 func leaderOf(h *handler.Context) *handler.Member {

@@ -16,23 +16,26 @@ import (
 
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdmembers,verbs=delete
 
-// ReplaceMember deletes the EtcdMember that spec.member names. The operator removes it from etcd, and creates a new member with an empty
-// volume that gets its data from the others.
+// ReplaceMember deletes the EtcdMember that spec.member names. The operator removes that member from etcd, and creates
+// a new member with an empty volume, which gets its data from the other members.
 var ReplaceMember = handler.Handler{
-	Outcome: "are in place",
-	Impact:  handler.Removes,
-	Admit:   admitReplacement,
-	Current: func(h *handler.Context, m *handler.Member) bool { return m.Name != h.Request.Spec.Member },
-	WaitingFor: func(_ *handler.Context, m *handler.Member) string {
-		if m.DeletionTimestamp.IsZero() {
-			return ""
-		}
-		return "the etcd-operator is removing it"
-	},
-	Apply: deleteMember,
+	Outcome:    "are in place",
+	Impact:     handler.Removes,
+	Admit:      admitReplacement,
+	Current:    func(h *handler.Context, m *handler.Member) bool { return m.Name != h.Request.Spec.Member },
+	WaitingFor: removalWaitReason,
+	Apply:      deleteMember,
 }
 
-// deleteMember deletes exactly the version that was read, after exempting it from the operator's policy against deleting members.
+func removalWaitReason(_ *handler.Context, m *handler.Member) string {
+	if m.DeletionTimestamp.IsZero() {
+		return ""
+	}
+	return "the etcd-operator is removing it"
+}
+
+// deleteMember deletes exactly the version of the EtcdMember that was read. The operator has an admission policy
+// against deleting members, so the member first gets the annotation that exempts it.
 func deleteMember(ctx context.Context, h *handler.Context, m *handler.Member) error {
 	if m.Annotations[etcdv1alpha2.AnnotationAllowMemberDeletion] != "true" {
 		before := m.EtcdMember.DeepCopy()
@@ -41,27 +44,39 @@ func deleteMember(ctx context.Context, h *handler.Context, m *handler.Member) er
 			return statemachine.ClassifyAPIError(err, opsv1alpha1.ReasonMemberNotFound, "annotate EtcdMember "+m.Name)
 		}
 	}
-	only := client.Preconditions(metav1.Preconditions{UID: &m.UID, ResourceVersion: &m.ResourceVersion})
-	if err := h.Client.Delete(ctx, m.EtcdMember, only); client.IgnoreNotFound(err) != nil {
+
+	unchanged := client.Preconditions{UID: &m.UID, ResourceVersion: &m.ResourceVersion}
+	if err := h.Client.Delete(ctx, m.EtcdMember, unchanged); client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("delete EtcdMember %s: %w", m.Name, err)
 	}
 	return nil
 }
 
+// admitReplacement refuses to delete a member if its data would be lost, or if no replacement would join.
 func admitReplacement(_ context.Context, h *handler.Context) (*handler.Refusal, error) {
 	m, refusal := h.RequestedMember()
-	switch {
-	case refusal != nil:
+	if refusal != nil {
 		return refusal, nil
-	case len(h.Members) == 1:
-		return handler.Refuse(opsv1alpha1.ReasonOnlyMember,
-			"spec.member: %s is the only member that has the data. Scale to 3 members first (chart value replicas)", m.Name), nil
-	case h.Corruption() != nil && (h.Unrepairable() || h.Problem(m) == ""):
-		return h.Corruption(), nil
 	}
-	if status.Find(h.Cluster.Status.Conditions, etcdv1alpha2.ConditionProgressing).Reason == etcdv1alpha2.ReasonDeadlineExceeded {
-		return handler.Refuse(opsv1alpha1.ReasonOperatorStalled, "the etcd-operator has exceeded its progress deadline and would not "+
-			"add a replacement. Change spec.replicas or spec.resources of the EtcdCluster so that it retries, then create another request"), nil
+	if len(h.Members) == 1 {
+		return handler.Refuse(opsv1alpha1.ReasonOnlyMember,
+			"spec.member: %s is the only member that has the data. Scale to 3 members first (chart value replicas)",
+			m.Name), nil
+	}
+
+	// Under a CORRUPT alarm only an unhealthy member may be replaced, and only if replacing members can repair etcd.
+	if corruption := h.Corruption(); corruption != nil {
+		if h.Unrepairable() || h.Healthy(m) {
+			return corruption, nil
+		}
+	}
+
+	progressing := status.Find(h.Cluster.Status.Conditions, etcdv1alpha2.ConditionProgressing)
+	if progressing.Reason == etcdv1alpha2.ReasonDeadlineExceeded {
+		return handler.Refuse(opsv1alpha1.ReasonOperatorStalled,
+			"the etcd-operator has exceeded its progress deadline and would not add a replacement. "+
+				"Change spec.replicas or spec.resources of the EtcdCluster so that it retries, "+
+				"then create another request"), nil
 	}
 	return h.CheckReplacementVersion(), nil
 }

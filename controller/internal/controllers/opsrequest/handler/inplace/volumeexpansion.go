@@ -20,102 +20,147 @@ import (
 // +kubebuilder:rbac:groups="",resources=persistentvolumeclaims,verbs=get;list;watch;patch
 // +kubebuilder:rbac:groups=storage.k8s.io,resources=storageclasses,verbs=get
 
-// VolumeExpansion applies spec.storage.size to the volumes. Members keep serving, unless a file system only grows when it is remounted.
+// VolumeExpansion applies spec.storage.size to the volumes. Members keep serving, unless a file system only grows when
+// it is mounted again.
 var VolumeExpansion = handler.Handler{
 	Desired: func(spec etcdv1alpha2.EtcdClusterSpec) string {
 		return "spec.storage.size " + spec.Storage.Size.String()
 	},
-	Impact:     handler.Online,
-	Concurrent: true,
-	Admit:      admitExpansion,
-	Current: func(h *handler.Context, m *handler.Member) bool {
-		return m.HasVolume(h.Cluster.Spec.Storage.Size) && m.Spec.Storage.Size.Cmp(h.Cluster.Spec.Storage.Size) >= 0
-	},
+	Impact:       handler.Online,
+	Concurrent:   true,
+	Admit:        admitExpansion,
+	Current:      isExpanded,
 	WaitingFor:   expansionWaitReason,
-	Apply:        expand,
-	NeedsRestart: needsRestart,
+	Apply:        expandVolume,
+	NeedsRestart: needsRemount,
 }
 
-// onlineResize is how long the kubelet gets to grow a mounted file system. It does so at its periodic Pod sync, if the driver allows it.
-const onlineResize = 3 * time.Minute
+// isExpanded reports whether both the member's volume and its EtcdMember have at least the cluster's size.
+func isExpanded(h *handler.Context, m *handler.Member) bool {
+	size := h.Cluster.Spec.Storage.Size
+	return m.HasVolume(size) && m.Spec.Storage.Size.Cmp(size) >= 0
+}
 
-// needsRestart reports whether the volume has grown, but its file system waits for the next mount. One restart is tried.
-func needsRestart(h *handler.Context, m *handler.Member) bool {
+// onlineResizeTimeout is how long the kubelet gets to grow a mounted file system. The kubelet does that at its periodic
+// Pod sync, if the driver allows it.
+const onlineResizeTimeout = 3 * time.Minute
+
+// needsRemount reports whether the volume has grown, but its file system waits for the next mount. Only one restart is
+// tried.
+func needsRemount(h *handler.Context, m *handler.Member) bool {
 	if m.Claim == nil || m.Pod == nil {
 		return false
 	}
-	for _, c := range m.Claim.Status.Conditions {
-		if c.Type == corev1.PersistentVolumeClaimFileSystemResizePending && c.Status == corev1.ConditionTrue {
-			since := c.LastTransitionTime.Time
-			return !m.Pod.CreationTimestamp.After(since) && h.Now.Sub(since) >= min(onlineResize, h.Timeout/2)
+	for _, condition := range m.Claim.Status.Conditions {
+		resizePending := condition.Type == corev1.PersistentVolumeClaimFileSystemResizePending &&
+			condition.Status == corev1.ConditionTrue
+		if !resizePending {
+			continue
 		}
+
+		pendingSince := condition.LastTransitionTime.Time
+		alreadyRestarted := m.Pod.CreationTimestamp.After(pendingSince)
+		onlineResizeOverdue := h.Now.Sub(pendingSince) >= min(onlineResizeTimeout, h.Timeout/2)
+		return onlineResizeOverdue && !alreadyRestarted
 	}
 	return false
 }
 
-func requested(m *handler.Member) resource.Quantity {
+// requestedSize returns the size that the member's claim asks for.
+func requestedSize(m *handler.Member) resource.Quantity {
 	return m.Claim.Spec.Resources.Requests[corev1.ResourceStorage]
 }
 
-// expand resizes the claim first. Once the volume has grown, it updates the EtcdMember, which is all that the operator compares.
-func expand(ctx context.Context, h *handler.Context, m *handler.Member) error {
+// expandVolume takes one of two steps. It first resizes the claim. Once the volume has grown, it updates the size in
+// the EtcdMember, which is the only size that the operator compares.
+func expandVolume(ctx context.Context, h *handler.Context, m *handler.Member) error {
 	size := h.Cluster.Spec.Storage.Size
-	if now := requested(m); now.Cmp(size) < 0 {
-		before := m.Claim.DeepCopy()
-		m.Claim.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: size}
-		err := h.Patch(ctx, before, m.Claim)
-		if apierrors.IsForbidden(err) { // by a ResourceQuota, or by the class
-			return fault.Terminalf(opsv1alpha1.ReasonVolumeNotExpanded, "PersistentVolumeClaim %s cannot be expanded: %w", before.Name, err)
-		}
-		return statemachine.ClassifyAPIError(err, opsv1alpha1.ReasonVolumeNotExpanded, "expand PersistentVolumeClaim "+before.Name)
+	if requested := requestedSize(m); requested.Cmp(size) < 0 {
+		return resizeClaim(ctx, h, m.Claim, size)
 	}
+
 	before := m.EtcdMember.DeepCopy()
 	m.Spec.Storage.Size = size
 	err := h.Patch(ctx, before, m.EtcdMember)
 	return statemachine.ClassifyAPIError(err, opsv1alpha1.ReasonVolumeNotExpanded, "change EtcdMember "+m.Name)
 }
 
-// expansionWaitReason explains the wait for a requested expansion.
+func resizeClaim(
+	ctx context.Context, h *handler.Context, claim *corev1.PersistentVolumeClaim, size resource.Quantity,
+) error {
+	before := claim.DeepCopy()
+	claim.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: size}
+
+	err := h.Patch(ctx, before, claim)
+	if apierrors.IsForbidden(err) {
+		// A ResourceQuota or the StorageClass does not allow the expansion.
+		return fault.Terminalf(opsv1alpha1.ReasonVolumeNotExpanded,
+			"PersistentVolumeClaim %s cannot be expanded: %w", before.Name, err)
+	}
+	return statemachine.ClassifyAPIError(err, opsv1alpha1.ReasonVolumeNotExpanded,
+		"expand PersistentVolumeClaim "+before.Name)
+}
+
+// expansionWaitReason explains the wait between the two steps of expandVolume, while the volume grows.
 func expansionWaitReason(h *handler.Context, m *handler.Member) string {
-	size := h.Cluster.Spec.Storage.Size
 	if m.Claim == nil {
 		return "it has no PersistentVolumeClaim yet"
 	}
-	if now := requested(m); now.Cmp(size) < 0 || m.HasVolume(size) {
+
+	size := h.Cluster.Spec.Storage.Size
+	requested := requestedSize(m)
+	claimResized := requested.Cmp(size) >= 0
+	growing := claimResized && !m.HasVolume(size)
+	if !growing {
 		return ""
 	}
-	for _, c := range m.Claim.Status.Conditions {
-		if c.Status == corev1.ConditionTrue && c.Message != "" {
-			return fmt.Sprintf("its volume is being expanded (%s: %s)", c.Type, c.Message)
+
+	for _, condition := range m.Claim.Status.Conditions {
+		if condition.Status == corev1.ConditionTrue && condition.Message != "" {
+			return fmt.Sprintf("its volume is being expanded (%s: %s)", condition.Type, condition.Message)
 		}
 	}
 	return "its volume is being expanded"
 }
 
+// admitExpansion refuses a request if a volume that has to grow cannot. A volume that is larger than the desired size
+// is a reason to refuse only if no other volume has to grow.
 func admitExpansion(ctx context.Context, h *handler.Context) (*handler.Refusal, error) {
 	if h.Cluster.Spec.Storage.Medium != "" {
-		return handler.Refuse(opsv1alpha1.ReasonStorageInMemory, "spec.storage.medium is Memory: members have no volumes"), nil
+		return handler.Refuse(opsv1alpha1.ReasonStorageInMemory,
+			"spec.storage.medium is Memory: members have no volumes"), nil
 	}
-	size, larger, grows := h.Cluster.Spec.Storage.Size, "", false
+
+	size := h.Cluster.Spec.Storage.Size
+	var cannotShrink *handler.Refusal
+	anyGrows := false
 	for _, m := range h.Members {
 		if m.Claim == nil {
 			continue
 		}
-		now := requested(m)
-		switch now.Cmp(size) {
-		case 1:
-			larger = fmt.Sprintf("the volume of member %s has %s, and spec.storage.size is %s: volumes cannot shrink; "+
-				"replace the member to get a smaller one", m.Name, now.String(), size.String())
-		case -1:
-			grows = true
-			if why, err := preflight.NotExpandable(ctx, h.Reader, m.Claim); why != "" || err != nil {
+
+		requested := requestedSize(m)
+		switch {
+		case requested.Cmp(size) > 0:
+			cannotShrink = handler.Refuse(opsv1alpha1.ReasonVolumeLarger,
+				"the volume of member %s has %s, and spec.storage.size is %s: volumes cannot shrink; "+
+					"replace the member to get a smaller one", m.Name, requested.String(), size.String())
+		case requested.Cmp(size) < 0:
+			anyGrows = true
+			why, err := preflight.NotExpandable(ctx, h.Reader, m.Claim)
+			if err != nil {
+				return nil, err
+			}
+			if why != "" {
 				return handler.Refuse(opsv1alpha1.ReasonVolumeFixed,
-					"%s; replace the members one by one (type ReplaceMember): new ones get volumes of the new size", why), err
+					"%s; replace the members one by one (type ReplaceMember): new ones get volumes of the new size",
+					why), nil
 			}
 		}
 	}
-	if larger != "" && !grows {
-		return &handler.Refusal{Reason: opsv1alpha1.ReasonVolumeLarger, Message: larger}, nil
+
+	if anyGrows {
+		return nil, nil
 	}
-	return nil, nil
+	return cannotShrink, nil
 }
