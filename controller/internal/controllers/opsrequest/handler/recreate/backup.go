@@ -1,4 +1,5 @@
-// Package recreate implements the requests that recreate a cluster. They back up one member, and a RestoreJob does the rest.
+// Package recreate implements the requests that recreate a cluster. Such a request backs up one member, and creates a
+// RestoreJob that does the rest.
 package recreate
 
 import (
@@ -34,41 +35,61 @@ const keepVolumes = "72h"
 
 // backupRequest resolves the destination of the backup. A terminal fault means that there is none.
 func backupRequest(ctx context.Context, h *handler.Context) (backupstrategy.BackupRequest, error) {
-	return h.Locations.BackupRequest(ctx, h.Request.Spec.BackupClassName, h.Request.Namespace, corev1.TypedLocalObjectReference{
-		APIGroup: ptr.To(backupsv1alpha1.DefaultApplicationGroup), Kind: backupsv1alpha1.EtcdApplicationKind, Name: h.Cluster.Name,
-	})
+	application := corev1.TypedLocalObjectReference{
+		APIGroup: ptr.To(backupsv1alpha1.DefaultApplicationGroup),
+		Kind:     backupsv1alpha1.EtcdApplicationKind,
+		Name:     h.Cluster.Name,
+	}
+	return h.Locations.BackupRequest(ctx, h.Request.Spec.BackupClassName, h.Request.Namespace, application)
 }
 
-// ensureBackup takes the backup unless it exists, and reports whether this reconcile did so. The Backup and the RestoreJob are named
-// after the request, so that a retry finds them.
-func ensureBackup(ctx context.Context, h *handler.Context, member *handler.Member) (taken bool, err error) {
-	name, backup := backupstrategy.SnapshotName(h.Request), &backupsv1alpha1.Backup{}
+// ensureBackup backs up the member, unless the request already has a ready Backup. It reports whether this call took
+// the backup, in which case the next step is left to the next reconcile.
+//
+// The Backup and the RestoreJob are named after the request, so that a retry finds them.
+func ensureBackup(ctx context.Context, h *handler.Context, member *handler.Member) (takenNow bool, err error) {
+	name := backupstrategy.SnapshotName(h.Request)
+	backup := &backupsv1alpha1.Backup{}
 	err = h.Reader.Get(ctx, client.ObjectKey{Namespace: h.Request.Namespace, Name: name}, backup)
-	switch {
-	case apierrors.IsNotFound(err), err == nil && backup.Status.Phase != backupsv1alpha1.BackupReady:
+	if apierrors.IsNotFound(err) {
 		return true, takeBackup(ctx, h, member, name)
-	case err != nil:
+	}
+	if err != nil {
 		return false, fmt.Errorf("read Backup %q: %w", name, err)
+	}
+
+	if backup.Status.Phase != backupsv1alpha1.BackupReady {
+		return true, takeBackup(ctx, h, member, name)
 	}
 	return false, nil
 }
 
-// createRestoreJob hands the request over. From then on, only the RestoreJob ends it.
+// createRestoreJob hands the request over to a RestoreJob. From then on, only that job ends the request.
 func createRestoreJob(ctx context.Context, h *handler.Context, options map[string]any) error {
-	name := backupstrategy.SnapshotName(h.Request)
 	if err := checkUnblocked(ctx, h); err != nil {
-		return withDeadline(h, err)
+		return terminalAfterTimeout(h, err)
 	}
-	raw, err := encodeOptions(options)
+	encodedOptions, err := encodeOptions(options)
 	if err != nil {
 		return err
 	}
+
+	name := backupstrategy.SnapshotName(h.Request)
 	job := &backupsv1alpha1.RestoreJob{
-		// With the finalizer, the job counts as started by this controller: an uninstall waits for it, and Cozystack's driver may not take it.
-		ObjectMeta: metav1.ObjectMeta{Namespace: h.Request.Namespace, Name: name, Finalizers: []string{backupsv1alpha1.RestoreFinalizer}},
-		Spec:       backupsv1alpha1.RestoreJobSpec{BackupRef: corev1.LocalObjectReference{Name: name}, Options: raw},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace:   h.Request.Namespace,
+			Name:        name,
+			Annotations: map[string]string{backupsv1alpha1.AnnotationGeneratedJob: name},
+			// With the finalizer, the job counts as started by this controller. So an uninstall waits for the job, and
+			// Cozystack's built-in driver may not take it.
+			Finalizers: []string{backupsv1alpha1.RestoreFinalizer},
+		},
+		Spec: backupsv1alpha1.RestoreJobSpec{
+			BackupRef: corev1.LocalObjectReference{Name: name},
+			Options:   encodedOptions,
+		},
 	}
-	job.Annotations = map[string]string{backupsv1alpha1.AnnotationGeneratedJob: name}
+
 	err = h.Client.Create(ctx, job)
 	if apierrors.IsAlreadyExists(err) {
 		return nil
@@ -76,84 +97,119 @@ func createRestoreJob(ctx context.Context, h *handler.Context, options map[strin
 	return statemachine.ClassifyAPIError(err, opsv1alpha1.ReasonRestoreFailed, "create RestoreJob "+name)
 }
 
+// encodeOptions returns spec.options of the RestoreJob: the given options, and those that every recreation needs.
 func encodeOptions(options map[string]any) (*runtime.RawExtension, error) {
 	options = maps.Clone(options)
-	options["keepOldVolumes"], options["method"] = keepVolumes, "Replace" // regardless of the platform's default
-	options["allowUnknownEncryptionKeys"] = true                          // the cluster had this data a moment ago
+	options["keepOldVolumes"] = keepVolumes
+	// The method is set explicitly, because the platform may have another default.
+	options["method"] = "Replace"
+	// The encryption keys need no check, because the cluster had this same data a moment ago.
+	options["allowUnknownEncryptionKeys"] = true
+
 	raw, err := json.Marshal(options)
 	return &runtime.RawExtension{Raw: raw}, err
 }
 
 // snapshotSource streams one snapshot of a member.
 type snapshotSource struct {
-	size    int64 // an estimate
-	version string
-	stream  func(context.Context, io.Writer) error
-	close   func() error
+	estimatedSize int64
+	etcdVersion   string
+	stream        func(context.Context, io.Writer) error
+	close         func() error
 }
 
-// openSource reads from the member's etcd if that responds, and from its volume otherwise.
+// openSource reads the snapshot from the member's etcd if that responds, and from the member's volume otherwise.
 func openSource(ctx context.Context, h *handler.Context, m *handler.Member) (snapshotSource, error) {
-	if volumeOf(h, m) != nil {
+	if knownVolume(h, m) != nil {
 		return openVolume(ctx, h, m)
 	}
+
 	target, err := h.Target(ctx, m)
+	if err != nil {
+		return snapshotSource{}, err
+	}
+	stream := func(ctx context.Context, to io.Writer) error {
+		maintenance, err := h.Dialer.DialMaintenance(target)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = maintenance.Close() }()
+		return maintenance.Snapshot(ctx, to)
+	}
 	return snapshotSource{
-		size: m.Answer.DBSize, version: m.Answer.Version, close: func() error { return nil },
-		stream: func(ctx context.Context, to io.Writer) error {
-			s, err := h.Dialer.DialMaintenance(target)
-			if err != nil {
-				return err
-			}
-			defer func() { _ = s.Close() }()
-			return s.Snapshot(ctx, to)
-		},
-	}, err
+		estimatedSize: m.Answer.DBSize,
+		etcdVersion:   m.Answer.Version,
+		stream:        stream,
+		close:         func() error { return nil },
+	}, nil
 }
 
 // takeBackup streams the member's database to the object store, verifies it on the way, and creates a Backup.
-func takeBackup(ctx context.Context, h *handler.Context, from *handler.Member, name string) error {
+func takeBackup(ctx context.Context, h *handler.Context, member *handler.Member, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, h.Timeout)
 	defer cancel()
+
 	request, err := backupRequest(ctx, h)
 	if err != nil {
 		return err
 	}
-	source, err := openSource(ctx, h, from)
+	source, err := openSource(ctx, h, member)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = source.close() }()
+
+	// While the control planes are scaled to zero, a wait for scratch space is downtime.
 	if h.ScaledDown() {
 		var stop func()
 		ctx, stop = limitScratchWait(ctx, maxScratchWait)
 		defer stop()
 	}
-	d := request.Destination
-	object := objectIn(d, name, source.size)
+
+	destination := request.Destination
+	object := snapshotObject(destination, name, source.estimatedSize)
 	verified, err := h.Objects.Store(ctx, h.Request.Namespace, string(h.Request.UID), object, source.stream)
-	if cause := context.Cause(ctx); err != nil && fault.ClassOf(cause) == fault.Terminal {
-		return cause
-	}
 	if err != nil {
-		return fmt.Errorf("upload a snapshot of member %s to %s: %w", from.Name, d, err)
+		if cause := context.Cause(ctx); fault.ClassOf(cause) == fault.Terminal {
+			return cause // limitScratchWait has cancelled the upload.
+		}
+		return fmt.Errorf("upload a snapshot of member %s to %s: %w", member.Name, destination, err)
 	}
+
+	manager := snapshots.Manager{Client: h.Client, Reader: h.Reader}
+	request.Facts, err = backupFacts(ctx, h, &manager, source.etcdVersion, verified.Revision)
+	if err != nil {
+		return err
+	}
+	request.Name = name
+	request.Snapshot = name
+	request.TakenAt = metav1.NewTime(h.Now)
+	request.Labels = map[string]string{backupsv1alpha1.LabelDriver: backupsv1alpha1.LabelDriverUs}
+	request.Artifact = backupsv1alpha1.BackupArtifact{
+		URI:       destination.URI(name),
+		SizeBytes: verified.SizeBytes,
+		Checksum:  verified.Checksum,
+	}
+	return manager.CreateBackup(ctx, request)
+}
+
+// backupFacts collects what a Backup records about its snapshot and about the cluster.
+func backupFacts(
+	ctx context.Context, h *handler.Context, manager *snapshots.Manager, etcdVersion string, revision int64,
+) (backupstrategy.Facts, error) {
 	spec, _, err := unstructured.NestedMap(h.RawCluster.Object, "spec")
 	if err != nil {
-		return err
+		return backupstrategy.Facts{}, err
 	}
-	request.Facts = backupstrategy.Facts{
-		Version: source.version, Revision: strconv.FormatInt(verified.Revision, 10), ClusterUID: string(h.Cluster.UID),
-		ClusterID: h.Cluster.Status.ClusterID,
+
+	facts := backupstrategy.Facts{
+		Version:       etcdVersion,
+		Revision:      strconv.FormatInt(revision, 10),
+		ClusterUID:    string(h.Cluster.UID),
+		ClusterID:     h.Cluster.Status.ClusterID,
+		Lineage:       lineage.OfCluster(h.RawCluster),
+		ControlPlanes: manager.ControlPlanes(ctx, h.Cluster.Namespace, h.Cluster.Name),
 	}
-	manager := snapshots.Manager{Client: h.Client, Reader: h.Reader}
-	request.Facts.Lineage = lineage.OfCluster(h.RawCluster)
-	request.Facts.ControlPlanes = manager.ControlPlanes(ctx, h.Cluster.Namespace, h.Cluster.Name)
-	if request.Facts.ClusterSpec, err = backupstrategy.ClusterSpec(spec); err != nil {
-		return err
-	}
-	request.Name, request.Snapshot, request.TakenAt = name, name, metav1.NewTime(h.Now)
-	request.Labels = map[string]string{backupsv1alpha1.LabelDriver: backupsv1alpha1.LabelDriverUs}
-	request.Artifact = backupsv1alpha1.BackupArtifact{URI: d.URI(name), SizeBytes: verified.SizeBytes, Checksum: verified.Checksum}
-	return manager.CreateBackup(ctx, request)
+	facts.ClusterSpec, err = backupstrategy.ClusterSpec(spec)
+	return facts, err
 }

@@ -20,42 +20,57 @@ import (
 )
 
 // precheck runs the checks of the RestoreJob that the request would create, for a snapshot of the running members.
-func precheck(ctx context.Context, h *handler.Context, d backupstrategy.Destination, options map[string]any) error {
+func precheck(
+	ctx context.Context, h *handler.Context, destination backupstrategy.Destination, options map[string]any,
+) error {
 	if h.Restores == nil {
 		return nil
 	}
-	raw, err := encodeOptions(options)
+	encodedOptions, err := encodeOptions(options)
 	if err != nil {
 		return err
 	}
+
 	expected := verifier.Verified{
-		Minor: database.MinorOf(h.Cluster.Spec.Version), AuthEnabled: h.Cluster.Spec.Auth != nil && h.Cluster.Spec.Auth.Enabled,
+		Minor:       database.MinorOf(h.Cluster.Spec.Version),
+		AuthEnabled: h.Cluster.Spec.Auth != nil && h.Cluster.Spec.Auth.Enabled,
 	}
-	if m := sourceMember(h); m != nil {
-		expected.Minor, expected.DatabaseBytes, expected.InUseBytes = database.MinorOf(m.Answer.Version), m.Answer.DBSize, m.Answer.DBInUse
+	if source := sourceMember(h); source != nil {
+		expected.Minor = database.MinorOf(source.Answer.Version)
+		expected.DatabaseBytes = source.Answer.DBSize
+		expected.InUseBytes = source.Answer.DBInUse
 	}
-	object := objectIn(d, backupstrategy.SnapshotName(h.Request), expected.DatabaseBytes)
-	return h.Restores.Precheck(ctx, client.ObjectKeyFromObject(h.Cluster), raw, object, expected)
+
+	object := snapshotObject(destination, backupstrategy.SnapshotName(h.Request), expected.DatabaseBytes)
+	return h.Restores.Precheck(ctx, client.ObjectKeyFromObject(h.Cluster), encodedOptions, object, expected)
 }
 
-// checkReady checks what the snapshot needs before the first control plane is scaled down.
-func checkReady(ctx context.Context, h *handler.Context) error {
-	running := slices.ContainsFunc(h.ControlPlanes, func(p *kamaji.ControlPlane) bool { return p.Observed.WantsServers })
-	if h.Restores == nil || h.ScaledDown() || !running {
+// checkBeforeScaleDown checks that the snapshot can be stored and that the restore can begin. It runs only until the
+// first control plane is scaled down, because its purpose is to avoid needless downtime.
+func checkBeforeScaleDown(ctx context.Context, h *handler.Context) error {
+	if h.Restores == nil {
 		return nil
 	}
+	anyRunning := slices.ContainsFunc(h.ControlPlanes, func(controlPlane *kamaji.ControlPlane) bool {
+		return controlPlane.Observed.WantsServers
+	})
+	if h.ScaledDown() || !anyRunning {
+		return nil
+	}
+
 	if err := checkUnblocked(ctx, h); err != nil {
 		return err
 	}
-	place, err := backupRequest(ctx, h)
+	request, err := backupRequest(ctx, h)
 	if err != nil {
 		return err
 	}
-	return h.Restores.Ready(ctx, h.Request.Namespace,
-		objectIn(place.Destination, backupstrategy.SnapshotName(h.Request)+"-check", h.LargestDatabase()))
+	probe := snapshotObject(request.Destination, backupstrategy.SnapshotName(h.Request)+"-check", h.LargestDatabase())
+	return h.Restores.Ready(ctx, h.Request.Namespace, probe)
 }
 
-// checkUnblocked returns a waiting fault while Cozystack's built-in driver could take the RestoreJob and delete the cluster again.
+// checkUnblocked returns a waiting fault while Cozystack's built-in driver could take the RestoreJob, and delete the
+// cluster again.
 func checkUnblocked(ctx context.Context, h *handler.Context) error {
 	if h.Restores == nil {
 		return nil
@@ -69,24 +84,31 @@ func checkUnblocked(ctx context.Context, h *handler.Context) error {
 // maxScratchWait bounds the snapshot's wait for scratch space while control planes are scaled down.
 const maxScratchWait = 2 * time.Minute
 
-// limitScratchWait returns a context that is cancelled with a terminal fault once a wait for scratch space has lasted too long.
+// limitScratchWait returns a context that is cancelled with a terminal fault once a wait for scratch space has lasted
+// longer than the limit. The caller must call stop when it is done with the context.
 func limitScratchWait(ctx context.Context, limit time.Duration) (limited context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
+	giveUp := func() {
+		cancel(fault.Terminalf(backupsv1alpha1.ReasonWaitingForSlot,
+			"other restores used the controller's scratch space for %s. Nothing was deleted. "+
+				"Try again when they have ended", limit))
+	}
+
+	// The callback is called with true when a wait begins, and with false when that wait ends.
 	var timer *time.Timer
-	return artifact.OnWaiting(ctx, func(waiting bool) {
-		if !waiting {
+	limited = artifact.OnWaiting(ctx, func(waiting bool) {
+		if waiting {
+			timer = time.AfterFunc(limit, giveUp)
+		} else {
 			timer.Stop()
-			return
 		}
-		timer = time.AfterFunc(limit, func() {
-			cancel(fault.Terminalf(backupsv1alpha1.ReasonWaitingForSlot,
-				"other restores used the controller's scratch space for %s. Nothing was deleted. Try again when they have ended", limit))
-		})
-	}), func() { cancel(nil) }
+	})
+	return limited, func() { cancel(nil) }
 }
 
-func objectIn(d backupstrategy.Destination, name string, size int64) location.Source {
-	object := location.Snapshot(d, name)
+// snapshotObject returns the location of a snapshot with this name and size at the destination.
+func snapshotObject(destination backupstrategy.Destination, name string, size int64) location.Source {
+	object := location.Snapshot(destination, name)
 	object.SizeBytes = size
 	return object
 }

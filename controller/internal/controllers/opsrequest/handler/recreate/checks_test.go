@@ -52,7 +52,7 @@ func restoreJobs(t *testing.T, c client.Reader) []backupsv1alpha1.RestoreJob {
 
 func TestNothingIsStoppedOrCreatedWhileTheBuiltInDriverCouldTakeTheRestore(t *testing.T) {
 	h := startedRequest(t, "the built-in driver is alive")
-	require.ErrorContains(t, specChange{}.do(t.Context(), h), "the built-in driver is alive")
+	require.ErrorContains(t, specChange{}.takeStep(t.Context(), h), "the built-in driver is alive")
 	p, err := h.Scaler().Get(t.Context(), "a/kube")
 	require.NoError(t, err)
 	require.True(t, p.Observed.WantsServers)

@@ -15,37 +15,47 @@ import (
 // recheckPods is the polling interval for Pods in a control plane's namespace, which no watch covers.
 const recheckPods = 200 * time.Millisecond
 
-// unstoppable explains why the control planes cannot be scaled to zero for the request, or returns an empty string.
-func unstoppable(h *handler.Context) string {
-	for _, p := range h.ControlPlanes {
-		job := p.ScaledDownFor()
-		if p.Observed.HalfRestored || (p.Observed.ScaledToZero() && job != "" && job != h.Request.UID) {
-			return fmt.Sprintf("control plane %s is half restored, or another request or restore left it scaled to zero: "+
-				"complete a restore of it first", p.Observed.Name)
+// whyNoScaleDown explains why the control planes cannot be scaled to zero for the request. It returns an empty string
+// if they can.
+func whyNoScaleDown(h *handler.Context) string {
+	for _, controlPlane := range h.ControlPlanes {
+		job := controlPlane.ScaledDownFor()
+		markedByOtherJob := job != "" && job != h.Request.UID
+		stoppedByOtherJob := markedByOtherJob && controlPlane.Observed.ScaledToZero()
+		if controlPlane.Observed.HalfRestored || stoppedByOtherJob {
+			return fmt.Sprintf("control plane %s is half restored, or another request or restore "+
+				"left it scaled to zero: complete a restore of it first", controlPlane.Observed.Name)
 		}
-		if p.Observed.Blocked != "" {
-			return p.Observed.Blocked
+		if controlPlane.Observed.Blocked != "" {
+			return controlPlane.Observed.Blocked
 		}
 	}
 	return ""
 }
 
-// scaleDown stops the API servers of all control planes on the etcd. The RestoreJob scales them back up if it succeeds, and the request
-// does otherwise.
+// scaleDown stops the API servers of all control planes on the etcd, and returns a waiting fault until they have all
+// stopped. If the RestoreJob succeeds, it scales them back up. Otherwise the request does.
 func scaleDown(ctx context.Context, h *handler.Context) error {
-	if why := unstoppable(h); why != "" {
+	if why := whyNoScaleDown(h); why != "" {
 		return fault.Waitingf(opsv1alpha1.ReasonWaitingForSleep, "%s", why)
 	}
-	var all, waiting error
-	for _, p := range h.ControlPlanes {
-		if !p.Observed.Stopped() {
-			all = errors.Join(all, h.Scaler().Stop(ctx, p))
-			waiting = fault.Waitingf(opsv1alpha1.ReasonWaitingForSleep, "waiting until the API servers of %s have stopped: %s",
-				p.Observed.Name, p.Observed.WhyNotStopped())
+
+	var stopErrs, waiting error
+	for _, controlPlane := range h.ControlPlanes {
+		if controlPlane.Observed.Stopped() {
+			continue
 		}
+		stopErrs = errors.Join(stopErrs, h.Scaler().Stop(ctx, controlPlane))
+		waiting = fault.Waitingf(opsv1alpha1.ReasonWaitingForSleep,
+			"waiting until the API servers of %s have stopped: %s",
+			controlPlane.Observed.Name, controlPlane.Observed.WhyNotStopped())
 	}
-	if all != nil || waiting == nil {
-		return all
+
+	if stopErrs != nil {
+		return stopErrs
 	}
-	return statemachine.NewBackoffError(waiting, time.Now().Add(recheckPods))
+	if waiting != nil {
+		return statemachine.NewBackoffError(waiting, time.Now().Add(recheckPods))
+	}
+	return nil
 }

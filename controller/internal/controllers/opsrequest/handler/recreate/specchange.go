@@ -20,151 +20,211 @@ import (
 
 // specChange changes an immutable field of the EtcdCluster by recreating the cluster.
 type specChange struct {
-	outcome string // such as "have their new volumes"
-	field   string // the part of the spec that changes
-	// describe names the new value, such as `StorageClass "fast"`.
+	// outcome becomes Handler.Outcome, such as "have their new volumes".
+	outcome string
+	// field is the part of the spec that changes, such as "spec.storage".
+	field string
+	// describe names the new value, such as `volumes of StorageClass "fast"`.
 	describe func(*handler.Context) string
-	// apply changes a copy of the spec, and restoreOptions passes the same change to the RestoreJob.
-	apply          func(*opsv1alpha1.EtcdOpsRequestSpec, *etcdv1alpha2.EtcdClusterSpec)
+	// apply makes the requested change in a copy of the cluster's spec.
+	apply func(*opsv1alpha1.EtcdOpsRequestSpec, *etcdv1alpha2.EtcdClusterSpec)
+	// restoreOptions returns the options with which the RestoreJob makes the same change.
 	restoreOptions func(*opsv1alpha1.EtcdOpsRequestSpec) map[string]any
 	// check validates the changed cluster.
 	check func(ctx context.Context, h *handler.Context, changed *etcdv1alpha2.EtcdCluster) (*handler.Refusal, error)
 }
 
-// handler waits for spec.confirm, and stops the API servers before the backup so that no write is lost.
+// handler returns the handler for the change. Its request waits for spec.confirm, and stops the API servers before the
+// backup so that no write is lost.
 func (c specChange) handler() handler.Handler {
-	due := func(h *handler.Context) string {
-		if sourceMember(h) == nil {
-			return ""
-		}
-		return "recreating the cluster with " + c.describe(h)
-	}
 	return handler.Handler{
-		Outcome: c.outcome, Impact: handler.Online, ScalesDown: true, Admit: c.admit, Propose: c.propose,
-		ClusterStep: &handler.ClusterStep{Due: due, Do: c.do},
-		Current:     func(*handler.Context, *handler.Member) bool { return false },
-		WaitingFor:  func(*handler.Context, *handler.Member) string { return "there is no healthy member to back up" },
+		Outcome:     c.outcome,
+		Impact:      handler.Online,
+		ScalesDown:  true,
+		Admit:       c.admit,
+		Propose:     c.propose,
+		ClusterStep: &handler.ClusterStep{Due: c.dueStep, Do: c.takeStep},
+		// No existing member ever gets the change, because the RestoreJob replaces all members.
+		Current: func(*handler.Context, *handler.Member) bool { return false },
+		// The request waits only while no step is due.
+		WaitingFor: func(*handler.Context, *handler.Member) string { return "there is no healthy member to back up" },
 	}
 }
 
-func (c specChange) do(ctx context.Context, h *handler.Context) error {
-	if err := checkReady(ctx, h); err != nil {
-		return withDeadline(h, err)
+func (c specChange) dueStep(h *handler.Context) string {
+	if sourceMember(h) == nil {
+		return ""
+	}
+	return "recreating the cluster with " + c.describe(h)
+}
+
+// takeStep scales the control planes to zero, takes the backup and creates the RestoreJob, over several reconciles.
+func (c specChange) takeStep(ctx context.Context, h *handler.Context) error {
+	if err := checkBeforeScaleDown(ctx, h); err != nil {
+		return terminalAfterTimeout(h, err)
 	}
 	if err := scaleDown(ctx, h); err != nil {
-		return withDeadline(h, err)
+		return terminalAfterTimeout(h, err)
 	}
-	if taken, err := ensureBackup(ctx, h, sourceMember(h)); err != nil || taken {
-		return withDeadline(h, err)
+
+	takenNow, err := ensureBackup(ctx, h, sourceMember(h))
+	if err != nil {
+		return terminalAfterTimeout(h, err)
 	}
-	// No time limit: if the RestoreJob was created despite an error, its control planes must stay scaled down.
-	return createRestoreJob(ctx, h, c.options(h))
+	if takenNow {
+		return nil
+	}
+
+	// An error from the creation has no time limit. The RestoreJob may exist despite the error, and the control planes
+	// must then stay scaled down.
+	return createRestoreJob(ctx, h, c.jobOptions(h))
 }
 
-func (c specChange) options(h *handler.Context) map[string]any {
+// jobOptions returns the options of the RestoreJob for this change.
+func (c specChange) jobOptions(h *handler.Context) map[string]any {
 	options := c.restoreOptions(&h.Request.Spec)
+	// This makes the restore refuse to delete the cluster if a client has written to it since the backup.
 	options["unwritten"] = true
 	return options
 }
 
-// withDeadline makes an error terminal once the timeout has passed, so that control planes do not stay down while it persists.
-func withDeadline(h *handler.Context, err error) error {
-	if err == nil || fault.ClassOf(err) == fault.Terminal || h.Now.Before(h.Request.Status.StartedAt.Add(h.Timeout)) {
+// terminalAfterTimeout makes an error terminal once the request's timeout has passed, so that control planes do not
+// stay down for as long as the error persists.
+func terminalAfterTimeout(h *handler.Context, err error) error {
+	if fault.ClassOf(err) == fault.Terminal {
 		return err
 	}
-	return fault.Terminalf(opsv1alpha1.ReasonNotInTime, "the restore could not begin within %s, and nothing was deleted: %w", h.Timeout, err)
+	if deadline := h.Request.Status.StartedAt.Add(h.Timeout); h.Now.Before(deadline) {
+		return err
+	}
+	return fault.Terminalf(opsv1alpha1.ReasonNotInTime,
+		"the restore could not begin within %s, and nothing was deleted: %w", h.Timeout, err)
 }
 
-// sourceMember returns a healthy member to back up, preferably the leader.
+// sourceMember returns a healthy member to back up, preferably the leader. It returns nil if there is none.
 func sourceMember(h *handler.Context) *handler.Member {
 	var best *handler.Member
 	for _, m := range h.Members {
-		if m.Answer.HasLeader && h.Problem(m) == "" && (best == nil || m.Answer.IsLeader) {
+		if !m.Answer.HasLeader || !h.Healthy(m) {
+			continue
+		}
+		if best == nil || m.Answer.IsLeader {
 			best = m
 		}
 	}
 	return best
 }
 
-func clusterKey(h *handler.Context) string { return h.Cluster.Namespace + "/" + h.Cluster.Name }
-
-func (c specChange) admit(ctx context.Context, h *handler.Context) (*handler.Refusal, error) {
-	if confirm := h.Request.Spec.Confirm; confirm != "" && confirm != clusterKey(h) {
-		return handler.Refuse(opsv1alpha1.ReasonNotConfirmed,
-			"spec.confirm is %q, and the EtcdCluster is %q: create another request with that value", confirm, clusterKey(h)), nil
-	}
-	if why := unstoppable(h); why != "" {
-		return handler.Refuse(backupsv1alpha1.ReasonSleepRefused, "%s", why), nil
-	}
-	if refusal, err := c.checkGit(ctx, h); refusal != nil || err != nil {
-		return refusal, err
-	}
-	changed := h.Cluster.DeepCopy()
-	c.apply(&h.Request.Spec, &changed.Spec)
-	if refusal, err := c.check(ctx, h, changed); refusal != nil || err != nil {
-		return refusal, err
-	}
-	if refusal, err := dryRunCreate(ctx, h, changed); refusal != nil || err != nil {
-		return refusal, err
-	}
-	place, err := backupRequest(ctx, h)
-	if err != nil {
-		return handler.RefuseIfTerminal(err, opsv1alpha1.ReasonSpecUnclear, "spec.backupClassName: ")
-	}
-	err = precheck(ctx, h, place.Destination, c.options(h))
-	return handler.RefuseIfTerminal(err, opsv1alpha1.ReasonSpecUnclear, "the cluster could not be recreated: ")
+// confirmation returns the value of spec.confirm that approves the request.
+func confirmation(h *handler.Context) string {
+	return h.Cluster.Namespace + "/" + h.Cluster.Name
 }
 
-// checkGit refuses a change that is not in Git. The Etcd would ask to revert it, which would cause a second outage.
+// admit refuses a change that is known to fail, before any control plane is scaled down.
+func (c specChange) admit(ctx context.Context, h *handler.Context) (*handler.Refusal, error) {
+	if confirm := h.Request.Spec.Confirm; confirm != "" && confirm != confirmation(h) {
+		return handler.Refuse(opsv1alpha1.ReasonNotConfirmed,
+			"spec.confirm is %q, and the EtcdCluster is %q: create another request with that value",
+			confirm, confirmation(h)), nil
+	}
+	if why := whyNoScaleDown(h); why != "" {
+		return handler.Refuse(backupsv1alpha1.ReasonSleepRefused, "%s", why), nil
+	}
+
+	changed := h.Cluster.DeepCopy()
+	c.apply(&h.Request.Spec, &changed.Spec)
+	return handler.FirstRefusal(
+		func() (*handler.Refusal, error) { return c.checkGit(ctx, h) },
+		func() (*handler.Refusal, error) { return c.check(ctx, h, changed) },
+		func() (*handler.Refusal, error) { return dryRunCreate(ctx, h, changed) },
+		func() (*handler.Refusal, error) { return c.checkRestore(ctx, h) },
+	)
+}
+
+// checkGit refuses a change that is not in Git. The Etcd would ask to revert the change, which would cause a second
+// outage.
 func (c specChange) checkGit(ctx context.Context, h *handler.Context) (*handler.Refusal, error) {
 	inGit, err := h.GitSpec(ctx)
-	if inGit == nil {
+	if err != nil {
 		return nil, err
 	}
-	changed := inGit.DeepCopy()
-	c.apply(&h.Request.Spec, changed)
-	if equality.Semantic.DeepEqual(changed, inGit) {
+	if inGit == nil {
 		return nil, nil
 	}
-	return handler.Refuse(opsv1alpha1.ReasonFollowsGit, "Etcd %q, which the EtcdCluster follows, does not specify %s: commit %s there",
+
+	changed := inGit.DeepCopy()
+	c.apply(&h.Request.Spec, changed)
+	if committed := equality.Semantic.DeepEqual(changed, inGit); committed {
+		return nil, nil
+	}
+	return handler.Refuse(opsv1alpha1.ReasonFollowsGit,
+		"Etcd %q, which the EtcdCluster follows, does not specify %s: commit %s there",
 		h.Cluster.Name, c.describe(h), c.field), nil
 }
 
-// dryRunCreate checks that the API server accepts the new spec. AlreadyExists is the expected result.
-func dryRunCreate(ctx context.Context, h *handler.Context, changed *etcdv1alpha2.EtcdCluster) (*handler.Refusal, error) {
-	raw, err := runtime.DefaultUnstructuredConverter.ToUnstructured(changed)
+// dryRunCreate checks that the API server accepts the new spec. The cluster still exists, so AlreadyExists is the
+// expected result.
+func dryRunCreate(
+	ctx context.Context, h *handler.Context, changed *etcdv1alpha2.EtcdCluster,
+) (*handler.Refusal, error) {
+	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(changed)
 	if err != nil {
 		return nil, err
 	}
-	u := &unstructured.Unstructured{Object: map[string]any{"spec": raw["spec"]}}
-	unstructured.RemoveNestedField(u.Object, "spec", "bootstrap")
-	u.SetGroupVersionKind(h.RawCluster.GroupVersionKind())
-	u.SetNamespace(changed.Namespace)
-	u.SetName(changed.Name)
-	err = h.Client.Create(ctx, u, client.DryRunAll)
+	cluster := &unstructured.Unstructured{Object: map[string]any{"spec": fields["spec"]}}
+	unstructured.RemoveNestedField(cluster.Object, "spec", "bootstrap")
+	cluster.SetGroupVersionKind(h.RawCluster.GroupVersionKind())
+	cluster.SetNamespace(changed.Namespace)
+	cluster.SetName(changed.Name)
+
+	err = h.Client.Create(ctx, cluster, client.DryRunAll)
 	if apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) {
-		return handler.Refuse(opsv1alpha1.ReasonSpecUnclear, "the API server would reject the EtcdCluster: %v", err), nil
+		return handler.Refuse(opsv1alpha1.ReasonSpecUnclear,
+			"the API server would reject the EtcdCluster: %v", err), nil
 	}
-	return nil, nil // the RestoreJob checks all other errors before it deletes anything
+	return nil, nil // The RestoreJob checks for all other errors before it deletes anything.
 }
 
-// The downtime estimate is one step for the restore and one per member, plus all transfers to and from the store at a low rate.
+// checkRestore refuses a request whose backup has no destination, or whose RestoreJob would be refused.
+func (c specChange) checkRestore(ctx context.Context, h *handler.Context) (*handler.Refusal, error) {
+	request, err := backupRequest(ctx, h)
+	if err != nil {
+		return handler.RefuseIfTerminal(err, opsv1alpha1.ReasonSpecUnclear, "spec.backupClassName: ")
+	}
+	err = precheck(ctx, h, request.Destination, c.jobOptions(h))
+	return handler.RefuseIfTerminal(err, opsv1alpha1.ReasonSpecUnclear, "the cluster could not be recreated: ")
+}
+
+// These constants estimate the downtime of a recreation.
 const (
-	perStep   = 30 * time.Second
-	transfers = 7
-	perSecond = 50 << 20
+	// stepDuration is counted once for the restore, and once for each member.
+	stepDuration = 30 * time.Second
+	// snapshotTransfers is how often the data is uploaded to the store or downloaded from it.
+	snapshotTransfers = 7
+	// transferBytesPerSecond is a deliberately low rate.
+	transferBytesPerSecond = 50 << 20
 )
 
-func (c specChange) propose(h *handler.Context) (p handler.Proposal) {
+func estimateDowntime(replicas int, databaseSize int64) time.Duration {
+	steps := time.Duration(1+replicas) * stepDuration
+	transfers := time.Duration(snapshotTransfers*databaseSize/transferBytesPerSecond) * time.Second
+	return (steps + transfers).Round(10 * time.Second)
+}
+
+func (c specChange) propose(h *handler.Context) handler.Proposal {
 	size := h.LargestDatabase()
-	downtime := time.Duration(1+h.Replicas)*perStep + time.Duration(transfers*size/perSecond)*time.Second
+	sizeMiB := size >> 20
 	affected := ""
 	if n := len(h.ControlPlanes); n > 0 {
 		affected = fmt.Sprintf(", also for the control planes on it (%d), whose API servers are stopped", n)
 	}
-	p.Summary = fmt.Sprintf("would recreate the cluster with %s and all its data. Estimated downtime: %s (%d MiB)%s. Stop all other writers",
-		c.describe(h), downtime.Round(10*time.Second), size>>20, affected)
-	p.Approval = fmt.Sprintf(`, then confirm with: kubectl -n %s patch etcdops %s --type=merge -p '{"spec":{"confirm":"%s"}}'`,
-		h.Request.Namespace, h.Request.Name, clusterKey(h))
-	return p
+
+	var proposal handler.Proposal
+	proposal.Summary = fmt.Sprintf("would recreate the cluster with %s and all its data. "+
+		"Estimated downtime: %s (%d MiB)%s. Stop all other writers",
+		c.describe(h), estimateDowntime(h.Replicas, size), sizeMiB, affected)
+	proposal.Approval = fmt.Sprintf(
+		`, then confirm with: kubectl -n %s patch etcdops %s --type=merge -p '{"spec":{"confirm":"%s"}}'`,
+		h.Request.Namespace, h.Request.Name, confirmation(h))
+	return proposal
 }

@@ -17,54 +17,84 @@ import (
 
 // storedState is a state of the cluster that a restore can reach.
 type storedState struct {
-	revision  int64
-	source    string
-	arguments string // of the restore command
+	revision int64
+	// source names the Backup or the change log that has this state, for messages.
+	source string
+	// restoreArguments are the arguments with which the plugin's restore command reaches this state.
+	restoreArguments string
 }
 
-// refuseStaleMember denies a recovery that would lose writes which a restore would keep. The member's data would also become the newest
-// Backup, and hide the better one.
+// refuseStaleMember denies a recovery that would lose writes which a restore would keep. The member's data would also
+// become the newest Backup, and hide the better Backup.
 func refuseStaleMember(ctx context.Context, h *handler.Context, m *handler.Member) (*handler.Refusal, error) {
-	if m == nil || h.Request.Spec.AllowStaleMember {
+	if h.Request.Spec.AllowStaleMember {
 		return nil, nil
 	}
-	stored, err := newestStored(ctx, h)
-	if p, _ := positionOf(h, m); err == nil && stored.revision > p.revision {
-		return handler.Refuse(opsv1alpha1.ReasonMemberStale,
-			"the best surviving member, %s, is at revision %d, but %s has revision %d. Nothing was changed. "+
-				"To recover from the member and lose those writes, create another request with spec.allowStaleMember: true. "+
-				"To keep them, run: kubectl cozy-etcd restore %s -n %s",
-			m.Name, p.revision, stored.source, stored.revision, stored.arguments, h.Request.Namespace), nil
+	stored, err := newestStoredState(ctx, h)
+	if err != nil {
+		return nil, err
 	}
-	return nil, err
+
+	position, _ := positionOf(h, m)
+	if position.revision >= stored.revision {
+		return nil, nil
+	}
+	return handler.Refuse(opsv1alpha1.ReasonMemberStale,
+		"the best surviving member, %s, is at revision %d, but %s has revision %d. Nothing was changed. "+
+			"To recover from the member and lose those writes, "+
+			"create another request with spec.allowStaleMember: true. "+
+			"To keep them, run: kubectl cozy-etcd restore %s -n %s",
+		m.Name, position.revision, stored.source, stored.revision, stored.restoreArguments, h.Request.Namespace), nil
 }
 
-// newestStored returns the newest good Backup of the cluster, or a change log that goes further from a base.
-func newestStored(ctx context.Context, h *handler.Context) (newest storedState, _ error) {
-	backups := &backupsv1alpha1.BackupList{}
-	if err := h.Reader.List(ctx, backups, client.InNamespace(h.Request.Namespace)); err != nil {
-		return newest, fmt.Errorf("list Backups: %w", err)
+// newestStoredState returns the state of the cluster's newest good Backup, or the end of a change log if that is more
+// recent. Without a good Backup, it returns revision 0.
+func newestStoredState(ctx context.Context, h *handler.Context) (storedState, error) {
+	list := &backupsv1alpha1.BackupList{}
+	if err := h.Reader.List(ctx, list, client.InNamespace(h.Request.Namespace)); err != nil {
+		return storedState{}, fmt.Errorf("list Backups: %w", err)
 	}
-	good := lineage.NewestGood(backups.Items, h.Cluster.Name, lineage.OfCluster(h.RawCluster), h.RawCluster).Newest
+	backups := list.Items
+
+	good := lineage.NewestGood(backups, h.Cluster.Name, lineage.OfCluster(h.RawCluster), h.RawCluster).Newest
 	if good == nil {
-		return newest, nil
+		return storedState{}, nil
 	}
-	b := &backups.Items[slices.IndexFunc(backups.Items, func(b backupsv1alpha1.Backup) bool { return b.Name == good.Name })]
-	revision, _ := strconv.ParseInt(b.Spec.DriverMetadata[backupsv1alpha1.MetadataRevision], 10, 64)
-	newest = storedState{revision, "Backup " + b.Name, b.Name}
+	goodIndex := slices.IndexFunc(backups, func(b backupsv1alpha1.Backup) bool { return b.Name == good.Name })
+	newest := stateOfBackup(&backups[goodIndex])
 	if h.ControllerNamespace == "" {
 		return newest, nil
 	}
-	state, _, err := logstate.Get(ctx, h.Reader, h.ControllerNamespace, h.Request.Namespace, h.Cluster.Name)
+
+	logs, _, err := logstate.Get(ctx, h.Reader, h.ControllerNamespace, h.Request.Namespace, h.Cluster.Name)
 	if err != nil {
 		return newest, err
 	}
-	slices.SortFunc(backups.Items, func(a, b backupsv1alpha1.Backup) int { return b.Spec.TakenAt.Compare(a.Spec.TakenAt.Time) })
-	for i := range backups.Items {
-		base, usable := logstate.UsableBase(&backups.Items[i])
-		if l, found := state.Log(base.LogID); usable && found && l.ClusterUID == string(h.Cluster.UID) && l.Head.Stored > newest.revision {
-			newest = storedState{l.Head.Stored, "the change log", backups.Items[i].Name + " --to latest"}
+
+	// A restore applies a change log to a base, which is a Backup from the time of that log. The newest Backups come
+	// first, so that the suggested command names the newest base of a log.
+	slices.SortFunc(backups, func(a, b backupsv1alpha1.Backup) int {
+		return b.Spec.TakenAt.Compare(a.Spec.TakenAt.Time)
+	})
+	for i := range backups {
+		base, usable := logstate.UsableBase(&backups[i])
+		if !usable {
+			continue
+		}
+		log, found := logs.Log(base.LogID)
+		ofThisCluster := found && log.ClusterUID == string(h.Cluster.UID)
+		if ofThisCluster && log.Head.Stored > newest.revision {
+			newest = storedState{
+				revision:         log.Head.Stored,
+				source:           "the change log",
+				restoreArguments: backups[i].Name + " --to latest",
+			}
 		}
 	}
 	return newest, nil
+}
+
+func stateOfBackup(backup *backupsv1alpha1.Backup) storedState {
+	revision, _ := strconv.ParseInt(backup.Spec.DriverMetadata[backupsv1alpha1.MetadataRevision], 10, 64)
+	return storedState{revision: revision, source: "Backup " + backup.Name, restoreArguments: backup.Name}
 }

@@ -16,52 +16,79 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// maxVolumeAge is how long before the start of a request a volume may have been read. Otherwise it is read again: its member may have
-// been part of a quorum while the request waited for confirmation.
+// maxVolumeAge is how long before the start of a request a volume may have been read. An older result is discarded and
+// the volume is read again, because its member may have been part of a quorum while the request awaited confirmation.
 const maxVolumeAge = time.Minute
 
 // recheckReader is the polling interval for the Pod that sends the database.
 const recheckReader = time.Second
 
-// planVolumes reads the volumes of all members that do not respond, unless no recovery is needed or the request names one that does.
+// planVolumes selects the volumes of all members that do not respond. No volume has to be read if no recovery is
+// needed, or if the request names a member that responds.
 func planVolumes(h *handler.Context) handler.VolumePlan {
 	var plan handler.VolumePlan
 	if recoveryUnneeded(h) != nil {
 		return plan
 	}
+
+	started := h.Request.Status.StartedAt != nil
 	for _, m := range h.Members {
-		switch v := volumeOf(h, m); {
-		case v != nil:
-			plan.Known = append(plan.Known, *v)
-			if v.Revision > 0 && m.Name == h.Request.Spec.Member && h.Request.Status.StartedAt != nil {
-				plan.Source = m
+		volume := knownVolume(h, m)
+		if volume == nil {
+			if canReadVolume(h, m) && !namedMemberResponds(h) {
+				plan.Unread = append(plan.Unread, m)
 			}
-		case readable(h, m) && !namedResponds(h):
-			plan.Unread = append(plan.Unread, m)
+			continue
+		}
+
+		plan.Known = append(plan.Known, *volume)
+		confirmedSurvivor := started && m.Name == h.Request.Spec.Member
+		if confirmedSurvivor && volume.Revision > 0 {
+			plan.Source = m
 		}
 	}
 	return plan
 }
 
-func responds(m *handler.Member) bool { return m.Answer.Responded() }
+func responds(m *handler.Member) bool {
+	return m.Answer.Responded()
+}
 
-func namedResponds(h *handler.Context) bool {
+// namedMemberResponds reports whether spec.member is set and names a member that responds.
+func namedMemberResponds(h *handler.Context) bool {
 	named := h.Member(h.Request.Spec.Member)
 	return named != nil && responds(named)
 }
 
-// readable reports whether a member's data is available only from its volume, and a Pod could mount that now.
-func readable(h *handler.Context, m *handler.Member) bool {
-	return h.Readers != nil && !responds(m) && hasVolume(m) && m.Claim.Status.Phase == corev1.ClaimBound && m.StuckReason == ""
+// dependsOnVolume reports whether a member's data is available only from its volume, and the controller reads volumes.
+func dependsOnVolume(h *handler.Context, m *handler.Member) bool {
+	if h.Readers == nil {
+		return false
+	}
+	return !responds(m) && hasVolume(m)
 }
 
-// volumeOf returns what the request has read from a member's volume, or nil if it has not or that no longer applies.
-func volumeOf(h *handler.Context, m *handler.Member) *opsv1alpha1.VolumeStatus {
+// canReadVolume reports whether a member's data is available only from its volume, and a Pod could mount that now.
+func canReadVolume(h *handler.Context, m *handler.Member) bool {
+	if !dependsOnVolume(h, m) {
+		return false
+	}
+	return m.Claim.Status.Phase == corev1.ClaimBound && m.StuckReason == ""
+}
+
+// knownVolume returns the entry of status.volumes for a member. It returns nil if the request has not read the volume,
+// or if the result no longer applies.
+func knownVolume(h *handler.Context, m *handler.Member) *opsv1alpha1.VolumeStatus {
+	if !canReadVolume(h, m) {
+		return nil
+	}
+
 	started := h.Request.Status.StartedAt
-	for _, v := range h.Request.Status.Volumes {
-		recent := started == nil || v.ReadAt.After(started.Add(-maxVolumeAge))
-		if v.Member == m.Name && readable(h, m) && v.ClaimUID == m.Claim.UID && recent {
-			return &v
+	for _, volume := range h.Request.Status.Volumes {
+		sameVolume := volume.Member == m.Name && volume.ClaimUID == m.Claim.UID
+		recent := started == nil || volume.ReadAt.After(started.Add(-maxVolumeAge))
+		if sameVolume && recent {
+			return &volume
 		}
 	}
 	return nil
@@ -69,41 +96,51 @@ func volumeOf(h *handler.Context, m *handler.Member) *opsv1alpha1.VolumeStatus {
 
 // describeVolume continues the description of a member. It is empty if there is nothing to say about the volume.
 func describeVolume(h *handler.Context, m *handler.Member) string {
-	switch v := volumeOf(h, m); {
-	case v == nil && h.Readers != nil && !responds(m) && hasVolume(m):
-		return ". Its volume was not read"
-	case v == nil:
+	volume := knownVolume(h, m)
+	if volume == nil {
+		if dependsOnVolume(h, m) {
+			return ". Its volume was not read"
+		}
 		return ""
-	case v.Revision == 0:
-		return ". Its volume cannot be used: " + v.Message
-	default:
-		return fmt.Sprintf(". Its volume is at revision %d (raft index %d), and %s", v.Revision, v.RaftIndex, describeLog(v))
 	}
+
+	if volume.Revision == 0 {
+		return ". Its volume cannot be used: " + volume.Message
+	}
+	return fmt.Sprintf(". Its volume is at revision %d (raft index %d), and %s",
+		volume.Revision, volume.RaftIndex, describeLog(volume))
 }
 
-func describeLog(v *opsv1alpha1.VolumeStatus) string {
-	if v.LogOnlyEntries == nil {
-		return "its write-ahead log, which may have later writes, cannot be read: " + v.Message
+// describeLog describes the writes that are only in the write-ahead log of a volume, which a recovery would lose.
+func describeLog(volume *opsv1alpha1.VolumeStatus) string {
+	if volume.LogOnlyEntries == nil {
+		return "its write-ahead log, which may have later writes, cannot be read: " + volume.Message
 	}
-	n := *v.LogOnlyEntries
-	log := fmt.Sprintf("%d committed %s only in its write-ahead log", n, text.Form(n, "entry exists", "entries exist"))
-	if n := v.UncommittedEntries; n > 0 {
-		log += fmt.Sprintf(", which has %d more that the other members may have committed", n)
+
+	committed := *volume.LogOnlyEntries
+	description := fmt.Sprintf("%d committed %s only in its write-ahead log",
+		committed, text.Form(committed, "entry exists", "entries exist"))
+	if uncommitted := volume.UncommittedEntries; uncommitted > 0 {
+		description += fmt.Sprintf(", which has %d more that the other members may have committed", uncommitted)
 	}
-	return log
+	return description
 }
 
 // openVolume begins to copy the database on a member's volume.
 func openVolume(ctx context.Context, h *handler.Context, m *handler.Member) (snapshotSource, error) {
 	database, err := h.Readers.Open(ctx, h.Request, m.Member)
-	switch class := fault.ClassOf(err); {
-	case class == fault.Waiting:
+	if fault.ClassOf(err) == fault.Waiting {
 		return snapshotSource{}, statemachine.NewBackoffError(err, time.Now().Add(recheckReader))
-	case err != nil:
-		return snapshotSource{}, fmt.Errorf("nothing was deleted, because the volume of member %s cannot be copied: %w", m.Name, err)
 	}
+	if err != nil {
+		return snapshotSource{}, fmt.Errorf(
+			"nothing was deleted, because the volume of member %s cannot be copied: %w", m.Name, err)
+	}
+
 	return snapshotSource{
-		size: database.Size, version: cmp.Or(m.Status.Version, m.Spec.Version), close: database.Close,
-		stream: func(_ context.Context, to io.Writer) error { return database.WriteSnapshot(to) },
+		estimatedSize: database.Size,
+		etcdVersion:   cmp.Or(m.Status.Version, m.Spec.Version),
+		stream:        func(_ context.Context, to io.Writer) error { return database.WriteSnapshot(to) },
+		close:         database.Close,
 	}, nil
 }
