@@ -17,96 +17,150 @@ import (
 
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcddefrags,verbs=list
 
-// blocker explains why no member may be taken down now. Unlike a refusal this can be temporary, so it is checked before every member.
+// blocker explains why no member may be taken down now, or returns nil. Unlike the cause of a refusal, a blocker can be
+// temporary, so it is checked before every member.
 func (rc *reconcileContext) blocker() (*Refusal, error) {
 	s := rc.state
 	if m := s.restarting(); m != nil {
-		if !m.hasOldPod() || m.Restart.RolledBack && !m.Healthy {
+		// During a restart, only the eviction of the old Pod can be blocked. The rollback of a member that is down is
+		// never blocked.
+		if !m.hasOldPod() || m.unhealthyDuringRollback() {
 			return nil, nil
 		}
-		return rc.checkReturn(m)
+		return rc.checkMembersReturn(m)
 	}
+
 	next := s.next()
-	if next == nil || !s.Started.IsZero() && (next.WaitingFor != "" || !s.disrupts(next)) {
+	if next == nil {
 		return nil, nil
 	}
-	if running, err := rc.operatorDefrag(); running != nil || err != nil || !s.disrupts(next) {
-		return running, err
+	takesMemberDownNow := s.disrupts(next) && next.WaitingFor == ""
+	if s.hasStarted() && !takesMemberDownNow {
+		return nil, nil
+	}
+
+	defrag, err := rc.operatorDefragBlocker()
+	if err != nil {
+		return nil, err
+	}
+	if defrag != nil {
+		return defrag, nil
+	}
+
+	if !s.disrupts(next) {
+		return nil, nil
 	}
 	if s.Replaces {
 		return rc.checkReplacement(rc.Member(next.Name))
 	}
-	if corrupt := rc.Corruption(); corrupt != nil {
-		return corrupt, nil
+	if corruption := rc.Corruption(); corruption != nil {
+		return corruption, nil
 	}
 	return rc.restartBlocker()
 }
 
-// restartBlocker checks every member that is still to be restarted, so that a rolling update does not stop halfway for a known cause.
+// restartBlocker checks every member that is still to be restarted, so that a rolling update does not stop halfway for
+// a known cause.
 func (rc *reconcileContext) restartBlocker() (*Refusal, error) {
-	s := rc.state
-	if next := s.next(); next.NeedsRestart {
-		if refusal, err := rc.restartRefusal(); refusal != nil || err != nil {
-			return refusal, err
+	// An in-place change was admitted without the checks for a restart, so they run once it turns out to need one.
+	if next := rc.state.next(); next.NeedsRestart {
+		refusal, err := rc.restartRefusal()
+		if err != nil {
+			return nil, err
 		}
-		return rc.checkReturn(next)
+		if refusal != nil {
+			return refusal, nil
+		}
+		return rc.checkMembersReturn(next)
 	}
-	if rc.handler.CopyValues == nil {
+
+	if rollingUpdate := rc.handler.CopyValues != nil; !rollingUpdate {
 		return nil, nil
 	}
-	return rc.checkReturn(s.order()...)
+	return rc.checkMembersReturn(rc.state.remainingMembers()...)
 }
 
-// checkReturn explains why one of these members would not come back if they were restarted in this order.
-func (rc *reconcileContext) checkReturn(members ...*Member) (*Refusal, error) {
+// checkMembersReturn explains why one of these members would not come back if they were restarted in this order. Each
+// member needs a node, and its new Pod must be admitted.
+func (rc *reconcileContext) checkMembersReturn(members ...*Member) (*Refusal, error) {
 	var successors []specdiff.Member
-	for _, member := range members {
-		m := rc.Member(member.Name)
-		values, metadata := m.Values(), m.Spec.AdditionalMetadata
-		if rc.handler.CopyValues != nil && member.Restart == nil {
-			rc.handler.CopyValues(&values, new(rc.desired()))
-			metadata = rc.Cluster.Spec.AdditionalMetadata
-		}
-		if !member.Crashing { // a node that is gone costs it nothing more
-			if refusal, err := rc.CheckReschedulable(rc.ctx, m, values); refusal != nil || err != nil {
-				return refusal, err
+	for _, state := range members {
+		successor := rc.afterRestart(state)
+
+		// A crashing member is down already, so it loses nothing if its node is gone.
+		if !state.Crashing {
+			refusal, err := rc.CheckReschedulable(rc.ctx, rc.Member(state.Name), successor.Values())
+			if err != nil {
+				return nil, err
+			}
+			if refusal != nil {
+				return refusal, nil
 			}
 		}
-		if !member.Ended { // such a Pod never runs again
-			next := handler.Member{Member: m.Member}
-			next.EtcdMember = m.DeepCopy()
-			next.SetValues(values)
-			next.Spec.AdditionalMetadata = metadata
-			successors = append(successors, next.Member)
+
+		// A Pod that has ended never runs again, so it may be deleted even if its successor is not admitted.
+		if !state.Ended {
+			successors = append(successors, successor.Member)
 		}
 	}
 	return handler.RefuseUnlessAdmitted(rc.Preflight.CheckRestart(rc.ctx, rc.Cluster, successors...))
 }
 
-// checkReplacement explains why no member could take the place of this one. A corrupt member must go even if none is admitted.
-func (rc *reconcileContext) checkReplacement(m *handler.Member) (*Refusal, error) {
-	if refusal, err := rc.CheckReplaceable(rc.ctx, m); refusal != nil || err != nil || rc.IsCorrupt(m) {
-		return refusal, err
+// afterRestart returns a copy of a member, with the spec from which its next Pod would be created.
+func (rc *reconcileContext) afterRestart(state *Member) *handler.Member {
+	m := rc.Member(state.Name)
+	successor := &handler.Member{Member: m.Member}
+	successor.EtcdMember = m.DeepCopy()
+
+	// A member whose restart has begun has its new values already.
+	if rc.handler.CopyValues != nil && state.Restart == nil {
+		values := m.Values()
+		rc.handler.CopyValues(&values, new(rc.valuesToRollOut()))
+		successor.SetValues(values)
+		successor.Spec.AdditionalMetadata = rc.Cluster.Spec.AdditionalMetadata
 	}
-	return handler.RefuseUnlessAdmitted(rc.Preflight.CheckNewMembers(rc.ctx, rc.Cluster, rc.SpecMembers(), 1, m.Member))
+	return successor
 }
 
-// operatorDefrag finds a running EtcdDefrag of the cluster. Only newer operators have that kind.
-func (rc *reconcileContext) operatorDefrag() (*Refusal, error) {
+// checkReplacement explains why no new member could take the place of this member.
+func (rc *reconcileContext) checkReplacement(m *handler.Member) (*Refusal, error) {
+	refusal, err := rc.CheckReplaceable(rc.ctx, m)
+	if err != nil {
+		return nil, err
+	}
+	if refusal != nil {
+		return refusal, nil
+	}
+
+	// A corrupt member must be removed even if no replacement would be admitted.
+	if rc.IsCorrupt(m) {
+		return nil, nil
+	}
+	const newMembers = 1
+	err = rc.Preflight.CheckNewMembers(rc.ctx, rc.Cluster, rc.SpecMembers(), newMembers, m.Member)
+	return handler.RefuseUnlessAdmitted(err)
+}
+
+// operatorDefragBlocker explains that the operator is running an EtcdDefrag of the cluster, or returns nil.
+func (rc *reconcileContext) operatorDefragBlocker() (*Refusal, error) {
 	list := apis.UnstructuredList(etcdv1alpha2.GroupVersion.WithKind("EtcdDefrag"))
 	err := rc.Reader.List(rc.ctx, list, client.InNamespace(rc.Cluster.Namespace))
-	if meta.IsNoMatchError(err) || apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {
+	// Only newer operators have the kind EtcdDefrag.
+	kindMissing := meta.IsNoMatchError(err) || apierrors.IsNotFound(err)
+	if kindMissing || apierrors.IsForbidden(err) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("list EtcdDefrags: %w", err)
 	}
+
 	for _, defrag := range list.Items {
 		cluster, _, _ := unstructured.NestedString(defrag.Object, "spec", "clusterRef", "name")
 		phase, _, _ := unstructured.NestedString(defrag.Object, "status", "phase")
 		if cluster == rc.Cluster.Name && phase == "Running" {
 			return handler.Refuse(opsv1alpha1.ReasonDefragRunning,
-				"the etcd-operator is running EtcdDefrag %q. Wait until it has finished, or delete it", defrag.GetName()), nil
+				"the etcd-operator is running EtcdDefrag %q. Wait until it has finished, or delete it",
+				defrag.GetName()), nil
 		}
 	}
 	return nil, nil

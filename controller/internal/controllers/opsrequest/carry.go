@@ -16,153 +16,280 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// Carrier is the request whose rolling restart also applies the change of this one. Its status.carries is the only link between them.
+// Carrier is the request whose rolling restart also applies the change of the observed request. The only link between
+// the two requests is the carrier's status.carries.
 type Carrier struct {
-	Name, Reason, Message, Done string
-	Failed                      bool
+	Name string
+	// Reason is the reason of the carrier's Ready condition.
+	Reason  string
+	Message string
+	// Done is the carrier's status.done, such as "2/3".
+	Done string
+	// Failed means that the carrier has ended without success.
+	Failed bool
 }
 
-// carriedRules follow the carrier. Once that has succeeded, the ordinary rules check the members and end the request.
+// carriedRules make a carried request follow its carrier. Once the carrier has succeeded, the ordinary rules apply
+// again. They check the members, and end the request.
 var carriedRules = []Rule{
-	on("Join", func(s Observed) bool { return s.Started.IsZero() }, func(s Observed) Decision {
-		d := awaitCarrier(s).Starting().Requeue(statemachine.Immediately)
-		d.Verb = statemachine.Persist
-		return d
-	}),
-	on("CarrierFailed", func(s Observed) bool { return s.Carrier.Failed }, func(s Observed) Decision {
-		return fail(s.Carrier.Reason, "EtcdOpsRequest %q, which carried this change, failed: %s", s.Carrier.Name, s.Carrier.Message)
-	}),
-	on("Leave", func(s Observed) bool { return s.Deleting }, func(s Observed) Decision {
-		return fail(opsv1alpha1.ReasonStopped, "the request was deleted; EtcdOpsRequest %q continues without this change", s.Carrier.Name)
-	}),
+	on("Join", func(s Observed) bool { return !s.hasStarted() }, joinCarrier),
+	on("CarrierFailed", func(s Observed) bool { return s.Carrier.Failed }, failWithCarrier),
+	on("Leave", func(s Observed) bool { return s.Deleting }, leaveCarrier),
 	on("AwaitCarrier", always, awaitCarrier),
+}
+
+// joinCarrier marks the request as started. A carried request takes no lock, because its carrier holds the lock.
+func joinCarrier(s Observed) Decision {
+	d := awaitCarrier(s).Starting().Requeue(statemachine.Immediately)
+	d.Verb = statemachine.Persist
+	return d
+}
+
+func failWithCarrier(s Observed) Decision {
+	return fail(s.Carrier.Reason,
+		"EtcdOpsRequest %q, which carried this change, failed: %s", s.Carrier.Name, s.Carrier.Message)
+}
+
+func leaveCarrier(s Observed) Decision {
+	return fail(opsv1alpha1.ReasonStopped,
+		"the request was deleted; EtcdOpsRequest %q continues without this change", s.Carrier.Name)
 }
 
 func awaitCarrier(s Observed) Decision {
 	return decide.Wait(recheckLock, opsv1alpha1.ReasonCarried,
-		"EtcdOpsRequest %q applies this change in its rolling restart; members done: %s", s.Carrier.Name, s.Carrier.Done)
+		"EtcdOpsRequest %q applies this change in its rolling restart; members done: %s",
+		s.Carrier.Name, s.Carrier.Done)
 }
 
-func carry(s Observed) Decision {
+// carryJoining adds the joining requests to status.carries, which makes this request their carrier.
+func carryJoining(s Observed) Decision {
 	var names []string
-	for _, c := range s.Joining {
-		names = append(names, fmt.Sprintf("%q (%s)", c.Name, c.Type))
+	for _, joining := range s.Joining {
+		names = append(names, fmt.Sprintf("%q (%s)", joining.Name, joining.Type))
 	}
 	return Decision{
-		Verb: statemachine.Persist, RequeueAfter: statemachine.Immediately, Reason: opsv1alpha1.ReasonChangingMember,
-		Message: "this rolling restart also applies EtcdOpsRequest " + text.List(names),
-		Detail:  effects{carries: true, eventType: corev1.EventTypeNormal},
+		Verb:         statemachine.Persist,
+		RequeueAfter: statemachine.Immediately,
+		Reason:       opsv1alpha1.ReasonChangingMember,
+		Message:      "this rolling restart also applies EtcdOpsRequest " + text.List(names),
+		Detail:       effects{carries: true, eventType: corev1.EventTypeNormal},
 	}
 }
 
-// observeCarrier finds the request that carries this one, and the unfinished requests that this one carries.
+// observeCarrier finds the unfinished requests that this request carries, and the request that carries this request.
 func (rc *reconcileContext) observeCarrier() error {
-	if !specdiff.Restarts(rc.Request.Spec.Type) || rc.state.Ended && len(rc.Request.Status.Carries) == 0 {
+	s := &rc.state
+	if !specdiff.Restarts(rc.Request.Spec.Type) {
+		return nil
+	}
+	if s.Ended && len(rc.Request.Status.Carries) == 0 {
 		return nil
 	}
 	others, err := rc.otherRequests()
 	if err != nil {
 		return err
 	}
+
 	for i := range others {
-		if o := &others[i]; specdiff.Carries(rc.Request, o) && unfinished(o) {
-			rc.carried = append(rc.carried, o.Spec.Type)
+		other := &others[i]
+		if specdiff.Carries(rc.Request, other) && unfinished(other) {
+			rc.carried = append(rc.carried, other.Spec.Type)
 		}
 	}
-	rc.state.FailureUnreported = rc.Request.Status.Phase == opsv1alpha1.Failed && len(rc.carried) > 0
-	c := specdiff.CarrierOf(rc.Request, others)
-	if c == nil || rc.state.Ended || c.Status.Phase == opsv1alpha1.Successful && !rc.state.Started.IsZero() {
+	s.FailureUnreported = rc.Request.Status.Phase == opsv1alpha1.Failed && len(rc.carried) > 0
+
+	carrier := specdiff.CarrierOf(rc.Request, others)
+	if carrier == nil || s.Ended {
 		return nil
 	}
-	rc.carrier = c
-	rc.state.Carrier = &Carrier{
-		Name: c.Name, Reason: status.ReadyReason(c.Status.Conditions), Message: c.Status.Message, Done: c.Status.Done,
-		Failed: c.Status.Phase.Terminal() && c.Status.Phase != opsv1alpha1.Successful,
+	// Once its carrier has succeeded, a request observes the members itself. Before that, the rule Join must have
+	// marked it as started.
+	carrierSucceeded := carrier.Status.Phase == opsv1alpha1.Successful
+	if carrierSucceeded && s.hasStarted() {
+		return nil
+	}
+
+	rc.carrier = carrier
+	s.Carrier = &Carrier{
+		Name:    carrier.Name,
+		Reason:  status.ReadyReason(carrier.Status.Conditions),
+		Message: carrier.Status.Message,
+		Done:    carrier.Status.Done,
+		Failed:  carrier.Status.Phase.Terminal() && !carrierSucceeded,
 	}
 	return nil
 }
 
-// sharesRestart reports whether this request and one of another type can be applied together now.
+// sharesRestart reports whether this request and a request of the other type can be applied in one restart now.
 func (rc *reconcileContext) sharesRestart(other opsv1alpha1.Type) bool {
-	version, members := rc.Cluster.Spec.Version, rc.SpecMembers()
-	return specdiff.SharesRestart(rc.Request.Spec.Type, version, members) && specdiff.SharesRestart(other, version, members)
+	version := rc.Cluster.Spec.Version
+	members := rc.SpecMembers()
+	return specdiff.SharesRestart(rc.Request.Spec.Type, version, members) &&
+		specdiff.SharesRestart(other, version, members)
 }
 
-// combineHandlers extends the request to the values of those that it carries. A member that is restarting is completed or rolled back with
-// the changes that it was given, even if a request has been deleted since, or spec.version has become another minor version.
+// combineHandlers extends the request's handler to the values of the requests that it carries.
 func (rc *reconcileContext) combineHandlers() {
 	rc.carried = slices.DeleteFunc(rc.carried, func(t opsv1alpha1.Type) bool { return !rc.sharesRestart(t) })
-	for _, n := range rc.restarts {
-		if rc.carried = n.Carries; len(n.Carries) > 0 && n.Desired != nil && n.Desired.Version != "" &&
-			!rc.sharesRestart(opsv1alpha1.UpdateVersion) {
-			rc.Cluster.Spec.Version = n.Desired.Version
-		}
+	for _, record := range rc.restarts {
+		rc.keepChangesOfRestart(record)
 	}
-	rc.carried = slices.DeleteFunc(slices.Clone(rc.carried), func(t opsv1alpha1.Type) bool { return !specdiff.Restarts(t) })
+
+	// The types may come from a restart record, so only those that a restart can apply are used.
+	rc.carried = slices.DeleteFunc(slices.Clone(rc.carried), func(t opsv1alpha1.Type) bool {
+		return !specdiff.Restarts(t)
+	})
 	if len(rc.carried) == 0 || !specdiff.Restarts(rc.Request.Spec.Type) {
 		return
 	}
-	slices.SortFunc(rc.carried, byRank)
-	var all []handler.Handler
-	for _, t := range slices.SortedFunc(slices.Values(append([]opsv1alpha1.Type{rc.Request.Spec.Type}, rc.carried...)), byRank) {
-		all = append(all, handlers[t])
+	slices.SortFunc(rc.carried, byRolloutOrder)
+
+	allTypes := append([]opsv1alpha1.Type{rc.Request.Spec.Type}, rc.carried...)
+	slices.SortFunc(allTypes, byRolloutOrder)
+	var parts []handler.Handler
+	for _, requestType := range allTypes {
+		parts = append(parts, handlers[requestType])
 	}
-	rc.handler = handler.Combine(all...)
+	rc.handler = handler.Combine(parts...)
 }
 
-func byRank(a, b opsv1alpha1.Type) int { return cmp.Compare(specdiff.Rank(a), specdiff.Rank(b)) }
+// keepChangesOfRestart makes sure that a restarting member is completed or rolled back with the changes that it was
+// given. That holds even if a carried request has been deleted since, or spec.version has become another minor version.
+func (rc *reconcileContext) keepChangesOfRestart(record *restartRecord) {
+	rc.carried = record.Carries
 
-// observeJoining selects the requests to carry from the next member on. It stops at the first that would be refused or blocked, which
-// then reports that itself, so that no change overtakes an earlier one. Nor does any overtake an approved volume expansion.
+	shared := len(record.Carries) > 0
+	changesVersion := record.Desired != nil && record.Desired.Version != ""
+	if !shared || !changesVersion {
+		return
+	}
+	if !rc.sharesRestart(opsv1alpha1.UpdateVersion) {
+		rc.Cluster.Spec.Version = record.Desired.Version // Only this reconcile's copy of the cluster is changed.
+	}
+}
+
+func byRolloutOrder(a, b opsv1alpha1.Type) int {
+	return cmp.Compare(specdiff.Rank(a), specdiff.Rank(b))
+}
+
+// observeJoining selects the requests that this request can carry from the next member on.
 func (rc *reconcileContext) observeJoining() error {
 	s := &rc.state
-	if !specdiff.Restarts(rc.Request.Spec.Type) || s.Started.IsZero() || s.Ended || s.restarting() != nil || s.next() == nil {
+	inProgress := s.hasStarted() && !s.Ended
+	if !specdiff.Restarts(rc.Request.Spec.Type) || !inProgress {
 		return nil
 	}
-	others, err := rc.otherRequests()
-	expands := func(o opsv1alpha1.EtcdOpsRequest) bool {
-		return o.Spec.Type == opsv1alpha1.VolumeExpansion && inQueue(&o)
+	if betweenMembers := s.restarting() == nil && s.next() != nil; !betweenMembers {
+		return nil
 	}
-	if err != nil || slices.ContainsFunc(others, expands) {
+
+	others, err := rc.otherRequests()
+	if err != nil {
 		return err
 	}
-	candidates := slices.DeleteFunc(slices.Clone(others), func(o opsv1alpha1.EtcdOpsRequest) bool {
-		return !rc.mayCarry(&o) || specdiff.CarrierOf(&o, others) != nil || successor(&o, others) != nil
-	})
-	slices.SortFunc(candidates, func(a, b opsv1alpha1.EtcdOpsRequest) int { return byRank(a.Spec.Type, b.Spec.Type) })
-	for i := range candidates {
-		o := &candidates[i]
-		if slices.ContainsFunc(s.Joining, func(c opsv1alpha1.CarriedRequest) bool { return c.Type == o.Spec.Type }) {
+	// No change may overtake an approved volume expansion.
+	if expansionQueued(others) {
+		return nil
+	}
+
+	for _, candidate := range rc.joinCandidates(others) {
+		sameType := func(joining opsv1alpha1.CarriedRequest) bool { return joining.Type == candidate.Spec.Type }
+		if slices.ContainsFunc(s.Joining, sameType) {
 			continue
 		}
-		if refusal, err := rc.carryRefusal(o); refusal != nil || err != nil {
+
+		refusal, err := rc.carryRefusal(candidate)
+		if err != nil {
 			return err
 		}
-		s.Joining = append(s.Joining, opsv1alpha1.CarriedRequest{Name: o.Name, UID: o.UID, Type: o.Spec.Type})
+		if refusal != nil {
+			// The later candidates do not join either, so that no change overtakes an earlier change. The candidate
+			// reports the refusal in its own reconcile.
+			return nil
+		}
+		s.Joining = append(s.Joining, opsv1alpha1.CarriedRequest{
+			Name: candidate.Name,
+			UID:  candidate.UID,
+			Type: candidate.Spec.Type,
+		})
 	}
 	return nil
 }
 
-// mayCarry reports whether another request is approved, has work left, and asks for the same timeout, retries and downtime as this one.
-// Requests for edits and manual ones are not mixed, because a failed edit is retried together with those that failed with it.
-func (rc *reconcileContext) mayCarry(o *opsv1alpha1.EtcdOpsRequest) bool {
-	own, settings := rc.Request, o.Spec
-	settings.Type = own.Spec.Type
-	taken := o.Spec.Type == own.Spec.Type || specdiff.Carries(own, o) || slices.Contains(rc.carried, o.Spec.Type)
-	if taken || !unfinished(o) || o.Status.StartedAt != nil || o.AwaitsWord() && !o.SharesSlot() || !rc.sharesRestart(o.Spec.Type) {
-		return false
+func expansionQueued(requests []opsv1alpha1.EtcdOpsRequest) bool {
+	for i := range requests {
+		if requests[i].Spec.Type == opsv1alpha1.VolumeExpansion && inQueue(&requests[i]) {
+			return true
+		}
 	}
-	current := handlers[o.Spec.Type].Current
-	return equality.Semantic.DeepEqual(settings, own.Spec) && o.Labels[opsv1alpha1.LabelEdited] == own.Labels[opsv1alpha1.LabelEdited] &&
-		slices.ContainsFunc(rc.Members, func(m *handler.Member) bool { return !current(&rc.Context, m) })
+	return false
 }
 
-// carryRefusal runs the checks in which another request differs from this one.
-func (rc *reconcileContext) carryRefusal(o *opsv1alpha1.EtcdOpsRequest) (*Refusal, error) {
-	if refusal := invalidSpec(o); refusal != nil {
+// joinCandidates returns the requests that this request may carry, in rollout order. It leaves out a request that has a
+// carrier already, or that is superseded.
+func (rc *reconcileContext) joinCandidates(others []opsv1alpha1.EtcdOpsRequest) []*opsv1alpha1.EtcdOpsRequest {
+	var candidates []*opsv1alpha1.EtcdOpsRequest
+	for i := range others {
+		other := &others[i]
+		if !rc.mayCarry(other) {
+			continue
+		}
+		hasCarrier := specdiff.CarrierOf(other, others) != nil
+		superseded := supersedingRequest(other, others) != nil
+		if !hasCarrier && !superseded {
+			candidates = append(candidates, other)
+		}
+	}
+
+	slices.SortFunc(candidates, func(a, b *opsv1alpha1.EtcdOpsRequest) int {
+		return byRolloutOrder(a.Spec.Type, b.Spec.Type)
+	})
+	return candidates
+}
+
+// mayCarry reports whether another request is approved, has work left, and fits into this request's rolling restart.
+func (rc *reconcileContext) mayCarry(other *opsv1alpha1.EtcdOpsRequest) bool {
+	typeCovered := other.Spec.Type == rc.Request.Spec.Type || slices.Contains(rc.carried, other.Spec.Type)
+	if typeCovered || specdiff.Carries(rc.Request, other) {
+		return false
+	}
+
+	pending := unfinished(other) && other.Status.StartedAt == nil
+	approved := !other.AwaitsWord() || other.SharesSlot()
+	if !pending || !approved {
+		return false
+	}
+	if !rc.sharesRestart(other.Spec.Type) || !sameSettings(rc.Request, other) {
+		return false
+	}
+
+	// Requests for edits are not mixed with manual requests, because a failed edit is retried together with the
+	// requests that failed with it.
+	if other.Labels[opsv1alpha1.LabelEdited] != rc.Request.Labels[opsv1alpha1.LabelEdited] {
+		return false
+	}
+
+	isCurrent := handlers[other.Spec.Type].Current
+	return slices.ContainsFunc(rc.Members, func(m *handler.Member) bool { return !isCurrent(&rc.Context, m) })
+}
+
+// sameSettings reports whether the specs of two requests differ only in their type. The requests then ask for the same
+// timeout, retries and downtime.
+func sameSettings(request, other *opsv1alpha1.EtcdOpsRequest) bool {
+	otherSpec := other.Spec
+	otherSpec.Type = request.Spec.Type
+	return equality.Semantic.DeepEqual(otherSpec, request.Spec)
+}
+
+// carryRefusal explains why another request would be refused or blocked. It runs only the checks whose result can
+// differ from the result for this request.
+func (rc *reconcileContext) carryRefusal(other *opsv1alpha1.EtcdOpsRequest) (*Refusal, error) {
+	if refusal := invalidSpec(other); refusal != nil {
 		return refusal, nil
 	}
-	as := *rc
-	as.Request, as.handler = o, handlers[o.Spec.Type]
-	return firstRefusal(as.healthRefusal, as.handlerRefusal, as.restartBlocker)
+
+	asOther := *rc
+	asOther.Request = other
+	asOther.handler = handlers[other.Spec.Type]
+	return handler.FirstRefusal(asOther.healthRefusal, asOther.handlerRefusal, asOther.restartBlocker)
 }

@@ -2,15 +2,10 @@ package opsrequest
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"slices"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
@@ -21,7 +16,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -29,209 +23,243 @@ import (
 // reconcileContext holds the objects that one reconcile has read, for use by its action.
 type reconcileContext struct {
 	handler.Context
-	handler  handler.Handler
-	locks    *lock.Store
-	ctx      context.Context
-	lock     *lock.Lock
-	volumes  volumeContext
-	restarts map[string]*restartRecord    // by member name
-	others   []opsv1alpha1.EtcdOpsRequest // see otherRequests
-	carrier  *opsv1alpha1.EtcdOpsRequest  // set with state.Carrier
-	carried  []opsv1alpha1.Type           // of the requests whose values this one applies too
-	state    Observed
+	// handler implements the type of the request. For a carrier, it also applies the values of the carried requests.
+	handler handler.Handler
+	locks   *lock.Store
+	ctx     context.Context
+	lock    *lock.Lock
+	volumes volumeContext
+	// restarts holds the restart records of this request, by the name of the member.
+	restarts map[string]*restartRecord
+	// others caches the result of otherRequests.
+	others []opsv1alpha1.EtcdOpsRequest
+	// carrier is the request that state.Carrier describes.
+	carrier *opsv1alpha1.EtcdOpsRequest
+	// carried are the types of the other requests whose values this request applies too.
+	carried []opsv1alpha1.Type
+	state   Observed
 }
 
 // defaultTimeout matches the default of spec.timeout in the CRD.
 const defaultTimeout = 10 * time.Minute
 
-// observe bypasses the cache, because a restart must not be based on stale data.
-func (r *Reconciler) observe(ctx context.Context, request *opsv1alpha1.EtcdOpsRequest) (Observed, *reconcileContext, error) {
+// observe reads the state of a request and its cluster. It bypasses the cache, because a restart must not be based on
+// stale data. With an error, it still returns the state that it has read so far.
+func (r *Reconciler) observe(
+	ctx context.Context, request *opsv1alpha1.EtcdOpsRequest,
+) (Observed, *reconcileContext, error) {
 	rc := &reconcileContext{
-		Context: handler.Context{Dependencies: r.Dependencies, Request: request, Now: r.Now()},
-		handler: handlers[request.Spec.Type], locks: r.Locks, ctx: ctx, restarts: map[string]*restartRecord{},
+		Context:  handler.Context{Dependencies: r.Dependencies, Request: request, Now: r.Now()},
+		handler:  handlers[request.Spec.Type],
+		locks:    r.Locks,
+		ctx:      ctx,
+		restarts: map[string]*restartRecord{},
 	}
+	rc.observeHandler()
+	rc.observeRequest()
+	if r.Uninstalling != nil && !rc.state.Ended {
+		rc.state.Uninstalling = r.Uninstalling(ctx)
+	}
+
+	if err := rc.observeObjects(); err != nil {
+		return rc.state, rc, err
+	}
+	err := rc.observeReaders()
+	return rc.state, rc, err
+}
+
+// observeHandler copies the fixed properties of the request's type to the state.
+func (rc *reconcileContext) observeHandler() {
 	s := &rc.state
-	s.Now, s.Timeout, s.DowntimeAllowed = rc.Now, defaultTimeout, request.Spec.AllowDowntime
-	if t := request.Spec.Timeout; t != nil {
-		s.Timeout = t.Duration
-	}
-	s.Deleting, s.HasFinalizer = !request.DeletionTimestamp.IsZero(), controllerutil.ContainsFinalizer(request, opsv1alpha1.Finalizer)
-	rc.Timeout = s.Timeout
-	s.Ended, s.InPlace, s.Outcome = request.Status.Phase.Terminal(), rc.handler.Apply != nil, rc.handler.Outcome
-	s.Online, s.Replaces = rc.handler.Impact == handler.Online, rc.handler.Impact == handler.Removes
-	s.IfInterrupted, s.Concurrent = rc.handler.IfInterrupted, rc.handler.Concurrent
-	if r.Uninstalling != nil && !s.Ended {
-		s.Uninstalling = r.Uninstalling(ctx)
-	}
+	s.InPlace = rc.handler.Apply != nil
+	s.Outcome = rc.handler.Outcome
+	s.Online = rc.handler.Impact == handler.Online
+	s.Replaces = rc.handler.Impact == handler.Removes
+	s.IfInterrupted = rc.handler.IfInterrupted
+	s.Concurrent = rc.handler.Concurrent
+}
+
+// observeRequest copies the facts in the request itself to the state. It must run after observeHandler.
+func (rc *reconcileContext) observeRequest() {
+	request := rc.Request
+	s := &rc.state
+
+	s.Now = rc.Now
+	s.Deleting = !request.DeletionTimestamp.IsZero()
+	s.HasFinalizer = controllerutil.ContainsFinalizer(request, opsv1alpha1.Finalizer)
+	s.Ended = request.Status.Phase.Terminal()
+	s.DowntimeAllowed = request.Spec.AllowDowntime
 	s.IfReady = request.Spec.Apply != opsv1alpha1.ApplyAlways && !s.Online
 	s.Retries = int(request.Spec.MaxRetries - request.Status.Retries)
-	if h := request.Spec.HorizontalScaling; h != nil {
-		s.TargetReplicas, s.Timeout = int(h.Replicas), 2*s.Timeout // each step adds or removes up to two members
+	if startedAt := request.Status.StartedAt; startedAt != nil {
+		s.Started = startedAt.Time
 	}
-	if at := request.Status.StartedAt; at != nil {
-		s.Started = at.Time
+	if waitingSince := request.Status.WaitingSince; waitingSince != nil {
+		s.WaitingSince = waitingSince.Time
 	}
-	if at := request.Status.WaitingSince; at != nil {
-		s.WaitingSince = at.Time
+
+	rc.Timeout = defaultTimeout
+	if request.Spec.Timeout != nil {
+		rc.Timeout = request.Spec.Timeout.Duration
 	}
-	if s.Refused = invalidClusterRef(request); s.Refused != nil { // no object, and no lock, can have that name
-		s.ClusterGone = s.Refused.Message
-		return *s, rc, nil
+	s.Timeout = rc.Timeout
+	if scaling := request.Spec.HorizontalScaling; scaling != nil {
+		s.TargetReplicas = int(scaling.Replicas)
+		// The timeout is meant for one member, and each step of a scaling adds or removes up to two.
+		s.Timeout = 2 * rc.Timeout
 	}
-	if err := rc.observeCarrier(); err != nil || s.Carrier != nil { // the carrier observes the cluster for both
-		return *s, rc, err
+}
+
+// observeObjects reads the cluster, its members and the other objects that the rules depend on.
+func (rc *reconcileContext) observeObjects() error {
+	s := &rc.state
+
+	// Nothing can be read with an invalid name, because neither a cluster nor a lock can have that name.
+	if refusal := invalidClusterRef(rc.Request); refusal != nil {
+		s.Refused = refusal
+		s.ClusterGone = refusal.Message
+		return nil
 	}
-	for _, observe := range []func() error{
-		rc.observeRestore, rc.observeCluster, rc.observeMembers, rc.observeControlPlanes, rc.observeRequests, rc.observeLock,
-	} {
-		if err := observe(); err != nil {
-			return *s, rc, err
+
+	if err := rc.observeCarrier(); err != nil {
+		return err
+	}
+	if s.Carrier != nil {
+		return nil // The carrier observes the cluster for both requests.
+	}
+
+	steps := []func() error{
+		rc.observeRestore,
+		rc.observeCluster,
+		rc.observeMembers,
+		rc.observeControlPlanes,
+		rc.observeQueue,
+		rc.observeLock,
+	}
+	for _, step := range steps {
+		if err := step(); err != nil {
+			return err
 		}
 	}
-	if why := invalidSpec(request); why != nil {
-		s.Refused = why
+
+	if refusal := invalidSpec(rc.Request); refusal != nil {
+		s.Refused = refusal
 	}
 	if rc.Cluster == nil {
-		return *s, rc, nil
+		return nil
 	}
-	err := rc.observeAdmission()
-	return *s, rc, err
+	return rc.observeAdmission()
 }
 
 // observeAdmission determines whether the request may proceed, and what it would do.
-func (rc *reconcileContext) observeAdmission() (err error) {
+func (rc *reconcileContext) observeAdmission() error {
 	s := &rc.state
-	if s.Started.IsZero() && !s.Ended && s.Refused == nil {
-		if s.Refused, err = rc.refusal(); err != nil {
+
+	pending := !s.hasStarted() && !s.Ended
+	if pending && s.Refused == nil {
+		refusal, err := rc.refusal()
+		if err != nil {
 			return err
 		}
+		s.Refused = refusal
 	}
-	if !s.Ended && s.Refused == nil && s.Restore == nil {
-		if s.Blocked, err = rc.blocker(); err != nil {
+
+	active := !s.Ended && s.Refused == nil
+	handedOver := s.Restore != nil
+	if active && !handedOver {
+		blocker, err := rc.blocker()
+		if err != nil {
 			return err
 		}
+		s.Blocked = blocker
 	}
+
 	if err := rc.observeJoining(); err != nil {
 		return err
 	}
-	if c := rc.Request.ApprovalWithheld(); c != nil {
-		s.Withheld = &Refusal{Reason: c.Reason, Message: c.Message}
+
+	if withheld := rc.Request.ApprovalWithheld(); withheld != nil {
+		s.Withheld = &Refusal{Reason: withheld.Reason, Message: withheld.Message}
 	}
-	if rc.Request.AwaitsWord() && (!rc.handler.ScalesDown || s.Refused == nil) { // do not ask to approve a refused recreation
+
+	// A user is not asked to confirm a recreation that is refused anyway.
+	refusedRecreation := rc.handler.ScalesDown && s.Refused != nil
+	if rc.Request.AwaitsWord() && !refusedRecreation {
 		s.Proposal = new(rc.proposal())
 	}
 	return nil
 }
 
+// observeCluster reads the EtcdCluster. It leaves rc.Cluster nil if there is none.
 func (rc *reconcileContext) observeCluster() error {
 	name := rc.Request.Spec.ClusterRef.Name
-	raw, err := lineage.RunningCluster(rc.ctx, rc.Reader, rc.Request.Namespace, name)
+	rawCluster, err := lineage.RunningCluster(rc.ctx, rc.Reader, rc.Request.Namespace, name)
 	if err != nil {
 		return err
 	}
-	if raw == nil {
-		rc.state.ClusterGone = fmt.Sprintf("spec.clusterRef.name: there is no EtcdCluster %q in this namespace", name)
-		rc.state.Refused = &Refusal{Reason: opsv1alpha1.ReasonClusterNotFound, Message: rc.state.ClusterGone}
+	if rawCluster == nil {
+		rc.setClusterGone(fmt.Sprintf("spec.clusterRef.name: there is no EtcdCluster %q in this namespace", name))
 		return nil
 	}
-	if rc.Cluster, err = etcdv1alpha2.ClusterOf(raw); err != nil {
+
+	rc.Cluster, err = etcdv1alpha2.ClusterOf(rawCluster)
+	if err != nil {
 		return err
 	}
-	rc.RawCluster = raw
-	rc.state.DowntimeAllowed = rc.state.DowntimeAllowed || opsv1alpha1.DowntimeAllowed(rc.Cluster.Annotations)
+	rc.RawCluster = rawCluster
 	rc.Replicas = specdiff.Replicas(rc.Cluster.Spec)
 	rc.state.Replicas = rc.Replicas
+
+	if opsv1alpha1.DowntimeAllowed(rc.Cluster.Annotations) {
+		rc.state.DowntimeAllowed = true
+	}
 	if !rc.Cluster.DeletionTimestamp.IsZero() {
-		rc.state.ClusterGone = fmt.Sprintf("EtcdCluster %q is being deleted", name)
-		rc.state.Refused = &Refusal{Reason: opsv1alpha1.ReasonClusterNotFound, Message: rc.state.ClusterGone}
+		rc.setClusterGone(fmt.Sprintf("EtcdCluster %q is being deleted", name))
 	}
 	return nil
+}
+
+func (rc *reconcileContext) setClusterGone(message string) {
+	rc.state.ClusterGone = message
+	rc.state.Refused = &Refusal{Reason: opsv1alpha1.ReasonClusterNotFound, Message: message}
 }
 
 // observeRestore reads the RestoreJob that the request has created, if any.
 func (rc *reconcileContext) observeRestore() error {
-	if rc.Request.Spec.BackupClassName == "" || rc.state.Started.IsZero() || rc.state.Ended {
+	recreatesCluster := rc.Request.Spec.BackupClassName != ""
+	inProgress := rc.state.hasStarted() && !rc.state.Ended
+	if !recreatesCluster || !inProgress {
 		return nil
 	}
+
+	name := backupstrategy.SnapshotName(rc.Request)
 	job := &backupsv1alpha1.RestoreJob{}
-	err := rc.Reader.Get(rc.ctx, types.NamespacedName{Namespace: rc.Request.Namespace, Name: backupstrategy.SnapshotName(rc.Request)}, job)
+	err := rc.Reader.Get(rc.ctx, types.NamespacedName{Namespace: rc.Request.Namespace, Name: name}, job)
 	if apierrors.IsNotFound(err) {
-		if name := rc.Request.Status.RestoreJob; name != "" {
-			rc.state.Restore = &Restore{Name: name, Ended: true, Message: "it was deleted"}
+		// If the status names a job, that job has existed.
+		if recordedName := rc.Request.Status.RestoreJob; recordedName != "" {
+			rc.state.Restore = &Restore{Name: recordedName, Ended: true, Message: "it was deleted"}
 		}
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("read RestoreJob %q: %w", backupstrategy.SnapshotName(rc.Request), err)
+		return fmt.Errorf("read RestoreJob %q: %w", name, err)
 	}
+
 	ended, err := rc.locks.Ended(rc.ctx, job.Namespace, lock.RestoreClaim(job))
-	// The cluster has its new spec and its data even if an API server did not return. The request's message repeats that of the job.
-	recreated := job.Status.Phase == backupsv1alpha1.RestoreJobSucceeded ||
-		status.ReadyReason(job.Status.Conditions) == backupsv1alpha1.ReasonControlPlaneNotReady
-	rc.state.Restore = &Restore{Name: job.Name, Ended: ended, Succeeded: recreated, Message: job.Status.Message}
-	return err
-}
-
-func (rc *reconcileContext) observeMembers() error {
-	if rc.Cluster == nil {
-		return nil
-	}
-	found, err := rc.Preflight.Members(rc.ctx, rc.Cluster)
 	if err != nil {
 		return err
 	}
-	for _, m := range found {
-		recorded := recordedStatus(rc.Request, m.Name)
-		rc.Members = append(rc.Members, &handler.Member{Member: m, Done: recorded.Current, SizeBefore: recorded.DBSizeBefore})
-		if n := restartRecordOf(m.EtcdMember, rc.Request.UID); n != nil {
-			rc.restarts[m.Name] = n
-			rc.state.CanRollBack = n.Previous != nil && (rc.handler.Desired != nil || !equality.Semantic.DeepEqual(n.Previous, n.Desired))
-		}
-	}
-	rc.combineHandlers()
-	if err := rc.observeHealth(); err != nil {
-		return err
-	}
-	if rc.handler.Desired != nil {
-		rc.state.Desired = rc.handler.Desired(rc.Cluster.Spec)
-	}
-	if rc.handler.ClusterStep != nil {
-		rc.state.ClusterStep = rc.handler.ClusterStep.Due(&rc.Context)
-	}
-	if rc.handler.Overruled != nil && !rc.state.Started.IsZero() {
-		rc.state.Overruled = rc.handler.Overruled(&rc.Context)
-	}
-	if rc.handler.Aborted != nil && !rc.state.Started.IsZero() {
-		rc.state.Aborted = rc.handler.Aborted(&rc.Context)
-	}
-	rc.limitToApprovedMinor()
-	for _, m := range rc.Members {
-		rc.state.Members = append(rc.state.Members, rc.memberState(m))
-	}
-	return nil
-}
 
-// observeHealth asks the members for their status and alarms, and checks the nodes of those that do not respond.
-func (rc *reconcileContext) observeHealth() (err error) {
-	s := &rc.state
-	if s.Ended {
-		return nil
-	}
-	rc.QueryMembers(rc.ctx)
-	for _, m := range rc.Members {
-		if m.Pod == nil || m.Answer.Responded() {
-			continue
-		}
-		if m.StuckReason, err = pods.StuckTerminating(rc.ctx, rc.Preflight.Reader, m.Pod, rc.Now); err != nil {
-			return err
-		}
-	}
-	s.Alarms, s.Full = rc.AlarmNames(), rc.NoSpace()
-	if alarm := rc.ResolvedAlarm(); alarm != nil && !rc.handler.ScalesDown { // a restore clears alarms itself
-		s.ResolvedAlarm = alarm.Type
-	}
-	if rc.handler.WhenFull == handler.FreesSpace {
-		s.StillFull = rc.DatabaseFull()
+	// If the job failed only because an API server did not return, the cluster still has its new spec and its data. The
+	// user learns of that API server from the request's message, which repeats the job's message.
+	succeeded := job.Status.Phase == backupsv1alpha1.RestoreJobSucceeded
+	onlyAPIServerMissing := status.ReadyReason(job.Status.Conditions) == backupsv1alpha1.ReasonControlPlaneNotReady
+	rc.state.Restore = &Restore{
+		Name:      job.Name,
+		Ended:     ended,
+		Succeeded: succeeded || onlyAPIServerMissing,
+		Message:   job.Status.Message,
 	}
 	return nil
 }
@@ -241,74 +269,10 @@ func (rc *reconcileContext) observeControlPlanes() error {
 	if !rc.handler.ScalesDown {
 		return nil
 	}
-	err := rc.LoadControlPlanes(rc.ctx)
-	rc.state.ScaledDown, rc.state.HasData = rc.ScaledDown(), rc.state.ClusterGone == "" && rc.HasData()
-	return err
+	if err := rc.LoadControlPlanes(rc.ctx); err != nil {
+		return err
+	}
+	rc.state.ScaledDown = rc.ScaledDown()
+	rc.state.HasData = rc.state.ClusterGone == "" && rc.HasData()
+	return nil
 }
-
-// restartRecordOf returns the record that this request has stored on a member, or nil.
-func restartRecordOf(m *etcdv1alpha2.EtcdMember, request types.UID) *restartRecord {
-	n := &restartRecord{}
-	if json.Unmarshal([]byte(m.Annotations[opsv1alpha1.AnnotationUnderWay]), n) != nil || n.Request != request {
-		return nil
-	}
-	return n
-}
-
-func (rc *reconcileContext) memberState(m *handler.Member) Member {
-	f := Member{Name: m.Name, Leader: m.Answer.IsLeader, Problem: rc.Problem(m), Down: m.Down()}
-	f.Healthy, f.Learner, f.Ended, f.Broken = f.Problem == "", !m.Status.IsVoter, m.PodEnded(), rc.broken(m)
-	if m.Pod != nil {
-		f.Pod, f.Terminating = string(m.Pod.UID), !m.Pod.DeletionTimestamp.IsZero()
-		// Restart counts are never reset, and a Pod is also unready without quorum or with a full database.
-		f.Crashing = f.Ended || m.Answer.Error != "" && !m.Answer.Unauthorized &&
-			slices.ContainsFunc(m.Pod.Status.ContainerStatuses, rc.crashLoops)
-	}
-	f.Current = (rc.state.InPlace || m.Pod != nil && !f.Terminating && !f.Ended) && rc.handler.Current(&rc.Context, m)
-	if r := rc.state.Restore; r != nil && r.Succeeded {
-		f.Current = true // the restore created it with the new spec
-	}
-	switch {
-	case f.Current:
-	case rc.handler.NeedsRestart != nil && rc.handler.NeedsRestart(&rc.Context, m):
-		f.NeedsRestart = true
-	case rc.handler.WaitingFor != nil:
-		f.WaitingFor = rc.handler.WaitingFor(&rc.Context, m)
-	case !rc.state.Started.IsZero() && m.CreationTimestamp.After(rc.state.Started):
-		f.WaitingFor = f.Problem // it was created with the new values, so a restart would not help
-	}
-	if n := rc.restarts[m.Name]; n != nil {
-		f.Restart = rc.restartState(n)
-	}
-	return f
-}
-
-func (rc *reconcileContext) restartState(n *restartRecord) *RestartState {
-	u := &RestartState{At: n.At.Time, Pod: string(n.Pod), RolledBack: n.RolledBack, Mismatches: n.Mismatches}
-	u.Kept, u.Cause = n.Kept.notice(), n.Cause
-	u.Outdated = n.Desired != nil && !equality.Semantic.DeepEqual(*n.Desired, rc.desired())
-	if n.Previous != nil && rc.handler.Irreversible != nil {
-		u.Irreversible = rc.handler.Irreversible(&rc.Context, *n.Previous)
-	}
-	return u
-}
-
-// broken reports whether a member is down or corrupt, and was already unready when the request started.
-func (rc *reconcileContext) broken(m *handler.Member) bool {
-	since := m.CreationTimestamp
-	if ready := meta.FindStatusCondition(m.Status.Conditions, etcdv1alpha2.ConditionReady); ready != nil {
-		since = ready.LastTransitionTime
-	}
-	return !m.Ready() && !since.After(rc.state.Started) && (!m.Answer.Responded() || rc.IsCorrupt(m))
-}
-
-// stableAfter is how long a container has to run for the kubelet to forget its crashes.
-const stableAfter = 10 * time.Minute
-
-func (rc *reconcileContext) crashLoops(c corev1.ContainerStatus) bool {
-	stable := c.State.Running != nil && rc.Now.Sub(c.State.Running.StartedAt.Time) > stableAfter
-	return !c.Ready && c.RestartCount >= maxCrashes && !stable
-}
-
-// maxCrashes is how often etcd may crash with new values. After five crashes the operator replaces the member, using the same values.
-const maxCrashes = 3

@@ -16,54 +16,70 @@ import (
 // restartOverhead estimates the time for the old Pod to terminate and for the member to rejoin its peers.
 const restartOverhead = 10 * time.Second
 
+// propose waits for approval. Its message says what the request would do, and what stands in its way.
 func propose(s Observed) Decision {
-	reason, p := opsv1alpha1.ReasonProposed, *s.Proposal
+	reason := opsv1alpha1.ReasonProposed
+	proposal := *s.Proposal
 	switch {
 	case s.Refused != nil:
-		reason, p = s.Refused.Reason, handler.Proposal{}
-		p.Summary = "this request would be denied now: " + s.Refused.Message
+		reason = s.Refused.Reason
+		// The command for the approval is dropped too, because an approval would not help.
+		proposal = handler.Proposal{}
+		proposal.Summary = "this request would be denied now: " + s.Refused.Message
 	case s.Withheld != nil:
-		reason, p.Summary = s.Withheld.Reason, s.Withheld.Message+". It "+p.Summary
+		reason = s.Withheld.Reason
+		proposal.Summary = s.Withheld.Message + ". It " + proposal.Summary
 	case s.Blocked != nil:
-		p.Summary = "this would have to wait: " + s.Blocked.Message + ". It " + p.Summary
+		proposal.Summary = "this would have to wait: " + s.Blocked.Message + ". It " + proposal.Summary
 	}
-	d := decide.Wait(recheckProposal, reason, "%s%s", p.Summary, p.Approval)
-	p.Summary = status.Truncate(p.Summary)
-	return inPhase(opsv1alpha1.Proposed, d.With(effects{proposal: &p.Proposal}))
+
+	d := decide.Wait(recheckProposal, reason, "%s%s", proposal.Summary, proposal.Approval)
+	proposal.Summary = status.Truncate(proposal.Summary)
+	return inPhase(opsv1alpha1.Proposed, d.With(effects{proposal: &proposal.Proposal}))
 }
 
-// proposal describes what the request will do once it is approved: to which members, in which order, and for how long.
-func (rc *reconcileContext) proposal() (p handler.Proposal) {
+// proposal describes what the request will do once it is approved, and how to approve it.
+func (rc *reconcileContext) proposal() handler.Proposal {
 	if rc.handler.Propose != nil {
 		return rc.handler.Propose(&rc.Context)
 	}
-	var names []string
-	var duration time.Duration
-	for _, m := range rc.state.order() {
-		names = append(names, m.Name)
-		duration += restartOverhead + startupTime(rc.Member(m.Name).Pod)
-	}
-	effect := fmt.Sprintf("restarts these members, one by one: %s; about %s", strings.Join(names, ", "), duration.Round(time.Second))
-	if rc.state.Online {
-		effect = "restarts no members"
-	}
-	if rc.handler.NeedsRestart != nil {
-		effect += ", unless a file system only grows when it is mounted again"
-	}
-	p.Summary = fmt.Sprintf("would roll out %s, which %s", cmp.Or(rc.state.Desired, "the committed change"), effect)
-	p.Approval = fmt.Sprintf(". Approve with: kubectl -n %s annotate etcdops %s %s=true",
+
+	var proposal handler.Proposal
+	proposal.Summary = fmt.Sprintf("would roll out %s, which %s",
+		cmp.Or(rc.state.Desired, "the committed change"), rc.describeRestarts())
+	proposal.Approval = fmt.Sprintf(". Approve with: kubectl -n %s annotate etcdops %s %s=true",
 		rc.Request.Namespace, rc.Request.Name, opsv1alpha1.AnnotationApproved)
-	return p
+	return proposal
 }
 
-// startupTime returns how long the Pod took to start its container.
+// describeRestarts says which members the request restarts, in which order, and how long that takes.
+func (rc *reconcileContext) describeRestarts() string {
+	description := "restarts no members"
+	if !rc.state.Online {
+		var names []string
+		var duration time.Duration
+		for _, m := range rc.state.remainingMembers() {
+			names = append(names, m.Name)
+			duration += restartOverhead + startupTime(rc.Member(m.Name).Pod)
+		}
+		description = fmt.Sprintf("restarts these members, one by one: %s; about %s",
+			strings.Join(names, ", "), duration.Round(time.Second))
+	}
+
+	if rc.handler.NeedsRestart != nil {
+		description += ", unless a file system only grows when it is mounted again"
+	}
+	return description
+}
+
+// startupTime returns how long the Pod took to start its container, or 0 if the Pod's status no longer shows that.
 func startupTime(pod *corev1.Pod) time.Duration {
 	if pod == nil {
 		return 0
 	}
-	for _, c := range pod.Status.ContainerStatuses {
-		if c.State.Running != nil && c.RestartCount == 0 {
-			return max(0, c.State.Running.StartedAt.Sub(pod.CreationTimestamp.Time))
+	for _, container := range pod.Status.ContainerStatuses {
+		if inFirstRun := container.State.Running != nil && container.RestartCount == 0; inFirstRun {
+			return max(0, container.State.Running.StartedAt.Sub(pod.CreationTimestamp.Time))
 		}
 	}
 	return 0

@@ -15,32 +15,44 @@ type keptQuota struct {
 	DBSize int64 `json:"dbSize,omitempty"`
 }
 
-// rollbackValues returns the values that a member is rolled back to. A raised quota stays unless the database is known to fit into the
-// previous one: a member above its quota raises the NOSPACE alarm, which stops the writes of the whole cluster.
+// rollbackValues returns the values that a member is rolled back to. dbSize is the size of the largest database, or 0
+// if that is unknown.
+//
+// A raised quota is kept, unless the database is known to fit into the previous quota. A member above its quota would
+// raise the NOSPACE alarm, which stops the writes of the whole cluster.
 func (r restartRecord) rollbackValues(dbSize int64) (*handler.Values, *keptQuota) {
 	if r.Previous == nil || r.Desired == nil {
 		return r.Previous, nil
 	}
-	previous, raised := specdiff.Quota(r.Previous.Options), specdiff.Quota(r.Desired.Options)
-	if raised <= previous || dbSize > 0 && handler.Fits(dbSize, previous) {
+
+	previousQuota := specdiff.Quota(r.Previous.Options)
+	newQuota := specdiff.Quota(r.Desired.Options)
+	raised := newQuota > previousQuota
+	knownToFit := dbSize > 0 && handler.Fits(dbSize, previousQuota)
+	if !raised || knownToFit {
 		return r.Previous, nil
 	}
-	values, options := *r.Previous, etcdv1alpha2.EtcdOptions{}
-	if values.Options != nil {
-		options = *values.Options
+
+	// The values and their options are copied, so that the record keeps the true previous values.
+	var options etcdv1alpha2.EtcdOptions
+	if r.Previous.Options != nil {
+		options = *r.Previous.Options
 	}
-	options.QuotaBackendBytes, values.Options = &raised, &options
-	return &values, &keptQuota{Quota: raised, DBSize: dbSize}
+	options.QuotaBackendBytes = &newQuota
+	values := *r.Previous
+	values.Options = &options
+	return &values, &keptQuota{Quota: newQuota, DBSize: dbSize}
 }
 
-// notice completes a message about the rollback. It is empty for nil.
+// notice continues a message about the rollback. It is empty if k is nil.
 func (k *keptQuota) notice() string {
-	switch {
-	case k == nil:
+	if k == nil {
 		return ""
-	case k.DBSize == 0:
-		return fmt.Sprintf(". It keeps the new quota of %d bytes, because no member reported the size of the database", k.Quota)
 	}
-	return fmt.Sprintf(". It keeps the new quota of %d bytes, because the database of %d bytes does not fit into the previous one",
-		k.Quota, k.DBSize)
+	if k.DBSize == 0 {
+		return fmt.Sprintf(". It keeps the new quota of %d bytes, "+
+			"because no member reported the size of the database", k.Quota)
+	}
+	return fmt.Sprintf(". It keeps the new quota of %d bytes, "+
+		"because the database of %d bytes does not fit into the previous one", k.Quota, k.DBSize)
 }

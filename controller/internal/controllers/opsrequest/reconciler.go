@@ -1,5 +1,13 @@
-// Package opsrequest runs EtcdOpsRequests. It applies changes to running members one at a time without losing quorum. STATES.md lists the
-// rules.
+// Package opsrequest runs EtcdOpsRequests. It applies changes to running members one at a time, without losing the
+// quorum. What a type of request does to a member is defined by its handler, which registry.go lists.
+//
+// Each reconcile reads the state into an Observed (observe.go), and the first rule in Table that matches decides the
+// next step (rules.go). STATES.md lists the rules, and defines the terms that they use. The most common terms are:
+//
+//   - A member is current once the request has been applied to it.
+//   - A refusal denies a request before it starts. A blocker only makes the request wait.
+//   - A carrier is a request whose rolling restart also applies the changes of other requests, so that each member
+//     restarts only once. The other requests join the carrier, and are then carried by it.
 package opsrequest
 
 import (
@@ -38,11 +46,16 @@ import (
 // +kubebuilder:rbac:groups="",resources=pods,verbs=get;list;watch;delete
 // +kubebuilder:rbac:groups="",resources=pods/eviction,verbs=create
 
+// concurrency is the number of workers. They mostly wait for members to respond.
+const concurrency = 10
+
 // Reconciler runs EtcdOpsRequests.
 type Reconciler struct {
 	handler.Dependencies
-	Locks  *lock.Store // read uncached
-	Leases cache.Cache // its events requeue waiting requests; may be nil
+	// Locks must bypass the cache.
+	Locks *lock.Store
+	// Leases is watched, so that a change of a lock requeues the waiting requests. It may be nil.
+	Leases cache.Cache
 	Events events.EventRecorder
 	Now    func() time.Time
 	// Uninstalling returns why the controller must not start new work, or an empty string.
@@ -52,38 +65,58 @@ type Reconciler struct {
 // Reconcile takes the next step of one request.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	operation := statemachine.Operation[*opsv1alpha1.EtcdOpsRequest, Observed, *reconcileContext, effects]{
-		Client: r.Client, Now: r.Now, Table: Table, Observe: r.observeWithReaders,
-		New:    func() *opsv1alpha1.EtcdOpsRequest { return &opsv1alpha1.EtcdOpsRequest{} },
-		Status: statusOf,
+		Client:  r.Client,
+		Now:     r.Now,
+		Table:   Table,
+		Observe: r.observe,
+		New:     func() *opsv1alpha1.EtcdOpsRequest { return &opsv1alpha1.EtcdOpsRequest{} },
+		Status:  statusOf,
 		Hooks: statemachine.Hooks[*opsv1alpha1.EtcdOpsRequest, Observed, *reconcileContext, effects]{
-			APIReader: r.Reader, Skip: finished, Ended: func(s Observed) bool { return s.Ended }, OnActionError: onActionError,
-			UpdateStatus: updateStatus, AfterStatusPatch: r.recordEvent, Abandon: abandon, ObserveDeadline: observeDeadline, Cause: actionCause,
+			APIReader:        r.Reader,
+			Skip:             cleanedUp,
+			Ended:            func(s Observed) bool { return s.Ended },
+			OnActionError:    onActionError,
+			UpdateStatus:     updateStatus,
+			AfterStatusPatch: r.recordEvent,
+			Abandon:          abandon,
+			ObserveDeadline:  observeDeadline,
+			Cause:            actionCause,
 		},
 	}
 	return operation.Reconcile(ctx, req)
 }
 
-// finished reports whether a request has ended and was cleaned up.
-func finished(o *opsv1alpha1.EtcdOpsRequest) bool {
-	return o.Status.Phase.Terminal() && len(o.Finalizers) == 0
+// cleanedUp reports whether a request has ended and needs no further reconcile.
+func cleanedUp(request *opsv1alpha1.EtcdOpsRequest) bool {
+	return request.Status.Phase.Terminal() && len(request.Finalizers) == 0
 }
 
-// actionCause adds the type of the request, because the steps of most types look the same.
+// actionCause returns the cause of an action, for the log of disruptive actions. It includes the type of the request,
+// because the steps of most types look the same.
 func actionCause(rc *reconcileContext, d Decision) string {
-	what := string(rc.Request.Spec.Type)
+	operation := string(rc.Request.Spec.Type)
 	if m := rc.state.restarting(); m != nil && m.Restart.RolledBack {
-		what = "rollback of " + what
+		operation = "rollback of " + operation
 	}
-	return fmt.Sprintf("%s of EtcdCluster %q: %s", what, rc.Request.Spec.ClusterRef.Name, d.Message)
+	return fmt.Sprintf("%s of EtcdCluster %q: %s", operation, rc.Request.Spec.ClusterRef.Name, d.Message)
 }
 
-// onActionError ends a request whose action has been failing for spec.timeout, because no backup runs while it holds the lock. Restarts,
-// RestoreJobs and scaled-down control planes have their own limits.
+// onActionError ends a request whose action has been failing for spec.timeout. The request must not continue forever,
+// because no backup runs while it holds the lock.
 func onActionError(s Observed, rc *reconcileContext, _ Decision, err error) (Decision, bool) {
-	expired := s.deadlineExceeded() && !s.Ended && s.restarting() == nil && s.Restore == nil && !rc.handler.ScalesDown
-	return noProgress(s, err.Error()), expired
+	if s.Ended || !s.deadlineExceeded() {
+		return Decision{}, false
+	}
+
+	// Restarts, RestoreJobs and requests that scale control planes down have time limits of their own.
+	hasOwnLimit := s.restarting() != nil || s.Restore != nil || rc.handler.ScalesDown
+	if hasOwnLimit {
+		return Decision{}, false
+	}
+	return failWithoutProgress(s, err.Error()), true
 }
 
+// observeDeadline returns when a request expires if its state cannot be read. Zero means that it has no deadline yet.
 func observeDeadline(_ *opsv1alpha1.EtcdOpsRequest, s Observed) time.Time {
 	if s.WaitingSince.IsZero() {
 		return time.Time{}
@@ -91,60 +124,85 @@ func observeDeadline(_ *opsv1alpha1.EtcdOpsRequest, s Observed) time.Time {
 	return s.WaitingSince.Add(s.Timeout)
 }
 
-// abandon ends a request whose state cannot be read. A final phase releases the lock.
-func abandon(s Observed, rc *reconcileContext, u statemachine.Unreadable) (Decision, bool) {
-	const cause = "cannot read the state of the cluster for %s: %v. "
-	switch {
-	case rc.handler.ScalesDown && !s.Started.IsZero(): // only the full state shows when control planes can be scaled back up
+// abandon ends a request whose state cannot be read, or returns false to keep retrying. It does not have to release the
+// lock, because a holder with a final phase loses the lock.
+func abandon(s Observed, rc *reconcileContext, unreadable statemachine.Unreadable) (Decision, bool) {
+	// Only the full state shows when the control planes can be scaled back up.
+	if rc.handler.ScalesDown && s.hasStarted() {
 		return Decision{}, false
-	case u.Deleting && (u.Ended || s.Started.IsZero()):
-		return removeFinalizer(s), s.HasFinalizer
-	case u.Ended || !u.Expired:
-		return Decision{}, false
-	case s.Started.IsZero():
-		return deny(opsv1alpha1.ReasonNotInTime, cause+"Nothing was changed", s.Timeout, u.Err), true
 	}
-	return fail(opsv1alpha1.ReasonNotInTime, cause+"See status.members for what was changed", s.Timeout, u.Err), true
+
+	inProgress := s.hasStarted() && !unreadable.Ended
+	if unreadable.Deleting && !inProgress {
+		return removeFinalizer(s), s.HasFinalizer
+	}
+	if unreadable.Ended || !unreadable.Expired {
+		return Decision{}, false
+	}
+
+	const cause = "cannot read the state of the cluster for %s: %v. "
+	if !s.hasStarted() {
+		return deny(opsv1alpha1.ReasonNotInTime, cause+"Nothing was changed", s.Timeout, unreadable.Err), true
+	}
+	return fail(opsv1alpha1.ReasonNotInTime,
+		cause+"See status.members for what was changed", s.Timeout, unreadable.Err), true
 }
 
 // SetupWithManager watches requests and what they wait for.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	waiting := ctrlhandler.EnqueueRequestsFromMapFunc(r.activeRequests)
-	b := ctrl.NewControllerManagedBy(mgr).Named("etcdopsrequest").
-		For(&opsv1alpha1.EtcdOpsRequest{}, builder.WithPredicates(predicate.Or[client.Object](
-			predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{},
-			predicate.Funcs{UpdateFunc: enqueue.Update(approvalChanged)}))).
-		Watches(&opsv1alpha1.EtcdOpsRequest{}, waiting, builder.WithPredicates(enqueue.OnUpdateOrDelete(enqueue.Update(affectsOthers)))).
-		// A job that ends may free the lock without a write to the Lease.
-		Watches(&backupsv1alpha1.BackupJob{}, waiting, builder.WithPredicates(enqueue.OnUpdateOrDelete(lock.BackupFinished))).
-		Watches(&etcdv1alpha2.EtcdMember{}, waiting).
-		WatchesMetadata(&corev1.Pod{}, waiting)
+	ownChanges := predicate.Or[client.Object](
+		predicate.GenerationChangedPredicate{},
+		predicate.AnnotationChangedPredicate{},
+		predicate.Funcs{UpdateFunc: enqueue.Update(approvalChanged)},
+	)
+	queueChanges := enqueue.OnUpdateOrDelete(enqueue.Update(affectsOthers))
+	// A BackupJob that ends may free the lock without a write to the Lease.
+	backupEnds := enqueue.OnUpdateOrDelete(lock.BackupFinished)
+
+	enqueueActive := ctrlhandler.EnqueueRequestsFromMapFunc(r.activeRequests)
+	b := ctrl.NewControllerManagedBy(mgr).
+		Named("etcdopsrequest").
+		For(&opsv1alpha1.EtcdOpsRequest{}, builder.WithPredicates(ownChanges)).
+		Watches(&opsv1alpha1.EtcdOpsRequest{}, enqueueActive, builder.WithPredicates(queueChanges)).
+		Watches(&backupsv1alpha1.BackupJob{}, enqueueActive, builder.WithPredicates(backupEnds)).
+		Watches(&etcdv1alpha2.EtcdMember{}, enqueueActive).
+		WatchesMetadata(&corev1.Pod{}, enqueueActive)
 	if r.Leases != nil {
-		b = b.WatchesRawSource(source.Kind[client.Object](r.Leases, &coordinationv1.Lease{}, waiting))
+		b = b.WatchesRawSource(source.Kind[client.Object](r.Leases, &coordinationv1.Lease{}, enqueueActive))
 	}
-	sweep := statemachine.Every(historyInterval, "delete the old RestoreJobs of EtcdOpsRequests", r.deleteOldRestoreJobs)
+
+	sweep := statemachine.Every(historyInterval, "delete the old RestoreJobs of EtcdOpsRequests",
+		r.deleteOldRestoreJobs)
 	if err := mgr.Add(sweep); err != nil {
 		return err
 	}
 	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: concurrency}, r)
 }
 
-// affectsOthers reports whether a request has entered or left the queue, or has made progress for those that it carries.
+// affectsOthers reports whether a change of a request matters to other requests. That is so if the request has entered
+// or left the queue, has ended, or has made progress for the requests that it carries.
 func affectsOthers(before, after *opsv1alpha1.EtcdOpsRequest) bool {
-	was, is := &before.Status, &after.Status
-	return inQueue(before) != inQueue(after) || was.Phase.Terminal() != is.Phase.Terminal() ||
-		len(is.Carries) > 0 && (len(was.Carries) != len(is.Carries) || was.Done != is.Done)
+	queueChanged := inQueue(before) != inQueue(after)
+	endChanged := before.Status.Phase.Terminal() != after.Status.Phase.Terminal()
+	if queueChanged || endChanged {
+		return true
+	}
+
+	if isCarrier := len(after.Status.Carries) > 0; !isCarrier {
+		return false
+	}
+	carriedChanged := len(before.Status.Carries) != len(after.Status.Carries)
+	progressChanged := before.Status.Done != after.Status.Done
+	return carriedChanged || progressChanged
 }
 
 func approvalChanged(before, after *opsv1alpha1.EtcdOpsRequest) bool {
 	return !equality.Semantic.DeepEqual(before.ApprovalWithheld(), after.ApprovalWithheld())
 }
 
-// concurrency is the number of workers. They mostly wait for members to respond.
-const concurrency = 10
-
-// activeRequests returns the unfinished requests in an object's namespace.
-func (r *Reconciler) activeRequests(ctx context.Context, o client.Object) []reconcile.Request {
-	active := func(request *opsv1alpha1.EtcdOpsRequest) bool { return !finished(request) }
-	return enqueue.Matching(ctx, r.Client, &opsv1alpha1.EtcdOpsRequestList{}, active, client.InNamespace(o.GetNamespace()))
+// activeRequests returns the requests in an object's namespace that still need reconciles.
+func (r *Reconciler) activeRequests(ctx context.Context, object client.Object) []reconcile.Request {
+	active := func(request *opsv1alpha1.EtcdOpsRequest) bool { return !cleanedUp(request) }
+	sameNamespace := client.InNamespace(object.GetNamespace())
+	return enqueue.Matching(ctx, r.Client, &opsv1alpha1.EtcdOpsRequestList{}, active, sameNamespace)
 }

@@ -18,41 +18,49 @@ import (
 // Refusal explains why a request cannot proceed.
 type Refusal = handler.Refusal
 
-// invalidSpec refuses values that the CRD of an earlier release accepted. They must not be treated as unset.
-func invalidSpec(r *opsv1alpha1.EtcdOpsRequest) *Refusal {
-	problem := readable.Problem(r)
-	if t := r.Spec.Timeout; problem == "" && t != nil && t.Duration <= 0 {
-		problem = fmt.Sprintf("spec.timeout %s is not positive: use a duration such as 10m", t.Duration)
-	}
+// invalidSpec refuses an invalid value that the CRD of an earlier release accepted. Such a value must not be treated as
+// unset.
+func invalidSpec(request *opsv1alpha1.EtcdOpsRequest) *Refusal {
+	problem := specProblem(request)
 	if problem == "" {
 		return nil
 	}
 	return &Refusal{Reason: opsv1alpha1.ReasonSpecUnclear, Message: problem + ", and create another request"}
 }
 
-// invalidClusterRef refuses a name that the CRD of an earlier release accepted, and that no EtcdCluster can have.
-func invalidClusterRef(r *opsv1alpha1.EtcdOpsRequest) *Refusal {
-	if name := r.Spec.ClusterRef.Name; len(validation.IsDNS1123Subdomain(name)) > 0 {
-		return handler.Refuse(opsv1alpha1.ReasonClusterNotFound, "spec.clusterRef.name: %q is not a valid name. Create another request "+
-			"with the name of an EtcdCluster in this namespace, such as etcd, without a namespace or kind", name)
+func specProblem(request *opsv1alpha1.EtcdOpsRequest) string {
+	if problem := readable.Problem(request); problem != "" {
+		return problem
 	}
-	return nil
+	if timeout := request.Spec.Timeout; timeout != nil && timeout.Duration <= 0 {
+		return fmt.Sprintf("spec.timeout %s is not positive: use a duration such as 10m", timeout.Duration)
+	}
+	return ""
+}
+
+// invalidClusterRef refuses a name that the CRD of an earlier release accepted, and that no EtcdCluster can have.
+func invalidClusterRef(request *opsv1alpha1.EtcdOpsRequest) *Refusal {
+	name := request.Spec.ClusterRef.Name
+	if violations := validation.IsDNS1123Subdomain(name); len(violations) == 0 {
+		return nil
+	}
+	return handler.Refuse(opsv1alpha1.ReasonClusterNotFound,
+		"spec.clusterRef.name: %q is not a valid name. Create another request "+
+			"with the name of an EtcdCluster in this namespace, such as etcd, without a namespace or kind", name)
 }
 
 // refusal explains why a request must not start, or returns nil.
 func (rc *reconcileContext) refusal() (*Refusal, error) {
-	return firstRefusal(rc.layoutRefusal, rc.gitRefusal, rc.healthRefusal, rc.disruptionRefusal, rc.handlerRefusal)
+	return handler.FirstRefusal(
+		rc.layoutRefusal,
+		rc.gitRefusal,
+		rc.healthRefusal,
+		rc.disruptionRefusal,
+		rc.handlerRefusal,
+	)
 }
 
-func firstRefusal(checks ...func() (*Refusal, error)) (*Refusal, error) {
-	for _, check := range checks {
-		if refusal, err := check(); refusal != nil || err != nil {
-			return refusal, err
-		}
-	}
-	return nil, nil
-}
-
+// handlerRefusal runs the checks that are specific to the type of the request.
 func (rc *reconcileContext) handlerRefusal() (*Refusal, error) {
 	if rc.handler.Admit == nil {
 		return nil, nil
@@ -60,56 +68,92 @@ func (rc *reconcileContext) handlerRefusal() (*Refusal, error) {
 	return rc.handler.Admit(rc.ctx, &rc.Context)
 }
 
-func (rc *reconcileContext) scales() bool { return rc.Request.Spec.HorizontalScaling != nil }
+func (rc *reconcileContext) isHorizontalScaling() bool {
+	return rc.Request.Spec.HorizontalScaling != nil
+}
 
+// layoutRefusal denies a request for a cluster that is scaled to zero, and a restart of members without volumes.
 func (rc *reconcileContext) layoutRefusal() (*Refusal, error) {
-	switch {
-	case rc.state.Replicas == 0 && (rc.scales() || rc.state.IfInterrupted != "" || rc.handler.ScalesDown):
-		return handler.Refuse(opsv1alpha1.ReasonClusterParked,
-			"the cluster is scaled to zero (spec.replicas is 0): scale it up first, by setting replicas to 1 in the release"), nil
-	case rc.state.Replicas == 0:
+	if rc.state.Replicas == 0 {
+		// These requests make a change that the members would not get when the cluster is scaled back up. The only type
+		// with IfInterrupted is RotateAuth.
+		needsRunningCluster := rc.isHorizontalScaling() || rc.state.IfInterrupted != "" || rc.handler.ScalesDown
+		if needsRunningCluster {
+			return handler.Refuse(opsv1alpha1.ReasonClusterParked,
+				"the cluster is scaled to zero (spec.replicas is 0): "+
+					"scale it up first, by setting replicas to 1 in the release"), nil
+		}
 		return handler.Refuse(opsv1alpha1.ReasonClusterParked,
 			"the cluster is scaled to zero (spec.replicas is 0): new members get the new values anyway"), nil
-	case rc.Cluster.Spec.Storage.Medium != "" && !rc.state.InPlace && !rc.scales():
-		return handler.Refuse(opsv1alpha1.ReasonStorageInMemory, "spec.storage.medium is Memory: a member that restarts would lose its data"), nil
+	}
+
+	dataInMemory := rc.Cluster.Spec.Storage.Medium != ""
+	replacesPods := !rc.state.InPlace && !rc.isHorizontalScaling()
+	if dataInMemory && replacesPods {
+		return handler.Refuse(opsv1alpha1.ReasonStorageInMemory,
+			"spec.storage.medium is Memory: a member that restarts would lose its data"), nil
 	}
 	return nil, nil
 }
 
-// gitRefusal denies a manual request that would succeed without effect, because the value in Git is not on the EtcdCluster.
+// gitRefusal denies a manual request that would succeed without effect, because the value in Git has not reached the
+// EtcdCluster.
 func (rc *reconcileContext) gitRefusal() (*Refusal, error) {
-	if rc.handler.Desired == nil || rc.state.next() != nil || rc.Request.Labels[opsv1alpha1.LabelEdited] != "" {
+	manual := rc.Request.Labels[opsv1alpha1.LabelEdited] == ""
+	rollsOutSpec := rc.handler.Desired != nil
+	if !manual || !rollsOutSpec {
 		return nil, nil
 	}
-	desired, err := rc.GitSpec(rc.ctx)
-	if desired == nil {
+	if hasEffect := rc.state.next() != nil; hasEffect {
+		return nil, nil
+	}
+
+	inGit, err := rc.GitSpec(rc.ctx)
+	if err != nil {
 		return nil, err
 	}
-	edits := specdiff.Edits(*desired, rc.SpecMembers())
-	if !slices.ContainsFunc(edits, func(e specdiff.Edit) bool { return e.Type == rc.Request.Spec.Type }) {
+	if inGit == nil {
 		return nil, nil
 	}
-	return handler.Refuse(opsv1alpha1.ReasonFollowsGit, "Etcd %q has a change that is not on the EtcdCluster, so this request would change "+
-		"nothing. The Ready condition of the Etcd has the cause. For a single member, commit the annotation %s: \"true\" on the Etcd",
+
+	edits := specdiff.Edits(*inGit, rc.SpecMembers())
+	sameType := func(edit specdiff.Edit) bool { return edit.Type == rc.Request.Spec.Type }
+	if !slices.ContainsFunc(edits, sameType) {
+		return nil, nil
+	}
+	return handler.Refuse(opsv1alpha1.ReasonFollowsGit,
+		"Etcd %q has a change that is not on the EtcdCluster, so this request would change nothing. "+
+			"The Ready condition of the Etcd has the cause. "+
+			"For a single member, commit the annotation %s: \"true\" on the Etcd",
 		rc.Cluster.Name, opsv1alpha1.AnnotationAllowDowntime), nil
 }
 
 // healthRefusal denies a request that cannot succeed until a user has repaired the cluster.
 func (rc *reconcileContext) healthRefusal() (*Refusal, error) {
-	rejected := slices.IndexFunc(rc.Members, func(m *handler.Member) bool { return m.Answer.Unauthorized })
-	if rejected >= 0 && rc.state.healthy() == 0 && (!rc.state.Online || rc.handler.ScalesDown) {
-		return handler.Refuse(opsv1alpha1.ReasonPasswordUnknown, "etcd rejects the controller's credentials: %s. "+
-			"Write root's current password to the Secret that spec.auth.rootCredentialsSecretRef names", rc.Members[rejected].Answer.Error), nil
+	s := &rc.state
+
+	// A request that takes members or control planes down must be able to check the members and to trust their data.
+	if disruptive := !s.Online || rc.handler.ScalesDown; disruptive {
+		rejecting := rc.FindMember(func(m *handler.Member) bool { return m.Answer.Unauthorized })
+		if rejecting != nil && s.healthyMembers() == 0 {
+			return handler.Refuse(opsv1alpha1.ReasonPasswordUnknown, "etcd rejects the controller's credentials: %s. "+
+				"Write root's current password to the Secret that spec.auth.rootCredentialsSecretRef names",
+				rejecting.Answer.Error), nil
+		}
+
+		// A ReplaceMember is exempt, because it is the repair for a corrupt member.
+		if corruption := rc.Corruption(); corruption != nil && !s.Replaces {
+			return corruption, nil
+		}
 	}
-	if corrupt := rc.Corruption(); corrupt != nil && !rc.state.Replaces && (!rc.state.Online || rc.handler.ScalesDown) {
-		return corrupt, nil
-	}
-	if rc.state.Online || rc.handler.WhenFull != handler.DeniedWhenFull {
+
+	if s.Online || rc.handler.WhenFull != handler.DeniedWhenFull {
 		return nil, nil
 	}
 	return rc.DatabaseFull(), nil
 }
 
+// disruptionRefusal applies the checks for a restart to every request that takes members down.
 func (rc *reconcileContext) disruptionRefusal() (*Refusal, error) {
 	if rc.state.Online {
 		return nil, nil
@@ -119,19 +163,37 @@ func (rc *reconcileContext) disruptionRefusal() (*Refusal, error) {
 
 // restartRefusal explains why no member may be restarted.
 func (rc *reconcileContext) restartRefusal() (*Refusal, error) {
-	onlyMember := rc.state.Replaces && len(rc.Members) == 1 // has a refusal of its own, which allowing downtime would not lift
-	if rc.state.needsDowntime() && !rc.state.DowntimeAllowed && !rc.scales() && !onlyMember {
-		owner := "EtcdCluster"
-		if _, inGit := rc.Cluster.Annotations[gitopsv1alpha1.AnnotationWrapper]; inGit {
-			owner = "Etcd"
-		}
-		return handler.Refuse(opsv1alpha1.ReasonDowntimeNotAllowed, "an etcd of %s is unavailable while a member restarts or defragments. "+
-			"To accept that, set the chart value allowDowntime: true, the annotation %s: \"true\" on the %s, or spec.allowDowntime in a "+
-			"manual request. Or scale to 3 members first", text.Count(rc.state.total(), "member"), opsv1alpha1.AnnotationAllowDowntime, owner), nil
+	if refusal := rc.downtimeRefusal(); refusal != nil {
+		return refusal, nil
 	}
-	// A running member has its Secrets in memory, but a restarted one reads them again.
+
+	// A running member has its Secrets in memory, but a restarted member reads them again.
 	if err := etcd.CheckMemberSecrets(rc.ctx, rc.Reader, rc.Cluster, rc.Now); err != nil {
 		return handler.RefuseIfTerminal(err, opsv1alpha1.ReasonMemberNotBack, "")
 	}
 	return rc.CheckCA(rc.ctx)
+}
+
+// downtimeRefusal denies a request that would make a small cluster unavailable, unless a user has allowed that.
+func (rc *reconcileContext) downtimeRefusal() *Refusal {
+	if !rc.state.needsDowntime() || rc.state.DowntimeAllowed {
+		return nil
+	}
+
+	// The handlers of these requests decide for themselves. Replacing the only member has a refusal of its own, which
+	// allowing downtime would not lift.
+	replacesOnlyMember := rc.state.Replaces && len(rc.Members) == 1
+	if rc.isHorizontalScaling() || replacesOnlyMember {
+		return nil
+	}
+
+	kindToAnnotate := "EtcdCluster"
+	if _, followsGit := rc.Cluster.Annotations[gitopsv1alpha1.AnnotationWrapper]; followsGit {
+		kindToAnnotate = "Etcd"
+	}
+	return handler.Refuse(opsv1alpha1.ReasonDowntimeNotAllowed,
+		"an etcd of %s is unavailable while a member restarts or defragments. "+
+			"To accept that, set the chart value allowDowntime: true, the annotation %s: \"true\" on the %s, "+
+			"or spec.allowDowntime in a manual request. Or scale to 3 members first",
+		text.Count(rc.state.totalMembers(), "member"), opsv1alpha1.AnnotationAllowDowntime, kindToAnnotate)
 }

@@ -2,248 +2,262 @@ package opsrequest
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	policyv1 "k8s.io/api/policy/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
-
-// restartRecord is stored in AnnotationUnderWay of the member that is being restarted, so that any controller can resume the restart.
-type restartRecord struct {
-	Request types.UID   `json:"request"`
-	At      metav1.Time `json:"at"`
-	// Pod is the UID of the Pod to evict.
-	Pod        types.UID `json:"pod"`
-	RolledBack bool      `json:"back,omitempty"`
-	// Mismatches counts the Pods that started without the new values.
-	Mismatches int `json:"missed,omitempty"`
-	// Previous holds the member's values before the change. It is nil if the restart changes none.
-	Previous *handler.Values `json:"former,omitempty"`
-	// Desired holds the EtcdCluster's values at the time of the change.
-	Desired *handler.Values `json:"wanted,omitempty"`
-	// Carries lists the types of the other requests whose values are in Previous and Desired.
-	Carries []opsv1alpha1.Type `json:"carries,omitempty"`
-	// Kept is set if the rollback has not lowered the quota.
-	Kept *keptQuota `json:"kept,omitempty"`
-	// Cause is the member's problem at the time of the rollback.
-	Cause string `json:"cause,omitempty"`
-}
 
 const (
-	// usualRestart is how long the transient states of a new Pod are kept out of the status.
-	usualRestart = 30 * time.Second
-	// evictionPause is the delay after a PodDisruptionBudget has refused an eviction.
-	evictionPause = 2 * time.Second
+	// usualRestartTime is how long the transient states of a new Pod are kept out of the status.
+	usualRestartTime = 30 * time.Second
+	// maxMismatches limits the Pods that start without the new values. The operator's stale cache can explain one such
+	// Pod. More of them point to a webhook that changes the values.
+	maxMismatches = 3
 )
 
+// restartRules apply while a member has a restart record. They evict the member's old Pod and wait for the new Pod. If
+// the new Pod does not become healthy, they roll the member back. Their actions are in restart.go.
 var restartRules = []Rule{
-	on("Retry", func(s Observed) bool { return s.Retries > 0 && s.rollbackEnded() && !s.Deleting }, func(s Observed) Decision {
-		return decide.Do(clearRestart, opsv1alpha1.ReasonMemberNotBack, "member %s did not come back with %s; retrying (retries left: %d)",
-			s.restarting().Name, s.desiredValues(), s.Retries-1).With(effects{retries: true})
-	}),
-	on("RolledBack", Observed.rollbackEnded, rolledBack),
-	on("OverruledMidway", func(s Observed) bool { return s.Overruled != "" }, overruled),
-	on("Reapply", func(s Observed) bool { r := s.restarting().Restart; return r.Outdated && !r.RolledBack }, func(s Observed) Decision {
-		return decide.Do(action("Reapply", (*reconcileContext).reapply), opsv1alpha1.ReasonChangingMember,
-			"the EtcdCluster has changed: applying %s to member %s again", s.desiredValues(), s.restarting().Name)
-	}),
-	on("Restarted", func(s Observed) bool { return s.restarted() && s.restarting().Healthy }, func(s Observed) Decision {
-		return decide.Do(clearRestart, opsv1alpha1.ReasonChangingMember, "member %s is back; %s", s.restarting().Name, s.progress())
-	}),
-	on("RepairNext", func(s Observed) bool { return s.restarted() && s.healthy() == 0 && s.nextCrashes() }, func(s Observed) Decision {
-		return decide.Do(clearRestart, opsv1alpha1.ReasonChangingMember,
-			"member %s was restarted, but has no quorum while %s crashes: restarting that member next", s.restarting().Name, s.next().Name)
-	}),
-	on("RollBack", Observed.needsRollback, rollBack),
-	on("StepDown", func(s Observed) bool { return s.evictable() && s.restarting().Leader && s.nextLeader() != nil }, moveLeader),
-	on("Evict", Observed.evictable, func(s Observed) Decision {
-		return decide.Do(action("Evict", (*reconcileContext).evict), opsv1alpha1.ReasonChangingMember,
-			"restarting member %s", s.restarting().Name).WithoutStatus()
-	}),
-	on("EvictAgain", func(s Observed) bool { return s.restarting().hasNewPod() && s.restarting().Healthy }, func(s Observed) Decision {
-		return decide.Do(action("RecordMismatch", (*reconcileContext).recordMismatch), opsv1alpha1.ReasonChangingMember,
-			"the new Pod of member %s has outdated values: restarting it again", s.restarting().Name).WithoutStatus()
-	}),
+	on("Retry", Observed.canRetry, retryMember),
+	on("RolledBack", Observed.rollbackEnded, failRolledBack),
+	on("OverruledMidway", func(s Observed) bool { return s.Overruled != "" }, failOverruled),
+	on("Reapply", Observed.needsReapply, reapplyValues),
+	on("Restarted", Observed.memberIsBack, completeRestart),
+	on("RepairNext", Observed.quorumNeedsNextMember, repairNextMember),
+	on("RollBack", Observed.needsRollback, rollBackOrFail),
+	on("StepDown", Observed.mustStepDown, moveLeader),
+	on("Evict", Observed.evictable, evictOldPod),
+	on("EvictAgain", Observed.newPodHealthy, evictNewPod),
 	on("AwaitMember", always, awaitMember),
 }
 
-// desiredValues names the values that the restarting member was given.
+// restarting returns the member that is being restarted, or nil.
+func (s Observed) restarting() *Member {
+	for i := range s.Members {
+		if s.Members[i].Restart != nil {
+			return &s.Members[i]
+		}
+	}
+	return nil
+}
+
+// hasPod reports whether the member has a Pod that is not being deleted.
+func (m *Member) hasPod() bool { return m.Pod != "" && !m.Terminating }
+
+// hasOldPod reports whether a restarting member still has the Pod that is to be evicted.
+func (m *Member) hasOldPod() bool { return m.hasPod() && m.Pod == m.Restart.Pod }
+
+// hasNewPod reports whether a restarting member has a Pod other than the one that was to be evicted.
+func (m *Member) hasNewPod() bool { return m.hasPod() && m.Pod != m.Restart.Pod }
+
+// unhealthyDuringRollback reports whether a restarting member has its previous values again, and is not healthy. The
+// cluster loses nothing if the Pod of such a member is evicted.
+func (m *Member) unhealthyDuringRollback() bool { return m.Restart.RolledBack && !m.Healthy }
+
+func (s Observed) restartTimedOut() bool {
+	return s.Now.Sub(s.restarting().Restart.At) >= s.Timeout
+}
+
+// desiredValues names the values that the restarting member was given, for messages.
 func (s Observed) desiredValues() string {
 	return cmp.Or(s.Desired, "the EtcdCluster's affinity, topologySpreadConstraints and imagePullSecrets")
 }
 
-func awaitMember(s Observed) Decision {
-	if s.Blocked != nil {
-		return awaitUnblocked(s).With(effects{}) // not stalled: the restart has its own timeout
-	}
+// rollbackEnded reports whether the member was restarted with its previous values, or that restart has timed out too.
+func (s Observed) rollbackEnded() bool {
 	m := s.restarting()
-	d := decide.Wait(recheckMember, opsv1alpha1.ReasonWaitingForMember, "waiting for member %s: %s", m.Name, m.Problem)
-	if m.Pod == "" && m.Problem != handler.NoPod {
-		return d // the cause is known
+	if !m.Restart.RolledBack {
+		return false
 	}
-	if !m.hasNewPod() {
-		d.Message = fmt.Sprintf("waiting for the old Pod of member %s to terminate%s", m.Name, s.problems(m.Name))
-	}
-	d.KeepMessage = !m.hasNewPod() || s.Now.Sub(m.Restart.At) < usualRestart
-	return d
+	return m.hasNewPod() || s.restartTimedOut()
 }
 
-func rollBack(s Observed) Decision {
+func (s Observed) canRetry() bool {
+	if s.Retries <= 0 || s.Deleting {
+		return false
+	}
+	return s.rollbackEnded()
+}
+
+// retryMember removes the restart record. The member is not current, so progressRules then restart it again.
+func retryMember(s Observed) Decision {
+	d := decide.Do(clearRestart, opsv1alpha1.ReasonMemberNotBack,
+		"member %s did not come back with %s; retrying (retries left: %d)",
+		s.restarting().Name, s.desiredValues(), s.Retries-1)
+	return d.With(effects{retries: true})
+}
+
+func failRolledBack(s Observed) Decision {
 	m := s.restarting()
+	// The rollback clears the record's Pod if the member still runs in its original Pod.
+	if neverEvicted := m.Restart.Pod == "" && m.Healthy; neverEvicted {
+		return failNotEvicted(s)
+	}
+
+	remedy := "Correct the values"
 	switch {
-	case !s.CanRollBack && m.hasOldPod() && m.Restart.Mismatches == 0:
-		return notEvicted(s)
-	case m.Restart.Irreversible != "":
-		return fail(opsv1alpha1.ReasonMemberNotBack, "member %s did not come back with %s (%s), and was not rolled back: %s%s",
-			m.Name, s.desiredValues(), m.Problem, m.Restart.Irreversible, s.remedy())
-	case !s.CanRollBack:
-		return fail(opsv1alpha1.ReasonMemberNotBack, "member %s did not come back: %s. The other members were not changed", m.Name, m.Problem)
-	}
-	return decide.Do(action("RollBack", (*reconcileContext).rollBack), opsv1alpha1.ReasonMemberNotBack,
-		"member %s did not come back (%s): rolling it back", m.Name, cmp.Or(m.Problem, "it runs with other values"),
-	).With(effects{eventType: corev1.EventTypeWarning})
-}
-
-func rolledBack(s Observed) Decision {
-	m, remedy := s.restarting(), "Correct the values"
-	if m.Restart.Cause != "" {
-		remedy = fmt.Sprintf("Cause: %s. %s", m.Restart.Cause, remedy)
-	}
-	if m.Restart.Pod == "" && m.Healthy {
-		return notEvicted(s)
-	}
-	if m.Restart.Mismatches >= maxMismatches {
+	case m.Restart.Mismatches >= maxMismatches:
 		remedy = "Its Pods start with other values: look for an autoscaler, webhook or image mirror that changes them"
+	case m.Restart.Cause != "":
+		remedy = fmt.Sprintf("Cause: %s. %s", m.Restart.Cause, remedy)
 	}
 	return fail(opsv1alpha1.ReasonMemberNotBack, "member %s did not come back with %s, and was rolled back%s. %s; "+
 		"the remaining members were not changed. %s, then create another request",
 		m.Name, s.desiredValues(), m.Restart.Kept, s.progress(), remedy)
 }
 
-// notEvicted ends a request whose member kept its Pod until the timeout.
-func notEvicted(s Observed) Decision {
-	m, reason, cause := s.restarting(), opsv1alpha1.ReasonMemberNotBack, "the quorum or a PodDisruptionBudget did not allow its eviction"
+// failNotEvicted ends a request whose member kept its Pod until the timeout.
+func failNotEvicted(s Observed) Decision {
+	reason := opsv1alpha1.ReasonMemberNotBack
+	cause := "the quorum or a PodDisruptionBudget did not allow its eviction"
 	if s.Blocked != nil {
-		reason, cause = s.Blocked.Reason, s.Blocked.Message
+		reason = s.Blocked.Reason
+		cause = s.Blocked.Message
 	}
+
+	m := s.restarting()
 	return fail(reason, "member %s was not restarted within %s: %s%s%s. %s",
-		m.Name, s.Timeout, cause, s.problems(m.Name), m.Restart.Kept, s.progress())
+		m.Name, s.Timeout, cause, s.problemsExcept(m.Name), m.Restart.Kept, s.progress())
 }
 
-// restarting returns the member that is being restarted and a copy of its record.
-func (rc *reconcileContext) restarting() (*handler.Member, restartRecord) {
-	m := rc.Member(rc.state.restarting().Name)
-	return m, *rc.restarts[m.Name]
+// needsReapply reports whether the EtcdCluster has changed during a restart that has not been rolled back.
+func (s Observed) needsReapply() bool {
+	restart := s.restarting().Restart
+	return restart.Outdated && !restart.RolledBack
 }
 
-// desired returns those of the EtcdCluster's current values that the request rolls out.
-func (rc *reconcileContext) desired() (values handler.Values) {
-	rc.handler.CopyValues(&values, new(rc.Values()))
-	return values
+func reapplyValues(s Observed) Decision {
+	return decide.Do(action("Reapply", (*reconcileContext).reapply), opsv1alpha1.ReasonChangingMember,
+		"the EtcdCluster has changed: applying %s to member %s again", s.desiredValues(), s.restarting().Name)
 }
 
-// beginRestart writes the new values to the next EtcdMember and records the previous ones. This does not affect the running Pod.
-func (rc *reconcileContext) beginRestart() error {
-	m := rc.Member(rc.state.next().Name)
-	record := &restartRecord{Request: rc.Request.UID, At: metav1.NewTime(rc.Now), Carries: rc.carried}
-	if m.Pod != nil {
-		record.Pod = m.Pod.UID
+// restarted reports whether the member has a new Pod that runs with the new values and does not crash.
+func (s Observed) restarted() bool {
+	m := s.restarting()
+	if !m.hasNewPod() || m.Crashing {
+		return false
 	}
-	if rc.handler.CopyValues == nil {
-		return rc.patchMember(m, record, nil)
-	}
-	record.Previous, record.Desired = &handler.Values{}, new(rc.desired())
-	rc.handler.CopyValues(record.Previous, new(m.Values()))
-	return rc.patchMember(m, record, record.Desired)
+	// An in-place change is completed only after the restart, so its member need not be current yet.
+	return m.Current || s.InPlace
 }
 
-// reapply gives the restarting member the EtcdCluster's current values, and selects its Pod for eviction.
-func (rc *reconcileContext) reapply() error {
-	m, record := rc.restarting()
-	record.At, record.Mismatches, record.Desired = metav1.NewTime(rc.Now), 0, new(rc.desired())
-	if m.Pod != nil {
-		record.Pod = m.Pod.UID
-	}
-	return rc.patchMember(m, &record, record.Desired)
+func (s Observed) memberIsBack() bool {
+	return s.restarted() && s.restarting().Healthy
 }
 
-// rollBack restores the member's previous values. A Pod that was never evicted still runs with them and is kept.
-func (rc *reconcileContext) rollBack() error {
-	m, record := rc.restarting()
-	record.RolledBack, record.At, record.Cause = true, metav1.NewTime(rc.Now), rc.state.restarting().Problem
-	if m.Pod != nil && m.Pod.UID == record.Pod && record.Mismatches == 0 {
-		record.Pod = ""
-	} else if m.Pod != nil {
-		record.Pod = m.Pod.UID
-	}
-	values, kept := record.rollbackValues(rc.LargestDatabase())
-	record.Kept = kept
-	return rc.patchMember(m, &record, values)
+func completeRestart(s Observed) Decision {
+	return decide.Do(clearRestart, opsv1alpha1.ReasonChangingMember,
+		"member %s is back; %s", s.restarting().Name, s.progress())
 }
 
-// recordMismatch selects the new Pod for eviction too, because the operator created it from a stale cache.
-func (rc *reconcileContext) recordMismatch() error {
-	m, record := rc.restarting()
-	record.Pod = m.Pod.UID
-	record.Mismatches++
-	return rc.patchMember(m, &record, nil)
+// quorumNeedsNextMember reports whether the restarted member cannot become healthy until the next member, which is
+// crashing, has got the new values too.
+func (s Observed) quorumNeedsNextMember() bool {
+	if !s.restarted() || s.healthyMembers() > 0 {
+		return false
+	}
+	next := s.next()
+	return next != nil && next.Crashing
 }
 
-var clearRestart = action("ClearRestart", func(rc *reconcileContext) error {
-	m, _ := rc.restarting()
-	return client.IgnoreNotFound(rc.patchMember(m, nil, nil))
-})
-
-// patchMember sets or, if it is nil, removes the member's record. It also applies the values that the request rolls out, unless nil.
-func (rc *reconcileContext) patchMember(m *handler.Member, record *restartRecord, from *handler.Values) error {
-	before := m.EtcdMember.DeepCopy()
-	if from != nil {
-		values := m.Values()
-		rc.handler.CopyValues(&values, from)
-		m.SetValues(values)
-		m.Spec.AdditionalMetadata = rc.Cluster.Spec.AdditionalMetadata // not rolled back: a policy may require it
-	}
-	delete(m.Annotations, opsv1alpha1.AnnotationUnderWay)
-	if record != nil {
-		raw, err := json.Marshal(record)
-		if err != nil {
-			return err
-		}
-		metav1.SetMetaDataAnnotation(&m.ObjectMeta, opsv1alpha1.AnnotationUnderWay, string(raw))
-	}
-	err := rc.Patch(rc.ctx, before, m.EtcdMember, handler.FieldOwner)
-	return statemachine.ClassifyAPIError(err, opsv1alpha1.ReasonMemberNotBack, "change EtcdMember "+m.Name)
+func repairNextMember(s Observed) Decision {
+	return decide.Do(clearRestart, opsv1alpha1.ReasonChangingMember,
+		"member %s was restarted, but has no quorum while %s crashes: restarting that member next",
+		s.restarting().Name, s.next().Name)
 }
 
-// evict evicts exactly the recorded Pod. It respects the PodDisruptionBudget, so that a concurrent drain cannot take a second member down.
-// The Pod is deleted instead where the budget would always refuse: with too few members, for a crashing member, and under an alarm,
-// when no Pod is ready. The budget then refuses a drain too, and the members' own responses have shown that the quorum holds.
-func (rc *reconcileContext) evict() error {
-	m, record := rc.restarting()
-	only := metav1.Preconditions{UID: &record.Pod}
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: m.Namespace, Name: m.Pod.Name}}
-	var err error
-	if s := rc.state; s.needsDowntime() || s.restarting().Crashing || s.Alarms != "" {
-		err = rc.Client.Delete(rc.ctx, pod, client.Preconditions(only))
-	} else {
-		eviction := &policyv1.Eviction{ObjectMeta: pod.ObjectMeta, DeleteOptions: &metav1.DeleteOptions{Preconditions: &only}}
-		err = rc.Client.SubResource("eviction").Create(rc.ctx, pod, eviction)
+// needsRollback reports whether the restart has failed.
+func (s Observed) needsRollback() bool {
+	m := s.restarting()
+	if m.Restart.RolledBack {
+		return false
 	}
+
+	// Crashes of the old Pod do not count, because the change may fix them.
+	newPodCrashes := m.hasNewPod() && m.Crashing
+	valuesNeverArrive := m.Restart.Mismatches >= maxMismatches
+	return s.restartTimedOut() || newPodCrashes || valuesNeverArrive
+}
+
+// rollBackOrFail gives the member its previous values. It ends the request instead if there is nothing to roll back, or
+// if the member could not run with those values any more.
+func rollBackOrFail(s Observed) Decision {
+	m := s.restarting()
+	neverEvicted := m.hasOldPod() && m.Restart.Mismatches == 0
 	switch {
-	case apierrors.IsNotFound(err), apierrors.IsConflict(err): // already deleted or recreated
-		return nil
-	case apierrors.IsTooManyRequests(err):
-		return statemachine.NewBackoffError(fmt.Errorf("the PodDisruptionBudget allows no eviction now: %w", err), time.Now().Add(evictionPause))
+	case !s.CanRollBack && neverEvicted:
+		return failNotEvicted(s)
+	case m.Restart.Irreversible != "":
+		return fail(opsv1alpha1.ReasonMemberNotBack,
+			"member %s did not come back with %s (%s), and was not rolled back: %s%s",
+			m.Name, s.desiredValues(), m.Problem, m.Restart.Irreversible, s.remedy())
+	case !s.CanRollBack:
+		return fail(opsv1alpha1.ReasonMemberNotBack,
+			"member %s did not come back: %s. The other members were not changed", m.Name, m.Problem)
 	}
-	return err
+
+	d := decide.Do(action("RollBack", (*reconcileContext).rollBack), opsv1alpha1.ReasonMemberNotBack,
+		"member %s did not come back (%s): rolling it back", m.Name, cmp.Or(m.Problem, "it runs with other values"))
+	return d.With(effects{eventType: corev1.EventTypeWarning})
+}
+
+// evictable reports whether the old Pod still exists, nothing blocks its eviction, and the quorum does not need it.
+func (s Observed) evictable() bool {
+	m := s.restarting()
+	if !m.hasOldPod() || s.Blocked != nil {
+		return false
+	}
+	return s.canDisrupt(m) || m.unhealthyDuringRollback()
+}
+
+// mustStepDown reports whether the member is about to be evicted while it is the leader, and a follower can take over.
+func (s Observed) mustStepDown() bool {
+	if !s.evictable() {
+		return false
+	}
+	return s.restarting().Leader && s.nextLeader() != nil
+}
+
+func evictOldPod(s Observed) Decision {
+	return decide.Do(action("Evict", (*reconcileContext).evict), opsv1alpha1.ReasonChangingMember,
+		"restarting member %s", s.restarting().Name).WithoutStatus()
+}
+
+// newPodHealthy reports whether the member is healthy in a new Pod. The rule Restarted comes first, so in restartRules
+// this means that the new Pod lacks the new values.
+func (s Observed) newPodHealthy() bool {
+	m := s.restarting()
+	return m.hasNewPod() && m.Healthy
+}
+
+func evictNewPod(s Observed) Decision {
+	return decide.Do(action("RecordMismatch", (*reconcileContext).recordMismatch), opsv1alpha1.ReasonChangingMember,
+		"the new Pod of member %s has outdated values: restarting it again", s.restarting().Name).WithoutStatus()
+}
+
+// awaitMember waits for the next event of a restart. The wait is not marked as stalled, because a restart has its own
+// timeout.
+func awaitMember(s Observed) Decision {
+	if s.Blocked != nil {
+		return awaitUnblocked(s).With(effects{stalled: false})
+	}
+
+	m := s.restarting()
+	d := decide.Wait(recheckMember, opsv1alpha1.ReasonWaitingForMember, "waiting for member %s: %s", m.Name, m.Problem)
+
+	// If it is known why the member has no Pod, the message says so at once.
+	if causeKnown := m.Pod == "" && m.Problem != handler.NoPod; causeKnown {
+		return d
+	}
+	if !m.hasNewPod() {
+		d.Message = fmt.Sprintf("waiting for the old Pod of member %s to terminate%s", m.Name, s.problemsExcept(m.Name))
+		d.KeepMessage = true
+		return d
+	}
+	d.KeepMessage = s.Now.Sub(m.Restart.At) < usualRestartTime
+	return d
 }

@@ -13,93 +13,137 @@ import (
 )
 
 var phases = statemachine.Phases{
-	Pending: string(opsv1alpha1.Pending), Running: string(opsv1alpha1.Progressing),
-	Succeeded: string(opsv1alpha1.Successful), Failed: string(opsv1alpha1.Failed),
-	Others: []string{string(opsv1alpha1.Denied), string(opsv1alpha1.Skipped)},
+	Pending:   string(opsv1alpha1.Pending),
+	Running:   string(opsv1alpha1.Progressing),
+	Succeeded: string(opsv1alpha1.Successful),
+	Failed:    string(opsv1alpha1.Failed),
+	Others:    []string{string(opsv1alpha1.Denied), string(opsv1alpha1.Skipped)},
 }
 
-func statusOf(o *opsv1alpha1.EtcdOpsRequest) statemachine.Status {
-	s := &o.Status
+// statusOf points the state machine to the standard fields in a request's status.
+func statusOf(request *opsv1alpha1.EtcdOpsRequest) statemachine.Status {
 	return statemachine.Status{
-		Phase: (*string)(&s.Phase), Phases: phases, StartedAt: &s.StartedAt, CompletedAt: &s.CompletedAt,
-		Message: &s.Message, Conditions: &s.Conditions,
+		Phase:       (*string)(&request.Status.Phase),
+		Phases:      phases,
+		StartedAt:   &request.Status.StartedAt,
+		CompletedAt: &request.Status.CompletedAt,
+		Message:     &request.Status.Message,
+		Conditions:  &request.Status.Conditions,
 	}
 }
 
-// updateStatus records the progress of the members, and since when there has been none.
-func updateStatus(o *opsv1alpha1.EtcdOpsRequest, s Observed, rc *reconcileContext, d Decision, _ status.Conditions) {
-	if d.Err == nil && !d.Detail.stalled {
-		o.Status.WaitingSince = nil
-	} else if o.Status.WaitingSince == nil {
-		o.Status.WaitingSince = &metav1.Time{Time: s.Now}
+// updateStatus sets the fields of the status that are specific to an EtcdOpsRequest.
+func updateStatus(
+	request *opsv1alpha1.EtcdOpsRequest, s Observed, rc *reconcileContext, d Decision, _ status.Conditions,
+) {
+	updateWaitingSince(request, s, d)
+	updateRestarting(request, s, d)
+	request.Status.Proposal = d.Detail.proposal
+	if d.ObserveFailed {
+		return // An incomplete state would erase the recorded progress.
 	}
-	o.Status.Proposal = d.Detail.proposal
-	switch m := s.restarting(); {
-	case d.Verb == statemachine.Succeed || d.Verb == statemachine.Fail:
-		o.Status.Restarting = ""
-	case m != nil:
-		o.Status.Restarting = m.Name
-	case d.Err == nil:
-		o.Status.Restarting = d.Detail.restarts
-	}
-	if d.ObserveFailed { // an incomplete state would erase the recorded progress
+
+	// A carried request shows the progress of its carrier.
+	if carrier := rc.carrier; carrier != nil {
+		request.Status.CarriedBy = carrier.Name
+		request.Status.Members = carrier.Status.Members
+		request.Status.Done = carrier.Status.Done
 		return
 	}
-	if c := rc.carrier; c != nil {
-		o.Status.CarriedBy, o.Status.Members, o.Status.Done = c.Name, c.Status.Members, c.Status.Done
-		return
-	}
+
 	if d.Detail.carries {
-		o.Status.Carries = append(o.Status.Carries, s.Joining...)
+		request.Status.Carries = append(request.Status.Carries, s.Joining...)
 	}
-	updateMembers(o, s, rc, d)
+	updateMembers(request, s, rc, d)
 	if d.Starts && rc.handler.OnStart != nil {
-		rc.handler.OnStart(&rc.Context, &o.Status)
+		rc.handler.OnStart(&rc.Context, &request.Status)
 	}
+	// A HorizontalScaling records spec.replicas, so that it can detect a change by another client.
 	if s.TargetReplicas > 0 && s.Overruled == "" {
-		o.Status.Replicas = int32(s.Replicas)
+		request.Status.Replicas = int32(s.Replicas)
 	}
-	rc.recordVolumes(&o.Status)
+	rc.recordVolumes(&request.Status)
 	if s.Restore != nil {
-		o.Status.RestoreJob = s.Restore.Name
+		request.Status.RestoreJob = s.Restore.Name
 	}
 	if d.Detail.retries && d.Err == nil {
-		o.Status.Retries++
+		request.Status.Retries++
 	}
 }
 
-func updateMembers(o *opsv1alpha1.EtcdOpsRequest, s Observed, rc *reconcileContext, d Decision) {
+// updateWaitingSince records since when the request has made no progress. A failed action is no progress either.
+func updateWaitingSince(request *opsv1alpha1.EtcdOpsRequest, s Observed, d Decision) {
+	if progressed := d.Err == nil && !d.Detail.stalled; progressed {
+		request.Status.WaitingSince = nil
+		return
+	}
+	if request.Status.WaitingSince == nil {
+		request.Status.WaitingSince = &metav1.Time{Time: s.Now}
+	}
+}
+
+// updateRestarting names the member whose restart is in progress, or has just been begun by the decision's action.
+func updateRestarting(request *opsv1alpha1.EtcdOpsRequest, s Observed, d Decision) {
+	ends := d.Verb == statemachine.Succeed || d.Verb == statemachine.Fail
+	restarting := s.restarting()
+	switch {
+	case ends:
+		request.Status.Restarting = ""
+	case restarting != nil:
+		request.Status.Restarting = restarting.Name
+	case d.Err == nil:
+		request.Status.Restarting = d.Detail.restarts
+	}
+}
+
+// updateMembers sets status.members and status.done.
+func updateMembers(request *opsv1alpha1.EtcdOpsRequest, s Observed, rc *reconcileContext, d Decision) {
 	var members []opsv1alpha1.MemberStatus
 	for i := range s.Members {
-		m := &s.Members[i]
+		// Both lists have the same order.
+		state := &s.Members[i]
+		member := rc.Members[i]
 		if d.Detail.changesInPlace {
-			m.Current = rc.handler.Current(&rc.Context, rc.Members[i])
+			state.Current = rc.handler.Current(&rc.Context, member)
 		}
+
 		since := &metav1.Time{Time: s.Now}
-		if old := recordedStatus(o, m.Name); old.Current == m.Current && old.Since != nil {
-			since = old.Since
+		recorded := recordedStatus(request, state.Name)
+		if recorded.Current == state.Current && recorded.Since != nil {
+			since = recorded.Since
 		}
+
 		members = append(members, opsv1alpha1.MemberStatus{
-			Name: m.Name, Current: m.Current, Since: since, Message: status.Brief(m.Problem), DBSizeBefore: rc.Members[i].SizeBefore,
+			Name:         state.Name,
+			Current:      state.Current,
+			Since:        since,
+			Message:      status.Brief(state.Problem),
+			DBSizeBefore: member.SizeBefore,
 		})
 	}
-	o.Status.Members, o.Status.Done = members, fmt.Sprintf("%d/%d", s.current(), s.total())
+
+	request.Status.Members = members
+	request.Status.Done = fmt.Sprintf("%d/%d", s.currentMembers(), s.totalMembers())
 }
 
-func recordedStatus(o *opsv1alpha1.EtcdOpsRequest, member string) opsv1alpha1.MemberStatus {
-	for _, s := range o.Status.Members {
-		if s.Name == member {
-			return s
+// recordedStatus returns a member's entry in status.members, or an empty entry.
+func recordedStatus(request *opsv1alpha1.EtcdOpsRequest, memberName string) opsv1alpha1.MemberStatus {
+	for _, member := range request.Status.Members {
+		if member.Name == memberName {
+			return member
 		}
 	}
 	return opsv1alpha1.MemberStatus{}
 }
 
-// recordEvent emits an event when a restart or rollback begins, and when the request ends.
+// recordEvent emits an event if the decision asks for that, as when a restart or a rollback begins. It also emits an
+// event when the request ends.
 func (r *Reconciler) recordEvent(_, after *opsv1alpha1.EtcdOpsRequest, _ *reconcileContext, d Decision, changed bool) {
-	if !changed || d.Detail.eventType == "" && !after.Status.Phase.Terminal() {
+	noteworthy := d.Detail.eventType != "" || after.Status.Phase.Terminal()
+	if !changed || !noteworthy {
 		return
 	}
+
 	eventType := cmp.Or(d.Detail.eventType, corev1.EventTypeNormal)
 	if d.Verb == statemachine.Fail {
 		eventType = corev1.EventTypeWarning

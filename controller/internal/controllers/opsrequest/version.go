@@ -5,25 +5,33 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 )
 
-// limitToApprovedMinor keeps a request from following spec.version to a newer minor version than it was approved for: that upgrade cannot
-// be undone, and its backups may not be restorable. A restarting member is first completed or rolled back with the version it has.
+// limitToApprovedMinor keeps an UpdateVersion from following spec.version to a newer minor version than it was approved
+// for. Such an upgrade cannot be undone, and the backups of the upgraded cluster may not be restorable.
 func (rc *reconcileContext) limitToApprovedMinor() {
-	approved := rc.Request.Annotations[opsv1alpha1.AnnotationForVersion]
-	if rc.Request.Spec.Type != opsv1alpha1.UpdateVersion || !handler.NewerMinor(rc.Cluster.Spec.Version, approved) {
+	if rc.Request.Spec.Type != opsv1alpha1.UpdateVersion {
 		return
 	}
-	for _, n := range rc.restarts {
-		if n.Desired != nil {
-			rc.Cluster.Spec.Version = n.Desired.Version
+	approved := rc.Request.Annotations[opsv1alpha1.AnnotationForVersion]
+	if !handler.NewerMinor(rc.Cluster.Spec.Version, approved) {
+		return
+	}
+
+	// A restarting member is first completed or rolled back with the version that it was given. For that, the version
+	// is replaced in this reconcile's copy of the cluster.
+	for _, record := range rc.restarts {
+		if record.Desired != nil {
+			rc.Cluster.Spec.Version = record.Desired.Version
 			rc.state.Desired = rc.handler.Desired(rc.Cluster.Spec)
 			return
 		}
 	}
-	refusal := handler.Refuse(opsv1alpha1.ReasonOverruled, "this request is for version %s, and spec.version is now %s: "+
-		"a newer minor version gets a request of its own", approved, rc.Cluster.Spec.Version)
-	if rc.state.Started.IsZero() {
-		rc.state.Refused = refusal
-	} else {
+
+	refusal := handler.Refuse(opsv1alpha1.ReasonOverruled,
+		"this request is for version %s, and spec.version is now %s: a newer minor version gets a request of its own",
+		approved, rc.Cluster.Spec.Version)
+	if rc.state.hasStarted() {
 		rc.state.Overruled = refusal.Message
+	} else {
+		rc.state.Refused = refusal
 	}
 }

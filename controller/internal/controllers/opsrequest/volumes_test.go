@@ -31,7 +31,7 @@ func TestReaderRules(t *testing.T) {
 func TestReadingEndsWithTheRequest(t *testing.T) {
 	now := time.Now()
 	reading := Observed{Now: now, Started: now, Timeout: time.Minute, HasFinalizer: true, Readers: ReaderState{Used: true, Unread: "a"}}
-	require.True(t, reading.continues())
+	require.True(t, reading.needsVolumes())
 	require.True(t, Table.Decide(reading).Detail.stalled, "after the start, it counts against spec.timeout")
 	for name, end := range map[string]func(*Observed){
 		"deleted":    func(s *Observed) { s.Deleting = true },
@@ -43,6 +43,6 @@ func TestReadingEndsWithTheRequest(t *testing.T) {
 	} {
 		s := reading
 		end(&s)
-		require.False(t, s.continues(), name)
+		require.False(t, s.needsVolumes(), name)
 	}
 }

@@ -1,0 +1,82 @@
+package opsrequest
+
+import (
+	"slices"
+
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+)
+
+// lockClaim describes a request to the application's lock, which it shares with backups and restores.
+func lockClaim(request *opsv1alpha1.EtcdOpsRequest) lock.Claim {
+	return lock.Claim{
+		Kind:      "EtcdOpsRequest",
+		Name:      request.Name,
+		UID:       request.UID,
+		CreatedAt: request.CreationTimestamp.Time,
+		Started:   request.Status.StartedAt != nil,
+	}
+}
+
+// observeLock finds out whether the request holds the lock, or which job it has to wait for.
+func (rc *reconcileContext) observeLock() error {
+	current, err := rc.locks.Get(rc.ctx, rc.Request.Namespace, rc.Request.Spec.ClusterRef.Name)
+	if err != nil {
+		return err
+	}
+	rc.lock = current
+
+	// An ended request no longer competes for the lock. It only has to know whether to release it.
+	if rc.state.Ended {
+		rc.state.Lock.Held = current.Holder != nil && current.Holder.UID == rc.Request.UID
+		return nil
+	}
+
+	rc.state.Lock, err = rc.locks.Evaluate(rc.ctx, current, lockClaim(rc.Request), rc.lockContenders)
+	return err
+}
+
+// lockContenders returns the restores and the other requests that want the same lock. It leaves out a request that
+// waits for a predecessor, and a request that this request carries.
+func (rc *reconcileContext) lockContenders() ([]lock.Claim, error) {
+	claims, err := lock.RestoreClaims(rc.ctx, rc.Reader, rc.Request.Namespace, rc.Request.Spec.ClusterRef.Name)
+	if err != nil {
+		return nil, err
+	}
+	others, err := rc.otherRequests()
+	if err != nil {
+		return nil, err
+	}
+
+	all := append(slices.Clone(others), *rc.Request)
+	for i := range others {
+		other := &others[i]
+		waitsForRequest := predecessor(other, all) != nil || specdiff.Carries(rc.Request, other)
+		if inQueue(other) && !waitsForRequest {
+			claims = append(claims, lockClaim(other))
+		}
+	}
+	return claims, nil
+}
+
+func awaitLock(s Observed) Decision {
+	return decide.Wait(recheckLock, opsv1alpha1.ReasonWaitingForLock, "%s", s.Lock.BlockedBy)
+}
+
+func acquireLock(Observed) Decision {
+	do := action("Lock", func(rc *reconcileContext) error {
+		rc.lock.Acquire(lockClaim(rc.Request))
+		return rc.locks.Save(rc.ctx, rc.lock)
+	})
+	return decide.Do(do, opsv1alpha1.ReasonWaitingForLock, "acquiring the application's lock").WithoutStatus()
+}
+
+func unlock(Observed) Decision {
+	return decide.Do(releaseLock, opsv1alpha1.ReasonWaitingForLock, "releasing the application's lock").WithoutStatus()
+}
+
+var releaseLock = action("Unlock", func(rc *reconcileContext) error {
+	rc.lock.Release()
+	return rc.locks.Save(rc.ctx, rc.lock)
+})
