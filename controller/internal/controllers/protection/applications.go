@@ -5,7 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"k8s.io/apimachinery/pkg/util/sets"
 	coordinationac "k8s.io/client-go/applyconfigurations/coordination/v1"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
@@ -19,15 +18,14 @@ const (
 	maxOutdatedApplications = 2000
 )
 
-// markOutdatedApplications annotates the Lease with the KubernetesProtections that are not current. If they cannot be listed there, it
-// leaves the annotation out, which means that none is current.
+// markOutdatedApplications annotates the Lease with the KubernetesProtections that are not current. If they are unknown
+// or too many, it leaves the annotation out, which tells readers that no KubernetesProtection is current.
 func (r *Reconciler) markOutdatedApplications(ctx context.Context, lease *coordinationac.LeaseApplyConfiguration) {
 	if r.OutdatedApplications == nil {
 		return
 	}
-	r.mu.Lock()
-	failed := sets.List(r.failed)
-	r.mu.Unlock()
+	failed := r.failedNamespaces()
+
 	ctx, cancel := context.WithTimeout(ctx, applicationsTimeout)
 	defer cancel()
 	uids, err := r.OutdatedApplications(ctx, failed)
@@ -35,7 +33,8 @@ func (r *Reconciler) markOutdatedApplications(ctx context.Context, lease *coordi
 		log.FromContext(ctx).Info("cannot tell which KubernetesProtections are current", "cause", err.Error())
 		return
 	}
-	if len(uids) <= maxOutdatedApplications {
-		lease.WithAnnotations(map[string]string{protectionv1alpha1.AnnotationOutdatedKubernetes: strings.Join(uids, " ")})
+	if len(uids) > maxOutdatedApplications {
+		return
 	}
+	lease.WithAnnotations(map[string]string{protectionv1alpha1.AnnotationOutdatedKubernetes: strings.Join(uids, " ")})
 }

@@ -25,135 +25,171 @@ import (
 
 // memberPod is a Pod in which etcd runs.
 type memberPod struct {
-	member    types.UID
+	memberUID types.UID
 	ready     bool
+	// startedAt is when the Pod's etcd container started.
 	startedAt time.Time
 }
 
+// oldestStart returns the earliest time at which one of the Pods started, or zero if there is no Pod.
 func oldestStart(all []memberPod) time.Time {
 	if len(all) == 0 {
 		return time.Time{}
 	}
-	return slices.MinFunc(all, func(a, b memberPod) int { return a.startedAt.Compare(b.startedAt) }).startedAt
+	oldest := slices.MinFunc(all, func(a, b memberPod) int { return a.startedAt.Compare(b.startedAt) })
+	return oldest.startedAt
 }
 
-// memberOf returns the UID of the EtcdMember that controls a Pod. It is empty for the operator's other Pods, such as those of snapshots.
-func memberOf(pod metav1.Object) types.UID {
+// memberUIDOf returns the UID of the EtcdMember that controls a Pod. It is empty for the operator's other Pods, such as
+// the Pods that take snapshots.
+func memberUIDOf(pod metav1.Object) types.UID {
 	if owner := metav1.GetControllerOfNoCopy(pod); owner != nil && owner.Kind == "EtcdMember" {
 		return owner.UID
 	}
 	return ""
 }
 
-func podsOf(cluster client.ObjectKey) []client.ListOption {
-	return []client.ListOption{client.InNamespace(cluster.Namespace), client.MatchingLabels{etcdv1alpha2.LabelCluster: cluster.Name}}
+// inCluster returns the options that list the objects of a cluster.
+func inCluster(cluster client.ObjectKey) []client.ListOption {
+	return []client.ListOption{
+		client.InNamespace(cluster.Namespace),
+		client.MatchingLabels{etcdv1alpha2.LabelCluster: cluster.Name},
+	}
 }
 
-// versionsOf returns a text that changes when a member's Pod changes, or the set of voters. It reads only the cache.
-func (c *checker) versionsOf(ctx context.Context, cluster client.ObjectKey, owned []etcdv1alpha2.EtcdMember) (string, error) {
-	cached := apis.MetadataList(corev1.SchemeGroupVersion.WithKind("Pod"))
-	if err := c.cache.List(ctx, cached, podsOf(cluster)...); err != nil {
+// fingerprintOf returns a text that changes whenever a member's Pod or the set of voters changes. It reads only the
+// cache.
+func (c *checker) fingerprintOf(
+	ctx context.Context, cluster client.ObjectKey, owned []etcdv1alpha2.EtcdMember,
+) (string, error) {
+	cachedPods := apis.MetadataList(corev1.SchemeGroupVersion.WithKind("Pod"))
+	if err := c.cache.List(ctx, cachedPods, inCluster(cluster)...); err != nil {
 		return "", fmt.Errorf("list the cached Pods: %w", err)
 	}
-	var versions []string
-	for i := range cached.Items {
-		if pod := &cached.Items[i]; memberOf(pod) != "" {
-			versions = append(versions, pod.Name+"@"+pod.ResourceVersion)
+
+	var parts []string
+	for i := range cachedPods.Items {
+		if pod := &cachedPods.Items[i]; memberUIDOf(pod) != "" {
+			parts = append(parts, pod.Name+"@"+pod.ResourceVersion)
 		}
 	}
 	for i := range owned {
 		if owned[i].Status.IsVoter {
-			versions = append(versions, owned[i].Name)
+			parts = append(parts, owned[i].Name)
 		}
 	}
-	slices.Sort(versions)
-	return strings.Join(versions, " "), nil
+	slices.Sort(parts)
+	return strings.Join(parts, " "), nil
 }
 
-// readPods reads the members' Pods from the API server, because the cache has only their metadata. The result is never nil.
+// readPods returns the members' Pods in which etcd is running. It asks the API server, because the cache has only the
+// Pods' metadata. The result is not nil even if it is empty, which shows that the Pods were read.
 func (c *checker) readPods(ctx context.Context, cluster client.ObjectKey) ([]memberPod, error) {
 	list := &corev1.PodList{}
-	if err := c.reader.List(ctx, list, podsOf(cluster)...); err != nil {
+	if err := c.reader.List(ctx, list, inCluster(cluster)...); err != nil {
 		return nil, fmt.Errorf("list the members' Pods: %w", err)
 	}
+
 	found := []memberPod{}
 	for i := range list.Items {
 		pod := &list.Items[i]
+		memberUID := memberUIDOf(pod)
 		startedAt, running := pods.RunningSince(pod, "etcd")
-		if running && memberOf(pod) != "" {
-			found = append(found, memberPod{member: memberOf(pod), ready: pods.Serving(pod), startedAt: startedAt})
+		if running && memberUID != "" {
+			found = append(found, memberPod{memberUID: memberUID, ready: pods.Serving(pod), startedAt: startedAt})
 		}
 	}
 	return found, nil
 }
 
 // votersOf returns the members that count for the quorum, ordered by name.
-func votersOf(owned []etcdv1alpha2.EtcdMember) (voters []*etcdv1alpha2.EtcdMember) {
+func votersOf(owned []etcdv1alpha2.EtcdMember) []*etcdv1alpha2.EtcdMember {
+	var voters []*etcdv1alpha2.EtcdMember
 	for i := range owned {
-		if owned[i].Status.IsVoter && !owned[i].Spec.Dormant {
-			voters = append(voters, &owned[i])
+		if member := &owned[i]; member.Status.IsVoter && !member.Spec.Dormant {
+			voters = append(voters, member)
 		}
 	}
 	slices.SortFunc(voters, func(a, b *etcdv1alpha2.EtcdMember) int { return cmp.Compare(a.Name, b.Name) })
 	return voters
 }
 
-// attempt makes one attempt to check a cluster.
-func (c *checker) attempt(
-	ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster, voters []*etcdv1alpha2.EtcdMember, state checkState,
+// attemptCheck makes one attempt to check a cluster. It probes only voters whose Pod is running.
+func (c *checker) attemptCheck(
+	ctx context.Context,
+	reader client.Reader,
+	cluster *etcdv1alpha2.EtcdCluster,
+	voters []*etcdv1alpha2.EtcdMember,
+	state checkState,
 ) protectionv1alpha1.HealthCheck {
 	observations := make([]assessment.MemberObservation, len(voters))
 	var running []runningMember
 	for i, voter := range voters {
-		observations[i].Voter = true
-		at := slices.IndexFunc(state.pods, func(p memberPod) bool { return p.member == voter.UID })
-		if at < 0 {
+		observation := &observations[i]
+		observation.Voter = true
+
+		podAt := slices.IndexFunc(state.pods, func(pod memberPod) bool { return pod.memberUID == voter.UID })
+		if podAt < 0 {
 			continue
 		}
-		observations[i].Running = true
-		observations[i].Ready = state.pods[at].ready
-		running = append(running, runningMember{host: voter.Host(), MemberObservation: &observations[i]})
+		observation.Running = true
+		observation.Ready = state.pods[podAt].ready
+		running = append(running, runningMember{MemberObservation: observation, host: voter.Host()})
 	}
+
 	if len(running) > 0 {
 		probeMembers(running, c.newProbe(ctx, reader, cluster), state)
 	}
+
 	check := assessment.Summarize(observations)
 	check.ClusterUID = cluster.UID
 	check.Message = status.Brief(check.Message)
 	return check
 }
 
+// runningMember is a member to probe, with the observation in which to store the result.
 type runningMember struct {
 	*assessment.MemberObservation
 	host string
 }
 
-// probeMembers connects to one member while all is well, because a TLS handshake with the chart's default keys costs more than the rest of
-// a check. If that member serves no read, or the previous attempt has failed, it connects to all.
-func probeMembers(running []runningMember, probe func(host string) etcd.ProbeResult, state checkState) {
-	chosen := running[state.turn%len(running)]
+// probeFunc probes the member with the given DNS name.
+type probeFunc func(host string) etcd.ProbeResult
+
+// probeMembers connects to only one member while all is well, because a TLS handshake with the chart's default keys
+// costs more than the rest of a check. If that member serves no read, or if the previous attempt has failed, it
+// connects to all members.
+func probeMembers(running []runningMember, probe probeFunc, state checkState) {
 	if !state.lastAttemptFailed() {
+		// Each attempt asks another member first.
+		chosen := running[state.attempts%len(running)]
 		chosen.Probe = probe(chosen.host)
 		if chosen.Probe.Outcome == etcd.ProbeServed {
 			return
 		}
 	}
+
 	members.InParallel(len(running), func(i int) {
-		if m := running[i]; m.Probe.Outcome == 0 {
-			m.Probe = probe(m.host)
+		member := running[i]
+		if notProbedYet := member.Probe.Outcome == 0; notProbedYet {
+			member.Probe = probe(member.host)
 		}
 	})
 }
 
-// newProbe returns a function that probes a member with the credentials that the cluster's Secrets have now.
-func (c *checker) newProbe(ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster) func(host string) etcd.ProbeResult {
-	access, err := etcd.LoadClientTLS(ctx, reader, cluster)
-	return func(host string) etcd.ProbeResult {
-		if err != nil {
+// newProbe returns a function that probes a member with the credentials that the cluster's Secrets have now. If the
+// credentials cannot be loaded, the function reports every member as unauthorized.
+func (c *checker) newProbe(ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster) probeFunc {
+	clientTLS, err := etcd.LoadClientTLS(ctx, reader, cluster)
+	if err != nil {
+		return func(string) etcd.ProbeResult {
 			return etcd.ProbeResult{Outcome: etcd.ProbeUnauthorized, Cause: err.Error()}
 		}
+	}
+
+	return func(host string) etcd.ProbeResult {
 		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 		defer cancel()
-		return members.Probe(ctx, reader, cluster, members.MemberTarget(host, access.TLS), c.probe)
+		return members.Probe(ctx, reader, cluster, members.MemberTarget(host, clientTLS.TLS), c.probe)
 	}
 }

@@ -20,48 +20,77 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
-// Indexes of the cache. With them, a reconcile reads only the DataStores and control planes of its own namespace's etcds.
+// These are indexes of the cache. With them, a reconcile reads only the DataStores and control planes of the etcds in
+// its own namespace.
 const (
 	byEtcdNamespace = "protection.etcdNamespace"
 	byDataStore     = "protection.dataStore"
 )
 
-func etcdNamespaces(o client.Object) []string {
-	return assessment.NamespacesOf(o.(*kamajiv1alpha1.DataStore))
+// etcdNamespaces returns the values of a DataStore in the index byEtcdNamespace.
+func etcdNamespaces(object client.Object) []string {
+	return assessment.NamespacesOf(object.(*kamajiv1alpha1.DataStore))
 }
 
-func dataStores(o client.Object) []string {
-	return []string{assessment.DataStoreOf(o.(*kamajiv1alpha1.TenantControlPlane))}
+// dataStores returns the values of a TenantControlPlane in the index byDataStore.
+func dataStores(object client.Object) []string {
+	return []string{assessment.DataStoreOf(object.(*kamajiv1alpha1.TenantControlPlane))}
 }
 
-// eachIn returns the Each of an assessment.Source for one namespace.
-func (r *Reconciler) eachIn(namespace string) func(context.Context, client.ObjectList, func(runtime.Object), ...client.ListOption) error {
-	return func(ctx context.Context, empty client.ObjectList, visit func(runtime.Object), opts ...client.ListOption) (err error) {
-		var items []runtime.Object
-		switch empty.(type) {
-		case *etcdv1alpha2.EtcdClusterList:
-			items, err = r.clusters(ctx, namespace)
-		case *kamajiv1alpha1.DataStoreList:
-			items, err = r.list(ctx, empty, client.MatchingFields{byEtcdNamespace: namespace})
-		case *kamajiv1alpha1.TenantControlPlaneList:
-			items, err = r.controlPlanes(ctx, namespace)
-		default:
-			items, err = r.list(ctx, empty, opts...)
+// eachFunc is the type of assessment.Source.Each. It visits the objects of the empty list's kind.
+type eachFunc = func(
+	ctx context.Context, empty client.ObjectList, visit func(runtime.Object), opts ...client.ListOption,
+) error
+
+// eachIn returns a function that visits the cached objects which concern the etcds of one namespace.
+func (r *Reconciler) eachIn(namespace string) eachFunc {
+	return func(
+		ctx context.Context, empty client.ObjectList, visit func(runtime.Object), opts ...client.ListOption,
+	) error {
+		objects, err := r.listForNamespace(ctx, namespace, empty, opts...)
+		if err != nil {
+			return err
 		}
-		// The cache has no order, and a different order could cause a write.
-		slices.SortFunc(items, func(a, b runtime.Object) int {
-			x, y := a.(client.Object), b.(client.Object)
-			return cmp.Or(cmp.Compare(x.GetNamespace(), y.GetNamespace()), cmp.Compare(x.GetName(), y.GetName()))
-		})
-		for _, o := range items {
-			visit(o)
+
+		// The cache has no order, and a different order could change the assessment, and so cause a write.
+		slices.SortFunc(objects, compareByKey)
+		for _, object := range objects {
+			visit(object)
 		}
-		return err
+		return nil
 	}
 }
 
-func (r *Reconciler) list(ctx context.Context, list client.ObjectList, opts ...client.ListOption) ([]runtime.Object, error) {
-	if err := r.unserved[fmt.Sprintf("%T", list)]; err != nil { // the cache would repeat the discovery
+func compareByKey(a, b runtime.Object) int {
+	left, right := a.(client.Object), b.(client.Object)
+	return cmp.Or(
+		cmp.Compare(left.GetNamespace(), right.GetNamespace()),
+		cmp.Compare(left.GetName(), right.GetName()),
+	)
+}
+
+// listForNamespace returns the objects of the empty list's kind that concern the etcds of one namespace.
+func (r *Reconciler) listForNamespace(
+	ctx context.Context, namespace string, empty client.ObjectList, opts ...client.ListOption,
+) ([]runtime.Object, error) {
+	switch empty.(type) {
+	case *etcdv1alpha2.EtcdClusterList:
+		return r.listClusters(ctx, namespace)
+	case *kamajiv1alpha1.DataStoreList:
+		return r.listCached(ctx, empty, client.MatchingFields{byEtcdNamespace: namespace})
+	case *kamajiv1alpha1.TenantControlPlaneList:
+		return r.listControlPlanes(ctx, namespace)
+	default:
+		return r.listCached(ctx, empty, opts...)
+	}
+}
+
+// listCached fills a list from the cache, and returns its items.
+func (r *Reconciler) listCached(
+	ctx context.Context, list client.ObjectList, opts ...client.ListOption,
+) ([]runtime.Object, error) {
+	// For a kind that is not served, the cache would repeat the discovery on every call.
+	if err := r.unservedKinds[fmt.Sprintf("%T", list)]; err != nil {
 		return nil, err
 	}
 	if err := r.Cache.List(ctx, list, opts...); err != nil {
@@ -70,71 +99,94 @@ func (r *Reconciler) list(ctx context.Context, list client.ObjectList, opts ...c
 	return meta.ExtractList(list)
 }
 
-// clusters converts the EtcdClusters, which are cached as unstructured objects.
-func (r *Reconciler) clusters(ctx context.Context, namespace string) ([]runtime.Object, error) {
+// listClusters returns a namespace's EtcdClusters in typed form. The cache holds them as unstructured objects.
+func (r *Reconciler) listClusters(ctx context.Context, namespace string) ([]runtime.Object, error) {
 	list := apis.UnstructuredList(etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))
-	items, err := r.list(ctx, list, client.InNamespace(namespace), client.UnsafeDisableDeepCopy)
-	for i, o := range items {
-		cluster, err := readableCluster(o)
+	objects, err := r.listCached(ctx, list, client.InNamespace(namespace), client.UnsafeDisableDeepCopy)
+	if err != nil {
+		return nil, err
+	}
+
+	for i, object := range objects {
+		cluster, err := readableCluster(object)
 		if err != nil {
 			return nil, err
 		}
-		items[i] = cluster
+		objects[i] = cluster
 	}
-	return items, err
+	return objects, nil
 }
 
-// readableCluster converts an unstructured EtcdCluster. One invalid field must not hide the rest.
-func readableCluster(o runtime.Object) (*etcdv1alpha2.EtcdCluster, error) {
-	raw, err := json.Marshal(o)
+// readableCluster converts an unstructured EtcdCluster leniently, so that one invalid field does not hide the rest.
+func readableCluster(object runtime.Object) (*etcdv1alpha2.EtcdCluster, error) {
+	encoded, err := json.Marshal(object)
 	if err != nil {
 		return nil, fmt.Errorf("encode an EtcdCluster: %w", err)
 	}
 	cluster := &etcdv1alpha2.EtcdCluster{}
-	if err := readable.Into(raw, cluster, &cluster.ObjectMeta); err != nil {
+	if err := readable.Into(encoded, cluster, &cluster.ObjectMeta); err != nil {
 		return nil, fmt.Errorf("read an EtcdCluster: %w", err)
 	}
 	return cluster, nil
 }
 
-// controlPlanesOn returns the control planes that keep their data in an etcd, ordered by name. Without Kamaji there are none.
-func (r *Reconciler) controlPlanesOn(ctx context.Context, etcd client.ObjectKey) ([]*kamajiv1alpha1.TenantControlPlane, error) {
+// listControlPlanes returns the control planes whose DataStore points to an etcd in the namespace.
+func (r *Reconciler) listControlPlanes(ctx context.Context, namespace string) ([]runtime.Object, error) {
+	stores, err := r.listCached(ctx, &kamajiv1alpha1.DataStoreList{}, client.MatchingFields{byEtcdNamespace: namespace})
+	if err != nil {
+		return nil, err
+	}
+
+	var all []runtime.Object
+	for _, store := range stores {
+		usesStore := client.MatchingFields{byDataStore: store.(client.Object).GetName()}
+		controlPlanes, err := r.listCached(ctx, &kamajiv1alpha1.TenantControlPlaneList{}, usesStore)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, controlPlanes...)
+	}
+	return all, nil
+}
+
+// controlPlanesOn returns the control planes that keep their data in an etcd, ordered by namespace and name. Without
+// Kamaji there are none.
+func (r *Reconciler) controlPlanesOn(
+	ctx context.Context, etcd client.ObjectKey,
+) ([]*kamajiv1alpha1.TenantControlPlane, error) {
 	each := r.eachIn(etcd.Namespace)
+
 	stores := assessment.DataStores{}
-	err := each(ctx, &kamajiv1alpha1.DataStoreList{}, func(o runtime.Object) { stores.Add(o.(*kamajiv1alpha1.DataStore)) })
+	err := each(ctx, &kamajiv1alpha1.DataStoreList{}, func(object runtime.Object) {
+		stores.Add(object.(*kamajiv1alpha1.DataStore))
+	})
 	if meta.IsNoMatchError(err) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	names := kamaji.DataStoreNames(stores.Of(etcd.Namespace, etcd.Name))
+	storeNames := kamaji.DataStoreNames(stores.Of(etcd.Namespace, etcd.Name))
+
 	var found []*kamajiv1alpha1.TenantControlPlane
-	err = each(ctx, &kamajiv1alpha1.TenantControlPlaneList{}, func(o runtime.Object) {
-		if p := o.(*kamajiv1alpha1.TenantControlPlane); slices.Contains(names, assessment.DataStoreOf(p)) {
-			found = append(found, p)
+	err = each(ctx, &kamajiv1alpha1.TenantControlPlaneList{}, func(object runtime.Object) {
+		controlPlane := object.(*kamajiv1alpha1.TenantControlPlane)
+		if slices.Contains(storeNames, assessment.DataStoreOf(controlPlane)) {
+			found = append(found, controlPlane)
 		}
 	})
 	return found, err
 }
 
-func (r *Reconciler) controlPlanes(ctx context.Context, namespace string) (all []runtime.Object, _ error) {
-	stores, err := r.list(ctx, &kamajiv1alpha1.DataStoreList{}, client.MatchingFields{byEtcdNamespace: namespace})
-	for _, s := range stores {
-		users, err := r.list(ctx, &kamajiv1alpha1.TenantControlPlaneList{}, client.MatchingFields{byDataStore: s.(client.Object).GetName()})
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, users...)
-	}
-	return all, err
-}
-
-// eachBackup asks the API server only if the namespace has Backups.
+// eachBackup visits the Backups of a namespace. It asks the API server only if the cached metadata shows that the
+// namespace has a Backup.
 func (r *Reconciler) eachBackup(ctx context.Context, namespace string, visit func(*backupsv1alpha1.Backup)) error {
 	cached := apis.MetadataList(backupsv1alpha1.GroupVersion.WithKind("Backup"))
-	if err := r.Cache.List(ctx, cached, client.InNamespace(namespace), client.Limit(1)); err != nil || len(cached.Items) == 0 {
+	if err := r.Cache.List(ctx, cached, client.InNamespace(namespace), client.Limit(1)); err != nil {
 		return err
+	}
+	if len(cached.Items) == 0 {
+		return nil
 	}
 	return r.EachBackup(ctx, namespace, visit)
 }

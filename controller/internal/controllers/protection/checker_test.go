@@ -152,7 +152,7 @@ func TestOnlyASecondFailureChangesTheVerdict(t *testing.T) {
 		f.answer = served
 		require.Equal(t, healthy, f.after(checkInterval))
 	}
-	require.Less(t, checkInterval+confirmDelay+3*probeTimeout+coalesce, 2*time.Minute)
+	require.Less(t, checkInterval+confirmDelay+3*probeTimeout+coalesceDelay, 2*time.Minute)
 }
 
 func TestMissingPodsShowAtOnceWhileTheOperatorIsDown(t *testing.T) {

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/apimachinery/pkg/util/wait"
 	coordinationac "k8s.io/client-go/applyconfigurations/coordination/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -22,42 +21,79 @@ const (
 	// leaseSeconds is the greatest age of an assessment that the plugin presents as current.
 	leaseSeconds  = 60
 	renewInterval = 20 * time.Second
-	// leaseTimeout limits each write of the Lease, so that none delays a shutdown for long.
+	// leaseTimeout limits each write of the Lease, so that no write delays a shutdown for long.
 	leaseTimeout = 3 * time.Second
 )
 
-// renewLease keeps the Lease's renewTime at a moment before which every change has been stored, except in the namespaces that it marks
-// as outdated. The leader's own Lease cannot show that: it is also renewed before the first assessment, and by earlier versions.
+// renewLease renews the Lease until ctx ends. The Lease's renewTime promises that every change up to that moment has
+// been stored in the EtcdProtections, except in the namespaces that the Lease marks as outdated.
+//
+// The Lease of the leader election cannot promise that. It is renewed before the first assessment too, and by earlier
+// versions of the controller.
 func (r *Reconciler) renewLease(ctx context.Context) error {
 	renewed := false
-	wait.UntilWithContext(ctx, func(ctx context.Context) {
-		if r.await(ctx, func() bool { return r.started }) {
-			if now := r.Now(); r.await(ctx, func() bool { return r.storedThrough(now) }) {
-				renewed = true
-				r.applyLease(ctx, coordinationac.LeaseSpec().WithRenewTime(metav1.NewMicroTime(now)))
-			}
+	renewOnce := func(ctx context.Context) {
+		if !r.awaitState(ctx, func() bool { return r.started }) {
+			return
 		}
-	}, renewInterval)
-	if renewed { // without a renewTime, the plugin stops trusting the EtcdProtections at once
+		now := r.Now()
+		if !r.awaitState(ctx, func() bool { return r.storedThrough(now) }) {
+			return
+		}
+		renewed = true
+		r.applyLease(ctx, coordinationac.LeaseSpec().WithRenewTime(metav1.NewMicroTime(now)))
+	}
+	wait.UntilWithContext(ctx, renewOnce, renewInterval)
+
+	if renewed {
+		// The controller is shutting down. Removing renewTime makes the plugin stop trusting the EtcdProtections at
+		// once.
 		r.applyLease(context.WithoutCancel(ctx), coordinationac.LeaseSpec())
 	}
 	return nil
 }
 
-// await polls a condition of the Reconciler's state. It returns false if ctx ends first.
-func (r *Reconciler) await(ctx context.Context, condition func() bool) bool {
-	return wait.PollUntilContextCancel(ctx, time.Second, true, func(context.Context) (bool, error) {
+// awaitState polls a condition of the Reconciler's state, with the mutex held. It returns false if ctx ends first.
+func (r *Reconciler) awaitState(ctx context.Context, condition func() bool) bool {
+	const checkImmediately = true
+	err := wait.PollUntilContextCancel(ctx, time.Second, checkImmediately, func(context.Context) (bool, error) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		return condition(), nil
-	}) == nil
+	})
+	return err == nil
 }
 
-// markOutdated annotates the Lease if the last reconcile of any namespace has failed.
-func (r *Reconciler) markOutdated(ctx context.Context, lease *coordinationac.LeaseApplyConfiguration) error {
-	r.mu.Lock()
-	failed := sets.List(r.failed)
-	r.mu.Unlock()
+// applyLease writes the Lease, and only logs a failure. The Lease then expires, and the plugin assesses the etcds
+// itself.
+func (r *Reconciler) applyLease(ctx context.Context, spec *coordinationac.LeaseSpecApplyConfiguration) {
+	if err := r.writeLease(ctx, spec); err != nil {
+		log.FromContext(ctx).Info("cannot write the Lease of the EtcdProtections", "cause", err.Error())
+	}
+}
+
+func (r *Reconciler) writeLease(ctx context.Context, spec *coordinationac.LeaseSpecApplyConfiguration) error {
+	ctx, cancel := context.WithTimeout(ctx, leaseTimeout)
+	defer cancel()
+
+	lease := coordinationac.Lease(protectionv1alpha1.LeaseName, r.Namespace)
+	lease.WithSpec(spec.WithLeaseDurationSeconds(leaseSeconds))
+	lease.WithAnnotations(map[string]string{protectionv1alpha1.AnnotationControllerVersion: version.String()})
+	r.markOutdatedApplications(ctx, lease)
+	if err := r.markOutdatedNamespaces(ctx, lease); err != nil {
+		return err
+	}
+	return r.Writer.Apply(ctx, lease, client.FieldOwner(protectionv1alpha1.LeaseName), client.ForceOwnership)
+}
+
+// markOutdatedNamespaces annotates the Lease if the last reconcile of any namespace has failed. The UID of one of its
+// EtcdProtections stands for each such namespace, because tenants must not learn the names of other namespaces.
+func (r *Reconciler) markOutdatedNamespaces(ctx context.Context, lease *coordinationac.LeaseApplyConfiguration) error {
+	failed := r.failedNamespaces()
+	if len(failed) == 0 {
+		return nil
+	}
+
 	var uids []string
 	for _, namespace := range failed {
 		var list protectionv1alpha1.EtcdProtectionList
@@ -67,32 +103,7 @@ func (r *Reconciler) markOutdated(ctx context.Context, lease *coordinationac.Lea
 		if len(list.Items) > 0 {
 			uids = append(uids, string(list.Items[0].UID))
 		}
-		lease.WithAnnotations(map[string]string{protectionv1alpha1.AnnotationOutdated: strings.Join(uids, " ")})
 	}
+	lease.WithAnnotations(map[string]string{protectionv1alpha1.AnnotationOutdated: strings.Join(uids, " ")})
 	return nil
-}
-
-func (r *Reconciler) storedThrough(t time.Time) bool {
-	for _, since := range r.pending {
-		if !since.After(t) {
-			return false
-		}
-	}
-	return r.assessing.IsZero() || r.assessing.After(t)
-}
-
-// applyLease only logs a failure. The Lease then expires, and the plugin assesses the etcds itself.
-func (r *Reconciler) applyLease(ctx context.Context, spec *coordinationac.LeaseSpecApplyConfiguration) {
-	ctx, cancel := context.WithTimeout(ctx, leaseTimeout)
-	defer cancel()
-	lease := coordinationac.Lease(protectionv1alpha1.LeaseName, r.Namespace).WithSpec(spec.WithLeaseDurationSeconds(leaseSeconds))
-	lease.WithAnnotations(map[string]string{protectionv1alpha1.AnnotationControllerVersion: version.String()})
-	r.markOutdatedApplications(ctx, lease)
-	err := r.markOutdated(ctx, lease)
-	if err == nil {
-		err = r.Writer.Apply(ctx, lease, client.FieldOwner(protectionv1alpha1.LeaseName), client.ForceOwnership)
-	}
-	if err != nil {
-		log.FromContext(ctx).Info("cannot write the Lease of the EtcdProtections", "cause", err.Error())
-	}
 }

@@ -7,8 +7,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// maxReads is the number of requests that all health checks together have open at the API server. Hundreds of checks may wait for members
-// at once. If they could also wait for a slow API server, they would slow it further, until the controller lost its leader's Lease.
+// maxReads is the number of requests that all health checks together have open at the API server. Hundreds of checks
+// may wait for members at once. If they could all wait for a slow API server too, they would slow it further, until the
+// controller could no longer renew the Lease of its leader election.
 const maxReads = 4
 
 // limitedReader makes at most maxReads requests at once.
@@ -22,7 +23,9 @@ func newLimitedReader(reader client.Reader) limitedReader {
 }
 
 // Get implements client.Reader.
-func (l limitedReader) Get(ctx context.Context, key client.ObjectKey, object client.Object, options ...client.GetOption) error {
+func (l limitedReader) Get(
+	ctx context.Context, key client.ObjectKey, object client.Object, options ...client.GetOption,
+) error {
 	if err := l.slots.Acquire(ctx, 1); err != nil {
 		return err
 	}

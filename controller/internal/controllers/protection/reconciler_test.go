@@ -86,7 +86,7 @@ var (
 func (f *fixture) reconcile() (*protectionv1alpha1.EtcdProtection, time.Duration) {
 	f.t.Helper()
 	if cluster := (&etcdv1alpha2.EtcdCluster{}); f.r.Probe == nil && f.Get(f.t.Context(), etcdKey, cluster) == nil {
-		f.r.checker.states[etcdKey] = checkState{cluster: cluster.UID, check: fleettest.Serving(cluster), checkedAt: f.now}
+		f.r.checker.states[etcdKey] = checkState{clusterUID: cluster.UID, check: fleettest.Serving(cluster), checkedAt: f.now}
 	}
 	result, err := f.r.Reconcile(f.t.Context(), request)
 	require.NoError(f.t, err)
@@ -283,13 +283,13 @@ func TestAChangeDuringAReconcileHoldsTheLeaseBack(t *testing.T) {
 	q := workqueue.NewTypedRateLimitingQueue(workqueue.DefaultTypedControllerRateLimiter[reconcile.Request]())
 	defer q.ShutDown()
 	plan := &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: "a"}}
-	r.changed(t.Context(), q, plan)
-	r.begin("a")
+	r.enqueueChanged(t.Context(), q, plan)
+	r.beginAssessment("a")
 	require.False(t, r.storedThrough(now), "the reconcile is running")
-	r.changed(t.Context(), q, plan)
-	r.end("a", 1, nil)
+	r.enqueueChanged(t.Context(), q, plan)
+	r.endAssessment("a", 1, nil)
 	require.False(t, r.storedThrough(now), "it may have missed the second change")
-	r.begin("a")
-	r.end("a", 1, nil)
+	r.beginAssessment("a")
+	r.endAssessment("a", 1, nil)
 	require.True(t, r.storedThrough(now))
 }

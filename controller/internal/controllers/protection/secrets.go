@@ -9,35 +9,43 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// secretsOnce reads each Secret once during one check, and from the API server's watch cache, which spares the management cluster's etcd.
-// Nothing is kept for the next check, so that one uses the certificates that a new client would, and no tenant's key stays in memory.
+// secretsOnce is the reader for one check. It reads each Secret only once, and from the API server's watch cache, which
+// spares the management cluster's etcd.
+//
+// Nothing is kept for the next check. So every check uses the certificates that a new client would use, and no tenant's
+// key stays in memory.
 type secretsOnce struct {
 	client.Reader
 
-	mu   sync.Mutex
-	read map[client.ObjectKey]*corev1.Secret
+	mu      sync.Mutex
+	secrets map[client.ObjectKey]*corev1.Secret
 }
 
 func newSecretsOnce(reader client.Reader) *secretsOnce {
-	return &secretsOnce{Reader: reader, read: map[client.ObjectKey]*corev1.Secret{}}
+	return &secretsOnce{Reader: reader, secrets: map[client.ObjectKey]*corev1.Secret{}}
 }
 
 // Get implements client.Reader.
-func (s *secretsOnce) Get(ctx context.Context, key client.ObjectKey, object client.Object, options ...client.GetOption) error {
-	options = append(options, &client.GetOptions{Raw: &metav1.GetOptions{ResourceVersion: "0"}})
+func (s *secretsOnce) Get(
+	ctx context.Context, key client.ObjectKey, object client.Object, options ...client.GetOption,
+) error {
+	fromWatchCache := &client.GetOptions{Raw: &metav1.GetOptions{ResourceVersion: "0"}}
+	options = append(options, fromWatchCache)
+
 	secret, isSecret := object.(*corev1.Secret)
 	if !isSecret {
 		return s.Reader.Get(ctx, key, object, options...)
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if known := s.read[key]; known != nil {
+	if known := s.secrets[key]; known != nil {
 		known.DeepCopyInto(secret)
 		return nil
 	}
 	if err := s.Reader.Get(ctx, key, secret, options...); err != nil {
 		return err
 	}
-	s.read[key] = secret.DeepCopy()
+	s.secrets[key] = secret.DeepCopy()
 	return nil
 }

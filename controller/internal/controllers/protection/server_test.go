@@ -116,7 +116,7 @@ func TestOnlyChangesAreWritten(t *testing.T) {
 		a.Plan.Annotations = map[string]string{"example.com/note": note}
 		require.NoError(t, e.Client.Update(ctx, a.Plan))
 	}
-	time.Sleep(2 * coalesce)
+	time.Sleep(2 * coalesceDelay)
 	require.Equal(t, []string{"GET a/backups", "POST a/etcdprotections"}, rec.all())
 
 	t.Log("a restart causes no write")

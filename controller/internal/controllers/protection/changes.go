@@ -1,0 +1,109 @@
+package protection
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
+)
+
+// coalesceDelay is how long a namespace waits after a change. The changes that follow within that time share its
+// reconcile.
+const coalesceDelay = 2 * time.Second
+
+// enqueueChanged enqueues the namespaces of the etcds that the changed objects concern.
+func (r *Reconciler) enqueueChanged(ctx context.Context, q queue, objects ...client.Object) {
+	for _, object := range objects {
+		// Backups are the only kind of which this controller watches just the metadata.
+		_, isBackup := object.(*metav1.PartialObjectMetadata)
+		for _, namespace := range r.namespacesOf(ctx, object) {
+			r.noteChange(namespace, isBackup)
+			q.AddAfter(reconcile.Request{NamespacedName: client.ObjectKey{Namespace: namespace}}, coalesceDelay)
+		}
+	}
+}
+
+// namespacesOf returns the namespaces of the etcds that an object concerns.
+func (r *Reconciler) namespacesOf(ctx context.Context, object client.Object) []string {
+	switch object := object.(type) {
+	case *kamajiv1alpha1.DataStore:
+		return assessment.NamespacesOf(object)
+	case *kamajiv1alpha1.TenantControlPlane:
+		// A missing DataStore can be ignored. If it appears later, it has its own event.
+		store := &kamajiv1alpha1.DataStore{}
+		_ = r.Cache.Get(ctx, client.ObjectKey{Name: assessment.DataStoreOf(object)}, store)
+		return assessment.NamespacesOf(store)
+	default:
+		return []string{object.GetNamespace()}
+	}
+}
+
+// noteChange records that a namespace has a change which is not stored yet.
+func (r *Reconciler) noteChange(namespace string, backupChanged bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	if backupChanged {
+		delete(r.backups, namespace)
+	}
+	if _, alreadyPending := r.pending[namespace]; !alreadyPending {
+		r.pending[namespace] = r.Now()
+	}
+}
+
+// beginAssessment records that a reconcile takes over a namespace's pending changes, and returns what is known of the
+// namespace's Backups. If a Backup changes during the reconcile, the next reconcile gets an empty cache.
+func (r *Reconciler) beginAssessment(namespace string) *assessment.BackupCache {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	r.started = true
+	r.assessing = cmp.Or(r.pending[namespace], r.Now())
+	// This reconcile may miss a change from now on, so such a change becomes pending for the next reconcile.
+	delete(r.pending, namespace)
+
+	if r.backups[namespace] == nil {
+		r.backups[namespace] = &assessment.BackupCache{}
+	}
+	return r.backups[namespace]
+}
+
+// endAssessment records the outcome of a reconcile, which has found the given number of etcds.
+func (r *Reconciler) endAssessment(namespace string, etcds int, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	if etcds == 0 {
+		delete(r.backups, namespace)
+	}
+	if err != nil {
+		r.failed.Insert(namespace)
+	} else {
+		r.failed.Delete(namespace)
+	}
+	r.assessing = time.Time{}
+}
+
+// storedThrough reports whether the reconciles for all changes up to a time have ended. The caller holds the mutex.
+func (r *Reconciler) storedThrough(t time.Time) bool {
+	for _, changedAt := range r.pending {
+		if !changedAt.After(t) {
+			return false
+		}
+	}
+	return r.assessing.IsZero() || r.assessing.After(t)
+}
+
+// failedNamespaces returns the namespaces whose last reconcile has failed, in order.
+func (r *Reconciler) failedNamespaces() []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return sets.List(r.failed)
+}
