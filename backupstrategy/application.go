@@ -10,8 +10,9 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
-// Application builds the .Application value for templates from a plain Helm release, when Cozystack's API does not serve the object. It has
-// the same shape as the served object, so one template works for both. The chart values may be nil.
+// Application builds the .Application value for templates from a plain Helm release, when Cozystack's API does not
+// serve the object. It has the same shape as the served object, so one template works for both. The chart values may be
+// nil.
 func Application(ref corev1.TypedLocalObjectReference, namespace string, values map[string]any) map[string]any {
 	if values == nil {
 		values = map[string]any{}
@@ -24,11 +25,13 @@ func Application(ref corev1.TypedLocalObjectReference, namespace string, values 
 	}
 }
 
-// Values decodes the chart values of a HelmRelease for Application. Integers stay integers: 1000000 does not become 1e+06.
+// Values decodes the chart values of a HelmRelease for Application. Integers stay integers: 1000000 does not become
+// 1e+06.
 func Values(raw *apiextensionsv1.JSON) (map[string]any, error) {
 	if raw == nil {
 		return nil, nil
 	}
+
 	var values map[string]any
 	if err := utiljson.Unmarshal(raw.Raw, &values); err != nil {
 		return nil, fmt.Errorf("spec.values is not an object: %w", err)

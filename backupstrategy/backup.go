@@ -41,35 +41,51 @@ type BackupRequest struct {
 // BackupOf builds the request for a BackupJob's Backup from its completed snapshot.
 func BackupOf(job *backupsv1alpha1.BackupJob, snapshot *etcdv1alpha2.EtcdSnapshot) (BackupRequest, error) {
 	return FromSnapshot(BackupRequest{
-		Name: job.Name, Namespace: job.Namespace, Labels: OwnerLabels(job), ApplicationRef: job.Spec.ApplicationRef, PlanRef: job.Spec.PlanRef,
-		Class: job.Spec.BackupClassName,
+		Name:           job.Name,
+		Namespace:      job.Namespace,
+		Labels:         OwnerLabels(job),
+		ApplicationRef: job.Spec.ApplicationRef,
+		PlanRef:        job.Spec.PlanRef,
+		Class:          job.Spec.BackupClassName,
 	}, snapshot)
 }
 
-// FromSnapshot fills in a request from a completed snapshot. The destination and the facts are those that the snapshot was created with,
-// even if the BackupClass has changed since.
+// FromSnapshot fills in a request from a completed snapshot. The destination and the facts are those that the snapshot
+// was created with, even if the BackupClass has changed since.
 func FromSnapshot(r BackupRequest, snapshot *etcdv1alpha2.EtcdSnapshot) (BackupRequest, error) {
 	artifact, err := Artifact(snapshot)
 	if err != nil {
 		return BackupRequest{}, err
 	}
-	// A job's applicationRef can be edited while it runs. The snapshot's clusterRef names the cluster that was really backed up.
-	if r.ApplicationRef.Name = snapshot.Spec.ClusterRef.Name; !IsEtcdApplication(r.ApplicationRef) {
+
+	// A job's applicationRef can be edited while it runs. The snapshot's clusterRef names the cluster that was really
+	// backed up.
+	r.ApplicationRef.Name = snapshot.Spec.ClusterRef.Name
+	if !IsEtcdApplication(r.ApplicationRef) {
 		group := backupsv1alpha1.DefaultApplicationGroup
-		r.ApplicationRef.APIGroup, r.ApplicationRef.Kind = &group, backupsv1alpha1.EtcdApplicationKind
+		r.ApplicationRef.APIGroup = &group
+		r.ApplicationRef.Kind = backupsv1alpha1.EtcdApplicationKind
 	}
+
 	r.Parameters = map[string]string{}
 	if raw := snapshot.Annotations[AnnotationParameters]; raw != "" {
 		if err := json.Unmarshal([]byte(raw), &r.Parameters); err != nil {
-			return BackupRequest{}, fmt.Errorf("EtcdSnapshot %q: annotation %s: %w", snapshot.Name, AnnotationParameters, err)
+			return BackupRequest{}, fmt.Errorf("EtcdSnapshot %q: annotation %s: %w",
+				snapshot.Name, AnnotationParameters, err)
 		}
 	}
+
 	r.Destination, _ = DestinationOf(snapshot.Spec)
-	r.Strategy, r.Facts = snapshot.Annotations[AnnotationStrategy], FactsOf(snapshot.Annotations)
-	r.Snapshot, r.Artifact, r.TakenAt, r.StoredAt = snapshot.Name, artifact, snapshot.CreationTimestamp, storedAt(snapshot)
+	r.Strategy = snapshot.Annotations[AnnotationStrategy]
+	r.Facts = FactsOf(snapshot.Annotations)
+	r.Snapshot = snapshot.Name
+	r.Artifact = artifact
+	r.TakenAt = snapshot.CreationTimestamp
+	r.StoredAt = storedAt(snapshot)
 	return r, nil
 }
 
+// storedAt returns when the operator reported the snapshot's object, or the zero time if it has not.
 func storedAt(snapshot *etcdv1alpha2.EtcdSnapshot) metav1.Time {
 	if c := meta.FindStatusCondition(snapshot.Status.Conditions, etcdv1alpha2.ConditionReady); c != nil {
 		return c.LastTransitionTime
@@ -77,12 +93,14 @@ func storedAt(snapshot *etcdv1alpha2.EtcdSnapshot) metav1.Time {
 	return metav1.Time{}
 }
 
-// NewBackup builds a Backup in Cozystack's format, without an owner. The kind has no status subresource, so the status is set too.
+// NewBackup builds a Backup in Cozystack's format, without an owner. The kind has no status subresource, so the status
+// is set too.
 func NewBackup(r BackupRequest) (*backupsv1alpha1.Backup, error) {
 	underlying, err := underlyingResources(r.Destination, r.Parameters)
 	if err != nil {
 		return nil, err
 	}
+
 	metadata := r.Facts.Metadata()
 	maps.Copy(metadata, cozystackMetadata(r.Destination, r.Snapshot))
 	artifact := r.Artifact
@@ -90,8 +108,9 @@ func NewBackup(r BackupRequest) (*backupsv1alpha1.Backup, error) {
 	if stored.IsZero() {
 		stored = r.TakenAt
 	}
+
 	backup := &backupsv1alpha1.Backup{
-		ObjectMeta: metav1.ObjectMeta{Name: r.Name, Namespace: r.Namespace, Labels: labelsOf(r)},
+		ObjectMeta: metav1.ObjectMeta{Name: r.Name, Namespace: r.Namespace, Labels: backupLabels(r)},
 		Spec: backupsv1alpha1.BackupSpec{
 			ApplicationRef: r.ApplicationRef,
 			PlanRef:        r.PlanRef,
@@ -104,7 +123,9 @@ func NewBackup(r BackupRequest) (*backupsv1alpha1.Backup, error) {
 			Artifact:            &artifact,
 			UnderlyingResources: &runtime.RawExtension{Raw: underlying},
 			Conditions: []metav1.Condition{{
-				Type: backupsv1alpha1.ConditionReady, Status: metav1.ConditionTrue, Reason: backupsv1alpha1.ReasonSnapshotStored,
+				Type:               backupsv1alpha1.ConditionReady,
+				Status:             metav1.ConditionTrue,
+				Reason:             backupsv1alpha1.ReasonSnapshotStored,
 				Message:            StoredAs(artifact),
 				LastTransitionTime: stored,
 			}},
@@ -113,12 +134,16 @@ func NewBackup(r BackupRequest) (*backupsv1alpha1.Backup, error) {
 	if r.Class != "" {
 		backup.Annotations = map[string]string{backupsv1alpha1.AnnotationBackupClass: r.Class}
 	}
+
 	controlPlanes, _ := ControlPlanesOf(backup)
 	if halfRestored := HalfRestored(controlPlanes); len(halfRestored) > 0 {
+		listed := halfRestored[:min(len(halfRestored), maxListedControlPlanes)]
 		backup.Status.Conditions = append(backup.Status.Conditions, metav1.Condition{
-			Type: backupsv1alpha1.ConditionHalfRestored, Status: metav1.ConditionTrue, Reason: backupsv1alpha1.ReasonWriteUnfinished,
-			Message: "These control planes are half restored in this Backup, so retention keeps their last complete one: " +
-				strings.Join(halfRestored[:min(len(halfRestored), maxListedControlPlanes)], ", "),
+			Type:   backupsv1alpha1.ConditionHalfRestored,
+			Status: metav1.ConditionTrue,
+			Reason: backupsv1alpha1.ReasonWriteUnfinished,
+			Message: "These control planes are half restored in this Backup, " +
+				"so retention keeps their last complete one: " + strings.Join(listed, ", "),
 			LastTransitionTime: stored,
 		})
 	}
@@ -130,8 +155,8 @@ func StoredAs(a backupsv1alpha1.BackupArtifact) string {
 	return fmt.Sprintf("%s, %d bytes, %s", a.URI, a.SizeBytes, a.Checksum)
 }
 
-// labelsOf adds the labels that select a new Backup by application and for its first verification.
-func labelsOf(r BackupRequest) map[string]string {
+// backupLabels adds the labels that select a new Backup by application and for its first verification.
+func backupLabels(r BackupRequest) map[string]string {
 	labels := map[string]string{backupsv1alpha1.LabelProof: backupsv1alpha1.ProofPending}
 	maps.Copy(labels, r.Labels)
 	if len(validation.IsValidLabelValue(r.ApplicationRef.Name)) == 0 {
@@ -140,6 +165,7 @@ func labelsOf(r BackupRequest) map[string]string {
 	return labels
 }
 
+// cozystackMetadata returns the entries of spec.driverMetadata that locate the snapshot, under Cozystack's keys.
 func cozystackMetadata(d Destination, snapshot string) map[string]string {
 	return map[string]string{
 		backupsv1alpha1.MetadataBucket:                d.Bucket,
@@ -152,12 +178,17 @@ func cozystackMetadata(d Destination, snapshot string) map[string]string {
 	}
 }
 
+// underlyingResources encodes the destination and the parameters for a Backup's status.underlyingResources.
 func underlyingResources(d Destination, parameters map[string]string) ([]byte, error) {
 	raw, err := json.Marshal(backupsv1alpha1.UnderlyingSnapshot{
 		Kind:       backupsv1alpha1.UnderlyingSnapshotKind,
 		APIVersion: backupsv1alpha1.UnderlyingSnapshotAPIVersion,
 		Destination: backupsv1alpha1.UnderlyingDestination{S3: &backupsv1alpha1.UnderlyingS3{
-			Bucket: d.Bucket, Endpoint: d.Endpoint, Key: d.Prefix, Region: d.Region, ForcePathStyle: d.ForcePathStyle,
+			Bucket:               d.Bucket,
+			Endpoint:             d.Endpoint,
+			Key:                  d.Prefix,
+			Region:               d.Region,
+			ForcePathStyle:       d.ForcePathStyle,
 			CredentialsSecretRef: corev1.LocalObjectReference{Name: d.CredentialsSecretName},
 		}},
 		Parameters: parameters,

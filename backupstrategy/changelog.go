@@ -18,11 +18,13 @@ type ChangeLog struct {
 	Enabled bool
 	// FlushInterval is the longest time that a change waits before it is stored.
 	FlushInterval time.Duration
-	// Retention is how far back every moment stays restorable. If it is 0, the log is kept for as long as its Backups are.
+	// Retention is how far back every moment stays restorable. If it is 0, the log is kept for as long as its Backups
+	// are.
 	Retention time.Duration
 }
 
-// ParseChangeLog reads the settings from the parameters of a BackupClass entry and the annotations of a Plan, which take precedence.
+// ParseChangeLog reads the settings from the parameters of a BackupClass entry and the annotations of a Plan, which
+// take precedence.
 func ParseChangeLog(parameters, annotations map[string]string) (ChangeLog, error) {
 	c := ChangeLog{FlushInterval: defaultFlushInterval}
 	err := parseSettings("changeLog.", parameters, annotations, settingParsers{
@@ -30,7 +32,8 @@ func ParseChangeLog(parameters, annotations map[string]string) (ChangeLog, error
 		"retention": durationSetting(&c.Retention, minRetentionAge),
 		"flushInterval": func(text string) error {
 			d, ok := spelling.Duration(text)
-			if !ok || d < minFlushInterval || d > maxFlushInterval {
+			inRange := d >= minFlushInterval && d <= maxFlushInterval
+			if !ok || !inRange {
 				return errors.New("write a duration between 10s and 1h, such as 30s")
 			}
 			c.FlushInterval = d

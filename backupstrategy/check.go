@@ -16,8 +16,9 @@ import (
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 )
 
-// Check validates a strategy before any job uses it. It reports templates that do not parse, parameters that a BackupClass entry lacks, and
-// destinations that are invalid or depend on mutable fields of the application. Each problem names the entry and the field.
+// Check validates a strategy before any job uses it. It reports templates that do not parse, parameters that a
+// BackupClass entry lacks, and destinations that are invalid or depend on mutable fields of the application. Each
+// problem names the entry and the field.
 func Check(strategy *strategyv1alpha1.Etcd, classes []backupsv1alpha1.BackupClass) []string {
 	var problems []string
 	if _, err := (Trust{Strategy: strategy}).previousTemplates(); err != nil {
@@ -26,6 +27,7 @@ func Check(strategy *strategyv1alpha1.Etcd, classes []backupsv1alpha1.BackupClas
 	if _, err := sealing.Recipients(strategy.Annotations); err != nil {
 		problems = append(problems, err.Error())
 	}
+
 	problems = append(problems, checkNames(strategy, classes)...)
 	s3 := strategy.Spec.Template.Destination.S3
 	if s3 == nil {
@@ -34,44 +36,63 @@ func Check(strategy *strategyv1alpha1.Etcd, classes []backupsv1alpha1.BackupClas
 	if broken := checkSyntax(s3); len(broken) > 0 {
 		return append(problems, broken...)
 	}
+
 	problems = append(problems, checkEntries(strategy, classes, checkIsolation)...)
 	problems = append(problems, checkEntries(strategy, classes, checkHost)...)
 	checkParameters := func(_ strategyv1alpha1.EtcdTemplate, entry backupsv1alpha1.BackupClassStrategy) error {
-		parameters := maps.Clone(entry.Parameters)
-		for _, mistake := range parameterMistakes(strategy, entry) {
-			delete(parameters, mistake.Name) // checkNames has reported it
-		}
-		_, retentionErr := ParseRetention(parameters, nil)
-		_, scheduleErr := ParseSchedule(parameters, nil)
-		_, changeLogErr := ParseChangeLog(parameters, nil)
-		_, descendantsErr := ParseDescendants(parameters, nil)
-		_, verificationErr := proving.PolicyOf(parameters)
-		return errors.Join(retentionErr, scheduleErr, changeLogErr, descendantsErr, verificationErr, restoring.Check(parameters))
+		return checkParameterValues(strategy, entry)
 	}
 	return append(problems, checkEntries(strategy, classes, checkParameters)...)
 }
 
-// Warn returns warnings about a valid strategy.
-func Warn(strategy *strategyv1alpha1.Etcd, classes []backupsv1alpha1.BackupClass) []string {
-	return checkEntries(strategy, classes, func(template strategyv1alpha1.EtcdTemplate, entry backupsv1alpha1.BackupClassStrategy) error {
-		d, err := sampleDestination(template, entry, collisionSamples[0][0])
-		if err == nil && isGoogleStorage(hostOf(d.Endpoint)) {
-			return errGoogle
-		}
-		return nil
-	})
+// checkParameterValues parses all settings in the parameters of an entry, and joins the errors.
+func checkParameterValues(strategy *strategyv1alpha1.Etcd, entry backupsv1alpha1.BackupClassStrategy) error {
+	// Misspelled parameters are left out, because checkNames reports them.
+	parameters := maps.Clone(entry.Parameters)
+	for _, mistake := range parameterMistakes(strategy, entry) {
+		delete(parameters, mistake.Name)
+	}
+
+	_, retentionErr := ParseRetention(parameters, nil)
+	_, scheduleErr := ParseSchedule(parameters, nil)
+	_, changeLogErr := ParseChangeLog(parameters, nil)
+	_, descendantsErr := ParseDescendants(parameters, nil)
+	_, verificationErr := proving.PolicyOf(parameters)
+	restoreErr := restoring.Check(parameters)
+	return errors.Join(retentionErr, scheduleErr, changeLogErr, descendantsErr, verificationErr, restoreErr)
 }
 
-// ClassInBucket returns the name of a BackupClass for which the strategy writes to the bucket of a destination, under any key, or "".
-// It does not recognize another name of the same store, or a bucket whose name depends on the application.
+// Warn returns warnings about a valid strategy.
+func Warn(strategy *strategyv1alpha1.Etcd, classes []backupsv1alpha1.BackupClass) []string {
+	return checkEntries(strategy, classes, checkGoogleStorage)
+}
+
+// checkGoogleStorage returns errGoogle if an entry writes to Google Cloud Storage.
+func checkGoogleStorage(template strategyv1alpha1.EtcdTemplate, entry backupsv1alpha1.BackupClassStrategy) error {
+	d, err := sampleDestination(template, entry, defaultSample)
+	if err != nil {
+		return nil //nolint:nilerr // Check reports the error
+	}
+	if isGoogleStorage(hostOf(d.Endpoint)) {
+		return errGoogle
+	}
+	return nil
+}
+
+// ClassInBucket returns the name of a BackupClass for which the strategy writes to the bucket of a destination, under
+// any key, or "". It does not recognize another name of the same store, or a bucket whose name depends on the
+// application.
 func ClassInBucket(strategy *strategyv1alpha1.Etcd, classes []backupsv1alpha1.BackupClass, d Destination) string {
 	for i := range classes {
 		for _, entry := range classes[i].Spec.Strategies {
 			if !usesStrategy(entry, strategy) {
 				continue
 			}
-			primary, err := sampleDestination(strategy.Spec.Template, entry, collisionSamples[0][0])
-			if err == nil && primary.Endpoint == d.Endpoint && primary.Bucket == d.Bucket {
+			primary, err := sampleDestination(strategy.Spec.Template, entry, defaultSample)
+			if err != nil {
+				continue
+			}
+			if primary.Endpoint == d.Endpoint && primary.Bucket == d.Bucket {
 				return classes[i].Name
 			}
 		}
@@ -79,9 +100,11 @@ func ClassInBucket(strategy *strategyv1alpha1.Etcd, classes []backupsv1alpha1.Ba
 	return ""
 }
 
+// entryCheck checks a strategy's template together with one BackupClass entry that uses it.
 type entryCheck func(strategyv1alpha1.EtcdTemplate, backupsv1alpha1.BackupClassStrategy) error
 
-// checkEntries runs check on each BackupClass entry that uses the strategy, and prefixes each error with the entry's position.
+// checkEntries runs check on each BackupClass entry that uses the strategy, and prefixes each error with the entry's
+// position.
 func checkEntries(strategy *strategyv1alpha1.Etcd, classes []backupsv1alpha1.BackupClass, check entryCheck) []string {
 	var problems []string
 	for i := range classes {
@@ -90,7 +113,8 @@ func checkEntries(strategy *strategyv1alpha1.Etcd, classes []backupsv1alpha1.Bac
 				continue
 			}
 			if err := check(strategy.Spec.Template, entry); err != nil {
-				problems = append(problems, fmt.Sprintf("BackupClass %q, spec.strategies[%d]: %s", classes[i].Name, n, err))
+				problems = append(problems,
+					fmt.Sprintf("BackupClass %q, spec.strategies[%d]: %s", classes[i].Name, n, err))
 			}
 		}
 	}
@@ -107,67 +131,102 @@ func checkSyntax(s3 *strategyv1alpha1.EtcdS3) []string {
 	return problems
 }
 
-// collisionSamples are pairs of applications (namespace, name) that must not share a destination: a user who can create a Backup in one
-// namespace could then claim the other's snapshots. The last two collide if a template joins namespace and name with a dash or without a
-// separator.
-var collisionSamples = [][2][2]string{
-	{{"one", "etcd"}, {"other", "etcd"}},
-	{{"one", "two-etcd"}, {"one-two", "etcd"}},
-	{{"one", "twoetcd"}, {"onetwo", "etcd"}},
+// sampleApplication is a made-up application, with which templates are rendered before any job exists.
+type sampleApplication struct{ namespace, name string }
+
+// defaultSample serves the checks that need only one application.
+var defaultSample = sampleApplication{namespace: "one", name: "etcd"}
+
+// collisionSamples are pairs of applications that must not share a destination: a user who can create a Backup in one
+// namespace could then claim the other's snapshots.
+var collisionSamples = [][2]sampleApplication{
+	// The first pair collides if a template ignores the namespace.
+	{defaultSample, {namespace: "other", name: "etcd"}},
+	// The others collide if a template joins namespace and name with a dash, or without a separator.
+	{{namespace: "one", name: "two-etcd"}, {namespace: "one-two", name: "etcd"}},
+	{{namespace: "one", name: "twoetcd"}, {namespace: "onetwo", name: "etcd"}},
 }
 
-// minimalSpec is the spec of a sample application. It is not empty, because a template's "with" or "if" would skip an empty one.
+// minimalSpec is the spec of a sample application. It is not empty, because a template's "with" or "if" would skip an
+// empty one.
 var minimalSpec = map[string]any{"": ""}
 
-// sampleDestination renders an entry for a sample application, given as namespace and name.
-func sampleDestination(tmpl strategyv1alpha1.EtcdTemplate, entry backupsv1alpha1.BackupClassStrategy, app [2]string) (Destination, error) {
-	ref := StrategyRef(app[1])
-	ref.APIGroup, ref.Kind = entry.Application.APIGroup, entry.Application.Kind
-	return Render(tmpl, Application(ref, app[0], minimalSpec), entry.Parameters)
+// sampleDestination renders an entry for a sample application.
+func sampleDestination(
+	tmpl strategyv1alpha1.EtcdTemplate,
+	entry backupsv1alpha1.BackupClassStrategy,
+	app sampleApplication,
+) (Destination, error) {
+	ref := StrategyRef(app.name)
+	ref.APIGroup = entry.Application.APIGroup
+	ref.Kind = entry.Application.Kind
+	return Render(tmpl, Application(ref, app.namespace, minimalSpec), entry.Parameters)
 }
 
 // checkHost rejects loopback endpoints. Jobs do not run this check, because tests use such endpoints.
 func checkHost(template strategyv1alpha1.EtcdTemplate, entry backupsv1alpha1.BackupClassStrategy) error {
-	d, err := sampleDestination(template, entry, collisionSamples[0][0])
-	if err != nil || !isLoopback(hostOf(d.Endpoint)) {
+	d, err := sampleDestination(template, entry, defaultSample)
+	if err != nil {
 		return nil //nolint:nilerr // checkIsolation reports the error
 	}
-	return fmt.Errorf("%sendpoint: %s is a loopback address, so snapshot and restore Pods would connect to themselves: "+
+	if !isLoopback(hostOf(d.Endpoint)) {
+		return nil
+	}
+	return fmt.Errorf("%sendpoint: %s is a loopback address, "+
+		"so snapshot and restore Pods would connect to themselves: "+
 		"write the store's Service with its namespace, as in http://name.namespace.svc:9000", fieldPath, d.Endpoint)
 }
 
-// checkIsolation checks that an entry gives each tenant its own, stable destination. The sample applications have only a name and a
-// namespace: any other field can change or be missing, and a restore renders the destination again from the current application.
+// checkIsolation checks that an entry gives each tenant its own, stable destination. The sample applications have only
+// a name and a namespace: any other field can change or be missing, and a restore renders the destination again from
+// the current application.
 func checkIsolation(template strategyv1alpha1.EtcdTemplate, entry backupsv1alpha1.BackupClassStrategy) error {
 	for i, pair := range collisionSamples {
 		one, err := sampleDestination(template, entry, pair[0])
-		var other Destination
-		if err == nil {
-			other, err = sampleDestination(template, entry, pair[1])
+		if err != nil {
+			return explainUnstableField(err)
 		}
-		var missing *missingKeyError
-		switch {
-		case errors.As(err, &missing) && strings.HasPrefix(missing.path, ".Application"):
-			return fmt.Errorf("%s can change or be missing in some applications, which makes earlier Backups unrestorable: "+
-				"use .Application.metadata.namespace, .Application.metadata.name or .Parameters instead", missing.path)
-		case err != nil:
-			return err
-		case one.Endpoint != other.Endpoint || one.Bucket != other.Bucket || one.Prefix != other.Prefix:
-		case i == 0:
-			return fmt.Errorf("%skey renders to %q for every namespace, so tenants' snapshots cannot be distinguished: "+
-				"add {{ .Application.metadata.namespace }}/ to the key, or the namespace to the bucket", fieldPath, one.Prefix)
-		default:
-			return fmt.Errorf("%skey: application %q of namespace %q and %q of %q would share %s, and could restore each other's snapshots: "+
-				"add {{ .Application.metadata.namespace }}/ to the key, including the slash",
-				fieldPath, pair[0][1], pair[0][0], pair[1][1], pair[1][0], one)
+		other, err := sampleDestination(template, entry, pair[1])
+		if err != nil {
+			return explainUnstableField(err)
 		}
+
+		sameBucket := one.Endpoint == other.Endpoint && one.Bucket == other.Bucket
+		if !sameBucket || one.Prefix != other.Prefix {
+			continue
+		}
+
+		ignoresNamespace := i == 0
+		if ignoresNamespace {
+			return fmt.Errorf("%skey renders to %q for every namespace, "+
+				"so tenants' snapshots cannot be distinguished: "+
+				"add {{ .Application.metadata.namespace }}/ to the key, or the namespace to the bucket",
+				fieldPath, one.Prefix)
+		}
+		return fmt.Errorf("%skey: application %q of namespace %q and %q of %q would share %s, "+
+			"and could restore each other's snapshots: "+
+			"add {{ .Application.metadata.namespace }}/ to the key, including the slash",
+			fieldPath, pair[0].name, pair[0].namespace, pair[1].name, pair[1].namespace, one)
 	}
 	return nil
 }
 
+// explainUnstableField rewords the error of a template that reads a field which sample applications lack. It returns
+// other errors unchanged.
+func explainUnstableField(err error) error {
+	var missing *missingKeyError
+	if errors.As(err, &missing) && strings.HasPrefix(missing.path, ".Application") {
+		return fmt.Errorf("%s can change or be missing in some applications, "+
+			"which makes earlier Backups unrestorable: "+
+			"use .Application.metadata.namespace, .Application.metadata.name or .Parameters instead", missing.path)
+	}
+	return err
+}
+
 // errGoogle is only a warning, because it depends on the operator's S3 client whether uploads succeed.
-var errGoogle = errors.New("Google Cloud Storage rewrites the Accept-Encoding header and rejects requests that signed it. " +
-	"If snapshots fail with SignatureDoesNotMatch, the credentials are not the cause: use an S3 gateway or another store")
+var errGoogle = errors.New("Google Cloud Storage rewrites the Accept-Encoding header " +
+	"and rejects requests that signed it. If snapshots fail with SignatureDoesNotMatch, " +
+	"the credentials are not the cause: use an S3 gateway or another store")
 
 // shortLoopback matches addresses such as 127.1, which net.ParseIP rejects.
 var shortLoopback = regexp.MustCompile(`^127(\.[0-9]+){0,3}$`)
@@ -185,8 +244,12 @@ func isLoopback(host string) bool {
 	if ip := net.ParseIP(host); ip != nil {
 		return ip.IsLoopback() || ip.IsUnspecified()
 	}
-	return host == "localhost" || strings.HasSuffix(host, ".localhost") || strings.HasPrefix(host, "localhost.localdomain") ||
-		shortLoopback.MatchString(host)
+	if shortLoopback.MatchString(host) {
+		return true
+	}
+
+	inLocalhostDomain := host == "localhost" || strings.HasSuffix(host, ".localhost")
+	return inLocalhostDomain || strings.HasPrefix(host, "localhost.localdomain")
 }
 
 func isGoogleStorage(host string) bool {

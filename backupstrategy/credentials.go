@@ -20,8 +20,8 @@ var temporaryKeyID = regexp.MustCompile(`^ASIA[A-Z0-9]{16}$`)
 // byteOrderMark is what some editors write at the start of a file.
 const byteOrderMark = '\ufeff'
 
-// CredentialProblem describes what is wrong with one credential, without revealing its value. The operator uses the value verbatim, so a
-// trailing newline, as echo writes it, makes every request fail with a signature mismatch.
+// CredentialProblem describes what is wrong with one credential, without revealing its value. The operator uses the
+// value verbatim, so a trailing newline, as echo writes it, makes every request fail with a signature mismatch.
 func CredentialProblem(value []byte) string {
 	switch {
 	case len(value) == 0:
@@ -29,35 +29,47 @@ func CredentialProblem(value []byte) string {
 	case len(bytes.TrimSpace(value)) != len(value):
 		return "has a line break or space before or after its value: " +
 			"remove it, for example by using printf or kubectl create secret --from-literal"
-	case bytes.ContainsFunc(value, func(r rune) bool { return unicode.IsControl(r) || r == byteOrderMark }):
+	case bytes.ContainsFunc(value, isControlOrByteOrderMark):
 		return "has a line break, a byte order mark or another control character inside its value: " +
 			"remove it, for example by using kubectl create secret --from-literal"
 	case temporaryKeyID.Match(value):
 		return "belongs to temporary credentials, which are not supported: " +
-			"the etcd-operator sends no session token, and members read the Secret again later. Use long-lived credentials"
+			"the etcd-operator sends no session token, and members read the Secret again later. " +
+			"Use long-lived credentials"
 	default:
 		return ""
 	}
 }
 
-// CredentialsProblem checks both keys of a Secret, and returns the first invalid one and its problem. It accepts unusual values that a
-// store may have been configured with, such as quoted ones.
+func isControlOrByteOrderMark(r rune) bool {
+	return unicode.IsControl(r) || r == byteOrderMark
+}
+
+// CredentialsProblem checks both keys of a Secret, and returns the first invalid one and its problem. It accepts
+// unusual values that a store may have been configured with, such as quoted ones.
 func CredentialsProblem(data map[string][]byte) (key, problem string) {
 	for _, key := range []string{etcdv1alpha2.AccessKeyIDKey, etcdv1alpha2.SecretAccessKeyKey} {
 		if problem := CredentialProblem(data[key]); problem != "" {
 			return key, problem
 		}
 	}
-	id, secret := data[etcdv1alpha2.AccessKeyIDKey], data[etcdv1alpha2.SecretAccessKeyKey]
-	switch {
-	case awsKeyID.Match(decodeBase64(id)):
+
+	id := data[etcdv1alpha2.AccessKeyIDKey]
+	secret := data[etcdv1alpha2.SecretAccessKeyKey]
+	if awsKeyID.Match(decodeBase64(id)) {
 		return etcdv1alpha2.AccessKeyIDKey, "is base64-encoded twice, and the other key may be too: " +
 			"write both as plain text under stringData, or encode them once under data"
-	case awsKeyID.Match(secret) && len(id) == awsSecretLength,
-		awsKeyID.Match(decodeBase64(secret)) && len(decodeBase64(id)) == awsSecretLength:
-		return etcdv1alpha2.SecretAccessKeyKey, "contains the ID, and " + etcdv1alpha2.AccessKeyIDKey + " contains the secret: swap the two"
+	}
+	if looksSwapped(id, secret) || looksSwapped(decodeBase64(id), decodeBase64(secret)) {
+		return etcdv1alpha2.SecretAccessKeyKey,
+			"contains the ID, and " + etcdv1alpha2.AccessKeyIDKey + " contains the secret: swap the two"
 	}
 	return "", ""
+}
+
+// looksSwapped reports whether the secret has the form of an AWS access key ID, and the ID has the length of a secret.
+func looksSwapped(id, secret []byte) bool {
+	return awsKeyID.Match(secret) && len(id) == awsSecretLength
 }
 
 // decodeBase64 decodes a value and trims the newline that echo adds. It returns nil if the value is not base64.

@@ -11,8 +11,8 @@ import (
 
 const uriScheme = "s3://"
 
-// Destination is a folder in S3: where snapshots, change logs or the copies of a mirror are stored. The EtcdSnapshot and the Backup use the
-// canonical form that Validate returns. The state of change logs stores it as JSON.
+// Destination is a folder in S3: where snapshots, change logs or the copies of a mirror are stored. The EtcdSnapshot
+// and the Backup use the canonical form that Validate returns. The state of change logs stores it as JSON.
 type Destination struct {
 	Endpoint string `json:"endpoint"` // scheme://host[:port], without a trailing slash
 	Bucket   string `json:"bucket"`
@@ -26,13 +26,17 @@ type Destination struct {
 // Object returns the object that has a full key in the destination's bucket.
 func (d Destination) Object(key string) S3Object {
 	return S3Object{
-		Endpoint: d.Endpoint, Bucket: d.Bucket, Key: key, Region: d.Region, ForcePathStyle: d.ForcePathStyle,
+		Endpoint:              d.Endpoint,
+		Bucket:                d.Bucket,
+		Key:                   key,
+		Region:                d.Region,
+		ForcePathStyle:        d.ForcePathStyle,
 		CredentialsSecretName: d.CredentialsSecretName,
 	}
 }
 
-// ObjectKey returns the key of a snapshot, exactly as the operator builds it: the prefix, a slash unless the prefix ends in one, the
-// snapshot's name and ".db". Nothing else is trimmed.
+// ObjectKey returns the key of a snapshot, exactly as the operator builds it: the prefix, a slash unless the prefix
+// ends in one, the snapshot's name and ".db". Nothing else is trimmed.
 func (d Destination) ObjectKey(snapshot string) string {
 	if d.Prefix == "" || strings.HasSuffix(d.Prefix, "/") {
 		return d.Prefix + snapshot + ".db"
@@ -60,7 +64,11 @@ func DestinationOf(spec etcdv1alpha2.EtcdSnapshotSpec) (Destination, bool) {
 		return Destination{}, false
 	}
 	return Destination{
-		Endpoint: s3.Endpoint, Bucket: s3.Bucket, Prefix: s3.Key, Region: s3.Region, ForcePathStyle: s3.ForcePathStyle,
+		Endpoint:              s3.Endpoint,
+		Bucket:                s3.Bucket,
+		Prefix:                s3.Key,
+		Region:                s3.Region,
+		ForcePathStyle:        s3.ForcePathStyle,
 		CredentialsSecretName: s3.CredentialsSecretRef.Name,
 	}, true
 }
@@ -80,8 +88,12 @@ type S3Object struct {
 // Folder returns the destination that contains the object.
 func (o S3Object) Folder() Destination {
 	return Destination{
-		Endpoint: o.Endpoint, Bucket: o.Bucket, Prefix: strings.TrimSuffix(o.Key, path.Base(o.Key)), Region: o.Region,
-		ForcePathStyle: o.ForcePathStyle, CredentialsSecretName: o.CredentialsSecretName,
+		Endpoint:              o.Endpoint,
+		Bucket:                o.Bucket,
+		Prefix:                strings.TrimSuffix(o.Key, path.Base(o.Key)),
+		Region:                o.Region,
+		ForcePathStyle:        o.ForcePathStyle,
+		CredentialsSecretName: o.CredentialsSecretName,
 	}
 }
 
@@ -91,7 +103,11 @@ func (o S3Object) URI() string { return uriScheme + o.Bucket + "/" + o.Key }
 // Location converts the object to the operator's type, for spec.bootstrap.restore.source.s3.
 func (o S3Object) Location() etcdv1alpha2.S3Location {
 	return etcdv1alpha2.S3Location{
-		Endpoint: o.Endpoint, Bucket: o.Bucket, Key: o.Key, Region: o.Region, ForcePathStyle: o.ForcePathStyle,
+		Endpoint:             o.Endpoint,
+		Bucket:               o.Bucket,
+		Key:                  o.Key,
+		Region:               o.Region,
+		ForcePathStyle:       o.ForcePathStyle,
 		CredentialsSecretRef: corev1.LocalObjectReference{Name: o.CredentialsSecretName},
 	}
 }
@@ -102,6 +118,7 @@ func parseURI(uri string) (bucket, key string, ok bool) {
 	if !found {
 		return "", "", false
 	}
+
 	bucket, key, found = strings.Cut(rest, "/")
 	return bucket, key, found && bucket != "" && key != ""
 }

@@ -16,10 +16,14 @@ func IsKubernetesApplication(ref corev1.TypedLocalObjectReference) bool {
 	return Selects(backupsv1alpha1.ApplicationSelector{Kind: backupsv1alpha1.KubernetesApplicationKind}, ref)
 }
 
-// RoutesKubernetes reports whether a class backs up Kubernetes applications with an Etcd strategy, and returns that entry.
+// RoutesKubernetes reports whether a class backs up Kubernetes applications with an Etcd strategy, and returns that
+// entry.
 func RoutesKubernetes(class *backupsv1alpha1.BackupClass) (backupsv1alpha1.BackupClassStrategy, bool) {
 	entry, err := Resolve(class, corev1.TypedLocalObjectReference{Kind: backupsv1alpha1.KubernetesApplicationKind})
-	return entry, err == nil && IsEtcdStrategy(entry.StrategyRef)
+	if err != nil {
+		return entry, false
+	}
+	return entry, IsEtcdStrategy(entry.StrategyRef)
 }
 
 // IsReference reports whether a Backup is of a Kubernetes application, and only refers to a Backup of its etcd.
@@ -32,11 +36,18 @@ func HoldsSnapshot(b *backupsv1alpha1.Backup) bool {
 	return IsEtcdStrategy(b.Spec.StrategyRef) && !IsReference(b)
 }
 
-// RecordsControlPlane reports whether a Backup lists the TenantControlPlane with this UID.
+// RecordsControlPlane reports whether a Backup lists the TenantControlPlane with this UID. A control plane that was
+// being deleted does not count, because the snapshot may lack its data.
 func RecordsControlPlane(b *backupsv1alpha1.Backup, uid string) bool {
 	listed, _ := ControlPlanesOf(b)
 	return slices.ContainsFunc(listed, func(p ManifestControlPlane) bool { return p.UID == uid && !p.Deleting })
 }
+
+const (
+	defaultDescendantsInterval = time.Hour
+	minDescendantsInterval     = time.Minute
+	maxDescendantsInterval     = 12 * time.Hour
+)
 
 // Descendants says whether the tenants that inherit an etcd may back up and restore their own control planes.
 type Descendants struct {
@@ -45,13 +56,15 @@ type Descendants struct {
 	Interval time.Duration
 }
 
-// ParseDescendants reads the settings from the parameters of a BackupClass entry and the annotations of a Plan, which take precedence.
+// ParseDescendants reads the settings from the parameters of a BackupClass entry and the annotations of a Plan, which
+// take precedence.
 func ParseDescendants(parameters, annotations map[string]string) (Descendants, error) {
-	d := Descendants{Interval: time.Hour}
+	d := Descendants{Interval: defaultDescendantsInterval}
 	err := parseSettings("descendants.", parameters, annotations, settingParsers{
 		"enabled": boolSetting(&d.Enabled),
 		"interval": func(text string) error {
-			if d.Interval, _ = spelling.Duration(text); d.Interval < time.Minute || d.Interval > 12*time.Hour {
+			d.Interval, _ = spelling.Duration(text)
+			if d.Interval < minDescendantsInterval || d.Interval > maxDescendantsInterval {
 				return errors.New("write a duration between 1m and 12h, such as 30m")
 			}
 			return nil

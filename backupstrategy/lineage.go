@@ -8,19 +8,24 @@ import (
 )
 
 // RecordedLineage returns the lineage that a Backup was written with or has joined since. It is empty if there is none.
+// A lineage names one history of an etcd's data.
 func RecordedLineage(b *backupsv1alpha1.Backup) string {
-	return cmp.Or(b.Spec.DriverMetadata[backupsv1alpha1.MetadataLineage], b.Annotations[backupsv1alpha1.AnnotationLineage])
+	return cmp.Or(b.Spec.DriverMetadata[backupsv1alpha1.MetadataLineage],
+		b.Annotations[backupsv1alpha1.AnnotationLineage])
 }
 
-// SafetyFor returns the name of the RestoreJob that took a Backup as its safety snapshot. It is empty for other Backups.
+// SafetyFor returns the name of the RestoreJob that took a Backup as its safety snapshot. It is empty for other
+// Backups.
 func SafetyFor(b *backupsv1alpha1.Backup) string {
-	return cmp.Or(b.Spec.DriverMetadata[backupsv1alpha1.MetadataSafetyFor], b.Labels[backupsv1alpha1.LabelRestoreJobName])
+	return cmp.Or(b.Spec.DriverMetadata[backupsv1alpha1.MetadataSafetyFor],
+		b.Labels[backupsv1alpha1.LabelRestoreJobName])
 }
 
 // ControlPlanesOf returns the control planes that used the etcd when a Backup's snapshot was requested.
 // Recorded is false if the Backup does not list them, which is not the same as an empty list.
 func ControlPlanesOf(b *backupsv1alpha1.Backup) (controlPlanes []ManifestControlPlane, recorded bool) {
-	if json.Unmarshal([]byte(b.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes]), &controlPlanes) != nil {
+	raw := b.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes]
+	if err := json.Unmarshal([]byte(raw), &controlPlanes); err != nil {
 		return nil, false
 	}
 	return controlPlanes, controlPlanes != nil
@@ -28,8 +33,12 @@ func ControlPlanesOf(b *backupsv1alpha1.Backup) (controlPlanes []ManifestControl
 
 // EncodeControlPlanes returns the value of Facts.ControlPlanes. Nil means "not known" and gives the empty string.
 func EncodeControlPlanes(controlPlanes []ManifestControlPlane) string {
+	if controlPlanes == nil {
+		return ""
+	}
+
 	raw, err := json.Marshal(controlPlanes)
-	if err != nil || controlPlanes == nil {
+	if err != nil {
 		return ""
 	}
 	return string(raw)

@@ -19,7 +19,8 @@ const (
 	ManifestAPIVersion = "cozy-etcd.io/v1"
 )
 
-// Manifest is stored next to a Backup's snapshot and describes it, for when the Kubernetes cluster is lost. It contains no secrets.
+// Manifest is stored next to a Backup's snapshot and describes it, for when the Kubernetes cluster is lost. It contains
+// no secrets.
 type Manifest struct {
 	Kind       string `json:"kind"`
 	APIVersion string `json:"apiVersion"`
@@ -60,8 +61,8 @@ type ManifestEtcd struct {
 	Revision   string `json:"revision,omitempty"`
 }
 
-// ManifestControlPlane describes a Kamaji TenantControlPlane. A recreated one finds the old data only if it has the same schema, which
-// newer Kamaji releases derive from the object's UID by default.
+// ManifestControlPlane describes a Kamaji TenantControlPlane. A recreated one finds the old data only if it has the
+// same schema, which newer Kamaji releases derive from the object's UID by default.
 type ManifestControlPlane struct {
 	Namespace         string `json:"namespace"`
 	Name              string `json:"name"`
@@ -71,31 +72,50 @@ type ManifestControlPlane struct {
 	// UID and KubernetesVersion are empty in manifests of earlier releases.
 	UID               string `json:"uid,omitempty"`
 	KubernetesVersion string `json:"kubernetesVersion,omitempty"`
-	// HalfRestored means that a restore had written only some of its keys. It must not be started on this data.
+	// HalfRestored means that a restore had written only some of the control plane's keys. The control plane must not
+	// be started on this data.
 	HalfRestored bool `json:"halfRestored,omitempty"`
-	// Deleting means that its deletion had begun by the time the snapshot was stored, so the snapshot may lack its data.
+	// Deleting means that the control plane's deletion had begun by the time the snapshot was stored, so the snapshot
+	// may lack its data.
 	Deleting bool `json:"deleting,omitempty"`
 }
 
-// NewManifest describes a Backup whose snapshot has this key. The control planes are used only if the Backup does not list its own.
+// NewManifest describes a Backup whose snapshot has this key. The control planes are used only if the Backup does not
+// list its own.
 func NewManifest(b *backupsv1alpha1.Backup, key string, controlPlanes []ManifestControlPlane) Manifest {
 	facts := FactsOf(b.Spec.DriverMetadata)
 	if own, recorded := ControlPlanesOf(b); recorded {
 		controlPlanes = own
 	}
+
 	m := Manifest{
-		Kind: ManifestKind, APIVersion: ManifestAPIVersion, Namespace: b.Namespace, Name: b.Name,
-		Application: b.Spec.ApplicationRef, Strategy: b.Spec.StrategyRef.Name,
-		TakenAt: b.Spec.TakenAt, StoredAt: b.Spec.TakenAt, Object: ManifestObject{File: path.Base(key)},
-		Etcd:          ManifestEtcd{Version: facts.Version, ClusterID: facts.ClusterID, ClusterUID: facts.ClusterUID, Revision: facts.Revision},
-		ControlPlanes: controlPlanes, Lineage: RecordedLineage(b), SafetyFor: SafetyFor(b),
+		Kind:        ManifestKind,
+		APIVersion:  ManifestAPIVersion,
+		Namespace:   b.Namespace,
+		Name:        b.Name,
+		Application: b.Spec.ApplicationRef,
+		Strategy:    b.Spec.StrategyRef.Name,
+		TakenAt:     b.Spec.TakenAt,
+		StoredAt:    b.Spec.TakenAt,
+		Object:      ManifestObject{File: path.Base(key)},
+		Etcd: ManifestEtcd{
+			Version:    facts.Version,
+			ClusterID:  facts.ClusterID,
+			ClusterUID: facts.ClusterUID,
+			Revision:   facts.Revision,
+		},
+		ControlPlanes: controlPlanes,
+		Lineage:       RecordedLineage(b),
+		SafetyFor:     SafetyFor(b),
 	}
 	if b.Spec.PlanRef != nil {
 		m.Plan = b.Spec.PlanRef.Name
 	}
 	if a := b.Status.Artifact; a != nil {
-		m.Object.SizeBytes, m.Object.Checksum = a.SizeBytes, a.Checksum
+		m.Object.SizeBytes = a.SizeBytes
+		m.Object.Checksum = a.Checksum
 	}
+
 	ready := meta.FindStatusCondition(b.Status.Conditions, backupsv1alpha1.ConditionReady)
 	if ready != nil && ready.Reason == backupsv1alpha1.ReasonSnapshotStored {
 		m.StoredAt = ready.LastTransitionTime
@@ -133,10 +153,17 @@ func (m Manifest) Facts() Facts {
 	var spec bytes.Buffer
 	_ = json.Compact(&spec, m.ClusterSpec) // parsed JSON is valid
 	facts := Facts{
-		Version: m.Etcd.Version, ClusterID: m.Etcd.ClusterID, ClusterUID: m.Etcd.ClusterUID, Revision: m.Etcd.Revision,
-		ClusterSpec: spec.String(), Lineage: m.Lineage, SafetyFor: m.SafetyFor,
+		Version:     m.Etcd.Version,
+		ClusterID:   m.Etcd.ClusterID,
+		ClusterUID:  m.Etcd.ClusterUID,
+		Revision:    m.Etcd.Revision,
+		ClusterSpec: spec.String(),
+		Lineage:     m.Lineage,
+		SafetyFor:   m.SafetyFor,
 	}
-	if m.Lineage != "" { // earlier releases listed the control planes of the time of verification, not of the snapshot
+	// A manifest without a lineage is from an earlier release, which listed the control planes at the time of
+	// verification and not of the snapshot. That list is not used.
+	if m.Lineage != "" {
 		facts.ControlPlanes = EncodeControlPlanes(m.ControlPlanes)
 	}
 	return facts
@@ -150,6 +177,6 @@ const (
 	SecretsSuffix = ".secrets"
 )
 
-// Beside returns the keys of a snapshot's companion objects, in the order in which they are deleted after the snapshot. The manifest is
-// last, because it identifies what an interrupted deletion left behind.
+// Beside returns the keys of a snapshot's companion objects, in the order in which they are deleted after the snapshot.
+// The manifest is last, because it identifies what an interrupted deletion left behind.
 func Beside(key string) []string { return []string{key + SecretsSuffix, key + ManifestSuffix} }

@@ -16,26 +16,36 @@ const maxRendered = 1024
 
 const fieldPath = "spec.template.destination.s3."
 
-// Render renders the strategy's templates with the application and the parameters of a BackupClass entry, and validates the result (see
-// Validate). The error for a missing key names the key and the template's field.
-func Render(tmpl strategyv1alpha1.EtcdTemplate, application map[string]any, parameters map[string]string) (Destination, error) {
+// Render renders the strategy's templates with the application and the parameters of a BackupClass entry, and validates
+// the result (see Validate). The error for a missing key names the key and the template's field.
+func Render(
+	tmpl strategyv1alpha1.EtcdTemplate,
+	application map[string]any,
+	parameters map[string]string,
+) (Destination, error) {
 	d, err := render(tmpl.Destination.S3, application, parameters)
 	if err != nil {
 		return Destination{}, err
 	}
 	if tmpl.Destination.S3.Key != "" && d.Prefix == "" {
-		return Destination{}, invalid("key", errors.New("the template renders to an empty string, so all tenants would write to "+
-			"the root of the bucket: check for an empty value, or omit the field if this is intended"))
+		return Destination{}, invalidField("key",
+			errors.New("the template renders to an empty string, so all tenants would write to "+
+				"the root of the bucket: check for an empty value, or omit the field if this is intended"))
 	}
 	return Validate(d)
 }
 
 // render renders the templates without validating the result.
-func render(s3 *strategyv1alpha1.EtcdS3, application map[string]any, parameters map[string]string) (Destination, error) {
+func render(
+	s3 *strategyv1alpha1.EtcdS3,
+	application map[string]any,
+	parameters map[string]string,
+) (Destination, error) {
 	if s3 == nil {
 		return Destination{}, fault.Terminalf(backupsv1alpha1.ReasonTemplateInvalid,
 			"spec.template.destination.s3 is not set: S3 is the only supported destination")
 	}
+
 	data := map[string]any{"Application": application, "Parameters": asAny(parameters)}
 	d := Destination{ForcePathStyle: s3.ForcePathStyle}
 	for _, f := range fieldsOf(s3, &d) {
@@ -48,35 +58,42 @@ func render(s3 *strategyv1alpha1.EtcdS3, application map[string]any, parameters 
 	return d, nil
 }
 
-type field struct {
+// templateField pairs a template of the strategy with the field of a Destination that it is rendered into.
+type templateField struct {
 	name     string
 	template string
 	out      *string
 }
 
-func fieldsOf(s3 *strategyv1alpha1.EtcdS3, d *Destination) []field {
-	return []field{
-		{"endpoint", s3.Endpoint, &d.Endpoint},
-		{"bucket", s3.Bucket, &d.Bucket},
-		{"key", s3.Key, &d.Prefix},
-		{"region", s3.Region, &d.Region},
-		{"credentialsSecretRef.name", s3.CredentialsSecretRef.Name, &d.CredentialsSecretName},
+// fieldsOf lists the templates of s3, each with a pointer to its field in d.
+func fieldsOf(s3 *strategyv1alpha1.EtcdS3, d *Destination) []templateField {
+	return []templateField{
+		{name: "endpoint", template: s3.Endpoint, out: &d.Endpoint},
+		{name: "bucket", template: s3.Bucket, out: &d.Bucket},
+		{name: "key", template: s3.Key, out: &d.Prefix},
+		{name: "region", template: s3.Region, out: &d.Region},
+		{name: "credentialsSecretRef.name", template: s3.CredentialsSecretRef.Name, out: &d.CredentialsSecretName},
 	}
 }
 
 func renderField(name, text string, data map[string]any) (string, error) {
 	t, err := parseTemplate(name, text)
 	if err != nil {
-		return "", fault.Terminalf(backupsv1alpha1.ReasonTemplateInvalid, "%s%s: the template does not parse: %w", fieldPath, name, err)
+		return "", fault.Terminalf(backupsv1alpha1.ReasonTemplateInvalid,
+			"%s%s: the template does not parse: %w", fieldPath, name, err)
 	}
+
 	out := &limitedBuilder{limit: maxRendered}
-	switch err := t.Execute(out, data); {
+	err = t.Execute(out, data)
+	switch {
 	case errors.Is(err, errTemplateLimit):
 		return "", fault.Terminalf(backupsv1alpha1.ReasonTemplateInvalid, "%s%s: %w", fieldPath, name, errTemplateLimit)
 	case errors.Is(err, errTooLong):
-		return "", fault.Terminalf(backupsv1alpha1.ReasonDestinationInvalid, "%s%s renders to more than %d bytes", fieldPath, name, maxRendered)
+		return "", fault.Terminalf(backupsv1alpha1.ReasonDestinationInvalid,
+			"%s%s renders to more than %d bytes", fieldPath, name, maxRendered)
 	case err != nil:
-		return "", fault.Terminalf(backupsv1alpha1.ReasonTemplateInvalid, "%s%s: %w", fieldPath, name, executionError(err))
+		return "", fault.Terminalf(backupsv1alpha1.ReasonTemplateInvalid, "%s%s: %w",
+			fieldPath, name, executionError(err))
 	}
 	return out.String(), nil
 }
@@ -108,6 +125,7 @@ func executionError(err error) error {
 	if key == nil {
 		return err
 	}
+
 	missing := &missingKeyError{path: key[1], key: key[1]}
 	if at := errorPathPattern.FindStringSubmatch(err.Error()); at != nil {
 		missing.path = at[1]

@@ -10,18 +10,27 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-// Resolve returns the first entry of the class whose application matches ref. An empty group means apps.cozystack.io. If none matches, the
-// error is terminal (NoMatchingStrategy): jobs do not wait for an entry to be added.
-func Resolve(class *backupsv1alpha1.BackupClass, ref corev1.TypedLocalObjectReference) (backupsv1alpha1.BackupClassStrategy, error) {
+// Resolve returns the first entry of the class whose application matches ref. An empty group means apps.cozystack.io.
+// If none matches, the error is terminal (NoMatchingStrategy): jobs do not wait for an entry to be added.
+func Resolve(
+	class *backupsv1alpha1.BackupClass,
+	ref corev1.TypedLocalObjectReference,
+) (backupsv1alpha1.BackupClassStrategy, error) {
 	if entries := entriesFor(class, ref); len(entries) > 0 {
 		return entries[0], nil
 	}
 	return backupsv1alpha1.BackupClassStrategy{}, fault.Terminalf(backupsv1alpha1.ReasonNoMatchingStrategy,
-		"BackupClass %q has no entry for kind %q of group %q: add one, or use another class", class.Name, ref.Kind, groupOrDefault(ref.APIGroup))
+		"BackupClass %q has no entry for kind %q of group %q: add one, or use another class",
+		class.Name, ref.Kind, groupOrDefault(ref.APIGroup))
 }
 
-// entriesFor returns the entries that match an application. An etcd without any gets the one that backs it up for Kubernetes applications.
-func entriesFor(class *backupsv1alpha1.BackupClass, ref corev1.TypedLocalObjectReference) (entries []backupsv1alpha1.BackupClassStrategy) {
+// entriesFor returns the entries of a class that match an application. If none matches an etcd, the result is the entry
+// for Kubernetes applications, provided that it uses an Etcd strategy: that entry backs up their etcd.
+func entriesFor(
+	class *backupsv1alpha1.BackupClass,
+	ref corev1.TypedLocalObjectReference,
+) []backupsv1alpha1.BackupClassStrategy {
+	var entries []backupsv1alpha1.BackupClassStrategy
 	for _, entry := range class.Spec.Strategies {
 		if Selects(entry.Application, ref) {
 			entries = append(entries, entry)
@@ -42,10 +51,11 @@ func Selects(selector backupsv1alpha1.ApplicationSelector, ref corev1.TypedLocal
 
 // IsEtcdApplication reports whether ref is of the kind that this strategy backs up: Etcd in apps.cozystack.io.
 func IsEtcdApplication(ref corev1.TypedLocalObjectReference) bool {
-	return ref.Kind == backupsv1alpha1.EtcdApplicationKind && groupOrDefault(ref.APIGroup) == backupsv1alpha1.DefaultApplicationGroup
+	return Selects(backupsv1alpha1.ApplicationSelector{Kind: backupsv1alpha1.EtcdApplicationKind}, ref)
 }
 
-// Misnamed reports whether ref seems to mean an etcd but has the wrong kind or group, such as EtcdCluster, etcd, or Etcd in another group.
+// Misnamed reports whether ref seems to mean an etcd but has the wrong kind or group, such as EtcdCluster, etcd, or
+// Etcd in another group.
 func Misnamed(ref corev1.TypedLocalObjectReference) bool {
 	switch strings.ToLower(ref.Kind) {
 	case "etcd", "etcds", "etcdcluster", "etcdclusters":

@@ -13,7 +13,8 @@ type Retention struct {
 	// MaxCount is the number of healthy Backups to keep per Plan, and MaxAge their maximum age. 0 disables a rule.
 	MaxCount int
 	MaxAge   time.Duration
-	// Daily, Weekly and Monthly keep the newest Backup of that many days, weeks and months, regardless of the rules above.
+	// Daily, Weekly and Monthly keep the newest Backup of that many days, weeks and months, regardless of the rules
+	// above.
 	Daily, Weekly, Monthly int
 	// OthersMaxAge is the maximum age of Backups without a Plan: manual ones and safety snapshots.
 	OthersMaxAge time.Duration
@@ -24,13 +25,18 @@ type Retention struct {
 // minRetentionAge keeps a wrong unit from deleting the last day's Backups.
 const minRetentionAge = 24 * time.Hour
 
-// ParseRetention reads the rules from the parameters of a BackupClass entry and the annotations of a Plan, which take precedence.
+// ParseRetention reads the rules from the parameters of a BackupClass entry and the annotations of a Plan, which take
+// precedence.
 func ParseRetention(parameters, annotations map[string]string) (Retention, error) {
 	var r Retention
 	err := parseSettings("retention.", parameters, annotations, settingParsers{
-		"maxCount": intSetting(&r.MaxCount), "maxAge": durationSetting(&r.MaxAge, minRetentionAge),
-		"daily": intSetting(&r.Daily), "weekly": intSetting(&r.Weekly), "monthly": intSetting(&r.Monthly),
-		"othersMaxAge": durationSetting(&r.OthersMaxAge, minRetentionAge), "dryRun": boolSetting(&r.DryRun),
+		"maxCount":     intSetting(&r.MaxCount),
+		"maxAge":       durationSetting(&r.MaxAge, minRetentionAge),
+		"daily":        intSetting(&r.Daily),
+		"weekly":       intSetting(&r.Weekly),
+		"monthly":      intSetting(&r.Monthly),
+		"othersMaxAge": durationSetting(&r.OthersMaxAge, minRetentionAge),
+		"dryRun":       boolSetting(&r.DryRun),
 	})
 	if err != nil {
 		return Retention{}, err // a subset of the rules could delete more than the full set
@@ -47,21 +53,23 @@ func (r Retention) On() bool { return r.OfPlans() || r.OthersMaxAge > 0 }
 // String lists the rules, always in the same order.
 func (r Retention) String() string {
 	var rules []string
-	count := func(name string, n int) {
+	addCount := func(name string, n int) {
 		if n > 0 {
 			rules = append(rules, fmt.Sprintf("%s=%d", name, n))
 		}
 	}
-	age := func(name string, d time.Duration) {
+
+	addAge := func(name string, d time.Duration) {
 		if d > 0 {
 			rules = append(rules, fmt.Sprintf("%s=%s", name, model.Duration(d)))
 		}
 	}
-	count("maxCount", r.MaxCount)
-	age("maxAge", r.MaxAge)
-	count("daily", r.Daily)
-	count("weekly", r.Weekly)
-	count("monthly", r.Monthly)
-	age("othersMaxAge", r.OthersMaxAge)
+
+	addCount("maxCount", r.MaxCount)
+	addAge("maxAge", r.MaxAge)
+	addCount("daily", r.Daily)
+	addCount("weekly", r.Weekly)
+	addCount("monthly", r.Monthly)
+	addAge("othersMaxAge", r.OthersMaxAge)
 	return strings.Join(rules, ",")
 }

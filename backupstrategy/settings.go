@@ -20,42 +20,60 @@ type setting struct{ value, from string }
 // settingParsers maps the names of a family's settings, without the prefix, to their parsers.
 type settingParsers map[string]func(string) error
 
-// parseSettings parses the parameters and annotations of one family, such as "retention.". Annotations take precedence. An unknown name is
-// an error, because it may be a misspelled rule.
+// parseSettings parses the parameters and annotations of one family, such as "retention.". Annotations take precedence.
+// An unknown name is an error, because it may be a misspelled rule.
 func parseSettings(family string, parameters, annotations map[string]string, known settingParsers) error {
 	for _, mistake := range slices.Concat(spelling.Parameters(parameters), spelling.Annotations(annotations)) {
 		if strings.HasPrefix(mistake.Meant, family) {
 			return errors.New(mistake.Message)
 		}
 	}
-	settings := map[string]setting{}
-	for name, value := range parameters {
-		if strings.HasPrefix(name, family) {
-			settings[name] = setting{value, fmt.Sprintf("parameter %q of the BackupClass", name)}
-		}
-	}
-	for key, value := range annotations {
-		if name, ours := strings.CutPrefix(key, spelling.Prefix); ours && strings.HasPrefix(name, family) {
-			settings[name] = setting{value, fmt.Sprintf("annotation %q", key)}
-		}
-	}
+
+	settings := collectSettings(family, parameters, annotations)
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
-		read, s := known[strings.TrimPrefix(name, family)], settings[name]
-		if read == nil {
-			return fmt.Errorf("%s is unknown: valid names are %s", s.from, family+strings.Join(slices.Sorted(maps.Keys(known)), ", "+family))
+		s := settings[name]
+		parse := known[strings.TrimPrefix(name, family)]
+		if parse == nil {
+			validNames := family + strings.Join(slices.Sorted(maps.Keys(known)), ", "+family)
+			return fmt.Errorf("%s is unknown: valid names are %s", s.from, validNames)
 		}
-		if err := read(strings.TrimSpace(s.value)); err != nil {
+		if err := parse(strings.TrimSpace(s.value)); err != nil {
 			return fmt.Errorf("%s is %q: %w", s.from, s.value, err)
 		}
 	}
 	return nil
 }
 
+// collectSettings returns the settings of a family by their full names. An annotation replaces the parameter of the
+// same name.
+func collectSettings(family string, parameters, annotations map[string]string) map[string]setting {
+	settings := map[string]setting{}
+	for name, value := range parameters {
+		if strings.HasPrefix(name, family) {
+			settings[name] = setting{value: value, from: fmt.Sprintf("parameter %q of the BackupClass", name)}
+		}
+	}
+
+	for key, value := range annotations {
+		name, ours := strings.CutPrefix(key, spelling.Prefix)
+		if ours && strings.HasPrefix(name, family) {
+			settings[name] = setting{value: value, from: fmt.Sprintf("annotation %q", key)}
+		}
+	}
+	return settings
+}
+
+var errNotWholeNumber = errors.New("write a whole number, such as 7, or 0 to disable the rule")
+
+// intSetting parses a number that is not negative.
 func intSetting(to *int) func(string) error {
 	return func(text string) error {
 		n, err := strconv.Atoi(text)
-		if err != nil || n < 0 {
-			return fmt.Errorf("write a whole number, such as 7, or 0 to disable the rule")
+		if err != nil {
+			return errNotWholeNumber
+		}
+		if n < 0 {
+			return errNotWholeNumber
 		}
 		*to = n
 		return nil
@@ -67,10 +85,12 @@ func durationSetting(to *time.Duration, minimum time.Duration) func(string) erro
 	return func(text string) error {
 		d, ok := spelling.Duration(text)
 		if !ok {
-			return fmt.Errorf("write a number and its unit, such as 30d, 12w or 36h (months are not supported), or 0 to disable the rule")
+			return fmt.Errorf("write a number and its unit, such as 30d, 12w or 36h (months are not supported), " +
+				"or 0 to disable the rule")
 		}
 		if d != 0 && d < minimum {
-			return fmt.Errorf("it must be at least %s (m means minutes), or 0 to disable the rule", model.Duration(minimum))
+			return fmt.Errorf("it must be at least %s (m means minutes), or 0 to disable the rule",
+				model.Duration(minimum))
 		}
 		*to = d
 		return nil
@@ -98,11 +118,13 @@ type Schedule struct {
 	MaxRunning int
 }
 
-// ParseSchedule reads the settings from the parameters of a BackupClass entry and the annotations of a Plan, which take precedence.
+// ParseSchedule reads the settings from the parameters of a BackupClass entry and the annotations of a Plan, which take
+// precedence.
 func ParseSchedule(parameters, annotations map[string]string) (Schedule, error) {
 	var s Schedule
 	err := parseSettings("schedule.", parameters, annotations, settingParsers{
-		"window": durationSetting(&s.Window, time.Minute), "catchUp": durationSetting(&s.CatchUp, time.Minute),
+		"window":     durationSetting(&s.Window, time.Minute),
+		"catchUp":    durationSetting(&s.CatchUp, time.Minute),
 		"maxRunning": intSetting(&s.MaxRunning),
 	})
 	if err != nil {

@@ -13,24 +13,31 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// These annotations of an EtcdSnapshot preserve its strategy and parameters until the Backup is written. Facts are stored as annotations
-// too, under their keys in Backup.spec.driverMetadata.
+// These annotations of an EtcdSnapshot preserve its strategy and parameters until the Backup is written. Facts are
+// stored as annotations too, under their keys in Backup.spec.driverMetadata.
 const (
 	AnnotationStrategy   = "cozy-etcd.io/strategy"
 	AnnotationParameters = "cozy-etcd.io/parameters"
 )
 
-// maxSnapshotName keeps the name of the operator's Job, "<snapshot>-snapshot", within the 63 characters of a label value.
-const maxSnapshotName = 63 - len("-snapshot")
+// maxLabelValue is the maximum length of a label value.
+const maxLabelValue = 63
+
+// maxSnapshotName keeps the name of the operator's Job, "<snapshot>-snapshot", short enough for a label value.
+const maxSnapshotName = maxLabelValue - len("-snapshot")
+
+// snapshotUIDDigits is how many digits of the owner's UID a snapshot's name ends with.
+const snapshotUIDDigits = 8
 
 // maxAnnotations is slightly below the API server's limit for all annotations of an object.
 const maxAnnotations = 250 << 10
 
-// SnapshotName returns the name of an owner's snapshot: the owner's name, truncated if necessary, and the first eight hex digits of its
-// UID. The UID keeps a later owner with the same name from using the same object in S3.
+// SnapshotName returns the name of an owner's snapshot: the owner's name, truncated if necessary, and the first eight
+// hex digits of its UID. The UID keeps a later owner with the same name from using the same object in S3.
 func SnapshotName(owner metav1.Object) string {
-	suffix := strings.ReplaceAll(string(owner.GetUID()), "-", "")
-	suffix = "-" + suffix[:min(len(suffix), 8)]
+	digits := strings.ReplaceAll(string(owner.GetUID()), "-", "")
+	suffix := "-" + digits[:min(len(digits), snapshotUIDDigits)]
+
 	name := owner.GetName()
 	if limit := maxSnapshotName - len(suffix); len(name) > limit {
 		name = strings.TrimRight(name[:limit], "-.")
@@ -51,7 +58,8 @@ type Facts struct {
 	ControlPlanes string
 	// SafetyFor names the RestoreJob whose safety snapshot this is.
 	SafetyFor string
-	// Corrupt is for etcd's CORRUPT alarm. The controller neither sets nor stores it: a BackupJob checks the alarms itself.
+	// Corrupt is for etcd's CORRUPT alarm. The controller neither sets nor stores it: a BackupJob checks the alarms
+	// itself.
 	Corrupt bool
 }
 
@@ -67,6 +75,7 @@ func (f Facts) Metadata() map[string]string {
 		backupsv1alpha1.MetadataControlPlanes: f.ControlPlanes,
 		backupsv1alpha1.MetadataSafetyFor:     f.SafetyFor,
 	}
+
 	maps.DeleteFunc(m, func(_, value string) bool { return value == "" })
 	return m
 }
@@ -115,6 +124,7 @@ func NewSnapshot(r SnapshotRequest) (*etcdv1alpha2.EtcdSnapshot, error) {
 	if kindOf(r.Job) == "RestoreJob" {
 		r.Facts.SafetyFor = r.Job.GetName()
 	}
+
 	annotations := r.Facts.Metadata()
 	annotations[AnnotationStrategy] = r.Strategy
 	annotations[AnnotationParameters] = string(parameters)
@@ -124,6 +134,7 @@ func NewSnapshot(r SnapshotRequest) (*etcdv1alpha2.EtcdSnapshot, error) {
 			delete(annotations, large)
 		}
 	}
+
 	location := r.Destination.Location()
 	return &etcdv1alpha2.EtcdSnapshot{
 		ObjectMeta: metav1.ObjectMeta{
@@ -157,15 +168,18 @@ func kindOf(job metav1.Object) string {
 	return "BackupJob"
 }
 
-// OwnerLabels returns the labels for a job's children: the driver label, and Cozystack's labels for a BackupJob or ours for a RestoreJob. A
-// name that is too long for a label value is omitted; the controller does not look children up by label.
+// OwnerLabels returns the labels for a job's children: the driver label, and Cozystack's labels for a BackupJob or ours
+// for a RestoreJob. A name that is too long for a label value is omitted; the controller does not look children up by
+// label.
 func OwnerLabels(job metav1.Object) map[string]string {
-	labels, name := map[string]string{backupsv1alpha1.LabelDriver: backupsv1alpha1.LabelDriverUs}, backupsv1alpha1.LabelRestoreJobName
+	labels := map[string]string{backupsv1alpha1.LabelDriver: backupsv1alpha1.LabelDriverUs}
+	nameLabel := backupsv1alpha1.LabelRestoreJobName
 	if kindOf(job) == "BackupJob" {
-		labels[backupsv1alpha1.LabelBackupJobNamespace], name = job.GetNamespace(), backupsv1alpha1.LabelBackupJobName
+		labels[backupsv1alpha1.LabelBackupJobNamespace] = job.GetNamespace()
+		nameLabel = backupsv1alpha1.LabelBackupJobName
 	}
-	if len(job.GetName()) <= 63 {
-		labels[name] = job.GetName()
+	if len(job.GetName()) <= maxLabelValue {
+		labels[nameLabel] = job.GetName()
 	}
 	return labels
 }

@@ -9,54 +9,71 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-// RestoreSource returns the object that a Backup refers to, whether this controller or Cozystack's built-in driver created it. The result
-// is untrusted, because tenants can edit Backups: TrustedSource decides whether the object may be read.
+// RestoreSource returns the object that a Backup refers to, whether this controller or Cozystack's built-in driver
+// created it. The result is untrusted, because tenants can edit Backups: TrustedSource decides whether the object may
+// be read.
 //
-// The destination comes from status.underlyingResources, or else from spec.driverMetadata. The key comes from the artifact's URI if that is
-// in the same bucket, or else from the prefix and the snapshot's name. An underlyingResources of unknown kind or version is rejected,
-// because ignoring it could select the wrong object.
+// The destination comes from status.underlyingResources, or else from spec.driverMetadata. The key comes from the
+// artifact's URI if that is in the same bucket, or else from the prefix and the snapshot's name. An underlyingResources
+// of unknown kind or version is rejected, because ignoring it could select the wrong object.
 func RestoreSource(b *backupsv1alpha1.Backup) (S3Object, error) {
 	if !IsEtcdStrategy(b.Spec.StrategyRef) {
 		return S3Object{}, fault.Terminalf(backupsv1alpha1.ReasonStrategyKindUnsupported,
 			"Backup %q: spec.strategyRef is kind %q, not the Etcd strategy", b.Name, b.Spec.StrategyRef.Kind)
 	}
 	if problem := readable.Problem(b); problem != "" {
-		return S3Object{}, unreadable(b, "%s", problem)
+		return S3Object{}, backupUnreadable(b, "%s", problem)
 	}
+
 	d, err := claimedDestination(b)
 	if err != nil {
 		return S3Object{}, err
 	}
+
 	key, err := claimedKey(b, d)
 	if err != nil {
 		return S3Object{}, err
 	}
-	o := d.Object(key)
-	if a := b.Status.Artifact; a != nil {
-		o.SizeBytes, o.Checksum = a.SizeBytes, a.Checksum
+
+	object := d.Object(key)
+	if artifact := b.Status.Artifact; artifact != nil {
+		object.SizeBytes = artifact.SizeBytes
+		object.Checksum = artifact.Checksum
 	}
-	return o, nil
+	return object, nil
 }
 
+// claimedDestination returns the destination that a Backup names, which nothing has checked yet.
 func claimedDestination(b *backupsv1alpha1.Backup) (Destination, error) {
 	raw := b.Status.UnderlyingResources
-	if raw == nil || len(raw.Raw) == 0 || string(raw.Raw) == "null" {
+	unset := raw == nil || len(raw.Raw) == 0 || string(raw.Raw) == "null"
+	if unset {
 		return destinationFromMetadata(b)
 	}
+
 	var doc backupsv1alpha1.UnderlyingSnapshot
 	if err := json.Unmarshal(raw.Raw, &doc); err != nil {
-		return Destination{}, unreadable(b, "status.underlyingResources: %w", err)
+		return Destination{}, backupUnreadable(b, "status.underlyingResources: %w", err)
 	}
-	if doc.Kind != backupsv1alpha1.UnderlyingSnapshotKind || doc.APIVersion != backupsv1alpha1.UnderlyingSnapshotAPIVersion {
-		return Destination{}, unreadable(b, "status.underlyingResources is %q of %q, but only %q of %q is supported", doc.Kind, doc.APIVersion,
+
+	knownKind := doc.Kind == backupsv1alpha1.UnderlyingSnapshotKind
+	knownVersion := doc.APIVersion == backupsv1alpha1.UnderlyingSnapshotAPIVersion
+	if !knownKind || !knownVersion {
+		return Destination{}, backupUnreadable(b,
+			"status.underlyingResources is %q of %q, but only %q of %q is supported", doc.Kind, doc.APIVersion,
 			backupsv1alpha1.UnderlyingSnapshotKind, backupsv1alpha1.UnderlyingSnapshotAPIVersion)
 	}
+
 	s3 := doc.Destination.S3
 	if s3 == nil || s3.Bucket == "" {
-		return Destination{}, unreadable(b, "status.underlyingResources.destination.s3 names no bucket")
+		return Destination{}, backupUnreadable(b, "status.underlyingResources.destination.s3 names no bucket")
 	}
 	return Destination{
-		Endpoint: s3.Endpoint, Bucket: s3.Bucket, Prefix: s3.Key, Region: s3.Region, ForcePathStyle: s3.ForcePathStyle,
+		Endpoint:              s3.Endpoint,
+		Bucket:                s3.Bucket,
+		Prefix:                s3.Key,
+		Region:                s3.Region,
+		ForcePathStyle:        s3.ForcePathStyle,
 		CredentialsSecretName: s3.CredentialsSecretRef.Name,
 	}, nil
 }
@@ -64,31 +81,41 @@ func claimedDestination(b *backupsv1alpha1.Backup) (Destination, error) {
 func destinationFromMetadata(b *backupsv1alpha1.Backup) (Destination, error) {
 	m := b.Spec.DriverMetadata
 	if m[backupsv1alpha1.MetadataBucket] == "" {
-		return Destination{}, unreadable(b,
-			"neither status.underlyingResources nor spec.driverMetadata[%q] names a bucket", backupsv1alpha1.MetadataBucket)
+		return Destination{}, backupUnreadable(b,
+			"neither status.underlyingResources nor spec.driverMetadata[%q] names a bucket",
+			backupsv1alpha1.MetadataBucket)
 	}
 	return Destination{
-		Endpoint: m[backupsv1alpha1.MetadataEndpoint], Bucket: m[backupsv1alpha1.MetadataBucket], Prefix: m[backupsv1alpha1.MetadataKey],
-		Region: m[backupsv1alpha1.MetadataRegion], ForcePathStyle: m[backupsv1alpha1.MetadataForcePathStyle] == "true",
+		Endpoint:              m[backupsv1alpha1.MetadataEndpoint],
+		Bucket:                m[backupsv1alpha1.MetadataBucket],
+		Prefix:                m[backupsv1alpha1.MetadataKey],
+		Region:                m[backupsv1alpha1.MetadataRegion],
+		ForcePathStyle:        m[backupsv1alpha1.MetadataForcePathStyle] == "true",
 		CredentialsSecretName: m[backupsv1alpha1.MetadataCredentialsSecretName],
 	}, nil
 }
 
+// claimedKey returns the key of the object that a Backup names in its claimed destination.
 func claimedKey(b *backupsv1alpha1.Backup, d Destination) (string, error) {
 	if a := b.Status.Artifact; a != nil {
 		if bucket, key, ok := parseURI(a.URI); ok && bucket == d.Bucket {
 			return key, nil
 		}
 	}
+
 	name := b.Spec.DriverMetadata[backupsv1alpha1.MetadataBackupName]
 	if name == "" {
-		return "", unreadable(b, "status.artifact.uri is not in bucket %q, and spec.driverMetadata[%q] is not set: the object's key is unknown",
+		return "", backupUnreadable(b,
+			"status.artifact.uri is not in bucket %q, and spec.driverMetadata[%q] is not set: "+
+				"the object's key is unknown",
 			d.Bucket, backupsv1alpha1.MetadataBackupName)
 	}
+
 	d.Prefix = strings.TrimRight(d.Prefix, "/")
 	return d.ObjectKey(name), nil
 }
 
-func unreadable(b *backupsv1alpha1.Backup, format string, args ...any) error {
-	return fault.Terminalf(backupsv1alpha1.ReasonBackupUnreadable, "Backup %q: "+format, append([]any{b.Name}, args...)...)
+func backupUnreadable(b *backupsv1alpha1.Backup, format string, args ...any) error {
+	return fault.Terminalf(backupsv1alpha1.ReasonBackupUnreadable, "Backup %q: "+format,
+		append([]any{b.Name}, args...)...)
 }

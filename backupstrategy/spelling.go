@@ -15,7 +15,7 @@ import (
 
 // checkNames reports misspelled and misplaced annotations and parameters of a strategy and of the classes that use it.
 func checkNames(strategy *strategyv1alpha1.Etcd, classes []backupsv1alpha1.BackupClass) []string {
-	problems := messages(spelling.Annotations(strategy.Annotations))
+	problems := messagesOf(spelling.Annotations(strategy.Annotations))
 	uses := func(entry backupsv1alpha1.BackupClassStrategy) bool { return usesStrategy(entry, strategy) }
 	for i := range classes {
 		if !slices.ContainsFunc(classes[i].Spec.Strategies, uses) {
@@ -23,13 +23,15 @@ func checkNames(strategy *strategyv1alpha1.Etcd, classes []backupsv1alpha1.Backu
 		}
 		for _, name := range slices.Sorted(maps.Keys(classes[i].Annotations)) {
 			if strings.HasPrefix(name, spelling.Prefix) {
-				problems = append(problems, fmt.Sprintf("BackupClass %q: annotation %q has no effect on a BackupClass: "+
-					"move it to the strategy or the Plan, or use a parameter", classes[i].Name, name))
+				problems = append(problems,
+					fmt.Sprintf("BackupClass %q: annotation %q has no effect on a BackupClass: "+
+						"move it to the strategy or the Plan, or use a parameter", classes[i].Name, name))
 			}
 		}
 	}
+
 	checkParameters := func(_ strategyv1alpha1.EtcdTemplate, entry backupsv1alpha1.BackupClassStrategy) error {
-		if found := messages(parameterMistakes(strategy, entry)); len(found) > 0 {
+		if found := messagesOf(parameterMistakes(strategy, entry)); len(found) > 0 {
 			return errors.New(strings.Join(found, "; "))
 		}
 		return nil
@@ -37,7 +39,8 @@ func checkNames(strategy *strategyv1alpha1.Etcd, classes []backupsv1alpha1.Backu
 	return append(problems, checkEntries(strategy, classes, checkParameters)...)
 }
 
-// parameterMistakes leaves out the parameters that a template reads, because those may have any name.
+// parameterMistakes returns the misspelled parameters of an entry. It leaves out the parameters that a template reads,
+// because they may have any name.
 func parameterMistakes(strategy *strategyv1alpha1.Etcd, entry backupsv1alpha1.BackupClassStrategy) []spelling.Mistake {
 	templates := strategy.Annotations[AnnotationFormerDestinations]
 	if s3 := strategy.Spec.Template.Destination.S3; s3 != nil {
@@ -46,11 +49,13 @@ func parameterMistakes(strategy *strategyv1alpha1.Etcd, entry backupsv1alpha1.Ba
 		}
 	}
 	return slices.DeleteFunc(spelling.Parameters(entry.Parameters), func(m spelling.Mistake) bool {
-		return strings.Contains(templates, ".Parameters."+m.Name) || strings.Contains(templates, strconv.Quote(m.Name))
+		readAsField := strings.Contains(templates, ".Parameters."+m.Name)
+		readByIndex := strings.Contains(templates, strconv.Quote(m.Name))
+		return readAsField || readByIndex
 	})
 }
 
-func messages(mistakes []spelling.Mistake) []string {
+func messagesOf(mistakes []spelling.Mistake) []string {
 	var all []string
 	for _, m := range mistakes {
 		all = append(all, m.Message)

@@ -9,7 +9,8 @@ import (
 	"text/template/parse"
 )
 
-// Templates can loop forever: range accepts an integer, and a template can call itself. Real destinations stay far below these limits.
+// Templates can loop forever: range accepts an integer, and a template can call itself. Real destinations stay far
+// below these limits.
 const (
 	maxSteps = 1000 // range iterations plus template calls
 	maxText  = 8 << 10
@@ -32,32 +33,43 @@ func parseTemplate(name, text string) (*template.Template, error) {
 	steps := 0
 	t := template.New(name).Option("missingkey=error").Funcs(template.FuncMap{
 		stepFunc: func() (string, error) {
-			if steps++; steps > maxSteps {
+			steps++
+			if steps > maxSteps {
 				return "", errTemplateLimit
 			}
 			return "", nil
 		},
-		"print": bounded(fmt.Sprint), "println": bounded(fmt.Sprintln), "html": bounded(template.HTMLEscaper), "js": bounded(template.JSEscaper),
+		"print":    bounded(fmt.Sprint),
+		"println":  bounded(fmt.Sprintln),
+		"html":     bounded(template.HTMLEscaper),
+		"js":       bounded(template.JSEscaper),
 		"urlquery": bounded(template.URLQueryEscaper),
 		"printf": func(format string, args ...any) (string, error) {
 			return bounded(func(...any) string { return fmt.Sprintf(format, args...) })()
 		},
 	})
+
+	// Parse a call of stepFunc, to get a node that can be inserted into the template.
 	counter, err := template.Must(t.Clone()).Parse("{{" + stepFunc + "}}")
 	if err != nil {
 		return nil, err
 	}
 	count := counter.Root.Nodes[0]
-	if t, err = t.Parse(text); err != nil {
+
+	t, err = t.Parse(text)
+	if err != nil {
 		if dashed := dashedParameter.FindStringSubmatch(text); dashed != nil {
-			err = fmt.Errorf("%w: write {{ index .Parameters %q }}, because a field name cannot contain a dash", err, dashed[1])
+			err = fmt.Errorf("%w: write {{ index .Parameters %q }}, because a field name cannot contain a dash",
+				err, dashed[1])
 		}
 		return nil, err
 	}
-	for _, each := range t.Templates() {
-		if each.Tree != nil && each.Root != nil {
-			countSteps(each.Root, count)
-			each.Root.Nodes = append([]parse.Node{count}, each.Root.Nodes...)
+
+	// Each call of a template counts as a step, and so does each iteration of a loop.
+	for _, defined := range t.Templates() {
+		if defined.Tree != nil && defined.Root != nil {
+			countSteps(defined.Root, count)
+			defined.Root.Nodes = append([]parse.Node{count}, defined.Root.Nodes...)
 		}
 	}
 	return t, nil
@@ -68,6 +80,7 @@ func countSteps(list *parse.ListNode, count parse.Node) {
 	if list == nil {
 		return
 	}
+
 	for _, node := range list.Nodes {
 		switch n := node.(type) {
 		case *parse.IfNode:

@@ -11,82 +11,101 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-// AnnotationFormerDestinations on a strategy lists previous destinations that Backups may still be read from after the strategy or a class
-// has changed. It is a JSON array of objects like spec.template.destination.s3, and may contain templates.
+// AnnotationFormerDestinations on a strategy lists previous destinations that Backups may still be read from after the
+// strategy or a class has changed. It is a JSON array of objects like spec.template.destination.s3, and may contain
+// templates.
 const AnnotationFormerDestinations = "cozy-etcd.io/former-destinations"
 
-// Trust is the administrator's configuration and the application, read from the API server. Only the strategy's name is the Backup's.
+// Trust is the input from which trusted destinations are rendered: the administrator's configuration and the
+// application, both read from the API server. The Backup, which a tenant can edit, only supplies the name by which the
+// strategy is looked up.
 type Trust struct {
 	Strategy    *strategyv1alpha1.Etcd
 	Classes     []backupsv1alpha1.BackupClass // all BackupClasses
 	Application map[string]any                // in the job's own namespace
 }
 
-// TrustedSource returns the object that a Backup refers to, if the administrator's templates render the same destination. It tries the
-// strategy and its previous destinations with each BackupClass entry that uses the strategy for the Backup's kind of application. Endpoint,
-// bucket, prefix and credentials Secret must match; region and addressing style come from the template. Otherwise the reason is
-// DestinationMismatch, and the error names the field that differs from the closest destination.
+// TrustedSource returns the object that a Backup refers to, if the administrator's templates render the same
+// destination. It tries the strategy and its previous destinations with each BackupClass entry that uses the strategy
+// for the Backup's kind of application. Endpoint, bucket, prefix and credentials Secret must match; region and
+// addressing style come from the template. Otherwise the reason is DestinationMismatch, and the error names the field
+// that differs from the closest destination.
 func TrustedSource(b *backupsv1alpha1.Backup, t Trust) (S3Object, error) {
-	object, _, err := t.find(b)
+	object, _, err := t.findObject(b)
 	return object, err
 }
 
-// RemovableSource is like TrustedSource, but also requires that no other application can share the destination. Otherwise a manually
-// created Backup could delete another tenant's snapshot.
+// RemovableSource is like TrustedSource, but also requires that no other application can share the destination.
+// Otherwise a manually created Backup could delete another tenant's snapshot.
 func RemovableSource(b *backupsv1alpha1.Backup, t Trust) (S3Object, error) {
-	object, trusted, err := t.find(b)
+	object, trusted, err := t.findObject(b)
 	if err != nil {
 		return S3Object{}, err
 	}
-	selector := backupsv1alpha1.ApplicationSelector{APIGroup: b.Spec.ApplicationRef.APIGroup, Kind: b.Spec.ApplicationRef.Kind}
+
+	selector := backupsv1alpha1.ApplicationSelector{
+		APIGroup: b.Spec.ApplicationRef.APIGroup,
+		Kind:     b.Spec.ApplicationRef.Kind,
+	}
+
 	entry := backupsv1alpha1.BackupClassStrategy{Application: selector, Parameters: trusted.parameters}
 	template := strategyv1alpha1.EtcdTemplate{Destination: strategyv1alpha1.EtcdDestination{S3: trusted.template}}
 	if err := checkIsolation(template, entry); err != nil {
-		return S3Object{}, mismatch(b,
-			"nothing is deleted from a destination of strategy %q that several tenants may share: %w", t.Strategy.Name, err)
+		return S3Object{}, destinationMismatch(b,
+			"nothing is deleted from a destination of strategy %q that several tenants may share: %w",
+			t.Strategy.Name, err)
 	}
 	return object, nil
 }
 
-// find returns the Backup's object and the trusted destination that matches it.
-func (t Trust) find(b *backupsv1alpha1.Backup) (S3Object, *trustedDestination, error) {
+// findObject returns the Backup's object and the trusted destination that matches it.
+func (t Trust) findObject(b *backupsv1alpha1.Backup) (S3Object, *trustedDestination, error) {
 	claimed, err := RestoreSource(b)
 	if err != nil {
 		return S3Object{}, nil, err
 	}
 	if t.Strategy.Name != b.Spec.StrategyRef.Name {
-		return S3Object{}, nil, mismatch(b, "spec.strategyRef names strategy %q, not %q", b.Spec.StrategyRef.Name, t.Strategy.Name)
+		return S3Object{}, nil, destinationMismatch(b,
+			"spec.strategyRef names strategy %q, not %q", b.Spec.StrategyRef.Name, t.Strategy.Name)
 	}
 	if err := checkPlainText(claimed.Key); err != nil {
-		return S3Object{}, nil, mismatch(b, "key: %w", err)
+		return S3Object{}, nil, destinationMismatch(b, "key: %w", err)
 	}
+
 	candidates, problem := t.destinations(b)
 	closest := difference{}
 	for _, trusted := range candidates {
-		diff := compare(claimed, trusted.Destination)
+		diff := firstDifference(claimed, trusted.Destination)
 		if diff.field == "" {
-			claimed.Endpoint, claimed.Region, claimed.ForcePathStyle = trusted.Endpoint, trusted.Region, trusted.ForcePathStyle
+			claimed.Endpoint = trusted.Endpoint
+			claimed.Region = trusted.Region
+			claimed.ForcePathStyle = trusted.ForcePathStyle
 			return claimed, &trusted, nil
 		}
 		if diff.rank > closest.rank {
 			closest = diff
 		}
 	}
+
 	switch {
 	case closest.field != "":
-		return S3Object{}, nil, mismatch(b, "%s is %q, but strategy %q renders %q: "+
-			"a Backup is read only from its strategy's destination; list previous destinations in the strategy's annotation %s",
+		return S3Object{}, nil, destinationMismatch(b, "%s is %q, but strategy %q renders %q: "+
+			"a Backup is read only from its strategy's destination; "+
+			"list previous destinations in the strategy's annotation %s",
 			closest.field, closest.got, t.Strategy.Name, closest.want, AnnotationFormerDestinations)
 	case problem != nil:
-		return S3Object{}, nil, mismatch(b, "strategy %q renders no destination to compare with: %w", t.Strategy.Name, problem)
+		return S3Object{}, nil, destinationMismatch(b,
+			"strategy %q renders no destination to compare with: %w", t.Strategy.Name, problem)
 	default:
-		return S3Object{}, nil, mismatch(b,
-			"no BackupClass entry for this kind of application uses strategy %q, and it lists no previous destinations", t.Strategy.Name)
+		return S3Object{}, nil, destinationMismatch(b,
+			"no BackupClass entry for this kind of application uses strategy %q, and it lists no previous destinations",
+			t.Strategy.Name)
 	}
 }
 
-func mismatch(b *backupsv1alpha1.Backup, format string, args ...any) error {
-	return fault.Terminalf(backupsv1alpha1.ReasonDestinationMismatch, "Backup %q: "+format, append([]any{b.Name}, args...)...)
+func destinationMismatch(b *backupsv1alpha1.Backup, format string, args ...any) error {
+	return fault.Terminalf(backupsv1alpha1.ReasonDestinationMismatch, "Backup %q: "+format,
+		append([]any{b.Name}, args...)...)
 }
 
 // trustedDestination is a template rendered with the parameters of a BackupClass entry.
@@ -96,28 +115,28 @@ type trustedDestination struct {
 	parameters map[string]string
 }
 
-// destinations renders every destination that the strategy may have used. It skips templates that fail, and returns the last error too.
+// destinations renders every destination that the strategy may have used. It skips templates that fail, and returns the
+// last error too.
 func (t Trust) destinations(b *backupsv1alpha1.Backup) (all []trustedDestination, problem error) {
 	previous, problem := t.previousTemplates()
 	entries := EntryParameters(t.Classes, b)
 	add := func(tmpl *strategyv1alpha1.EtcdS3, parameters map[string]string) {
-		d, err := render(tmpl, t.Application, parameters)
-		if err == nil {
-			d, err = validateCommon(d)
-		}
+		d, err := renderForReading(tmpl, t.Application, parameters)
 		if err != nil {
 			problem = err
 			return
 		}
-		d.Prefix = strings.TrimRight(d.Prefix, "/")
-		all = append(all, trustedDestination{d, tmpl, parameters})
+		all = append(all, trustedDestination{Destination: d, template: tmpl, parameters: parameters})
 	}
+
 	for _, parameters := range entries {
 		add(t.Strategy.Spec.Template.Destination.S3, parameters)
 	}
 	if len(entries) == 0 {
-		entries = []map[string]string{nil} // a previous destination stays valid after its entries are removed
+		// A previous destination stays valid after its entries are removed, so it is rendered without parameters.
+		entries = []map[string]string{nil}
 	}
+
 	for i := range previous {
 		for _, parameters := range entries {
 			add(&previous[i], parameters)
@@ -126,7 +145,29 @@ func (t Trust) destinations(b *backupsv1alpha1.Backup) (all []trustedDestination
 	return all, problem
 }
 
-// EntryParameters returns the parameters of each BackupClass entry that uses a Backup's strategy for its kind of application.
+// renderForReading renders and validates a destination that Backups are compared with. Its prefix has no trailing
+// slash.
+func renderForReading(
+	tmpl *strategyv1alpha1.EtcdS3,
+	application map[string]any,
+	parameters map[string]string,
+) (Destination, error) {
+	d, err := render(tmpl, application, parameters)
+	if err != nil {
+		return Destination{}, err
+	}
+
+	d, err = validateCommon(d)
+	if err != nil {
+		return Destination{}, err
+	}
+
+	d.Prefix = strings.TrimRight(d.Prefix, "/")
+	return d, nil
+}
+
+// EntryParameters returns the parameters of each BackupClass entry that uses a Backup's strategy for its kind of
+// application.
 func EntryParameters(classes []backupsv1alpha1.BackupClass, b *backupsv1alpha1.Backup) []map[string]string {
 	var sets []map[string]string
 	for i := range classes {
@@ -139,14 +180,17 @@ func EntryParameters(classes []backupsv1alpha1.BackupClass, b *backupsv1alpha1.B
 	return sets
 }
 
+// previousTemplates parses the strategy's AnnotationFormerDestinations.
 func (t Trust) previousTemplates() ([]strategyv1alpha1.EtcdS3, error) {
 	raw := t.Strategy.Annotations[AnnotationFormerDestinations]
 	if raw == "" {
 		return nil, nil
 	}
+
 	var previous []strategyv1alpha1.EtcdS3
 	if err := json.Unmarshal([]byte(raw), &previous); err != nil {
-		return nil, fmt.Errorf("annotation %s is not a JSON array of destinations: %w", AnnotationFormerDestinations, err)
+		return nil, fmt.Errorf("annotation %s is not a JSON array of destinations: %w",
+			AnnotationFormerDestinations, err)
 	}
 	return previous, nil
 }
@@ -157,23 +201,42 @@ type difference struct {
 	rank             int
 }
 
-func compare(o S3Object, d Destination) difference {
-	endpoint, err := CanonicalEndpoint(o.Endpoint)
-	switch {
-	case o.Bucket != d.Bucket:
-		return difference{"bucket", o.Bucket, d.Bucket, 1}
-	case err != nil:
-		return difference{"endpoint", "not a valid URL", d.Endpoint, 2}
-	case endpoint != d.Endpoint:
-		return difference{"endpoint", endpoint, d.Endpoint, 2}
+// The ranks of a difference, in the order in which the fields are compared.
+const (
+	rankBucket = iota + 1
+	rankEndpoint
+	rankKey
+	rankCredentials
+)
+
+// firstDifference compares the object that a Backup claims with a trusted destination. It returns the zero value if the
+// object is a snapshot directly in that destination.
+func firstDifference(claimed S3Object, trusted Destination) difference {
+	if claimed.Bucket != trusted.Bucket {
+		return difference{field: "bucket", got: claimed.Bucket, want: trusted.Bucket, rank: rankBucket}
 	}
-	file := path.Base(o.Key)
-	name, isSnapshot := strings.CutSuffix(file, ".db")
-	if want := d.ObjectKey(name); !isSnapshot || name == "" || o.Key != want {
-		return difference{"key", o.Key, d.ObjectKey("<name>"), 3}
+
+	endpoint, err := CanonicalEndpoint(claimed.Endpoint)
+	if err != nil {
+		return difference{field: "endpoint", got: "not a valid URL", want: trusted.Endpoint, rank: rankEndpoint}
 	}
-	if o.CredentialsSecretName != d.CredentialsSecretName {
-		return difference{"credentials Secret name", o.CredentialsSecretName, d.CredentialsSecretName, 4}
+	if endpoint != trusted.Endpoint {
+		return difference{field: "endpoint", got: endpoint, want: trusted.Endpoint, rank: rankEndpoint}
+	}
+
+	name, hasExtension := strings.CutSuffix(path.Base(claimed.Key), ".db")
+	isSnapshot := hasExtension && name != ""
+	if !isSnapshot || claimed.Key != trusted.ObjectKey(name) {
+		return difference{field: "key", got: claimed.Key, want: trusted.ObjectKey("<name>"), rank: rankKey}
+	}
+
+	if claimed.CredentialsSecretName != trusted.CredentialsSecretName {
+		return difference{
+			field: "credentials Secret name",
+			got:   claimed.CredentialsSecretName,
+			want:  trusted.CredentialsSecretName,
+			rank:  rankCredentials,
+		}
 	}
 	return difference{}
 }

@@ -3,6 +3,7 @@ package backupstrategy
 import (
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"net/url"
 	"regexp"
@@ -23,61 +24,73 @@ const maxPrefix = 700
 
 var (
 	bucketName = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`)
-	// legacyBucketName matches names that S3 used to allow and some stores still do. They cannot be part of a host name.
+	// legacyBucketName matches names that S3 used to allow and some stores still do. They cannot be part of a host
+	// name.
 	legacyBucketName = regexp.MustCompile(`^[A-Za-z0-9._-]{3,255}$`)
 	// regionName matches what clients accept, since they put the region into host names.
 	regionName = regexp.MustCompile(`^([A-Za-z0-9][A-Za-z0-9-]{0,62}(\.[A-Za-z0-9][A-Za-z0-9-]{0,62})*)?$`)
 )
 
+// defaultPorts has the port that each supported scheme implies.
+var defaultPorts = map[string]string{"http": "80", "https": "443"}
+
 // These errors never quote the endpoint, because it contains a secret.
 var (
 	errUserInfo = errors.New("it contains a user name or password: put credentials into the Secret")
-	errQuery    = errors.New("it has a query or a fragment, like a signed URL: write it as https://host or http://host:port")
+	errQuery    = errors.New("it has a query or a fragment, like a signed URL: " +
+		"write it as https://host or http://host:port")
 )
 
-// Validate returns the canonical form of a destination for writing: the endpoint has a lowercase scheme and host and no trailing slash, and
-// a non-empty prefix ends in one slash. An error (DestinationInvalid) names the field and the remedy.
+// Validate returns the canonical form of a destination for writing: the endpoint has a lowercase scheme and host and no
+// trailing slash, and a non-empty prefix ends in one slash. An error (DestinationInvalid) names the field and the
+// remedy.
 func Validate(d Destination) (Destination, error) {
 	d, err := validateCommon(d)
 	if err != nil {
 		return Destination{}, err
 	}
 	if d.Prefix, err = canonicalPrefix(d.Prefix); err != nil {
-		return Destination{}, invalid("key", err)
+		return Destination{}, invalidField("key", err)
 	}
 	return d, nil
 }
 
-// validateCommon runs the checks for both reading and writing. It keeps the prefix, because another driver may have used a leading slash.
+// validateCommon runs the checks for both reading and writing. It leaves the prefix as it is, because another driver
+// may have used a leading slash.
 func validateCommon(d Destination) (Destination, error) {
-	if err := secretInURL(d.Endpoint); err != nil { // before any error that quotes the value
-		return Destination{}, invalid("endpoint", err)
+	// This check comes first, because the errors below quote the endpoint.
+	if err := secretInURL(d.Endpoint); err != nil {
+		return Destination{}, invalidField("endpoint", err)
 	}
+
 	for _, f := range fieldsOf(&strategyv1alpha1.EtcdS3{}, &d) {
 		if err := checkPlainText(*f.out); err != nil {
-			return Destination{}, invalid(f.name, err)
+			return Destination{}, invalidField(f.name, err)
 		}
 	}
+
 	endpoint, err := CanonicalEndpoint(d.Endpoint)
 	if err != nil {
-		return Destination{}, invalid("endpoint", err)
+		return Destination{}, invalidField("endpoint", err)
 	}
 	d.Endpoint = endpoint
+
 	if err := checkBucket(d.Bucket, d.ForcePathStyle); err != nil {
-		return Destination{}, invalid("bucket", err)
+		return Destination{}, invalidField("bucket", err)
 	}
 	if !regionName.MatchString(d.Region) {
-		return Destination{}, invalid("region",
-			fmt.Errorf("%q is not a valid region: use at most 63 letters, digits and dashes, such as us-east-1", d.Region))
+		return Destination{}, invalidField("region",
+			fmt.Errorf("%q is not a valid region: use at most 63 letters, digits and dashes, such as us-east-1",
+				d.Region))
 	}
 	if problems := validation.IsDNS1123Subdomain(d.CredentialsSecretName); len(problems) > 0 {
-		return Destination{}, invalid("credentialsSecretRef.name",
+		return Destination{}, invalidField("credentialsSecretRef.name",
 			fmt.Errorf("%q is not a valid Secret name: %s", d.CredentialsSecretName, problems[0]))
 	}
 	return d, nil
 }
 
-func invalid(name string, err error) error {
+func invalidField(name string, err error) error {
 	return fault.Terminalf(backupsv1alpha1.ReasonDestinationInvalid, "%s%s: %w", fieldPath, name, err)
 }
 
@@ -85,7 +98,8 @@ func invalid(name string, err error) error {
 func checkPlainText(s string) error {
 	for _, trace := range []string{"<no value>", "<nil>", "%!", "{{", "}}", "map["} {
 		if strings.Contains(s, trace) {
-			return fmt.Errorf("the rendered value contains %q: the template refers to a value that is missing or not a string", trace)
+			return fmt.Errorf("the rendered value contains %q: "+
+				"the template refers to a value that is missing or not a string", trace)
 		}
 	}
 	if strings.Contains(s, "..") {
@@ -114,7 +128,8 @@ func secretInURL(s string) error {
 	return nil
 }
 
-// CanonicalEndpoint returns the canonical form of an http or https URL, which must have only a host and an optional port.
+// CanonicalEndpoint returns the canonical form of an http or https URL, which must have only a host and an optional
+// port.
 func CanonicalEndpoint(s string) (string, error) {
 	if s == "" {
 		return "", fmt.Errorf("it is empty: write it as https://host or http://host:port")
@@ -122,14 +137,17 @@ func CanonicalEndpoint(s string) (string, error) {
 	if err := secretInURL(s); err != nil {
 		return "", err
 	}
+
 	scheme, _, found := strings.Cut(s, "://")
 	if !found {
 		return "", fmt.Errorf("%q has no scheme: write https://%s or http://%s", s, s, s)
 	}
+
 	scheme = strings.ToLower(scheme)
 	if scheme != "http" && scheme != "https" {
 		return "", fmt.Errorf("%q has the scheme %q: only http and https are supported", s, scheme)
 	}
+
 	u, err := url.Parse(s)
 	if err != nil {
 		return "", fmt.Errorf("%q is not a valid URL", s)
@@ -138,7 +156,8 @@ func CanonicalEndpoint(s string) (string, error) {
 		return "", fmt.Errorf("%q has the path %q, which is not supported: remove it from the endpoint, "+
 			"because the bucket and the key prefix are set separately", s, u.Path)
 	}
-	host, err := canonicalHost(u, map[string]string{"http": "80", "https": "443"}[scheme])
+
+	host, err := canonicalHost(u, defaultPorts[scheme])
 	if err != nil {
 		return "", fmt.Errorf("%q: %w", s, err)
 	}
@@ -153,6 +172,7 @@ func canonicalHost(u *url.URL, defaultPort string) (string, error) {
 			return "", fmt.Errorf("the host %q is neither a DNS name nor an IP address", name)
 		}
 	}
+
 	port := u.Port()
 	if port == "" || port == defaultPort {
 		if strings.HasSuffix(u.Host, ":") {
@@ -163,25 +183,37 @@ func canonicalHost(u *url.URL, defaultPort string) (string, error) {
 		}
 		return name, nil
 	}
-	if n, err := strconv.Atoi(port); err != nil || n < 1 || n > 65535 {
+	if !isValidPort(port) {
 		return "", fmt.Errorf("the port %q is not between 1 and 65535", port)
 	}
 	return net.JoinHostPort(name, port), nil
 }
 
-func checkBucket(s string, pathStyle bool) error {
-	valid := legacyBucketName.MatchString(s) && net.ParseIP(s) == nil
-	switch {
-	case valid && (pathStyle || bucketName.MatchString(s)):
-		return nil
-	case valid:
-		return fmt.Errorf("%q cannot be part of a host name: set forcePathStyle to true, or use a bucket name of 3 to 63 lower-case letters, "+
-			"digits, dots and dashes, with a letter or digit at both ends", s)
+func isValidPort(port string) bool {
+	n, err := strconv.Atoi(port)
+	if err != nil {
+		return false
 	}
-	return fmt.Errorf("%q is not a valid bucket name: "+
-		"use 3 to 63 lower-case letters, digits, dots and dashes, with a letter or digit at both ends, and not an IP address", s)
+	return n >= 1 && n <= math.MaxUint16
 }
 
+// checkBucket validates a bucket's name. Without path-style addressing the name is part of the host name, so stricter
+// rules apply.
+func checkBucket(s string, pathStyle bool) error {
+	isIPAddress := net.ParseIP(s) != nil
+	if !legacyBucketName.MatchString(s) || isIPAddress {
+		return fmt.Errorf("%q is not a valid bucket name: use 3 to 63 lower-case letters, digits, dots and dashes, "+
+			"with a letter or digit at both ends, and not an IP address", s)
+	}
+	if !pathStyle && !bucketName.MatchString(s) {
+		return fmt.Errorf("%q cannot be part of a host name: set forcePathStyle to true, "+
+			"or use a bucket name of 3 to 63 lower-case letters, "+
+			"digits, dots and dashes, with a letter or digit at both ends", s)
+	}
+	return nil
+}
+
+// canonicalPrefix validates a key prefix for writing. The result is empty or ends in exactly one slash.
 func canonicalPrefix(s string) (string, error) {
 	if s == "" {
 		return "", nil
@@ -193,6 +225,7 @@ func canonicalPrefix(s string) (string, error) {
 		// The operator parses the URI from a log line that escapes these characters, so it would report the wrong key.
 		return "", fmt.Errorf("%s contains a double quote or a backslash: separate S3 folders with a slash", s)
 	}
+
 	s = strings.TrimSuffix(s, "/")
 	for _, segment := range strings.Split(s, "/") {
 		if segment == "" {
