@@ -11,14 +11,16 @@ type Fallback struct {
 	Last         State
 }
 
-// fallbacks expects the states newest first. A fallback has no time limit, because the control plane still exists and
-// may need it. The UID is ignored, since a recreated control plane is restored from the data of its predecessor.
+// fallbacks finds the newest good state of each control plane that is half restored in the newest state. The states
+// must be sorted newest first. A fallback has no time limit, because the control plane still exists and may need it.
+// The UID is ignored, since a recreated control plane is restored from the data of its predecessor.
 func fallbacks(states []State) []Fallback {
 	flawless := slices.DeleteFunc(slices.Clone(states), func(s State) bool { return s.Flaw != "" })
 	newest := slices.IndexFunc(flawless, func(s State) bool { return s.ControlPlanes != nil })
 	if newest < 0 {
 		return nil
 	}
+
 	var found []Fallback
 	for _, controlPlane := range flawless[newest].HalfRestored {
 		last := slices.IndexFunc(flawless, func(s State) bool { return s.hasComplete(controlPlane) })
@@ -49,6 +51,7 @@ func (c *Choice) trackUnfinished(unfinished map[string]bool, s State, current ma
 	if current == nil {
 		return
 	}
+
 	for _, name := range s.HalfRestored {
 		uid := s.ControlPlanes[name]
 		if !stillExists(name, uid, current) && !c.isLost(name, uid) {
@@ -61,18 +64,19 @@ func (c *Choice) trackUnfinished(unfinished map[string]bool, s State, current ma
 }
 
 // addUnfinishedLosses adds the control planes that were deleted recently, but had been half restored for longer.
-// Deleting one is a way to start its restore over, so its fallback must last through the Grace.
+// A user may delete such a control plane to start its restore over, so its fallback must last through the Grace.
 func (c *Choice) addUnfinishedLosses(older []State, unfinished map[string]bool, current map[string]string) {
 	for _, s := range older {
 		if s.Flaw != "" {
 			continue
 		}
-		found := maps.Clone(unfinished)
-		maps.DeleteFunc(found, func(name string, _ bool) bool { return !s.hasComplete(name) })
-		for _, name := range slices.Sorted(maps.Keys(found)) {
+		for _, name := range slices.Sorted(maps.Keys(unfinished)) {
+			if !s.hasComplete(name) {
+				continue
+			}
 			delete(unfinished, name)
-			_, exists := current[name]
-			c.Lost = append(c.Lost, Loss{ControlPlane: name, Last: s, Recreated: exists})
+			_, recreated := current[name]
+			c.Lost = append(c.Lost, Loss{ControlPlane: name, Last: s, Recreated: recreated})
 		}
 	}
 }

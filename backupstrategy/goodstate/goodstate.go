@@ -1,5 +1,8 @@
-// Package goodstate decides which stored state of an etcd is the newest good one. Whatever picks a state for a user, or deletes states,
-// asks Choose, so that retention keeps what a recovery needs.
+// Package goodstate decides which stored state of an etcd is the newest good one. All code that picks a state for a
+// user, or deletes states, calls Choose, so that retention keeps what a recovery needs.
+//
+// A state is a snapshot, with the control planes whose data it holds. It is good for a control plane if it has no Flaw
+// and holds all of that control plane's data.
 package goodstate
 
 import (
@@ -19,10 +22,10 @@ type Flaw string
 
 // Values of Flaw.
 const (
-	// Safety is the state that a user decided to leave with a restore.
+	// Safety marks a safety snapshot. It holds the data that a user decided to replace with a restore.
 	Safety Flaw = "safety"
-	// HalfRestored has only control planes of which a restore had written some keys, but not all. A state that also has a
-	// complete control plane has no flaw.
+	// HalfRestored marks a state in which every control plane is half restored: a restore had written some of its keys,
+	// but not all. A state that also has a complete control plane has no flaw.
 	HalfRestored Flaw = "half-restored"
 )
 
@@ -36,13 +39,14 @@ func (f Flaw) Describe() string {
 
 // State describes one snapshot.
 type State struct {
-	// Name identifies it to the caller.
+	// Name identifies the snapshot to the caller.
 	Name string
 	Time time.Time
 	Flaw Flaw
-	// ControlPlanes has the UID of each control plane whose data it holds, by namespace/name. It is nil if they were not recorded.
+	// ControlPlanes has the UID of each control plane whose data it holds, by namespace/name. It is nil if they were
+	// not recorded.
 	ControlPlanes map[string]string
-	// HalfRestored names those of ControlPlanes for which the state is not good, in sorted order.
+	// HalfRestored lists, in sorted order, the keys of ControlPlanes that are half restored in this state.
 	HalfRestored []string
 }
 
@@ -52,6 +56,7 @@ func New(name string, at time.Time, safetyFor string, controlPlanes []backupstra
 	if controlPlanes != nil {
 		s.ControlPlanes = make(map[string]string, len(controlPlanes))
 	}
+
 	for _, p := range controlPlanes {
 		if p.Deleting {
 			continue
@@ -62,6 +67,7 @@ func New(name string, at time.Time, safetyFor string, controlPlanes []backupstra
 			s.HalfRestored = append(s.HalfRestored, controlPlane)
 		}
 	}
+
 	slices.Sort(s.HalfRestored)
 	switch {
 	case safetyFor != "":
@@ -89,7 +95,8 @@ func OfBackup(b *backupsv1alpha1.Backup) State {
 	return New(b.Name, b.Spec.TakenAt.Time, backupstrategy.SafetyFor(b), controlPlanes)
 }
 
-// Loss is a control plane whose data an earlier state has, and the newest lacks. Kamaji deletes the data with the control plane.
+// Loss is a control plane whose data an earlier state has, and the newest lacks. Kamaji deletes the data with the
+// control plane.
 type Loss struct {
 	ControlPlane string
 	// Last is the newest good state of that control plane.
@@ -103,7 +110,7 @@ type Choice struct {
 	// Newest is the newest state without a flaw, or nil. It is good for all control planes but the lost and the
 	// half-restored ones.
 	Newest *State
-	// PassedOver are the states after it, newest first.
+	// PassedOver are the flawed states that are newer than Newest, newest first.
 	PassedOver []State
 	// Lost are the control planes whose deletion may be an accident, the most recent first.
 	Lost []Loss
@@ -114,23 +121,32 @@ type Choice struct {
 	Settled time.Time
 }
 
-// Choose judges the intact states of one lineage, which may be in any order.
+// Choose finds the good states among the intact states of one lineage, which may be in any order.
 //
-// A deleted control plane is lost until two later states have other control planes, one of them a Grace after its own last state. So the
-// last control planes of an etcd stay lost, however many snapshots of the emptied etcd follow. Its last state may be a
-// half-restored one.
+// A deleted control plane counts as lost until two later states have other control planes, and one of these states is
+// more than Grace newer than the last state of the deleted one. So the last control planes of an etcd stay lost,
+// however many snapshots of the emptied etcd follow. The Grace starts at the last state that lists the control plane,
+// even if it is half restored there.
 func Choose(states []State) Choice {
 	states = slices.SortedFunc(slices.Values(states), newestFirst)
 	c := Choice{HalfRestored: fallbacks(states)}
-	var current map[string]string   // the newest record of control planes
-	var served []time.Time          // the times of the states so far that have control planes
-	unfinished := map[string]bool{} // deleted while half restored, and not complete in any state so far
+
+	// current has the control planes of the newest flawless state that records them.
+	var current map[string]string
+	// servingTimes has the times of the flawless states so far that have control planes, newest first.
+	var servingTimes []time.Time
+	// unfinished has the control planes that were deleted while half restored, and are not complete in any state so
+	// far.
+	unfinished := map[string]bool{}
+
 	for i, s := range states {
-		if len(served) > 1 && served[0].Sub(s.Time) > Grace {
+		settled := len(servingTimes) > 1 && servingTimes[0].Sub(s.Time) > Grace
+		if settled {
 			c.Settled = s.Time
 			c.addUnfinishedLosses(states[i:], unfinished, current)
 			return c
 		}
+
 		c.trackUnfinished(unfinished, s, current)
 		if s.Flaw != "" {
 			if c.Newest == nil {
@@ -138,6 +154,7 @@ func Choose(states []State) Choice {
 			}
 			continue
 		}
+
 		if c.Newest == nil {
 			c.Newest = &s
 		}
@@ -146,7 +163,7 @@ func Choose(states []State) Choice {
 		}
 		c.addLosses(s, current)
 		if len(s.ControlPlanes) > 0 {
-			served = append(served, s.Time)
+			servingTimes = append(servingTimes, s.Time)
 		}
 	}
 	return c
@@ -154,32 +171,43 @@ func Choose(states []State) Choice {
 
 func newestFirst(a, b State) int { return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(b.Name, a.Name)) }
 
+// addLosses adds the control planes that are complete in a state and no longer exist, sorted by name. It skips those
+// that a newer state has already added.
 func (c *Choice) addLosses(s State, current map[string]string) {
-	known := len(c.Lost)
+	firstAdded := len(c.Lost)
 	for name, uid := range s.ControlPlanes {
 		if !s.hasComplete(name) {
 			continue
 		}
-		_, exists := current[name]
+		_, recreated := current[name]
 		if !stillExists(name, uid, current) && !c.isLost(name, uid) {
-			c.Lost = append(c.Lost, Loss{ControlPlane: name, Last: s, Recreated: exists})
+			c.Lost = append(c.Lost, Loss{ControlPlane: name, Last: s, Recreated: recreated})
 		}
 	}
-	slices.SortFunc(c.Lost[known:], func(a, b Loss) int { return cmp.Compare(a.ControlPlane, b.ControlPlane) })
+
+	slices.SortFunc(c.Lost[firstAdded:], func(a, b Loss) int { return cmp.Compare(a.ControlPlane, b.ControlPlane) })
 }
 
 // isLost reports whether Lost has a control plane already.
 func (c *Choice) isLost(name, uid string) bool {
-	return slices.ContainsFunc(c.Lost, func(l Loss) bool { return l.ControlPlane == name && l.Last.ControlPlanes[name] == uid })
+	for _, loss := range c.Lost {
+		if loss.ControlPlane == name && loss.Last.ControlPlanes[name] == uid {
+			return true
+		}
+	}
+	return false
 }
 
 // stillExists reports whether a control plane is among the current ones.
 func stillExists(name, uid string, current map[string]string) bool {
-	now, exists := current[name]
+	currentUID, exists := current[name]
 	if !exists {
 		return false
 	}
-	return now == uid || now == "" || uid == "" // earlier releases recorded no UID
+
+	// Earlier releases recorded no UID, so the name alone must do.
+	uidUnknown := currentUID == "" || uid == ""
+	return uidUnknown || currentUID == uid
 }
 
 // Needs reports whether a state is the newest good one: of the etcd, of a lost control plane or of a half-restored one.
