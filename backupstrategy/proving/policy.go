@@ -1,4 +1,5 @@
-// Package proving parses the BackupClass parameters for verification ("proof" in released names) and test restores ("drill").
+// Package proving parses the BackupClass parameters for verification ("proof" in released names) and test restores
+// ("drill").
 package proving
 
 import (
@@ -50,45 +51,76 @@ func (p Policy) Wants(level string) bool {
 func PolicyOf(parameters map[string]string) (Policy, error) {
 	p := Policy{Level: backupsv1alpha1.ProofRestorable, Sample: 100, DrillEvery: defaultTestRestoreInterval}
 	var problems []string
+
 	if text := strings.TrimSpace(parameters[ParameterLevel]); text != "" {
-		i := slices.IndexFunc(levels, func(l string) bool { return strings.EqualFold(l, text) })
-		if i < 0 {
-			problems = append(problems, fmt.Sprintf("%s %q: write one of %s", ParameterLevel, text, strings.Join(levels, ", ")))
+		if level, ok := parseLevel(text); ok {
+			p.Level = level
 		} else {
-			p.Level = levels[i]
+			problems = append(problems,
+				fmt.Sprintf("%s %q: write one of %s", ParameterLevel, text, strings.Join(levels, ", ")))
 		}
 	}
+
 	if text := strings.TrimSpace(parameters[ParameterSample]); text != "" {
-		n, err := strconv.Atoi(strings.TrimSpace(strings.TrimSuffix(text, "%")))
-		if err != nil || n < 0 || n > 100 {
-			problems = append(problems, fmt.Sprintf("%s %q: write a percentage from 0 to 100", ParameterSample, text))
+		if percent, ok := parsePercentage(text); ok {
+			p.Sample = percent
 		} else {
-			p.Sample = n
+			problems = append(problems, fmt.Sprintf("%s %q: write a percentage from 0 to 100", ParameterSample, text))
 		}
 	}
-	for name, interval := range map[string]*time.Duration{ParameterVerifyEvery: &p.VerifyEvery, ParameterDrillEvery: &p.DrillEvery} {
+
+	intervals := map[string]*time.Duration{ParameterVerifyEvery: &p.VerifyEvery, ParameterDrillEvery: &p.DrillEvery}
+	for name, interval := range intervals {
 		text := strings.TrimSpace(parameters[name])
 		if text == "" {
 			continue
 		}
 		d, ok := spelling.Duration(text)
-		if !ok || d != 0 && d < minInterval {
-			problems = append(problems, fmt.Sprintf("%s %q: write a duration such as 24h or 7d, at least 1m, or 0 for never", name, text))
-		} else {
-			*interval = d
+		tooShort := d != 0 && d < minInterval
+		if !ok || tooShort {
+			problems = append(problems,
+				fmt.Sprintf("%s %q: write a duration such as 24h or 7d, at least 1m, or 0 for never", name, text))
+			continue
 		}
+		*interval = d
 	}
+
 	if len(problems) == 0 {
 		return p, nil
 	}
+
 	slices.Sort(problems)
 	return p, fmt.Errorf("parameters: %s", strings.Join(problems, "; "))
 }
 
+// parseLevel returns the level that text names, ignoring case.
+func parseLevel(text string) (string, bool) {
+	for _, level := range levels {
+		if strings.EqualFold(level, text) {
+			return level, true
+		}
+	}
+	return "", false
+}
+
+// parsePercentage parses a number from 0 to 100, with an optional percent sign.
+func parsePercentage(text string) (int, bool) {
+	n, err := strconv.Atoi(strings.TrimSpace(strings.TrimSuffix(text, "%")))
+	if err != nil {
+		return 0, false
+	}
+	return n, n >= 0 && n <= 100
+}
+
 // ParametersOf returns the parameters of the BackupClass entry that a Backup was created with.
 func ParametersOf(b *backupsv1alpha1.Backup) map[string]string {
+	raw := b.Status.UnderlyingResources
+	if raw == nil {
+		return nil
+	}
+
 	var document backupsv1alpha1.UnderlyingSnapshot
-	if raw := b.Status.UnderlyingResources; raw == nil || json.Unmarshal(raw.Raw, &document) != nil {
+	if err := json.Unmarshal(raw.Raw, &document); err != nil {
 		return nil
 	}
 	return document.Parameters
