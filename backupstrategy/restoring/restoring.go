@@ -14,20 +14,24 @@ const ParameterMethod = "restore.method"
 // Check validates the restore parameters of a BackupClass entry.
 func Check(parameters map[string]string) error {
 	for name, value := range parameters {
+		if !strings.HasPrefix(name, "restore.") {
+			continue
+		}
+		if name != ParameterMethod {
+			return fmt.Errorf("parameter %q of the BackupClass is unknown: the only valid name is %s",
+				name, ParameterMethod)
+		}
 		method := strings.TrimSpace(value)
-		switch {
-		case !strings.HasPrefix(name, "restore."):
-		case name != ParameterMethod:
-			return fmt.Errorf("parameter %q of the BackupClass is unknown: the only valid name is %s", name, ParameterMethod)
-		case !strings.EqualFold(method, "Replace") && !strings.EqualFold(method, "Live"):
+		if !strings.EqualFold(method, "Replace") && !strings.EqualFold(method, "Live") {
 			return fmt.Errorf("parameter %q of the BackupClass is %q: use Replace or Live", name, value)
 		}
 	}
 	return nil
 }
 
-// Method returns the method that all entries of a strategy agree on, or "" if they differ. If an entry sets Live under a misspelled name,
-// the result is not a valid method, so that the restore is rejected instead of replacing the cluster.
+// Method returns the method that all entries of a strategy agree on, or "" if they differ. If an entry sets Live under
+// a misspelled name, the result is not a valid method, so that the restore is rejected instead of replacing the
+// cluster.
 func Method(entries []map[string]string) string {
 	for _, parameters := range entries {
 		for _, mistake := range spelling.Parameters(parameters) {
@@ -36,6 +40,7 @@ func Method(entries []map[string]string) string {
 			}
 		}
 	}
+
 	method := ""
 	for i, parameters := range entries {
 		value := strings.TrimSpace(parameters[ParameterMethod])
