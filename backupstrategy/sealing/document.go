@@ -2,8 +2,8 @@ package sealing
 
 import "encoding/json"
 
-// Secrets is the recovery document: what an etcd and its control planes need, beside the snapshot, to be recreated. Documents of
-// earlier releases have only Items.
+// Secrets is the recovery document: what an etcd and its control planes need, beside the snapshot, to be recreated.
+// Documents of earlier releases have only Items.
 type Secrets struct {
 	Kind       string `json:"kind"`
 	APIVersion string `json:"apiVersion"`
@@ -18,7 +18,9 @@ type Secrets struct {
 
 // Empty reports whether the document has nothing to store.
 func (s Secrets) Empty() bool {
-	return len(s.Items) == 0 && len(s.ControlPlanes) == 0 && s.Release == nil && s.HelmRelease == nil
+	hasControlPlanes := len(s.Items) > 0 || len(s.ControlPlanes) > 0
+	hasRelease := s.Release != nil || s.HelmRelease != nil
+	return !hasControlPlanes && !hasRelease
 }
 
 // Object is the part of a Kubernetes object that its author wrote.
@@ -30,12 +32,13 @@ type Object struct {
 	Spec        json.RawMessage   `json:"spec"`
 }
 
-// ControlPlane is a TenantControlPlane. Its spec names the DataStore, the schema and the user, even if Kamaji chose them.
+// ControlPlane is a TenantControlPlane. Its spec names the DataStore, the schema and the user, even if Kamaji chose
+// them.
 type ControlPlane struct {
 	Object
-	// Owner is the kind of the object that controlled it, such as KamajiControlPlane.
+	// Owner is the kind of the object that controlled the control plane, such as KamajiControlPlane.
 	Owner string `json:"owner,omitempty"`
-	// HelmRelease is that of the Cozystack application that it belonged to.
+	// HelmRelease is the release of the Cozystack application that the control plane belonged to.
 	HelmRelease *Object `json:"helmRelease,omitempty"`
 }
 

@@ -1,5 +1,5 @@
-// Package sealing defines the recovery document that is stored with a snapshot, and encrypts it with age, so that only the
-// administrator's recipients can read it.
+// Package sealing defines the recovery document that is stored with a snapshot, and encrypts it with age, so that only
+// the administrator's recipients can read it.
 package sealing
 
 import (
@@ -14,7 +14,8 @@ import (
 	"filippo.io/age"
 )
 
-// AnnotationRecipients on a strategy lists age public keys (age1…), separated by spaces. Without it, no Secrets are stored.
+// AnnotationRecipients on a strategy lists age public keys (age1…), separated by spaces. Without it, no Secrets are
+// stored.
 const AnnotationRecipients = "cozy-etcd.io/secrets-recipients"
 
 // Kind and version of the documents that this release writes. Readers reject other values and ignore unknown fields.
@@ -32,21 +33,26 @@ type Secret struct {
 	Data         map[string][]byte `json:"data"`
 }
 
-// Recipients parses the public keys in a strategy's annotations. There may be none. Errors never quote a key, which could be private.
+// Recipients parses the public keys in a strategy's annotations. There may be none. Errors never quote a key, which
+// could be private.
 func Recipients(annotations map[string]string) ([]age.Recipient, error) {
-	keys := strings.FieldsFunc(annotations[AnnotationRecipients], func(r rune) bool { return unicode.IsSpace(r) || r == ',' })
+	isSeparator := func(r rune) bool { return unicode.IsSpace(r) || r == ',' }
+	keys := strings.FieldsFunc(annotations[AnnotationRecipients], isSeparator)
+
 	var all []age.Recipient
 	for i, key := range keys {
 		if strings.HasPrefix(strings.ToUpper(key), "AGE-SECRET-KEY-") {
 			return nil, fmt.Errorf("annotation %s: key %d is a private key and is now exposed: "+
-				"create a new pair with age-keygen and use its public key, which begins with age1", AnnotationRecipients, i+1)
-		}
-		one, err := age.ParseRecipients(strings.NewReader(key))
-		if err != nil {
-			return nil, fmt.Errorf("annotation %s: key %d is not an age public key: use the key that age-keygen prints, which begins with age1",
+				"create a new pair with age-keygen and use its public key, which begins with age1",
 				AnnotationRecipients, i+1)
 		}
-		all = append(all, one...)
+		parsed, err := age.ParseRecipients(strings.NewReader(key))
+		if err != nil {
+			return nil, fmt.Errorf("annotation %s: key %d is not an age public key: "+
+				"use the key that age-keygen prints, which begins with age1",
+				AnnotationRecipients, i+1)
+		}
+		all = append(all, parsed...)
 	}
 	return all, nil
 }
@@ -67,19 +73,25 @@ func Seal(items []Secret, to []age.Recipient) ([]byte, error) {
 
 // SealDocument encrypts a document to all of the recipients.
 func SealDocument(document Secrets, to []age.Recipient) ([]byte, error) {
-	document.Kind, document.APIVersion = Kind, APIVersion
+	document.Kind = Kind
+	document.APIVersion = APIVersion
+
 	var sealed bytes.Buffer
-	w, err := age.Encrypt(&sealed, to...)
-	if err == nil {
-		err = json.NewEncoder(w).Encode(document)
-	}
-	if err == nil {
-		err = w.Close()
-	}
-	if err != nil {
+	if err := encryptJSON(&sealed, document, to); err != nil {
 		return nil, fmt.Errorf("encrypt Secrets: %w", err)
 	}
 	return sealed.Bytes(), nil
+}
+
+func encryptJSON(out io.Writer, document Secrets, to []age.Recipient) error {
+	w, err := age.Encrypt(out, to...)
+	if err != nil {
+		return err
+	}
+	if err := json.NewEncoder(w).Encode(document); err != nil {
+		return err
+	}
+	return w.Close()
 }
 
 // Open returns only the Secrets of a sealed document. See OpenDocument.
@@ -91,7 +103,8 @@ func Open(sealed []byte, identities []age.Identity) ([]Secret, error) {
 // OpenDocument decrypts a sealed document. It does not authenticate it: anyone with a public key can create one.
 func OpenDocument(sealed []byte, identities []age.Identity) (Secrets, error) {
 	r, err := age.Decrypt(bytes.NewReader(sealed), identities...)
-	if none := (*age.NoIdentityMatchError)(nil); errors.As(err, &none) {
+	var noMatch *age.NoIdentityMatchError
+	if errors.As(err, &noMatch) {
 		return Secrets{}, errors.New("it is encrypted for another key")
 	}
 	if err != nil {
