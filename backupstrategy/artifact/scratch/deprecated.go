@@ -8,16 +8,17 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-// Borrow opens a workspace if it need not wait for one. The returned context is cancelled when Open has to wait, and the borrower must
-// then close its workspace.
+// Borrow opens a workspace if it need not wait for one. The returned context is cancelled when a call of Open has to
+// wait, and the borrower must then close its workspace.
 //
 // Deprecated: Use Open, and order the work before it gets here.
-func (s *Folder) Borrow(ctx context.Context, need int64) (context.Context, *Workspace, error) {
+func (f *Folder) Borrow(ctx context.Context, need int64) (context.Context, *Workspace, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	w, _, err := s.tryOpen(need, &cancel)
+	w, _, err := f.tryOpen(need, &cancel)
 	if err == nil {
 		return ctx, w, nil
 	}
+
 	cancel()
 	if errors.Is(err, errNoSlot) {
 		err = fault.Transientf(backupsv1alpha1.ReasonWaitingForSlot, "the scratch directory is in use")
@@ -28,19 +29,25 @@ func (s *Folder) Borrow(ctx context.Context, need int64) (context.Context, *Work
 // BorrowSpare is Borrow followed by Detach.
 //
 // Deprecated: Use Open.
-func (s *Folder) BorrowSpare(ctx context.Context, need int64) (context.Context, *Workspace, error) {
-	ctx, w, err := s.Borrow(ctx, need)
+func (f *Folder) BorrowSpare(ctx context.Context, need int64) (context.Context, *Workspace, error) {
+	ctx, w, err := f.Borrow(ctx, need)
 	if err == nil {
 		w.Detach()
 	}
 	return ctx, w, err
 }
 
-// Detach releases the slot of a borrowed workspace. From then on, its context is cancelled only if Open has to wait for space.
+// Detach releases the slot of a borrowed workspace. From then on, its context is cancelled only if Open has to wait for
+// space.
 //
 // Deprecated: Use Keep, or a Folder with more slots.
 func (w *Workspace) Detach() {
-	w.scratch.change(func() { w.active = w.active && w.cancel == nil })
+	w.folder.change(func() {
+		borrowed := w.cancel != nil
+		if borrowed {
+			w.active = false
+		}
+	})
 }
 
 // InTurns calls do once.
@@ -50,10 +57,14 @@ func (w *Workspace) InTurns(ctx context.Context, do func(ctx context.Context, lo
 	return do(ctx, false)
 }
 
-// cancelBorrowers cancels those that have what an Open lacks. The caller holds the lock.
-func (s *Folder) cancelBorrowers(lack error) {
-	for w := range s.open {
-		if w.cancel != nil && (w.active || errors.Is(lack, errInUse)) {
+// cancelBorrowers cancels the borrowed workspaces that keep a call of Open waiting: all of them if it lacks space, and
+// otherwise those that hold a slot. The caller holds the lock.
+func (f *Folder) cancelBorrowers(lack error) {
+	lacksSpace := errors.Is(lack, errInUse)
+	for w := range f.open {
+		borrowed := w.cancel != nil
+		inTheWay := w.active || lacksSpace
+		if borrowed && inTheWay {
 			(*w.cancel)()
 		}
 	}

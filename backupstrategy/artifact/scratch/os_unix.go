@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TempFile creates a file that only its owner can read, and that disappears when it is closed or the process dies. An empty dir means the
-// system's temporary directory.
+// TempFile creates a file that only its owner can read, and that disappears when it is closed or the process dies. An
+// empty dir means the system's temporary directory.
 func TempFile(dir string) (*os.File, error) {
 	f, err := os.CreateTemp(dir, tempPrefix)
 	if err != nil {

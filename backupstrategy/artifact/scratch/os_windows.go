@@ -10,7 +10,8 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// TempFile creates a file that disappears when it is closed or the process dies. An empty dir means the user's temporary directory.
+// TempFile creates a file that disappears when it is closed or the process dies. An empty dir means the user's
+// temporary directory.
 func TempFile(dir string) (*os.File, error) {
 	path := filepath.Join(cmp.Or(dir, os.TempDir()), tempPrefix+rand.Text())
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL|windows.O_FILE_FLAG_DELETE_ON_CLOSE, 0o600)
@@ -24,7 +25,9 @@ func TempFile(dir string) (*os.File, error) {
 func Duplicate(f *os.File) (*os.File, error) {
 	var handle windows.Handle
 	self := windows.CurrentProcess()
-	if err := windows.DuplicateHandle(self, windows.Handle(f.Fd()), self, &handle, 0, false, windows.DUPLICATE_SAME_ACCESS); err != nil {
+	source := windows.Handle(f.Fd())
+	err := windows.DuplicateHandle(self, source, self, &handle, 0, false, windows.DUPLICATE_SAME_ACCESS)
+	if err != nil {
 		return nil, err
 	}
 	return os.NewFile(uintptr(handle), f.Name()), nil

@@ -1,4 +1,5 @@
-// Package scratch manages the folder in which snapshots are unpacked. It allocates slots and disk space, and cleans up after a crash.
+// Package scratch manages the folder in which snapshots are unpacked. It allocates slots and disk space, and cleans up
+// after a crash.
 package scratch
 
 import (
@@ -35,26 +36,35 @@ type Folder struct {
 	changed chan struct{} // closed when a workspace releases space or a slot
 }
 
-// New initializes a folder. The limit applies to the total size of all files; 0 means unlimited. Up to parallel workspaces, at least 1, are
-// active at a time. New removes workspaces that a dead process left behind, but none that any process still uses.
+// New initializes a folder. The limit applies to the total size of all files; 0 means unlimited. Up to parallel
+// workspaces, at least 1, are active at a time. New removes workspaces that a dead process left behind, but none that
+// any process still uses.
 func New(dir string, limit int64, parallel int) (*Folder, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, Failed(err)
 	}
-	left, err := filepath.Glob(filepath.Join(dir, workspacePattern))
+
+	leftovers, err := filepath.Glob(filepath.Join(dir, workspacePattern))
 	if err != nil {
 		return nil, err
 	}
-	for _, old := range left {
+
+	for _, old := range leftovers {
 		removeIfUnused(old)
 	}
-	return &Folder{dir: dir, limit: limit, slots: max(parallel, 1), open: map[*Workspace]struct{}{}, changed: make(chan struct{})}, nil
+	return &Folder{
+		dir:     dir,
+		limit:   limit,
+		slots:   max(parallel, 1),
+		open:    map[*Workspace]struct{}{},
+		changed: make(chan struct{}),
+	}, nil
 }
 
 // Open creates a workspace, and waits for a slot and for the needed space.
-func (s *Folder) Open(ctx context.Context, need int64) (*Workspace, error) {
+func (f *Folder) Open(ctx context.Context, need int64) (*Workspace, error) {
 	for {
-		w, changed, err := s.tryOpen(need, nil)
+		w, changed, err := f.tryOpen(need, nil)
 		if changed == nil {
 			return w, err
 		}
@@ -64,73 +74,86 @@ func (s *Folder) Open(ctx context.Context, need int64) (*Workspace, error) {
 	}
 }
 
-// tryOpen returns a channel together with its error if it is worth waiting. Only a borrower has a cancel function.
-func (s *Folder) tryOpen(need int64, cancel *context.CancelFunc) (*Workspace, <-chan struct{}, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+// tryOpen creates a workspace without waiting. If only other workspaces prevent that, it returns a channel with the
+// error, which is closed when another try may succeed. The cancel function is nil except for Borrow.
+func (f *Folder) tryOpen(need int64, cancel *context.CancelFunc) (*Workspace, <-chan struct{}, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	active := 0
-	for w := range s.open {
+	for w := range f.open {
 		if w.active {
 			active++
 		}
 	}
-	err := s.ensureSpace(nil, 0, need)
-	if err == nil && active >= s.slots {
+
+	err := f.ensureSpace(nil, 0, need)
+	if err == nil && active >= f.slots {
 		err = errNoSlot
 	}
 	if errors.Is(err, errNoSlot) || errors.Is(err, errInUse) {
-		if cancel == nil {
-			s.cancelBorrowers(err)
+		borrowing := cancel != nil
+		if !borrowing {
+			f.cancelBorrowers(err)
 		}
-		return nil, s.changed, err
+		return nil, f.changed, err
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	w := &Workspace{scratch: s, need: need, active: true, cancel: cancel}
+
+	w := &Workspace{folder: f, need: need, active: true, cancel: cancel}
 	if err := w.create(); err != nil {
 		return nil, nil, Failed(err)
 	}
-	s.open[w] = struct{}{}
+
+	f.open[w] = struct{}{}
 	return w, nil, nil
 }
 
 // Workspace is the folder of one artifact.
 type Workspace struct {
-	Dir     string
-	scratch *Folder
-	lock    *os.File
-	cancel  *context.CancelFunc // nil unless borrowed; a pointer keeps the type comparable
+	Dir    string
+	folder *Folder
+	lock   *os.File
+	cancel *context.CancelFunc // nil unless borrowed; a pointer keeps the type comparable
 
-	// The Folder's lock guards these.
-	active bool  // it holds a slot
+	// The Folder's lock guards these fields.
+	active bool  // whether the workspace holds a slot
 	need   int64 // expected maximum size
 }
 
+// create makes the workspace's directory, and locks a file in it so that New does not remove it as unused.
 func (w *Workspace) create() (err error) {
-	if w.Dir, err = os.MkdirTemp(w.scratch.dir, workspacePattern); err != nil {
+	w.Dir, err = os.MkdirTemp(w.folder.dir, workspacePattern)
+	if err != nil {
 		return err
 	}
-	if w.lock, err = os.OpenFile(w.Path(lockName), os.O_CREATE|os.O_RDWR, 0o600); err == nil {
-		err = tryLock(w.lock)
-	}
+
+	w.lock, err = os.OpenFile(w.Path(lockName), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
-		_, _ = w.lock.Close(), os.RemoveAll(w.Dir)
+		_ = os.RemoveAll(w.Dir)
+		return err
 	}
-	return err
+	if err := tryLock(w.lock); err != nil {
+		_ = w.lock.Close()
+		_ = os.RemoveAll(w.Dir)
+		return err
+	}
+	return nil
 }
 
 // Need reserves space for more bytes. The limit applies to the existing files and the new bytes together.
 func (w *Workspace) Need(more int64) error {
-	w.scratch.mu.Lock()
-	defer w.scratch.mu.Unlock()
+	w.folder.mu.Lock()
+	defer w.folder.mu.Unlock()
 	used, err := dirSize(w.Dir)
 	if err != nil {
 		return Failed(err)
 	}
-	if err := w.scratch.ensureSpace(w, used, more); err != nil {
+	if err := w.folder.ensureSpace(w, used, more); err != nil {
 		return err
 	}
+
 	w.need = max(w.need, used+more)
 	return nil
 }
@@ -138,18 +161,27 @@ func (w *Workspace) Need(more int64) error {
 // dirSize returns the size of all files under a directory. Files of other workspaces may be deleted during the walk.
 func dirSize(dir string) (total int64, err error) {
 	err = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error {
-		if err == nil && entry.Type().IsRegular() {
-			var info fs.FileInfo
-			if info, err = entry.Info(); err == nil {
-				total += info.Size()
-			}
+		if err != nil {
+			return ignoreNotExist(err)
 		}
-		if errors.Is(err, fs.ErrNotExist) {
+		if !entry.Type().IsRegular() {
 			return nil
 		}
-		return err
+		info, err := entry.Info()
+		if err != nil {
+			return ignoreNotExist(err)
+		}
+		total += info.Size()
+		return nil
 	})
 	return total, err
+}
+
+func ignoreNotExist(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
 }
 
 // Path returns the path of a file in the workspace.
@@ -160,10 +192,11 @@ func (w *Workspace) Close() error {
 	if w.lock == nil {
 		return nil
 	}
+
 	err := os.RemoveAll(w.Dir)
 	_ = w.lock.Close()
 	w.lock = nil
-	w.scratch.change(func() { delete(w.scratch.open, w) })
+	w.folder.change(func() { delete(w.folder.open, w) })
 	if w.cancel != nil {
 		(*w.cancel)()
 	}
@@ -186,8 +219,8 @@ func removeIfUnused(dir string) {
 	}
 }
 
-// Failed wraps a file system error, and recognizes a full volume. All such errors are terminal, because only this process uses the folder.
-// It returns nil for nil.
+// Failed wraps a file system error, and recognizes a full volume. All such errors are terminal, because only this
+// process uses the folder. It returns nil for nil.
 func Failed(err error) error {
 	if err == nil {
 		return nil

@@ -16,44 +16,55 @@ var errInUse = errors.New("the space is temporarily in use")
 const SnapshotName = "snapshot.db"
 
 // Check returns a terminal error if a workspace of this size cannot be opened, however long it waits.
-func (s *Folder) Check(need int64) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if err := s.ensureSpace(nil, 0, need); !errors.Is(err, errInUse) {
+func (f *Folder) Check(need int64) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if err := f.ensureSpace(nil, 0, need); !errors.Is(err, errInUse) {
 		return err
 	}
 	return nil
 }
 
-// ensureSpace checks that a workspace fits, alone and with all others. The caller holds the lock.
-func (s *Folder) ensureSpace(w *Workspace, used, need int64) error {
-	if s.limit > 0 && used+need > s.limit {
+// ensureSpace checks that a workspace, which has used bytes and needs more, fits alone and with all others. The error
+// wraps errInUse if waiting can help. The workspace is nil if it is not open yet. The caller holds the lock.
+func (f *Folder) ensureSpace(w *Workspace, used, need int64) error {
+	if f.limit > 0 && used+need > f.limit {
 		return fault.Terminalf(backupsv1alpha1.ReasonScratchTooSmall,
 			"%d bytes of scratch space are needed in addition to the %d in use, and the limit is %d: "+
-				"raise the limit and, if necessary, enlarge the volume", need, used, s.limit)
+				"raise the limit and, if necessary, enlarge the volume", need, used, f.limit)
 	}
-	free, err := freeBytes(s.dir)
+
+	free, err := freeBytes(f.dir)
 	if err != nil {
 		return Failed(err)
 	}
-	written, reserved, err := s.usageOfOthers(w)
-	switch {
-	case err != nil:
+
+	written, reserved, err := f.usageOfOthers(w)
+	if err != nil {
 		return Failed(err)
-	case need+reserved+reserveBytes <= free && (s.limit == 0 || written+reserved+used+need <= s.limit):
+	}
+
+	fitsVolume := need+reserved+reserveBytes <= free
+	fitsLimit := f.limit == 0 || written+reserved+used+need <= f.limit
+	if fitsVolume && fitsLimit {
 		return nil
-	case need+reserveBytes <= free+written:
-		return fault.Transientf(backupsv1alpha1.ReasonScratchTooSmall, "%d bytes of scratch space are needed, and other tasks use %d: %w",
+	}
+
+	fitsWithoutOthers := need+reserveBytes <= free+written
+	if fitsWithoutOthers {
+		return fault.Transientf(backupsv1alpha1.ReasonScratchTooSmall,
+			"%d bytes of scratch space are needed, and other tasks use %d: %w",
 			need, written+reserved, errInUse)
 	}
 	return fault.Terminalf(backupsv1alpha1.ReasonScratchTooSmall,
-		"%d bytes of scratch space are needed in addition to a reserve of %d, and %d are free in %s: enlarge the volume",
-		need, int64(reserveBytes), free+written, s.dir)
+		"%d bytes of scratch space are needed in addition to a reserve of %d, and %d are free in %s: "+
+			"enlarge the volume",
+		need, int64(reserveBytes), free+written, f.dir)
 }
 
 // usageOfOthers returns the size of the other workspaces, and how much they may still grow.
-func (s *Folder) usageOfOthers(self *Workspace) (written, reserved int64, _ error) {
-	for w := range s.open {
+func (f *Folder) usageOfOthers(self *Workspace) (written, reserved int64, _ error) {
+	for w := range f.open {
 		if w == self {
 			continue
 		}
@@ -61,28 +72,33 @@ func (s *Folder) usageOfOthers(self *Workspace) (written, reserved int64, _ erro
 		if err != nil {
 			return 0, 0, err
 		}
-		written, reserved = written+used, reserved+max(w.need-used, 0)
+		written += used
+		reserved += max(w.need-used, 0)
 	}
 	return written, reserved, nil
 }
 
 // Keep releases the slot and the reserved space while the files are still read, for example by an upload.
 func (w *Workspace) Keep() {
-	w.scratch.change(func() { w.active, w.need = false, 0 })
+	w.folder.change(func() {
+		w.active = false
+		w.need = 0
+	})
 }
 
-// change wakes up the callers of Open after it has freed a slot or space.
-func (s *Folder) change(free func()) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+// change calls free under the lock, to release a slot or space. It then wakes up the callers of Open that are waiting.
+func (f *Folder) change(free func()) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	free()
-	close(s.changed)
-	s.changed = make(chan struct{})
+	close(f.changed)
+	f.changed = make(chan struct{})
 }
 
 type waitingKey struct{}
 
-// OnWaiting returns a context that calls notify when waiting for others starts and stops, so that a deadline can exclude that time.
+// OnWaiting returns a context that calls notify when waiting for others starts and stops, so that a deadline can
+// exclude that time.
 func OnWaiting(ctx context.Context, notify func(waits bool)) context.Context {
 	return context.WithValue(ctx, waitingKey{}, notify)
 }
@@ -98,6 +114,7 @@ func Await(ctx context.Context, ready <-chan struct{}) error {
 		notify(true)
 		defer notify(false)
 	}
+
 	select {
 	case <-ready:
 		return nil
