@@ -8,18 +8,25 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-func (r *report) meta(key string, value []byte) {
-	f := &r.facts
+// Numbers of protobuf fields in etcd's AlarmMember and User messages.
+const (
+	alarmFieldMemberID = 1
+	alarmFieldType     = 2
+	userFieldPassword  = 2
+)
+
+// addMeta records an entry of the meta bucket.
+func (r *report) addMeta(key string, value []byte) {
 	switch key {
 	case "storageVersion":
-		f.StorageVersion = string(value)
+		r.facts.StorageVersion = string(value)
 	case "consistent_index":
-		f.ConsistentIndex = decodeUint64(value)
+		r.facts.ConsistentIndex = decodeUint64(value)
 	case "term":
-		f.Term = decodeUint64(value)
+		r.facts.Term = decodeUint64(value)
 	case keyFinishedCompaction, keyScheduledCompaction:
 		if main, _, ok := parseRevision(value); ok {
-			f.CompactedRevision = max(f.CompactedRevision, main)
+			r.facts.CompactedRevision = max(r.facts.CompactedRevision, main)
 		}
 	}
 }
@@ -31,19 +38,20 @@ func decodeUint64(b []byte) uint64 {
 	return binary.BigEndian.Uint64(b)
 }
 
+// parseAlarm decodes a key of the alarm bucket. etcd stores the whole alarm in the key.
 func parseAlarm(key []byte) (a Alarm, err error) {
 	err = forEachField(key, func(n protowire.Number, _ []byte, value uint64) {
 		switch n {
-		case 1:
+		case alarmFieldMemberID:
 			a.MemberID = strconv.FormatUint(value, 16)
-		case 2:
+		case alarmFieldType:
 			a.Type = alarmType(value)
 		}
 	})
 	return a, err
 }
 
-func (r *report) alarm(key []byte, at int64) error {
+func (r *report) addAlarm(key []byte, at int64) error {
 	a, err := parseAlarm(key)
 	if err != nil {
 		return damagedAt(at, "an alarm cannot be read: %v", err)
@@ -54,7 +62,7 @@ func (r *report) alarm(key []byte, at int64) error {
 	return nil
 }
 
-func (r *report) member(key, value []byte, at int64) error {
+func (r *report) addMember(key, value []byte, at int64) error {
 	var m struct {
 		Name       string   `json:"name"`
 		PeerURLs   []string `json:"peerURLs"`
@@ -66,13 +74,17 @@ func (r *report) member(key, value []byte, at int64) error {
 	}
 	if len(r.facts.Members) < maxNames {
 		r.facts.Members = append(r.facts.Members, Member{
-			ID: string(key), Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, Learner: m.IsLearner,
+			ID:         string(key),
+			Name:       m.Name,
+			PeerURLs:   m.PeerURLs,
+			ClientURLs: m.ClientURLs,
+			Learner:    m.IsLearner,
 		})
 	}
 	return nil
 }
 
-func (r *report) auth(key string, value []byte) {
+func (r *report) addAuth(key string, value []byte) {
 	switch key {
 	case "authEnabled":
 		r.facts.Auth.Enabled = len(value) == 1 && value[0] == 1
@@ -81,18 +93,21 @@ func (r *report) auth(key string, value []byte) {
 	}
 }
 
-func (r *report) user(name string, value []byte, at int64) error {
+// addUser records a user and the hash of its password. The root user is recorded even beyond the limit.
+func (r *report) addUser(name string, value []byte, at int64) error {
 	if len(r.facts.Auth.Users) >= maxNames && name != rootUser {
 		return nil
 	}
+
 	err := forEachField(value, func(n protowire.Number, text []byte, _ uint64) {
-		if n == 2 {
+		if n == userFieldPassword {
 			r.facts.Auth.hashes[name] = append([]byte(nil), text...)
 		}
 	})
 	if err != nil {
 		return damagedAt(at, "user %q cannot be read: %v", name, err)
 	}
+
 	r.facts.Auth.Users = append(r.facts.Auth.Users, name)
 	return nil
 }

@@ -19,7 +19,8 @@ const (
 	builderBatch = 2 << 20
 )
 
-// Builder writes a database without history and leases, which is compacted at its revision. The same calls produce the same bytes.
+// Builder writes a database without history and leases, which is compacted at its revision. The same calls produce the
+// same bytes.
 type Builder struct {
 	out      *os.File
 	db       *bbolt.DB
@@ -29,7 +30,7 @@ type Builder struct {
 	// A transaction writes one bucket only, because bbolt stores several in random order.
 	tx      *bbolt.Tx
 	bucket  *bbolt.Bucket
-	values  []byte // bbolt refers to them until the commit
+	values  []byte // copies of the transaction's values, which bbolt refers to until the commit
 	pending int64  // bytes in the transaction
 	size    int64  // at the last commit
 }
@@ -37,8 +38,11 @@ type Builder struct {
 // NewBuilder starts a database at a revision in an empty file, which stays open. The caller must close the Builder.
 func NewBuilder(out *os.File, revision int64) (*Builder, error) {
 	db, err := bbolt.Open(out.Name(), 0o600, &bbolt.Options{
-		PageSize: builderPageSize, NoSync: true, NoGrowSync: true, NoFreelistSync: true,
-		OpenFile: func(string, int, os.FileMode) (*os.File, error) { return scratch.Duplicate(out) },
+		PageSize:       builderPageSize,
+		NoSync:         true,
+		NoGrowSync:     true,
+		NoFreelistSync: true,
+		OpenFile:       func(string, int, os.FileMode) (*os.File, error) { return scratch.Duplicate(out) },
 	})
 	if err != nil {
 		return nil, scratch.Failed(err)
@@ -46,18 +50,21 @@ func NewBuilder(out *os.File, revision int64) (*Builder, error) {
 	return &Builder{out: out, db: db, revision: revision}, nil
 }
 
-// Start copies everything but the keys from another database: users, roles, members, versions and a CORRUPT alarm. It omits the leases,
-// and returns their number. It also omits NOSPACE alarms, which describe the other file.
+// Start copies everything but the keys from another database: users, roles, members, versions and a CORRUPT alarm. It
+// omits the leases, and returns their number. It also omits NOSPACE alarms, which describe the other file.
 func (b *Builder) Start(ctx context.Context, from *os.File) (leases int64, err error) {
 	size, err := databaseSize(from, 0)
 	if err != nil {
 		return 0, err
 	}
+
 	m, err := readMeta(from, size)
 	if err != nil {
 		return 0, err
 	}
-	d, hasKeys := newDatabase(from, m), false
+
+	d := newDatabase(from, m)
+	hasKeys := false
 	copyBucket := d.buckets(ctx, func(bucket, key, value []byte, _ int64) error {
 		switch {
 		case key == nil:
@@ -65,10 +72,8 @@ func (b *Builder) Start(ctx context.Context, from *os.File) (leases int64, err e
 		case string(bucket) == bucketLease:
 			leases++
 			return nil
-		case string(bucket) == bucketAlarm:
-			if a, err := parseAlarm(key); err == nil && a.Type == alarmNoSpace {
-				return nil
-			}
+		case string(bucket) == bucketAlarm && isNoSpaceAlarm(key):
+			return nil
 		}
 		return b.put(bucket, key, value)
 	})
@@ -88,6 +93,15 @@ func (b *Builder) Start(ctx context.Context, from *os.File) (leases int64, err e
 	return leases, b.begin(keyBucket)
 }
 
+// isNoSpaceAlarm reports whether a key of the alarm bucket is a readable NOSPACE alarm.
+func isNoSpaceAlarm(key []byte) bool {
+	alarm, err := parseAlarm(key)
+	if err != nil {
+		return false
+	}
+	return alarm.Type == alarmNoSpace
+}
+
 var keyBucket = []byte(bucketKey)
 
 // Add writes the only revision of a live key. Revisions must follow Start, in ascending order.
@@ -101,16 +115,19 @@ func (b *Builder) Size() int64 { return b.size + b.pending }
 
 // Finish completes the database, and leaves the file without a trailing sha256.
 func (b *Builder) Finish() error {
-	// etcdutl takes the revision from the last entry. Like its own revision bump, this one has no key.
+	// etcdutl takes the revision from the last entry, so an entry without a key is added if necessary. etcdutl's own
+	// revision bump does the same.
 	if b.last < b.revision {
 		if err := b.Add(Revision{Main: b.revision}); err != nil {
 			return err
 		}
 	}
+
 	meta := []byte(bucketMeta)
 	if err := b.begin(meta); err != nil {
 		return err
 	}
+
 	for _, key := range []string{keyFinishedCompaction, keyScheduledCompaction} {
 		if err := b.put(meta, []byte(key), encodeRevision(b.revision, 0)); err != nil {
 			return err
@@ -140,23 +157,28 @@ func (b *Builder) begin(bucket []byte) (err error) {
 		return scratch.Failed(err)
 	}
 	if b.bucket, err = b.tx.CreateBucketIfNotExists(bucket); err != nil {
-		return fault.Terminalf(backupsv1alpha1.ReasonArtifactBroken, "bucket %s cannot be copied: %w", quoteKey(bucket), err)
+		return fault.Terminalf(backupsv1alpha1.ReasonArtifactBroken,
+			"bucket %s cannot be copied: %w", quoteKey(bucket), err)
 	}
+
 	b.bucket.FillPercent = 1
 	return nil
 }
 
-// put writes to the bucket of the last begin.
+// put writes an entry to the bucket that begin was last called for. It starts a new transaction if the open one is
+// full.
 func (b *Builder) put(bucket, key, value []byte) error {
 	if b.pending >= builderBatch {
 		if err := b.begin(bucket); err != nil {
 			return err
 		}
 	}
+
 	b.values = append(b.values, value...)
 	b.pending += int64(elementSize + len(key) + len(value))
 	if err := b.bucket.Put(key, b.values[len(b.values)-len(value):]); err != nil {
-		return fault.Terminalf(backupsv1alpha1.ReasonArtifactBroken, "an entry of bucket %s cannot be copied: %w", quoteKey(bucket), err)
+		return fault.Terminalf(backupsv1alpha1.ReasonArtifactBroken,
+			"an entry of bucket %s cannot be copied: %w", quoteKey(bucket), err)
 	}
 	return nil
 }
@@ -165,10 +187,18 @@ func (b *Builder) commit() error {
 	if b.tx == nil {
 		return nil
 	}
+
 	err := b.tx.Commit()
-	b.tx, b.values, b.pending = nil, b.values[:0], 0
-	if err == nil {
-		err = b.db.View(func(tx *bbolt.Tx) error { b.size = tx.Size(); return nil })
+	b.tx = nil
+	b.values = b.values[:0]
+	b.pending = 0
+	if err != nil {
+		return scratch.Failed(err)
 	}
+
+	err = b.db.View(func(tx *bbolt.Tx) error {
+		b.size = tx.Size()
+		return nil
+	})
 	return scratch.Failed(err)
 }

@@ -14,30 +14,40 @@ import (
 // keyDowngrade, in bucketCluster, records a downgrade that was enabled when the snapshot was taken.
 const keyDowngrade = "downgrade"
 
-// EndDowngrade removes an enabled downgrade from a copy. Otherwise the first restored member would resume it, and permanently reject
-// further members of its own version as incompatible.
+// EndDowngrade removes an enabled downgrade from the copy that etcdutl made. Otherwise the first restored member would
+// resume the downgrade, and permanently reject further members of its own version as incompatible.
 func EndDowngrade(path string) error {
+	// The check opens the copy read-only, because opening a large database for writing is slow.
 	enabled := false
-	err := readCopy(path, func(tx *bbolt.Tx) error { // read-only first, because opening a large database for writing is slow
-		b := tx.Bucket([]byte(bucketCluster))
-		enabled = b != nil && bytes.Contains(b.Get([]byte(keyDowngrade)), []byte(`"enabled":true`))
+	err := readCopy(path, func(tx *bbolt.Tx) error {
+		if cluster := tx.Bucket([]byte(bucketCluster)); cluster != nil {
+			enabled = bytes.Contains(cluster.Get([]byte(keyDowngrade)), []byte(`"enabled":true`))
+		}
 		return nil
 	})
-	if err != nil || !enabled {
+	if err != nil {
 		return err
 	}
+	if !enabled {
+		return nil
+	}
+
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoFreelistSync: true})
 	if err != nil {
 		return fault.Terminalf(backupsv1alpha1.ReasonPrepareFailed, "open the output of etcdutl: %w", err)
 	}
-	err = db.Update(func(tx *bbolt.Tx) error { return tx.Bucket([]byte(bucketCluster)).Delete([]byte(keyDowngrade)) })
+
+	err = db.Update(func(tx *bbolt.Tx) error {
+		return tx.Bucket([]byte(bucketCluster)).Delete([]byte(keyDowngrade))
+	})
 	return scratch.Failed(errors.Join(err, db.Close()))
 }
 
 // CopiedRevisions returns the revision of a copy's last entry and that of its scheduled compaction.
 func CopiedRevisions(path string) (last, compacted int64, err error) {
 	err = readCopy(path, func(tx *bbolt.Tx) error {
-		keys, meta := tx.Bucket([]byte(bucketKey)), tx.Bucket([]byte(bucketMeta))
+		keys := tx.Bucket([]byte(bucketKey))
+		meta := tx.Bucket([]byte(bucketMeta))
 		if keys == nil || meta == nil {
 			return errors.New("it has no key bucket")
 		}
@@ -49,6 +59,7 @@ func CopiedRevisions(path string) (last, compacted int64, err error) {
 	return last, compacted, err
 }
 
+// readCopy opens the copy that etcdutl made, and calls read in a read-only transaction.
 func readCopy(path string, read func(*bbolt.Tx) error) error {
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true})
 	if err != nil {
@@ -61,7 +72,8 @@ func readCopy(path string, read func(*bbolt.Tx) error) error {
 	return nil
 }
 
-// CutTail truncates the space that bbolt allocated after the last page, so that the file has the size of an etcd snapshot.
+// CutTail truncates the space that bbolt allocated after the last page, so that the file has the size of an etcd
+// snapshot.
 func CutTail(path string) error {
 	f, m, err := openDatabase(path)
 	if err != nil {

@@ -13,15 +13,17 @@ import (
 )
 
 const (
-	// counterLimit is the number of keys that are counted in memory, about 64 MiB. More are spilled to partitions on disk.
+	// counterLimit is the number of keys that are counted in memory, about 64 MiB. More are spilled to partitions on
+	// disk.
 	counterLimit    = 1 << 20
 	partitionCount  = 64
 	stateSize       = 32
 	partitionBuffer = 32 << 10
 )
 
-// keyCounter finds the live keys: those whose last revision is not a deletion. Revisions arrive in order, so it keeps only the last state
-// of each key, under a 128-bit hash. Above the limit, it appends states to partition files and counts one partition at a time.
+// keyCounter finds the live keys: those whose last revision is not a deletion. Revisions arrive in order, so it keeps
+// only the last state of each key, under a 128-bit hash. Above the limit, it appends states to partition files and
+// counts one partition at a time.
 type keyCounter struct {
 	dir   string
 	limit int
@@ -47,6 +49,16 @@ const (
 	stateLeased             // live, and attached to a lease
 )
 
+// Offsets of the fields in a partition's record of stateSize bytes, which starts with the keyHash.
+const (
+	stateBytesOffset  = 16
+	statePrefixOffset = 24
+	stateFlagsOffset  = 28
+	stateTraitOffset  = 29
+)
+
+// partition is a temporary file with the updates of a share of the keys, in order. All updates of a key go to the same
+// partition.
 type partition struct {
 	file   *os.File
 	writer *bufio.Writer
@@ -54,53 +66,64 @@ type partition struct {
 
 func newKeyCounter(dir string) *keyCounter {
 	return &keyCounter{
-		dir: dir, limit: counterLimit, seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}, state: map[keyHash]keyState{},
+		dir:   dir,
+		limit: counterLimit,
+		seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()},
+		state: map[keyHash]keyState{},
 	}
 }
 
 // put records a revision that wrote the key.
-func (t *keyCounter) put(key []byte, s keyState) error {
+func (c *keyCounter) put(key []byte, s keyState) error {
 	s.flags |= stateLive
-	return t.update(key, s)
+	return c.update(key, s)
 }
 
 // update records a state of a key. The keys of the compared list must follow all revisions.
-func (t *keyCounter) update(key []byte, s keyState) error {
-	h := keyHash{maphash.Bytes(t.seeds[0], key), maphash.Bytes(t.seeds[1], key)}
-	if t.partitions != nil {
-		return t.spill(h, s)
+func (c *keyCounter) update(key []byte, s keyState) error {
+	h := keyHash{maphash.Bytes(c.seeds[0], key), maphash.Bytes(c.seeds[1], key)}
+	if c.partitions != nil {
+		return c.spill(h, s)
 	}
-	merge(t.state, h, s)
-	if len(t.state) <= t.limit {
+
+	mergeState(c.state, h, s)
+	if len(c.state) <= c.limit {
 		return nil
 	}
-	if err := t.open(); err != nil {
+
+	// The limit is passed, so all states move to disk.
+	if err := c.openPartitions(); err != nil {
 		return err
 	}
-	for h, s := range t.state {
-		if err := t.spill(h, s); err != nil {
+
+	for h, s := range c.state {
+		if err := c.spill(h, s); err != nil {
 			return err
 		}
 	}
-	t.state = nil
+
+	c.state = nil
 	return nil
 }
 
-// merge applies an update. One that has only the flag stateListed adds it to the key's state, and any other replaces the state.
-func merge(state map[keyHash]keyState, h keyHash, s keyState) {
+// mergeState applies an update to the state of a key. An update that has only the flag stateListed adds that flag to
+// the state. Any other update replaces the state.
+func mergeState(state map[keyHash]keyState, h keyHash, s keyState) {
 	if s.flags == stateListed && state[h].flags != 0 {
 		s = state[h]
 		s.flags |= stateListed
 	}
+
 	state[h] = s
 }
 
 // each calls count once for every key.
-func (t *keyCounter) each(count func(keyState)) error {
-	for _, s := range t.state {
+func (c *keyCounter) each(count func(keyState)) error {
+	for _, s := range c.state {
 		count(s)
 	}
-	for _, p := range t.partitions {
+
+	for _, p := range c.partitions {
 		state, err := p.read()
 		if err != nil {
 			return err
@@ -112,33 +135,34 @@ func (t *keyCounter) each(count func(keyState)) error {
 	return nil
 }
 
-func (t *keyCounter) open() error {
+func (c *keyCounter) openPartitions() error {
 	for range partitionCount {
-		f, err := scratch.TempFile(t.dir)
+		f, err := scratch.TempFile(c.dir)
 		if err != nil {
 			return err
 		}
-		t.partitions = append(t.partitions, &partition{file: f, writer: bufio.NewWriterSize(f, partitionBuffer)})
+		c.partitions = append(c.partitions, &partition{file: f, writer: bufio.NewWriterSize(f, partitionBuffer)})
 	}
 	return nil
 }
 
-func (t *keyCounter) close() {
-	for _, p := range t.partitions {
+func (c *keyCounter) close() {
+	for _, p := range c.partitions {
 		_ = p.file.Close()
 	}
 }
 
-func (t *keyCounter) spill(h keyHash, s keyState) error {
+// spill appends an update to the key's partition.
+func (c *keyCounter) spill(h keyHash, s keyState) error {
 	var buf [stateSize]byte
 	le := binary.LittleEndian
 	le.PutUint64(buf[0:], h[0])
 	le.PutUint64(buf[8:], h[1])
-	le.PutUint64(buf[16:], uint64(s.bytes)) //nolint:gosec // a length
-	le.PutUint32(buf[24:], s.prefix)
-	buf[28] = s.flags
-	le.PutUint16(buf[29:], s.trait)
-	_, err := t.partitions[h[0]%partitionCount].writer.Write(buf[:])
+	le.PutUint64(buf[stateBytesOffset:], uint64(s.bytes)) //nolint:gosec // a length
+	le.PutUint32(buf[statePrefixOffset:], s.prefix)
+	buf[stateFlagsOffset] = s.flags
+	le.PutUint16(buf[stateTraitOffset:], s.trait)
+	_, err := c.partitions[h[0]%partitionCount].writer.Write(buf[:])
 	return scratch.Failed(err)
 }
 
@@ -150,7 +174,10 @@ func (p *partition) read() (map[keyHash]keyState, error) {
 	if _, err := p.file.Seek(0, io.SeekStart); err != nil {
 		return nil, err
 	}
-	state, in, le := map[keyHash]keyState{}, bufio.NewReaderSize(p.file, partitionBuffer), binary.LittleEndian
+
+	state := map[keyHash]keyState{}
+	in := bufio.NewReaderSize(p.file, partitionBuffer)
+	le := binary.LittleEndian
 	var buf [stateSize]byte
 	for {
 		_, err := io.ReadFull(in, buf[:])
@@ -161,6 +188,11 @@ func (p *partition) read() (map[keyHash]keyState, error) {
 			return nil, fmt.Errorf("read a partition of keys: %w", err)
 		}
 		h := keyHash{le.Uint64(buf[0:]), le.Uint64(buf[8:])}
-		merge(state, h, keyState{bytes: int64(le.Uint64(buf[16:])), prefix: le.Uint32(buf[24:]), flags: buf[28], trait: le.Uint16(buf[29:])})
+		mergeState(state, h, keyState{
+			bytes:  int64(le.Uint64(buf[stateBytesOffset:])),
+			prefix: le.Uint32(buf[statePrefixOffset:]),
+			flags:  buf[stateFlagsOffset],
+			trait:  le.Uint16(buf[stateTraitOffset:]),
+		})
 	}
 }

@@ -26,12 +26,14 @@ func (c *Change) add(prefix string) {
 	if c.Prefixes == nil {
 		c.Prefixes = map[string]int64{}
 	}
+
 	c.Keys++
 	c.Prefixes[prefix]++
 }
 
-// compare compares the live keys with a list of keys.
-func (r *report) compare(list iter.Seq2[[]byte, error]) error {
+// addListedKeys marks the keys of the compared list, and records which Nodes differ. The other keys are counted in
+// finish.
+func (r *report) addListedKeys(list iter.Seq2[[]byte, error]) error {
 	r.facts.Difference = &Difference{}
 	for key, err := range list {
 		if err != nil {
@@ -40,22 +42,25 @@ func (r *report) compare(list iter.Seq2[[]byte, error]) error {
 		if len(key) == 0 {
 			continue
 		}
-		r.nodes.listed(key)
+		r.nodes.recordListed(key)
 		if err := r.keys.update(key, keyState{prefix: r.prefixes.number(key), flags: stateListed}); err != nil {
 			return err
 		}
 	}
-	r.facts.Difference.Vanish.Nodes, r.facts.Difference.Appear.Nodes = r.nodes.with(stateListed), r.nodes.with(stateLive)
+
+	r.facts.Difference.Vanish.Nodes = r.nodes.withFlags(stateListed)
+	r.facts.Difference.Appear.Nodes = r.nodes.withFlags(stateLive)
 	return nil
 }
 
 // finish computes the facts from what the walk collected.
 func (r *report) finish(list iter.Seq2[[]byte, error]) (Facts, error) {
 	if list != nil {
-		if err := r.compare(list); err != nil {
+		if err := r.addListedKeys(list); err != nil {
 			return Facts{}, err
 		}
 	}
+
 	counts := make([]Count, len(r.prefixes.names))
 	err := r.keys.each(func(s keyState) {
 		if s.flags&stateLive != 0 {
@@ -72,26 +77,38 @@ func (r *report) finish(list iter.Seq2[[]byte, error]) (Facts, error) {
 	if err != nil {
 		return Facts{}, err
 	}
-	for i, c := range counts {
-		r.facts.Keys.add(c)
-		switch {
-		case c.Keys == 0:
-		case r.prefixes.isOverflow(uint32(i)): //nolint:gosec // at most maxPrefixes and maxRoots
-			r.facts.Rest = cmp.Or(r.facts.Rest, &Count{})
-			r.facts.Rest.add(c)
-		default:
-			r.facts.Prefixes[r.prefixes.names[i]] = c
-		}
-		if root := r.prefixes.roots[i]; c.Keys > 0 && root != "" {
-			r.facts.Roots[root] += c.Keys
-			r.facts.RootBytes[root] += c.Bytes
-		}
+
+	for number, count := range counts {
+		r.addPrefixCount(uint32(number), count) //nolint:gosec // at most maxPrefixes and maxRoots
 	}
+
+	// Prefix number 0 has the keys whose root did not fit into the list.
 	r.facts.MoreRoots = counts[0].Keys > 0
 	r.facts.Kubernetes, r.facts.Encryption = r.traits.summary()
 	return r.facts, nil
 }
 
+// addPrefixCount adds the live keys of a numbered prefix to the total, and to the counts by prefix and by root.
+func (r *report) addPrefixCount(number uint32, count Count) {
+	r.facts.Keys.add(count)
+	if count.Keys == 0 {
+		return
+	}
+
+	if r.prefixes.isOverflow(number) {
+		r.facts.Rest = cmp.Or(r.facts.Rest, &Count{})
+		r.facts.Rest.add(count)
+	} else {
+		r.facts.Prefixes[r.prefixes.names[number]] = count
+	}
+
+	if root := r.prefixes.roots[number]; root != "" {
+		r.facts.Roots[root] += count.Keys
+		r.facts.RootBytes[root] += count.Bytes
+	}
+}
+
+// count counts a key if it is only in the snapshot, or only in the list.
 func (d *Difference) count(s keyState, prefix string) {
 	switch s.flags &^ stateLeased {
 	case stateLive:

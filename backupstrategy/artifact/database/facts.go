@@ -19,15 +19,17 @@ type Facts struct {
 	DatabaseBytes int64 `json:"databaseBytes"` // without the trailing sha256
 	InUseBytes    int64 `json:"inUseBytes"`    // in pages that are not free
 
-	// StorageVersion is written by etcd 3.6 and later; ClusterVersion is agreed by the members. Either may be empty, as after a restore.
+	// StorageVersion is written by etcd 3.6 and later; ClusterVersion is agreed by the members. Either may be empty, as
+	// after a restore.
 	StorageVersion string `json:"storageVersion,omitempty"`
 	ClusterVersion string `json:"clusterVersion,omitempty"`
 
-	ConsistentIndex   uint64 `json:"consistentIndex"`
-	Term              uint64 `json:"term"`
-	Revision          int64  `json:"revision"`          // the latest main revision; 1 for an empty database, as in etcd
-	CompactedRevision int64  `json:"compactedRevision"` // 0 if never compacted; includes a scheduled compaction
-	Revisions         int64  `json:"revisions"`         // entries, history included
+	ConsistentIndex uint64 `json:"consistentIndex"`
+	Term            uint64 `json:"term"`
+	// Revision is the latest main revision. It is 1 for an empty database, as in etcd.
+	Revision          int64 `json:"revision"`
+	CompactedRevision int64 `json:"compactedRevision"` // 0 if never compacted; includes a scheduled compaction
+	Revisions         int64 `json:"revisions"`         // entries, history included
 
 	Keys   Count   `json:"keys"`
 	Leases int64   `json:"leases"`
@@ -60,7 +62,10 @@ type Count struct {
 	Bytes int64 `json:"bytes"`
 }
 
-func (c *Count) add(more Count) { c.Keys, c.Bytes = c.Keys+more.Keys, c.Bytes+more.Bytes }
+func (c *Count) add(more Count) {
+	c.Keys += more.Keys
+	c.Bytes += more.Bytes
+}
 
 // Auth is the state of etcd's authentication in the snapshot.
 type Auth struct {
@@ -92,7 +97,8 @@ type Member struct {
 	Learner    bool     `json:"learner,omitempty"`
 }
 
-// Minor returns the minor version, such as "3.6", of the storage version or else the cluster version. It is empty if neither is set.
+// Minor returns the minor version, such as "3.6", of the storage version or else the cluster version. It is empty if
+// neither is set.
 func (f Facts) Minor() string {
 	return MinorOf(cmp.Or(f.StorageVersion, f.ClusterVersion))
 }
@@ -100,14 +106,19 @@ func (f Facts) Minor() string {
 // MinorOf returns X.Y of a version with an optional leading v, or "" if it is not a version.
 func MinorOf(version string) string {
 	parts := strings.SplitN(strings.TrimPrefix(version, "v"), ".", 3)
-	if len(parts) < 2 || !isShortNumber(parts[0]) || !isShortNumber(parts[1]) {
+	if len(parts) < 2 {
+		return ""
+	}
+	if !isShortNumber(parts[0]) || !isShortNumber(parts[1]) {
 		return ""
 	}
 	return parts[0] + "." + parts[1]
 }
 
+// isShortNumber reports whether s consists of one to five digits.
 func isShortNumber(s string) bool {
-	return s != "" && strings.Trim(s, "0123456789") == "" && len(s) < 6
+	onlyDigits := strings.Trim(s, "0123456789") == ""
+	return onlyDigits && len(s) >= 1 && len(s) <= 5
 }
 
 // CheckPassword checks that a user in the snapshot can log in with a password. It succeeds if auth is disabled.
@@ -115,6 +126,7 @@ func (a Auth) CheckPassword(user, password string) error {
 	if !a.Enabled {
 		return nil
 	}
+
 	hash, ok := a.hashes[user]
 	if !ok {
 		return fault.Terminalf(backupsv1alpha1.ReasonAuthMismatch,
@@ -128,11 +140,17 @@ func (a Auth) CheckPassword(user, password string) error {
 	return nil
 }
 
+// Values of etcd's enum AlarmType.
+const (
+	alarmTypeNoSpace = 1
+	alarmTypeCorrupt = 2
+)
+
 func alarmType(n uint64) string {
 	switch n {
-	case 1:
+	case alarmTypeNoSpace:
 		return alarmNoSpace
-	case 2:
+	case alarmTypeCorrupt:
 		return AlarmCorrupt
 	}
 	return fmt.Sprint(n)

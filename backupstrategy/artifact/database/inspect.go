@@ -7,9 +7,10 @@ import (
 	"iter"
 	"os"
 	"path/filepath"
+	"slices"
 )
 
-// SectorSize divides the size of every database, so the remainder is the checksum that etcd appends.
+// SectorSize divides the size of every database. In a snapshot, the remaining bytes are the checksum that etcd appends.
 const SectorSize = 512
 
 // Options configures Inspect.
@@ -41,15 +42,17 @@ func InspectFile(ctx context.Context, f *os.File, o Options) (_ Facts, err error
 	if o.SpillDir == "" {
 		o.SpillDir = filepath.Dir(path)
 	}
+
 	r := newReport(o.SpillDir)
 	defer r.keys.close()
 	d, err := walk(ctx, f, o.DatabaseBytes, r.entry)
 	if err != nil {
 		return Facts{}, fmt.Errorf("%s: %w", filepath.Base(path), err)
 	}
-	if !r.sawKeys {
+	if !r.hasKeyBucket {
 		return Facts{}, fmt.Errorf("%s: %w", filepath.Base(path), notEtcd())
 	}
+
 	r.facts.DatabaseBytes = o.DatabaseBytes
 	r.facts.InUseBytes = int64(d.reachedCount) * d.meta.pageSize //nolint:gosec // below the file's size
 	return r.finish(o.Compare)
@@ -77,35 +80,44 @@ const (
 
 // report collects facts during a walk.
 type report struct {
-	facts    Facts
-	prefixes *prefixes
-	keys     *keyCounter
-	traits   *traits
-	nodes    nodes
-	sawKeys  bool
+	facts        Facts
+	prefixes     *prefixes
+	keys         *keyCounter
+	traits       *traits
+	nodes        nodes
+	hasKeyBucket bool
 }
 
 func newReport(spillDir string) *report {
 	return &report{
 		facts: Facts{
-			Revision: 1, Auth: Auth{hashes: map[string][]byte{}}, Prefixes: map[string]Count{}, Roots: map[string]int64{},
+			Revision:  1,
+			Auth:      Auth{hashes: map[string][]byte{}},
+			Prefixes:  map[string]Count{},
+			Roots:     map[string]int64{},
 			RootBytes: map[string]int64{},
 		},
-		prefixes: newPrefixes(), keys: newKeyCounter(spillDir), traits: newTraits(), nodes: nodes{},
+		prefixes: newPrefixes(),
+		keys:     newKeyCounter(spillDir),
+		traits:   newTraits(),
+		nodes:    nodes{},
 	}
 }
 
 // entry is the visitor for walk. A nil key announces a bucket, which may be empty.
 func (r *report) entry(bucket, key, value []byte, at int64) error {
 	if key == nil {
-		r.sawKeys = r.sawKeys || string(bucket) == bucketKey
+		if string(bucket) == bucketKey {
+			r.hasKeyBucket = true
+		}
 		return nil
 	}
+
 	switch string(bucket) {
 	case bucketKey:
-		return r.revision(key, value, at)
+		return r.addRevision(key, value, at)
 	case bucketMeta:
-		r.meta(string(key), value)
+		r.addMeta(string(key), value)
 	case bucketCluster:
 		if string(key) == "clusterVersion" {
 			r.facts.ClusterVersion = string(value)
@@ -113,13 +125,13 @@ func (r *report) entry(bucket, key, value []byte, at int64) error {
 	case bucketLease:
 		r.facts.Leases++
 	case bucketAlarm:
-		return r.alarm(key, at)
+		return r.addAlarm(key, at)
 	case bucketMembers:
-		return r.member(key, value, at)
+		return r.addMember(key, value, at)
 	case bucketAuth:
-		r.auth(string(key), value)
+		r.addAuth(string(key), value)
 	case bucketUsers:
-		return r.user(string(key), value, at)
+		return r.addUser(string(key), value, at)
 	case bucketRoles:
 		if len(r.facts.Auth.Roles) < maxNames {
 			r.facts.Auth.Roles = append(r.facts.Auth.Roles, string(key))
@@ -128,23 +140,28 @@ func (r *report) entry(bucket, key, value []byte, at int64) error {
 	return nil
 }
 
-// Peek reads only the members, versions and alarms, without verification. That takes about a dozen pages, so the file may be remote.
+// peekedBuckets are the buckets that Peek reads.
+var peekedBuckets = []string{bucketMeta, bucketCluster, bucketMembers, bucketAlarm}
+
+// Peek reads only the members, versions and alarms, without verification. That takes about a dozen pages, so the file
+// may be remote.
 func Peek(ctx context.Context, file io.ReaderAt, size int64) (Facts, error) {
 	size -= size % SectorSize
 	m, err := readMeta(file, size)
 	if err != nil {
 		return Facts{}, err
 	}
+
 	r := newReport("")
 	d := newDatabase(file, m)
 	_, err = d.tree(ctx, m.root, 0, keyRange{}, func(e element) error {
 		name := string(e.key)
-		switch name {
-		case bucketMeta, bucketCluster, bucketMembers, bucketAlarm:
-		default:
+		if !slices.Contains(peekedBuckets, name) {
 			return nil
 		}
-		return d.bucket(ctx, e, func(inner element) error { return r.entry([]byte(name), inner.key, inner.value, inner.at) })
+		return d.bucket(ctx, e, func(inner element) error {
+			return r.entry([]byte(name), inner.key, inner.value, inner.at)
+		})
 	})
 	r.facts.DatabaseBytes = size
 	return r.facts, err

@@ -17,12 +17,15 @@ type EncryptionKey struct {
 	Secrets bool `json:"secrets,omitempty"`
 }
 
-// EncryptionKeyOf returns the name of the key that a value is encrypted with, such as aescbc:v1:key1, or "" if it is not encrypted.
+// EncryptionKeyOf returns the name of the key that a value is encrypted with, such as aescbc:v1:key1, or "" if it is
+// not encrypted.
 func EncryptionKeyOf(value []byte) string {
 	rest, ok := bytes.CutPrefix(value[:min(len(value), maxNameBytes)], []byte("k8s:enc:"))
 	if !ok {
 		return ""
 	}
+
+	// The rest is provider:version:name:ciphertext.
 	parts := bytes.SplitN(rest, []byte(":"), 4)
 	if len(parts) < 4 {
 		return ""
@@ -35,7 +38,8 @@ func splitKey(key []byte) (root, resource, rest []byte) {
 	key, rooted := bytes.CutPrefix(key, []byte("/"))
 	root, key, _ = bytes.Cut(key, []byte("/"))
 	resource, rest, ok := bytes.Cut(key, []byte("/"))
-	if !rooted || !ok || len(root) == 0 || len(root) > maxNameBytes {
+	validRoot := rooted && len(root) > 0 && len(root) <= maxNameBytes
+	if !validRoot || !ok {
 		return nil, nil, nil
 	}
 	return root, resource, rest
@@ -51,14 +55,16 @@ type trait struct {
 	key        EncryptionKey
 }
 
-// traits numbers the traits, so that the key counter can keep each key's last one in two bytes. Number 0 means none.
+// traits assigns a number to each trait, so that keyCounter needs only two bytes for the trait of a key. Number 0 means
+// none.
 type traits struct {
 	numbers map[trait]uint16
-	live    []bool // by number
+	live    []bool // by number: whether a live key has the trait
 }
 
 func newTraits() *traits { return &traits{numbers: map[trait]uint16{}, live: []bool{false}} }
 
+// number returns the number of the trait of a key and its value. It is 0 if they reveal nothing, or the table is full.
 func (t *traits) number(key, value []byte) uint16 {
 	root, resource, _ := splitKey(key)
 	found := trait{key: EncryptionKey{Name: EncryptionKeyOf(value)}}
@@ -71,11 +77,13 @@ func (t *traits) number(key, value []byte) uint16 {
 	if root == nil || found == (trait{}) {
 		return 0
 	}
+
 	found.root = string(root)
 	n, known := t.numbers[found]
 	if !known && len(t.live) < maxTraits {
 		n = uint16(len(t.live))
-		t.numbers[found], t.live = n, append(t.live, false)
+		t.numbers[found] = n
+		t.live = append(t.live, false)
 	}
 	return n
 }
@@ -88,6 +96,7 @@ func (t *traits) summary() (kubernetes []string, encryption map[string][]Encrypt
 			byNumber[n] = found
 		}
 	}
+
 	encryption = map[string][]EncryptionKey{}
 	for _, found := range byNumber {
 		if found.kubernetes {
@@ -97,6 +106,7 @@ func (t *traits) summary() (kubernetes []string, encryption map[string][]Encrypt
 			encryption[found.root] = append(encryption[found.root], found.key)
 		}
 	}
+
 	slices.Sort(kubernetes)
 	return slices.Compact(kubernetes), encryption
 }
@@ -107,35 +117,46 @@ const maxNodes = 20_000
 // nodes has the flags stateLive and stateListed of each Kubernetes Node, by root/name.
 type nodes map[string]uint8
 
-func (n nodes) written(key []byte, deleted bool) {
-	if name := nodeOf(key); deleted {
+// recordRevision records that a revision of the snapshot wrote or deleted a key. Keys of other objects than Nodes are
+// ignored.
+func (n nodes) recordRevision(key []byte, deleted bool) {
+	name := nodeOf(key)
+	if deleted {
 		delete(n, name)
-	} else {
-		n.set(name, stateLive)
+		return
 	}
+
+	n.set(name, stateLive)
 }
 
-func (n nodes) listed(key []byte) { n.set(nodeOf(key), stateListed) }
+// recordListed records a key of the compared list.
+func (n nodes) recordListed(key []byte) { n.set(nodeOf(key), stateListed) }
 
 func (n nodes) set(name string, flag uint8) {
-	if name != "" && (n[name] != 0 || len(n) < maxNodes) {
+	if name == "" {
+		return
+	}
+
+	known := n[name] != 0
+	if known || len(n) < maxNodes {
 		n[name] |= flag
 	}
 }
 
-// with returns the Nodes that have exactly these flags.
-func (n nodes) with(flags uint8) []string {
+// withFlags returns the Nodes that have exactly these flags.
+func (n nodes) withFlags(flags uint8) []string {
 	var names []string
 	for name, has := range n {
 		if has == flags {
 			names = append(names, name)
 		}
 	}
+
 	slices.Sort(names)
 	return names
 }
 
-// nodeOf returns root/name for the key of a Node, and "" for any other.
+// nodeOf returns root/name for the key of a Node, and "" for any other key. Kubernetes stores Nodes as "minions".
 func nodeOf(key []byte) string {
 	root, resource, name := splitKey(key)
 	if string(resource) != "minions" || len(name) > maxNameBytes {

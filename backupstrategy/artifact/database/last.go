@@ -6,14 +6,15 @@ type Last struct {
 	Deleted, Leased bool
 }
 
-// LastRevisions calls each once for every key, including deleted ones, in no particular order. The input is a function that visits
-// revisions in order. Above a fixed number of keys, temporary files go to spillDir.
+// LastRevisions calls each once for every key, including deleted ones, in no particular order. The input is a function
+// that visits revisions in order. Above a fixed number of keys, temporary files go to spillDir.
 func LastRevisions(spillDir string, revisions func(visit func(Revision) error) error, each func(Last)) error {
 	keys := newKeyCounter(spillDir)
 	defer keys.close()
 	var number int64
 	err := revisions(func(r Revision) error {
-		s := keyState{bytes: number} // the counter only carries this field
+		// keyCounter does not interpret the field bytes, so it can carry the revision's position.
+		s := keyState{bytes: number}
 		number++
 		if !r.Deleted {
 			s.flags |= stateLive

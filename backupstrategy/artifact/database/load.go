@@ -13,6 +13,7 @@ func (d *database) load(id uint64, depth int) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	span := uint64(len(p.data)) / uint64(d.meta.pageSize) //nolint:gosec // positive
 	for i := id; i < id+span; i++ {
 		if d.reached.has(i) {
@@ -27,25 +28,32 @@ func (d *database) load(id uint64, depth int) (*page, error) {
 	return p, nil
 }
 
+// read reads a page and its overflow pages into the buffer for a depth. The page is valid until the next read at that
+// depth.
 func (d *database) read(id uint64, depth int) (*page, error) {
-	if id < 2 || id >= d.meta.pages {
+	if !d.meta.isDataPage(id) {
 		return nil, damagedAt(0, "a page refers to page %d of %d", id, d.meta.pages)
 	}
+
 	for len(d.buffers) <= depth {
 		d.buffers = append(d.buffers, make([]byte, d.meta.pageSize))
 	}
+
 	buffer := d.buffers[depth][:d.meta.pageSize]
 	at := d.offset(id)
 	if err := readFull(d.file, buffer, at); err != nil {
 		return nil, err
 	}
-	overflow := uint64(binary.LittleEndian.Uint32(buffer[12:]))
+
+	overflow := uint64(binary.LittleEndian.Uint32(buffer[pageOverflowOffset:]))
 	if got := binary.LittleEndian.Uint64(buffer); got != id {
 		return nil, damagedAt(at, "page %d has the ID %d in its header", id, got)
 	}
 	if overflow > 0 {
-		if buffer = d.grow(depth, headerOf(buffer, at), overflow); buffer == nil {
-			return nil, damagedAt(at, "page %d claims %d overflow pages in a file of %d pages", id, overflow, d.meta.pages)
+		buffer = d.overflowBuffer(depth, headerOf(buffer, at), overflow)
+		if buffer == nil {
+			return nil, damagedAt(at,
+				"page %d claims %d overflow pages in a file of %d pages", id, overflow, d.meta.pages)
 		}
 		if err := readFull(d.file, buffer, at); err != nil {
 			return nil, err
@@ -54,16 +62,19 @@ func (d *database) read(id uint64, depth int) (*page, error) {
 	return headerOf(buffer, at), nil
 }
 
-// grow returns a buffer for a page with overflow, or nil if the size is implausible. Only bucket leaves may be large, and they share one
-// buffer, so a damaged file cannot allocate a large buffer at each depth.
-func (d *database) grow(depth int, p *page, overflow uint64) []byte {
+// overflowBuffer returns a buffer for a page with overflow, or nil if the size is implausible. Only bucket leaves may
+// be large, and they share one buffer, so a damaged file cannot allocate a large buffer at each depth.
+func (d *database) overflowBuffer(depth int, p *page, overflow uint64) []byte {
 	length := (overflow + 1) * uint64(d.meta.pageSize) //nolint:gosec // positive
 	if overflow >= d.meta.pages-p.id || length > maxSpan {
 		return nil
 	}
+
 	buffer := &d.buffers[depth]
-	if length > maxSmallSpan && (p.flags != flagFreelist || depth != 0) {
-		if p.flags != flagLeaf || depth < maxRootDepth {
+	isFreelist := p.flags == flagFreelist && depth == 0
+	if length > maxSmallSpan && !isFreelist {
+		isBucketLeaf := p.flags == flagLeaf && depth >= maxRootDepth
+		if !isBucketLeaf {
 			return nil
 		}
 		buffer = &d.large
@@ -74,11 +85,19 @@ func (d *database) grow(depth int, p *page, overflow uint64) []byte {
 	return (*buffer)[:length]
 }
 
+// headerOf decodes the header of the page in b, which is at this offset of the file.
 func headerOf(b []byte, at int64) *page {
 	le := binary.LittleEndian
-	return &page{id: le.Uint64(b), at: at, flags: le.Uint16(b[8:]), count: int(le.Uint16(b[10:])), data: b}
+	return &page{
+		id:    le.Uint64(b),
+		at:    at,
+		flags: le.Uint16(b[pageFlagsOffset:]),
+		count: int(le.Uint16(b[pageCountOffset:])),
+		data:  b,
+	}
 }
 
+// readFreelist records the pages of the stored free list as free.
 func (d *database) readFreelist() error {
 	p, err := d.load(d.meta.freelist, 0)
 	if err != nil {
@@ -87,17 +106,24 @@ func (d *database) readFreelist() error {
 	if p.flags != flagFreelist {
 		return damagedAt(p.at, "the free list, page %d, has flags %#x", p.id, p.flags)
 	}
-	ids, count := p.data[pageHeaderSize:], uint64(p.count) //nolint:gosec // 16 bits
+
+	ids := p.data[pageHeaderSize:]
+	count := uint64(p.count) //nolint:gosec // 16 bits
 	if p.count == longFreelist {
-		count, ids = binary.LittleEndian.Uint64(ids), ids[8:]
+		// The count does not fit into the header, so it takes the place of the first ID.
+		count = binary.LittleEndian.Uint64(ids)
+		ids = ids[pageIDSize:]
 	}
-	if count > uint64(len(ids)/8) {
+	if count > uint64(len(ids)/pageIDSize) {
 		return damagedAt(p.at, "the free list claims %d pages, more than it can hold", count)
 	}
+
 	for i := range count {
-		id := binary.LittleEndian.Uint64(ids[i*8:])
-		if id < 2 || id >= d.meta.pages || d.free.has(id) || d.reached.has(id) {
-			return damagedAt(p.at, "the free list contains page %d of %d, which cannot be free or is listed twice", id, d.meta.pages)
+		id := binary.LittleEndian.Uint64(ids[i*pageIDSize:])
+		canBeFree := d.meta.isDataPage(id) && !d.reached.has(id)
+		if !canBeFree || d.free.has(id) {
+			return damagedAt(p.at,
+				"the free list contains page %d of %d, which cannot be free or is listed twice", id, d.meta.pages)
 		}
 		d.free.set(id)
 	}
@@ -109,6 +135,7 @@ func (d *database) checkLost() error {
 	if d.meta.freelist == noFreelist {
 		return nil
 	}
+
 	for id := range d.meta.pages {
 		if !d.reached.has(id) && !d.free.has(id) {
 			return damagedAt(d.offset(id), "page %d is neither in use nor free", id)
@@ -126,10 +153,12 @@ func (d *database) offset(id uint64) int64 {
 }
 
 func readFull(f io.ReaderAt, b []byte, at int64) error {
-	if _, err := f.ReadAt(b, at); err != nil && !errors.Is(err, io.EOF) {
-		return fmt.Errorf("read the database at byte %d: %w", at, err)
-	} else if err != nil {
+	_, err := f.ReadAt(b, at)
+	if errors.Is(err, io.EOF) {
 		return damagedAt(at, "the file ends within a page")
+	}
+	if err != nil {
+		return fmt.Errorf("read the database at byte %d: %w", at, err)
 	}
 	return nil
 }

@@ -39,6 +39,39 @@ const (
 	defaultSearchSize = 1024
 )
 
+const (
+	// metaPages is the number of meta pages, with which a file starts.
+	metaPages  = 2
+	pageIDSize = 8
+)
+
+// Offsets of the fields in a page header, which starts with the page's ID.
+const (
+	pageFlagsOffset    = 8
+	pageCountOffset    = 10
+	pageOverflowOffset = 12
+)
+
+// Offsets of the fields in the body of a meta page, which starts with boltMagic.
+const (
+	metaVersionOffset  = 4
+	metaPageSizeOffset = 8
+	metaRootOffset     = 16
+	metaFreelistOffset = 32
+	metaPagesOffset    = 40
+	metaTxidOffset     = 48
+)
+
+// Offsets of the fields in an element. A branch element starts with the position of its key, and a leaf element with
+// its flags. A position is relative to the element.
+const (
+	branchKeySizeOffset = 4
+	branchChildOffset   = 8
+	leafPositionOffset  = 4
+	leafKeySizeOffset   = 8
+	leafValueSizeOffset = 12
+)
+
 // meta is the content of a meta page.
 type meta struct {
 	pageSize int64
@@ -52,16 +85,21 @@ type meta struct {
 // size returns the offset at which the last page ends. It never exceeds the file's size.
 func (m *meta) size() int64 { return int64(m.pages) * m.pageSize } //nolint:gosec // see readMeta
 
+// isDataPage reports whether an ID is in the file, and is not that of a meta page.
+func (m *meta) isDataPage(id uint64) bool { return id >= metaPages && id < m.pages }
+
 // openDatabase opens a file for writing and reads its meta page.
 func openDatabase(path string) (*os.File, meta, error) {
 	f, err := os.OpenFile(path, os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, meta{}, scratch.Failed(err)
 	}
+
 	info, err := f.Stat()
 	if err != nil {
 		return nil, meta{}, errors.Join(scratch.Failed(err), f.Close())
 	}
+
 	m, err := readMeta(f, info.Size())
 	if err != nil {
 		return nil, meta{}, errors.Join(err, f.Close())
@@ -71,50 +109,65 @@ func openDatabase(path string) (*os.File, meta, error) {
 
 // damagedAt returns the error for damage at an offset.
 func damagedAt(at int64, format string, args ...any) error {
-	return fault.Terminalf(backupsv1alpha1.ReasonArtifactBroken, "the database is damaged at byte %d: %s", at, fmt.Sprintf(format, args...))
+	return fault.Terminalf(backupsv1alpha1.ReasonArtifactBroken,
+		"the database is damaged at byte %d: %s", at, fmt.Sprintf(format, args...))
 }
 
-// readMeta returns the newer of the valid meta pages. The first is at offset 0. The second is at the page size, which only a meta page
-// records, so it is searched for if the first is invalid.
+// readMeta returns the newer of the valid meta pages, and checks it against the size of the file.
 func readMeta(f io.ReaderAt, size int64) (meta, error) {
-	m, firstErr := metaAt(f, 0)
-	if fault.ClassOf(firstErr) == fault.Terminal {
-		return meta{}, firstErr
-	}
-	for at := int64(defaultSearchSize); at <= maxPageSize; at *= 2 {
-		if firstErr == nil && at != m.pageSize {
-			continue
-		}
-		second, err := metaAt(f, at)
-		if err == nil && second.pageSize != at {
-			err = damagedAt(at, "the second meta page has a page size of %d bytes", second.pageSize)
-		}
-		if err == nil {
-			if firstErr != nil || second.txid > m.txid {
-				m, firstErr = second, nil
-			}
-			break
-		}
-		if fault.ClassOf(err) == fault.Terminal {
-			return meta{}, err
-		}
-	}
-	if firstErr != nil {
-		return meta{}, damagedAt(0, "neither of its two meta pages is valid (the first: %v)", firstErr)
+	m, err := newestMeta(f)
+	if err != nil {
+		return meta{}, err
 	}
 	if limit := uint64(size / m.pageSize); m.pages > limit { //nolint:gosec // positive
 		return meta{}, fault.Terminalf(backupsv1alpha1.ReasonArtifactTruncated,
 			"the database is truncated: it ends at byte %d of %s", size, formatSize(m.pages, m.pageSize))
 	}
-	if m.root < 2 || m.root >= m.pages {
+	if !m.isDataPage(m.root) {
 		return meta{}, damagedAt(0, "the meta page puts the root at page %d of %d", m.root, m.pages)
 	}
 	return m, checkMetaHeaders(f, m)
 }
 
+// newestMeta returns the newer of the valid meta pages. The first is at offset 0. The offset of the second is the page
+// size, which only a meta page records, so all page sizes are tried if the first is invalid.
+func newestMeta(f io.ReaderAt) (meta, error) {
+	first, firstErr := metaAt(f, 0)
+	if fault.ClassOf(firstErr) == fault.Terminal {
+		return meta{}, firstErr
+	}
+
+	firstValid := firstErr == nil
+
+	for at := int64(defaultSearchSize); at <= maxPageSize; at *= 2 {
+		if firstValid && at != first.pageSize {
+			continue
+		}
+		second, err := metaAt(f, at)
+		if err != nil {
+			if fault.ClassOf(err) == fault.Terminal {
+				return meta{}, err
+			}
+			continue
+		}
+		if second.pageSize != at {
+			return meta{}, damagedAt(at, "the second meta page has a page size of %d bytes", second.pageSize)
+		}
+		if !firstValid || second.txid > first.txid {
+			return second, nil
+		}
+		return first, nil
+	}
+
+	if !firstValid {
+		return meta{}, damagedAt(0, "neither of its two meta pages is valid (the first: %v)", firstErr)
+	}
+	return first, nil
+}
+
 // checkMetaHeaders checks both meta pages, even the unused one, because bbolt panics on an invalid header.
 func checkMetaHeaders(f io.ReaderAt, m meta) error {
-	for id := range int64(2) {
+	for id := range int64(metaPages) {
 		at := id * m.pageSize
 		b := make([]byte, pageHeaderSize)
 		if err := readFull(f, b, at); err != nil {
@@ -127,6 +180,7 @@ func checkMetaHeaders(f io.ReaderAt, m meta) error {
 	return nil
 }
 
+// formatSize returns the size of the pages in bytes, or their number if the product could overflow.
 func formatSize(pages uint64, pageSize int64) string {
 	if pages > 1<<47 {
 		return fmt.Sprintf("%d pages", pages)
@@ -134,37 +188,50 @@ func formatSize(pages uint64, pageSize int64) string {
 	return fmt.Sprint(pages * uint64(pageSize)) //nolint:gosec // positive
 }
 
-// metaAt reads a meta page. If its checksum is correct but its content is not, the error is terminal: bbolt would still use that page, and
-// so read a different tree than the one checked here.
+// metaAt reads a meta page. If its checksum is correct but its content is not, the error is terminal: bbolt would still
+// use that page, and so read a different tree than the one checked here.
 func metaAt(f io.ReaderAt, at int64) (meta, error) {
 	b := make([]byte, pageHeaderSize+metaSize)
-	if _, err := f.ReadAt(b, at); err != nil && !errors.Is(err, io.EOF) {
-		return meta{}, err
-	} else if err != nil {
+	_, err := f.ReadAt(b, at)
+	if errors.Is(err, io.EOF) {
 		return meta{}, errors.New("the file ends within it")
 	}
-	le := binary.LittleEndian
-	flags, body := le.Uint16(b[8:]), b[pageHeaderSize:]
-	m := meta{
-		pageSize: int64(le.Uint32(body[8:])), root: le.Uint64(body[16:]), freelist: le.Uint64(body[32:]),
-		pages: le.Uint64(body[40:]), txid: le.Uint64(body[48:]),
-		raw: [metaSize]byte(body),
+	if err != nil {
+		return meta{}, err
 	}
+
+	le := binary.LittleEndian
+	flags := le.Uint16(b[pageFlagsOffset:])
+	body := b[pageHeaderSize:]
+	m := meta{
+		pageSize: int64(le.Uint32(body[metaPageSizeOffset:])),
+		root:     le.Uint64(body[metaRootOffset:]),
+		freelist: le.Uint64(body[metaFreelistOffset:]),
+		pages:    le.Uint64(body[metaPagesOffset:]),
+		txid:     le.Uint64(body[metaTxidOffset:]),
+		raw:      [metaSize]byte(body),
+	}
+
 	sum := fnv.New64a()
 	_, _ = sum.Write(body[:metaSummed])
 	switch {
 	case le.Uint32(body) != boltMagic:
 		return meta{}, fmt.Errorf("magic number %#x", le.Uint32(body))
-	case le.Uint32(body[4:]) != boltVersion:
-		return meta{}, fmt.Errorf("format version %d", le.Uint32(body[4:]))
+	case le.Uint32(body[metaVersionOffset:]) != boltVersion:
+		return meta{}, fmt.Errorf("format version %d", le.Uint32(body[metaVersionOffset:]))
 	case le.Uint64(body[metaSummed:]) != sum.Sum64():
 		return meta{}, errors.New("its checksum is wrong")
 	case flags != flagMeta:
 		return meta{}, damagedAt(at, "a meta page has flags %#x", flags)
-	case m.pageSize < minPageSize || m.pageSize > maxPageSize || m.pageSize&(m.pageSize-1) != 0:
+	case !isValidPageSize(m.pageSize):
 		return meta{}, damagedAt(at, "a meta page has a page size of %d bytes", m.pageSize)
 	}
 	return m, nil
+}
+
+func isValidPageSize(size int64) bool {
+	isPowerOfTwo := size&(size-1) == 0
+	return isPowerOfTwo && size >= minPageSize && size <= maxPageSize
 }
 
 // page is a page with its overflow, and its offset in the file. An inline bucket's page is inside the bucket's value.
@@ -192,23 +259,32 @@ func (p *page) element(i int) (element, error) {
 	if start+elementSize > len(p.data) {
 		return element{}, damagedAt(p.at, "page %d claims %d entries, more than it can hold", p.id, p.count)
 	}
+
 	buf := p.data[start:]
 	var e element
 	var pos, keySize, valueSize int64
 	if p.flags == flagBranch {
-		pos, keySize, e.child = int64(le.Uint32(buf)), int64(le.Uint32(buf[4:])), le.Uint64(buf[8:])
+		pos = int64(le.Uint32(buf))
+		keySize = int64(le.Uint32(buf[branchKeySizeOffset:]))
+		e.child = le.Uint64(buf[branchChildOffset:])
 	} else {
 		e.bucket = le.Uint32(buf)&elementIsBucket != 0
-		pos, keySize, valueSize = int64(le.Uint32(buf[4:])), int64(le.Uint32(buf[8:])), int64(le.Uint32(buf[12:]))
+		pos = int64(le.Uint32(buf[leafPositionOffset:]))
+		keySize = int64(le.Uint32(buf[leafKeySizeOffset:]))
+		valueSize = int64(le.Uint32(buf[leafValueSizeOffset:]))
 	}
-	from := int64(start) + pos
-	if from+keySize+valueSize > int64(len(p.data)) {
+
+	keyStart := int64(start) + pos
+	keyEnd := keyStart + keySize
+	valueEnd := keyEnd + valueSize
+	if valueEnd > int64(len(p.data)) {
 		return element{}, damagedAt(p.at+int64(start),
-			"entry %d of page %d extends to byte %d of a page of %d bytes", i, p.id, from+keySize+valueSize, len(p.data))
+			"entry %d of page %d extends to byte %d of a page of %d bytes", i, p.id, valueEnd, len(p.data))
 	}
-	e.at = p.at + from
-	e.key = p.data[from : from+keySize : from+keySize]
-	e.value = p.data[from+keySize : from+keySize+valueSize : from+keySize+valueSize]
+
+	e.at = p.at + keyStart
+	e.key = p.data[keyStart:keyEnd:keyEnd]
+	e.value = p.data[keyEnd:valueEnd:valueEnd]
 	return e, nil
 }
 
@@ -219,8 +295,8 @@ func newBitmap(n uint64) bitmap    { return make(bitmap, n/64+1) }
 func (b bitmap) has(i uint64) bool { return b[i/64]&(1<<(i%64)) != 0 }
 func (b bitmap) set(i uint64)      { b[i/64] |= 1 << (i % 64) }
 
-// UsedSize returns the offset at which the last page ends, which is the size of a snapshot. The file in a data directory is longer,
-// because etcd extends it in advance.
+// UsedSize returns the offset at which the last page ends, which is the size of a snapshot. The file in a data
+// directory is longer, because etcd extends it in advance.
 func UsedSize(file io.ReaderAt, size int64) (int64, error) {
 	m, err := readMeta(file, size)
 	return m.size(), err

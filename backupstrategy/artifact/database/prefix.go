@@ -5,12 +5,17 @@ import "bytes"
 // maxPrefixes limits the number of prefixes in a report. Further ones are counted in Facts.Rest.
 const maxPrefixes = 1000
 
-// Prefix returns a key's first two path segments, such as /registry/pods, but never its last, so a flat key space has one prefix.
+// Prefix returns a key's first two path segments, such as /registry/pods, but never its last, so a flat key space has
+// one prefix.
 func Prefix(key []byte) string {
-	rest, lead := key, 0
-	if len(rest) > 0 && rest[0] == '/' {
-		rest, lead = rest[1:], 1
+	start := 0 // of the first segment
+	if len(key) > 0 && key[0] == '/' {
+		start = 1
 	}
+
+	rest := key[start:]
+
+	// Move end past the slash that follows each of the first two segments.
 	end := 0
 	for range 2 {
 		i := bytes.IndexByte(rest[end:], '/')
@@ -20,9 +25,9 @@ func Prefix(key []byte) string {
 		end += i + 1
 	}
 	if end == 0 {
-		return string(key[:lead])
+		return string(key[:start])
 	}
-	return string(key[:lead+end-1])
+	return string(key[:start+end-1])
 }
 
 // maxNameBytes bounds the length of a prefix or root that is kept in memory. A key can be as large as a request.
@@ -31,11 +36,13 @@ const maxNameBytes = 512
 // maxRoots bounds the number of first path segments.
 const maxRoots = 1000
 
-// Root returns a key's first path segment, such as registry for /registry/pods/a/b, or "". Kamaji gives each tenant its own root.
+// Root returns a key's first path segment, such as registry for /registry/pods/a/b, or "". Kamaji gives each tenant its
+// own root.
 func Root(key []byte) string {
 	if len(key) == 0 || key[0] != '/' {
 		return ""
 	}
+
 	end := bytes.IndexByte(key[1:], '/')
 	if end < 0 {
 		return ""
@@ -43,8 +50,8 @@ func Root(key []byte) string {
 	return string(key[1 : 1+end])
 }
 
-// prefixes numbers the prefixes. A prefix beyond the limit goes to an overflow entry for its root, so that every root is still known. Once
-// there are too many roots as well, it goes to number 0.
+// prefixes assigns a number to each prefix. Prefixes beyond the limit share one overflow entry per root, so that every
+// root is still known. Once there are too many roots as well, further prefixes get number 0.
 type prefixes struct {
 	numbers  map[string]uint32
 	names    []string          // by number; empty for an overflow entry
@@ -53,7 +60,12 @@ type prefixes struct {
 }
 
 func newPrefixes() *prefixes {
-	return &prefixes{numbers: map[string]uint32{}, names: []string{""}, overflow: map[string]uint32{}, roots: []string{""}}
+	return &prefixes{
+		numbers:  map[string]uint32{},
+		names:    []string{""},
+		overflow: map[string]uint32{},
+		roots:    []string{""},
+	}
 }
 
 func (p *prefixes) number(key []byte) uint32 {
@@ -65,29 +77,34 @@ func (p *prefixes) number(key []byte) uint32 {
 		p.numbers[name] = p.add(name, Root(key))
 		return p.numbers[name]
 	}
+
 	root := Root(key)
 	if len(root) > maxNameBytes {
-		root = "" // counted like a key without a root, so that the list of roots still counts as complete
+		// The key is counted like a key without a root, so that the list of roots still counts as complete.
+		root = ""
 	}
-	n, ok := p.overflow[root]
-	switch {
-	case ok:
-	case len(p.overflow) >= maxRoots:
+	if n, ok := p.overflow[root]; ok {
+		return n
+	}
+	if len(p.overflow) >= maxRoots {
 		return 0
-	default:
-		n = p.add("", root)
-		p.overflow[root] = n
 	}
+
+	n := p.add("", root)
+	p.overflow[root] = n
 	return n
 }
 
 // isOverflow distinguishes overflow entries from the prefix of keys without a slash, whose name is also empty.
 func (p *prefixes) isOverflow(n uint32) bool {
-	name := p.names[n]
-	return name == "" && (n == 0 || p.numbers[name] != n)
+	if p.names[n] != "" {
+		return false
+	}
+	return n == 0 || p.numbers[""] != n
 }
 
 func (p *prefixes) add(name, root string) uint32 {
-	p.names, p.roots = append(p.names, name), append(p.roots, root)
+	p.names = append(p.names, name)
+	p.roots = append(p.roots, root)
 	return uint32(len(p.names) - 1) //nolint:gosec // at most maxPrefixes and maxRoots
 }

@@ -28,7 +28,8 @@ type Revision struct {
 	Size int
 }
 
-// Revisions visits all revisions in order, and checks the file's structure as Inspect does. For size, see Options.DatabaseBytes.
+// Revisions visits all revisions in order, and checks the file's structure as Inspect does. For size, see
+// Options.DatabaseBytes.
 func Revisions(ctx context.Context, path string, size int64, each func(Revision) error) error {
 	f, err := os.Open(path)
 	if err != nil {
@@ -44,18 +45,29 @@ func RevisionsOfFile(ctx context.Context, f *os.File, size int64, each func(Revi
 	if err != nil {
 		return err
 	}
+
 	ahead := &readAhead{file: f, size: size, buffer: make([]byte, 0, walkBuffer)}
 	_, err = walk(ctx, ahead, size, func(bucket, key, value []byte, at int64) error {
 		if key == nil || string(bucket) != bucketKey {
 			return nil
 		}
 		main, deleted, kv, err := parseEntry(key, value, at)
-		if err != nil || len(kv.key) == 0 { // a restore with a revision bump leaves an entry without a key
+		if err != nil {
 			return err
 		}
+		if len(kv.key) == 0 {
+			// A restore with a revision bump leaves an entry without a key.
+			return nil
+		}
 		return each(Revision{
-			Key: kv.key, Main: main, Sub: int64(binary.BigEndian.Uint64(key[9:])), Deleted: deleted, Lease: kv.lease,
-			Entry: value, At: at + int64(len(key)), Size: len(value),
+			Key:     kv.key,
+			Main:    main,
+			Sub:     int64(binary.BigEndian.Uint64(key[revisionSubOffset:])),
+			Deleted: deleted,
+			Lease:   kv.lease,
+			Entry:   value,
+			At:      at + int64(len(key)),
+			Size:    len(value),
 		})
 	})
 	if err != nil {
@@ -70,7 +82,8 @@ func ValueAt(f io.ReaderAt, at int64, size int) ([]byte, error) {
 	if err := readFull(f, entry, at); err != nil {
 		return nil, err
 	}
-	kv, err := keyValue(entry)
+
+	kv, err := parseKeyValue(entry)
 	return kv.value, err
 }
 
@@ -79,6 +92,7 @@ func databaseSize(f *os.File, known int64) (int64, error) {
 	if known != 0 {
 		return known, nil
 	}
+
 	info, err := f.Stat()
 	if err != nil {
 		return 0, err
@@ -86,28 +100,45 @@ func databaseSize(f *os.File, known int64) (int64, error) {
 	return info.Size() - info.Size()%SectorSize, nil
 }
 
+// A key of the key bucket is a revision: the main revision in 8 bytes, an underscore, and the sub revision in 8 bytes.
+// The tombstone follows if the revision is a deletion.
 const (
-	revisionSize = 17 // main, an underscore, sub
-	tombstone    = 't'
+	revisionSize            = 17
+	revisionSeparatorOffset = 8
+	revisionSubOffset       = 9
+	tombstone               = 't'
 )
 
-// revision processes an entry of the key bucket: a revision, and the key and value that it wrote.
-func (r *report) revision(key, value []byte, at int64) error {
+// Numbers of the protobuf fields in etcd's mvccpb.KeyValue.
+const (
+	kvFieldKey            = 1
+	kvFieldCreateRevision = 2
+	kvFieldModRevision    = 3
+	kvFieldVersion        = 4
+	kvFieldValue          = 5
+	kvFieldLease          = 6
+)
+
+// addRevision processes an entry of the key bucket: a revision, and the key and value that it wrote.
+func (r *report) addRevision(key, value []byte, at int64) error {
 	main, deleted, kv, err := parseEntry(key, value, at)
 	if err != nil {
 		return err
 	}
+
 	r.facts.Revision = max(r.facts.Revision, main)
 	r.facts.Revisions++
 	if len(kv.key) == 0 {
 		// A restore with a revision bump leaves an entry without a key.
 		return nil
 	}
+
 	prefix := r.prefixes.number(kv.key)
-	r.nodes.written(kv.key, deleted)
+	r.nodes.recordRevision(kv.key, deleted)
 	if deleted {
 		return r.keys.update(kv.key, keyState{prefix: prefix})
 	}
+
 	s := keyState{bytes: int64(len(kv.key) + len(kv.value)), prefix: prefix, trait: r.traits.number(kv.key, kv.value)}
 	if kv.lease != 0 {
 		s.flags = stateLeased
@@ -121,17 +152,23 @@ func parseEntry(key, value []byte, at int64) (main int64, deleted bool, kv store
 	if !ok {
 		return 0, false, kv, damagedAt(at, "%s is not a valid revision", quoteKey(key))
 	}
-	if kv, err = keyValue(value); err != nil {
+	if kv, err = parseKeyValue(value); err != nil {
 		return 0, false, kv, damagedAt(at, "the value of revision %d cannot be read: %v", main, err)
 	}
 	return main, deleted, kv, nil
 }
 
 func parseRevision(b []byte) (main int64, deleted, ok bool) {
-	if len(b) != revisionSize && (len(b) != revisionSize+1 || b[revisionSize] != tombstone) || b[8] != '_' || b[0] > 0x7f {
+	deleted = len(b) == revisionSize+1 && b[revisionSize] == tombstone
+	if len(b) != revisionSize && !deleted {
 		return 0, false, false
 	}
-	return int64(binary.BigEndian.Uint64(b)), len(b) > revisionSize, true //nolint:gosec // the sign bit is clear
+
+	negative := b[0] > 0x7f
+	if negative || b[revisionSeparatorOffset] != '_' {
+		return 0, false, false
+	}
+	return int64(binary.BigEndian.Uint64(b)), deleted, true //nolint:gosec // the sign bit is clear
 }
 
 func encodeRevision(main, sub int64) []byte {
@@ -141,14 +178,14 @@ func encodeRevision(main, sub int64) []byte {
 
 // AppendEntry appends the Entry of a key without a lease to b.
 func AppendEntry(b, key, value []byte, created, modified, version int64) []byte {
-	b = protowire.AppendBytes(protowire.AppendTag(b, 1, protowire.BytesType), key)
-	b = protowire.AppendVarint(protowire.AppendTag(b, 2, protowire.VarintType), uint64(created))
-	b = protowire.AppendVarint(protowire.AppendTag(b, 3, protowire.VarintType), uint64(modified))
-	b = protowire.AppendVarint(protowire.AppendTag(b, 4, protowire.VarintType), uint64(version))
+	b = protowire.AppendBytes(protowire.AppendTag(b, kvFieldKey, protowire.BytesType), key)
+	b = protowire.AppendVarint(protowire.AppendTag(b, kvFieldCreateRevision, protowire.VarintType), uint64(created))
+	b = protowire.AppendVarint(protowire.AppendTag(b, kvFieldModRevision, protowire.VarintType), uint64(modified))
+	b = protowire.AppendVarint(protowire.AppendTag(b, kvFieldVersion, protowire.VarintType), uint64(version))
 	if len(value) == 0 {
 		return b
 	}
-	return protowire.AppendBytes(protowire.AppendTag(b, 5, protowire.BytesType), value)
+	return protowire.AppendBytes(protowire.AppendTag(b, kvFieldValue, protowire.BytesType), value)
 }
 
 // storedKey is the part of a mvccpb.KeyValue that is counted.
@@ -157,14 +194,14 @@ type storedKey struct {
 	lease      int64
 }
 
-func keyValue(b []byte) (kv storedKey, err error) {
+func parseKeyValue(b []byte) (kv storedKey, err error) {
 	err = forEachField(b, func(number protowire.Number, text []byte, n uint64) {
 		switch number {
-		case 1:
+		case kvFieldKey:
 			kv.key = text
-		case 5:
+		case kvFieldValue:
 			kv.value = text
-		case 6:
+		case kvFieldLease:
 			kv.lease = int64(n)
 		}
 	})

@@ -18,12 +18,14 @@ import (
 // squeezeBuffer is the size of the read and write buffers.
 const squeezeBuffer = 1 << 20
 
-// Squeeze removes the free pages of a database in place, keeps the order of the others, and also writes the result to sum. Like etcd's own
-// files, the result has no free list.
+// Squeeze removes the free pages of a database in place, and keeps the order of the other pages. It also writes the
+// result to sum, so that the caller can hash it without another read. Like etcd's own files, the result has no free
+// list.
 //
-// Only page IDs change, so it costs about as much as reading the file twice. Rewriting each entry, as bbolt's Compact does, takes several
-// times as long as etcdutl's entire restore, and a second copy dominates the cost once the page cache is full. Pages only move towards the
-// start, so none is overwritten before it is read. If Squeeze is interrupted, the file is unusable.
+// Only page IDs change, so it costs about as much as reading the file twice. Rewriting each entry, as bbolt's Compact
+// does, takes several times as long as etcdutl's entire restore, and a second copy dominates the cost once the page
+// cache is full. Pages only move towards the start, so none is overwritten before it is read. If Squeeze is
+// interrupted, the file is unusable.
 func Squeeze(ctx context.Context, path string, sum io.Writer) error {
 	f, m, err := openDatabase(path)
 	if err != nil {
@@ -31,21 +33,23 @@ func Squeeze(ctx context.Context, path string, sum io.Writer) error {
 	}
 	defer func() { _ = f.Close() }()
 	ahead := &readAhead{file: f, size: m.size(), buffer: make([]byte, 0, squeezeBuffer)}
-	c := &squeezer{database: *newDatabase(ahead, m)}
-	if err := c.findUsedPages(ctx); err != nil {
+	s := &squeezer{database: *newDatabase(ahead, m)}
+	if err := s.findUsedPages(ctx); err != nil {
 		return err
 	}
-	write := func(sum io.Writer) error { return c.write(ctx, io.MultiWriter(io.NewOffsetWriter(f, 0), sum)) }
+
+	write := func(pipe io.Writer) error { return s.write(ctx, io.MultiWriter(io.NewOffsetWriter(f, 0), pipe)) }
 	if err := writeConcurrently(sum, write); err != nil {
 		return err
 	}
-	if err := f.Truncate(int64(c.reachedCount) * m.pageSize); err != nil { //nolint:gosec // not above the file's size
+	if err := f.Truncate(int64(s.reachedCount) * m.pageSize); err != nil { //nolint:gosec // not above the file's size
 		return scratch.Failed(err)
 	}
 	return scratch.Failed(f.Close())
 }
 
-// writeConcurrently passes what work writes to a writer in another goroutine, which is at most one buffer behind.
+// writeConcurrently calls work with a pipe, which another goroutine copies to the writer to. That goroutine is at most
+// one buffer behind.
 func writeConcurrently(to io.Writer, work func(io.Writer) error) error {
 	reader, writer := io.Pipe()
 	var group errgroup.Group
@@ -66,10 +70,12 @@ type squeezer struct {
 // squeezeDepth is a depth at which load accepts large leaves.
 const squeezeDepth = maxRootDepth
 
-// findUsedPages finds the pages of all trees, including nested buckets. All pages share one buffer, so references are copied first.
+// findUsedPages finds the pages of all trees, including nested buckets. All pages share one buffer, so references are
+// copied first.
 func (s *squeezer) findUsedPages(ctx context.Context) error {
-	var below []uint64
-	for next := []uint64{s.meta.root}; len(next) > 0; {
+	var below []uint64 // the pages that the current page refers to
+	next := []uint64{s.meta.root}
+	for len(next) > 0 {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -80,13 +86,17 @@ func (s *squeezer) findUsedPages(ctx context.Context) error {
 			return err
 		}
 		below = below[:0]
-		if err := eachReference(p, func(b []byte) { below = append(below, binary.LittleEndian.Uint64(b)) }); err != nil {
+		err = eachReference(p, func(b []byte) {
+			below = append(below, binary.LittleEndian.Uint64(b))
+		})
+		if err != nil {
 			return err
 		}
 		// Push in reverse, so that pages are read in key order, which is roughly their order in the file.
 		slices.Reverse(below)
 		next = append(next, below...)
 	}
+
 	s.before = make([]uint64, len(s.reached))
 	for i := 1; i < len(s.reached); i++ {
 		s.before[i] = s.before[i-1] + uint64(bits.OnesCount64(s.reached[i-1]))
@@ -99,19 +109,28 @@ func eachReference(p *page, each func(b []byte)) error {
 	if p.flags != flagBranch && p.flags != flagLeaf {
 		return damagedAt(p.at, "page %d of a tree has flags %#x, which is neither branch nor leaf", p.id, p.flags)
 	}
+
 	for i := range p.count {
 		e, err := p.element(i)
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
-		case p.flags == flagBranch:
+		}
+		if p.flags == flagBranch {
 			start := pageHeaderSize + i*elementSize
-			each(p.data[start+8 : start+elementSize])
-		case !e.bucket:
-		case len(e.value) < bucketHeaderSize:
+			each(p.data[start+branchChildOffset : start+elementSize])
+			continue
+		}
+
+		// In a leaf, only a bucket refers to a page. Its header starts with the ID of its root page, or 0 if it is
+		// inline.
+		if !e.bucket {
+			continue
+		}
+		if len(e.value) < bucketHeaderSize {
 			return damagedAt(e.at, "bucket %s has a header of %d bytes", quoteKey(e.key), len(e.value))
-		case binary.LittleEndian.Uint64(e.value) != 0: // else it is inline
-			each(e.value[:8])
+		}
+		if binary.LittleEndian.Uint64(e.value) != 0 {
+			each(e.value[:pageIDSize])
 		}
 	}
 	return nil
@@ -120,15 +139,18 @@ func eachReference(p *page, each func(b []byte)) error {
 // renumbered returns the new ID of a used page.
 func (s *squeezer) renumbered(id uint64) uint64 {
 	word := id / 64
-	return s.before[word] + uint64(bits.OnesCount64(s.reached[word]&(1<<(id%64)-1)))
+	lowerBits := uint64(1)<<(id%64) - 1
+	return s.before[word] + uint64(bits.OnesCount64(s.reached[word]&lowerBits))
 }
 
+// write writes the meta pages and then each used page, with new IDs in its header and its references.
 func (s *squeezer) write(ctx context.Context, target io.Writer) error {
 	out := bufio.NewWriterSize(target, squeezeBuffer)
 	if err := s.writeMetas(out); err != nil {
 		return err
 	}
-	for id := uint64(2); id < s.meta.pages; {
+
+	for id := uint64(metaPages); id < s.meta.pages; {
 		if !s.reached.has(id) {
 			id++
 			continue
@@ -158,16 +180,16 @@ func (s *squeezer) write(ctx context.Context, target io.Writer) error {
 // writeMetas writes both meta pages. The first is the newer one, as in a snapshot.
 func (s *squeezer) writeMetas(out io.Writer) error {
 	le := binary.LittleEndian
-	for id := range uint64(2) {
+	for id := range uint64(metaPages) {
 		b := make([]byte, s.meta.pageSize)
 		le.PutUint64(b, id)
-		le.PutUint16(b[8:], flagMeta)
+		le.PutUint16(b[pageFlagsOffset:], flagMeta)
 		body := b[pageHeaderSize : pageHeaderSize+metaSize]
 		copy(body, s.meta.raw[:])
-		le.PutUint64(body[16:], s.renumbered(s.meta.root))
-		le.PutUint64(body[32:], noFreelist)
-		le.PutUint64(body[40:], s.reachedCount)
-		le.PutUint64(body[48:], max(s.meta.txid, 1)-id)
+		le.PutUint64(body[metaRootOffset:], s.renumbered(s.meta.root))
+		le.PutUint64(body[metaFreelistOffset:], noFreelist)
+		le.PutUint64(body[metaPagesOffset:], s.reachedCount)
+		le.PutUint64(body[metaTxidOffset:], max(s.meta.txid, 1)-id)
 		sum := fnv.New64a()
 		_, _ = sum.Write(body[:metaSummed])
 		le.PutUint64(body[metaSummed:], sum.Sum64())
@@ -178,7 +200,7 @@ func (s *squeezer) writeMetas(out io.Writer) error {
 	return nil
 }
 
-// readAhead doubles its read size while offsets ascend, and resets it after a jump.
+// readAhead buffers the reads of a file. It doubles its read size while offsets ascend, and resets it after a jump.
 type readAhead struct {
 	file   io.ReaderAt
 	size   int64
@@ -189,26 +211,46 @@ type readAhead struct {
 
 // ReadAt implements io.ReaderAt.
 func (r *readAhead) ReadAt(b []byte, at int64) (int, error) {
-	length, limit, end := int64(len(b)), int64(cap(r.buffer)), r.at+int64(len(r.buffer))
-	if length > limit {
+	length := int64(len(b))
+	if length > int64(cap(r.buffer)) {
 		return r.file.ReadAt(b, at)
 	}
-	if at < r.at || at+length > end {
-		if r.at <= at && at <= end+r.window {
-			r.window = min(2*r.window, limit)
-		} else {
-			r.window = 0
-		}
-		r.window = max(r.window, length)
-		r.at, r.buffer = at, r.buffer[:max(min(r.window, r.size-at), 0)]
-		if n, err := r.file.ReadAt(r.buffer, at); err != nil {
-			r.buffer = r.buffer[:n]
+
+	buffered := at >= r.at && at+length <= r.end()
+	if !buffered {
+		if err := r.refill(at, length); err != nil {
 			return copy(b, r.buffer), err
 		}
 	}
+
 	n := copy(b, r.buffer[at-r.at:])
 	if n < len(b) {
 		return n, io.EOF
 	}
 	return n, nil
+}
+
+// end returns the offset in the file at which the buffer ends.
+func (r *readAhead) end() int64 { return r.at + int64(len(r.buffer)) }
+
+// refill reads at least length bytes from an offset into the buffer, unless the file ends first. After an error, the
+// buffer has the bytes that were read.
+func (r *readAhead) refill(at, length int64) error {
+	sequential := at >= r.at && at <= r.end()+r.window
+	if sequential {
+		r.window = min(2*r.window, int64(cap(r.buffer)))
+	} else {
+		r.window = 0
+	}
+
+	r.window = max(r.window, length)
+
+	remaining := max(r.size-at, 0)
+	r.at = at
+	r.buffer = r.buffer[:min(r.window, remaining)]
+	n, err := r.file.ReadAt(r.buffer, at)
+	if err != nil {
+		r.buffer = r.buffer[:n]
+	}
+	return err
 }

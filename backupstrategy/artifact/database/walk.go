@@ -8,25 +8,34 @@ import (
 	"io"
 )
 
-// visitor is called once per bucket with a nil key, and then for its entries in key order. The slices are valid only during the call, and
-// at is the key's offset in the file.
+// visitor is called once per bucket with a nil key, and then for its entries in key order. The slices are valid only
+// during the call, and at is the key's offset in the file.
 type visitor func(bucket, key, value []byte, at int64) error
 
 // database reads a bbolt file page by page.
 type database struct {
 	file io.ReaderAt
 	meta meta
-	// Each page is either reached from a tree or on the free list. Without a stored free list, all unreached pages are free.
+	// Each page is either reached from a tree or on the free list. Without a stored free list, all unreached pages are
+	// free.
 	reached, free bitmap
 	reachedCount  uint64
 	buffers       [][]byte // one for each depth
 	large         []byte   // for the one large leaf that is being read
-	limit         int      // depth that the current tree must not reach
+	depthLimit    int      // depth that the current tree must not reach
 }
 
 // newDatabase counts the two meta pages as reached.
 func newDatabase(file io.ReaderAt, m meta) *database {
-	d := &database{file: file, meta: m, reached: newBitmap(m.pages), free: newBitmap(m.pages), reachedCount: 2, limit: maxRootDepth}
+	d := &database{
+		file:         file,
+		meta:         m,
+		reached:      newBitmap(m.pages),
+		free:         newBitmap(m.pages),
+		reachedCount: metaPages,
+		depthLimit:   maxRootDepth,
+	}
+
 	d.reached.set(0)
 	d.reached.set(1)
 	return d
@@ -35,13 +44,14 @@ func newDatabase(file io.ReaderAt, m meta) *database {
 // keyRange is the range that a page may contain: from ≤ key < to. A nil bound is open.
 type keyRange struct{ from, to []byte }
 
-// walk visits all entries and checks the file's structure: meta pages, page headers and bounds, key order within and across pages, and that
-// no page is reached twice or lost.
+// walk visits all entries and checks the file's structure: meta pages, page headers and bounds, key order within and
+// across pages, and that no page is reached twice or lost.
 func walk(ctx context.Context, file io.ReaderAt, size int64, v visitor) (*database, error) {
 	m, err := readMeta(file, size)
 	if err != nil {
 		return nil, err
 	}
+
 	d := newDatabase(file, m)
 	if m.freelist != noFreelist {
 		if err := d.readFreelist(); err != nil {
@@ -54,7 +64,8 @@ func walk(ctx context.Context, file io.ReaderAt, size int64, v visitor) (*databa
 	return d, d.checkLost()
 }
 
-// buckets visits the entries of the root bucket, each of which must be a bucket.
+// buckets returns a function for the entries of the root bucket. It checks that an entry is a bucket, and calls v for
+// that bucket and its contents.
 func (d *database) buckets(ctx context.Context, v visitor) func(element) error {
 	return func(e element) error {
 		if !e.bucket {
@@ -66,49 +77,64 @@ func (d *database) buckets(ctx context.Context, v visitor) func(element) error {
 		}
 		return d.bucket(ctx, e, func(inner element) error {
 			if inner.bucket {
-				return damagedAt(inner.at, "bucket %s contains another bucket, %s, which etcd never writes", quoteKey(name), quoteKey(inner.key))
+				return damagedAt(inner.at,
+					"bucket %s contains another bucket, %s, which etcd never writes",
+					quoteKey(name), quoteKey(inner.key))
 			}
 			return v(name, inner.key, inner.value, inner.at)
 		})
 	}
 }
 
-// bucket walks a bucket's tree, using the buffers after those of the root's tree. A small bucket's only page is inline in its value.
+// bucket walks a bucket's tree, using the buffers after those of the root's tree. A small bucket's only page is inline
+// in its value.
 func (d *database) bucket(ctx context.Context, e element, each func(element) error) error {
 	if len(e.value) < bucketHeaderSize {
 		return damagedAt(e.at, "bucket %s has a header of %d bytes", quoteKey(e.key), len(e.value))
 	}
+
 	root := binary.LittleEndian.Uint64(e.value)
 	if root != 0 {
-		d.limit = maxDepth
-		defer func() { d.limit = maxRootDepth }()
+		d.depthLimit = maxDepth
+		defer func() { d.depthLimit = maxRootDepth }()
 		_, err := d.tree(ctx, root, maxRootDepth, keyRange{}, each)
 		return err
 	}
+
 	inline := e.value[bucketHeaderSize:]
 	if len(inline) < pageHeaderSize {
 		return damagedAt(e.at, "bucket %s has an inline page of %d bytes", quoteKey(e.key), len(inline))
 	}
+
 	p := headerOf(inline, e.at+int64(len(e.key))+bucketHeaderSize)
 	if p.flags != flagLeaf {
 		return damagedAt(p.at, "the inline page of bucket %s has flags %#x", quoteKey(e.key), p.flags)
 	}
+
 	_, err := d.leaf(p, keyRange{}, each)
 	return err
 }
 
 // tree walks a page and its descendants, and returns the last key.
-func (d *database) tree(ctx context.Context, id uint64, depth int, within keyRange, each func(element) error) ([]byte, error) {
-	if depth == d.limit {
+func (d *database) tree(
+	ctx context.Context,
+	id uint64,
+	depth int,
+	within keyRange,
+	each func(element) error,
+) ([]byte, error) {
+	if depth == d.depthLimit {
 		return nil, damagedAt(d.offset(id), "page %d is deeper than any tree that etcd writes", id)
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
+
 	p, err := d.load(id, depth)
 	if err != nil {
 		return nil, err
 	}
+
 	switch p.flags {
 	case flagLeaf:
 		return d.leaf(p, within, each)
@@ -118,6 +144,7 @@ func (d *database) tree(ctx context.Context, id uint64, depth int, within keyRan
 	return nil, damagedAt(p.at, "page %d of a tree has flags %#x, which is neither branch nor leaf", id, p.flags)
 }
 
+// leaf visits the entries of a leaf page, and returns the last key.
 func (d *database) leaf(p *page, within keyRange, each func(element) error) (last []byte, err error) {
 	last = within.from
 	for i := range p.count {
@@ -133,10 +160,19 @@ func (d *database) leaf(p *page, within keyRange, each func(element) error) (las
 	return last, nil
 }
 
-func (d *database) branch(ctx context.Context, p *page, depth int, within keyRange, each func(element) error) (last []byte, err error) {
+// branch walks the children of a branch page, and returns the last key below it. A child may contain the keys from its
+// own entry up to the next entry.
+func (d *database) branch(
+	ctx context.Context,
+	p *page,
+	depth int,
+	within keyRange,
+	each func(element) error,
+) (last []byte, err error) {
 	if p.count == 0 {
 		return nil, damagedAt(p.at, "branch page %d has no entries", p.id)
 	}
+
 	last = within.from
 	for i := range p.count {
 		e, err := p.orderedElement(i, last, within.to)
@@ -161,17 +197,24 @@ func (d *database) branch(ctx context.Context, p *page, depth int, within keyRan
 	return last, nil
 }
 
-// orderedElement returns the i-th entry, checked against the previous key and the upper bound. The first may equal the lower bound.
+// orderedElement returns the i-th entry, checked against the previous key and the upper bound. The first may equal the
+// lower bound.
 func (p *page) orderedElement(i int, before, to []byte) (element, error) {
 	e, err := p.element(i)
 	if err != nil {
 		return e, err
 	}
-	if order := bytes.Compare(before, e.key); before != nil && (order > 0 || order == 0 && i > 0) {
-		return e, damagedAt(e.at, "entry %d of page %d, key %s, does not come after %s", i, p.id, quoteKey(e.key), quoteKey(before))
+
+	order := bytes.Compare(before, e.key)
+	repeatsKey := order == 0 && i > 0
+	outOfOrder := order > 0 || repeatsKey
+	if before != nil && outOfOrder {
+		return e, damagedAt(e.at,
+			"entry %d of page %d, key %s, does not come after %s", i, p.id, quoteKey(e.key), quoteKey(before))
 	}
 	if to != nil && bytes.Compare(e.key, to) >= 0 {
-		return e, damagedAt(e.at, "entry %d of page %d, key %s, belongs after %s in the next page", i, p.id, quoteKey(e.key), quoteKey(to))
+		return e, damagedAt(e.at,
+			"entry %d of page %d, key %s, belongs after %s in the next page", i, p.id, quoteKey(e.key), quoteKey(to))
 	}
 	return e, nil
 }
