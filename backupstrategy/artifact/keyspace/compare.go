@@ -19,7 +19,8 @@ const (
 type Change struct {
 	Verdict
 	Key []byte // valid until the next change
-	// Then is the entry in the desired set, and Now the one in the current set. Either is zero if its set lacks the key.
+	// Then is the entry in the desired set, and Now the one in the current set. Either is zero if its set lacks the
+	// key.
 	Then, Now Entry
 }
 
@@ -32,57 +33,82 @@ func SameValue(then, now Entry) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+
 	b, err := now.Value()
 	return bytes.Equal(a, b), err
 }
 
-// Compare yields the differences between two sorted sets of keys. It skips keys that have a lease in either set, because such a key lives
-// only as long as its lease, and leases cannot be restored.
+// Compare yields the differences between two sorted sets of keys. It skips keys that have a lease in either set,
+// because such a key lives only as long as its lease, and leases cannot be restored.
 func Compare(then, now iter.Seq2[Entry, error], same Same) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
-		a, b := newCursor(then), newCursor(now)
-		defer a.stop()
-		defer b.stop()
+		thenCursor := newCursor(then)
+		nowCursor := newCursor(now)
+		defer thenCursor.stop()
+		defer nowCursor.stop()
+
 		for {
-			c, differs, more, err := next(a, b, same)
+			change, differs, more, err := compareNext(thenCursor, nowCursor, same)
 			if err != nil {
 				yield(Change{}, err)
 				return
 			}
-			if !more || (differs && !yield(c, nil)) {
+			if !more {
+				return
+			}
+			if differs && !yield(change, nil) {
 				return
 			}
 		}
 	}
 }
 
-// next consumes the lowest key of the two sets.
-func next(then, now *cursor[Entry], same Same) (c Change, differs, more bool, err error) {
-	a, err := then.head()
+// compareNext consumes the lowest key of the two sets. The change is meaningful only if differs is true. When both sets
+// are exhausted, more is false.
+func compareNext(then, now *cursor[Entry], same Same) (change Change, differs, more bool, err error) {
+	desired, err := then.head()
 	if err != nil {
-		return c, false, false, err
+		return Change{}, false, false, err
 	}
-	b, err := now.head()
+
+	current, err := now.head()
 	if err != nil {
-		return c, false, false, err
+		return Change{}, false, false, err
 	}
-	switch {
-	case a == nil && b == nil:
-		return c, false, false, nil
-	case b == nil || (a != nil && bytes.Compare(a.Key, b.Key) < 0):
+	if desired == nil && current == nil {
+		return Change{}, false, false, nil
+	}
+
+	order := compareHeads(desired, current)
+	if order < 0 {
 		then.take()
-		return Change{Verdict: Appears, Key: a.Key, Then: *a}, !a.Leased, true, nil
-	case a == nil || bytes.Compare(a.Key, b.Key) > 0:
-		now.take()
-		return Change{Verdict: Vanishes, Key: b.Key, Now: *b}, !b.Leased, true, nil
+		return Change{Verdict: Appears, Key: desired.Key, Then: *desired}, !desired.Leased, true, nil
 	}
+	if order > 0 {
+		now.take()
+		return Change{Verdict: Vanishes, Key: current.Key, Now: *current}, !current.Leased, true, nil
+	}
+
 	then.take()
 	now.take()
-	if a.Leased || b.Leased {
-		return c, false, true, nil
+	if desired.Leased || current.Leased {
+		return Change{}, false, true, nil
 	}
-	equal, err := same(*a, *b)
-	return Change{Verdict: Changes, Key: a.Key, Then: *a, Now: *b}, !equal, true, err
+
+	equal, err := same(*desired, *current)
+	return Change{Verdict: Changes, Key: desired.Key, Then: *desired, Now: *current}, !equal, true, err
+}
+
+// compareHeads orders two entries by key. Nil is the end of a set, and comes after every key.
+func compareHeads(a, b *Entry) int {
+	switch {
+	case b == nil:
+		return -1
+	case a == nil:
+		return 1
+	default:
+		return bytes.Compare(a.Key, b.Key)
+	}
 }
 
 // cursor iterates over a sorted sequence, with one element of lookahead.
@@ -101,12 +127,19 @@ func newCursor[T any](all iter.Seq2[T, error]) *cursor[T] {
 
 // head returns the next element, or nil at the end. It is valid until head is called after take.
 func (c *cursor[T]) head() (_ *T, err error) {
+	if c.pulled {
+		return &c.element, nil
+	}
+
+	c.element, err, c.pulled = c.pull()
+	if err != nil {
+		return nil, err
+	}
 	if !c.pulled {
-		if c.element, err, c.pulled = c.pull(); !c.pulled || err != nil {
-			return nil, err
-		}
+		return nil, nil
 	}
 	return &c.element, nil
 }
 
+// take consumes the element that head returned.
 func (c *cursor[T]) take() { c.pulled = false }

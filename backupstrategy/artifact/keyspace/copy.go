@@ -12,22 +12,26 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 )
 
-// Copy returns a Snapshot of entries that are in key order and below the prefix, such as those of another Snapshot. It writes their
-// values to a new file.
+// Copy returns a Snapshot of entries that are in key order and below the prefix, such as those of another Snapshot. It
+// writes their values to a new file.
 func Copy(path, prefix string, entries iter.Seq2[Entry, error]) (_ *Snapshot, err error) {
-	s := &Snapshot{owned: true, from: []byte(prefix)}
+	s := &Snapshot{owned: true, prefix: []byte(prefix)}
 	if s.rows, err = scratch.TempFile(filepath.Dir(path)); err != nil {
 		return nil, err
 	}
 	if s.database, err = os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600); err != nil {
 		return nil, errors.Join(scratch.Failed(err), s.rows.Close())
 	}
-	if err := s.fill(func(each func(row) error) error { return copyValues(s.database, entries, each) }); err != nil {
+
+	rows := func(each func(row) error) error { return copyValues(s.database, entries, each) }
+	if err := s.fill(rows); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
 }
 
+// copyValues writes the values to a file, encoded as database.ValueAt expects. It calls each with the row that locates
+// a value.
 func copyValues(to *os.File, entries iter.Seq2[Entry, error], each func(row) error) error {
 	out := bufio.NewWriterSize(to, rowBuffer)
 	var encoded []byte
@@ -44,7 +48,9 @@ func copyValues(to *os.File, entries iter.Seq2[Entry, error], each func(row) err
 		if _, err := out.Write(encoded); err != nil {
 			return scratch.Failed(err)
 		}
-		if err := each(row{key: slices.Clone(e.Key), revision: e.Revision, at: at, size: len(encoded), leased: e.Leased}); err != nil {
+
+		r := row{key: slices.Clone(e.Key), revision: e.Revision, at: at, size: len(encoded), leased: e.Leased}
+		if err := each(r); err != nil {
 			return err
 		}
 		at += int64(len(encoded))

@@ -14,23 +14,33 @@ type Place struct {
 
 // renamed maps key prefixes to resources whose name differs: the API server's SpecialDefaultResourcePrefixes.
 var renamed = map[string]string{
-	"controllers": "replicationcontrollers", "minions": "nodes", "ingress": "ingresses",
-	"services/endpoints": "endpoints", "services/specs": "services",
+	"controllers":        "replicationcontrollers",
+	"minions":            "nodes",
+	"ingress":            "ingresses",
+	"services/endpoints": "endpoints",
+	"services/specs":     "services",
 }
 
-// PlaceOf parses a key without the API server's prefix and the following slash. Keys of resources that are not built in start with a group.
+// PlaceOf parses a key without the API server's prefix and the following slash. Keys of resources that are not built in
+// start with a group.
 func PlaceOf(key []byte) Place {
 	parts := strings.Split(string(key), "/")
-	resource, rest := parts[0], parts[1:]
+	resource := parts[0]
+	rest := parts[1:]
 	switch {
 	case len(rest) > 1 && strings.Contains(resource, "."):
-		resource, rest = rest[0]+"."+resource, rest[1:]
+		// The first segment is an API group, and the second is the resource.
+		resource = rest[0] + "." + resource
+		rest = rest[1:]
 	case len(rest) > 1 && resource == "services":
-		resource, rest = resource+"/"+rest[0], rest[1:]
+		// Services and Endpoints have a prefix of two segments.
+		resource += "/" + rest[0]
+		rest = rest[1:]
 	}
 	if name, ok := renamed[resource]; ok {
 		resource = name
 	}
+
 	p := Place{Resource: resource}
 	if len(rest) > 1 {
 		p.Namespace = rest[0]
@@ -38,8 +48,8 @@ func PlaceOf(key []byte) Place {
 	return p
 }
 
-// runtimePrefixes hold the identities, addresses and leadership of running API servers, controllers and kubelets. Restoring old values
-// would advertise a server that is gone, or produce two leaders.
+// runtimePrefixes hold the identities, addresses and leadership of running API servers, controllers and kubelets.
+// Restoring old values would advertise a server that is gone, or produce two leaders.
 var runtimePrefixes = []string{
 	"masterleases/",     // addresses of API servers, for the kubernetes Service
 	"peerserverleases/", // addresses of API servers, for their peers
@@ -53,6 +63,10 @@ var compactionKeys = []string{"compact_rev_key", "compact_rev_key_apiserver"}
 
 // OfServers reports whether a key, without its prefix, is runtime state of the control plane and not data.
 func OfServers(key []byte) bool {
-	return slices.ContainsFunc(runtimePrefixes, func(p string) bool { return bytes.HasPrefix(key, []byte(p)) }) ||
-		slices.ContainsFunc(compactionKeys, func(k string) bool { return string(key) == k })
+	for _, prefix := range runtimePrefixes {
+		if bytes.HasPrefix(key, []byte(prefix)) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(compactionKeys, func(k string) bool { return string(key) == k })
 }

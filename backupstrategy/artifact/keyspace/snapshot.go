@@ -1,5 +1,6 @@
-// Package keyspace iterates over the live keys of a snapshot in key order, and compares them with another set. A snapshot stores keys in
-// revision order, so they are first sorted into a file. Neither side of a comparison is held in memory.
+// Package keyspace iterates over the live keys of a snapshot in key order, and compares them with another set. A
+// snapshot stores keys in revision order, so they are first sorted into a file. Neither side of a comparison is held in
+// memory.
 package keyspace
 
 import (
@@ -39,8 +40,9 @@ type Options struct {
 	SpillDir string
 	// Prefix selects the keys to include.
 	Prefix string
-	// Keep is nil, or a func(key []byte) bool that selects among those. It is called for every revision, and the key is valid only during
-	// the call. The field is an interface so that Options is comparable. Comparing two Options that both have a function panics.
+	// Keep is nil, or a func(key []byte) bool that selects among the keys under Prefix. It is called for every
+	// revision, and the key is valid only during the call. The field is an interface so that Options is comparable.
+	// Comparing two Options that both have a function panics.
 	Keep any
 }
 
@@ -49,10 +51,13 @@ func (o Options) keep() (keep func(key []byte) bool, err error) {
 	if o.Keep == nil {
 		return nil, nil
 	}
-	to := reflect.ValueOf(&keep).Elem() // unlike a type assertion, this also accepts a named function type
+
+	// Unlike a type assertion, reflection also accepts a named function type.
+	to := reflect.ValueOf(&keep).Elem()
 	if !reflect.TypeOf(o.Keep).AssignableTo(to.Type()) {
 		return nil, fmt.Errorf("keyspace.Options.Keep is a %T, and must be a %T", o.Keep, keep)
 	}
+
 	to.Set(reflect.ValueOf(o.Keep))
 	return keep, nil
 }
@@ -66,8 +71,8 @@ type Snapshot struct {
 	owned    bool // whether Close closes the database
 	rows     *os.File
 	index    []indexEntry
-	// Range replaces the prefix from with to, if that is set.
-	from, to []byte
+	// prefix starts every stored key. If MoveTo has set movedPrefix, Range yields the keys with that prefix instead.
+	prefix, movedPrefix []byte
 }
 
 // indexEntry is the offset of a row. The index has one for every indexInterval rows.
@@ -84,10 +89,12 @@ func Open(ctx context.Context, path string, o Options) (*Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s, err := Read(ctx, f, o)
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
+
 	s.owned = true
 	return s, nil
 }
@@ -101,23 +108,28 @@ func Read(ctx context.Context, f *os.File, o Options) (*Snapshot, error) {
 	if o.SpillDir == "" {
 		o.SpillDir = filepath.Dir(f.Name())
 	}
-	b := &sorter{dir: o.SpillDir, limit: sorterLimit, last: map[string]row{}}
-	defer b.close()
+
+	keys := &sorter{dir: o.SpillDir, limit: sorterLimit, last: map[string]row{}}
+	defer keys.close()
 	prefix := []byte(o.Prefix)
 	err = database.RevisionsOfFile(ctx, f, o.DatabaseBytes, func(r database.Revision) error {
-		if !bytes.HasPrefix(r.Key, prefix) || keep != nil && !keep(r.Key) {
+		if !bytes.HasPrefix(r.Key, prefix) {
 			return nil
 		}
-		return b.add(r)
+		if keep != nil && !keep(r.Key) {
+			return nil
+		}
+		return keys.add(r)
 	})
 	if err != nil {
 		return nil, err
 	}
-	s := &Snapshot{database: f, from: prefix}
+
+	s := &Snapshot{database: f, prefix: prefix}
 	if s.rows, err = scratch.TempFile(o.SpillDir); err != nil {
 		return nil, err
 	}
-	if err := s.fill(b.merged); err != nil {
+	if err := s.fill(keys.merged); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
@@ -143,28 +155,26 @@ func (s *Snapshot) fill(sorted func(each func(row) error) error) error {
 }
 
 // MoveTo makes all keys appear below another prefix than Options.Prefix.
-func (s *Snapshot) MoveTo(prefix string) { s.to = []byte(prefix) }
+func (s *Snapshot) MoveTo(prefix string) { s.movedPrefix = []byte(prefix) }
 
 func (s *Snapshot) moved(key []byte) []byte {
-	if s.to == nil {
+	if s.movedPrefix == nil {
 		return key
 	}
-	return slices.Concat(s.to, key[len(s.from):])
+	return slices.Concat(s.movedPrefix, key[len(s.prefix):])
 }
 
 // Range yields the keys with from ≤ key < to in order. An empty bound is open.
 func (s *Snapshot) Range(from, to []byte) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
-		start, number := int64(0), 0
-		if i := sort.Search(len(s.index), func(i int) bool { return bytes.Compare(s.moved(s.index[i].key), from) > 0 }) - 1; i > 0 {
-			start, number = s.index[i].at, i*indexInterval
-		}
+		start, number := s.seek(from)
 		for r, err := range readRows(s.rows, start) {
 			if err != nil {
 				yield(Entry{}, err)
 				return
 			}
-			if r.key = s.moved(r.key); len(to) > 0 && bytes.Compare(r.key, to) >= 0 {
+			r.key = s.moved(r.key)
+			if len(to) > 0 && bytes.Compare(r.key, to) >= 0 {
 				return
 			}
 			if bytes.Compare(r.key, from) >= 0 && !yield(s.entry(r, number), nil) {
@@ -175,10 +185,27 @@ func (s *Snapshot) Range(from, to []byte) iter.Seq2[Entry, error] {
 	}
 }
 
+// seek returns the offset and the number of the last indexed row whose key is not after the given key, or else of the
+// first row.
+func (s *Snapshot) seek(key []byte) (offset int64, number int) {
+	firstAfter := sort.Search(len(s.index), func(i int) bool {
+		return bytes.Compare(s.moved(s.index[i].key), key) > 0
+	})
+	i := firstAfter - 1
+	if i <= 0 {
+		return 0, 0
+	}
+	return s.index[i].at, i * indexInterval
+}
+
 func (s *Snapshot) entry(r row, number int) Entry {
-	return Entry{Key: r.key, Leased: r.leased, Number: number, Revision: r.revision, Value: func() ([]byte, error) {
-		return database.ValueAt(s.database, r.at, r.size)
-	}}
+	return Entry{
+		Key:      r.key,
+		Leased:   r.leased,
+		Number:   number,
+		Revision: r.revision,
+		Value:    func() ([]byte, error) { return database.ValueAt(s.database, r.at, r.size) },
+	}
 }
 
 // Close closes the files.

@@ -25,6 +25,12 @@ const (
 	maxKey      = 64 << 20 // etcd rejects much shorter keys
 )
 
+// Flags of a stored row.
+const (
+	rowLeased = 1 << iota
+	rowDeleted
+)
+
 // row is the last state of a key, as stored in a sorted file.
 type row struct {
 	key      []byte
@@ -35,7 +41,8 @@ type row struct {
 	deleted  bool
 }
 
-// sorter is an external merge sort that spills a run whenever its buffer is full. Revisions arrive in order, so later runs win.
+// sorter is an external merge sort. Whenever its buffer is full, it writes the buffer to a sorted file, called a run.
+// Revisions arrive in order, so a later run has the newer state of a key.
 type sorter struct {
 	dir      string
 	limit    int
@@ -44,55 +51,64 @@ type sorter struct {
 	runs     []*os.File
 }
 
-func (b *sorter) add(r database.Revision) error {
-	if _, known := b.last[string(r.Key)]; !known {
-		b.buffered += len(r.Key) + rowMemory
+func (s *sorter) add(r database.Revision) error {
+	if _, known := s.last[string(r.Key)]; !known {
+		s.buffered += len(r.Key) + rowMemory
 	}
-	b.last[string(r.Key)] = row{revision: r.Main, at: r.At, size: r.Size, leased: r.Lease != 0, deleted: r.Deleted}
-	if b.buffered < b.limit {
+
+	s.last[string(r.Key)] = row{revision: r.Main, at: r.At, size: r.Size, leased: r.Lease != 0, deleted: r.Deleted}
+	if s.buffered < s.limit {
 		return nil
 	}
-	return b.spill()
+	return s.spill()
 }
 
-func (b *sorter) spill() error {
-	f, err := scratch.TempFile(b.dir)
+func (s *sorter) spill() error {
+	f, err := scratch.TempFile(s.dir)
 	if err != nil {
 		return err
 	}
-	b.runs = append(b.runs, f)
+
+	s.runs = append(s.runs, f)
 	out := newRowWriter(f)
-	for _, key := range slices.Sorted(maps.Keys(b.last)) {
-		r := b.last[key]
+	for _, key := range slices.Sorted(maps.Keys(s.last)) {
+		r := s.last[key]
 		r.key = []byte(key)
 		if err := out.write(r); err != nil {
 			return err
 		}
 	}
-	b.last, b.buffered = map[string]row{}, 0
+
+	s.last = map[string]row{}
+	s.buffered = 0
 	return out.flush()
 }
 
-func (b *sorter) close() {
-	for _, f := range b.runs {
+func (s *sorter) close() {
+	for _, f := range s.runs {
 		_ = f.Close()
 	}
 }
 
 // merged calls each with the last state of every key, in key order.
-func (b *sorter) merged(each func(row) error) error {
-	if err := b.spill(); err != nil {
+func (s *sorter) merged(each func(row) error) error {
+	if err := s.spill(); err != nil {
 		return err
 	}
-	runs := make([]*cursor[row], len(b.runs))
-	for i, f := range b.runs {
+
+	runs := make([]*cursor[row], len(s.runs))
+	for i, f := range s.runs {
 		runs[i] = newCursor(readRows(f, 0))
 		defer runs[i].stop()
 	}
+
 	for {
 		r, err := takeLowest(runs)
-		if r == nil {
+		if err != nil {
 			return err
+		}
+		if r == nil {
+			return nil
 		}
 		if err := each(*r); err != nil {
 			return err
@@ -100,17 +116,22 @@ func (b *sorter) merged(each func(row) error) error {
 	}
 }
 
-// takeLowest consumes the lowest key in all runs, and returns its row from the latest run that has it. It returns nil at the end.
+// takeLowest consumes the lowest key in all runs, and returns its row from the latest run that has it. It returns nil
+// at the end.
 func takeLowest(runs []*cursor[row]) (lowest *row, _ error) {
 	for _, run := range runs {
 		r, err := run.head()
 		if err != nil {
 			return nil, err
 		}
-		if r != nil && (lowest == nil || bytes.Compare(r.key, lowest.key) <= 0) {
+		if r == nil {
+			continue
+		}
+		if lowest == nil || bytes.Compare(r.key, lowest.key) <= 0 {
 			lowest = r
 		}
 	}
+
 	for _, run := range runs {
 		if run.pulled && bytes.Equal(run.element.key, lowest.key) {
 			run.take()
@@ -131,16 +152,19 @@ func newRowWriter(f *os.File) *rowWriter { return &rowWriter{out: bufio.NewWrite
 func (w *rowWriter) write(r row) error {
 	var flags uint64
 	if r.leased {
-		flags |= 1
+		flags |= rowLeased
 	}
 	if r.deleted {
-		flags |= 2
+		flags |= rowDeleted
 	}
+
 	b := binary.AppendUvarint(w.buf[:0], uint64(len(r.key)))
 	b = append(b, r.key...)
-	for _, n := range []uint64{uint64(r.revision), uint64(r.at), uint64(r.size), flags} { //nolint:gosec // none is negative
+	numbers := []uint64{uint64(r.revision), uint64(r.at), uint64(r.size), flags} //nolint:gosec // none is negative
+	for _, n := range numbers {
 		b = binary.AppendUvarint(b, n)
 	}
+
 	w.buf = b
 	w.at += int64(len(b))
 	_, err := w.out.Write(b)
@@ -179,16 +203,24 @@ func readRow(in *bufio.Reader) (r row, err error) {
 	if length > maxKey {
 		return r, fmt.Errorf("a key of %d bytes", length)
 	}
+
 	r.key = make([]byte, length)
 	if _, err := io.ReadFull(in, r.key); err != nil {
 		return r, fmt.Errorf("the file ends within a row: %v", err) //nolint:errorlint // must not match io.EOF
 	}
-	var n [4]uint64
-	for i := range n {
-		if n[i], err = binary.ReadUvarint(in); err != nil {
+
+	var numbers [4]uint64 // in the order of rowWriter.write
+	for i := range numbers {
+		if numbers[i], err = binary.ReadUvarint(in); err != nil {
 			return r, fmt.Errorf("the file ends within a row: %v", err) //nolint:errorlint // must not match io.EOF
 		}
 	}
-	r.revision, r.at, r.size, r.leased, r.deleted = int64(n[0]), int64(n[1]), int(n[2]), n[3]&1 != 0, n[3]&2 != 0
+
+	r.revision = int64(numbers[0])
+	r.at = int64(numbers[1])
+	r.size = int(numbers[2])
+	flags := numbers[3]
+	r.leased = flags&rowLeased != 0
+	r.deleted = flags&rowDeleted != 0
 	return r, nil
 }

@@ -53,20 +53,25 @@ type groupKey struct {
 // Add counts a key, given without its prefix.
 func (t *Tally) Add(prefix string, key []byte, v Verdict) {
 	t.Counts.Add(v)
-	k := groupKey{prefix, PlaceOf(key)}
-	c := t.groups[k]
-	switch {
-	case c != nil:
-	case len(t.groups) >= maxGroups:
-		c = &t.Rest
-	default:
-		if t.groups == nil {
-			t.groups = map[groupKey]*Counts{}
-		}
-		c = &Counts{}
-		t.groups[k] = c
+	t.countsOf(groupKey{prefix: prefix, Place: PlaceOf(key)}).Add(v)
+}
+
+// countsOf returns the counts of a group, and adds the group if it is new. Beyond the limit it returns Rest.
+func (t *Tally) countsOf(group groupKey) *Counts {
+	if counts := t.groups[group]; counts != nil {
+		return counts
 	}
-	c.Add(v)
+	if len(t.groups) >= maxGroups {
+		return &t.Rest
+	}
+
+	if t.groups == nil {
+		t.groups = map[groupKey]*Counts{}
+	}
+
+	counts := &Counts{}
+	t.groups[group] = counts
+	return counts
 }
 
 // Groups returns the groups, sorted by prefix, resource and namespace.
@@ -75,8 +80,13 @@ func (t *Tally) Groups() []Group {
 	for k, c := range t.groups {
 		all = append(all, Group{Prefix: k.prefix, Place: k.Place, Counts: *c})
 	}
+
 	slices.SortFunc(all, func(a, b Group) int {
-		return cmp.Or(cmp.Compare(a.Prefix, b.Prefix), cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Namespace, b.Namespace))
+		return cmp.Or(
+			cmp.Compare(a.Prefix, b.Prefix),
+			cmp.Compare(a.Resource, b.Resource),
+			cmp.Compare(a.Namespace, b.Namespace),
+		)
 	})
 	return all
 }
