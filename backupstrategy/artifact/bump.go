@@ -21,11 +21,13 @@ type Revisions struct {
 	Live []int64
 	// HighWater is the highest revision that an earlier restore started at or observed, or 0.
 	HighWater int64
-	// Quorum is true if Live comes from a quorum of the voters. Then one of them has every revision that a client has observed.
+	// Quorum is true if Live comes from a quorum of the voters. Then one of them has every revision that a client has
+	// observed.
 	Quorum bool
 }
 
-// Bump returns an increment that exceeds every revision that a client may have observed, by a much larger margin without a quorum.
+// Bump returns the number to add to the snapshot's revision, so that the result exceeds every revision that a client
+// may have observed. Without a quorum, the margin is much larger.
 func Bump(r Revisions) int64 {
 	highest := slices.Max(append([]int64{r.Snapshot, r.HighWater}, r.Live...))
 	slack := int64(bumpSlack)

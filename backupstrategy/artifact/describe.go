@@ -17,12 +17,14 @@ type Description struct {
 	Facts
 }
 
-// Describe verifies a snapshot as a restore does: its checksums, and then every page and entry. Temporary files go to spillDir.
+// Describe verifies a snapshot as a restore does: its checksums, and then every page and entry. Temporary files go to
+// spillDir.
 func Describe(ctx context.Context, f *os.File, r Record, spillDir string) (Description, error) {
 	sums, err := Verify(ctx, f, r)
 	if err != nil {
 		return Description{}, err
 	}
+
 	facts, err := database.InspectFile(ctx, f, Options{DatabaseBytes: sums.DatabaseSize(), SpillDir: spillDir})
 	if err != nil {
 		return Description{}, err
@@ -32,10 +34,11 @@ func Describe(ctx context.Context, f *os.File, r Record, spillDir string) (Descr
 
 // Verify computes the sums of a snapshot, and compares them with the record and with etcd's trailing sha256.
 func Verify(ctx context.Context, f io.ReaderAt, r Record) (Sums, error) {
-	s := newHasher()
-	if err := s.readFrom(ctx, f); err != nil {
+	h := newHasher()
+	if err := h.readFrom(ctx, f); err != nil {
 		return Sums{}, err
 	}
-	sums := s.sums()
+
+	sums := h.sums()
 	return sums, sums.Check(r)
 }

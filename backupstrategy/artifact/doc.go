@@ -1,4 +1,5 @@
-// Package artifact verifies a snapshot before anything is deleted, and prepares the copy that a restore starts from. It needs no cluster.
+// Package artifact verifies a snapshot before anything is deleted, and prepares the copy that a restore starts from. It
+// needs no cluster.
 //
 //	workspace := scratch.Open(...)    checks free space and the limit
 //	file := Fetch(...)                downloads; checks the size, the recorded sha256 and etcd's trailing sha256

@@ -32,22 +32,24 @@ func (f File) Inspect(ctx context.Context, o database.Options) (database.Facts, 
 	return database.Inspect(ctx, f.Path, o)
 }
 
-// Fetch downloads an object into the workspace and checks its size, the recorded sha256 and etcd's trailing sha256. An interrupted download
-// resumes, or restarts if the object was replaced.
+// Fetch downloads an object into the workspace and checks its size, the recorded sha256 and etcd's trailing sha256. An
+// interrupted download resumes, or restarts if the object was replaced.
 func Fetch(ctx context.Context, from store.Reader, key string, r Record, w *scratch.Workspace) (File, error) {
 	for changes := 0; ; changes++ {
-		file, err := fetch(ctx, from, key, r, w)
+		file, err := fetchOnce(ctx, from, key, r, w)
 		if !errors.Is(err, store.ErrChanged) || changes == maxChanges {
 			return file, err
 		}
 	}
 }
 
-func fetch(ctx context.Context, from store.Reader, key string, r Record, w *scratch.Workspace) (File, error) {
+// fetchOnce downloads one version of the object. It removes the file of an earlier try before it reserves space.
+func fetchOnce(ctx context.Context, from store.Reader, key string, r Record, w *scratch.Workspace) (File, error) {
 	d, err := newDownload(ctx, from, key, r)
 	if err != nil {
 		return File{}, err
 	}
+
 	path := w.Path(scratch.SnapshotName)
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return File{}, scratch.Failed(err)
@@ -68,23 +70,26 @@ func fetch(ctx context.Context, from store.Reader, key string, r Record, w *scra
 	return File{Path: path, Sums: d.sums}, nil
 }
 
-// Download is Fetch for an empty file of the caller, which it leaves open. It fails if the object is replaced meanwhile.
+// Download is Fetch for an empty file of the caller, which it leaves open. It fails if the object is replaced
+// meanwhile.
 func Download(ctx context.Context, from store.Reader, key string, r Record, out *os.File) error {
 	d, err := newDownload(ctx, from, key, r)
 	if err != nil {
 		return err
 	}
+
 	d.out = out
 	return d.run(ctx)
 }
 
+// download is the state of one object's download, which can resume after an interruption.
 type download struct {
 	from   store.Reader
 	key    string
 	want   Record
 	info   store.Info
 	out    *os.File
-	sum    *hasher
+	hasher *hasher
 	sums   Sums // set when the download is complete
 	buffer []byte
 	idle   int // consecutive attempts without progress
@@ -99,25 +104,37 @@ func newDownload(ctx context.Context, from store.Reader, key string, want Record
 	if err := checkSize(info.Size, want); err != nil {
 		return nil, fmt.Errorf("%s: %w", key, err)
 	}
-	return &download{from: from, key: key, want: want, info: info, sum: newHasher(), buffer: make([]byte, readBuffer)}, nil
+	return &download{
+		from:   from,
+		key:    key,
+		want:   want,
+		info:   info,
+		hasher: newHasher(),
+		buffer: make([]byte, readBuffer),
+	}, nil
 }
 
 // run downloads the object, and checks the sums.
 func (d *download) run(ctx context.Context) error {
-	for d.sum.size < d.info.Size {
-		before := d.sum.size
+	for d.hasher.size < d.info.Size {
+		sizeBefore := d.hasher.size
 		err := d.attempt(ctx)
 		if err == nil {
 			break
 		}
-		if d.idle++; d.sum.size > before {
+
+		if d.hasher.size > sizeBefore {
 			d.idle = 0
+		} else {
+			d.idle++
 		}
-		if ctx.Err() != nil || fault.ClassOf(err) != fault.Transient || d.idle == maxIdle {
+		canResume := ctx.Err() == nil && fault.ClassOf(err) == fault.Transient
+		if !canResume || d.idle == maxIdle {
 			return err
 		}
 	}
-	d.sums = d.sum.sums()
+
+	d.sums = d.hasher.sums()
 	if err := d.sums.Check(d.want); err != nil {
 		return fmt.Errorf("%s: %w", d.key, err)
 	}
@@ -126,28 +143,34 @@ func (d *download) run(ctx context.Context) error {
 
 // attempt reads from the current offset to the end of the object.
 func (d *download) attempt(ctx context.Context) error {
-	body, err := d.from.Get(ctx, d.key, store.Range{Offset: d.sum.size, ETag: d.info.ETag})
+	body, err := d.from.Get(ctx, d.key, store.Range{Offset: d.hasher.size, ETag: d.info.ETag})
 	if err != nil {
 		return err
 	}
 	defer func() { _ = body.Close() }()
 	for {
-		n, err := body.Read(d.buffer)
-		if d.sum.size+int64(n) > d.info.Size {
+		n, readErr := body.Read(d.buffer)
+		if d.hasher.size+int64(n) > d.info.Size {
 			return store.Failed("GET "+d.key, store.ErrChanged, fmt.Sprintf("it continues past byte %d", d.info.Size))
 		}
+
+		// A Read may return bytes together with an error, so the bytes are stored first.
 		if _, err := d.out.Write(d.buffer[:n]); err != nil {
 			return scratch.Failed(err)
 		}
-		_, _ = d.sum.Write(d.buffer[:n])
-		switch {
-		case err == nil:
-		case !errors.Is(err, io.EOF):
-			return err
-		case d.sum.size < d.info.Size:
-			return store.Failed("GET "+d.key, store.ErrUnavailable, fmt.Sprintf("the response ended at byte %d of %d", d.sum.size, d.info.Size))
-		default:
-			return nil
+		_, _ = d.hasher.Write(d.buffer[:n])
+
+		if errors.Is(readErr, io.EOF) {
+			break
+		}
+		if readErr != nil {
+			return readErr
 		}
 	}
+
+	if d.hasher.size < d.info.Size {
+		return store.Failed("GET "+d.key, store.ErrUnavailable,
+			fmt.Sprintf("the response ended at byte %d of %d", d.hasher.size, d.info.Size))
+	}
+	return nil
 }

@@ -14,11 +14,13 @@ import (
 const (
 	// defaultQuota is etcd's default.
 	defaultQuota = 2 << 30
-	// quotaReserve keeps 1/20 of the quota free, so that the restored cluster's first writes do not raise a NOSPACE alarm.
+	// quotaReserve is a divisor: 1/20 of the quota stays free, so that the restored cluster's first writes do not raise
+	// a NOSPACE alarm.
 	quotaReserve = 20
-	// volumeFactor accounts for the seed member downloading the object to the data volume and unpacking it there.
+	// volumeFactor is the number of copies on the data volume: the first member downloads the object to that volume,
+	// and unpacks it there.
 	volumeFactor = 2
-	// walBytes is for etcd's WAL on that volume: files of 64 MB, the next of which is preallocated.
+	// walBytes is the space for etcd's WAL on the data volume. Its files have 64 MB, and the next file is preallocated.
 	walBytes = 128 << 20
 	// ext4 uses up to 1/40 of a volume plus a fixed amount for inodes, the journal and copies of its tables.
 	fileSystemDivisor = 40
@@ -37,46 +39,72 @@ type Target struct {
 	AllowMinor bool
 }
 
-// Fit returns an error if a snapshot cannot be restored into the target. The size is that of the object that the restore starts from.
+// Fit returns an error if a snapshot cannot be restored into the target. The size is that of the object that the
+// restore starts from.
 func Fit(f database.Facts, size int64, t Target) error {
-	return cmp.Or(fitVersion(f.Minor(), t), fitQuota(size, t), FitVolume(size, t), fitAuth(f.Auth, t), fitAlarms(f.Alarms))
+	return cmp.Or(
+		fitVersion(f.Minor(), t),
+		fitQuota(size, t),
+		FitVolume(size, t),
+		fitAuth(f.Auth, t),
+		fitAlarms(f.Alarms),
+	)
 }
 
-func unsupported(format string, args ...any) error {
+func versionUnsupported(format string, args ...any) error {
 	return fault.Terminalf(backupsv1alpha1.ReasonVersionUnsupported, format, args...)
 }
 
+// fitVersion checks that the target can run data of the snapshot's minor version, which is empty if it is unknown.
 func fitVersion(snapshot string, t Target) error {
 	target := database.MinorOf(t.Version)
 	if target == "" {
-		return unsupported("spec.version %q is not of the form X.Y.Z", t.Version)
+		return versionUnsupported("spec.version %q is not of the form X.Y.Z", t.Version)
 	}
-	switch {
-	case !slices.Contains(t.OperatorMinors, target):
-		return unsupported("the running operator restores etcd %s only, and spec.version is %s", strings.Join(t.OperatorMinors, ", "), t.Version)
-	case snapshot == target, snapshot == "" && t.AllowMinor:
+	if !slices.Contains(t.OperatorMinors, target) {
+		return versionUnsupported("the running operator restores etcd %s only, and spec.version is %s",
+			strings.Join(t.OperatorMinors, ", "), t.Version)
+	}
+	if snapshot == target {
 		return nil
-	case snapshot == "":
-		return unsupported("the snapshot does not record its etcd version: "+
-			"set spec.options.allowOtherMinor to true if it is from %s or the previous minor version", target)
-	case !isNextMinor(snapshot, target) && !isNextMinor(target, snapshot):
-		return unsupported("the snapshot is from etcd %s and spec.version is %s: etcd upgrades one minor version at a time; "+
-			"choose a Backup of a closer version, or restore it onto %s elsewhere and upgrade that", snapshot, t.Version, snapshot)
-	case !t.AllowMinor && isNextMinor(target, snapshot):
-		return unsupported("the snapshot is from etcd %s and spec.version is %s: an older etcd may not understand newer data; "+
-			"restore onto %s, or set spec.options.allowOtherMinor to true", snapshot, t.Version, snapshot)
-	case !t.AllowMinor:
-		return unsupported("the snapshot is from etcd %s and spec.version is %s: "+
-			"restore onto %s and upgrade afterwards, or set spec.options.allowOtherMinor to true", snapshot, t.Version, snapshot)
 	}
-	return nil
+
+	if snapshot == "" {
+		if t.AllowMinor {
+			return nil
+		}
+		return versionUnsupported("the snapshot does not record its etcd version: "+
+			"set spec.options.allowOtherMinor to true if it is from %s or the previous minor version", target)
+	}
+
+	isUpgrade := isNextMinor(snapshot, target)
+	isDowngrade := isNextMinor(target, snapshot)
+	switch {
+	case !isUpgrade && !isDowngrade:
+		return versionUnsupported("the snapshot is from etcd %s and spec.version is %s: "+
+			"etcd upgrades one minor version at a time; "+
+			"choose a Backup of a closer version, or restore it onto %s elsewhere and upgrade that",
+			snapshot, t.Version, snapshot)
+	case t.AllowMinor:
+		return nil
+	case isDowngrade:
+		return versionUnsupported("the snapshot is from etcd %s and spec.version is %s: "+
+			"an older etcd may not understand newer data; "+
+			"restore onto %s, or set spec.options.allowOtherMinor to true", snapshot, t.Version, snapshot)
+	default:
+		return versionUnsupported("the snapshot is from etcd %s and spec.version is %s: "+
+			"restore onto %s and upgrade afterwards, or set spec.options.allowOtherMinor to true",
+			snapshot, t.Version, snapshot)
+	}
 }
 
 // isNextMinor reports whether to is the minor version after from.
 func isNextMinor(from, to string) bool {
 	var major, minor int
-	_, err := fmt.Sscanf(from, "%d.%d", &major, &minor)
-	return err == nil && to == fmt.Sprintf("%d.%d", major, minor+1)
+	if _, err := fmt.Sscanf(from, "%d.%d", &major, &minor); err != nil {
+		return false
+	}
+	return to == fmt.Sprintf("%d.%d", major, minor+1)
 }
 
 // fitQuota compares the size of the entire file, including free pages, as etcd does.
@@ -88,7 +116,8 @@ func fitQuota(size int64, t Target) error {
 	if allowed := quota - quota/quotaReserve; size > allowed {
 		return fault.Terminalf(backupsv1alpha1.ReasonQuotaTooSmall,
 			"the restored database takes %d bytes and the quota is %d, of which %d may be filled: "+
-				"raise spec.options.quotaBackendBytes of the EtcdCluster, or the cluster would come up read-only with a NOSPACE alarm",
+				"raise spec.options.quotaBackendBytes of the EtcdCluster, "+
+				"or the cluster would come up read-only with a NOSPACE alarm",
 			size, quota, allowed)
 	}
 	return nil
@@ -96,13 +125,19 @@ func fitQuota(size int64, t Target) error {
 
 // FitVolume returns an error if the target's data volume is too small to restore an object of this size.
 func FitVolume(size int64, t Target) error {
-	need, usable := volumeFactor*size+walBytes, t.VolumeBytes-t.VolumeBytes/fileSystemDivisor-fileSystemBytes
-	if t.VolumeBytes <= 0 || need <= usable {
+	need := volumeFactor*size + walBytes
+	usable := t.VolumeBytes - t.VolumeBytes/fileSystemDivisor - fileSystemBytes
+	sizeUnknown := t.VolumeBytes <= 0
+	if sizeUnknown || need <= usable {
 		return nil
 	}
-	minGiB := (need+fileSystemBytes)/(fileSystemDivisor-1)*fileSystemDivisor>>30 + 1
+
+	// Solve the formula of usable for the volume's size, and round up to the next GiB.
+	minBytes := (need + fileSystemBytes) / (fileSystemDivisor - 1) * fileSystemDivisor
+	minGiB := minBytes>>30 + 1
 	return fault.Terminalf(backupsv1alpha1.ReasonVolumeTooSmall,
-		"a restore of %d bytes needs about %d bytes on the data volume; spec.storage.size is %d, and the file system leaves about %d of them: "+
+		"a restore of %d bytes needs about %d bytes on the data volume; spec.storage.size is %d, "+
+			"and the file system leaves about %d of them: "+
 			"raise it to %dGi", size, need, t.VolumeBytes, max(usable, 0), minGiB)
 }
 
@@ -118,12 +153,14 @@ func fitAuth(a database.Auth, t Target) error {
 	return nil
 }
 
-// fitAlarms rejects a CORRUPT alarm, which would be restored too and stop the member from serving. NOSPACE is disarmed after a restore.
+// fitAlarms rejects a CORRUPT alarm, which would be restored too and stop the member from serving. NOSPACE is disarmed
+// after a restore.
 func fitAlarms(alarms []database.Alarm) error {
 	for _, a := range alarms {
 		if a.Type == database.AlarmCorrupt {
 			return fault.Terminalf(backupsv1alpha1.ReasonCorruptAlarm,
-				"the snapshot was taken during a CORRUPT alarm of member %s. The alarm would be restored too, and etcd would serve no requests: "+
+				"the snapshot was taken during a CORRUPT alarm of member %s. The alarm would be restored too, "+
+					"and etcd would serve no requests: "+
 					"choose a Backup from before the alarm", a.MemberID)
 		}
 	}

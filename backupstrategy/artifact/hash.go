@@ -55,7 +55,8 @@ func (s Sums) DatabaseSize() int64 {
 	return s.Size
 }
 
-// hasher computes both checksums in a single read. It holds back the last 32 bytes, and takes the first checksum before it adds them.
+// hasher computes Sums.Whole and Sums.Database in a single read. It holds back the last 32 bytes in tail, so that it
+// can take the checksum of the database before it adds them.
 type hasher struct {
 	hash hash.Hash
 	head [headSize]byte
@@ -66,53 +67,56 @@ type hasher struct {
 func newHasher() *hasher { return &hasher{hash: sha256.New(), tail: make([]byte, 0, 2*trailerSize)} }
 
 // Write implements io.Writer.
-func (s *hasher) Write(b []byte) (int, error) {
-	if s.size < headSize {
-		copy(s.head[s.size:], b)
+func (h *hasher) Write(b []byte) (int, error) {
+	if h.size < headSize {
+		copy(h.head[h.size:], b)
 	}
-	s.size += int64(len(b))
+
+	h.size += int64(len(b))
 	if len(b) >= trailerSize {
-		_, _ = s.hash.Write(s.tail)
-		_, _ = s.hash.Write(b[:len(b)-trailerSize])
-		s.tail = append(s.tail[:0], b[len(b)-trailerSize:]...)
+		_, _ = h.hash.Write(h.tail)
+		_, _ = h.hash.Write(b[:len(b)-trailerSize])
+		h.tail = append(h.tail[:0], b[len(b)-trailerSize:]...)
 		return len(b), nil
 	}
-	s.tail = append(s.tail, b...)
-	if extra := len(s.tail) - trailerSize; extra > 0 {
-		_, _ = s.hash.Write(s.tail[:extra])
-		s.tail = append(s.tail[:0], s.tail[extra:]...)
+
+	h.tail = append(h.tail, b...)
+	if extra := len(h.tail) - trailerSize; extra > 0 {
+		_, _ = h.hash.Write(h.tail[:extra])
+		h.tail = append(h.tail[:0], h.tail[extra:]...)
 	}
 	return len(b), nil
 }
 
 // sums finishes the computation. Afterwards, the hash covers all bytes.
-func (s *hasher) sums() Sums {
-	out := Sums{Size: s.size, Head: s.head}
-	s.hash.Sum(out.Database[:0])
-	copy(out.Trailer[:], s.tail)
-	_, _ = s.hash.Write(s.tail)
-	s.hash.Sum(out.Whole[:0])
+func (h *hasher) sums() Sums {
+	out := Sums{Size: h.size, Head: h.head}
+	h.hash.Sum(out.Database[:0])
+	copy(out.Trailer[:], h.tail)
+	_, _ = h.hash.Write(h.tail)
+	h.hash.Sum(out.Whole[:0])
 	return out
 }
 
 // seal finishes the computation for a database, appends the sha256 to its file, and returns the sums of the result.
-func (s *hasher) seal(f io.WriterAt) (Sums, error) {
-	trailer := s.sums().Whole
-	if _, err := f.WriteAt(trailer[:], s.size); err != nil {
+func (h *hasher) seal(f io.WriterAt) (Sums, error) {
+	trailer := h.sums().Whole
+	if _, err := f.WriteAt(trailer[:], h.size); err != nil {
 		return Sums{}, scratch.Failed(err)
 	}
-	s.tail = s.tail[:0]
-	_, _ = s.Write(trailer[:])
-	return s.sums(), nil
+
+	h.tail = h.tail[:0]
+	_, _ = h.Write(trailer[:])
+	return h.sums(), nil
 }
 
 // Seal turns a database into a snapshot by appending its sha256, as etcd does.
 func Seal(ctx context.Context, f *os.File) (Sums, error) {
-	s := newHasher()
-	if err := s.readFrom(ctx, f); err != nil {
+	h := newHasher()
+	if err := h.readFrom(ctx, f); err != nil {
 		return Sums{}, err
 	}
-	return s.seal(f)
+	return h.seal(f)
 }
 
 // HashFile computes the sums of a file.
@@ -122,26 +126,26 @@ func HashFile(ctx context.Context, path string) (Sums, error) {
 		return Sums{}, err
 	}
 	defer func() { _ = f.Close() }()
-	s := newHasher()
-	if err := s.readFrom(ctx, f); err != nil {
+	h := newHasher()
+	if err := h.readFrom(ctx, f); err != nil {
 		return Sums{}, err
 	}
-	return s.sums(), nil
+	return h.sums(), nil
 }
 
-func (s *hasher) readFrom(ctx context.Context, f io.ReaderAt) error {
+func (h *hasher) readFrom(ctx context.Context, f io.ReaderAt) error {
 	buffer := make([]byte, readBuffer)
 	for {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		n, err := f.ReadAt(buffer, s.size)
-		_, _ = s.Write(buffer[:n])
+		n, err := f.ReadAt(buffer, h.size)
+		_, _ = h.Write(buffer[:n])
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
 		if err != nil {
-			return fmt.Errorf("read at byte %d: %w", s.size, err)
+			return fmt.Errorf("read at byte %d: %w", h.size, err)
 		}
 	}
 }
@@ -154,29 +158,41 @@ func (s Sums) Check(r Record) error {
 	if r.Checksum != "" {
 		want, ok := strings.CutPrefix(r.Checksum, checksumPrefix)
 		if !ok || len(want) != hex.EncodedLen(sha256.Size) {
-			return fault.Terminalf(backupsv1alpha1.ReasonArtifactInvalid, "the recorded checksum %q is not sha256: and 64 hex digits", r.Checksum)
+			return fault.Terminalf(backupsv1alpha1.ReasonArtifactInvalid,
+				"the recorded checksum %q is not sha256: and 64 hex digits", r.Checksum)
 		}
 		if got := hex.EncodeToString(s.Whole[:]); got != strings.ToLower(want) {
 			return fault.Terminalf(backupsv1alpha1.ReasonArtifactChecksumMismatch,
-				"sha256 over all %d bytes is %s, but the recorded one is %s: the object was changed or damaged after the backup", s.Size, got, want)
+				"sha256 over all %d bytes is %s, but the recorded one is %s: "+
+					"the object was changed or damaged after the backup", s.Size, got, want)
 		}
 	}
+	return s.checkTrailer(r.AllowBare)
+}
+
+// checkTrailer checks etcd's trailing sha256. If it does not match, the object's first bytes and size show the likely
+// cause: a database fills whole sectors, so a snapshot has exactly 32 bytes after its last sector.
+func (s Sums) checkTrailer(allowBare bool) error {
 	format := detectFormat(s.Head[:])
+	afterLastSector := s.Size % database.SectorSize
 	switch {
 	case s.Trailed():
 		return nil
 	case format != "":
 		return fault.Terminalf(backupsv1alpha1.ReasonArtifactPacked,
-			"the object is not a snapshot but a file in %s format: etcd restores only plain snapshots; unpack it and store its content", format)
-	case s.Size%database.SectorSize == 0 && r.AllowBare:
+			"the object is not a snapshot but a file in %s format: etcd restores only plain snapshots; "+
+				"unpack it and store its content", format)
+	case afterLastSector == 0 && allowBare:
 		return nil
-	case s.Size%database.SectorSize == 0:
+	case afterLastSector == 0:
 		return fault.Terminalf(backupsv1alpha1.ReasonArtifactHashMismatch,
-			"the object ends at byte %d without etcd's trailing sha256: it was truncated there, or is a database file and not a snapshot", s.Size)
-	case s.Size%database.SectorSize != trailerSize:
+			"the object ends at byte %d without etcd's trailing sha256: it was truncated there, "+
+				"or is a database file and not a snapshot", s.Size)
+	case afterLastSector != trailerSize:
 		return fault.Terminalf(backupsv1alpha1.ReasonArtifactTruncated,
-			"the object is truncated: it ends at byte %d, %d bytes after a multiple of %d, but a snapshot ends with 32 bytes of etcd's sha256",
-			s.Size, s.Size%database.SectorSize, database.SectorSize)
+			"the object is truncated: it ends at byte %d, %d bytes after a multiple of %d, "+
+				"but a snapshot ends with 32 bytes of etcd's sha256",
+			s.Size, afterLastSector, database.SectorSize)
 	}
 	return fault.Terminalf(backupsv1alpha1.ReasonArtifactHashMismatch,
 		"etcd's trailing sha256 at byte %d is %x, but the %d bytes before it have %x: the snapshot is damaged",
@@ -190,7 +206,8 @@ func checkSize(size int64, r Record) error {
 	case r.SizeBytes <= 0 || r.SizeBytes == size:
 		return nil
 	case size < r.SizeBytes:
-		return fault.Terminalf(backupsv1alpha1.ReasonArtifactTruncated, "the object is truncated at byte %d of %d", size, r.SizeBytes)
+		return fault.Terminalf(backupsv1alpha1.ReasonArtifactTruncated,
+			"the object is truncated at byte %d of %d", size, r.SizeBytes)
 	}
 	return fault.Terminalf(backupsv1alpha1.ReasonArtifactSizeMismatch, "the object has %d bytes, %d more than recorded",
 		size, size-r.SizeBytes)
@@ -199,24 +216,25 @@ func checkSize(size int64, r Record) error {
 // headSize is the length of the longest magic number in fileFormats.
 const headSize = 18
 
-// fileFormats are the formats that other tools wrap snapshots in. A database starts with the ID of its first page, which is 0.
+// fileFormats are the formats that other tools wrap snapshots in. A database starts with the ID of its first page,
+// which is 0.
 var fileFormats = []struct{ magic, name string }{
-	{"\x1f\x8b", "gzip"},
-	{"\x28\xb5\x2f\xfd", "zstd"},
-	{"\x04\x22\x4d\x18", "lz4"},
-	{"\xfd7zXZ\x00", "xz"},
-	{"BZh", "bzip2"},
-	{"PK\x03\x04", "zip"},
-	{"age-encryption.org", "encrypted age"},
-	{"Salted__", "encrypted openssl enc"},
-	{"-----BEGIN PGP", "encrypted PGP"},
+	{magic: "\x1f\x8b", name: "gzip"},
+	{magic: "\x28\xb5\x2f\xfd", name: "zstd"},
+	{magic: "\x04\x22\x4d\x18", name: "lz4"},
+	{magic: "\xfd7zXZ\x00", name: "xz"},
+	{magic: "BZh", name: "bzip2"},
+	{magic: "PK\x03\x04", name: "zip"},
+	{magic: "age-encryption.org", name: "encrypted age"},
+	{magic: "Salted__", name: "encrypted openssl enc"},
+	{magic: "-----BEGIN PGP", name: "encrypted PGP"},
 }
 
 // detectFormat returns the name of the file's format, or "" if it is not in fileFormats.
 func detectFormat(head []byte) string {
-	for _, p := range fileFormats {
-		if bytes.HasPrefix(head, []byte(p.magic)) {
-			return p.name
+	for _, format := range fileFormats {
+		if bytes.HasPrefix(head, []byte(format.magic)) {
+			return format.name
 		}
 	}
 	return ""

@@ -19,7 +19,8 @@ const (
 	preparedName = "prepared.db"
 	// walSize covers what etcdutl allocates for the WAL and after the last page of the database, plus a margin.
 	walSize = 96 << 20
-	// Free pages are removed once they make up 1/squeezeDivisor of the file. That is low, because etcd counts them against its quota.
+	// Free pages are removed once they make up 1/squeezeDivisor of the file. The threshold is low, because etcd counts
+	// free pages against its quota.
 	squeezeDivisor = 100
 )
 
@@ -33,7 +34,8 @@ type PrepareOptions struct {
 	Minor string
 }
 
-// Prepared is the local file of a staged snapshot: the copy that a restore starts from. Like a snapshot, it ends with its sha256.
+// Prepared is the local file of a staged snapshot: the copy that a restore starts from. Like a snapshot, it ends with
+// its sha256.
 type Prepared struct {
 	Path      string
 	SizeBytes int64
@@ -42,17 +44,21 @@ type Prepared struct {
 	Etcdutl   string // name of the binary that made it
 }
 
-// PrepareNeed returns the additional scratch space that Prepare needs for a snapshot of this size: etcdutl makes one copy.
+// PrepareNeed returns the additional scratch space that Prepare needs for a snapshot of this size: etcdutl makes one
+// copy.
 func PrepareNeed(size int64) int64 { return size + walSize }
 
-// Prepare creates the copy: etcdutl bumps the revision and compacts earlier ones, then free pages are removed. The facts must be f's.
+// Prepare creates the copy that a restore starts from: etcdutl bumps the revision and compacts earlier ones, then free
+// pages are removed. The facts must be the result of inspecting f.
 func Prepare(ctx context.Context, f File, facts database.Facts, o PrepareOptions) (Prepared, error) {
 	if o.Bump < 1 {
-		return Prepared{}, fault.Terminalf(backupsv1alpha1.ReasonPrepareFailed, "a bump of %d does not increase the revision", o.Bump)
+		return Prepared{}, fault.Terminalf(backupsv1alpha1.ReasonPrepareFailed,
+			"a bump of %d does not increase the revision", o.Bump)
 	}
 	if o.Minor == "" {
 		o.Minor = facts.Minor()
 	}
+
 	tool, err := o.Tools.Etcdutl(o.Minor)
 	if err != nil {
 		return Prepared{}, err
@@ -60,20 +66,24 @@ func Prepare(ctx context.Context, f File, facts database.Facts, o PrepareOptions
 	if err := o.Workspace.Need(PrepareNeed(f.Sums.Size)); err != nil {
 		return Prepared{}, err
 	}
-	prepared, err := o.prepare(ctx, tool, f, facts)
+
+	prepared, err := o.makeCopy(ctx, tool, f, facts)
 	return prepared, errors.Join(err, os.RemoveAll(o.Workspace.Path(dataName)))
 }
 
-func (o PrepareOptions) prepare(ctx context.Context, tool string, f File, facts database.Facts) (Prepared, error) {
+// makeCopy runs etcdutl, and turns the database in its data directory into a snapshot. The caller removes that
+// directory.
+func (o PrepareOptions) makeCopy(ctx context.Context, tool string, f File, facts database.Facts) (Prepared, error) {
 	data := o.Workspace.Path(dataName)
 	// The checksum was verified during the download. Checking it again would take a quarter of etcdutl's time.
 	args := []string{
 		"snapshot", "restore", f.Path, "--skip-hash-check", "--data-dir", data,
 		"--bump-revision", strconv.FormatInt(o.Bump, 10), "--mark-compacted",
 	}
-	if err := run(ctx, o.Workspace.Dir, tool, args...); err != nil {
+	if err := runTool(ctx, o.Workspace.Dir, tool, args...); err != nil {
 		return Prepared{}, err
 	}
+
 	path := o.Workspace.Path(preparedName)
 	if err := os.Rename(filepath.Join(data, "member", "snap", "db"), path); err != nil {
 		return Prepared{}, scratch.Failed(err)
@@ -81,10 +91,12 @@ func (o PrepareOptions) prepare(ctx context.Context, tool string, f File, facts 
 	if err := database.EndDowngrade(path); err != nil {
 		return Prepared{}, err
 	}
+
 	sums, err := shrinkAndSeal(ctx, path, facts)
 	if err != nil {
 		return Prepared{}, err
 	}
+
 	// etcdutl adds the bump to the last entry's revision, or to 0 if there are no entries.
 	revision := o.Bump
 	if facts.Revisions > 0 {
@@ -93,7 +105,13 @@ func (o PrepareOptions) prepare(ctx context.Context, tool string, f File, facts 
 	if err := checkRevision(path, revision); err != nil {
 		return Prepared{}, err
 	}
-	return Prepared{Path: path, SizeBytes: sums.Size, Checksum: sums.Checksum(), Revision: revision, Etcdutl: filepath.Base(tool)}, nil
+	return Prepared{
+		Path:      path,
+		SizeBytes: sums.Size,
+		Checksum:  sums.Checksum(),
+		Revision:  revision,
+		Etcdutl:   filepath.Base(tool),
+	}, nil
 }
 
 // PreparedBytes estimates the size of the copy from the size of the database and of its used pages.
@@ -104,19 +122,23 @@ func PreparedBytes(database, inUse int64) int64 {
 	return database
 }
 
-// shrinkAndSeal removes the free pages if there are enough, or else only the space after the last page. It then appends the sha256.
+// shrinkAndSeal removes the free pages if there are enough, or else only the space after the last page. It then appends
+// the sha256, as etcd does to a snapshot.
 func shrinkAndSeal(ctx context.Context, path string, facts database.Facts) (_ Sums, err error) {
 	f, err := os.OpenFile(path, os.O_RDWR, 0o600)
 	if err != nil {
 		return Sums{}, scratch.Failed(err)
 	}
 	defer func() { err = cmp.Or(err, scratch.Failed(f.Close())) }()
-	if PreparedBytes(facts.DatabaseBytes, facts.InUseBytes) >= facts.DatabaseBytes {
+
+	worthSqueezing := PreparedBytes(facts.DatabaseBytes, facts.InUseBytes) < facts.DatabaseBytes
+	if !worthSqueezing {
 		if err := database.CutTail(path); err != nil {
 			return Sums{}, err
 		}
 		return Seal(ctx, f)
 	}
+
 	sum := newHasher()
 	if err := database.Squeeze(ctx, path, sum); err != nil {
 		return Sums{}, err

@@ -21,47 +21,68 @@ import (
 )
 
 const (
-	toolPrefix = "etcdutl-"
+	toolPrefix   = "etcdutl-"
+	serverPrefix = "etcd-"
 	// childMemory is the GOMEMLIMIT of the child process.
 	childMemory = "160MiB"
-	childGrace  = 5 * time.Second
+	// childGrace limits the wait for a child's output to close, after the child has exited or was killed.
+	childGrace = 5 * time.Second
+	// outputLimit is how many bytes from the end of a child's output an error includes.
 	outputLimit = 2048
+	// noPatch is above every real patch version.
+	noPatch = 1 << 30
 )
 
-// minBumpPatch is the first patch release of each minor version whose etcdutl can bump revisions. Later minor versions all can.
-var minBumpPatch = map[string]int{"3.4": 1 << 30, "3.5": 10}
+// minBumpPatch is the first patch release of each minor version whose etcdutl can bump revisions. Later minor versions
+// all can.
+var minBumpPatch = map[string]int{"3.4": noPatch, "3.5": 10}
 
 // Tools is a directory with binaries named etcdutl-<version>, at least one for each minor version that can be restored.
 type Tools struct{ Dir string }
 
 // Etcdutl returns the path of the newest etcdutl of a minor version such as "3.6".
 func (t Tools) Etcdutl(minor string) (string, error) {
-	return t.newest(toolPrefix, minor, minBumpPatch[minor])
+	return t.newestBinary(toolPrefix, minor, minBumpPatch[minor])
 }
 
-// newest returns the binary with the highest patch version that is at least minPatch.
-func (t Tools) newest(prefix, minor string, minPatch int) (string, error) {
+// newestBinary returns the binary with the highest patch version that is at least minPatch.
+func (t Tools) newestBinary(prefix, minor string, minPatch int) (string, error) {
 	names, err := filepath.Glob(filepath.Join(t.Dir, prefix+"*")) // sorted
 	if err != nil {
 		return "", err
 	}
-	best, bestPatch, have := "", -1, []string{}
+
+	best := ""
+	bestPatch := -1
+	var available []string
 	for _, name := range names {
 		version := strings.TrimPrefix(filepath.Base(name), prefix)
 		patch, ok := patchOf(version)
-		if info, err := os.Stat(name); !ok || err != nil || info.Mode()&0o111 == 0 {
+		if !ok || !isExecutable(name) {
 			continue
 		}
-		have = append(have, version)
-		if database.MinorOf(version) == minor && patch >= minPatch && patch > bestPatch {
-			best, bestPatch = name, patch
+		available = append(available, version)
+
+		suitable := database.MinorOf(version) == minor && patch >= minPatch
+		if suitable && patch > bestPatch {
+			best = name
+			bestPatch = patch
 		}
 	}
 	if best == "" {
 		return "", fault.Terminalf(backupsv1alpha1.ReasonToolMissing,
-			"no suitable %s for etcd %q in %s; available versions: %s", strings.TrimSuffix(prefix, "-"), minor, t.Dir, strings.Join(have, ", "))
+			"no suitable %s for etcd %q in %s; available versions: %s",
+			strings.TrimSuffix(prefix, "-"), minor, t.Dir, strings.Join(available, ", "))
 	}
 	return best, nil
+}
+
+func isExecutable(path string) bool {
+	info, err := os.Stat(path)
+	if err != nil {
+		return false
+	}
+	return info.Mode()&0o111 != 0
 }
 
 // patchOf returns Z of X.Y.Z.
@@ -70,28 +91,37 @@ func patchOf(version string) (int, bool) {
 	if len(parts) != 3 || database.MinorOf(version) == "" {
 		return 0, false
 	}
+
 	patch, err := strconv.Atoi(parts[2])
 	return patch, err == nil
 }
 
-// run executes a tool in a directory. The child is killed when ctx ends or this process dies. An error includes the end of its output.
-func run(ctx context.Context, dir, path string, args ...string) error {
+// runTool executes a tool in a directory. The child is killed when ctx ends or this process dies. An error includes the
+// end of its output.
+func runTool(ctx context.Context, dir, path string, args ...string) error {
 	// The kernel ties Pdeathsig to the thread that forked.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
+
 	out := &OutputTail{Limit: outputLimit}
 	cmd := exec.CommandContext(ctx, path, args...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = dir, out, out, childGrace
+	cmd.Dir = dir
+	cmd.Stdout = out
+	cmd.Stderr = out
+	cmd.WaitDelay = childGrace
 	cmd.Env = []string{"HOME=" + dir, "PATH=", "GOMEMLIMIT=" + childMemory, "GOGC=50"}
 	cmd.SysProcAttr = ChildAttributes()
+
 	err := cmd.Run()
-	switch exit := (*exec.ExitError)(nil); {
+	var exit *exec.ExitError
+	switch {
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
 		return fmt.Errorf("%s: %w", filepath.Base(path), ctx.Err())
 	case errors.As(err, &exit):
-		return fault.Terminalf(backupsv1alpha1.ReasonPrepareFailed, "%s %s: %s: %s", filepath.Base(path), args[0], exit, out)
+		return fault.Terminalf(backupsv1alpha1.ReasonPrepareFailed, "%s %s: %s: %s",
+			filepath.Base(path), args[0], exit, out)
 	}
 	return fault.Terminalf(backupsv1alpha1.ReasonPrepareFailed, "%s cannot be run: %w", filepath.Base(path), err)
 }
@@ -119,13 +149,12 @@ func (t *OutputTail) Write(b []byte) (int, error) {
 func (t *OutputTail) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return strings.ToValidUTF8(string(bytes.ReplaceAll(bytes.TrimSpace(t.data), []byte("\n"), []byte(" | "))), "")
+	oneLine := bytes.ReplaceAll(bytes.TrimSpace(t.data), []byte("\n"), []byte(" | "))
+	return strings.ToValidUTF8(string(oneLine), "")
 }
 
-const serverPrefix = "etcd-"
-
 // Etcd returns the path of the newest etcd server of a minor version such as "3.6".
-func (t Tools) Etcd(minor string) (string, error) { return t.newest(serverPrefix, minor, 0) }
+func (t Tools) Etcd(minor string) (string, error) { return t.newestBinary(serverPrefix, minor, 0) }
 
 // Unpack restores a verified snapshot, unchanged, into a data directory, with etcdutl's default member name and URLs.
 func Unpack(ctx context.Context, w *scratch.Workspace, f File, tools Tools, minor, name string) error {
@@ -133,5 +162,5 @@ func Unpack(ctx context.Context, w *scratch.Workspace, f File, tools Tools, mino
 	if err != nil {
 		return err
 	}
-	return run(ctx, w.Dir, tool, "snapshot", "restore", f.Path, "--skip-hash-check", "--data-dir", w.Path(name))
+	return runTool(ctx, w.Dir, tool, "snapshot", "restore", f.Path, "--skip-hash-check", "--data-dir", w.Path(name))
 }

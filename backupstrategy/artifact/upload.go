@@ -16,12 +16,13 @@ const (
 	objectSuffix  = ".db"
 	// MetadataOwner is the user metadata key of a staged snapshot that holds the RestoreJob's UID.
 	MetadataOwner = "cozy-etcd-restore-job-uid"
-	// MetadataChecksum distinguishes snapshots staged with different revisions, whose key, owner and usually size are the same.
+	// MetadataChecksum distinguishes snapshots staged with different revisions, whose key, owner and usually size are
+	// the same.
 	MetadataChecksum = "cozy-etcd-checksum"
 )
 
-// PreparedKey returns the key of a RestoreJob's staged snapshot. It is next to the original, so the same permissions apply, and its name
-// cannot collide with the operator's snapshots.
+// PreparedKey returns the key of a RestoreJob's staged snapshot. It is next to the original, so the same permissions
+// apply, and its name cannot collide with the operator's snapshots.
 func PreparedKey(original, uid string) string {
 	return strings.TrimSuffix(original, objectSuffix) + preparedInfix + uid + objectSuffix
 }
@@ -33,6 +34,7 @@ func PreparedFor(key string) (uid string, ok bool) {
 	if !isObject || i < 0 {
 		return "", false
 	}
+
 	uid = name[i+len(preparedInfix):]
 	return uid, uid != "" && !strings.Contains(uid, "/")
 }
@@ -48,6 +50,7 @@ func Upload(ctx context.Context, to store.Store, key, uid string, p Prepared) er
 	if err := to.Put(ctx, key, store.Content{Body: f, Size: p.SizeBytes, Metadata: metadata}); err != nil {
 		return err
 	}
+
 	info, err := to.Head(ctx, key)
 	if err != nil {
 		return err
