@@ -18,9 +18,10 @@ const (
 	maxExampleBytes = 140
 )
 
-// Difference describes how a base plus its log differs from the next base. It has no values.
+// Difference describes how a base plus its log differs from the next base. It contains no values of keys.
 type Difference struct {
-	// Missing keys are only in the next base, and Extra keys are only in the log's result. Changed keys have another value or revision.
+	// Missing keys are only in the next base, and Extra keys are only in the log's result. Changed keys have another
+	// value or revision.
 	Missing, Extra, Changed int64
 	// Examples are the first keys that differ, quoted and shortened.
 	Examples []string
@@ -50,19 +51,22 @@ func (d *Difference) add(c keyspace.Change) {
 	if len(d.Examples) == maxExamples {
 		return
 	}
+
 	key := strconv.QuoteToASCII(string(c.Key[:min(len(c.Key), maxExampleBytes)]))
 	if len(key) > maxExampleBytes {
 		key = key[:maxExampleBytes] + `…"`
 	}
+
 	d.Examples = append(d.Examples, key)
 }
 
-// Audit compares the previous base plus the log with the next base, on all keys without a lease that the log's filter does not
-// leave out. The log's target must be the revision of the next base.
+// Audit compares the previous base plus the log with the next base, on all keys without a lease that the log's filter
+// does not leave out. The log's target must be the revision of the next base.
 func Audit(ctx context.Context, previous, next *os.File, log Log, o Options) (Difference, error) {
 	if o.SpillDir == "" {
 		o.SpillDir = os.TempDir()
 	}
+
 	out, err := scratch.TempFile(o.SpillDir)
 	if err != nil {
 		return Difference{}, err
@@ -71,53 +75,77 @@ func Audit(ctx context.Context, previous, next *os.File, log Log, o Options) (Di
 	if _, err := Write(ctx, out, previous, log, o); err != nil {
 		return Difference{}, err
 	}
-	logged := keyspace.Options{SpillDir: o.SpillDir}
-	got, err := keyspace.Read(ctx, out, logged)
+
+	sortOptions := keyspace.Options{SpillDir: o.SpillDir}
+	got, err := keyspace.Read(ctx, out, sortOptions)
 	if err != nil {
 		return Difference{}, err
 	}
 	defer func() { _ = got.Close() }()
-	want, err := keyspace.Read(ctx, next, logged)
+	want, err := keyspace.Read(ctx, next, sortOptions)
 	if err != nil {
 		return Difference{}, err
 	}
 	defer func() { _ = want.Close() }()
 	var d Difference
-	for c, err := range keyspace.Compare(comparedKeys(ctx, want, o.Filter.Omits), comparedKeys(ctx, got, nil), sameWrite) {
+	wantKeys := comparedKeys(ctx, want, o.Filter.Omits)
+	gotKeys := comparedKeys(ctx, got, nil)
+	for change, err := range keyspace.Compare(wantKeys, gotKeys, sameWrite) {
 		if err != nil {
 			return Difference{}, err
 		}
-		if !o.Filter.Omits(c.Key, nil) { // its deletion
-			d.add(c)
+		// A key whose deletion the filter leaves out of the log may differ.
+		deletionOmitted := o.Filter.Omits(change.Key, nil)
+		if !deletionOmitted {
+			d.add(change)
 		}
 	}
 	return d, nil
 }
 
-// comparedKeys yields the keys without a lease. Compare would skip a key that is leased on one side, but the log must have deleted it.
-// A key whose last write the log has left out is marked as leased, so that Compare does skip it. omits may be nil.
-func comparedKeys(ctx context.Context, s *keyspace.Snapshot, omits func(key, value []byte) bool) iter.Seq2[keyspace.Entry, error] {
+// comparedKeys yields the keys of a snapshot for keyspace.Compare, which skips every key that is leased on either side.
+//
+// A leased key is therefore left out here, so that Compare reports it if the other side has it: the log must have
+// deleted it. Conversely, a key whose last write the filter omits is marked as leased, so that Compare skips it. The
+// function omits may be nil.
+func comparedKeys(
+	ctx context.Context,
+	s *keyspace.Snapshot,
+	omits func(key, value []byte) bool,
+) iter.Seq2[keyspace.Entry, error] {
 	return func(yield func(keyspace.Entry, error) bool) {
 		for e, err := range s.Range(nil, nil) {
 			if err == nil {
 				err = ctx.Err()
 			}
 			omitted := false
-			if err == nil && omits != nil && changelog.Ignored(e.Key) {
-				var value []byte
-				value, err = e.Value()
-				omitted = omits(e.Key, value)
+			if err == nil {
+				omitted, err = lastWriteOmitted(e, omits)
 			}
-			if err == nil && e.Leased && !omitted {
+
+			onlyLeased := e.Leased && !omitted
+			if err == nil && onlyLeased {
 				continue
 			}
-			if e.Leased = omitted; !yield(e, err) {
+			e.Leased = omitted
+			if !yield(e, err) {
 				return
 			}
 		}
 	}
 }
 
+// lastWriteOmitted reports whether the log's filter leaves out the write that produced an entry.
+func lastWriteOmitted(e keyspace.Entry, omits func(key, value []byte) bool) (bool, error) {
+	if omits == nil || !changelog.Ignored(e.Key) {
+		return false, nil
+	}
+
+	value, err := e.Value()
+	return omits(e.Key, value), err
+}
+
+// sameWrite reports whether two entries have the same revision and value.
 func sameWrite(a, b keyspace.Entry) (bool, error) {
 	if a.Revision != b.Revision {
 		return false, nil

@@ -1,10 +1,13 @@
-// Package overlay lays a change log over its base, and writes the state at the target revision as an ordinary snapshot.
+// Package overlay lays a change log over its base, the snapshot that the log continues, and writes the state at the
+// target revision as an ordinary snapshot.
 //
-// The result has the last revision of each key under its original number, and is compacted at the target. It has no leases or leased
-// keys, because the log does not record them. Everything else, such as users and members, is as in the base.
+// The result has the last revision of each key under its original number, and is compacted at the target. It has no
+// leases or leased keys, because the log does not record them. Everything else, such as users and members, is as in the
+// base.
 //
-// The log is read once, into a spool file. One pass over the base and the spool then finds the last revision of each key, and a second
-// pass copies those. Memory use is constant, except for one bit per revision in these two files.
+// The log is read once, into a temporary file called the spool. One pass over the base and the spool then finds the
+// last revision of each key, and a second pass copies these revisions. Memory use is constant, except for one bit per
+// revision in the two files.
 package overlay
 
 import (
@@ -25,16 +28,17 @@ const (
 	reserveStep = 16 << 20
 )
 
-// Log passes the revisions after the base to each, in order, and returns the point that it reached; see changelog.Read.
+// Log calls each for the revisions after the base, in order, and returns the point that it reached; see changelog.Read.
 type Log func(each func(changelog.Revision) error) (changelog.Point, error)
 
 // Options configures Write and Audit.
 type Options struct {
 	// SpillDir receives temporary files. It defaults to the system's temporary directory.
 	SpillDir string
-	// Reserve, if set, is called as the spool and the result grow, with the total size that they are about to have. Its error ends the work.
+	// Reserve, if set, is called as the spool and the result grow, with the total size that they are about to have. Its
+	// error ends the work.
 	Reserve func(bytes int64) error
-	// Filter is the one that wrote the log. Only Audit uses it.
+	// Filter is the version of the filter that the log was written with. Only Audit uses it.
 	Filter changelog.FilterVersion
 
 	spoolLimit int64 // 0 means defaultSpoolLimit
@@ -44,7 +48,8 @@ type Options struct {
 type Result struct {
 	Point changelog.Point
 	Sums  artifact.Sums
-	// LeasedKeys and Leases count what was dropped from the base. Keys that were created with a lease after the base are not counted.
+	// LeasedKeys and Leases count what was dropped from the base. Keys that were created with a lease after the base
+	// are not counted.
 	LeasedKeys, Leases int64
 }
 
@@ -59,14 +64,21 @@ func Apply(ctx context.Context, base artifact.File, log Log, w *artifact.Workspa
 	if err != nil {
 		return artifact.File{}, Result{}, scratch.Failed(err)
 	}
-	defer func() { _, _ = out.Close(), os.Remove(out.Name()) }()
-	result, err := Write(ctx, out, in, log, Options{SpillDir: w.Dir, Reserve: func(bytes int64) error {
-		written, err := out.Stat() // the workspace counts this file, but not the spool, which has no name
+	defer func() {
+		_ = out.Close()
+		_ = os.Remove(out.Name())
+	}()
+
+	// The workspace already counts what was written to out. It does not see the spool, which has no name.
+	reserve := func(bytes int64) error {
+		written, err := out.Stat()
 		if err != nil {
 			return scratch.Failed(err)
 		}
 		return w.Need(bytes - written.Size())
-	}})
+	}
+
+	result, err := Write(ctx, out, in, log, Options{SpillDir: w.Dir, Reserve: reserve})
 	if err != nil {
 		return artifact.File{}, Result{}, err
 	}
@@ -79,8 +91,8 @@ func Apply(ctx context.Context, base artifact.File, log Log, w *artifact.Workspa
 	return artifact.File{Path: base.Path, Sums: result.Sums}, result, nil
 }
 
-// Write writes the state at the log's target to an empty file, and leaves both files open. The same base and target revision always give
-// the same bytes. Errors of the log are returned unchanged.
+// Write writes the state at the log's target to an empty file, and leaves both files open. The same base and target
+// revision always give the same bytes. Errors of the log are returned unchanged.
 func Write(ctx context.Context, out, base *os.File, log Log, o Options) (Result, error) {
 	j := &job{base: base, dir: o.SpillDir, space: &space{reserve: o.Reserve}}
 	var err error
@@ -88,9 +100,12 @@ func Write(ctx context.Context, out, base *os.File, log Log, o Options) (Result,
 		return Result{}, err
 	}
 	defer j.spool.close()
-	if j.result.Point, err = log(func(r changelog.Revision) error { return j.spool.add(ctx, r) }); err != nil {
+
+	j.result.Point, err = log(func(r changelog.Revision) error { return j.spool.add(ctx, r) })
+	if err != nil {
 		return Result{}, err
 	}
+
 	live, err := j.findLive(ctx)
 	if err != nil {
 		return Result{}, err
@@ -113,15 +128,20 @@ type job struct {
 	result Result
 }
 
-// revisions visits the base, and then the part of the log that follows it. It fails if any of them is after the target.
+// revisions visits the revisions of the base, and then those of the log that follow the base. It fails if the base or
+// the log is already past the target.
 func (j *job) revisions(ctx context.Context, visit func(database.Revision) error) error {
 	baseRevision, err := revisionsOf(ctx, j.base, visit)
 	if err != nil {
 		return err
 	}
-	if target, reached := j.result.Point.Revision, max(baseRevision, j.spool.revision); target < reached {
+
+	target := j.result.Point.Revision
+	reached := max(baseRevision, j.spool.revision)
+	if target < reached {
 		return fault.Terminalf(backupsv1alpha1.ReasonRecoveryTargetUnreachable,
-			"revision %d cannot be restored from data that is already at revision %d: choose an earlier Backup or a later target", target, reached)
+			"revision %d cannot be restored from data that is already at revision %d: "+
+				"choose an earlier Backup or a later target", target, reached)
 	}
 	return j.spool.revisions(ctx, func(r database.Revision) error {
 		if r.Main <= baseRevision {
@@ -131,16 +151,19 @@ func (j *job) revisions(ctx context.Context, visit func(database.Revision) error
 	})
 }
 
-// revisionsOf visits the revisions of a snapshot, and returns its own. That is above the last one if a compaction removed later deletions.
+// revisionsOf visits the revisions of a snapshot, and returns the revision that the snapshot is at. The result is above
+// the last visited revision if a compaction removed later deletions.
 func revisionsOf(ctx context.Context, f *os.File, visit func(database.Revision) error) (revision int64, err error) {
 	info, err := f.Stat()
 	if err != nil {
 		return 0, scratch.Failed(err)
 	}
+
 	facts, err := database.Peek(ctx, f, info.Size())
 	if err != nil {
 		return 0, err
 	}
+
 	revision = max(facts.Revision, facts.CompactedRevision)
 	err = database.RevisionsOfFile(ctx, f, 0, func(r database.Revision) error {
 		revision = max(revision, r.Main)
@@ -153,17 +176,19 @@ func revisionsOf(ctx context.Context, f *os.File, visit func(database.Revision) 
 func (j *job) findLive(ctx context.Context) (live positions, err error) {
 	all := func(visit func(database.Revision) error) error { return j.revisions(ctx, visit) }
 	err = database.LastRevisions(j.dir, all, func(last database.Last) {
-		switch {
-		case last.Deleted:
-		case last.Leased:
-			j.result.LeasedKeys++
-		default:
-			live.add(last.Number)
+		if last.Deleted {
+			return
 		}
+		if last.Leased {
+			j.result.LeasedKeys++
+			return
+		}
+		live.add(last.Number)
 	})
 	return live, err
 }
 
+// build writes the resulting database: the base's other buckets, and then the revisions at the live positions.
 func (j *job) build(ctx context.Context, out *os.File, live positions) error {
 	b, err := database.NewBuilder(out, j.result.Point.Revision)
 	if err != nil {
@@ -173,6 +198,7 @@ func (j *job) build(ctx context.Context, out *os.File, live positions) error {
 	if j.result.Leases, err = b.Start(ctx, j.base); err != nil {
 		return err
 	}
+
 	err = j.revisions(ctx, live.only(func(r database.Revision) error {
 		if err := j.space.need(j.spool.size + b.Size() + int64(len(r.Entry))); err != nil {
 			return err
@@ -185,7 +211,7 @@ func (j *job) build(ctx context.Context, out *os.File, live positions) error {
 	return b.Finish()
 }
 
-// positions is a set of zero-based positions in a sequence of revisions.
+// positions is a set of zero-based positions in a sequence of revisions, with one bit for each.
 type positions []uint64
 
 func (p *positions) add(n int64) {
@@ -195,11 +221,21 @@ func (p *positions) add(n int64) {
 	(*p)[n/64] |= 1 << (n % 64)
 }
 
-// only returns a visitor for the whole sequence that passes on the revisions in the set.
+// has reports whether the set contains a position.
+func (p *positions) has(n int64) bool {
+	word := n / 64
+	if word >= int64(len(*p)) {
+		return false
+	}
+	return (*p)[word]&(1<<(n%64)) != 0
+}
+
+// only wraps a visitor. The result must be called for the whole sequence, and calls visit for the revisions in the set.
 func (p *positions) only(visit func(database.Revision) error) func(database.Revision) error {
-	n := int64(-1)
+	position := int64(-1)
 	return func(r database.Revision) error {
-		if n++; n/64 >= int64(len(*p)) || (*p)[n/64]&(1<<(n%64)) == 0 {
+		position++
+		if !p.has(position) {
 			return nil
 		}
 		return visit(r)
@@ -212,10 +248,12 @@ type space struct {
 	reserved int64
 }
 
+// need makes sure that a total of this many bytes is reserved.
 func (s *space) need(bytes int64) error {
 	if s.reserve == nil || bytes <= s.reserved {
 		return nil
 	}
+
 	s.reserved = bytes + reserveStep
 	return s.reserve(s.reserved)
 }

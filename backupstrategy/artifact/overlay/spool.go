@@ -18,13 +18,19 @@ const (
 	// defaultSpoolLimit is the size at which a spool is first compacted.
 	defaultSpoolLimit = 256 << 20
 	spoolBuffer       = 256 << 10
-	// A record is a header, the key and the entry. The header has the main revision in 8 bytes, and then the sub revision and both lengths
-	// in 4 bytes each. A deletion has an empty entry.
-	recordHeader = 20
 )
 
-// spool is a temporary file with the revisions of a log, in order. It drops superseded revisions whenever it has doubled, so its size
-// depends on the keys that changed and not on how often they did.
+// A record of the spool is a header, the key and the entry. A deletion has an empty entry. The header starts with the
+// main revision in 8 bytes, and its other fields have 4 bytes each.
+const (
+	subOffset       = 8
+	keySizeOffset   = 12
+	entrySizeOffset = 16
+	recordHeader    = 20
+)
+
+// spool is a temporary file with the revisions of a log, in order. It drops superseded revisions whenever it has
+// doubled, so its size depends on the keys that changed and not on how often they did.
 type spool struct {
 	file     *os.File
 	dir      string
@@ -42,6 +48,7 @@ func newSpool(o Options, space *space) (*spool, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s := &spool{file: f, dir: o.SpillDir, space: space, limit: cmp.Or(o.spoolLimit, defaultSpoolLimit)}
 	s.rewind()
 	return s, nil
@@ -49,14 +56,19 @@ func newSpool(o Options, space *space) (*spool, error) {
 
 func (s *spool) close() { _ = s.file.Close() }
 
+// rewind makes the next record overwrite the start of the file.
 func (s *spool) rewind() {
-	s.out, s.size, s.records = bufio.NewWriterSize(io.NewOffsetWriter(s.file, 0), spoolBuffer), 0, 0
+	s.out = bufio.NewWriterSize(io.NewOffsetWriter(s.file, 0), spoolBuffer)
+	s.size = 0
+	s.records = 0
 }
 
+// add appends a record for each event of a revision, and compacts the spool if it has reached its limit.
 func (s *spool) add(ctx context.Context, r changelog.Revision) error {
 	s.revision = r.Number
 	for i, e := range r.Events {
-		if s.entry = s.entry[:0]; !e.Deleted {
+		s.entry = s.entry[:0]
+		if !e.Deleted {
 			s.entry = database.AppendEntry(s.entry, e.Key, e.Value, e.CreateRevision, r.Number, e.Version)
 		}
 		if err := s.write(database.Revision{Key: e.Key, Main: r.Number, Sub: int64(i), Entry: s.entry}); err != nil {
@@ -75,10 +87,12 @@ func (s *spool) write(r database.Revision) error {
 	if err := s.space.need(s.size); err != nil {
 		return err
 	}
+
 	header := binary.LittleEndian.AppendUint64(s.out.AvailableBuffer(), uint64(r.Main))
 	for _, n := range []int{int(r.Sub), len(r.Key), len(r.Entry)} {
 		header = binary.LittleEndian.AppendUint32(header, uint32(n))
 	}
+
 	for _, part := range [][]byte{header, r.Key, r.Entry} {
 		if _, err := s.out.Write(part); err != nil {
 			return scratch.Failed(err)
@@ -99,7 +113,10 @@ func (s *spool) compact(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if size := s.size; keys < s.records {
+
+	hasSuperseded := keys < s.records
+	if hasSuperseded {
+		size := s.size
 		// Records only move towards the start, so none is overwritten before it is read.
 		s.rewind()
 		if err := readRecords(ctx, io.NewSectionReader(s.file, 0, size), last.only(s.write)); err != nil {
@@ -109,6 +126,7 @@ func (s *spool) compact(ctx context.Context) error {
 			return scratch.Failed(err)
 		}
 	}
+
 	s.limit = max(s.limit, 2*s.size)
 	return nil
 }
@@ -121,7 +139,8 @@ func (s *spool) revisions(ctx context.Context, visit func(database.Revision) err
 }
 
 func readRecords(ctx context.Context, records *io.SectionReader, visit func(database.Revision) error) error {
-	in, le := bufio.NewReaderSize(records, spoolBuffer), binary.LittleEndian
+	le := binary.LittleEndian
+	in := bufio.NewReaderSize(records, spoolBuffer)
 	header := make([]byte, recordHeader)
 	var body []byte
 	for left := records.Size(); left > 0; left -= int64(recordHeader + len(body)) {
@@ -131,13 +150,19 @@ func readRecords(ctx context.Context, records *io.SectionReader, visit func(data
 		if _, err := io.ReadFull(in, header); err != nil {
 			return scratch.Failed(err)
 		}
-		keySize, entrySize := int(le.Uint32(header[12:])), int(le.Uint32(header[16:]))
+
+		keySize := int(le.Uint32(header[keySizeOffset:]))
+		entrySize := int(le.Uint32(header[entrySizeOffset:]))
 		body = slices.Grow(body[:0], keySize+entrySize)[:keySize+entrySize]
 		if _, err := io.ReadFull(in, body); err != nil {
 			return scratch.Failed(err)
 		}
 		err := visit(database.Revision{
-			Key: body[:keySize], Main: int64(le.Uint64(header)), Sub: int64(le.Uint32(header[8:])), Deleted: entrySize == 0, Entry: body[keySize:],
+			Key:     body[:keySize],
+			Main:    int64(le.Uint64(header)),
+			Sub:     int64(le.Uint32(header[subOffset:])),
+			Deleted: entrySize == 0,
+			Entry:   body[keySize:],
 		})
 		if err != nil {
 			return err
