@@ -13,12 +13,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
-// Work is a long-running step. It returns a function with which a later reconcile applies the result to its R, such as a checkpoint.
+// Work is a long-running step. It returns a function with which a later reconcile applies the result to its R, such as
+// a checkpoint.
 type Work[R any] func(ctx context.Context) (func(R), error)
 
-// Background runs long steps, such as downloads, outside the reconcile loop so that they do not block a worker. Each job has at most one
-// step at a time. Nothing is persisted: a step that a restart interrupts runs again. Add it to the manager, so that all steps are
-// cancelled on shutdown.
+// Background runs long steps, such as downloads, outside the reconcile loop so that they do not block a worker. Each
+// job has at most one step at a time. Nothing is persisted: a step that a restart interrupts runs again. Add it to the
+// manager, so that all steps are cancelled on shutdown.
 type Background[R any] struct {
 	mu    sync.Mutex
 	tasks map[types.UID]*task[R]
@@ -26,9 +27,10 @@ type Background[R any] struct {
 	Events chan event.GenericEvent
 	// OnStop, if set, is called at the end of Stop, to free what the steps of a job have kept.
 	OnStop func(job types.UID)
-	since  time.Time
-	// failures holds the error of each job whose last step failed. The work queue cannot provide the backoff, because it is reset by the
-	// successful reconcile that restarts the step.
+	// activeSince is the time of the first call of ActiveSince.
+	activeSince time.Time
+	// failures holds the error of each job whose last step failed. The work queue cannot provide the backoff, because
+	// it is reset by the successful reconcile that restarts the step.
 	failures map[types.UID]*BackoffError
 	// waited is the time that each job's steps have spent queued, less what MarkRecorded has subtracted.
 	waited    map[types.UID]time.Duration
@@ -36,6 +38,7 @@ type Background[R any] struct {
 	onWaiting func(context.Context, func(waiting bool)) context.Context
 }
 
+// task is one run of a step.
 type task[R any] struct {
 	step   string
 	cancel context.CancelFunc
@@ -50,16 +53,20 @@ type task[R any] struct {
 	err   error
 }
 
-// eventBuffer exceeds the number of concurrent restores. If it overflows, events are dropped and RequeueAfter takes over.
+// eventBuffer exceeds the number of concurrent restores. If it overflows, events are dropped and RequeueAfter takes
+// over.
 const eventBuffer = 1024
 
-// NewBackground returns an empty Background. onWaiting attaches a callback to a step's context, through which the step reports when it
-// starts and stops waiting for a shared resource.
+// NewBackground returns an empty Background. onWaiting attaches a callback to a step's context, through which the step
+// reports when it starts and stops waiting for a shared resource.
 func NewBackground[R any](onWaiting func(context.Context, func(waiting bool)) context.Context) *Background[R] {
 	return &Background[R]{
 		onWaiting: onWaiting,
-		tasks:     map[types.UID]*task[R]{}, Events: make(chan event.GenericEvent, eventBuffer),
-		failures: map[types.UID]*BackoffError{}, waited: map[types.UID]time.Duration{}, backoff: ratelimit.NewLimiter[types.UID](),
+		tasks:     map[types.UID]*task[R]{},
+		Events:    make(chan event.GenericEvent, eventBuffer),
+		failures:  map[types.UID]*BackoffError{},
+		waited:    map[types.UID]time.Duration{},
+		backoff:   ratelimit.NewLimiter[types.UID](),
 	}
 }
 
@@ -83,15 +90,15 @@ func (b *Background[R]) Start(ctx context.Context) error {
 	return nil
 }
 
-// ActiveSince returns the time of its first call, which is the first reconcile of this process. The process has been active ever since:
-// only the leader reconciles, and one that stalls loses the leadership.
+// ActiveSince returns the time of its first call, which is the first reconcile of this process. The process has been
+// active ever since: only the leader reconciles, and one that stalls loses the leadership.
 func (b *Background[R]) ActiveSince(now time.Time) time.Time {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.since.IsZero() {
-		b.since = now
+	if b.activeSince.IsZero() {
+		b.activeSince = now
 	}
-	return b.since
+	return b.activeSince
 }
 
 // Running reports whether the job has a step in progress.
@@ -102,19 +109,21 @@ func (b *Background[R]) Running(job types.UID) bool {
 	return t != nil && !t.finished()
 }
 
-// Begin starts a step, unless the job has one in progress. The step is cancelled after the timeout, which excludes time spent queued.
-// The job is enqueued when the step ends.
+// Begin starts a step, unless the job has one in progress. The step is cancelled after the timeout, which excludes time
+// spent queued. The job is enqueued when the step ends.
 func (b *Background[R]) Begin(ctx context.Context, job client.Object, step string, timeout time.Duration, do Work[R]) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if t := b.tasks[job.GetUID()]; t != nil && !t.finished() {
 		return
 	}
+
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	t := &task[R]{step: step, cancel: cancel, done: make(chan struct{}), left: timeout, since: time.Now()}
 	t.timer = time.AfterFunc(timeout, cancel)
 	b.tasks[job.GetUID()] = t
 	ctx = b.onWaiting(ctx, func(waiting bool) { b.setWaiting(job, t, waiting) })
+
 	go func() {
 		defer cancel()
 		t.apply, t.err = do(ctx)
@@ -132,8 +141,8 @@ func (b *Background[R]) Enqueue(job client.Object) {
 	}
 }
 
-// Advance starts a step or collects its result; call it on every reconcile. It returns nil, nil while the step is running. A failed step
-// is restarted after a backoff, during which Advance returns a BackoffError.
+// Advance starts a step or collects its result; call it on every reconcile. It returns nil, nil while the step is
+// running. A failed step is restarted after a backoff, during which Advance returns a BackoffError.
 func (b *Background[R]) Advance(
 	ctx context.Context, job client.Object, step string, timeout time.Duration, do Work[R],
 ) (apply func(R), err error) {
@@ -141,14 +150,15 @@ func (b *Background[R]) Advance(
 	if ended {
 		return apply, err
 	}
-	if s := b.LastFailure(job.GetUID()); s != nil && time.Now().Before(s.Until) {
-		return nil, s
+	if failure := b.LastFailure(job.GetUID()); failure != nil && time.Now().Before(failure.Until) {
+		return nil, failure
 	}
 	b.Begin(ctx, job, step, timeout, do)
 	return nil, nil
 }
 
-// Collect removes and returns the result of the job's finished step. ended is false if there is none, or if it is of another step.
+// Collect removes and returns the result of the job's finished step. ended is false if no step has finished, or if the
+// finished step has another name.
 //
 //nolint:revive // ended comes last, like the ok of a map lookup
 func (b *Background[R]) Collect(job types.UID, step string) (apply func(R), err error, ended bool) {
@@ -162,7 +172,7 @@ func (b *Background[R]) Collect(job types.UID, step string) (apply func(R), err 
 	if t.err != nil {
 		b.failures[job] = NewBackoffError(t.err, time.Now().Add(b.backoff.When(job)))
 	} else {
-		b.forget(job)
+		b.forgetFailures(job)
 	}
 	return t.apply, t.err, t.step == step
 }
@@ -174,7 +184,7 @@ func (b *Background[R]) LastFailure(job types.UID) *BackoffError {
 	return b.failures[job]
 }
 
-func (b *Background[R]) forget(job types.UID) {
+func (b *Background[R]) forgetFailures(job types.UID) {
 	delete(b.failures, job)
 	b.backoff.Forget(job)
 }
@@ -185,8 +195,9 @@ func (b *Background[R]) Stop(job types.UID) {
 	t := b.tasks[job]
 	delete(b.tasks, job)
 	delete(b.waited, job)
-	b.forget(job)
+	b.forgetFailures(job)
 	b.mu.Unlock()
+
 	if t != nil {
 		t.cancel()
 		<-t.done
@@ -196,7 +207,8 @@ func (b *Background[R]) Stop(job types.UID) {
 	}
 }
 
-// setWaiting stops or resumes a step's timeout when it enters or leaves a queue, and enqueues the job to update its status.
+// setWaiting stops or resumes a step's timeout when it enters or leaves a queue, and enqueues the job to update its
+// status.
 func (b *Background[R]) setWaiting(job client.Object, t *task[R], waiting bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -210,12 +222,13 @@ func (b *Background[R]) setWaiting(job client.Object, t *task[R], waiting bool) 
 			b.waited[job.GetUID()] += now.Sub(t.since)
 		}
 	}
-	t.waiting, t.since = waiting, now
+	t.waiting = waiting
+	t.since = now
 	b.Enqueue(job)
 }
 
 // Waiting reports whether the job's step is queued, and how much queued time has not been recorded yet.
-func (b *Background[R]) Waiting(job types.UID) (now bool, unrecorded time.Duration) {
+func (b *Background[R]) Waiting(job types.UID) (queued bool, unrecorded time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	unrecorded = b.waited[job]

@@ -15,10 +15,17 @@ func (Decider[P, X]) Idle() Decision[P, X] { return Decision[P, X]{Verb: Idle} }
 
 // Do runs an action and reconciles again immediately.
 func (Decider[P, X]) Do(action Action[P], reason, format string, args ...any) Decision[P, X] {
-	return Decision[P, X]{Verb: Do, Action: action, RequeueAfter: Immediately, Reason: reason, Message: fmt.Sprintf(format, args...)}
+	return Decision[P, X]{
+		Verb:         Do,
+		Action:       action,
+		RequeueAfter: Immediately,
+		Reason:       reason,
+		Message:      fmt.Sprintf(format, args...),
+	}
 }
 
-// Wait reports what the operation is waiting for. With requeueAfter 0, only a watch or the deadline triggers the next reconcile.
+// Wait reports what the operation is waiting for. With requeueAfter 0, only a watch or the deadline triggers the next
+// reconcile.
 func (Decider[P, X]) Wait(requeueAfter time.Duration, reason, format string, args ...any) Decision[P, X] {
 	return Decision[P, X]{Verb: Wait, RequeueAfter: requeueAfter, Reason: reason, Message: fmt.Sprintf(format, args...)}
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-// ClassifyAPIError prefixes an API error with what, and assigns its fault.Class. An invalid request is terminal, with the given reason.
-// A stale view of the object is a conflict. Anything else is transient.
+// ClassifyAPIError prefixes an API error with what, and assigns its fault.Class. An invalid request is terminal, with
+// the given reason. A stale view of the object is a conflict. Anything else is transient.
 func ClassifyAPIError(err error, reason, what string) error {
 	switch {
 	case err == nil:

@@ -26,53 +26,59 @@ type Operation[O client.Object, S, P, X any] struct {
 	// Status returns pointers to the standard fields in the object's status.
 	Status func(O) Status
 	Table  Table[S, P, X]
-	// Observe returns the observed state for the rules and the reconcile context for the actions. With an error, it still returns what
-	// it has read so far, because the hooks receive it.
+	// Observe returns the observed state for the rules and the reconcile context for the actions. With an error, it
+	// still returns what it has read so far, because the hooks receive it.
 	Observe func(context.Context, O) (S, P, error)
 	Now     func() time.Time
 
 	Hooks[O, S, P, X]
 
-	// written detects a stale cache. An Operation needs to outlive a reconcile only for this: if it has no APIReader and writes a status.
+	// written detects a stale cache. It is the only state that is kept between reconciles, and it is used only by an
+	// Operation that has no APIReader and writes a status.
 	written status.WriteTracker
 }
 
 // Hooks customize an Operation. All of them are optional.
 type Hooks[O client.Object, S, P, X any] struct {
-	// APIReader is an uncached reader. If set, the object is read again before Observe, and a status patch that conflicts only with
-	// changes outside the status is retried.
+	// APIReader is an uncached reader. If set, the object is read again before Observe, and a status patch that
+	// conflicts only with changes outside the status is retried.
 	APIReader client.Reader
 	// Skip reports whether the cached object needs no reconcile. It saves all API calls for objects that have finished.
 	Skip func(O) bool
 	// OnDeleted is called when the object no longer exists.
 	OnDeleted func(context.Context, types.NamespacedName)
-	// OnObserveError returns the decision to report when Observe fails. With false, the status is left unchanged. The reconcile is
-	// retried with backoff, unless the decision is Fail.
+	// OnObserveError returns the decision to report when Observe fails. With false, the status is left unchanged. The
+	// reconcile is retried with backoff, unless the decision is Fail.
 	OnObserveError func(S, error) (Decision[P, X], bool)
-	// ObserveDeadline returns when an operation expires if its state cannot be read; zero means no deadline yet. S may be incomplete.
+	// ObserveDeadline returns when an operation expires if its state cannot be read; zero means no deadline yet. S may
+	// be incomplete.
 	ObserveDeadline func(O, S) time.Time
-	// Abandon ends or releases an operation whose state cannot be read, once it has expired, is being deleted or has ended.
-	// S and P may be incomplete. False keeps retrying, for what is unsafe to do without the full state.
+	// Abandon ends or releases an operation whose state cannot be read, once it has expired, is being deleted or has
+	// ended. S and P may be incomplete. False keeps retrying, for what is unsafe to do without the full state.
 	Abandon func(S, P, Unreadable) (Decision[P, X], bool)
-	// BeforeAction is a last check before each action. If it returns an error, the action does not run and fails with that error.
+	// BeforeAction is a last check before each action. If it returns an error, the action does not run and fails with
+	// that error.
 	BeforeAction func(context.Context, P, Decision[P, X]) error
-	// Cause returns why a decision's action runs, for the log of disruptive actions. The default is the decision's message.
+	// Cause returns why a decision's action runs, for the log of disruptive actions. The default is the decision's
+	// message.
 	Cause func(P, Decision[P, X]) string
-	// OnActionError can replace the decision after its action has failed; the replacement's action then runs too. With false, the error
-	// is handled according to its fault.Class.
+	// OnActionError can replace the decision after its action has failed; the replacement's action then runs too. With
+	// false, the error is handled according to its fault.Class.
 	OnActionError func(S, P, Decision[P, X], error) (Decision[P, X], bool)
 	// RetryForever retries a failed action whatever its fault.Class, so that only OnActionError can end the operation.
 	RetryForever bool
 	// Message returns the status message, in place of the decision's message or error.
 	Message func(S, P, Decision[P, X]) string
-	// Ended reports whether the operation has ended and its status is frozen. The default is whether the phase is final.
+	// Ended reports whether the operation has ended and its status is frozen. The default is whether the phase is
+	// final.
 	Ended func(S) bool
-	// UpdateStatus sets the controller's own status fields and conditions. The phase, message and standard conditions are set after it.
+	// UpdateStatus sets the controller's own status fields and conditions. The phase, message and standard conditions
+	// are set after it.
 	UpdateStatus func(O, S, P, Decision[P, X], status.Conditions)
 	// Deadline returns a time at which the object is reconciled even without an event; zero means none.
 	Deadline func(S) time.Time
-	// AfterStatusPatch is called once the status reflects the decision, to emit events and metrics. changed is false if the status was
-	// already up to date.
+	// AfterStatusPatch is called once the status reflects the decision, to emit events and metrics. changed is false if
+	// the status was already up to date.
 	AfterStatusPatch func(before, after O, p P, d Decision[P, X], changed bool)
 }
 
@@ -83,12 +89,15 @@ type BackoffError struct {
 }
 
 // Unwrap returns the cause.
-func (p *BackoffError) Unwrap() error { return p.error }
+func (e *BackoffError) Unwrap() error { return e.error }
 
 // NewBackoffError wraps err with the time of the next attempt.
-func NewBackoffError(err error, until time.Time) *BackoffError { return &BackoffError{err, until} }
+func NewBackoffError(err error, until time.Time) *BackoffError {
+	return &BackoffError{error: err, Until: until}
+}
 
-// AfterConflict is the delay before a reconcile that worked on a stale object is repeated. The watch event usually arrives sooner.
+// AfterConflict is the delay before a reconcile that worked on a stale object is repeated. The watch event usually
+// arrives sooner.
 const AfterConflict = 200 * time.Millisecond
 
 // Reconcile implements reconcile.Reconciler.
@@ -103,12 +112,14 @@ func (o *Operation[O, S, P, X]) Reconcile(ctx context.Context, req ctrl.Request)
 		}
 		return ctrl.Result{}, fmt.Errorf("read %T %s: %w", object, req, err)
 	}
+
 	if o.APIReader == nil && o.written.IsStale(object) {
 		return ctrl.Result{RequeueAfter: AfterConflict}, nil
 	}
 	if o.Skip != nil && o.Skip(object) {
 		return ctrl.Result{}, nil
 	}
+
 	if o.APIReader != nil {
 		if err := o.APIReader.Get(ctx, req.NamespacedName, object); err != nil {
 			return ctrl.Result{}, client.IgnoreNotFound(err)
@@ -123,6 +134,7 @@ func (o *Operation[O, S, P, X]) run(ctx context.Context, object O) (ctrl.Result,
 	if err != nil {
 		return o.unreadable(ctx, object, s, p, err)
 	}
+
 	d := o.Table.Decide(s)
 	err = o.runAction(ctx, p, d)
 	if err != nil && o.OnActionError != nil {
@@ -134,7 +146,9 @@ func (o *Operation[O, S, P, X]) run(ctx context.Context, object O) (ctrl.Result,
 			err = o.runAction(ctx, p, d)
 		}
 	}
-	log.FromContext(ctx).V(1).Info("reconciled", "row", d.Rule, "verb", d.Verb, "deed", d.Action.Name, "reason", d.Reason)
+
+	log.FromContext(ctx).V(1).Info("reconciled",
+		"row", d.Rule, "verb", d.Verb, "deed", d.Action.Name, "reason", d.Reason)
 	return o.finish(ctx, object, s, p, d, err)
 }
 
@@ -154,29 +168,41 @@ func (o *Operation[O, S, P, X]) runAction(ctx context.Context, p P, d Decision[P
 	return d.Action.Do(p, actionlog.WithCause(ctx, cause))
 }
 
-// withError adjusts a decision whose action has failed. A terminal error fails the operation, a waiting error reports what is missing,
-// and a BackoffError waits until its time. Any other error is returned, so that the work queue retries with backoff.
+// withError adjusts a decision whose action has failed. A terminal error fails the operation, a waiting error reports
+// what is missing, and a BackoffError waits until its time. Any other error is returned, so that the work queue retries
+// with backoff.
 func (d Decision[P, X]) withError(err error, retryForever bool) (Decision[P, X], error) {
 	if err == nil {
 		return d, nil
 	}
-	d.Err, d.RequeueAfter, d.SkipStatus = err, 0, false
+	d.Err = err
+	d.Verb = Wait
+	d.Reason = reasonRetrying
+	d.RequeueAfter = 0
+	d.SkipStatus = false
+	class := fault.ClassOf(err)
+
 	var backoff *BackoffError
-	switch class := fault.ClassOf(err); {
-	case errors.As(err, &backoff):
-		d.Verb, d.Reason, d.RequeueAfter = Wait, reasonRetrying, max(Immediately, time.Until(backoff.Until))
+	if errors.As(err, &backoff) {
+		d.RequeueAfter = max(Immediately, time.Until(backoff.Until))
 		if class == fault.Waiting {
 			d.Reason = fault.ReasonOf(err, reasonRetrying)
 		}
 		return d, nil
-	case retryForever:
-	case class == fault.Terminal:
-		d.Verb, d.Reason = Fail, fault.ReasonOf(err, ReasonInternalError)
-		return d, nil
-	case class == fault.Waiting:
-		d.Verb, d.Reason, d.RequeueAfter = Wait, fault.ReasonOf(err, reasonRetrying), waitingRecheck
+	}
+	if retryForever {
+		return d, err
+	}
+
+	if class == fault.Terminal {
+		d.Verb = Fail
+		d.Reason = fault.ReasonOf(err, ReasonInternalError)
 		return d, nil
 	}
-	d.Verb, d.Reason = Wait, reasonRetrying
+	if class == fault.Waiting {
+		d.Reason = fault.ReasonOf(err, reasonRetrying)
+		d.RequeueAfter = waitingRecheck
+		return d, nil
+	}
 	return d, err
 }

@@ -23,7 +23,8 @@ const (
 	waitingRecheck = 30 * time.Second
 )
 
-// Status points to the standard fields of an object's status. All pointers but Conditions are nil for a kind without that field.
+// Status points to the standard fields of an object's status. All pointers but Conditions are nil for a kind without
+// that field.
 type Status struct {
 	Phase                  *string
 	Phases                 Phases
@@ -41,23 +42,33 @@ type Phases struct {
 // JobPhases are the phases of Cozystack's BackupJob and RestoreJob.
 var JobPhases = Phases{Pending: "Pending", Running: "Running", Succeeded: "Succeeded", Failed: "Failed"}
 
+// final reports whether the status has a phase in which the operation has ended.
 func (s Status) final() bool {
-	return s.Phase != nil && (*s.Phase == s.Phases.Succeeded || *s.Phase == s.Phases.Failed || slices.Contains(s.Phases.Others, *s.Phase))
+	if s.Phase == nil {
+		return false
+	}
+	phase := *s.Phase
+	return phase == s.Phases.Succeeded || phase == s.Phases.Failed || slices.Contains(s.Phases.Others, phase)
 }
 
-// finish saves the outcome of a reconcile with one patch and schedules the next reconcile. Nothing else writes the status. err is the
-// error of the action.
-func (o *Operation[O, S, P, X]) finish(ctx context.Context, object O, s S, p P, d Decision[P, X], err error) (ctrl.Result, error) {
-	if isConflict(err) {
+// finish saves the outcome of a reconcile with one patch and schedules the next reconcile. Nothing else writes the
+// status.
+func (o *Operation[O, S, P, X]) finish(
+	ctx context.Context, object O, s S, p P, d Decision[P, X], actionErr error,
+) (ctrl.Result, error) {
+	if isConflict(actionErr) {
 		return ctrl.Result{RequeueAfter: AfterConflict}, nil
 	}
 	if o.ended(object, s) {
-		return ctrl.Result{RequeueAfter: d.RequeueAfter}, err // a cleanup error must not change the final status
+		// An error during the cleanup must not change the final status.
+		return ctrl.Result{RequeueAfter: d.RequeueAfter}, actionErr
 	}
-	d, retry := d.withError(err, o.RetryForever)
+
+	d, retry := d.withError(actionErr, o.RetryForever)
 	if d.Verb == Idle {
 		return ctrl.Result{}, retry
 	}
+
 	if !d.SkipStatus {
 		after := object.DeepCopyObject().(O)
 		o.setStatus(after, s, p, d)
@@ -70,6 +81,7 @@ func (o *Operation[O, S, P, X]) finish(ctx context.Context, object O, s S, p P, 
 		case err != nil:
 			return ctrl.Result{}, err
 		}
+
 		if changed && o.APIReader == nil {
 			o.written.Record(after)
 		}
@@ -87,41 +99,50 @@ func (o *Operation[O, S, P, X]) ended(object O, s S) bool {
 	return o.Status(object).final()
 }
 
-// patchStatus saves the status and reports whether it changed. After a conflict it retries once if the object is the same and its status
-// is unchanged, so that a tool that keeps updating an annotation cannot block the operation.
+// patchStatus saves the status and reports whether it changed. After a conflict it retries once if the object is the
+// same and its status is unchanged, so that a tool that keeps updating an annotation cannot block the operation.
 func (o *Operation[O, S, P, X]) patchStatus(ctx context.Context, before, after O) (bool, error) {
 	changed, err := status.Patch(ctx, o.Client, before, after)
 	if !apierrors.IsConflict(err) || o.APIReader == nil {
 		return changed, err
 	}
-	now := o.New()
-	if err := o.APIReader.Get(ctx, client.ObjectKeyFromObject(before), now); err != nil {
+
+	current := o.New()
+	if err := o.APIReader.Get(ctx, client.ObjectKeyFromObject(before), current); err != nil {
 		return false, err
 	}
-	same := now.GetUID() == before.GetUID() && now.GetDeletionTimestamp().Equal(before.GetDeletionTimestamp()) &&
-		equality.Semantic.DeepEqual(o.Status(now), o.Status(before))
-	if !same {
+	sameObject := current.GetUID() == before.GetUID()
+	sameDeletion := current.GetDeletionTimestamp().Equal(before.GetDeletionTimestamp())
+	if !sameObject || !sameDeletion {
 		return false, err
 	}
-	before.SetResourceVersion(now.GetResourceVersion())
-	after.SetResourceVersion(now.GetResourceVersion())
+	if !equality.Semantic.DeepEqual(o.Status(current), o.Status(before)) {
+		return false, err
+	}
+
+	before.SetResourceVersion(current.GetResourceVersion())
+	after.SetResourceVersion(current.GetResourceVersion())
 	return status.Patch(ctx, o.Client, before, after)
 }
 
 func isConflict(err error) bool {
-	return apierrors.IsConflict(err) || (err != nil && fault.ClassOf(err) == fault.Conflict)
+	if err == nil {
+		return false
+	}
+	return apierrors.IsConflict(err) || fault.ClassOf(err) == fault.Conflict
 }
 
 // setStatus applies a decision to the object's status in memory.
 func (o *Operation[O, S, P, X]) setStatus(object O, s S, p P, d Decision[P, X]) {
 	st := o.Status(object)
 	now := metav1.NewTime(o.Now())
-	if d.Starts && st.StartedAt != nil && *st.StartedAt == nil {
+	if d.Starts && st.notStarted() {
 		*st.StartedAt = &now
 	}
-	if (d.Verb == Succeed || d.Verb == Fail) && st.CompletedAt != nil {
+	if d.ends() && st.CompletedAt != nil {
 		*st.CompletedAt = &now
 	}
+
 	conditions := status.Conditions{List: st.Conditions, Generation: object.GetGeneration()}
 	switch {
 	case o.Message != nil:
@@ -129,15 +150,15 @@ func (o *Operation[O, S, P, X]) setStatus(object O, s S, p P, d Decision[P, X]) 
 	case d.Err != nil:
 		d.Message = d.Err.Error()
 	}
-	keep := d.KeepMessage && d.Reason == status.ReadyReason(*st.Conditions)
-	if st.Message != nil && (keep || d.Reason == reasonRetrying && sameExceptNumbers(d.Message, *st.Message)) {
+	if d.keepsMessageOf(st) {
 		d.Message = *st.Message
 	}
 	if o.UpdateStatus != nil {
 		o.UpdateStatus(object, s, p, d, conditions)
 	}
+
 	phase := st.Phases.Running
-	if st.StartedAt != nil && *st.StartedAt == nil {
+	if st.notStarted() {
 		phase = st.Phases.Pending
 	}
 	switch d.Verb {
@@ -153,42 +174,79 @@ func (o *Operation[O, S, P, X]) setStatus(object O, s S, p P, d Decision[P, X]) 
 	if d.Phase != "" {
 		phase = d.Phase
 	}
-	if st.Phase != nil && (!st.final() || d.Verb == Succeed || d.Verb == Fail) {
-		*st.Phase = phase // a final phase never reverts to Pending or Running, even if another client set it
+
+	// A final phase never reverts to Pending or Running, even if another client set it.
+	mayChangePhase := !st.final() || d.ends()
+	if st.Phase != nil && mayChangePhase {
+		*st.Phase = phase
 	}
 	if st.Message != nil {
 		*st.Message = status.Truncate(d.Message)
 	}
 }
 
-// numbers matches what varies between occurrences of the same error: ports, times and IDs. Saving each variant would trigger a reconcile
-// through the watch, and so defeat the backoff.
+// notStarted reports whether the kind has a start time, and that time is still unset.
+func (s Status) notStarted() bool {
+	return s.StartedAt != nil && *s.StartedAt == nil
+}
+
+// ends reports whether the decision ends the operation.
+func (d Decision[P, X]) ends() bool {
+	return d.Verb == Succeed || d.Verb == Fail
+}
+
+// keepsMessageOf reports whether the message in the status stays, instead of being replaced by the decision's.
+func (d Decision[P, X]) keepsMessageOf(st Status) bool {
+	if st.Message == nil {
+		return false
+	}
+	if d.KeepMessage && d.Reason == status.ReadyReason(*st.Conditions) {
+		return true
+	}
+	return d.Reason == reasonRetrying && sameExceptNumbers(d.Message, *st.Message)
+}
+
+// numbers matches what varies between occurrences of the same error: ports, times and IDs. Saving each variant would
+// trigger a reconcile through the watch, and so defeat the backoff.
 var numbers = regexp.MustCompile(`\w*\d\w*`)
 
 func sameExceptNumbers(one, other string) bool {
 	return numbers.ReplaceAllString(one, "") == numbers.ReplaceAllString(other, "")
 }
 
-// requeueAfter returns the delay of the next reconcile: the decision's own, or the time until the deadline if that is shorter.
+// requeueAfter returns the delay of the next reconcile: the decision's own, or the time until the deadline if that is
+// shorter.
 func (o *Operation[O, S, P, X]) requeueAfter(s S, d Decision[P, X]) time.Duration {
 	next := d.RequeueAfter
-	if next == 0 && (d.Verb == Succeed || d.Verb == Fail) {
+	if next == 0 && d.ends() {
 		return 0
 	}
 	if o.Deadline == nil {
 		return next
 	}
-	at := o.Deadline(s)
-	switch left := at.Sub(o.Now()); {
-	case at.IsZero():
-	case left <= 0 && next == 0:
-		next = time.Second
-	case left <= 0:
-	case next == 0 || left < next:
-		next = left
+
+	deadline := o.Deadline(s)
+	left := deadline.Sub(o.Now())
+	if deadline.IsZero() {
+		return next
 	}
-	return next
+
+	hasTimer := next != 0
+	if left <= 0 {
+		// The deadline has passed, but the operation continues. It must not depend on a watch event alone.
+		if hasTimer {
+			return next
+		}
+		return time.Second
+	}
+	if hasTimer {
+		return min(next, left)
+	}
+	return left
 }
 
+// maxEventNote is a length of message that the events API accepts.
+const maxEventNote = 1000
+
 // EventNote truncates a message to the length that the events API accepts.
-func EventNote(message string) string { return text.Truncate(message, 1000) }
+func EventNote(message string) string { return text.Truncate(message, maxEventNote) }

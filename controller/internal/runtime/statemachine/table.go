@@ -5,8 +5,8 @@
 //  3. The decision's Action, if it has one, makes one change.
 //  4. The outcome is saved with one status patch, and the next reconcile is scheduled.
 //
-// Progress is derived from what is observed, never from memory, so a controller that is killed between any two writes continues where it
-// stopped. It also means that the rules can be tested without an API server.
+// Progress is derived from what is observed, never from memory, so a controller that is killed between any two writes
+// continues where it stopped. It also means that the rules can be tested without an API server.
 //
 // The type parameters mean the same throughout the package:
 //
@@ -15,8 +15,8 @@
 //	P  the reconcile context: the clients and objects that actions work with
 //	X  the controller's own addition to a decision, which its hooks interpret
 //
-// Start with Table, Decider and Operation. statemachine_test.go begins with a complete example, and ARCHITECTURE.md describes how to add
-// a controller.
+// Start with Table, Decider and Operation. statemachine_test.go begins with a complete example, and ARCHITECTURE.md
+// describes how to add a controller.
 package statemachine
 
 import (
@@ -48,7 +48,8 @@ const Immediately = time.Millisecond
 // ReasonInternalError reports a bug in the controller, such as a state that no rule matches.
 const ReasonInternalError = "InternalError"
 
-// Action is the one change that a decision makes. It must be safe to repeat, because the process may die before the status is saved.
+// Action is the one change that a decision makes. It must be safe to repeat, because the process may die before the
+// status is saved.
 type Action[P any] struct {
 	Name string // for logs
 	Do   func(P, context.Context) error
@@ -69,7 +70,8 @@ type Decision[P, X any] struct {
 	SkipStatus bool
 	// KeepMessage keeps the existing status message for as long as the reason does not change.
 	KeepMessage bool
-	// RequeueAfter schedules the next reconcile, to poll what has no watch and as a fallback for the rest. 0 means no timer.
+	// RequeueAfter schedules the next reconcile, to poll what has no watch and as a fallback for the rest. 0 means no
+	// timer.
 	RequeueAfter time.Duration
 	// Phase overrides the phase that the verb would set. A final one must be listed in Phases.Others.
 	Phase string
@@ -81,7 +83,8 @@ type Decision[P, X any] struct {
 	Err error
 }
 
-// Rule is one state of an operation: When recognizes it, and Then decides what to do. Both must be free of side effects.
+// Rule is one state of an operation: When recognizes it, and Then decides what to do. Both must be free of side
+// effects.
 type Rule[S, P, X any] struct {
 	Name string
 	When func(S) bool
@@ -90,7 +93,7 @@ type Rule[S, P, X any] struct {
 
 // On returns a rule. Unlike a struct literal, it infers the type parameters.
 func On[S, P, X any](name string, when func(S) bool, then func(S) Decision[P, X]) Rule[S, P, X] {
-	return Rule[S, P, X]{name, when, then}
+	return Rule[S, P, X]{Name: name, When: when, Then: then}
 }
 
 // Phase is a group of rules with a common precondition. A nil When always matches. It is unrelated to status.phase.
@@ -117,7 +120,8 @@ func (t Table[S, P, X]) Decide(s S) Decision[P, X] {
 			}
 		}
 	}
-	return Decider[P, X]{}.Wait(time.Minute, ReasonInternalError, "no rule matches the observed state: this is a bug in the controller")
+	return Decider[P, X]{}.Wait(time.Minute, ReasonInternalError,
+		"no rule matches the observed state: this is a bug in the controller")
 }
 
 // Names returns the names of the rules in priority order.

@@ -21,13 +21,15 @@ type Unreadable struct {
 	Ended bool
 }
 
-// unreadable handles a reconcile whose Observe failed. Deadline and deletion still apply; otherwise the error is reported and retried.
+// unreadable handles a reconcile whose Observe failed. Deadline and deletion still apply; otherwise the error is
+// reported and retried.
 func (o *Operation[O, S, P, X]) unreadable(ctx context.Context, object O, s S, p P, err error) (ctrl.Result, error) {
 	if d, ok := o.abandon(object, s, p, err); ok {
 		d.ObserveFailed = true
 		return o.finish(ctx, object, s, p, d, o.runAction(ctx, p, d))
 	}
-	d, report := o.retrying(s, err)
+
+	d, report := o.decideOnObserveError(s, err)
 	if !report {
 		return ctrl.Result{}, err
 	}
@@ -39,6 +41,8 @@ func (o *Operation[O, S, P, X]) unreadable(ctx context.Context, object O, s S, p
 	return ctrl.Result{}, errors.Join(err, saveErr)
 }
 
+// abandon calls the Abandon hook if the operation has expired, is being deleted or has ended. It reports whether the
+// hook has made a decision.
 func (o *Operation[O, S, P, X]) abandon(object O, s S, p P, err error) (Decision[P, X], bool) {
 	if o.Abandon == nil {
 		return Decision[P, X]{}, false
@@ -55,8 +59,9 @@ func (o *Operation[O, S, P, X]) abandon(object O, s S, p P, err error) (Decision
 	return o.Abandon(s, p, u)
 }
 
-// retrying returns the decision that reports the error. An operation that can be abandoned always has one, because expiry depends on it.
-func (o *Operation[O, S, P, X]) retrying(s S, err error) (Decision[P, X], bool) {
+// decideOnObserveError returns the decision that reports the error, and whether to save it in the status. An operation
+// that can be abandoned saves it by default, because it expires only if the status shows an earlier failure.
+func (o *Operation[O, S, P, X]) decideOnObserveError(s S, err error) (Decision[P, X], bool) {
 	if o.OnObserveError != nil {
 		return o.OnObserveError(s, err)
 	}
