@@ -16,11 +16,12 @@ type Table interface {
 	Disable(name string) bool
 }
 
-// Flip forces the rule named in FLIP_ROW to false, so that hack/flip-rows.sh can check that some test depends on each rule. With
-// FLIP_ROW=? it prints the rule names and exits. Call it first in TestMain.
+// Flip forces the rule named in FLIP_ROW to false, so that hack/flip-rows.sh can check that some test depends on each
+// rule. With FLIP_ROW=? it prints the rule names and exits. Call it first in TestMain.
 func Flip(table Table) {
 	switch name := os.Getenv("FLIP_ROW"); name {
 	case "":
+		return
 	case "?":
 		_, _ = os.Stdout.WriteString(strings.Join(table.Names(), "\n") + "\n")
 		os.Exit(0)
