@@ -1,7 +1,6 @@
 package backupmirror
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,18 +32,31 @@ type admission struct {
 	replace bool // the copy exists, and a check has found it damaged
 }
 
-// admit decides from the mirror's listing whether a copy is to be written now. If not, it returns nil, and records why on the Backup.
+// admit decides from the mirror's listing whether a copy is to be written now. If not, it returns nil, and records the
+// reason on the Backup.
 func (r *Reconciler) admit(
 	ctx context.Context, m *mirrorv1alpha1.BackupMirror, t *tracker, b *backupsv1alpha1.Backup, checksum string,
 ) (*admission, error) {
 	ctx, cancel := context.WithTimeout(ctx, admitTimeout)
 	defer cancel()
-	if _, selected, err := r.selects(ctx, m, b); err != nil || !selected { // a tenant may have written the record
-		return nil, cmp.Or(err, errors.New("the mirror does not select the Backup"))
+
+	// The selection is checked again, because a tenant may have written the record.
+	_, selected, err := r.selects(ctx, m, b)
+	if err != nil {
+		return nil, err
 	}
+	if !selected {
+		return nil, errors.New("the mirror does not select the Backup")
+	}
+
 	name, err := mirror.NewName(mirror.Origin{
-		Namespace: b.Namespace, Application: b.Spec.ApplicationRef.Name, Lineage: lineage.OfBackup(b, nil), UID: string(b.UID),
-		Checksum: checksum, TakenAt: b.Spec.TakenAt.Time, Created: b.CreationTimestamp.Time,
+		Namespace:   b.Namespace,
+		Application: b.Spec.ApplicationRef.Name,
+		Lineage:     lineage.OfBackup(b, nil),
+		UID:         string(b.UID),
+		Checksum:    checksum,
+		TakenAt:     b.Spec.TakenAt.Time,
+		Created:     b.CreationTimestamp.Time,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("name the copy of Backup %s/%s: %w", b.Namespace, b.Name, err)
@@ -53,29 +65,34 @@ func (r *Reconciler) admit(
 	if err != nil {
 		return nil, storeError{err}
 	}
+
 	a := &admission{open: open, name: name, replace: slices.Contains(m.Status.DamagedCopies, name.String())}
-	record, err := a.alternative(ctx, r.RetentionNow())
-	switch {
-	case err != nil:
+	record, err := a.recordInsteadOfCopy(ctx, r.RetentionNow())
+	if err != nil {
 		return nil, storeError{err}
-	case record.State == "":
+	}
+	switch record.State {
+	case "":
 		return a, nil
-	case record.State == mirrorv1alpha1.StateLimited:
+	case mirrorv1alpha1.StateLimited:
 		t.limit(m, b.Namespace, r.Now())
-	case record.State == mirrorv1alpha1.StateExpired:
+	case mirrorv1alpha1.StateExpired:
 		record.MaxAge = maxAgeOf(m)
 	}
 	record.Mirror = m.Name
 	return nil, r.setRecord(ctx, b, record)
 }
 
-// alternative returns the record of a copy that already exists, or must not be written. Its State is empty otherwise.
-func (a *admission) alternative(ctx context.Context, now time.Time) (offsite.Record, error) {
+// recordInsteadOfCopy returns the record of a copy that already exists, or must not be written. If the copy is to be
+// written, the record's State is empty.
+func (a *admission) recordInsteadOfCopy(ctx context.Context, now time.Time) (offsite.Record, error) {
 	entries, err := a.open.Bucket.List(ctx, a.name.Namespace)
 	if err != nil {
 		return offsite.Record{}, err
 	}
-	if !a.replace && slices.ContainsFunc(entries, func(e mirror.Entry) bool { return e.Name == a.name && e.Complete }) {
+
+	exists := slices.ContainsFunc(entries, func(e mirror.Entry) bool { return e.Name == a.name && e.Complete })
+	if exists && !a.replace {
 		stored, err := a.open.Bucket.Stat(ctx, a.name)
 		if !isMissingOrDamaged(err) {
 			return offsite.Record{State: mirrorv1alpha1.StateCopied, Stored: stored}, err
@@ -91,15 +108,21 @@ func isMissingOrDamaged(err error) bool {
 // refusal returns the state of a copy that must not be written now, or "". The entries are those of its namespace.
 func refusal(entries []mirror.Entry, name mirror.Name, s offsite.Settings, now time.Time) string {
 	isSelf := func(e mirror.Entry) bool { return e.Name == name }
-	others := slices.DeleteFunc(slices.Clone(entries), isSelf) // an interrupted attempt must not count against its own retry
+	// An interrupted attempt must not count against its own retry.
+	others := slices.DeleteFunc(slices.Clone(entries), isSelf)
+
+	withCopy := append(slices.Clone(others), mirror.Entry{Name: name, Complete: true})
+	expiresAtOnce := slices.ContainsFunc(mirror.Expired(withCopy, s.Retention, now), isSelf)
+	if expiresAtOnce {
+		return mirrorv1alpha1.StateExpired
+	}
+
 	limit := s.DailyLimit
 	if now.Sub(name.Time) > day {
-		limit = (limit + 1) / 2 // a backfill leaves the rest to new Backups
+		// Old Backups may use only half of the limit, so that the other half is left for new Backups.
+		limit = (limit + 1) / 2
 	}
-	switch {
-	case slices.ContainsFunc(mirror.Expired(append(others, mirror.Entry{Name: name, Complete: true}), s.Retention, now), isSelf):
-		return mirrorv1alpha1.StateExpired
-	case mirror.WrittenSince(others, name.Namespace, now.Add(-day)) >= limit:
+	if mirror.WrittenSince(others, name.Namespace, now.Add(-day)) >= limit {
 		return mirrorv1alpha1.StateLimited
 	}
 	return ""

@@ -33,7 +33,8 @@ const (
 	maxDamaged = 100
 	// damagedLog follows the name of an intact copy in status.damagedCopies if its change log is damaged.
 	damagedLog = "/changelog"
-	// retryCopyFor is how long a check retries one copy while the store answers other requests, or while it gets no worker.
+	// retryCopyFor is how long a check retries one copy while the store answers other requests, or while it gets no
+	// worker.
 	retryCopyFor = time.Hour
 	// saveTimeout bounds the saving of progress, which also runs while the controller shuts down.
 	saveTimeout = 5 * time.Second
@@ -42,18 +43,22 @@ const (
 // target is a copy to check.
 type target struct {
 	mirror.Entry
-	text   string
-	newest bool // of its application's complete copies
+	text   string // the copy's name, as the status records it
+	newest bool   // it is the newest complete copy of its application
 }
 
 // targetsAfter returns the copies whose names follow the given one, in order. The entries are newest first.
 func targetsAfter(entries []mirror.Entry, last string) []target {
 	var targets []target
-	seen := map[[2]string]bool{}
+	type applicationKey struct{ namespace, name string }
+	hasComplete := map[applicationKey]bool{}
 	for _, e := range entries {
-		application := [2]string{e.Name.Namespace, e.Name.Application}
-		t := target{e, e.Name.String(), e.Complete && !seen[application]}
-		if seen[application] = seen[application] || e.Complete; t.text > last {
+		application := applicationKey{namespace: e.Name.Namespace, name: e.Name.Application}
+		t := target{Entry: e, text: e.Name.String(), newest: e.Complete && !hasComplete[application]}
+		if e.Complete {
+			hasComplete[application] = true
+		}
+		if t.text > last {
 			targets = append(targets, t)
 		}
 	}
@@ -61,7 +66,7 @@ func targetsAfter(entries []mirror.Entry, last string) []target {
 	return targets
 }
 
-// checker runs one slice of a check.
+// checker runs a check for one checkSlice.
 type checker struct {
 	*Reconciler
 	mirror     *mirrorv1alpha1.BackupMirror
@@ -77,32 +82,43 @@ func (r *Reconciler) check(
 	if open.ReadOnly || open.CheckInterval == 0 {
 		return listInterval, r.forgetChecks(ctx, m)
 	}
+
 	now := r.Now()
 	c := &checker{Reconciler: r, mirror: m, open: open}
 	c.progress = mirrorv1alpha1.CheckStatus{Generation: m.Generation, StartedAt: metav1.NewTime(now)}
-	switch last := m.Status.Check; {
-	case last != nil && last.Generation == m.Generation && last.CompletedAt == nil:
+	last := m.Status.Check
+	sameSpec := last != nil && last.Generation == m.Generation
+	switch {
+	case sameSpec && last.CompletedAt == nil:
 		c.progress = *last
-	case last != nil && last.Generation == m.Generation && now.Before(last.CompletedAt.Add(open.CheckInterval)):
+	case sameSpec && now.Before(last.CompletedAt.Add(open.CheckInterval)):
 		return last.CompletedAt.Add(open.CheckInterval).Sub(now), nil
 	case !slices.ContainsFunc(entries, func(e mirror.Entry) bool { return e.Complete }):
 		return listInterval, nil
 	}
+
 	var err error
-	if c.identities, err = open.Identities(ctx); fault.ClassOf(err) == fault.Terminal {
+	c.identities, err = open.Identities(ctx)
+	if fault.ClassOf(err) == fault.Terminal {
 		c.progress.TestRestoreProblem = err.Error()
 	} else if err != nil {
 		return 0, err
 	}
-	err = c.run(ctx, targetsAfter(entries, c.progress.LastCopy), now.Add(checkSlice))
+
+	blocked := c.run(ctx, targetsAfter(entries, c.progress.LastCopy), now.Add(checkSlice))
+
 	saveCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), saveTimeout)
 	defer cancel()
-	if saveErr := c.save(saveCtx, c.progress, err); saveErr != nil || err == nil {
-		return 0, saveErr
+	if err := c.save(saveCtx, c.progress, blocked); err != nil {
+		return 0, err
 	}
-	return 0, storeError{err}
+	if blocked != nil {
+		return 0, storeError{blocked}
+	}
+	return 0, nil
 }
 
+// forgetChecks removes the results of earlier checks from the status of a mirror that is no longer checked.
 func (r *Reconciler) forgetChecks(ctx context.Context, m *mirrorv1alpha1.BackupMirror) error {
 	if m.Status.Check == nil {
 		return nil
@@ -114,37 +130,46 @@ func (r *Reconciler) forgetChecks(ctx context.Context, m *mirrorv1alpha1.BackupM
 	})
 }
 
-// run returns an error only if a copy must be tried again. The next slice starts with that copy.
+// run checks the targets until the given time. It returns an error only if a copy must be tried again. The next slice
+// then starts with that copy.
 func (c *checker) run(ctx context.Context, targets []target, until time.Time) error {
 	for _, t := range targets {
 		if c.Now().After(until) {
 			return nil
 		}
+
+		// The snapshot is checked even if its change log is unreadable.
 		err := c.checkLog(ctx, t)
 		if err == nil || c.givesUp(ctx, err) {
 			err = cmp.Or(c.checkOne(ctx, t), err)
 		}
-		if err != nil && !c.givesUp(ctx, err) {
-			return err
-		}
 		if err != nil {
+			if !c.givesUp(ctx, err) {
+				return err
+			}
 			log.FromContext(ctx).Error(err, "a copy is unreadable", "copy", t.text)
 			c.progress.Unreadable++
-			c.progress.ReadProblem = cmp.Or(c.progress.ReadProblem, status.Truncate(fmt.Sprintf("copy %s: %s", t.text, err)))
+			problem := status.Truncate(fmt.Sprintf("copy %s: %s", t.text, err))
+			c.progress.ReadProblem = cmp.Or(c.progress.ReadProblem, problem)
 		}
-		c.progress.LastCopy, c.progress.RetryingSince = t.text, nil
+		c.progress.LastCopy = t.text
+		c.progress.RetryingSince = nil
 	}
 	c.progress.CompletedAt = ptr.To(metav1.NewTime(c.Now()))
 	return nil
 }
 
-// givesUp reports whether the check continues without a copy: the store answers, but refuses this one or keeps failing to send it.
+// givesUp reports whether the check skips the current copy. It does so if the store answers other requests, but refuses
+// this copy or keeps failing to send it.
 func (c *checker) givesUp(ctx context.Context, err error) bool {
 	refused := errors.Is(err, store.ErrRefused) || errors.Is(err, store.ErrForbidden)
-	if !refused && !errors.Is(err, store.ErrUnavailable) && !errors.Is(err, store.ErrChanged) && !errors.Is(err, context.DeadlineExceeded) {
+	notSent := errors.Is(err, store.ErrUnavailable) ||
+		errors.Is(err, store.ErrChanged) ||
+		errors.Is(err, context.DeadlineExceeded)
+	if !refused && !notSent {
 		return false
 	}
-	if answers(ctx, c.open) != nil {
+	if probeStore(ctx, c.open) != nil {
 		c.progress.RetryingSince = nil
 		return false
 	}
@@ -157,6 +182,7 @@ func (c *checker) retriedEnough() bool {
 	return c.Now().Sub(c.progress.RetryingSince.Time) >= retryCopyFor
 }
 
+// checkOne checks the snapshot of one copy, and updates the list of damaged copies.
 func (c *checker) checkOne(ctx context.Context, t target) error {
 	limited, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
@@ -164,8 +190,10 @@ func (c *checker) checkOne(ctx context.Context, t target) error {
 	if errors.Is(err, store.ErrNotFound) {
 		return nil // it has no manifest yet, or was deleted since the listing
 	}
+
 	tested := false
-	if err == nil && t.newest && len(c.identities) > 0 {
+	wantsTestRestore := t.newest && len(c.identities) > 0
+	if err == nil && wantsTestRestore {
 		tested, err = c.testRestore(ctx, stored)
 	}
 	if err == nil && !tested { // a test restore has compared the hash of the ciphertext too
@@ -176,6 +204,8 @@ func (c *checker) checkOne(ctx context.Context, t target) error {
 	if err != nil && !isMissingOrDamaged(err) {
 		return err
 	}
+
+	// From here on, an error means that the copy is damaged.
 	c.progress.Checked++
 	if err == nil && !slices.Contains(c.mirror.Status.DamagedCopies, t.text) {
 		return nil
@@ -184,20 +214,22 @@ func (c *checker) checkOne(ctx context.Context, t target) error {
 		log.FromContext(ctx).Error(err, "a copy is damaged", "copy", t.text)
 	}
 	c.listings.Delete(c.mirror.Name) // the next listing marks its Backup
-	return c.updateStatus(ctx, c.mirror, func(s *mirrorv1alpha1.BackupMirrorStatus, conditions status.Conditions) {
-		setDamaged(s, conditions, t.text, err)
-	})
+	return c.saveDamage(ctx, c.mirror, t.text, err)
 }
 
-// checkLog checks the change log of an etcd's newest copy, which a recovery would use. The older segments are too many to download.
+// checkLog checks the change log of an etcd's newest copy, which a recovery would use. The older segments are too many
+// to download.
 func (c *checker) checkLog(ctx context.Context, t target) (err error) {
 	if t.newest {
 		limited, cancel := context.WithTimeout(ctx, timeoutFor(t.SizeBytes))
 		defer cancel()
-		if err = c.open.Bucket.CheckLog(limited, t.Name); err != nil && !isMissingOrDamaged(err) {
+		err = c.open.Bucket.CheckLog(limited, t.Name)
+		if err != nil && !isMissingOrDamaged(err) {
 			return err
 		}
 	}
+
+	// From here on, an error means that the change log is damaged.
 	if err == nil && !slices.Contains(c.mirror.Status.DamagedCopies, t.text+damagedLog) {
 		return nil
 	}
@@ -205,18 +237,19 @@ func (c *checker) checkLog(ctx context.Context, t target) (err error) {
 		err = fmt.Errorf("%w. A change log is not written again: take a new Backup", err)
 		log.FromContext(ctx).Error(err, "the change log of a copy is damaged", "copy", t.text)
 	}
-	return c.updateStatus(ctx, c.mirror, func(s *mirrorv1alpha1.BackupMirrorStatus, conditions status.Conditions) {
-		setDamaged(s, conditions, t.text+damagedLog, err)
-	})
+	return c.saveDamage(ctx, c.mirror, t.text+damagedLog, err)
 }
 
-// testRestore reports whether an etcd started from a copy. Its error means that the copy is damaged, or that the test must be repeated.
-// The copy is saved as failed once it has a worker, so that one that kills the controller is not tried again.
+// testRestore reports whether an etcd started from a copy. Its error means that the copy is damaged, or that the test
+// must be repeated.
 func (c *checker) testRestore(ctx context.Context, stored mirror.Stored) (bool, error) {
+	// The test is saved as failed once it has a worker, so that a copy that kills the controller is not tried again.
 	killed := c.progress
 	killed.LastCopy = stored.Name.String()
-	killed.TestRestoreProblem = cmp.Or(killed.TestRestoreProblem, fmt.Sprintf("copy %s: the controller was killed during its test restore. "+
-		"If it ran out of memory, raise resources.limits.memory of its chart", stored.Name))
+	killed.TestRestoreProblem = cmp.Or(killed.TestRestoreProblem,
+		fmt.Sprintf("copy %s: the controller was killed during its test restore. "+
+			"If it ran out of memory, raise resources.limits.memory of its chart", stored.Name))
+
 	var saveErr error
 	err := c.Verifier.TestRestoreCopy(ctx, c.open, stored, verifier.Task{
 		Timeout: timeoutFor(stored.Data.SizeBytes),
@@ -227,17 +260,25 @@ func (c *checker) testRestore(ctx context.Context, stored mirror.Stored) (bool, 
 			return saveErr
 		},
 	})
-	switch {
-	case err == nil:
+	if err == nil {
 		c.progress.TestRestored++
 		return true, nil
-	case ctx.Err() != nil, saveErr != nil, errors.Is(err, store.ErrUnavailable), workerUnavailable(err) && !c.retriedEnough():
+	}
+
+	interrupted := ctx.Err() != nil || saveErr != nil
+	if interrupted || errors.Is(err, store.ErrUnavailable) {
 		return false, err
-	case errors.Is(err, mirror.ErrWrongKey):
+	}
+	if workerUnavailable(err) && !c.retriedEnough() {
+		return false, err
+	}
+
+	if errors.Is(err, mirror.ErrWrongKey) {
 		err = fmt.Errorf("%w: add its key to %s in Secret %q", err, mirrorv1alpha1.IdentityKey, c.open.IdentitySecret)
 	}
 	problem := status.Truncate(fmt.Sprintf("copy %s: %s", stored.Name, err))
-	if c.progress.TestRestoreProblem = cmp.Or(c.progress.TestRestoreProblem, problem); errors.Is(err, mirror.ErrDamaged) {
+	c.progress.TestRestoreProblem = cmp.Or(c.progress.TestRestoreProblem, problem)
+	if errors.Is(err, mirror.ErrDamaged) {
 		return false, err
 	}
 	return false, nil
@@ -246,28 +287,32 @@ func (c *checker) testRestore(ctx context.Context, stored mirror.Stored) (bool, 
 // workerUnavailable reports whether a worker could not start, has died, or lacks scratch space for now.
 func workerUnavailable(err error) bool {
 	reason := fault.ReasonOf(err, "")
-	return reason == backupsv1alpha1.ReasonWorkerUnavailable ||
-		reason == backupsv1alpha1.ReasonScratchTooSmall && fault.ClassOf(err) == fault.Transient
+	scratchIsFull := reason == backupsv1alpha1.ReasonScratchTooSmall && fault.ClassOf(err) == fault.Transient
+	return reason == backupsv1alpha1.ReasonWorkerUnavailable || scratchIsFull
 }
 
 // save writes the progress, and the conditions if the check has ended or is blocked.
 func (c *checker) save(ctx context.Context, progress mirrorv1alpha1.CheckStatus, blocked error) error {
 	return c.updateStatus(ctx, c.mirror, func(s *mirrorv1alpha1.BackupMirrorStatus, conditions status.Conditions) {
 		s.Check = &progress
+		isBlocked := blocked != nil && !errors.Is(blocked, context.Canceled)
 		if progress.Unreadable > 0 {
 			reportDamage(s, conditions, nil)
-		} else if blocked != nil && !errors.Is(blocked, context.Canceled) && len(s.DamagedCopies) == 0 {
-			conditions.Set(mirrorv1alpha1.ConditionChecked, metav1.ConditionUnknown, fault.ReasonOf(blocked, backupsv1alpha1.ReasonRetrying),
+		} else if isBlocked && len(s.DamagedCopies) == 0 {
+			conditions.Set(mirrorv1alpha1.ConditionChecked, metav1.ConditionUnknown,
+				fault.ReasonOf(blocked, backupsv1alpha1.ReasonRetrying),
 				"the check is blocked: %s", blocked)
 		}
 		if progress.CompletedAt == nil {
 			return
 		}
+
 		reportDamage(s, conditions, nil)
 		const condition = mirrorv1alpha1.ConditionTestRestored
 		switch {
 		case progress.TestRestoreProblem != "":
-			conditions.Set(condition, metav1.ConditionFalse, mirrorv1alpha1.ReasonTestRestoreFailed, "%s", progress.TestRestoreProblem)
+			conditions.Set(condition, metav1.ConditionFalse, mirrorv1alpha1.ReasonTestRestoreFailed,
+				"%s", progress.TestRestoreProblem)
 		case progress.TestRestored == 0:
 			conditions.Set(condition, metav1.ConditionUnknown, mirrorv1alpha1.ReasonNoIdentity,
 				"no copy was decrypted. For test restores, %s", c.open.KeyAdvice())
@@ -275,6 +320,13 @@ func (c *checker) save(ctx context.Context, progress mirrorv1alpha1.CheckStatus,
 			conditions.Set(condition, metav1.ConditionTrue, backupsv1alpha1.ReasonSucceeded,
 				"etcd started from the newest copy of %s", text.Count(int(progress.TestRestored), "application"))
 		}
+	})
+}
+
+// saveDamage applies setDamaged to the mirror's current status.
+func (r *Reconciler) saveDamage(ctx context.Context, m *mirrorv1alpha1.BackupMirror, name string, cause error) error {
+	return r.updateStatus(ctx, m, func(s *mirrorv1alpha1.BackupMirrorStatus, conditions status.Conditions) {
+		setDamaged(s, conditions, name, cause)
 	})
 }
 
@@ -287,22 +339,26 @@ func setDamaged(s *mirrorv1alpha1.BackupMirrorStatus, c status.Conditions, name 
 	reportDamage(s, c, cause)
 }
 
-// reportDamage sets the Checked condition. The cause is that of the latest damage, or nil.
+// reportDamage sets the Checked condition. The cause is the error of the latest damage, or nil.
 func reportDamage(s *mirrorv1alpha1.BackupMirrorStatus, c status.Conditions, cause error) {
 	const condition = mirrorv1alpha1.ConditionChecked
 	switch {
 	case cause != nil:
 		c.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonCopyDamaged,
-			"status.damagedCopies lists the damaged copies. Those whose Backup exists are written again. The latest: %s", cause)
+			"status.damagedCopies lists the damaged copies. "+
+				"Those whose Backup exists are written again. The latest: %s", cause)
 	case len(s.DamagedCopies) > 0:
+		return // the condition keeps the cause of the earlier damage
 	case s.Check != nil && s.Check.Unreadable > 0:
 		c.Set(condition, metav1.ConditionFalse, mirrorv1alpha1.ReasonCopyUnreadable,
-			"could not read %d of the copies, and continued with the others. Fix the cause, then edit the spec to check again. The first: %s",
+			"could not read %d of the copies, and continued with the others. "+
+				"Fix the cause, then edit the spec to check again. The first: %s",
 			s.Check.Unreadable, s.Check.ReadProblem)
 	case s.Check == nil || s.Check.CompletedAt == nil:
 		meta.RemoveStatusCondition(c.List, condition)
 	default:
-		c.Set(condition, metav1.ConditionTrue, backupsv1alpha1.ReasonSucceeded, "no copy is known to be damaged. The last check ended at %s",
+		c.Set(condition, metav1.ConditionTrue, backupsv1alpha1.ReasonSucceeded,
+			"no copy is known to be damaged. The last check ended at %s",
 			s.Check.CompletedAt.UTC().Format(time.RFC3339))
 	}
 }

@@ -22,11 +22,11 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/recovery"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 const (
-	// A copy gets copyTimeout, plus a second for each slowestRate bytes of the snapshot. Each request has a much shorter limit of its own.
+	// A copy gets copyTimeout, plus a second for each slowestRate bytes of the snapshot. Each request has a much
+	// shorter limit of its own.
 	copyTimeout = 10 * time.Minute
 	slowestRate = 128 << 10
 	// unknownSize stands in for the size of a Backup that records none.
@@ -43,10 +43,10 @@ func timeoutFor(sizeBytes int64) time.Duration {
 type copier struct {
 	*Reconciler
 	tracker *tracker
-	name    string // the mirror's
+	name    string // the name of the BackupMirror
 	key     client.ObjectKey
 
-	// admitted sets these.
+	// The method admitted sets these fields.
 	mirror    *mirrorv1alpha1.BackupMirror
 	backup    *backupsv1alpha1.Backup
 	admission *admission
@@ -73,17 +73,22 @@ func (r *Reconciler) copyNext(ctx context.Context, request reconcile.Request) (r
 	if err != nil && ctx.Err() == nil {
 		log.FromContext(ctx).Error(err, "cannot copy a Backup yet", "backup", key, "mirror", c.name)
 	}
+
 	t.finished(key, err, r.Now())
 	r.reconciles.sendAfter("", c.name, t.refillDelay())
 	return reconcile.Result{}, nil
 }
 
-// run settles the Backup without a download if it can.
+// run copies the Backup. It downloads nothing if the copy already exists, or must not be written.
 func (c *copier) run(ctx context.Context) error {
 	ok, err := c.admitted(ctx, "")
-	if !ok {
+	if err != nil {
 		return err
 	}
+	if !ok {
+		return nil
+	}
+
 	task, err := c.task()
 	if err != nil {
 		return err
@@ -92,60 +97,89 @@ func (c *copier) run(ctx context.Context) error {
 		return err
 	}
 	task.Timeout = timeoutFor(cmp.Or(c.source.SizeBytes, unknownSize))
+
 	stored, err := c.Verifier.Copy(ctx, c.key.Namespace, c.source, c.name, task, c.prepare)
-	switch {
-	case err == nil && c.writing:
-		return c.record(ctx, stored)
-	case errors.As(err, new(*verifier.MirrorError)), c.writing && errors.Is(err, context.DeadlineExceeded):
+	if err != nil {
+		return c.handleCopyError(ctx, err)
+	}
+	if !c.writing {
+		return nil // prepare did not admit the copy again
+	}
+	return c.recordCopy(ctx, stored)
+}
+
+// handleCopyError marks an error of the mirror as a storeError, and requests a verification of a damaged snapshot.
+func (c *copier) handleCopyError(ctx context.Context, err error) error {
+	writeTimedOut := c.writing && errors.Is(err, context.DeadlineExceeded)
+	if errors.As(err, new(*verifier.MirrorError)) || writeTimedOut {
 		return storeError{fmt.Errorf("copy Backup %s: %w", c.key, err)}
-	case verifier.IsDamage(err) && !errors.As(err, new(storeError)): // only verification fails a Backup
-		patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`, backupsv1alpha1.AnnotationNextProof, verifyNow)
-		return errors.Join(err, client.IgnoreNotFound(c.Patch(ctx, c.backup, client.RawPatch(types.MergePatchType, patch))))
+	}
+
+	if verifier.IsDamage(err) && !isStoreError(err) {
+		// Only the verification controller marks a Backup as failed.
+		patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`,
+			backupsv1alpha1.AnnotationNextProof, verifyNow)
+		patchErr := c.Patch(ctx, c.backup, client.RawPatch(types.MergePatchType, patch))
+		return errors.Join(err, client.IgnoreNotFound(patchErr))
 	}
 	return err
 }
 
-// admitted reports whether the copy is to be written now. It reads from the API server, so that no copy starts for a recipient that has
-// been removed. The checksum is that of the download, or empty before it.
+// admitted reports whether the copy is to be written now. It reads from the API server, so that no copy starts for a
+// recipient that has been removed. The checksum is that of the download, or empty before it.
 func (c *copier) admitted(ctx context.Context, checksum string) (ok bool, err error) {
-	m, b := &mirrorv1alpha1.BackupMirror{}, &backupsv1alpha1.Backup{}
-	if err := cmp.Or(c.Reader.Get(ctx, client.ObjectKey{Name: c.name}, m), c.Reader.Get(ctx, c.key, b)); err != nil {
+	m := &mirrorv1alpha1.BackupMirror{}
+	mirrorErr := c.Reader.Get(ctx, client.ObjectKey{Name: c.name}, m)
+	b := &backupsv1alpha1.Backup{}
+	backupErr := c.Reader.Get(ctx, c.key, b)
+	if err := cmp.Or(mirrorErr, backupErr); err != nil {
 		return false, client.IgnoreNotFound(err)
 	}
+
 	replaced := c.backup != nil && c.backup.UID != b.UID
-	if replaced || !offsite.Waiting(offsite.RecordOf(b, c.name).State) || awaitsVerification(b) {
+	waiting := offsite.Waiting(offsite.RecordOf(b, c.name).State)
+	if replaced || !waiting || awaitsVerification(b) {
 		return false, nil
 	}
-	if a := b.Status.Artifact; a != nil {
-		checksum = cmp.Or(checksum, a.Checksum)
+
+	if artifact := b.Status.Artifact; artifact != nil {
+		checksum = cmp.Or(checksum, artifact.Checksum)
 	}
-	c.mirror, c.backup = m, b
+	c.mirror = m
+	c.backup = b
 	c.admission, err = c.admit(ctx, m, c.tracker, b, cmp.Or(checksum, unknownChecksum))
 	return c.admission != nil, err
 }
 
-// task counts the attempt once it has a worker, so that the next leader knows if this one is killed during it. It refuses a snapshot that
-// may be what kills the controller.
+// task returns the worker's task. The task counts the attempt on the Backup once it has a worker, so that the next
+// leader knows if the controller was killed during the copy. A snapshot that may be what kills the controller gets no
+// task.
 func (c *copier) task() (verifier.Task, error) {
 	verified := meta.FindStatusCondition(c.backup.Status.Conditions, backupsv1alpha1.ConditionVerified)
 	if verified != nil && verified.Reason == backupsv1alpha1.ReasonVerificationInterrupted {
-		return verifier.Task{}, errors.New("its verification was abandoned, because the controller was killed during it")
+		return verifier.Task{}, errors.New(
+			"its verification was abandoned, because the controller was killed during it")
 	}
+
 	earlier := offsite.RecordOf(c.backup, c.name).Attempts
 	if earlier.Generation != c.mirror.Generation {
 		earlier = offsite.Attempts{Generation: c.mirror.Generation}
 	}
 	if earlier.Count >= offsite.MaxAttempts {
-		return verifier.Task{}, fmt.Errorf("the controller was killed %d times while it copied the Backup. If it ran out of memory, "+
-			"raise resources.limits.memory of its chart. Then edit the spec of the BackupMirror to try again", earlier.Count)
+		return verifier.Task{}, fmt.Errorf("the controller was killed %d times while it copied the Backup. "+
+			"If it ran out of memory, raise resources.limits.memory of its chart. "+
+			"Then edit the spec of the BackupMirror to try again", earlier.Count)
 	}
-	return verifier.Task{Interruptions: earlier.Count, Started: func(ctx context.Context, interruptions int) error {
+
+	countAttempt := func(ctx context.Context, interruptions int) error {
 		if !c.tracker.available(c.Now()) { // another copy has failed while this one waited
 			return errors.New("the mirror is unavailable")
 		}
-		c.started, c.writing = true, false
+		c.started = true
+		c.writing = false
 		return c.setAttempts(ctx, offsite.Attempts{Count: interruptions, Generation: earlier.Generation})
-	}}, nil
+	}
+	return verifier.Task{Interruptions: earlier.Count, Started: countAttempt}, nil
 }
 
 func (c *copier) setAttempts(ctx context.Context, attempts offsite.Attempts) error {
@@ -159,13 +193,20 @@ func (c *copier) setAttempts(ctx context.Context, attempts offsite.Attempts) err
 	})
 }
 
-// prepare admits the copy again, because the queue and the download may have taken long.
+// prepare returns what the worker is to write, once the snapshot is verified. It admits the copy again, because the
+// queue and the download may have taken long. It returns no mirror if nothing is to be written.
 func (c *copier) prepare(ctx context.Context, snapshot verifier.Verified) (*offsite.Mirror, mirror.Request, error) {
-	if ok, err := c.admitted(ctx, snapshot.Checksum); !ok {
+	ok, err := c.admitted(ctx, snapshot.Checksum)
+	if err != nil {
 		return nil, mirror.Request{}, err
 	}
+	if !ok {
+		return nil, mirror.Request{}, nil
+	}
 	a := c.admission
-	keys, err := recovery.Build(ctx, c.Reader, c.backup) // from the cluster, because tenants can write the sealed keys in the primary store
+
+	// The keys come from the cluster, because tenants can write the sealed keys in the primary store.
+	keys, err := recovery.Build(ctx, c.Reader, c.backup)
 	if err != nil {
 		return nil, mirror.Request{}, err
 	}
@@ -174,24 +215,33 @@ func (c *copier) prepare(ctx context.Context, snapshot verifier.Verified) (*offs
 		return nil, mirror.Request{}, fmt.Errorf("encode the recovery document of copy %s: %w", a.name, err)
 	}
 	manifest := backupstrategy.NewManifest(c.backup, c.source.Key, keys.ControlPlanes)
-	// A Backup of Cozystack's built-in driver may record neither.
-	manifest.Object.SizeBytes, manifest.Object.Checksum = snapshot.SizeBytes, snapshot.Checksum
-	c.writing, c.missingKeys = true, keys.Missing
+	// A Backup of Cozystack's built-in driver may record neither a size nor a checksum.
+	manifest.Object.SizeBytes = snapshot.SizeBytes
+	manifest.Object.Checksum = snapshot.Checksum
+
+	c.writing = true
+	c.missingKeys = keys.Missing
 	return a.open, mirror.Request{
-		Name: a.name, SizeBytes: snapshot.SizeBytes, Checksum: snapshot.Checksum, Backup: manifest, Recovery: document,
-		Lock: a.open.Protection(c.Now()).Lock, Replace: a.replace,
+		Name:      a.name,
+		SizeBytes: snapshot.SizeBytes,
+		Checksum:  snapshot.Checksum,
+		Backup:    manifest,
+		Recovery:  document,
+		Lock:      a.open.Protection(c.Now()).Lock,
+		Replace:   a.replace,
 	}, nil
 }
 
-func (c *copier) record(ctx context.Context, stored mirror.Stored) error {
+// recordCopy records a finished copy on its Backup. A copy that has replaced a damaged copy is also removed from the
+// mirror's list of damaged copies.
+func (c *copier) recordCopy(ctx context.Context, stored mirror.Stored) error {
 	c.tracker.copied()
 	c.maintenances.sendAfter("", c.name, debounce)
 	log.FromContext(ctx).Info("copied a Backup", "backup", c.key, "mirror", c.name, "copy", stored.Name.String(),
 		"bytes", stored.Data.SizeBytes, "missingKeys", c.missingKeys)
+
 	if c.admission.replace {
-		if err := c.updateStatus(ctx, c.mirror, func(s *mirrorv1alpha1.BackupMirrorStatus, conditions status.Conditions) {
-			setDamaged(s, conditions, stored.Name.String(), nil)
-		}); err != nil {
+		if err := c.saveDamage(ctx, c.mirror, stored.Name.String(), nil); err != nil {
 			return err
 		}
 	}

@@ -12,17 +12,19 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 )
 
-// tenantLogs is what a mirror has of the change logs of one namespace. It comes from listings, and follows the controller's own writes,
-// because a log has too many segments to be listed for each new one. One worker uses it at a time.
+// tenantLogs is what a mirror has of the change logs of one namespace. It comes from listings, and follows the
+// controller's own writes, because a log has too many segments to be listed for each new one. One worker uses it at a
+// time.
 type tenantLogs struct {
 	uid        types.UID
 	generation int64
 	bases      map[types.UID]*baseState
-	// written has the bytes that the store received, by the end of their hour in Unix time. It is nil until they have been counted.
+	// written has the bytes that the store received, by the end of their hour in Unix time. It is nil until they have
+	// been counted.
 	written map[int64]int64
 }
 
-// countWritten lists all segments of the namespace, only the first time.
+// countWritten fills t.written from a listing of all segments of the namespace. Later calls do nothing.
 func (t *tenantLogs) countWritten(ctx context.Context, bucket mirror.Bucket, namespace string, now time.Time) error {
 	if t.written != nil {
 		return nil
@@ -40,8 +42,10 @@ func (t *tenantLogs) countWritten(ctx context.Context, bucket mirror.Bucket, nam
 	return nil
 }
 
+// add counts a segment against the daily limit, and adds it to the coverage of the bases of its log.
 func (t *tenantLogs) add(e mirror.SegmentEntry) {
-	t.written[e.Written.Truncate(time.Hour).Add(time.Hour).Unix()] += e.SizeBytes
+	endOfHour := e.Written.Truncate(time.Hour).Add(time.Hour)
+	t.written[endOfHour.Unix()] += e.SizeBytes
 	for _, s := range t.bases {
 		if s.copied.log == e.Log {
 			s.copied.add(e)
@@ -64,7 +68,7 @@ type coverage struct {
 	spans  []span // sorted, and neither overlapping nor adjacent
 }
 
-// span is the revisions after from, up to to.
+// span is a range of revisions. It excludes from, and includes to.
 type span struct{ from, to int64 }
 
 // list reads the segments of a span from the mirror, unless that was done within a day.
@@ -86,12 +90,15 @@ func (c *coverage) list(ctx context.Context, bucket mirror.Bucket, l mirror.Log,
 	return nil
 }
 
+// add adds the revisions of a segment, and merges the spans that overlap or touch.
 func (c *coverage) add(e mirror.SegmentEntry) {
-	all := append(c.spans, span{e.From - 1, e.To}) //nolint:gocritic // it is stored below
+	all := append(c.spans, span{from: e.From - 1, to: e.To}) //nolint:gocritic // it is stored below
 	slices.SortFunc(all, func(a, b span) int { return cmp.Compare(a.from, b.from) })
+
 	c.spans = all[:1]
 	for _, s := range all[1:] {
-		if last := &c.spans[len(c.spans)-1]; s.from <= last.to {
+		last := &c.spans[len(c.spans)-1]
+		if s.from <= last.to {
 			last.to = max(last.to, s.to)
 		} else {
 			c.spans = append(c.spans, s)

@@ -20,10 +20,12 @@ import (
 )
 
 const (
-	// batchBytes is the size up to which segments are joined into one object, and maxInMemory that of all batches that are being copied.
-	batchBytes  = 2 << 20
+	// batchBytes is the size up to which segments are joined into one object.
+	batchBytes = 2 << 20
+	// maxInMemory bounds the size of all batches that are being copied at one time.
 	maxInMemory = 16 << 20
-	// bytesPerCopy is what one copy of the daily limit allows a namespace in segments.
+	// bytesPerCopy converts the daily limit, which counts copies, into the bytes of segments that a namespace may
+	// write.
 	bytesPerCopy = 64 << 20
 	// targetLifetime is how long all namespaces share what was read from the API server for a mirror.
 	targetLifetime = time.Minute
@@ -34,14 +36,15 @@ var inMemory = semaphore.NewWeighted(maxInMemory)
 // Logs opens the change log beside a snapshot in the primary store.
 type Logs func(ctx context.Context, namespace string, source location.Source) (changelog.Archive, error)
 
-// destination is a mirror that has the public keys, with the keys that verify and sign segments for it.
+// destination is an open mirror to which the public keys have been written. It also holds the keys that verify and sign
+// the segments for that mirror.
 type destination struct {
 	*offsite.Mirror
 	keys   changelog.Keys
 	signer *changelog.Signer
 }
 
-// logTarget keeps the destination of a tracker.
+// logTarget caches the destination of one mirror for targetLifetime.
 type logTarget struct {
 	mu         sync.Mutex
 	current    destination
@@ -49,6 +52,7 @@ type logTarget struct {
 	expires    time.Time
 }
 
+// destination returns the cached destination, or opens the mirror and writes the public keys to it.
 func (c *logCopier) destination(ctx context.Context) (d destination, err error) {
 	t := &c.tracker.logTarget
 	t.mu.Lock()
@@ -60,6 +64,7 @@ func (c *logCopier) destination(ctx context.Context) (d destination, err error) 
 	case t.generation == generation && c.Now().Before(t.expires):
 		return t.current, nil
 	}
+
 	if d.keys, err = logstate.TrustedKeys(ctx, c.Reader, c.Opener.Namespace); err != nil {
 		return d, err
 	}
@@ -67,40 +72,59 @@ func (c *logCopier) destination(ctx context.Context) (d destination, err error) 
 		return d, err
 	}
 	maps.Copy(d.keys, d.signer.Keys()) // a new key is trusted only a moment after its creation
+
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	if d.Mirror, err = c.open(ctx, c.mirror); err == nil {
+	d.Mirror, err = c.open(ctx, c.mirror)
+	if err == nil {
 		err = d.Bucket.WriteKeys(ctx, d.keys, d.Protection(c.Now()).Lock, c.Now())
 	}
 	if err != nil {
-		c.tracker.logsResult(err, c.Now()) // before the other workers get their turn
+		// The failure is recorded under the lock, so that the waiting workers find the mirror paused.
+		c.tracker.logsResult(err, c.Now())
 		return d, storeError{err}
 	}
-	t.current, t.generation, t.expires = d, generation, c.Now().Add(targetLifetime)
+
+	t.current = d
+	t.generation = generation
+	t.expires = c.Now().Add(targetLifetime)
 	return d, nil
 }
 
-// advance copies a base's record and the segments that are due. It reports whether the mirror has all that is stored of the part.
-func (c *logCopier) advance(ctx context.Context, id mirror.Log, b base, s *baseState, p part) (complete bool, err error) {
+// advance copies a base's record and the segments that are due. It reports whether the mirror has all that is stored of
+// the part.
+func (c *logCopier) advance(
+	ctx context.Context, id mirror.Log, b base, s *baseState, p part,
+) (complete bool, err error) {
 	now := c.Now()
 	if latest := now.Add(p.interval); s.due.After(latest) {
 		s.due = latest
 	}
-	if s.verified != nil && s.name == b.record.Stored.Name && s.verified.LogID == id.ID {
-		if complete = s.copied.reach(s.verified.Revision) >= p.goal; complete && !now.Before(s.due) {
-			s.due = now.Add(p.interval)
+
+	stillVerified := s.verified != nil && s.name == b.record.Stored.Name && s.verified.LogID == id.ID
+	if stillVerified {
+		isDue := !now.Before(s.due)
+		if s.copied.reach(s.verified.Revision) >= p.goal {
+			if isDue {
+				s.due = now.Add(p.interval)
+			}
+			return true, nil
 		}
-		if complete || !p.final && now.Before(s.due) {
-			return complete, nil
+		// A final part is copied at once. An open part collects segments until it is due.
+		if !p.final && !isDue {
+			return false, nil
 		}
 	} else {
 		s.verified = nil
 	}
+
 	if now.After(c.until) {
+		// The slice has ended, so the next reconcile continues.
 		s.due = now
 		return false, s.retry.err
 	}
-	if complete, err = c.copyNow(ctx, id, b, s, p); complete {
+	complete, err = c.copyNow(ctx, id, b, s, p)
+	if complete {
 		s.due = now.Add(p.interval)
 	} else {
 		s.due = now
@@ -108,7 +132,9 @@ func (c *logCopier) advance(ctx context.Context, id mirror.Log, b base, s *baseS
 	return complete, err
 }
 
-func (c *logCopier) copyNow(ctx context.Context, id mirror.Log, b base, s *baseState, p part) (complete bool, err error) {
+func (c *logCopier) copyNow(
+	ctx context.Context, id mirror.Log, b base, s *baseState, p part,
+) (complete bool, err error) {
 	to, err := c.destination(ctx)
 	if err != nil {
 		return false, err
@@ -121,17 +147,20 @@ func (c *logCopier) copyNow(ctx context.Context, id mirror.Log, b base, s *baseS
 			return false, err
 		}
 	}
-	if s.verified.LogID != id.ID { // a later log follows an identical snapshot, so this one recorded nothing after it
+	if s.verified.LogID != id.ID {
+		// A later log follows an identical snapshot, so this log recorded nothing after the snapshot.
 		return true, nil
 	}
-	if err := s.copied.list(ctx, to.Bucket, id, span{s.verified.Revision, p.goal}, c.Now()); err != nil {
+
+	wanted := span{from: s.verified.Revision, to: p.goal}
+	if err := s.copied.list(ctx, to.Bucket, id, wanted, c.Now()); err != nil {
 		return false, storeError{err}
 	}
 	return c.copySegments(ctx, to, id, s, p)
 }
 
-// copyBase verifies all that a Backup says, and stores its base record. The name of a copy covers the Backup's UID and the snapshot's
-// checksum, so a tenant cannot attach a log to another copy.
+// copyBase verifies all that a Backup claims, and stores its base record in the mirror. The name of a copy covers the
+// Backup's UID and the snapshot's checksum, so a tenant cannot attach a log to another copy.
 func (c *logCopier) copyBase(ctx context.Context, to destination, id mirror.Log, hint base, s *baseState) error {
 	b := &backupsv1alpha1.Backup{}
 	if err := c.Reader.Get(ctx, client.ObjectKeyFromObject(hint.backup), b); err != nil {
@@ -140,6 +169,7 @@ func (c *logCopier) copyBase(ctx context.Context, to destination, id mirror.Log,
 	if _, selected, err := c.selects(ctx, c.mirror, b); !selected {
 		return errors.Join(err, errors.New("the mirror does not select the Backup"))
 	}
+
 	source, err := c.Sources.Source(ctx, b)
 	if err != nil {
 		return err
@@ -148,6 +178,7 @@ func (c *logCopier) copyBase(ctx context.Context, to destination, id mirror.Log,
 	if !name.IsCopyOf(string(b.UID), source.Checksum) {
 		return fmt.Errorf("%s is not the copy of this Backup's snapshot", name)
 	}
+
 	primary, err := c.Logs(ctx, id.Namespace, source)
 	if err != nil {
 		return err
@@ -157,23 +188,33 @@ func (c *logCopier) copyBase(ctx context.Context, to destination, id mirror.Log,
 		return err
 	}
 	if found.Application != id.Application || found.Revision != hint.revision {
-		return fmt.Errorf("the Backup's annotation %s differs from its base record", backupsv1alpha1.AnnotationChangeLog)
+		return fmt.Errorf("the Backup's annotation %s differs from its base record",
+			backupsv1alpha1.AnnotationChangeLog)
 	}
-	if _, err := to.Bucket.Stat(ctx, name); isMissingOrDamaged(err) {
+
+	_, err = to.Bucket.Stat(ctx, name)
+	if isMissingOrDamaged(err) {
 		return err
-	} else if err != nil {
+	}
+	if err != nil {
 		return storeError{err}
 	}
 	if err := to.Bucket.WriteBase(ctx, name, record, to.Protection(c.Now())); err != nil {
 		return storeError{err}
 	}
 	c.tracker.logsResult(nil, c.Now())
-	s.verified, s.name, s.source, s.copied = &found, name, source, coverage{}
+
+	s.verified = &found
+	s.name = name
+	s.source = source
+	s.copied = coverage{}
 	return nil
 }
 
 // copySegments copies until the goal or the end of the slice, and reports whether it has reached the goal.
-func (c *logCopier) copySegments(ctx context.Context, to destination, id mirror.Log, s *baseState, p part) (bool, error) {
+func (c *logCopier) copySegments(
+	ctx context.Context, to destination, id mirror.Log, s *baseState, p part,
+) (bool, error) {
 	reach := s.copied.reach(s.verified.Revision)
 	if reach >= p.goal {
 		return true, nil
@@ -186,17 +227,21 @@ func (c *logCopier) copySegments(ctx context.Context, to destination, id mirror.
 	if err != nil {
 		return false, err
 	}
+
 	allowance := int64(to.DailyLimit) * bytesPerCopy
 	if p.final && c.Now().Sub(s.name.Time) > day {
-		allowance /= 2 // a backfill leaves the rest to the open log
+		// Old parts may use only half of the limit, so that the other half is left for the open log.
+		allowance /= 2
 	}
+
 	for ; reach < p.goal; reach = s.copied.reach(reach) {
 		batch := nextBatch(stored, reach, batchBytes)
 		switch {
 		case len(batch) == 0 && p.goal == unknownEnd:
 			return true, nil
 		case len(batch) == 0:
-			return false, fmt.Errorf("the primary store lacks revision %d of change log %s, whose head is at %d", reach+1, id.ID, p.goal)
+			return false, fmt.Errorf("the primary store lacks revision %d of change log %s, whose head is at %d",
+				reach+1, id.ID, p.goal)
 		case c.writtenWithinADay(c.Now()) >= allowance:
 			return false, errLogLimited
 		}
@@ -210,6 +255,7 @@ func (c *logCopier) copySegments(ctx context.Context, to destination, id mirror.
 	return s.copied.reach(reach) >= p.goal, nil
 }
 
+// copyBatch joins consecutive segments into one signed segment, and writes it to the mirror.
 func (c *logCopier) copyBatch(
 	ctx context.Context, to destination, from changelog.Archive, s *baseState, batch []changelog.SegmentInfo,
 ) error {
@@ -221,6 +267,7 @@ func (c *logCopier) copyBatch(
 		return err
 	}
 	defer inMemory.Release(size)
+
 	joined, err := changelog.Join(ctx, from, to.signer, to.keys, s.verified.Identity, batch)
 	if err != nil {
 		return err
@@ -235,18 +282,22 @@ func (c *logCopier) copyBatch(
 	return nil
 }
 
-// nextBatch returns consecutive segments that continue a log after a revision. They are sorted by their first revision, and may overlap.
-// Only a single one may exceed the limit.
+// nextBatch returns consecutive segments that continue a log after the revision reach. The stored segments are sorted
+// by their first revision, and may overlap. A batch exceeds the limit only if it is a single segment.
 func nextBatch(stored []changelog.SegmentInfo, reach, limit int64) (batch []changelog.SegmentInfo) {
 	var size int64
 	for _, info := range stored {
 		if info.To <= reach {
 			continue
 		}
-		if size += info.Size; info.From > reach+1 || size > limit && len(batch) > 0 {
+		size += info.Size
+		leavesGap := info.From > reach+1
+		overLimit := size > limit && len(batch) > 0
+		if leavesGap || overLimit {
 			break
 		}
-		batch, reach = append(batch, info), info.To
+		batch = append(batch, info)
+		reach = info.To
 	}
 	return batch
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"math"
 	"slices"
 	"time"
@@ -29,10 +28,12 @@ const (
 	// An open log is copied after flushesPerCopy flush intervals, and after maxLogInterval at the latest.
 	flushesPerCopy = 5
 	maxLogInterval = 5 * time.Minute
-	// endingInterval applies while the writer has yet to end a log that is switched off, which need not change its bases again.
+	// endingInterval applies while the writer has yet to end a log that is switched off. The end may not change the
+	// log's bases again, so no event would report it.
 	endingInterval = 3 * time.Second
-	// logSlice is how long one namespace keeps a worker before the others get their turn, and logTimeout bounds the last request of it.
-	logSlice   = 30 * time.Second
+	// logSlice is how long one namespace keeps a worker before other namespaces get it.
+	logSlice = 30 * time.Second
+	// logTimeout bounds the last request of a logSlice.
 	logTimeout = 10 * time.Minute
 	// unknownEnd is the goal in a log whose head is no longer recorded: all that the primary store has.
 	unknownEnd = math.MaxInt64
@@ -43,28 +44,31 @@ var (
 	errLogLimited = errors.New("the namespace has used its daily limit")
 )
 
-// base is a copied Backup that says that it is the base of a change log. Only its state has been verified.
+// base is a copied Backup that claims to be the base of a change log. The claim is not verified: see baseState.
 type base struct {
 	backup   *metav1.PartialObjectMetadata
 	record   offsite.Record
 	revision int64
-	// reopened means that its part was complete, but the next base is gone and the log continues.
+	// reopened means that the base's part was complete, but the next base is gone and the log continues.
 	reopened bool
 }
 
-// baseState is what the controller remembers about a base whose segments are being copied. Losing it only causes an earlier copy.
+// baseState is what the controller remembers about a base whose segments are being copied. Losing it only causes an
+// earlier copy.
 type baseState struct {
-	// verified is set once the mirror has the base record, which ties the copy in name to a log in the store of source.
+	// verified is the signed base record. It is set once the mirror has that record, which ties the copy to its log.
 	verified *changelog.Base
-	name     mirror.Name
-	source   location.Source
-	copied   coverage
+	// name is the name of the copy, and source is the snapshot in the primary store.
+	name   mirror.Name
+	source location.Source
+	copied coverage
 
+	// due is when new segments are copied next.
 	due   time.Time
 	retry pause
 }
 
-// part is the stretch of a log that a base needs, beyond what the next base does.
+// part is the stretch of a log that belongs to one base: from that base to the next base, or to the end of the log.
 type part struct {
 	goal     int64 // the last revision that is stored so far
 	final    bool  // the goal will not move
@@ -81,7 +85,10 @@ func partOf(state logstate.State, logID string, next int64) part {
 		p.interval = endingInterval
 	}
 	if l, found := state.Log(logID); found {
-		p.goal, p.final = min(p.goal, l.Head.Stored), l.Cause != "" || next > 0 && l.Head.Revision >= next
+		p.goal = min(p.goal, l.Head.Stored)
+		ended := l.Cause != ""
+		reachedNextBase := next > 0 && l.Head.Revision >= next
+		p.final = ended || reachedNextBase
 	}
 	return p
 }
@@ -95,28 +102,45 @@ func basesByLog(backups []metav1.PartialObjectMetadata, mirrorName string) map[m
 		if !isBase || backupsv1alpha1.IsImported(b) {
 			continue
 		}
-		if record := offsite.RecordOf(b, mirrorName); record.State == mirrorv1alpha1.StateCopied && record.Log.State != "" {
+		record := offsite.RecordOf(b, mirrorName)
+		if record.State == mirrorv1alpha1.StateCopied && record.Log.State != "" {
 			id := mirror.Log{Namespace: b.Namespace, Application: record.Stored.Name.Application, ID: hint.LogID}
 			logs[id] = append(logs[id], base{backup: b, record: record, revision: hint.Revision})
 		}
 	}
-	maps.DeleteFunc(logs, func(_ mirror.Log, bases []base) bool {
-		slices.SortFunc(bases, func(a, b base) int {
-			return cmp.Or(cmp.Compare(b.revision, a.revision), b.backup.CreationTimestamp.Compare(a.backup.CreationTimestamp.Time),
-				cmp.Compare(b.backup.Name, a.backup.Name))
-		})
-		if newest := &bases[0]; !offsite.Waiting(newest.record.Log.State) && isBaseOfOpenLog(newest.backup) {
-			newest.record.Log, newest.reopened = offsite.LogRecord{State: mirrorv1alpha1.StatePending}, true
+
+	for id, bases := range logs {
+		slices.SortFunc(bases, newestBaseFirst)
+		newest := &bases[0]
+		if !newest.logWaits() && isBaseOfOpenLog(newest.backup) {
+			newest.record.Log = offsite.LogRecord{State: mirrorv1alpha1.StatePending}
+			newest.reopened = true
 		}
-		return !slices.ContainsFunc(bases, func(b base) bool { return offsite.Waiting(b.record.Log.State) })
-	})
+		if !slices.ContainsFunc(bases, base.logWaits) {
+			delete(logs, id)
+		}
+	}
 	return logs
 }
+
+func newestBaseFirst(a, b base) int {
+	return cmp.Or(
+		cmp.Compare(b.revision, a.revision),
+		b.backup.CreationTimestamp.Compare(a.backup.CreationTimestamp.Time),
+		cmp.Compare(b.backup.Name, a.backup.Name),
+	)
+}
+
+// logWaits reports whether the base's part of the log still waits to be copied.
+func (b base) logWaits() bool { return offsite.Waiting(b.record.Log.State) }
 
 // isBaseOfOpenLog reports whether a Backup is the base of a log that may still get segments.
 func isBaseOfOpenLog(backup metav1.Object) bool {
 	hint, isBase := logstate.BaseOf(backup)
-	return isBase && (hint.Cause == "" || hint.Cause == logstate.CauseLagging)
+	if !isBase {
+		return false
+	}
+	return hint.Cause == "" || hint.Cause == logstate.CauseLagging
 }
 
 // logCopier is one reconcile of the change logs of one namespace in one mirror.
@@ -130,24 +154,32 @@ type logCopier struct {
 	again   time.Time     // when to reconcile next
 }
 
-// copyLogs copies the new segments of a namespace. The request's name is the mirror's. If the heads show none, it contacts no store.
+// copyLogs copies the new segments of a namespace. The request's name is the name of the mirror. If the heads of the
+// logs show no new segments, it contacts no store.
 func (r *Reconciler) copyLogs(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
 	c, logs, err := r.observeLogs(ctx, request)
-	if err != nil || len(logs) == 0 {
+	if err != nil {
 		r.tenants.Delete(request)
 		return reconcile.Result{}, client.IgnoreNotFound(err)
 	}
+	if len(logs) == 0 {
+		r.tenants.Delete(request)
+		return reconcile.Result{}, nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, logTimeout+logSlice)
 	defer cancel()
+
+	// Only the bases that still wait keep their state.
 	previous := c.bases
 	c.bases = map[types.UID]*baseState{}
 	for _, bases := range logs {
 		for _, b := range bases {
-			if offsite.Waiting(b.record.Log.State) {
+			if b.logWaits() {
 				c.bases[b.backup.UID] = cmp.Or(previous[b.backup.UID], &baseState{})
 			}
 		}
 	}
+
 	for id, bases := range logs {
 		err = errors.Join(err, c.copyLog(ctx, id, bases))
 	}
@@ -157,29 +189,44 @@ func (r *Reconciler) copyLogs(ctx context.Context, request reconcile.Request) (r
 	return reconcile.Result{RequeueAfter: max(c.again.Sub(r.Now()), time.Millisecond)}, nil
 }
 
-func (r *Reconciler) observeLogs(ctx context.Context, request reconcile.Request) (*logCopier, map[mirror.Log][]base, error) {
+// observeLogs returns the copier for a request, and the bases of the logs that need copying. It returns neither if the
+// mirror does not select the namespace.
+func (r *Reconciler) observeLogs(
+	ctx context.Context, request reconcile.Request,
+) (*logCopier, map[mirror.Log][]base, error) {
 	m := &mirrorv1alpha1.BackupMirror{}
 	if err := r.Get(ctx, client.ObjectKey{Name: request.Name}, m); err != nil {
 		return nil, nil, err
 	}
 	selection, covered, err := r.covers(ctx, m, request.Namespace)
-	if !covered {
+	if err != nil {
 		return nil, nil, err
+	}
+	if !covered {
+		return nil, nil, nil
 	}
 	backups, err := apis.CachedMetadata(ctx, r.Metadata, backupKind, client.InNamespace(request.Namespace))
 	if err != nil {
 		return nil, nil, err
 	}
+
 	known, _ := r.tenants.Load(request)
-	t, ok := known.(*tenantLogs)
-	if !ok || t.uid != m.UID || t.generation != m.Generation {
+	t, found := known.(*tenantLogs)
+	sameSpec := found && t.uid == m.UID && t.generation == m.Generation
+	if !sameSpec {
 		t = &tenantLogs{uid: m.UID, generation: m.Generation}
 		r.tenants.Store(request, t)
 	}
+
 	now := r.Now()
 	return &logCopier{
-		Reconciler: r, tenantLogs: t, mirror: m, tracker: r.trackers.of(m), wait: selection.PrimaryRetentionWait,
-		until: now.Add(logSlice), again: now.Add(maxLogInterval),
+		Reconciler: r,
+		tenantLogs: t,
+		mirror:     m,
+		tracker:    r.trackers.of(m),
+		wait:       selection.PrimaryRetentionWait,
+		until:      now.Add(logSlice),
+		again:      now.Add(maxLogInterval),
 	}, basesByLog(backups, m.Name), nil
 }
 
@@ -189,20 +236,24 @@ func (c *logCopier) requeueAt(at time.Time) {
 	}
 }
 
-// copyLog starts with the newest base, which a recovery would use. A part that cannot be copied does not block the others.
+// copyLog starts with the newest base, which a recovery would use. A part that cannot be copied does not block the
+// others.
 func (c *logCopier) copyLog(ctx context.Context, id mirror.Log, bases []base) error {
 	state, _, err := logstate.Get(ctx, c.States, c.Opener.Namespace, id.Namespace, id.Application)
 	if err != nil {
 		return err
 	}
-	var next int64
+
+	var next int64 // the revision of the next newer base, or 0 if there is none
 	for _, b := range bases {
 		s := c.bases[b.backup.UID]
 		if s != nil {
-			if err := c.saveLog(ctx, b, c.copyPart(ctx, id, b, s, partOf(state, id.ID, next))); err != nil {
+			record := c.copyPart(ctx, id, b, s, partOf(state, id.ID, next))
+			if err := c.saveLog(ctx, b, record); err != nil {
 				return err
 			}
 		}
+		// A base that still waits ends the part of an older base only once it is verified.
 		if s == nil || s.verified != nil {
 			next = b.revision
 		}
@@ -212,9 +263,11 @@ func (c *logCopier) copyLog(ctx context.Context, id mirror.Log, bases []base) er
 
 // copyPart copies what is due of a base's part, and returns the new record of it.
 func (c *logCopier) copyPart(ctx context.Context, id mirror.Log, b base, s *baseState, p part) offsite.LogRecord {
-	complete, err := false, s.retry.err
+	complete := false
+	err := s.retry.err
 	if !c.Now().Before(s.retry.until) {
-		if complete, err = c.advance(ctx, id, b, s, p); complete && p.final {
+		complete, err = c.advance(ctx, id, b, s, p)
+		if complete && p.final {
 			return offsite.LogRecord{State: mirrorv1alpha1.StateCopied}
 		}
 		if errors.Is(ctx.Err(), context.Canceled) {
@@ -226,12 +279,16 @@ func (c *logCopier) copyPart(ctx context.Context, id mirror.Log, b base, s *base
 		c.requeueAt(s.retry.until)
 		return overdue(b.record.Log, errors.Is(err, errLogLimited), c.wait, c.Now())
 	}
-	if c.requeueAt(s.due); !complete && !b.record.Log.Since.IsZero() {
-		return b.record.Log // it is catching up
+
+	c.requeueAt(s.due)
+	catchingUp := !complete && !b.record.Log.Since.IsZero()
+	if catchingUp {
+		return b.record.Log
 	}
 	return onSchedule(c.wait)
 }
 
+// noteResult sets when a part is tried again. An error of the store is also reported for the whole mirror.
 func (c *logCopier) noteResult(ctx context.Context, b base, s *baseState, p part, err error) {
 	switch {
 	case err == nil:
@@ -239,15 +296,18 @@ func (c *logCopier) noteResult(ctx context.Context, b base, s *baseState, p part
 	case errors.Is(err, errLogsPaused):
 		s.retry = s.retry.after(err, c.Now(), refresh)
 	default:
-		log.FromContext(ctx).Error(err, "cannot copy a change log yet", "backup", client.ObjectKeyFromObject(b.backup), "mirror", c.mirror.Name)
-		if s.retry = s.retry.after(err, c.Now(), max(p.interval, refresh)); errors.As(err, new(storeError)) {
+		log.FromContext(ctx).Error(err, "cannot copy a change log yet",
+			"backup", client.ObjectKeyFromObject(b.backup), "mirror", c.mirror.Name)
+		s.retry = s.retry.after(err, c.Now(), max(p.interval, refresh))
+		if isStoreError(err) {
 			c.tracker.logsResult(err, c.Now())
 			c.reconciles.send("", c.mirror.Name)
 		}
 	}
 }
 
-// onSchedule returns the record of a part that is copied in time. Its hold needs no renewal, because the wait starts with a failure.
+// onSchedule returns the record of a part that is copied in time. Its hold needs no renewal, because the wait starts
+// with a failure.
 func onSchedule(wait time.Duration) offsite.LogRecord {
 	record := offsite.LogRecord{State: mirrorv1alpha1.StatePending}
 	if wait > 0 {
@@ -258,27 +318,31 @@ func onSchedule(wait time.Duration) offsite.LogRecord {
 
 // overdue returns the record of a part that cannot be copied. Its hold ends one wait after the first failure.
 func overdue(old offsite.LogRecord, limited bool, wait time.Duration, now time.Time) offsite.LogRecord {
-	record := offsite.LogRecord{State: mirrorv1alpha1.StatePending, Since: old.Since}
+	record := offsite.LogRecord{State: mirrorv1alpha1.StatePending, Since: waitingSince(old.Since, now)}
 	if limited {
 		record.State = mirrorv1alpha1.StateLimited
-	}
-	if record.Since.IsZero() || record.Since.After(now.Add(time.Minute)) {
-		record.Since = now.UTC().Truncate(time.Second)
 	}
 	record.HoldUntil = record.Since.Add(wait)
 	return record
 }
 
+// saveLog saves the state of a base's part on its Backup, if that state has changed.
 func (c *logCopier) saveLog(ctx context.Context, b base, state offsite.LogRecord) error {
 	old := b.record.Log
-	if !b.reopened && old.State == state.State && old.Since.Equal(state.Since) && old.HoldUntil.Equal(state.HoldUntil) {
+	unchanged := old.State == state.State && old.Since.Equal(state.Since) && old.HoldUntil.Equal(state.HoldUntil)
+	if unchanged && !b.reopened {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), saveTimeout) // a copy that timed out must show as lag
+
+	// The state is saved even after a timeout, because a copy that timed out must show as lag.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), saveTimeout)
 	defer cancel()
 	return c.updateRecords(ctx, b.backup, func(records []offsite.Record) []offsite.Record {
 		for i := range records {
-			if records[i].Mirror == c.mirror.Name && (b.reopened || offsite.Waiting(records[i].Log.State)) {
+			if records[i].Mirror != c.mirror.Name {
+				continue
+			}
+			if b.reopened || offsite.Waiting(records[i].Log.State) {
 				records[i].Log = state
 			}
 		}

@@ -30,14 +30,14 @@ import (
 )
 
 const (
-	// listInterval is the longest time between two listings of a mirror. After a new copy the next comes sooner, but listing takes at most
-	// one part in listShare of the time.
+	// listInterval is the longest time between two listings of a mirror. After a new copy, the next listing comes
+	// sooner, but listings take at most 1/listShare of the time.
 	listInterval = time.Hour
 	listShare    = 20
 	listTimeout  = 30 * time.Minute
 	// deletionsPerListing bounds how many copies are deleted before the spec and the store are read again.
 	deletionsPerListing = 500
-	// logPruningSlice does the same for change logs.
+	// logPruningSlice bounds how long change logs are deleted before the spec and the store are read again.
 	logPruningSlice = 5 * time.Minute
 )
 
@@ -46,54 +46,67 @@ type listing struct {
 	uid        types.UID
 	generation int64
 	entries    []mirror.Entry
-	// due is when the mirror is listed again, and earliest when a new copy may cause that.
-	due, earliest time.Time
+	// due is when the mirror is listed again.
+	due time.Time
+	// earliest is the time to which a new copy may bring due forward.
+	earliest time.Time
 	// logs has the result of the last pruning of change logs, and when the next is due.
 	logs pause
 }
 
-// maintain lists a mirror, applies its retention, and continues its check. It reads the spec from the API server, because it deletes.
+// maintain lists a mirror, applies its retention, and continues its check. It reads the spec from the API server,
+// because it deletes.
 func (r *Reconciler) maintain(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
 	m := &mirrorv1alpha1.BackupMirror{}
-	if err := r.Reader.Get(ctx, request.NamespacedName, m); apierrors.IsNotFound(err) {
+	err := r.Reader.Get(ctx, request.NamespacedName, m)
+	if apierrors.IsNotFound(err) {
 		r.listings.Delete(request.Name)
 		return reconcile.Result{}, nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return reconcile.Result{}, err
 	}
 	open, err := r.open(ctx, m)
 	if err != nil {
 		return reconcile.Result{RequeueAfter: refresh}, nil //nolint:nilerr // the Ready condition reports it
 	}
+
 	found, err := r.currentListing(ctx, m, open)
-	if err == nil {
-		var wait time.Duration
-		if wait, err = r.check(ctx, m, open, found.entries); err == nil {
-			return reconcile.Result{RequeueAfter: max(min(wait, found.due.Sub(r.Now())), time.Millisecond)}, nil
-		}
+	if err != nil {
+		return retryMaintenance(ctx, err)
 	}
-	if !errors.As(err, new(storeError)) {
+	untilCheck, err := r.check(ctx, m, open, found.entries)
+	if err != nil {
+		return retryMaintenance(ctx, err)
+	}
+	untilListing := found.due.Sub(r.Now())
+	return reconcile.Result{RequeueAfter: max(min(untilCheck, untilListing), time.Millisecond)}, nil
+}
+
+// retryMaintenance retries an error of the store at a fixed interval, and leaves other errors to the work queue.
+func retryMaintenance(ctx context.Context, err error) (reconcile.Result, error) {
+	if !isStoreError(err) {
 		return reconcile.Result{}, err
 	}
 	log.FromContext(ctx).Info("cannot maintain a mirror yet", "cause", err.Error())
 	return reconcile.Result{RequeueAfter: refresh}, nil
 }
 
-// currentListing returns the previous listing, or makes a new one and acts on it.
-func (r *Reconciler) currentListing(ctx context.Context, m *mirrorv1alpha1.BackupMirror, open *offsite.Mirror) (*listing, error) {
-	changed, began := r.trackers.of(m).takeChange(), r.Now()
-	previous, _ := r.listings.Load(m.Name)
-	var logs pause
-	var earlier []mirror.Entry
-	if l, ok := previous.(*listing); ok && l.uid == m.UID && l.generation == m.Generation {
-		logs, earlier = l.logs, l.entries
-		if changed && l.earliest.Before(l.due) {
-			l.due = l.earliest
-		}
-		if began.Before(l.due) {
-			return l, nil
-		}
+// currentListing returns the previous listing until the next is due. Then it lists the mirror, applies its retention,
+// and updates its status and the records of the Backups.
+func (r *Reconciler) currentListing(
+	ctx context.Context, m *mirrorv1alpha1.BackupMirror, open *offsite.Mirror,
+) (*listing, error) {
+	changed := r.trackers.of(m).takeChange()
+	began := r.Now()
+	previous := r.previousListing(m)
+	if changed && previous.earliest.Before(previous.due) {
+		previous.due = previous.earliest
 	}
+	if began.Before(previous.due) {
+		return previous, nil
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	entries, err := open.Bucket.List(ctx, "")
@@ -101,19 +114,35 @@ func (r *Reconciler) currentListing(ctx context.Context, m *mirrorv1alpha1.Backu
 		return nil, storeError{err}
 	}
 	now := r.Now()
-	l := &listing{uid: m.UID, generation: m.Generation, due: now.Add(listInterval), earliest: now.Add(listShare * now.Sub(began))}
+	l := &listing{
+		uid:        m.UID,
+		generation: m.Generation,
+		entries:    entries,
+		due:        now.Add(listInterval),
+		earliest:   now.Add(listShare * now.Sub(began)),
+	}
+
 	var pruneErr error
-	if l.entries = entries; !open.ReadOnly {
-		if pruneErr = open.Bucket.Summarize(ctx, entries, earlier, open.Retention, r.RetentionNow()); pruneErr == nil {
+	if !open.ReadOnly {
+		pruneErr = open.Bucket.Summarize(ctx, entries, previous.entries, open.Retention, r.RetentionNow())
+		if pruneErr == nil {
 			l.entries, pruneErr = prune(ctx, open, entries, m.Status.DamagedCopies, r.RetentionNow())
 		}
-		if l.logs = logs; !now.Before(logs.until) || len(l.entries) < len(entries) {
+		deleted := len(entries) - len(l.entries)
+
+		l.logs = previous.logs
+		logsDue := !now.Before(previous.logs.until)
+		if logsDue || deleted > 0 {
 			l.logs = r.pruneLogs(ctx, open, l.entries, now)
 		}
-		if pruneErr = cmp.Or(pruneErr, l.logs.err); len(entries)-len(l.entries) == deletionsPerListing || l.logs.until.Equal(now) {
+		pruneErr = cmp.Or(pruneErr, l.logs.err)
+
+		moreToDelete := deleted == deletionsPerListing || l.logs.until.Equal(now)
+		if moreToDelete {
 			l.due = now
 		}
 	}
+
 	if err := r.reportListing(ctx, m, open, l.entries, pruneErr); err != nil {
 		return nil, err
 	}
@@ -124,13 +153,26 @@ func (r *Reconciler) currentListing(ctx context.Context, m *mirrorv1alpha1.Backu
 	return l, nil
 }
 
-// expired returns the copies to delete, oldest first. A damaged copy replaces no older one, and is not deleted early either: it may
-// still be partly readable.
+// previousListing returns the last listing that was made with the mirror's current spec. If there is none, it returns
+// an empty listing that is already due.
+func (r *Reconciler) previousListing(m *mirrorv1alpha1.BackupMirror) *listing {
+	stored, _ := r.listings.Load(m.Name)
+	l, found := stored.(*listing)
+	if found && l.uid == m.UID && l.generation == m.Generation {
+		return l
+	}
+	return &listing{}
+}
+
+// expired returns the copies to delete, oldest first. A damaged copy does not replace an older copy. It is not deleted
+// early either, because it may still be partly readable.
 func expired(entries []mirror.Entry, damaged []string, retention mirror.Retention, now time.Time) []mirror.Entry {
 	intact := slices.Clone(entries)
 	for i := range intact {
 		intact[i].Complete = intact[i].Complete && !slices.Contains(damaged, intact[i].Name.String())
 	}
+
+	// A copy is deleted only if it expires both when the damaged copies count as complete, and when they do not.
 	dispensable := namesOf(mirror.Expired(intact, retention, now))
 	result := slices.DeleteFunc(mirror.Expired(entries, retention, now), func(e mirror.Entry) bool {
 		_, found := dispensable[e.Name]
@@ -148,8 +190,11 @@ func namesOf(entries []mirror.Entry) map[mirror.Name]mirror.Entry {
 	return names
 }
 
-// prune deletes expired copies, and returns the remaining entries. It skips locked copies, and stops at any other refusal.
-func prune(ctx context.Context, open *offsite.Mirror, entries []mirror.Entry, damaged []string, now time.Time) ([]mirror.Entry, error) {
+// prune deletes expired copies, and returns the remaining entries. It skips locked copies, and stops at any other
+// refusal.
+func prune(
+	ctx context.Context, open *offsite.Mirror, entries []mirror.Entry, damaged []string, now time.Time,
+) ([]mirror.Entry, error) {
 	ctx = actionlog.WithCause(ctx, fmt.Sprintf("retention of BackupMirror %q", open.Name))
 	deleted := map[mirror.Name]bool{}
 	var problem error
@@ -161,24 +206,30 @@ func prune(ctx context.Context, open *offsite.Mirror, entries []mirror.Entry, da
 		if errors.Is(err, mirror.ErrLocked) {
 			continue
 		}
-		if err != nil && !errors.As(err, new(*store.HiddenError)) {
+		// An object that the store has only hidden is gone from the listing, so it counts as deleted.
+		removed := err == nil || errors.As(err, new(*store.HiddenError))
+		if !removed {
 			break
 		}
-		actionlog.Log(ctx, actionlog.Delete, actionlog.S3Object(open.Destination.Bucket, open.Bucket.DataKey(e.Name)), "removed an expired copy")
-		if deleted[e.Name] = true; len(deleted) == deletionsPerListing {
+
+		object := actionlog.S3Object(open.Destination.Bucket, open.Bucket.DataKey(e.Name))
+		actionlog.Log(ctx, actionlog.Delete, object, "removed an expired copy")
+		deleted[e.Name] = true
+		if len(deleted) == deletionsPerListing {
 			break
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(entries), func(e mirror.Entry) bool { return deleted[e.Name] }), problem
 }
 
-// pruneLogs deletes the segments and base records that only expired copies needed. Like prune, it skips what is locked, and stops at any
-// other refusal. If it stops for lack of time, the result is due now.
+// pruneLogs deletes the segments and base records that only expired copies needed. Like prune, it skips what is locked,
+// and stops at any other refusal. If it stops for lack of time, the result is due now.
 func (r *Reconciler) pruneLogs(ctx context.Context, open *offsite.Mirror, copies []mirror.Entry, now time.Time) pause {
 	result := pause{until: now.Add(listInterval)}
 	if open.Retention.MaxAge == 0 {
 		return result
 	}
+
 	ctx = actionlog.WithCause(ctx, fmt.Sprintf("retention of BackupMirror %q", open.Name))
 	var bases []mirror.BaseEntry
 	bases, result.err = open.Bucket.ListBases(ctx)
@@ -188,7 +239,8 @@ func (r *Reconciler) pruneLogs(ctx context.Context, open *offsite.Mirror, copies
 			return pause{err: result.err, until: now}
 		}
 		done, err := open.Bucket.Prune(ctx, p)
-		if result.err = cmp.Or(err, result.err); done {
+		result.err = cmp.Or(err, result.err)
+		if done {
 			actionlog.Log(ctx, actionlog.Delete, actionlog.S3Object(open.Destination.Bucket, p.Records[0]),
 				"removed the change log of an expired copy")
 		} else if err != nil && !errors.Is(err, mirror.ErrLocked) {
@@ -198,27 +250,38 @@ func (r *Reconciler) pruneLogs(ctx context.Context, open *offsite.Mirror, copies
 	return result
 }
 
+// reportListing saves the number and size of the copies, and the Pruned condition.
 func (r *Reconciler) reportListing(
 	ctx context.Context, m *mirrorv1alpha1.BackupMirror, open *offsite.Mirror, entries []mirror.Entry, pruneErr error,
 ) error {
 	names := namesOf(entries)
 	return r.updateStatus(ctx, m, func(s *mirrorv1alpha1.BackupMirrorStatus, c status.Conditions) {
-		s.Copies, s.StoredBytes = ptr.To[int32](0), 0
+		s.Copies = ptr.To[int32](0)
+		s.StoredBytes = 0
 		for _, e := range entries {
 			if e.Complete {
-				*s.Copies, s.StoredBytes = *s.Copies+1, s.StoredBytes+e.SizeBytes
+				*s.Copies++
+				s.StoredBytes += e.SizeBytes
 			}
 		}
-		for _, text := range slices.Clone(s.DamagedCopies) {
-			if name, err := mirror.ParseName(strings.TrimSuffix(text, damagedLog)); err == nil && names[name].Name != name {
-				setDamaged(s, c, text, nil)
+
+		// A damaged copy that no longer exists is removed from the list.
+		for _, damaged := range slices.Clone(s.DamagedCopies) {
+			name, err := mirror.ParseName(strings.TrimSuffix(damaged, damagedLog))
+			if err != nil {
+				continue
+			}
+			if exists := names[name].Name == name; !exists {
+				setDamaged(s, c, damaged, nil)
 			}
 		}
+
 		switch {
 		case open.ReadOnly || open.Retention.MaxAge == 0:
 			meta.RemoveStatusCondition(c.List, mirrorv1alpha1.ConditionPruned)
 		case pruneErr != nil:
-			c.Set(mirrorv1alpha1.ConditionPruned, metav1.ConditionFalse, fault.ReasonOf(pruneErr, backupsv1alpha1.ReasonRetrying),
+			c.Set(mirrorv1alpha1.ConditionPruned, metav1.ConditionFalse,
+				fault.ReasonOf(pruneErr, backupsv1alpha1.ReasonRetrying),
 				"expired copies remain, and are tried again every hour. Copying is not affected: %s", pruneErr)
 		default:
 			c.Set(mirrorv1alpha1.ConditionPruned, metav1.ConditionTrue, backupsv1alpha1.ReasonSucceeded,
@@ -227,28 +290,40 @@ func (r *Reconciler) reportListing(
 	})
 }
 
-// correctRecords updates the Backups whose copy has expired, is damaged or is missing. Those that still need one then wait for it again.
+// correctRecords updates the Backups whose copy has expired, is damaged or is missing. A Backup that still needs a copy
+// then waits for it again.
 func (r *Reconciler) correctRecords(
 	ctx context.Context, m *mirrorv1alpha1.BackupMirror, open *offsite.Mirror, entries []mirror.Entry,
 ) error {
 	backups, err := apis.CachedMetadata(ctx, r.Metadata, backupKind, client.HasLabels{mirrorv1alpha1.LabelMirror})
-	if err != nil || open.ReadOnly {
+	if err != nil {
 		return err
 	}
+	if open.ReadOnly {
+		return nil
+	}
+
 	names := namesOf(entries)
 	for i := range backups {
 		b := &backups[i]
 		record := offsite.RecordOf(b, m.Name)
-		name, damaged := record.Stored.Name, slices.Contains(m.Status.DamagedCopies, record.Stored.Name.String())
-		if record.State != mirrorv1alpha1.StateCopied || backupsv1alpha1.IsImported(b) || names[name].Complete && !damaged {
+		if record.State != mirrorv1alpha1.StateCopied || backupsv1alpha1.IsImported(b) {
 			continue
 		}
+		name := record.Stored.Name
+		damaged := slices.Contains(m.Status.DamagedCopies, name.String())
+		if names[name].Complete && !damaged {
+			continue
+		}
+
 		corrected := offsite.Record{Mirror: m.Name, State: mirrorv1alpha1.StateDamaged}
 		if !damaged {
 			// The copy may be newer than the listing.
-			if _, err := open.Bucket.Stat(ctx, name); err == nil {
+			_, err := open.Bucket.Stat(ctx, name)
+			if err == nil {
 				continue
-			} else if !isMissingOrDamaged(err) {
+			}
+			if !isMissingOrDamaged(err) {
 				return storeError{err}
 			}
 			corrected.State = mirrorv1alpha1.StatePending

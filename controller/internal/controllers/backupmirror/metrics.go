@@ -22,9 +22,13 @@ type gauges struct {
 
 func (g *gauges) set(m *mirrorv1alpha1.BackupMirror, q *queue, now time.Time) {
 	for _, name := range []string{
-		status.Ready, mirrorv1alpha1.ConditionChecked, mirrorv1alpha1.ConditionTestRestored, mirrorv1alpha1.ConditionPruned,
+		status.Ready,
+		mirrorv1alpha1.ConditionChecked,
+		mirrorv1alpha1.ConditionTestRestored,
+		mirrorv1alpha1.ConditionPruned,
 	} {
-		switch c := meta.FindStatusCondition(m.Status.Conditions, name); {
+		c := meta.FindStatusCondition(m.Status.Conditions, name)
+		switch {
 		case c == nil || c.Reason == mirrorv1alpha1.ReasonNoIdentity:
 			metrics.MirrorCondition.DeleteLabelValues(m.Name, name)
 		case c.Status == metav1.ConditionTrue:
@@ -34,6 +38,7 @@ func (g *gauges) set(m *mirrorv1alpha1.BackupMirror, q *queue, now time.Time) {
 		}
 	}
 	metrics.MirrorPending.WithLabelValues(m.Name).Set(float64(len(q.waiting)))
+
 	previous, _ := g.applications.Swap(m.Name, q.applications)
 	exported, _ := previous.(map[client.ObjectKey]*offsite.Backlog)
 	for application := range exported {

@@ -15,22 +15,26 @@ import (
 
 // queue is what one mirror has left to do, from the metadata of Backups.
 type queue struct {
-	// waiting has the newest Backup of each namespace first, so that a flood delays no other tenant's. Then it has the others, newest first.
+	// waiting has the newest Backup of each namespace first, so that one tenant's many Backups do not delay other
+	// tenants. The older Backups follow, newest first.
 	waiting      []waiter
 	applications map[client.ObjectKey]*offsite.Backlog
 	logsWait     bool // a change log is behind
 }
 
+// waiter is a Backup that waits to be copied.
 type waiter struct {
 	key        client.ObjectKey
 	created    time.Time
-	limited    bool
+	limited    bool // its namespace has reached the daily limit
 	unverified bool // its copy waits for a verification
 }
 
+// queueOf returns the work that the given Backups leave for one mirror.
 func queueOf(backups []metav1.PartialObjectMetadata, mirrorName string) *queue {
 	q := &queue{applications: map[client.ObjectKey]*offsite.Backlog{}}
-	newest, behind := map[string]time.Time{}, map[string]bool{}
+	newest := map[string]time.Time{} // when the newest mirrored Backup of each namespace was created
+	behind := map[string]bool{}      // the namespaces in which a Backup or a change log waits
 	for i := range backups {
 		b := &backups[i]
 		state := b.Labels[mirrorv1alpha1.LabelMirror]
@@ -38,7 +42,8 @@ func queueOf(backups []metav1.PartialObjectMetadata, mirrorName string) *queue {
 			newest[b.Namespace] = b.CreationTimestamp.Time
 		}
 		if offsite.MayLagInLog(b) && !offsite.RecordOf(b, mirrorName).Log.Since.IsZero() {
-			behind[b.Namespace], q.logsWait = true, true
+			behind[b.Namespace] = true
+			q.logsWait = true
 		}
 		if !offsite.Waiting(state) {
 			continue
@@ -46,45 +51,67 @@ func queueOf(backups []metav1.PartialObjectMetadata, mirrorName string) *queue {
 		if state := offsite.RecordOf(b, mirrorName).State; offsite.Waiting(state) {
 			behind[b.Namespace] = true
 			q.waiting = append(q.waiting, waiter{
-				key: client.ObjectKeyFromObject(b), created: b.CreationTimestamp.Time, limited: state == mirrorv1alpha1.StateLimited,
+				key:        client.ObjectKeyFromObject(b),
+				created:    b.CreationTimestamp.Time,
+				limited:    state == mirrorv1alpha1.StateLimited,
 				unverified: awaitsVerification(b),
 			})
 		}
 	}
+
 	for i := range backups {
 		q.add(&backups[i], mirrorName, behind[backups[i].Namespace])
 	}
+
+	// The rank is 0 for the newest Backup of a namespace, and 1 for the others.
 	rank := func(w waiter) int { return newest[w.key.Namespace].Compare(w.created) }
 	slices.SortFunc(q.waiting, func(a, b waiter) int {
-		return cmp.Or(cmp.Compare(rank(a), rank(b)), b.created.Compare(a.created), cmp.Compare(b.key.String(), a.key.String()))
+		return cmp.Or(
+			cmp.Compare(rank(a), rank(b)),
+			b.created.Compare(a.created),
+			cmp.Compare(b.key.String(), a.key.String()),
+		)
 	})
 	return q
 }
 
 // awaitsVerification reports whether the first verification of a Backup, or a requested one, has yet to end.
 func awaitsVerification(b metav1.Object) bool {
-	level, next := b.GetLabels()[backupsv1alpha1.LabelProof], b.GetAnnotations()[backupsv1alpha1.AnnotationNextProof]
-	return level == backupsv1alpha1.ProofPending || level == backupsv1alpha1.ProofStored && next != "" || next == verifyNow
+	level := b.GetLabels()[backupsv1alpha1.LabelProof]
+	next := b.GetAnnotations()[backupsv1alpha1.AnnotationNextProof]
+	firstIsScheduled := level == backupsv1alpha1.ProofStored && next != ""
+	return level == backupsv1alpha1.ProofPending || firstIsScheduled || next == verifyNow
 }
 
-// add counts a Backup for its application. Where nothing waits, the lag is zero, so the records of one Backup are enough.
+// add counts a Backup in the backlog of its application. In a namespace that is not behind, the lag is zero, so it is
+// enough to read the records of one Backup per application.
 func (q *queue) add(b *metav1.PartialObjectMetadata, mirrorName string, behind bool) {
 	application := client.ObjectKey{Namespace: b.Namespace, Name: b.Labels[backupsv1alpha1.LabelApplication]}
 	backlog := q.applications[application]
-	if b.Labels[mirrorv1alpha1.LabelMirror] == "" || backlog != nil && !behind {
+	if b.Labels[mirrorv1alpha1.LabelMirror] == "" {
 		return
 	}
+	if backlog != nil && !behind {
+		return
+	}
+
 	if backlog == nil {
 		backlog = &offsite.Backlog{}
 	}
-	if backlog.Add(b, mirrorName); backlog.Selected > 0 {
+	backlog.Add(b, mirrorName)
+	if backlog.Selected > 0 {
 		q.applications[application] = backlog
 	}
 }
 
+// laggingSince returns since when the application that is furthest behind has lagged, or zero if none lags.
 func (q *queue) laggingSince() (oldest time.Time) {
 	for _, backlog := range q.applications {
-		if since := backlog.LaggingSince(); !since.IsZero() && (oldest.IsZero() || since.Before(oldest)) {
+		since := backlog.LaggingSince()
+		if since.IsZero() {
+			continue
+		}
+		if oldest.IsZero() || since.Before(oldest) {
 			oldest = since
 		}
 	}

@@ -1,12 +1,18 @@
-// Package backupmirror copies Backups to the stores that BackupMirrors name. It has five controllers, so that none waits for another:
+// Package backupmirror copies Backups to the stores that BackupMirrors name. It has five controllers, so that none
+// waits for another:
 //
 //   - selection.go marks each Backup with the mirrors that select it. It never contacts a store.
 //   - reconciler.go reports a mirror's availability and lag, and chooses the next Backups to copy.
-//   - copy.go has a worker download, verify and copy each of those.
+//   - copy.go has a worker download, verify and copy each chosen Backup.
 //   - logs.go copies the change logs of the copied Backups, with logcopy.go.
 //   - maintenance.go lists a mirror and applies its retention, and check.go checks its copies.
 //
-// The store is the source of truth. Tenants can edit their Backups, so nothing in a mirror is deleted or overwritten on a Backup's word.
+// A Backup has one record (offsite.Record) for each mirror that selects it, with the state of its copy there. A base is
+// a snapshot to which a restore can apply the change log. The head of a change log says how far the log reaches. A hold
+// keeps retention from deleting data in the primary store while that data waits to be copied.
+//
+// The store is the source of truth. Tenants can edit their Backups, so nothing in a mirror is deleted or overwritten
+// only because a Backup says so.
 package backupmirror
 
 import (
@@ -45,13 +51,16 @@ const (
 // Reconcile reports the state of one BackupMirror, and chooses the next Backups to copy.
 func (r *Reconciler) Reconcile(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
 	m := &mirrorv1alpha1.BackupMirror{}
-	if err := r.Get(ctx, request.NamespacedName, m); apierrors.IsNotFound(err) {
+	err := r.Get(ctx, request.NamespacedName, m)
+	if apierrors.IsNotFound(err) {
 		r.trackers.forget(request.Name)
 		r.exported.forget(request.Name)
 		return reconcile.Result{}, nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return reconcile.Result{}, err
 	}
+
 	t := r.trackers.of(m)
 	if t.probeDue(r.Now()) {
 		err := r.probe(ctx, m)
@@ -60,6 +69,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, request reconcile.Request) (
 		}
 		t.probed(err, r.Now())
 	}
+
 	backups, err := apis.CachedMetadata(ctx, r.Metadata, backupKind)
 	if err != nil {
 		return reconcile.Result{}, err
@@ -69,6 +79,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, request reconcile.Request) (
 	if err := r.report(ctx, m, q, t.problem(len(q.waiting) > 0, q.logsWait)); err != nil {
 		return reconcile.Result{}, err
 	}
+
 	if !r.copies.started() {
 		return reconcile.Result{RequeueAfter: debounce}, nil
 	}
@@ -86,27 +97,33 @@ func (r *Reconciler) probe(ctx context.Context, m *mirrorv1alpha1.BackupMirror) 
 	if err != nil {
 		return err
 	}
-	return answers(ctx, open)
+	return probeStore(ctx, open)
 }
 
-// answers returns an error unless the store accepts a listing.
-func answers(ctx context.Context, open *offsite.Mirror) error {
+// probeStore returns an error unless the store accepts a listing.
+func probeStore(ctx context.Context, open *offsite.Mirror) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	_, err := open.Bucket.List(ctx, probeNamespace)
 	if err != nil && ctx.Err() != nil {
-		return fault.Transientf(backupsv1alpha1.ReasonStoreUnavailable, "%s did not answer within %s", open.Destination, probeTimeout)
+		return fault.Transientf(backupsv1alpha1.ReasonStoreUnavailable,
+			"%s did not answer within %s", open.Destination, probeTimeout)
 	}
 	return err
 }
 
-// open refuses to write to a primary bucket, and to a destination that an older BackupMirror writes too. Each would adopt copies for
-// other recipients, and apply its own retention to them.
+// open opens a mirror's store. It refuses to write to a primary bucket, and to a destination that an older BackupMirror
+// writes too. Each of the two mirrors would adopt copies that are encrypted for the other's recipients, and apply its
+// own retention to them.
 func (r *Reconciler) open(ctx context.Context, m *mirrorv1alpha1.BackupMirror) (*offsite.Mirror, error) {
 	open, err := r.Opener.OpenObject(ctx, m)
-	if err != nil || open.ReadOnly {
+	if err != nil {
 		return open, err
 	}
+	if open.ReadOnly {
+		return open, nil
+	}
+
 	if err := open.CheckSeparate(ctx); err != nil {
 		return nil, err
 	}
@@ -116,46 +133,66 @@ func (r *Reconciler) open(ctx context.Context, m *mirrorv1alpha1.BackupMirror) (
 	}
 	for i := range all {
 		other := &all[i]
-		order := cmp.Or(other.CreationTimestamp.Compare(m.CreationTimestamp.Time), cmp.Compare(other.Name, m.Name))
-		if order >= 0 || other.Spec.ReadOnly {
+		if !isOlder(other, m) || other.Spec.ReadOnly {
 			continue
 		}
-		if s, err := offsite.SettingsOf(other); err == nil && s.Destination.String() == open.Destination.String() {
+		settings, err := offsite.SettingsOf(other)
+		if err != nil {
+			continue // an invalid mirror writes nothing
+		}
+		if settings.Destination.String() == open.Destination.String() {
 			return nil, fault.Terminalf(mirrorv1alpha1.ReasonMirrorInvalid,
-				"BackupMirror %q already writes to %s: set another spec.destination.s3.key", other.Name, open.Destination)
+				"BackupMirror %q already writes to %s: set another spec.destination.s3.key",
+				other.Name, open.Destination)
 		}
 	}
 	return open, nil
 }
 
+// isOlder reports whether mirror a was created before mirror b. Their names break a tie.
+func isOlder(a, b *mirrorv1alpha1.BackupMirror) bool {
+	return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.Name, b.Name)) < 0
+}
+
+// report saves the mirror's lag and its Ready condition.
 func (r *Reconciler) report(ctx context.Context, m *mirrorv1alpha1.BackupMirror, q *queue, problem error) error {
 	return r.updateStatus(ctx, m, func(s *mirrorv1alpha1.BackupMirrorStatus, c status.Conditions) {
-		s.ObservedGeneration, s.PendingBackups, s.LaggingSince = m.Generation, ptr.To(int32(len(q.waiting))), nil
+		s.ObservedGeneration = m.Generation
+		s.PendingBackups = ptr.To(int32(len(q.waiting)))
+		s.LaggingSince = nil
 		if since := q.laggingSince(); !since.IsZero() {
 			s.LaggingSince = ptr.To(metav1.NewTime(since.Truncate(time.Second)))
 		}
+
 		switch {
 		case fault.ClassOf(problem) == fault.Terminal:
 			c.Failed(fault.ReasonOf(problem, mirrorv1alpha1.ReasonMirrorInvalid), "%s", problem)
 		case problem != nil:
 			c.Progressing(fault.ReasonOf(problem, backupsv1alpha1.ReasonRetrying), "%s", problem)
 		case m.Spec.ReadOnly:
-			c.Done(mirrorv1alpha1.ReasonMirrorAvailable, "the store answers. The mirror is read-only, so nothing is copied or deleted")
+			c.Done(mirrorv1alpha1.ReasonMirrorAvailable,
+				"the store answers. The mirror is read-only, so nothing is copied or deleted")
 		default:
 			c.Done(mirrorv1alpha1.ReasonMirrorAvailable, "the store answers, and selected Backups are copied")
 		}
 	})
 }
 
-// updateStatus edits the current status, which several goroutines write. It does nothing if the BackupMirror was deleted or replaced.
+// updateStatus edits the current status, which several goroutines write. It does nothing if the BackupMirror was
+// deleted or replaced.
 func (r *Reconciler) updateStatus(
-	ctx context.Context, m *mirrorv1alpha1.BackupMirror, edit func(*mirrorv1alpha1.BackupMirrorStatus, status.Conditions),
+	ctx context.Context, m *mirrorv1alpha1.BackupMirror,
+	edit func(*mirrorv1alpha1.BackupMirrorStatus, status.Conditions),
 ) error {
 	return client.IgnoreNotFound(retry.RetryOnConflict(retry.DefaultBackoff, func() error {
 		before := &mirrorv1alpha1.BackupMirror{}
-		if err := r.Reader.Get(ctx, client.ObjectKeyFromObject(m), before); err != nil || before.UID != m.UID {
+		if err := r.Reader.Get(ctx, client.ObjectKeyFromObject(m), before); err != nil {
 			return err
 		}
+		if before.UID != m.UID {
+			return nil
+		}
+
 		after := before.DeepCopy()
 		edit(&after.Status, status.Conditions{List: &after.Status.Conditions, Generation: m.Generation})
 		_, err := status.Patch(ctx, r.Client, before, after)

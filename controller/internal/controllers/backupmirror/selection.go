@@ -26,60 +26,90 @@ import (
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupclasses,verbs=get;list;watch
 // +kubebuilder:rbac:groups="",resources=namespaces,verbs=get;list;watch
 
-// Select records on a Backup which mirrors it waits for. It reads only the cache for one whose copies are settled.
+// Select records on a Backup which mirrors it waits for. If the records need no change, it reads only the cache.
 func (r *Reconciler) Select(ctx context.Context, key client.ObjectKey) error {
 	b := apis.Metadata(backupKind)
-	err := r.Metadata.Get(ctx, key, b)
-	if err != nil || backupsv1alpha1.IsImported(b) {
+	if err := r.Metadata.Get(ctx, key, b); err != nil {
 		return client.IgnoreNotFound(err)
 	}
+	if backupsv1alpha1.IsImported(b) {
+		return nil
+	}
+
 	mirrors, err := r.mirrors(ctx)
 	if err != nil {
 		return err
 	}
-	if settled, err := r.settled(ctx, b, mirrors); settled || err != nil {
+	settled, err := r.settled(ctx, b, mirrors)
+	if err != nil {
 		return err
+	}
+	if settled {
+		return nil
 	}
 	return r.updateRecords(ctx, b, func(records []offsite.Record) []offsite.Record { return records })
 }
 
 // settled reports whether the metadata of a Backup shows that its records need no change.
-func (r *Reconciler) settled(ctx context.Context, b metav1.Object, mirrors []mirrorv1alpha1.BackupMirror) (bool, error) {
+func (r *Reconciler) settled(
+	ctx context.Context, b metav1.Object, mirrors []mirrorv1alpha1.BackupMirror,
+) (bool, error) {
 	records := offsite.RecordsOf(b)
-	if slices.ContainsFunc(records, func(record offsite.Record) bool {
-		return !isFinal(record, find(mirrors, record.Mirror)) || logMayFollow(b, record)
-	}) {
-		return false, nil
+	for _, record := range records {
+		if !isFinal(record, findMirror(mirrors, record.Mirror)) || logMayFollow(b, record) {
+			return false, nil
+		}
 	}
+
+	// A mirror without a record may have begun to select the Backup.
 	for i := range mirrors {
-		if slices.ContainsFunc(records, func(record offsite.Record) bool { return record.Mirror == mirrors[i].Name }) {
+		if indexOfRecord(records, mirrors[i].Name) >= 0 {
 			continue
 		}
-		if _, covered, err := r.covers(ctx, &mirrors[i], b.GetNamespace()); covered || err != nil {
+		_, covered, err := r.covers(ctx, &mirrors[i], b.GetNamespace())
+		if err != nil {
 			return false, err
 		}
+		if covered {
+			return false, nil
+		}
 	}
-	shown := slices.DeleteFunc(records, func(record offsite.Record) bool { return find(mirrors, record.Mirror) == nil })
+
+	// The label shows only the records of mirrors that exist.
+	shown := slices.DeleteFunc(records, func(record offsite.Record) bool {
+		return findMirror(mirrors, record.Mirror) == nil
+	})
 	return b.GetLabels()[mirrorv1alpha1.LabelMirror] == offsite.StateOf(shown), nil
 }
 
-// isFinal reports whether a record stays, whatever its mirror selects. That of a copy even outlives the BackupMirror, which may return.
+// isFinal reports whether a record stays, whatever its mirror selects. The record of a finished copy even outlives the
+// BackupMirror, which may be recreated. The record of an expired copy stays until the mirror's maxAge changes.
 func isFinal(record offsite.Record, m *mirrorv1alpha1.BackupMirror) bool {
-	return record.State == mirrorv1alpha1.StateCopied ||
-		record.State == mirrorv1alpha1.StateExpired && m != nil && record.MaxAge == maxAgeOf(m)
+	if record.State == mirrorv1alpha1.StateExpired {
+		return m != nil && record.MaxAge == maxAgeOf(m)
+	}
+	return record.State == mirrorv1alpha1.StateCopied
 }
 
-func find(mirrors []mirrorv1alpha1.BackupMirror, name string) *mirrorv1alpha1.BackupMirror {
-	if i := slices.IndexFunc(mirrors, func(m mirrorv1alpha1.BackupMirror) bool { return m.Name == name }); i >= 0 {
-		return &mirrors[i]
+// findMirror returns the mirror with the given name, or nil.
+func findMirror(mirrors []mirrorv1alpha1.BackupMirror, name string) *mirrorv1alpha1.BackupMirror {
+	for i := range mirrors {
+		if mirrors[i].Name == name {
+			return &mirrors[i]
+		}
 	}
 	return nil
+}
+
+// indexOfRecord returns the index of a mirror's record, or -1.
+func indexOfRecord(records []offsite.Record, mirrorName string) int {
+	return slices.IndexFunc(records, func(record offsite.Record) bool { return record.Mirror == mirrorName })
 }
 
 // setRecord replaces the record of one mirror.
 func (r *Reconciler) setRecord(ctx context.Context, backup metav1.Object, record offsite.Record) error {
 	return r.updateRecords(ctx, backup, func(records []offsite.Record) []offsite.Record {
-		i := slices.IndexFunc(records, func(old offsite.Record) bool { return old.Mirror == record.Mirror })
+		i := indexOfRecord(records, record.Mirror)
 		if i < 0 {
 			return append(records, record)
 		}
@@ -88,11 +118,13 @@ func (r *Reconciler) setRecord(ctx context.Context, backup metav1.Object, record
 	})
 }
 
-// successor carries over what a new record must not lose. A Backup that waits keeps the time since when it does, and its earlier copy:
-// the primary object may turn out to be gone, and that copy to be merely hidden or at the previous destination.
+// successor returns the new record, with what it must keep of the old record. A waiting Backup keeps the time at which
+// it began to wait. It also keeps its earlier copy, because the primary object may turn out to be gone, while the
+// earlier copy is merely hidden or at the previous destination.
 func successor(old, record offsite.Record) offsite.Record {
 	if offsite.Waiting(record.State) {
-		record.Since, record.Stored = old.Since, old.Stored
+		record.Since = old.Since
+		record.Stored = old.Stored
 	}
 	if record.Stored == old.Stored {
 		record.MissingKeys = old.MissingKeys
@@ -100,15 +132,22 @@ func successor(old, record offsite.Record) offsite.Record {
 	return record
 }
 
-// updateRecords edits the current records of a Backup, applies the mirrors' selection to them, and saves them with the label and the
-// condition. It does nothing if the Backup was deleted or replaced.
-func (r *Reconciler) updateRecords(ctx context.Context, backup metav1.Object, edit func([]offsite.Record) []offsite.Record) error {
+// updateRecords edits the current records of a Backup, applies the mirrors' selection to them, and saves them with the
+// label and the condition. It does nothing if the Backup was deleted or replaced.
+func (r *Reconciler) updateRecords(
+	ctx context.Context, backup metav1.Object, edit func([]offsite.Record) []offsite.Record,
+) error {
 	return client.IgnoreNotFound(retry.RetryOnConflict(retry.DefaultBackoff, func() error {
 		before := &backupsv1alpha1.Backup{}
 		err := r.Reader.Get(ctx, client.ObjectKey{Namespace: backup.GetNamespace(), Name: backup.GetName()}, before)
-		if err != nil || before.UID != backup.GetUID() || backupsv1alpha1.IsImported(before) {
+		if err != nil {
 			return err
 		}
+		replaced := before.UID != backup.GetUID()
+		if replaced || backupsv1alpha1.IsImported(before) {
+			return nil
+		}
+
 		mirrors, err := r.mirrors(ctx)
 		if err != nil {
 			return err
@@ -118,32 +157,40 @@ func (r *Reconciler) updateRecords(ctx context.Context, backup metav1.Object, ed
 			return err
 		}
 		for i := range records {
-			if records[i].Log, err = r.reselectLog(ctx, before, records[i], find(mirrors, records[i].Mirror)); err != nil {
+			records[i].Log, err = r.reselectLog(ctx, before, records[i], findMirror(mirrors, records[i].Mirror))
+			if err != nil {
 				return err
 			}
 		}
+
 		after := before.DeepCopy()
-		offsite.SetRecords(after, records, func(name string) bool { return find(mirrors, name) != nil })
+		offsite.SetRecords(after, records, func(name string) bool { return findMirror(mirrors, name) != nil })
 		_, err = status.Patch(ctx, status.WithoutSubresource(r.Client), before, after)
 		return err
 	}))
 }
 
-// reselect keeps the final records, and has a waiting one for exactly the other mirrors that select the Backup.
+// reselect returns the records that a Backup should have. The final records stay. Every other mirror gets a waiting
+// record if it selects the Backup, and no record if it does not.
 func (r *Reconciler) reselect(
 	ctx context.Context, b *backupsv1alpha1.Backup, records []offsite.Record, mirrors []mirrorv1alpha1.BackupMirror,
 ) ([]offsite.Record, error) {
 	var result []offsite.Record
 	old := map[string]offsite.Record{}
 	for _, record := range records {
-		if b.Status.Phase == backupsv1alpha1.BackupFailed && record.Stored != (mirror.Stored{}) {
+		hasCopy := record.Stored != (mirror.Stored{})
+		if b.Status.Phase == backupsv1alpha1.BackupFailed && hasCopy {
 			// Nothing can replace the copy any more, so a restore should still try it.
-			record.State, record.Since, record.HoldUntil = mirrorv1alpha1.StateCopied, time.Time{}, time.Time{}
+			record.State = mirrorv1alpha1.StateCopied
+			record.Since = time.Time{}
+			record.HoldUntil = time.Time{}
 		}
-		if old[record.Mirror] = record; isFinal(record, find(mirrors, record.Mirror)) {
+		old[record.Mirror] = record
+		if isFinal(record, findMirror(mirrors, record.Mirror)) {
 			result = append(result, record)
 		}
 	}
+
 	for i := range mirrors {
 		m := &mirrors[i]
 		record := old[m.Name]
@@ -160,13 +207,19 @@ func (r *Reconciler) reselect(
 		if !offsite.Waiting(record.State) {
 			record = offsite.Record{Mirror: m.Name, State: mirrorv1alpha1.StatePending}
 		}
-		if now := r.Now(); record.Since.IsZero() || record.Since.After(now.Add(time.Minute)) {
-			record.Since = now.UTC().Truncate(time.Second)
-		}
+		record.Since = waitingSince(record.Since, r.Now())
 		record.HoldUntil = record.Since.Add(selection.PrimaryRetentionWait)
 		result = append(result, record)
 	}
 	return result, nil
+}
+
+// waitingSince returns when a wait began. That is the recorded time, unless it is missing or lies in the future.
+func waitingSince(recorded, now time.Time) time.Time {
+	if recorded.IsZero() || recorded.After(now.Add(time.Minute)) {
+		return now.UTC().Truncate(time.Second)
+	}
+	return recorded
 }
 
 // logMayFollow reports whether a copy may still need segments of a change log.
@@ -178,20 +231,26 @@ func logMayFollow(b metav1.Object, record offsite.Record) bool {
 	return isBase
 }
 
-// reselectLog returns the state of the change log after a copy. The hold for the segments starts in the write that ends the hold for the
-// snapshot. The mirror is nil if it does not exist.
+// reselectLog returns the state of the change log after a copy. The hold for the segments starts in the write that ends
+// the hold for the snapshot. The mirror is nil if it does not exist.
 func (r *Reconciler) reselectLog(
 	ctx context.Context, b *backupsv1alpha1.Backup, record offsite.Record, m *mirrorv1alpha1.BackupMirror,
 ) (offsite.LogRecord, error) {
 	if !logMayFollow(b, record) {
 		return record.Log, nil
 	}
-	if _, isBase := logstate.BaseOf(b); !isBase || m == nil || record.State != mirrorv1alpha1.StateCopied {
+	_, isBase := logstate.BaseOf(b)
+	isCopiedBase := isBase && record.State == mirrorv1alpha1.StateCopied
+	if !isCopiedBase || m == nil {
 		return offsite.LogRecord{}, nil
 	}
+
 	selection, selected, err := r.selects(ctx, m, b)
-	if !selected {
+	if err != nil {
 		return offsite.LogRecord{}, err
+	}
+	if !selected {
+		return offsite.LogRecord{}, nil
 	}
 	if record.Log.State != "" {
 		return record.Log, nil
@@ -199,33 +258,63 @@ func (r *Reconciler) reselectLog(
 	return onSchedule(selection.PrimaryRetentionWait), nil
 }
 
-// selects reports whether a mirror is to copy a Backup. One that is damaged, imported or on its way out is not copied.
+// isCopyable reports whether a Backup may be copied at all. A damaged or imported Backup may not, and neither may a
+// Backup that is about to be deleted.
+func isCopyable(b *backupsv1alpha1.Backup) bool {
+	usable := backupstrategy.HoldsSnapshot(b) && b.Status.Phase == backupsv1alpha1.BackupReady
+	deleting := backupsv1alpha1.ToRemove(b) || !b.DeletionTimestamp.IsZero()
+	return usable && !deleting && !backupsv1alpha1.IsImported(b)
+}
+
+// selects reports whether a mirror is to copy a Backup.
 func (r *Reconciler) selects(
 	ctx context.Context, m *mirrorv1alpha1.BackupMirror, b *backupsv1alpha1.Backup,
 ) (selection offsite.Selection, selected bool, err error) {
-	if !backupstrategy.HoldsSnapshot(b) || b.Status.Phase != backupsv1alpha1.BackupReady ||
-		backupsv1alpha1.IsImported(b) || backupsv1alpha1.ToRemove(b) || !b.DeletionTimestamp.IsZero() {
+	if !isCopyable(b) {
 		return selection, false, nil
 	}
-	if selection, selected, err = r.covers(ctx, m, b.Namespace); !selected || len(selection.Classes) == 0 {
-		return selection, selected, err
+	selection, covered, err := r.covers(ctx, m, b.Namespace)
+	if err != nil {
+		return selection, false, err
+	}
+	if !covered {
+		return selection, false, nil
+	}
+
+	if len(selection.Classes) == 0 {
+		return selection, true, nil
 	}
 	if class := b.Annotations[backupsv1alpha1.AnnotationBackupClass]; class != "" {
 		return selection, slices.Contains(selection.Classes, class), nil
 	}
+
+	// The Backup does not record its class, so any selected class that leads to its strategy counts.
 	classes := &backupsv1alpha1.BackupClassList{}
 	if err := r.List(ctx, classes); err != nil {
 		return selection, false, fmt.Errorf("list BackupClasses: %w", err)
 	}
-	return selection, slices.ContainsFunc(classes.Items, func(class backupsv1alpha1.BackupClass) bool {
-		entry, err := backupstrategy.Resolve(&class, b.Spec.ApplicationRef)
-		return err == nil && slices.Contains(selection.Classes, class.Name) && backupstrategy.IsEtcdStrategy(entry.StrategyRef) &&
-			entry.StrategyRef.Name == b.Spec.StrategyRef.Name
-	}), nil
+	for i := range classes.Items {
+		class := &classes.Items[i]
+		if slices.Contains(selection.Classes, class.Name) && leadsToStrategyOf(class, b) {
+			return selection, true, nil
+		}
+	}
+	return selection, false, nil
+}
+
+// leadsToStrategyOf reports whether a class gives the Backup's application the strategy that the Backup names.
+func leadsToStrategyOf(class *backupsv1alpha1.BackupClass, b *backupsv1alpha1.Backup) bool {
+	entry, err := backupstrategy.Resolve(class, b.Spec.ApplicationRef)
+	if err != nil {
+		return false
+	}
+	return backupstrategy.IsEtcdStrategy(entry.StrategyRef) && entry.StrategyRef.Name == b.Spec.StrategyRef.Name
 }
 
 // covers reports whether a mirror selects a namespace.
-func (r *Reconciler) covers(ctx context.Context, m *mirrorv1alpha1.BackupMirror, name string) (offsite.Selection, bool, error) {
+func (r *Reconciler) covers(
+	ctx context.Context, m *mirrorv1alpha1.BackupMirror, name string,
+) (offsite.Selection, bool, error) {
 	selection, err := offsite.SelectionOf(m)
 	if err != nil {
 		return selection, false, nil //nolint:nilerr // the mirror's Ready condition reports it

@@ -29,7 +29,8 @@ import (
 )
 
 const (
-	// concurrency is the number of mirrors that can be unreachable before one of them delays another.
+	// concurrency is the number of workers of the controllers that handle a whole mirror. With that many unreachable
+	// mirrors, the other mirrors are delayed.
 	concurrency = 4
 	// copiesAtOnce is how many copies may run or wait for a worker. The workers' queue limits the load.
 	copiesAtOnce = 8 * copiesPerMirror
@@ -41,15 +42,17 @@ const (
 
 // Reconciler copies Backups to BackupMirrors, and maintains the copies.
 type Reconciler struct {
-	client.Client // reads BackupMirrors and BackupClasses from the cache
+	// Client reads BackupMirrors and BackupClasses from the cache.
+	client.Client
 	// Reader reads from the API server.
 	Reader client.Reader
 	// Metadata is a cache of the metadata of Backups and namespaces.
 	Metadata client.Reader
 	Opener   offsite.Opener
 	Verifier *verifier.Verifier
-	// States is a cache of the change logs' heads. Sources and Logs find snapshots and segments in the primary store.
-	States  client.Reader
+	// States is a cache of the change logs' heads.
+	States client.Reader
+	// Sources and Logs find snapshots and segments in the primary store.
 	Sources location.Resolver
 	Logs    Logs
 	Now     func() time.Time
@@ -59,10 +62,13 @@ type Reconciler struct {
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 
 	trackers trackers
-	listings sync.Map // *listing by the mirror's name; only maintain uses it
-	tenants  sync.Map // *tenantLogs by the request of copyLogs
+	// listings holds a *listing for each mirror's name. Only the maintenance controller uses it.
+	listings sync.Map
+	// tenants holds a *tenantLogs for each request of copyLogs.
+	tenants  sync.Map
 	exported gauges
-	// These wake copyNext, Reconcile and maintain.
+
+	// These triggers enqueue requests for copyNext, Reconcile and maintain.
 	copies, reconciles, maintenances trigger
 }
 
@@ -85,40 +91,61 @@ func (t *trigger) send(namespace, name string) { t.sendAfter(namespace, name, 0)
 
 func (t *trigger) sendAfter(namespace, name string, delay time.Duration) {
 	if q := t.queue.Load(); q != nil {
-		(*q).AddAfter(reconcile.Request{NamespacedName: client.ObjectKey{Namespace: namespace, Name: name}}, delay)
+		(*q).AddAfter(requestFor(namespace, name), delay)
 	}
+}
+
+// requestFor returns the request for a mirror. The namespace is empty unless the work concerns only one namespace.
+func requestFor(namespace, mirrorName string) reconcile.Request {
+	return reconcile.Request{NamespacedName: client.ObjectKey{Namespace: namespace, Name: mirrorName}}
 }
 
 // SetupWithManager adds the five controllers.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	edited := builder.WithPredicates(predicate.GenerationChangedPredicate{})
+	relabeled := builder.WithPredicates(predicate.LabelChangedPredicate{})
+	allNamespaces := func(client.Object) string { return "" }
+
 	selection := ctrl.NewControllerManagedBy(mgr).Named("mirror-selection").
 		For(&backupsv1alpha1.Backup{}, builder.OnlyMetadata).
-		Watches(&mirrorv1alpha1.BackupMirror{}, r.backupsIn(func(client.Object) string { return "" }), edited).
-		Watches(&backupsv1alpha1.BackupClass{}, r.backupsIn(func(client.Object) string { return "" }), edited).
-		WatchesMetadata(&corev1.Namespace{}, r.backupsIn(client.Object.GetName), builder.WithPredicates(predicate.LabelChangedPredicate{}))
-	reporting := ctrl.NewControllerManagedBy(mgr).Named("mirror").For(&mirrorv1alpha1.BackupMirror{}, edited).
-		Watches(&mirrorv1alpha1.BackupMirror{}, handler.Funcs{UpdateFunc: func(_ context.Context, e event.UpdateEvent, _ workQueue) {
-			r.reconciles.sendAfter("", e.ObjectNew.GetName(), debounce) // the metrics follow the status, which changes with each copy
-		}}).
-		WatchesMetadata(&backupsv1alpha1.Backup{}, mirrorsOfBackup()).WatchesRawSource(&r.reconciles)
-	copying := ctrl.NewControllerManagedBy(mgr).Named("mirror-copy").WatchesRawSource(&r.copies)
-	maintenance := ctrl.NewControllerManagedBy(mgr).Named("mirror-maintenance").For(&mirrorv1alpha1.BackupMirror{}, edited).
+		Watches(&mirrorv1alpha1.BackupMirror{}, r.backupsIn(allNamespaces), edited).
+		Watches(&backupsv1alpha1.BackupClass{}, r.backupsIn(allNamespaces), edited).
+		WatchesMetadata(&corev1.Namespace{}, r.backupsIn(client.Object.GetName), relabeled)
+	selectBackup := func(ctx context.Context, request reconcile.Request) (ctrl.Result, error) {
+		return ctrl.Result{}, r.Select(ctx, request.NamespacedName)
+	}
+
+	// The metrics follow the status, which changes with each copy.
+	refreshMetrics := func(_ context.Context, e event.UpdateEvent, _ workQueue) {
+		r.reconciles.sendAfter("", e.ObjectNew.GetName(), debounce)
+	}
+	reporting := ctrl.NewControllerManagedBy(mgr).Named("mirror").
+		For(&mirrorv1alpha1.BackupMirror{}, edited).
+		Watches(&mirrorv1alpha1.BackupMirror{}, handler.Funcs{UpdateFunc: refreshMetrics}).
+		WatchesMetadata(&backupsv1alpha1.Backup{}, mirrorsOfBackup()).
+		WatchesRawSource(&r.reconciles)
+
+	copying := ctrl.NewControllerManagedBy(mgr).Named("mirror-copy").
+		WatchesRawSource(&r.copies)
+	maintenance := ctrl.NewControllerManagedBy(mgr).Named("mirror-maintenance").
+		For(&mirrorv1alpha1.BackupMirror{}, edited).
 		WatchesRawSource(&r.maintenances)
-	logs := ctrl.NewControllerManagedBy(mgr).Named("mirror-change-log").WatchesMetadata(&backupsv1alpha1.Backup{}, logsOfBackup())
+	logs := ctrl.NewControllerManagedBy(mgr).Named("mirror-change-log").
+		WatchesMetadata(&backupsv1alpha1.Backup{}, logsOfBackup())
+
 	options := controller.Options{MaxConcurrentReconciles: concurrency}
+	copyOptions := controller.Options{MaxConcurrentReconciles: copiesAtOnce}
+	logOptions := controller.Options{MaxConcurrentReconciles: logWorkers}
 	return errors.Join(
-		ratelimit.Complete(selection, options, reconcile.Func(func(ctx context.Context, request reconcile.Request) (ctrl.Result, error) {
-			return ctrl.Result{}, r.Select(ctx, request.NamespacedName)
-		}), r.Wrap),
+		ratelimit.Complete(selection, options, reconcile.Func(selectBackup), r.Wrap),
 		ratelimit.Complete(reporting, options, r, r.Wrap),
-		ratelimit.Complete(copying, controller.Options{MaxConcurrentReconciles: copiesAtOnce}, reconcile.Func(r.copyNext), r.Wrap),
+		ratelimit.Complete(copying, copyOptions, reconcile.Func(r.copyNext), r.Wrap),
 		ratelimit.Complete(maintenance, options, reconcile.Func(r.maintain), r.Wrap),
-		ratelimit.Complete(logs, controller.Options{MaxConcurrentReconciles: logWorkers}, reconcile.Func(r.copyLogs), r.Wrap),
+		ratelimit.Complete(logs, logOptions, reconcile.Func(r.copyLogs), r.Wrap),
 	)
 }
 
-// backupsIn enqueues the Backups of a namespace, or of all if it is empty.
+// backupsIn enqueues the Backups in the namespace that the function returns, or all Backups if it returns "".
 func (r *Reconciler) backupsIn(namespace func(client.Object) string) handler.EventHandler {
 	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, o client.Object) []reconcile.Request {
 		return enqueue.All(ctx, r.Metadata, apis.MetadataList(backupKind), client.InNamespace(namespace(o)))
@@ -130,7 +157,7 @@ func mirrorsOfBackup() handler.EventHandler {
 	later := func(q workQueue, backups ...client.Object) {
 		for _, b := range backups {
 			for _, record := range offsite.RecordsOf(b) {
-				q.AddAfter(reconcile.Request{NamespacedName: client.ObjectKey{Name: record.Mirror}}, debounce)
+				q.AddAfter(requestFor("", record.Mirror), debounce)
 			}
 		}
 	}
@@ -140,13 +167,14 @@ func mirrorsOfBackup() handler.EventHandler {
 	}
 }
 
-// logsOfBackup enqueues the namespace of a base, for each mirror that may lack segments for it. The end of a log changes its bases, and
-// copyLogs finds new segments with a timer.
+// logsOfBackup enqueues the namespace of a base, for each mirror that may lack segments for it. The end of a log
+// changes its bases, and copyLogs finds new segments with a timer.
 func logsOfBackup() handler.EventHandler {
 	later := func(q workQueue, b client.Object) {
 		for _, record := range offsite.RecordsOf(b) {
-			if offsite.Waiting(record.Log.State) || record.Log.State != "" && isBaseOfOpenLog(b) {
-				q.AddAfter(reconcile.Request{NamespacedName: client.ObjectKey{Namespace: b.GetNamespace(), Name: record.Mirror}}, debounce)
+			mayGetSegments := record.Log.State != "" && isBaseOfOpenLog(b)
+			if offsite.Waiting(record.Log.State) || mayGetSegments {
+				q.AddAfter(requestFor(b.GetNamespace(), record.Mirror), debounce)
 			}
 		}
 	}

@@ -16,11 +16,13 @@ import (
 )
 
 const (
-	// copiesPerMirror is how many copies to one mirror may run or wait for a worker. A slow mirror leaves the other goroutines to the others.
+	// copiesPerMirror is how many copies to one mirror may run or wait for a worker. It keeps a slow mirror from taking
+	// the goroutines of the other mirrors.
 	copiesPerMirror = 16
 	// probeInterval applies while the store answers.
 	probeInterval = 5 * time.Minute
-	// A retry follows after minRetry, and twice as long after each failure. A probe is one request, and a copy needs a download.
+	// The first retry follows after minRetry, and the delay doubles with each failure. Probes have the lowest limit,
+	// because a probe is one request, while a copy needs a download.
 	minRetry       = 2 * time.Second
 	maxProbeRetry  = refresh
 	maxCopyRetry   = 5 * time.Minute
@@ -44,11 +46,12 @@ type tracker struct {
 	mu         sync.Mutex
 	uid        types.UID
 	generation int64
-	// running has the Backup that is being copied in each namespace. There is only one, so that the daily limit is exact.
+	// running has the Backup that is being copied in each namespace. There is only one, so that the daily limit is
+	// exact.
 	running map[string]client.ObjectKey
 	probe   pause
-	store   pause // of failed writes
-	logs    pause // of failed requests for change logs, which must not pause the copies of snapshots
+	store   pause // after failed writes
+	logs    pause // after failed requests for change logs, which must not pause the copies of snapshots
 	backups map[client.ObjectKey]pause
 	limited map[string]time.Time // until when each namespace counts as limited
 	changed bool                 // a copy was written since the last listing
@@ -61,8 +64,9 @@ type pause struct {
 	until    time.Time
 }
 
+// after returns the pause that follows one more failure. It lasts no longer than limit.
 func (p pause) after(err error, now time.Time, limit time.Duration) pause {
-	return pause{err, p.failures + 1, now.Add(backoff.Delay(minRetry, limit, p.failures))}
+	return pause{err: err, failures: p.failures + 1, until: now.Add(backoff.Delay(minRetry, limit, p.failures))}
 }
 
 // storeError is an error of the mirror's store, as opposed to one of a single Backup.
@@ -70,6 +74,8 @@ type storeError struct{ error }
 
 // Unwrap returns the cause.
 func (e storeError) Unwrap() error { return e.error }
+
+func isStoreError(err error) bool { return errors.As(err, new(storeError)) }
 
 // of returns the tracker of a mirror. An edit of the spec ends all pauses.
 func (ts *trackers) of(m *mirrorv1alpha1.BackupMirror) *tracker {
@@ -83,11 +89,17 @@ func (ts *trackers) of(m *mirrorv1alpha1.BackupMirror) *tracker {
 		t = &tracker{running: map[string]client.ObjectKey{}}
 		ts.byName[m.Name] = t
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.uid != m.UID || t.generation < m.Generation {
-		t.uid, t.generation, t.probe, t.store, t.logs = m.UID, m.Generation, pause{}, pause{}, pause{}
-		t.backups, t.limited = map[client.ObjectKey]pause{}, map[string]time.Time{}
+		t.uid = m.UID
+		t.generation = m.Generation
+		t.probe = pause{}
+		t.store = pause{}
+		t.logs = pause{}
+		t.backups = map[client.ObjectKey]pause{}
+		t.limited = map[string]time.Time{}
 	}
 	return t
 }
@@ -117,6 +129,7 @@ func (t *tracker) probeDue(now time.Time) bool {
 	return !now.Before(t.probe.until)
 }
 
+// probed records the outcome of a probe. After a success, it also forgets the pauses that are no longer needed.
 func (t *tracker) probed(err error, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -124,12 +137,17 @@ func (t *tracker) probed(err error, now time.Time) {
 		t.probe = t.probe.after(err, now, maxProbeRetry)
 		return
 	}
-	if t.probe.err != nil { // the outage is over, and it probably caused the other failures
-		t.store, t.logs, t.changed = pause{}, pause{}, true
+
+	if t.probe.err != nil {
+		// The outage is over, and it probably caused the other failures.
+		t.store = pause{}
+		t.logs = pause{}
+		t.changed = true
 		clear(t.backups)
 	}
 	t.probe = pause{until: now.Add(probeInterval)}
-	maps.DeleteFunc(t.backups, func(_ client.ObjectKey, b pause) bool { return b.err == nil || now.Sub(b.until) > day })
+
+	maps.DeleteFunc(t.backups, func(_ client.ObjectKey, p pause) bool { return p.err == nil || now.Sub(p.until) > day })
 	maps.DeleteFunc(t.limited, func(_ string, until time.Time) bool { return now.After(until) })
 }
 
@@ -151,15 +169,16 @@ func (t *tracker) nextAttempt(now time.Time) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	wait := min(refresh, max(t.probe.until.Sub(now), time.Second))
-	for _, b := range append([]pause{t.store}, slices.Collect(maps.Values(t.backups))...) {
-		if left := b.until.Sub(now); left > 0 {
+	pauses := append([]pause{t.store}, slices.Collect(maps.Values(t.backups))...)
+	for _, p := range pauses {
+		if left := p.until.Sub(now); left > 0 {
 			wait = min(wait, max(left, debounce))
 		}
 	}
 	return wait
 }
 
-// paused needs the lock.
+// paused reports whether copies must leave the store alone for now. The caller must hold t.mu.
 func (t *tracker) paused(now time.Time) bool { return t.probe.err != nil || now.Before(t.store.until) }
 
 func (t *tracker) available(now time.Time) bool {
@@ -168,17 +187,22 @@ func (t *tracker) available(now time.Time) bool {
 	return !t.paused(now)
 }
 
-// choose picks the first waiting Backups that can be copied now, and returns their namespaces. After a failed write, it picks one at a
-// time until one succeeds.
+// choose picks the first waiting Backups that can be copied now, and returns their namespaces. After a failed write, it
+// picks one at a time until one succeeds.
 func (t *tracker) choose(waiting []waiter, now time.Time) (namespaces []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, w := range waiting {
-		if t.paused(now) || len(t.running) == copiesPerMirror || t.store.err != nil && len(t.running) > 0 {
+		retryRunning := t.store.err != nil && len(t.running) > 0
+		full := len(t.running) == copiesPerMirror
+		if t.paused(now) || full || retryRunning {
 			break
 		}
+
 		_, busy := t.running[w.key.Namespace]
-		postponed := now.Before(t.backups[w.key].until) || w.limited && now.Before(t.limited[w.key.Namespace])
+		backingOff := now.Before(t.backups[w.key].until)
+		limited := w.limited && now.Before(t.limited[w.key.Namespace])
+		postponed := backingOff || limited
 		if !busy && !postponed && !w.unverified {
 			t.running[w.key.Namespace] = w.key
 			namespaces = append(namespaces, w.key.Namespace)
@@ -196,8 +220,8 @@ func (t *tracker) limit(m *mirrorv1alpha1.BackupMirror, namespace string, now ti
 	}
 }
 
-// finished ends an attempt. An error postpones the Backup, so that it cannot block the others. One of the store also pauses the mirror,
-// and causes a probe. Copies that fail together count as one failure of the store.
+// finished ends an attempt. An error postpones the Backup, so that it cannot block other Backups. An error of the store
+// also pauses the mirror, and causes a probe. Copies that fail together count as one failure of the store.
 func (t *tracker) finished(key client.ObjectKey, err error, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -207,12 +231,15 @@ func (t *tracker) finished(key client.ObjectKey, err error, now time.Time) {
 		return
 	}
 	t.backups[key] = t.backups[key].after(err, now, maxBackupRetry)
-	if errors.As(err, new(storeError)) && !now.Before(t.store.until) {
-		t.store, t.probe.until = t.store.after(err, now, maxCopyRetry), now
+	alreadyPaused := now.Before(t.store.until)
+	if isStoreError(err) && !alreadyPaused {
+		t.store = t.store.after(err, now, maxCopyRetry)
+		t.probe.until = now
 	}
 }
 
-// refillDelay returns when to choose the next Backups. That reads all of them, so it waits while enough copies are left to do.
+// refillDelay returns when to choose the next Backups. Choosing reads all Backups, so it is delayed while enough copies
+// are still running.
 func (t *tracker) refillDelay() time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -225,7 +252,8 @@ func (t *tracker) refillDelay() time.Duration {
 func (t *tracker) copied() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.store, t.changed = pause{}, true
+	t.store = pause{}
+	t.changed = true
 }
 
 // takeChange reports whether a copy was written since the last call.
@@ -252,5 +280,6 @@ func (t *tracker) logsResult(err error, now time.Time) {
 		t.logs = pause{}
 		return
 	}
-	t.logs, t.probe.until = t.logs.after(err, now, maxProbeRetry), now
+	t.logs = t.logs.after(err, now, maxProbeRetry)
+	t.probe.until = now
 }
