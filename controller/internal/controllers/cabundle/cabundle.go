@@ -1,5 +1,6 @@
-// Package cabundle keeps the primary store's CA bundle in each namespace that has an EtcdCluster. Jobs write it too, but the admission
-// policy also mounts it for snapshots and restores that other clients request, and it may be edited or deleted while a restore runs.
+// Package cabundle keeps the primary store's CA bundle in each namespace that has an EtcdCluster. Jobs write it too,
+// but the admission policy also mounts it for snapshots and restores that other clients request, and it may be edited
+// or deleted while a restore runs.
 package cabundle
 
 import (
@@ -37,10 +38,12 @@ type Reconciler struct {
 	Trust    *storeca.Trust
 }
 
-// SetupWithManager watches new EtcdClusters, and the metadata of the ConfigMaps in a cache of their own that selects them by name.
+// SetupWithManager watches new EtcdClusters, and the metadata of the ConfigMaps. The ConfigMaps have a separate cache,
+// which selects them by name.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	copies, err := cluster.New(mgr.GetConfig(), func(o *cluster.Options) {
-		o.Scheme, o.HTTPClient = mgr.GetScheme(), mgr.GetHTTPClient()
+		o.Scheme = mgr.GetScheme()
+		o.HTTPClient = mgr.GetHTTPClient()
 		o.Cache.DefaultFieldSelector = fields.OneTermEqualSelector("metadata.name", storeca.ConfigMapName)
 	})
 	if err == nil {
@@ -49,9 +52,12 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	if err != nil {
 		return fmt.Errorf("set up the cache of ConfigMaps: %w", err)
 	}
+
 	configMap := apis.Metadata(corev1.SchemeGroupVersion.WithKind("ConfigMap"))
 	toCopy := enqueue.Named(func(client.Object) string { return storeca.ConfigMapName })
-	recreated := predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool { return e.ObjectOld.GetUID() != e.ObjectNew.GetUID() }}
+	recreated := predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
+		return e.ObjectOld.GetUID() != e.ObjectNew.GetUID()
+	}}
 	b := ctrl.NewControllerManagedBy(mgr).Named("cabundle").
 		Watches(etcdv1alpha2.WholeCluster(), toCopy, builder.WithPredicates(recreated)).
 		WatchesRawSource(source.Kind[client.Object](copies.GetCache(), configMap, toCopy))
@@ -61,10 +67,15 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 // Reconcile creates or repairs the ConfigMap, if the namespace has an EtcdCluster.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	clusters := apis.UnstructuredList(etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))
-	if err := r.Clusters.List(ctx, clusters, client.InNamespace(req.Namespace)); err != nil || len(clusters.Items) == 0 {
+	if err := r.Clusters.List(ctx, clusters, client.InNamespace(req.Namespace)); err != nil {
 		return ctrl.Result{}, err
 	}
-	switch err := r.Trust.Copy(ctx, req.Namespace); {
+	if len(clusters.Items) == 0 {
+		return ctrl.Result{}, nil
+	}
+
+	err := r.Trust.Copy(ctx, req.Namespace)
+	switch {
 	case errors.Is(err, storeca.ErrNoPolicyAPI): // the chart restarts the controller when it adds the policy
 		return ctrl.Result{}, nil
 	case errors.Is(err, storeca.ErrNoPolicy):
