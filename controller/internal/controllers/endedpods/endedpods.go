@@ -1,5 +1,5 @@
-// Package endedpods deletes member Pods that have ended, as they do after a graceful node shutdown or an eviction by the kubelet.
-// The operator only recreates a Pod that is gone, so the member would otherwise stay down.
+// Package endedpods deletes member Pods that have ended, as they do after a graceful node shutdown or an eviction by
+// the kubelet. The operator only recreates a Pod that is gone, so the member would otherwise stay down.
 package endedpods
 
 import (
@@ -51,11 +51,13 @@ type Reconciler struct {
 // SetupWithManager watches the metadata of member Pods. A change of phase shows there as a new resource version.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	b := ctrl.NewControllerManagedBy(mgr).Named("endedpods").
-		For(&corev1.Pod{}, builder.OnlyMetadata, builder.WithPredicates(predicate.NewPredicateFuncs(func(pod client.Object) bool {
-			owner := metav1.GetControllerOf(pod)
-			return owner != nil && owner.Kind == "EtcdMember"
-		})))
+		For(&corev1.Pod{}, builder.OnlyMetadata, builder.WithPredicates(predicate.NewPredicateFuncs(isMemberPod)))
 	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: 2}, r)
+}
+
+func isMemberPod(pod client.Object) bool {
+	owner := metav1.GetControllerOf(pod)
+	return owner != nil && owner.Kind == "EtcdMember"
 }
 
 // Reconcile deletes a member's Pod if it has ended and no data is lost with it.
@@ -64,17 +66,21 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	if err := r.Reader.Get(ctx, req.NamespacedName, pod); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
-	name := pod.Labels[etcdv1alpha2.LabelCluster]
-	if !pods.Ended(pod) || !pod.DeletionTimestamp.IsZero() || name == "" {
+	clusterName := pod.Labels[etcdv1alpha2.LabelCluster]
+	needsDeletion := pods.Ended(pod) && pod.DeletionTimestamp.IsZero()
+	if !needsDeletion || clusterName == "" {
 		return ctrl.Result{}, nil
 	}
 	if left := pod.CreationTimestamp.Add(minAge).Sub(r.Now()); left > 0 {
 		return ctrl.Result{RequeueAfter: left}, nil
 	}
+
 	cluster := &etcdv1alpha2.EtcdCluster{}
-	err := r.Reader.Get(ctx, client.ObjectKey{Namespace: pod.Namespace, Name: name}, cluster)
-	if err != nil || !cluster.DeletionTimestamp.IsZero() {
+	if err := r.Reader.Get(ctx, client.ObjectKey{Namespace: pod.Namespace, Name: clusterName}, cluster); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
+	}
+	if !cluster.DeletionTimestamp.IsZero() {
+		return ctrl.Result{}, nil
 	}
 	members, err := specdiff.Members(ctx, r.Reader, cluster)
 	if err != nil {
@@ -84,38 +90,51 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	if i < 0 || !members[i].DeletionTimestamp.IsZero() {
 		return ctrl.Result{}, nil
 	}
+
 	if why := blocker(members[i], members, pod); why != "" {
 		r.Events.Eventf(cluster, pod, corev1.EventTypeWarning, ReasonEndedPodKept, "DeletePod",
 			"Pod %s has ended (%s) and was not deleted: %s", pod.Name, pod.Status.Phase, why)
 		return ctrl.Result{RequeueAfter: recheck}, nil
 	}
-	ctx = actionlog.WithCause(ctx, fmt.Sprintf("the Pod has ended (%s), and the operator does not restart it", pod.Status.Phase))
+
+	cause := fmt.Sprintf("the Pod has ended (%s), and the operator does not restart it", pod.Status.Phase)
+	ctx = actionlog.WithCause(ctx, cause)
 	if err := r.Client.Delete(ctx, pod, client.Preconditions{UID: &pod.UID}); client.IgnoreNotFound(err) != nil {
 		return ctrl.Result{}, fmt.Errorf("delete ended Pod %s: %w", req, err)
 	}
 	r.Events.Eventf(cluster, pod, corev1.EventTypeNormal, ReasonEndedPodDeleted, "DeletePod",
-		"Deleted Pod %s, which had ended (%s), so that the operator starts the member again", pod.Name, pod.Status.Phase)
+		"Deleted Pod %s, which had ended (%s), so that the operator starts the member again",
+		pod.Name, pod.Status.Phase)
 	return ctrl.Result{}, nil
 }
 
-// blocker explains why a member's Pod must be kept, or returns an empty string. A member that loses its data with its Pod has to be
-// replaced, which requires a quorum of the other members.
+// blocker explains why a member's Pod must be kept, or returns an empty string. A member that loses its data with its
+// Pod has to be replaced, which requires a quorum of the other members.
 func blocker(m specdiff.Member, members []specdiff.Member, pod *corev1.Pod) string {
+	inMemory := m.Spec.Storage.Medium == etcdv1alpha2.StorageMediumMemory
 	var loss string
 	switch {
-	case m.Spec.Storage.Medium == etcdv1alpha2.StorageMediumMemory && m.Status.PodUID != string(pod.UID):
-		// The operator notices the loss by this UID. Without it, it would start the same member again without data.
+	case inMemory && m.Status.PodUID != string(pod.UID):
+		// The operator notices the loss by the recorded UID. Without that UID, the operator would start the same member
+		// again without data.
 		return "its data is in memory, and the operator has not recorded the Pod yet"
-	case m.Spec.Storage.Medium == etcdv1alpha2.StorageMediumMemory:
+	case inMemory:
 		loss = "its data is in memory (spec.storage.medium)"
 	case m.Claim != nil && !m.Claim.DeletionTimestamp.IsZero():
 		loss = fmt.Sprintf("its PersistentVolumeClaim %s is being deleted", m.Claim.Name)
 	default:
 		return ""
 	}
-	voters := len(slices.DeleteFunc(slices.Clone(members), func(o specdiff.Member) bool { return !o.Status.IsVoter }))
+
+	voters := 0
+	for _, member := range members {
+		if member.Status.IsVoter {
+			voters++
+		}
+	}
 	if _, serving := specdiff.Count(members); serving < quorum.Of(voters) {
-		return fmt.Sprintf("%s, and the member cannot be replaced without a quorum (ready voters: %d of %d)", loss, serving, voters)
+		return fmt.Sprintf("%s, and the member cannot be replaced without a quorum (ready voters: %d of %d)",
+			loss, serving, voters)
 	}
 	return ""
 }
