@@ -1,5 +1,6 @@
-// Package finalizers removes the finalizers that Cozystack's built-in driver leaves on Backups and RestoreJobs, which would block their
-// deletion once that driver is uninstalled. The driver never deletes anything from S3, so no cleanup is skipped.
+// Package finalizers removes the finalizers that Cozystack's built-in driver leaves on Backups and RestoreJobs, which
+// would block their deletion once that driver is uninstalled. The driver never deletes anything from S3, so no cleanup
+// is skipped.
 package finalizers
 
 import (
@@ -23,13 +24,14 @@ import (
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backups;restorejobs,verbs=get;list;watch;patch
 
-// Reconciler removes Cozystack's finalizers from terminating objects of the Etcd strategy. Wrap must suspend it while the built-in driver
-// is running.
+// Reconciler removes Cozystack's finalizers from terminating objects of the Etcd strategy. Wrap must suspend it while
+// the built-in driver is running.
 type Reconciler struct {
 	client.Client
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 }
 
+// isBlocked reports whether an object is being deleted, and has a finalizer of Cozystack's built-in driver.
 func isBlocked(o client.Object) bool {
 	return !o.GetDeletionTimestamp().IsZero() && slices.ContainsFunc(o.GetFinalizers(), isCozystackFinalizer)
 }
@@ -41,11 +43,13 @@ func isCozystackFinalizer(f string) bool {
 // SetupWithManager starts one controller for each of the two kinds.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	deleted := builder.WithPredicates(predicate.NewPredicateFuncs(isBlocked))
-	backups := ctrl.NewControllerManagedBy(mgr).Named("backup").For(&backupsv1alpha1.Backup{}, builder.OnlyMetadata, deleted)
+	backups := ctrl.NewControllerManagedBy(mgr).Named("backup").
+		For(&backupsv1alpha1.Backup{}, builder.OnlyMetadata, deleted)
 	if err := ratelimit.Complete(backups, controller.Options{}, reconcile.Func(r.reconcileBackup), r.Wrap); err != nil {
 		return err
 	}
-	restores := ctrl.NewControllerManagedBy(mgr).Named("restorejob-finalizers").For(&backupsv1alpha1.RestoreJob{}, deleted)
+	restores := ctrl.NewControllerManagedBy(mgr).Named("restorejob-finalizers").
+		For(&backupsv1alpha1.RestoreJob{}, deleted)
 	return ratelimit.Complete(restores, controller.Options{}, reconcile.Func(r.reconcileRestoreJob), r.Wrap)
 }
 
@@ -60,24 +64,34 @@ func (r *Reconciler) reconcileBackup(ctx context.Context, req ctrl.Request) (ctr
 	return ctrl.Result{}, r.removeFinalizers(ctx, b)
 }
 
-// reconcileRestoreJob identifies an etcd restore by its Backup's strategy or, without a Backup, by its target. A job with neither is
-// included, because it would block the deletion of its namespace forever.
 func (r *Reconciler) reconcileRestoreJob(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
-	j := &backupsv1alpha1.RestoreJob{}
-	if err := r.Get(ctx, req.NamespacedName, j); err != nil {
+	job := &backupsv1alpha1.RestoreJob{}
+	if err := r.Get(ctx, req.NamespacedName, job); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
-	b := &backupsv1alpha1.Backup{}
-	err := r.Get(ctx, client.ObjectKey{Namespace: j.Namespace, Name: j.Spec.BackupRef.Name}, b)
-	if client.IgnoreNotFound(err) != nil {
-		return ctrl.Result{}, fmt.Errorf("read Backup %q: %w", j.Spec.BackupRef.Name, err)
+	restoresEtcd, err := r.restoresEtcd(ctx, job)
+	if err != nil {
+		return ctrl.Result{}, err
 	}
-	target := j.Spec.TargetApplicationRef
-	if (err == nil && backupstrategy.IsEtcdStrategy(b.Spec.StrategyRef)) ||
-		(err != nil && (target == nil || backupstrategy.IsEtcdApplication(*target))) {
-		return ctrl.Result{}, r.removeFinalizers(ctx, j)
+	if !restoresEtcd {
+		return ctrl.Result{}, nil
 	}
-	return ctrl.Result{}, nil
+	return ctrl.Result{}, r.removeFinalizers(ctx, job)
+}
+
+// restoresEtcd identifies an etcd restore by its Backup's strategy or, without a Backup, by its target. A job with
+// neither counts as an etcd restore, because it would otherwise block the deletion of its namespace forever.
+func (r *Reconciler) restoresEtcd(ctx context.Context, job *backupsv1alpha1.RestoreJob) (bool, error) {
+	backup := &backupsv1alpha1.Backup{}
+	err := r.Get(ctx, client.ObjectKey{Namespace: job.Namespace, Name: job.Spec.BackupRef.Name}, backup)
+	if apierrors.IsNotFound(err) {
+		target := job.Spec.TargetApplicationRef
+		return target == nil || backupstrategy.IsEtcdApplication(*target), nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("read Backup %q: %w", job.Spec.BackupRef.Name, err)
+	}
+	return backupstrategy.IsEtcdStrategy(backup.Spec.StrategyRef), nil
 }
 
 // removeFinalizers removes only Cozystack's finalizers.
@@ -89,10 +103,12 @@ func (r *Reconciler) removeFinalizers(ctx context.Context, o client.Object) erro
 	o.SetFinalizers(slices.DeleteFunc(slices.Clone(o.GetFinalizers()), isCozystackFinalizer))
 	err := r.Patch(ctx, o, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
 	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
-		return nil // deleted, or the newer version triggers another reconcile
+		return nil // the object is gone, or its newer version triggers another reconcile
 	}
-	if err == nil {
-		log.FromContext(ctx).Info("removed the finalizers of Cozystack's built-in driver, which is not running", "name", o.GetName())
+	if err != nil {
+		return err
 	}
-	return err
+	log.FromContext(ctx).Info("removed the finalizers of Cozystack's built-in driver, which is not running",
+		"name", o.GetName())
+	return nil
 }
