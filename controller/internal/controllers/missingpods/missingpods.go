@@ -1,5 +1,6 @@
-// Package missingpods records on an EtcdMember why it has no Pod. The operator retries a refused Pod with a backoff of up to 16 minutes,
-// but at once when the member changes. The annotation changes when the cause is gone, so it also triggers that retry.
+// Package missingpods records on an EtcdMember why it has no Pod. The operator retries a refused Pod with a backoff of
+// up to 16 minutes, but at once when the member changes. The annotation changes when the cause is gone, so it also
+// triggers that retry.
 package missingpods
 
 import (
@@ -24,7 +25,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
-// recheck is how long a Pod may be missing before the first check, and the interval between checks. Quotas and policies have no watch.
+// recheck is how long a Pod may be missing before the first check, and the interval between checks. Quotas and policies
+// have no watch.
 const recheck = 5 * time.Second
 
 // Reconciler annotates members that have no Pod.
@@ -33,7 +35,7 @@ type Reconciler struct {
 	Checks *preflight.Checks
 	Now    func() time.Time
 
-	since sync.Map // when each member was first seen without a Pod
+	missingSince sync.Map // when each member was first seen without a Pod
 }
 
 // SetupWithManager watches members and the metadata of their Pods. It ignores its own annotation.
@@ -46,20 +48,25 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 
 // Reconcile updates the annotation of one member.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
-	m, pod := &etcdv1alpha2.EtcdMember{}, apis.Metadata(corev1.SchemeGroupVersion.WithKind("Pod"))
+	m := &etcdv1alpha2.EtcdMember{}
 	if err := r.Client.Get(ctx, req.NamespacedName, m); err != nil {
-		r.since.Delete(req)
+		r.missingSince.Delete(req)
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
+
+	pod := apis.Metadata(corev1.SchemeGroupVersion.WithKind("Pod"))
 	err := r.Client.Get(ctx, req.NamespacedName, pod)
 	if err != nil && !apierrors.IsNotFound(err) {
 		return ctrl.Result{}, err
 	}
-	if err == nil || m.Spec.Dormant || !m.DeletionTimestamp.IsZero() {
-		r.since.Delete(req)
+	hasPod := err == nil
+	needsPod := !m.Spec.Dormant && m.DeletionTimestamp.IsZero()
+	if hasPod || !needsPod {
+		r.missingSince.Delete(req)
 		return ctrl.Result{}, r.annotate(ctx, m, "")
 	}
-	first, _ := r.since.LoadOrStore(req, r.Now())
+
+	first, _ := r.missingSince.LoadOrStore(req, r.Now())
 	since, _ := first.(time.Time)
 	if missing := r.Now().Sub(since); missing >= recheck {
 		if err := r.explain(ctx, m, missing); err != nil {
@@ -69,28 +76,37 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	return ctrl.Result{RequeueAfter: recheck}, nil
 }
 
+// explain finds out why a member's Pod is missing, and records that in the annotation.
 func (r *Reconciler) explain(ctx context.Context, m *etcdv1alpha2.EtcdMember, missing time.Duration) error {
 	cluster := &etcdv1alpha2.EtcdCluster{}
-	if err := r.Checks.Reader.Get(ctx, client.ObjectKey{Namespace: m.Namespace, Name: m.Spec.ClusterName}, cluster); err != nil {
+	key := client.ObjectKey{Namespace: m.Namespace, Name: m.Spec.ClusterName}
+	if err := r.Checks.Reader.Get(ctx, key, cluster); err != nil {
 		return client.IgnoreNotFound(err)
 	}
 	why, err := r.Checks.For(cluster.Annotations).ExplainMissingPod(ctx, m)
 	if err != nil {
 		return err
 	}
-	if why == "" && (missing >= time.Minute || m.Annotations[opsv1alpha1.AnnotationPodMissing] != "") {
+
+	annotated := m.Annotations[opsv1alpha1.AnnotationPodMissing] != ""
+	needsExplanation := annotated || missing >= time.Minute
+	if why == "" && needsExplanation {
 		// The text changes every minute, so the operator also retries after a cause that is not known here.
-		why = fmt.Sprintf("no cause is known after %dm; if the Pod stays missing, see the etcd-operator's log", missing/time.Minute)
+		why = fmt.Sprintf("no cause is known after %dm; if the Pod stays missing, see the etcd-operator's log",
+			missing/time.Minute)
 	}
 	return r.annotate(ctx, m, why)
 }
 
+// annotate sets the annotation, or removes it if why is empty.
 func (r *Reconciler) annotate(ctx context.Context, m *etcdv1alpha2.EtcdMember, why string) error {
 	if m.Annotations[opsv1alpha1.AnnotationPodMissing] == why {
 		return nil
 	}
 	before := m.DeepCopy()
-	if delete(m.Annotations, opsv1alpha1.AnnotationPodMissing); why != "" {
+	if why == "" {
+		delete(m.Annotations, opsv1alpha1.AnnotationPodMissing)
+	} else {
 		metav1.SetMetaDataAnnotation(&m.ObjectMeta, opsv1alpha1.AnnotationPodMissing, why)
 	}
 	return client.IgnoreNotFound(r.Client.Patch(ctx, m, client.MergeFrom(before)))
