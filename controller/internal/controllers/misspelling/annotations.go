@@ -29,17 +29,24 @@ import (
 // repeatEvery keeps the event visible: by default the API server deletes events after an hour.
 const repeatEvery = 30 * time.Minute
 
-// watchAnnotations watches the kinds that users annotate, each in the form in which it is already cached. Strategies and BackupClasses
-// are not among them, because the strategy's Ready condition reports their mistakes.
+// watchAnnotations watches the kinds that users annotate, each in the form in which it is already cached. Strategies
+// and BackupClasses are not among them, because the strategy's Ready condition reports their mistakes.
 func (r *Reconciler) watchAnnotations(mgr ctrl.Manager) error {
-	backup := apis.Metadata(backupsv1alpha1.GroupVersion.WithKind("Backup"))
-	misspelled := predicate.NewPredicateFuncs(func(o client.Object) bool { return len(spelling.Annotations(o.GetAnnotations())) > 0 })
+	misspelled := predicate.NewPredicateFuncs(func(o client.Object) bool {
+		return len(spelling.Annotations(o.GetAnnotations())) > 0
+	})
 	misspelled.UpdateFunc = func(e event.UpdateEvent) bool {
 		return !maps.Equal(e.ObjectOld.GetAnnotations(), e.ObjectNew.GetAnnotations())
 	}
+
 	for _, empty := range []client.Object{
-		backup, &backupsv1alpha1.Plan{}, &backupsv1alpha1.BackupJob{}, &backupsv1alpha1.RestoreJob{}, etcdv1alpha2.WholeCluster(),
-		&opsv1alpha1.EtcdOpsRequest{}, &gitopsv1alpha1.Etcd{},
+		apis.Metadata(backupsv1alpha1.GroupVersion.WithKind("Backup")),
+		&backupsv1alpha1.Plan{},
+		&backupsv1alpha1.BackupJob{},
+		&backupsv1alpha1.RestoreJob{},
+		etcdv1alpha2.WholeCluster(),
+		&opsv1alpha1.EtcdOpsRequest{},
+		&gitopsv1alpha1.Etcd{},
 	} {
 		kind, err := r.GroupVersionKindFor(empty)
 		if err != nil {
@@ -49,7 +56,8 @@ func (r *Reconciler) watchAnnotations(mgr ctrl.Manager) error {
 		if apis.Missing(r.RESTMapper(), kind) && strings.HasSuffix(kind.Group, ".cozy-etcd.io") {
 			continue
 		}
-		b := ctrl.NewControllerManagedBy(mgr).Named("annotations-"+strings.ToLower(kind.Kind)).For(empty, builder.WithPredicates(misspelled))
+		b := ctrl.NewControllerManagedBy(mgr).Named("annotations-"+strings.ToLower(kind.Kind)).
+			For(empty, builder.WithPredicates(misspelled))
 		if err := ratelimit.Complete(b, controller.Options{}, r.checkAnnotations(mgr.GetCache(), empty)); err != nil {
 			return fmt.Errorf("watch the annotations of %s: %w", kind.Kind, err)
 		}
@@ -71,8 +79,8 @@ func (r *Reconciler) checkAnnotations(cache client.Reader, empty client.Object) 
 		if len(messages) == 0 {
 			return ctrl.Result{}, nil
 		}
-		r.Events.Eventf(object, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonUnknownAnnotation, "CheckAnnotations",
-			"%s", statemachine.EventNote(strings.Join(messages, "; ")))
+		r.Events.Eventf(object, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonUnknownAnnotation,
+			"CheckAnnotations", "%s", statemachine.EventNote(strings.Join(messages, "; ")))
 		return ctrl.Result{RequeueAfter: repeatEvery}, nil
 	}
 }

@@ -1,5 +1,6 @@
-// Package misspelling reports misspelled annotations, and application references that mean an etcd but use the wrong kind. Cozystack's
-// built-in driver reports only that the class has no such entry, and does not check Plans before their first run.
+// Package misspelling reports misspelled annotations, and application references that mean an etcd but use the wrong
+// kind. Cozystack's built-in driver reports only that the class has no such entry, and does not check Plans before
+// their first run.
 package misspelling
 
 import (
@@ -50,23 +51,35 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		}
 		return false
 	})
-	jobs := ctrl.NewControllerManagedBy(mgr).Named("misnamed-backupjob").For(&backupsv1alpha1.BackupJob{}, builder.WithPredicates(misnamed))
+	jobs := ctrl.NewControllerManagedBy(mgr).Named("misnamed-backupjob").
+		For(&backupsv1alpha1.BackupJob{}, builder.WithPredicates(misnamed))
 	plans := ctrl.NewControllerManagedBy(mgr).Named("misnamed-plan").
 		For(&backupsv1alpha1.Plan{}, builder.WithPredicates(misnamed, predicate.GenerationChangedPredicate{}))
-	return errors.Join(ratelimit.Complete(jobs, controller.Options{}, reconcile.Func(r.backupJob)),
-		ratelimit.Complete(plans, controller.Options{}, reconcile.Func(r.plan)), r.watchAnnotations(mgr))
+	return errors.Join(
+		ratelimit.Complete(jobs, controller.Options{}, reconcile.Func(r.reconcileBackupJob)),
+		ratelimit.Complete(plans, controller.Options{}, reconcile.Func(r.reconcilePlan)),
+		r.watchAnnotations(mgr),
+	)
 }
 
-// backupJob fails an unfinished job. A finished one gets an event, because its message may come from another driver.
-func (r *Reconciler) backupJob(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+// reconcileBackupJob fails an unfinished job that names the wrong kind. A finished job only gets an event, because its
+// message may come from another driver.
+func (r *Reconciler) reconcileBackupJob(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	job := &backupsv1alpha1.BackupJob{}
-	if err := r.Get(ctx, req.NamespacedName, job); err != nil || !job.DeletionTimestamp.IsZero() {
+	if err := r.Get(ctx, req.NamespacedName, job); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
+	if !job.DeletionTimestamp.IsZero() {
+		return ctrl.Result{}, nil
+	}
 	advice, err := r.advice(ctx, job.Spec.BackupClassName, job.Spec.ApplicationRef)
-	if err != nil || advice == "" {
+	if err != nil {
 		return ctrl.Result{}, err
 	}
+	if advice == "" {
+		return ctrl.Result{}, nil
+	}
+
 	now := metav1.NewTime(r.Now())
 	if job.Status.Phase.Terminal() {
 		if end := job.Status.CompletedAt; end == nil || now.Sub(end.Time) < recent {
@@ -74,42 +87,54 @@ func (r *Reconciler) backupJob(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		}
 		return ctrl.Result{}, nil
 	}
+
 	after := job.DeepCopy()
-	after.Status.Phase, after.Status.CompletedAt, after.Status.Message = backupsv1alpha1.BackupJobFailed, &now, advice
+	after.Status.Phase = backupsv1alpha1.BackupJobFailed
+	after.Status.CompletedAt = &now
+	after.Status.Message = advice
 	conditions := status.Conditions{List: &after.Status.Conditions, Generation: after.Generation}
 	conditions.Failed(backupsv1alpha1.ReasonApplicationUnsupported, "%s", advice)
 	_, err = status.Patch(ctx, r.Client, job, after)
-	if apierrors.IsConflict(err) { // the newer version triggers another reconcile
-		err = nil
+	if apierrors.IsConflict(err) {
+		return ctrl.Result{}, nil // the newer version triggers another reconcile
 	}
 	return ctrl.Result{}, client.IgnoreNotFound(err)
 }
 
-func (r *Reconciler) plan(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+// reconcilePlan emits a warning for a Plan that names the wrong kind.
+func (r *Reconciler) reconcilePlan(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	plan := &backupsv1alpha1.Plan{}
 	if err := r.Get(ctx, req.NamespacedName, plan); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
 	advice, err := r.advice(ctx, plan.Spec.BackupClassName, plan.Spec.ApplicationRef)
-	if err == nil && advice != "" {
+	if err != nil {
+		return ctrl.Result{}, err
+	}
+	if advice != "" {
 		r.warn(plan, advice)
 	}
-	return ctrl.Result{}, err
+	return ctrl.Result{}, nil
 }
 
 func (r *Reconciler) warn(object client.Object, advice string) {
-	r.Events.Eventf(object, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonApplicationUnsupported, "Backup", "%s", advice)
+	r.Events.Eventf(object, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonApplicationUnsupported, "Backup",
+		"%s", advice)
 }
 
-// advice returns the correction. It is empty if the class has an entry for the kind, because another driver then handles it.
-func (r *Reconciler) advice(ctx context.Context, name string, ref corev1.TypedLocalObjectReference) (string, error) {
+// advice returns a message that says how to correct the reference. It is empty if the class has an entry for the kind,
+// because another driver then handles that kind.
+func (r *Reconciler) advice(
+	ctx context.Context, className string, ref corev1.TypedLocalObjectReference,
+) (string, error) {
 	class := &backupsv1alpha1.BackupClass{}
-	if err := r.Get(ctx, client.ObjectKey{Name: name}, class); client.IgnoreNotFound(err) != nil {
-		return "", fmt.Errorf("read BackupClass %q: %w", name, err)
+	if err := r.Get(ctx, client.ObjectKey{Name: className}, class); client.IgnoreNotFound(err) != nil {
+		return "", fmt.Errorf("read BackupClass %q: %w", className, err)
 	}
 	if _, err := backupstrategy.Resolve(class, ref); err == nil {
 		return "", nil
 	}
 	return fmt.Sprintf("spec.applicationRef: unsupported kind %q in group %q; for an etcd, use kind %s and apiGroup %s",
-		ref.Kind, ptr.Deref(ref.APIGroup, ""), backupsv1alpha1.EtcdApplicationKind, backupsv1alpha1.DefaultApplicationGroup), nil
+		ref.Kind, ptr.Deref(ref.APIGroup, ""),
+		backupsv1alpha1.EtcdApplicationKind, backupsv1alpha1.DefaultApplicationGroup), nil
 }

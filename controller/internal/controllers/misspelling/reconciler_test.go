@@ -49,7 +49,7 @@ func TestWrongApplicationKindIsReported(t *testing.T) {
 		require.NoError(t, c.Create(ctx, j))
 		j.Status = status
 		require.NoError(t, c.Status().Update(ctx, j))
-		_, err := r.backupJob(ctx, ctrl.Request{NamespacedName: client.ObjectKeyFromObject(j)})
+		_, err := r.reconcileBackupJob(ctx, ctrl.Request{NamespacedName: client.ObjectKeyFromObject(j)})
 		require.NoError(t, err)
 		require.NoError(t, c.Get(ctx, client.ObjectKeyFromObject(j), j))
 		return j
@@ -75,7 +75,7 @@ func TestWrongApplicationKindIsReported(t *testing.T) {
 	plan.Spec.ApplicationRef = corev1.TypedLocalObjectReference{APIGroup: ptr.To("etcd-operator.cozystack.io"), Kind: "Etcd", Name: "etcd"}
 	plan.Spec.BackupClassName, plan.Spec.Schedule.Cron = "daily", "0 2 * * *"
 	require.NoError(t, c.Create(ctx, plan))
-	_, err := r.plan(ctx, ctrl.Request{NamespacedName: client.ObjectKeyFromObject(plan)})
+	_, err := r.reconcilePlan(ctx, ctrl.Request{NamespacedName: client.ObjectKeyFromObject(plan)})
 	require.NoError(t, err)
 	require.True(t, strings.Contains(<-recorder.Events, `kind "Etcd" in group "etcd-operator.cozystack.io"; `+advice))
 }
