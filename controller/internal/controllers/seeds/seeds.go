@@ -1,6 +1,6 @@
-// Package seeds removes spec.restore from the first member of a restored cluster once the member has its own data. The operator leaves
-// the field set, so every later Pod of the member would need the S3 credentials and the restore image, and could not start without
-// them after a node drain.
+// Package seeds removes spec.restore from the first member of a restored cluster, the seed, once it has its own data.
+// The operator leaves the field set, so every later Pod of the member would need the S3 credentials and the restore
+// image, and could not start without them after a node drain.
 package seeds
 
 import (
@@ -29,7 +29,7 @@ import (
 
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdmembers,verbs=patch
 
-// recheck is how often a member is checked while its cluster has no ID, which no watch covers.
+// recheck is how often a member is checked while its cluster has no ID. No watch reports that the ID was set.
 const recheck = 30 * time.Second
 
 // Reconciler reconciles EtcdMembers. It needs no checkpoint, so it also covers past restores.
@@ -43,9 +43,13 @@ type Reconciler struct {
 // SetupWithManager starts the watch, if the API server serves EtcdMembers.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	served, err := apis.Served(mgr.GetClient(), &etcdv1alpha2.EtcdMember{})
-	if err != nil || !served {
+	if err != nil {
 		return err
 	}
+	if !served {
+		return nil
+	}
+
 	b := ctrl.NewControllerManagedBy(mgr).Named("seed").
 		For(&etcdv1alpha2.EtcdMember{}, builder.WithPredicates(predicate.NewPredicateFuncs(func(o client.Object) bool {
 			m, ok := o.(*etcdv1alpha2.EtcdMember)
@@ -54,36 +58,46 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	return ratelimit.Complete(b, controller.Options{}, r, r.Wrap)
 }
 
-// bootstrappedSeed reports whether a member that started from a snapshot is a ready voter. Until then it may need the snapshot again.
+// bootstrappedSeed reports whether a member that started from a snapshot is a ready voter. Until then it may need the
+// snapshot again.
 func bootstrappedSeed(m *etcdv1alpha2.EtcdMember) bool {
-	return m.Spec.Restore != nil && m.DeletionTimestamp.IsZero() && m.Status.IsVoter &&
-		meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady)
+	if m.Spec.Restore == nil || !m.DeletionTimestamp.IsZero() {
+		return false
+	}
+	return m.Status.IsVoter && meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady)
 }
 
-// Reconcile makes at most one change.
+// Reconcile removes spec.restore from a member that no longer needs it.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	m := &etcdv1alpha2.EtcdMember{}
-	if err := r.Reader.Get(ctx, req.NamespacedName, m); err != nil || !bootstrappedSeed(m) {
+	if err := r.Reader.Get(ctx, req.NamespacedName, m); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
-	cluster := &etcdv1alpha2.EtcdCluster{}
-	if err := r.Reader.Get(ctx, types.NamespacedName{Namespace: m.Namespace, Name: m.Spec.ClusterName}, cluster); err != nil {
-		return ctrl.Result{}, client.IgnoreNotFound(err)
-	}
-	switch {
-	case !metav1.IsControlledBy(m, cluster), !cluster.DeletionTimestamp.IsZero(),
-		cluster.Annotations[backupsv1alpha1.AnnotationRestoredBy] == "":
+	if !bootstrappedSeed(m) {
 		return ctrl.Result{}, nil
-	case cluster.Status.ClusterID == "":
+	}
+
+	cluster := &etcdv1alpha2.EtcdCluster{}
+	key := types.NamespacedName{Namespace: m.Namespace, Name: m.Spec.ClusterName}
+	if err := r.Reader.Get(ctx, key, cluster); err != nil {
+		return ctrl.Result{}, client.IgnoreNotFound(err)
+	}
+	inCurrentCluster := metav1.IsControlledBy(m, cluster) && cluster.DeletionTimestamp.IsZero()
+	restoredByJob := cluster.Annotations[backupsv1alpha1.AnnotationRestoredBy] != ""
+	if !inCurrentCluster || !restoredByJob {
+		return ctrl.Result{}, nil
+	}
+	if cluster.Status.ClusterID == "" {
 		// Without a source and a cluster ID, the operator would let a new Pod start an empty cluster.
 		return ctrl.Result{RequeueAfter: recheck}, nil
 	}
+
 	before := m.DeepCopy()
 	m.Spec.Restore = nil
 	err := r.Client.Patch(ctx, m, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}),
 		client.FieldOwner(fieldmanager.Restore))
 	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
-		return ctrl.Result{}, nil // deleted, or the event of a newer version follows
+		return ctrl.Result{}, nil // the member is gone, or its newer version triggers another reconcile
 	}
 	if err != nil {
 		return ctrl.Result{}, fmt.Errorf("remove spec.restore from EtcdMember %s: %w", m.Name, err)
