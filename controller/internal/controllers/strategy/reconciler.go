@@ -53,6 +53,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	if err := r.List(ctx, &classes); err != nil {
 		return ctrl.Result{}, fmt.Errorf("list BackupClasses: %w", err)
 	}
+
 	after := strategy.DeepCopy()
 	conditions := status.Conditions{List: &after.Status.Conditions, Generation: after.Generation}
 	if problems := backupstrategy.Check(strategy, classes.Items); len(problems) > 0 {
@@ -63,6 +64,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		conditions.Done(backupsv1alpha1.ReasonValid, "%s", strings.Join(messages, "; "))
 	}
 	setKeysSealed(strategy, conditions)
+
 	wrote, err := status.Patch(ctx, r.Client, strategy, after)
 	if apierrors.IsConflict(err) {
 		return ctrl.Result{RequeueAfter: statemachine.AfterConflict}, nil
@@ -76,16 +78,19 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 // setKeysSealed reports whether new Backups get the CA and service-account keys of their control planes.
 func setKeysSealed(strategy *strategyv1alpha1.Etcd, conditions status.Conditions) {
 	const condition = backupsv1alpha1.ConditionKeysSealed
-	switch recipients, err := sealing.Recipients(strategy.Annotations); {
+	recipients, err := sealing.Recipients(strategy.Annotations)
+	switch {
 	case err != nil:
 		conditions.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonRecipientsInvalid, "%s", err)
 	case len(recipients) == 0:
 		conditions.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonNoRecipients,
-			"the CA and service-account keys of control planes are not backed up: set annotation %s to an age public key",
+			"the CA and service-account keys of control planes are not backed up: "+
+				"set annotation %s to an age public key",
 			sealing.AnnotationRecipients)
 	default:
 		conditions.Set(condition, metav1.ConditionTrue, backupsv1alpha1.ReasonSealed,
-			"the CA and service-account keys of control planes are encrypted and stored with each new snapshot (recipients: %d)", len(recipients))
+			"the CA and service-account keys of control planes are encrypted and stored with each new snapshot "+
+				"(recipients: %d)", len(recipients))
 	}
 }
 
@@ -94,7 +99,8 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	everyStrategy := handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, _ client.Object) []reconcile.Request {
 		return enqueue.All(ctx, r, &strategyv1alpha1.EtcdList{})
 	})
-	edited := builder.WithPredicates(predicate.Or(predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}))
+	edited := builder.WithPredicates(
+		predicate.Or(predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}))
 	b := ctrl.NewControllerManagedBy(mgr).Named("strategy").
 		For(&strategyv1alpha1.Etcd{}, edited).
 		Watches(&backupsv1alpha1.BackupClass{}, everyStrategy, edited)
