@@ -1,11 +1,11 @@
-// Package uninstaller uninstalls HelmReleases that a restore left suspended and that are deleted later, when the RestoreJob may be gone.
-// Flux skips the uninstall of a suspended release, but runs it if the release is resumed while a finalizer keeps the object.
+// Package uninstaller uninstalls HelmReleases that a restore left suspended and that are deleted later, when the
+// RestoreJob may be gone. Flux skips the uninstall of a suspended release, but runs it if the release is resumed while
+// a finalizer keeps the object.
 package uninstaller
 
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -51,9 +51,13 @@ type Reconciler struct {
 // SetupWithManager starts the watch, if the API server serves HelmReleases.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	served, err := apis.Served(mgr.GetClient(), fluxv2.WholeRelease())
-	if err != nil || !served {
+	if err != nil {
 		return err
 	}
+	if !served {
+		return nil
+	}
+
 	b := ctrl.NewControllerManagedBy(mgr).Named("departure").
 		For(fluxv2.WholeRelease(), builder.WithPredicates(predicate.NewPredicateFuncs(deletedWhileHeld)))
 	return ratelimit.Complete(b, controller.Options{}, r, r.Wrap)
@@ -61,12 +65,15 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 
 // deletedWhileHeld reports whether a release is being deleted and has the finalizer of a current or past restore.
 func deletedWhileHeld(o client.Object) bool {
-	return o.GetDeletionTimestamp() != nil &&
-		(controllerutil.ContainsFinalizer(o, backupsv1alpha1.UninstallFinalizer) ||
-			controllerutil.ContainsFinalizer(o, backupsv1alpha1.RestoreFinalizer))
+	if o.GetDeletionTimestamp() == nil {
+		return false
+	}
+	return controllerutil.ContainsFinalizer(o, backupsv1alpha1.UninstallFinalizer) ||
+		controllerutil.ContainsFinalizer(o, backupsv1alpha1.RestoreFinalizer)
 }
 
-// heldByRunningJob reports whether a RestoreJob may still handle the release itself. A job whose finalizer was removed manually does not.
+// heldByRunningJob reports whether a RestoreJob may still handle the release itself. A job whose finalizer was removed
+// manually does not count.
 func (r *Reconciler) heldByRunningJob(ctx context.Context, release client.Object) (bool, error) {
 	if !controllerutil.ContainsFinalizer(release, backupsv1alpha1.RestoreFinalizer) {
 		return false, nil
@@ -75,50 +82,82 @@ func (r *Reconciler) heldByRunningJob(ctx context.Context, release client.Object
 	if err := r.Reader.List(ctx, jobs, client.InNamespace(release.GetNamespace())); err != nil {
 		return false, fmt.Errorf("list RestoreJobs: %w", err)
 	}
-	return slices.ContainsFunc(jobs.Items, func(job backupsv1alpha1.RestoreJob) bool { return !r.Finished(&job) }), nil
+	for i := range jobs.Items {
+		if !r.Finished(&jobs.Items[i]) {
+			return true, nil
+		}
+	}
+	return false, nil
 }
 
 // Reconcile makes at most one change.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
-	u := fluxv2.WholeRelease()
-	if err := r.Reader.Get(ctx, req.NamespacedName, u); err != nil {
+	object := fluxv2.WholeRelease()
+	if err := r.Reader.Get(ctx, req.NamespacedName, object); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
-	if !deletedWhileHeld(u) {
+	if !deletedWhileHeld(object) {
 		return ctrl.Result{}, nil
 	}
-	if busy, err := r.heldByRunningJob(ctx, u); busy || err != nil {
+	busy, err := r.heldByRunningJob(ctx, object)
+	if err != nil {
 		return ctrl.Result{RequeueAfter: recheckJob}, err
 	}
-	hr, err := flux.TypedRelease(u)
+	if busy {
+		return ctrl.Result{RequeueAfter: recheckJob}, nil
+	}
+
+	typed, err := flux.TypedRelease(object)
 	if err != nil {
 		return ctrl.Result{}, err
 	}
-	again := recheckUninstall
-	err = r.uninstall(ctx, u, flux.Observe(&flux.Release{Object: u, Typed: hr}, nil, hr.UID))
+	release := flux.Observe(&flux.Release{Object: object, Typed: typed}, nil, typed.UID)
+	err = r.uninstall(ctx, object, release)
 	if fault.ClassOf(err) == fault.Conflict {
-		again, err = statemachine.Immediately, nil
+		return ctrl.Result{RequeueAfter: statemachine.Immediately}, nil
 	}
-	return ctrl.Result{RequeueAfter: again}, err
+	return ctrl.Result{RequeueAfter: recheckUninstall}, err
 }
 
-func (r *Reconciler) uninstall(ctx context.Context, u *unstructured.Unstructured, f *observed.Release) error {
-	release := map[string]any{"metadata": map[string]any{"finalizers": flux.ForeignFinalizers(u)}}
-	switch {
-	case f.Helm == "" || (f.Suspended && !flux.SuspendedByRestore(u)): // uninstalled, or suspended by a user
-		return flux.PatchRelease(ctx, r.Client, u, release, "remove the finalizer of")
-	case f.UninstallSince.IsZero() || f.Suspended:
-		annotations := map[string]any{
-			backupsv1alpha1.AnnotationSuspendedBy: nil, backupsv1alpha1.AnnotationUninstallSince: r.Now().UTC().Format(time.RFC3339),
-		}
-		patch := map[string]any{"metadata": map[string]any{"annotations": annotations}, "spec": map[string]any{"suspend": nil}}
-		ctx = actionlog.WithCause(ctx, "the release is being deleted, and Flux uninstalls it only if it is not suspended")
-		return flux.PatchRelease(ctx, r.Client, u, patch, "resume")
-	case r.Now().Before(f.UninstallDeadline()):
+// uninstall takes the next step: it resumes the release, waits for Flux to uninstall it, or removes our finalizers.
+func (r *Reconciler) uninstall(
+	ctx context.Context, object *unstructured.Unstructured, release *observed.Release,
+) error {
+	uninstalled := release.Helm == ""
+	suspendedByUser := release.Suspended && !flux.SuspendedByRestore(object)
+	if uninstalled || suspendedByUser {
+		return r.removeFinalizers(ctx, object)
+	}
+	if release.UninstallSince.IsZero() || release.Suspended {
+		return r.resume(ctx, object)
+	}
+	if r.Now().Before(release.UninstallDeadline()) {
 		return nil
 	}
-	r.Events.Eventf(u, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonUninstallLeft, "Uninstall",
-		"Flux did not uninstall Helm release %s within %s: its objects and Helm records are left; remove them with helm uninstall",
-		f.Helm, f.UninstallTimeout)
-	return flux.PatchRelease(ctx, r.Client, u, release, "remove the finalizer of")
+
+	r.Events.Eventf(object, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonUninstallLeft, "Uninstall",
+		"Flux did not uninstall Helm release %s within %s: "+
+			"its objects and Helm records are left; remove them with helm uninstall",
+		release.Helm, release.UninstallTimeout)
+	return r.removeFinalizers(ctx, object)
+}
+
+// resume lets Flux uninstall the release, and records when the wait for Flux began.
+func (r *Reconciler) resume(ctx context.Context, object *unstructured.Unstructured) error {
+	annotations := map[string]any{
+		backupsv1alpha1.AnnotationSuspendedBy:    nil,
+		backupsv1alpha1.AnnotationUninstallSince: r.Now().UTC().Format(time.RFC3339),
+	}
+	patch := map[string]any{
+		"metadata": map[string]any{"annotations": annotations},
+		"spec":     map[string]any{"suspend": nil},
+	}
+	ctx = actionlog.WithCause(ctx, "the release is being deleted, and Flux uninstalls it only if it is not suspended")
+	return flux.PatchRelease(ctx, r.Client, object, patch, "resume")
+}
+
+// removeFinalizers removes only this controller's finalizers.
+func (r *Reconciler) removeFinalizers(ctx context.Context, object *unstructured.Unstructured) error {
+	patch := map[string]any{"metadata": map[string]any{"finalizers": flux.ForeignFinalizers(object)}}
+	return flux.PatchRelease(ctx, r.Client, object, patch, "remove the finalizer of")
 }
