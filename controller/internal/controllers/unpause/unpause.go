@@ -1,5 +1,5 @@
-// Package unpause lifts this controller's pause from TenantControlPlanes that are being deleted. Kamaji does not run the
-// finalizers of a paused control plane, and the job that left it paused may be long gone.
+// Package unpause lifts this controller's pause from TenantControlPlanes that are being deleted. Kamaji does not run
+// the finalizers of a paused control plane, and the job that left it paused may be long gone.
 package unpause
 
 import (
@@ -39,7 +39,8 @@ type Reconciler struct {
 // SetupWithManager starts the watch.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	b := ctrl.NewControllerManagedBy(mgr).Named("unpause").
-		For(&kamajiv1alpha1.TenantControlPlane{}, builder.WithPredicates(predicate.NewPredicateFuncs(deletedWhilePaused)))
+		For(&kamajiv1alpha1.TenantControlPlane{},
+			builder.WithPredicates(predicate.NewPredicateFuncs(deletedWhilePaused)))
 	return ratelimit.Complete(b, controller.Options{}, r)
 }
 
@@ -73,11 +74,16 @@ func (r *Reconciler) unpause(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if controlPlane == nil || !controlPlane.Deleting() || !controlPlane.Observed.OwnPause {
+	if controlPlane == nil {
 		return nil
 	}
+	stillBlocked := controlPlane.Deleting() && controlPlane.Observed.OwnPause
+	if !stillBlocked {
+		return nil
+	}
+
 	ctx = actionlog.WithCause(ctx, "the control plane is being deleted, and Kamaji deletes it only if it is not paused")
-	// The owner comes first, because nothing leads to it once the control plane is gone.
+	// The owner is resumed first, because it cannot be found once the control plane is gone.
 	if controlPlane.Observed.OwnerSuspendedByJob {
 		if err := scaler.ResumeOwner(ctx, controlPlane); err != nil {
 			return err
@@ -131,8 +137,12 @@ func mayRestore(job *backupsv1alpha1.RestoreJob, controlPlane client.Object) boo
 	if job.Spec.Options != nil {
 		_ = json.Unmarshal(job.Spec.Options.Raw, &options) // options that cannot be read limit nothing
 	}
-	covering := []string{"", controlPlane.GetName(), client.ObjectKeyFromObject(controlPlane).String()}
-	// A restore ignores surplus slashes.
+
+	// A restore ignores surplus slashes in the option.
 	parts := strings.FieldsFunc(strings.TrimSpace(options.ControlPlane), func(r rune) bool { return r == '/' })
-	return slices.Contains(covering, strings.Join(parts, "/"))
+	limitedTo := strings.Join(parts, "/")
+	if limitedTo == "" {
+		return true
+	}
+	return limitedTo == controlPlane.GetName() || limitedTo == client.ObjectKeyFromObject(controlPlane).String()
 }
