@@ -1,8 +1,10 @@
-// Package legacy reads the state that releases up to 730a147 kept only in status messages. No other package parses these messages.
+// Package legacy reads the state that releases up to 730a147 kept only in status messages. No other package parses
+// these messages.
 //
-// Each function returns the typed form, and prefers what is stored in it. An earlier controller does not update that form, so it is
-// outdated after a downgrade. The current controller writes the state of Plans and proposals with a copy of the message, and a copy
-// that differs reveals this.
+// Each function returns the state in its typed form, and prefers the stored typed form to the message. An earlier
+// controller does not update the typed form, so that form is outdated after a downgrade. To detect this, the current
+// controller stores a copy of the message with the state of Plans and proposals. If the copy differs from the message,
+// the typed form is outdated.
 package legacy
 
 import (
@@ -23,9 +25,14 @@ import (
 func Runs(conditions []metav1.Condition) []metav1.Condition {
 	ready := meta.FindStatusCondition(conditions, backupsv1alpha1.ConditionReady)
 	next := meta.FindStatusCondition(conditions, backupsv1alpha1.ConditionNextRun)
-	if ready != nil && next != nil && next.Message == ready.Message && next.ObservedGeneration == ready.ObservedGeneration {
-		return conditions
+	if ready != nil && next != nil {
+		upToDate := next.Message == ready.Message && next.ObservedGeneration == ready.ObservedGeneration
+		if upToDate {
+			return conditions
+		}
 	}
+
+	// An earlier controller has written the times only into the messages of LastRun and Ready.
 	conditions = without(conditions, backupsv1alpha1.ConditionNextRun)
 	if last := meta.FindStatusCondition(conditions, backupsv1alpha1.ConditionLastRun); last != nil {
 		stamp, _, _ := strings.Cut(last.Message, " ")
@@ -38,7 +45,8 @@ func Runs(conditions []metav1.Condition) []metav1.Condition {
 	}
 	if tick, err := time.Parse("next run at "+time.RFC3339, ready.Message); err == nil {
 		migrated := *ready
-		migrated.Type, migrated.LastTransitionTime.Time = backupsv1alpha1.ConditionNextRun, tick
+		migrated.Type = backupsv1alpha1.ConditionNextRun
+		migrated.LastTransitionTime.Time = tick
 		conditions = append(conditions, migrated)
 	}
 	return conditions
@@ -48,9 +56,11 @@ func without(conditions []metav1.Condition, kind string) []metav1.Condition {
 	return slices.DeleteFunc(slices.Clone(conditions), func(c metav1.Condition) bool { return c.Type == kind })
 }
 
+// announcement matches the policy and its start time at the beginning of the message of condition Retention.
 var announcement = regexp.MustCompile(`^([\w=,]+) from (\S+): `)
 
-// RetentionPolicy returns the reason and the time of a Plan's condition RetentionPolicy, or zero values if no policy is announced.
+// RetentionPolicy returns the reason and the time of a Plan's condition RetentionPolicy, or zero values if no policy is
+// announced.
 func RetentionPolicy(conditions []metav1.Condition) (reason string, from time.Time) {
 	retention := meta.FindStatusCondition(conditions, backupsv1alpha1.ConditionRetention)
 	if retention == nil {
@@ -60,18 +70,24 @@ func RetentionPolicy(conditions []metav1.Condition) (reason string, from time.Ti
 	if policy != nil && strings.HasPrefix(retention.Message, policy.Message) {
 		return policy.Reason, policy.LastTransitionTime.Time
 	}
-	if m := announcement.FindStringSubmatch(retention.Message); m != nil {
-		if from, err := time.Parse(time.RFC3339, m[2]); err == nil {
-			return strings.ReplaceAll(m[1], "=", ":"), from
-		}
+
+	match := announcement.FindStringSubmatch(retention.Message)
+	if match == nil {
+		return "", time.Time{}
 	}
-	return "", time.Time{}
+	from, err := time.Parse(time.RFC3339, match[2])
+	if err != nil {
+		return "", time.Time{}
+	}
+	return strings.ReplaceAll(match[1], "=", ":"), from
 }
 
 var (
-	kubectlAdvice    = regexp.MustCompile(`(?:\. Approve|\. Confirm|, then confirm) with: kubectl -n .*$`)
-	proposedSource   = regexp.MustCompile(`recreate the cluster from member ([a-z0-9][-a-z0-9.]*), the most up to date, at revision (\d+)`)
-	restartingMember = regexp.MustCompile(`^(?:waiting for|waiting for the old Pod of|restarting) member ([a-z0-9][-a-z0-9.]*)`)
+	kubectlAdvice  = regexp.MustCompile(`(?:\. Approve|\. Confirm|, then confirm) with: kubectl -n .*$`)
+	proposedSource = regexp.MustCompile(
+		`recreate the cluster from member ([a-z0-9][-a-z0-9.]*), the most up to date, at revision (\d+)`)
+	restartingMember = regexp.MustCompile(
+		`^(?:waiting for|waiting for the old Pod of|restarting) member ([a-z0-9][-a-z0-9.]*)`)
 )
 
 // Proposal returns status.proposal of a request. If the request proposes nothing, the summary is its message.
@@ -89,10 +105,13 @@ func Proposal(s opsv1alpha1.EtcdOpsRequestStatus) opsv1alpha1.Proposal {
 
 // Restarting returns status.restarting of a request.
 func Restarting(s opsv1alpha1.EtcdOpsRequestStatus) string {
-	if m := restartingMember.FindStringSubmatch(s.Message); s.Restarting == "" && m != nil {
-		return m[1]
+	if s.Restarting != "" {
+		return s.Restarting
 	}
-	return s.Restarting
+	if match := restartingMember.FindStringSubmatch(s.Message); match != nil {
+		return match[1]
+	}
+	return ""
 }
 
 // Blocks reports whether a failed request stops the rollout that its cluster's condition MembersCurrent describes.
