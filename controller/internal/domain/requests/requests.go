@@ -36,11 +36,14 @@ func LastProgress(r *request) time.Time {
 	return last
 }
 
-// Failures returns the newest unresolved failure of each type. current is the cluster's ConditionMembersCurrent, or nil without a cluster.
+// Failures returns the newest unresolved failure of each type. current is the cluster's ConditionMembersCurrent, or nil
+// without a cluster.
 func Failures(oldestFirst []*request, current *metav1.Condition) (found []*request) {
-	reported, retried := sets.New[opsv1alpha1.Type](), sets.New[opsv1alpha1.Type]()
+	reported := sets.New[opsv1alpha1.Type]()
+	retried := sets.New[opsv1alpha1.Type]() // the types of which a newer request has started or succeeded
 	for _, r := range slices.Backward(oldestFirst) {
-		if failed(r) && !reported.Has(r.Spec.Type) && unresolved(r, retried.Has(r.Spec.Type), current) {
+		unreportedFailure := failed(r) && !reported.Has(r.Spec.Type)
+		if unreportedFailure && unresolved(r, retried.Has(r.Spec.Type), current) {
 			reported.Insert(r.Spec.Type)
 			found = append(found, r)
 		}
@@ -51,22 +54,28 @@ func Failures(oldestFirst []*request, current *metav1.Condition) (found []*reque
 	return found
 }
 
-// failed counts a denial only if the controller created the request. It changed nothing, and a user who wrote it sees the answer.
+// failed reports whether a request counts as a failure. A denial counts only if the controller created the request: a
+// denied request has changed nothing, and a user who wrote it sees the answer.
 func failed(r *request) bool {
-	return r.Status.Phase == opsv1alpha1.Failed || r.Status.Phase == opsv1alpha1.Denied && metav1.GetControllerOfNoCopy(r) != nil
+	if r.Status.Phase == opsv1alpha1.Denied {
+		return metav1.GetControllerOfNoCopy(r) != nil
+	}
+	return r.Status.Phase == opsv1alpha1.Failed
 }
 
 // unresolved reports whether a failure still needs attention. A failed request is kept after its cause is gone.
-func unresolved(r *request, retried bool, c *metav1.Condition) bool {
-	if r.Labels[opsv1alpha1.LabelEdited] == "" || c == nil {
+func unresolved(r *request, retried bool, current *metav1.Condition) bool {
+	rollsOutEdit := r.Labels[opsv1alpha1.LabelEdited] != ""
+	if !rollsOutEdit || current == nil {
 		return !retried
 	}
-	if c.Status != metav1.ConditionFalse {
+	if current.Status != metav1.ConditionFalse {
 		return false // the edit was corrected or reverted
 	}
 	// An edit that is made again after a revert reuses its old request.
-	if legacy.Blocks(r, c) {
+	if legacy.Blocks(r, current) {
 		return true
 	}
-	return !retried && !r.Status.CompletedAt.Before(&c.LastTransitionTime)
+	failedBeforeEdit := r.Status.CompletedAt.Before(&current.LastTransitionTime)
+	return !retried && !failedBeforeEdit
 }
