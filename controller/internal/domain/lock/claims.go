@@ -20,7 +20,13 @@ import (
 
 // RestoreClaim returns the claim of a RestoreJob.
 func RestoreClaim(j *backupsv1alpha1.RestoreJob) Claim {
-	return Claim{Kind: "RestoreJob", Name: j.Name, UID: j.UID, CreatedAt: j.CreationTimestamp.Time, Started: j.Status.StartedAt != nil}
+	return Claim{
+		Kind:      "RestoreJob",
+		Name:      j.Name,
+		UID:       j.UID,
+		CreatedAt: j.CreationTimestamp.Time,
+		Started:   j.Status.StartedAt != nil,
+	}
 }
 
 // BackupClaim returns the claim of a BackupJob.
@@ -37,30 +43,34 @@ func RestoreClaims(ctx context.Context, r client.Reader, namespace, application 
 	var claims []Claim
 	for i := range jobs.Items {
 		j := &jobs.Items[i]
-		if restoreEnded(j) || j.IsDelegated() || (!j.DeletionTimestamp.IsZero() && j.Status.StartedAt == nil) {
+		deletedBeforeStart := !j.DeletionTimestamp.IsZero() && j.Status.StartedAt == nil
+		if restoreEnded(j) || j.IsDelegated() || deletedBeforeStart {
 			continue
 		}
-		same, err := restores(ctx, r, j, application)
+		sameApplication, err := targetsApplication(ctx, r, j, application)
 		if err != nil {
 			return nil, err
 		}
-		if same {
+		if sameApplication {
 			claims = append(claims, RestoreClaim(j))
 		}
 	}
 	return claims, nil
 }
 
-// restoreEnded reports whether a RestoreJob has ended. A final phase set by another client does not end a job that is still running.
+// restoreEnded reports whether a RestoreJob has ended. A final phase set by another client does not end a job that is
+// still running.
 func restoreEnded(j *backupsv1alpha1.RestoreJob) bool {
 	running := controllerutil.ContainsFinalizer(j, backupsv1alpha1.RestoreFinalizer) &&
 		meta.IsStatusConditionTrue(j.Status.Conditions, backupsv1alpha1.ConditionReconciling)
 	return j.Status.Phase.Terminal() && !running
 }
 
-// restores reports whether a RestoreJob targets the application. Without its Backup, a job that has not started is about to fail, and
-// one that has started may be restoring any application.
-func restores(ctx context.Context, r client.Reader, j *backupsv1alpha1.RestoreJob, application string) (bool, error) {
+// targetsApplication reports whether a RestoreJob targets the application. If its Backup is gone, a job that has not
+// started is about to fail, and a job that has started may be restoring any application.
+func targetsApplication(
+	ctx context.Context, r client.Reader, j *backupsv1alpha1.RestoreJob, application string,
+) (bool, error) {
 	if !backupsv1alpha1.PossibleName(j.Spec.BackupRef.Name) {
 		return false, nil
 	}
@@ -75,10 +85,12 @@ func restores(ctx context.Context, r client.Reader, j *backupsv1alpha1.RestoreJo
 	return refersTo(backup.Spec.ApplicationRef, application), nil
 }
 
-// BackupClaims returns the claims of an application's BackupJobs that want the lock now. Jobs that wait for something else are omitted.
+// BackupClaims returns the claims of an application's BackupJobs that want the lock now. Jobs that wait for something
+// else are omitted.
 func BackupClaims(ctx context.Context, r client.Reader, namespace, application string) ([]Claim, error) {
 	jobs := &backupsv1alpha1.BackupJobList{}
-	if err := r.List(ctx, jobs, client.InNamespace(namespace), client.UnsafeDisableDeepCopy); err != nil { // read-only
+	// The jobs are the cache's own objects, and must not be modified.
+	if err := r.List(ctx, jobs, client.InNamespace(namespace), client.UnsafeDisableDeepCopy); err != nil {
 		return nil, fmt.Errorf("list BackupJobs: %w", err)
 	}
 	var claims []Claim
@@ -93,36 +105,54 @@ func BackupClaims(ctx context.Context, r client.Reader, namespace, application s
 // wantsLock reports whether a BackupJob is waiting for the lock or for a slot, or has just started.
 func wantsLock(j *backupsv1alpha1.BackupJob) bool {
 	ready := meta.FindStatusCondition(j.Status.Conditions, backupsv1alpha1.ConditionReady)
-	ours := meta.FindStatusCondition(j.Status.Conditions, backupsv1alpha1.ConditionResolved) != nil // other drivers do not set it
+	// Other drivers do not set the condition Resolved.
+	ours := meta.FindStatusCondition(j.Status.Conditions, backupsv1alpha1.ConditionResolved) != nil
 	if ready == nil || backupEnded(j) || !ours {
 		return false
 	}
 	switch ready.Reason {
-	case backupsv1alpha1.ReasonWaitingForLock, backupsv1alpha1.ReasonWaitingForSlot, backupsv1alpha1.ReasonProgressing:
+	case backupsv1alpha1.ReasonWaitingForLock,
+		backupsv1alpha1.ReasonWaitingForSlot,
+		backupsv1alpha1.ReasonProgressing:
 		return true
 	}
 	return false
 }
 
-// backupEnded reports whether a BackupJob has finished or is being deleted. Deletion can take long: Argo CD deletes in the foreground,
-// which waits for the snapshot's Pod, which waits for its node.
+// backupEnded reports whether a BackupJob has finished or is being deleted. Deletion can take long: Argo CD deletes in
+// the foreground, which waits for the snapshot's Pod, which waits for its node.
 func backupEnded(j *backupsv1alpha1.BackupJob) bool {
 	return j.Status.Phase.Terminal() || !j.DeletionTimestamp.IsZero()
 }
 
 // BackupFinished reports whether an update ends a BackupJob.
 func BackupFinished(e event.UpdateEvent) bool {
-	was, ok := e.ObjectOld.(*backupsv1alpha1.BackupJob)
-	is, ok2 := e.ObjectNew.(*backupsv1alpha1.BackupJob)
-	return ok && ok2 && !backupEnded(was) && backupEnded(is)
+	before, after, ok := backupJobsOf(e)
+	if !ok {
+		return false
+	}
+	return !backupEnded(before) && backupEnded(after)
 }
 
 // BackupLeftQueue reports whether an update ends a BackupJob, or makes it wait for something other than the lock.
 func BackupLeftQueue(e event.UpdateEvent) bool {
-	was, ok := e.ObjectOld.(*backupsv1alpha1.BackupJob)
-	is, ok2 := e.ObjectNew.(*backupsv1alpha1.BackupJob)
-	holds := ok2 && meta.FindStatusCondition(is.Status.Conditions, backupsv1alpha1.ConditionSnapshotStored) != nil
-	return BackupFinished(e) || ok && ok2 && wantsLock(was) && !wantsLock(is) && !holds
+	if BackupFinished(e) {
+		return true
+	}
+	before, after, ok := backupJobsOf(e)
+	if !ok {
+		return false
+	}
+	stoppedWaiting := wantsLock(before) && !wantsLock(after)
+	holdsLock := meta.FindStatusCondition(after.Status.Conditions, backupsv1alpha1.ConditionSnapshotStored) != nil
+	return stoppedWaiting && !holdsLock
+}
+
+// backupJobsOf returns both versions of an updated BackupJob. It returns false for an update of another kind.
+func backupJobsOf(e event.UpdateEvent) (before, after *backupsv1alpha1.BackupJob, ok bool) {
+	before, beforeIsJob := e.ObjectOld.(*backupsv1alpha1.BackupJob)
+	after, afterIsJob := e.ObjectNew.(*backupsv1alpha1.BackupJob)
+	return before, after, beforeIsJob && afterIsJob
 }
 
 func refersTo(ref corev1.TypedLocalObjectReference, application string) bool {

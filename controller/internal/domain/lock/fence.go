@@ -28,8 +28,8 @@ import (
 
 // +kubebuilder:rbac:groups=helm.toolkit.fluxcd.io,resources=helmreleases,verbs=get;list;watch
 
-// FenceReconciler removes the fence of a failed restore once the fenced HelmRelease is deleted: an installation after a full uninstall
-// is meant to start empty. A fence that names no release can only be removed manually.
+// FenceReconciler removes the fence of a failed restore once the fenced HelmRelease is deleted: an installation after a
+// full uninstall is meant to start empty. A fence that names no release can only be removed manually.
 type FenceReconciler struct {
 	Store  *Store // must read Leases uncached
 	Leases cache.Cache
@@ -39,71 +39,87 @@ type FenceReconciler struct {
 }
 
 // SetupWithManager watches the locks and, if Flux is installed, HelmReleases. Without Flux, no fence names a release.
-func (k *FenceReconciler) SetupWithManager(mgr ctrl.Manager) error {
+func (r *FenceReconciler) SetupWithManager(mgr ctrl.Manager) error {
+	toLease := &handler.TypedEnqueueRequestForObject[*coordinationv1.Lease]{}
 	b := ctrl.NewControllerManagedBy(mgr).Named("fence").
-		WatchesRawSource(source.Kind(k.Leases, &coordinationv1.Lease{}, &handler.TypedEnqueueRequestForObject[*coordinationv1.Lease]{}))
-	flux, err := apis.Served(mgr.GetClient(), fluxv2.WholeRelease())
+		WatchesRawSource(source.Kind(r.Leases, &coordinationv1.Lease{}, toLease))
+	hasFlux, err := apis.Served(mgr.GetClient(), fluxv2.WholeRelease())
 	if err != nil {
 		return err
 	}
-	if flux {
-		b = b.Watches(fluxv2.WholeRelease(), handler.EnqueueRequestsFromMapFunc(k.fencesOf))
+	if hasFlux {
+		b = b.Watches(fluxv2.WholeRelease(), handler.EnqueueRequestsFromMapFunc(r.fencesOf))
 	}
-	return ratelimit.Complete(b, controller.Options{}, k, k.Wrap)
+	return ratelimit.Complete(b, controller.Options{}, r, r.Wrap)
 }
 
 // fencesOf returns the fenced locks in a release's namespace.
-func (k *FenceReconciler) fencesOf(ctx context.Context, release client.Object) []reconcile.Request {
+func (r *FenceReconciler) fencesOf(ctx context.Context, release client.Object) []reconcile.Request {
 	fenced := client.MatchingLabels{LabelFence: LabelFenceValue}
-	return enqueue.All(ctx, k.Leases, &coordinationv1.LeaseList{}, client.InNamespace(release.GetNamespace()), fenced)
+	return enqueue.All(ctx, r.Leases, &coordinationv1.LeaseList{}, client.InNamespace(release.GetNamespace()), fenced)
 }
 
 // Reconcile checks one lock. It makes no API call for a lock without a fence.
-func (k *FenceReconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+func (r *FenceReconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	lease := &coordinationv1.Lease{}
-	if err := k.Leases.Get(ctx, req.NamespacedName, lease); err != nil {
+	if err := r.Leases.Get(ctx, req.NamespacedName, lease); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
 	application := lease.Annotations[AnnotationApplication]
 	if lease.Labels[LabelFence] != LabelFenceValue || lease.Name != Name(application) {
 		return ctrl.Result{}, nil
 	}
-	removed, err := k.removeFence(ctx, req.Namespace, application)
+
+	removed, err := r.removeFence(ctx, req.Namespace, application)
 	if fault.ClassOf(err) == fault.Conflict {
 		return ctrl.Result{RequeueAfter: time.Second}, nil
 	}
-	if err != nil || removed == "" {
+	if err != nil {
 		return ctrl.Result{}, err
 	}
-	k.Events.Eventf(lease, nil, corev1.EventTypeNormal, backupsv1alpha1.ReasonFenceLifted, "Restore",
+	if removed == "" {
+		return ctrl.Result{}, nil
+	}
+	r.Events.Eventf(lease, nil, corev1.EventTypeNormal, backupsv1alpha1.ReasonFenceLifted, "Restore",
 		"HelmRelease %q was deleted: a new EtcdCluster can be created", removed)
 	return ctrl.Result{}, nil
 }
 
-// removeFence removes an application's fence if the lock has no active holder and the release was deleted or replaced. It returns the
-// name of that release, or "" if the fence stays.
-func (k *FenceReconciler) removeFence(ctx context.Context, namespace, application string) (string, error) {
-	l, err := k.Store.Get(ctx, namespace, application)
-	if err != nil || l.Fence == nil {
+// removeFence removes an application's fence if the lock has no active holder and the release was deleted or replaced.
+// It returns the name of that release, or "" if the fence stays.
+func (r *FenceReconciler) removeFence(ctx context.Context, namespace, application string) (string, error) {
+	l, err := r.Store.Get(ctx, namespace, application)
+	if err != nil {
 		return "", err
+	}
+	if l.Fence == nil {
+		return "", nil
 	}
 	name, uid, named := parseRelease(l.Fence.Release)
 	if !named {
 		return "", nil
 	}
+
 	if l.Holder != nil {
-		if ended, err := k.Store.Ended(ctx, namespace, *l.Holder); err != nil || !ended {
+		ended, err := r.Store.Ended(ctx, namespace, *l.Holder)
+		if err != nil {
 			return "", err
 		}
+		if !ended {
+			return "", nil
+		}
 	}
+
 	release := apis.Metadata(fluxv2.GroupVersion.WithKind("HelmRelease"))
-	err = k.Store.Live.Get(ctx, types.NamespacedName{Namespace: namespace, Name: name}, release)
-	switch {
-	case err == nil && release.UID == uid:
-		return "", nil
-	case err != nil && !apierrors.IsNotFound(err):
+	err = r.Store.Live.Get(ctx, types.NamespacedName{Namespace: namespace, Name: name}, release)
+	if err != nil && !apierrors.IsNotFound(err) {
 		return "", fmt.Errorf("check whether HelmRelease %s/%s still exists: %w", namespace, name, err)
 	}
+	stillExists := err == nil && release.UID == uid
+	if stillExists {
+		return "", nil
+	}
+
 	l.Fence = nil
-	return name, k.Store.Save(ctx, l)
+	return name, r.Store.Save(ctx, l)
 }

@@ -1,9 +1,14 @@
 // Package lock ensures that only one RestoreJob, EtcdOpsRequest or BackupJob works on an application at a time.
 //
-// The lock is one Lease per application, in the application's namespace. Its holderIdentity includes the holder's UID, and every write
-// is a compare-and-swap on the version that was read. The Lease has no owner and outlives its holders, because it also stores
-// longer-lived facts: the fence that prevents an empty cluster from being created, which the admission policy in charts/etcd-controller
-// enforces, the highest revision that clients may have seen, and when live restores wrote.
+// The lock is one Lease per application, in the application's namespace. Its holderIdentity includes the holder's UID,
+// and every write is a compare-and-swap on the version that was read.
+//
+// The Lease has no owner and outlives its holders, because it also stores longer-lived facts:
+//
+//   - The fence, which prevents an empty cluster from being created. The admission policy in charts/etcd-controller
+//     enforces it.
+//   - The highest revision that clients may have seen.
+//   - The periods in which live restores wrote keys.
 package lock
 
 import (
@@ -41,7 +46,8 @@ const (
 	AnnotationFenceRelease = "cozy-etcd.io/fence-helmrelease"
 )
 
-// highestRevision limits AnnotationHighWater. A tenant may be able to edit it, and a higher revision could not be bumped.
+// highestRevision limits AnnotationHighWater. A tenant may be able to edit it, and a higher revision could not be
+// bumped.
 const highestRevision = 1 << 61
 
 // Lock is the lock of one application, as it was read.
@@ -86,19 +92,25 @@ func (l *Lock) RaiseHighWater(revision int64) {
 	}
 }
 
+// decode returns the lock that a Lease stores. A nil Lease is a free lock.
 func decode(namespace, application string, lease *coordinationv1.Lease) *Lock {
 	l := &Lock{Namespace: namespace, Application: application, lease: lease}
 	if lease == nil {
 		return l
 	}
+
 	l.Holder = HolderOf(lease)
-	a := lease.Annotations
-	l.Writes = decodeWrites(a[AnnotationLiveWrites])
-	if revision, err := strconv.ParseInt(a[AnnotationHighWater], 10, 64); err == nil && revision > 0 {
+	annotations := lease.Annotations
+	l.Writes = decodeWrites(annotations[AnnotationLiveWrites])
+	if revision, err := strconv.ParseInt(annotations[AnnotationHighWater], 10, 64); err == nil && revision > 0 {
 		l.RaiseHighWater(revision)
 	}
 	if lease.Labels[LabelFence] == LabelFenceValue {
-		l.Fence = &Fence{Job: a[AnnotationFenceJob], Source: a[AnnotationFenceSource], Release: a[AnnotationFenceRelease]}
+		l.Fence = &Fence{
+			Job:     annotations[AnnotationFenceJob],
+			Source:  annotations[AnnotationFenceSource],
+			Release: annotations[AnnotationFenceRelease],
+		}
 		if lease.Spec.RenewTime != nil {
 			l.Fence.Since = lease.Spec.RenewTime.Time
 		}
@@ -127,18 +139,30 @@ func (l *Lock) encode(now time.Time) *coordinationv1.Lease {
 		lease = l.lease.DeepCopy()
 	}
 	before := decode(l.Namespace, l.Application, l.lease)
-	set(&lease.Labels, map[string]string{Label: LabelValue, labelManagedBy: managedBy, LabelFence: ""})
-	set(&lease.Annotations, map[string]string{
-		AnnotationApplication: l.Application, AnnotationHighWater: "", AnnotationLiveWrites: encodeWrites(l.Writes),
-		AnnotationFenceJob: "", AnnotationFenceSource: "", AnnotationFenceRelease: "",
+
+	// The optional entries are removed first, and set again below if they apply.
+	setOrDelete(&lease.Labels, map[string]string{Label: LabelValue, labelManagedBy: managedBy, LabelFence: ""})
+	setOrDelete(&lease.Annotations, map[string]string{
+		AnnotationApplication:  l.Application,
+		AnnotationLiveWrites:   encodeWrites(l.Writes),
+		AnnotationHighWater:    "",
+		AnnotationFenceJob:     "",
+		AnnotationFenceSource:  "",
+		AnnotationFenceRelease: "",
 	})
 	if l.HighWater > 0 {
 		lease.Annotations[AnnotationHighWater] = strconv.FormatInt(l.HighWater, 10)
 	}
 	if f := l.Fence; f != nil {
 		lease.Labels[LabelFence] = LabelFenceValue
-		set(&lease.Annotations, map[string]string{AnnotationFenceJob: f.Job, AnnotationFenceSource: f.Source, AnnotationFenceRelease: f.Release})
-		if before.Fence == nil || *before.Fence != *f {
+		setOrDelete(&lease.Annotations, map[string]string{
+			AnnotationFenceJob:     f.Job,
+			AnnotationFenceSource:  f.Source,
+			AnnotationFenceRelease: f.Release,
+		})
+		// The Lease's renewTime stores Fence.Since.
+		fenceChanged := before.Fence == nil || *before.Fence != *f
+		if fenceChanged {
 			lease.Spec.RenewTime = new(metav1.NewMicroTime(now))
 		}
 	}
@@ -148,24 +172,28 @@ func (l *Lock) encode(now time.Time) *coordinationv1.Lease {
 
 func (l *Lock) encodeHolder(lease *coordinationv1.Lease, before *Claim, now time.Time) {
 	if l.Holder == nil {
-		lease.Spec.HolderIdentity, lease.Spec.AcquireTime = nil, nil
+		lease.Spec.HolderIdentity = nil
+		lease.Spec.AcquireTime = nil
 		return
 	}
 	if before != nil && before.UID == l.Holder.UID {
 		return
 	}
-	lease.Spec.HolderIdentity, lease.Spec.AcquireTime = new(l.Holder.identity()), new(metav1.NewMicroTime(now))
+	lease.Spec.HolderIdentity = new(l.Holder.identity())
+	lease.Spec.AcquireTime = new(metav1.NewMicroTime(now))
 	lease.Spec.LeaseTransitions = new(ptr.Deref(lease.Spec.LeaseTransitions, 0) + 1)
 }
 
-// set copies entries into a map, and deletes those with an empty value.
-func set(to *map[string]string, entries map[string]string) {
+// setOrDelete copies entries into a map, and deletes the keys whose new value is empty.
+func setOrDelete(to *map[string]string, entries map[string]string) {
 	if *to == nil {
 		*to = map[string]string{}
 	}
 	for key, value := range entries {
-		if (*to)[key] = value; value == "" {
+		if value == "" {
 			delete(*to, key)
+		} else {
+			(*to)[key] = value
 		}
 	}
 }

@@ -17,7 +17,8 @@ type Claim struct {
 	Kind, Name string
 	UID        types.UID
 	CreatedAt  time.Time
-	// Started reports that it has already worked under the lock. If it loses the Lease, it has priority over all that have not.
+	// Started reports that the object has already worked under the lock. If it loses the Lease, it has priority over
+	// the claims that have not started.
 	Started bool
 	// Since is when a holder acquired the lock.
 	Since time.Time
@@ -54,7 +55,8 @@ func (c Claim) Before(o Claim) bool {
 // identity formats the Lease's holderIdentity. This is a stored format: see parseIdentity.
 func (c Claim) identity() string { return strings.Join([]string{c.Kind, c.Name, string(c.UID)}, "/") }
 
-// parseIdentity parses a holderIdentity. One in a foreign format gets no kind, so it is not mistaken for a deleted object.
+// parseIdentity parses a holderIdentity. An identity in a foreign format gets no kind, so that its holder is not
+// mistaken for a deleted object.
 func parseIdentity(identity string) Claim {
 	parts := strings.Split(identity, "/")
 	if len(parts) != 3 {
@@ -63,20 +65,23 @@ func parseIdentity(identity string) Claim {
 	return Claim{Kind: parts[0], Name: parts[1], UID: types.UID(parts[2])}
 }
 
-// Verdict is the result of evaluating a claim.
+// Verdict is the result of evaluating a claim. The zero value means that the claim may acquire the lock.
 type Verdict struct {
 	Held      bool   // the claim holds the lock
 	BlockedBy string // describes the holder, or the claim that is first in the queue
 }
 
-// Evaluate evaluates a claim against the holder, which may be nil, and the waiters. A holder is never preempted before it has ended.
+// Evaluate evaluates a claim against the holder, which may be nil, and the waiters. A holder is never preempted before
+// it has ended.
 func Evaluate(claimant Claim, holder *Claim, ended bool, waiters []Claim) Verdict {
-	if holder != nil && holder.UID == claimant.UID && holder.Kind == claimant.Kind {
+	isHolder := holder != nil && holder.UID == claimant.UID && holder.Kind == claimant.Kind
+	if isHolder {
 		return Verdict{Held: true}
 	}
 	if holder != nil && !ended {
 		return Verdict{BlockedBy: fmt.Sprintf("%s holds the lock of the application", holder)}
 	}
+
 	first := claimant
 	for _, w := range waiters {
 		if w.UID != claimant.UID && w.Before(first) {

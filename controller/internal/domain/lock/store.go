@@ -34,12 +34,13 @@ type Store struct {
 	Leases client.Reader
 	// Live is an uncached reader, used to check whether a holder has ended.
 	Live client.Reader
-	// Cached is optional, and replaces Live for a holder that it contains. A stale answer is safe: an ended job never resumes, and a
-	// watch reports a later end.
+	// Cached is optional, and replaces Live for a holder that it contains. A stale answer is safe: an ended job never
+	// resumes, and a watch reports a later end.
 	Cached client.Reader
 	Now    func() time.Time
 
-	// endedHolders maps each lock to the last holder known to have ended, which its Lease names until the next one acquires it.
+	// endedHolders maps each lock to the last holder that is known to have ended. The Lease keeps naming that holder
+	// until another job acquires the lock.
 	endedHolders sync.Map
 }
 
@@ -60,14 +61,17 @@ func (s *Store) Save(ctx context.Context, l *Lock) error {
 	lease := l.encode(s.Now())
 	var err error
 	if l.lease == nil {
-		if err = s.Client.Create(ctx, lease); apierrors.IsAlreadyExists(err) {
+		err = s.Client.Create(ctx, lease)
+		if apierrors.IsAlreadyExists(err) {
 			err = errors.Join(s.restoreLabel(ctx, lease), err)
 		}
 	} else {
 		err = s.Client.Update(ctx, lease)
 	}
+
+	deletedSinceRead := l.lease != nil && apierrors.IsNotFound(err)
 	switch {
-	case apierrors.IsConflict(err), apierrors.IsAlreadyExists(err), l.lease != nil && apierrors.IsNotFound(err):
+	case apierrors.IsConflict(err), apierrors.IsAlreadyExists(err), deletedSinceRead:
 		err = fmt.Errorf("the lock %s was modified concurrently: %w", l.Key(), err)
 		return &fault.Error{Class: fault.Conflict, Reason: backupsv1alpha1.ReasonWaitingForLock, Err: err}
 	case apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
@@ -79,18 +83,24 @@ func (s *Store) Save(ctx context.Context, l *Lock) error {
 	return nil
 }
 
-// restoreLabel relabels a Lease whose label was removed. The cache selects by that label and would never contain the Lease.
+// restoreLabel relabels a Lease whose label was removed. The cache selects by that label and would never contain the
+// Lease.
 func (s *Store) restoreLabel(ctx context.Context, hidden *coordinationv1.Lease) error {
 	lease := &coordinationv1.Lease{}
-	if err := s.Live.Get(ctx, client.ObjectKeyFromObject(hidden), lease); err != nil || lease.Labels[Label] == LabelValue {
+	if err := s.Live.Get(ctx, client.ObjectKeyFromObject(hidden), lease); err != nil {
 		return client.IgnoreNotFound(err)
+	}
+	if lease.Labels[Label] == LabelValue {
+		return nil
 	}
 	metav1.SetMetaDataLabel(&lease.ObjectMeta, Label, LabelValue)
 	return s.Client.Update(ctx, lease)
 }
 
 // Evaluate evaluates a claim to a lock. It calls waiters only if the lock has no active holder.
-func (s *Store) Evaluate(ctx context.Context, l *Lock, claimant Claim, waiters func() ([]Claim, error)) (Verdict, error) {
+func (s *Store) Evaluate(
+	ctx context.Context, l *Lock, claimant Claim, waiters func() ([]Claim, error),
+) (Verdict, error) {
 	ended := false
 	if l.Holder != nil && l.Holder.UID != claimant.UID {
 		var err error
@@ -110,9 +120,11 @@ func (s *Store) Evaluate(ctx context.Context, l *Lock, claimant Claim, waiters f
 
 // MarkEnded records that a job, which may be the lock's holder, has ended.
 func (s *Store) MarkEnded(namespace, application string, job types.UID) {
-	s.endedHolders.Store((&Lock{Namespace: namespace, Application: application}).Key(), job)
+	l := Lock{Namespace: namespace, Application: application}
+	s.endedHolders.Store(l.Key(), job)
 }
 
+// holderEnded is Ended for the lock's holder. It remembers an end, so that the holder is not read again.
 func (s *Store) holderEnded(ctx context.Context, l *Lock) (bool, error) {
 	if known, ok := s.endedHolders.Load(l.Key()); ok && known == l.Holder.UID {
 		return true, nil
@@ -143,32 +155,46 @@ func (s *Store) Ended(ctx context.Context, namespace string, holder Claim) (bool
 	switch holder.Kind {
 	case "RestoreJob":
 		job := &backupsv1alpha1.RestoreJob{}
-		// Until its finalizer is removed it is still cleaning up, which includes the fence.
-		object, ended = job, func() bool {
-			return job.Status.Phase.Terminal() && !controllerutil.ContainsFinalizer(job, backupsv1alpha1.RestoreFinalizer)
+		object = job
+		ended = func() bool {
+			// Until its finalizer is removed, the job is still cleaning up, which includes the fence.
+			cleaningUp := controllerutil.ContainsFinalizer(job, backupsv1alpha1.RestoreFinalizer)
+			return job.Status.Phase.Terminal() && !cleaningUp
 		}
 	case "BackupJob":
 		job := &backupsv1alpha1.BackupJob{}
-		object, ended = job, func() bool { return backupEnded(job) }
+		object = job
+		ended = func() bool { return backupEnded(job) }
 	case "EtcdOpsRequest":
 		request := &opsv1alpha1.EtcdOpsRequest{}
-		object, ended = request, func() bool { return request.Status.Phase.Terminal() }
+		object = request
+		ended = func() bool { return request.Status.Phase.Terminal() }
 	default:
-		return !s.Now().Before(holder.Since.Add(unknownHolderTTL)), nil
+		return s.unknownHolderExpired(holder), nil
 	}
+
 	key := types.NamespacedName{Namespace: namespace, Name: holder.Name}
-	if s.Cached != nil && s.Cached.Get(ctx, key, object) == nil && object.GetUID() == holder.UID {
-		return ended(), nil
+	if s.Cached != nil {
+		// If the cache fails or lacks the holder, the API server decides.
+		if err := s.Cached.Get(ctx, key, object); err == nil && object.GetUID() == holder.UID {
+			return ended(), nil
+		}
 	}
+
 	err := s.Live.Get(ctx, key, object)
 	if apierrors.IsNotFound(err) {
 		return true, nil
 	}
 	if meta.IsNoMatchError(err) { // the CRD was uninstalled
-		return !s.Now().Before(holder.Since.Add(unknownHolderTTL)), nil
+		return s.unknownHolderExpired(holder), nil
 	}
 	if err != nil {
 		return false, fmt.Errorf("check whether the lock holder %s has ended: %w", holder, err)
 	}
-	return object.GetUID() != holder.UID || ended(), nil
+	replaced := object.GetUID() != holder.UID
+	return replaced || ended(), nil
+}
+
+func (s *Store) unknownHolderExpired(holder Claim) bool {
+	return !s.Now().Before(holder.Since.Add(unknownHolderTTL))
 }

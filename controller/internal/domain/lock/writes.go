@@ -13,19 +13,21 @@ const AnnotationLiveWrites = "cozy-etcd.io/live-writes"
 // maxLiveWrites bounds the list. The oldest entry is dropped first.
 const maxLiveWrites = 50
 
-// LiveWrite is the period in which a live restore wrote keys. A change log records these writes like any others, so a recovery target
-// within the period is a half-restored state.
+// LiveWrite is the period in which a live restore wrote keys. A change log records these writes like any others, so a
+// recovery target within the period is a half-restored state.
 type LiveWrite struct {
 	// ControlPlane is namespace/name, or empty for all control planes.
 	ControlPlane string      `json:"controlPlane,omitempty"`
 	From         metav1.Time `json:"from"`
 	// Until is zero if the write did not finish.
 	Until metav1.Time `json:"until,omitzero"`
-	// Part is a digest of the selection of a partial restore, which completes only what the same selection left unfinished.
+	// Part is a digest of the selection of a partial restore. Such a restore completes only what a restore of the same
+	// selection left unfinished.
 	Part string `json:"part,omitempty"`
 }
 
-// writeMargin covers the fraction of a second that Until lacks, and the delay with which a change log receives the last write.
+// writeMargin extends a period. Until is stored without fractions of a second, and a change log receives the last write
+// with a delay.
 const writeMargin = 2 * time.Second
 
 // RecordWrite adds a period. The caller must save the lock.
@@ -34,23 +36,36 @@ func (l *Lock) RecordWrite(w LiveWrite) {
 	l.Writes = l.Writes[max(0, len(l.Writes)-maxLiveWrites):]
 }
 
-// HalfWritten reports whether a live restore that began between two times had left a control plane half restored at the second.
+// HalfWritten reports whether a control plane was half restored at the time at. Only the live restores that began
+// between since and at count.
 func (l *Lock) HalfWritten(controlPlane string, since, at time.Time) bool {
-	half, part := false, "" // part is set if only one selection is unfinished
+	halfRestored := false
+	unfinishedPart := "" // set if only one selection is unfinished
 	for _, w := range l.Writes {
-		switch {
-		case w.From.Time.Before(since) || w.From.After(at) || (w.ControlPlane != "" && w.ControlPlane != controlPlane):
-		case w.Until.IsZero() || at.Before(w.Until.Add(writeMargin)):
-			if !half {
-				half, part = true, w.Part
-			} else if part != w.Part {
-				part = ""
+		inPeriod := !w.From.Time.Before(since) && !w.From.After(at)
+		coversControlPlane := w.ControlPlane == "" || w.ControlPlane == controlPlane
+		if !inPeriod || !coversControlPlane {
+			continue
+		}
+
+		unfinished := w.Until.IsZero() || at.Before(w.Until.Add(writeMargin))
+		if unfinished {
+			if !halfRestored {
+				halfRestored = true
+				unfinishedPart = w.Part
+			} else if unfinishedPart != w.Part {
+				unfinishedPart = ""
 			}
-		case w.Part == "" || w.Part == part:
-			half, part = false, ""
+			continue
+		}
+
+		completesEarlierWrites := w.Part == "" || w.Part == unfinishedPart
+		if completesEarlierWrites {
+			halfRestored = false
+			unfinishedPart = ""
 		}
 	}
-	return half
+	return halfRestored
 }
 
 // decodeWrites treats an invalid annotation as empty.
@@ -63,8 +78,11 @@ func decodeWrites(annotation string) []LiveWrite {
 }
 
 func encodeWrites(writes []LiveWrite) string {
+	if len(writes) == 0 {
+		return ""
+	}
 	raw, err := json.Marshal(writes)
-	if err != nil || len(writes) == 0 {
+	if err != nil {
 		return ""
 	}
 	return string(raw)
