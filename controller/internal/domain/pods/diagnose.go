@@ -10,44 +10,62 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// SlowStart is how long a Pod may take to be created, and then to start its first container, before the delay is reported.
+// SlowStart is how long a Pod may take to be created, and then to start its first container, before the delay is
+// reported.
 const SlowStart = time.Minute
 
-// Diagnose returns a one-line explanation of why a Pod is not working, from the scheduler, the kubelet or the first failing container.
-// It is empty if there is none. What delays the first container appears only in events, so that case is detected by elapsed time.
+// Diagnose returns a one-line explanation of why a Pod is not working, from the scheduler, the kubelet or the first
+// failing container. It is empty if there is none. What delays the first container appears only in events, so that case
+// is detected by elapsed time.
 func Diagnose(pod *corev1.Pod, now time.Time) string {
-	late := false
+	scheduledLongAgo := false
 	for _, c := range pod.Status.Conditions {
-		if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse && c.Message != "" {
+		if c.Type != corev1.PodScheduled {
+			continue
+		}
+		if c.Status == corev1.ConditionFalse && c.Message != "" {
 			return c.Message
 		}
-		late = late || (c.Type == corev1.PodScheduled && c.Status == corev1.ConditionTrue && now.Sub(c.LastTransitionTime.Time) > SlowStart)
+		if c.Status == corev1.ConditionTrue && now.Sub(c.LastTransitionTime.Time) > SlowStart {
+			scheduledLongAgo = true
+		}
 	}
 	if pod.Status.Reason != "" { // a Pod-level failure, such as an eviction
 		return strings.TrimSpace(pod.Status.Reason + " " + pod.Status.Message)
 	}
+
 	started := false
-	for _, statuses := range [][]corev1.ContainerStatus{pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses} {
-		for i := range statuses {
-			if problem := diagnoseContainer(&statuses[i], now); problem != "" {
-				return fmt.Sprintf("container %s: %s", statuses[i].Name, problem)
-			}
-			started = started || statuses[i].State.Waiting == nil
+	for _, c := range containerStatuses(pod) {
+		if problem := diagnoseContainer(&c, now); problem != "" {
+			return fmt.Sprintf("container %s: %s", c.Name, problem)
+		}
+		if c.State.Waiting == nil {
+			started = true
 		}
 	}
-	if late && !started {
-		return fmt.Sprintf("node %s has not started it for a minute: a Secret, its volume or the image may be missing; "+
-			"kubectl describe pod shows which", pod.Spec.NodeName)
+	if scheduledLongAgo && !started {
+		return fmt.Sprintf("node %s has not started it for a minute: "+
+			"a Secret, its volume or the image may be missing; kubectl describe pod shows which", pod.Spec.NodeName)
 	}
 	return ""
 }
 
+// containerStatuses returns the statuses of a Pod's init containers, followed by those of its other containers.
+func containerStatuses(pod *corev1.Pod) []corev1.ContainerStatus {
+	return slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses)
+}
+
+// diagnoseContainer explains why a container has failed or does not start. It is empty if nothing is known.
 func diagnoseContainer(c *corev1.ContainerStatus, now time.Time) string {
-	if r := c.State.Running; r != nil && !r.StartedAt.IsZero() && now.Sub(r.StartedAt.Time) > SlowStart {
+	running := c.State.Running
+	runsSteadily := running != nil && !running.StartedAt.IsZero() && now.Sub(running.StartedAt.Time) > SlowStart
+	if runsSteadily {
 		return "" // an earlier exit does not explain its current state
 	}
+
 	for _, t := range []*corev1.ContainerStateTerminated{c.State.Terminated, c.LastTerminationState.Terminated} {
-		if t == nil || t.ExitCode == 0 || c.Ready {
+		failed := t != nil && t.ExitCode != 0
+		if !failed || c.Ready {
 			continue
 		}
 		summary := fmt.Sprintf("exit code %d", t.ExitCode)
@@ -56,38 +74,54 @@ func diagnoseContainer(c *corev1.ContainerStatus, now time.Time) string {
 		}
 		return strings.TrimSpace(summary + " " + strings.TrimSpace(t.Message))
 	}
-	if waiting := c.State.Waiting; waiting != nil && waiting.Reason != "PodInitializing" && waiting.Reason != "ContainerCreating" {
-		return strings.TrimSpace(waiting.Reason + " " + waiting.Message)
+
+	waiting := c.State.Waiting
+	if waiting == nil {
+		return ""
 	}
-	return ""
+	startsNormally := waiting.Reason == "PodInitializing" || waiting.Reason == "ContainerCreating"
+	if startsNormally {
+		return ""
+	}
+	return strings.TrimSpace(waiting.Reason + " " + waiting.Message)
 }
 
-// LogsCommand returns the command that shows the log of a container that failed without a termination message, as the restore container
-// does. It is empty if there is no such container.
+// LogsCommand returns the command that shows the log of a container that failed without a termination message, as the
+// restore container does. It is empty if there is no such container.
 func LogsCommand(pod *corev1.Pod) string {
-	for _, c := range append(slices.Clone(pod.Status.InitContainerStatuses), pod.Status.ContainerStatuses...) {
-		t, previous := c.State.Terminated, ""
-		if t == nil {
-			t = c.LastTerminationState.Terminated
+	for _, c := range containerStatuses(pod) {
+		exit := c.State.Terminated
+		if exit == nil {
+			exit = c.LastTerminationState.Terminated
 		}
+		failed := exit != nil && exit.ExitCode != 0
+		if !failed || c.Ready {
+			continue
+		}
+		explained := exit.Reason == "OOMKilled" || strings.TrimSpace(exit.Message) != ""
+		if explained {
+			continue
+		}
+
+		previous := ""
 		if c.State.Running != nil {
 			previous = " --previous"
 		}
-		if t != nil && t.ExitCode != 0 && t.Reason != "OOMKilled" && !c.Ready && strings.TrimSpace(t.Message) == "" {
-			return fmt.Sprintf("kubectl -n %s logs %s -c %s%s", pod.Namespace, pod.Name, c.Name, previous)
-		}
+		return fmt.Sprintf("kubectl -n %s logs %s -c %s%s", pod.Namespace, pod.Name, c.Name, previous)
 	}
 	return ""
 }
 
-// LingeringSidecar returns a container that is still running after the worker container has succeeded, and the time of that success.
-// Such a container keeps the Pod from completing.
+// LingeringSidecar returns a container that is still running after the worker container has succeeded, and the time of
+// that success. Such a container keeps the Pod from completing.
 func LingeringSidecar(pod *corev1.Pod, worker string) (sidecar string, since time.Time) {
 	for _, c := range pod.Status.ContainerStatuses {
-		switch ended := c.State.Terminated; {
+		ended := c.State.Terminated
+		succeeded := ended != nil && ended.ExitCode == 0
+		switch {
 		case c.State.Running != nil:
 			sidecar = c.Name
-		case c.Name == worker && ended != nil && ended.ExitCode == 0:
+		case c.Name == worker && succeeded:
 			since = ended.FinishedAt.Time
 		}
 	}

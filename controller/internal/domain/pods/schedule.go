@@ -16,11 +16,12 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// Candidate is a Pod that is about to be created. It checks the scheduler's hard constraints as far as they follow from the nodes, the
-// volume and the Pod's peers. It does not know how much of a node other Pods use, so it may accept a Pod that stays Pending.
+// Candidate is a Pod that is about to be created. It checks the scheduler's hard constraints as far as they follow from
+// the nodes, the volume and the Pod's peers. It does not know how much of a node other Pods use, so it may accept a Pod
+// that stays Pending.
 type Candidate struct {
 	Pod *corev1.Pod
-	// Volume is the volume that the Pod must mount; nil for a new one.
+	// Volume is the volume that the Pod must mount, or nil if the Pod gets a new volume.
 	Volume *corev1.PersistentVolume
 	// Peers are the Pods that its anti-affinity and spread constraints count.
 	Peers []*corev1.Pod
@@ -32,11 +33,11 @@ const maxNamedNodes = 3
 // Unschedulable explains why none of the nodes can run the Pod. It is empty if one can.
 func (c Candidate) Unschedulable(nodes []corev1.Node) string {
 	var reasons []string
-	local := false
+	volumeIsLocal := false
 	for i := range nodes {
 		node := &nodes[i]
 		if !c.reachesVolume(node) {
-			local = true
+			volumeIsLocal = true
 			continue
 		}
 		why := c.Rejection(node)
@@ -48,11 +49,12 @@ func (c Candidate) Unschedulable(nodes []corev1.Node) string {
 		}
 		reasons = append(reasons, fmt.Sprintf("node %q %s", node.Name, why))
 	}
+
 	slices.Sort(reasons)
 	if more := len(reasons) - maxNamedNodes; more > 0 {
 		reasons = append(reasons[:maxNamedNodes], fmt.Sprintf("%d more cannot run it either", more))
 	}
-	if local {
+	if volumeIsLocal {
 		reasons = append(reasons, "no other node can access its volume")
 	}
 	return strings.Join(reasons, ", ")
@@ -61,7 +63,8 @@ func (c Candidate) Unschedulable(nodes []corev1.Node) string {
 // FirstFit returns the name of the first node that can run the Pod, or "" if there is none.
 func (c Candidate) FirstFit(nodes []corev1.Node) string {
 	for i := range nodes {
-		if node := &nodes[i]; c.Rejection(node) == "" && c.conflict(node, nodes) == "" {
+		node := &nodes[i]
+		if c.Rejection(node) == "" && c.conflict(node, nodes) == "" {
 			return node.Name
 		}
 	}
@@ -70,7 +73,8 @@ func (c Candidate) FirstFit(nodes []corev1.Node) string {
 
 // Rejection explains why a node cannot run the Pod, regardless of its peers. It is empty if the node can.
 func (c Candidate) Rejection(node *corev1.Node) string {
-	switch taint := c.untolerated(node); {
+	taint := c.untolerated(node)
+	switch {
 	case notReady(node):
 		return "is not ready"
 	case node.Spec.Unschedulable:
@@ -82,6 +86,7 @@ func (c Candidate) Rejection(node *corev1.Node) string {
 	case !c.reachesVolume(node):
 		return "cannot access the volume"
 	}
+
 	requests := resourcehelper.PodRequests(c.Pod, resourcehelper.PodResourcesOptions{})
 	for _, name := range slices.Sorted(maps.Keys(requests)) {
 		if has, known := node.Status.Allocatable[name]; known && has.Cmp(requests[name]) < 0 {
@@ -97,17 +102,21 @@ func notReady(node *corev1.Node) bool {
 	})
 }
 
+// untolerated returns a taint that keeps the Pod off a node, or "".
 func (c Candidate) untolerated(node *corev1.Node) string {
 	hard := func(t *corev1.Taint) bool { return t.Effect != corev1.TaintEffectPreferNoSchedule }
-	taint, found := scheduling.FindMatchingUntoleratedTaint(klog.Background(), node.Spec.Taints, c.Pod.Spec.Tolerations, hard, true)
+	taint, found := scheduling.FindMatchingUntoleratedTaint(
+		klog.Background(), node.Spec.Taints, c.Pod.Spec.Tolerations, hard, true)
 	if found {
 		return taint.ToString()
 	}
 	return ""
 }
 
+// selects reports whether a node matches the Pod's node selector and required node affinity.
 func (c Candidate) selects(node *corev1.Node) bool {
-	ok, _ := nodeaffinity.GetRequiredNodeAffinity(c.Pod).Match(node) // the scheduler also treats an invalid term as no match
+	// The error is ignored, because the scheduler also treats an invalid term as no match.
+	ok, _ := nodeaffinity.GetRequiredNodeAffinity(c.Pod).Match(node)
 	return ok
 }
 
@@ -123,9 +132,7 @@ func (c Candidate) reachesVolume(node *corev1.Node) bool {
 func (c Candidate) conflict(node *corev1.Node, nodes []corev1.Node) string {
 	if a := c.Pod.Spec.Affinity; a != nil && a.PodAntiAffinity != nil {
 		for _, term := range a.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution {
-			local := term.NamespaceSelector == nil && (len(term.Namespaces) == 0 || slices.Contains(term.Namespaces, c.Pod.Namespace))
-			domain, labelled := node.Labels[term.TopologyKey]
-			if local && labelled && c.peersByDomain(term.LabelSelector, term.TopologyKey, nodes)[domain] > 0 {
+			if c.violatesAntiAffinity(term, node, nodes) {
 				return "is excluded by the Pod anti-affinity on " + term.TopologyKey
 			}
 		}
@@ -138,20 +145,53 @@ func (c Candidate) conflict(node *corev1.Node, nodes []corev1.Node) string {
 	return ""
 }
 
+// violatesAntiAffinity reports whether a peer that the term selects runs in the node's topology domain. Terms about
+// other namespaces are ignored, because their Pods are not known.
+func (c Candidate) violatesAntiAffinity(term corev1.PodAffinityTerm, node *corev1.Node, nodes []corev1.Node) bool {
+	coversOwnNamespace := len(term.Namespaces) == 0 || slices.Contains(term.Namespaces, c.Pod.Namespace)
+	if term.NamespaceSelector != nil || !coversOwnNamespace {
+		return false
+	}
+	domain, labelled := node.Labels[term.TopologyKey]
+	if !labelled {
+		return false
+	}
+	return c.peersByDomain(term.LabelSelector, term.TopologyKey, nodes)[domain] > 0
+}
+
+// eligibleNodes returns the nodes that count for a spread constraint, according to its inclusion policies.
+func (c Candidate) eligibleNodes(spread corev1.TopologySpreadConstraint, nodes []corev1.Node) []corev1.Node {
+	affinityPolicy := ptr.Deref(spread.NodeAffinityPolicy, corev1.NodeInclusionPolicyHonor)
+	taintsPolicy := ptr.Deref(spread.NodeTaintsPolicy, corev1.NodeInclusionPolicyIgnore)
+
+	eligible := make([]corev1.Node, 0, len(nodes))
+	for i := range nodes {
+		node := &nodes[i]
+		if affinityPolicy == corev1.NodeInclusionPolicyHonor && !c.selects(node) {
+			continue
+		}
+		if taintsPolicy == corev1.NodeInclusionPolicyHonor && c.untolerated(node) != "" {
+			continue
+		}
+		eligible = append(eligible, *node)
+	}
+	return eligible
+}
+
+// exceedsSkew reports whether a spread constraint keeps the Pod off a node.
 func (c Candidate) exceedsSkew(spread corev1.TopologySpreadConstraint, node *corev1.Node, nodes []corev1.Node) bool {
-	eligible := slices.DeleteFunc(slices.Clone(nodes), func(n corev1.Node) bool {
-		return ptr.Deref(spread.NodeAffinityPolicy, corev1.NodeInclusionPolicyHonor) == corev1.NodeInclusionPolicyHonor && !c.selects(&n) ||
-			ptr.Deref(spread.NodeTaintsPolicy, corev1.NodeInclusionPolicyIgnore) == corev1.NodeInclusionPolicyHonor && c.untolerated(&n) != ""
-	})
+	eligible := c.eligibleNodes(spread, nodes)
 	counts := c.peersByDomain(spread.LabelSelector, spread.TopologyKey, eligible)
 	domain, labelled := node.Labels[spread.TopologyKey]
 	if !labelled || len(counts) == 0 {
 		return true
 	}
+
 	skew := counts[domain]
 	if matches(spread.LabelSelector, c.Pod) {
 		skew++
 	}
+	// With fewer domains than minDomains, the scheduler takes the lowest count to be 0.
 	if len(counts) >= int(ptr.Deref(spread.MinDomains, 1)) {
 		skew -= slices.Min(slices.Collect(maps.Values(counts)))
 	}

@@ -16,15 +16,17 @@ import (
 // TerminationSlack is how long a Pod may outlast its grace period before it counts as stuck.
 const TerminationSlack = time.Minute
 
-// StuckTerminating explains why a Pod does not, or would not, terminate when deleted. It is empty if no obstacle is known.
+// StuckTerminating explains why a Pod does not, or would not, terminate when deleted. It is empty if no obstacle is
+// known.
 func StuckTerminating(ctx context.Context, reader client.Reader, pod *corev1.Pod, now time.Time) (string, error) {
 	if at := pod.DeletionTimestamp; at != nil && now.Sub(at.Time) > TerminationSlack {
-		return fmt.Sprintf("it should have terminated at %s on node %q", at.UTC().Format(time.RFC3339), pod.Spec.NodeName), nil
+		return fmt.Sprintf("it should have terminated at %s on node %q",
+			at.UTC().Format(time.RFC3339), pod.Spec.NodeName), nil
 	}
-	ended := Ended(pod) // deleted without involving the node
-	if pod.Spec.NodeName == "" || ended {
-		return "", nil
+	if pod.Spec.NodeName == "" || Ended(pod) {
+		return "", nil // such a Pod is deleted without involving a node
 	}
+
 	node := &corev1.Node{}
 	err := reader.Get(ctx, types.NamespacedName{Name: pod.Spec.NodeName}, node)
 	// The Pods of a deleted Node are garbage-collected, and an older ClusterRole may lack this permission.
@@ -40,7 +42,11 @@ func StuckTerminating(ctx context.Context, reader client.Reader, pod *corev1.Pod
 	return fmt.Sprintf("node %q is not ready", node.Name), nil
 }
 
-// Ended reports whether a Pod is in a final phase. The kubelet never restarts such a Pod, and the etcd operator does not replace it.
+// Ended reports whether a Pod is in a final phase. The kubelet never restarts such a Pod, and the etcd operator does
+// not replace it.
 func Ended(pod *corev1.Pod) bool {
-	return pod != nil && (pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed)
+	if pod == nil {
+		return false
+	}
+	return pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
 }
