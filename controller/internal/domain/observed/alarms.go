@@ -21,9 +21,9 @@ type Alarm struct {
 var alarmText = regexp.MustCompile(`(?:memberID:\s*(\d+)\s+)?alarm:\s*(\w+)`)
 
 // ActiveAlarms parses the alarms in the status. Other errors, such as "no leader", are omitted.
-func (a MemberStatus) ActiveAlarms() []Alarm {
+func (s MemberStatus) ActiveAlarms() []Alarm {
 	var alarms []Alarm
-	for _, text := range a.Alarms {
+	for _, text := range s.Alarms {
 		if match := alarmText.FindStringSubmatch(text); match != nil {
 			id, _ := strconv.ParseUint(match[1], 10, 64) // absent means 0
 			alarms = append(alarms, Alarm{Type: match[2], MemberID: id})
@@ -33,4 +33,4 @@ func (a MemberStatus) ActiveAlarms() []Alarm {
 }
 
 // Responded reports whether the member returned its status.
-func (a MemberStatus) Responded() bool { return a.Queried && a.Error == "" }
+func (s MemberStatus) Responded() bool { return s.Queried && s.Error == "" }

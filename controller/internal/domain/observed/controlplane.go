@@ -13,11 +13,13 @@ type ControlPlane struct {
 	// Owner is the object that sets its replicas, if any. OwnerSuspended reports that the owner is suspended.
 	Owner          string
 	OwnerSuspended bool
-	// OwnerSuspendedByJob and ScaledDownByJob report that this job suspended the owner, and scaled the control plane to zero.
-	OwnerSuspendedByJob, ScaledDownByJob bool
-	// WantsServers reports that its spec asks for API servers. Servers counts the Pods that have not terminated, and Ready the ready
-	// ones.
-	WantsServers   bool
+	// OwnerSuspendedByJob reports that this job suspended the owner.
+	OwnerSuspendedByJob bool
+	// ScaledDownByJob reports that this job scaled the control plane to zero.
+	ScaledDownByJob bool
+	// WantsServers reports that its spec asks for API servers.
+	WantsServers bool
+	// Servers counts its Pods that have not terminated, and Ready counts its ready Pods.
 	Servers, Ready int
 	// Startup is the longest time that one of its ready Pods took to become ready, or 0 if that is unknown.
 	Startup time.Duration
@@ -37,41 +39,50 @@ type ControlPlane struct {
 	HalfRestoredPart string
 }
 
-// OwnerActive reports whether an owner sets the replicas and would scale it back up.
+// OwnerActive reports whether an owner sets the replicas and would scale the control plane back up.
 func (p ControlPlane) OwnerActive() bool { return p.Owner != "" && !p.OwnerSuspended }
 
-// ScaledToZero reports whether it has no API server and is not about to get one.
+// ScaledToZero reports whether the control plane has no API server and is not about to get one.
 func (p ControlPlane) ScaledToZero() bool {
-	return p.Servers == 0 && (p.Paused || (!p.WantsServers && !p.OwnerActive()))
+	scalesUp := p.WantsServers || p.OwnerActive()
+	aboutToStart := scalesUp && !p.Paused
+	return p.Servers == 0 && !aboutToStart
 }
 
-// Stopped reports that it has no API server, and that none starts even if its replicas are set back.
+// Stopped reports that the control plane has no API server, and that none starts even if its replicas are set back.
 func (p ControlPlane) Stopped() bool {
-	return p.Paused && p.Deployed == 0 && p.Servers == 0 && !p.OwnerActive()
+	atZero := p.Deployed == 0 && p.Servers == 0
+	staysAtZero := p.Paused && !p.OwnerActive()
+	return atZero && staysAtZero
 }
 
-// NeedsScaleDown reports that its replicas must be set to zero, or our pause lifted so that Kamaji scales the Deployment down again.
+// NeedsScaleDown reports that its replicas must be set to zero, or our pause lifted so that Kamaji scales the
+// Deployment down again.
 func (p ControlPlane) NeedsScaleDown() bool {
-	return (p.WantsServers && !p.Paused) || (p.OwnPause && p.Deployed > 0)
+	mustSetReplicas := p.WantsServers && !p.Paused
+	mustLiftPause := p.OwnPause && p.Deployed > 0
+	return mustSetReplicas || mustLiftPause
 }
 
 // NeedsPause reports that Kamaji has scaled the Deployment to zero and could scale it up again.
 func (p ControlPlane) NeedsPause() bool { return !p.Paused && !p.WantsServers && p.Deployed == 0 }
 
-// Starting reports whether it was scaled up and none of its API servers is ready yet.
+// Starting reports whether the control plane was scaled up and none of its API servers is ready yet.
 func (p ControlPlane) Starting() bool { return p.WantsServers && !p.Paused && p.Ready == 0 }
 
-// WhyNotStopped explains why it is not stopped yet.
+// WhyNotStopped explains why the control plane is not stopped yet.
 func (p ControlPlane) WhyNotStopped() string {
 	switch {
 	case p.Blocked != "":
 		return p.Blocked
 	case p.ScaledBy != "" && p.NeedsScaleDown():
-		return fmt.Sprintf("field manager %q sets the replicas of TenantControlPlane %s back; suspend it", p.ScaledBy, p.Name)
+		return fmt.Sprintf("field manager %q sets the replicas of TenantControlPlane %s back; suspend it",
+			p.ScaledBy, p.Name)
 	case !p.Paused && p.Deployed == 0 && p.Servers == 0:
 		return fmt.Sprintf("TenantControlPlane %s is not paused yet", p.Name)
 	case p.Deployed > 0:
-		return fmt.Sprintf("Kamaji has not scaled Deployment %s to zero; it does so only while it runs and the DataStore is ready", p.Name)
+		return fmt.Sprintf("Kamaji has not scaled Deployment %s to zero; "+
+			"it does so only while it runs and the DataStore is ready", p.Name)
 	}
 	return fmt.Sprintf("API server Pods of %s are still running or terminating", p.Name)
 }

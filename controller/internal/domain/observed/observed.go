@@ -1,5 +1,5 @@
-// Package observed defines plain facts about a tenant's etcd and the objects around it. The packages that talk to the cluster fill them
-// in, and rules decide from them.
+// Package observed defines plain facts about a tenant's etcd and the objects around it. The packages that talk to the
+// cluster fill them in, and rules decide from them.
 package observed
 
 import (
@@ -20,14 +20,15 @@ type Release struct {
 	Unsafe         string // why a restore must not rely on it
 	// Helm is the namespace/name of the Helm release, or empty if it is not installed.
 	Helm string
-	// UninstallSince is when this controller resumed a release that is being deleted, or zero. Flux then has UninstallTimeout.
+	// UninstallSince is when this controller resumed a release that is being deleted, or zero. Flux then has
+	// UninstallTimeout.
 	UninstallSince   time.Time
 	UninstallTimeout time.Duration
 	ForeignRelease   string // the release that manages the cluster from another namespace
 }
 
 // UninstallDeadline returns when to stop waiting for Flux.
-func (f *Release) UninstallDeadline() time.Time { return f.UninstallSince.Add(f.UninstallTimeout) }
+func (r *Release) UninstallDeadline() time.Time { return r.UninstallSince.Add(r.UninstallTimeout) }
 
 // Cluster is the EtcdCluster.
 type Cluster struct {

@@ -7,9 +7,12 @@ const (
 	typicalEntry   = 512
 )
 
-// WALSize estimates the write-ahead log from what was written, because neither etcd nor the Kubernetes API reports free disk space.
-func (a MemberStatus) WALSize() int64 {
-	entries := int64(min(a.Applied, maxWALSegments*walSegment/typicalEntry))
-	written := max(a.DBSize, entries*typicalEntry)
-	return (min(written/walSegment+1, maxWALSegments) + 1) * walSegment
+// WALSize estimates the write-ahead log from what was written, because neither etcd nor the Kubernetes API reports free
+// disk space.
+func (s MemberStatus) WALSize() int64 {
+	entries := int64(min(s.Applied, maxWALSegments*walSegment/typicalEntry))
+	written := max(s.DBSize, entries*typicalEntry)
+	kept := min(written/walSegment+1, maxWALSegments)
+	const preallocated = 1
+	return (kept + preallocated) * walSegment
 }
