@@ -4,7 +4,8 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
-// EndedBefore orders two BackupJobs that have a completedAt, to find the last one of an etcd. Within one second the name decides.
+// EndedBefore reports whether BackupJob a ended before b. Both must have a completedAt. If they ended in the same
+// second, their names decide.
 func EndedBefore(a, b *backupsv1alpha1.BackupJob) bool {
 	if a.Status.CompletedAt.Equal(b.Status.CompletedAt) {
 		return a.Name < b.Name

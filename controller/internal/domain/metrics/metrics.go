@@ -1,4 +1,5 @@
-// Package metrics defines the Prometheus metrics that controllers set. Package state has those that are computed for each scrape.
+// Package metrics defines the Prometheus metrics that controllers set. Package state has the metrics that are computed
+// for each scrape.
 package metrics
 
 import (
@@ -36,18 +37,22 @@ var (
 	LastBackup = gauge("last_successful_backup_timestamp_seconds",
 		"When the last successful backup of an application completed.", "namespace", "application")
 	// LastBackupSize is the size of an application's newest Backup.
-	LastBackupSize = gauge("last_backup_size_bytes", "Size of the newest Backup of an application.", "namespace", "application")
+	LastBackupSize = gauge("last_backup_size_bytes",
+		"Size of the newest Backup of an application.", "namespace", "application")
 	// PreviousBackupSize is the size of the Backup before the newest.
 	PreviousBackupSize = gauge("previous_backup_size_bytes",
 		"Size of the Backup before the newest one of an application.", "namespace", "application")
 	// PlanRunsSkipped counts scheduled runs that created no BackupJob, by reason.
-	PlanRunsSkipped = counter("plan_runs_skipped_total", "Scheduled runs of a Plan that were skipped.", "namespace", "plan", "reason")
+	PlanRunsSkipped = counter("plan_runs_skipped_total",
+		"Scheduled runs of a Plan that were skipped.", "namespace", "plan", "reason")
 	// RestoreJobs counts finished RestoreJobs by namespace and result.
 	RestoreJobs = counter("restorejobs_total", "RestoreJobs that ended, by result.", "namespace", "result")
-	// RestoreSeconds is the time from the deletion of the old cluster until the new one serves, and until all its members are healthy.
+	// RestoreSeconds is the time from the deletion of the old cluster until the new one serves, and until all its
+	// members are healthy.
 	RestoreSeconds = registered.NewHistogramVec(prometheus.HistogramOpts{
 		Namespace: namespace, Name: "restore_duration_seconds",
-		Help:    "Time from the deletion of the old cluster until the restored one serves, or until all its members are healthy.",
+		Help: "Time from the deletion of the old cluster until the restored one serves, " +
+			"or until all its members are healthy.",
 		Buckets: prometheus.ExponentialBuckets(1, 2, 12),
 	}, []string{"until"})
 	// OrphanedCheckpoints is the number of restore checkpoints whose RestoreJob was deleted.
@@ -60,13 +65,16 @@ var (
 	// BackupVerifications counts verifications of Backups by result.
 	BackupVerifications = counter("backup_proofs_total", "Verifications of Backups, by result.", "result")
 	// BackupProbes counts the requests that look for the object of an existing Backup.
-	BackupProbes = counter("backup_probes_total", "HEAD requests that check whether a Backup's object still exists, by result.", "result")
+	BackupProbes = counter("backup_probes_total",
+		"HEAD requests that check whether a Backup's object still exists, by result.", "result")
 	// DamagedBackups is the number of Backups whose snapshot is missing or corrupt.
 	DamagedBackups = gauge("backups_damaged",
 		"Backups that cannot be restored because their snapshot is missing or corrupt.", "namespace", "application")
-	// BackupsAwaitingVerification is the number of Backups that are due for their first verification, and newer than all verified ones.
+	// BackupsAwaitingVerification is the number of Backups that are due for their first verification, and newer than
+	// all verified ones.
 	BackupsAwaitingVerification = gauge("backups_awaiting_verification",
-		"Backups that are due for their first verification, and newer than the newest verified one.", "namespace", "application")
+		"Backups that are due for their first verification, and newer than the newest verified one.",
+		"namespace", "application")
 	// UnmanagedBackups is the number of Backups that no retention rule can delete.
 	UnmanagedBackups = gauge("backups_unmanaged",
 		"Backups that no retention rule can delete, by reason.", "namespace", "application", "reason")
@@ -77,30 +85,36 @@ var (
 	// WorkerTasks is the number of tasks in the queue of workers.
 	WorkerTasks = gauge("worker_tasks", "Tasks on snapshots that have a worker or wait for one.", "pool", "state")
 	// MirrorPending is the number of Backups that wait for a copy.
-	MirrorPending = gauge("mirror_pending_backups", "Backups that a BackupMirror selects, and has no intact copy of.", "mirror")
+	MirrorPending = gauge("mirror_pending_backups",
+		"Backups that a BackupMirror selects, and has no intact copy of.", "mirror")
 	// MirrorCondition is 1 for each condition of a BackupMirror that is True, and 0 for the others.
-	MirrorCondition = gauge("mirror_condition", "1 if the condition of a BackupMirror is True, otherwise 0.", "mirror", "condition")
+	MirrorCondition = gauge("mirror_condition",
+		"1 if the condition of a BackupMirror is True, otherwise 0.", "mirror", "condition")
 	// ChangeLogStatus is 1 for the reason that describes an etcd's change log.
 	ChangeLogStatus = gauge("change_log_status",
 		"1 for the current reason of the ChangeLog condition.", "namespace", "application", "reason")
 	// ChangeLogComplete is the time up to which the change log is stored; its age is the lag.
-	ChangeLogComplete = gauge("change_log_complete_timestamp_seconds", "Up to when the change log is stored.", "namespace", "application")
+	ChangeLogComplete = gauge("change_log_complete_timestamp_seconds",
+		"Up to when the change log is stored.", "namespace", "application")
 	// ChangeLogOldest is the start of the oldest window.
 	ChangeLogOldest = gauge("change_log_oldest_timestamp_seconds",
 		"The earliest time that can be restored.", "namespace", "application")
 	// ChangeLogWindows is the number of restorable windows.
-	ChangeLogWindows = gauge("change_log_windows", "Restorable windows. Gaps separate them.", "namespace", "application")
+	ChangeLogWindows = gauge("change_log_windows",
+		"Restorable windows. Gaps separate them.", "namespace", "application")
 	// ChangeLogLastGap is when the open log started, if another one ended before it.
 	ChangeLogLastGap = gauge("change_log_last_gap_timestamp_seconds",
 		"When recording resumed after the last gap.", "namespace", "application", "cause")
 	// ChangeLogAuditFailed is 1 until a later audit passes.
-	ChangeLogAuditFailed = gauge("change_log_audit_failed", "1 if the last audit of the change log failed.", "namespace", "application")
+	ChangeLogAuditFailed = gauge("change_log_audit_failed",
+		"1 if the last audit of the change log failed.", "namespace", "application")
 	// ChangeLogAudits counts audits by result.
 	ChangeLogAudits = counter("change_log_audits_total", "Audits of change logs, by result.", "result")
 	// StagedSnapshots is the number of staged snapshots that restores have left in S3.
 	StagedSnapshots = registered.NewGauge(prometheus.GaugeOpts{
 		Namespace: namespace, Name: "restore_copies_left",
-		Help: "Staged snapshots of finished restores that are still in the object store. Each holds all data of a tenant.",
+		Help: "Staged snapshots of finished restores that are still in the object store. " +
+			"Each holds all data of a tenant.",
 	})
 )
 
@@ -115,11 +129,14 @@ func counter(name, help string, labels ...string) *prometheus.CounterVec {
 	return registered.NewCounterVec(prometheus.CounterOpts{Namespace: namespace, Name: name, Help: help}, labels)
 }
 
-// ForgetTenant drops the counters of a deleted or terminating namespace, so that they do not accumulate. r must be uncached.
+// ForgetTenant drops the counters of a deleted or terminating namespace, so that they do not accumulate. r must be
+// uncached.
 func ForgetTenant(ctx context.Context, r client.Reader, name string) {
 	tenant := &corev1.Namespace{}
 	err := r.Get(ctx, client.ObjectKey{Name: name}, tenant)
-	if apierrors.IsNotFound(err) || err == nil && !tenant.DeletionTimestamp.IsZero() {
+	deleted := apierrors.IsNotFound(err)
+	terminating := err == nil && !tenant.DeletionTimestamp.IsZero()
+	if deleted || terminating {
 		BackupJobs.DeletePartialMatch(prometheus.Labels{"namespace": name})
 		RestoreJobs.DeletePartialMatch(prometheus.Labels{"namespace": name})
 	}

@@ -30,7 +30,8 @@ func EffectOfFailedRestore(job *backupsv1alpha1.RestoreJob) RestoreEffect {
 		return Changed
 	}
 
-	// The condition exists from the intent to delete on. It is False until the cluster is gone.
+	// The condition Deleted exists once the restore has saved its intent to delete. It is False until the cluster is
+	// gone.
 	if meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionDeleted) == nil {
 		return NothingChanged
 	}
