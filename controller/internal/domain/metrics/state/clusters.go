@@ -11,12 +11,17 @@ import (
 )
 
 var (
-	clusterCreated = newDesc("cluster_created_timestamp_seconds", "When an EtcdCluster was created.", "namespace", "application")
-	membersDesired = newDesc("cluster_members_desired", "The spec.replicas of an EtcdCluster.", "namespace", "application")
-	membersReady   = newDesc("cluster_members_ready", "The status.readyMembers of an EtcdCluster.", "namespace", "application")
-	gitOpsStatus   = newDesc("gitops_status", "The rollout status of a GitOps Etcd, and the reason of its Ready condition. Always 1.",
+	clusterCreated = newDesc("cluster_created_timestamp_seconds", "When an EtcdCluster was created.",
+		"namespace", "application")
+	membersDesired = newDesc("cluster_members_desired", "The spec.replicas of an EtcdCluster.",
+		"namespace", "application")
+	membersReady = newDesc("cluster_members_ready", "The status.readyMembers of an EtcdCluster.",
+		"namespace", "application")
+	gitOpsStatus = newDesc("gitops_status",
+		"The rollout status of a GitOps Etcd, and the reason of its Ready condition. Always 1.",
 		"namespace", "application", "status", "reason")
-	autoscalerShortage = newDesc("autoscaler_shortage", "Storage or memory that an etcd needs, and its autoscaler cannot raise. Always 1.",
+	autoscalerShortage = newDesc("autoscaler_shortage",
+		"Storage or memory that an etcd needs, and its autoscaler cannot raise. Always 1.",
 		"namespace", "application", "resource", "reason")
 	protectionStatus = newDesc("protection_status", "The health and the protection in an EtcdProtection. Always 1.",
 		"namespace", "application", "health", "protection")
@@ -41,9 +46,12 @@ func (o *objects) collectClusters(emit emitFunc) {
 func (o *objects) collectGitOps(emit emitFunc) {
 	for i := range o.etcds.Items {
 		e := &o.etcds.Items[i]
-		rollout, reason := cmp.Or(e.Status.GitOps.ChangeRequestStatus, gitopsv1alpha1.Pending), status.ReadyReason(e.Status.Conditions)
-		if e.Status.ObservedGeneration != e.Generation { // the status is that of an earlier commit
-			rollout, reason = gitopsv1alpha1.Pending, ""
+		rollout := cmp.Or(e.Status.GitOps.ChangeRequestStatus, gitopsv1alpha1.Pending)
+		reason := status.ReadyReason(e.Status.Conditions)
+		if e.Status.ObservedGeneration != e.Generation {
+			// The status describes an earlier commit.
+			rollout = gitopsv1alpha1.Pending
+			reason = ""
 		}
 		emit(gitOpsStatus, 1, e.Namespace, e.Name, string(rollout), reason)
 	}
@@ -56,11 +64,15 @@ func (o *objects) collectProtections(emit emitFunc) {
 			continue
 		}
 		emit(protectionStatus, 1, p.Namespace, p.Name, string(p.Status.Health), string(p.Status.Protection))
-		reported := map[[3]string]bool{}
+
+		// Problems with the same labels share one series.
+		type series struct{ area, reason, warning string }
+		reported := map[series]bool{}
 		for _, a := range p.Status.Attention {
-			if key := [3]string{string(a.Area), a.Reason, strconv.FormatBool(a.Warning)}; !reported[key] {
+			key := series{area: string(a.Area), reason: a.Reason, warning: strconv.FormatBool(a.Warning)}
+			if !reported[key] {
 				reported[key] = true
-				emit(problem, 1, p.Namespace, p.Name, key[0], key[1], key[2])
+				emit(problem, 1, p.Namespace, p.Name, key.area, key.reason, key.warning)
 			}
 		}
 	}
@@ -68,11 +80,13 @@ func (o *objects) collectProtections(emit emitFunc) {
 
 // collectAutoscalers reports each Etcd once, because a duplicate series would fail the scrape for all tenants.
 func (o *objects) collectAutoscalers(emit emitFunc) {
-	reported := map[[3]string]bool{}
+	type series struct{ namespace, etcd, resource string }
+	reported := map[series]bool{}
 	for i := range o.autoscalers.Items {
 		a := &o.autoscalers.Items[i]
 		for _, s := range a.Shortages() {
-			if key := [3]string{a.Namespace, a.Spec.EtcdRef.Name, s.Resource}; !reported[key] {
+			key := series{namespace: a.Namespace, etcd: a.Spec.EtcdRef.Name, resource: s.Resource}
+			if !reported[key] {
 				reported[key] = true
 				emit(autoscalerShortage, 1, a.Namespace, a.Spec.EtcdRef.Name, s.Resource, s.Reason)
 			}

@@ -1,7 +1,9 @@
-// Package state exports the state of clusters, jobs, Plans, requests, GitOps Etcds and control planes as metrics. They are computed from
-// the cache for each scrape, so they need no API calls, survive a restart, and disappear with their objects.
+// Package state exports the state of clusters, jobs, Plans, requests, GitOps Etcds and control planes as metrics. They
+// are computed from the cache for each scrape, so they need no API calls, survive a restart, and disappear with their
+// objects.
 //
-// The label for an etcd's name is "application", as in the backup metrics. Monitoring stacks use "cluster" for the Kubernetes cluster.
+// The label for an etcd's name is "application", as in the backup metrics. Monitoring stacks use "cluster" for the
+// Kubernetes cluster.
 package state
 
 import (
@@ -31,8 +33,10 @@ const (
 	readTimeout = 10 * time.Second
 )
 
-// leaderSince tells the alert rules whether a missing series means that its problem has ended. It is absent whenever the others are.
-var leaderSince = newDesc("leader_since_timestamp_seconds", "When this leader began to export the state of its objects.")
+// leaderSince tells the alert rules whether a missing series means that its problem has ended. It is absent whenever
+// the other metrics of this package cannot be exported.
+var leaderSince = newDesc("leader_since_timestamp_seconds",
+	"When this leader began to export the state of its objects.")
 
 // Collector is a prometheus.Collector, and a manager.Runnable that registers it while the process is the leader.
 type Collector struct {
@@ -49,7 +53,8 @@ type Collector struct {
 	registeredAt  time.Time
 }
 
-// Start implements manager.Runnable. It registers the collector once the cache has synced, so that no scrape waits for that.
+// Start implements manager.Runnable. It registers the collector once the cache has synced, so that no scrape waits for
+// that.
 func (c *Collector) Start(ctx context.Context) error {
 	if err := c.watchControlPlanes(ctx); err != nil {
 		return err
@@ -61,6 +66,7 @@ func (c *Collector) Start(ctx context.Context) error {
 	if wait.Interrupted(wait.PollUntilContextCancel(ctx, syncRetry, true, synced)) {
 		return nil
 	}
+
 	c.registeredAt = time.Now()
 	if err := c.Registry.Register(c); err != nil {
 		return fmt.Errorf("register the state metrics: %w", err)
@@ -73,14 +79,17 @@ func (c *Collector) Start(ctx context.Context) error {
 // Describe implements prometheus.Collector.
 func (*Collector) Describe(descriptions chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
-		clusterCreated, membersDesired, membersReady, requestCount, requestFailed, requestProposed, requestProgress, gitOpsStatus, scaledToZero,
-		autoscalerShortage, protectionStatus, problem, lastFailedBackup, lastFailedRestore, planLastRunLost, leaderSince,
+		clusterCreated, membersDesired, membersReady,
+		requestCount, requestFailed, requestProposed, requestProgress,
+		gitOpsStatus, scaledToZero, autoscalerShortage, protectionStatus, problem,
+		lastFailedBackup, lastFailedRestore, planLastRunLost, leaderSince,
 	} {
 		descriptions <- d
 	}
 }
 
-// Collect implements prometheus.Collector. A read error fails the scrape, because missing series would resolve alerts unnoticed.
+// Collect implements prometheus.Collector. A read error fails the scrape, because missing series would resolve alerts
+// unnoticed.
 func (c *Collector) Collect(metrics chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
 	defer cancel()
@@ -89,6 +98,7 @@ func (c *Collector) Collect(metrics chan<- prometheus.Metric) {
 		metrics <- prometheus.NewInvalidMetric(clusterCreated, err)
 		return
 	}
+
 	emit := func(d *prometheus.Desc, value int64, labels ...string) {
 		m, err := prometheus.NewConstMetric(d, prometheus.GaugeValue, float64(value), labels...)
 		if err != nil {
@@ -115,7 +125,7 @@ func newDesc(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc("cozy_etcd_"+name, help, labels, nil)
 }
 
-// objects share their memory with the cache, and must not be modified.
+// objects are the input of one scrape. They share their memory with the cache, and must not be modified.
 type objects struct {
 	clusters      unstructured.UnstructuredList
 	plans         backupsv1alpha1.PlanList
@@ -134,10 +144,18 @@ func (c *Collector) read(ctx context.Context) (*objects, error) {
 	if c.controlPlanes != nil {
 		o.controlPlanes = c.controlPlanes.List()
 	}
-	for list, served := range map[client.ObjectList]bool{
-		&o.clusters: true, &o.restores: true, &o.requests: c.Ops, &o.etcds: c.GitOps, &o.autoscalers: c.Autoscalers,
-		&o.protections: c.Protections, &o.plans: c.RunsPlans, &o.backupJobs: true,
-	} {
+
+	servedLists := map[client.ObjectList]bool{
+		&o.clusters:    true,
+		&o.backupJobs:  true,
+		&o.restores:    true,
+		&o.requests:    c.Ops,
+		&o.etcds:       c.GitOps,
+		&o.autoscalers: c.Autoscalers,
+		&o.protections: c.Protections,
+		&o.plans:       c.RunsPlans,
+	}
+	for list, served := range servedLists {
 		if !served {
 			continue
 		}

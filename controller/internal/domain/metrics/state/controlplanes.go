@@ -30,28 +30,39 @@ const (
 
 // +kubebuilder:rbac:groups=kamaji.clastix.io,resources=tenantcontrolplanes,verbs=list;watch
 
-// watchControlPlanes starts an informer, and waits until it has synced or failed. The informer is not part of the manager's cache, where a
-// failing watch makes the process unready: only one metric depends on it. With permission to list but not to watch, it polls.
+// watchControlPlanes starts an informer, and waits until it has synced or failed. Only one metric depends on the
+// informer, so it is not part of the manager's cache, where a failing watch makes the process unready. With permission
+// to list but not to watch, the informer polls.
 func (c *Collector) watchControlPlanes(ctx context.Context) error {
 	if c.Kamaji == nil {
 		return nil
 	}
 	resource := kamajiv1alpha1.GroupVersion.WithResource("tenantcontrolplanes")
-	informer := metadatainformer.NewFilteredMetadataInformer(c.Kamaji, resource, metav1.NamespaceAll, 0, nil, nil).Informer()
-	starting, failed := context.WithCancel(ctx)
-	defer failed()
-	var logged string
+	informer := metadatainformer.
+		NewFilteredMetadataInformer(c.Kamaji, resource, metav1.NamespaceAll, 0, nil, nil).
+		Informer()
+
+	starting, stopWaiting := context.WithCancel(ctx)
+	defer stopWaiting()
+	var lastLogged string
 	onError := func(ctx context.Context, _ *toolscache.Reflector, err error) {
-		if failed(); err.Error() != logged {
-			logged = err.Error()
-			log.FromContext(ctx).Info("cannot watch TenantControlPlanes: the metric of those that are scaled to zero may be missing or late",
-				"cause", logged)
+		stopWaiting()
+		if err.Error() == lastLogged {
+			return
 		}
+		lastLogged = err.Error()
+		log.FromContext(ctx).Info(
+			"cannot watch TenantControlPlanes: the metric of those that are scaled to zero may be missing or late",
+			"cause", lastLogged)
 	}
-	if err := errors.Join(informer.SetTransform(cache.TransformStripManagedFields()),
-		informer.SetWatchErrorHandlerWithContext(onError)); err != nil {
+	err := errors.Join(
+		informer.SetTransform(cache.TransformStripManagedFields()),
+		informer.SetWatchErrorHandlerWithContext(onError),
+	)
+	if err != nil {
 		return fmt.Errorf("watch TenantControlPlanes: %w", err)
 	}
+
 	c.controlPlanes = informer.GetStore()
 	go informer.RunWithContext(ctx)
 	toolscache.WaitForCacheSync(starting.Done(), informer.HasSynced)
@@ -63,9 +74,11 @@ func (o *objects) collectControlPlanes(emit emitFunc) {
 	for _, item := range o.controlPlanes {
 		p := item.(*metav1.PartialObjectMetadata)
 		job := types.UID(p.Annotations[backupsv1alpha1.AnnotationAsleepFor])
+		if job == "" {
+			continue
+		}
 		_, unfinished := p.Annotations[backupsv1alpha1.AnnotationHalfRestored]
 		switch {
-		case job == "":
 		case running.Has(job):
 			emit(scaledToZero, 1, p.Namespace, p.Name, inProgress)
 		case unfinished:

@@ -16,7 +16,8 @@ var (
 	lastFailedBackup = newDesc("last_failed_backup_timestamp_seconds",
 		"When the last BackupJob of an etcd ended, if it failed.", "namespace", "application")
 	lastFailedRestore = newDesc("last_failed_restore_timestamp_seconds",
-		"When a RestoreJob last failed after it had changed an etcd, unless a later one has succeeded.", "namespace", "effect")
+		"When a RestoreJob last failed after it had changed an etcd, unless a later one has succeeded.",
+		"namespace", "effect")
 	planLastRunLost = newDesc("plan_last_run_lost",
 		"A Plan whose last scheduled run created no BackupJob. Always 1.", "namespace", "plan", "reason")
 )
@@ -35,7 +36,8 @@ func (o *objects) collectFailedBackups(emit emitFunc) {
 		}
 	}
 
-	// Only running clusters are reported. A job can name any etcd, and one that is scaled to zero gets no later job.
+	// Only running clusters are reported: a job can name any etcd, and an etcd that is scaled to zero gets no later
+	// job.
 	for i := range o.clusters.Items {
 		cluster := &o.clusters.Items[i]
 		job := last[client.ObjectKeyFromObject(cluster)]
@@ -65,10 +67,12 @@ func (o *objects) collectFailedRestores(emit emitFunc) {
 		if job.Status.Phase == backupsv1alpha1.RestoreJobFailed {
 			key := failure{namespace: job.Namespace, effect: metrics.EffectOfFailedRestore(job)}
 			failedAt[key] = max(failedAt[key], ended)
-		} else if status.ReadyReason(job.Status.Conditions) == backupsv1alpha1.ReasonSucceeded { // a dry run has another reason
+		} else if status.ReadyReason(job.Status.Conditions) == backupsv1alpha1.ReasonSucceeded {
+			// A dry run ends with another reason, so it does not hide a failure.
 			succeededAt[job.Namespace] = max(succeededAt[job.Namespace], ended)
 		}
 	}
+
 	for key, ended := range failedAt {
 		if key.effect != metrics.NothingChanged && ended >= succeededAt[key.namespace] {
 			emit(lastFailedRestore, ended, key.namespace, string(key.effect))
@@ -76,9 +80,11 @@ func (o *objects) collectFailedRestores(emit emitFunc) {
 	}
 }
 
-// startedOnAnEtcd is false for the jobs of other drivers, and for those of Kubernetes applications, whose delegates are counted.
+// startedOnAnEtcd reports whether a job has captured an etcd. That excludes the jobs of other drivers. It also excludes
+// the jobs of Kubernetes applications, because their delegates are counted instead.
 func startedOnAnEtcd(job *backupsv1alpha1.RestoreJob) bool {
-	return !job.IsDelegated() && meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionCaptured) != nil
+	captured := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionCaptured) != nil
+	return captured && !job.IsDelegated()
 }
 
 func (o *objects) collectLostRuns(emit emitFunc) {

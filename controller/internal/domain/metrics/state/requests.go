@@ -16,10 +16,13 @@ import (
 )
 
 var (
-	requestCount  = newDesc("opsrequests", "EtcdOpsRequests of a cluster, by phase.", "namespace", "application", "phase")
-	requestFailed = newDesc("opsrequest_failed", "An EtcdOpsRequest that failed, and whose change is still wanted. Always 1.",
+	requestCount = newDesc("opsrequests", "EtcdOpsRequests of a cluster, by phase.",
+		"namespace", "application", "phase")
+	requestFailed = newDesc("opsrequest_failed",
+		"An EtcdOpsRequest that failed, and whose change is still wanted. Always 1.",
 		"namespace", "application", "type", "request", "reason")
-	requestProposed = newDesc("opsrequest_proposed_timestamp_seconds", "When an EtcdOpsRequest that awaits approval was created.",
+	requestProposed = newDesc("opsrequest_proposed_timestamp_seconds",
+		"When an EtcdOpsRequest that awaits approval was created.",
 		"namespace", "application", "type", "request")
 	requestProgress = newDesc("opsrequest_progress_timestamp_seconds",
 		"When an approved, unfinished EtcdOpsRequest was created, started or last finished a member.",
@@ -28,20 +31,25 @@ var (
 
 type request = opsv1alpha1.EtcdOpsRequest
 
-// collectRequests emits at most one series per metric, cluster and type or phase, however many requests a tenant creates.
+// collectRequests emits at most one series per metric, cluster and type or phase, however many requests a tenant
+// creates.
 func (o *objects) collectRequests(emit emitFunc) {
 	clusters := map[client.ObjectKey]*unstructured.Unstructured{}
 	for i := range o.clusters.Items {
 		clusters[client.ObjectKeyFromObject(&o.clusters.Items[i])] = &o.clusters.Items[i]
 	}
+
 	byCluster := map[client.ObjectKey][]*request{}
 	for i := range o.requests.Items {
 		r := &o.requests.Items[i]
-		// A request that has started may have deleted its cluster. Any other name is just text that a tenant wrote.
-		if key := (client.ObjectKey{Namespace: r.Namespace, Name: r.Spec.ClusterRef.Name}); clusters[key] != nil || r.Status.StartedAt != nil {
+		key := client.ObjectKey{Namespace: r.Namespace, Name: r.Spec.ClusterRef.Name}
+		// A request that has started may have deleted its cluster. Otherwise, the name of a cluster that does not exist
+		// is just text that a tenant wrote.
+		if clusters[key] != nil || r.Status.StartedAt != nil {
 			byCluster[key] = append(byCluster[key], r)
 		}
 	}
+
 	for key, all := range byCluster {
 		requests.Sort(all)
 		collectPhases(emit, key, all)
@@ -64,13 +72,18 @@ func collectPhases(emit emitFunc, key client.ObjectKey, all []*request) {
 func collectUnfinished(emit emitFunc, key client.ObjectKey, oldestFirst []*request) {
 	reported := map[*prometheus.Desc]sets.Set[opsv1alpha1.Type]{requestProposed: {}, requestProgress: {}}
 	for _, r := range oldestFirst {
-		d, since := requestProgress, requests.LastProgress(r)
-		if r.AwaitsWord() {
-			d, since = requestProposed, r.CreationTimestamp.Time
+		if r.Status.Phase.Terminal() {
+			continue
 		}
-		if !r.Status.Phase.Terminal() && !reported[d].Has(r.Spec.Type) {
-			reported[d].Insert(r.Spec.Type)
-			emit(d, since.Unix(), key.Namespace, key.Name, string(r.Spec.Type), r.Name)
+		metric := requestProgress
+		since := requests.LastProgress(r)
+		if r.AwaitsWord() {
+			metric = requestProposed
+			since = r.CreationTimestamp.Time
+		}
+		if !reported[metric].Has(r.Spec.Type) {
+			reported[metric].Insert(r.Spec.Type)
+			emit(metric, since.Unix(), key.Namespace, key.Name, string(r.Spec.Type), r.Name)
 		}
 	}
 }
@@ -82,7 +95,8 @@ func collectFailures(emit emitFunc, key client.ObjectKey, oldestFirst []*request
 		current = new(membersCurrent(cluster))
 	}
 	for _, r := range requests.Failures(oldestFirst, current) {
-		emit(requestFailed, 1, key.Namespace, key.Name, string(r.Spec.Type), r.Name, status.ReadyReason(r.Status.Conditions))
+		reason := status.ReadyReason(r.Status.Conditions)
+		emit(requestFailed, 1, key.Namespace, key.Name, string(r.Spec.Type), r.Name, reason)
 	}
 }
 
@@ -91,9 +105,12 @@ func membersCurrent(cluster *unstructured.Unstructured) metav1.Condition {
 	field, _, _ := unstructured.NestedFieldNoCopy(cluster.Object, "status", "conditions")
 	conditions, _ := field.([]any)
 	for _, item := range conditions {
+		raw, _ := item.(map[string]any)
+		if raw["type"] != requests.ConditionMembersCurrent {
+			continue
+		}
 		var c metav1.Condition
-		if raw, _ := item.(map[string]any); raw["type"] == requests.ConditionMembersCurrent &&
-			runtime.DefaultUnstructuredConverter.FromUnstructured(raw, &c) == nil {
+		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(raw, &c); err == nil {
 			return c
 		}
 	}
