@@ -3,7 +3,6 @@ package ratelimit
 import (
 	"context"
 	"errors"
-	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -13,51 +12,68 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-// raceRetries is how often a reconcile may lose a race in a row before that is an error. These retries take at least five seconds, which
-// is enough for a cache to catch up. An object that is still missing or conflicting by then is a real problem.
+// raceRetries is how often a reconcile may lose a race in a row before that is an error. These retries take at least
+// five seconds, which is enough for a cache to catch up. An object that is still missing or conflicting by then is a
+// real problem.
 const raceRetries = 10
 
 // retry handles a failed reconcile. It returns only real errors, which controller-runtime logs and counts in
-// controller_runtime_reconcile_errors_total. Expected ones are retried with the same backoff, and logged at the debug level.
-func (p *backoff) retry(ctx context.Context, request reconcile.Request, err error) (reconcile.Result, error) {
-	failures := p.countFailures(request, err)
-	expected := func(err error) bool { return isWait(err) || isRace(err) && failures <= raceRetries }
+// controller_runtime_reconcile_errors_total. Expected errors are retried with the same backoff, and logged at the debug
+// level.
+func (b *backoff) retry(ctx context.Context, request reconcile.Request, err error) (reconcile.Result, error) {
+	failures := b.countFailures(request, err)
+	mayBeRace := failures <= raceRetries
+	expected := func(err error) bool {
+		if isWait(err) {
+			return true
+		}
+		return mayBeRace && isRace(err)
+	}
 	shuttingDown := errors.Is(ctx.Err(), context.Canceled) // the next leader repeats the reconcile
 	if !shuttingDown && !allCauses(err, expected) {
 		return reconcile.Result{}, err
 	}
 	log.FromContext(ctx).V(1).Info("retrying", "cause", err.Error())
-	return reconcile.Result{RequeueAfter: p.When(request)}, nil
+	return reconcile.Result{RequeueAfter: b.When(request)}, nil
 }
 
-// countFailures records the result of a reconcile, and returns how many have failed in a row. NumRequeues would also count waits, and
-// failures before a recent success.
-func (p *backoff) countFailures(request reconcile.Request, err error) int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+// countFailures records the result of a reconcile, and returns how many have failed in a row. NumRequeues would also
+// count waits, and failures before a recent success.
+func (b *backoff) countFailures(request reconcile.Request, err error) int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	if err == nil || allCauses(err, isWait) {
-		delete(p.failures, request)
+		delete(b.failures, request)
 		return 0
 	}
-	p.failures[request]++
-	return p.failures[request]
+	b.failures[request]++
+	return b.failures[request]
 }
 
-// isWait reports whether the error ends without the controller's doing, however long that takes.
+// isWait reports whether the error is a wait for something outside the controller, which may take any time.
 func isWait(err error) bool {
 	return fault.ClassOf(err) == fault.Waiting || apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause)
 }
 
 // isRace reports whether the reconcile may have worked on an outdated view.
 func isRace(err error) bool {
-	return fault.ClassOf(err) == fault.Conflict || apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) || apierrors.IsNotFound(err)
+	return fault.ClassOf(err) == fault.Conflict ||
+		apierrors.IsConflict(err) ||
+		apierrors.IsAlreadyExists(err) ||
+		apierrors.IsNotFound(err)
 }
 
-// allCauses reports whether err matches, or each of its parts if it joins several. One expected error must not hide a real one.
+// allCauses reports whether err matches. If err joins several errors, all of them must match, so that an expected error
+// does not hide a real error.
 func allCauses(err error, matches func(error) bool) bool {
 	var joined interface{ Unwrap() []error }
 	if !errors.As(err, &joined) {
 		return matches(err)
 	}
-	return !slices.ContainsFunc(joined.Unwrap(), func(part error) bool { return !allCauses(part, matches) })
+	for _, part := range joined.Unwrap() {
+		if !allCauses(part, matches) {
+			return false
+		}
+	}
+	return true
 }

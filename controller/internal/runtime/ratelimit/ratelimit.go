@@ -14,8 +14,9 @@ import (
 
 const (
 	minDelay = 5 * time.Millisecond
-	// maxDelay limits how long the end of an outage goes unnoticed. controller-runtime's default grows to about 15 minutes, but a Plan's
-	// run has only five, and a tenant has no etcd while its cluster is being replaced.
+	// maxDelay limits how long the end of an outage goes unnoticed. controller-runtime's default grows to about 15
+	// minutes, but a Plan's run must start within five minutes, and a tenant has no etcd while its cluster is being
+	// replaced.
 	maxDelay = 30 * time.Second
 )
 
@@ -24,95 +25,103 @@ func NewLimiter[T comparable]() workqueue.TypedRateLimiter[T] {
 	return workqueue.NewTypedItemExponentialFailureRateLimiter[T](minDelay, maxDelay)
 }
 
-// Complete builds a controller that waits out the backoff after a failed reconcile, even if events arrive meanwhile. Middleware
-// that is not nil wraps the reconciler.
+// Complete builds a controller that waits out the backoff after a failed reconcile, even if events arrive meanwhile.
+// Middleware that is not nil wraps the reconciler.
 func Complete(
-	b *builder.Builder, options controller.Options, inner reconcile.Reconciler, middleware ...func(reconcile.Reconciler) reconcile.Reconciler,
+	b *builder.Builder, options controller.Options, inner reconcile.Reconciler,
+	middleware ...func(reconcile.Reconciler) reconcile.Reconciler,
 ) error {
 	for _, wrap := range middleware {
 		if wrap != nil {
 			inner = wrap(inner)
 		}
 	}
-	p := newBackoff(time.Now)
-	options.RateLimiter = p
-	return b.WithOptions(options).Complete(p.enforce(inner))
+	limiter := newBackoff(time.Now)
+	options.RateLimiter = limiter
+	return b.WithOptions(options).Complete(limiter.enforce(inner))
 }
 
-// backoff enforces the retry delays of one controller. The work queue alone does not: every event enqueues its object immediately, and a
-// failed attempt may itself cause events for this and other objects, for example by acquiring and releasing a lock.
+// backoff enforces the retry delays of one controller. The work queue alone does not: every event enqueues its object
+// immediately, and a failed attempt may itself cause events for this and other objects, for example by acquiring and
+// releasing a lock.
 type backoff struct {
 	now    func() time.Time
 	delays workqueue.TypedRateLimiter[reconcile.Request]
 
 	mu       sync.Mutex
-	ends     map[reconcile.Request]time.Time
-	sweepAt  int
-	failures map[reconcile.Request]int // in a row
+	ends     map[reconcile.Request]time.Time // when each object's delay ends
+	sweepAt  int                             // the size of ends at which its old entries are removed
+	failures map[reconcile.Request]int       // each object's consecutive failures
 }
 
+// minSweep is the lowest value of sweepAt.
 const minSweep = 64
 
 func newBackoff(now func() time.Time) *backoff {
 	return &backoff{
-		now: now, delays: NewLimiter[reconcile.Request](), ends: map[reconcile.Request]time.Time{}, sweepAt: minSweep,
+		now:      now,
+		delays:   NewLimiter[reconcile.Request](),
+		ends:     map[reconcile.Request]time.Time{},
+		sweepAt:  minSweep,
 		failures: map[reconcile.Request]int{},
 	}
 }
 
 // enforce wraps a reconciler so that it is not called before the object's delay has elapsed.
-func (p *backoff) enforce(inner reconcile.Reconciler) reconcile.Reconciler {
+func (b *backoff) enforce(inner reconcile.Reconciler) reconcile.Reconciler {
 	return reconcile.Func(func(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
-		if left := p.remaining(request); left > 0 {
+		if left := b.remaining(request); left > 0 {
 			return reconcile.Result{RequeueAfter: left}, nil
 		}
 		result, err := inner.Reconcile(ctx, request)
 		if err != nil {
-			return p.retry(ctx, request, err)
+			return b.retry(ctx, request, err)
 		}
-		p.countFailures(request, nil)
+		b.countFailures(request, nil)
 		return result, nil
 	})
 }
 
-func (p *backoff) remaining(request reconcile.Request) time.Duration {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.ends[request].Sub(p.now())
+func (b *backoff) remaining(request reconcile.Request) time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.ends[request].Sub(b.now())
 }
 
 // When implements workqueue.TypedRateLimiter: it is called after a failed reconcile.
-func (p *backoff) When(request reconcile.Request) time.Duration {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	now := p.now()
-	p.forget(request, now)
-	delay := p.delays.When(request)
-	p.ends[request] = now.Add(delay)
-	if len(p.ends) >= p.sweepAt { // finished objects are never reconciled again, so their entries must be swept
-		for r := range p.ends {
-			p.forget(r, now)
+func (b *backoff) When(request reconcile.Request) time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	now := b.now()
+	b.forget(request, now)
+	delay := b.delays.When(request)
+	b.ends[request] = now.Add(delay)
+
+	// Finished objects are never reconciled again, so their entries must be swept.
+	if len(b.ends) >= b.sweepAt {
+		for r := range b.ends {
+			b.forget(r, now)
 		}
-		p.sweepAt = max(minSweep, 2*len(p.ends))
+		b.sweepAt = max(minSweep, 2*len(b.ends))
 	}
 	return delay
 }
 
 // Forget implements workqueue.TypedRateLimiter: it is called after a successful or postponed reconcile.
-func (p *backoff) Forget(request reconcile.Request) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.forget(request, p.now())
+func (b *backoff) Forget(request reconcile.Request) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.forget(request, b.now())
 }
 
-// forget resets the delay once the object has not failed for a while. One success is not enough: two jobs that block each other succeed
-// now and then, and would trigger each other endlessly.
-func (p *backoff) forget(request reconcile.Request, now time.Time) {
-	if end, ok := p.ends[request]; ok && now.Sub(end) >= maxDelay {
-		delete(p.ends, request)
-		p.delays.Forget(request)
+// forget resets the delay once the object has not failed for a while. One success is not enough: two jobs that block
+// each other succeed now and then, and would trigger each other endlessly.
+func (b *backoff) forget(request reconcile.Request, now time.Time) {
+	if end, ok := b.ends[request]; ok && now.Sub(end) >= maxDelay {
+		delete(b.ends, request)
+		b.delays.Forget(request)
 	}
 }
 
 // NumRequeues implements workqueue.TypedRateLimiter.
-func (p *backoff) NumRequeues(request reconcile.Request) int { return p.delays.NumRequeues(request) }
+func (b *backoff) NumRequeues(request reconcile.Request) int { return b.delays.NumRequeues(request) }
