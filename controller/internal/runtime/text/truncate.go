@@ -4,7 +4,8 @@ import "unicode/utf8"
 
 const ellipsis = "…"
 
-// Truncate returns s if it has at most limit bytes. Otherwise it cuts s between two runes and appends an ellipsis, within the limit.
+// Truncate returns s if it has at most limit bytes. Otherwise it cuts s between two runes and appends an ellipsis,
+// within the limit.
 func Truncate(s string, limit int) string {
 	if len(s) <= limit {
 		return s
