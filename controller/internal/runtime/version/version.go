@@ -6,8 +6,8 @@ import "runtime/debug"
 // stamped is set by the linker, to the output of hack/version.sh.
 var stamped string
 
-// String returns the version, such as v1.2.3: the one that make took from Git, or else the one that go install recorded, or else
-// v0.0.0-dev.
+// String returns the version, such as v1.2.3. It prefers the version that make took from Git to the version that go
+// install recorded. Without either, it returns v0.0.0-dev.
 func String() string {
 	info, _ := debug.ReadBuildInfo()
 	return choose(stamped, info)
@@ -17,7 +17,8 @@ func choose(linked string, info *debug.BuildInfo) string {
 	if linked != "" {
 		return linked
 	}
-	if info != nil && info.Main.Version != "" && info.Main.Version != "(devel)" {
+	recorded := info != nil && info.Main.Version != "" && info.Main.Version != "(devel)"
+	if recorded {
 		return info.Main.Version
 	}
 	return "v0.0.0-dev"
