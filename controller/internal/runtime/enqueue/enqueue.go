@@ -16,12 +16,14 @@ import (
 )
 
 // All returns a request for each object that a cache lists.
-func All(ctx context.Context, cache client.Reader, list client.ObjectList, options ...client.ListOption) []reconcile.Request {
+func All(
+	ctx context.Context, cache client.Reader, list client.ObjectList, options ...client.ListOption,
+) []reconcile.Request {
 	return Matching(ctx, cache, list, func(client.Object) bool { return true }, options...)
 }
 
-// Matching returns a request for each listed object that matches. match gets the cache's own objects, and must not modify them. An error is
-// only logged, because an event handler cannot be retried.
+// Matching returns a request for each listed object that matches. match gets the cache's own objects, and must not
+// modify them. An error is only logged, because an event handler cannot be retried.
 func Matching[T client.Object](
 	ctx context.Context, cache client.Reader, list client.ObjectList, match func(T) bool, options ...client.ListOption,
 ) (requests []reconcile.Request) {
@@ -35,12 +37,13 @@ func Matching[T client.Object](
 		})
 	}
 	if err != nil && ctx.Err() == nil {
-		log.FromContext(ctx).Error(err, "cannot list the objects that an event concerns", "list", fmt.Sprintf("%T", list))
+		log.FromContext(ctx).Error(err, "cannot list the objects that an event concerns",
+			"list", fmt.Sprintf("%T", list))
 	}
 	return requests
 }
 
-// Named enqueues the object of that name in the namespace of the event's object, unless the name is empty.
+// Named enqueues one object in the namespace of the event's object. The function returns its name, or "" for none.
 func Named[T client.Object](name func(T) string) handler.EventHandler {
 	return handler.EnqueueRequestsFromMapFunc(func(_ context.Context, o client.Object) []reconcile.Request {
 		if o, ok := o.(T); ok && name(o) != "" {
@@ -59,12 +62,16 @@ func Label(key string) func(client.Object) string {
 func Update[T client.Object](accept func(before, after T) bool) func(event.UpdateEvent) bool {
 	return func(e event.UpdateEvent) bool {
 		before, ok := e.ObjectOld.(T)
-		after, ok2 := e.ObjectNew.(T)
-		return ok && ok2 && accept(before, after)
+		if !ok {
+			return false
+		}
+		after, ok := e.ObjectNew.(T)
+		return ok && accept(before, after)
 	}
 }
 
-// OnUpdateOrDelete accepts deletions and some updates, but no creations, which include all objects at the start.
+// OnUpdateOrDelete accepts deletions, and the updates that the function accepts. It ignores creations, because every
+// existing object is reported as created when the controller starts.
 func OnUpdateOrDelete(updated func(event.UpdateEvent) bool) predicate.Funcs {
 	return predicate.Funcs{UpdateFunc: updated, CreateFunc: func(event.CreateEvent) bool { return false }}
 }
