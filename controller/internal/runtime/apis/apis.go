@@ -25,8 +25,8 @@ func Served(c client.Client, o client.Object) (bool, error) {
 	return true, nil
 }
 
-// Missing reports whether the API server is known not to serve a kind. A discovery error counts as served, so that no watch is skipped
-// by mistake.
+// Missing reports whether the API server is known not to serve a kind. A discovery error counts as served, so that no
+// watch is skipped by mistake.
 func Missing(mapper meta.RESTMapper, kind schema.GroupVersionKind) bool {
 	_, err := mapper.RESTMapping(kind.GroupKind(), kind.Version)
 	return meta.IsNoMatchError(err)
