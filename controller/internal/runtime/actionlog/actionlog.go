@@ -1,7 +1,9 @@
-// Package actionlog logs disruptive actions at the default level, so that the log shows what the controller did to a tenant.
+// Package actionlog logs disruptive actions at the default level, so that the log shows what the controller did to a
+// tenant.
 //
-// Each line has the keys action, target and cause. The logger of the reconcile adds the request or job. Deletions and evictions are
-// logged by the client (see NewClient), and the state machine supplies the cause, so most code does not need this package.
+// Each line has the keys action, target and cause. The logger of the reconcile adds the request or job. Deletions and
+// evictions are logged by the client (see NewClient), and the state machine supplies the cause, so most code does not
+// need this package.
 package actionlog
 
 import (
@@ -38,27 +40,30 @@ const (
 
 type causeKey struct{}
 
-// WithCause returns a context whose actions are logged with this cause. It replaces an earlier one, and must not contain a secret.
+// WithCause returns a context whose actions are logged with this cause. The cause replaces an earlier cause, and must
+// not contain a secret.
 func WithCause(ctx context.Context, cause string) context.Context {
 	return context.WithValue(ctx, causeKey{}, cause)
 }
 
-// Log logs one action. Call it once the action has succeeded, or before one that takes long. The message should name the target, because
-// the logger drops a message that repeats too often within a second.
+// Log logs one action. Call it once the action has succeeded, or before the action if it takes long. The message should
+// name the target, because the logger drops a message that repeats too often within a second.
 func Log(ctx context.Context, action Action, target, message string, keysAndValues ...any) {
 	cause, _ := ctx.Value(causeKey{}).(string)
-	log.FromContext(ctx).Info(message, append([]any{"action", string(action), "target", target, "cause", cause}, keysAndValues...)...)
+	fields := append([]any{"action", string(action), "target", target, "cause", cause}, keysAndValues...)
+	log.FromContext(ctx).Info(message, fields...)
 }
 
-// Scaled logs a change of the number of replicas, if there is one.
+// Scaled logs a change of the number of replicas. It logs nothing if the number is the same.
 func Scaled(ctx context.Context, target string, from, to int) {
+	if to == from {
+		return
+	}
 	action := ScaleUp
 	if to < from {
 		action = ScaleDown
 	}
-	if to != from {
-		Log(ctx, action, target, fmt.Sprintf("scaled %s from %d to %d", target, from, to))
-	}
+	Log(ctx, action, target, fmt.Sprintf("scaled %s from %d to %d", target, from, to))
 }
 
 // Object returns the target for a Kubernetes object.
