@@ -25,7 +25,8 @@ func Capture(t *testing.T) (context.Context, *Log) {
 		var line struct{ Action, Target, Cause string }
 		require.NoError(t, json.Unmarshal([]byte(raw), &line))
 		if line.Action != "" {
-			captured.Actions, captured.Causes = append(captured.Actions, line.Action+" "+line.Target), append(captured.Causes, line.Cause)
+			captured.Actions = append(captured.Actions, line.Action+" "+line.Target)
+			captured.Causes = append(captured.Causes, line.Cause)
 		}
 	}, funcr.Options{})
 	return log.IntoContext(t.Context(), logger), captured
