@@ -1,4 +1,5 @@
-// Package status sets the Ready, Reconciling and Stalled conditions, limits message lengths and patches an object's status.
+// Package status sets the Ready, Reconciling and Stalled conditions, limits message lengths and patches an object's
+// status.
 package status
 
 import (
@@ -27,8 +28,11 @@ const MaxMessage = 4096
 // Truncate shortens a message to at most MaxMessage bytes.
 func Truncate(msg string) string { return text.Truncate(msg, MaxMessage) }
 
+// maxBrief is the maximum length of one cause in bytes.
+const maxBrief = 400
+
 // Brief shortens one cause, so that it does not fill the whole message.
-func Brief(s string) string { return text.Truncate(s, 400) }
+func Brief(s string) string { return text.Truncate(s, maxBrief) }
 
 // Conditions edits the conditions of one object for one generation.
 type Conditions struct {
@@ -39,11 +43,15 @@ type Conditions struct {
 // Set sets one condition. The transition time changes only if the status does.
 func (c Conditions) Set(kind string, status metav1.ConditionStatus, reason, format string, args ...any) {
 	meta.SetStatusCondition(c.List, metav1.Condition{
-		Type: kind, Status: status, ObservedGeneration: c.Generation, Reason: reason, Message: Truncate(fmt.Sprintf(format, args...)),
+		Type:               kind,
+		Status:             status,
+		ObservedGeneration: c.Generation,
+		Reason:             reason,
+		Message:            Truncate(fmt.Sprintf(format, args...)),
 	})
 }
 
-// SetAt sets a condition whose transition time stores a time of its own.
+// SetAt sets a condition whose lastTransitionTime stores the given time, instead of the time of its last change.
 func (c Conditions) SetAt(at time.Time, kind string, status metav1.ConditionStatus, reason, message string) {
 	c.Set(kind, status, reason, "%s", message)
 	meta.FindStatusCondition(*c.List, kind).LastTransitionTime = metav1.NewTime(at).Rfc3339Copy()
@@ -70,8 +78,8 @@ func (c Conditions) Failed(reason, format string, args ...any) {
 	meta.RemoveStatusCondition(c.List, Reconciling)
 }
 
-// Patch saves the difference between before and after to the status subresource, with optimistic locking, and reports whether there was
-// one. On success, after has the new resource version.
+// Patch saves the difference between before and after to the status subresource, with optimistic locking. It reports
+// whether there was a difference. On success, after has the new resource version.
 func Patch(ctx context.Context, c client.Client, before, after client.Object) (bool, error) {
 	if equality.Semantic.DeepEqual(before, after) {
 		return false, nil

@@ -8,15 +8,16 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// WithoutSubresource returns a client whose status patches go to the main resource, together with labels and annotations, for kinds
-// without a status subresource. If the installed CRD has one after all, the status is saved with a second patch.
+// WithoutSubresource returns a client whose status patches go to the main resource, together with labels and
+// annotations, for kinds without a status subresource. If the installed CRD has one after all, the status is saved with
+// a second patch.
 func WithoutSubresource(c client.Client) client.Client { return mainResourceClient{c} }
 
 type mainResourceClient struct{ client.Client }
 
 // Status implements client.StatusClient.
-func (t mainResourceClient) Status() client.SubResourceWriter {
-	return mainResourceWriter{t.Client.Status(), t.Client}
+func (c mainResourceClient) Status() client.SubResourceWriter {
+	return mainResourceWriter{SubResourceWriter: c.Client.Status(), client: c.Client}
 }
 
 type mainResourceWriter struct {
@@ -25,17 +26,30 @@ type mainResourceWriter struct {
 }
 
 // Patch implements client.SubResourceWriter.
-func (w mainResourceWriter) Patch(ctx context.Context, o client.Object, patch client.Patch, opts ...client.SubResourcePatchOption) error {
+func (w mainResourceWriter) Patch(
+	ctx context.Context, o client.Object, patch client.Patch, opts ...client.SubResourcePatchOption,
+) error {
 	wanted, ok := o.DeepCopyObject().(client.Object)
-	if err := w.client.Patch(ctx, o, patch); err != nil || !ok || sameStatus(wanted, o) {
+	if err := w.client.Patch(ctx, o, patch); err != nil {
 		return err
 	}
+	if !ok || sameStatus(wanted, o) {
+		return nil
+	}
+
+	// The API server has ignored the status, so the CRD has a status subresource.
 	wanted.SetResourceVersion(o.GetResourceVersion())
 	return w.SubResourceWriter.Patch(ctx, wanted, client.MergeFrom(o), opts...)
 }
 
 func sameStatus(a, b client.Object) bool {
-	one, err := runtime.DefaultUnstructuredConverter.ToUnstructured(a)
-	other, err2 := runtime.DefaultUnstructuredConverter.ToUnstructured(b)
-	return err == nil && err2 == nil && equality.Semantic.DeepEqual(one["status"], other["status"])
+	fieldsOfA, err := runtime.DefaultUnstructuredConverter.ToUnstructured(a)
+	if err != nil {
+		return false
+	}
+	fieldsOfB, err := runtime.DefaultUnstructuredConverter.ToUnstructured(b)
+	if err != nil {
+		return false
+	}
+	return equality.Semantic.DeepEqual(fieldsOfA["status"], fieldsOfB["status"])
 }

@@ -8,8 +8,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// WriteTracker remembers the version of each object that this process wrote last. Reconciling an older version from a lagging cache
-// would only end in a conflict, and the watch will deliver the newer one. The zero value is ready to use.
+// WriteTracker remembers the version of each object that this process wrote last. Reconciling an older version from a
+// lagging cache would only end in a conflict, and the watch will deliver the newer one. The zero value is ready to use.
 type WriteTracker struct {
 	mu       sync.Mutex
 	versions map[types.UID]string
@@ -25,7 +25,8 @@ func (w *WriteTracker) Record(o client.Object) {
 	w.versions[o.GetUID()] = o.GetResourceVersion()
 }
 
-// IsStale reports whether an object is older than the last write. Once the cache has caught up, the object is forgotten.
+// IsStale reports whether an object is older than the last write. Once the cache has caught up, the object is
+// forgotten.
 func (w *WriteTracker) IsStale(o client.Object) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
