@@ -1,5 +1,5 @@
-// Package certificates finds what will break an etcd's TLS connections later: certificates that cert-manager has not renewed in time, and
-// programs that still trust a CA certificate from before its renewal.
+// Package certificates finds what will break an etcd's TLS connections later: certificates that cert-manager has not
+// renewed in time, and programs that still trust a CA certificate from before its renewal.
 package certificates
 
 import (
@@ -41,12 +41,14 @@ type Etcd struct {
 	Cluster *etcdv1alpha2.EtcdCluster
 	// OldestStart is when the member that has run for longest started. It is zero if none runs.
 	OldestStart time.Time
-	// ControlPlanes returns those that keep their data in this etcd. It is called only after the renewal of a CA.
+	// ControlPlanes returns the control planes that keep their data in this etcd. It is called only after the renewal
+	// of a CA.
 	ControlPlanes func(context.Context) ([]*kamajiv1alpha1.TenantControlPlane, error)
 	// Previous is the result of the last inspection.
 	Previous protectionv1alpha1.Certificates
 }
 
+// inspection holds the input and the growing result of one call of Inspect.
 type inspection struct {
 	Etcd
 	reader client.Reader
@@ -54,36 +56,44 @@ type inspection struct {
 	result protectionv1alpha1.Certificates
 }
 
-// Inspect reads an etcd's Secrets, and the cert-manager objects behind them. reader must not be a cache. A Secret that is missing or
-// invalid is passed over: the connection check and the checks before a restart report that.
-func Inspect(ctx context.Context, reader client.Reader, etcd Etcd, now time.Time) (protectionv1alpha1.Certificates, error) {
-	in := &inspection{Etcd: etcd, reader: reader, now: now}
+// Inspect reads an etcd's Secrets, and the cert-manager objects behind them. reader must not be a cache. A Secret that
+// is missing or invalid is passed over: the connection check and the checks before a restart report that.
+func Inspect(
+	ctx context.Context,
+	reader client.Reader,
+	etcd Etcd,
+	now time.Time,
+) (protectionv1alpha1.Certificates, error) {
+	insp := &inspection{Etcd: etcd, reader: reader, now: now}
 	cluster := etcd.Cluster
+
 	var inspected []string
 	for _, name := range []string{cluster.ServerSecret(), cluster.PeerSecret(), cluster.OperatorClientSecret()} {
 		if slices.Contains(inspected, name) {
 			continue
 		}
 		inspected = append(inspected, name)
-		leaf, err := in.readSecret(ctx, cluster.Namespace, name, corev1.TLSCertKey)
+
+		leaf, err := insp.readSecret(ctx, cluster.Namespace, name, corev1.TLSCertKey)
 		if err != nil {
-			return in.result, err
+			return insp.result, err
 		}
 		if leaf == nil {
 			continue
 		}
-		if err := in.checkRenewal(ctx, leaf); err != nil {
-			return in.result, err
+		if err := insp.checkRenewal(ctx, leaf); err != nil {
+			return insp.result, err
 		}
+
 		mountedByMembers := name == cluster.ServerSecret() || name == cluster.PeerSecret()
 		if !mountedByMembers {
 			continue
 		}
-		if err := in.checkCA(ctx, leaf); err != nil {
-			return in.result, err
+		if err := insp.checkCA(ctx, leaf); err != nil {
+			return insp.result, err
 		}
 	}
-	return in.result, nil
+	return insp.result, nil
 }
 
 // secret is a Secret with its parsed certificates.
@@ -94,43 +104,46 @@ type secret struct {
 }
 
 // readSecret returns nil if the name is empty, the Secret does not exist, or it has no certificate under key.
-func (in *inspection) readSecret(ctx context.Context, namespace, name, key string) (*secret, error) {
+func (insp *inspection) readSecret(ctx context.Context, namespace, name, key string) (*secret, error) {
 	if name == "" {
 		return nil, nil
 	}
 	s := &secret{Secret: &corev1.Secret{}}
-	err := in.reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, s.Secret)
+	err := insp.reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, s.Secret)
 	if apierrors.IsNotFound(err) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read Secret %s/%s: %w", namespace, name, err)
 	}
+
 	if chain, _ := cert.ParseCertsPEM(s.Data[key]); len(chain) > 0 {
 		s.certificate = chain[0]
 	}
 	if s.certificate == nil {
 		return nil, nil
 	}
-	// Of a bundle, the certificate that lasts longest decides until when its clients can connect.
+
+	// In a CA bundle, the certificate that expires last decides how long clients can connect.
 	if bundle, _ := cert.ParseCertsPEM(s.Data[caKey]); len(bundle) > 0 {
 		s.ca = slices.MaxFunc(bundle, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
 	}
 	return s, nil
 }
 
-// readCertManagerObject returns an object in the etcd's namespace, or nil if the name is empty or the object does not exist.
-func (in *inspection) readCertManagerObject(ctx context.Context, kind, name string) (map[string]any, error) {
+// readCertManagerObject returns an object in the etcd's namespace, or nil if the name is empty or the object does not
+// exist.
+func (insp *inspection) readCertManagerObject(ctx context.Context, kind, name string) (map[string]any, error) {
 	if name == "" {
 		return nil, nil
 	}
 	object := apis.Unstructured(certManager.WithKind(kind))
-	err := in.reader.Get(ctx, client.ObjectKey{Namespace: in.Cluster.Namespace, Name: name}, object)
+	err := insp.reader.Get(ctx, client.ObjectKey{Namespace: insp.Cluster.Namespace, Name: name}, object)
 	if apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read %s %s/%s: %w", kind, in.Cluster.Namespace, name, err)
+		return nil, fmt.Errorf("read %s %s/%s: %w", kind, insp.Cluster.Namespace, name, err)
 	}
 	return object.Object, nil
 }
@@ -141,17 +154,17 @@ func stringField(object map[string]any, path ...string) string {
 }
 
 // report adds a problem, unless it is listed already.
-func (in *inspection) report(reason, message string) {
-	for _, p := range in.result.Problems {
+func (insp *inspection) report(reason, message string) {
+	for _, p := range insp.result.Problems {
 		if p.Message == message {
 			return
 		}
 	}
-	in.result.Problems = append(in.result.Problems, protectionv1alpha1.Problem{
+	insp.result.Problems = append(insp.result.Problems, protectionv1alpha1.Problem{
 		Area:    protectionv1alpha1.AreaCertificates,
 		Reason:  reason,
 		Message: message,
 	})
 }
 
-func format(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }

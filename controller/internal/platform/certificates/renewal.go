@@ -8,41 +8,47 @@ import (
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 )
 
-// renewalGrace is how long cert-manager may take for a renewal. A short-lived certificate gets a quarter of its remaining time instead.
+// renewalGrace is how long cert-manager may take for a renewal. A short-lived certificate gets a quarter of its
+// remaining time instead.
 const renewalGrace = time.Hour
 
 // checkRenewal reports a certificate that should have been renewed by now.
-func (in *inspection) checkRenewal(ctx context.Context, s *secret) error {
+func (insp *inspection) checkRenewal(ctx context.Context, s *secret) error {
 	name := s.Annotations[annotationCertificate]
-	object, err := in.readCertManagerObject(ctx, "Certificate", name)
+	object, err := insp.readCertManagerObject(ctx, "Certificate", name)
 	if err != nil {
 		return err
 	}
+
 	expiry := s.certificate.NotAfter
 	due := renewalTime(s, object)
 	grace := min(renewalGrace, expiry.Sub(due)/4)
-	if !in.now.After(due.Add(grace)) {
+	if !insp.now.After(due.Add(grace)) {
 		return nil
 	}
+
 	state := "expires"
-	if in.now.After(expiry) {
+	if insp.now.After(expiry) {
 		state = "expired"
 	}
-	remedy := "No Certificate renews it. Upgrade the release to recreate its Certificate, or replace the certificate in the Secret."
+	remedy := "No Certificate renews it. Upgrade the release to recreate its Certificate, or replace the " +
+		"certificate in the Secret."
 	if object != nil {
-		remedy = "Find out why cert-manager has not renewed it: kubectl -n " + s.Namespace + " describe certificate " + name
+		remedy = "Find out why cert-manager has not renewed it: kubectl -n " + s.Namespace +
+			" describe certificate " + name
 	}
-	in.report(protectionv1alpha1.ProblemCertificateOverdue,
-		fmt.Sprintf("The certificate in Secret %s was due for renewal at %s, and %s at %s. %s", s.Name, format(due), state, format(expiry), remedy))
+	insp.report(protectionv1alpha1.ProblemCertificateOverdue,
+		fmt.Sprintf("The certificate in Secret %s was due for renewal at %s, and %s at %s. %s",
+			s.Name, formatTime(due), state, formatTime(expiry), remedy))
 	return nil
 }
 
-// renewalTime returns the time in the status of the Secret's Certificate, which may be nil. If that status describes another certificate,
-// it returns cert-manager's default, which is after two thirds of the lifetime.
+// renewalTime returns the renewal time from the status of the Secret's Certificate. The Certificate may be nil. If that
+// status describes another certificate, it returns cert-manager's default, which is after two thirds of the lifetime.
 func renewalTime(s *secret, certificate map[string]any) time.Time {
 	from := s.certificate.NotBefore
 	until := s.certificate.NotAfter
-	if stringField(certificate, "status", "notAfter") == format(until) {
+	if stringField(certificate, "status", "notAfter") == formatTime(until) {
 		if due, err := time.Parse(time.RFC3339, stringField(certificate, "status", "renewalTime")); err == nil {
 			return due
 		}

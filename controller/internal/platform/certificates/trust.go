@@ -14,32 +14,37 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
-// firstIssuance is how long after the creation of a Secret a CA certificate still counts as its first. Charts create empty Secrets ahead.
+// firstIssuance is how long after the creation of a Secret a CA certificate still counts as its first. Charts create
+// the Secrets empty, and cert-manager fills them later.
 const firstIssuance = time.Hour
 
-// outlasts reports whether a CA certificate that expires at newer is a renewal of one that expires at older. During an install,
-// cert-manager sometimes issues a CA twice within seconds, and it does not matter which of the two a program trusts.
-func outlasts(newer, older time.Time) bool { return newer.Sub(older) > 30*time.Second }
+// outlasts reports whether a CA certificate that expires at newer is a renewal of one that expires at older. During an
+// install, cert-manager sometimes issues a CA twice within seconds, and it does not matter which of the two a program
+// trusts.
+func outlasts(newer, older time.Time) bool { return newer.Sub(older) > doubleIssuanceWindow }
+
+// doubleIssuanceWindow is how far apart two CA certificates may expire and still count as the same.
+const doubleIssuanceWindow = 30 * time.Second
 
 // kamajiCertificateKey holds the client certificate in the Secret with which an API server connects to its DataStore.
 const kamajiCertificateKey = "server.crt"
 
 const procedure = `See "Renew the CAs" in charts/etcd/README.md.`
 
-// checkCA follows a renewed CA certificate on its way to the programs that must trust it. cert-manager copies it into a leaf's Secret only
-// when it reissues that leaf, and members and API servers read it only when they start.
-func (in *inspection) checkCA(ctx context.Context, leaf *secret) error {
+// checkCA follows a renewed CA certificate on its way to the programs that must trust it. cert-manager copies it into a
+// leaf's Secret only when it reissues that leaf, and members and API servers read it only when they start.
+func (insp *inspection) checkCA(ctx context.Context, leaf *secret) error {
 	if leaf.ca == nil {
 		return nil
 	}
-	trusted := in.trackCA(leaf)
-	issuer, err := in.readIssuersSecret(ctx, leaf)
+	trusted := insp.trackCA(leaf)
+	issuer, err := insp.readIssuersSecret(ctx, leaf)
 	if err != nil {
 		return err
 	}
 	newestExpiry := leaf.ca.NotAfter
 	if issuer != nil {
-		if err := in.checkRenewal(ctx, issuer); err != nil {
+		if err := insp.checkRenewal(ctx, issuer); err != nil {
 			return err
 		}
 		// The issuer passes on its own ca.crt. That is its tls.crt, unless it is an intermediate CA.
@@ -48,51 +53,55 @@ func (in *inspection) checkCA(ctx context.Context, leaf *secret) error {
 		}
 	}
 
-	problemsBefore := len(in.result.Problems)
+	problemsBefore := len(insp.result.Problems)
 	secretIsOutdated := outlasts(newestExpiry, leaf.ca.NotAfter)
-	memberIsOutdated := !in.OldestStart.IsZero() && in.OldestStart.Before(trusted.Since.Time)
+	memberIsOutdated := !insp.OldestStart.IsZero() && insp.OldestStart.Before(trusted.Since.Time)
 	switch {
 	case secretIsOutdated:
-		in.report(protectionv1alpha1.ProblemOldCATrusted, fmt.Sprintf(
+		insp.report(protectionv1alpha1.ProblemOldCATrusted, fmt.Sprintf(
 			"The CA in Secret %s was renewed, but members load the previous one from Secret %s. It expires at %s. "+
-				"Renew the leaf certificates, and then restart the members. %s", issuer.Name, leaf.Name, format(leaf.ca.NotAfter), procedure))
+				"Renew the leaf certificates, and then restart the members. %s",
+			issuer.Name, leaf.Name, formatTime(leaf.ca.NotAfter), procedure))
 	case memberIsOutdated:
-		in.report(protectionv1alpha1.ProblemOldCATrusted, fmt.Sprintf(
-			"The CA was renewed, and a member started before Secret %s was reissued at %s, so it may still trust the previous CA "+
-				"certificate. Restart the members before that expires. %s", leaf.Name, format(trusted.Since.Time), procedure))
+		insp.report(protectionv1alpha1.ProblemOldCATrusted, fmt.Sprintf(
+			"The CA was renewed, and a member started before Secret %s was reissued at %s, so it may still "+
+				"trust the previous CA certificate. Restart the members before that expires. %s",
+			leaf.Name, formatTime(trusted.Since.Time), procedure))
 	}
 
 	wasRenewed := secretIsOutdated || !trusted.Since.IsZero()
-	if wasRenewed && leaf.Name == in.Cluster.ServerSecret() {
-		if err := in.checkControlPlanes(ctx, newestExpiry); err != nil {
+	if wasRenewed && leaf.Name == insp.Cluster.ServerSecret() {
+		if err := insp.checkControlPlanes(ctx, newestExpiry); err != nil {
 			return err
 		}
 	}
-	if len(in.result.Problems) == problemsBefore {
-		trusted.Since = metav1.Time{} // the renewal has reached everyone, so later inspections need not follow it
+	if len(insp.result.Problems) == problemsBefore {
+		// Every program trusts the renewed CA, so later inspections need not follow the renewal.
+		trusted.Since = metav1.Time{}
 	}
-	in.result.CAs = append(in.result.CAs, trusted)
+	insp.result.CAs = append(insp.result.CAs, trusted)
 	return nil
 }
 
-func (in *inspection) checkControlPlanes(ctx context.Context, newestExpiry time.Time) error {
-	controlPlanes, err := in.ControlPlanes(ctx)
+func (insp *inspection) checkControlPlanes(ctx context.Context, newestExpiry time.Time) error {
+	controlPlanes, err := insp.ControlPlanes(ctx)
 	if err != nil {
 		return fmt.Errorf("list the control planes: %w", err)
 	}
 	for _, controlPlane := range controlPlanes {
-		if err := in.checkAPIServers(ctx, controlPlane, newestExpiry); err != nil {
+		if err := insp.checkAPIServers(ctx, controlPlane, newestExpiry); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// trackCA returns since when a Secret has had its CA certificate. The Secret does not record that, so the first inspection that sees a
-// renewed CA takes the time at which the leaf was issued. Later renewals of the leaf keep that time, because they need no restart.
-func (in *inspection) trackCA(leaf *secret) protectionv1alpha1.TrustedCA {
+// trackCA returns since when a Secret has had its CA certificate. The Secret does not record that, so the first
+// inspection that sees a renewed CA takes the time at which the leaf was issued. Later renewals of the leaf keep that
+// time, because they need no restart.
+func (insp *inspection) trackCA(leaf *secret) protectionv1alpha1.TrustedCA {
 	renewed := leaf.ca.NotBefore.After(leaf.CreationTimestamp.Add(firstIssuance))
-	for _, previous := range in.Previous.CAs {
+	for _, previous := range insp.Previous.CAs {
 		if previous.Secret != leaf.Name {
 			continue
 		}
@@ -109,39 +118,49 @@ func (in *inspection) trackCA(leaf *secret) protectionv1alpha1.TrustedCA {
 	return trusted
 }
 
-// readIssuersSecret returns the Secret of the CA Issuer that has signed a leaf. It returns nil for any other kind of issuer.
-func (in *inspection) readIssuersSecret(ctx context.Context, leaf *secret) (*secret, error) {
+// readIssuersSecret returns the Secret of the CA Issuer that has signed a leaf. It returns nil for any other kind of
+// issuer.
+func (insp *inspection) readIssuersSecret(ctx context.Context, leaf *secret) (*secret, error) {
 	if kind := leaf.Annotations[annotationIssuerKind]; kind != "" && kind != "Issuer" {
 		return nil, nil
 	}
-	issuer, err := in.readCertManagerObject(ctx, "Issuer", leaf.Annotations[annotationIssuer])
+	issuer, err := insp.readCertManagerObject(ctx, "Issuer", leaf.Annotations[annotationIssuer])
 	if err != nil {
 		return nil, err
 	}
-	return in.readSecret(ctx, leaf.Namespace, stringField(issuer, "spec", "ca", "secretName"), corev1.TLSCertKey)
+	return insp.readSecret(ctx, leaf.Namespace, stringField(issuer, "spec", "ca", "secretName"), corev1.TLSCertKey)
 }
 
-// checkAPIServers reports a control plane that has not loaded the CA certificate that expires at newestExpiry. At its next reconcile, Kamaji
-// copies a renewed CA into the control plane's Secret, with a new client certificate. Older versions do not restart the API servers then.
-func (in *inspection) checkAPIServers(ctx context.Context, controlPlane *kamajiv1alpha1.TenantControlPlane, newestExpiry time.Time) error {
-	s, err := in.readSecret(ctx, controlPlane.Namespace, controlPlane.Status.Storage.Certificate.SecretName, kamajiCertificateKey)
+// checkAPIServers reports a control plane that has not loaded the CA certificate that expires at newestExpiry. At its
+// next reconcile, Kamaji copies a renewed CA into the control plane's Secret, with a new client certificate. Older
+// versions do not restart the API servers then.
+func (insp *inspection) checkAPIServers(
+	ctx context.Context,
+	controlPlane *kamajiv1alpha1.TenantControlPlane,
+	newestExpiry time.Time,
+) error {
+	s, err := insp.readSecret(ctx, controlPlane.Namespace, controlPlane.Status.Storage.Certificate.SecretName,
+		kamajiCertificateKey)
 	if err != nil {
 		return err
 	}
 	if s == nil || s.ca == nil {
 		return nil
 	}
+
 	// The result is stored in the etcd's namespace, whose users must not learn of other namespaces.
 	name := "a control plane in another namespace"
-	if controlPlane.Namespace == in.Cluster.Namespace {
+	if controlPlane.Namespace == insp.Cluster.Namespace {
 		name = "control plane " + kamaji.QualifiedName(controlPlane)
 	}
 	if outlasts(newestExpiry, s.ca.NotAfter) {
-		in.report(protectionv1alpha1.ProblemOldCATrusted, fmt.Sprintf(
-			"Kamaji has not given the renewed CA certificate to %s. The previous one expires at %s. %s", name, format(s.ca.NotAfter), procedure))
+		insp.report(protectionv1alpha1.ProblemOldCATrusted, fmt.Sprintf(
+			"Kamaji has not given the renewed CA certificate to %s. The previous one expires at %s. %s",
+			name, formatTime(s.ca.NotAfter), procedure))
 		return nil
 	}
-	finder := kamaji.Finder{Reader: in.reader}
+
+	finder := kamaji.Finder{Reader: insp.reader}
 	apiServers, err := finder.APIServers(ctx, controlPlane.Namespace, controlPlane.Name, controlPlane.UID)
 	if err != nil {
 		return fmt.Errorf("find the API servers of %s: %w", kamaji.QualifiedName(controlPlane), err)
@@ -149,9 +168,11 @@ func (in *inspection) checkAPIServers(ctx context.Context, controlPlane *kamajiv
 	for i := range apiServers {
 		// A Pod may have mounted the Secret just before its update and have started afterwards, so its creation counts.
 		_, running := pods.RunningSince(&apiServers[i], "kube-apiserver")
-		if running && apiServers[i].CreationTimestamp.Time.Before(s.certificate.NotBefore) {
-			in.report(protectionv1alpha1.ProblemOldCATrusted, fmt.Sprintf(
-				"An API server of %s still trusts the CA certificate from before the renewal. Restart it before that expires. %s", name, procedure))
+		predatesRenewal := apiServers[i].CreationTimestamp.Time.Before(s.certificate.NotBefore)
+		if running && predatesRenewal {
+			insp.report(protectionv1alpha1.ProblemOldCATrusted, fmt.Sprintf(
+				"An API server of %s still trusts the CA certificate from before the renewal. Restart it before "+
+					"that expires. %s", name, procedure))
 		}
 	}
 	return nil
