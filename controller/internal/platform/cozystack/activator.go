@@ -1,15 +1,14 @@
 package cozystack
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	metav1apply "k8s.io/client-go/applyconfigurations/meta/v1"
 	rbacv1apply "k8s.io/client-go/applyconfigurations/rbac/v1"
@@ -20,27 +19,29 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/backoff"
 )
 
-// TakeoverRole names a Role of the chart and its RoleBinding, in the controller's namespace. The takeover policies leave new etcd jobs
-// to the built-in driver until that binding exists.
+// TakeoverRole names a Role of the chart and its RoleBinding, in the controller's namespace. The takeover policies
+// leave new etcd jobs to the built-in driver until that binding exists.
 const TakeoverRole = "cozy-etcd-takeover"
 
 const (
 	// readinessInterval is how often the Activator checks whether the controller has become ready.
 	readinessInterval = time.Second
-	// activationInterval is how often it checks the binding afterwards. Enabling the takeover does not restart the controller.
+	// activationInterval is how often it checks the binding afterwards. Enabling the takeover does not restart the
+	// controller.
 	activationInterval = 30 * time.Second
 )
 
 // +kubebuilder:rbac:groups=rbac.authorization.k8s.io,resources=roles,resourceNames=cozy-etcd-takeover,namespace=system,verbs=get;bind
 // +kubebuilder:rbac:groups=rbac.authorization.k8s.io,resources=rolebindings,resourceNames=cozy-etcd-takeover,namespace=system,verbs=get;create;patch
 
-// Activator activates the takeover policies once the controller is ready, so that a failed install leaves etcds with the built-in driver.
-// The Role owns the binding, which therefore survives restarts and upgrades, but not an uninstall.
+// Activator activates the takeover policies once the controller is ready, so that a failed install leaves etcds with
+// the built-in driver. The Role owns the binding, which therefore survives restarts and upgrades, but not an uninstall.
 type Activator struct {
 	Client    client.Client
 	Reader    client.Reader // uncached
 	Namespace string
-	// Ready has all readiness checks except the Guard's, which waits for the takeover. They are called without a request.
+	// Ready has all readiness checks except the Guard's, which waits for the takeover. They are called without a
+	// request.
 	Ready []healthz.Checker
 	// Leading reports whether this replica leads, and its caches have synced.
 	Leading func() bool
@@ -48,53 +49,100 @@ type Activator struct {
 	LeaderLease string
 }
 
-// NeedLeaderElection implements manager.LeaderElectionRunnable. In a rolling update, a new Pod must become ready before it can lead.
+// NeedLeaderElection implements manager.LeaderElectionRunnable. In a rolling update, a new Pod must become ready before
+// it can lead.
 func (*Activator) NeedLeaderElection() bool { return false }
 
 // Start implements manager.Runnable.
 func (a *Activator) Start(ctx context.Context) error {
-	for wait := readinessInterval; backoff.Sleep(ctx, wait); {
-		if slices.ContainsFunc(a.Ready, func(check healthz.Checker) bool { return check(nil) != nil }) {
+	wait := readinessInterval
+	for backoff.Sleep(ctx, wait) {
+		if !a.isReady() {
 			continue
 		}
-		wait = activationInterval
-		if err := a.activate(ctx); errors.Is(err, errStandby) {
+
+		err := a.activate(ctx)
+		switch {
+		case errors.Is(err, errStandby):
 			wait = readinessInterval
-		} else if err != nil && ctx.Err() == nil {
+		case err != nil && ctx.Err() == nil:
 			log.FromContext(ctx).Error(err, "cannot activate the takeover policies")
 			wait = requeueInterval
+		default:
+			wait = activationInterval
 		}
 	}
 	return nil
 }
 
-var errStandby = errors.New("only the leader takes over")
-
-func (a *Activator) activate(ctx context.Context) error {
-	key, role, binding := client.ObjectKey{Namespace: a.Namespace, Name: TakeoverRole}, &rbacv1.Role{}, &rbacv1.RoleBinding{}
-	if err := a.Reader.Get(ctx, key, role); err != nil {
-		return client.IgnoreNotFound(err) // without the Role, the takeover is disabled
-	}
-	if err := a.Reader.Get(ctx, key, binding); client.IgnoreNotFound(err) != nil || metav1.IsControlledBy(binding, role) {
-		return err
-	}
-	// A standby is ready even if no leader ever works. It takes over only in an upgrade, where an earlier version may lead.
-	if lease := (&coordinationv1.Lease{}); !a.Leading() {
-		err := a.Reader.Get(ctx, client.ObjectKey{Namespace: a.Namespace, Name: a.LeaderLease}, lease)
-		if err != nil || !lease.CreationTimestamp.Before(&role.CreationTimestamp) {
-			return cmp.Or(client.IgnoreNotFound(err), errStandby)
+func (a *Activator) isReady() bool {
+	for _, check := range a.Ready {
+		if check(nil) != nil {
+			return false
 		}
 	}
-	// The name of the controller's ServiceAccount depends on that of the release. The permission has no other use.
+	return true
+}
+
+// errStandby means that this replica must leave the activation to the leader.
+var errStandby = errors.New("only the leader takes over")
+
+// activate creates the RoleBinding that switches the takeover policies on, unless the Role already owns it.
+func (a *Activator) activate(ctx context.Context) error {
+	key := client.ObjectKey{Namespace: a.Namespace, Name: TakeoverRole}
+	role := &rbacv1.Role{}
+	if err := a.Reader.Get(ctx, key, role); err != nil {
+		return client.IgnoreNotFound(err) // Without the Role, the takeover is disabled.
+	}
+
+	binding := &rbacv1.RoleBinding{}
+	if err := a.Reader.Get(ctx, key, binding); client.IgnoreNotFound(err) != nil {
+		return err
+	}
+	if metav1.IsControlledBy(binding, role) {
+		return nil
+	}
+	if err := a.checkMayActivate(ctx, role); err != nil {
+		return err
+	}
+
+	// The subject is a group, because the name of the controller's ServiceAccount depends on the name of the release.
+	// The permission that the binding grants has no other use.
 	subject := rbacv1apply.Subject().WithKind(rbacv1.GroupKind).WithName("system:serviceaccounts:" + a.Namespace)
 	owner := metav1apply.OwnerReference().WithAPIVersion(rbacv1.SchemeGroupVersion.String()).WithKind("Role").
 		WithName(role.Name).WithUID(role.UID).WithController(true)
 	desired := rbacv1apply.RoleBinding(key.Name, key.Namespace).WithOwnerReferences(owner).WithSubjects(subject).
 		WithRoleRef(rbacv1apply.RoleRef().WithAPIGroup(rbacv1.GroupName).WithKind("Role").WithName(role.Name))
+
 	// RBAC can limit an apply to one name, but not a create.
 	if err := a.Client.Apply(ctx, desired, client.FieldOwner("etcd-controller"), client.ForceOwnership); err != nil {
 		return fmt.Errorf("apply RoleBinding %s: %w", key, err)
 	}
 	log.FromContext(ctx).Info("activated the takeover policies: no other driver can start etcd jobs")
+	return nil
+}
+
+// checkMayActivate returns errStandby if this replica must leave the activation to the leader.
+//
+// A standby is ready even if no leader ever works, so its readiness proves little. It activates the policies only in an
+// upgrade, where an earlier version may be the leader. In an upgrade, the leader's Lease is older than the Role.
+func (a *Activator) checkMayActivate(ctx context.Context, role *rbacv1.Role) error {
+	if a.Leading() {
+		return nil
+	}
+
+	lease := &coordinationv1.Lease{}
+	err := a.Reader.Get(ctx, client.ObjectKey{Namespace: a.Namespace, Name: a.LeaderLease}, lease)
+	if apierrors.IsNotFound(err) {
+		return errStandby
+	}
+	if err != nil {
+		return err
+	}
+
+	isUpgrade := lease.CreationTimestamp.Before(&role.CreationTimestamp)
+	if !isUpgrade {
+		return errStandby
+	}
 	return nil
 }

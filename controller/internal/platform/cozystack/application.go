@@ -19,14 +19,15 @@ import (
 // State is the state of an etcd application.
 type State string
 
-// States of an application. Only one that is InUse needs backups.
+// States of an application. Only an application that is InUse needs backups.
 const (
 	Gone         State = "Gone"   // neither an EtcdCluster nor a HelmRelease has its name
 	ScaledToZero State = "Parked" // its EtcdCluster has zero replicas
 	InUse        State = "InUse"
 )
 
-// StateOf looks up the EtcdCluster with the application's name. If there is none and flux is true, it looks up the HelmRelease.
+// StateOf looks up the EtcdCluster with the application's name. If there is none and flux is true, it looks up the
+// HelmRelease.
 func StateOf(ctx context.Context, r client.Reader, key client.ObjectKey, flux bool) (State, error) {
 	cluster := etcdv1alpha2.WholeCluster()
 	err := r.Get(ctx, key, cluster)
@@ -44,32 +45,38 @@ func StateOf(ctx context.Context, r client.Reader, key client.ObjectKey, flux bo
 	return InUse, nil
 }
 
-// leftoverKinds are the kinds that the operator creates for a cluster, each with the kind of its controller. Pods of snapshot Jobs
-// and the chart's Service have the same label, but another controller or none.
+// leftoverKinds are the kinds that the operator creates for a cluster, each with the kind of its controller. Pods of
+// snapshot Jobs and the chart's Service have the same label, but another controller or none.
 var leftoverKinds = []struct {
 	kind  schema.GroupVersionKind
 	owner string
 }{
-	{etcdv1alpha2.GroupVersion.WithKind("EtcdMember"), "EtcdCluster"},
-	{corev1.SchemeGroupVersion.WithKind("Pod"), "EtcdMember"},
-	{corev1.SchemeGroupVersion.WithKind("PersistentVolumeClaim"), "EtcdMember"},
-	{corev1.SchemeGroupVersion.WithKind("Service"), "EtcdCluster"},
-	{policyv1.SchemeGroupVersion.WithKind("PodDisruptionBudget"), "EtcdCluster"},
+	{kind: etcdv1alpha2.GroupVersion.WithKind("EtcdMember"), owner: "EtcdCluster"},
+	{kind: corev1.SchemeGroupVersion.WithKind("Pod"), owner: "EtcdMember"},
+	{kind: corev1.SchemeGroupVersion.WithKind("PersistentVolumeClaim"), owner: "EtcdMember"},
+	{kind: corev1.SchemeGroupVersion.WithKind("Service"), owner: "EtcdCluster"},
+	{kind: policyv1.SchemeGroupVersion.WithKind("PodDisruptionBudget"), owner: "EtcdCluster"},
 }
 
 // Leftovers lists the remaining objects of a deleted cluster.
-func Leftovers(ctx context.Context, r client.Reader, key client.ObjectKey) (left []*metav1.PartialObjectMetadata, err error) {
-	for _, k := range leftoverKinds {
-		list := apis.MetadataList(k.kind)
+func Leftovers(
+	ctx context.Context,
+	r client.Reader,
+	key client.ObjectKey,
+) (left []*metav1.PartialObjectMetadata, err error) {
+	for _, leftover := range leftoverKinds {
+		list := apis.MetadataList(leftover.kind)
 		labels := client.MatchingLabels{etcdv1alpha2.LabelCluster: key.Name}
 		if err := r.List(ctx, list, client.InNamespace(key.Namespace), labels); err != nil {
-			return nil, fmt.Errorf("list leftover objects of kind %s: %w", k.kind.Kind, err)
+			return nil, fmt.Errorf("list leftover objects of kind %s: %w", leftover.kind.Kind, err)
 		}
+
 		for i := range list.Items {
-			o := &list.Items[i]
-			if c := metav1.GetControllerOf(o); c != nil && c.Kind == k.owner {
-				o.SetGroupVersionKind(k.kind)
-				left = append(left, o)
+			object := &list.Items[i]
+			owner := metav1.GetControllerOf(object)
+			if owner != nil && owner.Kind == leftover.owner {
+				object.SetGroupVersionKind(leftover.kind)
+				left = append(left, object)
 			}
 		}
 	}

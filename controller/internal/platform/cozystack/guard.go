@@ -1,9 +1,9 @@
-// Package cozystack integrates with the Cozystack platform. It looks up the state of applications, coordinates with Cozystack's
-// built-in backup driver, and hands etcd jobs back to that driver.
+// Package cozystack integrates with the Cozystack platform. It looks up the state of applications, coordinates with
+// Cozystack's built-in backup driver, and hands etcd jobs back to that driver.
 //
-// Both drivers act on the same objects, and two restores of one cluster would delete it twice. If the takeover policies reserve etcd
-// jobs for this controller, both run and each finishes the jobs it started. Otherwise this controller starts no job while the
-// built-in driver is running.
+// Both drivers act on the same objects, and two restores of one cluster would delete it twice. If the takeover policies
+// reserve etcd jobs for this controller, both run and each finishes the jobs it started. Otherwise this controller
+// starts no job while the built-in driver is running.
 package cozystack
 
 import (
@@ -39,11 +39,12 @@ const (
 )
 
 const (
-	// initialWatch is how long an apparently abandoned Lease is watched at startup. A running driver renews it every 2 seconds,
-	// whatever its clock shows.
+	// initialWatch is how long an apparently abandoned Lease is watched at startup. A running driver renews it every 2
+	// seconds, whatever its clock shows.
 	initialWatch = 5 * time.Second
-	// gracePeriod is how long after its Lease expired the driver counts as stopped. After a node failure Kubernetes takes more than
-	// five minutes to reschedule it, and it then resumes its work, possibly in the middle of one of our restores.
+	// gracePeriod is how long after its Lease expired the driver counts as stopped. After a node failure Kubernetes
+	// takes more than five minutes to reschedule it, and it then resumes its work, possibly in the middle of one of our
+	// restores.
 	gracePeriod = 10 * time.Minute
 )
 
@@ -52,7 +53,8 @@ type Guard struct {
 	Client client.Client
 	Events events.EventRecorder
 	Now    func() time.Time
-	// DriverNamespace is where the built-in driver runs. A Lease elsewhere is ignored, because any tenant can create one.
+	// DriverNamespace is where the built-in driver runs. A Lease elsewhere is ignored, because any tenant can create
+	// one.
 	DriverNamespace string
 	// ControllerNamespace is where this controller runs.
 	ControllerNamespace string
@@ -63,6 +65,7 @@ type Guard struct {
 
 	lastRenewal renewal // only Reconcile uses it, which has one worker
 
+	// probe caches the result of probePolicy.
 	probe struct {
 		sync.Mutex
 		at      time.Time
@@ -89,9 +92,14 @@ func (g *Guard) SetupWithManager(mgr ctrl.Manager) error {
 		queue.Add(ctrl.Request{NamespacedName: client.ObjectKey{Namespace: g.DriverNamespace, Name: LeaseName}})
 		return nil
 	})
-	return ctrl.NewControllerManagedBy(mgr).Named("stock-driver-guard").
-		WithOptions(controller.Options{NeedLeaderElection: ptr.To(false)}). // standby replicas also report whether they would be blocked
-		For(&coordinationv1.Lease{}, builder.WithPredicates(named)).WatchesRawSource(atStart).Complete(g)
+
+	// The guard needs no leader election, because standby replicas also report whether they would be blocked.
+	return ctrl.NewControllerManagedBy(mgr).
+		Named("stock-driver-guard").
+		WithOptions(controller.Options{NeedLeaderElection: ptr.To(false)}).
+		For(&coordinationv1.Lease{}, builder.WithPredicates(named)).
+		WatchesRawSource(atStart).
+		Complete(g)
 }
 
 // Reconcile runs at the start, when the Lease changes and when it would expire.
@@ -111,11 +119,13 @@ func (g *Guard) refresh(ctx context.Context) (time.Duration, error) {
 		lease := &leases.Items[i]
 		if lease.Namespace != g.DriverNamespace {
 			if !g.synced.Load() {
-				log.FromContext(ctx).Info("ignoring a Lease with the name of Cozystack's built-in driver in another namespace; "+
-					"if the driver runs there, set --stock-driver-namespace", "namespace", lease.Namespace)
+				log.FromContext(ctx).Info("ignoring a Lease with the name of Cozystack's built-in driver in "+
+					"another namespace; if the driver runs there, set --stock-driver-namespace", "namespace",
+					lease.Namespace)
 			}
 			continue
 		}
+
 		left, certain := g.remaining(lease)
 		if !certain && !g.synced.Load() {
 			return left, nil
@@ -126,6 +136,7 @@ func (g *Guard) refresh(ctx context.Context) (time.Duration, error) {
 			return left, nil
 		}
 	}
+
 	g.synced.Store(true)
 	if g.heldLease.Swap(nil) != nil {
 		log.FromContext(ctx).Info("Cozystack's built-in driver has stopped")
@@ -133,33 +144,43 @@ func (g *Guard) refresh(ctx context.Context) (time.Duration, error) {
 	return 0, nil
 }
 
-// remaining returns how long the Lease's holder still counts as running, measured from when this process saw the Lease change. The
-// first observation has to rely on renewTime. If that is long ago, the result is uncertain until initialWatch has passed.
+// remaining returns how long the Lease's holder still counts as running, measured from when this process saw the Lease
+// change. The first observation has to rely on renewTime. If that is long ago, the result is uncertain until
+// initialWatch has passed.
 func (g *Guard) remaining(lease *coordinationv1.Lease) (left time.Duration, certain bool) {
-	s := lease.Spec
-	if lease.Name != LeaseName || s.HolderIdentity == nil || *s.HolderIdentity == "" || s.RenewTime == nil {
+	spec := lease.Spec
+	isHeld := ptr.Deref(spec.HolderIdentity, "") != "" && spec.RenewTime != nil
+	if lease.Name != LeaseName || !isHeld {
 		return 0, true
 	}
-	duration := time.Duration(ptr.Deref(s.LeaseDurationSeconds, 0)) * time.Second
+
 	now := g.Now()
-	if previous := g.lastRenewal; !previous.renewTime.Equal(s.RenewTime.Time) {
-		g.lastRenewal = renewal{renewTime: s.RenewTime.Time, observedAt: now, first: previous.observedAt.IsZero()}
+	renewTime := spec.RenewTime.Time
+	if !g.lastRenewal.renewTime.Equal(renewTime) {
+		first := g.lastRenewal.observedAt.IsZero()
+		g.lastRenewal = renewal{renewTime: renewTime, observedAt: now, first: first}
 	}
+
 	last := g.lastRenewal
 	since := last.observedAt
-	if last.first && s.RenewTime.Time.Before(since) {
-		since = s.RenewTime.Time
+	if last.first && renewTime.Before(since) {
+		since = renewTime
 	}
+	duration := time.Duration(ptr.Deref(spec.LeaseDurationSeconds, 0)) * time.Second
 	left = since.Add(duration + gracePeriod).Sub(now)
-	if watch := last.observedAt.Add(initialWatch).Sub(now); last.first && left <= 0 && watch > 0 {
-		return watch, false
+
+	looksAbandoned := last.first && left <= 0
+	watchLeft := last.observedAt.Add(initialWatch).Sub(now)
+	if looksAbandoned && watchLeft > 0 {
+		return watchLeft, false
 	}
 	return left, true
 }
 
 func (g *Guard) setHolder(ctx context.Context, lease *coordinationv1.Lease) {
 	if before := g.heldLease.Swap(lease); before == nil || holderOf(before) != holderOf(lease) {
-		log.FromContext(ctx).Info("Cozystack's built-in driver is running", "lease", lease.Namespace+"/"+lease.Name, "holder", holderOf(lease))
+		log.FromContext(ctx).Info("Cozystack's built-in driver is running", "lease", lease.Namespace+"/"+lease.Name,
+			"holder", holderOf(lease))
 	}
 }
 

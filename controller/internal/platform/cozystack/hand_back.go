@@ -25,44 +25,54 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// LabelHandBack is set on the chart's hook Job, which runs before an uninstall or before etcd jobs return to the built-in driver. No
-// new work starts while that Job exists.
+// LabelHandBack is set on the chart's hook Job, which runs before an uninstall or before etcd jobs return to the
+// built-in driver. No new work starts while that Job exists.
 const LabelHandBack = "cozy-etcd.io/hand-back"
 
 // +kubebuilder:rbac:groups=batch,resources=jobs,namespace=system,verbs=list;watch
 
-// HandBackMessage describes the hand-back in progress, or returns "" if there is none. The manager caches no other Jobs.
+// HandBackMessage describes the hand-back in progress, or returns "" if there is none. The manager caches no other
+// Jobs.
 func (g *Guard) HandBackMessage(ctx context.Context) string {
 	var list batchv1.JobList
-	if err := g.Client.List(ctx, &list); err != nil || len(list.Items) == 0 {
+	if err := g.Client.List(ctx, &list); err != nil {
 		return ""
 	}
+	if len(list.Items) == 0 {
+		return ""
+	}
+
 	hook := &list.Items[0]
-	return fmt.Sprintf("Job %s/%s of the chart etcd-controller is handing etcd management back; to cancel, delete that Job",
-		hook.Namespace, hook.Name)
+	return fmt.Sprintf("Job %s/%s of the chart etcd-controller is handing etcd management back; "+
+		"to cancel, delete that Job", hook.Namespace, hook.Name)
 }
 
 // HandBack is the command that the hook Job runs.
 type HandBack struct {
 	Reader client.Reader // uncached
 	Print  func(string)
-	// Interval is the time between two polls. One poll is not enough, because the controller may have started a job just before it
-	// saw the hook Job.
+	// Interval is the time between two polls. One poll is not enough, because the controller may have started a job
+	// just before it saw the hook Job.
 	Interval time.Duration
 }
 
-// Wait blocks until this controller has no job in progress and no etcd member is down on its account. It prints what it waits for.
+// Wait blocks until this controller has no job in progress and no etcd member is down on its account. It prints what it
+// waits for.
 func (h HandBack) Wait(ctx context.Context) error {
 	printed := ""
-	for idle := 0; ; {
+	idlePolls := 0
+	for {
 		pending := h.poll(ctx)
-		if idle++; pending != "" {
-			idle = 0
+		if pending == "" {
+			idlePolls++
+		} else {
+			idlePolls = 0
 		}
-		if idle == 2 {
+		if idlePolls == idlePollsNeeded {
 			h.Print("no job of this controller is in progress")
 			return nil
 		}
+
 		if pending != "" && pending != printed {
 			h.Print(pending)
 			printed = pending
@@ -90,8 +100,14 @@ func (h HandBack) poll(ctx context.Context) string {
 // maxListed is the number of jobs that one message names.
 const maxListed = 10
 
-// unfinishedChanges lists the EtcdOpsRequest work that must not be abandoned: restarted members that may need a rollback,
-// half-rotated passwords and scaled-down control planes. The next controller can continue all other requests.
+// idlePollsNeeded is the number of consecutive polls that must find no work in progress.
+const idlePollsNeeded = 2
+
+// backupJobPageSize is the number of BackupJobs that one request lists.
+const backupJobPageSize = 500
+
+// unfinishedChanges lists the EtcdOpsRequest work that must not be abandoned: restarted members that may need a
+// rollback, half-rotated passwords and scaled-down control planes. The next controller can continue all other requests.
 func (h HandBack) unfinishedChanges(ctx context.Context) ([]string, error) {
 	members := apis.MetadataList(etcdv1alpha2.GroupVersion.WithKind("EtcdMember"))
 	if err := h.Reader.List(ctx, members); err != nil && !meta.IsNoMatchError(err) {
@@ -99,93 +115,141 @@ func (h HandBack) unfinishedChanges(ctx context.Context) ([]string, error) {
 	}
 	var unfinished []string
 	for i := range members.Items {
-		if m := &members.Items[i]; m.Annotations[opsv1alpha1.AnnotationUnderWay] != "" {
-			unfinished = append(unfinished, "EtcdMember "+m.Namespace+"/"+m.Name+" (it was restarted and must become healthy)")
+		member := &members.Items[i]
+		if member.Annotations[opsv1alpha1.AnnotationUnderWay] != "" {
+			name := "EtcdMember " + member.Namespace + "/" + member.Name
+			unfinished = append(unfinished, name+" (it was restarted and must become healthy)")
 		}
 	}
+
 	requests := &opsv1alpha1.EtcdOpsRequestList{}
 	if err := h.Reader.List(ctx, requests); err != nil && !meta.IsNoMatchError(err) {
 		return nil, fmt.Errorf("list EtcdOpsRequests: %w", err)
 	}
 	for i := range requests.Items {
-		switch r := &requests.Items[i]; {
-		case r.Spec.Type == opsv1alpha1.RotateAuth && r.Status.Phase == opsv1alpha1.Progressing:
-			unfinished = append(unfinished, "EtcdOpsRequest "+r.Namespace+"/"+r.Name+" (etcd and its Secret must have the same password)")
-		case migrating(r):
-			unfinished = append(unfinished, "EtcdOpsRequest "+r.Namespace+"/"+r.Name+" (it must scale its control planes back up)")
+		request := &requests.Items[i]
+		name := "EtcdOpsRequest " + request.Namespace + "/" + request.Name
+		switch {
+		case request.Spec.Type == opsv1alpha1.RotateAuth && request.Status.Phase == opsv1alpha1.Progressing:
+			unfinished = append(unfinished, name+" (etcd and its Secret must have the same password)")
+		case mayHaveScaledDown(request):
+			unfinished = append(unfinished, name+" (it must scale its control planes back up)")
 		}
 	}
 	return unfinished, nil
 }
 
-// migrating reports whether a request may have control planes scaled down. It keeps its finalizer until they are scaled back up,
-// and pauses for a hand-back only before it has scaled any down.
-func migrating(r *opsv1alpha1.EtcdOpsRequest) bool {
+// mayHaveScaledDown reports whether a request may have control planes scaled down. It keeps its finalizer until they
+// are scaled back up, and pauses for a hand-back only before it has scaled any down.
+func mayHaveScaledDown(r *opsv1alpha1.EtcdOpsRequest) bool {
 	if r.Spec.Type != opsv1alpha1.StorageMigration && r.Spec.Type != opsv1alpha1.ReconfigureTLS {
 		return false
 	}
+	inProgress := r.Status.StartedAt != nil && slices.Contains(r.Finalizers, opsv1alpha1.Finalizer)
 	paused := status.ReadyReason(r.Status.Conditions) == opsv1alpha1.ReasonControllerLeaves
-	return r.Status.StartedAt != nil && slices.Contains(r.Finalizers, opsv1alpha1.Finalizer) && !paused
+	return inProgress && !paused
 }
 
-// wouldBeMisread reports whether the built-in driver would start a waiting job, but ignore its options or the name of its etcd. A failed
-// request counts as yes.
+// wouldBeMisread reports whether the built-in driver would start a waiting job, but ignore its options or the name of
+// its etcd. If a request to the API server fails, it reports true to be safe.
 func (h HandBack) wouldBeMisread(ctx context.Context, job *backupsv1alpha1.RestoreJob) bool {
-	if RestoreJobOwner(job) != Unclaimed || backupsv1alpha1.IsDelegateName(job.Name) || !backupsv1alpha1.PossibleName(job.Spec.BackupRef.Name) {
+	if RestoreJobOwner(job) != Unclaimed || backupsv1alpha1.IsDelegateName(job.Name) {
 		return false
 	}
-	backup, leases := &backupsv1alpha1.Backup{}, &coordinationv1.LeaseList{}
-	if err := h.Reader.Get(ctx, client.ObjectKey{Namespace: job.Namespace, Name: job.Spec.BackupRef.Name}, backup); err != nil {
+	if !backupsv1alpha1.PossibleName(job.Spec.BackupRef.Name) {
+		return false
+	}
+
+	backup := &backupsv1alpha1.Backup{}
+	key := client.ObjectKey{Namespace: job.Namespace, Name: job.Spec.BackupRef.Name}
+	if err := h.Reader.Get(ctx, key, backup); err != nil {
 		return !apierrors.IsNotFound(err)
 	}
+	if !backupstrategy.HoldsSnapshot(backup) {
+		return false
+	}
+
+	// The built-in driver knows only one option, and always restores the etcd that is named etcd.
 	var options map[string]any
-	_ = json.Unmarshal(ptr.Deref(job.Spec.Options, runtime.RawExtension{}).Raw, &options) // they may be absent
+	_ = json.Unmarshal(ptr.Deref(job.Spec.Options, runtime.RawExtension{}).Raw, &options) // The options may be absent.
 	delete(options, "restoreTimeoutSeconds")
-	return backupstrategy.HoldsSnapshot(backup) && (len(options) > 0 || backup.Spec.ApplicationRef.Name != "etcd") &&
-		(h.Reader.List(ctx, leases, client.MatchingFields{"metadata.name": LeaseName}) != nil || len(leases.Items) > 0)
+	driverUnderstands := len(options) == 0 && backup.Spec.ApplicationRef.Name == "etcd"
+	if driverUnderstands {
+		return false
+	}
+
+	// The job is in danger only if the built-in driver is installed, which its Lease shows.
+	leases := &coordinationv1.LeaseList{}
+	if err := h.Reader.List(ctx, leases, client.MatchingFields{"metadata.name": LeaseName}); err != nil {
+		return true
+	}
+	return len(leases.Items) > 0
 }
 
-// inProgress lists this controller's unfinished work. Restores that have deleted their cluster come first, because their tenants have
-// no etcd until they finish.
+// inProgress lists this controller's unfinished work. Restores that have deleted their cluster come first, because
+// their tenants have no etcd until they finish.
 func (h HandBack) inProgress(ctx context.Context) ([]string, error) {
 	others, err := h.unfinishedChanges(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	var restores backupsv1alpha1.RestoreJobList
-	if err := h.Reader.List(ctx, &restores); meta.IsNoMatchError(err) {
-		return others, nil // the CRDs were deleted, and all jobs with them
-	} else if err != nil {
+	err = h.Reader.List(ctx, &restores)
+	if meta.IsNoMatchError(err) {
+		return others, nil // The CRDs were deleted, and all jobs with them.
+	}
+	if err != nil {
 		return nil, fmt.Errorf("list RestoreJobs: %w", err)
 	}
-	var deleted []string
+
+	var withoutCluster []string
 	for i := range restores.Items {
 		job := &restores.Items[i]
-		switch name := "RestoreJob " + job.Namespace + "/" + job.Name; {
+		name := "RestoreJob " + job.Namespace + "/" + job.Name
+		deletedCluster := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionDeleted) != nil
+		switch {
 		case h.wouldBeMisread(ctx, job):
-			others = append(others, name+" (delete it: Cozystack's built-in driver would replace the whole etcd named etcd)")
+			others = append(others,
+				name+" (delete it: Cozystack's built-in driver would replace the whole etcd named etcd)")
 		case RestoreJobOwner(job) != ThisController:
 			if slices.Contains(job.Finalizers, backupsv1alpha1.ResultFinalizer) {
 				others = append(others, name+" (its result must reach its Kubernetes application)")
 			}
-		case meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionDeleted) != nil && !job.Status.Phase.Terminal():
-			deleted = append(deleted, name+" (it has deleted its EtcdCluster and must recreate it)")
+		case deletedCluster && !job.Status.Phase.Terminal():
+			withoutCluster = append(withoutCluster, name+" (it has deleted its EtcdCluster and must recreate it)")
 		default:
 			others = append(others, name)
 		}
 	}
-	for next := ""; ; { // paginated, because there may be years of history
+
+	backups, err := h.runningBackupJobs(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return slices.Concat(withoutCluster, others, backups), nil
+}
+
+// runningBackupJobs names the BackupJobs that this controller has started and not finished. It lists the jobs in pages,
+// because there may be years of history.
+func (h HandBack) runningBackupJobs(ctx context.Context) ([]string, error) {
+	var running []string
+	next := ""
+	for {
 		var page backupsv1alpha1.BackupJobList
-		if err := h.Reader.List(ctx, &page, client.Limit(500), client.Continue(next)); err != nil {
+		if err := h.Reader.List(ctx, &page, client.Limit(backupJobPageSize), client.Continue(next)); err != nil {
 			return nil, fmt.Errorf("list BackupJobs: %w", err)
 		}
 		for i := range page.Items {
-			if job := &page.Items[i]; BackupJobOwner(job) == ThisController {
-				others = append(others, "BackupJob "+job.Namespace+"/"+job.Name)
+			job := &page.Items[i]
+			if BackupJobOwner(job) == ThisController {
+				running = append(running, "BackupJob "+job.Namespace+"/"+job.Name)
 			}
 		}
-		if next = page.Continue; next == "" {
-			return append(deleted, others...), nil
+
+		next = page.Continue
+		if next == "" {
+			return running, nil
 		}
 	}
 }

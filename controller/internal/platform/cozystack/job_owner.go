@@ -18,7 +18,8 @@ const (
 	Finished
 )
 
-// BackupJobOwner returns the owner of a BackupJob. One that started without our condition belongs to another driver.
+// BackupJobOwner returns the owner of a BackupJob. A job that started without our condition Resolved belongs to another
+// driver.
 func BackupJobOwner(job *backupsv1alpha1.BackupJob) JobOwner {
 	switch {
 	case job.Status.Phase.Terminal(), !job.DeletionTimestamp.IsZero():
@@ -31,13 +32,15 @@ func BackupJobOwner(job *backupsv1alpha1.BackupJob) JobOwner {
 	return OtherDriver
 }
 
-// RestoreJobOwner returns the owner of a RestoreJob. One that started without our finalizer belongs to another driver. One with the
-// finalizer is ours until cleanup is complete, whatever its phase.
+// RestoreJobOwner returns the owner of a RestoreJob. A job that started without our finalizer belongs to another
+// driver. A job with the finalizer is ours until cleanup is complete, whatever its phase.
 func RestoreJobOwner(job *backupsv1alpha1.RestoreJob) JobOwner {
 	switch {
 	case controllerutil.ContainsFinalizer(job, backupsv1alpha1.RestoreFinalizer):
 		return ThisController
-	case job.Status.Phase.Terminal(), !job.DeletionTimestamp.IsZero(), job.Annotations[backupsv1alpha1.AnnotationRunAs] == string(job.UID):
+	case job.Status.Phase.Terminal(), !job.DeletionTimestamp.IsZero():
+		return Finished
+	case job.Annotations[backupsv1alpha1.AnnotationRunAs] == string(job.UID):
 		return Finished
 	case job.Status.StartedAt == nil:
 		return Unclaimed

@@ -20,8 +20,8 @@ import (
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupjobs;backups,verbs=create
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupjobs/status;restorejobs/status,verbs=patch
 
-// The takeover policies of charts/etcd-controller deny the built-in driver's writes for etcd jobs. The first covers all writes that
-// can be judged on their own; each of the others needs a parameter object.
+// The takeover policies of charts/etcd-controller deny the built-in driver's writes for etcd jobs. The first covers all
+// writes that can be judged on their own; each of the others needs a parameter object.
 const (
 	policyJobs      = "etcd-takeover.cozy-etcd.io"
 	policyClasses   = "etcd-takeover-classes.cozy-etcd.io"
@@ -37,46 +37,67 @@ func DeniedByPolicy(err error, policy string) bool {
 	return apierrors.IsForbidden(err) && strings.Contains(err.Error(), "ValidatingAdmissionPolicy '"+policy+"'")
 }
 
-// probePolicy returns why the built-in driver could start new etcd jobs, or "" if the API server prevents that. The policies treat
-// our dry run as a write of that driver.
+// probePolicy returns why the built-in driver could start new etcd jobs, or "" if the API server prevents that. The
+// policies treat our dry run as a write of that driver.
 func (g *Guard) probePolicy(ctx context.Context) string {
 	g.probe.Lock()
 	defer g.probe.Unlock()
-	if now := g.Now(); g.probe.at.IsZero() || now.Sub(g.probe.at) >= probeTTL {
-		job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: g.ControllerNamespace, Name: "takeover-proof"}}
-		job.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: backupsv1alpha1.EtcdApplicationKind, Name: "etcd"}
-		job.Spec.BackupClassName = "none"
-		g.probe.at, g.probe.problem = now, probeResult(g.Client.Create(ctx, job, client.DryRunAll), policyJobs)
+
+	now := g.Now()
+	isFresh := !g.probe.at.IsZero() && now.Sub(g.probe.at) < probeTTL
+	if isFresh {
+		return g.probe.problem
 	}
+
+	job := &backupsv1alpha1.BackupJob{
+		ObjectMeta: metav1.ObjectMeta{Namespace: g.ControllerNamespace, Name: "takeover-proof"},
+	}
+	job.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: backupsv1alpha1.EtcdApplicationKind, Name: "etcd"}
+	job.Spec.BackupClassName = "none"
+	err := g.Client.Create(ctx, job, client.DryRunAll)
+
+	g.probe.at = now
+	g.probe.problem = probeResult(err, policyJobs)
 	return g.probe.problem
 }
 
-// probeJob is like probePolicy for one unclaimed job, which the policies may not see yet, or whose Backup they may not see. It
-// dry-runs the built-in driver's next write.
+// probeJob returns why the built-in driver could start this unclaimed job, or "" if the API server prevents that. The
+// policies may not see the job or its Backup yet, so probeJob tries the built-in driver's next write in a dry run.
 func (g *Guard) probeJob(ctx context.Context, job client.Object) string {
+	now := g.Now().UTC().Format(time.RFC3339)
+	started := client.RawPatch(types.MergePatchType, []byte(`{"status":{"startedAt":"`+now+`"}}`))
+
 	var err error
 	policies := []string{policySnapshots}
-	started := client.RawPatch(types.MergePatchType, []byte(`{"status":{"startedAt":"`+g.Now().UTC().Format(time.RFC3339)+`"}}`))
 	switch job := job.(type) {
 	case *backupsv1alpha1.BackupJob:
-		if job.Spec.ApplicationRef.Kind != backupsv1alpha1.EtcdApplicationKind { // that driver takes no snapshot, but fails the job
+		if job.Spec.ApplicationRef.Kind == backupsv1alpha1.EtcdApplicationKind {
+			err = g.dryRunBackup(ctx, job)
+		} else {
+			// The built-in driver takes no snapshot of another kind, but writes the status to fail the job.
 			err = g.Client.Status().Patch(ctx, job.DeepCopy(), started, client.DryRunAll)
 			policies = []string{policyClasses, policyJobs}
-			break
 		}
-		backup := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: job.Namespace, Name: job.Name}}
-		backup.Spec = backupsv1alpha1.BackupSpec{
-			ApplicationRef: job.Spec.ApplicationRef, StrategyRef: backupstrategy.StrategyRef("none"), TakenAt: metav1.NewTime(g.Now()),
-		}
-		err = g.Client.Create(ctx, backup, client.DryRunAll)
 	case *backupsv1alpha1.RestoreJob:
 		err = g.Client.Status().Patch(ctx, job.DeepCopy(), started, client.DryRunAll)
-		policies = []string{policyRestores, policyJobs} // policyJobs denies writes to a copy of one of our jobs
+		policies = []string{policyRestores, policyJobs} // policyJobs denies writes to a copy of one of our jobs.
 	}
+
 	if why := probeResult(err, policies...); why != "" {
 		return "Cozystack's built-in driver is running, and " + why
 	}
 	return ""
+}
+
+// dryRunBackup creates the Backup of a job in a dry run.
+func (g *Guard) dryRunBackup(ctx context.Context, job *backupsv1alpha1.BackupJob) error {
+	backup := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: job.Namespace, Name: job.Name}}
+	backup.Spec = backupsv1alpha1.BackupSpec{
+		ApplicationRef: job.Spec.ApplicationRef,
+		StrategyRef:    backupstrategy.StrategyRef("none"),
+		TakenAt:        metav1.NewTime(g.Now()),
+	}
+	return g.Client.Create(ctx, backup, client.DryRunAll)
 }
 
 // probeResult returns "" if one of the policies denied the write, and otherwise describes the problem.
