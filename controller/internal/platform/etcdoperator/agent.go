@@ -1,8 +1,6 @@
 package etcdoperator
 
 import (
-	"slices"
-
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -12,36 +10,51 @@ import (
 
 // Agent is one of the operator's containers that connect to S3.
 type Agent struct {
-	container, command string
-	init               bool
+	container string
+	command   string
+	init      bool
 }
 
-// The container of a snapshot's Job, and the init container of a restored cluster's first member.
+// SnapshotAgent is the container of a snapshot's Job. RestoreAgent is the init container of a restored cluster's first
+// member.
 var (
 	SnapshotAgent = Agent{container: "snapshot-agent", command: "snapshot-agent"}
 	RestoreAgent  = Agent{container: "restore", command: "restore-agent", init: true}
 )
 
-// Pod returns an unnamed Pod with what identifies the agent to an admission policy. It is for dry runs, and could not do the agent's work.
-// Like the operator's Pods, it meets the restricted Pod Security level.
+// Pod returns an unnamed Pod with what identifies the agent to an admission policy. It is for dry runs, and could not
+// do the agent's work. Like the operator's Pods, it meets the restricted Pod Security level.
 func (a Agent) Pod(namespace, endpoint string) *corev1.Pod {
-	resources := corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("50m"), corev1.ResourceMemory: resource.MustParse("64Mi")}
-	plain := restricted(EtcdContainer, "ghcr.io/cozystack/etcd-operator:v"+OldestSupported.String())
-	plain.Resources, plain.VolumeMounts = corev1.ResourceRequirements{Requests: resources, Limits: resources}, nil
+	resources := corev1.ResourceList{
+		corev1.ResourceCPU:    resource.MustParse("50m"),
+		corev1.ResourceMemory: resource.MustParse("64Mi"),
+	}
+	plain := restrictedContainer(EtcdContainer, "ghcr.io/cozystack/etcd-operator:v"+OldestSupported.String())
+	plain.Resources = corev1.ResourceRequirements{Requests: resources, Limits: resources}
+	plain.VolumeMounts = nil
+
 	agent := *plain.DeepCopy()
-	agent.Name, agent.Command = a.container, []string{"/manager", a.command}
+	agent.Name = a.container
+	agent.Command = []string{"/manager", a.command}
 	agent.Env = []corev1.EnvVar{{Name: "S3_ENDPOINT", Value: endpoint}}
+
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Labels: map[string]string{etcdv1alpha2.LabelCluster: "dry-run"}},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: namespace,
+			Labels:    map[string]string{etcdv1alpha2.LabelCluster: "dry-run"},
+		},
 		Spec: corev1.PodSpec{
-			Containers: []corev1.Container{agent}, AutomountServiceAccountToken: new(false),
+			Containers:                   []corev1.Container{agent},
+			AutomountServiceAccountToken: new(false),
 			SecurityContext: &corev1.PodSecurityContext{
-				RunAsNonRoot: new(true), SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
+				RunAsNonRoot:   new(true),
+				SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 			},
 		},
 	}
 	if a.init {
-		pod.Spec.InitContainers, pod.Spec.Containers = pod.Spec.Containers, []corev1.Container{plain}
+		pod.Spec.InitContainers = []corev1.Container{agent}
+		pod.Spec.Containers = []corev1.Container{plain}
 	}
 	return pod
 }
@@ -52,8 +65,10 @@ func (a Agent) ContainerOf(pod *corev1.Pod) *corev1.Container {
 	if a.init {
 		containers = pod.Spec.InitContainers
 	}
-	if i := slices.IndexFunc(containers, func(c corev1.Container) bool { return c.Name == a.container }); i >= 0 {
-		return &containers[i]
+	for i := range containers {
+		if containers[i].Name == a.container {
+			return &containers[i]
+		}
 	}
 	return nil
 }

@@ -1,4 +1,5 @@
-// Package etcdoperator detects the capabilities of the running etcd-operator.
+// Package etcdoperator detects the capabilities of the running etcd-operator, and builds Pods like the operator's for
+// dry runs.
 package etcdoperator
 
 import (
@@ -25,12 +26,12 @@ import (
 // OldestSupported is the first release of the operator that this project works with.
 var OldestSupported = version.MustParseSemantic("0.5.4")
 
-// lastCompiledIn is the last release with etcdutl 3.6 compiled in. It refuses every other minor version, and only after the previous
-// cluster has been deleted.
+// lastCompiledIn is the last release with etcdutl 3.6 compiled in. It refuses every other minor version, and only after
+// the previous cluster has been deleted.
 var lastCompiledIn = version.MustParseSemantic("0.5.4")
 
-// markerKind was added to the operator's chart right after restores began to use the etcdutl of the target image. No other object
-// shows that capability.
+// markerKind was added to the operator's chart right after restores began to use the etcdutl of the target image. No
+// other object shows that capability.
 var markerKind = etcdv1alpha2.GroupVersion.WithKind("EtcdDefrag")
 
 // The etcd minor versions that the older and the newer operators can restore.
@@ -59,13 +60,15 @@ func (c Capabilities) RestorableMinors(ctx context.Context) ([]string, error) {
 	if d == nil {
 		return c.DefaultMinors, nil
 	}
-	v, err := version.ParseSemantic(ImageTag(d))
+
+	operatorVersion, err := version.ParseSemantic(ImageTag(d))
 	switch {
 	case err != nil:
 		return c.DefaultMinors, nil //nolint:nilerr // the image has no version tag
-	case !v.GreaterThan(lastCompiledIn): // even if a later release left its CRDs behind
+	case !operatorVersion.GreaterThan(lastCompiledIn): // even if a later release left its CRDs behind
 		return minorsCompiledIn, nil
 	}
+
 	_, err = c.Mapper.RESTMapping(markerKind.GroupKind(), markerKind.Version)
 	switch {
 	case meta.IsNoMatchError(err):
@@ -76,7 +79,8 @@ func (c Capabilities) RestorableMinors(ctx context.Context) ([]string, error) {
 	return minorsOfImages, nil
 }
 
-// CanRestore reports whether an operator that restores these minor versions can start a cluster of an etcd version from a snapshot.
+// CanRestore reports whether an operator that restores these minor versions can start a cluster of an etcd version from
+// a snapshot.
 func CanRestore(minors []string, etcdVersion string) bool {
 	return slices.ContainsFunc(minors, func(minor string) bool { return strings.HasPrefix(etcdVersion, minor+".") })
 }
@@ -97,11 +101,20 @@ func (c Capabilities) deployment(ctx context.Context) (*appsv1.Deployment, error
 	return d, nil
 }
 
-// CheckAvailable returns a transient error if the operator has no available replica. A Deployment without a status passes.
+// CheckAvailable returns a transient error if the operator has no available replica. A Deployment without a status
+// passes.
 func (c Capabilities) CheckAvailable(ctx context.Context) error {
 	d, err := c.deployment(ctx)
-	if d == nil || err != nil || d.Status.ObservedGeneration == 0 || d.Status.AvailableReplicas > 0 {
+	if err != nil {
 		return err
+	}
+	if d == nil {
+		return nil
+	}
+
+	hasStatus := d.Status.ObservedGeneration != 0
+	if !hasStatus || d.Status.AvailableReplicas > 0 {
+		return nil
 	}
 	return fault.Transientf(backupsv1alpha1.ReasonRecreateRefused, "the etcd-operator is not running and could not "+
 		"recreate the cluster, so nothing is deleted. Deployment %s has no available replica", c.Deployment)
