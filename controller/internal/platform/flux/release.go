@@ -3,7 +3,6 @@ package flux
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -11,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -35,20 +35,23 @@ func TypedRelease(u *unstructured.Unstructured) (*fluxv2.HelmRelease, error) {
 
 // Observe returns the state of a release that a restore needs. cluster is the live EtcdCluster, or nil.
 func Observe(r *Release, cluster *unstructured.Unstructured, job types.UID) *observed.Release {
-	f := &observed.Release{
-		Name: r.Typed.Name, Deleting: !r.Typed.DeletionTimestamp.IsZero(), Suspended: r.Typed.Spec.Suspend,
+	release := &observed.Release{
+		Name:             r.Typed.Name,
+		Deleting:         !r.Typed.DeletionTimestamp.IsZero(),
+		Suspended:        r.Typed.Spec.Suspend,
 		Finalizer:        controllerutil.ContainsFinalizer(r.Typed, backupsv1alpha1.RestoreFinalizer),
 		SuspendedByJob:   r.Typed.Annotations[backupsv1alpha1.AnnotationSuspendedBy] == string(job),
 		Unsafe:           UnsafeReason(r.Typed, appliedByFlux(cluster)),
 		UninstallTimeout: max(defaultReleaseTimeout, releaseTimeout(r.Typed)),
 	}
 	if history := r.Typed.Status.History; len(history) > 0 {
-		f.Helm = history[0].Namespace + "/" + history[0].Name
+		release.Helm = history[0].Namespace + "/" + history[0].Name
 	}
-	if since, err := time.Parse(time.RFC3339, r.Typed.Annotations[backupsv1alpha1.AnnotationUninstallSince]); err == nil {
-		f.UninstallSince = since
+	uninstallSince := r.Typed.Annotations[backupsv1alpha1.AnnotationUninstallSince]
+	if since, err := time.Parse(time.RFC3339, uninstallSince); err == nil {
+		release.UninstallSince = since
 	}
-	return f
+	return release
 }
 
 func releaseTimeout(hr *fluxv2.HelmRelease) time.Duration {
@@ -61,14 +64,15 @@ func releaseTimeout(hr *fluxv2.HelmRelease) time.Duration {
 // defaultReleaseTimeout is Flux's default for spec.timeout.
 const defaultReleaseTimeout = 5 * time.Minute
 
-// SuspendGracePeriod is how long helm-controller gets to observe a suspension. It bounds the wait if that is not running.
+// SuspendGracePeriod is how long helm-controller gets to observe a suspension. It bounds the wait if helm-controller is
+// not running.
 const SuspendGracePeriod = 10 * time.Second
 
 // IsBusy reports whether helm-controller may be in the middle of a Helm action, which a suspension does not interrupt.
 //
-// It reconciles one generation at a time, so once it has observed the suspended one it is idle, whatever the conditions say. Until
-// then the Reconciling condition counts, unless it is older than any action can be. The fence blocks what an undetected action would
-// create.
+// helm-controller reconciles one generation at a time, so once it has observed the suspended generation it is idle,
+// whatever the conditions say. Until then the Reconciling condition counts, unless it is older than any action can be.
+// The fence blocks what an undetected action would create.
 func IsBusy(hr *fluxv2.HelmRelease, suspendedAt, now time.Time) bool {
 	if hr.Spec.Suspend && hr.Status.ObservedGeneration >= hr.Generation {
 		return false
@@ -76,9 +80,14 @@ func IsBusy(hr *fluxv2.HelmRelease, suspendedAt, now time.Time) bool {
 	if hr.Spec.Suspend && now.Before(suspendedAt.Add(SuspendGracePeriod)) {
 		return true
 	}
-	c := meta.FindStatusCondition(hr.Status.Conditions, fluxv2.ConditionReconciling)
-	return c != nil && c.Status == metav1.ConditionTrue && c.Reason == "Progressing" &&
-		now.Sub(c.LastTransitionTime.Time) < releaseTimeout(hr)+time.Minute
+
+	reconciling := meta.FindStatusCondition(hr.Status.Conditions, fluxv2.ConditionReconciling)
+	if reconciling == nil {
+		return false
+	}
+	progressing := reconciling.Status == metav1.ConditionTrue && reconciling.Reason == "Progressing"
+	longestAction := releaseTimeout(hr) + time.Minute
+	return progressing && now.Sub(reconciling.LastTransitionTime.Time) < longestAction
 }
 
 // appliedByFlux reports whether helm-controller applied the cluster server-side. It keeps doing so unless
@@ -87,61 +96,98 @@ func appliedByFlux(cluster *unstructured.Unstructured) bool {
 	if cluster == nil {
 		return false
 	}
-	return slices.ContainsFunc(cluster.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool {
-		return e.Manager == fluxFieldManager && e.Operation == metav1.ManagedFieldsOperationApply && e.Subresource == ""
-	})
+	for _, entry := range cluster.GetManagedFields() {
+		appliedObject := entry.Operation == metav1.ManagedFieldsOperationApply && entry.Subresource == ""
+		if entry.Manager == fluxFieldManager && appliedObject {
+			return true
+		}
+	}
+	return false
 }
 
 // fluxFieldManager is helm-controller's field manager.
 const fluxFieldManager = "helm-controller"
 
-// UnsafeReason returns why a release could delete or replace the restored cluster when it is resumed, or "". With server-side apply,
-// force only resolves conflicts between field managers. Without it, force replaces objects.
+// UnsafeReason returns why a release could delete or replace the restored cluster when it is resumed, or "". applied
+// says whether helm-controller applied the cluster server-side.
 func UnsafeReason(hr *fluxv2.HelmRelease, applied bool) string {
 	if why := unsafeInstall(hr); why != "" {
 		return why
 	}
+
 	upgrade := hr.Spec.Upgrade
 	if upgrade == nil {
 		return ""
 	}
-	replaces := func(force bool, serverSideApply string) bool {
-		return force && serverSideApply != "enabled" && (serverSideApply == "disabled" || !applied)
-	}
-	if replaces(upgrade.Force, upgrade.ServerSideApply) {
-		return "spec.upgrade.force replaces objects that cannot be patched, and a patch cannot remove a restored cluster's spec.bootstrap: " +
+	if upgrade.Force && !usesServerSideApply(upgrade.ServerSideApply, applied) {
+		return "spec.upgrade.force replaces objects that cannot be patched, " +
+			"and a patch cannot remove a restored cluster's spec.bootstrap: " +
 			"remove it, or set spec.upgrade.serverSideApply to enabled"
 	}
+
+	// The remaining dangers come from the remediation of a failed upgrade.
 	if upgrade.Strategy != nil && upgrade.Strategy.Name == fluxv2.StrategyRetryOnFailure {
 		return ""
 	}
-	remediation, rollback := upgrade.Remediation, hr.Spec.Rollback
-	switch {
-	case remediation == nil || (remediation.Retries == 0 && (remediation.RemediateLastFailure == nil || !*remediation.RemediateLastFailure)):
-	case remediation.Strategy == fluxv2.RemediationUninstall:
+	remediation := upgrade.Remediation
+	if remediation == nil {
+		return ""
+	}
+	remediates := remediation.Retries != 0 || ptr.Deref(remediation.RemediateLastFailure, false)
+	if !remediates {
+		return ""
+	}
+	if remediation.Strategy == fluxv2.RemediationUninstall {
 		return "spec.upgrade.remediation uninstalls after a failed upgrade, which would delete the restored cluster: " +
 			"set spec.upgrade.strategy.name to RetryOnFailure, or remove the remediation"
-	case rollback != nil && replaces(rollback.Force, rollback.ServerSideApply):
-		return "spec.rollback.force replaces objects that cannot be patched after a failed upgrade, which would delete the restored cluster: " +
-			"remove it, or set spec.rollback.serverSideApply to enabled"
+	}
+
+	rollback := hr.Spec.Rollback
+	forcesRollback := rollback != nil && rollback.Force
+	if forcesRollback && !usesServerSideApply(rollback.ServerSideApply, applied) {
+		return "spec.rollback.force replaces objects that cannot be patched after a failed upgrade, " +
+			"which would delete the restored cluster: remove it, or set spec.rollback.serverSideApply to enabled"
 	}
 	return ""
 }
 
-// unsafeInstall returns why a release that was never deployed could delete the restored cluster. Flux treats its next action as an
-// install, and uninstalls if that fails.
+// usesServerSideApply reports whether a Helm action with this serverSideApply setting applies server-side. If it does,
+// force only resolves conflicts between field managers. Otherwise force replaces objects.
+func usesServerSideApply(setting string, appliedBefore bool) bool {
+	switch setting {
+	case "enabled":
+		return true
+	case "disabled":
+		return false
+	}
+	return appliedBefore
+}
+
+// unsafeInstall returns why a release that was never deployed could delete the restored cluster. Flux treats its next
+// action as an install, and uninstalls if that fails.
 func unsafeInstall(hr *fluxv2.HelmRelease) string {
-	in := hr.Spec.Install
-	if in == nil || in.Remediation == nil || (in.Strategy != nil && in.Strategy.Name == fluxv2.StrategyRetryOnFailure) || deployedOnce(hr) {
+	install := hr.Spec.Install
+	if install == nil || install.Remediation == nil {
 		return ""
 	}
-	if last := in.Remediation.RemediateLastFailure; in.Remediation.Retries == 0 && (last == nil || !*last) {
+	onlyRetries := install.Strategy != nil && install.Strategy.Name == fluxv2.StrategyRetryOnFailure
+	if onlyRetries || deployedOnce(hr) {
 		return ""
 	}
-	return "it has never been installed successfully, and spec.install.remediation uninstalls after a failed install, " +
-		"which would delete the restored cluster: set spec.install.strategy.name to RetryOnFailure, or remove the remediation"
+	remediates := install.Remediation.Retries != 0 || ptr.Deref(install.Remediation.RemediateLastFailure, false)
+	if !remediates {
+		return ""
+	}
+	return "it has never been installed successfully, and spec.install.remediation uninstalls after a failed " +
+		"install, which would delete the restored cluster: set spec.install.strategy.name to RetryOnFailure, " +
+		"or remove the remediation"
 }
 
 func deployedOnce(hr *fluxv2.HelmRelease) bool {
-	return slices.ContainsFunc(hr.Status.History, func(s fluxv2.Snapshot) bool { return s.Status == "deployed" || s.Status == "superseded" })
+	for _, revision := range hr.Status.History {
+		if revision.Status == "deployed" || revision.Status == "superseded" {
+			return true
+		}
+	}
+	return false
 }

@@ -19,32 +19,42 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
-// SuspendedByRestore reports whether a restore suspended the release and it has not been resumed since. The annotation is not enough,
-// because "flux resume" leaves it behind and a later suspension would look like ours. The managed fields show who last set
-// spec.suspend.
+// SuspendedByRestore reports whether a restore suspended the release and it has not been resumed since. The annotation
+// is not enough, because "flux resume" leaves it behind and a later suspension would look like ours. The managed fields
+// show who last set spec.suspend.
 func SuspendedByRestore(release *unstructured.Unstructured) bool {
 	if release.GetAnnotations()[backupsv1alpha1.AnnotationSuspendedBy] == "" {
 		return false
 	}
-	return slices.ContainsFunc(release.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool {
-		if e.Manager != fieldmanager.Restore || e.Subresource != "" || e.FieldsV1 == nil {
-			return false
-		}
-		var fields fieldpath.Set
-		return fields.FromJSON(e.FieldsV1.GetRawReader()) == nil && fields.Has(fieldpath.MakePathOrDie("spec", "suspend"))
-	})
+	return slices.ContainsFunc(release.GetManagedFields(), isRestoresSuspension)
 }
 
-// SuspendPatch returns the patch that suspends a release, adds our finalizer and annotates it with the restore's UID. An empty UID
-// means that a user or another controller had already suspended it.
+// isRestoresSuspension reports whether an entry of the managed fields shows that a restore owns spec.suspend.
+func isRestoresSuspension(entry metav1.ManagedFieldsEntry) bool {
+	writtenByRestore := entry.Manager == fieldmanager.Restore && entry.Subresource == ""
+	if !writtenByRestore || entry.FieldsV1 == nil {
+		return false
+	}
+
+	var fields fieldpath.Set
+	if err := fields.FromJSON(entry.FieldsV1.GetRawReader()); err != nil {
+		return false
+	}
+	return fields.Has(fieldpath.MakePathOrDie("spec", "suspend"))
+}
+
+// SuspendPatch returns the patch that suspends a release, adds our finalizer and annotates it with the restore's UID.
+// An empty UID means that a user or another controller had already suspended it.
 func SuspendPatch(finalizers []string, by types.UID, suspended bool) map[string]any {
 	if !slices.Contains(finalizers, backupsv1alpha1.RestoreFinalizer) {
 		finalizers = append(slices.Clone(finalizers), backupsv1alpha1.RestoreFinalizer)
 	}
 	annotations := map[string]any{backupsv1alpha1.AnnotationSuspendedBy: string(by)}
 	if by == "" {
-		annotations[backupsv1alpha1.AnnotationSuspendedBy] = nil // left by an earlier restore whose suspension was lifted
+		// Remove the annotation, which an earlier restore may have left when its suspension was lifted.
+		annotations[backupsv1alpha1.AnnotationSuspendedBy] = nil
 	}
+
 	patch := map[string]any{"metadata": map[string]any{"finalizers": finalizers, "annotations": annotations}}
 	if by != "" || !suspended {
 		patch["spec"] = map[string]any{"suspend": true}
@@ -60,18 +70,30 @@ func ForeignFinalizers(release *unstructured.Unstructured) []string {
 }
 
 // PatchRelease applies a merge patch with an optimistic lock, and logs a change of spec.suspend.
-func PatchRelease(ctx context.Context, c client.Client, release *unstructured.Unstructured, patch map[string]any, verb string) error {
+func PatchRelease(
+	ctx context.Context,
+	c client.Client,
+	release *unstructured.Unstructured,
+	patch map[string]any,
+	verb string,
+) error {
 	metadata, _ := patch["metadata"].(map[string]any)
 	metadata["resourceVersion"] = release.GetResourceVersion()
 	raw, err := json.Marshal(patch)
 	if err != nil {
 		return err
 	}
+
 	target := apis.Unstructured(release.GroupVersionKind())
 	target.SetNamespace(release.GetNamespace())
 	target.SetName(release.GetName())
 	err = c.Patch(ctx, target, client.RawPatch(types.MergePatchType, raw), client.FieldOwner(fieldmanager.Restore))
-	if spec, changed := patch["spec"].(map[string]any); changed && err == nil {
+	if err != nil {
+		action := fmt.Sprintf("%s HelmRelease %q", verb, target.GetName())
+		return statemachine.ClassifyAPIError(err, backupsv1alpha1.ReasonReleaseUnsafe, action)
+	}
+
+	if spec, changed := patch["spec"].(map[string]any); changed {
 		name := actionlog.Object("HelmRelease", release)
 		if suspend, _ := spec["suspend"].(bool); suspend {
 			actionlog.Log(ctx, actionlog.Suspend, name, "suspended "+name)
@@ -79,5 +101,5 @@ func PatchRelease(ctx context.Context, c client.Client, release *unstructured.Un
 			actionlog.Log(ctx, actionlog.Resume, name, "resumed "+name)
 		}
 	}
-	return statemachine.ClassifyAPIError(err, backupsv1alpha1.ReasonReleaseUnsafe, fmt.Sprintf("%s HelmRelease %q", verb, target.GetName()))
+	return nil
 }
