@@ -33,6 +33,9 @@ const (
 // maxReleaseBytes bounds a decompressed release.
 const maxReleaseBytes = 32 << 20
 
+// gzipMagic starts every gzip stream.
+var gzipMagic = []byte{0x1f, 0x8b, 0x08}
+
 // Release is one revision of a release.
 type Release struct {
 	Manifest string `json:"manifest"`
@@ -52,15 +55,16 @@ func Decode(data []byte) (Release, error) {
 	if err != nil {
 		return Release{}, errors.New("it is not valid base64")
 	}
-	if bytes.HasPrefix(raw, []byte{0x1f, 0x8b, 0x08}) {
-		z, err := gzip.NewReader(bytes.NewReader(raw))
+	if bytes.HasPrefix(raw, gzipMagic) {
+		unzipped, err := gzip.NewReader(bytes.NewReader(raw))
 		if err != nil {
 			return Release{}, err
 		}
-		if raw, err = io.ReadAll(io.LimitReader(z, maxReleaseBytes)); err != nil {
+		if raw, err = io.ReadAll(io.LimitReader(unzipped, maxReleaseBytes)); err != nil {
 			return Release{}, err
 		}
 	}
+
 	var release Release
 	if err := json.Unmarshal(raw, &release); err != nil {
 		return Release{}, errors.New("it is not valid JSON")
@@ -73,7 +77,8 @@ func SecretName(release string, revision int) string {
 	return fmt.Sprintf("sh.helm.release.v1.%s.v%d", release, revision)
 }
 
-// Limits of the search for a revision. Helm keeps the last ten by default, and Flux five.
+// Limits of the search for a revision. Helm keeps the last ten revisions by default, and Flux five. The search tries
+// every denseStep-th revision up to denseUntil, and then every sparseStep-th up to lastRevision.
 const (
 	lastRevision = 2000
 	denseUntil   = 60
@@ -82,45 +87,57 @@ const (
 	maxHistory   = 300
 )
 
-// DeployedRevision finds the deployed revision of a release without the permission to list Secrets. It returns 0 if it finds none.
-// It probes until it hits the release's history, which is a run of consecutive revisions, and then follows that.
+// DeployedRevision finds the deployed revision of a release without the permission to list Secrets. It returns 0 if it
+// finds none. It probes until it hits the release's history, which is a run of consecutive revisions, and then follows
+// that.
 func DeployedRevision(ctx context.Context, r client.Reader, release client.ObjectKey) (int, error) {
-	hit := 1
+	revision := 1
 	for {
-		status, err := statusOf(ctx, r, release, hit)
-		switch {
-		case err != nil || hit > lastRevision:
+		status, err := revisionStatus(ctx, r, release, revision)
+		if err != nil {
 			return 0, err
+		}
+
+		switch {
+		case revision > lastRevision:
+			return 0, nil
 		case status != "":
-			return deployedAround(ctx, r, release, hit)
-		case hit < denseUntil:
-			hit += denseStep
+			return deployedAround(ctx, r, release, revision)
+		case revision < denseUntil:
+			revision += denseStep
 		default:
-			hit += sparseStep
+			revision += sparseStep
 		}
 	}
 }
 
-// deployedAround looks at newer revisions first. Older ones matter if the newer ones are all failed upgrades.
-func deployedAround(ctx context.Context, r client.Reader, release client.ObjectKey, hit int) (int, error) {
-	for _, step := range []int{1, -1} {
-		for i := range maxHistory {
-			status, err := statusOf(ctx, r, release, hit+i*step)
-			if err != nil || status == StatusDeployed {
-				return hit + i*step, err
+// deployedAround searches the history in both directions from an existing revision, and returns the deployed revision
+// or 0. It looks at newer revisions first. Older revisions matter if all newer ones are failed upgrades.
+func deployedAround(ctx context.Context, r client.Reader, release client.ObjectKey, start int) (int, error) {
+	for _, direction := range []int{1, -1} {
+		for distance := range maxHistory {
+			revision := start + distance*direction
+			status, err := revisionStatus(ctx, r, release, revision)
+			if err != nil {
+				return revision, err
+			}
+			if status == StatusDeployed {
+				return revision, nil
 			}
 			if status == "" {
-				break
+				break // The history ends here.
 			}
 		}
 	}
 	return 0, nil
 }
 
-func statusOf(ctx context.Context, r client.Reader, release client.ObjectKey, revision int) (string, error) {
+// revisionStatus returns the status of a revision, or "" if its Secret does not exist.
+func revisionStatus(ctx context.Context, r client.Reader, release client.ObjectKey, revision int) (string, error) {
 	secret := apis.Metadata(corev1.SchemeGroupVersion.WithKind("Secret"))
 	name := SecretName(release.Name, revision)
-	if err := r.Get(ctx, client.ObjectKey{Namespace: release.Namespace, Name: name}, secret); client.IgnoreNotFound(err) != nil {
+	key := client.ObjectKey{Namespace: release.Namespace, Name: name}
+	if err := r.Get(ctx, key, secret); client.IgnoreNotFound(err) != nil {
 		return "", fmt.Errorf("read the Helm release Secret %s: %w", name, err)
 	}
 	return secret.Labels[LabelStatus], nil
