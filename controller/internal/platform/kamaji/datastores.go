@@ -27,26 +27,35 @@ func DataStoresOf(stores []kamajiv1alpha1.DataStore, namespace, cluster string) 
 // serviceSuffixes are what the names of a cluster's other Services add to its own.
 var serviceSuffixes = []string{"-client", "-headless", "-voters"}
 
-// serviceOf returns the Service of an endpoint such as etcd.tenant.svc:2379, or of a member behind one. Otherwise it is empty.
+// serviceOf returns the Service of an endpoint such as etcd.tenant.svc:2379, or of a member behind one. For any other
+// endpoint it returns an empty name.
 func serviceOf(endpoint string) types.NamespacedName {
 	host, _, err := net.SplitHostPort(endpoint)
 	if err != nil {
 		host = endpoint
 	}
+
+	// The host has the form [MEMBER.]SERVICE.NAMESPACE.svc[.DOMAIN].
 	labels := strings.Split(host, ".")
-	if at := slices.Index(labels, "svc"); at >= 2 {
-		return types.NamespacedName{Namespace: labels[at-1], Name: labels[at-2]}
+	svc := slices.Index(labels, "svc")
+	if svc < 2 {
+		return types.NamespacedName{}
 	}
-	return types.NamespacedName{}
+	return types.NamespacedName{Namespace: labels[svc-1], Name: labels[svc-2]}
 }
 
+// pointsAt reports whether an endpoint is one of the Services of a cluster.
 func pointsAt(endpoint, namespace, cluster string) bool {
 	service := serviceOf(endpoint)
 	suffix, found := strings.CutPrefix(service.Name, cluster)
-	return service.Namespace == namespace && found && (suffix == "" || slices.Contains(serviceSuffixes, suffix))
+	if service.Namespace != namespace || !found {
+		return false
+	}
+	return suffix == "" || slices.Contains(serviceSuffixes, suffix)
 }
 
-// ClusterOf returns the EtcdCluster that a DataStore points at. It is empty for another database, or one outside Kubernetes.
+// ClusterOf returns the EtcdCluster that a DataStore points at. It is empty for another database, or one outside
+// Kubernetes.
 func ClusterOf(store *kamajiv1alpha1.DataStore) types.NamespacedName {
 	if store.Spec.Driver != kamajiv1alpha1.DriverEtcd || len(store.Spec.Endpoints) == 0 {
 		return types.NamespacedName{}
@@ -62,22 +71,32 @@ func ClusterOf(store *kamajiv1alpha1.DataStore) types.NamespacedName {
 func UsersOf(controlPlanes []kamajiv1alpha1.TenantControlPlane, stores []string) []kamajiv1alpha1.TenantControlPlane {
 	var users []kamajiv1alpha1.TenantControlPlane
 	for i := range controlPlanes {
-		p := &controlPlanes[i]
-		overrides := func(o kamajiv1alpha1.DataStoreOverride) bool { return slices.Contains(stores, o.DataStore) }
-		if slices.Contains(stores, p.Spec.DataStore) || slices.Contains(stores, p.Status.Storage.DataStoreName) ||
-			slices.ContainsFunc(p.Spec.DataStoreOverrides, overrides) {
-			users = append(users, *p)
+		if usesAnyDataStore(&controlPlanes[i], stores) {
+			users = append(users, controlPlanes[i])
 		}
 	}
 	sort.Slice(users, func(i, j int) bool { return QualifiedName(&users[i]) < QualifiedName(&users[j]) })
 	return users
 }
 
+func usesAnyDataStore(p *kamajiv1alpha1.TenantControlPlane, stores []string) bool {
+	if slices.Contains(stores, p.Spec.DataStore) || slices.Contains(stores, p.Status.Storage.DataStoreName) {
+		return true
+	}
+	for _, override := range p.Spec.DataStoreOverrides {
+		if slices.Contains(stores, override.DataStore) {
+			return true
+		}
+	}
+	return false
+}
+
 // QualifiedName returns namespace/name.
 func QualifiedName(p *kamajiv1alpha1.TenantControlPlane) string { return p.Namespace + "/" + p.Name }
 
-// SchemaOf returns the first path segment of a control plane's keys. If Kamaji has not reported one, it assumes the default of
-// releases before 26.7.4-edge. Later releases use the UID, but no snapshot has keys there until Kamaji has reported it.
+// SchemaOf returns the first path segment of a control plane's keys. If Kamaji has not reported one, it assumes the
+// default of releases before 26.7.4-edge. Later releases use the UID, but no snapshot has keys there until Kamaji has
+// reported it.
 func SchemaOf(p *kamajiv1alpha1.TenantControlPlane) string {
 	switch {
 	case p.Status.Storage.Setup.Schema != "":

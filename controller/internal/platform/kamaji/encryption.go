@@ -26,7 +26,8 @@ const encryptionFlag = "--encryption-provider-config"
 // errNoConfiguration means that the API server mounts no EncryptionConfiguration from a Secret or ConfigMap.
 var errNoConfiguration = errors.New("no EncryptionConfiguration found")
 
-// EncryptionConfiguration holds the key names of an API server's EncryptionConfiguration. The keys themselves are never decoded.
+// EncryptionConfiguration holds the key names of an API server's EncryptionConfiguration. The keys themselves are never
+// decoded.
 type EncryptionConfiguration struct {
 	Resources []struct {
 		Resources []string              `json:"resources"`
@@ -43,98 +44,122 @@ type provider struct {
 	} `json:"keys"`
 }
 
-// CanDecrypt reports whether an API server with this configuration can read values that were written with a key. For Secrets it
-// follows the API server's order of rules. For other resources any rule counts.
+// CanDecrypt reports whether an API server with this configuration can read values that were written with a key. For
+// Secrets it follows the API server's order of rules. For other resources any rule counts.
 func (c EncryptionConfiguration) CanDecrypt(key database.EncryptionKey) bool {
 	if !key.Secrets {
-		return slices.Contains(c.names(""), key.Name)
+		return slices.Contains(c.keyNames(""), key.Name)
 	}
+	// "*." matches all resources of the core group, and "*.*" all resources.
 	for _, resource := range []string{"secrets", "*.", "*.*"} {
-		if names := c.names(resource); len(names) > 0 {
+		if names := c.keyNames(resource); len(names) > 0 {
 			return slices.Contains(names, key.Name)
 		}
 	}
 	return key.Name == database.Identity
 }
 
-// names lists the keys of the rules for a resource, or of all rules if it is empty.
-func (c EncryptionConfiguration) names(resource string) (names []string) {
+// keyNames lists the keys of the rules for a resource, or of all rules if resource is empty.
+func (c EncryptionConfiguration) keyNames(resource string) (names []string) {
 	for _, rule := range c.Resources {
 		if resource != "" && !slices.Contains(rule.Resources, resource) {
 			continue
 		}
 		for _, providers := range rule.Providers {
 			for kind, p := range providers {
-				names = append(names, p.names(kind)...)
+				names = append(names, p.keyNames(kind)...)
 			}
 		}
 	}
 	return names
 }
 
-func (p provider) names(kind string) (names []string) {
-	stored := func(version, name string) string {
+// keyNames lists the keys of a provider, named as they appear in the prefix of an encrypted value.
+func (p provider) keyNames(kind string) (names []string) {
+	nameInPrefix := func(version, name string) string {
 		return database.EncryptionKeyOf(fmt.Appendf(nil, "k8s:enc:%s:%s:%s:", kind, version, name))
 	}
 	switch kind {
 	case database.Identity:
 		return []string{kind}
 	case "kms":
-		return []string{stored(cmp.Or(p.APIVersion, "v1"), p.Name)}
+		return []string{nameInPrefix(cmp.Or(p.APIVersion, "v1"), p.Name)}
 	}
 	for _, key := range p.Keys {
-		names = append(names, stored("v1", key.Name))
+		names = append(names, nameInPrefix("v1", key.Name))
 	}
 	return names
 }
 
 // EncryptionOf reads the EncryptionConfiguration that the next API server of a control plane starts with.
-func (f *Finder) EncryptionOf(ctx context.Context, tcp *kamajiv1alpha1.TenantControlPlane) (EncryptionConfiguration, error) {
-	var c EncryptionConfiguration
-	d := &appsv1.Deployment{}
-	if err := f.Reader.Get(ctx, client.ObjectKeyFromObject(tcp), d); err != nil {
-		return c, fmt.Errorf("read the Deployment: %w", err)
+func (f *Finder) EncryptionOf(
+	ctx context.Context,
+	tcp *kamajiv1alpha1.TenantControlPlane,
+) (EncryptionConfiguration, error) {
+	var config EncryptionConfiguration
+	deployment := &appsv1.Deployment{}
+	if err := f.Reader.Get(ctx, client.ObjectKeyFromObject(tcp), deployment); err != nil {
+		return config, fmt.Errorf("read the Deployment: %w", err)
 	}
-	source, file := mountedConfiguration(d.Spec.Template.Spec)
-	if !metav1.IsControlledBy(d, tcp) {
-		return c, errNoConfiguration
+	if !metav1.IsControlledBy(deployment, tcp) {
+		return config, errNoConfiguration
 	}
-	for _, s := range projections(source) {
-		raw, err := f.read(ctx, tcp.Namespace, s, file)
+
+	volume, file := mountedConfiguration(deployment.Spec.Template.Spec)
+	for _, source := range projections(volume) {
+		raw, err := f.readFile(ctx, tcp.Namespace, source, file)
 		if err != nil {
-			return c, err
+			return config, err
 		}
-		// A parse error may quote key material, so it is not passed on.
-		if yaml.Unmarshal(raw, &c) == nil && len(c.Resources) > 0 {
-			return c, nil
+		if err := yaml.Unmarshal(raw, &config); err != nil {
+			continue // A parse error may quote key material, so it is not passed on.
+		}
+		if len(config.Resources) > 0 {
+			return config, nil
 		}
 	}
-	return c, errNoConfiguration
+	return config, errNoConfiguration
 }
 
-// mountedConfiguration returns the volume that holds the API server's EncryptionConfiguration, and the file's path in it.
+// mountedConfiguration returns the volume that holds the API server's EncryptionConfiguration, and the file's path in
+// it.
 func mountedConfiguration(pod corev1.PodSpec) (source corev1.VolumeSource, file string) {
 	i := slices.IndexFunc(pod.Containers, func(c corev1.Container) bool { return c.Name == "kube-apiserver" })
 	if i < 0 {
 		return source, ""
 	}
-	wanted := ""
-	for j, arg := range pod.Containers[i].Args {
-		if value, ok := strings.CutPrefix(arg, encryptionFlag+"="); ok {
-			wanted = path.Clean(value)
-		} else if j > 0 && pod.Containers[i].Args[j-1] == encryptionFlag {
-			wanted = path.Clean(arg)
-		}
-	}
+	apiServer := &pod.Containers[i]
+	wanted := configurationPath(apiServer.Args)
+
+	// Mounts can be nested. The file comes from the mount with the longest path that contains it.
 	longest := 0
-	for _, m := range pod.Containers[i].VolumeMounts {
-		rest, below := strings.CutPrefix(wanted+"/", path.Clean(m.MountPath)+"/")
-		v := slices.IndexFunc(pod.Volumes, func(v corev1.Volume) bool { return v.Name == m.Name })
-		if below && v >= 0 && len(m.MountPath) > longest {
-			source, file, longest = pod.Volumes[v].VolumeSource, path.Join(m.SubPath, rest), len(m.MountPath)
+	for _, mount := range apiServer.VolumeMounts {
+		rest, containsFile := strings.CutPrefix(wanted+"/", path.Clean(mount.MountPath)+"/")
+		if !containsFile || len(mount.MountPath) <= longest {
+			continue
 		}
+		volume := slices.IndexFunc(pod.Volumes, func(v corev1.Volume) bool { return v.Name == mount.Name })
+		if volume < 0 {
+			continue
+		}
+		source = pod.Volumes[volume].VolumeSource
+		file = path.Join(mount.SubPath, rest)
+		longest = len(mount.MountPath)
 	}
 	return source, file
+}
+
+// configurationPath returns the last value of encryptionFlag among an API server's arguments, or "".
+func configurationPath(args []string) string {
+	found := ""
+	for i, arg := range args {
+		if value, ok := strings.CutPrefix(arg, encryptionFlag+"="); ok {
+			found = path.Clean(value)
+		} else if i > 0 && args[i-1] == encryptionFlag {
+			found = path.Clean(arg)
+		}
+	}
+	return found
 }
 
 // projections returns the Secrets and ConfigMaps of a volume in one form.
@@ -142,18 +167,25 @@ func projections(v corev1.VolumeSource) []corev1.VolumeProjection {
 	switch {
 	case v.Secret != nil:
 		name := corev1.LocalObjectReference{Name: v.Secret.SecretName}
-		return []corev1.VolumeProjection{{Secret: &corev1.SecretProjection{LocalObjectReference: name, Items: v.Secret.Items}}}
+		secret := &corev1.SecretProjection{LocalObjectReference: name, Items: v.Secret.Items}
+		return []corev1.VolumeProjection{{Secret: secret}}
 	case v.ConfigMap != nil:
 		name := v.ConfigMap.LocalObjectReference
-		return []corev1.VolumeProjection{{ConfigMap: &corev1.ConfigMapProjection{LocalObjectReference: name, Items: v.ConfigMap.Items}}}
+		configMap := &corev1.ConfigMapProjection{LocalObjectReference: name, Items: v.ConfigMap.Items}
+		return []corev1.VolumeProjection{{ConfigMap: configMap}}
 	case v.Projected != nil:
 		return v.Projected.Sources
 	}
 	return nil
 }
 
-// read returns a file of a Secret or ConfigMap, or nothing if it has no such file.
-func (f *Finder) read(ctx context.Context, namespace string, from corev1.VolumeProjection, file string) ([]byte, error) {
+// readFile returns a file of a Secret or ConfigMap, or nothing if it has no such file.
+func (f *Finder) readFile(
+	ctx context.Context,
+	namespace string,
+	from corev1.VolumeProjection,
+	file string,
+) ([]byte, error) {
 	switch {
 	case from.Secret != nil:
 		s := &corev1.Secret{}
@@ -170,10 +202,12 @@ func (f *Finder) read(ctx context.Context, namespace string, from corev1.VolumeP
 // keyOf returns the data key that is mounted as a file, or "".
 func keyOf(items []corev1.KeyToPath, file string) string {
 	if len(items) == 0 {
-		return file
+		return file // Without items, every key is mounted under its own name.
 	}
-	if i := slices.IndexFunc(items, func(item corev1.KeyToPath) bool { return path.Clean(item.Path) == file }); i >= 0 {
-		return items[i].Key
+	for _, item := range items {
+		if path.Clean(item.Path) == file {
+			return item.Key
+		}
 	}
 	return ""
 }

@@ -1,5 +1,5 @@
-// Package kamaji finds the Kamaji control planes that use an etcd cluster, scales them to zero and back up, plans the restart of
-// their API servers, and reads their encryption configuration.
+// Package kamaji finds the Kamaji control planes that use an etcd cluster, scales them to zero and back up, plans the
+// restart of their API servers, and reads their encryption configuration.
 package kamaji
 
 import (
@@ -21,8 +21,8 @@ import (
 // Finder finds the control planes that use an etcd, and their API servers.
 type Finder struct {
 	Reader client.Reader // uncached
-	// AllowStale lists DataStores and control planes from the API server's watch cache without waiting for it to catch up, which
-	// takes up to 0.1s after any write.
+	// AllowStale lists DataStores and control planes from the API server's watch cache without waiting for it to catch
+	// up, which takes up to 0.1s after any write.
 	AllowStale bool
 }
 
@@ -33,38 +33,45 @@ func (f *Finder) list(ctx context.Context, list client.ObjectList) error {
 	return f.Reader.List(ctx, list)
 }
 
-// APIServers returns the Pods that a control plane's Deployment controls, directly or through a ReplicaSet. Any user can set labels,
-// so they only narrow the search.
+// APIServers returns the Pods that a control plane's Deployment controls, directly or through a ReplicaSet. Any user
+// can set labels, so they only narrow the search. owner is the UID of the control plane, or empty to accept any.
 func (f *Finder) APIServers(ctx context.Context, namespace, name string, owner types.UID) ([]corev1.Pod, error) {
-	d := &appsv1.Deployment{}
-	err := f.Reader.Get(ctx, types.NamespacedName{Namespace: namespace, Name: name}, d)
-	if err != nil {
+	deployment := &appsv1.Deployment{}
+	if err := f.Reader.Get(ctx, types.NamespacedName{Namespace: namespace, Name: name}, deployment); err != nil {
 		return nil, client.IgnoreNotFound(err)
 	}
-	if c := metav1.GetControllerOf(d); c == nil || c.Kind != "TenantControlPlane" || (owner != "" && c.UID != owner) {
+	controlPlane := metav1.GetControllerOf(deployment)
+	if controlPlane == nil || controlPlane.Kind != "TenantControlPlane" {
 		return nil, nil
 	}
-	selector, err := metav1.LabelSelectorAsSelector(d.Spec.Selector)
+	if owner != "" && controlPlane.UID != owner {
+		return nil, nil
+	}
+
+	selector, err := metav1.LabelSelectorAsSelector(deployment.Spec.Selector)
 	if err != nil {
 		return nil, fmt.Errorf("deployment %s/%s: spec.selector: %w", namespace, name, err)
 	}
 	list := &corev1.PodList{}
-	if err := f.Reader.List(ctx, list, client.InNamespace(namespace), client.MatchingLabelsSelector{Selector: selector}); err != nil {
+	matching := client.MatchingLabelsSelector{Selector: selector}
+	if err := f.Reader.List(ctx, list, client.InNamespace(namespace), matching); err != nil {
 		return nil, fmt.Errorf("list Pods of %s/%s: %w", namespace, name, err)
 	}
-	sets := map[types.UID]bool{d.UID: true}
+
+	// For the UID of a Pod's controller, this map says whether it is the Deployment or one of its ReplicaSets.
+	partOfDeployment := map[types.UID]bool{deployment.UID: true}
 	var pods []corev1.Pod
 	for i := range list.Items {
-		c := metav1.GetControllerOf(&list.Items[i])
-		if c == nil {
+		controller := metav1.GetControllerOf(&list.Items[i])
+		if controller == nil {
 			continue
 		}
-		owned, known := sets[c.UID]
-		if !known && c.Kind == "ReplicaSet" {
-			if owned, err = f.controls(ctx, namespace, d.UID, c); err != nil {
+		owned, known := partOfDeployment[controller.UID]
+		if !known && controller.Kind == "ReplicaSet" {
+			if owned, err = f.controlsReplicaSet(ctx, namespace, deployment.UID, controller); err != nil {
 				return nil, err
 			}
-			sets[c.UID] = owned
+			partOfDeployment[controller.UID] = owned
 		}
 		if owned {
 			pods = append(pods, list.Items[i])
@@ -73,34 +80,55 @@ func (f *Finder) APIServers(ctx context.Context, namespace, name string, owner t
 	return pods, nil
 }
 
-// controls reports whether a Deployment controls the referenced ReplicaSet.
-func (f *Finder) controls(ctx context.Context, namespace string, deployment types.UID, set *metav1.OwnerReference) (bool, error) {
+// controlsReplicaSet reports whether a Deployment controls the referenced ReplicaSet.
+func (f *Finder) controlsReplicaSet(
+	ctx context.Context,
+	namespace string,
+	deployment types.UID,
+	set *metav1.OwnerReference,
+) (bool, error) {
 	rs := apis.Metadata(appsv1.SchemeGroupVersion.WithKind("ReplicaSet"))
 	err := f.Reader.Get(ctx, types.NamespacedName{Namespace: namespace, Name: set.Name}, rs)
 	if err != nil {
 		return false, client.IgnoreNotFound(err)
 	}
-	c := metav1.GetControllerOf(rs)
-	return rs.UID == set.UID && c != nil && c.UID == deployment, nil
+	if rs.UID != set.UID {
+		return false, nil // The ReplicaSet was recreated under the same name.
+	}
+	controller := metav1.GetControllerOf(rs)
+	return controller != nil && controller.UID == deployment, nil
 }
 
 // ControlPlanes returns the DataStores on a cluster and the control planes that use them, in all namespaces.
-func (f *Finder) ControlPlanes(ctx context.Context, namespace, application string) ([]string, []kamajiv1alpha1.TenantControlPlane, error) {
+func (f *Finder) ControlPlanes(
+	ctx context.Context,
+	namespace, application string,
+) ([]string, []kamajiv1alpha1.TenantControlPlane, error) {
 	stores, err := f.DataStores(ctx, namespace, application)
-	if err != nil || len(stores) == 0 {
+	if err != nil {
 		return nil, nil, err
 	}
+	if len(stores) == 0 {
+		return nil, nil, nil
+	}
+
+	names := DataStoreNames(stores)
 	all, err := f.AllControlPlanes(ctx)
-	return DataStoreNames(stores), UsersOf(all, DataStoreNames(stores)), err
+	return names, UsersOf(all, names), err
 }
 
 // AllControlPlanes lists the control planes of all DataStores. Without Kamaji there are none.
 func (f *Finder) AllControlPlanes(ctx context.Context) ([]kamajiv1alpha1.TenantControlPlane, error) {
 	list := &kamajiv1alpha1.TenantControlPlaneList{}
-	if err := f.list(ctx, list); err != nil && !meta.IsNoMatchError(err) && !apierrors.IsNotFound(err) {
+	if err := f.list(ctx, list); err != nil && !isAbsent(err) {
 		return nil, fmt.Errorf("list TenantControlPlanes: %w", err)
 	}
 	return list.Items, nil
+}
+
+// isAbsent reports whether an error means that an object or its whole kind does not exist.
+func isAbsent(err error) bool {
+	return meta.IsNoMatchError(err) || apierrors.IsNotFound(err)
 }
 
 // DataStoreNames returns the names of the DataStores.
@@ -114,9 +142,11 @@ func DataStoreNames(stores []kamajiv1alpha1.DataStore) (names []string) {
 // DataStores returns the DataStores that point at a cluster. Without Kamaji there are none.
 func (f *Finder) DataStores(ctx context.Context, namespace, application string) ([]kamajiv1alpha1.DataStore, error) {
 	list := &kamajiv1alpha1.DataStoreList{}
-	if err := f.list(ctx, list); meta.IsNoMatchError(err) || apierrors.IsNotFound(err) {
+	err := f.list(ctx, list)
+	if isAbsent(err) {
 		return nil, nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, fmt.Errorf("list DataStores: %w", err)
 	}
 	return DataStoresOf(list.Items, namespace, application), nil

@@ -16,26 +16,29 @@ func WholeControlPlane() *unstructured.Unstructured {
 	return apis.Unstructured(kamajiv1alpha1.GroupVersion.WithKind("TenantControlPlane"))
 }
 
-// MakeRecreatable changes a control plane so that a copy of it would run on the same data. It names the DataStore, schema and user
-// that Kamaji chose, and undoes the scale-down of a running job. Typed is the same object.
+// MakeRecreatable changes a control plane so that a copy of it would run on the same data. It names the DataStore,
+// schema and user that Kamaji chose, and undoes the scale-down of a running job. typed is the typed form of u.
 func MakeRecreatable(u *unstructured.Unstructured, typed *kamajiv1alpha1.TenantControlPlane) {
 	// The setters fail only if a parent is not a map, which the typed object rules out.
-	for field, value := range map[string]string{
+	storage := map[string]string{
 		"dataStore":         cmp.Or(typed.Status.Storage.DataStoreName, typed.Spec.DataStore),
 		"dataStoreSchema":   SchemaOf(typed),
 		"dataStoreUsername": cmp.Or(typed.Status.Storage.Setup.User, typed.Spec.DataStoreUsername),
-	} {
+	}
+	for field, value := range storage {
 		if value != "" {
 			_ = unstructured.SetNestedField(u.Object, value, "spec", field)
 		}
 	}
-	annotations, replicas := u.GetAnnotations(), []string{"spec", "controlPlane", "deployment", "replicas"}
+
+	annotations := u.GetAnnotations()
 	before := annotations[backupsv1alpha1.AnnotationReplicasBefore]
 	if n, err := strconv.ParseInt(before, 10, 32); err == nil {
-		_ = unstructured.SetNestedField(u.Object, n, replicas...)
+		_ = unstructured.SetNestedField(u.Object, n, replicasPath...)
 	} else if before == replicasUnset {
-		unstructured.RemoveNestedField(u.Object, replicas...)
+		unstructured.RemoveNestedField(u.Object, replicasPath...)
 	}
+
 	if annotations[kamajiPaused] == ownPause {
 		delete(annotations, kamajiPaused)
 	}

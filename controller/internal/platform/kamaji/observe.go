@@ -19,13 +19,15 @@ import (
 // observePods reads the control plane's Deployment and Pods, and what would keep them from stopping.
 func (s Scaler) observePods(ctx context.Context, p *ControlPlane) error {
 	deployment := &appsv1.Deployment{}
-	if err := s.Reader.Get(ctx, client.ObjectKeyFromObject(p.object), deployment); client.IgnoreNotFound(err) != nil {
+	err := s.Reader.Get(ctx, client.ObjectKeyFromObject(p.object), deployment)
+	if client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("read Deployment %s: %w", p.Observed.Name, err)
 	}
 	if metav1.IsControlledBy(deployment, p.object) {
 		p.Observed.Deployed = int(ptr.Deref(deployment.Spec.Replicas, 1))
 	}
 	p.Observed.Blocked = ignoredByKamaji(p)
+
 	finder := Finder{Reader: s.Reader}
 	servers, err := finder.APIServers(ctx, p.object.GetNamespace(), p.object.GetName(), p.object.GetUID())
 	if err != nil {
@@ -34,31 +36,39 @@ func (s Scaler) observePods(ctx context.Context, p *ControlPlane) error {
 	for i := range servers {
 		pod := &servers[i]
 		if pods.Ended(pod) {
-			continue // it has terminated, and scaling down does not delete it
+			continue // The Pod has terminated, and scaling down does not delete it.
 		}
+
 		p.Observed.Servers++
 		if pod.DeletionTimestamp.IsZero() && PodReady(pod) {
 			p.Observed.Ready++
-			p.Observed.Startup = max(p.Observed.Startup, startup(pod))
+			p.Observed.Startup = max(p.Observed.Startup, startupTime(pod))
 		} else if failure := pods.Diagnose(pod, time.Now()); failure != "" {
 			p.Observed.Failure = "Pod " + pod.Name + ": " + failure
 		}
+
 		why, err := pods.StuckTerminating(ctx, s.Reader, pod, time.Now())
 		if err != nil {
 			return err
 		}
 		if why != "" {
-			p.Observed.Blocked = fmt.Sprintf("API server Pod %s/%s cannot be stopped, because %s. Bring the node back, or make sure that it is off "+
-				"and force-delete the Pod (kubectl -n %[1]s delete pod %[2]s --force)", pod.Namespace, pod.Name, why)
+			p.Observed.Blocked = fmt.Sprintf("API server Pod %s/%s cannot be stopped, because %s. "+
+				"Bring the node back, or make sure that it is off and force-delete the Pod "+
+				"(kubectl -n %[1]s delete pod %[2]s --force)", pod.Namespace, pod.Name, why)
 		}
 	}
 	return nil
 }
 
-// startup returns how long a ready Pod took to become ready. It returns 0 if that took so long that the Pod was probably ready before.
-func startup(pod *corev1.Pod) time.Duration {
+// startupTime returns how long a ready Pod took to become ready. It returns 0 if that took so long that the Pod was
+// probably ready before.
+func startupTime(pod *corev1.Pod) time.Duration {
 	for _, c := range pod.Status.Conditions {
-		if took := c.LastTransitionTime.Sub(pod.CreationTimestamp.Time); c.Type == corev1.PodReady && !c.LastTransitionTime.IsZero() && took <= PodRestartTimeout {
+		if c.Type != corev1.PodReady || c.LastTransitionTime.IsZero() {
+			continue
+		}
+		took := c.LastTransitionTime.Sub(pod.CreationTimestamp.Time)
+		if took <= PodRestartTimeout {
 			return max(took, time.Second)
 		}
 	}
@@ -69,10 +79,13 @@ func startup(pod *corev1.Pod) time.Duration {
 func ignoredByKamaji(p *ControlPlane) string {
 	switch {
 	case p.Observed.Deployed == 0:
+		return ""
 	case p.object.GetDeletionTimestamp() != nil:
-		return fmt.Sprintf("TenantControlPlane %s is being deleted, so Kamaji does not scale it down. Wait until it is gone", p.Observed.Name)
+		return fmt.Sprintf("TenantControlPlane %s is being deleted, so Kamaji does not scale it down. Wait "+
+			"until it is gone", p.Observed.Name)
 	case p.Observed.Paused && !p.Observed.OwnPause:
-		return fmt.Sprintf("TenantControlPlane %s has the annotation %s, so Kamaji does not scale it down. Remove the annotation",
+		return fmt.Sprintf("TenantControlPlane %s has the annotation %s, so Kamaji does not scale it down. "+
+			"Remove the annotation",
 			p.Observed.Name, kamajiPaused)
 	}
 	return ""
@@ -82,8 +95,14 @@ func ignoredByKamaji(p *ControlPlane) string {
 func replicasManager(tcp *unstructured.Unstructured) string {
 	replicas := fieldpath.MakePathOrDie("spec", "controlPlane", "deployment", "replicas")
 	for _, entry := range tcp.GetManagedFields() {
+		if entry.FieldsV1 == nil {
+			continue
+		}
 		var fields fieldpath.Set
-		if entry.FieldsV1 != nil && fields.FromJSON(entry.FieldsV1.GetRawReader()) == nil && fields.Has(replicas) {
+		if err := fields.FromJSON(entry.FieldsV1.GetRawReader()); err != nil {
+			continue
+		}
+		if fields.Has(replicas) {
 			return entry.Manager
 		}
 	}

@@ -24,49 +24,86 @@ type RestartStep struct {
 	Waiting string
 }
 
-// AdvanceRestart compares the saved state with the current Pods. Pods restart one at a time, so it lists the Pods of at most one
-// control plane. It does not modify its argument.
-func AdvanceRestart(saved *Restart, listPods func(namespace, controlPlane string) ([]Pod, error), now time.Time) RestartStep {
-	c := *saved
-	c.Pods = slices.Clone(saved.Pods)
-	s := RestartStep{Restart: &c}
-	if now.Sub(c.StartedAt.Time) > RestartTimeout {
-		for i := range c.Pods {
-			if unfinished(c.Pods[i]) {
-				s.setState(i, RestartFailed, now, fmt.Sprintf("not restarted within %s", RestartTimeout))
+// AdvanceRestart compares the saved state with the current Pods. Pods restart one at a time, so it lists the Pods of at
+// most one control plane. It does not modify its argument.
+func AdvanceRestart(
+	saved *Restart,
+	listPods func(namespace, controlPlane string) ([]Pod, error),
+	now time.Time,
+) RestartStep {
+	restart := *saved
+	restart.Pods = slices.Clone(saved.Pods)
+	step := RestartStep{Restart: &restart}
+
+	if now.Sub(restart.StartedAt.Time) > RestartTimeout {
+		for i := range restart.Pods {
+			if unfinished(restart.Pods[i]) {
+				step.setState(i, RestartFailed, now, fmt.Sprintf("not restarted within %s", RestartTimeout))
 			}
 		}
-		return s
+		return step
 	}
-	i := NextPod(&c)
+
+	i := NextPod(&restart)
 	if i < 0 {
-		return s
+		return step
 	}
-	p := c.Pods[i]
-	name := p.Namespace + "/" + p.Name
-	pods, err := listPods(p.Namespace, p.ControlPlane)
-	if err != nil { // a failed read does not mean that the Pod is gone
-		s.Waiting = fmt.Sprintf("cannot read Pod %s: %v", name, err)
-		return s
+	pod := restart.Pods[i]
+	current, err := listPods(pod.Namespace, pod.ControlPlane)
+	if err != nil {
+		// A failed read does not mean that the Pod is gone.
+		step.Waiting = fmt.Sprintf("cannot read Pod %s: %v", pod.qualifiedName(), err)
+		return step
 	}
-	switch timedOut := p.Since != nil && now.Sub(p.Since.Time) > PodRestartTimeout; {
-	case p.State == RestartPending && podGone(pods, p.UID):
+
+	if pod.State == RestartPending {
+		step.advancePending(i, current, now)
+	} else {
+		step.advanceEvicted(i, current, now)
+	}
+	return step
+}
+
+// advancePending decides the next step for the Pod with index i, which has not been evicted yet.
+func (s *RestartStep) advancePending(i int, current []Pod, now time.Time) {
+	pod := s.Restart.Pods[i]
+	recentlyRefused := pod.TriedAt != nil && now.Sub(pod.TriedAt.Time) < EvictionRetry
+	switch {
+	case podGone(current, pod.UID):
 		s.setState(i, RestartEvicted, now, "")
-	case p.State == RestartPending && timedOut:
-		s.giveUp(i, now, "its eviction was refused for "+PodRestartTimeout.String()+": "+p.Message)
-	case p.State == RestartPending && p.TriedAt != nil && now.Sub(p.TriedAt.Time) < EvictionRetry:
-		s.Waiting = fmt.Sprintf("Pod %s is not evicted yet: %s", name, p.Message)
-	case p.State == RestartPending:
-		s.Next = name
-	case newReady(pods, &c, p) >= evicted(&c, p):
-		s.setState(i, RestartDone, now, "")
-	case timedOut:
-		s.giveUp(i, now, fmt.Sprintf("its replacement is not ready after %s", PodRestartTimeout))
-		c.Pods[i].ReplacementFailed = true
+	case pod.timedOut(now):
+		s.giveUp(i, now, "its eviction was refused for "+PodRestartTimeout.String()+": "+pod.Message)
+	case recentlyRefused:
+		s.Waiting = fmt.Sprintf("Pod %s is not evicted yet: %s", pod.qualifiedName(), pod.Message)
 	default:
-		s.Waiting = fmt.Sprintf("Pod %s is evicted; waiting until its replacement is ready", name)
+		s.Next = pod.qualifiedName()
 	}
-	return s
+}
+
+// advanceEvicted decides the next step for the evicted Pod with index i. The Pod counts as restarted when its control
+// plane has a ready replacement for every evicted Pod.
+func (s *RestartStep) advanceEvicted(i int, current []Pod, now time.Time) {
+	pod := s.Restart.Pods[i]
+	switch {
+	case countReadyReplacements(current, s.Restart, pod) >= countEvicted(s.Restart, pod):
+		s.setState(i, RestartDone, now, "")
+	case pod.timedOut(now):
+		s.giveUp(i, now, fmt.Sprintf("its replacement is not ready after %s", PodRestartTimeout))
+		s.Restart.Pods[i].ReplacementFailed = true
+	default:
+		s.Waiting = fmt.Sprintf("Pod %s is evicted; waiting until its replacement is ready", pod.qualifiedName())
+	}
+}
+
+func (p APIServerPod) qualifiedName() string { return p.Namespace + "/" + p.Name }
+
+// timedOut reports whether the Pod has waited too long for its eviction or its replacement.
+func (p APIServerPod) timedOut(now time.Time) bool {
+	return p.Since != nil && now.Sub(p.Since.Time) > PodRestartTimeout
+}
+
+func sameControlPlane(a, b APIServerPod) bool {
+	return a.Namespace == b.Namespace && a.ControlPlane == b.ControlPlane
 }
 
 func unfinished(p APIServerPod) bool {
@@ -74,9 +111,9 @@ func unfinished(p APIServerPod) bool {
 }
 
 // NextPod returns the index of the Pod that is being restarted, or else of the first pending one, or -1.
-func NextPod(c *Restart) int {
+func NextPod(restart *Restart) int {
 	first := -1
-	for i, p := range c.Pods {
+	for i, p := range restart.Pods {
 		switch {
 		case p.State == RestartEvicted:
 			return i
@@ -90,16 +127,20 @@ func NextPod(c *Restart) int {
 func (s *RestartStep) setState(i int, state RestartState, now time.Time, message string) {
 	at := metav1.NewTime(now)
 	p := &s.Restart.Pods[i]
-	p.State, p.Since, p.TriedAt, p.Message = state, &at, nil, message
+	p.State = state
+	p.Since = &at
+	p.TriedAt = nil
+	p.Message = message
 	s.Changed = true
 }
 
-// giveUp fails a Pod and skips the rest of its control plane. If one replacement does not start, the other Pods must keep serving.
+// giveUp fails a Pod and skips the rest of its control plane. If one replacement does not start, the other Pods must
+// keep serving.
 func (s *RestartStep) giveUp(i int, now time.Time, message string) {
 	p := s.Restart.Pods[i]
 	s.setState(i, RestartFailed, now, message)
 	for j, other := range s.Restart.Pods {
-		if other.Namespace == p.Namespace && other.ControlPlane == p.ControlPlane && unfinished(other) {
+		if sameControlPlane(other, p) && unfinished(other) {
 			s.setState(j, RestartFailed, now, "not restarted after the failure of Pod "+p.Name)
 		}
 	}
@@ -111,29 +152,31 @@ func podGone(pods []Pod, uid types.UID) bool {
 	return i < 0 || pods[i].Terminating
 }
 
-// newReady counts the ready Pods of a control plane that were created after the restart began.
-func newReady(pods []Pod, c *Restart, of APIServerPod) int {
-	n := 0
-	for _, p := range pods {
-		old := slices.ContainsFunc(c.Pods, func(o APIServerPod) bool {
-			return o.UID == p.UID && o.Namespace == of.Namespace && o.ControlPlane == of.ControlPlane
+// countReadyReplacements counts the ready Pods of a control plane that were created after the restart began.
+func countReadyReplacements(current []Pod, restart *Restart, of APIServerPod) int {
+	count := 0
+	for _, pod := range current {
+		serving := pod.Ready && !pod.Terminating
+		existedBefore := slices.ContainsFunc(restart.Pods, func(old APIServerPod) bool {
+			return old.UID == pod.UID && sameControlPlane(old, of)
 		})
-		if p.Ready && !p.Terminating && !old {
-			n++
+		if serving && !existedBefore {
+			count++
 		}
 	}
-	return n
+	return count
 }
 
-// evicted counts the Pods of a control plane that have been evicted so far.
-func evicted(c *Restart, of APIServerPod) int {
-	n := 0
-	for _, p := range c.Pods {
-		if p.Namespace == of.Namespace && p.ControlPlane == of.ControlPlane && (p.State == RestartEvicted || p.State == RestartDone) {
-			n++
+// countEvicted counts the Pods of a control plane that have been evicted so far.
+func countEvicted(restart *Restart, of APIServerPod) int {
+	count := 0
+	for _, pod := range restart.Pods {
+		wasEvicted := pod.State == RestartEvicted || pod.State == RestartDone
+		if wasEvicted && sameControlPlane(pod, of) {
+			count++
 		}
 	}
-	return n
+	return count
 }
 
 const (
@@ -145,8 +188,8 @@ const (
 	RestartTimeout = time.Hour
 )
 
-// Restart is the progress of restarting the tenant API server Pods that existed when the restored cluster became healthy. It is
-// stored in the checkpoint.
+// Restart is the progress of restarting the tenant API server Pods that existed when the restored cluster became
+// healthy. It is stored in the checkpoint.
 type Restart struct {
 	StartedAt metav1.Time    `json:"startedAt"`
 	Pods      []APIServerPod `json:"pods,omitempty"`

@@ -7,8 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -32,40 +30,54 @@ const (
 	ownerKind  = "KamajiControlPlane"
 	// capiPaused is Cluster API's pause annotation. Its value is ignored.
 	capiPaused = "cluster.x-k8s.io/paused"
-	// kamajiPaused stops Kamaji from reconciling a TenantControlPlane, whatever its value. The value ownPause identifies ours.
+	// kamajiPaused stops Kamaji from reconciling a TenantControlPlane, whatever its value. The value ownPause shows
+	// that this controller set it.
 	kamajiPaused = "kamaji.clastix.io/paused"
 	ownPause     = "cozy-etcd.io"
 	// replicasUnset is stored in place of the previous replicas if the field was not set.
 	replicasUnset = "absent"
 )
 
-// Scaler scales control planes to zero and back up on behalf of one job. Annotations on the objects name the job and the previous
-// replicas, so scaling up needs no checkpoint.
+// replicasPath is the path of the replicas in a TenantControlPlane.
+var replicasPath = []string{"spec", "controlPlane", "deployment", "replicas"}
+
+// Scaler scales control planes to zero and back up on behalf of one job. Annotations on the objects name the job and
+// the previous replicas, so scaling up needs no checkpoint.
 type Scaler struct {
 	Client client.Client
 	Reader client.Reader // uncached
 	Job    types.UID
-	// RestoredAll is set once the job has restored all keys. It then also scales up what other jobs left stopped or half restored.
+	// RestoredAll is set once the job has restored all keys. It then also scales up what other jobs left stopped or
+	// half restored.
 	RestoredAll bool
-	// Part describes the selection of a partial restore. Such a job completes only what a job with the same Part left half restored.
+	// Part describes the selection of a partial restore. Such a job completes only what a job with the same Part left
+	// half restored.
 	Part string
 }
 
-// HalfRestoredPart returns the Part in a value of the annotation half-restored, or "" if all of the control plane is affected.
+// HalfRestoredPart returns the Part in a value of the annotation half-restored, or "" if all of the control plane is
+// affected.
 func HalfRestoredPart(value string) string {
 	_, part, _ := strings.Cut(value, " ")
 	return part
 }
 
-// forControlPlane withdraws RestoredAll if the job has not restored all that is unfinished in a control plane.
+// forControlPlane returns the Scaler to use for one control plane. In it, RestoredAll is false if the job is a partial
+// restore of another selection than the one that left the control plane half restored.
 func (s Scaler) forControlPlane(p *ControlPlane) Scaler {
-	s.RestoredAll = s.RestoredAll && (s.Part == "" || s.Part == p.Observed.HalfRestoredPart)
+	coversUnfinished := s.Part == "" || s.Part == p.Observed.HalfRestoredPart
+	s.RestoredAll = s.RestoredAll && coversUnfinished
 	return s
 }
 
+// owns reports whether this job has to resume an object. That is so if the job stopped the object, or if another job
+// stopped it and this job has since restored all keys.
 func (s Scaler) owns(o *unstructured.Unstructured) bool {
-	job := o.GetAnnotations()[backupsv1alpha1.AnnotationAsleepFor]
-	return job == string(s.Job) || (s.RestoredAll && job != "")
+	stoppedBy := o.GetAnnotations()[backupsv1alpha1.AnnotationAsleepFor]
+	if stoppedBy == string(s.Job) {
+		return true
+	}
+	return s.RestoredAll && stoppedBy != ""
 }
 
 // ControlPlane is a TenantControlPlane and the KamajiControlPlane that owns it, if any.
@@ -86,43 +98,73 @@ func (p *ControlPlane) Deleting() bool { return p.object.GetDeletionTimestamp() 
 // Get reads a control plane by namespace/name. It returns nil if there is none.
 func (s Scaler) Get(ctx context.Context, name string) (*ControlPlane, error) {
 	namespace, objectName, _ := strings.Cut(name, "/")
-	p := &ControlPlane{Observed: observed.ControlPlane{Name: name}}
-	var err error
-	p.object, err = s.read(ctx, kamajiv1alpha1.GroupVersion.String(), "TenantControlPlane", namespace, objectName)
-	if p.object == nil || err != nil {
+	object, err := s.read(ctx, kamajiv1alpha1.GroupVersion.String(), "TenantControlPlane", namespace, objectName)
+	if err != nil {
 		return nil, err
 	}
-	replicas, set, _ := unstructured.NestedInt64(p.object.Object, "spec", "controlPlane", "deployment", "replicas")
+	if object == nil {
+		return nil, nil
+	}
+
+	p := &ControlPlane{Observed: observed.ControlPlane{Name: name}, object: object}
+	replicas, set, _ := unstructured.NestedInt64(object.Object, replicasPath...)
 	p.Observed.WantsServers = !set || replicas > 0
-	if schema, _, _ := unstructured.NestedString(p.object.Object, "status", "storage", "setup", "schema"); schema != "" {
+	if schema, _, _ := unstructured.NestedString(object.Object, "status", "storage", "setup", "schema"); schema != "" {
 		p.Observed.Prefix = "/" + schema + "/"
 	}
-	annotations := p.object.GetAnnotations()
+
+	annotations := object.GetAnnotations()
 	_, p.Observed.HalfRestored = annotations[backupsv1alpha1.AnnotationHalfRestored]
 	p.Observed.HalfRestoredPart = HalfRestoredPart(annotations[backupsv1alpha1.AnnotationHalfRestored])
-	s = s.forControlPlane(p)
 	_, p.Observed.Paused = annotations[kamajiPaused]
 	p.Observed.OwnPause = annotations[kamajiPaused] == ownPause
-	p.Observed.ScaledDownByJob = s.owns(p.object) || (s.RestoredAll && p.Observed.HalfRestored)
-	if p.Observed.WantsServers && (p.ScaledDownFor() == s.Job || p.Observed.OwnPause) {
-		p.Observed.ScaledBy = replicasManager(p.object)
+
+	s = s.forControlPlane(p)
+	completesHalfRestored := s.RestoredAll && p.Observed.HalfRestored
+	p.Observed.ScaledDownByJob = s.owns(object) || completesHalfRestored
+
+	// If a control plane that should be at zero wants replicas, another party has set them. Record which one.
+	shouldBeAtZero := p.ScaledDownFor() == s.Job || p.Observed.OwnPause
+	if shouldBeAtZero && p.Observed.WantsServers {
+		p.Observed.ScaledBy = replicasManager(object)
 	}
-	if o := metav1.GetControllerOf(p.object); o != nil && o.Kind == ownerKind && strings.HasPrefix(o.APIVersion, ownerGroup+"/") {
-		if p.owner, err = s.read(ctx, o.APIVersion, ownerKind, namespace, o.Name); err != nil {
-			return nil, err
-		}
-	}
-	if p.owner != nil {
-		_, p.Observed.OwnerSuspended = p.owner.GetAnnotations()[capiPaused]
-		p.Observed.Owner, p.Observed.OwnerSuspendedByJob = ownerKind+" "+namespace+"/"+p.owner.GetName(), s.owns(p.owner)
+
+	if err := s.observeOwner(ctx, namespace, p); err != nil {
+		return nil, err
 	}
 	return p, s.observePods(ctx, p)
 }
 
+// observeOwner reads the KamajiControlPlane that controls a control plane, if there is one.
+func (s Scaler) observeOwner(ctx context.Context, namespace string, p *ControlPlane) error {
+	ref := metav1.GetControllerOf(p.object)
+	if ref == nil {
+		return nil
+	}
+	if ref.Kind != ownerKind || !strings.HasPrefix(ref.APIVersion, ownerGroup+"/") {
+		return nil
+	}
+
+	owner, err := s.read(ctx, ref.APIVersion, ownerKind, namespace, ref.Name)
+	if err != nil {
+		return err
+	}
+	if owner == nil {
+		return nil
+	}
+
+	p.owner = owner
+	p.Observed.Owner = ownerKind + " " + namespace + "/" + owner.GetName()
+	_, p.Observed.OwnerSuspended = owner.GetAnnotations()[capiPaused]
+	p.Observed.OwnerSuspendedByJob = s.owns(owner)
+	return nil
+}
+
+// read returns nil if the object or its kind does not exist.
 func (s Scaler) read(ctx context.Context, version, kind, namespace, name string) (*unstructured.Unstructured, error) {
 	u := apis.Unstructured(schema.FromAPIVersionAndKind(version, kind))
 	err := s.Reader.Get(ctx, types.NamespacedName{Namespace: namespace, Name: name}, u)
-	if apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
+	if isAbsent(err) {
 		return nil, nil
 	}
 	if err != nil {
@@ -131,13 +173,15 @@ func (s Scaler) read(ctx context.Context, version, kind, namespace, name string)
 	return u, nil
 }
 
-// PauseOwner keeps the owner from setting the replicas. Callers skip an owner that is already paused, so that it stays paused afterwards.
+// PauseOwner keeps the owner from setting the replicas. Callers skip an owner that is already paused, so that it stays
+// paused afterwards.
 func (s Scaler) PauseOwner(ctx context.Context, p *ControlPlane) error {
 	annotations := map[string]any{capiPaused: "true", backupsv1alpha1.AnnotationAsleepFor: string(s.Job)}
-	return s.act(ctx, actionlog.Suspend, "paused %s", p.owner, annotations, nil)
+	return s.patchAndLog(ctx, actionlog.Suspend, "paused %s", p.owner, annotations, nil)
 }
 
-// Stop takes the next step towards Observed.Stopped, if there is one. Call it with the result of a new Get until that is true.
+// Stop takes the next step towards Observed.Stopped, if there is one. Call it with the result of a new Get until that
+// is true.
 func (s Scaler) Stop(ctx context.Context, p *ControlPlane) error {
 	switch {
 	case p.Observed.OwnerActive():
@@ -150,37 +194,46 @@ func (s Scaler) Stop(ctx context.Context, p *ControlPlane) error {
 	return nil
 }
 
-// ScaleToZero sets the replicas to 0 and saves their previous value. It lifts our pause, under which Kamaji would not scale down.
+// ScaleToZero sets the replicas to 0 and saves their previous value. It lifts our pause, under which Kamaji would not
+// scale down.
 func (s Scaler) ScaleToZero(ctx context.Context, p *ControlPlane) error {
 	annotations := s.claim(p)
 	if p.Observed.OwnPause {
 		annotations[kamajiPaused] = nil
 	}
-	return s.act(ctx, actionlog.ScaleDown, "scaled %s to zero", p.object, annotations, replicasPatch(int64(0)))
+	return s.patchAndLog(ctx, actionlog.ScaleDown, "scaled %s to zero", p.object, annotations, replicasPatch(int64(0)))
 }
 
-// Pause keeps Kamaji from scaling the Deployment up when another party sets the replicas back. Its Pods terminate regardless.
+// Pause keeps Kamaji from scaling the Deployment up when another party sets the replicas back. Its Pods terminate
+// regardless.
 func (s Scaler) Pause(ctx context.Context, p *ControlPlane) error {
 	annotations := s.claim(p)
 	annotations[kamajiPaused] = ownPause
-	return s.act(ctx, actionlog.Suspend, "paused %s", p.object, annotations, nil)
+	return s.patchAndLog(ctx, actionlog.Suspend, "paused %s", p.object, annotations, nil)
 }
 
-// claim returns the annotations that make this job responsible for scaling a control plane back up. One that another job left stopped
-// stays with that job: it may be half restored, and must not start if this job fails.
+// claim returns the annotations that make this job responsible for scaling a control plane back up. A control plane
+// that another job left stopped stays with that job: it may be half restored, and must not start if this job fails.
 func (s Scaler) claim(p *ControlPlane) map[string]any {
-	if p.ScaledDownFor() == s.Job || (p.ScaledDownFor() != "" && (!p.Observed.WantsServers || p.Observed.OwnPause)) {
+	claimedBy := p.ScaledDownFor()
+	stillStopped := !p.Observed.WantsServers || p.Observed.OwnPause
+	leftStopped := claimedBy != "" && stillStopped
+	if claimedBy == s.Job || leftStopped {
 		return map[string]any{}
 	}
+
 	before := replicasUnset
-	if replicas, set, _ := unstructured.NestedInt64(p.object.Object, "spec", "controlPlane", "deployment", "replicas"); set {
+	if replicas, set, _ := unstructured.NestedInt64(p.object.Object, replicasPath...); set {
 		before = strconv.FormatInt(replicas, 10)
 	}
-	return map[string]any{backupsv1alpha1.AnnotationAsleepFor: string(s.Job), backupsv1alpha1.AnnotationReplicasBefore: before}
+	return map[string]any{
+		backupsv1alpha1.AnnotationAsleepFor:      string(s.Job),
+		backupsv1alpha1.AnnotationReplicasBefore: before,
+	}
 }
 
-// MarkHalfRestored annotates a control plane whose keys are only partly restored, so that its backups record that. The value is the
-// job, followed by its Part if nothing else is unfinished.
+// MarkHalfRestored annotates a control plane whose keys are only partly restored, so that its backups record that. The
+// value is the job, followed by its Part if nothing else is unfinished.
 func (s Scaler) MarkHalfRestored(ctx context.Context, p *ControlPlane) error {
 	value := string(s.Job)
 	if s.Part != "" && !p.Observed.HalfRestored {
@@ -189,27 +242,35 @@ func (s Scaler) MarkHalfRestored(ctx context.Context, p *ControlPlane) error {
 	return s.patch(ctx, p.object, map[string]any{backupsv1alpha1.AnnotationHalfRestored: value}, nil)
 }
 
-// ScaleUp restores the previous replicas and lifts our pause. If the replicas were changed in the meantime, they are kept.
+// ScaleUp restores the previous replicas and lifts our pause. If the replicas were changed in the meantime, they are
+// kept.
 func (s Scaler) ScaleUp(ctx context.Context, p *ControlPlane) error {
 	var spec map[string]any
 	if !p.Observed.WantsServers && p.ScaledDownFor() != "" {
 		before, err := strconv.ParseInt(p.object.GetAnnotations()[backupsv1alpha1.AnnotationReplicasBefore], 10, 64)
-		if spec = replicasPatch(before); err != nil {
-			spec = replicasPatch(nil)
+		if err != nil {
+			spec = replicasPatch(nil) // The saved value is replicasUnset, or invalid: remove the field.
+		} else {
+			spec = replicasPatch(before)
 		}
 	}
-	annotations := map[string]any{backupsv1alpha1.AnnotationAsleepFor: nil, backupsv1alpha1.AnnotationReplicasBefore: nil}
+
+	annotations := map[string]any{
+		backupsv1alpha1.AnnotationAsleepFor:      nil,
+		backupsv1alpha1.AnnotationReplicasBefore: nil,
+	}
 	if p.Observed.OwnPause {
 		annotations[kamajiPaused] = nil
 	}
 	if s.forControlPlane(p).RestoredAll {
 		annotations[backupsv1alpha1.AnnotationHalfRestored] = nil
 	}
+
 	format := "scaled %s back up"
 	if spec == nil {
 		format = "let %s start with the replicas that it has now"
 	}
-	return s.act(ctx, actionlog.ScaleUp, format, p.object, annotations, spec)
+	return s.patchAndLog(ctx, actionlog.ScaleUp, format, p.object, annotations, spec)
 }
 
 // HasOwnPause reports whether this controller has paused Kamaji's reconciliation of a TenantControlPlane.
@@ -219,21 +280,26 @@ func HasOwnPause(controlPlane metav1.Object) bool {
 
 // Unpause lifts our pause and changes nothing else, so the control plane stays at zero replicas.
 func (s Scaler) Unpause(ctx context.Context, p *ControlPlane) error {
-	return s.act(ctx, actionlog.Resume, "resumed %s", p.object, map[string]any{kamajiPaused: nil}, nil)
+	return s.patchAndLog(ctx, actionlog.Resume, "resumed %s", p.object, map[string]any{kamajiPaused: nil}, nil)
 }
 
 // ResumeOwner undoes PauseOwner.
 func (s Scaler) ResumeOwner(ctx context.Context, p *ControlPlane) error {
-	return s.act(ctx, actionlog.Resume, "resumed %s", p.owner, map[string]any{capiPaused: nil, backupsv1alpha1.AnnotationAsleepFor: nil}, nil)
+	annotations := map[string]any{capiPaused: nil, backupsv1alpha1.AnnotationAsleepFor: nil}
+	return s.patchAndLog(ctx, actionlog.Resume, "resumed %s", p.owner, annotations, nil)
 }
 
 func replicasPatch(replicas any) map[string]any {
 	return map[string]any{"controlPlane": map[string]any{"deployment": map[string]any{"replicas": replicas}}}
 }
 
-// act patches an object and logs that as an action. The format has one verb, for the object.
-func (s Scaler) act(
-	ctx context.Context, action actionlog.Action, format string, u *unstructured.Unstructured, annotations, spec map[string]any,
+// patchAndLog patches an object and logs that as an action. The format has one verb, for the object.
+func (s Scaler) patchAndLog(
+	ctx context.Context,
+	action actionlog.Action,
+	format string,
+	u *unstructured.Unstructured,
+	annotations, spec map[string]any,
 ) error {
 	if err := s.patch(ctx, u, annotations, spec); err != nil {
 		return err
@@ -245,7 +311,9 @@ func (s Scaler) act(
 
 // patch applies a merge patch with an optimistic lock.
 func (s Scaler) patch(ctx context.Context, u *unstructured.Unstructured, annotations, spec map[string]any) error {
-	change := map[string]any{"metadata": map[string]any{"resourceVersion": u.GetResourceVersion(), "annotations": annotations}}
+	change := map[string]any{
+		"metadata": map[string]any{"resourceVersion": u.GetResourceVersion(), "annotations": annotations},
+	}
 	if spec != nil {
 		change["spec"] = spec
 	}
@@ -253,7 +321,8 @@ func (s Scaler) patch(ctx context.Context, u *unstructured.Unstructured, annotat
 	if err != nil {
 		return err
 	}
-	err = s.Client.Patch(ctx, u.DeepCopy(), client.RawPatch(types.MergePatchType, raw), client.FieldOwner(fieldmanager.Restore))
+	err = s.Client.Patch(ctx, u.DeepCopy(), client.RawPatch(types.MergePatchType, raw),
+		client.FieldOwner(fieldmanager.Restore))
 	return statemachine.ClassifyAPIError(err, backupsv1alpha1.ReasonSleepRefused,
 		fmt.Sprintf("change %s %s/%s", u.GetKind(), u.GetNamespace(), u.GetName()))
 }
