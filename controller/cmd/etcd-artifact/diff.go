@@ -12,34 +12,44 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 )
 
-// diff prints what would change if the snapshot then were restored over the snapshot now.
-func diff(ctx context.Context, out io.Writer, now, then string, o keyspace.Options) error {
-	var sides [2]*keyspace.Snapshot
-	for i, path := range []string{now, then} {
-		sums, err := artifact.HashFile(ctx, path)
-		if err != nil {
-			return err
-		}
-		if err := sums.Check(artifact.Record{AllowBare: true}); err != nil {
-			return fmt.Errorf("%s: %w", path, err)
-		}
-		o.DatabaseBytes = sums.DatabaseSize()
-		if sides[i], err = keyspace.Open(ctx, path, o); err != nil {
-			return err
-		}
-		defer func() { _ = sides[i].Close() }()
+// diff prints what would change if the snapshot in the file thenPath were restored over the one in nowPath.
+func diff(ctx context.Context, out io.Writer, nowPath, thenPath string, o keyspace.Options) error {
+	now, err := openSnapshot(ctx, nowPath, o)
+	if err != nil {
+		return err
 	}
+	defer func() { _ = now.Close() }()
+
+	then, err := openSnapshot(ctx, thenPath, o)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = then.Close() }()
+
 	tally := &keyspace.Tally{}
-	for c, err := range keyspace.Compare(sides[1].Range(nil, nil), sides[0].Range(nil, nil), keyspace.SameValue) {
+	for change, err := range keyspace.Compare(then.Range(nil, nil), now.Range(nil, nil), keyspace.SameValue) {
 		if err != nil {
 			return err
 		}
-		prefix, rest := splitPrefix(c.Key, o.Prefix)
+		prefix, rest := splitPrefix(change.Key, o.Prefix)
 		if !keyspace.OfServers(rest) {
-			tally.Add(prefix, rest, c.Verdict)
+			tally.Add(prefix, rest, change.Verdict)
 		}
 	}
-	return table(out, tally)
+	return printTable(out, tally)
+}
+
+// openSnapshot checks the checksum of a snapshot file, if it has one, and opens the file.
+func openSnapshot(ctx context.Context, path string, o keyspace.Options) (*keyspace.Snapshot, error) {
+	sums, err := artifact.HashFile(ctx, path)
+	if err != nil {
+		return nil, err
+	}
+	if err := sums.Check(artifact.Record{AllowBare: true}); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	o.DatabaseBytes = sums.DatabaseSize()
+	return keyspace.Open(ctx, path, o)
 }
 
 // splitPrefix splits a key after the API server's prefix: the given one, or else the first path segment.
@@ -54,13 +64,15 @@ func splitPrefix(key []byte, prefix string) (string, []byte) {
 	if end < 0 {
 		return "/", key[1:]
 	}
-	return string(key[:end+2]), key[end+2:]
+	length := end + len("//") // The prefix includes both slashes.
+	return string(key[:length]), key[length:]
 }
 
-func table(out io.Writer, t *keyspace.Tally) error {
+func printTable(out io.Writer, t *keyspace.Tally) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	row := func(prefix, resource, namespace string, c keyspace.Counts) {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%d\n", printable(prefix), printable(resource), printable(namespace), c.Vanish, c.Appear, c.Change)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%d\n",
+			printable(prefix), printable(resource), printable(namespace), c.Vanish, c.Appear, c.Change)
 	}
 	fmt.Fprintln(w, "PREFIX\tRESOURCE\tNAMESPACE\tVANISH\tAPPEAR\tCHANGE")
 	for _, g := range t.Groups() {

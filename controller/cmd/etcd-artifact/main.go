@@ -38,7 +38,8 @@ that belong to running servers.
 
 var (
 	errUsage  = errors.New(strings.TrimSpace(usage))
-	errPrefix = errors.New("--prefix must begin and end with a slash, such as /registry/: otherwise /a would also match /ab")
+	errPrefix = errors.New("--prefix must begin and end with a slash, such as /registry/: otherwise /a would " +
+		"also match /ab")
 )
 
 func main() {
@@ -57,12 +58,16 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	flags := flag.NewFlagSet("etcd-artifact", flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
 	spill := flags.String("spill", os.TempDir(), "")
+
 	switch args[0] {
 	case "inspect":
 		record := artifact.Record{}
 		flags.StringVar(&record.Checksum, "checksum", "", "")
 		flags.BoolVar(&record.AllowBare, "bare", false, "")
-		if err := flags.Parse(args[1:]); err != nil || flags.NArg() != 1 {
+		if err := flags.Parse(args[1:]); err != nil {
+			return errUsage
+		}
+		if flags.NArg() != 1 {
 			return errUsage
 		}
 		return inspect(ctx, out, flags.Arg(0), record, *spill)
@@ -71,15 +76,24 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 		return err
 	case "diff":
 		prefix := flags.String("prefix", "", "")
-		if err := flags.Parse(args[1:]); err != nil || flags.NArg() != 2 {
+		if err := flags.Parse(args[1:]); err != nil {
 			return errUsage
 		}
-		if p := *prefix; p != "" && (len(p) < 3 || p[0] != '/' || !strings.HasSuffix(p, "/")) {
+		if flags.NArg() != 2 {
+			return errUsage
+		}
+		if *prefix != "" && !isValidPrefix(*prefix) {
 			return errPrefix
 		}
 		return diff(ctx, out, flags.Arg(0), flags.Arg(1), keyspace.Options{SpillDir: *spill, Prefix: *prefix})
 	}
 	return errUsage
+}
+
+// isValidPrefix reports whether a prefix has at least one character between a leading and a trailing slash.
+func isValidPrefix(prefix string) bool {
+	enclosed := strings.HasPrefix(prefix, "/") && strings.HasSuffix(prefix, "/")
+	return enclosed && len(prefix) > len("//")
 }
 
 func inspect(ctx context.Context, out io.Writer, path string, record artifact.Record, spill string) error {
@@ -88,6 +102,7 @@ func inspect(ctx context.Context, out io.Writer, path string, record artifact.Re
 		return err
 	}
 	defer func() { _ = f.Close() }()
+
 	description, err := artifact.Describe(ctx, f, record, spill)
 	if err != nil {
 		return err

@@ -23,11 +23,23 @@ import (
 // setupBackups adds the BackupJob controller and its supporting controllers.
 func (w *wiring) setupBackups() {
 	w.add("BackupJobs", &backupjob.Reconciler{
-		Client: w.client, APIReader: w.live, Backups: w.mgr.GetCache(), Events: w.mgr.GetEventRecorder("backupjob"), Now: time.Now,
-		Etcd: w.dialer, Store: &verifier.Verifier{Reader: w.live, CABundle: w.storeCA.PEM()},
-		Credentials: w.copier, StoreCA: w.trust, RepairCertificates: w.fixCertificates,
-		Deadline: w.backupDeadline, MaxRunning: w.maxSnapshots, QueueLimit: w.queueLimit, Concurrency: w.concurrency, Wrap: w.guard.Wrap,
-		Leases: w.leases, Locks: w.cachedLocks(),
+		Client:             w.client,
+		APIReader:          w.live,
+		Backups:            w.mgr.GetCache(),
+		Events:             w.mgr.GetEventRecorder("backupjob"),
+		Now:                time.Now,
+		Etcd:               w.dialer,
+		Store:              &verifier.Verifier{Reader: w.live, CABundle: w.storeCA.PEM()},
+		Credentials:        w.copier,
+		StoreCA:            w.trust,
+		RepairCertificates: w.fixCertificates,
+		Deadline:           w.backupDeadline,
+		MaxRunning:         w.maxSnapshots,
+		QueueLimit:         w.queueLimit,
+		Concurrency:        w.concurrency,
+		Wrap:               w.guard.Wrap,
+		Leases:             w.leases,
+		Locks:              w.cachedLocks(),
 	})
 	if w.trust != nil {
 		w.add("the copies of the CA bundle", &cabundle.Reconciler{Clusters: w.mgr.GetCache(), Trust: w.trust})
@@ -43,7 +55,12 @@ func (w *wiring) setupBackups() {
 func (w *wiring) setupPlans() {
 	if w.plans {
 		w.add("Plans", &plan.Reconciler{
-			Client: w.client, Reader: w.live, Events: w.mgr.GetEventRecorder("plan"), Now: time.Now, Concurrency: w.concurrency, Wrap: w.guard.Wrap,
+			Client:      w.client,
+			Reader:      w.live,
+			Events:      w.mgr.GetEventRecorder("plan"),
+			Now:         time.Now,
+			Concurrency: w.concurrency,
+			Wrap:        w.guard.Wrap,
 		})
 	}
 }
@@ -53,40 +70,87 @@ var retentionNow = time.Now
 
 // setupRetention adds the controllers that mark old Backups for deletion and delete them.
 func (w *wiring) setupRetention() {
-	w.add("retention", &retention.Reconciler{Client: w.client, Reader: w.live, Events: w.events, Now: retentionNow, Wrap: w.guard.Wrap})
+	w.add("retention", &retention.Reconciler{
+		Client: w.client,
+		Reader: w.live,
+		Events: w.events,
+		Now:    retentionNow,
+		Wrap:   w.guard.Wrap,
+	})
 	objects := &verifier.Verifier{Reader: w.live, Credentials: w.copier, CABundle: w.storeCA.PEM()}
 	w.add("the deletion of Backups", &backupdeletion.Reconciler{
-		Client: w.client, Reader: w.live, Metadata: w.mgr.GetCache(), Events: w.events, Now: time.Now, Wrap: w.guard.Wrap,
-		Sources: w.sources, Objects: objects, ChangeLogs: objects, Namespace: w.namespace,
+		Client:     w.client,
+		Reader:     w.live,
+		Metadata:   w.mgr.GetCache(),
+		Events:     w.events,
+		Now:        time.Now,
+		Wrap:       w.guard.Wrap,
+		Sources:    w.sources,
+		Objects:    objects,
+		ChangeLogs: objects,
+		Namespace:  w.namespace,
 	})
 }
 
-// setupVerification adds the controllers that verify Backups, and those that wait for it: mirrors copy verified Backups, and change
-// logs get the revisions of their bases.
+// setupVerification adds the controllers that verify Backups, and the controllers that wait for verification: mirrors
+// copy verified Backups, and change logs get the revisions of their bases.
 func (w *wiring) setupVerification() {
-	v, cached := w.verifier, *w.verifier
-	cached.Reader = &credentials.RecentReader{Reader: w.live, Now: time.Now} // a verification that fails on a stale Secret is retried
+	// This copy of the verifier caches Secrets. A verification that fails on a stale Secret is retried.
+	cached := *w.verifier
+	cached.Reader = &credentials.RecentReader{Reader: w.live, Now: time.Now}
+
 	logs := &changelogs.Reconciler{
-		Client: w.client, Reader: w.live, Metadata: w.mgr.GetCache(), Namespace: w.namespace, Sources: w.sources, Store: v, Credentials: w.copier,
-		Events: w.events, Now: time.Now, Concurrency: w.concurrency, Wrap: w.guard.Wrap, Kamaji: w.serves(kamajiKind),
+		Client:      w.client,
+		Reader:      w.live,
+		Metadata:    w.mgr.GetCache(),
+		Namespace:   w.namespace,
+		Sources:     w.sources,
+		Store:       w.verifier,
+		Credentials: w.copier,
+		Events:      w.events,
+		Now:         time.Now,
+		Concurrency: w.concurrency,
+		Wrap:        w.guard.Wrap,
+		Kamaji:      w.serves(kamajiKind),
 	}
-	r := &verification.Reconciler{
-		Client: w.client, Reader: w.live, Backups: w.mgr.GetCache(), Sources: w.sources, Objects: &cached, Verifier: &cached,
-		Events: w.events, Now: time.Now, Concurrency: w.concurrency, Wrap: w.guard.Wrap, MayBeBase: logs.MayBeBase,
-		RestorableMinors: w.operator.RestorableMinors, RefreshCredentials: w.copier.Refresh, UncachedObjects: v,
+	verifications := &verification.Reconciler{
+		Client:             w.client,
+		Reader:             w.live,
+		Backups:            w.mgr.GetCache(),
+		Sources:            w.sources,
+		Objects:            &cached,
+		Verifier:           &cached,
+		Events:             w.events,
+		Now:                time.Now,
+		Concurrency:        w.concurrency,
+		Wrap:               w.guard.Wrap,
+		MayBeBase:          logs.MayBeBase,
+		RestorableMinors:   w.operator.RestorableMinors,
+		RefreshCredentials: w.copier.Refresh,
+		UncachedObjects:    w.verifier,
 	}
 	if w.serves(protectionKind) {
-		r.NewestBackups = verification.NewestInProtections(w.mgr.GetCache())
+		verifications.NewestBackups = verification.NewestInProtections(w.mgr.GetCache())
 	}
+
 	if w.serves(mirrorKind) {
 		mirrors := &backupmirror.Reconciler{
-			Client: w.client, Reader: w.live, Metadata: w.mgr.GetCache(), Opener: offsite.Opener{Reader: w.live, Namespace: w.namespace},
-			Verifier: v, Now: time.Now, RetentionNow: retentionNow, Wrap: w.guard.Wrap,
-			States: w.client, Sources: w.sources, Logs: v.LogArchive,
+			Client:       w.client,
+			Reader:       w.live,
+			Metadata:     w.mgr.GetCache(),
+			Opener:       offsite.Opener{Reader: w.live, Namespace: w.namespace},
+			Verifier:     w.verifier,
+			Now:          time.Now,
+			RetentionNow: retentionNow,
+			Wrap:         w.guard.Wrap,
+			States:       w.client,
+			Sources:      w.sources,
+			Logs:         w.verifier.LogArchive,
 		}
-		r.SelectMirrors = mirrors.Select
+		verifications.SelectMirrors = mirrors.Select
 		w.add("BackupMirrors", mirrors)
 	}
+
 	w.add("change logs", logs)
-	w.add("the verification of Backups", r)
+	w.add("the verification of Backups", verifications)
 }

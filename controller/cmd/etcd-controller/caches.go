@@ -30,29 +30,35 @@ import (
 )
 
 // cacheSelectors exclude objects that are never read from the cache.
-func cacheSelectors(own string) map[client.Object]cache.ByObject {
+func cacheSelectors(namespace string) map[client.Object]cache.ByObject {
 	selectors := restorejob.CacheSelectors()
 	maps.Copy(selectors, jobcache.CacheSelectors())
-	selectors[&coordinationv1.Lease{}] = cache.ByObject{Field: fields.OneTermEqualSelector("metadata.name", cozystack.LeaseName)}
+	selectors[&coordinationv1.Lease{}] = cache.ByObject{
+		Field: fields.OneTermEqualSelector("metadata.name", cozystack.LeaseName),
+	}
 	selectors[&batchv1.Job{}] = cache.ByObject{
-		Namespaces: map[string]cache.Config{own: {}}, Label: labels.SelectorFromSet(labels.Set{cozystack.LabelHandBack: "true"}),
+		Namespaces: map[string]cache.Config{namespace: {}},
+		Label:      labels.SelectorFromSet(labels.Set{cozystack.LabelHandBack: "true"}),
 	}
 	selectors[&corev1.ConfigMap{}] = cache.ByObject{
-		Namespaces: map[string]cache.Config{own: {}}, Label: labels.SelectorFromSet(labels.Set{logstate.Label: "true"}),
+		Namespaces: map[string]cache.Config{namespace: {}},
+		Label:      labels.SelectorFromSet(labels.Set{logstate.Label: "true"}),
 	}
 	return selectors
 }
 
-// trim drops fields that are never read from the cache: managed fields, which are most of an EtcdCluster, and everything in a HelmRelease
-// except its values, because a platform has one for each application of each tenant. A DataStore may hold private keys, which are
-// dropped too.
+// trim drops fields that are never read from the cache: managed fields, which are most of an EtcdCluster, and
+// everything in a HelmRelease except its values, because a platform has a HelmRelease for each application of each
+// tenant. A DataStore may hold private keys, which are dropped too.
 func trim(o any) (any, error) {
 	if object, err := meta.Accessor(o); err == nil {
 		object.SetManagedFields(nil)
 	}
 	if store, ok := o.(*kamajiv1alpha1.DataStore); ok {
-		store.Spec.BasicAuth, store.Spec.TLSConfig = nil, nil
+		store.Spec.BasicAuth = nil
+		store.Spec.TLSConfig = nil
 	}
+
 	u, ok := o.(*unstructured.Unstructured)
 	if !ok || u.GroupVersionKind() != fluxv2.GroupVersion.WithKind("HelmRelease") {
 		return o, nil
@@ -85,11 +91,14 @@ func (c *cacheSync) Start(ctx context.Context) error {
 		return nil
 	case <-c.elected:
 	}
+
 	c.syncing.Store(true)
-	for _, o := range []client.Object{
+	required := []client.Object{
 		&backupsv1alpha1.BackupJob{}, &backupsv1alpha1.RestoreJob{}, &backupsv1alpha1.BackupClass{},
 		&etcdv1alpha2.EtcdSnapshot{}, &etcdv1alpha2.EtcdMember{}, etcdv1alpha2.WholeCluster(),
-	} {
+	}
+	for _, o := range required {
+		// GetInformer waits until the cache has synced. It fails while the kind is not served.
 		synced := func(ctx context.Context) (bool, error) {
 			_, err := c.cache.GetInformer(ctx, o)
 			return err == nil, nil

@@ -33,6 +33,6 @@ func importClient() (client.Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("no API server: %w (set --kubeconfig)", err)
 	}
-	config.QPS = -1
+	config.QPS = noClientRateLimit
 	return client.New(config, client.Options{Scheme: api.NewScheme()})
 }

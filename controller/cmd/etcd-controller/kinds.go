@@ -31,10 +31,11 @@ import (
 )
 
 const (
-	// cacheSyncTimeout is effectively unlimited. A platform may install its CRDs in any order, and exiting would only add a growing restart
-	// backoff to the wait.
+	// cacheSyncTimeout is effectively unlimited. A platform may install its CRDs in any order, and exiting would only
+	// add a growing restart backoff to the wait.
 	cacheSyncTimeout = 10 * 365 * 24 * time.Hour
-	// kindsRecheck is the polling interval for a kind whose group has appeared. It may be served a moment later, or never.
+	// kindsRecheck is the polling interval for a kind whose group has appeared. It may be served a moment later, or
+	// never.
 	kindsRecheck = 30 * time.Second
 )
 
@@ -69,7 +70,8 @@ var optionalKinds = []schema.GroupVersionKind{
 
 // missingKinds returns the kinds that the API server does not serve.
 func missingKinds(mapper meta.RESTMapper, kinds []schema.GroupVersionKind) []schema.GroupVersionKind {
-	return slices.DeleteFunc(slices.Clone(kinds), func(kind schema.GroupVersionKind) bool { return !apis.Missing(mapper, kind) })
+	isServed := func(kind schema.GroupVersionKind) bool { return !apis.Missing(mapper, kind) }
+	return slices.DeleteFunc(slices.Clone(kinds), isServed)
 }
 
 // kindsServed is the readiness check for required kinds. It calls the API server only while one is missing.
@@ -102,13 +104,14 @@ type kindWatcher struct {
 func (*kindWatcher) NeedLeaderElection() bool { return false }
 
 // Start implements manager.Runnable. It starts polling only after one of the awaited groups has appeared.
-func (a *kindWatcher) Start(ctx context.Context) error {
-	if len(a.waiting) == 0 {
+func (w *kindWatcher) Start(ctx context.Context) error {
+	if len(w.waiting) == 0 {
 		return nil
 	}
-	ctrl.LoggerFrom(ctx).Info("some kinds are missing: the controller runs without them, and restarts when one is installed", "kinds",
-		a.waiting)
-	announced, err := a.watchGroups(ctx)
+	ctrl.LoggerFrom(ctx).Info("some kinds are missing: the controller runs without them, and restarts when one "+
+		"is installed", "kinds", w.waiting)
+
+	announced, err := w.watchGroups(ctx)
 	if ctx.Err() != nil {
 		return nil //nolint:nilerr // stopped before the watch had started
 	}
@@ -120,10 +123,11 @@ func (a *kindWatcher) Start(ctx context.Context) error {
 		return nil
 	case <-announced:
 	}
-	err = wait.PollUntilContextCancel(ctx, a.every, true, func(context.Context) (bool, error) {
-		for _, kind := range a.waiting {
+
+	err = wait.PollUntilContextCancel(ctx, w.every, true, func(context.Context) (bool, error) {
+		for _, kind := range w.waiting {
 			// A discovery error does not mean that the kind was installed.
-			if _, err := a.mapper.RESTMapping(kind.GroupKind(), kind.Version); err == nil {
+			if _, err := w.mapper.RESTMapping(kind.GroupKind(), kind.Version); err == nil {
 				return true, fmt.Errorf("%s has been installed: the controller restarts to watch it", kind)
 			}
 		}
@@ -135,24 +139,29 @@ func (a *kindWatcher) Start(ctx context.Context) error {
 	return err
 }
 
-// watchGroups signals at least once when an APIService for an awaited group and version exists. The API server has one for everything that
-// it serves, including CustomResourceDefinitions.
-func (a *kindWatcher) watchGroups(ctx context.Context) (<-chan struct{}, error) {
+// watchGroups signals at least once when an APIService for an awaited group and version exists. The API server has an
+// APIService for everything that it serves, including CustomResourceDefinitions.
+func (w *kindWatcher) watchGroups(ctx context.Context) (<-chan struct{}, error) {
 	names := map[string]bool{}
-	for _, kind := range a.waiting {
+	for _, kind := range w.waiting {
 		names[kind.Version+"."+kind.Group] = true
 	}
-	services := apis.Metadata(schema.GroupVersionKind{Group: "apiregistration.k8s.io", Version: "v1", Kind: "APIService"})
-	informer, err := a.apis.GetInformer(ctx, services)
+	services := apis.Metadata(schema.GroupVersionKind{
+		Group:   "apiregistration.k8s.io",
+		Version: "v1",
+		Kind:    "APIService",
+	})
+	informer, err := w.apis.GetInformer(ctx, services)
 	if err != nil {
 		return nil, fmt.Errorf("watch APIServices: %w", err)
 	}
+
 	announced := make(chan struct{}, 1)
 	_, err = informer.AddEventHandler(toolscache.ResourceEventHandlerFuncs{AddFunc: func(o any) {
 		if service, ok := o.(*metav1.PartialObjectMetadata); ok && names[service.Name] {
 			select {
 			case announced <- struct{}{}:
-			default:
+			default: // A signal is pending already.
 			}
 		}
 	}})

@@ -31,25 +31,34 @@ func main() {
 }
 
 func run() error {
-	if len(os.Args) > 1 && os.Args[1] == importCommand {
-		return runImport(os.Args[2:])
+	if len(os.Args) > 1 {
+		args := os.Args[2:]
+		switch os.Args[1] {
+		case importCommand:
+			return runImport(args)
+		case volumereader.Command:
+			return volumereader.Run(ctrl.SetupSignalHandler(), args)
+		case workerjobs.Command:
+			return workerjobs.Run(ctrl.SetupSignalHandler(), args, artifact.Tools{Dir: etcdutlDir()})
+		case writerCommand:
+			return runWriter(args)
+		}
 	}
-	if len(os.Args) > 1 && os.Args[1] == volumereader.Command {
-		return volumereader.Run(ctrl.SetupSignalHandler(), os.Args[2:])
-	}
-	if len(os.Args) > 1 && os.Args[1] == workerjobs.Command {
-		return workerjobs.Run(ctrl.SetupSignalHandler(), os.Args[2:], artifact.Tools{Dir: etcdutlDir()})
-	}
-	if len(os.Args) > 1 && os.Args[1] == writerCommand {
-		return runWriter(os.Args[2:])
-	}
+	return runController()
+}
+
+// runController runs the program without a subcommand.
+func runController() error {
 	var o options
 	o.register(flag.CommandLine)
 	printVersion := flag.Bool("version", false, "print the version and exit")
 	logOptions := registerLogFlags()
-	flag.Usage = usage("etcd-controller [flags]\n       etcd-controller import [flags]\n       etcd-controller write-change-log [flags]",
+	flag.Usage = usage("etcd-controller [flags]\n"+
+		"       etcd-controller import [flags]\n"+
+		"       etcd-controller write-change-log [flags]",
 		"Runs the controllers for etcd backups, restores and EtcdOpsRequests. See also: etcd-controller import --help")
 	flag.Parse()
+
 	if *printVersion {
 		fmt.Fprintln(os.Stdout, "etcd-controller", version.String())
 		return nil
@@ -57,6 +66,7 @@ func run() error {
 	if err := errors.Join(rejectArguments(flag.CommandLine), o.validate()); err != nil {
 		return err
 	}
+
 	config, err := setUp(logOptions)
 	if err != nil {
 		return err
@@ -64,6 +74,7 @@ func run() error {
 	if o.handBack {
 		return handBack(ctrl.SetupSignalHandler(), config)
 	}
+
 	ctrl.Log.Info("Starting etcd-controller", "version", version.String())
 	mgr, err := newManager(config, o)
 	if err != nil {
@@ -99,24 +110,27 @@ func usage(synopsis, description string) func() {
 	}
 }
 
-// bypassProxyInCluster keeps HTTPS_PROXY, which is set for S3, from applying to the API server of the Pod's own cluster.
+// bypassProxyInCluster keeps HTTPS_PROXY, which is set for S3, from applying to the API server of the Pod's own
+// cluster.
 func bypassProxyInCluster(config *rest.Config) {
-	if config.Host == "https://"+net.JoinHostPort(os.Getenv("KUBERNETES_SERVICE_HOST"), os.Getenv("KUBERNETES_SERVICE_PORT")) {
+	inCluster := net.JoinHostPort(os.Getenv("KUBERNETES_SERVICE_HOST"), os.Getenv("KUBERNETES_SERVICE_PORT"))
+	if config.Host == "https://"+inCluster {
 		config.Proxy = http.ProxyURL(nil)
 	}
 }
 
 func runImport(args []string) error {
 	var o importer.Options
-	o.Register(flag.CommandLine) // which has --kubeconfig already
+	o.Register(flag.CommandLine) // The global flag set already has --kubeconfig.
 	flag.Usage = usage("etcd-controller import --class NAME [flags]",
-		"Creates Backups for the snapshots in a bucket. Reads the S3 credentials from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.")
+		"Creates Backups for the snapshots in a bucket. Reads the S3 credentials from AWS_ACCESS_KEY_ID and "+
+			"AWS_SECRET_ACCESS_KEY.")
 	if err := flag.CommandLine.Parse(args); err != nil {
 		return err
 	}
 	if err := rejectArguments(flag.CommandLine); err != nil {
 		return err
 	}
-	ctrl.SetLogger(logr.Discard()) // the report has all output
+	ctrl.SetLogger(logr.Discard()) // The report is the only output.
 	return importBackups(ctrl.SetupSignalHandler(), &o, os.Stdout)
 }

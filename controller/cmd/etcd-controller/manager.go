@@ -21,6 +21,9 @@ import (
 // leaderElectionID names the Lease in the controller's namespace.
 const leaderElectionID = "etcd-controller.cozy-etcd.io"
 
+// noClientRateLimit as the QPS of a rest.Config disables client-side rate limiting.
+const noClientRateLimit = -1
+
 // +kubebuilder:rbac:groups=events.k8s.io,resources=events,verbs=create;patch
 // The events of the leader election are of the core group.
 // +kubebuilder:rbac:groups="",resources=events,namespace=system,verbs=create;patch
@@ -30,9 +33,11 @@ const leaderElectionID = "etcd-controller.cozy-etcd.io"
 func newManager(config *rest.Config, o options) (ctrl.Manager, error) {
 	config.UserAgent = "etcd-controller"
 	// Rely on the server's API Priority and Fairness. A client-side limit would only hide where time is spent.
-	config.QPS = -1
-	w := &watchHealth{gracePeriod: watchGracePeriod}
-	backfill, kinds := jobcache.NewBackfill(time.Now()), &jobcache.StartupMapper{}
+	config.QPS = noClientRateLimit
+
+	watches := &watchHealth{gracePeriod: watchGracePeriod}
+	backfill := jobcache.NewBackfill(time.Now())
+	kinds := &jobcache.StartupMapper{}
 	mgr, err := ctrl.NewManager(config, ctrl.Options{
 		Scheme:                        api.NewScheme(),
 		Metrics:                       metricsserver.Options{BindAddress: o.metricsAddress},
@@ -51,22 +56,33 @@ func newManager(config *rest.Config, o options) (ctrl.Manager, error) {
 			DefaultTransform: trim,
 			NewInformer:      backfill.NewInformer,
 			// Otherwise a cache that never syncs would show only in the log.
-			DefaultWatchErrorHandler: w.failed,
+			DefaultWatchErrorHandler: watches.failed,
 		},
 	})
 	if err != nil {
 		return nil, fmt.Errorf("set up the manager: %w", err)
 	}
 	kinds.CacheCreated()
-	memory, caches := newMemoryCheck(), &cacheSync{cache: mgr.GetCache(), elected: mgr.Elected()}
+
+	memory := newMemoryCheck()
+	caches := &cacheSync{cache: mgr.GetCache(), elected: mgr.Elected()}
 	takeover := &cozystack.Activator{
-		Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Namespace: o.namespace, Leading: caches.synced.Load, LeaderLease: leaderElectionID,
-		Ready: []healthz.Checker{w.check, memory.check, caches.check, kindsServed(mgr.GetRESTMapper())},
+		Client:      mgr.GetClient(),
+		Reader:      mgr.GetAPIReader(),
+		Namespace:   o.namespace,
+		Leading:     caches.synced.Load,
+		LeaderLease: leaderElectionID,
+		Ready:       []healthz.Checker{watches.check, memory.check, caches.check, kindsServed(mgr.GetRESTMapper())},
 	}
 	return mgr, errors.Join(
-		mgr.AddHealthzCheck("ping", healthz.Ping), mgr.AddReadyzCheck("watches", w.check),
-		mgr.Add(memory), mgr.AddReadyzCheck("memory", memory.check),
-		mgr.Add(caches), mgr.AddReadyzCheck("caches", caches.check),
-		mgr.Add(takeover), backfill.SetupWithManager(mgr), newWiring(mgr, o).setup(w),
+		mgr.AddHealthzCheck("ping", healthz.Ping),
+		mgr.AddReadyzCheck("watches", watches.check),
+		mgr.Add(memory),
+		mgr.AddReadyzCheck("memory", memory.check),
+		mgr.Add(caches),
+		mgr.AddReadyzCheck("caches", caches.check),
+		mgr.Add(takeover),
+		backfill.SetupWithManager(mgr),
+		newWiring(mgr, o).setup(watches),
 	)
 }

@@ -19,22 +19,24 @@ const (
 	childReserve = 176 << 20
 	// memoryLogInterval limits how often low memory is logged.
 	memoryLogInterval = time.Minute
-	// largeHeap is the live heap above which garbage is collected at largeHeapGCPercent. Go's default lets the heap grow to twice its live
-	// size, which for thousands of etcds is a third of the process's memory.
+	// largeHeap is the live heap above which garbage is collected at largeHeapGCPercent. Go's default lets the heap
+	// grow to twice its live size, which for thousands of etcds is a third of the process's memory.
 	largeHeap          = 48 << 20
 	largeHeapGCPercent = 40
 )
 
-// memoryCheck warns before the process reaches its memory limit. An OOM kill would stop backups and restores for all tenants.
+// memoryCheck warns before the process reaches its memory limit. An OOM kill would stop backups and restores for all
+// tenants.
 type memoryCheck struct {
 	limit int64 // for the Go runtime; 0 means none
 	live  func() uint64
 	tuned bool // only Start uses it
 }
 
-// newMemoryCheck reads the container's limit from GOMEMLIMIT, which the chart sets, and lowers it to leave memory for child processes.
+// newMemoryCheck reads the container's limit from GOMEMLIMIT, which the chart sets, and lowers it to leave memory for
+// child processes.
 func newMemoryCheck() *memoryCheck {
-	container := debug.SetMemoryLimit(-1)
+	container := currentMemoryLimit()
 	if container == math.MaxInt64 {
 		return &memoryCheck{}
 	}
@@ -43,9 +45,15 @@ func newMemoryCheck() *memoryCheck {
 	return m
 }
 
-// childMemory returns the memory limit of a test restore, or 0 for none. It may be called before or after newMemoryCheck.
+// currentMemoryLimit returns the Go runtime's memory limit, which is math.MaxInt64 if there is none.
+func currentMemoryLimit() int64 {
+	return debug.SetMemoryLimit(-1) // A negative value only reads the limit.
+}
+
+// childMemory returns the memory limit of a test restore, or 0 for none. It may be called before or after
+// newMemoryCheck.
 func childMemory() int64 {
-	limit := debug.SetMemoryLimit(-1)
+	limit := currentMemoryLimit()
 	if limit == math.MaxInt64 {
 		return 0
 	}
@@ -59,12 +67,14 @@ func liveHeap() uint64 {
 	return sample[0].Value.Uint64()
 }
 
-// check is the readiness check. With less than a third of the limit left for garbage, most CPU time goes to collecting it.
+// check is the readiness check. With less than a third of the limit left for garbage, most CPU time goes to collecting
+// it.
 func (m *memoryCheck) check(*http.Request) error {
 	if m.limit == 0 {
 		return nil
 	}
-	if live := int64(m.live()); live > m.limit/3*2 { //nolint:gosec // no heap is that large
+	live := int64(m.live()) //nolint:gosec // no heap is that large
+	if live > m.limit/3*2 {
 		return fmt.Errorf("the controller needs %d MiB of memory, and its limit is %d MiB: "+
 			"raise resources.limits.memory of the chart, or delete old BackupJobs and Backups",
 			live>>20, m.limit>>20)
@@ -77,7 +87,10 @@ func (*memoryCheck) NeedLeaderElection() bool { return false }
 
 // tuneGC trades CPU time for memory once the heap is large, unless GOGC is set.
 func (m *memoryCheck) tuneGC() {
-	if m.limit > 0 && !m.tuned && os.Getenv("GOGC") == "" && m.live() > largeHeap {
+	if m.limit <= 0 || m.tuned {
+		return
+	}
+	if os.Getenv("GOGC") == "" && m.live() > largeHeap {
 		debug.SetGCPercent(largeHeapGCPercent)
 		m.tuned = true
 	}

@@ -21,30 +21,60 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumereader"
 )
 
-// setupOps adds the deletion of ended member Pods and, if their kind is served, the controllers that run and create EtcdOpsRequests.
+// setupOps adds the deletion of ended member Pods and, if their kind is served, the controllers that run and create
+// EtcdOpsRequests.
 func (w *wiring) setupOps() {
 	if w.deleteEnded {
-		w.add("the deletion of ended Pods", &endedpods.Reconciler{Client: w.client, Reader: w.live, Events: w.events, Now: time.Now})
+		w.add("the deletion of ended Pods", &endedpods.Reconciler{
+			Client: w.client,
+			Reader: w.live,
+			Events: w.events,
+			Now:    time.Now,
+		})
 	}
 	if !w.serves(opsKind) {
 		return
 	}
+
 	readers, err := w.volumeReaders()
 	w.collect(err)
 	checks := &preflight.Checks{Reader: w.live, Writer: w.client, Images: w.operator.Images}
 	w.add("EtcdOpsRequests", &opsrequest.Reconciler{
 		Dependencies: handler.Dependencies{
-			Client: w.client, Reader: w.live, Dialer: w.dialer, MemberClient: w.connector(), Preflight: checks,
-			Locations: w.sources, Objects: w.verifier, Readers: readers, ControllerNamespace: w.namespace,
-			Restores: &restorejob.Planner{Tools: w.restoreTools(), Verifier: w.verifier, Guard: w.guard.Blocked},
+			Client:              w.client,
+			Reader:              w.live,
+			Dialer:              w.dialer,
+			MemberClient:        w.connector(),
+			Preflight:           checks,
+			Locations:           w.sources,
+			Objects:             w.verifier,
+			Readers:             readers,
+			ControllerNamespace: w.namespace,
+			Restores: &restorejob.Planner{
+				Tools:    w.restoreTools(),
+				Verifier: w.verifier,
+				Guard:    w.guard.Blocked,
+			},
 		},
-		Locks: w.liveLocks(), Leases: w.leases, Events: w.events, Now: time.Now, Uninstalling: w.guard.HandBackMessage,
+		Locks:        w.liveLocks(),
+		Leases:       w.leases,
+		Events:       w.events,
+		Now:          time.Now,
+		Uninstalling: w.guard.HandBackMessage,
 	})
 	w.add("the drift controller", &drift.Reconciler{
-		Client: w.client, Reader: w.live, Now: time.Now, MaxChanging: w.maxChanging, RestorableMinors: w.restorableMinors,
+		Client:           w.client,
+		Reader:           w.live,
+		Now:              time.Now,
+		MaxChanging:      w.maxChanging,
+		RestorableMinors: w.restorableMinors,
 	})
 	w.add("scheduled defragmentation", &defrag.Reconciler{
-		Client: w.client, Reader: w.live, MemberClient: w.connector(), Events: w.events, Now: time.Now,
+		Client:       w.client,
+		Reader:       w.live,
+		MemberClient: w.connector(),
+		Events:       w.events,
+		Now:          time.Now,
 	})
 	w.add("the retries of missing Pods", &missingpods.Reconciler{Client: w.client, Checks: checks, Now: time.Now})
 }
@@ -56,11 +86,22 @@ func (w *wiring) setupGitOps() {
 	}
 	autoscalers := w.serves(autoscalerKind)
 	w.add("Etcds", &gitops.Reconciler{
-		Client: w.client, Reader: w.live, Events: w.events, Now: time.Now, Locks: w.liveLocks(), Autoscalers: autoscalers,
+		Client:      w.client,
+		Reader:      w.live,
+		Events:      w.events,
+		Now:         time.Now,
+		Locks:       w.liveLocks(),
+		Autoscalers: autoscalers,
 	})
 	if autoscalers {
 		w.add("EtcdAutoscalers", &autoscaler.Reconciler{
-			Client: w.client, Reader: w.live, Members: w.connector(), Usage: w.dialer.Usage, Events: w.events, Now: time.Now, Locks: w.cachedLocks(),
+			Client:  w.client,
+			Reader:  w.live,
+			Members: w.connector(),
+			Usage:   w.dialer.Usage,
+			Events:  w.events,
+			Now:     time.Now,
+			Locks:   w.cachedLocks(),
 		})
 	}
 }
@@ -69,23 +110,30 @@ func (w *wiring) connector() *members.Connector {
 	return &members.Connector{Reader: w.live, Dialer: w.dialer, TLS: members.FromSecrets(w.live)}
 }
 
-// restorableMinors returns the etcd minor versions that the operator can restore and for which this image has an etcdutl.
+// restorableMinors returns the etcd minor versions that the operator can restore and for which this image has an
+// etcdutl.
 func (w *wiring) restorableMinors(ctx context.Context) ([]string, error) {
 	minors, err := w.operator.RestorableMinors(ctx)
-	return slices.DeleteFunc(slices.Clone(minors), func(minor string) bool {
-		_, missing := w.verifier.Workers.Local.Tools.Etcdutl(minor)
-		return missing != nil
-	}), err
+	lacksEtcdutl := func(minor string) bool {
+		_, err := w.verifier.Workers.Local.Tools.Etcdutl(minor)
+		return err != nil
+	}
+	return slices.DeleteFunc(slices.Clone(minors), lacksEtcdutl), err
 }
 
-// volumeReaders returns nil unless the chart has named the controller's image, which is the only one that its policy admits.
+// volumeReaders returns nil unless the chart has named the controller's image, the only image that the chart's
+// admission policy allows for readers.
 func (w *wiring) volumeReaders() (*volumereader.Readers, error) {
 	image := os.Getenv("READER_IMAGE")
 	if image == "" {
 		return nil, nil
 	}
 	return volumereader.New(volumereader.Options{
-		Client: w.client, Reader: w.live, Resolve: w.resolve, Now: time.Now,
-		Image: image, PullSecrets: strings.Fields(os.Getenv("READER_PULL_SECRETS")),
+		Client:      w.client,
+		Reader:      w.live,
+		Resolve:     w.resolve,
+		Now:         time.Now,
+		Image:       image,
+		PullSecrets: strings.Fields(os.Getenv("READER_PULL_SECRETS")),
 	})
 }

@@ -43,23 +43,47 @@ func (w *wiring) restoreTools() restorejob.Tools {
 	}
 }
 
-// restoreFactor gives RestoreJobs more reconciles than other kinds. After a disaster, each of them waits seconds for dead members.
-const restoreFactor = 4
+// restoreConcurrencyFactor gives RestoreJobs more concurrent reconciles than other kinds. After a disaster, each
+// reconcile waits seconds for dead members.
+const restoreConcurrencyFactor = 4
 
 // setupRestores adds the RestoreJob controller, and the cleanup of what restores leave behind.
 func (w *wiring) setupRestores() {
-	c, live, wrap := w.client, w.live, w.guard.Wrap
-	r := &restorejob.Reconciler{Tools: w.restoreTools(), Leases: w.leases, Wrap: wrap, Concurrency: restoreFactor * w.concurrency}
-	releases := &uninstaller.Reconciler{Client: c, Reader: live, Events: r.Events, Now: time.Now, Wrap: wrap, Finished: restorejob.Finished}
-	orphans := &checkpoint.Sweeper{Store: r.Checkpoints, Jobs: live}
-	retained := &volumes.Sweeper{Client: c, Reader: live, Now: time.Now}
-	w.add("RestoreJobs", r)
-	w.add("the fence controller", &lock.FenceReconciler{Store: w.liveLocks(), Leases: w.leases, Events: w.events, Wrap: wrap})
+	restores := &restorejob.Reconciler{
+		Tools:       w.restoreTools(),
+		Leases:      w.leases,
+		Wrap:        w.guard.Wrap,
+		Concurrency: restoreConcurrencyFactor * w.concurrency,
+	}
+	releases := &uninstaller.Reconciler{
+		Client:   w.client,
+		Reader:   w.live,
+		Events:   restores.Events,
+		Now:      time.Now,
+		Wrap:     w.guard.Wrap,
+		Finished: restorejob.Finished,
+	}
+	orphans := &checkpoint.Sweeper{Store: restores.Checkpoints, Jobs: w.live}
+	retained := &volumes.Sweeper{Client: w.client, Reader: w.live, Now: time.Now}
+
+	w.add("RestoreJobs", restores)
+	w.add("the fence controller", &lock.FenceReconciler{
+		Store:  w.liveLocks(),
+		Leases: w.leases,
+		Events: w.events,
+		Wrap:   w.guard.Wrap,
+	})
 	w.add("the uninstall of suspended HelmReleases", releases)
-	w.add("the detachment of restored members from their snapshots", &seeds.Reconciler{Client: c, Reader: live, Wrap: wrap})
+	w.add("the detachment of restored members from their snapshots", &seeds.Reconciler{
+		Client: w.client,
+		Reader: w.live,
+		Wrap:   w.guard.Wrap,
+	})
 	w.collect(
-		w.mgr.Add(statemachine.Every(checkpoint.SweepInterval, "look for checkpoints without a RestoreJob", orphans.Sweep)),
-		w.mgr.Add(statemachine.Every(staging.SweepInterval, "delete the staged snapshots of finished restores", r.Staging().Sweep)),
+		w.mgr.Add(statemachine.Every(checkpoint.SweepInterval, "look for checkpoints without a RestoreJob",
+			orphans.Sweep)),
+		w.mgr.Add(statemachine.Every(staging.SweepInterval, "delete the staged snapshots of finished restores",
+			restores.Staging().Sweep)),
 		w.mgr.Add(statemachine.Every(volumes.SweepInterval, "release retained volumes", retained.Sweep)),
 	)
 }

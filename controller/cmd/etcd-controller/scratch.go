@@ -15,34 +15,42 @@ import (
 
 // newVerifier opens the scratch directory and deletes the files that a previous process left there.
 func (w *wiring) newVerifier() (*verifier.Verifier, error) {
-	scratch, err := artifact.NewScratch(w.scratchDir, w.scratchLimit, math.MaxInt) // the queue limits the workers
+	// The scratch directory allows any number of users, because the queue limits the workers.
+	scratch, err := artifact.NewScratch(w.scratchDir, w.scratchLimit, math.MaxInt)
 	if err != nil {
 		return nil, fmt.Errorf("--scratch-dir: %w", err)
 	}
 	queue, err := w.newQueue(worker.Environment{
-		Scratch: scratch, Tools: artifact.Tools{Dir: cmp.Or(w.etcdutlDir, etcdutlDir())}, TestRestoreMemory: childMemory(),
+		Scratch:           scratch,
+		Tools:             artifact.Tools{Dir: cmp.Or(w.etcdutlDir, etcdutlDir())},
+		TestRestoreMemory: childMemory(),
 	})
 	if err != nil {
 		return nil, err
 	}
 	return &verifier.Verifier{
-		Reader: w.live, Workers: queue, CABundle: w.storeCA.PEM(),
-		Mirrors: offsite.Opener{Reader: w.live, Namespace: w.namespace}, Namespace: w.namespace, Credentials: w.copier,
+		Reader:      w.live,
+		Workers:     queue,
+		CABundle:    w.storeCA.PEM(),
+		Mirrors:     offsite.Opener{Reader: w.live, Namespace: w.namespace},
+		Namespace:   w.namespace,
+		Credentials: w.copier,
 	}, nil
 }
 
-// etcdutlDir returns the first default directory that contains an etcdutl. A missing binary is reported when a restore needs it.
+// etcdutlDir returns the first default directory that contains an etcdutl. A missing binary is reported when a restore
+// needs it.
 func etcdutlDir() string {
-	bin, _ := filepath.Abs("bin") // the tools run in another directory
+	bin, _ := filepath.Abs("bin") // The path must be absolute, because the tools run in another directory.
 	program, err := os.Executable()
 	if err != nil {
 		return bin
 	}
-	own := filepath.Dir(program)
-	for _, dir := range []string{own, filepath.Join(own, "bin"), bin} {
+	programDir := filepath.Dir(program)
+	for _, dir := range []string{programDir, filepath.Join(programDir, "bin"), bin} {
 		if found, _ := filepath.Glob(filepath.Join(dir, "etcdutl-*")); len(found) > 0 {
 			return dir
 		}
 	}
-	return own
+	return programDir
 }

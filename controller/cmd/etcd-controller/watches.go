@@ -14,14 +14,16 @@ import (
 )
 
 const (
-	// watchGracePeriod is how long a watch may fail before the process is unready. It covers a restart of the API server.
+	// watchGracePeriod is how long a watch may fail before the process is unready. It covers a restart of the API
+	// server.
 	watchGracePeriod = 30 * time.Second
-	// watchFailureTTL is how long a failure counts unless the watch makes progress. The retry interval grows to a minute.
+	// watchFailureTTL is how long a failure counts unless the watch makes progress. The retry interval grows to a
+	// minute.
 	watchFailureTTL = 2 * time.Minute
 )
 
-// watchHealth tracks failing watches, caused by missing RBAC permissions or by a CRD that was deleted or cannot be converted. The
-// controllers would otherwise wait forever or act on stale data, with no visible sign.
+// watchHealth tracks failing watches, caused by missing RBAC permissions or by a CRD that was deleted or cannot be
+// converted. The controllers would otherwise wait forever or act on stale data, with no visible sign.
 type watchHealth struct {
 	gracePeriod time.Duration
 
@@ -29,18 +31,23 @@ type watchHealth struct {
 	failing map[*toolscache.Reflector]watchFailure
 }
 
+// watchFailure is a series of failures of one watch, without progress between them.
 type watchFailure struct {
-	since, last time.Time
-	version     string // the last synced resource version
-	err         error
+	since   time.Time // the first failure
+	last    time.Time // the latest failure
+	version string    // the last synced resource version
+	err     error
 }
 
-// failed is a toolscache.WatchErrorHandlerWithContext.
+// failed records the failure of a watch. It is a toolscache.WatchErrorHandlerWithContext.
 func (w *watchHealth) failed(ctx context.Context, r *toolscache.Reflector, err error) {
 	toolscache.DefaultWatchErrorHandler(ctx, r, err)
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || apierrors.IsResourceExpired(err) || apierrors.IsGone(err) {
-		return // a watch ended normally
+	closed := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+	versionExpired := apierrors.IsResourceExpired(err) || apierrors.IsGone(err)
+	if closed || versionExpired {
+		return // The watch ended normally.
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
@@ -48,13 +55,16 @@ func (w *watchHealth) failed(ctx context.Context, r *toolscache.Reflector, err e
 	if !known || f.resolved(r, now) {
 		f = watchFailure{since: now, version: r.LastSyncResourceVersion()}
 	}
-	f.last, f.err = now, err
+	f.last = now
+	f.err = err
+
 	if w.failing == nil {
 		w.failing = map[*toolscache.Reflector]watchFailure{}
 	}
 	w.failing[r] = f
 }
 
+// resolved reports whether the watch has made progress, or has not failed for watchFailureTTL.
 func (f watchFailure) resolved(r *toolscache.Reflector, now time.Time) bool {
 	return r.LastSyncResourceVersion() != f.version || now.Sub(f.last) > watchFailureTTL
 }

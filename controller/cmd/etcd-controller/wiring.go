@@ -48,21 +48,38 @@ type wiring struct {
 	// guard coordinates with Cozystack's built-in driver.
 	guard *cozystack.Guard
 
-	// setup sets these two.
+	// The method setup sets leases and verifier.
 	leases   cache.Cache
 	verifier *verifier.Verifier
 }
 
 func newWiring(mgr ctrl.Manager, o options) *wiring {
-	c, live, recorder := mgr.GetClient(), mgr.GetAPIReader(), mgr.GetEventRecorder("etcd-controller")
+	c := mgr.GetClient()
+	live := mgr.GetAPIReader()
+	recorder := mgr.GetEventRecorder("etcd-controller")
+
 	w := &wiring{
-		options: o, mgr: mgr, client: c, live: live, events: recorder, dialer: etcd.NetDialer{Resolve: o.resolve},
+		options: o,
+		mgr:     mgr,
+		client:  c,
+		live:    live,
+		events:  recorder,
+		dialer:  etcd.NetDialer{Resolve: o.resolve},
 		sources: location.Resolver{Client: c, Reader: live},
 		copier:  &credentials.Copier{Client: c, Reader: live, Source: o.credentials},
 		operator: etcdoperator.Capabilities{
-			Reader: live, Deployment: o.operatorDeployment, Mapper: mgr.GetRESTMapper(), DefaultMinors: spelling.List(o.restoreMinors),
+			Reader:        live,
+			Deployment:    o.operatorDeployment,
+			Mapper:        mgr.GetRESTMapper(),
+			DefaultMinors: spelling.List(o.restoreMinors),
 		},
-		guard: &cozystack.Guard{Client: c, Events: recorder, Now: time.Now, DriverNamespace: o.builtInDriver, ControllerNamespace: o.namespace},
+		guard: &cozystack.Guard{
+			Client:              c,
+			Events:              recorder,
+			Now:                 time.Now,
+			DriverNamespace:     o.builtInDriver,
+			ControllerNamespace: o.namespace,
+		},
 	}
 	if o.storeCA != nil {
 		w.trust = &storeca.Trust{Client: c, Reader: live, Bundle: o.storeCA, Namespace: o.namespace}
@@ -78,11 +95,23 @@ func (w *wiring) setup(watches *watchHealth) (err error) {
 	if w.verifier, err = w.newVerifier(); err != nil {
 		return err
 	}
-	// The watcher's list comes first, so that it includes every kind that a controller is set up without.
+
+	// List the missing kinds before any controller is set up. If a kind is installed in between, the watcher then still
+	// restarts the process, and no controller stays without that kind.
 	mapper := w.mgr.GetRESTMapper()
-	kinds := &kindWatcher{mapper: mapper, waiting: missingKinds(mapper, optionalKinds), apis: w.mgr.GetCache(), every: kindsRecheck}
+	kinds := &kindWatcher{
+		mapper:  mapper,
+		waiting: missingKinds(mapper, optionalKinds),
+		apis:    w.mgr.GetCache(),
+		every:   kindsRecheck,
+	}
 	w.add("the guard", w.guard)
-	w.collect(w.mgr.Add(kinds), w.mgr.AddReadyzCheck("stock-driver", w.guard.Check), w.mgr.AddReadyzCheck("kinds", kindsServed(mapper)))
+	w.collect(
+		w.mgr.Add(kinds),
+		w.mgr.AddReadyzCheck("stock-driver", w.guard.Check),
+		w.mgr.AddReadyzCheck("kinds", kindsServed(mapper)),
+	)
+
 	w.setupBackups()
 	w.setupPlans()
 	w.setupRetention()
@@ -106,28 +135,42 @@ func (w *wiring) setupApplications() *delegation.Controllers {
 		return nil
 	}
 	applications := &delegation.Controllers{
-		Client: w.client, Reader: w.live, Metadata: w.mgr.GetCache(), Events: w.events, Now: time.Now, Wrap: w.guard.Wrap,
-		EachBackup: backups.Each, Verdicts: w.serves(protectionKind) && w.serves(kubernetesProtectionKind), Namespace: w.namespace,
+		Client:     w.client,
+		Reader:     w.live,
+		Metadata:   w.mgr.GetCache(),
+		Events:     w.events,
+		Now:        time.Now,
+		Wrap:       w.guard.Wrap,
+		EachBackup: backups.Each,
+		Verdicts:   w.serves(protectionKind) && w.serves(kubernetesProtectionKind),
+		Namespace:  w.namespace,
 	}
 	w.add("the jobs of Kubernetes applications", applications)
 	w.add("the deletion of paused control planes", &unpause.Reconciler{Client: w.client, Reader: w.live})
 	return applications
 }
 
-// setupReports adds the metrics that are computed from the cache and, if their kind is served, the controller of EtcdProtections.
+// setupReports adds the metrics that are computed from the cache and, if their kind is served, the controller of
+// EtcdProtections.
 func (w *wiring) setupReports(applications *delegation.Controllers) {
-	c := &state.Collector{
-		Cache: w.mgr.GetCache(), Registry: ctrlmetrics.Registry,
-		Ops: w.serves(opsKind), GitOps: w.serves(gitopsKind), Autoscalers: w.serves(autoscalerKind), Protections: w.serves(protectionKind),
-		RunsPlans: w.plans,
+	collector := &state.Collector{
+		Cache:       w.mgr.GetCache(),
+		Registry:    ctrlmetrics.Registry,
+		Ops:         w.serves(opsKind),
+		GitOps:      w.serves(gitopsKind),
+		Autoscalers: w.serves(autoscalerKind),
+		Protections: w.serves(protectionKind),
+		RunsPlans:   w.plans,
 	}
 	if w.serves(kamajiKind) {
-		c.Kamaji = metadata.NewForConfigOrDie(w.mgr.GetConfig()) // the manager has made its own clients from it
+		// This cannot panic, because the manager has already made its own clients from the same configuration.
+		collector.Kamaji = metadata.NewForConfigOrDie(w.mgr.GetConfig())
 	}
-	w.collect(w.mgr.Add(c))
-	if !c.Protections {
+	w.collect(w.mgr.Add(collector))
+	if !collector.Protections {
 		return
 	}
+
 	backups, err := assessment.NewBackupStream(w.mgr.GetConfig())
 	if err != nil {
 		w.collect(fmt.Errorf("set up EtcdProtections: %w", err))
@@ -155,6 +198,7 @@ func (w *wiring) add(name string, c interface{ SetupWithManager(ctrl.Manager) er
 	}
 }
 
+// collect keeps errors for setup, which returns them all.
 func (w *wiring) collect(errs ...error) { w.err = errors.Join(append(errs, w.err)...) }
 
 func (w *wiring) serves(kind schema.GroupVersionKind) bool {

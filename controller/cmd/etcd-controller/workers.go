@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// templateVariable has the Pod template of the worker Jobs. The chart sets it together with their policy and RBAC permissions.
+	// templateVariable has the Pod template of the worker Jobs. The chart sets it together with their policy and RBAC
+	// permissions.
 	templateVariable = "WORKER_POD_TEMPLATE"
 	// defaultWorkerScratch is enough to audit the change log of an etcd with the largest recommended quota, 8 GiB.
 	defaultWorkerScratch = 32 << 30
@@ -22,6 +23,7 @@ const (
 
 // newQueue returns the queue of all tasks on snapshots. Without a Pod template, it runs them all in this process.
 func (w *wiring) newQueue(local worker.Environment) (*worker.Queue, error) {
+	// The flag's 0 means that no snapshot is small. The queue takes 0 as its default, and a negative size as none.
 	o := worker.Options{Local: local, MaxJobs: w.workers.maxJobs, SmallBytes: cmp.Or(w.workers.smallBytes, -1)}
 	if text := os.Getenv(templateVariable); text != "" {
 		launcher, err := w.newLauncher(text)
@@ -40,10 +42,20 @@ func (w *wiring) newLauncher(text string) (*workerjobs.Launcher, error) {
 		return nil, fmt.Errorf("%s is not a Pod template for workers: %w", templateVariable, err)
 	}
 	o := workerjobs.Options{
-		Client: w.client, Reader: w.live, Namespace: w.namespace, Template: template, Resolve: w.resolve, Now: time.Now,
-		MaxMemory: w.workers.maxMemory, MaxScratch: cmp.Or(w.workers.maxScratch, max(defaultWorkerScratch, w.scratchLimit)),
+		Client:     w.client,
+		Reader:     w.live,
+		Namespace:  w.namespace,
+		Template:   template,
+		Resolve:    w.resolve,
+		Now:        time.Now,
+		MaxMemory:  w.workers.maxMemory,
+		MaxScratch: cmp.Or(w.workers.maxScratch, max(defaultWorkerScratch, w.scratchLimit)),
 	}
-	if name, uid := os.Getenv("POD_NAME"), os.Getenv("POD_UID"); name != "" && uid != "" {
+
+	// The controller's Pod owns the worker Jobs, so that they are deleted with it.
+	name := os.Getenv("POD_NAME")
+	uid := os.Getenv("POD_UID")
+	if name != "" && uid != "" {
 		o.Owners = []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: name, UID: types.UID(uid)}}
 	}
 	return workerjobs.New(o)

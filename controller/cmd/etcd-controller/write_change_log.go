@@ -42,14 +42,18 @@ type writerOptions struct {
 
 func (o *writerOptions) register(fs *flag.FlagSet) {
 	fs.StringVar(&o.writer.Namespace, "namespace", os.Getenv("POD_NAMESPACE"),
-		"`namespace` of the controller, which holds the state of change logs and their signing key (default: $POD_NAMESPACE)")
+		"`namespace` of the controller, which holds the state of change logs and their signing key "+
+			"(default: $POD_NAMESPACE)")
 	fs.IntVar(&o.writer.Shards, "shards", 1, "`number` of writers that divide the etcds among them")
 	fs.IntVar(&o.writer.Shard, "shard", 0, "`number` of this writer, from 0")
-	fs.Func("store-ca-bundle", "PEM `file` with private CAs of the stores that strategies name (default: none)", o.loadStoreCA)
-	fs.StringVar(&o.metricsAddress, "metrics-bind-address", ":8080", "`address` of the process's Prometheus metrics; 0 disables them")
+	fs.Func("store-ca-bundle", "PEM `file` with private CAs of the stores that strategies name (default: none)",
+		o.loadStoreCA)
+	fs.StringVar(&o.metricsAddress, "metrics-bind-address", ":8080",
+		"`address` of the process's Prometheus metrics; 0 disables them")
 	fs.StringVar(&o.healthAddress, "health-probe-bind-address", ":8081", "`address` of /healthz and /readyz")
-	fs.Var(&o.writer.Resolve, "etcd-resolve", "connect to HOST:PORT for etcd hosts that match PATTERN, given as `PATTERN=HOST:PORT`; "+
-		"repeatable; for port-forwards and tests")
+	fs.Var(&o.writer.Resolve, "etcd-resolve",
+		"connect to HOST:PORT for etcd hosts that match PATTERN, given as `PATTERN=HOST:PORT`; "+
+			"repeatable; for port-forwards and tests")
 }
 
 func (o *writerOptions) loadStoreCA(file string) (err error) {
@@ -58,11 +62,13 @@ func (o *writerOptions) loadStoreCA(file string) (err error) {
 }
 
 func (o *writerOptions) validate() error {
-	shard, shards := o.writer.Shard, o.writer.Shards
+	shard := o.writer.Shard
+	shards := o.writer.Shards
+	outOfRange := shard < 0 || shard >= shards
 	return errors.Join(
 		errorIf(o.writer.Namespace == "", noNamespace),
 		errorIf(shards < 1, "--shards %d: must be at least 1", shards),
-		errorIf(shards >= 1 && (shard < 0 || shard >= shards), "--shard %d: must be between 0 and %d, or raise --shards", shard, shards-1),
+		errorIf(shards >= 1 && outOfRange, "--shard %d: must be between 0 and %d, or raise --shards", shard, shards-1),
 	)
 }
 
@@ -70,19 +76,22 @@ func runWriter(args []string) error {
 	var o writerOptions
 	o.register(flag.CommandLine)
 	logOptions := registerLogFlags()
-	flag.Usage = usage("etcd-controller "+writerCommand+" [flags]", "Writes the change logs of the etcds whose Plans enable one.")
+	flag.Usage = usage("etcd-controller "+writerCommand+" [flags]",
+		"Writes the change logs of the etcds whose Plans enable one.")
 	if err := flag.CommandLine.Parse(args); err != nil {
 		return err
 	}
 	if err := errors.Join(rejectArguments(flag.CommandLine), o.validate()); err != nil {
 		return err
 	}
+
 	config, err := setUp(logOptions)
 	if err != nil {
 		return err
 	}
 	o.writer.BufferBytes = divideWriterMemory()
-	ctrl.Log.Info("Starting the writer of change logs", "version", version.String(), "shard", o.writer.Shard, "shards", o.writer.Shards)
+	ctrl.Log.Info("Starting the writer of change logs", "version", version.String(),
+		"shard", o.writer.Shard, "shards", o.writer.Shards)
 	mgr, err := o.newManager(config)
 	if err != nil {
 		return fmt.Errorf("set up the writer: %w", err)
@@ -90,10 +99,10 @@ func runWriter(args []string) error {
 	return mgr.Start(ctrl.SetupSignalHandler())
 }
 
-// divideWriterMemory reads the container's limit from GOMEMLIMIT, which the chart sets, and returns the part for buffers. It lowers the Go
-// runtime's limit, which does not count the program itself.
+// divideWriterMemory reads the container's limit from GOMEMLIMIT, which the chart sets, and returns the part for
+// buffers. It lowers the Go runtime's limit, which does not count the program itself.
 func divideWriterMemory() (bufferBytes int64) {
-	container := debug.SetMemoryLimit(-1)
+	container := currentMemoryLimit()
 	if container == math.MaxInt64 {
 		return defaultBufferBytes
 	}
@@ -101,9 +110,12 @@ func divideWriterMemory() (bufferBytes int64) {
 	return container / 4
 }
 
-// newManager elects no leader: during a rolling update two writers overlap, which is harmless and leaves no time without a watch.
+// newManager returns the writer's manager. It elects no leader: during a rolling update two writers overlap, which is
+// harmless and leaves no time without a watch.
 func (o *writerOptions) newManager(config *rest.Config) (ctrl.Manager, error) {
-	config.UserAgent, config.QPS = "etcd-change-log-writer", -1
+	config.UserAgent = "etcd-change-log-writer"
+	config.QPS = noClientRateLimit
+
 	watches := &watchHealth{gracePeriod: watchGracePeriod}
 	mgr, err := ctrl.NewManager(config, ctrl.Options{
 		Scheme:                  api.NewScheme(),
@@ -121,9 +133,15 @@ func (o *writerOptions) newManager(config *rest.Config) (ctrl.Manager, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	o.writer.States = mgr.GetCache()
 	uncached := client.Options{Scheme: mgr.GetScheme(), Mapper: mgr.GetRESTMapper(), HTTPClient: mgr.GetHTTPClient()}
 	o.writer.Client, err = client.New(config, uncached)
-	return mgr, errors.Join(err, mgr.Add(&o.writer), mgr.AddHealthzCheck("ping", healthz.Ping),
-		mgr.AddReadyzCheck("watches", watches.check), mgr.AddReadyzCheck("states", o.writer.Check))
+	return mgr, errors.Join(
+		err,
+		mgr.Add(&o.writer),
+		mgr.AddHealthzCheck("ping", healthz.Ping),
+		mgr.AddReadyzCheck("watches", watches.check),
+		mgr.AddReadyzCheck("states", o.writer.Check),
+	)
 }
