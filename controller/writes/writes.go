@@ -1,5 +1,5 @@
-// Package writes exposes the objects and patches that the controller writes to tests that cannot import its internal packages. Product code
-// does not import it.
+// Package writes exposes the objects and patches that the controller writes to tests that cannot import its internal
+// packages. Product code does not import it.
 package writes
 
 import (
@@ -25,29 +25,39 @@ func PlanJob(p *backupsv1alpha1.Plan, name string) *backupsv1alpha1.BackupJob {
 	return cron.NewJob(p, name)
 }
 
-// Safety describes the safety snapshot of a restore. It is stored next to the object Key in the destination Beside.
+// Safety describes the safety snapshot of a restore. The snapshot is stored in the destination Beside, next to the
+// object that Key names.
 type Safety struct {
-	Application, Strategy string
-	Parameters            map[string]string
-	Beside                backupstrategy.Destination
-	Key                   string
+	Application string
+	Strategy    string
+	Parameters  map[string]string
+	Beside      backupstrategy.Destination
+	Key         string
 }
 
 func (s Safety) checkpoint(job *backupsv1alpha1.RestoreJob) *checkpoint.Checkpoint {
 	return &checkpoint.Checkpoint{
-		Application: s.Application, Strategy: s.Strategy, Parameters: s.Parameters,
-		Source: location.Source{S3Object: s.Beside.Object(s.Key)},
-		Safety: &checkpoint.SafetySnapshot{Snapshot: backupstrategy.SnapshotName(job), Backup: job.Name},
+		Application: s.Application,
+		Strategy:    s.Strategy,
+		Parameters:  s.Parameters,
+		Source:      location.Source{S3Object: s.Beside.Object(s.Key)},
+		Safety:      &checkpoint.SafetySnapshot{Snapshot: backupstrategy.SnapshotName(job), Backup: job.Name},
 	}
 }
 
 // Snapshot returns the EtcdSnapshot of the safety snapshot.
-func (s Safety) Snapshot(job *backupsv1alpha1.RestoreJob, facts backupstrategy.Facts) (*etcdv1alpha2.EtcdSnapshot, error) {
+func (s Safety) Snapshot(
+	job *backupsv1alpha1.RestoreJob,
+	facts backupstrategy.Facts,
+) (*etcdv1alpha2.EtcdSnapshot, error) {
 	return safetysnapshot.NewSnapshot(job, s.checkpoint(job), facts)
 }
 
 // Backup returns the Backup of a completed safety snapshot.
-func (s Safety) Backup(job *backupsv1alpha1.RestoreJob, snapshot *etcdv1alpha2.EtcdSnapshot) (*backupsv1alpha1.Backup, error) {
+func (s Safety) Backup(
+	job *backupsv1alpha1.RestoreJob,
+	snapshot *etcdv1alpha2.EtcdSnapshot,
+) (*backupsv1alpha1.Backup, error) {
 	request, err := safetysnapshot.NewBackupRequest(job, s.checkpoint(job), snapshot)
 	if err != nil {
 		return nil, err
