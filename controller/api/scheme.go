@@ -21,7 +21,8 @@ import (
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 )
 
-// NewScheme returns a scheme with the built-in kinds, CustomResourceDefinition, this project's kinds and the mirrored kinds.
+// NewScheme returns a scheme with the built-in kinds, CustomResourceDefinition, this project's kinds and the mirrored
+// kinds.
 func NewScheme() *runtime.Scheme {
 	s := runtime.NewScheme()
 	for _, add := range []func(*runtime.Scheme) error{

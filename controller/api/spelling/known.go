@@ -4,30 +4,36 @@ package spelling
 
 // planParameters are the class parameters that a Plan can override with an annotation of the same name.
 var planParameters = []string{
-	"retention.maxCount", "retention.maxAge", "retention.daily", "retention.weekly", "retention.monthly", "retention.othersMaxAge",
-	"retention.dryRun", "schedule.window", "schedule.catchUp", "schedule.maxRunning", "changeLog.enabled", "changeLog.flushInterval",
-	"changeLog.retention", "descendants.enabled", "descendants.interval",
+	"retention.maxCount", "retention.maxAge", "retention.daily", "retention.weekly", "retention.monthly",
+	"retention.othersMaxAge", "retention.dryRun", "schedule.window", "schedule.catchUp", "schedule.maxRunning",
+	"changeLog.enabled", "changeLog.flushInterval", "changeLog.retention", "descendants.enabled",
+	"descendants.interval",
 }
 
 // classParameters can be set only in a BackupClass.
-var classParameters = []string{"proof.level", "proof.sample", "proof.verifyEvery", "proof.drillEvery", "restore.method"}
+var classParameters = []string{
+	"proof.level", "proof.sample", "proof.verifyEvery", "proof.drillEvery", "restore.method",
+}
 
 // userAnnotations are the annotations that users set, without the domain.
 var userAnnotations = []string{
-	"allow-deletion", "allow-downtime", "allow-tls-downgrade", "approved", "auto-approve", "backup-class", "changes", "defragment",
-	"defragment-free", "defragment-full", "deletion-policy", "former-destinations", "next-proof", "release-lineages", "remove",
-	"secrets-recipients", "skip-pod-dry-run", "autoscaling",
+	"allow-deletion", "allow-downtime", "allow-tls-downgrade", "approved", "auto-approve", "backup-class", "changes",
+	"defragment", "defragment-free", "defragment-full", "deletion-policy", "former-destinations", "next-proof",
+	"release-lineages", "remove", "secrets-recipients", "skip-pod-dry-run", "autoscaling",
 }
 
-// otherNames are the remaining annotations, labels, finalizers and metadata keys in the domain. They are never suggested.
+// otherNames are the remaining annotations, labels, finalizers and metadata keys in the domain. They are never
+// suggested.
 var otherNames = []string{
-	"application", "asleep-for", "cluster-id", "cluster-spec", "cluster-uid", "consumers", "control-planes", "copies", "data-bytes",
-	"datastore", "delete-cluster", "driver", "edited-cluster", "etcd-version", "fence", "fence-helmrelease", "fence-restorejob",
-	"fence-source", "finished", "for-version", "half-restored", "hand-back", "high-water-revision", "image-digest", "imported", "kept-by",
-	"kept-claim-uid", "kept-until", "lineage", "mirror", "change-log", "live-writes", "lock", "lost-control-planes", "namespace",
-	"ops-request", "parameters", "prior-reclaim-policy", "proof", "record", "remove-by", "replicas-before", "restore", "restored",
-	"restored-by", "restored-lineage", "restorejob", "revalidate", "revision", "rotated-by", "run-as-uid", "safety-for", "scheduled",
+	"application", "asleep-for", "cluster-id", "cluster-spec", "cluster-uid", "consumers", "control-planes", "copies",
+	"data-bytes", "datastore", "delete-cluster", "driver", "edited-cluster", "etcd-version", "fence",
+	"fence-helmrelease", "fence-restorejob", "fence-source", "finished", "for-version", "half-restored", "hand-back",
+	"high-water-revision", "image-digest", "imported", "kept-by", "kept-claim-uid", "kept-until", "lineage", "mirror",
+	"change-log", "live-writes", "lock", "lost-control-planes", "namespace", "ops-request", "parameters",
+	"prior-reclaim-policy", "proof", "record", "remove-by", "replicas-before", "restore", "restored", "restored-by",
+	"restored-lineage", "restorejob", "revalidate", "revision", "rotated-by", "run-as-uid", "safety-for", "scheduled",
 	"strategy", "successor", "suspended-by", "tenant-chart", "under-way", "uninstall", "uninstall-since", "unreadable",
-	"verification-attempts", "volume-reader", "pod-missing", "wrapper", "overridden", "requester", "requester-uid", "source-namespace",
-	"source-proof", "source-uid", "automatic", "worker", "restore-result", "restorable-minors", "generated-job",
+	"verification-attempts", "volume-reader", "pod-missing", "wrapper", "overridden", "requester", "requester-uid",
+	"source-namespace", "source-proof", "source-uid", "automatic", "worker", "restore-result", "restorable-minors",
+	"generated-job",
 }

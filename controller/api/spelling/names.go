@@ -28,7 +28,8 @@ type Mistake struct {
 	Message string
 }
 
-// Parameters returns the mistakes among the parameter names of a BackupClass entry, sorted by name. Templates may use any other name.
+// Parameters returns the mistakes among the parameter names of a BackupClass entry, sorted by name. Templates may use
+// any other name.
 func Parameters(parameters map[string]string) []Mistake {
 	return mistakes(parameters, parameterRemedy, "parameter")
 }
@@ -42,12 +43,17 @@ func mistakes(values map[string]string, check func(string) (meant, remedy string
 	var found []Mistake
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if meant, remedy := check(name); remedy != "" {
-			found = append(found, Mistake{Name: name, Meant: meant, Message: fmt.Sprintf("%s %q is not known: %s", kind, name, remedy)})
+			found = append(found, Mistake{
+				Name:    name,
+				Meant:   meant,
+				Message: fmt.Sprintf("%s %q is not known: %s", kind, name, remedy),
+			})
 		}
 	}
 	return found
 }
 
+// parameterRemedy returns the intended name and the advice for a parameter. The advice is empty if there is no mistake.
 func parameterRemedy(written string) (meant, remedy string) {
 	if slices.Contains(allParameters, written) {
 		return "", ""
@@ -62,18 +68,24 @@ func parameterRemedy(written string) (meant, remedy string) {
 	return "", familyRemedy(name, "", allParameters)
 }
 
+// annotationRemedy returns the intended name and the advice for an annotation. The advice is empty if there is no
+// mistake.
 func annotationRemedy(written string) (meant, remedy string) {
-	if name, ok := strings.CutPrefix(written, Prefix); ok && (slices.Contains(allAnnotations, name) || slices.Contains(otherNames, name)) {
+	if isKnownAnnotation(written) {
 		return "", ""
 	}
+
 	name, ours := cutDomain(written)
 	if !ours {
 		// Without our domain, a single word such as "approved" may well belong to another tool.
-		if meant = Closest(name, allAnnotations); strings.Contains(name, "/") || !isCompound(meant) {
+		meant = Closest(name, allAnnotations)
+		hasOtherDomain := strings.Contains(name, "/")
+		if hasOtherDomain || !isCompound(meant) {
 			return "", ""
 		}
 		return meant, fmt.Sprintf("write %q", Prefix+meant)
 	}
+
 	if meant = closestName(name, allAnnotations); meant != "" {
 		return meant, fmt.Sprintf("write %q", Prefix+meant)
 	}
@@ -86,16 +98,29 @@ func annotationRemedy(written string) (meant, remedy string) {
 	return "", "use one of " + Prefix + "{" + strings.Join(userAnnotations, ",") + "}, or remove it"
 }
 
+func isKnownAnnotation(written string) bool {
+	name, hasPrefix := strings.CutPrefix(written, Prefix)
+	if !hasPrefix {
+		return false
+	}
+	return slices.Contains(allAnnotations, name) || slices.Contains(otherNames, name)
+}
+
 // cutDomain removes our domain from a name, also if it is misspelled or has a subdomain.
 func cutDomain(written string) (name string, ours bool) {
 	prefix, name, found := strings.Cut(written, "/")
-	if found && (Closest(prefix, []string{domain}) != "" || strings.Contains(fold(prefix), "cozyetcd")) {
-		return name, true
+	if !found {
+		return written, false
 	}
-	return written, false
+	resemblesDomain := Closest(prefix, []string{domain}) != "" || strings.Contains(fold(prefix), "cozyetcd")
+	if !resemblesDomain {
+		return written, false
+	}
+	return name, true
 }
 
-// closestName is Closest, and also finds a name that lacks its family, such as maxCount.
+// closestName works like Closest, and also finds a name that lacks its family. The family is the part before the dot,
+// so maxCount is found as retention.maxCount.
 func closestName(name string, known []string) string {
 	if meant := Closest(name, known); meant != "" {
 		return meant
@@ -108,7 +133,8 @@ func closestName(name string, known []string) string {
 	return ""
 }
 
-// familyRemedy lists the members of the family, such as "retention", that a name starts with. It is empty if there is none.
+// familyRemedy lists the members of the family, such as "retention", that a name starts with. It returns "" if the name
+// starts with no family.
 func familyRemedy(name, prefix string, known []string) string {
 	written, _, _ := strings.Cut(name, ".")
 	var members []string

@@ -20,7 +20,8 @@ var (
 	errRelative = errors.New("depends on when it is read. Write the date too, as in 2026-12-24T14:02:00Z")
 )
 
-// Clock is what is known about the author of a time. The zero value reads only times that mean the same everywhere and on any day.
+// Clock is what is known about the author of a time. The zero value reads only times that mean the same everywhere and
+// on any day.
 type Clock struct {
 	// Now is when the time was written. Ages and times without a date need it.
 	Now time.Time
@@ -28,58 +29,88 @@ type Clock struct {
 	Local *time.Location
 }
 
-// Time parses a time or an age, and returns it in UTC. It never guesses a zone. An error reads well after the quoted text.
+// Time parses a time or an age, and returns it in UTC. It never guesses a zone. An error reads well after the quoted
+// text.
 func (c Clock) Time(text string) (time.Time, error) {
 	t, err := c.parse(strings.Join(strings.Fields(text), " "))
 	return t.UTC(), err
 }
 
-// parseAge parses "10m ago", "1 hour 30 minutes ago", "-10m" and "10m". "+10m" would be in the future, and "0" may be a revision.
+// parseAge parses "10m ago", "1 hour 30 minutes ago", "-10m" and "10m". It rejects "+10m", which would be in the
+// future, and "0", which may be a revision.
 func parseAge(s string) (time.Duration, bool) {
 	s = strings.TrimPrefix(strings.TrimSuffix(strings.ToLower(s), " ago"), "-")
 	age, ok := Duration(s)
 	return age, ok && s != "0" && !strings.Contains(s, "+")
 }
 
-// written matches DAY CLOCK ZONE YEAR, of which only the clock is required. The year comes last in the output of date(1).
-var written = regexp.MustCompile(`^(?:(.*?),?[ Tt_])?(\d{1,2}:\d\d(?::\d\d(?:[.,]\d+)?)?) ?([+-]\d{4} [A-Z]+|\S*)( \d{4})?$`)
+// writtenTime matches DAY CLOCK ZONE YEAR, of which only the clock is required. The year comes last in the output of
+// date(1).
+var writtenTime = regexp.MustCompile(
+	`^(?:(.*?),?[ Tt_])?(\d{1,2}:\d\d(?::\d\d(?:[.,]\d+)?)?) ?([+-]\d{4} [A-Z]+|\S*)( \d{4})?$`)
 
-// dayLayouts are those of ISO 8601, kubectl describe and date(1). Those with the month and day as bare numbers are ambiguous.
-var dayLayouts = []string{time.DateOnly, "2006/01/02", "Mon, 2 Jan 2006", "2 Jan 2006", "Mon Jan 2 2006", "Jan 2 2006", "Jan 2, 2006"}
+// dayLayouts are the date formats of ISO 8601, kubectl describe and date(1). Formats such as 01/02/2006 are left out,
+// because the order of month and day is ambiguous.
+var dayLayouts = []string{
+	time.DateOnly, "2006/01/02", "Mon, 2 Jan 2006", "2 Jan 2006", "Mon Jan 2 2006", "Jan 2 2006", "Jan 2, 2006",
+}
 
 func (c Clock) parse(s string) (time.Time, error) {
 	if t, err := time.Parse(time.RFC3339, strings.ToUpper(s)); err == nil {
 		return t, nil
 	}
-	if age, ok := parseAge(s); ok && c.Now.IsZero() {
-		return time.Time{}, errRelative
-	} else if ok {
+	if age, ok := parseAge(s); ok {
+		if c.Now.IsZero() {
+			return time.Time{}, errRelative
+		}
 		return c.Now.Add(-age).Truncate(time.Second), nil
 	}
-	if seconds, err := strconv.ParseInt(strings.TrimPrefix(s, "@"), 10, 64); err == nil && s[0] == '@' {
-		return time.Unix(seconds, 0), nil
+	if number, isUnixTime := strings.CutPrefix(s, "@"); isUnixTime {
+		if seconds, err := strconv.ParseInt(number, 10, 64); err == nil {
+			return time.Unix(seconds, 0), nil
+		}
 	}
-	m := written.FindStringSubmatch(s)
-	if m == nil {
+	return c.parseWritten(s)
+}
+
+// parseWritten parses a time of the form that writtenTime matches.
+func (c Clock) parseWritten(s string) (time.Time, error) {
+	match := writtenTime.FindStringSubmatch(s)
+	if match == nil {
 		return time.Time{}, ErrNotATime
 	}
-	clock, err := time.Parse(time.TimeOnly, m[2])
+	dayText := match[1] + match[4] // The fourth group is the trailing year.
+	clockText := match[2]
+	zoneText := match[3]
+
+	clock, err := time.Parse(time.TimeOnly, clockText)
 	if err != nil {
-		clock, err = time.Parse("15:04", m[2])
+		clock, err = time.Parse("15:04", clockText)
 	}
-	zone, zoneErr := c.parseZone(m[3])
-	day, ok := parseDay(m[1]+m[4], c.Now.In(cmp.Or(zone, time.UTC)))
-	switch {
-	case err != nil || !ok:
+	if err != nil {
 		return time.Time{}, ErrNotATime
-	case zoneErr != nil:
+	}
+
+	// The zone decides which day "today" is. An invalid day is reported before an invalid zone.
+	zone, zoneErr := c.parseZone(zoneText)
+	day, ok := parseDay(dayText, c.Now.In(cmp.Or(zone, time.UTC)))
+	if !ok {
+		return time.Time{}, ErrNotATime
+	}
+	if zoneErr != nil {
 		return time.Time{}, zoneErr
-	case zone == nil:
+	}
+	if zone == nil {
 		return time.Time{}, fmt.Errorf("has no time zone. Write %q, or add %s", s+" UTC", c.otherZones())
-	case c.Now.IsZero() && day.Year() <= 1:
+	}
+	relativeToUnknownNow := c.Now.IsZero() && day.Year() <= 1
+	if relativeToUnknownNow {
 		return time.Time{}, errRelative
 	}
-	return inZone(clock.AddDate(day.Year(), int(day.Month())-1, day.Day()-1), zone) // the clock is on January 1 of year 0
+
+	// clock is on January 1 of year 0, so adding the date moves it to the day.
+	wall := clock.AddDate(day.Year(), int(day.Month())-1, day.Day()-1)
+	return inZone(wall, zone)
 }
 
 func parseDay(s string, now time.Time) (time.Time, bool) {
@@ -109,6 +140,7 @@ func (c Clock) parseZone(s string) (*time.Location, error) {
 			return c.Local, nil
 		}
 	}
+
 	number, _, _ := strings.Cut(s, " ") // Go prints "+0100 CET"
 	for _, layout := range []string{"-07:00", "-0700", "-07"} {
 		if t, err := time.Parse(layout, number); err == nil {
@@ -116,6 +148,7 @@ func (c Clock) parseZone(s string) (*time.Location, error) {
 			return time.FixedZone(s, offset), nil
 		}
 	}
+
 	if zone, err := time.LoadLocation(s); err == nil && strings.Contains(s, "/") {
 		return zone, nil
 	}
@@ -130,7 +163,8 @@ func (c Clock) otherZones() string {
 	return `"local", ` + zones
 }
 
-// inZone returns the only instant at which the zone's clocks show what wall shows in UTC.
+// inZone reads the date and time of wall, which is in UTC, as a local time of the zone. It fails if a change of the
+// clocks makes that local time occur twice or never.
 func inZone(wall time.Time, zone *time.Location) (time.Time, error) {
 	var found time.Time
 	for _, days := range []int{-1, 1} { // the offsets before and after a change

@@ -1,5 +1,5 @@
-// Package spelling reads user input. It accepts unambiguous spellings of values, and finds misspelled names of class parameters and
-// annotations, which no schema can check.
+// Package spelling reads user input. It accepts unambiguous spellings of values, and finds misspelled names of class
+// parameters and annotations, which no schema can check.
 package spelling
 
 import (
@@ -16,8 +16,10 @@ const day = 24 * time.Hour
 
 // units leaves out months, which have no fixed length.
 var units = map[string]time.Duration{
-	"ns": time.Nanosecond, "us": time.Microsecond, "µs": time.Microsecond, "μs": time.Microsecond, "ms": time.Millisecond,
-	"s": time.Second, "sec": time.Second, "secs": time.Second, "second": time.Second, "seconds": time.Second,
+	"ns": time.Nanosecond,
+	"us": time.Microsecond, "µs": time.Microsecond, "μs": time.Microsecond,
+	"ms": time.Millisecond,
+	"s":  time.Second, "sec": time.Second, "secs": time.Second, "second": time.Second, "seconds": time.Second,
 	"m": time.Minute, "min": time.Minute, "mins": time.Minute, "minute": time.Minute, "minutes": time.Minute,
 	"h": time.Hour, "hr": time.Hour, "hrs": time.Hour, "hour": time.Hour, "hours": time.Hour,
 	"d": day, "day": day, "days": day,
@@ -25,32 +27,48 @@ var units = map[string]time.Duration{
 	"y": 365 * day, "yr": 365 * day, "yrs": 365 * day, "year": 365 * day, "years": 365 * day,
 }
 
+// durationPart matches one number and its unit at the start of a text, with the separator that follows.
 var durationPart = regexp.MustCompile(`(?i)^\s*([0-9]+\.?[0-9]*|\.[0-9]+|an?\s)\s*([a-zµ]+),?\s*(?:and\s)?`)
 
-// Duration parses a non-negative duration such as 30d, 1h30m, 1.5D, "2 weeks" or "an hour and 5 minutes", and so all that Go and
-// Kubernetes accept. Only 0 needs no unit. The unit M is refused, because it may mean months or minutes.
+// Duration parses a non-negative duration such as 30d, 1h30m, 1.5D, "2 weeks" or "an hour and 5 minutes". That includes
+// the spellings that Go and Kubernetes accept. Only 0 needs no unit. The unit M is refused, because it may mean months
+// or minutes.
 //
 // The CRDs repeat this grammar as a regular expression. A test compares the two.
 func Duration(text string) (time.Duration, bool) {
 	text = strings.TrimPrefix(strings.TrimSpace(text), "+")
-	if text == "0" || text == "" {
-		return 0, text == "0"
+	if text == "" {
+		return 0, false
 	}
+	if text == "0" {
+		return 0, true
+	}
+
 	var total time.Duration
 	for text != "" {
 		part := durationPart.FindStringSubmatch(text)
 		if part == nil {
 			return 0, false
 		}
-		n, err := strconv.ParseFloat(part[1], 64)
+
+		count, err := strconv.ParseFloat(part[1], 64)
 		if errors.Is(err, strconv.ErrSyntax) {
-			n, err = 1, nil // "an hour"
-		}
-		unit, known := units[strings.ToLower(part[2])]
-		if err != nil || !known || part[2] == "M" || n*float64(unit)+float64(total) >= math.MaxInt64 {
+			count = 1 // The count is "a" or "an", as in "an hour".
+		} else if err != nil {
 			return 0, false
 		}
-		total += time.Duration(math.Round(n * float64(unit)))
+
+		unitName := part[2]
+		unit, known := units[strings.ToLower(unitName)]
+		if !known || unitName == "M" {
+			return 0, false
+		}
+		overflows := count*float64(unit)+float64(total) >= math.MaxInt64
+		if overflows {
+			return 0, false
+		}
+
+		total += time.Duration(math.Round(count * float64(unit)))
 		text = text[len(part[0]):]
 	}
 	return total, true
@@ -71,10 +89,13 @@ func Bool(text string) (value, ok bool) {
 func List(texts ...string) []string {
 	var names []string
 	seen := map[string]bool{}
-	for name := range strings.FieldsFuncSeq(strings.Join(texts, ","), func(r rune) bool { return r == ',' || unicode.IsSpace(r) }) {
+	for name := range strings.FieldsFuncSeq(strings.Join(texts, ","), isListSeparator) {
 		if !seen[name] {
-			names, seen[name] = append(names, name), true
+			seen[name] = true
+			names = append(names, name)
 		}
 	}
 	return names
 }
+
+func isListSeparator(r rune) bool { return r == ',' || unicode.IsSpace(r) }

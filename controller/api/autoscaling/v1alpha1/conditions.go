@@ -58,13 +58,18 @@ type Shortage struct {
 
 // Shortages returns the resources that are both under pressure and limited.
 func (a *EtcdAutoscaler) Shortages() []Shortage {
+	resources := []struct{ name, pressure, limited string }{
+		{name: "storage", pressure: ConditionStoragePressure, limited: ConditionStorageLimited},
+		{name: "memory", pressure: ConditionMemoryPressure, limited: ConditionMemoryLimited},
+	}
+
 	var all []Shortage
-	for _, r := range []struct{ name, pressure, limited string }{
-		{"storage", ConditionStoragePressure, ConditionStorageLimited}, {"memory", ConditionMemoryPressure, ConditionMemoryLimited},
-	} {
-		if meta.IsStatusConditionTrue(a.Status.Conditions, r.pressure) && meta.IsStatusConditionTrue(a.Status.Conditions, r.limited) {
-			c := meta.FindStatusCondition(a.Status.Conditions, r.limited)
-			all = append(all, Shortage{Resource: r.name, Reason: c.Reason, Message: c.Message})
+	for _, r := range resources {
+		underPressure := meta.IsStatusConditionTrue(a.Status.Conditions, r.pressure)
+		limited := meta.IsStatusConditionTrue(a.Status.Conditions, r.limited)
+		if underPressure && limited {
+			limit := meta.FindStatusCondition(a.Status.Conditions, r.limited)
+			all = append(all, Shortage{Resource: r.name, Reason: limit.Reason, Message: limit.Message})
 		}
 	}
 	return all

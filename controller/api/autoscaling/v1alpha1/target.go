@@ -12,7 +12,8 @@ import (
 // its Etcd lists too. A tool that writes the two objects one after the other can so turn autoscaling off and change a value in one commit.
 const AnnotationAutoscaling = "cozy-etcd.io/autoscaling"
 
-// For returns the autoscaler of an Etcd, or nil. The list must be that of the Etcd's namespace. The oldest autoscaler wins.
+// For returns the autoscaler of an Etcd, or nil. The list must hold the autoscalers of the Etcd's namespace. If several
+// refer to the Etcd, the oldest wins.
 func (l *EtcdAutoscalerList) For(etcd string) *EtcdAutoscaler {
 	var oldest *EtcdAutoscaler
 	for i := range l.Items {
@@ -20,14 +21,21 @@ func (l *EtcdAutoscalerList) For(etcd string) *EtcdAutoscaler {
 		if a.Spec.EtcdRef.Name != etcd || !a.DeletionTimestamp.IsZero() {
 			continue
 		}
-		if oldest == nil || cmp.Or(a.CreationTimestamp.Compare(oldest.CreationTimestamp.Time), cmp.Compare(a.Name, oldest.Name)) < 0 {
+		if oldest == nil || a.isOlderThan(oldest) {
 			oldest = a
 		}
 	}
 	return oldest
 }
 
-// Sections returns the sections of the spec that apply to its Etcd. The others are nil.
+// isOlderThan compares the creation times, and the names if the times are equal.
+func (a *EtcdAutoscaler) isOlderThan(other *EtcdAutoscaler) bool {
+	byAge := a.CreationTimestamp.Compare(other.CreationTimestamp.Time)
+	return cmp.Or(byAge, cmp.Compare(a.Name, other.Name)) < 0
+}
+
+// Sections returns the sections of the spec that apply to its Etcd. The others are nil. If the autoscaler has
+// AnnotationAutoscaling, only the sections apply that the same annotation on the Etcd lists. Otherwise all apply.
 func (a *EtcdAutoscaler) Sections(etcd metav1.Object) (storage *StorageSpec, compute *ComputeSpec) {
 	_, coupled := a.Annotations[AnnotationAutoscaling]
 	listed := strings.Split(strings.ReplaceAll(etcd.GetAnnotations()[AnnotationAutoscaling], " ", ""), ",")

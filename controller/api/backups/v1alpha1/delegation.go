@@ -55,10 +55,11 @@ func (p *Plan) IsDelegated() bool {
 
 var delegateName = regexp.MustCompile(`^kubernetes-[0-9a-f]{16}$`)
 
-// DelegateName names the job that works for a Kubernetes application. It hides the requester, because messages about the lock repeat it.
+// DelegateName names the job that works for a Kubernetes application. It hides the requester, because messages about
+// the lock repeat it.
 func DelegateName(requester string) string {
 	return fmt.Sprintf("kubernetes-%.8x", sha256.Sum256([]byte(requester)))
 }
 
-// IsDelegateName reports whether DelegateName has returned a name.
+// IsDelegateName reports whether a name has the form that DelegateName returns.
 func IsDelegateName(name string) bool { return delegateName.MatchString(name) }

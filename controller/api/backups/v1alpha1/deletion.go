@@ -23,7 +23,8 @@ func ToRemove(backup metav1.Object) bool {
 	return isOneOf(backup.GetAnnotations()[AnnotationRemove], "true", "yes", "1")
 }
 
-// ToKeep reports whether a Backup is protected from retention. To be safe, an unrecognized value of AnnotationRemove protects it too.
+// ToKeep reports whether a Backup is protected from retention. To be safe, an unrecognized value of AnnotationRemove
+// protects it too.
 func ToKeep(backup metav1.Object) bool {
 	return backup.GetAnnotations()[AnnotationRemove] != "" && !ToRemove(backup)
 }

@@ -3,7 +3,8 @@ package v1alpha2
 // ServerSecret returns the name of the Secret with the members' server certificate, or "" without client TLS.
 // With certManager, the operator derives this name and the following ones from the name of the cluster.
 func (c *EtcdCluster) ServerSecret() string {
-	switch tls := c.Spec.TLS; {
+	tls := c.Spec.TLS
+	switch {
 	case tls == nil || tls.Client == nil:
 		return ""
 	case tls.Client.ServerSecretRef != nil:
@@ -12,9 +13,11 @@ func (c *EtcdCluster) ServerSecret() string {
 	return c.Name + "-server-tls"
 }
 
-// OperatorClientSecret returns the name of the Secret with the operator's client certificate, or "" if members require none.
+// OperatorClientSecret returns the name of the Secret with the operator's client certificate, or "" if members require
+// none.
 func (c *EtcdCluster) OperatorClientSecret() string {
-	switch tls := c.Spec.TLS; {
+	tls := c.Spec.TLS
+	switch {
 	case tls == nil || tls.Client == nil:
 		return ""
 	case tls.Client.OperatorClientSecretRef != nil:
@@ -27,7 +30,8 @@ func (c *EtcdCluster) OperatorClientSecret() string {
 
 // PeerSecret returns the name of the Secret with the members' peer certificate, or "" without peer TLS.
 func (c *EtcdCluster) PeerSecret() string {
-	switch tls := c.Spec.TLS; {
+	tls := c.Spec.TLS
+	switch {
 	case tls == nil || tls.Peer == nil:
 		return ""
 	case tls.Peer.SecretRef != nil:

@@ -7,8 +7,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// WholeCluster returns an empty unstructured EtcdCluster, which preserves fields that this package does not know. All watches and cached
-// reads of EtcdClusters use it, so that they share one cache.
+// WholeCluster returns an empty unstructured EtcdCluster, which preserves fields that this package does not know. All
+// watches and cached reads of EtcdClusters use it, so that they share one cache.
 func WholeCluster() *unstructured.Unstructured {
 	u := &unstructured.Unstructured{}
 	u.SetGroupVersionKind(GroupVersion.WithKind("EtcdCluster"))
@@ -18,7 +18,10 @@ func WholeCluster() *unstructured.Unstructured {
 // Parked reports whether an unstructured EtcdCluster is scaled to zero.
 func Parked(u *unstructured.Unstructured) bool {
 	replicas, found, err := unstructured.NestedInt64(u.Object, "spec", "replicas")
-	return found && err == nil && replicas == 0
+	if err != nil {
+		return false
+	}
+	return found && replicas == 0
 }
 
 // ClusterOf converts an unstructured EtcdCluster to the typed form.

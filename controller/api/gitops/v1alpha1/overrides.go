@@ -17,8 +17,8 @@ const (
 	FieldMemory = "memory"
 )
 
-// Overridden returns the committed values that are not rolled out to the Etcd's cluster, by field. A cluster that was restored from the
-// spec in a Backup lacks AnnotationOverridden, so the status serves as a copy.
+// Overridden returns the committed values that are not rolled out to the Etcd's cluster, by field. A cluster that was
+// restored from the spec in a Backup lacks AnnotationOverridden, so the status serves as a copy.
 func (e *Etcd) Overridden(cluster metav1.Object) map[string]string {
 	var annotated map[string]string
 	if json.Unmarshal([]byte(cluster.GetAnnotations()[AnnotationOverridden]), &annotated) == nil {

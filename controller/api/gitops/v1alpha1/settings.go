@@ -56,30 +56,35 @@ type DefragmentSettings struct {
 	FullPercent int32 `json:"fullPercent,omitempty"`
 }
 
-// Setting returns the value that applies for an annotation of the Etcd: that of its field in Settings if it is set, or else its own.
+// Setting returns the value of a setting, given by the name of its annotation. If the corresponding field in Settings
+// is set, the field wins over the annotation.
 func (e *Etcd) Setting(annotation string) string {
-	s, annotated, field := e.Settings, e.Annotations[annotation], ""
+	settings := e.Settings
+	annotated := e.Annotations[annotation]
+
+	field := ""
 	switch annotation {
 	case AnnotationDeletionPolicy:
-		if s.DeletionPolicy == DeletionDelete { // an annotation can still stop a deletion, without a commit
+		if settings.DeletionPolicy == DeletionDelete {
+			// Here the annotation wins, so that a user can still stop a deletion without a commit.
 			return cmp.Or(annotated, DeletionDelete)
 		}
-		field = s.DeletionPolicy
+		field = settings.DeletionPolicy
 	case opsv1alpha1.AnnotationChanges:
-		field = s.Changes
+		field = settings.Changes
 	case opsv1alpha1.AnnotationAllowDowntime:
-		if s.AllowDowntime != nil {
-			field = strconv.FormatBool(*s.AllowDowntime)
+		if settings.AllowDowntime != nil {
+			field = strconv.FormatBool(*settings.AllowDowntime)
 		}
 	case AnnotationBackupClass:
-		field = s.BackupClassName
+		field = settings.BackupClassName
 	case AnnotationDefragment:
-		field = s.Defragment.Schedule
+		field = settings.Defragment.Schedule
 	case AnnotationDefragmentFree:
-		field = s.Defragment.MinFree
+		field = settings.Defragment.MinFree
 	case AnnotationDefragmentFull:
-		if s.Defragment.FullPercent != 0 {
-			field = strconv.Itoa(int(s.Defragment.FullPercent))
+		if settings.Defragment.FullPercent != 0 {
+			field = strconv.Itoa(int(settings.Defragment.FullPercent))
 		}
 	}
 	return cmp.Or(field, annotated)

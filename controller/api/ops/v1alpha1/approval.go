@@ -23,23 +23,27 @@ const (
 // as a slot is free, regardless of AnnotationChanges.
 const AnnotationAutoApprove = "cozy-etcd.io/auto-approve"
 
-// ApprovalWithheld explains why the controller has not approved the request yet. It returns nil if the request does not wait for that.
+// ApprovalWithheld explains why the controller has not approved the request yet. It returns nil if the request does not
+// wait for that.
 func (r *EtcdOpsRequest) ApprovalWithheld() *metav1.Condition {
 	c := meta.FindStatusCondition(r.Status.Conditions, ConditionAutoApproved)
-	if c == nil || c.Status != metav1.ConditionFalse || !r.AwaitsWord() || r.Status.Phase.Terminal() {
+	withheld := c != nil && c.Status == metav1.ConditionFalse
+	waiting := r.AwaitsWord() && !r.Status.Phase.Terminal()
+	if !withheld || !waiting {
 		return nil
 	}
 	return c
 }
 
-// SharesSlot reports whether the controller allows another request of the same cluster to carry this one without further approval.
+// SharesSlot reports whether the controller allows another request of the same cluster to include this request's change
+// without further approval.
 func (r *EtcdOpsRequest) SharesSlot() bool {
 	c := meta.FindStatusCondition(r.Status.Conditions, ConditionAutoApproved)
 	return c != nil && c.Status == metav1.ConditionTrue && c.Reason == ReasonSlotShared
 }
 
-// ChangesPolicy returns the canonical spelling of a value of AnnotationChanges, ignoring case and surrounding whitespace.
-// An unknown value is returned trimmed, and is treated like ChangesManual.
+// ChangesPolicy returns the canonical spelling of a value of AnnotationChanges, ignoring case and surrounding
+// whitespace. An unknown value is returned trimmed, and is treated like ChangesManual.
 func ChangesPolicy(value string) string {
 	value = strings.TrimSpace(value)
 	for _, policy := range []string{ChangesAutomatic, ChangesManual, ChangesOff} {

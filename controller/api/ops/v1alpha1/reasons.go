@@ -35,17 +35,23 @@ const AnnotationSkipPodDryRun = "cozy-etcd.io/skip-pod-dry-run"
 // AnnotationRotatedBy on the Secret of spec.auth is the UID of the request that set its password.
 const AnnotationRotatedBy = "cozy-etcd.io/rotated-by"
 
-// AwaitsWord reports whether the request is waiting for approval. Requests that were created for an edit need approval, and so do requests
-// that recreate the cluster.
+// AwaitsWord reports whether the request is waiting for approval. Requests that were created for an edit need approval,
+// and so do requests that recreate the cluster.
 func (r *EtcdOpsRequest) AwaitsWord() bool {
+	if r.Status.StartedAt != nil {
+		return false
+	}
 	switch r.Spec.Type {
 	case RecoverFromQuorumLoss:
-		return r.Spec.Member == "" && r.Status.StartedAt == nil
+		return r.Spec.Member == ""
 	case StorageMigration, ReconfigureTLS:
-		return r.Spec.Confirm == "" && r.Status.StartedAt == nil
+		return r.Spec.Confirm == ""
 	}
+
+	createdForEdit := r.Labels[LabelEdited] != ""
 	value := strings.ToLower(strings.TrimSpace(r.Annotations[AnnotationApproved]))
-	return r.Labels[LabelEdited] != "" && slices.Contains([]string{"", "false", "no", "off", "0"}, value) && r.Status.StartedAt == nil
+	approved := !slices.Contains([]string{"", "false", "no", "off", "0"}, value)
+	return createdForEdit && !approved
 }
 
 // Reasons of the Ready condition. A completed request keeps its final reason.
