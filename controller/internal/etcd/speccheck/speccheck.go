@@ -21,7 +21,8 @@ import (
 const (
 	minStorage = 1 << 20
 	minMemory  = 16 << 20
-	maxCPUs    = 100
+	// excessiveCPUs is the smallest CPU request that is refused. Such a number probably lacks the suffix "m".
+	excessiveCPUs = 100
 
 	supportedMajorVersion = 3
 	minMinorVersion       = 5
@@ -40,8 +41,9 @@ func Invalid(spec etcdv1alpha2.EtcdClusterSpec, running *etcdv1alpha2.EtcdCluste
 		return strings.Join(problems(spec), "; ")
 	}
 
-	// An unchanged quota is not checked. Its problem would look new if the volume grows but is still smaller than the
-	// quota, or if the spec spells out etcd's default.
+	// Problems are compared by their messages, and the message about the quota also names the volume's size. So an
+	// unchanged quota, which is the only option that is checked, is left out. Otherwise its problem would look new if
+	// the volume grows but is still smaller than the quota, or if the spec spells out etcd's default.
 	if specdiff.Quota(spec.Options) == specdiff.Quota(running.Spec.Options) {
 		spec.Options = nil
 	}
@@ -130,7 +132,7 @@ func resourceProblems(resources corev1.ResourceRequirements) []string {
 		cpu = resources.Limits.Cpu()
 		cpuField = "limits"
 	}
-	if cpu.CmpInt64(maxCPUs) >= 0 {
+	if cpu.CmpInt64(excessiveCPUs) >= 0 {
 		found = append(found, fmt.Sprintf(
 			"spec.resources.%s.cpu %s means whole CPUs: use for example 1000m for one", cpuField, cpu))
 	}

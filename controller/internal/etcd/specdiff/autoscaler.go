@@ -47,6 +47,7 @@ func (m Member) autoscaled() bool {
 	}
 
 	annotated := m.Pod.Annotations[annotationVPAUpdates] != "" || m.Pod.Annotations[annotationVPAInPlace] != ""
+	// A request that the spec leaves out equals the limit, and the autoscaler may have changed such a request too.
 	sameRequests := containsAmounts(container.Resources.Requests, effectiveRequests(m.Spec.Resources))
 	sameLimits := containsAmounts(container.Resources.Limits, m.Spec.Resources.Limits)
 	unchanged := sameRequests && sameLimits

@@ -35,6 +35,7 @@ func (m Member) HasResources(want corev1.ResourceRequirements) bool {
 		return false
 	}
 
+	// If admission has changed the Pod's resources, it would change those of the next Pod in the same way.
 	container := m.container()
 	if container == nil || m.Adjusted {
 		return true

@@ -102,10 +102,10 @@ func (e Edit) Request(
 
 		request := &existing[i]
 		completed := request.Status.Phase == opsv1alpha1.Successful || request.Status.Phase == opsv1alpha1.Skipped
-		needsNextAttempt := completed || e.worthRetrying(cluster, request, existing)
-		if !needsNextAttempt {
-			return request
+		if completed || e.worthRetrying(cluster, request, existing) {
+			continue // The edit is still outstanding, and gets the request of the next attempt.
 		}
+		return request
 	}
 }
 
@@ -113,6 +113,7 @@ func (e Edit) Request(
 const nameHashBytes = 4
 
 func requestName(cluster *etcdv1alpha2.EtcdCluster, requestType opsv1alpha1.Type, wanted any, attempt int) string {
+	// The first attempt is hashed without its number. That must stay so, because existing requests are found by name.
 	parts := []any{cluster.UID, requestType, wanted}
 	if attempt > 0 {
 		parts = append(parts, attempt)
@@ -133,6 +134,7 @@ func (e Edit) worthRetrying(
 		return false
 	}
 
+	// The carrier is the request that ran the restart. It lists the requests that shared the restart in status.carries.
 	carrier := request
 	if request.Status.CarriedBy != "" {
 		carrier = CarrierOf(request, existing)
@@ -151,7 +153,8 @@ func (e Edit) worthRetrying(
 			continue
 		}
 		exists := slices.ContainsFunc(existing, func(r opsv1alpha1.EtcdOpsRequest) bool { return r.UID == other.UID })
-		if !exists || !e.stillWanted(cluster, other, len(existing)) {
+		maxAttempts := len(existing) // Each attempt has a request of its own.
+		if !exists || !e.stillWanted(cluster, other, maxAttempts) {
 			return true
 		}
 	}

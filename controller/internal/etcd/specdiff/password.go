@@ -32,7 +32,7 @@ func rootSecretName(spec etcdv1alpha2.EtcdClusterSpec) string {
 }
 
 // ComparePassword reads the Secret that OtherRootSecret has named, and reports whether the cluster's own Secret has the
-// same password. A missing Secret is treated as empty.
+// same password. A missing Secret is treated as empty, and an empty password never counts as the same.
 func ComparePassword(
 	ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster, otherName string,
 ) (wanted *corev1.Secret, same bool, err error) {

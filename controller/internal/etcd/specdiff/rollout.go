@@ -22,11 +22,13 @@ func Rank(requestType opsv1alpha1.Type) int {
 
 // Restarts reports whether a type of request rolls out an edit by restarting the members.
 func Restarts(requestType opsv1alpha1.Type) bool {
-	return Rank(requestType) > Rank(opsv1alpha1.VolumeExpansion)
+	// Of the types that roll out an edit, only a volume expansion leaves the members running.
+	return slices.Contains(rolloutOrder, requestType) && requestType != opsv1alpha1.VolumeExpansion
 }
 
 // SharesRestart reports whether one rolling restart may apply an edit of this type together with other edits. A change
-// to another minor version may not share a restart, because it cannot always be rolled back.
+// to another minor version may not share a restart, because it cannot always be rolled back. version is the desired
+// version, and matters only for an UpdateVersion.
 func SharesRestart(requestType opsv1alpha1.Type, version string, members []Member) bool {
 	if requestType != opsv1alpha1.UpdateVersion {
 		return Restarts(requestType)
@@ -44,7 +46,8 @@ func isOtherMinor(memberVersion, target string) bool {
 	return memberVersion != "" && database.MinorOf(memberVersion) != database.MinorOf(target)
 }
 
-// CarrierOf returns the request that lists the given request in status.carries, or nil.
+// CarrierOf returns the request whose rolling restart also applies the given request, or nil. That carrier lists the
+// request in status.carries.
 func CarrierOf(request *opsv1alpha1.EtcdOpsRequest, all []opsv1alpha1.EtcdOpsRequest) *opsv1alpha1.EtcdOpsRequest {
 	for i := range all {
 		if Carries(&all[i], request) {
