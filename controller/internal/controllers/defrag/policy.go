@@ -107,9 +107,11 @@ const (
 )
 
 // due returns the latest tick whose start time has come, and the next start time after now. The tick is zero if that
-// start time is more than startingDeadline ago.
+// start time is more than startingDeadline ago. A tick is a time at which the cron schedule fires, and its start time
+// is when this cluster is checked for it.
 func (p *policy) due(now time.Time, cluster types.UID) (dueTick, nextStart time.Time) {
 	tick, start := p.firstStartAfter(now.Add(-startingDeadline), cluster)
+	// A zero tick means that the schedule never fires again.
 	for !tick.IsZero() && !start.After(now) {
 		dueTick = tick
 		tick, start = p.firstStartAfter(start, cluster)

@@ -57,7 +57,7 @@ const (
 // calls.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	b := ctrl.NewControllerManagedBy(mgr).
-		Named("upkeep").
+		Named("upkeep"). // This released name appears in logs and metrics.
 		For(etcdv1alpha2.WholeCluster(), builder.WithPredicates(predicate.AnnotationChangedPredicate{}))
 	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: 1}, r)
 }
@@ -68,7 +68,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		r.lastTick = map[types.NamespacedName]time.Time{}
 	}
 
-	cluster := etcdv1alpha2.WholeCluster()
+	cluster := etcdv1alpha2.WholeCluster() // All controllers read this unstructured form, and so share one cache.
 	if err := r.Client.Get(ctx, req.NamespacedName, cluster); err != nil {
 		delete(r.lastTick, req.NamespacedName)
 		return ctrl.Result{}, client.IgnoreNotFound(err)
@@ -96,7 +96,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 }
 
 // createRequestIfNeeded creates the request for one tick, if a member needs a defragmentation and the request of an
-// earlier tick is not still in progress.
+// earlier tick is not still in progress. It deletes the finished requests of earlier ticks first.
 func (r *Reconciler) createRequestIfNeeded(
 	ctx context.Context, rawCluster *unstructured.Unstructured, policy *policy, tick time.Time,
 ) error {
@@ -105,7 +105,8 @@ func (r *Reconciler) createRequestIfNeeded(
 		return err
 	}
 	formed := cluster.Status.ClusterID != ""
-	if !formed || etcdv1alpha2.Parked(rawCluster) {
+	scaledToZero := etcdv1alpha2.Parked(rawCluster)
+	if !formed || scaledToZero {
 		return nil
 	}
 
@@ -132,7 +133,7 @@ func (r *Reconciler) createRequestIfNeeded(
 		return nil
 	}
 
-	// Only the latest request is kept.
+	// Only the latest request is kept. These deletions are housekeeping, so Quiet logs them at the debug level only.
 	for i := range existing.Items {
 		if err := client.IgnoreNotFound(r.Client.Delete(ctx, &existing.Items[i], actionlog.Quiet)); err != nil {
 			return err
@@ -179,7 +180,8 @@ func wouldRunOutOfMemory(earlierRequests []opsv1alpha1.EtcdOpsRequest, clusterMe
 }
 
 // needsDefrag asks each member for the size of its database, and applies the policy with the quota that the member
-// runs with. A member that does not respond is skipped. That is an error only if no member responds.
+// runs with. It skips a member that does not respond, and returns an error if no member responds. It reports false
+// without asking if another defragmentation would get a member OOM-killed again.
 func (r *Reconciler) needsDefrag(
 	ctx context.Context, rawCluster *unstructured.Unstructured, cluster *etcdv1alpha2.EtcdCluster, policy *policy,
 	earlierRequests []opsv1alpha1.EtcdOpsRequest,
