@@ -17,8 +17,8 @@ import (
 
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcddefrags,verbs=list
 
-// blocker explains why no member may be taken down now, or returns nil. Unlike the cause of a refusal, a blocker can be
-// temporary, so it is checked before every member.
+// blocker explains why no member may be taken down now, or returns nil. A blocker makes the request wait rather than
+// denying it, although it has the type Refusal. It can come and go, so it is checked before every member.
 func (rc *reconcileContext) blocker() (*Refusal, error) {
 	s := rc.state
 	if m := s.restarting(); m != nil {
@@ -34,6 +34,7 @@ func (rc *reconcileContext) blocker() (*Refusal, error) {
 	if next == nil {
 		return nil, nil
 	}
+	// Every request is checked before its start. Afterwards it is checked only when it is about to take a member down.
 	takesMemberDownNow := s.disrupts(next) && next.WaitingFor == ""
 	if s.hasStarted() && !takesMemberDownNow {
 		return nil, nil
@@ -53,8 +54,8 @@ func (rc *reconcileContext) blocker() (*Refusal, error) {
 	if s.Replaces {
 		return rc.checkReplacement(rc.Member(next.Name))
 	}
-	if corruption := rc.Corruption(); corruption != nil {
-		return corruption, nil
+	if alarmRefusal := rc.Corruption(); alarmRefusal != nil {
+		return alarmRefusal, nil
 	}
 	return rc.restartBlocker()
 }
@@ -112,8 +113,9 @@ func (rc *reconcileContext) afterRestart(state *Member) *handler.Member {
 	successor := &handler.Member{Member: m.Member}
 	successor.EtcdMember = m.DeepCopy()
 
-	// A member whose restart has begun has its new values already.
-	if rc.handler.CopyValues != nil && state.Restart == nil {
+	rollingUpdate := rc.handler.CopyValues != nil
+	hasNewValues := state.Restart != nil // A member gets its new values when its restart begins.
+	if rollingUpdate && !hasNewValues {
 		values := m.Values()
 		rc.handler.CopyValues(&values, new(rc.valuesToRollOut()))
 		successor.SetValues(values)

@@ -41,7 +41,7 @@ var carriedRules = []Rule{
 // joinCarrier marks the request as started. A carried request takes no lock, because its carrier holds the lock.
 func joinCarrier(s Observed) Decision {
 	d := awaitCarrier(s).Starting().Requeue(statemachine.Immediately)
-	d.Verb = statemachine.Persist
+	d.Verb = statemachine.Persist // The decision saves status.startedAt, and only borrows the message of the wait.
 	return d
 }
 
@@ -82,6 +82,7 @@ func (rc *reconcileContext) observeCarrier() error {
 	if !specdiff.Restarts(rc.Request.Spec.Type) {
 		return nil
 	}
+	// An ended request matters here only as a carrier, because the requests that it carries may still need its result.
 	if s.Ended && len(rc.Request.Status.Carries) == 0 {
 		return nil
 	}
@@ -135,7 +136,8 @@ func (rc *reconcileContext) combineHandlers() {
 		rc.keepChangesOfRestart(record)
 	}
 
-	// The types may come from a restart record, so only those that a restart can apply are used.
+	// The types may come from a restart record, which is an annotation that other clients can edit. So only the types
+	// that a restart can apply are used.
 	rc.carried = slices.DeleteFunc(slices.Clone(rc.carried), func(t opsv1alpha1.Type) bool {
 		return !specdiff.Restarts(t)
 	})
@@ -172,7 +174,7 @@ func byRolloutOrder(a, b opsv1alpha1.Type) int {
 	return cmp.Compare(specdiff.Rank(a), specdiff.Rank(b))
 }
 
-// observeJoining selects the requests that this request can carry from the next member on.
+// observeJoining selects the joining requests: those that this request can carry from the next member on.
 func (rc *reconcileContext) observeJoining() error {
 	s := &rc.state
 	inProgress := s.hasStarted() && !s.Ended
@@ -255,6 +257,8 @@ func (rc *reconcileContext) mayCarry(other *opsv1alpha1.EtcdOpsRequest) bool {
 	}
 
 	pending := unfinished(other) && other.Status.StartedAt == nil
+	// AwaitsWord means that a request still needs approval. With SharesSlot, the controller has approved it for a
+	// shared restart only.
 	approved := !other.AwaitsWord() || other.SharesSlot()
 	if !pending || !approved {
 		return false
@@ -263,8 +267,8 @@ func (rc *reconcileContext) mayCarry(other *opsv1alpha1.EtcdOpsRequest) bool {
 		return false
 	}
 
-	// Requests for edits are not mixed with manual requests, because a failed edit is retried together with the
-	// requests that failed with it.
+	// The controller sets LabelEdited on the requests that it creates for an edit of the cluster. They are not mixed
+	// with manual requests, because a failed edit is retried together with the requests that failed with it.
 	if other.Labels[opsv1alpha1.LabelEdited] != rc.Request.Labels[opsv1alpha1.LabelEdited] {
 		return false
 	}

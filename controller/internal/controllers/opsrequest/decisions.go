@@ -75,7 +75,8 @@ func awaitUnblocked(s Observed) Decision {
 	return stall(s.Blocked.Reason, "waiting: %s", s.Blocked.Message)
 }
 
-// awaitNextController pauses during an uninstall, because no controller would be left to roll the next member back.
+// awaitNextController pauses the request while this controller is being uninstalled. If the restart of another member
+// failed, no controller would be left to roll it back.
 func awaitNextController(s Observed) Decision {
 	return decide.Wait(recheckUninstall, opsv1alpha1.ReasonControllerLeaves,
 		"%s; the rest waits for the next controller: %s", s.progress(), s.Uninstalling)

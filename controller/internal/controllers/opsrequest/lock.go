@@ -38,7 +38,7 @@ func (rc *reconcileContext) observeLock() error {
 }
 
 // lockContenders returns the restores and the other requests that want the same lock. It leaves out a request that
-// waits for a predecessor, and a request that this request carries.
+// has to wait for an earlier step of the rollout, and a request whose change this request's rolling restart applies.
 func (rc *reconcileContext) lockContenders() ([]lock.Claim, error) {
 	claims, err := lock.RestoreClaims(rc.ctx, rc.Reader, rc.Request.Namespace, rc.Request.Spec.ClusterRef.Name)
 	if err != nil {

@@ -34,7 +34,8 @@ func (s Observed) progress() string {
 
 // problems lists the unhealthy members and the active alarms.
 func (s Observed) problems() string {
-	return s.problemsExcept("")
+	const noMember = ""
+	return s.problemsExcept(noMember)
 }
 
 // problemsExcept lists the unhealthy members other than the named member, and the active alarms.
@@ -98,7 +99,8 @@ func (s Observed) worstMember() *Member {
 			worst = m
 			continue
 		}
-		if firstDown := m.Down && !worst.Down; m.Ended || firstDown {
+		firstThatIsDown := m.Down && !worst.Down
+		if m.Ended || firstThatIsDown {
 			worst = m
 		}
 	}
@@ -107,8 +109,8 @@ func (s Observed) worstMember() *Member {
 
 // scaledDownNotice warns if the control planes are not scaled back up when the request ends.
 func (s Observed) scaledDownNotice() string {
-	if !s.ScaledDown || s.HasData {
-		return ""
+	if s.ScaledDown && !s.HasData {
+		return ". The control planes stay scaled to zero until a restore succeeds"
 	}
-	return ". The control planes stay scaled to zero until a restore succeeds"
+	return ""
 }

@@ -23,7 +23,8 @@ import (
 // reconcileContext holds the objects that one reconcile has read, for use by its action.
 type reconcileContext struct {
 	handler.Context
-	// handler implements the type of the request. For a carrier, it also applies the values of the carried requests.
+	// handler implements the type of the request. For a carrier, which is a request whose rolling restart serves other
+	// requests too, it also applies the values of those carried requests.
 	handler handler.Handler
 	locks   *lock.Store
 	ctx     context.Context
@@ -151,7 +152,8 @@ func (rc *reconcileContext) observeObjects() error {
 	return rc.observeAdmission()
 }
 
-// observeAdmission determines whether the request may proceed, and what it would do.
+// observeAdmission determines whether the request is refused or blocked, which requests can share its rolling restart,
+// and what it proposes while it awaits approval.
 func (rc *reconcileContext) observeAdmission() error {
 	s := &rc.state
 
@@ -165,8 +167,8 @@ func (rc *reconcileContext) observeAdmission() error {
 	}
 
 	active := !s.Ended && s.Refused == nil
-	handedOver := s.Restore != nil
-	if active && !handedOver {
+	handedOverToRestore := s.Restore != nil
+	if active && !handedOverToRestore {
 		blocker, err := rc.blocker()
 		if err != nil {
 			return err
@@ -184,7 +186,8 @@ func (rc *reconcileContext) observeAdmission() error {
 
 	// A user is not asked to confirm a recreation that is refused anyway.
 	refusedRecreation := rc.handler.ScalesDown && s.Refused != nil
-	if rc.Request.AwaitsWord() && !refusedRecreation {
+	awaitsApproval := rc.Request.AwaitsWord()
+	if awaitsApproval && !refusedRecreation {
 		s.Proposal = new(rc.proposal())
 	}
 	return nil
@@ -226,7 +229,7 @@ func (rc *reconcileContext) setClusterGone(message string) {
 
 // observeRestore reads the RestoreJob that the request has created, if any.
 func (rc *reconcileContext) observeRestore() error {
-	recreatesCluster := rc.Request.Spec.BackupClassName != ""
+	recreatesCluster := rc.Request.Spec.BackupClassName != "" // Only the types that recreate the cluster take a backup.
 	inProgress := rc.state.hasStarted() && !rc.state.Ended
 	if !recreatesCluster || !inProgress {
 		return nil
@@ -246,6 +249,7 @@ func (rc *reconcileContext) observeRestore() error {
 		return fmt.Errorf("read RestoreJob %q: %w", name, err)
 	}
 
+	// The job's phase is not enough. The job has ended only once it has also cleaned up and removed its finalizer.
 	ended, err := rc.locks.Ended(rc.ctx, job.Namespace, lock.RestoreClaim(job))
 	if err != nil {
 		return err

@@ -45,6 +45,7 @@ func (rc *reconcileContext) observeMembers() error {
 
 // loadMembers reads the members, together with what this request has recorded about each.
 func (rc *reconcileContext) loadMembers() error {
+	// Unlike specdiff.Members, this also finds out whether admission has changed the resources of a Pod.
 	members, err := rc.Preflight.Members(rc.ctx, rc.Cluster)
 	if err != nil {
 		return err
@@ -66,8 +67,8 @@ func (rc *reconcileContext) loadMembers() error {
 	return nil
 }
 
-// canRollBack reports whether a restart has given its member new values, which a rollback could revert. A plain Restart
-// does that only if the cluster's placement has changed.
+// canRollBack reports whether a restart has given its member new values, which a rollback could revert. A request of
+// type Restart has new values only if the cluster's placement has changed.
 func (rc *reconcileContext) canRollBack(record *restartRecord) bool {
 	if record.Previous == nil {
 		return false
@@ -97,7 +98,7 @@ func (rc *reconcileContext) observeHealth() error {
 
 	s.Alarms = rc.AlarmNames()
 	s.Full = rc.NoSpace()
-	// A request that scales control planes down leaves the alarms to its restore, which clears them itself.
+	// A request that scales control planes down recreates the cluster. Its RestoreJob clears the alarms.
 	if alarm := rc.ResolvedAlarm(); alarm != nil && !rc.handler.ScalesDown {
 		s.ResolvedAlarm = alarm.Type
 	}
@@ -173,9 +174,10 @@ func (rc *reconcileContext) isCurrent(m *handler.Member) bool {
 		return true // The restore has created the member with the new spec.
 	}
 
-	// Unless the change is made in place, it counts only in a Pod that is going to keep running.
+	// A change that is not made in place takes effect through the Pod, so that Pod must be going to keep running.
+	needsLivePod := !rc.state.InPlace
 	hasLivePod := m.Pod != nil && m.Pod.DeletionTimestamp.IsZero() && !m.PodEnded()
-	if !rc.state.InPlace && !hasLivePod {
+	if needsLivePod && !hasLivePod {
 		return false
 	}
 	return rc.handler.Current(&rc.Context, m)
@@ -192,6 +194,7 @@ func (rc *reconcileContext) isCrashing(m *handler.Member) bool {
 
 	// The container's status alone does not show a crash loop. Restart counts are never reset, and a Pod is also
 	// unready without a quorum or with a full database. So the member must also fail to respond.
+	// A member that rejects the controller's credentials is running.
 	unresponsive := m.Answer.Error != "" && !m.Answer.Unauthorized
 	return unresponsive && slices.ContainsFunc(m.Pod.Status.ContainerStatuses, rc.inCrashLoop)
 }

@@ -6,7 +6,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 )
 
-// This file decides in which order the members are changed, and whether the quorum allows the next change.
+// This file decides in which order the members are changed, and whether the quorum allows the next change. A member is
+// current once the request has been applied to it.
 
 // remainingMembers returns the members that are not current, in the order in which they are changed. Crashing members
 // come first, then other unhealthy members, then followers, and then the leader.
@@ -25,6 +26,8 @@ func (s Observed) remainingMembers() []*Member {
 		case m.Crashing:
 			crashing = append(crashing, m)
 		case !m.Healthy && !s.Online:
+			// Taking an unhealthy member down costs no vote. An online request takes no member down, so it has no
+			// reason to prefer such a member.
 			unhealthy = append(unhealthy, m)
 		case m.Leader:
 			leader = append(leader, m)
@@ -81,8 +84,8 @@ func (s Observed) canDisrupt(m *Member) bool {
 		return true
 	}
 
-	// A crashing member is already down, so it may always be restarted. It may not always be changed in place, because
-	// its volume may still be needed.
+	// A crashing member is already down, so it may always be restarted. A change in place, such as a replacement, must
+	// pass the checks below, because the member's volume may still be needed.
 	if m.Crashing && !s.InPlace {
 		return true
 	}

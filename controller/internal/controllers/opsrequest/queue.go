@@ -33,7 +33,8 @@ func unfinished(request *opsv1alpha1.EtcdOpsRequest) bool {
 
 // inQueue reports whether a request holds the lock or wants it now.
 func inQueue(request *opsv1alpha1.EtcdOpsRequest) bool {
-	if !unfinished(request) || request.AwaitsWord() {
+	awaitsApproval := request.AwaitsWord()
+	if !unfinished(request) || awaitsApproval {
 		return false
 	}
 
@@ -51,7 +52,8 @@ func supersedingRequest(
 	for i := range all {
 		other := &all[i]
 		pending := unfinished(other) && other.Status.StartedAt == nil
-		if !pending || other.AwaitsWord() {
+		approved := !other.AwaitsWord()
+		if !pending || !approved {
 			continue
 		}
 		later := lockClaim(request).Before(lockClaim(other))
@@ -85,7 +87,8 @@ func predecessor(request *opsv1alpha1.EtcdOpsRequest, all []opsv1alpha1.EtcdOpsR
 	return nil
 }
 
-// precedes reports whether the types of both requests are in the rollout order, and the type of a comes first.
+// precedes reports whether the types of both requests are in the rollout order, and the type of a comes first. The
+// rollout order is volume size, resources, options and version. Other types have the rank -1.
 func precedes(a, b *opsv1alpha1.EtcdOpsRequest) bool {
 	inRolloutOrder := specdiff.Rank(a.Spec.Type) >= 0
 	return inRolloutOrder && byRolloutOrder(a.Spec.Type, b.Spec.Type) < 0
@@ -108,6 +111,8 @@ func (rc *reconcileContext) observeQueue() error {
 	if earlier := predecessor(rc.Request, others); earlier != nil {
 		s.Predecessor = fmt.Sprintf("EtcdOpsRequest %q (%s)", earlier.Name, earlier.Spec.Type)
 	}
+	// Only the requests that the controller creates for an edit are approved together. A manual request needs no such
+	// approval, so it does not wait for one.
 	if createdForEdit := rc.Request.Labels[opsv1alpha1.LabelEdited] != ""; createdForEdit {
 		s.EarlierProposal = hasEarlierProposal(rc.Request, others)
 	}
@@ -118,8 +123,8 @@ func (rc *reconcileContext) observeQueue() error {
 func hasEarlierProposal(request *opsv1alpha1.EtcdOpsRequest, all []opsv1alpha1.EtcdOpsRequest) bool {
 	for i := range all {
 		other := &all[i]
-		proposed := unfinished(other) && other.AwaitsWord()
-		if proposed && precedes(other, request) {
+		awaitsApproval := unfinished(other) && other.AwaitsWord()
+		if awaitsApproval && precedes(other, request) {
 			return true
 		}
 	}

@@ -134,6 +134,8 @@ func abandon(s Observed, rc *reconcileContext, unreadable statemachine.Unreadabl
 
 	inProgress := s.hasStarted() && !unreadable.Ended
 	if unreadable.Deleting && !inProgress {
+		// A request that is not in progress may be deleted although its state is unknown. Without a finalizer, there is
+		// nothing left to do.
 		return removeFinalizer(s), s.HasFinalizer
 	}
 	if unreadable.Ended || !unreadable.Expired {

@@ -29,8 +29,8 @@ func invalidSpec(request *opsv1alpha1.EtcdOpsRequest) *Refusal {
 }
 
 func specProblem(request *opsv1alpha1.EtcdOpsRequest) string {
-	if problem := readable.Problem(request); problem != "" {
-		return problem
+	if undecodableField := readable.Problem(request); undecodableField != "" {
+		return undecodableField
 	}
 	if timeout := request.Spec.Timeout; timeout != nil && timeout.Duration <= 0 {
 		return fmt.Sprintf("spec.timeout %s is not positive: use a duration such as 10m", timeout.Duration)
@@ -141,16 +141,17 @@ func (rc *reconcileContext) healthRefusal() (*Refusal, error) {
 				rejecting.Answer.Error), nil
 		}
 
-		// A ReplaceMember is exempt, because it is the repair for a corrupt member.
-		if corruption := rc.Corruption(); corruption != nil && !s.Replaces {
-			return corruption, nil
+		// A CORRUPT alarm refuses the request. A ReplaceMember is exempt, because it repairs a corrupt member.
+		if alarmRefusal := rc.Corruption(); alarmRefusal != nil && !s.Replaces {
+			return alarmRefusal, nil
 		}
 	}
 
-	if s.Online || rc.handler.WhenFull != handler.DeniedWhenFull {
-		return nil, nil
+	// A full database refuses only a request that takes members down, and that cannot help to free space.
+	if !s.Online && rc.handler.WhenFull == handler.DeniedWhenFull {
+		return rc.DatabaseFull(), nil
 	}
-	return rc.DatabaseFull(), nil
+	return nil, nil
 }
 
 // disruptionRefusal applies the checks for a restart to every request that takes members down.
@@ -169,7 +170,7 @@ func (rc *reconcileContext) restartRefusal() (*Refusal, error) {
 
 	// A running member has its Secrets in memory, but a restarted member reads them again.
 	if err := etcd.CheckMemberSecrets(rc.ctx, rc.Reader, rc.Cluster, rc.Now); err != nil {
-		return handler.RefuseIfTerminal(err, opsv1alpha1.ReasonMemberNotBack, "")
+		return handler.RefuseIfTerminal(err, opsv1alpha1.ReasonMemberNotBack, handler.NoPrefix)
 	}
 	return rc.CheckCA(rc.ctx)
 }
@@ -180,8 +181,8 @@ func (rc *reconcileContext) downtimeRefusal() *Refusal {
 		return nil
 	}
 
-	// The handlers of these requests decide for themselves. Replacing the only member has a refusal of its own, which
-	// allowing downtime would not lift.
+	// A HorizontalScaling checks the downtime for its target size itself. Replacing the only member has a refusal of
+	// its own, which allowing downtime would not lift.
 	replacesOnlyMember := rc.state.Replaces && len(rc.Members) == 1
 	if rc.isHorizontalScaling() || replacesOnlyMember {
 		return nil

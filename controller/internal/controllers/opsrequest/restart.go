@@ -18,8 +18,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
-// restartRecord is stored in AnnotationUnderWay of the member that is being restarted, so that any controller can
-// resume the restart.
+// restartRecord describes a restart in progress. It is stored in AnnotationUnderWay of the member, so that any
+// controller can resume the restart. A member's values are the parts of its spec that requests roll out.
 type restartRecord struct {
 	// Request is the UID of the request that restarts the member.
 	Request types.UID `json:"request"`
@@ -77,8 +77,8 @@ func (rc *reconcileContext) beginRestart() error {
 	if m.Pod != nil {
 		record.Pod = m.Pod.UID
 	}
-	if rc.handler.CopyValues == nil {
-		return rc.patchMember(m, record, nil)
+	if changesValues := rc.handler.CopyValues != nil; !changesValues {
+		return rc.patchRecordOnly(m, record)
 	}
 
 	record.Desired = new(rc.valuesToRollOut())
@@ -125,17 +125,23 @@ func (rc *reconcileContext) recordMismatch() error {
 	m, record := rc.restartingMember()
 	record.Pod = m.Pod.UID
 	record.Mismatches++
-	return rc.patchMember(m, &record, nil)
+	return rc.patchRecordOnly(m, &record)
 }
 
 // clearRestart removes the restart record, which ends the restart.
 var clearRestart = action("ClearRestart", func(rc *reconcileContext) error {
 	m, _ := rc.restartingMember()
-	return client.IgnoreNotFound(rc.patchMember(m, nil, nil))
+	var noRecord *restartRecord
+	return client.IgnoreNotFound(rc.patchRecordOnly(m, noRecord))
 })
 
-// patchMember stores the record on the member, or removes the member's record if record is nil. Unless newValues is
-// nil, the same patch gives the member those of the new values that the request rolls out.
+// patchRecordOnly is patchMember without a change of the member's values.
+func (rc *reconcileContext) patchRecordOnly(m *handler.Member, record *restartRecord) error {
+	return rc.patchMember(m, record, nil)
+}
+
+// patchMember stores the record on the member, or removes the member's record if record is nil. If newValues is set,
+// the same patch applies them. Only the values that this type of request rolls out are copied.
 func (rc *reconcileContext) patchMember(m *handler.Member, record *restartRecord, newValues *handler.Values) error {
 	before := m.EtcdMember.DeepCopy()
 	if newValues != nil {

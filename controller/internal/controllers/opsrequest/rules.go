@@ -18,9 +18,10 @@ type (
 type effects struct {
 	// stalled starts or continues the wait that status.waitingSince measures.
 	stalled bool
-	// retries uses up one of spec.maxRetries.
+	// retries means that the decision uses up one of spec.maxRetries.
 	retries bool
-	// carries adds the joining requests to status.carries.
+	// carries means that the requests in Observed.Joining are added to status.carries. This request's rolling restart
+	// then applies their changes too.
 	carries bool
 	// changesInPlace means that the action may have completed a member, so the members are evaluated again for the
 	// status.
@@ -101,7 +102,8 @@ func scaleUp(Observed) Decision {
 	return decide.Do(do, opsv1alpha1.ReasonWaitingForSleep, "scaling the control planes back up").WithoutStatus()
 }
 
-// awaitCarried keeps the finalizer of a failed carrier, because the carried requests read the failure from the carrier.
+// awaitCarried keeps the finalizer of a failed request whose rolling restart also served other requests. Those carried
+// requests read the failure from this request, so it must not be deleted yet.
 func awaitCarried(Observed) Decision {
 	return decide.Wait(recheckCluster, opsv1alpha1.ReasonCarried,
 		"waiting for the carried requests to report the failure").WithoutStatus()

@@ -41,8 +41,8 @@ func (s Observed) needsApproval() bool {
 	return s.Proposal != nil && !s.allCurrent()
 }
 
-// followsPredecessor reports whether the request has work left that must wait for an earlier request. Once the request
-// holds the lock, it is too late for that.
+// followsPredecessor reports whether the request has work left that must wait for a request that comes earlier in the
+// rollout order. A request that already holds the lock does not wait, because the earlier request needs that lock.
 func (s Observed) followsPredecessor() bool {
 	if s.Lock.Held || s.allCurrent() {
 		return false
@@ -61,7 +61,7 @@ const approvalGrace = 3 * time.Second
 // inApprovalGrace reports whether the request could start, but an earlier request is still proposed and approvalGrace
 // has not passed.
 func (s Observed) inApprovalGrace() bool {
-	lockFree := s.Lock == lock.Verdict{}
+	lockFree := s.Lock == lock.Verdict{} // The request neither holds the lock nor has to wait for another job.
 	couldStart := lockFree && s.Uninstalling == "" && !s.allCurrent()
 	if !s.EarlierProposal || !couldStart {
 		return false
@@ -122,6 +122,7 @@ func awaitMissingMembers(s Observed) Decision {
 
 // tooUnhealthyToStart reports whether the health of the members keeps the request from starting.
 func (s Observed) tooUnhealthyToStart() bool {
+	// With spec.apply: IfReady, the request waits for unhealthy members, unless it is going to replace one.
 	waitsForHealth := s.IfReady && !s.replacesUnhealthyMember()
 	if waitsForHealth && s.unhealthyBeyondCrashes() {
 		return true
@@ -129,7 +130,8 @@ func (s Observed) tooUnhealthyToStart() bool {
 
 	// Regardless of spec.apply, the quorum must allow taking the first member down. An online request takes no member
 	// down, and a HorizontalScaling checks the quorum for each of its steps.
-	if s.Online || s.TargetReplicas != 0 {
+	isHorizontalScaling := s.TargetReplicas != 0
+	if s.Online || isHorizontalScaling {
 		return false
 	}
 	next := s.next()
@@ -141,6 +143,7 @@ func (s Observed) tooUnhealthyToStart() bool {
 // in-place change fixes no crash.
 func (s Observed) unhealthyBeyondCrashes() bool {
 	shouldBeHealthy := s.count(func(m Member) bool { return !m.Crashing || s.InPlace })
+	// If too many members crash for a quorum, the other members are unhealthy only because of those crashes.
 	quorumPossible := shouldBeHealthy >= quorum.Of(s.totalMembers())
 	return quorumPossible && s.healthyMembers() < shouldBeHealthy
 }
@@ -171,6 +174,8 @@ const startPause = time.Second
 
 // pauseAfterStart returns the time from the start of the request to its first change.
 func (s Observed) pauseAfterStart() time.Duration {
+	// The only concurrent type is VolumeExpansion. It neither compares the age of Pods with its start nor carries other
+	// requests, so it needs no pause.
 	if s.Concurrent {
 		return statemachine.Immediately
 	}

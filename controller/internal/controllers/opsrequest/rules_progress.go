@@ -9,6 +9,8 @@ import (
 
 // progressRules apply to a started request while no member is restarting. They end the request, or choose its next
 // change. The last three rules rely on AwaitQuorum, which leaves only states that have a next member.
+//
+// A member is current once the request has been applied to it. The next member is the first that is not current.
 var progressRules = []Rule{
 	on("PauseAfterStart", Observed.justStarted, awaitEndOfPause),
 	on("Stopped", Observed.mustStop, failStopped),
@@ -110,7 +112,8 @@ func (s Observed) canPauseForUninstall() bool {
 	return s.Uninstalling != "" && safeToInterrupt
 }
 
-// needsFinalizer is true for a request that started as a carried request, and now has to do the rest itself.
+// needsFinalizer reports whether a started request lacks the finalizer. That happens if it started as a part of another
+// request's rolling restart, and now has to do the rest itself.
 func (s Observed) needsFinalizer() bool {
 	return !s.HasFinalizer && !s.Deleting
 }
@@ -143,7 +146,8 @@ func awaitInPlace(s Observed) Decision {
 	d := stall(opsv1alpha1.ReasonWaitingForMember, "waiting for %s; %s", s.waitingFor(), s.progress())
 
 	// A volume expansion polls more often at first, because volumes have no watch and often grow within seconds.
-	if s.Concurrent && s.Now.Sub(s.Started) < usualRestartTime {
+	isVolumeExpansion := s.Concurrent
+	if isVolumeExpansion && s.Now.Sub(s.Started) < usualRestartTime {
 		return d.Requeue(recheckMember)
 	}
 	return d

@@ -21,6 +21,9 @@ const (
 
 // restartRules apply while a member has a restart record. They evict the member's old Pod and wait for the new Pod. If
 // the new Pod does not become healthy, they roll the member back. Their actions are in restart.go.
+//
+// The restart record is an annotation on the member, and Member.Restart has its content. A member's values are the
+// parts of its spec that the request rolls out. A mismatch is a new Pod that started without the new values.
 var restartRules = []Rule{
 	on("Retry", Observed.canRetry, retryMember),
 	on("RolledBack", Observed.rollbackEnded, failRolledBack),
@@ -253,6 +256,7 @@ func awaitMember(s Observed) Decision {
 	if causeKnown := m.Pod == "" && m.Problem != handler.NoPod; causeKnown {
 		return d
 	}
+	// KeepMessage leaves the message in the status as it is, so that transient states cause no writes.
 	if !m.hasNewPod() {
 		d.Message = fmt.Sprintf("waiting for the old Pod of member %s to terminate%s", m.Name, s.problemsExcept(m.Name))
 		d.KeepMessage = true

@@ -24,6 +24,7 @@ func succeedRestored(s Observed) Decision {
 }
 
 func failNotRestored(s Observed) Decision {
+	// HasData means that the cluster still has its data. The Backup is then no longer the newest state.
 	advice := "The data is in the Backup of the same name" + s.scaledDownNotice()
 	if s.HasData {
 		advice = "To try again, create another EtcdOpsRequest rather than a RestoreJob: " +

@@ -40,14 +40,16 @@ type Observed struct {
 	Proposal *handler.Proposal
 	// Uninstalling explains that the controller is being uninstalled, and so starts no further restart.
 	Uninstalling string
-	Lock         lock.Verdict
+	// Lock says whether the request holds the application's lock, or which job it has to wait for.
+	Lock lock.Verdict
 	// Restore is nil until the request has created a RestoreJob.
 	Restore *Restore
 	Readers ReaderState
 
 	// Carrier is the request that applies this request's change. If it is set, the cluster has not been observed.
 	Carrier *Carrier
-	// Joining are the requests that this request can carry from the next member on.
+	// Joining are the requests that this request can carry from the next member on. To carry a request is to apply its
+	// change in the same rolling restart.
 	Joining []opsv1alpha1.CarriedRequest
 	// FailureUnreported means that this request has failed, and a request that it carries has not ended yet.
 	FailureUnreported bool

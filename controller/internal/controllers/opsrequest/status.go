@@ -43,7 +43,7 @@ func updateStatus(
 		return // An incomplete state would erase the recorded progress.
 	}
 
-	// A carried request shows the progress of its carrier.
+	// If the rolling restart of another request applies this change, the status shows the progress of that carrier.
 	if carrier := rc.carrier; carrier != nil {
 		request.Status.CarriedBy = carrier.Name
 		request.Status.Members = carrier.Status.Members
@@ -58,7 +58,8 @@ func updateStatus(
 	if d.Starts && rc.handler.OnStart != nil {
 		rc.handler.OnStart(&rc.Context, &request.Status)
 	}
-	// A HorizontalScaling records spec.replicas, so that it can detect a change by another client.
+	// A HorizontalScaling records spec.replicas, so that it can detect a change by another client. Once it has detected
+	// such a change, it keeps the value from before that change.
 	if s.TargetReplicas > 0 && s.Overruled == "" {
 		request.Status.Replicas = int32(s.Replicas)
 	}
@@ -100,7 +101,7 @@ func updateRestarting(request *opsv1alpha1.EtcdOpsRequest, s Observed, d Decisio
 func updateMembers(request *opsv1alpha1.EtcdOpsRequest, s Observed, rc *reconcileContext, d Decision) {
 	var members []opsv1alpha1.MemberStatus
 	for i := range s.Members {
-		// Both lists have the same order.
+		// s.Members and rc.Members have the same order.
 		state := &s.Members[i]
 		member := rc.Members[i]
 		if d.Detail.changesInPlace {

@@ -54,7 +54,7 @@ func (s Observed) needsReaderFinalizer() bool {
 	return s.Readers.Unread != "" && !s.HasFinalizer
 }
 
-// readUnreadVolumes polls the reader Pods. That time counts against spec.timeout only once the request has started.
+// readUnreadVolumes polls the reader Pods. The wait counts against spec.timeout only once the request has started.
 func readUnreadVolumes(s Observed) Decision {
 	d := decide.Do(action("ReadVolumes", (*reconcileContext).readVolumes), opsv1alpha1.ReasonReadingVolumes,
 		"reading the volume of each member that does not respond: %s", s.Readers.Unread)
@@ -77,8 +77,8 @@ func (s Observed) needsVolumes() bool {
 	return !aboutToEnd && s.Uninstalling == ""
 }
 
-// observeReaders adds the reader Pods to the observed state. It must run last, because the rest of the state decides
-// which Pods are needed.
+// observeReaders asks the handler which volumes to read, and adds the reader Pods to the observed state. It must run
+// last, because the rest of the state decides which Pods are needed.
 func (rc *reconcileContext) observeReaders() error {
 	if rc.handler.Volumes == nil || rc.Readers == nil {
 		return nil
@@ -90,9 +90,9 @@ func (rc *reconcileContext) observeReaders() error {
 
 	s := &rc.state
 	clusterExists := rc.Cluster != nil && s.ClusterGone == ""
-	beforeHandOver := !s.Ended && s.Restore == nil
+	beforeRestore := !s.Ended && s.Restore == nil
 	var needed handler.VolumePlan
-	if clusterExists && beforeHandOver {
+	if clusterExists && beforeRestore {
 		rc.volumes.plan = new(rc.handler.Volumes(&rc.Context))
 		if s.needsVolumes() {
 			needed = *rc.volumes.plan

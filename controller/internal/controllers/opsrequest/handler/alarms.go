@@ -46,7 +46,7 @@ func (h *Context) NoSpace() bool {
 // of the EtcdMember has no ID until the member has been ready once.
 func (m *Member) hasID(id uint64) bool {
 	if id == 0 {
-		return false
+		return false // 0 stands for an unknown ID, so it must not match a member whose ID is unknown too.
 	}
 	recordedID, _ := strconv.ParseUint(m.Status.MemberID, 16, 64)
 	return id == m.Answer.MemberID || id == recordedID
@@ -133,6 +133,7 @@ const maxHeadroom = 2 << 20
 // Fits reports whether a database of this size accepts writes. etcd raises NOSPACE for the write that would exceed the
 // quota, so a full database may be slightly smaller than its quota.
 func Fits(size, quota int64) bool {
+	// The headroom is capped, so that it does not take up all of a very small quota.
 	headroom := min(maxHeadroom, quota/4)
 	return size+headroom < quota
 }
@@ -189,7 +190,7 @@ func (h *Context) ResolvedAlarm() *observed.Alarm {
 }
 
 // ClearAlarm clears the alarm that ResolvedAlarm returns. If no other alarm is active, it then verifies that etcd
-// accepts a write.
+// accepts a write. It may be called only if ResolvedAlarm returns an alarm.
 func (h *Context) ClearAlarm(ctx context.Context) error {
 	alarm := h.ResolvedAlarm()
 	corruptAlarms := len(h.alarms(observed.AlarmCorrupt))
@@ -203,6 +204,7 @@ func (h *Context) ClearAlarm(ctx context.Context) error {
 		return h.MemberClient.DisarmNoSpace(ctx, probeWrite, target)
 	}
 
+	// The alarm is a CORRUPT alarm for a member that was removed.
 	otherAlarmsRemain := corruptAlarms > 1 || h.NoSpace()
 	return h.Maintain(ctx, h.healthyMember(), func(ctx context.Context, maintenance etcd.Maintenance) error {
 		if err := maintenance.DisarmRemoved(ctx, alarm.MemberID); err != nil {

@@ -23,7 +23,8 @@ func (h *Context) CheckCA(ctx context.Context) (*Refusal, error) {
 	members.InParallel(len(h.Members), func(i int) {
 		refusals[i] = h.checkMemberTrustsCA(ctx, h.Members[i], clientTLS)
 	})
-	return cmp.Or(refusals...), nil
+	firstRefusal := cmp.Or(refusals...)
+	return firstRefusal, nil
 }
 
 // checkMemberTrustsCA connects to a member with the current certificates, once as a peer and once as a client.

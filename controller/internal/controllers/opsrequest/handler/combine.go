@@ -23,6 +23,7 @@ func Combine(parts ...Handler) Handler {
 		Desired: func(spec etcdv1alpha2.EtcdClusterSpec) string {
 			var values []string
 			for _, part := range parts {
+				// The suffix is dropped, so that the list does not repeat it for each value.
 				values = append(values, strings.TrimSuffix(part.Desired(spec), " of the EtcdCluster"))
 			}
 			return text.List(values)

@@ -56,9 +56,11 @@ type Dependencies struct {
 	Reader       client.Reader
 	MemberClient *members.Connector
 	Dialer       etcd.Dialer
-	Preflight    *preflight.Checks
-	Locations    location.Resolver
-	Objects      Objects
+	// Preflight finds out in dry runs whether new Pods of members would be admitted.
+	Preflight *preflight.Checks
+	// Locations resolves a BackupClass to the place in the object store where a backup goes.
+	Locations location.Resolver
+	Objects   Objects
 	// Restores checks the RestoreJob that a request would create. If it is nil, nothing is checked.
 	Restores Restores
 	// Readers reads the volumes of members. If it is nil, no volume is read.
@@ -89,9 +91,10 @@ type Restores interface {
 // Member is an EtcdMember with its Pod, its volume and its response to a status call.
 type Member struct {
 	specdiff.Member
+	// Answer is the response to the status call, or the error of that call. QueryMembers sets it.
 	Answer observed.MemberStatus
-	// Done records that the member is current, for a change whose result cannot be observed. The request's status keeps
-	// the value. If the controller crashes before it writes the status, the change is repeated.
+	// Done records that the request has been applied to the member, for a change whose result cannot be observed. The
+	// request's status keeps the value. If the controller crashes before it writes the status, the change is repeated.
 	Done bool
 	// SizeBefore is the size of the member's database when this request started to defragment it, and 0 until then.
 	// The request's status keeps the value.

@@ -29,12 +29,13 @@ func (h *Context) LoadControlPlanes(ctx context.Context) error {
 		loaded[i], errs[i] = h.Scaler().Get(ctx, found[i].Namespace+"/"+found[i].Name)
 	})
 
+	// An entry is nil if its control plane has been deleted in the meantime, or could not be read.
 	h.ControlPlanes = slices.DeleteFunc(loaded, func(p *kamaji.ControlPlane) bool { return p == nil })
 	return errors.Join(errs...)
 }
 
 // ScaledDown reports whether any control plane is still scaled to zero for the request, or its owner is still
-// suspended.
+// suspended. The owner is the object that sets the control plane's replicas, and would otherwise scale it back up.
 func (h *Context) ScaledDown() bool {
 	for _, controlPlane := range h.ControlPlanes {
 		if controlPlane.Observed.ScaledDownByJob || controlPlane.Observed.OwnerSuspendedByJob {

@@ -29,7 +29,8 @@ func (h *Context) Problem(m *Member) string {
 	case !m.DeletionTimestamp.IsZero():
 		return "it is being deleted"
 	case m.Pod == nil:
-		cause := m.Annotations[opsv1alpha1.AnnotationPodMissing] // The cause may be empty.
+		// The controller in package missingpods records the cause. Until then, the result is exactly NoPod.
+		cause := m.Annotations[opsv1alpha1.AnnotationPodMissing]
 		return strings.TrimSuffix(NoPod+": "+cause, ": ")
 	case m.StuckReason != "":
 		return "its Pod is unreachable and cannot terminate: " + m.StuckReason

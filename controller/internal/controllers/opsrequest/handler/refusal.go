@@ -33,6 +33,9 @@ func FirstRefusal(checks ...func() (*Refusal, error)) (*Refusal, error) {
 	return nil, nil
 }
 
+// NoPrefix makes RefuseIfTerminal use the error's text as it is.
+const NoPrefix = ""
+
 // RefuseIfTerminal turns a terminal fault into a refusal. The message starts with the prefix, such as the name of a
 // field. Other errors are returned unchanged.
 func RefuseIfTerminal(err error, defaultReason, prefix string) (*Refusal, error) {

@@ -64,7 +64,8 @@ func samePlacement(a, b *corev1.Pod) bool {
 
 // CheckReplaceable explains why no node could run a replacement for the member. It returns nil if no cause is known.
 func (h *Context) CheckReplaceable(ctx context.Context, m *Member) (*Refusal, error) {
-	// The Pod of a healthy member shows which tolerations and which node selector admission adds.
+	// The Pod of a healthy member is the model for the replacement. It has the tolerations and the node selector that
+	// admission adds to every member's Pod.
 	model := h.healthyMember()
 	if model == nil {
 		return nil, nil
@@ -91,7 +92,7 @@ func (h *Context) CheckReplaceable(ctx context.Context, m *Member) (*Refusal, er
 }
 
 // successorCandidate describes the Pod that would take the place of the leaving member's Pod. It is a copy of the model
-// with the given values. Its peers are the Pods of the other members that stay on their nodes.
+// Pod with the given values. Its peers are the Pods of the other members that stay on their nodes.
 func (h *Context) successorCandidate(model *corev1.Pod, leaving *Member, values Values) pods.Candidate {
 	pod := model.DeepCopy()
 	pod.Spec.Affinity = values.Placement.Affinity

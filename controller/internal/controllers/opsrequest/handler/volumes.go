@@ -29,7 +29,7 @@ func (h *Context) ReadVolume(ctx context.Context, m *Member) (*opsv1alpha1.Volum
 	report, err := h.Readers.Report(ctx, h.Request, m.Member)
 	switch class := fault.ClassOf(err); {
 	case class == fault.Waiting:
-		return nil, nil
+		return nil, nil // The Pod that mounts and reads the volume has not finished.
 	case class == fault.Terminal:
 		report.Problem = err.Error()
 	case err != nil:
@@ -47,6 +47,7 @@ func (h *Context) volumeStatus(m *Member, report volumereader.Report) opsv1alpha
 		volume.Message = status.Brief(report.Problem)
 		volume.Empty = report.Problem == volumereader.NoData
 	case report.LogProblem != "":
+		// The database is usable although the write-ahead log is not. LogOnlyEntries stays nil, which means unknown.
 		volume.Revision = report.Revision
 		volume.RaftIndex = int64(report.RaftIndex)
 		volume.Message = status.Brief(report.LogProblem)

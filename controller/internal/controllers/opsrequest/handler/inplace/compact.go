@@ -25,7 +25,7 @@ var Compact = handler.Handler{
 	WaitingFor: handler.Unresponsive,
 }
 
-// markedDone is Handler.Current for a change whose result cannot be observed, so that Apply has to record it.
+// markedDone is Handler.Current for a change whose result cannot be observed. The handler's Apply has to set m.Done.
 func markedDone(_ *handler.Context, m *handler.Member) bool {
 	return m.Done
 }
@@ -35,7 +35,7 @@ func admitCompaction(_ context.Context, h *handler.Context) (*handler.Refusal, e
 		return handler.Refuse(opsv1alpha1.ReasonRevisionAhead,
 			"spec.revision is %d, and etcd is at %d", h.Request.Spec.Revision, current), nil
 	}
-	return h.Corruption(), nil
+	return h.Corruption(), nil // This is a refusal while a CORRUPT alarm is active, and nil otherwise.
 }
 
 // recordCompactionRevision stores the target in the status, so that all members are compacted to the same revision.

@@ -121,7 +121,7 @@ func scalingWaitReason(h *handler.Context, m *handler.Member) string {
 // scalingOverruled detects that another client has set spec.replicas. That client would keep resetting the field, and
 // the scaling would never end.
 func scalingOverruled(h *handler.Context) string {
-	previous := int(h.Request.Status.Replicas)
+	previous := int(h.Request.Status.Replicas) // Each reconcile records spec.replicas of the EtcdCluster there.
 	unchanged := h.Replicas == previous
 	changedByRequest := h.Replicas == quorum.NextSize(previous, targetReplicas(h))
 	if unchanged || changedByRequest {
@@ -145,7 +145,7 @@ func admitScaling(ctx context.Context, h *handler.Context) (*handler.Refusal, er
 	}
 	target := targetReplicas(h)
 
-	inGit, err := h.GitSpec(ctx)
+	inGit, err := h.GitSpec(ctx) // The spec is nil unless the cluster is in GitOps mode.
 	if err != nil {
 		return nil, err
 	}

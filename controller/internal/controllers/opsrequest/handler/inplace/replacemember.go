@@ -64,10 +64,12 @@ func admitReplacement(_ context.Context, h *handler.Context) (*handler.Refusal, 
 			m.Name), nil
 	}
 
-	// Under a CORRUPT alarm only an unhealthy member may be replaced, and only if replacing members can repair etcd.
-	if corruption := h.Corruption(); corruption != nil {
-		if h.Unrepairable() || h.Healthy(m) {
-			return corruption, nil
+	// A CORRUPT alarm refuses the request, unless the replacement is a repair. It is a repair if the member is
+	// unhealthy, and replacing members can resolve the alarm.
+	if alarmRefusal := h.Corruption(); alarmRefusal != nil {
+		isRepair := !h.Healthy(m) && !h.Unrepairable()
+		if !isRepair {
+			return alarmRefusal, nil
 		}
 	}
 

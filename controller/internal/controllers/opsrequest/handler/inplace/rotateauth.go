@@ -43,7 +43,7 @@ const (
 	// rootUser is the only user that the operator creates, regardless of the user name in the Secret.
 	rootUser = "root"
 
-	// keyNext is the key of the Secret that holds the new password until that replaces the current password.
+	// keyNext is the key of the Secret that holds the new password for as long as it is only staged.
 	keyNext = "next-password"
 	// keyPrevious, followed by a time in keyTimeFormat, is the key of a password that was valid until that time. The
 	// password is kept because restoring an older Backup makes it valid again.
@@ -110,7 +110,7 @@ func stagePassword(ctx context.Context, h *handler.Context, secret *corev1.Secre
 
 // ensureEtcdPassword makes etcd accept the staged password. An earlier reconcile may have changed it already.
 func ensureEtcdPassword(ctx context.Context, h *handler.Context, secret *corev1.Secret, staged string) error {
-	err := login(ctx, h, staged, nil)
+	err := checkPassword(ctx, h, staged)
 	if !errors.Is(err, etcd.ErrLoginRefused) {
 		return err // Either etcd has accepted the staged password, or the call has failed for another reason.
 	}
@@ -118,7 +118,12 @@ func ensureEtcdPassword(ctx context.Context, h *handler.Context, secret *corev1.
 	if err := changePassword(ctx, h, secret, staged); err != nil {
 		return err
 	}
-	return login(ctx, h, staged, nil)
+	return checkPassword(ctx, h, staged)
+}
+
+// checkPassword only logs in. It returns etcd.ErrLoginRefused if root has another password.
+func checkPassword(ctx context.Context, h *handler.Context, password string) error {
+	return login(ctx, h, password, nil)
 }
 
 // promotePassword makes the staged password the Secret's current password, and marks the rotation as complete.
@@ -142,7 +147,8 @@ func changePassword(ctx context.Context, h *handler.Context, secret *corev1.Secr
 
 	err := login(ctx, h, string(secret.Data[corev1.BasicAuthPasswordKey]), change)
 	if errors.Is(err, etcd.ErrLoginRefused) {
-		err = login(ctx, h, "", change)
+		const useClientCertificate = ""
+		err = login(ctx, h, useClientCertificate, change)
 	}
 	if errors.Is(err, etcd.ErrLoginRefused) {
 		return fault.Terminalf(opsv1alpha1.ReasonPasswordUnknown,
@@ -219,6 +225,8 @@ func nextPassword(ctx context.Context, h *handler.Context) ([]byte, error) {
 		}
 	}
 
+	// If the controller created this request for a commit, that commit named another Secret. Git no longer does, and a
+	// random password is not what the commit asked for.
 	if createdForCommit := h.Request.Labels[opsv1alpha1.LabelEdited] != ""; createdForCommit {
 		return nil, fault.Terminalf(opsv1alpha1.ReasonNothingToChange,
 			"the commit that changed the password was reverted")

@@ -45,8 +45,9 @@ func admitRotation(ctx context.Context, h *handler.Context) (*handler.Refusal, e
 
 	// A request that resumes an interrupted rotation uses the staged password, and needs no new one.
 	if resumes := len(secret.Data[keyNext]) > 0; !resumes {
+		// This only checks that a password can be chosen. The rotation chooses it again later.
 		if _, err := nextPassword(ctx, h); err != nil {
-			return handler.RefuseIfTerminal(err, opsv1alpha1.ReasonSpecUnclear, "")
+			return handler.RefuseIfTerminal(err, opsv1alpha1.ReasonSpecUnclear, handler.NoPrefix)
 		}
 	}
 	return checkSecretWritable(ctx, h, secret)

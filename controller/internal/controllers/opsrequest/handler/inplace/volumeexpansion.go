@@ -126,7 +126,7 @@ func expansionWaitReason(h *handler.Context, m *handler.Member) string {
 // admitExpansion refuses a request if a volume that has to grow cannot. A volume that is larger than the desired size
 // is a reason to refuse only if no other volume has to grow.
 func admitExpansion(ctx context.Context, h *handler.Context) (*handler.Refusal, error) {
-	if h.Cluster.Spec.Storage.Medium != "" {
+	if dataInMemory := h.Cluster.Spec.Storage.Medium != ""; dataInMemory {
 		return handler.Refuse(opsv1alpha1.ReasonStorageInMemory,
 			"spec.storage.medium is Memory: members have no volumes"), nil
 	}

@@ -118,7 +118,8 @@ type snapshotSource struct {
 	close         func() error
 }
 
-// openSource reads the snapshot from the member's etcd if that responds, and from the member's volume otherwise.
+// openSource prepares a snapshot of the member. The snapshot comes from the member's volume if the request has read
+// that volume, which it does only for a member that does not respond. Otherwise it comes from the member's etcd.
 func openSource(ctx context.Context, h *handler.Context, m *handler.Member) (snapshotSource, error) {
 	if knownVolume(h, m) != nil {
 		return openVolume(ctx, h, m)
@@ -159,7 +160,8 @@ func takeBackup(ctx context.Context, h *handler.Context, member *handler.Member,
 	}
 	defer func() { _ = source.close() }()
 
-	// While the control planes are scaled to zero, a wait for scratch space is downtime.
+	// The snapshot is verified in scratch space, which is disk space that the controller shares among all restores.
+	// While the control planes are scaled to zero, a wait for that space is downtime.
 	if h.ScaledDown() {
 		var stop func()
 		ctx, stop = limitScratchWait(ctx, maxScratchWait)
@@ -184,6 +186,7 @@ func takeBackup(ctx context.Context, h *handler.Context, member *handler.Member,
 	request.Name = name
 	request.Snapshot = name
 	request.TakenAt = metav1.NewTime(h.Now)
+	// The label marks the Backup as this controller's, rather than as one of Cozystack's built-in driver.
 	request.Labels = map[string]string{backupsv1alpha1.LabelDriver: backupsv1alpha1.LabelDriverUs}
 	request.Artifact = backupsv1alpha1.BackupArtifact{
 		URI:       destination.URI(name),

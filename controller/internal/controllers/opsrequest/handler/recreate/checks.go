@@ -65,6 +65,7 @@ func checkBeforeScaleDown(ctx context.Context, h *handler.Context) error {
 	if err != nil {
 		return err
 	}
+	// The probe stands in for the snapshot, under a name of its own.
 	probe := snapshotObject(request.Destination, backupstrategy.SnapshotName(h.Request)+"-check", h.LargestDatabase())
 	return h.Restores.Ready(ctx, h.Request.Namespace, probe)
 }
@@ -81,7 +82,8 @@ func checkUnblocked(ctx context.Context, h *handler.Context) error {
 	return nil
 }
 
-// maxScratchWait bounds the snapshot's wait for scratch space while control planes are scaled down.
+// maxScratchWait bounds the snapshot's wait for scratch space while control planes are scaled down. Scratch space is
+// the disk space in which the controller unpacks snapshots, and all restores share it.
 const maxScratchWait = 2 * time.Minute
 
 // limitScratchWait returns a context that is cancelled with a terminal fault once a wait for scratch space has lasted

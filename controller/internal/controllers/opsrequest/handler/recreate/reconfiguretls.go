@@ -49,7 +49,7 @@ func admitTLS(ctx context.Context, h *handler.Context, changed *etcdv1alpha2.Etc
 	}
 
 	if err := etcd.CheckMemberSecrets(ctx, h.Reader, changed, h.Now); err != nil {
-		return handler.RefuseIfTerminal(err, backupsv1alpha1.ReasonMemberSecretInvalid, "")
+		return handler.RefuseIfTerminal(err, backupsv1alpha1.ReasonMemberSecretInvalid, handler.NoPrefix)
 	}
 	return checkClients(ctx, h, changed)
 }
@@ -103,7 +103,8 @@ func checkClients(
 	// The new etcd and the control planes of each DataStore must trust each other.
 	for i := range dataStores {
 		dataStore := &dataStores[i]
-		login, err := etcd.WithDataStoreLogin(ctx, h.Reader, dataStore, etcd.Target{})
+		var noAddress etcd.Target // No connection is made. Only the DataStore's certificates are needed.
+		login, err := etcd.WithDataStoreLogin(ctx, h.Reader, dataStore, noAddress)
 		if err != nil {
 			return nil, err
 		}

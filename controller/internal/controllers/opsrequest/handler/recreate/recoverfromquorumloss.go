@@ -38,7 +38,7 @@ func admitRecovery(ctx context.Context, h *handler.Context) (*handler.Refusal, e
 		if named := h.Request.Spec.Member; named != "" && named != best.Name {
 			return handler.Refuse(opsv1alpha1.ReasonMemberNotFound,
 				"spec.member is %q, and the most up-to-date member is %q: create another request that names it%s",
-				named, best.Name, memberProblems(h, best)), nil
+				named, best.Name, memberProblemsExcept(h, best)), nil
 		}
 
 		stale, err := refuseStaleMember(ctx, h, best)
@@ -50,7 +50,7 @@ func admitRecovery(ctx context.Context, h *handler.Context) (*handler.Refusal, e
 		}
 	}
 
-	_, err := backupRequest(ctx, h)
+	_, err := backupRequest(ctx, h) // This only checks that the backup has a destination.
 	return handler.RefuseIfTerminal(err, opsv1alpha1.ReasonSpecUnclear, "spec.backupClassName: ")
 }
 
@@ -76,7 +76,7 @@ func proposeRecovery(h *handler.Context) handler.Proposal {
 	proposal.Revision = position.revision
 	proposal.Summary = fmt.Sprintf(
 		"would recreate the cluster from member %s, the most up to date, at revision %d (raft index %d)%s%s. %s",
-		best.Name, position.revision, position.raftIndex, source, memberProblems(h, best), warning)
+		best.Name, position.revision, position.raftIndex, source, memberProblemsExcept(h, best), warning)
 	proposal.Approval = fmt.Sprintf(
 		`. Confirm with: kubectl -n %s patch etcdops %s --type=merge -p '{"spec":{"member":"%s"}}'`,
 		h.Request.Namespace, h.Request.Name, best.Name)
@@ -102,11 +102,12 @@ func takeRecoveryStep(ctx context.Context, h *handler.Context) error {
 	if takenNow {
 		return nil
 	}
-	return createRestoreJob(ctx, h, map[string]any{})
+	noExtraOptions := map[string]any{}
+	return createRestoreJob(ctx, h, noExtraOptions)
 }
 
-// recoveryOverruled detects that other members have come back since the start, or that the data of the named member is
-// gone. Nothing has been deleted at that point.
+// recoveryOverruled explains why a started recovery must end: other members have come back, the data of the named
+// member is gone, or another member is now ahead of it. Nothing has been deleted at that point.
 func recoveryOverruled(h *handler.Context) string {
 	if refusal := recoveryUnneeded(h); refusal != nil {
 		return "nothing was deleted, because members have come back: " + refusal.Message
@@ -116,7 +117,7 @@ func recoveryOverruled(h *handler.Context) string {
 	if named == nil {
 		return ""
 	}
-	if volume := knownVolume(h, named); volume != nil && volume.Revision == 0 {
+	if volume := knownVolume(h, named); volume != nil && !hasUsableDatabase(volume) {
 		return fmt.Sprintf("nothing was deleted, because the volume of member %s cannot be used: %s",
 			named.Name, volume.Message)
 	}

@@ -19,9 +19,10 @@ const recheckPods = 200 * time.Millisecond
 // if they can.
 func whyNoScaleDown(h *handler.Context) string {
 	for _, controlPlane := range h.ControlPlanes {
-		job := controlPlane.ScaledDownFor()
+		job := controlPlane.ScaledDownFor() // This is the UID of the request or restore that scaled it down, if any.
 		markedByOtherJob := job != "" && job != h.Request.UID
 		stoppedByOtherJob := markedByOtherJob && controlPlane.Observed.ScaledToZero()
+		// A control plane is half restored if a restore has written only a part of its keys.
 		if controlPlane.Observed.HalfRestored || stoppedByOtherJob {
 			return fmt.Sprintf("control plane %s is half restored, or another request or restore "+
 				"left it scaled to zero: complete a restore of it first", controlPlane.Observed.Name)

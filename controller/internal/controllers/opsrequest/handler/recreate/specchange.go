@@ -172,6 +172,7 @@ func dryRunCreate(
 		return nil, err
 	}
 	cluster := &unstructured.Unstructured{Object: map[string]any{"spec": fields["spec"]}}
+	// spec.bootstrap describes how the existing cluster was created. The RestoreJob sets its own.
 	unstructured.RemoveNestedField(cluster.Object, "spec", "bootstrap")
 	cluster.SetGroupVersionKind(h.RawCluster.GroupVersionKind())
 	cluster.SetNamespace(changed.Namespace)

@@ -56,13 +56,15 @@ func newestStoredState(ctx context.Context, h *handler.Context) (storedState, er
 	}
 	backups := list.Items
 
+	// Only Backups of the cluster's lineage count, which is its history of data across restores. A Backup is good if a
+	// recovery may choose it. For example, a safety snapshot is not.
 	good := lineage.NewestGood(backups, h.Cluster.Name, lineage.OfCluster(h.RawCluster), h.RawCluster).Newest
 	if good == nil {
 		return storedState{}, nil
 	}
 	goodIndex := slices.IndexFunc(backups, func(b backupsv1alpha1.Backup) bool { return b.Name == good.Name })
 	newest := stateOfBackup(&backups[goodIndex])
-	if h.ControllerNamespace == "" {
+	if changeLogsIgnored := h.ControllerNamespace == ""; changeLogsIgnored {
 		return newest, nil
 	}
 
@@ -83,9 +85,12 @@ func newestStoredState(ctx context.Context, h *handler.Context) (storedState, er
 		}
 		log, found := logs.Log(base.LogID)
 		ofThisCluster := found && log.ClusterUID == string(h.Cluster.UID)
-		if ofThisCluster && log.Head.Stored > newest.revision {
+		if !ofThisCluster {
+			continue
+		}
+		if lastRevision := log.Head.Stored; lastRevision > newest.revision {
 			newest = storedState{
-				revision:         log.Head.Stored,
+				revision:         lastRevision,
 				source:           "the change log",
 				restoreArguments: backups[i].Name + " --to latest",
 			}

@@ -20,15 +20,16 @@ type dataPosition struct {
 	raftIndex uint64
 }
 
-// positionOf returns how recent the member's data is, or false if the data cannot be copied. A request that names a
-// running member disregards all volumes.
+// positionOf returns how recent the member's data is, or false if the data cannot be copied. The position comes from
+// the member's response, or else from what the request has read from its volume. If spec.member names a member that
+// responds, no volume counts.
 func positionOf(h *handler.Context, m *handler.Member) (position dataPosition, available bool) {
 	if responds(m) {
 		return dataPosition{revision: m.Answer.Revision, raftIndex: m.Answer.Applied}, true
 	}
 
 	volume := knownVolume(h, m)
-	usable := volume != nil && volume.Revision > 0
+	usable := volume != nil && hasUsableDatabase(volume)
 	if !usable || namedMemberResponds(h) {
 		return dataPosition{}, false
 	}
@@ -53,21 +54,18 @@ func survivor(h *handler.Context) (*handler.Member, *handler.Refusal) {
 		if !available {
 			continue
 		}
-		if best != nil {
-			ahead := position.raftIndex > bestIndex
-			tied := position.raftIndex == bestIndex
-			winsTie := tied && responds(m) && !responds(best)
-			if !ahead && !winsTie {
-				continue
-			}
+		ahead := best == nil || position.raftIndex > bestIndex
+		tied := best != nil && position.raftIndex == bestIndex
+		winsTie := tied && responds(m) && !responds(best)
+		if ahead || winsTie {
+			best = m
+			bestIndex = position.raftIndex
 		}
-		best = m
-		bestIndex = position.raftIndex
 	}
 
 	if best == nil {
 		return nil, handler.Refuse(opsv1alpha1.ReasonNobodyAnswers,
-			"no member responds, and there is nothing to copy%s. %s", memberProblems(h, nil), adviceWithoutSurvivor(h))
+			"no member responds, and there is nothing to copy%s. %s", allMemberProblems(h), adviceWithoutSurvivor(h))
 	}
 	return best, nil
 }
@@ -105,7 +103,7 @@ func recoveryUnneeded(h *handler.Context) *handler.Refusal {
 		return handler.Refuse(opsv1alpha1.ReasonPodsEnded,
 			"no recovery is needed: %s ended, and the volumes are intact. "+
 				"Delete the ended Pods, or create a Restart request: the operator recreates them with their data%s",
-			text.Count(ended, "member Pod")+text.Form(ended, " has", " have"), memberProblems(h, nil))
+			text.Count(ended, "member Pod")+text.Form(ended, " has", " have"), allMemberProblems(h))
 	}
 	return nil
 }
@@ -132,6 +130,7 @@ func stillReady(m *handler.Member) bool {
 func adviceWithoutSurvivor(h *handler.Context) string {
 	volumesWithData := countMembers(h, func(m *handler.Member) bool {
 		volume := knownVolume(h, m)
+		// EmptyVolume also understands the entries that earlier releases wrote.
 		knownEmpty := volume != nil && legacy.EmptyVolume(volume)
 		return hasVolume(m) && !knownEmpty
 	})
@@ -161,9 +160,13 @@ func countMembers(h *handler.Context, matches func(*handler.Member) bool) int {
 	return count
 }
 
-// memberProblems lists the problems of all members except the given member, which may be nil. Each entry starts with a
-// semicolon, so that the list can continue a sentence.
-func memberProblems(h *handler.Context, except *handler.Member) string {
+func allMemberProblems(h *handler.Context) string {
+	return memberProblemsExcept(h, nil)
+}
+
+// memberProblemsExcept lists the problems of all members except the given member, which may be nil. Each entry starts
+// with a semicolon, so that the list can continue a sentence.
+func memberProblemsExcept(h *handler.Context, except *handler.Member) string {
 	var list strings.Builder
 	for _, m := range h.Members {
 		if m != except {

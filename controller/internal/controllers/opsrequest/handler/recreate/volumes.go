@@ -23,8 +23,8 @@ const maxVolumeAge = time.Minute
 // recheckReader is the polling interval for the Pod that sends the database.
 const recheckReader = time.Second
 
-// planVolumes selects the volumes of all members that do not respond. No volume has to be read if no recovery is
-// needed, or if the request names a member that responds.
+// planVolumes sorts the volumes of the members that do not respond into known and unread volumes, and selects the
+// volume to copy. Reading is skipped if the cluster needs no recovery, or if the request names a member that responds.
 func planVolumes(h *handler.Context) handler.VolumePlan {
 	var plan handler.VolumePlan
 	if recoveryUnneeded(h) != nil {
@@ -42,8 +42,9 @@ func planVolumes(h *handler.Context) handler.VolumePlan {
 		}
 
 		plan.Known = append(plan.Known, *volume)
+		// The survivor is the member that the cluster is recreated from. A user confirms it in spec.member.
 		confirmedSurvivor := started && m.Name == h.Request.Spec.Member
-		if confirmedSurvivor && volume.Revision > 0 {
+		if confirmedSurvivor && hasUsableDatabase(volume) {
 			plan.Source = m
 		}
 	}
@@ -94,6 +95,11 @@ func knownVolume(h *handler.Context, m *handler.Member) *opsv1alpha1.VolumeStatu
 	return nil
 }
 
+// hasUsableDatabase reports whether a snapshot can be made from a volume. Only such a volume has a revision.
+func hasUsableDatabase(volume *opsv1alpha1.VolumeStatus) bool {
+	return volume.Revision > 0
+}
+
 // describeVolume continues the description of a member. It is empty if there is nothing to say about the volume.
 func describeVolume(h *handler.Context, m *handler.Member) string {
 	volume := knownVolume(h, m)
@@ -104,7 +110,7 @@ func describeVolume(h *handler.Context, m *handler.Member) string {
 		return ""
 	}
 
-	if volume.Revision == 0 {
+	if !hasUsableDatabase(volume) {
 		return ". Its volume cannot be used: " + volume.Message
 	}
 	return fmt.Sprintf(". Its volume is at revision %d (raft index %d), and %s",
