@@ -32,6 +32,8 @@ func failSpecRefused(s Observed) Decision {
 	return fail(gitopsv1alpha1.ReasonSpecRefused, "nothing was changed: %s", strings.Join(causes, ". "))
 }
 
+// awaitRestore waits for a restore. If the restore itself waits for Flux, the wait is reported as Stalled, so that Flux
+// stops waiting for this Etcd.
 func awaitRestore(s Observed) Decision {
 	d := wait(gitopsv1alpha1.Pending, gitopsv1alpha1.ReasonWaitingForRestore, "%s", s.Restore)
 	if s.RestoreAwaitsFlux {
@@ -64,6 +66,7 @@ func createCluster(s Observed) Decision {
 	return do("Create", action, gitopsv1alpha1.ReasonCreating, "creating EtcdCluster %q", s.Name)
 }
 
+// syncMetadata writes the labels and annotations that mark the EtcdCluster as managed by this Etcd.
 func syncMetadata(s Observed) Decision {
 	action := func(rc *reconcileContext, ctx context.Context) error {
 		changed := rc.live.DeepCopy()
@@ -91,6 +94,7 @@ func (rc *reconcileContext) patchCluster(ctx context.Context, changed *unstructu
 		return statemachine.ClassifyAPIError(err, gitopsv1alpha1.ReasonSpecRefused, "change the EtcdCluster")
 	}
 
+	// actionlog.Scaled logs a change in the number of members.
 	if replicas, found, _ := unstructured.NestedInt64(changed.Object, "spec", "replicas"); found {
 		previous := specdiff.Replicas(rc.cluster.Spec)
 		actionlog.Scaled(ctx, actionlog.Object("EtcdCluster", changed), previous, int(replicas))

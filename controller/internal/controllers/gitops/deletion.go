@@ -54,6 +54,7 @@ func deleteCluster(s Observed) Decision {
 		uid := rc.live.GetUID()
 		inBackground := client.PropagationPolicy(metav1.DeletePropagationBackground)
 		err := rc.Client.Delete(ctx, rc.live, client.Preconditions{UID: &uid}, inBackground)
+		// A conflict means that the cluster of this name has another UID.
 		if alreadyGone := apierrors.IsNotFound(err) || apierrors.IsConflict(err); alreadyGone {
 			return nil
 		}
@@ -89,13 +90,15 @@ func (rc *reconcileContext) observeControlPlanes(ctx context.Context) error {
 	s := &rc.state
 	deletionRequested := s.Deleting && s.DeleteCluster
 	hasData := s.Cluster != nil && s.Cluster.Started
-	if !deletionRequested || !hasData {
+	wouldDeleteData := deletionRequested && hasData
+	if !wouldDeleteData {
 		return nil
 	}
 	if deletionAllowed(rc.etcd) || deletionAllowed(rc.cluster) {
 		return nil
 	}
 
+	// A Kamaji DataStore points to an etcd, and lists the control planes that keep their data there.
 	finder := &kamaji.Finder{Reader: rc.Reader}
 	stores, err := finder.DataStores(ctx, rc.etcd.Namespace, rc.etcd.Name)
 	if err != nil {

@@ -23,6 +23,7 @@ func (rc *reconcileContext) dryRunSpec(ctx context.Context) error {
 		}
 		rc.state.Shrinks = rc.describeShrinkingVolume()
 	}
+	// speccheck.Invalid returns the reason why the spec is invalid, or "".
 	rc.state.Refused = speccheck.Invalid(rc.spec, rc.cluster)
 	if rc.state.Refused != "" || rc.state.Shrinks != "" {
 		return nil
@@ -41,6 +42,7 @@ func (rc *reconcileContext) dryRunSpec(ctx context.Context) error {
 	} else {
 		err = rc.dryRunUpdate(ctx, spec)
 	}
+	// A rejection of the spec is reported in the status. Any other error is retried.
 	if speccheck.Rejected(err) {
 		rc.state.Refused = "the API server refuses this spec: " + err.Error() + rc.storageClassHint()
 		rc.desired = nil

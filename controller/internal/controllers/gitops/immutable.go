@@ -24,7 +24,9 @@ type immutableField struct {
 }
 
 // changedImmutableFields returns the immutable fields in which the spec differs from the cluster, in rollout order.
-// It omits a difference that no request can apply, so that the dry run rejects that difference.
+//
+// It omits a difference that no request can apply, so that the dry run rejects that difference. That is the case if
+// the commit removes the StorageClass or spec.tls, or if the cluster has never started.
 func (rc *reconcileContext) changedImmutableFields() []immutableField {
 	if !rc.state.Cluster.Started {
 		return nil
@@ -32,6 +34,7 @@ func (rc *reconcileContext) changedImmutableFields() []immutableField {
 	committed, live := rc.etcd.Spec, rc.cluster.Spec
 
 	var fields []immutableField
+	// OtherRootSecret is not empty if the commit names another Secret for root's password.
 	if specdiff.OtherRootSecret(committed, live) != "" {
 		fields = append(fields, immutableField{path: "spec.auth", request: rc.rotateAuthRequest})
 	}
@@ -122,7 +125,8 @@ func (rc *reconcileContext) isObsoleteFieldRequest(request *opsv1alpha1.EtcdOpsR
 	return !needed && !request.Status.Phase.Terminal()
 }
 
-// setNextStep makes the request for an immutable field the next step.
+// setNextStep makes the request for an immutable field the next step. If the request is still to be created and
+// recreates the cluster from a Backup, the step also reports a missing BackupClass.
 func (rc *reconcileContext) setNextStep(field fieldRequest) {
 	request := field.EtcdOpsRequest
 	step := &Step{Part: field.path, NeedsRequest: true, Policy: rc.changesPolicy()}
@@ -140,11 +144,11 @@ func (rc *reconcileContext) rotateAuthRequest(ctx context.Context) (*opsv1alpha1
 	rc.state.Cluster.RootSecret = rc.cluster.Spec.Auth.RootCredentialsSecretRef.Name
 
 	secretName := specdiff.OtherRootSecret(rc.etcd.Spec, rc.cluster.Spec)
-	secret, applied, err := specdiff.ComparePassword(ctx, rc.Reader, rc.cluster, secretName)
+	secret, samePassword, err := specdiff.ComparePassword(ctx, rc.Reader, rc.cluster, secretName)
 	if err != nil {
 		return nil, err
 	}
-	if applied {
+	if samePassword {
 		return nil, nil
 	}
 
@@ -161,7 +165,8 @@ func (rc *reconcileContext) rotateAuthRequest(ctx context.Context) (*opsv1alpha1
 
 	// Only the first attempt is approved automatically. If another is needed, a client has written the old password
 	// back, and would do so again.
-	isFirstAttempt := request.Name == edit.Request(rc.cluster).Name
+	firstAttempt := edit.Request(rc.cluster) // Without the existing requests, no earlier attempt is counted.
+	isFirstAttempt := request.Name == firstAttempt.Name
 	changesAreAutomatic := rc.changesPolicy() == ""
 	if isFirstAttempt && changesAreAutomatic {
 		autoApprove(request)

@@ -3,6 +3,7 @@ package gitops
 import (
 	"cmp"
 	"maps"
+	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -39,8 +40,8 @@ var mirroredAnnotations = []string{
 	opsv1alpha1.AnnotationAllowDowntime,
 }
 
-// setMetadata annotates a cluster as managed by the Etcd, and protects it from pruning. It also copies the Etcd's
-// labels, through which a restore finds the HelmRelease.
+// setMetadata annotates a cluster as managed by the Etcd, protects it from pruning, and copies the Etcd's settings and
+// overrides to its annotations. It also copies the Etcd's labels, through which a restore finds the HelmRelease.
 func (rc *reconcileContext) setMetadata(cluster *unstructured.Unstructured) {
 	labels := k8slabels.Merge(cluster.GetLabels(), rc.etcd.Labels)
 	for name := range labels {
@@ -53,7 +54,8 @@ func (rc *reconcileContext) setMetadata(cluster *unstructured.Unstructured) {
 	annotations := map[string]string{}
 	maps.Copy(annotations, cluster.GetAnnotations())
 
-	// The wrapper annotation keeps the policy without its default, so that releaseCluster can put it back.
+	// The wrapper annotation marks the cluster as managed by an Etcd. Its value is the Etcd's policy for changes, which
+	// may be empty. When the Etcd is deleted, releaseCluster resets the cluster's policy to that value.
 	policy := opsv1alpha1.ChangesPolicy(rc.etcd.Setting(opsv1alpha1.AnnotationChanges))
 	annotations[gitopsv1alpha1.AnnotationWrapper] = policy
 	annotations[opsv1alpha1.AnnotationChanges] = cmp.Or(policy, opsv1alpha1.ChangesAutomatic)
@@ -82,7 +84,7 @@ func appendOption(options, option string) string {
 	if options == "" {
 		return option
 	}
-	if alreadyListed := strings.Contains(","+options+",", ","+option+","); alreadyListed {
+	if slices.Contains(strings.Split(options, ","), option) {
 		return options
 	}
 	return options + "," + option

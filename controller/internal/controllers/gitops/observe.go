@@ -36,18 +36,20 @@ type reconcileContext struct {
 	// there is no EtcdCluster.
 	live    *unstructured.Unstructured
 	cluster *etcdv1alpha2.EtcdCluster
-	// desired is the EtcdCluster with the spec to roll out, as the API server would store it. It is nil if the spec
-	// was refused.
+	// desired is the EtcdCluster with the spec to roll out. For an existing cluster, it includes the API server's
+	// defaults. It is nil if the spec was refused.
 	desired *unstructured.Unstructured
 	members []specdiff.Member
 
-	// nextPart is the first part of the spec that is not fully rolled out.
+	// nextPart is the first part of the spec that is not fully rolled out. A part is a group of fields that are written
+	// together.
 	nextPart *part
 	// laterParts are written together with nextPart, because they share its rolling restart.
 	laterParts []part
 
 	// requests are the EtcdOpsRequests that this cluster or this Etcd owns, oldest first.
-	requests      []opsv1alpha1.EtcdOpsRequest
+	requests []opsv1alpha1.EtcdOpsRequest
+	// fieldRequests are the existing or new requests for the immutable fields that the commit changes.
 	fieldRequests []fieldRequest
 	// nextRequest is the request for the next step, if it is this controller's task to create it.
 	nextRequest     *opsv1alpha1.EtcdOpsRequest
@@ -100,8 +102,9 @@ func (rc *reconcileContext) fillState(ctx context.Context) error {
 	return rc.observeDesired(ctx)
 }
 
-// observeRestore checks for a restore, which captures, deletes and recreates the cluster. If a failed restore left no
-// cluster, its fence stays on, and only another restore may create the cluster.
+// observeRestore checks the etcd's lock for a restore, which captures, deletes and recreates the cluster. The restore
+// sets a fence on the lock, which restricts which EtcdCluster may be created. If a failed restore left no cluster, its
+// fence stays on, and only another restore may create the cluster.
 func (rc *reconcileContext) observeRestore(ctx context.Context) error {
 	etcdLock, err := rc.Locks.Get(ctx, rc.etcd.Namespace, rc.etcd.Name)
 	if err != nil {
@@ -186,6 +189,7 @@ func (rc *reconcileContext) observeDesired(ctx context.Context) error {
 		return nil
 	}
 
+	// Members uses the writer only for dry runs, which show whether admission changes the resources of a Pod.
 	checks := &preflight.Checks{Reader: rc.Reader, Writer: rc.Client}
 	var err error
 	rc.members, err = checks.Members(ctx, rc.cluster)
@@ -219,13 +223,16 @@ func (rc *reconcileContext) observeRequests(ctx context.Context) error {
 			rc.requests = append(rc.requests, request)
 		}
 
-		inProgress := !request.AwaitsWord() && !request.Status.Phase.Terminal()
+		awaitsApproval := request.AwaitsWord()
+		inProgress := !awaitsApproval && !request.Status.Phase.Terminal()
 		if recreatesCluster(&request) && inProgress {
 			rc.state.Recreating = request.Name
+			// A cluster that is younger than the request is the cluster that the request has created.
 			rc.state.Replaced = rc.cluster == nil || request.CreationTimestamp.Before(&rc.cluster.CreationTimestamp)
 		}
 	}
 
+	// Requests that were created in the same second are sorted by their rank, which is the rollout order.
 	slices.SortFunc(rc.requests, func(a, b opsv1alpha1.EtcdOpsRequest) int {
 		return cmp.Or(
 			a.CreationTimestamp.Compare(b.CreationTimestamp.Time),

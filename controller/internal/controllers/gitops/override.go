@@ -43,6 +43,8 @@ func claimsOf(autoscaler *autoscalingv1alpha1.EtcdAutoscaler, etcd *gitopsv1alph
 		claims[gitopsv1alpha1.FieldQuota] = autoscalerClaim{wanted: autoscaler.Status.Quota, announced: true}
 	}
 	if compute != nil {
+		// An autoscaler that reports MemoryLimited without a value cannot own the memory, for example because the
+		// members have no memory limit. So it announces no claim.
 		limited := meta.FindStatusCondition(autoscaler.Status.Conditions, autoscalingv1alpha1.ConditionMemoryLimited)
 		claims[gitopsv1alpha1.FieldMemory] = autoscalerClaim{
 			wanted:    autoscaler.Status.Memory,
@@ -53,7 +55,8 @@ func claimsOf(autoscaler *autoscalingv1alpha1.EtcdAutoscaler, etcd *gitopsv1alph
 	return claims
 }
 
-// observeOverrides replaces the committed values that an autoscaler owns, or has left behind.
+// observeOverrides replaces the committed values that an autoscaler owns, or has left behind. Each replacement is
+// called an override. An Etcd that could not be parsed gets none, because its committed values may be missing.
 func (rc *reconcileContext) observeOverrides(ctx context.Context) error {
 	if rc.state.Unreadable != "" {
 		return nil
@@ -103,6 +106,8 @@ func overrideSpec(
 ) (spec etcdv1alpha2.EtcdClusterSpec, overrides []gitopsv1alpha1.Override) {
 	spec = *etcd.Spec.DeepCopy()
 	claims := claimsOf(autoscaler, etcd)
+	// A field's key is its value as a canonical string. overriddenBefore has the key that each field had in the commit
+	// when it was last overridden.
 	overriddenBefore := etcd.Overridden(cluster)
 
 	for _, field := range specdiff.Scalables {

@@ -130,7 +130,8 @@ func (p part) copyFields(from, to *unstructured.Unstructured) error {
 }
 
 // replaceSpec sets the spec of an unstructured cluster to the spec of an Etcd, except for bootstrap. typed is the
-// same cluster in typed form. A field that the Etcd omits is removed, unless the Go type does not know that field.
+// same cluster in typed form. A field that the Etcd omits is removed if the Go type knows that field, and kept
+// otherwise.
 func replaceSpec(cluster *unstructured.Unstructured, typed *etcdv1alpha2.EtcdCluster, etcdSpec map[string]any) error {
 	knownFields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(&typed.Spec)
 	if err != nil {

@@ -79,9 +79,11 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	return operation.Reconcile(ctx, req)
 }
 
-// releaseCluster removes the wrapper annotation from a cluster whose Etcd was deleted, and resets the cluster's policy
-// for changes. The annotations that prevent pruning can stay, because a Helm release that takes the EtcdCluster back
-// still deletes it on uninstall.
+// releaseCluster ends the management of a cluster whose Etcd was deleted. It removes the wrapper annotation, which
+// marks the cluster as managed, and resets the cluster's policy for changes to the value of that annotation.
+//
+// The annotations that prevent pruning can stay, because a Helm release that takes the EtcdCluster back still deletes
+// it on uninstall.
 func (r *Reconciler) releaseCluster(ctx context.Context, key client.ObjectKey) error {
 	cluster := etcdv1alpha2.WholeCluster()
 	if err := r.Client.Get(ctx, key, cluster); err != nil {
@@ -113,8 +115,8 @@ func (r *Reconciler) releaseCluster(ctx context.Context, key client.ObjectKey) e
 }
 
 // emitEvent records an event for each change to the cluster, and for each success or failure.
-func (r *Reconciler) emitEvent(_, after *gitopsv1alpha1.Etcd, _ *reconcileContext, d Decision, changed bool) {
-	if !changed || d.Verb == statemachine.Wait {
+func (r *Reconciler) emitEvent(_, after *gitopsv1alpha1.Etcd, _ *reconcileContext, d Decision, statusChanged bool) {
+	if !statusChanged || d.Verb == statemachine.Wait {
 		return
 	}
 	eventType := corev1.EventTypeNormal

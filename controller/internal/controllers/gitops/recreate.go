@@ -20,6 +20,7 @@ import (
 // migrationRequest returns the StorageMigration request. It returns nil if the spec merely names the default class,
 // which the volumes already have.
 func (rc *reconcileContext) migrationRequest(ctx context.Context) (*opsv1alpha1.EtcdOpsRequest, error) {
+	// rc.spec includes an autoscaler's size, which the new volumes need too.
 	storage := rc.spec.Storage
 	if volumesHaveClass(rc.members, *storage.StorageClassName) {
 		return nil, nil

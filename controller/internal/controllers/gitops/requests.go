@@ -18,7 +18,7 @@ func isNew(request *opsv1alpha1.EtcdOpsRequest) bool {
 }
 
 // autoApprove marks a request as authorized by the commit. The drift controller then approves it like any automatic
-// change, when a slot is free.
+// change, when its limit on simultaneous changes allows that.
 func autoApprove(request *opsv1alpha1.EtcdOpsRequest) {
 	metav1.SetMetaDataAnnotation(&request.ObjectMeta, opsv1alpha1.AnnotationAutoApprove, "true")
 }
@@ -39,7 +39,8 @@ func requestOf(request *opsv1alpha1.EtcdOpsRequest) *Request {
 	return state
 }
 
-// requestForEdit returns the state of the request that rolls out an edit, or nil if there is no such request yet.
+// requestForEdit returns the state of the request that rolls out an edit, which is a value that some member lacks. It
+// returns nil if there is no such request yet, or if a denied request is about to be retried.
 func (rc *reconcileContext) requestForEdit(edit specdiff.Edit) *Request {
 	request := edit.Request(rc.cluster, rc.requests...)
 	if isNew(request) {
@@ -49,7 +50,7 @@ func (rc *reconcileContext) requestForEdit(edit specdiff.Edit) *Request {
 	if request.Status.Phase == opsv1alpha1.Denied {
 		reason := status.ReadyReason(request.Status.Conditions)
 		if specdiff.DenialLifted(rc.cluster, rc.members, reason, request.Status.CompletedAt) {
-			// The drift controller is about to recreate the request.
+			// The cause of the denial is gone, so the drift controller is about to recreate the request.
 			return nil
 		}
 	}
@@ -107,7 +108,8 @@ func (rc *reconcileContext) recentDenial(name string) *Request {
 		if entry.Name != name || entry.Phase != opsv1alpha1.Denied {
 			continue
 		}
-		if rc.denialExpired(deniedAt) || specdiff.DenialLifted(rc.cluster, rc.members, entry.Reason, deniedAt) {
+		causeIsGone := specdiff.DenialLifted(rc.cluster, rc.members, entry.Reason, deniedAt)
+		if causeIsGone || rc.denialExpired(deniedAt) {
 			return nil
 		}
 		return &Request{Name: name, Message: entry.Message, Failed: true}

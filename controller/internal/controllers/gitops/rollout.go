@@ -19,8 +19,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// writePart writes the next part to the EtcdCluster. The same patch has the parts that share its rolling restart, so
-// that their requests are approved together.
+// writePart writes the next part, a group of spec fields, to the EtcdCluster. The same patch has the parts that share
+// its rolling restart, so that their requests are approved together.
 func writePart(s Observed) Decision {
 	action := func(rc *reconcileContext, ctx context.Context) error {
 		changed := rc.live.DeepCopy()
@@ -75,6 +75,8 @@ func rollBack(s Observed) Decision {
 	return d
 }
 
+// resetFailedParts resets the next part. If that part restarts the members, it also resets the later parts that do,
+// because they may have been written for the same restart.
 func (rc *reconcileContext) resetFailedParts(ctx context.Context) error {
 	failedPart := *rc.nextPart
 	changed := rc.live.DeepCopy()
@@ -163,6 +165,7 @@ func awaitRequest(s Observed) Decision {
 	step := s.nextStep()
 	request := step.Request
 
+	changesAreAutomatic := step.Policy == ""
 	exists := request != nil
 	unapproved := !exists || request.AwaitsApproval
 	needsUserApproval := exists && request.AwaitsApproval && !request.Automatic
@@ -172,7 +175,7 @@ func awaitRequest(s Observed) Decision {
 		return wait(gitopsv1alpha1.Pending, reason,
 			"EtcdOpsRequest %q for %s is not approved yet. %s", request.Name, step.Part, request.Withheld)
 
-	case step.Policy != "" && unapproved:
+	case !changesAreAutomatic && unapproved:
 		return wait(gitopsv1alpha1.Pending, reason,
 			"the running members keep their previous %s until a user approves the change, because annotation %s is %s",
 			step.Part, opsv1alpha1.AnnotationChanges, step.Policy)

@@ -27,6 +27,7 @@ func (rc *reconcileContext) scalingRequest() *opsv1alpha1.EtcdOpsRequest {
 	request := edit.Request(rc.cluster, rc.requests...)
 	if isNew(request) {
 		request.Spec.HorizontalScaling = &opsv1alpha1.HorizontalScalingSpec{Replicas: int32(replicas)}
+		// Scaling down to one member would be denied without this consent, which the commit gives.
 		request.Spec.AllowDowntime = replicas == 1
 		autoApprove(request)
 	}

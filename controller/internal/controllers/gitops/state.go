@@ -21,7 +21,8 @@ type Observed struct {
 	// Cluster is nil if there is no EtcdCluster.
 	Cluster *Cluster
 
-	// Restore describes a restore in progress, or the fence that a failed restore has left.
+	// Restore describes a restore in progress, or a failed restore that has left no cluster and still forbids a new
+	// cluster.
 	Restore string
 	// RestoreAwaitsFlux reports that the restore waits for a Helm action, which may in turn wait for this Etcd.
 	RestoreAwaitsFlux bool
@@ -67,7 +68,8 @@ type Cluster struct {
 	RootSecret string
 }
 
-// Step is the first part of the spec that is not fully rolled out.
+// Step is the first part of the spec that is not fully rolled out. A part is a group of fields that are written to the
+// EtcdCluster together.
 type Step struct {
 	// Part names the part in messages.
 	Part string

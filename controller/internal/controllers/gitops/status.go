@@ -25,6 +25,7 @@ func updateStatus(etcd *gitopsv1alpha1.Etcd, s Observed, rc *reconcileContext, d
 	if rc.cluster != nil {
 		etcdStatus.EtcdClusterStatus = *rc.cluster.Status.DeepCopy()
 		gitOps.ClusterUID = rc.cluster.UID
+		// The overrides of an unreadable Etcd were not observed, so the previous overrides stay.
 		if s.Unreadable == "" {
 			gitOps.Overrides = rc.overrides
 		}
@@ -100,8 +101,10 @@ func dropDeletedRequests(
 		exists[requests[i].Name] = true
 	}
 	shouldDrop := func(entry gitopsv1alpha1.ChangeRequest) bool {
-		outlivesRequest := entry.Phase.Terminal() && entry.Type != opsv1alpha1.Defragment
-		return !exists[entry.Name] && !outlivesRequest
+		if exists[entry.Name] {
+			return false
+		}
+		return !entry.Phase.Terminal() || entry.Type == opsv1alpha1.Defragment
 	}
 
 	for i := range history {

@@ -10,7 +10,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// observeStep finds the first part of the spec that the cluster or its members do not have.
+// observeStep finds the next step: the first part of the spec that the cluster or its members do not have. A part is a
+// group of fields that are written together, and an edit is the value of a part that some member lacks.
 func (rc *reconcileContext) observeStep(ctx context.Context) error {
 	want, err := etcdv1alpha2.ClusterOf(rc.desired)
 	if err != nil {
@@ -58,7 +59,8 @@ func (rc *reconcileContext) observeStep(ctx context.Context) error {
 // observeSharedRestart extends the step by the later parts that are written with it.
 func (rc *reconcileContext) observeSharedRestart(step *Step, want *etcdv1alpha2.EtcdCluster, edits []specdiff.Edit) {
 	requestFailed := step.Request != nil && step.Request.Failed
-	if requestFailed || !specdiff.Restarts(rc.nextPart.requestType) {
+	restartWillRun := specdiff.Restarts(rc.nextPart.requestType) && !requestFailed
+	if !restartWillRun {
 		return
 	}
 	rc.laterParts = rc.partsSharingRestart(want, edits)
@@ -141,7 +143,8 @@ func findEdit(edits []specdiff.Edit, requestType opsv1alpha1.Type) *specdiff.Edi
 	return nil
 }
 
-// editToRollOut is like findEdit, but returns nil for resources that a VerticalPodAutoscaler manages.
+// editToRollOut is like findEdit, but returns nil for resources that a VerticalPodAutoscaler manages, because that
+// autoscaler would undo their rollout.
 func (rc *reconcileContext) editToRollOut(
 	ctx context.Context, requestType opsv1alpha1.Type, edits []specdiff.Edit,
 ) (*specdiff.Edit, error) {
@@ -198,7 +201,8 @@ func (rc *reconcileContext) observeRemaining() {
 }
 
 // runningSpec returns the cluster's spec, in which the part for a type of request has the value of the first member.
-// uniform reports whether all members run with that value.
+// uniform reports whether all members run with that value. The storage keeps the cluster's value, because a volume
+// cannot shrink back.
 func (rc *reconcileContext) runningSpec(
 	requestType opsv1alpha1.Type,
 ) (spec etcdv1alpha2.EtcdClusterSpec, uniform bool) {
