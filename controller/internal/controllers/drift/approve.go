@@ -29,7 +29,7 @@ type delay struct {
 	message string
 }
 
-// isUnapproved reports whether a request waits for approval, and has not ended.
+// isUnapproved reports whether a request waits for approval (AwaitsWord), and has not ended.
 func isUnapproved(request *opsv1alpha1.EtcdOpsRequest) bool {
 	return request.AwaitsWord() && !request.Status.Phase.Terminal()
 }
@@ -105,6 +105,7 @@ func (r *Reconciler) reportBlocked(ctx context.Context, want desiredState) ([]*o
 		"or delete that request to retry it", want.requests[failedAt].Name)
 	var blocked []*opsv1alpha1.EtcdOpsRequest
 	for _, request := range want.requests[failedAt+1:] {
+		// A failure does not block a request that a commit has authorized: nextToApprove looks at those first.
 		isBlocked := wasCreated(request) && isUnapproved(request) && !isAuthorizedByCommit(request)
 		if !isBlocked {
 			continue
@@ -143,7 +144,9 @@ func (r *Reconciler) approveOrDelay(
 	return wait.recheck, r.setAutoApproved(ctx, request, metav1.ConditionFalse, wait.reason, wait.message)
 }
 
-// approve gives a request its slot, and then sets the annotation that starts the request.
+// approve gives a request a slot, which is one of the MaxChanging permits for an automatic change. It shares the slot
+// with the later requests that the same rolling restart can carry, and then sets the annotation that starts the
+// request.
 func (r *Reconciler) approve(ctx context.Context, request *opsv1alpha1.EtcdOpsRequest, want desiredState) error {
 	// The condition comes first, because slots are counted by it, and no request may run without being counted.
 	err := r.setAutoApproved(ctx, request, metav1.ConditionTrue, opsv1alpha1.ReasonSlotGranted,
@@ -188,7 +191,7 @@ func (r *Reconciler) clearStaleAutoApproved(
 		}
 		reportsDelay := meta.IsStatusConditionFalse(request.Status.Conditions, opsv1alpha1.ConditionAutoApproved)
 		slotUnused := request.SharesSlot() && isUnapproved(request) && specdiff.CarrierOf(request, existing) == nil
-		if !reportsDelay && !slotUnused {
+		if stale := reportsDelay || slotUnused; !stale {
 			continue
 		}
 
@@ -214,7 +217,8 @@ func (r *Reconciler) versionDelay(
 	addsMembers := scaling != nil && int(scaling.Replicas) > len(want.members)
 	startsSpecVersion := request.Spec.Type == opsv1alpha1.UpdateVersion || addsMembers
 	minor := database.MinorOf(want.version)
-	if !startsSpecVersion || !anyRunsOtherMinor(want.members, minor) {
+	startsNewMinor := startsSpecVersion && anyRunsOtherMinor(want.members, minor)
+	if !startsNewMinor {
 		return nil, nil
 	}
 

@@ -14,7 +14,7 @@ import (
 // desiredState is the result of comparing a cluster's spec with its members.
 type desiredState struct {
 	// compared is false if the members were not compared with the spec, because the policy for changes is Off or the
-	// cluster keeps its data in memory.
+	// cluster keeps its data in memory. A member without a volume would lose its data in a rolling restart.
 	compared bool
 	// automatic is true if the controller approves the requests.
 	automatic bool
@@ -35,6 +35,7 @@ type desiredState struct {
 func (r *Reconciler) desiredStateOf(
 	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, existing []opsv1alpha1.EtcdOpsRequest,
 ) (desiredState, error) {
+	// Members uses the writer only for dry runs, which show whether admission changes the resources of a Pod.
 	checks := &preflight.Checks{Reader: r.Reader, Writer: r.Client}
 	members, err := checks.Members(ctx, cluster)
 	if err != nil {
@@ -61,6 +62,7 @@ func (r *Reconciler) desiredStateOf(
 				return desiredState{}, err
 			}
 			if want.autoscaler != "" {
+				// The VerticalPodAutoscaler would undo a rollout of the resources, so no request is created.
 				continue
 			}
 		}
@@ -78,8 +80,8 @@ func policyOf(cluster client.Object) string {
 	return opsv1alpha1.ChangesManual
 }
 
-// requestInProgress returns a request that has started and not ended, or nil. It prefers a carrier to the requests
-// that it carries.
+// requestInProgress returns a request that has started and not ended, or nil. If several requests share one rolling
+// restart, it prefers the carrier, which restarts the members, to the requests that are carried.
 func requestInProgress(existing []opsv1alpha1.EtcdOpsRequest) *opsv1alpha1.EtcdOpsRequest {
 	var found *opsv1alpha1.EtcdOpsRequest
 	for i := range existing {

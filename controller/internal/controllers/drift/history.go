@@ -59,10 +59,10 @@ func requestsToTrim(
 	for i, request := range finished {
 		phase := request.Status.Phase
 		beyondLimit := i >= historyLimit
-		superseded := succeededLater.Has(request.Spec.Type) || phase == opsv1alpha1.Skipped
+		dispensable := succeededLater.Has(request.Spec.Type) || phase == opsv1alpha1.Skipped
 		// If a memory increase took a member down, the autoscaler does not repeat it until a user deletes its request.
 		stopsAutoscaler := request.Spec.Type == opsv1alpha1.VerticalScaling && phase == opsv1alpha1.Failed
-		if beyondLimit && superseded && !stopsAutoscaler {
+		if beyondLimit && dispensable && !stopsAutoscaler {
 			toTrim = append(toTrim, request)
 		}
 

@@ -22,8 +22,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
-// slotQueue holds the clusters that wait for a slot. The newest edit comes first, because a user is probably waiting
-// for it. The queue is kept only in memory, because every cluster is reconciled after a restart and joins again.
+// slotQueue holds the clusters that wait for a slot, which is a permit for one automatic change. The newest edit comes
+// first, because a user is probably waiting for it. The queue is kept only in memory, because every cluster is
+// reconciled after a restart and joins again.
 type slotQueue struct {
 	mu sync.Mutex
 	// waiting maps each waiting cluster to the time of its edit.
@@ -63,8 +64,9 @@ func (q *slotQueue) join(
 	q.waiting[cluster] = editedAt
 	isBusy := func(other types.NamespacedName) bool { return busy.Has(other.Namespace) }
 	eligible := slices.DeleteFunc(q.nextOfEachNamespace(), isBusy)
-	position := slices.Index(eligible, cluster)
-	return position, position >= 0
+	namespacesAhead = slices.Index(eligible, cluster)
+	nextInNamespace = namespacesAhead >= 0
+	return namespacesAhead, nextInNamespace
 }
 
 // first returns reconcile requests for the n clusters at the front of the queue.

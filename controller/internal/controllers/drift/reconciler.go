@@ -123,6 +123,7 @@ func (r *Reconciler) reconcile(ctx context.Context, key client.ObjectKey) (time.
 	if err != nil {
 		return 0, err
 	}
+	// The condition AutoApproved of these requests is set in this reconcile, so it must not be cleared as stale.
 	keep := append(slices.Concat(want.requestsSharingSlot(), blocked), next)
 	if err := r.clearStaleAutoApproved(ctx, existing, keep); err != nil {
 		return 0, err
@@ -192,6 +193,7 @@ func (r *Reconciler) deleteObsolete(
 	for i := range existing {
 		request := &existing[i]
 		if slices.Contains(gitOnlyTypes, request.Spec.Type) {
+			// want never lists these types, so they would always seem obsolete. Their own controllers delete them.
 			continue
 		}
 
@@ -231,6 +233,7 @@ func (r *Reconciler) recheckAfter(cluster *etcdv1alpha2.EtcdCluster, want desire
 		if request.Status.Phase != opsv1alpha1.Denied {
 			continue
 		}
+		// An overdue retry gets a second, because zero would mean no further check.
 		remaining := max(time.Second, r.untilRetry(cluster, want.members, request))
 		if after == 0 || remaining < after {
 			after = remaining
@@ -249,7 +252,8 @@ func (r *Reconciler) untilRetry(
 	}
 
 	retryAfter := deniedRetry
-	if specdiff.DenialLifted(cluster, members, status.ReadyReason(denied.Status.Conditions), deniedAt) {
+	reason := status.ReadyReason(denied.Status.Conditions)
+	if causeIsGone := specdiff.DenialLifted(cluster, members, reason, deniedAt); causeIsGone {
 		retryAfter = liftedRetry
 	}
 	return deniedAt.Add(retryAfter).Sub(r.Now())

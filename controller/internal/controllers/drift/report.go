@@ -85,6 +85,7 @@ func (r *Reconciler) recordBlockedGeneration(
 func (want desiredState) membersCurrent(
 	cluster *etcdv1alpha2.EtcdCluster,
 ) (state metav1.ConditionStatus, reason, message string) {
+	// staleTarget is a sentence if the operator still creates members from an earlier spec, and otherwise empty.
 	staleTarget := specdiff.StaleTarget(cluster)
 	if request := want.awaitedRequest(); request != nil {
 		message = joinSentences(

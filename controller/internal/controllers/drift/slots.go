@@ -17,7 +17,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// slotDelay holds back a request until its cluster gets a slot. It returns nil if the request may take a slot now.
+// slotDelay holds back a request until its cluster gets a slot, which is a permit for one automatic change. There are
+// MaxChanging slots, and a namespace holds at most one. slotDelay returns nil if the request may take a slot now.
 func (r *Reconciler) slotDelay(
 	ctx context.Context, cluster *unstructured.Unstructured, request *opsv1alpha1.EtcdOpsRequest,
 ) (*delay, error) {
@@ -80,12 +81,14 @@ func (r *Reconciler) slotHolders(
 
 		for i := range all.Items {
 			request := &all.Items[i]
-			if request.Status.Phase.Terminal() || request.AwaitsWord() {
+			awaitsApproval := request.AwaitsWord()
+			if awaitsApproval || request.Status.Phase.Terminal() {
 				continue
 			}
 			if request.Namespace == cluster.GetNamespace() && request.Spec.ClusterRef.Name == cluster.GetName() {
 				return busy, request.Name, nil
 			}
+			// Slots limit only automatic changes, so a request that a user has approved holds none.
 			if isAutoApproved(request) && !r.givesUpSlot(request) {
 				busy.Insert(request.Namespace)
 			}
@@ -109,7 +112,7 @@ func isAutoApproved(request *opsv1alpha1.EtcdOpsRequest) bool {
 func (r *Reconciler) givesUpSlot(request *opsv1alpha1.EtcdOpsRequest) bool {
 	reason := status.ReadyReason(request.Status.Conditions)
 	if reason == opsv1alpha1.ReasonCarried {
-		// A carried request waits for its carrier, which holds the slot.
+		// A carried request is applied by the rolling restart of another request, its carrier, which holds the slot.
 		return true
 	}
 
@@ -137,7 +140,7 @@ func (want desiredState) requestsSharingSlot() []*opsv1alpha1.EtcdOpsRequest {
 		if request.Status.Phase.Terminal() || !want.canShareRestart(request) {
 			break
 		}
-		if request.AwaitsWord() {
+		if awaitsApproval := request.AwaitsWord(); awaitsApproval {
 			sharing = append(sharing, request)
 		}
 	}

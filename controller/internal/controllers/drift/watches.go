@@ -63,8 +63,9 @@ var (
 	})
 )
 
-// affectedClusters returns the cluster of a request. If the request has ended, it also returns the clusters that may
-// get its slot.
+// affectedClusters returns the cluster of a request. If the request has ended, it also returns the waiting clusters
+// that may get its slot. A request that a user created matters only once it has ended, because it may have held up an
+// automatic change of the same cluster.
 func (r *Reconciler) affectedClusters(_ context.Context, object client.Object) []reconcile.Request {
 	request, ok := object.(*opsv1alpha1.EtcdOpsRequest)
 	if !ok {
@@ -72,7 +73,7 @@ func (r *Reconciler) affectedClusters(_ context.Context, object client.Object) [
 	}
 	ended := request.Status.Phase.Terminal()
 	belongsToEdit := request.Labels[opsv1alpha1.LabelEdited] != ""
-	if !belongsToEdit && !ended {
+	if matters := belongsToEdit || ended; !matters {
 		return nil
 	}
 
@@ -83,6 +84,7 @@ func (r *Reconciler) affectedClusters(_ context.Context, object client.Object) [
 		clusters = r.queue.first(2 * r.MaxChanging)
 	}
 
+	// A request can refer to any name, even to a name that no EtcdCluster can have.
 	name := request.Spec.ClusterRef.Name
 	if validName := len(validation.IsDNS1123Subdomain(name)) == 0; validName {
 		key := client.ObjectKey{Namespace: request.Namespace, Name: name}
