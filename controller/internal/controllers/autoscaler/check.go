@@ -16,8 +16,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 )
 
-// checkNextStep holds back each value that the Etcd or the namespace would refuse. Such a value would block every later
-// commit, and a size could not be taken back.
+// checkNextStep checks the values that the autoscaler is about to record in its status, and holds back each value that
+// the Etcd or the namespace would refuse. Such a value would block every later commit, and a size could not be taken
+// back.
 //
 // The refusals are stored in the observed state. Each refusal changes the values that are checked after it, so the next
 // values are computed again for each check.
@@ -32,6 +33,7 @@ func (rc *reconcileContext) checkNextStep(ctx context.Context) error {
 		s.Storage.SizeRefused = refusal
 	}
 
+	// The namespace's limits are not checked for the quota, which is only an option of etcd.
 	if next := s.nextValues(); next.quota > s.recordedValues().quota {
 		refusal, err := rc.specRefusal(ctx, rc.clusterWith(values{size: next.size, quota: next.quota}))
 		if err != nil {
@@ -112,6 +114,7 @@ func (rc *reconcileContext) namespaceRefusal(
 	// Only the first refusal is reported, so a refusal for another resource would hide the refusal for this resource.
 	dropUnrelatedLimits(&limits, resource)
 
+	// Refusal checks whether the limits would admit a cluster's members in place of the members that run now.
 	const clusterIsLive = true
 	refusal, err := checks.Refusal(ctx, limits, grown, clusterIsLive)
 	if err != nil {
@@ -144,10 +147,12 @@ func dropUnrelatedLimits(limits *preflight.Limits, resource corev1.ResourceName)
 		}
 	}
 
-	checksStorage := resource == corev1.ResourceStorage
 	unrelated := func(item corev1.LimitRangeItem) bool {
-		limitsStorage := item.Type == corev1.LimitTypePersistentVolumeClaim
-		return limitsStorage != checksStorage
+		isForVolumeClaims := item.Type == corev1.LimitTypePersistentVolumeClaim
+		if resource == corev1.ResourceStorage {
+			return !isForVolumeClaims
+		}
+		return isForVolumeClaims
 	}
 	for i := range limits.Ranges {
 		spec := &limits.Ranges[i].Spec

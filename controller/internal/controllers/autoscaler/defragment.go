@@ -18,7 +18,8 @@ const (
 	// defragInterval is the time after a defragmentation during which new pressure raises the quota, instead of
 	// causing another defragmentation.
 	defragInterval = time.Hour
-	// defragRetry replaces defragInterval if the quota cannot be raised, after a success or under the NOSPACE alarm.
+	// defragRetry is the shorter wait for an etcd whose quota cannot be raised. It applies if the last defragmentation
+	// succeeded, or if etcd has raised the NOSPACE alarm.
 	defragRetry = 5 * time.Minute
 	// deniedRetry replaces both intervals after a denial, because a denied request has disturbed no member.
 	deniedRetry = time.Minute
@@ -75,11 +76,12 @@ func (rc *reconcileContext) observeDefragments() {
 		switch {
 		case !phase.Terminal():
 			approvedAutomatically := request.Annotations[opsv1alpha1.AnnotationAutoApprove] == "true"
-			defrag.Open = request.Name
-			defrag.AwaitsApproval = request.AwaitsWord() && !approvedAutomatically
+			defrag.OpenRequest = request.Name
+			unapproved := request.AwaitsWord()
+			defrag.AwaitsApproval = unapproved && !approvedAutomatically
 
 		case request != rc.latestDefragment:
-			defrag.Old = request.Name
+			defrag.OldRequest = request.Name
 
 		default:
 			endedAt := cmp.Or(request.Status.CompletedAt, &request.CreationTimestamp)
@@ -115,8 +117,8 @@ func (rc *reconcileContext) defragmentThatKilled(pods []podDetails) string {
 }
 
 // createDefragment creates a Defragment request. Its name is derived from the name of the previous request, so that a
-// repeated reconcile creates no second request. Like the request of a commit, it waits for a slot, or for a user's
-// approval if the policy for changes demands that.
+// repeated reconcile creates no second request. Like the request of a commit, it waits until the drift controller
+// approves it, or for a user's approval if the policy for changes demands that.
 func (rc *reconcileContext) createDefragment(ctx context.Context) error {
 	previous := ""
 	if rc.latestDefragment != nil {

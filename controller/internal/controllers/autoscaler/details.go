@@ -114,7 +114,10 @@ func (rc *reconcileContext) readAlarmAndWAL(ctx context.Context, active []specdi
 	}
 	// An alarm makes every member unready, so a member that serves shows that there is no alarm.
 	_, serving := specdiff.Count(active)
-	if serving > 0 && rc.state.Storage.pressure() == nil {
+	mayHaveAlarm := serving == 0
+	// The size of the log matters only for a defragmentation, which is considered only if the database needs space.
+	needsSpace := rc.state.Storage.pressure() != nil
+	if answersMatter := mayHaveAlarm || needsSpace; !answersMatter {
 		return
 	}
 

@@ -21,6 +21,7 @@ const (
 // interval returns the time until the next check.
 func (s Observed) interval() time.Duration {
 	if s.Unavailable {
+		// The first failed check is repeated soon. After that, the members are polled slowly.
 		if s.WasUnavailable {
 			return stuckInterval
 		}
@@ -39,7 +40,8 @@ func (s Observed) interval() time.Duration {
 
 func (s Observed) intervalForStorage() time.Duration {
 	storage := s.Storage
-	if storage.pressure() != nil && s.storageLimit() != nil {
+	needsSpace := storage.pressure() != nil
+	if needsSpace && s.whyStorageCannotGrow() != nil {
 		return stuckInterval
 	}
 
@@ -60,7 +62,8 @@ func (s Observed) intervalForMemory() time.Duration {
 		next = min(next, memory.Cooldown)
 	}
 
-	// A failure counts against the recorded memory only after writeGrace, so the autoscaler has to look again by then.
+	// For writeGrace after the autoscaler has put a new limit in its status, a failure that the Etcd reports is
+	// ignored, because it may belong to the previous limit. So the autoscaler has to look again by then.
 	notWritten := memory.Written < memory.Limit
 	mayTurnOutFailed := memory.pending() && s.Blocked != "" && !memory.Failed
 	if notWritten || mayTurnOutFailed {

@@ -12,31 +12,33 @@ func problem(reason, format string, args ...any) *observed.Problem {
 	return &observed.Problem{Reason: reason, Message: fmt.Sprintf(format, args...)}
 }
 
-// shortage explains why storage or memory cannot grow although it is under pressure, or returns nil.
+// shortage explains why storage or memory cannot grow although it is under pressure, or returns nil. Pressure is a sign
+// that a value is too small. A value is pending while it is in the autoscaler's status and a member lacks it.
 func (s Observed) shortage() *observed.Problem {
 	if s.Storage != nil && s.Storage.pressure() != nil {
-		if limit := s.storageLimit(); limit != nil {
+		if limit := s.whyStorageCannotGrow(); limit != nil {
 			return limit
 		}
 	}
 	if s.Memory != nil && s.Memory.pressure() != nil {
-		return s.memoryLimit()
+		return s.whyMemoryCannotGrow()
 	}
 	return nil
 }
 
-// storageLimit explains why the database cannot get more space, or returns nil.
-func (s Observed) storageLimit() *observed.Problem {
+// whyStorageCannotGrow explains why the database cannot get more space, or returns nil.
+func (s Observed) whyStorageCannotGrow() *observed.Problem {
 	storage := s.Storage
 	switch {
 	case s.CannotRestart != "":
 		return problem(autoscalingv1alpha1.ReasonCannotRestart, "%s", s.CannotRestart)
 	case s.Defrag.AwaitsApproval:
-		return problem(autoscalingv1alpha1.ReasonRolloutBlocked, "EtcdOpsRequest %q waits for approval", s.Defrag.Open)
+		return problem(autoscalingv1alpha1.ReasonRolloutBlocked,
+			"EtcdOpsRequest %q waits for approval", s.Defrag.OpenRequest)
 	case storage.pending() && s.Blocked != "":
 		return problem(autoscalingv1alpha1.ReasonRolloutBlocked, "%s", s.Blocked)
 	case storage.quotaPending():
-		// The members are still going to get the last step.
+		// A larger quota is being rolled out.
 		return nil
 	}
 
@@ -51,29 +53,30 @@ func (s Observed) storageLimit() *observed.Problem {
 			return nil
 		}
 	}
-	return s.quotaLimit()
+	return s.whyQuotaCannotGrow()
 }
 
-// quotaLimit explains why the quota cannot be raised, or returns nil.
-func (s Observed) quotaLimit() *observed.Problem {
+// whyQuotaCannotGrow explains why the quota cannot be raised, or returns nil.
+func (s Observed) whyQuotaCannotGrow() *observed.Problem {
 	limit := s.Storage.exhausted()
 	if limit == nil {
+		// The quota can still grow. If it has to, only a member that is down holds it up.
 		if s.Storage.pressure() == nil {
 			return nil
 		}
 		return s.memberDown()
 	}
 
-	if s.Defrag.Killed != "" {
+	if s.Defrag.OOMRequest != "" {
 		return problem(limit.Reason,
 			"%s. EtcdOpsRequest %q had a member OOM-killed: to defragment again, raise the memory or delete it",
-			limit.Message, s.Defrag.Killed)
+			limit.Message, s.Defrag.OOMRequest)
 	}
 	return limit
 }
 
-// memoryLimit explains why the members cannot get more memory, or returns nil.
-func (s Observed) memoryLimit() *observed.Problem {
+// whyMemoryCannotGrow explains why the members cannot get more memory, or returns nil.
+func (s Observed) whyMemoryCannotGrow() *observed.Problem {
 	memory := s.Memory
 	switch {
 	case memory.NotOwned != nil:
@@ -87,6 +90,7 @@ func (s Observed) memoryLimit() *observed.Problem {
 	case memory.pending():
 		return nil
 	case memory.insufficient() && !memory.crashesWithRecordedLimit():
+		// A member that is down holds up the increase, unless the limit is what keeps that member down.
 		return cmp.Or(memory.exhausted(), s.memberDown())
 	default:
 		return memory.exhausted()

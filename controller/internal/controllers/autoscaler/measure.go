@@ -24,8 +24,10 @@ import (
 
 // measure reads the members' metrics, and adds them to the observed state.
 //
-// For an etcd without pressure, a check costs only the metrics and the TLS Secrets. The details are read again only if
-// a Pod or a claim has changed, if they are older than detailsTTL, or before the autoscaler acts.
+// For an etcd that needs nothing, a check costs only the metrics and the TLS Secrets. The other facts about the Pods
+// and volumes, called details, have to be read from the API server. They are read again only if a Pod or a claim has
+// changed, if they are older than detailsTTL, or before the autoscaler acts. In those cases measure also checks whether
+// the next values would be refused.
 func (rc *reconcileContext) measure(ctx context.Context) error {
 	key := client.ObjectKeyFromObject(rc.autoscaler)
 	check := rc.lastCheckOf(key)
@@ -62,6 +64,7 @@ func (rc *reconcileContext) measure(ctx context.Context) error {
 	check.details = fresh
 
 	if fresh.noSpaceAlarm {
+		// Under the alarm the metrics overstate the data, so they are refreshed and read again.
 		rc.refreshUsage(ctx, running)
 		usages = rc.readUsages(ctx, running)
 		rc.applyUsages(running, usages)
@@ -78,16 +81,19 @@ func (rc *reconcileContext) updateTrend(growth *trend, now time.Time, usages map
 	}
 
 	// The writes of a live restore do not continue, so a measurement that includes them is discarded.
-	includesRestore := !rc.restoredAt.Before(growth.since.Truncate(time.Second))
+	// restoredAt is stored in whole seconds, so the start of the measurement is truncated to match.
+	measurementStart := growth.since.Truncate(time.Second)
+	includesRestore := !rc.restoredAt.Before(measurementStart)
 	if includesRestore {
 		*growth = trend{}
 	}
 
-	var respondingMembers uint32
+	// The sum identifies the set of members that responded, in whatever order the map yields them.
+	var membersChecksum uint32
 	for name := range usages {
-		respondingMembers += crc32.ChecksumIEEE([]byte(name))
+		membersChecksum += crc32.ChecksumIEEE([]byte(name))
 	}
-	growth.add(now, storage.DB, storage.RunningQuota, respondingMembers)
+	growth.add(now, storage.DB, storage.RunningQuota, membersChecksum)
 	storage.Rate = growth.rate
 }
 
@@ -223,7 +229,7 @@ func (rc *reconcileContext) applyUsages(running []etcdv1alpha2.EtcdMember, usage
 // applyDetails adds the details to the observed state, replacing any earlier details.
 func (rc *reconcileContext) applyDetails(d details, usages map[string]etcd.Usage) {
 	s := &rc.state
-	s.Defrag.Killed = rc.defragmentThatKilled(d.pods)
+	s.Defrag.OOMRequest = rc.defragmentThatKilled(d.pods)
 	s.Down = rc.describeDownMember(d.pods, usages)
 	if s.Storage != nil {
 		rc.applyStorageDetails(d)
@@ -271,9 +277,9 @@ const oomWindow = time.Hour
 func (rc *reconcileContext) applyMemoryDetails(d details, usages map[string]etcd.Usage) {
 	memory := rc.state.Memory
 	memory.Running = memory.Limit
-	memory.Strained = 0
-	memory.Killed = 0
-	memory.Crashing = 0
+	memory.StrainedAtLimit = 0
+	memory.KilledAtLimit = 0
+	memory.CrashingAtLimit = 0
 	memory.UsedPercent = 0
 	memory.UsedBytes = 0
 	memory.NotOwned = nil
@@ -292,9 +298,9 @@ func (rc *reconcileContext) applyMemoryDetails(d details, usages map[string]etcd
 		memory.Running = min(memory.Running, limit)
 
 		if recentlyKilled := rc.Now().Sub(pod.oomKilledAt) < rc.cooldown()+oomWindow; recentlyKilled {
-			memory.Killed = max(memory.Killed, limit)
+			memory.KilledAtLimit = max(memory.KilledAtLimit, limit)
 			if pod.isDown(usages) {
-				memory.Crashing = max(memory.Crashing, limit)
+				memory.CrashingAtLimit = max(memory.CrashingAtLimit, limit)
 			}
 		}
 
@@ -303,7 +309,7 @@ func (rc *reconcileContext) applyMemoryDetails(d details, usages map[string]etcd
 		memory.UsedBytes = max(memory.UsedBytes, usedBytes)
 		memory.UsedPercent = max(memory.UsedPercent, usedPercent)
 		if usedPercent >= memory.Threshold {
-			memory.Strained = max(memory.Strained, limit)
+			memory.StrainedAtLimit = max(memory.StrainedAtLimit, limit)
 		}
 	}
 

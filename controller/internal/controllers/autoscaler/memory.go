@@ -19,34 +19,34 @@ func memoryFor(quota int64) int64 {
 // pressure explains why the members need more memory, or returns nil.
 func (m *Memory) pressure() *observed.Problem {
 	switch {
-	case m.Killed > 0:
+	case m.KilledAtLimit > 0:
 		return problem(autoscalingv1alpha1.ReasonOOMKilled,
-			"a member was OOM-killed with a limit of %s", quantity(m.Killed))
-	case m.Strained > 0:
+			"a member was OOM-killed with a limit of %s", quantity(m.KilledAtLimit))
+	case m.StrainedAtLimit > 0:
 		return problem(autoscalingv1alpha1.ReasonAboveThreshold,
-			"a member uses more than %d%% of its limit of %s", m.Threshold, quantity(m.Strained))
+			"a member uses more than %d%% of its limit of %s", m.Threshold, quantity(m.StrainedAtLimit))
 	default:
 		return nil
 	}
 }
 
-// insufficient reports whether the recorded limit has proved too small. What happened with an earlier, smaller limit
-// does not count.
+// insufficient reports whether the recorded limit, which is the limit in the autoscaler's status, has proved too small.
+// An OOM kill or high usage with an earlier, smaller limit does not count.
 func (m *Memory) insufficient() bool {
-	return max(m.Killed, m.Strained) >= m.Limit
+	return max(m.KilledAtLimit, m.StrainedAtLimit) >= m.Limit
 }
 
 // crashesWithRecordedLimit reports whether a member is down after an OOM kill with the recorded limit.
 func (m *Memory) crashesWithRecordedLimit() bool {
-	return m.Crashing >= m.Limit
+	return m.CrashingAtLimit >= m.Limit
 }
 
 // increaseDue reports whether the limit is to be raised now.
 func (m *Memory) increaseDue() bool {
 	if m.pending() {
-		// A step normally waits until the previous step is rolled out. It cannot wait if the previous limit already
-		// kills a member, because that limit would be rolled back before the cool-down ends.
-		return m.Killed >= m.Limit
+		// The recorded limit has not reached every member yet, and the next increase normally waits for that. It cannot
+		// wait if that limit already kills a member, because the limit would be rolled back before the cool-down ends.
+		return m.KilledAtLimit >= m.Limit
 	}
 	return m.insufficient() && m.Cooldown == 0
 }

@@ -144,15 +144,17 @@ func (rc *reconcileContext) observeEtcd(ctx context.Context) error {
 	return nil
 }
 
-// observeRestore reads the lock. The Etcd's status is not enough: it does not report a live restore, which changes no
-// object that the GitOps controller watches.
+// observeRestore reads the etcd's lock, and notes when the last live restore began. A live restore writes keys into the
+// running cluster. The Etcd's status does not report it, because it changes no object that the GitOps controller
+// watches.
 func (rc *reconcileContext) observeRestore(ctx context.Context) (restoring bool, err error) {
 	etcdLock, err := rc.Locks.Get(ctx, rc.etcd.Namespace, rc.etcd.Name)
 	if err != nil {
 		return false, err
 	}
-	if writes := etcdLock.Writes; len(writes) > 0 {
-		rc.restoredAt = writes[len(writes)-1].From.Time
+	if liveRestores := etcdLock.Writes; len(liveRestores) > 0 {
+		latest := liveRestores[len(liveRestores)-1]
+		rc.restoredAt = latest.From.Time
 	}
 	return rc.Locks.Restoring(ctx, etcdLock)
 }
@@ -193,8 +195,9 @@ func (rc *reconcileContext) recordedValue(field specdiff.Scalable, inStatus *res
 		return max(live, inStatus.Value())
 	}
 
-	// The autoscaler starts from the committed value, so that the commit which adds the autoscaler still applies. It
-	// does not if an earlier autoscaler has overridden that value, or if the commit has failed.
+	// The autoscaler starts from the committed value, so that the commit which adds the autoscaler still applies. But
+	// it starts from the cluster's value if an earlier autoscaler has overridden the committed value, or if the commit
+	// has failed.
 	overridden := rc.etcd.Overridden(rc.cluster)[field.Name] == field.Key(rc.etcd.Spec)
 	commitFailed := rc.etcd.Status.GitOps.ChangeRequestStatus == gitopsv1alpha1.Failed
 	if overridden || commitFailed {
@@ -248,7 +251,8 @@ func (rc *reconcileContext) memoryState(spec *autoscalingv1alpha1.ComputeSpec) *
 	return memory
 }
 
-// observeMemoryRollout finds out whether the recorded memory has failed to roll out, or was withdrawn.
+// observeMemoryRollout finds out how much of the cool-down is left, and whether the recorded memory has failed to roll
+// out. It also finds out whether an earlier increase was withdrawn, that is, given up after such a failure.
 func (rc *reconcileContext) observeMemoryRollout() {
 	memory := rc.state.Memory
 	if memory == nil {

@@ -25,7 +25,8 @@ func (s Observed) wantsGrowth() bool {
 	return s.nextValues() != s.recordedValues()
 }
 
-// nextValues returns the values to record. They equal the recorded values if nothing is to grow.
+// nextValues returns the values to record in the autoscaler's status. They equal the recorded values if nothing is to
+// grow. A larger quota also raises the size of the volumes and the memory to what that quota needs.
 func (s Observed) nextValues() values {
 	recorded := s.recordedValues()
 	next := recorded
@@ -60,7 +61,8 @@ func (s Observed) mayGrowStorage() bool {
 		return false
 	}
 	if s.Storage.pending() {
-		// A new value would restart the first members again, while the last member still has the old quota.
+		// The previous step has not reached every member. A new value would restart the first members again, while the
+		// last member still has the old quota.
 		return false
 	}
 	if s.Down != "" {
@@ -87,8 +89,8 @@ func (s Observed) mayGrowMemory() bool {
 	if s.Memory.Withdrawn || s.Memory.exhausted() != nil {
 		return false
 	}
-	// While a member is down, only its own OOM kill raises a value that needs restarts. Any other new value would keep
-	// the current request from timing out and rolling that member back.
+	// While a member is down, the memory grows only if an OOM kill with the recorded limit has taken the member down.
+	// Otherwise the current request has to time out and roll that member back, which a new value would prevent.
 	return s.Down == "" || s.Memory.crashesWithRecordedLimit()
 }
 
@@ -109,7 +111,7 @@ func (s Observed) shouldWithdrawMemory() bool {
 	}
 
 	// Some members already have the larger limit. They lose it only if all members are up, and none needs it.
-	smallerLimitSuffices := memory.Killed == 0 && memory.UsedBytes < memory.Running
+	smallerLimitSuffices := memory.KilledAtLimit == 0 && memory.UsedBytes < memory.Running
 	return s.Down == "" && smallerLimitSuffices
 }
 
@@ -119,7 +121,8 @@ func (s Observed) wantsDefrag() bool {
 	if storage == nil || storage.quotaPressure() == nil {
 		return false
 	}
-	canDefrag := storage.defragFits() && s.CannotRestart == "" && s.Defrag.Killed == ""
+	// A defragmentation that has had a member OOM-killed is not repeated while that member has the same memory.
+	canDefrag := storage.defragFits() && s.CannotRestart == "" && s.Defrag.OOMRequest == ""
 	if !canDefrag {
 		return false
 	}
@@ -133,8 +136,8 @@ func (s Observed) wantsDefrag() bool {
 	stepIsStuck := storage.pending() && rolloutBlocked
 	if storage.exhausted() != nil || stepIsStuck {
 		// No larger quota can be expected, so partial relief is worth a defragmentation too, and so is an early repeat.
-		retryUnderAlarm := s.Defrag.RetryIfFull && storage.NoSpace
-		mayRun := !s.Defrag.Recent || s.Defrag.Retry || retryUnderAlarm
+		mayRetryUnderAlarm := s.Defrag.RetryIfFull && storage.NoSpace
+		mayRun := !s.Defrag.Recent || s.Defrag.Retry || mayRetryUnderAlarm
 		return storage.defragHelps() && mayRun
 	}
 
@@ -142,16 +145,21 @@ func (s Observed) wantsDefrag() bool {
 	return storage.defragSuffices() && !s.Defrag.Recent
 }
 
+// hasOpenDefragment reports whether a Defragment request exists that has not ended.
+func (s Observed) hasOpenDefragment() bool {
+	return s.Defrag.OpenRequest != ""
+}
+
 // shouldCreateDefragment reports whether a defragmentation is wanted, and can be requested now.
 func (s Observed) shouldCreateDefragment() bool {
-	return s.wantsDefrag() && s.Defrag.Open == "" && s.Down == ""
+	return s.wantsDefrag() && !s.hasOpenDefragment() && s.Down == ""
 }
 
 // obsoleteDefragment returns the name of a Defragment request to delete, or "". That is a request which awaits approval
 // and is no longer needed, or a request that a later request has replaced.
 func (s Observed) obsoleteDefragment() string {
 	if s.Defrag.AwaitsApproval && !s.wantsDefrag() {
-		return s.Defrag.Open
+		return s.Defrag.OpenRequest
 	}
-	return s.Defrag.Old
+	return s.Defrag.OldRequest
 }

@@ -48,7 +48,7 @@ var Table = statemachine.Table[Observed, *reconcileContext, effects]{
 	}},
 	{Name: "reports", Rules: []rule{
 		statemachine.On("Limited", func(s Observed) bool { return s.shortage() != nil }, reportLimited),
-		statemachine.On("AwaitDefragment", func(s Observed) bool { return s.Defrag.Open != "" }, awaitDefragment),
+		statemachine.On("AwaitDefragment", Observed.hasOpenDefragment, awaitDefragment),
 		statemachine.On("AwaitRollout", Observed.pending, awaitRollout),
 		statemachine.On("CoolDown", Observed.lacksMemory, awaitCooldown),
 		statemachine.On("Watch", func(Observed) bool { return true }, reportWatching),
@@ -67,13 +67,15 @@ func failRefused(s Observed) Decision {
 }
 
 func awaitEtcd(s Observed) Decision {
-	return decide.Wait(0, autoscalingv1alpha1.ReasonEtcdNotFound,
+	const noPolling = 0 // The Etcd's creation triggers a reconcile.
+	return decide.Wait(noPolling, autoscalingv1alpha1.ReasonEtcdNotFound,
 		"spec.etcdRef.name: Etcd %q (gitops.cozy-etcd.io) does not exist. "+
 			"An EtcdCluster cannot be autoscaled without one: set the chart value gitops.enabled, or correct the name",
 		s.Etcd)
 }
 
-// reportSuspended polls, because the lock that a restore holds is not watched.
+// reportSuspended polls, because the lock that a restore holds is not watched. A suspended autoscaler keeps its values
+// for later. A disabled autoscaler drops them, and so gives the fields back to the commits.
 func reportSuspended(s Observed) Decision {
 	d := decide.Succeed(autoscalingv1alpha1.ReasonSuspended, "%s", s.Suspended)
 	return d.With(effects{keepsValues: !s.Disabled}).Requeue(stuckInterval)
@@ -150,7 +152,7 @@ func reportLimited(s Observed) Decision {
 }
 
 func awaitDefragment(s Observed) Decision {
-	return ready(s, autoscalingv1alpha1.ReasonDefragmenting, "waiting for EtcdOpsRequest %q", s.Defrag.Open)
+	return ready(s, autoscalingv1alpha1.ReasonDefragmenting, "waiting for EtcdOpsRequest %q", s.Defrag.OpenRequest)
 }
 
 func awaitRollout(s Observed) Decision {

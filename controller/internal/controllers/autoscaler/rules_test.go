@@ -51,7 +51,7 @@ func fixedClass(s *Observed)   { s.Storage.NotExpandable = problem("NotExpandabl
 func atMaxQuota(s *Observed)   { s.Storage.MaxQuota = s.Storage.Quota }
 func noSpace(s *Observed)      { s.Storage.NoSpace = true }
 func fast(s *Observed)         { s.Storage.Rate = mi / 2 }
-func killed(s *Observed)       { s.Memory.Killed = 512 * mi }
+func killed(s *Observed)       { s.Memory.KilledAtLimit = 512 * mi }
 func cooling(s *Observed)      { s.Memory.Cooldown = time.Minute }
 func memoryRaised(s *Observed) { s.Memory.Limit = 768 * mi }
 func quotaRaised(s *Observed)  { s.Storage.Quota = 1344 * mi }
@@ -119,21 +119,21 @@ var examples = []struct {
 	{name: "fast growth below the threshold", state: idle(db(800, 700), atMaxQuota, fast), rule: "Limited", limit: "AtMaximum"},
 	{name: "a failed defragmentation at the maximum", state: idle(fragmented, atMaxQuota, defrag(Defrag{Recent: true})), rule: "Limited",
 		limit: "AtMaximum"},
-	{name: "defragmenting", state: idle(fragmented, defrag(Defrag{Open: "d"})), rule: "AwaitDefragment"},
-	{name: "a proposal", state: idle(fragmented, defrag(Defrag{Open: "d", AwaitsApproval: true})), rule: "Limited", limit: "RolloutBlocked"},
-	{name: "an obsolete proposal", state: idle(defrag(Defrag{Open: "d", AwaitsApproval: true})), rule: "DeleteRequest"},
-	{name: "an old request", state: idle(defrag(Defrag{Old: "d"})), rule: "DeleteRequest"},
+	{name: "defragmenting", state: idle(fragmented, defrag(Defrag{OpenRequest: "d"})), rule: "AwaitDefragment"},
+	{name: "a proposal", state: idle(fragmented, defrag(Defrag{OpenRequest: "d", AwaitsApproval: true})), rule: "Limited", limit: "RolloutBlocked"},
+	{name: "an obsolete proposal", state: idle(defrag(Defrag{OpenRequest: "d", AwaitsApproval: true})), rule: "DeleteRequest"},
+	{name: "an old request", state: idle(defrag(Defrag{OldRequest: "d"})), rule: "DeleteRequest"},
 
 	{name: "an OOM kill", state: idle(killed), rule: "Grow", want: values{3072, 1024, 768}},
 	{name: "all members are OOM-killed",
-		state: idle(killed, func(s *Observed) { s.Unavailable, s.Down, s.Memory.Crashing = true, "down", 512*mi }),
+		state: idle(killed, func(s *Observed) { s.Unavailable, s.Down, s.Memory.CrashingAtLimit = true, "down", 512*mi }),
 		rule:  "Grow",
 		want:  values{3072, 1024, 768}},
-	{name: "high usage", state: idle(func(s *Observed) { s.Memory.Strained, s.Memory.Max = 512*mi, 600*mi }), rule: "Grow",
+	{name: "high usage", state: idle(func(s *Observed) { s.Memory.StrainedAtLimit, s.Memory.Max = 512*mi, 600*mi }), rule: "Grow",
 		want: values{3072, 1024, 600}},
 	{name: "the same OOM kill again", state: idle(killed, memoryRaised), rule: "AwaitRollout"},
 	{name: "within the cool-down", state: idle(killed, cooling), rule: "CoolDown"},
-	{name: "the new limit kills too", state: idle(memoryRaised, cooling, func(s *Observed) { s.Memory.Killed = 768 * mi }), rule: "Grow",
+	{name: "the new limit kills too", state: idle(memoryRaised, cooling, func(s *Observed) { s.Memory.KilledAtLimit = 768 * mi }), rule: "Grow",
 		want: values{3072, 1024, 1152}},
 	{name: "above maxMemory", state: idle(killed, func(s *Observed) { s.Memory.Max = 256 * mi }), rule: "Limited", limit: "AtMaximum"},
 	{name: "memory was refused", state: idle(memoryRaised, func(s *Observed) { s.Memory.Failed = true }), rule: "WithdrawMemory",
@@ -172,7 +172,7 @@ func TestAStepNeverLowersExceedsOrCrampsAnything(t *testing.T) {
 		s := idle(layout(some(), some()), db(some(), some()))
 		st, m := s.Storage, s.Memory
 		st.MaxSize, st.MaxQuota, st.Rate, st.NoSpace = some()*mi, some()*mi, some()*100, random.IntN(4) == 0
-		st.Threshold, st.Step, m.Max, m.Killed = 10+random.Int64N(86), 10+random.Int64N(291), some()*mi, some()*mi
+		st.Threshold, st.Step, m.Max, m.KilledAtLimit = 10+random.Int64N(86), 10+random.Int64N(291), some()*mi, some()*mi
 		if random.IntN(4) == 0 {
 			fixedClass(&s)
 		}

@@ -44,7 +44,7 @@ type Storage struct {
 	Threshold, Step   int64
 	MaxSize, MaxQuota int64
 
-	// Size and Quota are the recorded values.
+	// Size and Quota are the recorded values, which the autoscaler's status asks for.
 	Size, Quota int64
 	// Volume and RunningQuota are the smallest volume and the smallest quota that a member has.
 	Volume, RunningQuota int64
@@ -81,12 +81,12 @@ type Memory struct {
 	// Running is the smallest limit that a member has.
 	Running int64
 
-	// Strained is the largest limit with which a member is above the threshold, or 0.
-	Strained int64
-	// Killed is the largest limit with which a member was recently OOM-killed, or 0.
-	Killed int64
-	// Crashing is like Killed, but counts only the members that are down.
-	Crashing int64
+	// StrainedAtLimit is the largest limit with which a member is above the threshold, or 0.
+	StrainedAtLimit int64
+	// KilledAtLimit is the largest limit with which a member was recently OOM-killed, or 0.
+	KilledAtLimit int64
+	// CrashingAtLimit is like KilledAtLimit, but counts only the members that are down.
+	CrashingAtLimit int64
 	// UsedPercent is the largest percentage of its limit that a member uses.
 	UsedPercent int64
 	// UsedBytes is the largest amount that a member uses.
@@ -110,22 +110,23 @@ type Memory struct {
 
 // Defrag is the state of the autoscaler's Defragment requests.
 type Defrag struct {
-	// Open is the name of a request that has not ended.
-	Open string
+	// OpenRequest is the name of a request that has not ended.
+	OpenRequest string
 	// AwaitsApproval reports that the open request waits for a user's approval.
 	AwaitsApproval bool
-	// Old is the name of a request that has ended and is not the latest.
-	Old string
+	// OldRequest is the name of a request that has ended and is not the latest.
+	OldRequest string
 
 	// Recent reports that the latest request ended within defragInterval, or was denied within deniedRetry.
 	Recent bool
-	// Retry reports that a recent request may be repeated all the same, if the quota cannot grow.
+	// Retry reports that the latest request succeeded at least defragRetry ago. If the quota cannot grow, that allows
+	// another request even while Recent is true.
 	Retry bool
-	// RetryIfFull is like Retry, but applies only under the NOSPACE alarm.
+	// RetryIfFull is like Retry for a request with any outcome. It applies only under the NOSPACE alarm.
 	RetryIfFull bool
-	// Killed is the name of a request that caused the OOM kill of a member. It is set for as long as that member has
-	// the same Pod, and so the same memory.
-	Killed string
+	// OOMRequest is the name of a request that caused the OOM kill of a member. It is set for as long as that
+	// member has the same Pod, and so the same memory.
+	OOMRequest string
 }
 
 // values are what the autoscaler records, in bytes. A value of 0 means that the autoscaler does not own the field.

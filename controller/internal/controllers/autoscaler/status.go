@@ -51,17 +51,18 @@ func setStorageConditions(conditions status.Conditions, s Observed) {
 			return
 		}
 		pressure = s.Storage.pressure()
-		limit = s.storageLimit()
+		limit = s.whyStorageCannotGrow()
 	}
 	setProblemCondition(conditions, autoscalingv1alpha1.ConditionStoragePressure, pressure)
 	setProblemCondition(conditions, autoscalingv1alpha1.ConditionStorageLimited, limit)
 }
 
+// setMemoryConditions updates the conditions even if no member responds, because the Pods still report an OOM kill.
 func setMemoryConditions(conditions status.Conditions, s Observed) {
 	var pressure, limit *observed.Problem
 	if s.Memory != nil {
 		pressure = s.Memory.pressure()
-		limit = s.memoryLimit()
+		limit = s.whyMemoryCannotGrow()
 	}
 	setProblemCondition(conditions, autoscalingv1alpha1.ConditionMemoryPressure, pressure)
 	setProblemCondition(conditions, autoscalingv1alpha1.ConditionMemoryLimited, limit)
@@ -87,11 +88,11 @@ func quantityIfOwned(bytes int64) *resource.Quantity {
 // emitEvent records an event for each step, and for each problem that needs a user. Unlike the status, the event has
 // the measurements.
 func (r *Reconciler) emitEvent(
-	_, after *autoscalingv1alpha1.EtcdAutoscaler, rc *reconcileContext, d Decision, changed bool,
+	_, after *autoscalingv1alpha1.EtcdAutoscaler, rc *reconcileContext, d Decision, statusChanged bool,
 ) {
 	failed := d.Verb == statemachine.Fail
 	wantsEvent := d.Detail.event || failed
-	if !changed || !wantsEvent {
+	if !statusChanged || !wantsEvent {
 		return
 	}
 

@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	// leadSeconds is how far ahead growth is projected. It covers the wait for a slot, a volume expansion and a whole
+	// leadSeconds is how far ahead growth is projected. It covers the wait for approval, a volume expansion and a whole
 	// rolling restart, because etcd raises NOSPACE for all members as soon as one of them reaches its old quota.
 	leadSeconds = 600
 	// maxFactor limits one step of the quota, because a burst may be over before the step is rolled out.
@@ -25,9 +25,10 @@ func volumeFor(quota int64) int64 {
 	return 2*quota + walReserve
 }
 
-// quotaFor is the inverse of volumeFor, rounded to whole mebibytes.
+// quotaFor is the inverse of volumeFor, rounded down to whole mebibytes.
 func quotaFor(volume int64) int64 {
-	return (volume - walReserve) / 2 / mebibyte * mebibyte
+	quota := (volume - walReserve) / 2
+	return quota - quota%mebibyte
 }
 
 // expectedGrowth returns by how much the database is expected to grow before a change is rolled out.
@@ -182,7 +183,7 @@ func (s *Storage) sizeFor(quota int64) int64 {
 	return max(s.Size, size)
 }
 
-// exhausted explains why the quota cannot be raised beyond its recorded value, or returns nil.
+// exhausted explains why the quota cannot be raised beyond the value in the autoscaler's status, or returns nil.
 func (s *Storage) exhausted() *observed.Problem {
 	const orDelete = ", or delete keys"
 

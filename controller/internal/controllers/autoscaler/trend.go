@@ -32,8 +32,9 @@ func (t *trend) add(now time.Time, size, quota int64, members uint32) {
 
 	// A file that has shrunk was defragmented. The rate is kept, because that does not stop the client that writes.
 	canCompare := !t.since.IsZero() && members == t.members && grown >= 0
-	noGrowth := grown == 0 && t.rate == 0
-	if !canCompare || noGrowth {
+	// While the file is idle, the measurement keeps restarting, so that idle time does not dilute the next growth.
+	idle := grown == 0 && t.rate == 0
+	if !canCompare || idle {
 		t.startMeasurement(now, size, members)
 		return
 	}
