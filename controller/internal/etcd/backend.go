@@ -13,7 +13,8 @@ import (
 // Backend maintains the database file of one member.
 type Backend interface {
 	// AwaitCompaction returns once the member has physically deleted all compacted revisions. It needs quorum. The
-	// revision must already be compacted, as the revision of a staged snapshot is. Otherwise this call compacts it.
+	// revision must already be compacted, as it is in a snapshot that was prepared for a restore. Otherwise this call
+	// compacts it.
 	AwaitCompaction(ctx context.Context, revision int64) error
 	// Defragment releases the file's free pages. The member serves no requests meanwhile, and continues if the call is
 	// cancelled.

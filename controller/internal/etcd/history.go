@@ -89,29 +89,35 @@ func (c *conn) firstWriteAfter(ctx context.Context, revision int64) (int64, erro
 
 	writtenAt, err := c.scanHistory(ctx, revision, current)
 	if status.Code(err) == codes.ResourceExhausted {
-		// A history that is larger than one page is treated as unavailable.
+		// A response of the watch was larger than pageBytes. Such a history is treated like a compacted history.
 		err = ErrCompacted
 	}
 	return writtenAt, c.wrapError("read of the history", err)
 }
 
-// scanHistory returns the revision of a client's first write after one revision, or 0 if there is none by the time the
-// scan has reached the revision until. The scan is certain to get there, because each revision has at least one event.
+// scanHistory returns the revision of a client's first write after afterRevision. It returns 0 if it reaches
+// untilRevision without finding a write. The scan is certain to get there, because each revision has at least one
+// event. The deletion of a key with a lease counts as an expiry, and not as a write.
 //
 // It uses the gRPC API directly, because only there can the size of a watch response be limited.
-func (c *conn) scanHistory(ctx context.Context, after, until int64) (int64, error) {
+func (c *conn) scanHistory(ctx context.Context, afterRevision, untilRevision int64) (int64, error) {
 	stream, err := pb.NewWatchClient(c.client.ActiveConnection()).Watch(ctx, grpc.MaxCallRecvMsgSize(pageBytes))
 	if err != nil {
 		return 0, err
 	}
-	create := &pb.WatchCreateRequest{Key: []byte(lowestKey), RangeEnd: openEnd, StartRevision: after + 1, PrevKv: true}
+	create := &pb.WatchCreateRequest{
+		Key:           []byte(lowestKey),
+		RangeEnd:      openEnd,
+		StartRevision: afterRevision + 1,
+		PrevKv:        true,
+	}
 	request := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}
 	if err := stream.Send(request); err != nil {
 		return 0, err
 	}
 
-	reached := after
-	for reached < until {
+	reached := afterRevision
+	for reached < untilRevision {
 		response, err := stream.Recv()
 		if err != nil {
 			return 0, err

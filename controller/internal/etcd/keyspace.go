@@ -12,15 +12,15 @@ import (
 
 // KeySpace reads and writes the keys of a cluster through one member. It needs quorum.
 type KeySpace interface {
-	// Range returns the keys from ≤ key < to in order. The keys and values that it yields stay valid.
+	// Range returns the keys in the interval [from, to), in order. The keys and values that it yields stay valid.
 	//
 	// It always reads the values, because etcd 3.7.0 omits the lease in a keys-only read. Each page is read at the
 	// current revision, because an older revision may be compacted at any time.
 	Range(ctx context.Context, from, to []byte) iter.Seq2[KeyValue, error]
 	// Write applies all changes in one transaction, and returns its revision.
 	//
-	// After an error the transaction may or may not have been applied, unless NotApplied reports that it was not. Such
-	// a transaction can no longer be applied once its first key has been written again.
+	// After an error, the outcome is known only if NotApplied returns true. Otherwise the transaction may have been
+	// applied, or may still be applied until its first key is written again.
 	Write(ctx context.Context, writes []Write) (revision int64, err error)
 	Close() error
 }
@@ -50,7 +50,7 @@ type Write struct {
 // These are etcd's default limits of a transaction: --max-txn-ops, and --max-request-bytes of 1.5 MiB.
 const (
 	MaxWrites     = 128
-	MaxWriteBytes = 3 << 19
+	MaxWriteBytes = 1536 << 10
 )
 
 // ErrModified means that a key has changed since it was read.
@@ -127,7 +127,7 @@ func (c *conn) Write(ctx context.Context, writes []Write) (int64, error) {
 		if len(callerConditions) > 0 {
 			return 0, notAppliedError{error: ErrModified}
 		}
-		// Only the guard can have failed, because the first key was written in between. The loop tries again.
+		// The guard was the only condition, so the first key was written since it was read. The loop tries again.
 	}
 }
 

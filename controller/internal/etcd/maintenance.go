@@ -63,7 +63,9 @@ func (c *conn) DisarmRemoved(ctx context.Context, member uint64) error {
 	}
 
 	stillInCluster := slices.ContainsFunc(list.Members, func(m *pb.Member) bool { return m.ID == member })
-	if member == 0 || stillInCluster {
+	// etcd raises the alarm for member ID 0 if it cannot tell which member is corrupt. No removal resolves that alarm.
+	concernsWholeCluster := member == 0
+	if concernsWholeCluster || stillInCluster {
 		return fmt.Errorf("the CORRUPT alarm was not cleared: member %x has not been removed from etcd", member)
 	}
 	return c.disarm(ctx, member, pb.AlarmType_CORRUPT)

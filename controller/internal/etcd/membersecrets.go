@@ -18,8 +18,9 @@ import (
 )
 
 // CheckMemberSecrets returns a terminal fault if a member that starts now could not use the TLS Secrets in the
-// cluster's spec. Each Secret must exist, and its certificate must be signed by its ca.crt. Running members do not
-// notice a broken Secret, because they keep what they have already loaded.
+// cluster's spec. Each Secret must exist, and its certificate must be signed by its ca.crt. The operator's certificate
+// must be signed by the ca.crt of the server Secret instead. Running members do not notice a broken Secret, because
+// they keep what they have already loaded.
 func CheckMemberSecrets(
 	ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster, now time.Time,
 ) error {
@@ -54,7 +55,8 @@ type secretChecker struct {
 // checkMemberSecret checks a Secret that members load. field is the field of the spec that names the Secret.
 func (c secretChecker) checkMemberSecret(ctx context.Context, field, name string) error {
 	consequence := fmt.Sprintf("%s: no new member could start or be trusted with Secret %q", field, name)
-	return c.checkSecret(ctx, name, nil, consequence)
+	var useOwnCA *corev1.Secret
+	return c.checkSecret(ctx, name, useOwnCA, consequence)
 }
 
 // checkOperatorSecret checks that a member that starts now accepts the operator, which otherwise could never reach the

@@ -83,8 +83,8 @@ func (c *conn) readPage(ctx context.Context, request *pb.RangeRequest) (*pb.Rang
 		}
 
 		tooLarge := status.Code(err) == codes.ResourceExhausted
-		canShrink := request.Limit != 1
-		if !tooLarge || !canShrink {
+		retryWithFewerKeys := tooLarge && request.Limit != 1
+		if !retryWithFewerKeys {
 			return nil, callError(ctx, err)
 		}
 		request.Limit = max(request.Limit/shrinkFactor, 1)
@@ -142,7 +142,8 @@ func (c *cursor) windowEnd() []byte {
 // advance moves past a page, and reports whether any of the range is left.
 func (c *cursor) advance(page *pb.RangeResponse) bool {
 	if windowDone := !page.More || len(page.Kvs) == 0; windowDone {
-		// The next window starts where this one ends, and has a shorter prefix.
+		// The next window starts where this one ends. That end is as long as this window's prefix at most, so dropping
+		// its last byte gives a shorter prefix.
 		end := c.windowEnd()
 		c.from = end
 		c.prefixLen = len(end) - 1

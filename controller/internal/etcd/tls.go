@@ -54,6 +54,7 @@ func LoadClientTLS(ctx context.Context, reader client.Reader, cluster *etcdv1alp
 		Secret:      server.Name,
 		Certificate: server.Annotations[annotationCertificateName],
 	}
+	// Only VerifyServer needs the chain, so a chain that cannot be parsed does not keep a client from connecting.
 	if chain, err := cert.ParseCertsPEM(server.Data[corev1.TLSCertKey]); err == nil {
 		config.serverChain = chain
 	}

@@ -10,8 +10,8 @@ import (
 // DisarmNoSpace clears the cluster's NOSPACE alarms through the first target that accepts the request. Each target gets
 // RequestTimeout. Repeating the call is harmless.
 //
-// If probe is true, DisarmNoSpace then verifies that etcd accepts a write, which any other active alarm would reject.
-func (c *Connector) DisarmNoSpace(ctx context.Context, probe bool, targets ...etcd.Target) error {
+// If verifyWrite is true, DisarmNoSpace then tests that etcd accepts a write, which any other alarm would reject.
+func (c *Connector) DisarmNoSpace(ctx context.Context, verifyWrite bool, targets ...etcd.Target) error {
 	var failures error
 	for _, target := range targets {
 		disarmed := false
@@ -20,7 +20,7 @@ func (c *Connector) DisarmNoSpace(ctx context.Context, probe bool, targets ...et
 				return err
 			}
 			disarmed = true
-			if !probe {
+			if !verifyWrite {
 				return nil
 			}
 			return member.ProbeWrite(ctx)
@@ -28,7 +28,7 @@ func (c *Connector) DisarmNoSpace(ctx context.Context, probe bool, targets ...et
 
 		err := Call(ctx, c.Dialer.DialMaintenance, target, disarm)
 		if disarmed {
-			// An error can only be that of the probe, for which no other target is tried.
+			// The alarms are cleared, so no other target is tried. An error can only come from the test write.
 			return err
 		}
 		failures = errors.Join(failures, err)

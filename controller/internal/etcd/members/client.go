@@ -10,7 +10,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 )
 
-// Call connects to a member with one of a Dialer's methods, and calls do within RequestTimeout.
+// Call connects to a member with dial, which is one of a Dialer's methods. It runs the function do with the connection
+// and a timeout of RequestTimeout, and then closes the connection.
 func Call[C io.Closer](
 	ctx context.Context, dial func(etcd.Target) (C, error), member etcd.Target, do func(context.Context, C) error,
 ) error {
@@ -79,7 +80,7 @@ func RootSecret(cluster map[string]any) string {
 	return name
 }
 
-// WithBackend connects to a member's backend, and calls do within RequestTimeout.
+// WithBackend is Call for the connection that maintains a member's database file.
 func (c *Connector) WithBackend(
 	ctx context.Context, member etcd.Target, do func(context.Context, etcd.Backend) error,
 ) error {

@@ -132,6 +132,7 @@ func (c *Connector) Statuses(
 	results := make([]observed.MemberStatus, len(hosts))
 	config, err := c.TLS(ctx, cluster)
 	if err != nil {
+		// Queried stays false, because no member was asked.
 		for i := range results {
 			results[i].Error = status.Brief(err.Error())
 		}

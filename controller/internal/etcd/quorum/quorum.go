@@ -69,8 +69,11 @@ func Of(n int) int {
 // NextSize returns the next cluster size when scaling from one size to another. Each size on the way is odd, so that
 // the cluster has the full fault tolerance of its size if the scaling stops there.
 func NextSize(from, to int) int {
-	// The nearest odd size is one away from an even size, and two away from an odd size.
-	step := 1 + from%2
+	// The next odd size is two away from an odd size, and one away from an even size.
+	step := 2
+	if from%2 == 0 {
+		step = 1
+	}
 	switch {
 	case from < to:
 		return min(to, from+step)
@@ -81,9 +84,9 @@ func NextSize(from, to int) int {
 	}
 }
 
-// CanShrink reports whether a cluster keeps its quorum at every size while it shrinks to the size to. healthy has one
+// CanShrink reports whether a cluster keeps its quorum at every size while it shrinks to finalSize. healthy has one
 // entry for each voter, and the voters are removed one by one from its end.
-func CanShrink(healthy []bool, to int) bool {
+func CanShrink(healthy []bool, finalSize int) bool {
 	healthyCount := 0
 	for i, isHealthy := range healthy {
 		if isHealthy {
@@ -91,7 +94,8 @@ func CanShrink(healthy []bool, to int) bool {
 		}
 		// When the cluster has this size, it consists of the voters that were counted so far.
 		size := i + 1
-		if size >= to && healthyCount < Of(size) {
+		isOnTheWay := size >= finalSize
+		if isOnTheWay && healthyCount < Of(size) {
 			return false
 		}
 	}

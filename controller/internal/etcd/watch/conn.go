@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// windowBytes is how much a member may send beyond the message that is being read. While the object store stalls,
-	// the process holds this much for every etcd.
+	// windowBytes is how much a member may send beyond the message that is being read. While the readers wait, for
+	// example for the object store to which they upload the events, the process holds this much for every etcd.
 	windowBytes = 32 << 10
 	// frameBytes is the smallest limit on the size of a frame that HTTP/2 allows.
 	frameBytes = 16 << 10

@@ -91,6 +91,7 @@ func (m *Member) callUnary(
 	}
 
 	// The status is in the trailers, which arrive only after the end of the body has been read.
+	// So one more byte is requested, which is expected to fail with EOF.
 	_, err = io.CopyN(io.Discard, s.Body, 1)
 	if errors.Is(err, io.EOF) {
 		return s.finalStatus()

@@ -31,8 +31,14 @@ const (
 	requestTimeout = 5 * time.Second
 )
 
-// ErrTooLarge means that a message exceeds the limit. Either the message has a single large event, or it is the start
-// of a backlog: etcd does not fragment the events that are ready before it has confirmed the watch.
+// In etcd's API, a zero byte is the lowest key. As the end of a range, it means that the range has no end.
+const (
+	lowestKey = "\x00"
+	openEnd   = "\x00"
+)
+
+// ErrTooLarge means that a message exceeds maxMessageBytes. Either the message has a single large event, or it is the
+// start of a backlog: etcd does not fragment the events that are ready before it has confirmed the watch.
 var ErrTooLarge = errors.New("a message of the watch is larger than 4 MiB")
 
 // Position is a point in the history of a cluster.
@@ -96,7 +102,8 @@ func (m *Member) login(ctx context.Context, target etcd.Target) error {
 // Current returns the cluster's revision by a linearizable read. A member that lags responds only when it has caught
 // up.
 func (m *Member) Current(ctx context.Context) (Position, error) {
-	request := &pb.RangeRequest{Key: []byte{0}, CountOnly: true}
+	// Only the header of the response matters, so any key will do.
+	request := &pb.RangeRequest{Key: []byte(lowestKey), CountOnly: true}
 	response := &pb.RangeResponse{}
 	if err := m.callUnary(ctx, requestTimeout, pb.KV_Range_FullMethodName, request, response); err != nil {
 		return Position{}, m.wrapError("read of the revision", err)
@@ -126,8 +133,12 @@ func AuthEnabled(auth string) bool {
 // may be etcd.ErrCompacted or ErrTooLarge.
 func (m *Member) Watch(ctx context.Context, from int64) iter.Seq2[Batch, error] {
 	return func(yield func(Batch, error) bool) {
-		// In etcd's API, the range from a zero byte to a zero byte stands for all keys.
-		create := &pb.WatchCreateRequest{Key: []byte{0}, RangeEnd: []byte{0}, StartRevision: from, Fragment: true}
+		create := &pb.WatchCreateRequest{
+			Key:           []byte(lowestKey),
+			RangeEnd:      []byte(openEnd),
+			StartRevision: from,
+			Fragment:      true,
+		}
 		request := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}
 		s, err := m.openStream(ctx, pb.Watch_Watch_FullMethodName, request)
 		if err != nil {
