@@ -16,7 +16,8 @@ import (
 // maxApplicationWindows limits the size of a KubernetesProtection. The newest windows are kept.
 const maxApplicationWindows = 256
 
-// Application has the facts from which a Kubernetes application is assessed.
+// Application has the facts from which a Kubernetes application is assessed. A Kubernetes application is a tenant's
+// cluster, whose control plane keeps its data in an etcd that may have another owner.
 type Application struct {
 	Name         string
 	ControlPlane *kamajiv1alpha1.TenantControlPlane
@@ -81,7 +82,8 @@ var sharedProblemMessages = map[string]string{
 // Assess returns the verdicts of the application. expires is the next time at which they may change although no object
 // does. It is zero if there is no such time.
 func (a Application) Assess() (result protectionv1alpha1.ApplicationAssessment, expires time.Time) {
-	// This Etcd is used only for its method passed, which collects the deadlines.
+	// This Etcd serves only as a clock. Its method passed compares a deadline with a.Now, and keeps the earliest future
+	// deadline in clock.Expires.
 	clock := &Etcd{now: a.Now}
 
 	health, healthProblems := a.health(clock)
@@ -227,7 +229,8 @@ func (a Application) newestBackup() *protectionv1alpha1.ApplicationBackup {
 	return newest
 }
 
-// protection returns the application's protection without regard to the change log.
+// protection returns the application's protection without regard to the change log. newest is the result of
+// newestBackup. A problem with the protection of the etcd is also the application's problem.
 func (a Application) protection(
 	newest *protectionv1alpha1.ApplicationBackup,
 ) (protectionv1alpha1.Protection, []problem) {
@@ -281,7 +284,8 @@ func (a Application) sharedProblems(areas ...protectionv1alpha1.Area) []problem 
 	return shared
 }
 
-// changeLog returns the state of the etcd's change log, with the application's own windows.
+// changeLog returns the state of the etcd's change log, with the application's own windows. A window is a period in
+// which any moment can be restored. It starts at a base, which is a Backup to which a restore can apply the log.
 func (a Application) changeLog() (*protectionv1alpha1.ChangeLog, []problem) {
 	windows := a.Sources.windows
 	if len(windows) > maxApplicationWindows {
@@ -302,7 +306,9 @@ func (a Application) changeLog() (*protectionv1alpha1.ChangeLog, []problem) {
 		message := "The change log of its etcd reports " + log.Reason + "." + askOwner
 		return log, []problem{newProblem(protectionv1alpha1.ChangeLogBehind, message)}
 	}
-	if log.Reason != backupsv1alpha1.ReasonChangeLogCurrent || slices.ContainsFunc(windows, isOpenWindow) {
+	etcdLogIsCurrent := log.Reason == backupsv1alpha1.ReasonChangeLogCurrent
+	waitsForOwnBase := etcdLogIsCurrent && !slices.ContainsFunc(windows, isOpenWindow)
+	if !waitsForOwnBase {
 		return log, nil
 	}
 

@@ -49,8 +49,10 @@ type backupSummary struct {
 	backlog offsite.Backlog
 }
 
-// readBackups adds the summary of its Backups to each etcd. The clusters must have been read before, because only
-// Backups of a cluster's lineage count. So must the RestoreJobs, because their Backups are looked up on the way.
+// readBackups adds the summary of its Backups to each etcd, and assigns the restores to their etcds. It lists the
+// Backups only if the cache is out of date. The clusters must have been read before, because only Backups of a
+// cluster's lineage count. A lineage is one EtcdCluster and the clusters restored from it. The RestoreJobs must have
+// been read too, because the same list finds the etcd of each job's Backup.
 func (l *loader) readBackups(ctx context.Context, namespace string) error {
 	cache := l.Backups
 	if cache == nil {
@@ -92,6 +94,8 @@ func (l *loader) backupCacheInputs() string {
 	return fmt.Sprint(inputs)
 }
 
+// addBackup adds a Backup to the summary of its etcd. If a RestoreJob refers to the Backup, it also records which etcd
+// the Backup is of.
 func (l *loader) addBackup(cache *BackupCache, backup *backupsv1alpha1.Backup) {
 	var etcdName string
 	if backupstrategy.IsEtcdApplication(backup.Spec.ApplicationRef) {
@@ -140,6 +144,7 @@ func (l *loader) applyBackups(cache *BackupCache) {
 
 // add includes a Backup in the summary. cluster is the etcd's running cluster, or nil.
 func (s *backupSummary) add(backup *backupsv1alpha1.Backup, cluster *unstructured.Unstructured) {
+	// A base is a Backup to which a restore can apply the change log. It is offered if users may see its window.
 	if base, offered := logstate.OfferedBase(backup); offered {
 		s.bases = append(s.bases, base)
 	}
@@ -242,7 +247,8 @@ func describeIfUsable(backup *backupsv1alpha1.Backup, cluster *unstructured.Unst
 	return described
 }
 
-// isOnlyHalfRestored reports whether all control planes in a Backup are half restored.
+// isOnlyHalfRestored reports whether all control planes in a Backup are half restored. A control plane is half restored
+// if a restore has written only some of its keys.
 func isOnlyHalfRestored(backup *backupsv1alpha1.Backup) bool {
 	// Few Backups have this condition, so checking it first saves decoding most lists of control planes.
 	if !meta.IsStatusConditionTrue(backup.Status.Conditions, backupsv1alpha1.ConditionHalfRestored) {

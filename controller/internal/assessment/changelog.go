@@ -52,17 +52,22 @@ func (e *Etcd) addChangeLogOf(plan *backupsv1alpha1.Plan) {
 // The API stores whole seconds, so each start is rounded up to the first second that can be restored. A closed window
 // that contains no such second is left out.
 func windowsOf(bases []logstate.Base) []protectionv1alpha1.Window {
+	// Backups do not say how far the open log is stored. AddHead adds that time later.
+	var unknownHead time.Time
+
 	var windows []protectionv1alpha1.Window
-	for _, exact := range logstate.Windows(bases, time.Time{}) {
+	for _, exact := range logstate.Windows(bases, unknownHead) {
 		window := protectionv1alpha1.Window{
 			Start: metav1.NewTime(roundUpToSecond(exact.Start)),
 			End:   metav1.NewTime(exact.End),
 			Cause: exact.Cause,
 			Bases: len(exact.Bases),
 		}
-		if isOpenWindow(window) || !window.End.Before(&window.Start) {
-			windows = append(windows, window)
+		closedAndEmpty := !isOpenWindow(window) && window.End.Before(&window.Start)
+		if closedAndEmpty {
+			continue
 		}
+		windows = append(windows, window)
 	}
 	return windows
 }
@@ -75,7 +80,7 @@ func roundUpToSecond(t time.Time) time.Time {
 func isOpenWindow(window protectionv1alpha1.Window) bool { return window.Cause == "" }
 
 // logShouldAdvance reports whether new changes are expected in the change log. The log of an etcd without members
-// cannot advance.
+// cannot advance. Both the health and the Plan's condition can show that there are no members.
 func (e *Etcd) logShouldAdvance() bool {
 	if !e.ChangeLog.Enabled() {
 		return false
@@ -119,6 +124,7 @@ func (e *Etcd) changeLogProblems() []problem {
 		p.Message = "Its change log lags."
 	}
 	if LogStarting(log.Reason) {
+		// The wait for a base is only a warning during the grace period.
 		p.Warning = !e.passed(e.logConditionSince.Add(logStartGracePeriod))
 	}
 	return []problem{p}

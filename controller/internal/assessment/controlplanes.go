@@ -37,7 +37,8 @@ type controlPlane struct {
 	// state is the state that Kamaji reports.
 	state string
 	// stoppedBy is the UID of the RestoreJob or EtcdOpsRequest that has scaled the control plane to zero.
-	stoppedBy    types.UID
+	stoppedBy types.UID
+	// halfRestored means that a restore has written only some of the control plane's keys.
 	halfRestored bool
 	deleted      bool
 	// startDeadline is when the first API server must be ready. It is zero once the control plane has been ready.
@@ -65,13 +66,14 @@ func (c controlPlane) hasNoAPIServer(passed func(deadline time.Time) bool) bool 
 	// Kamaji reports Provisioning until it has created the Deployment. It never creates the Deployment if it cannot
 	// set up the storage.
 	neverStarted := c.state == kamajiProvisioning && !c.startDeadline.IsZero()
-	if c.state != kamajiNotReady && !neverStarted {
-		return false
-	}
-	return passed(c.startDeadline)
+	isDown := c.state == kamajiNotReady || neverStarted
+
+	// The zero deadline of a control plane that has been ready before has always passed.
+	return isDown && passed(c.startDeadline)
 }
 
-// controlPlaneProblems reports the control planes that are down, unless an operation in progress explains that.
+// controlPlaneProblems reports the control planes that are down, unless an operation in progress explains that. It also
+// reports a restore that failed because a control plane did not become ready.
 func (e *Etcd) controlPlaneProblems() []problem {
 	if e.disrupted {
 		return nil
@@ -152,7 +154,7 @@ func (e *Etcd) unreadyAfterRestoreProblems() []problem {
 	}
 }
 
-// allControlPlanesReady is false if a control plane is not ready, or if the control planes could not be listed.
+// allControlPlanesReady reports whether the control planes could be listed, and all of them are ready.
 func (e *Etcd) allControlPlanesReady() bool {
 	for _, plane := range e.controlPlanes {
 		if plane.state != kamajiReady {
@@ -249,6 +251,8 @@ func (l *loader) readControlPlanes(ctx context.Context) error {
 	return err
 }
 
+// controlPlanesOf returns the control planes that use an etcd. With l.Redact, the control planes in other namespaces
+// have no name.
 func (l *loader) controlPlanesOf(etcd client.ObjectKey) []controlPlane {
 	var found []controlPlane
 	for _, store := range l.controlPlanes.stores.Of(etcd.Namespace, etcd.Name) {

@@ -91,7 +91,8 @@ type Etcd struct {
 type restoreSummary struct {
 	protectionv1alpha1.Operation
 	uid types.UID
-	// replacing means that the job has begun to delete the cluster.
+	// replacing means that the job has begun to replace the cluster: it has either blocked others from creating the
+	// EtcdCluster (condition Fenced), or begun to delete the cluster.
 	replacing bool
 	finished  bool
 	// reason is the reason of the job's Ready condition.
@@ -131,7 +132,8 @@ func (e *Etcd) passed(deadline time.Time) bool {
 	return false
 }
 
-// concludeOperations sorts the operations, and finds out whether one of them explains an outage.
+// concludeOperations sorts the operations, adds the running restores to them, and finds the restore that finished last.
+// It sets e.disrupted if an operation explains an outage.
 func (e *Etcd) concludeOperations() {
 	requests.Sort(e.requests)
 	for _, request := range e.requests {

@@ -36,6 +36,8 @@ func (e Evidence) forCluster(cluster types.UID) Evidence {
 }
 
 // decidingCheck returns the check from which the health follows, or nil. byPlugin is true if the plugin has made it.
+// The plugin's check is preferred if it is conclusive, which means that it says something about etcd and not only about
+// the client.
 func (e Evidence) decidingCheck() (check *protectionv1alpha1.HealthCheck, byPlugin bool) {
 	if e.Observed == nil || !e.Observed.Result.Conclusive() {
 		return e.Stored, false

@@ -51,16 +51,19 @@ func (e *Etcd) concludeHealth() {
 	case protectionv1alpha1.Healthy, protectionv1alpha1.Degraded:
 		e.applyEvidence()
 	case protectionv1alpha1.Unavailable:
-		// The operator has abandoned an unavailable cluster that never bootstrapped, whatever its first member answers.
+		// A check can correct this verdict only for a cluster that has bootstrapped. Otherwise the operator has
+		// abandoned the cluster, whatever its first member answers.
 		if e.bootstrapped {
 			e.applyEvidence()
 		}
 	}
 
+	// While a restore replaces the cluster, an outage is expected. A Degraded etcd still serves requests.
 	mayBeDown := e.Health.Bad() && e.Health != protectionv1alpha1.Degraded
 	if mayBeDown && e.beingReplaced() {
 		e.Health = protectionv1alpha1.Restoring
 	}
+	// A cluster that a failed restore has left without starting counts as an outage, and not as a new cluster.
 	if e.Health == protectionv1alpha1.Starting && e.failedRestore() != nil {
 		e.Health = protectionv1alpha1.Unavailable
 	}
@@ -105,7 +108,7 @@ func (e *Etcd) applyEvidence() {
 }
 
 // concludeWithoutEvidence handles a check that is missing (nil) or inconclusive. The health becomes unknown, unless the
-// operator reports an outage.
+// operator reports an outage. A check is inconclusive if it could not reach the members, or had no working credentials.
 func (e *Etcd) concludeWithoutEvidence(check *protectionv1alpha1.HealthCheck) {
 	if e.Health == protectionv1alpha1.Unavailable {
 		return

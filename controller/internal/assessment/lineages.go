@@ -15,7 +15,7 @@ import (
 )
 
 // lineages finds the lineages that ended before the running lineage began with an empty etcd. The running etcd lacks
-// their data. Package lineage explains the term.
+// their data. A lineage is one EtcdCluster and the clusters restored from it.
 //
 // A restore also leaves Backups of another lineage behind: the Backups of the empty etcd that it replaced. That lineage
 // began later than the restored lineage, so it is not reported.
@@ -66,7 +66,8 @@ func (l *lineages) add(backup *backupsv1alpha1.Backup, cluster *unstructured.Uns
 	l.newestOfOthers[backupLineage] = newerBackup(l.newestOfOthers[backupLineage], described)
 }
 
-// lineageProblems reports the newest earlier lineage that no Plan has released.
+// lineageProblems reports the newest earlier lineage that no Plan has released. A user releases a lineage with an
+// annotation on a Plan, which allows retention to delete its Backups.
 func (e *Etcd) lineageProblems() []problem {
 	var newest *protectionv1alpha1.Backup
 	var newestLineage string

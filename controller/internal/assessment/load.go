@@ -268,7 +268,8 @@ func (l *loader) addMember(member *etcdv1alpha2.EtcdMember) {
 	l.anyMemberReady[cluster.UID] = l.anyMemberReady[cluster.UID] || ready
 }
 
-// lineageFields returns the part of a cluster that package lineage reads.
+// lineageFields returns the part of a cluster from which package lineage finds the cluster's lineage. A lineage is one
+// EtcdCluster and the clusters restored from it.
 func lineageFields(cluster *etcdv1alpha2.EtcdCluster) *unstructured.Unstructured {
 	part := &etcdv1alpha2.EtcdCluster{
 		ObjectMeta: metav1.ObjectMeta{
@@ -299,6 +300,8 @@ func (l *loader) addBackupJob(job *backupsv1alpha1.BackupJob) {
 // addRestore keeps a restore that is running, has succeeded, or has failed after it changed the etcd.
 func (l *loader) addRestore(job *backupsv1alpha1.RestoreJob) {
 	conditions := job.Status.Conditions
+	// Before a restore deletes the cluster, it sets a fence: from then on, only that restore can create the
+	// EtcdCluster. The condition Deleted is set as soon as the deletion begins, at first to False.
 	fenced := status.Find(conditions, backupsv1alpha1.ConditionFenced)
 	deletionBegan := meta.FindStatusCondition(conditions, backupsv1alpha1.ConditionDeleted) != nil
 	restore := restoreSummary{
@@ -324,6 +327,7 @@ func (l *loader) addRestore(job *backupsv1alpha1.RestoreJob) {
 	l.restoresByBackup[backup] = append(l.restoresByBackup[backup], restore)
 }
 
+// addRefusedCommit records the Ready condition of an Etcd in GitOps mode, if its committed change has failed.
 func (l *loader) addRefusedCommit(committed *gitopsv1alpha1.Etcd) {
 	if committed.Status.GitOps.ChangeRequestStatus != gitopsv1alpha1.Failed {
 		return
@@ -338,6 +342,7 @@ func (l *loader) addAutoscaler(autoscaler *autoscalingv1alpha1.EtcdAutoscaler) {
 	l.autoscalersByNamespace[namespace] = append(l.autoscalersByNamespace[namespace], *autoscaler)
 }
 
+// addRequest keeps a request for its etcd. It lists an unfinished request as a pending approval or as an operation.
 func (l *loader) addRequest(request *opsv1alpha1.EtcdOpsRequest) {
 	key := client.ObjectKey{Namespace: request.Namespace, Name: request.Spec.ClusterRef.Name}
 	l.requestsByEtcd[key] = append(l.requestsByEtcd[key], request)
@@ -356,8 +361,8 @@ func (l *loader) addRequest(request *opsv1alpha1.EtcdOpsRequest) {
 	}
 }
 
-// needsUserApproval reports whether a request waits for a user. A request that only waits for a free slot does not,
-// because the controller will approve it.
+// needsUserApproval reports whether a request waits for an approval (AwaitsWord) that a user must give. If a request
+// only waits for a free slot, the controller will approve it.
 func needsUserApproval(request *opsv1alpha1.EtcdOpsRequest) bool {
 	withheld := request.ApprovalWithheld()
 	waitsForSlot := withheld != nil && withheld.Reason == opsv1alpha1.ReasonWaitingForSlot

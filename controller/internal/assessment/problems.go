@@ -128,11 +128,13 @@ func requestProblem(request *opsv1alpha1.EtcdOpsRequest, reason, what string) pr
 	return problemCausedBy("etcdops/"+request.Name, reason, what, request.Status.Message)
 }
 
-// stuckSince reports whether a request has made no progress for too long, and since when.
+// stuckSince reports whether a request has made no progress for too long, and since when. A request that waits for
+// approval (AwaitsWord) is not stuck.
 func (e *Etcd) stuckSince(request *opsv1alpha1.EtcdOpsRequest) (since time.Time, stuck bool) {
 	if request.Status.Phase.Terminal() || request.AwaitsWord() {
 		return time.Time{}, false
 	}
+	// CarriedBy names another request that applies this request's change together with its own.
 	doneByAnotherObject := request.Status.CarriedBy != "" || request.Status.RestoreJob != ""
 	if doneByAnotherObject {
 		return time.Time{}, false
@@ -154,6 +156,7 @@ func (e *Etcd) missingMemberProblems() []problem {
 	if condition == nil || condition.Reason != opsv1alpha1.ReasonWaitingForMember {
 		return nil
 	}
+	// If the operator sees the loss, the health reports it. During an operation, a missing member is expected.
 	alreadyExplained := !e.operatorSeesAllReady || e.disrupted
 	if alreadyExplained {
 		return nil

@@ -23,7 +23,8 @@ type Plan struct {
 	problem  string
 	schedule cron.Schedule
 	runs     dueRuns
-	// releasedLineages is the value of AnnotationReleaseLineages.
+	// releasedLineages is the value of AnnotationReleaseLineages. It names the earlier etcds whose Backups a user no
+	// longer needs.
 	releasedLineages string
 }
 
@@ -64,8 +65,9 @@ func (e *Etcd) needsScheduledBackups() bool {
 	return e.Health != protectionv1alpha1.ScaledToZero
 }
 
-// concludeProtection sets the protection, and must run after concludeHealth. listed means that both the Backups and
-// the Plans could be listed.
+// concludeProtection sets the protection, and must run after concludeHealth. listed means that both the Backups and the
+// Plans could be listed. It also sets the next run and the state of the change log. Of several problems, the first in
+// the switch determines the protection.
 func (e *Etcd) concludeProtection(listed bool) {
 	e.protectionHidden = !listed
 	e.concludeNextRun()

@@ -73,7 +73,8 @@ type SourceBackup struct {
 // Sources summarizes the sources of one control plane. A source is a Backup of an etcd that holds the control plane's
 // data. The Backups of a Kubernetes application are references to such sources.
 type Sources struct {
-	// NewestGood is the newest source that can be restored and is not a safety snapshot, or nil.
+	// NewestGood is the newest source that can be restored and is not a safety snapshot, or nil. A safety snapshot is
+	// the Backup that a restore takes of the data that it replaces.
 	NewestGood *SourceBackup
 
 	all     []sourceState
@@ -119,7 +120,8 @@ func (s Sources) RestorableAt(uid types.UID) time.Time {
 	return time.Unix(source.takenAt, 0)
 }
 
-// LineageOf returns the lineage that the source with this UID records, or "".
+// LineageOf returns the lineage that the source with this UID records, or "". A lineage is one EtcdCluster and the
+// clusters restored from it.
 func (s Sources) LineageOf(uid types.UID) string {
 	source, _ := s.find(uid)
 	return source.lineage
@@ -179,7 +181,8 @@ func (s *Sources) add(backup *backupsv1alpha1.Backup, restorable bool) {
 		return
 	}
 
-	// A restore of the application starts only from a restorable source, so only those count for its windows.
+	// A base is a Backup to which a restore can apply the change log. A restore of the application starts only from a
+	// restorable source, so only restorable sources count as bases for its windows.
 	if base, offered := logstate.OfferedBase(backup); offered {
 		s.bases = append(s.bases, base)
 	}
