@@ -43,7 +43,8 @@ func lookupAdvice(reason string, tables ...adviceTable) (advice, bool) {
 }
 
 // applyAdvice adds advice to a finding. etcd is the name of the etcd, or "" if that is not known. repeatArgs are the
-// plugin's arguments that repeat the operation, or nil. A command that needs a missing value is left out.
+// plugin's arguments that repeat the operation, or nil. If the advice's command needs one of these two values and that
+// value is missing, the finding gets only the text.
 func (w *walker) applyAdvice(f *Finding, a advice, etcd string, repeatArgs []string) {
 	if a.addFlag != "" && repeatArgs != nil {
 		args := append(slices.Clone(repeatArgs), a.addFlag)

@@ -22,12 +22,14 @@ func (w *walker) autoscalerOf(ctx context.Context, etcd string) *autoscalingv1al
 func (w *walker) describeAutoscaler(ctx context.Context, f *Finding, autoscaler *autoscalingv1alpha1.EtcdAutoscaler) {
 	etcd := autoscaler.Spec.EtcdRef.Name
 	f.setStateFromReady(autoscaler.Status.Conditions)
-	w.checkController(ctx, f, autoscaler, f.Reason == "")
+	neverReconciled := f.Reason == ""
+	w.checkController(ctx, f, autoscaler, neverReconciled)
 	for _, problem := range assessment.AutoscalerOf(autoscaler).Problems {
 		f.advise(problem, "")
 	}
 
-	// The cause may be in another object, according to the autoscaler's own reason or that of a resource that is short.
+	// A shortage is a resource that the autoscaler needs to grow, but cannot. The autoscaler's own reason and the
+	// reason of each shortage can point to a cause in another object.
 	shortages := autoscaler.Shortages()
 	reasons := sets.New(f.Reason)
 	for _, shortage := range shortages {

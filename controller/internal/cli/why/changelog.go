@@ -88,7 +88,7 @@ var changeLogAdvice = adviceTable{
 }
 
 // describeChangeLog adds a Plan's condition ChangeLog, and the advice for its reason. A log that is starting or waits
-// for its first base is a problem only if that lasts.
+// for its first base is a problem only if that lasts. A base is a Backup to which a restore can apply the log.
 func (w *walker) describeChangeLog(f *Finding, plan *backupsv1alpha1.Plan) {
 	condition := kinds.Condition(plan.Status.Conditions, backupsv1alpha1.ConditionChangeLog)
 	if condition.Type == "" {

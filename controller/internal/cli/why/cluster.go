@@ -84,13 +84,15 @@ func (w *walker) describeFence(ctx context.Context, f *Finding, etcd string) {
 
 // explainRunningRestoreOrRequest explains the restore or request that is working on an etcd, or returns nil.
 func (w *walker) explainRunningRestoreOrRequest(ctx context.Context, etcd string) *Finding {
-	running := w.findRunningOperation(ctx, etcd, nil)
+	running := w.findRunningOperation(ctx, etcd, nil) // No operation is ignored.
 	if running == nil || kinds.RefOf(running).Kind == kinds.BackupJob {
 		return nil
 	}
 	return w.explain(ctx, running)
 }
 
+// describeCluster describes an EtcdCluster. Its causes can be a running operation, the members that are not ready, a
+// blocked autoscaler, and the request that keeps the members from running the spec.
 func (w *walker) describeCluster(ctx context.Context, f *Finding, cluster *etcdv1alpha2.EtcdCluster) {
 	replicas := ptr.Deref(cluster.Spec.Replicas, etcdv1alpha2.DefaultReplicas)
 	available := kinds.Condition(cluster.Status.Conditions, etcdv1alpha2.ConditionAvailable)
@@ -156,6 +158,7 @@ func (w *walker) explainOutdatedMembers(ctx context.Context, cluster *etcdv1alph
 		if string(phase) != membersCurrent.Reason {
 			return false
 		}
+		// Blocks reports whether the request has failed, and thereby stops the rollout.
 		return isUnfinishedRollout(request) || legacy.Blocks(request, &membersCurrent)
 	})
 }

@@ -30,9 +30,11 @@ func (w *walker) describeDelegatedJob(f *Finding, job client.Object, repeatArgs 
 
 	a, _ := lookupAdvice(state.Reason, restoreAdvice, recoveryAdvice, jobAdvice)
 	repeatArgs = withoutArg(repeatArgs, a.dropFlag)
+	flagOverridesRefusal := strings.HasPrefix(a.addFlag, "--allow-")
 	switch {
-	case strings.HasPrefix(a.addFlag, "--allow-"):
-		w.applyAdvice(f, a, "", repeatArgs)
+	case flagOverridesRefusal:
+		const unknownEtcd = ""
+		w.applyAdvice(f, a, unknownEtcd, repeatArgs)
 	case !a.noRetry:
 		f.setRetry(startAnother, w.Hints.Plugin(repeatArgs...))
 	}

@@ -45,7 +45,8 @@ func (w *walker) explainLockHolder(ctx context.Context, waiter operation) *Findi
 	return f
 }
 
-// blocksQueue reports whether an unfinished request waits for something other than an approval or the lock.
+// blocksQueue reports whether an unfinished request waits for something other than an approval (AwaitsWord) or the
+// lock.
 func blocksQueue(request *opsv1alpha1.EtcdOpsRequest) bool {
 	state := kinds.StateOf(request)
 	if state.Ended || request.AwaitsWord() {
@@ -72,7 +73,8 @@ func (w *walker) readLeaseHolder(ctx context.Context, etcd string) (holder clien
 	kind := kinds.Lookup(claim.Kind, kinds.Operations)
 	if kind == nil {
 		f := &Finding{Kind: "Lease", Name: lease.Name, State: "held by " + claim.String()}
-		// The command only clears the holder. Deleting the Lease would also drop the fence and the highest revision.
+		// The command only clears the holder. Deleting the Lease would also drop what else it records: the highest
+		// revision, and the fence that lets only a restore create the cluster.
 		f.advise("The controller ignores an unknown holder after 24 hours. "+
 			"If you know that it has ended, release the lock now:",
 			w.Hints.Kubectl("patch", "lease", lease.Name, "--type=merge", "-p", `{"spec":{"holderIdentity":null}}`))
@@ -90,16 +92,16 @@ func (w *walker) readLeaseHolder(ctx context.Context, etcd string) (holder clien
 	return holder, nil
 }
 
-// findRunningOperation returns an operation that is working on the etcd, or nil. It ignores the operation except, which
-// may be nil.
-func (w *walker) findRunningOperation(ctx context.Context, etcd string, except client.Object) client.Object {
+// findRunningOperation returns an operation that is working on the etcd, or nil. If ignored is not nil, that operation
+// does not count.
+func (w *walker) findRunningOperation(ctx context.Context, etcd string, ignored client.Object) client.Object {
 	isRunningOnEtcd := func(candidate client.Object) bool {
 		state := kinds.StateOf(candidate)
 		inProgress := state.Started && !state.Ended
 		if !inProgress || state.Reason == backupsv1alpha1.ReasonWaitingForLock {
 			return false
 		}
-		if except != nil && candidate.GetUID() == except.GetUID() {
+		if ignored != nil && candidate.GetUID() == ignored.GetUID() {
 			return false
 		}
 		return w.holdsLockOf(ctx, candidate, etcd)
@@ -118,7 +120,8 @@ func (w *walker) findRunningOperation(ctx context.Context, etcd string, except c
 func (w *walker) holdsLockOf(ctx context.Context, started client.Object, etcd string) bool {
 	switch started := started.(type) {
 	case *opsv1alpha1.EtcdOpsRequest:
-		// A carried request leaves the lock to the request that applies its change.
+		// The reason Carried means that another request applies this request's change. That other request holds the
+		// lock.
 		return started.Spec.ClusterRef.Name == etcd && kinds.StateOf(started).Reason != opsv1alpha1.ReasonCarried
 	case *backupsv1alpha1.BackupJob:
 		// A BackupJob takes the lock only for its snapshot.

@@ -28,7 +28,8 @@ const (
 )
 
 // describeLog adds the end of a container's log to the finding of its Pod. If the log of a running member names an
-// alarm, that alarm becomes the finding's reason.
+// alarm, that alarm becomes the finding's reason. usePreviousLog selects the log from before the container's last
+// restart.
 func (w *walker) describeLog(
 	ctx context.Context, f *Finding, pod *corev1.Pod, container *corev1.ContainerStatus, usePreviousLog bool,
 ) {

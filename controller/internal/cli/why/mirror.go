@@ -41,9 +41,11 @@ func (w *walker) describeCopies(ctx context.Context, f *Finding, backup *backups
 	}
 }
 
+// describeMirror describes a BackupMirror, with the same findings as the command "check".
 func (w *walker) describeMirror(ctx context.Context, f *Finding, mirror *mirrorv1alpha1.BackupMirror) {
 	f.setStateFromReady(mirror.Status.Conditions)
-	w.checkController(ctx, f, mirror, f.Reason == "")
+	neverReconciled := f.Reason == ""
+	w.checkController(ctx, f, mirror, neverReconciled)
 
 	failures, warnings := fleet.MirrorFindings(mirror, w.Now)
 	// The finding's own reason and message already show the Ready condition.

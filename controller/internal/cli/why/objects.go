@@ -13,6 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 )
 
+// describeBackup describes a Backup: its phase, the advice for its conditions, and its verification.
 func (w *walker) describeBackup(f *Finding, backup *backupsv1alpha1.Backup) {
 	f.setStateFromReady(backup.Status.Conditions)
 	f.State = cmp.Or(string(backup.Status.Phase), stateNoStatus)
@@ -23,7 +24,8 @@ func (w *walker) describeBackup(f *Finding, backup *backupsv1alpha1.Backup) {
 
 	etcd := backup.Spec.ApplicationRef.Name
 	for _, condition := range backup.Status.Conditions {
-		// An import seals no keys, so there is nothing to advise about them.
+		// This condition is about the CA and service-account keys that a backup stores in encrypted form. An import
+		// stores no such keys, so there is nothing to advise about them.
 		if condition.Type == backupsv1alpha1.ConditionKeysSealed && backupsv1alpha1.IsImported(backup) {
 			continue
 		}
@@ -65,6 +67,7 @@ func (w *walker) describeVerification(f *Finding, backup *backupsv1alpha1.Backup
 }
 
 func (w *walker) describePlan(ctx context.Context, f *Finding, plan *backupsv1alpha1.Plan) {
+	// A delegated Plan backs up a Kubernetes application, through the etcd that the application uses.
 	if plan.IsDelegated() {
 		w.describeDelegatedPlan(ctx, f, plan)
 		return
@@ -76,7 +79,8 @@ func (w *walker) describePlan(ctx context.Context, f *Finding, plan *backupsv1al
 	etcd := plan.Spec.ApplicationRef.Name
 
 	f.setStateFromReady(plan.Status.Conditions)
-	w.checkController(ctx, f, plan, f.Reason == "")
+	neverReconciled := f.Reason == ""
+	w.checkController(ctx, f, plan, neverReconciled)
 	for _, condition := range plan.Status.Conditions {
 		w.adviseOnCondition(f, condition, etcd, planAdvice)
 	}

@@ -55,7 +55,8 @@ func (w *walker) describeOperation(ctx context.Context, f *Finding, op operation
 		return state
 	}
 
-	w.checkController(ctx, f, op.object, state.Reason == "")
+	neverReconciled := state.Reason == ""
+	w.checkController(ctx, f, op.object, neverReconciled)
 	if state.Reason == backupsv1alpha1.ReasonWaitingForLock {
 		f.addCauses(w.explainLockHolder(ctx, op))
 	}
@@ -163,6 +164,7 @@ func describeUnservedKind(f *Finding, kind, message string) {
 }
 
 func (w *walker) describeRestoreJob(ctx context.Context, f *Finding, job *backupsv1alpha1.RestoreJob) {
+	// A delegated job is of a Kubernetes application. The controller passes it on to a job of the application's etcd.
 	if job.IsDelegated() {
 		w.describeDelegatedJob(f, job, restoreArgs(job))
 		return
@@ -181,6 +183,7 @@ func (w *walker) describeRestoreJob(ctx context.Context, f *Finding, job *backup
 	}
 
 	state := w.describeOperation(ctx, f, op)
+	// A committed restore can no longer be aborted by deleting its job.
 	if state.Committed && !state.Ended {
 		w.disrupting = true
 	}
@@ -222,7 +225,8 @@ func restoreArgs(job *backupsv1alpha1.RestoreJob) []string {
 		return nil
 	}
 
-	// An undelete does not pause the control plane by default.
+	// An undelete does not pause the control plane by default. So if it was refused for that reason, the repeated
+	// command must ask for the pause.
 	isUndelete := options[restoreflags.Undelete] != nil
 	if isUndelete && kinds.StateOf(job).Reason == backupsv1alpha1.ReasonPauseNeeded {
 		flags = append(flags, "--pause-control-plane")
@@ -230,7 +234,8 @@ func restoreArgs(job *backupsv1alpha1.RestoreJob) []string {
 	return append([]string{"restore", job.Spec.BackupRef.Name}, flags...)
 }
 
-// leftBehind describes what a failed restore has left: the safety snapshot, the suspension and the fence.
+// leftBehind describes what a failed restore has left: the safety snapshot of the previous data, the suspension of the
+// HelmRelease, and the fence that lets only a restore create the cluster.
 func leftBehind(conditions []metav1.Condition) []string {
 	var lines []string
 	for _, c := range conditions {

@@ -16,6 +16,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 )
 
+// explainPod explains a Pod. It looks in turn at the Pod's node, its scheduling, the start of its containers, and the
+// log of a container that fails.
 func (w *walker) explainPod(ctx context.Context, pod *corev1.Pod) *Finding {
 	diagnosis := redact(pods.Diagnose(pod, w.Now))
 	f := &Finding{

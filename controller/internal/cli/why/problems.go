@@ -19,7 +19,7 @@ type problemFilter func(protectionv1alpha1.Problem) bool
 
 // etcdProblems returns those problems of the object's etcd that concern the object. They come from the assessment.
 func (w *walker) etcdProblems(ctx context.Context, ref kinds.Ref, object client.Object) []string {
-	etcdName, concernsObject := w.problemScope(ctx, ref, object)
+	etcdName, concernsObject := w.etcdAndProblemFilter(ctx, ref, object)
 	if etcdName == "" || w.Etcds == nil {
 		return nil
 	}
@@ -46,9 +46,11 @@ func (w *walker) etcdProblems(ctx context.Context, ref kinds.Ref, object client.
 	return found
 }
 
-// problemScope returns the name of an object's etcd, and which problems of that etcd concern the object. The name is
-// empty if no problem does.
-func (w *walker) problemScope(ctx context.Context, ref kinds.Ref, object client.Object) (string, problemFilter) {
+// etcdAndProblemFilter returns the name of an object's etcd, and a filter for the problems of that etcd that concern
+// the object. The name is empty if no problem concerns the object.
+func (w *walker) etcdAndProblemFilter(
+	ctx context.Context, ref kinds.Ref, object client.Object,
+) (string, problemFilter) {
 	if ref.Kind == kinds.Cluster || ref.Kind == kinds.Etcd {
 		return ref.Name, func(protectionv1alpha1.Problem) bool { return true }
 	}

@@ -17,6 +17,8 @@ import (
 // defaultMemberTimeout is the default of spec.timeout in the CRD of EtcdOpsRequests.
 const defaultMemberTimeout = 10 * time.Minute
 
+// describeRequest describes an EtcdOpsRequest, says how to continue from its phase, and adds the object that it depends
+// on.
 func (w *walker) describeRequest(ctx context.Context, f *Finding, request *opsv1alpha1.EtcdOpsRequest) {
 	etcd := request.Spec.ClusterRef.Name
 	state := w.describeOperation(ctx, f, operation{
@@ -37,8 +39,9 @@ func (w *walker) describeRequest(ctx context.Context, f *Finding, request *opsv1
 
 	phase := request.Status.Phase
 	endedWithProblem := f.Problem && state.Ended
+	waitsForApproval := phase == opsv1alpha1.Proposed && request.AwaitsWord()
 	switch {
-	case phase == opsv1alpha1.Proposed && request.AwaitsWord():
+	case waitsForApproval:
 		w.describeProposal(f, request)
 	case phase == opsv1alpha1.Skipped:
 		f.Problem = false
@@ -157,6 +160,7 @@ func compareRolloutOrder(a, b *opsv1alpha1.EtcdOpsRequest) int {
 
 // rolloutRank returns the position of a request's type in a rollout. The types that roll out no edit come last.
 func rolloutRank(request *opsv1alpha1.EtcdOpsRequest) int {
+	// Rank is negative for the types that roll out no edit.
 	rank := specdiff.Rank(request.Spec.Type)
 	if rank < 0 {
 		return math.MaxInt

@@ -98,8 +98,9 @@ type walker struct {
 // ageOf returns the time that has passed since t.
 func (w *walker) ageOf(t time.Time) time.Duration { return w.Now.Sub(t) }
 
-// explainMissingObject explains an object that does not exist, by the object that would create it or that the user
-// probably meant. It returns nil if there is nothing more to say than that the object does not exist.
+// explainMissingObject explains an object that does not exist. The explanation is about its terminating namespace, the
+// object that would create it, or the object that the user probably meant. It returns nil if there is nothing more to
+// say than that the object does not exist.
 func (w *walker) explainMissingObject(ctx context.Context, ref kinds.Ref) *Finding {
 	if namespace := w.explainTerminatingNamespace(ctx); namespace != nil {
 		return namespace

@@ -31,8 +31,9 @@ const (
 // controllerName is the label app.kubernetes.io/name of the controller's Deployment and Pods.
 const controllerName = "etcd-controller"
 
-// checkController adds the controller as a cause of an object's finding, if the controller is not available.
-// neverReconciled means that the object has no status. That becomes a problem of the object after a short time.
+// checkController checks whether the controller works on an object. neverReconciled means that the object has no
+// status, which makes its finding a problem after maxPickUpTime. If the controller's Deployment is not available,
+// checkController adds that Deployment as a cause.
 func (w *walker) checkController(ctx context.Context, f *Finding, object client.Object, neverReconciled bool) {
 	createdAt := object.GetCreationTimestamp().Time
 	if neverReconciled && w.ageOf(createdAt) > maxPickUpTime {
@@ -148,7 +149,8 @@ func (w *walker) explainSnapshotJob(ctx context.Context, name string) *Finding {
 		return f
 	}
 
-	// A Job that has not failed and is known to have no Pod gets an event that says why.
+	// If a Job cannot create its Pod, a Warning event says why. That event is the cause only if the list has shown that
+	// there is no Pod, and the Job has not failed.
 	warning := w.lastWarning(ctx, job)
 	waitsForPod := err == nil && !f.Problem
 	if waitsForPod && warning != "" {
