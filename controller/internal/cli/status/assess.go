@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
@@ -16,12 +17,12 @@ import (
 func assessAll(
 	ctx context.Context, env *command.Env, source fleet.Source, omitted *command.Omissions,
 ) ([]*fleet.Etcd, error) {
-	stored, storedErr := source.Stored(ctx, "")
+	stored, storedErr := source.Stored(ctx, metav1.NamespaceAll)
 	if len(stored) > 0 && storedErr == nil {
 		return stored, nil
 	}
 
-	loaded, loadErr := source.Load(ctx, "", omitted)
+	loaded, loadErr := source.Load(ctx, metav1.NamespaceAll, omitted)
 	objectsUnreadable := loadErr != nil || slices.ContainsFunc(loaded, fleet.IsIncomplete)
 	if objectsUnreadable && len(stored) > 0 {
 		return stored, storedErr
@@ -48,6 +49,7 @@ func assessOne(
 		incomplete := loaded == nil || loaded.Incomplete
 		switch {
 		case incomplete && stored != nil:
+			// The stored assessment lacks nothing, so the missing permissions no longer matter.
 			*omitted = command.Omissions{}
 			return stored, nil
 		case incomplete:

@@ -49,7 +49,8 @@ func formatLogState(log *protectionv1alpha1.ChangeLog, now time.Time) string {
 	}
 }
 
-// printWindows prints the newest restorable windows, and the gap after each. The times have the format of --to.
+// printWindows prints the newest windows, and the gap after each. A window is a period in which any moment can be
+// restored, and its bases are the Backups from which such a restore starts. The times have the format of --to.
 func printWindows(t *terminal.Terminal, log *protectionv1alpha1.ChangeLog, now time.Time) {
 	if log == nil || len(log.Windows) == 0 {
 		return

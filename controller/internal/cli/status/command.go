@@ -98,7 +98,8 @@ func runAll(ctx context.Context, env *command.Env, opts options) error {
 		return err
 	}
 
-	// Failed readiness probes show an alarm before the assessments do.
+	// Failed readiness probes show an alarm before the assessments do. So an etcd whose members have just failed their
+	// probes is assessed again.
 	probesCtx, cancel := context.WithTimeout(ctx, probesTimeout)
 	defer cancel()
 	const recentAlarms = "alarms of the last 20 seconds"
@@ -138,7 +139,8 @@ func runOne(ctx context.Context, env *command.Env, opts options) error {
 		return err
 	}
 	name := opts.target.Etcd
-	if name == "" {
+	isKubernetesApplication := name == ""
+	if isKubernetesApplication {
 		return runKubernetes(ctx, env, namespace, opts)
 	}
 

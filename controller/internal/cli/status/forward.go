@@ -36,8 +36,9 @@ func (c *collector) withPortForward(ctx context.Context, m *member, use func(etc
 	defer close(stop)
 	ready := make(chan struct{})
 	addresses := []string{"127.0.0.1"}
+	clientPort := members.MemberTarget(m.host, nil).Port // The port does not depend on the TLS configuration.
 	// The local port 0 makes the system choose a free port.
-	ports := []string{fmt.Sprintf("0:%d", members.MemberTarget(m.host, nil).Port)}
+	ports := []string{fmt.Sprintf("0:%d", clientPort)}
 	forwarder, err := portforward.NewOnAddressesForStreaming(
 		streamDialer, addresses, ports, stop, ready, io.Discard, io.Discard)
 	if err != nil {
@@ -88,6 +89,7 @@ func (c *collector) portForwardDialer(pod string) (httpstream.Dialer, error) {
 	if err != nil {
 		return nil, err
 	}
+	// A port-forward is a stream, so --request-timeout does not apply. withPortForward limits the time for opening it.
 	config.Timeout = 0
 	core, err := corev1client.NewForConfig(config)
 	if err != nil {

@@ -60,6 +60,7 @@ func runKubernetes(ctx context.Context, env *command.Env, namespace string, opts
 	return nil
 }
 
+// readApplication reads the stored assessment of a Kubernetes application, and adds its newest Backup and its Plans.
 func readApplication(ctx context.Context, source fleet.Source, key client.ObjectKey) (*application, error) {
 	assessed, err := source.Application(ctx, key)
 	if err != nil {
@@ -106,6 +107,7 @@ func readApplication(ctx context.Context, source fleet.Source, key client.Object
 }
 
 // newestReference returns the application's newest Backup, or nil. It cannot tell whether that Backup can be restored.
+// The Backups of an application are called references, because they refer to Backups of its etcd.
 func newestReference(
 	ctx context.Context, reader client.Reader, key client.ObjectKey,
 ) (*protectionv1alpha1.ApplicationBackup, error) {
@@ -125,7 +127,8 @@ func newestReference(
 	}, nil
 }
 
-// addPlan adds the conditions and the first problem of a Plan, if the Plan backs up this application.
+// addPlan adds the conditions and the first problem of a Plan, if the Plan backs up this application. Such a Plan is
+// called delegated, because the application's etcd takes the snapshots.
 func (a *application) addPlan(plan *backupsv1alpha1.Plan) {
 	if !plan.IsDelegated() || plan.Spec.ApplicationRef.Name != a.Kubernetes {
 		return

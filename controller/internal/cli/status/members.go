@@ -39,6 +39,7 @@ func (c *collector) askMembers(
 		return
 	}
 	c.cluster = rawCluster
+	// The key counts use this connector later. It reuses the TLS configuration, so the Secrets are read only once.
 	c.connector = members.Connector{
 		Reader: c,
 		TLS:    func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return tlsConfig, nil },
@@ -50,8 +51,8 @@ func (c *collector) askMembers(
 		probes[i], failures[i] = c.probeMember(ctx, running[i], cluster, tlsConfig)
 	})
 
-	// If no member has answered, the port-forwards are as likely to be broken as all the members. So the members do not
-	// count as down.
+	// If no member has answered, broken port-forwards are as likely as an outage of all members. So the report then
+	// gets a note, and the members do not count as down.
 	anyAnswered := slices.Contains(failures, nil)
 	if !anyAnswered {
 		c.noteFailure(what, failures[0])

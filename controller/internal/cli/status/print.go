@@ -203,6 +203,7 @@ func (r *report) printControlPlanes(t *terminal.Terminal) {
 		share := emptyCell
 		if plane.DataBytes != nil {
 			data = text.Size(*plane.DataBytes)
+			// The lower bound avoids a division by zero if the Backup has no data.
 			total := max(*r.DataBytes, 1)
 			share = fmt.Sprintf("%.0f%%", 100*float64(*plane.DataBytes)/float64(total))
 		}

@@ -14,7 +14,7 @@ const nearQuotaPercent = 80
 func (r *report) listProblems() {
 	r.explainAlarms()
 	for _, problem := range r.Attention {
-		// explainAlarms has said more about an alarm than the assessment does.
+		// The assessment's problem for an alarm is left out, because explainAlarms has added a more detailed problem.
 		if problem.Reason != string(protectionv1alpha1.Alarm) {
 			r.Problems = append(r.Problems, r.Describe(problem))
 		}
@@ -58,6 +58,7 @@ func (r *report) explainAlarms() {
 		case a.Type == observed.AlarmNoSpace:
 			noSpace = true
 		case a.Type == observed.AlarmCorrupt && a.Member != "":
+			// CommandOn would add --etcd, which replace-member does not need: it finds the etcd from the member.
 			r.problemf("Alarm CORRUPT: the data of member %s differs from the others. Run: %s",
 				a.Member, r.Command("ops", "replace-member", a.Member))
 		default:

@@ -127,7 +127,8 @@ type collector struct {
 	connector members.Connector
 }
 
-// noteFailure records that a part of the report could not be read.
+// noteFailure records that a part of the report could not be read. A missing RBAC permission goes into c.omitted, and
+// any other error into c.errors.
 func (c *collector) noteFailure(what string, err error) {
 	if c.firstError == nil {
 		c.firstError = err
@@ -156,7 +157,8 @@ func (c *collector) readReport(
 	r.Etcd = assessed
 	c.omitted.Add(omitted.List()...)
 
-	// If the health is unknown, its problem already has the same cause.
+	// Without the controller's inspection, problems with certificates cannot be shown. The note is left out if the
+	// health is unknown, because the problem for that health names the same cause.
 	if why := r.WhyNotInspected(); why != "" && r.Health != protectionv1alpha1.HealthUnknown {
 		c.errors = append(c.errors, "problems with certificates: "+why)
 	}
@@ -353,7 +355,9 @@ func (c *collector) readSizes(ctx context.Context, r *report) {
 
 	r.DataBytes = &sizes.Total
 	for _, plane := range r.ControlPlanes {
-		if bytes, listed := sizes.Roots[strings.Trim(plane.prefix, "/")]; listed {
+		// The sizes are recorded by root, which is the first segment of a key.
+		root := strings.Trim(plane.prefix, "/")
+		if bytes, listed := sizes.Roots[root]; listed {
 			plane.DataBytes = &bytes
 		}
 	}
