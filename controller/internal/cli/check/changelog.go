@@ -30,6 +30,7 @@ func (c *checker) checkChangeLogs(ctx context.Context, r *result) error {
 		}
 		logs++
 		logsBehind.addProblems(e, protectionv1alpha1.AreaChangeLog)
+		// A window is a period in which any moment can be restored. A log that is behind has been reported already.
 		if !e.ChangeLog.Behind && len(e.ChangeLog.Windows) == 0 {
 			r.warnf("%s/%s cannot be restored to a time yet: %s", e.Namespace, e.Name, e.ChangeLog.Message)
 		}

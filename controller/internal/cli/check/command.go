@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -82,7 +83,7 @@ func runCheck(ctx context.Context, env *command.Env, allNamespaces bool, output 
 	case err != nil:
 		return err
 	case allNamespaces:
-		namespace = ""
+		namespace = metav1.NamespaceAll
 	}
 
 	results := newChecker(ctx, c, source, namespace).run(ctx)

@@ -191,6 +191,7 @@ func (c *checker) restorableMinors(ctx context.Context, controller, operator *ap
 		Mapper:        c.RESTMapper(),
 		DefaultMinors: strings.Fields(strings.ReplaceAll(configured, ",", " ")),
 	}
+	// Only with this flag does the controller look at the operator's version. Otherwise it uses the configured minors.
 	if flagOf(controller, "operator-deployment") != "" {
 		capabilities.Deployment = client.ObjectKeyFromObject(operator)
 	}

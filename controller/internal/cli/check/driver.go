@@ -47,13 +47,15 @@ func RestoreDriver(ctx context.Context, r client.Reader, backup *backupsv1alpha1
 }
 
 // requireSignOfController returns an error unless the Backups in a tenant's namespace show that the etcd-controller is
-// installed. Only that controller creates references, and sets the label with a Backup's verification.
+// installed. Only that controller sets LabelProof, which has the result of a Backup's verification. And only that
+// controller creates references, which are the Backups of Kubernetes applications.
 func requireSignOfController(ctx context.Context, r client.Reader, backup *backupsv1alpha1.Backup) error {
 	if backup.Labels[backupsv1alpha1.LabelProof] != "" || backupstrategy.IsReference(backup) {
 		return nil
 	}
 
-	// Of the built-in driver's Backups, the controller labels only the newest. So any labeled Backup counts.
+	// This Backup may be an older one of the built-in driver, and the controller labels only the newest of those. So
+	// the label on any Backup in the namespace counts.
 	labeled := &backupsv1alpha1.BackupList{}
 	err := r.List(ctx, labeled,
 		client.InNamespace(backup.Namespace), client.HasLabels{backupsv1alpha1.LabelProof}, client.Limit(1))

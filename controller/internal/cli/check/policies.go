@@ -40,12 +40,14 @@ var policies = map[string]admissionv1.ValidationAction{
 	"etcd-restore-options":      admissionv1.Deny,
 }
 
+// isTakeoverPolicy reports whether a policy is one of those that keep other backup drivers away from the jobs of etcds.
 func isTakeoverPolicy(shortName string) bool {
 	return strings.HasPrefix(shortName, "etcd-takeover")
 }
 
 // policyMayBeMissing reports whether a sound installation can lack a policy. takeoverNeeded means that Cozystack's
-// built-in driver is running. currentChart means that the installed chart is known not to be an earlier one.
+// built-in driver is running. currentChart means that the installed chart is known to be recent enough to have the
+// policies etcd-takeover-classes and etcd-restore-options.
 func policyMayBeMissing(shortName string, takeoverNeeded, currentChart bool) bool {
 	if isTakeoverPolicy(shortName) && !takeoverNeeded {
 		return true
@@ -61,7 +63,8 @@ func policyMayBeMissing(shortName string, takeoverNeeded, currentChart bool) boo
 	}
 }
 
-// checkPolicies checks that the chart's admission policies exist, and are bound with the right action.
+// checkPolicies checks that the chart's admission policies exist, and are bound with the right action. It also checks
+// that the policy for volume readers allows their image.
 func (c *checker) checkPolicies(ctx context.Context, r *result) error {
 	exists := map[string]bool{}
 	currentChart := false
@@ -69,7 +72,7 @@ func (c *checker) checkPolicies(ctx context.Context, r *result) error {
 		exists[policy.Name] = true
 		switch policy.Name {
 		case takeoverPolicy:
-			// Only this policy shows that the chart is not an earlier one.
+			// The only sign of a recent chart is that this policy has a condition.
 			currentChart = takeoverCondition(policy) != ""
 		case "etcd-volume-reader" + policySuffix:
 			c.checkReaderImage(ctx, r, policy)

@@ -12,6 +12,7 @@ import (
 	authorizationv1 "k8s.io/api/authorization/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
@@ -66,13 +67,13 @@ func chartPermissions(namespace string) ([]permission, error) {
 			return nil, fmt.Errorf("read the embedded roles: %w", err)
 		}
 
-		scope := namespace
+		ruleNamespace := namespace
 		if role.Kind == "ClusterRole" {
-			scope = ""
+			ruleNamespace = metav1.NamespaceAll
 		}
 		for _, rule := range role.Rules {
 			if len(rule.ResourceNames) == 0 {
-				all = append(all, permissionsOf(rule, scope)...)
+				all = append(all, permissionsOf(rule, ruleNamespace)...)
 			}
 		}
 	}
@@ -117,6 +118,7 @@ func (c *checker) withoutUnneededPermissions(permissions []permission) []permiss
 
 // isKindMissing reports whether the API server is known not to serve an object's kind.
 func (c *checker) isKindMissing(object client.Object) bool {
+	// Only the error matters: the client looks the kind up to answer this question.
 	_, err := c.IsObjectNamespaced(object)
 	return meta.IsNoMatchError(err)
 }

@@ -87,7 +87,8 @@ func (c *checker) checkClasses(ctx context.Context, r *result) (map[string]class
 	entries := map[string]classEntry{}
 	for i := range classes.Items {
 		class := &classes.Items[i]
-		resolved, err := backupstrategy.Resolve(class, command.Application(""))
+		anyEtcd := command.Application("") // A class selects its entry by the kind, and not by the name.
+		resolved, err := backupstrategy.Resolve(class, anyEtcd)
 		if err != nil {
 			// The class has no entry for etcds.
 			continue
@@ -136,12 +137,15 @@ func checkDestinations(r *result, e *fleet.Etcd, entries map[string]classEntry) 
 				"Create it, or correct backupClassName.", e.Namespace, plan.Name, plan.Class)
 			continue
 		}
+		// checkClasses has reported the missing or invalid strategy.
 		if entry.strategy == nil {
 			// checkClasses has reported this.
 			continue
 		}
 
-		application := backupstrategy.Application(command.Application(e.Name), e.Namespace, nil)
+		// The strategy's template is rendered with the etcd's name and namespace, but without its chart values.
+		var noChartValues map[string]any
+		application := backupstrategy.Application(command.Application(e.Name), e.Namespace, noChartValues)
 		destination, err := backupstrategy.Render(entry.strategy.Spec.Template, application, entry.parameters)
 		if err != nil {
 			r.failf("Plan %s/%s: %s. Correct strategy %s.", e.Namespace, plan.Name, err, entry.strategy.Name)

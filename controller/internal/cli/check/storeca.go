@@ -51,8 +51,10 @@ func (c *checker) tryMountingCABundle(ctx context.Context, namespace string) err
 	if _, err := storeca.FindPolicy(ctx, c); err != nil {
 		return err
 	}
+	// The Pods are created only in a dry run, so nothing contacts this endpoint.
+	const placeholderEndpoint = "https://s3.example"
 	for _, agent := range []etcdoperator.Agent{etcdoperator.SnapshotAgent, etcdoperator.RestoreAgent} {
-		if err := storeca.CheckMounted(ctx, c, namespace, agent, "https://s3.example"); err != nil {
+		if err := storeca.CheckMounted(ctx, c, namespace, agent, placeholderEndpoint); err != nil {
 			return err
 		}
 	}
@@ -112,6 +114,7 @@ func (c *checker) checkCACopies(ctx context.Context, r *result, controller *apps
 
 	copies := apis.MetadataList(corev1.SchemeGroupVersion.WithKind("ConfigMap"))
 	options := []client.ListOption{client.MatchingFields{"metadata.name": storeca.ConfigMapName}}
+	// If all etcds are in one namespace, it is enough to list that namespace.
 	if namespacesWithoutCopy.Len() == 1 {
 		options = append(options, client.InNamespace(etcds[0].Namespace))
 	}

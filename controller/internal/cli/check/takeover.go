@@ -28,8 +28,8 @@ const (
 type takeoverState int
 
 const (
-	// takeoverBuiltInAtMost means that the policies are missing, or are those of an earlier chart. They block no other
-	// ServiceAccount than builtInAccount.
+	// takeoverBuiltInAtMost means that the policies are missing, or are those of an earlier chart. At most
+	// builtInAccount is blocked then.
 	takeoverBuiltInAtMost takeoverState = iota
 	// takeoverPending means that the policies have no effect yet, because the controller has never been ready.
 	takeoverPending

@@ -114,7 +114,8 @@ func controllerVersion(ctx context.Context, reader client.Reader, namespace stri
 		return "", fmt.Errorf("read the controller's version: %w", err)
 	}
 
-	// An expired Lease has the version of a controller that no longer runs.
+	// The version counts only while the Lease is renewed, because an expired Lease has the version of a controller that
+	// no longer runs. As in package fleet, a renewal far in the future does not count either.
 	duration := time.Duration(ptr.Deref(lease.Spec.LeaseDurationSeconds, 0)) * time.Second
 	renewed := lease.Spec.RenewTime != nil && now.Sub(lease.Spec.RenewTime.Time).Abs() <= duration
 	if !renewed {
