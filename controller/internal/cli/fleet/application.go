@@ -23,6 +23,7 @@ func (s Source) Application(
 ) (protectionv1alpha1.ApplicationAssessment, error) {
 	const noVerdict = "the controller has no verdict on this application. Write its name without \"kubernetes-\", " +
 		"and wait until it is installed. If it is, ask an administrator to check the controller"
+	// A Get with an invalid name would fail with another error than NotFound.
 	if !backupsv1alpha1.PossibleName(key.Name) {
 		return unknownBecause(noVerdict), nil
 	}
@@ -42,6 +43,7 @@ func (s Source) Application(
 		return protectionv1alpha1.ApplicationAssessment{}, fmt.Errorf("read KubernetesProtection %s: %w", key, err)
 	}
 
+	// The controller writes its namespace into each KubernetesProtection. An object without one has no verdict yet.
 	createdByUser := !backupsv1alpha1.PossibleName(stored.Status.ControllerNamespace)
 	if createdByUser {
 		return unknownBecause(noVerdict), nil
@@ -70,7 +72,8 @@ func (s Source) whyNotCurrent(ctx context.Context, stored *protectionv1alpha1.Ku
 		return "", err
 	}
 
-	// Earlier releases renew the Lease too, but do not set this annotation.
+	// This annotation lists the KubernetesProtections that the controller cannot update. Earlier releases renew the
+	// Lease too, but do not set the annotation.
 	outdatedUIDs, maintained := lease.Annotations[protectionv1alpha1.AnnotationOutdatedKubernetes]
 	if !maintained {
 		return "the running controller does not update KubernetesProtections", nil

@@ -83,11 +83,13 @@ func NewSource(env *command.Env) (Source, error) {
 		return Source{}, err
 	}
 
+	// Each suggested command gets the namespace of its own etcd.
+	const noNamespace = ""
 	return Source{
 		Reader:     c,
 		EachBackup: backups.Each,
 		Now:        env.Now(),
-		Hints:      hint.NewScope(env.Flags, ""),
+		Hints:      hint.NewScope(env.Flags, noNamespace),
 	}, nil
 }
 
@@ -118,7 +120,9 @@ func (s Source) Reassess(ctx context.Context, etcds []*Etcd) []*Etcd {
 
 	reassessed := map[client.ObjectKey]*Etcd{}
 	for namespace := range namespaces {
-		loaded, _ := s.Load(ctx, namespace, &command.Omissions{})
+		// If the objects cannot be read, the earlier assessment stays. So errors and omissions are not reported.
+		var ignoredOmissions command.Omissions
+		loaded, _ := s.Load(ctx, namespace, &ignoredOmissions)
 		for _, e := range loaded {
 			reassessed[e.key()] = e
 		}
@@ -140,7 +144,8 @@ func (s Source) each(
 	return command.Each(ctx, s.Reader, empty, visit, opts...)
 }
 
-// completeAndSort adds what only the plugin knows to the assessments, and puts the most urgent etcds first.
+// completeAndSort adds to each assessment how far its change log is stored, and the user's connection flags. It puts
+// the most urgent etcds first.
 func (s Source) completeAndSort(ctx context.Context, assessed []*assessment.Etcd) ([]*Etcd, error) {
 	if err := s.readHeads(ctx, assessed); err != nil {
 		return nil, fmt.Errorf("read the heads of the change logs: %w", err)

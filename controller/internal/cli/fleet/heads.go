@@ -50,6 +50,7 @@ func (s Source) visitLogConfigMaps(ctx context.Context, keys []client.ObjectKey,
 		return command.Each(ctx, s.Reader, &corev1.ConfigMapList{}, visit, client.HasLabels{logstate.Label})
 	}
 
+	// The controller's namespace may be unknown, or invalid because it comes from a Backup's annotation.
 	if !backupsv1alpha1.PossibleName(keys[0].Namespace) {
 		return nil
 	}

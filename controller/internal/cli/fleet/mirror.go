@@ -39,6 +39,7 @@ func MirrorFindings(mirror *mirrorv1alpha1.BackupMirror, now time.Time) (failure
 
 	laggingSince := mirror.Status.LaggingSince
 	lagsTooLong := laggingSince != nil && now.Sub(laggingSince.Time) > offsite.MaxLag
+	// A read-only mirror copies nothing, so its lag is no failure.
 	if lagsTooLong && !mirror.Spec.ReadOnly {
 		lag := terminal.Age(now, laggingSince.Time)
 		failures = append(failures, "A Backup has waited "+lag+" for its copy. 'status -A' shows which etcds lag.")

@@ -37,8 +37,9 @@ type storedProtections struct {
 	incomplete bool
 }
 
-// readProtections lists the EtcdProtections of a namespace, or of all namespaces if namespace is empty. It returns
-// ErrStale if the controller is down.
+// readProtections returns the current EtcdProtections of a namespace, or of all namespaces if namespace is empty. It
+// leaves out the namespaces that the controller's Lease marks as outdated. It returns ErrStale if the controller is
+// down.
 func (s Source) readProtections(ctx context.Context, namespace string) (storedProtections, error) {
 	var all []*protectionv1alpha1.EtcdProtection
 	namespaceByUID := map[string]string{}
@@ -152,7 +153,8 @@ func (s Source) Stored(ctx context.Context, namespace string) ([]*Etcd, error) {
 		return nil, err
 	}
 
-	// A single namespace that has current EtcdProtections is not among those that the controller cannot write.
+	// stored.incomplete may be about any namespace. If the user has asked for one namespace and that namespace has
+	// current EtcdProtections, the result is complete.
 	mayLackEtcds := allNamespaces || len(etcds) == 0
 	if stored.incomplete && mayLackEtcds {
 		return etcds, ErrIncomplete
@@ -187,12 +189,13 @@ func (s Source) currentLease(ctx context.Context, namespace string) (*coordinati
 	if client.IgnoreNotFound(err) != nil {
 		return nil, fmt.Errorf("check that they are current: %w", err)
 	}
+	// A Lease that does not exist has no time of renewal either.
 	if lease.Spec.RenewTime == nil {
 		return nil, ErrStale
 	}
 
-	// A renewal far in the future does not count either. It means that the user's clock is behind, which would make
-	// an expired Lease look current.
+	// The absolute value also rejects a renewal far in the future. Such a renewal means that the user's clock is
+	// behind, which would make an expired Lease look current.
 	sinceRenewal := s.Now.Sub(lease.Spec.RenewTime.Time).Abs()
 	duration := time.Duration(ptr.Deref(lease.Spec.LeaseDurationSeconds, 0)) * time.Second
 	if sinceRenewal > duration {

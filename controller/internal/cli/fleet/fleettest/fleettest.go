@@ -150,7 +150,8 @@ func (t *Tenant) Mirror(ready metav1.ConditionStatus, state string) {
 			ID:          "0123456789abcdef",
 		}
 	}
-	offsite.SetRecords(t.Backup, []offsite.Record{record}, func(string) bool { return true })
+	mirrorExists := func(string) bool { return true }
+	offsite.SetRecords(t.Backup, []offsite.Record{record}, mirrorExists)
 }
 
 // Autoscale adds an autoscaler that owns the volume size and the quota. Ready and the given conditions are True.
@@ -169,7 +170,8 @@ func (t *Tenant) Autoscale(conditions ...string) {
 }
 
 // Log makes the Backup the base of an open change log, and sets the Plan's condition as of an hour ago. It adds an
-// earlier window that ended an hour before that Backup. If lag is not zero, it also adds the log's head.
+// earlier window that ended an hour before that Backup. If lag is not zero, it also adds the log's head. The head is
+// the time up to which the log is stored, and is lag before Now.
 func (t *Tenant) Log(reason string, lag time.Duration) {
 	t.Plan.Status.Conditions = []metav1.Condition{{
 		Type:               backupsv1alpha1.ConditionChangeLog,
