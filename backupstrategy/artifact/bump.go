@@ -10,7 +10,8 @@ const (
 	bumpSlack = 1_000_000
 	// bumpSlackWithoutQuorum covers an unknown number of writes: 1,500 per second for a week.
 	bumpSlackWithoutQuorum = 1_000_000_000
-	// maxRevision leaves enough of the 63 bits for many years of restores.
+	// maxRevision is the revision above which only bumpSlack is added, even without a quorum. That leaves enough of the
+	// 63 bits for many years of restores.
 	maxRevision = math.MaxInt64 / 2
 )
 
@@ -21,13 +22,13 @@ type Revisions struct {
 	Live []int64
 	// HighWater is the highest revision that an earlier restore started at or observed, or 0.
 	HighWater int64
-	// Quorum is true if Live comes from a quorum of the voters. Then one of them has every revision that a client has
-	// observed.
+	// Quorum is true if Live comes from a quorum of the voters. Then one of these members has every revision that a
+	// client has observed.
 	Quorum bool
 }
 
 // Bump returns the number to add to the snapshot's revision, so that the result exceeds every revision that a client
-// may have observed. Without a quorum, the margin is much larger.
+// may have observed. Without a quorum, the margin is much larger, unless the revision is already above maxRevision.
 func Bump(r Revisions) int64 {
 	highest := slices.Max(append([]int64{r.Snapshot, r.HighWater}, r.Live...))
 	slack := int64(bumpSlack)

@@ -32,7 +32,8 @@ func Describe(ctx context.Context, f *os.File, r Record, spillDir string) (Descr
 	return Description{SizeBytes: sums.Size, Checksum: sums.Checksum(), Trailed: sums.Trailed(), Facts: facts}, nil
 }
 
-// Verify computes the sums of a snapshot, and compares them with the record and with etcd's trailing sha256.
+// Verify computes the sums of a snapshot, and compares them with the size and checksum that its Backup records, and
+// with etcd's trailing sha256.
 func Verify(ctx context.Context, f io.ReaderAt, r Record) (Sums, error) {
 	h := newHasher()
 	if err := h.readFrom(ctx, f); err != nil {

@@ -114,7 +114,8 @@ func newDownload(ctx context.Context, from store.Reader, key string, want Record
 	}, nil
 }
 
-// run downloads the object, and checks the sums.
+// run downloads the object, and checks the sums. It resumes after a transient error, until maxIdle attempts in a row
+// have brought no new bytes.
 func (d *download) run(ctx context.Context) error {
 	for d.hasher.size < d.info.Size {
 		sizeBefore := d.hasher.size

@@ -153,8 +153,8 @@ func fitAuth(a database.Auth, t Target) error {
 	return nil
 }
 
-// fitAlarms rejects a CORRUPT alarm, which would be restored too and stop the member from serving. NOSPACE is disarmed
-// after a restore.
+// fitAlarms rejects a CORRUPT alarm, which would be restored too and stop the member from serving. It accepts a NOSPACE
+// alarm, because that alarm is disarmed after a restore.
 func fitAlarms(alarms []database.Alarm) error {
 	for _, a := range alarms {
 		if a.Type == database.AlarmCorrupt {

@@ -88,7 +88,7 @@ func (h *hasher) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// sums finishes the computation. Afterwards, the hash covers all bytes.
+// sums finishes the computation. It adds the bytes in tail to the hash, so it must be called only once for them.
 func (h *hasher) sums() Sums {
 	out := Sums{Size: h.size, Head: h.head}
 	h.hash.Sum(out.Database[:0])
@@ -105,6 +105,7 @@ func (h *hasher) seal(f io.WriterAt) (Sums, error) {
 		return Sums{}, scratch.Failed(err)
 	}
 
+	// The call of sums has already hashed the old tail. The trailer becomes the new tail.
 	h.tail = h.tail[:0]
 	_, _ = h.Write(trailer[:])
 	return h.sums(), nil

@@ -28,7 +28,7 @@ const (
 type PrepareOptions struct {
 	Workspace *scratch.Workspace
 	Tools     Tools
-	// Bump is added to the revision, and must be at least 1; see Bump.
+	// Bump is added to the revision, and must be at least 1. The function Bump computes it.
 	Bump int64
 	// Minor selects the etcdutl version, such as "3.6". It defaults to the snapshot's.
 	Minor string
@@ -114,16 +114,18 @@ func (o PrepareOptions) makeCopy(ctx context.Context, tool string, f File, facts
 	}, nil
 }
 
-// PreparedBytes estimates the size of the copy from the size of the database and of its used pages.
+// PreparedBytes estimates the size of the copy from the size of the database and of its used pages. The copy loses its
+// free pages only if they are worth removing.
 func PreparedBytes(database, inUse int64) int64 {
-	if database-inUse >= database/squeezeDivisor {
+	free := database - inUse
+	if free >= database/squeezeDivisor {
 		return inUse
 	}
 	return database
 }
 
-// shrinkAndSeal removes the free pages if there are enough, or else only the space after the last page. It then appends
-// the sha256, as etcd does to a snapshot.
+// shrinkAndSeal removes the free pages if they make up at least 1/squeezeDivisor of the database. Otherwise it removes
+// only the space after the last page. It then appends the sha256, as etcd does to a snapshot.
 func shrinkAndSeal(ctx context.Context, path string, facts database.Facts) (_ Sums, err error) {
 	f, err := os.OpenFile(path, os.O_RDWR, 0o600)
 	if err != nil {

@@ -29,12 +29,14 @@ const (
 	childGrace = 5 * time.Second
 	// outputLimit is how many bytes from the end of a child's output an error includes.
 	outputLimit = 2048
-	// noPatch is above every real patch version.
+	// noPatch is above every real patch version, so no release meets it as a minimum.
 	noPatch = 1 << 30
+	// anyPatch is the minimum that every release meets.
+	anyPatch = 0
 )
 
 // minBumpPatch is the first patch release of each minor version whose etcdutl can bump revisions. Later minor versions
-// all can.
+// have no entry, because all of their releases can.
 var minBumpPatch = map[string]int{"3.4": noPatch, "3.5": 10}
 
 // Tools is a directory with binaries named etcdutl-<version>, at least one for each minor version that can be restored.
@@ -154,9 +156,12 @@ func (t *OutputTail) String() string {
 }
 
 // Etcd returns the path of the newest etcd server of a minor version such as "3.6".
-func (t Tools) Etcd(minor string) (string, error) { return t.newestBinary(serverPrefix, minor, 0) }
+func (t Tools) Etcd(minor string) (string, error) {
+	return t.newestBinary(serverPrefix, minor, anyPatch)
+}
 
-// Unpack restores a verified snapshot, unchanged, into a data directory, with etcdutl's default member name and URLs.
+// Unpack restores a verified snapshot, unchanged, into the workspace's data directory of the given name, with etcdutl's
+// default member name and URLs.
 func Unpack(ctx context.Context, w *scratch.Workspace, f File, tools Tools, minor, name string) error {
 	tool, err := tools.Etcdutl(minor)
 	if err != nil {

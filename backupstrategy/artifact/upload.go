@@ -16,13 +16,13 @@ const (
 	objectSuffix  = ".db"
 	// MetadataOwner is the user metadata key of a staged snapshot that holds the RestoreJob's UID.
 	MetadataOwner = "cozy-etcd-restore-job-uid"
-	// MetadataChecksum distinguishes snapshots staged with different revisions, whose key, owner and usually size are
-	// the same.
+	// MetadataChecksum is the user metadata key that holds the checksum. Only the checksum tells apart two copies that
+	// one job has staged with different revisions: key, owner and usually size are the same.
 	MetadataChecksum = "cozy-etcd-checksum"
 )
 
-// PreparedKey returns the key of a RestoreJob's staged snapshot. It is next to the original, so the same permissions
-// apply, and its name cannot collide with the operator's snapshots.
+// PreparedKey returns the key of a RestoreJob's staged snapshot, which is the copy that Prepare makes. The key is next
+// to the original, so the same permissions apply, and its name cannot collide with the operator's snapshots.
 func PreparedKey(original, uid string) string {
 	return strings.TrimSuffix(original, objectSuffix) + preparedInfix + uid + objectSuffix
 }

@@ -51,9 +51,10 @@ func NewBuilder(out *os.File, revision int64) (*Builder, error) {
 }
 
 // Start copies everything but the keys from another database: users, roles, members, versions and a CORRUPT alarm. It
-// omits the leases, and returns their number. It also omits NOSPACE alarms, which describe the other file.
+// omits the leases, and returns their number. It also omits NOSPACE alarms, which concern the size of the source
+// database and not of the new one.
 func (b *Builder) Start(ctx context.Context, from *os.File) (leases int64, err error) {
-	size, err := databaseSize(from, 0)
+	size, err := databaseSize(from, sizeUnknown)
 	if err != nil {
 		return 0, err
 	}
@@ -65,9 +66,9 @@ func (b *Builder) Start(ctx context.Context, from *os.File) (leases int64, err e
 
 	d := newDatabase(from, m)
 	hasKeys := false
-	copyBucket := d.buckets(ctx, func(bucket, key, value []byte, _ int64) error {
+	copyEntry := func(bucket, key, value []byte, _ int64) error {
 		switch {
-		case key == nil:
+		case isBucketStart(key):
 			return b.begin(bucket)
 		case string(bucket) == bucketLease:
 			leases++
@@ -76,13 +77,15 @@ func (b *Builder) Start(ctx context.Context, from *os.File) (leases int64, err e
 			return nil
 		}
 		return b.put(bucket, key, value)
-	})
-	_, err = d.tree(ctx, m.root, 0, keyRange{}, func(e element) error {
+	}
+
+	err = d.eachBucket(ctx, func(e element) error {
 		if string(e.key) == bucketKey {
+			// The caller adds the keys with Add.
 			hasKeys = true
 			return nil
 		}
-		return copyBucket(e)
+		return d.visitBucket(ctx, e, copyEntry)
 	})
 	if err != nil {
 		return 0, err
@@ -104,7 +107,7 @@ func isNoSpaceAlarm(key []byte) bool {
 
 var keyBucket = []byte(bucketKey)
 
-// Add writes the only revision of a live key. Revisions must follow Start, in ascending order.
+// Add writes the only revision of a live key. Call it after Start, with the revisions in ascending order.
 func (b *Builder) Add(r Revision) error {
 	b.last = r.Main
 	return b.put(keyBucket, encodeRevision(r.Main, r.Sub), r.Entry)
@@ -113,7 +116,8 @@ func (b *Builder) Add(r Revision) error {
 // Size returns the approximate size of the file.
 func (b *Builder) Size() int64 { return b.size + b.pending }
 
-// Finish completes the database, and leaves the file without a trailing sha256.
+// Finish records a compaction at the revision of the database, and closes the Builder. It leaves the file without a
+// trailing sha256.
 func (b *Builder) Finish() error {
 	// etcdutl takes the revision from the last entry, so an entry without a key is added if necessary. etcdutl's own
 	// revision bump does the same.
@@ -153,7 +157,8 @@ func (b *Builder) begin(bucket []byte) (err error) {
 	if err := b.commit(); err != nil {
 		return err
 	}
-	if b.tx, err = b.db.Begin(true); err != nil {
+	const writable = true
+	if b.tx, err = b.db.Begin(writable); err != nil {
 		return scratch.Failed(err)
 	}
 	if b.bucket, err = b.tx.CreateBucketIfNotExists(bucket); err != nil {
@@ -161,6 +166,7 @@ func (b *Builder) begin(bucket []byte) (err error) {
 			"bucket %s cannot be copied: %w", quoteKey(bucket), err)
 	}
 
+	// Keys arrive in ascending order, so pages need no space for later insertions.
 	b.bucket.FillPercent = 1
 	return nil
 }

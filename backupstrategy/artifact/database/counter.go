@@ -35,11 +35,12 @@ type keyCounter struct {
 
 type keyHash [2]uint64
 
-// keyState is the last state of a key in the snapshot, and whether the compared list contains it.
+// keyState is the last state of a key in the snapshot, and whether the compared list contains the key. The compared
+// list is Options.Compare.
 type keyState struct {
-	bytes  int64
-	prefix uint32
-	trait  uint16 // see traits
+	bytes  int64  // size of the key and its value
+	prefix uint32 // number in the table of prefixes
+	trait  uint16 // number in the table of traits
 	flags  uint8
 }
 
@@ -117,7 +118,7 @@ func mergeState(state map[keyHash]keyState, h keyHash, s keyState) {
 	state[h] = s
 }
 
-// each calls count once for every key.
+// each calls the function count with the last state of every key.
 func (c *keyCounter) each(count func(keyState)) error {
 	for _, s := range c.state {
 		count(s)

@@ -31,8 +31,8 @@ func (c *Change) add(prefix string) {
 	c.Prefixes[prefix]++
 }
 
-// addListedKeys marks the keys of the compared list, and records which Nodes differ. The other keys are counted in
-// finish.
+// addListedKeys marks the keys of the compared list, which is Options.Compare, and records which Kubernetes Nodes
+// differ. The method finish then counts the keys that differ.
 func (r *report) addListedKeys(list iter.Seq2[[]byte, error]) error {
 	r.facts.Difference = &Difference{}
 	for key, err := range list {

@@ -104,9 +104,9 @@ func newReport(spillDir string) *report {
 	}
 }
 
-// entry is the visitor for walk. A nil key announces a bucket, which may be empty.
+// entry is the visitor for walk. It records one entry of a bucket, or that a bucket exists.
 func (r *report) entry(bucket, key, value []byte, at int64) error {
-	if key == nil {
+	if isBucketStart(key) {
 		if string(bucket) == bucketKey {
 			r.hasKeyBucket = true
 		}
@@ -152,9 +152,10 @@ func Peek(ctx context.Context, file io.ReaderAt, size int64) (Facts, error) {
 		return Facts{}, err
 	}
 
-	r := newReport("")
+	const noSpillDir = "" // no keys are counted, so there are no temporary files
+	r := newReport(noSpillDir)
 	d := newDatabase(file, m)
-	_, err = d.tree(ctx, m.root, 0, keyRange{}, func(e element) error {
+	err = d.eachBucket(ctx, func(e element) error {
 		name := string(e.key)
 		if !slices.Contains(peekedBuckets, name) {
 			return nil

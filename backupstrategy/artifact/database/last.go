@@ -6,8 +6,9 @@ type Last struct {
 	Deleted, Leased bool
 }
 
-// LastRevisions calls each once for every key, including deleted ones, in no particular order. The input is a function
-// that visits revisions in order. Above a fixed number of keys, temporary files go to spillDir.
+// LastRevisions calls the function each with the last revision of every key, including deleted ones, in no particular
+// order. The input is a function that visits revisions in order. Above a fixed number of keys, temporary files go to
+// spillDir.
 func LastRevisions(spillDir string, revisions func(visit func(Revision) error) error, each func(Last)) error {
 	keys := newKeyCounter(spillDir)
 	defer keys.close()

@@ -7,7 +7,8 @@ import (
 	"io"
 )
 
-// load reads a page of a tree into the buffer for its depth, and records it as reached.
+// load reads a page into the buffer for its depth, and records it as reached. It fails if the page was reached before,
+// or is on the free list.
 func (d *database) load(id uint64, depth int) (*page, error) {
 	p, err := d.read(id, depth)
 	if err != nil {
@@ -62,11 +63,13 @@ func (d *database) read(id uint64, depth int) (*page, error) {
 	return headerOf(buffer, at), nil
 }
 
-// overflowBuffer returns a buffer for a page with overflow, or nil if the size is implausible. Only bucket leaves may
-// be large, and they share one buffer, so a damaged file cannot allocate a large buffer at each depth.
+// overflowBuffer returns a buffer for a page with overflow, or nil if the size is implausible. Only the free list and
+// the leaves of a bucket may be larger than maxSmallSpan. Those leaves share one buffer, so a damaged file cannot
+// allocate a large buffer at each depth.
 func (d *database) overflowBuffer(depth int, p *page, overflow uint64) []byte {
 	length := (overflow + 1) * uint64(d.meta.pageSize) //nolint:gosec // positive
-	if overflow >= d.meta.pages-p.id || length > maxSpan {
+	endsAfterFile := overflow >= d.meta.pages-p.id
+	if endsAfterFile || length > maxSpan {
 		return nil
 	}
 

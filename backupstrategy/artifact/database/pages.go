@@ -29,14 +29,14 @@ const (
 	flagFreelist      = 0x10
 	elementIsBucket   = 0x01
 	noFreelist        = ^uint64(0)
-	longFreelist      = 0xFFFF
+	longFreelist      = 0xFFFF // as the count of a free list: the real count follows the header
 	minPageSize       = 512
 	maxPageSize       = 64 << 10
 	maxSpan           = 64 << 20 // of a leaf with its overflow; etcd refuses values far below that
 	maxSmallSpan      = 1 << 20  // of any other page
 	maxRootDepth      = 8        // of the root bucket; etcd has about a dozen buckets
 	maxDepth          = 48
-	defaultSearchSize = 1024
+	firstSearchedSize = 1024 // the smallest page size at which the second meta page is looked for
 )
 
 const (
@@ -139,7 +139,7 @@ func newestMeta(f io.ReaderAt) (meta, error) {
 
 	firstValid := firstErr == nil
 
-	for at := int64(defaultSearchSize); at <= maxPageSize; at *= 2 {
+	for at := int64(firstSearchedSize); at <= maxPageSize; at *= 2 {
 		if firstValid && at != first.pageSize {
 			continue
 		}
@@ -182,7 +182,8 @@ func checkMetaHeaders(f io.ReaderAt, m meta) error {
 
 // formatSize returns the size of the pages in bytes, or their number if the product could overflow.
 func formatSize(pages uint64, pageSize int64) string {
-	if pages > 1<<47 {
+	const maxPages = 1 << 47 // times maxPageSize, this still fits into 64 bits
+	if pages > maxPages {
 		return fmt.Sprintf("%d pages", pages)
 	}
 	return fmt.Sprint(pages * uint64(pageSize)) //nolint:gosec // positive

@@ -5,8 +5,8 @@ import "bytes"
 // maxPrefixes limits the number of prefixes in a report. Further ones are counted in Facts.Rest.
 const maxPrefixes = 1000
 
-// Prefix returns a key's first two path segments, such as /registry/pods, but never its last, so a flat key space has
-// one prefix.
+// Prefix returns a key's first two path segments, such as /registry/pods, but never the key's last segment. So all keys
+// of a flat key space have the same prefix.
 func Prefix(key []byte) string {
 	start := 0 // of the first segment
 	if len(key) > 0 && key[0] == '/' {
@@ -100,6 +100,7 @@ func (p *prefixes) isOverflow(n uint32) bool {
 	if p.names[n] != "" {
 		return false
 	}
+	// Number 0 is always an overflow entry. It is also what the map returns if no key without a slash was seen.
 	return n == 0 || p.numbers[""] != n
 }
 

@@ -48,7 +48,7 @@ func RevisionsOfFile(ctx context.Context, f *os.File, size int64, each func(Revi
 
 	ahead := &readAhead{file: f, size: size, buffer: make([]byte, 0, walkBuffer)}
 	_, err = walk(ctx, ahead, size, func(bucket, key, value []byte, at int64) error {
-		if key == nil || string(bucket) != bucketKey {
+		if isBucketStart(key) || string(bucket) != bucketKey {
 			return nil
 		}
 		main, deleted, kv, err := parseEntry(key, value, at)
@@ -87,9 +87,12 @@ func ValueAt(f io.ReaderAt, at int64, size int) ([]byte, error) {
 	return kv.value, err
 }
 
+// sizeUnknown makes databaseSize derive the size from the file.
+const sizeUnknown = 0
+
 // databaseSize returns the known size, or else the file's size without the trailing sha256.
 func databaseSize(f *os.File, known int64) (int64, error) {
-	if known != 0 {
+	if known != sizeUnknown {
 		return known, nil
 	}
 
@@ -208,7 +211,8 @@ func parseKeyValue(b []byte) (kv storedKey, err error) {
 	return kv, err
 }
 
-// forEachField calls each for every field of a protobuf message, with text set for bytes and value for varints.
+// forEachField calls the function each for every field of a protobuf message. The content of a bytes field is in text,
+// and that of a varint field is in value.
 func forEachField(b []byte, each func(number protowire.Number, text []byte, value uint64)) error {
 	for len(b) > 0 {
 		number, kind, n := protowire.ConsumeTag(b)

@@ -48,16 +48,16 @@ func Squeeze(ctx context.Context, path string, sum io.Writer) error {
 	return scratch.Failed(f.Close())
 }
 
-// writeConcurrently calls work with a pipe, which another goroutine copies to the writer to. That goroutine is at most
+// writeConcurrently calls produce with a pipe, which another goroutine copies to the target. That goroutine is at most
 // one buffer behind.
-func writeConcurrently(to io.Writer, work func(io.Writer) error) error {
+func writeConcurrently(target io.Writer, produce func(io.Writer) error) error {
 	reader, writer := io.Pipe()
 	var group errgroup.Group
 	group.Go(func() error {
-		_, err := io.CopyBuffer(to, reader, make([]byte, squeezeBuffer))
+		_, err := io.CopyBuffer(target, reader, make([]byte, squeezeBuffer))
 		return err
 	})
-	err := work(writer)
+	err := produce(writer)
 	return errors.Join(err, writer.Close(), group.Wait())
 }
 
@@ -70,8 +70,8 @@ type squeezer struct {
 // squeezeDepth is a depth at which load accepts large leaves.
 const squeezeDepth = maxRootDepth
 
-// findUsedPages finds the pages of all trees, including nested buckets. All pages share one buffer, so references are
-// copied first.
+// findUsedPages finds the pages of all trees, including nested buckets. All pages share one buffer, so the IDs that a
+// page refers to are copied before the next page is read. It then fills s.before.
 func (s *squeezer) findUsedPages(ctx context.Context) error {
 	var below []uint64 // the pages that the current page refers to
 	next := []uint64{s.meta.root}
@@ -104,7 +104,7 @@ func (s *squeezer) findUsedPages(ctx context.Context) error {
 	return nil
 }
 
-// eachReference calls each for every field of a tree page that holds the ID of another page.
+// eachReference calls the function each for every field of a tree page that holds the ID of another page.
 func eachReference(p *page, each func(b []byte)) error {
 	if p.flags != flagBranch && p.flags != flagLeaf {
 		return damagedAt(p.at, "page %d of a tree has flags %#x, which is neither branch nor leaf", p.id, p.flags)
@@ -189,7 +189,9 @@ func (s *squeezer) writeMetas(out io.Writer) error {
 		le.PutUint64(body[metaRootOffset:], s.renumbered(s.meta.root))
 		le.PutUint64(body[metaFreelistOffset:], noFreelist)
 		le.PutUint64(body[metaPagesOffset:], s.reachedCount)
-		le.PutUint64(body[metaTxidOffset:], max(s.meta.txid, 1)-id)
+		// Page 0 gets the transaction ID and page 1 the one before, so that ID must be at least 1.
+		newestTxid := max(s.meta.txid, 1)
+		le.PutUint64(body[metaTxidOffset:], newestTxid-id)
 		sum := fnv.New64a()
 		_, _ = sum.Write(body[:metaSummed])
 		le.PutUint64(body[metaSummed:], sum.Sum64())

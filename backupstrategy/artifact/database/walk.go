@@ -8,9 +8,12 @@ import (
 	"io"
 )
 
-// visitor is called once per bucket with a nil key, and then for its entries in key order. The slices are valid only
-// during the call, and at is the key's offset in the file.
+// visitor is called once at the start of each bucket, see isBucketStart, and then for the bucket's entries in key
+// order. The slices are valid only during the call, and at is the key's offset in the file.
 type visitor func(bucket, key, value []byte, at int64) error
+
+// isBucketStart reports whether a call of a visitor announces a bucket. Such a call has no key and no value.
+func isBucketStart(key []byte) bool { return key == nil }
 
 // database reads a bbolt file page by page.
 type database struct {
@@ -44,6 +47,9 @@ func newDatabase(file io.ReaderAt, m meta) *database {
 // keyRange is the range that a page may contain: from ≤ key < to. A nil bound is open.
 type keyRange struct{ from, to []byte }
 
+// anyKey is the range of the top page of a tree.
+var anyKey = keyRange{}
+
 // walk visits all entries and checks the file's structure: meta pages, page headers and bounds, key order within and
 // across pages, and that no page is reached twice or lost.
 func walk(ctx context.Context, file io.ReaderAt, size int64, v visitor) (*database, error) {
@@ -58,36 +64,44 @@ func walk(ctx context.Context, file io.ReaderAt, size int64, v visitor) (*databa
 			return nil, err
 		}
 	}
-	if _, err := d.tree(ctx, m.root, 0, keyRange{}, d.buckets(ctx, v)); err != nil {
+	visitBucket := func(bucket element) error { return d.visitBucket(ctx, bucket, v) }
+	if err := d.eachBucket(ctx, visitBucket); err != nil {
 		return nil, err
 	}
 	return d, d.checkLost()
 }
 
-// buckets returns a function for the entries of the root bucket. It checks that an entry is a bucket, and calls v for
-// that bucket and its contents.
-func (d *database) buckets(ctx context.Context, v visitor) func(element) error {
-	return func(e element) error {
-		if !e.bucket {
-			return damagedAt(e.at, "the root contains %s, which is not a bucket", quoteKey(e.key))
-		}
-		name := bytes.Clone(e.key)
-		if err := v(name, nil, nil, e.at); err != nil {
-			return err
-		}
-		return d.bucket(ctx, e, func(inner element) error {
-			if inner.bucket {
-				return damagedAt(inner.at,
-					"bucket %s contains another bucket, %s, which etcd never writes",
-					quoteKey(name), quoteKey(inner.key))
-			}
-			return v(name, inner.key, inner.value, inner.at)
-		})
-	}
+// eachBucket calls visit for each entry of the root bucket. In an intact file, these entries are etcd's buckets.
+func (d *database) eachBucket(ctx context.Context, visit func(element) error) error {
+	const rootDepth = 0
+	_, err := d.tree(ctx, d.meta.root, rootDepth, anyKey, visit)
+	return err
 }
 
-// bucket walks a bucket's tree, using the buffers after those of the root's tree. A small bucket's only page is inline
-// in its value.
+// visitBucket checks that an entry of the root bucket is itself a bucket, and calls v for that bucket and its contents.
+func (d *database) visitBucket(ctx context.Context, e element, v visitor) error {
+	if !e.bucket {
+		return damagedAt(e.at, "the root contains %s, which is not a bucket", quoteKey(e.key))
+	}
+
+	// The first call has no key, and so announces the bucket.
+	name := bytes.Clone(e.key)
+	if err := v(name, nil, nil, e.at); err != nil {
+		return err
+	}
+
+	return d.bucket(ctx, e, func(inner element) error {
+		if inner.bucket {
+			return damagedAt(inner.at,
+				"bucket %s contains another bucket, %s, which etcd never writes",
+				quoteKey(name), quoteKey(inner.key))
+		}
+		return v(name, inner.key, inner.value, inner.at)
+	})
+}
+
+// bucket walks a bucket's tree. Each depth has one buffer, and the root's pages are still in use, so this tree starts
+// at depth maxRootDepth. A small bucket's only page is inline in its value.
 func (d *database) bucket(ctx context.Context, e element, each func(element) error) error {
 	if len(e.value) < bucketHeaderSize {
 		return damagedAt(e.at, "bucket %s has a header of %d bytes", quoteKey(e.key), len(e.value))
@@ -97,7 +111,7 @@ func (d *database) bucket(ctx context.Context, e element, each func(element) err
 	if root != 0 {
 		d.depthLimit = maxDepth
 		defer func() { d.depthLimit = maxRootDepth }()
-		_, err := d.tree(ctx, root, maxRootDepth, keyRange{}, each)
+		_, err := d.tree(ctx, root, maxRootDepth, anyKey, each)
 		return err
 	}
 
@@ -111,7 +125,7 @@ func (d *database) bucket(ctx context.Context, e element, each func(element) err
 		return damagedAt(p.at, "the inline page of bucket %s has flags %#x", quoteKey(e.key), p.flags)
 	}
 
-	_, err := d.leaf(p, keyRange{}, each)
+	_, err := d.leaf(p, anyKey, each)
 	return err
 }
 
@@ -197,8 +211,8 @@ func (d *database) branch(
 	return last, nil
 }
 
-// orderedElement returns the i-th entry, checked against the previous key and the upper bound. The first may equal the
-// lower bound.
+// orderedElement returns the i-th entry, checked against the previous key and the upper bound. For the first entry,
+// before is the page's lower bound, which that entry may equal.
 func (p *page) orderedElement(i int, before, to []byte) (element, error) {
 	e, err := p.element(i)
 	if err != nil {

@@ -38,8 +38,9 @@ func SameValue(then, now Entry) (bool, error) {
 	return bytes.Equal(a, b), err
 }
 
-// Compare yields the differences between two sorted sets of keys. It skips keys that have a lease in either set,
-// because such a key lives only as long as its lease, and leases cannot be restored.
+// Compare yields the changes that turn the current keys, now, into the desired keys, then. Both sets must be sorted. It
+// skips keys that have a lease in either set, because such a key lives only as long as its lease, and leases cannot be
+// restored.
 func Compare(then, now iter.Seq2[Entry, error], same Same) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		thenCursor := newCursor(then)
@@ -125,7 +126,7 @@ func newCursor[T any](all iter.Seq2[T, error]) *cursor[T] {
 	return c
 }
 
-// head returns the next element, or nil at the end. It is valid until head is called after take.
+// head returns the next element, or nil at the end. The element stays valid after take, until the next call of head.
 func (c *cursor[T]) head() (_ *T, err error) {
 	if c.pulled {
 		return &c.element, nil

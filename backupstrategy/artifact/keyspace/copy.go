@@ -30,8 +30,8 @@ func Copy(path, prefix string, entries iter.Seq2[Entry, error]) (_ *Snapshot, er
 	return s, nil
 }
 
-// copyValues writes the values to a file, encoded as database.ValueAt expects. It calls each with the row that locates
-// a value.
+// copyValues writes the values to a file, encoded as database.ValueAt expects. For every value, it calls the function
+// each with the row that locates the value in that file.
 func copyValues(to *os.File, entries iter.Seq2[Entry, error], each func(row) error) error {
 	out := bufio.NewWriterSize(to, rowBuffer)
 	var encoded []byte
@@ -44,6 +44,7 @@ func copyValues(to *os.File, entries iter.Seq2[Entry, error], each func(row) err
 		if err != nil {
 			return err
 		}
+		// Only the value is read back, so the entry has no key, revisions or version.
 		encoded = database.AppendEntry(encoded[:0], nil, value, 0, 0, 0)
 		if _, err := out.Write(encoded); err != nil {
 			return scratch.Failed(err)

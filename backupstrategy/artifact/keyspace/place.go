@@ -42,6 +42,7 @@ func PlaceOf(key []byte) Place {
 	}
 
 	p := Place{Resource: resource}
+	// What remains is namespace/name, or only the name of a cluster-scoped object.
 	if len(rest) > 1 {
 		p.Namespace = rest[0]
 	}

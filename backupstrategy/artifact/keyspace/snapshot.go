@@ -135,7 +135,8 @@ func Read(ctx context.Context, f *os.File, o Options) (*Snapshot, error) {
 	return s, nil
 }
 
-// fill writes the rows of all live keys, in order.
+// fill writes the rows of all live keys to s.rows, and builds the index. A row is a key with the position of its value.
+// The function sorted must produce the rows in key order.
 func (s *Snapshot) fill(sorted func(each func(row) error) error) error {
 	out := newRowWriter(s.rows)
 	err := sorted(func(r row) error {
@@ -191,10 +192,11 @@ func (s *Snapshot) seek(key []byte) (offset int64, number int) {
 	firstAfter := sort.Search(len(s.index), func(i int) bool {
 		return bytes.Compare(s.moved(s.index[i].key), key) > 0
 	})
-	i := firstAfter - 1
-	if i <= 0 {
+	if firstAfter == 0 {
 		return 0, 0
 	}
+
+	i := firstAfter - 1
 	return s.index[i].at, i * indexInterval
 }
 

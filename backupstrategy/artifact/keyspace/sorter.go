@@ -90,7 +90,7 @@ func (s *sorter) close() {
 	}
 }
 
-// merged calls each with the last state of every key, in key order.
+// merged calls the function each with the last state of every key, in key order.
 func (s *sorter) merged(each func(row) error) error {
 	if err := s.spill(); err != nil {
 		return err
@@ -127,6 +127,7 @@ func takeLowest(runs []*cursor[row]) (lowest *row, _ error) {
 		if r == nil {
 			continue
 		}
+		// If the keys are equal, the later run wins, because it has the newer state.
 		if lowest == nil || bytes.Compare(r.key, lowest.key) <= 0 {
 			lowest = r
 		}

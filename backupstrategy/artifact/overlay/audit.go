@@ -18,7 +18,8 @@ const (
 	maxExampleBytes = 140
 )
 
-// Difference describes how a base plus its log differs from the next base. It contains no values of keys.
+// Difference describes how a base (a snapshot) plus the change log that continues it differs from the next base. It
+// contains no values of keys.
 type Difference struct {
 	// Missing keys are only in the next base, and Extra keys are only in the log's result. Changed keys have another
 	// value or revision.
@@ -60,8 +61,11 @@ func (d *Difference) add(c keyspace.Change) {
 	d.Examples = append(d.Examples, key)
 }
 
-// Audit compares the previous base plus the log with the next base, on all keys without a lease that the log's filter
-// does not leave out. The log's target must be the revision of the next base.
+// Audit checks that a change log is complete. It applies the log to the previous base, and compares the result with the
+// next base, which is a later snapshot of the same etcd. The log's target must be the revision of the next base.
+//
+// The result need not have the next base's values for two kinds of keys, because a log does not record them: keys with
+// a lease, and the runtime state of API servers, which o.Filter recognizes.
 func Audit(ctx context.Context, previous, next *os.File, log Log, o Options) (Difference, error) {
 	if o.SpillDir == "" {
 		o.SpillDir = os.TempDir()
@@ -88,13 +92,16 @@ func Audit(ctx context.Context, previous, next *os.File, log Log, o Options) (Di
 	}
 	defer func() { _ = want.Close() }()
 	var d Difference
+	// Only the next base shows the last write of a key, so only that side is tested against the filter. A value in the
+	// result may be an older one, which a recorded write should have replaced.
 	wantKeys := comparedKeys(ctx, want, o.Filter.Omits)
 	gotKeys := comparedKeys(ctx, got, nil)
 	for change, err := range keyspace.Compare(wantKeys, gotKeys, sameWrite) {
 		if err != nil {
 			return Difference{}, err
 		}
-		// A key whose deletion the filter leaves out of the log may differ.
+		// If the log does not record the deletion of a key, the result may rightly differ in that key. Omits takes a
+		// nil value as a deletion.
 		deletionOmitted := o.Filter.Omits(change.Key, nil)
 		if !deletionOmitted {
 			d.add(change)
@@ -103,15 +110,16 @@ func Audit(ctx context.Context, previous, next *os.File, log Log, o Options) (Di
 	return d, nil
 }
 
-// comparedKeys yields the keys of a snapshot for keyspace.Compare, which skips every key that is leased on either side.
-//
-// A leased key is therefore left out here, so that Compare reports it if the other side has it: the log must have
-// deleted it. Conversely, a key whose last write the filter omits is marked as leased, so that Compare skips it. The
-// function omits may be nil.
+// comparedKeys yields the keys of a snapshot for keyspace.Compare. Compare skips a key that has Leased set on either
+// side, so comparedKeys uses that field to say which keys to skip:
+//   - A key whose last write is missing from the log on purpose gets Leased set. isOmitted recognizes such a write. If
+//     isOmitted is nil, there is none.
+//   - Any other key that really has a lease is not yielded. The log records a write with a lease as a deletion, so
+//     Compare must report the key if the other side still has it.
 func comparedKeys(
 	ctx context.Context,
 	s *keyspace.Snapshot,
-	omits func(key, value []byte) bool,
+	isOmitted func(key, value []byte) bool,
 ) iter.Seq2[keyspace.Entry, error] {
 	return func(yield func(keyspace.Entry, error) bool) {
 		for e, err := range s.Range(nil, nil) {
@@ -120,11 +128,11 @@ func comparedKeys(
 			}
 			omitted := false
 			if err == nil {
-				omitted, err = lastWriteOmitted(e, omits)
+				omitted, err = lastWriteOmitted(e, isOmitted)
 			}
 
-			onlyLeased := e.Leased && !omitted
-			if err == nil && onlyLeased {
+			countsAsDeleted := e.Leased && !omitted
+			if err == nil && countsAsDeleted {
 				continue
 			}
 			e.Leased = omitted
@@ -136,13 +144,14 @@ func comparedKeys(
 }
 
 // lastWriteOmitted reports whether the log's filter leaves out the write that produced an entry.
-func lastWriteOmitted(e keyspace.Entry, omits func(key, value []byte) bool) (bool, error) {
-	if omits == nil || !changelog.Ignored(e.Key) {
+func lastWriteOmitted(e keyspace.Entry, isOmitted func(key, value []byte) bool) (bool, error) {
+	// The filter can omit only the keys that changelog.Ignored names, so the values of other keys need not be read.
+	if isOmitted == nil || !changelog.Ignored(e.Key) {
 		return false, nil
 	}
 
 	value, err := e.Value()
-	return omits(e.Key, value), err
+	return isOmitted(e.Key, value), err
 }
 
 // sameWrite reports whether two entries have the same revision and value.

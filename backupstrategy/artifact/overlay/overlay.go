@@ -28,15 +28,16 @@ const (
 	reserveStep = 16 << 20
 )
 
-// Log calls each for the revisions after the base, in order, and returns the point that it reached; see changelog.Read.
+// Log reads a change log up to its target. It calls the function each with every revision after the base, in order, and
+// returns the point that it reached; see changelog.Read.
 type Log func(each func(changelog.Revision) error) (changelog.Point, error)
 
 // Options configures Write and Audit.
 type Options struct {
 	// SpillDir receives temporary files. It defaults to the system's temporary directory.
 	SpillDir string
-	// Reserve, if set, is called as the spool and the result grow, with the total size that they are about to have. Its
-	// error ends the work.
+	// Reserve, if set, is called as the spool and the result grow, with the total size that they are about to have. If
+	// it returns an error, Write or Audit fails with that error.
 	Reserve func(bytes int64) error
 	// Filter is the version of the filter that the log was written with. Only Audit uses it.
 	Filter changelog.FilterVersion
@@ -165,14 +166,16 @@ func revisionsOf(ctx context.Context, f *os.File, visit func(database.Revision) 
 	}
 
 	revision = max(facts.Revision, facts.CompactedRevision)
-	err = database.RevisionsOfFile(ctx, f, 0, func(r database.Revision) error {
+	const deriveSize = 0 // from the size of the file
+	err = database.RevisionsOfFile(ctx, f, deriveSize, func(r database.Revision) error {
 		revision = max(revision, r.Main)
 		return visit(r)
 	})
 	return revision, err
 }
 
-// findLive returns the positions of the revisions that the result keeps.
+// findLive returns the positions of the revisions that the result keeps: the last revision of each key, unless it is a
+// deletion or has a lease. It counts the leased keys in j.result.
 func (j *job) findLive(ctx context.Context) (live positions, err error) {
 	all := func(visit func(database.Revision) error) error { return j.revisions(ctx, visit) }
 	err = database.LastRevisions(j.dir, all, func(last database.Last) {
@@ -230,7 +233,8 @@ func (p *positions) has(n int64) bool {
 	return (*p)[word]&(1<<(n%64)) != 0
 }
 
-// only wraps a visitor. The result must be called for the whole sequence, and calls visit for the revisions in the set.
+// only returns a visitor that calls visit for the revisions whose positions are in the set. That visitor counts its
+// calls to know the position, so it must be called for every revision of the sequence.
 func (p *positions) only(visit func(database.Revision) error) func(database.Revision) error {
 	position := int64(-1)
 	return func(r database.Revision) error {

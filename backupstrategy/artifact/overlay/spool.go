@@ -29,8 +29,9 @@ const (
 	recordHeader    = 20
 )
 
-// spool is a temporary file with the revisions of a log, in order. It drops superseded revisions whenever it has
-// doubled, so its size depends on the keys that changed and not on how often they did.
+// spool is a temporary file with the revisions of a log, in order. Whenever its size has doubled, it drops the
+// revisions that a later one of the same key supersedes, so its size depends on the keys that changed and not on how
+// often they did.
 type spool struct {
 	file     *os.File
 	dir      string
@@ -38,9 +39,9 @@ type spool struct {
 	out      *bufio.Writer
 	size     int64
 	records  int64
-	limit    int64 // size of the next compaction
-	revision int64 // the last one added
-	entry    []byte
+	limit    int64  // size of the next compaction
+	revision int64  // number of the last revision that was added
+	entry    []byte // buffer that add reuses for each event
 }
 
 func newSpool(o Options, space *space) (*spool, error) {
@@ -101,7 +102,8 @@ func (s *spool) write(r database.Revision) error {
 	return nil
 }
 
-// compact keeps the last revision of each key. That includes deletions, because the key may be in the base.
+// compact keeps the last revision of each key. That includes deletions, because a deletion must still remove the key
+// from the base, the snapshot that the log is applied to.
 func (s *spool) compact(ctx context.Context) error {
 	var last positions
 	var keys int64

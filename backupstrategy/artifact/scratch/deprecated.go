@@ -8,10 +8,11 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-// Borrow opens a workspace if it need not wait for one. The returned context is cancelled when a call of Open has to
-// wait, and the borrower must then close its workspace.
+// Borrow opens a workspace for a task of low priority. It fails instead of waiting for a slot or for space. The
+// returned context is cancelled when a call of Open has to wait, and the borrower must then close its workspace.
 //
-// Deprecated: Use Open, and order the work before it gets here.
+// Deprecated: Use Open. Callers that need priorities between tasks must queue the tasks themselves, and call Open when
+// a task is next.
 func (f *Folder) Borrow(ctx context.Context, need int64) (context.Context, *Workspace, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	w, _, err := f.tryOpen(need, &cancel)
@@ -50,15 +51,15 @@ func (w *Workspace) Detach() {
 	})
 }
 
-// InTurns calls do once.
+// InTurns calls the function do once, with lost set to false.
 //
 // Deprecated: Downloads are no longer interrupted. Call the function directly.
 func (w *Workspace) InTurns(ctx context.Context, do func(ctx context.Context, lost bool) error) error {
 	return do(ctx, false)
 }
 
-// cancelBorrowers cancels the borrowed workspaces that keep a call of Open waiting: all of them if it lacks space, and
-// otherwise those that hold a slot. The caller holds the lock.
+// cancelBorrowers cancels the borrowed workspaces that keep a call of Open waiting: all of them if Open lacks space,
+// and otherwise those that hold a slot. The error lack is the reason why Open waits. The caller holds the lock.
 func (f *Folder) cancelBorrowers(lack error) {
 	lacksSpace := errors.Is(lack, errInUse)
 	for w := range f.open {

@@ -1,5 +1,6 @@
-// Package scratch manages the folder in which snapshots are unpacked. It allocates slots and disk space, and cleans up
-// after a crash.
+// Package scratch manages the folder in which snapshots are unpacked. Each task gets a workspace, which is a subfolder
+// with reserved disk space. A slot is one of the limited number of workspaces that may be active at a time. The package
+// also cleans up after a crash.
 package scratch
 
 import (
@@ -65,7 +66,8 @@ func New(dir string, limit int64, parallel int) (*Folder, error) {
 func (f *Folder) Open(ctx context.Context, need int64) (*Workspace, error) {
 	for {
 		w, changed, err := f.tryOpen(need, nil)
-		if changed == nil {
+		mustWait := changed != nil
+		if !mustWait {
 			return w, err
 		}
 		if err := Await(ctx, changed); err != nil {
@@ -74,8 +76,8 @@ func (f *Folder) Open(ctx context.Context, need int64) (*Workspace, error) {
 	}
 }
 
-// tryOpen creates a workspace without waiting. If only other workspaces prevent that, it returns a channel with the
-// error, which is closed when another try may succeed. The cancel function is nil except for Borrow.
+// tryOpen creates a workspace without waiting. If only other workspaces prevent that, it returns both an error and a
+// channel. The channel is closed when another try may succeed. The cancel function is nil except for Borrow.
 func (f *Folder) tryOpen(need int64, cancel *context.CancelFunc) (*Workspace, <-chan struct{}, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -86,7 +88,7 @@ func (f *Folder) tryOpen(need int64, cancel *context.CancelFunc) (*Workspace, <-
 		}
 	}
 
-	err := f.ensureSpace(nil, 0, need)
+	err := f.ensureSpaceForNew(need)
 	if err == nil && active >= f.slots {
 		err = errNoSlot
 	}

@@ -19,14 +19,18 @@ const SnapshotName = "snapshot.db"
 func (f *Folder) Check(need int64) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if err := f.ensureSpace(nil, 0, need); !errors.Is(err, errInUse) {
+	if err := f.ensureSpaceForNew(need); !errors.Is(err, errInUse) {
 		return err
 	}
 	return nil
 }
 
-// ensureSpace checks that a workspace, which has used bytes and needs more, fits alone and with all others. The error
-// wraps errInUse if waiting can help. The workspace is nil if it is not open yet. The caller holds the lock.
+// ensureSpaceForNew is ensureSpace for a workspace that is not open yet, and so has no files.
+func (f *Folder) ensureSpaceForNew(need int64) error { return f.ensureSpace(nil, 0, need) }
+
+// ensureSpace checks that a workspace can grow by need bytes, beyond the used bytes that it has written. The workspace
+// must fit both alone and together with all others. The error wraps errInUse if waiting can help. The workspace is nil
+// if it is not open yet. The caller holds the lock.
 func (f *Folder) ensureSpace(w *Workspace, used, need int64) error {
 	if f.limit > 0 && used+need > f.limit {
 		return fault.Terminalf(backupsv1alpha1.ReasonScratchTooSmall,
@@ -86,19 +90,20 @@ func (w *Workspace) Keep() {
 	})
 }
 
-// change calls free under the lock, to release a slot or space. It then wakes up the callers of Open that are waiting.
-func (f *Folder) change(free func()) {
+// change calls the function release under the lock, to give up a slot or space. It then wakes up the callers of Open
+// that are waiting.
+func (f *Folder) change(release func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	free()
+	release()
 	close(f.changed)
 	f.changed = make(chan struct{})
 }
 
 type waitingKey struct{}
 
-// OnWaiting returns a context that calls notify when waiting for others starts and stops, so that a deadline can
-// exclude that time.
+// OnWaiting returns a context that calls notify when a task starts to wait for other tasks, and again when it stops
+// waiting. The caller can then exclude that time from a deadline.
 func OnWaiting(ctx context.Context, notify func(waits bool)) context.Context {
 	return context.WithValue(ctx, waitingKey{}, notify)
 }
