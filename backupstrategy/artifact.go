@@ -14,6 +14,7 @@ var checksumPattern = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
 // Artifact validates the status of a completed snapshot and returns it in a Backup's form. The URI must match the
 // snapshot's destination, the size must be positive and the checksum a sha256. Otherwise the reason is ArtifactInvalid.
 func Artifact(snapshot *etcdv1alpha2.EtcdSnapshot) (backupsv1alpha1.BackupArtifact, error) {
+	// A field of the wrong type does not fail the decoding of an object. readable.Problem names that field.
 	if problem := readable.Problem(snapshot); problem != "" {
 		return badArtifact("EtcdSnapshot %q: %s", snapshot.Name, problem)
 	}

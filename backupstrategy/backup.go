@@ -135,6 +135,7 @@ func NewBackup(r BackupRequest) (*backupsv1alpha1.Backup, error) {
 		backup.Annotations = map[string]string{backupsv1alpha1.AnnotationBackupClass: r.Class}
 	}
 
+	// A control plane is half restored if a restore had written only some of its keys when the snapshot was taken.
 	controlPlanes, _ := ControlPlanesOf(backup)
 	if halfRestored := HalfRestored(controlPlanes); len(halfRestored) > 0 {
 		listed := halfRestored[:min(len(halfRestored), maxListedControlPlanes)]
@@ -155,7 +156,8 @@ func StoredAs(a backupsv1alpha1.BackupArtifact) string {
 	return fmt.Sprintf("%s, %d bytes, %s", a.URI, a.SizeBytes, a.Checksum)
 }
 
-// backupLabels adds the labels that select a new Backup by application and for its first verification.
+// backupLabels returns the request's labels, and two more: one marks the new Backup as not verified yet, and one names
+// its application. The second is left out if the name is not a valid label value.
 func backupLabels(r BackupRequest) map[string]string {
 	labels := map[string]string{backupsv1alpha1.LabelProof: backupsv1alpha1.ProofPending}
 	maps.Copy(labels, r.Labels)

@@ -18,8 +18,8 @@ type ChangeLog struct {
 	Enabled bool
 	// FlushInterval is the longest time that a change waits before it is stored.
 	FlushInterval time.Duration
-	// Retention is how far back every moment stays restorable. If it is 0, the log is kept for as long as its Backups
-	// are.
+	// Retention is how far back every moment stays restorable. If it is 0, the change log is kept for as long as the
+	// Backups that it starts from.
 	Retention time.Duration
 }
 

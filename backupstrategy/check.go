@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/restoring"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
@@ -16,9 +18,10 @@ import (
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 )
 
-// Check validates a strategy before any job uses it. It reports templates that do not parse, parameters that a
-// BackupClass entry lacks, and destinations that are invalid or depend on mutable fields of the application. Each
-// problem names the entry and the field.
+// Check validates a strategy before any job uses it. It reports invalid or misspelled annotations and parameters,
+// templates that do not parse, and parameters that a BackupClass entry lacks. It also reports destinations that are
+// invalid, that tenants would share, or that depend on mutable fields of the application. Each problem names its field,
+// and the entry if it concerns one.
 func Check(strategy *strategyv1alpha1.Etcd, classes []backupsv1alpha1.BackupClass) []string {
 	var problems []string
 	if _, err := (Trust{Strategy: strategy}).previousTemplates(); err != nil {
@@ -53,10 +56,12 @@ func checkParameterValues(strategy *strategyv1alpha1.Etcd, entry backupsv1alpha1
 		delete(parameters, mistake.Name)
 	}
 
-	_, retentionErr := ParseRetention(parameters, nil)
-	_, scheduleErr := ParseSchedule(parameters, nil)
-	_, changeLogErr := ParseChangeLog(parameters, nil)
-	_, descendantsErr := ParseDescendants(parameters, nil)
+	// No Plan is known here, so no annotation overrides a parameter.
+	var noAnnotations map[string]string
+	_, retentionErr := ParseRetention(parameters, noAnnotations)
+	_, scheduleErr := ParseSchedule(parameters, noAnnotations)
+	_, changeLogErr := ParseChangeLog(parameters, noAnnotations)
+	_, descendantsErr := ParseDescendants(parameters, noAnnotations)
 	_, verificationErr := proving.PolicyOf(parameters)
 	restoreErr := restoring.Check(parameters)
 	return errors.Join(retentionErr, scheduleErr, changeLogErr, descendantsErr, verificationErr, restoreErr)
@@ -148,7 +153,7 @@ var collisionSamples = [][2]sampleApplication{
 }
 
 // minimalSpec is the spec of a sample application. It is not empty, because a template's "with" or "if" would skip an
-// empty one.
+// empty spec, and so hide the fields that the template reads.
 var minimalSpec = map[string]any{"": ""}
 
 // sampleDestination renders an entry for a sample application.
@@ -157,9 +162,11 @@ func sampleDestination(
 	entry backupsv1alpha1.BackupClassStrategy,
 	app sampleApplication,
 ) (Destination, error) {
-	ref := StrategyRef(app.name)
-	ref.APIGroup = entry.Application.APIGroup
-	ref.Kind = entry.Application.Kind
+	ref := corev1.TypedLocalObjectReference{
+		APIGroup: entry.Application.APIGroup,
+		Kind:     entry.Application.Kind,
+		Name:     app.name,
+	}
 	return Render(tmpl, Application(ref, app.namespace, minimalSpec), entry.Parameters)
 }
 
@@ -192,10 +199,12 @@ func checkIsolation(template strategyv1alpha1.EtcdTemplate, entry backupsv1alpha
 		}
 
 		sameBucket := one.Endpoint == other.Endpoint && one.Bucket == other.Bucket
-		if !sameBucket || one.Prefix != other.Prefix {
+		collide := sameBucket && one.Prefix == other.Prefix
+		if !collide {
 			continue
 		}
 
+		// The applications of the first pair differ only in their namespace.
 		ignoresNamespace := i == 0
 		if ignoresNamespace {
 			return fmt.Errorf("%skey renders to %q for every namespace, "+

@@ -26,7 +26,8 @@ func RoutesKubernetes(class *backupsv1alpha1.BackupClass) (backupsv1alpha1.Backu
 	return entry, IsEtcdStrategy(entry.StrategyRef)
 }
 
-// IsReference reports whether a Backup is of a Kubernetes application, and only refers to a Backup of its etcd.
+// IsReference reports whether a Backup is of a Kubernetes application. Such a Backup has no snapshot of its own, and
+// only refers to a Backup of the application's etcd.
 func IsReference(b *backupsv1alpha1.Backup) bool {
 	return IsEtcdStrategy(b.Spec.StrategyRef) && IsKubernetesApplication(b.Spec.ApplicationRef)
 }
@@ -49,10 +50,11 @@ const (
 	maxDescendantsInterval     = 12 * time.Hour
 )
 
-// Descendants says whether the tenants that inherit an etcd may back up and restore their own control planes.
+// Descendants says whether the descendants of an etcd's tenant may back up and restore their own control planes.
+// Descendants are the nested tenants that have no etcd of their own, and so inherit this one.
 type Descendants struct {
 	Enabled bool
-	// Interval is the period in which all of their BackupJobs together cause at most one snapshot.
+	// Interval is the period in which all of the descendants' BackupJobs together cause at most one snapshot.
 	Interval time.Duration
 }
 
@@ -63,6 +65,7 @@ func ParseDescendants(parameters, annotations map[string]string) (Descendants, e
 	err := parseSettings("descendants.", parameters, annotations, settingParsers{
 		"enabled": boolSetting(&d.Enabled),
 		"interval": func(text string) error {
+			// Text that is not a duration gives 0, which is out of range too.
 			d.Interval, _ = spelling.Duration(text)
 			if d.Interval < minDescendantsInterval || d.Interval > maxDescendantsInterval {
 				return errors.New("write a duration between 1m and 12h, such as 30m")

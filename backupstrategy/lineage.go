@@ -7,7 +7,8 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
-// RecordedLineage returns the lineage that a Backup was written with or has joined since. It is empty if there is none.
+// RecordedLineage returns the lineage in a Backup's spec, or else the lineage that an annotation has assigned to the
+// Backup later. The result is empty if there is neither.
 // A lineage names one history of an etcd's data.
 func RecordedLineage(b *backupsv1alpha1.Backup) string {
 	return cmp.Or(b.Spec.DriverMetadata[backupsv1alpha1.MetadataLineage],
@@ -44,7 +45,7 @@ func EncodeControlPlanes(controlPlanes []ManifestControlPlane) string {
 	return string(raw)
 }
 
-// HalfRestored returns the half-restored control planes of a list, as namespace/name.
+// HalfRestored returns the control planes of which a restore had written only some keys, as namespace/name.
 func HalfRestored(controlPlanes []ManifestControlPlane) []string {
 	var names []string
 	for _, p := range controlPlanes {

@@ -80,8 +80,8 @@ type ManifestControlPlane struct {
 	Deleting bool `json:"deleting,omitempty"`
 }
 
-// NewManifest describes a Backup whose snapshot has this key. The control planes are used only if the Backup does not
-// list its own.
+// NewManifest describes a Backup whose snapshot has this key. The manifest lists the control planes that the Backup
+// records. The argument controlPlanes is the fallback for a Backup that records none.
 func NewManifest(b *backupsv1alpha1.Backup, key string, controlPlanes []ManifestControlPlane) Manifest {
 	facts := FactsOf(b.Spec.DriverMetadata)
 	if own, recorded := ControlPlanesOf(b); recorded {

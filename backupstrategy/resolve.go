@@ -24,8 +24,9 @@ func Resolve(
 		class.Name, ref.Kind, groupOrDefault(ref.APIGroup))
 }
 
-// entriesFor returns the entries of a class that match an application. If none matches an etcd, the result is the entry
-// for Kubernetes applications, provided that it uses an Etcd strategy: that entry backs up their etcd.
+// entriesFor returns the entries of a class that match an application. An etcd without an entry of its own gets the
+// entry for Kubernetes applications, if that entry uses an Etcd strategy. The reason is that such applications are
+// backed up by a backup of their etcd.
 func entriesFor(
 	class *backupsv1alpha1.BackupClass,
 	ref corev1.TypedLocalObjectReference,

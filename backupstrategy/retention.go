@@ -45,12 +45,15 @@ func ParseRetention(parameters, annotations map[string]string) (Retention, error
 }
 
 // OfPlans reports whether any rule applies to Backups that a Plan created.
-func (r Retention) OfPlans() bool { return r.MaxCount+r.Daily+r.Weekly+r.Monthly > 0 || r.MaxAge > 0 }
+func (r Retention) OfPlans() bool {
+	keptByCount := r.MaxCount + r.Daily + r.Weekly + r.Monthly
+	return keptByCount > 0 || r.MaxAge > 0
+}
 
 // On reports whether any rule is set.
 func (r Retention) On() bool { return r.OfPlans() || r.OthersMaxAge > 0 }
 
-// String lists the rules, always in the same order.
+// String lists the rules that are set, always in the same order. It leaves out DryRun, which is a mode and not a rule.
 func (r Retention) String() string {
 	var rules []string
 	addCount := func(name string, n int) {

@@ -20,9 +20,11 @@ type setting struct{ value, from string }
 // settingParsers maps the names of a family's settings, without the prefix, to their parsers.
 type settingParsers map[string]func(string) error
 
-// parseSettings parses the parameters and annotations of one family, such as "retention.". Annotations take precedence.
+// parseSettings parses the parameters and annotations of one family. A family is the settings whose names share a
+// prefix, such as "retention.". Annotations take precedence.
 // An unknown name is an error, because it may be a misspelled rule.
 func parseSettings(family string, parameters, annotations map[string]string, known settingParsers) error {
+	// A misspelled name may lack the prefix, so it counts for the family of the name that was probably meant.
 	for _, mistake := range slices.Concat(spelling.Parameters(parameters), spelling.Annotations(annotations)) {
 		if strings.HasPrefix(mistake.Meant, family) {
 			return errors.New(mistake.Message)

@@ -128,7 +128,8 @@ func NewSnapshot(r SnapshotRequest) (*etcdv1alpha2.EtcdSnapshot, error) {
 	annotations := r.Facts.Metadata()
 	annotations[AnnotationStrategy] = r.Strategy
 	annotations[AnnotationParameters] = string(parameters)
-	// These facts may be large. The spec is dropped first, because a restore can also find it elsewhere.
+	// Two facts may be too large for the annotations. The cluster's spec is dropped first, because a restore can also
+	// find that spec elsewhere.
 	for _, large := range []string{backupsv1alpha1.MetadataClusterSpec, backupsv1alpha1.MetadataControlPlanes} {
 		if totalSize(annotations) > maxAnnotations {
 			delete(annotations, large)

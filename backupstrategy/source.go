@@ -21,6 +21,7 @@ func RestoreSource(b *backupsv1alpha1.Backup) (S3Object, error) {
 		return S3Object{}, fault.Terminalf(backupsv1alpha1.ReasonStrategyKindUnsupported,
 			"Backup %q: spec.strategyRef is kind %q, not the Etcd strategy", b.Name, b.Spec.StrategyRef.Kind)
 	}
+	// A field of the wrong type does not fail the decoding of an object. readable.Problem names that field.
 	if problem := readable.Problem(b); problem != "" {
 		return S3Object{}, backupUnreadable(b, "%s", problem)
 	}
@@ -43,7 +44,7 @@ func RestoreSource(b *backupsv1alpha1.Backup) (S3Object, error) {
 	return object, nil
 }
 
-// claimedDestination returns the destination that a Backup names, which nothing has checked yet.
+// claimedDestination returns the destination that a Backup names, without checking that it may be trusted.
 func claimedDestination(b *backupsv1alpha1.Backup) (Destination, error) {
 	raw := b.Status.UnderlyingResources
 	unset := raw == nil || len(raw.Raw) == 0 || string(raw.Raw) == "null"

@@ -115,8 +115,8 @@ type trustedDestination struct {
 	parameters map[string]string
 }
 
-// destinations renders every destination that the strategy may have used. It skips templates that fail, and returns the
-// last error too.
+// destinations renders every destination that the strategy may have used. It skips the templates that fail to render.
+// The problem is the last such failure, and does not make the other destinations invalid.
 func (t Trust) destinations(b *backupsv1alpha1.Backup) (all []trustedDestination, problem error) {
 	previous, problem := t.previousTemplates()
 	entries := EntryParameters(t.Classes, b)
@@ -134,7 +134,8 @@ func (t Trust) destinations(b *backupsv1alpha1.Backup) (all []trustedDestination
 	}
 	if len(entries) == 0 {
 		// A previous destination stays valid after its entries are removed, so it is rendered without parameters.
-		entries = []map[string]string{nil}
+		var noParameters map[string]string
+		entries = append(entries, noParameters)
 	}
 
 	for i := range previous {
@@ -195,7 +196,8 @@ func (t Trust) previousTemplates() ([]strategyv1alpha1.EtcdS3, error) {
 	return previous, nil
 }
 
-// difference is the first field that differs. A higher rank means a closer match.
+// difference is the first field in which a Backup's object differs from a trusted destination. A higher rank means that
+// more fields matched before it.
 type difference struct {
 	field, got, want string
 	rank             int

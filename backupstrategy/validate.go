@@ -55,14 +55,15 @@ func Validate(d Destination) (Destination, error) {
 	return d, nil
 }
 
-// validateCommon runs the checks for both reading and writing. It leaves the prefix as it is, because another driver
-// may have used a leading slash.
+// validateCommon runs the checks for both reading and writing. It does not canonicalize the prefix, because another
+// driver may have written Backups under a prefix with a leading slash.
 func validateCommon(d Destination) (Destination, error) {
 	// This check comes first, because the errors below quote the endpoint.
 	if err := secretInURL(d.Endpoint); err != nil {
 		return Destination{}, invalidField("endpoint", err)
 	}
 
+	// Only the names and values of the fields are needed here, so the templates are empty.
 	for _, f := range fieldsOf(&strategyv1alpha1.EtcdS3{}, &d) {
 		if err := checkPlainText(*f.out); err != nil {
 			return Destination{}, invalidField(f.name, err)
@@ -178,6 +179,7 @@ func canonicalHost(u *url.URL, defaultPort string) (string, error) {
 		if strings.HasSuffix(u.Host, ":") {
 			return "", fmt.Errorf("the port after the colon is missing")
 		}
+		// Only an IPv6 address contains a colon, and a URL needs it in brackets.
 		if strings.Contains(name, ":") {
 			return "[" + name + "]", nil
 		}

@@ -45,8 +45,8 @@ func (c Choice) FallbackIn(name string) string {
 	return ""
 }
 
-// trackUnfinished is called for each state, newest first. It records of each deleted control plane whether its good
-// state is still to be found.
+// trackUnfinished is called for each state, newest first. It adds a deleted control plane to unfinished if the state
+// has it half restored, and removes it again at the first good state that holds all of its data.
 func (c *Choice) trackUnfinished(unfinished map[string]bool, s State, current map[string]string) {
 	if current == nil {
 		return
@@ -63,7 +63,8 @@ func (c *Choice) trackUnfinished(unfinished map[string]bool, s State, current ma
 	}
 }
 
-// addUnfinishedLosses adds the control planes that were deleted recently, but had been half restored for longer.
+// addUnfinishedLosses searches the states beyond the Grace for the control planes in unfinished, and adds them to Lost.
+// These control planes were deleted recently, but had been half restored for longer.
 // A user may delete such a control plane to start its restore over, so its fallback must last through the Grace.
 func (c *Choice) addUnfinishedLosses(older []State, unfinished map[string]bool, current map[string]string) {
 	for _, s := range older {

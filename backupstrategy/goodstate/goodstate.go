@@ -121,12 +121,13 @@ type Choice struct {
 	Settled time.Time
 }
 
-// Choose finds the good states among the intact states of one lineage, which may be in any order.
+// Choose finds the good states among the intact states of one lineage, which is one history of an etcd's data. The
+// states may be in any order.
 //
-// A deleted control plane counts as lost until two later states have other control planes, and one of these states is
-// more than Grace newer than the last state of the deleted one. So the last control planes of an etcd stay lost,
-// however many snapshots of the emptied etcd follow. The Grace starts at the last state that lists the control plane,
-// even if it is half restored there.
+// A deleted control plane counts as lost until its deletion counts as intended. That takes at least two later states
+// that have other control planes, and the newest of them must be more than Grace newer than the last state that lists
+// the deleted control plane, even as half restored. So the last control planes of an etcd stay lost, however many
+// snapshots of the emptied etcd follow.
 func Choose(states []State) Choice {
 	states = slices.SortedFunc(slices.Values(states), newestFirst)
 	c := Choice{HalfRestored: fallbacks(states)}
@@ -140,8 +141,8 @@ func Choose(states []State) Choice {
 	unfinished := map[string]bool{}
 
 	for i, s := range states {
-		settled := len(servingTimes) > 1 && servingTimes[0].Sub(s.Time) > Grace
-		if settled {
+		deletionsIntended := len(servingTimes) >= 2 && servingTimes[0].Sub(s.Time) > Grace
+		if deletionsIntended {
 			c.Settled = s.Time
 			c.addUnfinishedLosses(states[i:], unfinished, current)
 			return c

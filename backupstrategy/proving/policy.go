@@ -33,10 +33,10 @@ const (
 
 // Policy defines how Backups are verified.
 type Policy struct {
-	Level       string // a value of the verification label
-	Sample      int
-	VerifyEvery time.Duration
-	DrillEvery  time.Duration
+	Level       string        // a value of the verification label
+	Sample      int           // percentage of Backups to verify
+	VerifyEvery time.Duration // interval between verifications of a Backup; 0 means only once
+	DrillEvery  time.Duration // interval between test restores; 0 means never
 }
 
 // levels is in ascending order.

@@ -29,9 +29,9 @@ func Check(parameters map[string]string) error {
 	return nil
 }
 
-// Method returns the method that all entries of a strategy agree on, or "" if they differ. If an entry sets Live under
-// a misspelled name, the result is not a valid method, so that the restore is rejected instead of replacing the
-// cluster.
+// Method takes the parameters of each BackupClass entry that uses a strategy. It returns the method that all entries
+// agree on, or "" if they differ. If an entry sets Live under a misspelled name, the result is not a valid method, so
+// that the restore is rejected instead of replacing the cluster.
 func Method(entries []map[string]string) string {
 	for _, parameters := range entries {
 		for _, mistake := range spelling.Parameters(parameters) {
