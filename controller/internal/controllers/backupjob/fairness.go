@@ -13,8 +13,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// nextForSlot returns the jobs that may take a freed slot. It returns more than one job, because some may be blocked by
-// now. It does not return all waiting jobs, because each of them would inspect its cluster.
+// nextForSlot returns the jobs that may take a freed slot, which is the right to run one snapshot. It returns more than
+// one job, because something else may block the first jobs by now. It does not return all waiting jobs, because each of
+// them would inspect its cluster.
 func (r *Reconciler) nextForSlot(ctx context.Context, _ client.Object) []reconcile.Request {
 	// These are the cache's own objects, which must not be modified.
 	var jobs backupsv1alpha1.BackupJobList

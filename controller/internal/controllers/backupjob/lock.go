@@ -15,12 +15,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 )
 
-// observeLock finds the holder of the application's lock, and which operation is next. It reads caches, which is safe
-// because acquiring the lock fails if they were stale.
+// observeLock finds the holder of the application's lock, and which operation is next. It reads from caches. That is
+// safe, because acquiring the lock fails if the cached Lease was stale.
 //
 // A finished job never counts as the holder. That is why a job does not release the lock when it ends.
 func (r *Reconciler) observeLock(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
 	application := job.Spec.ApplicationRef.Name
+	// No object can have such a name, so there is no lock. The job fails later, because its application is not found.
 	if !backupsv1alpha1.PossibleName(application) {
 		return nil
 	}

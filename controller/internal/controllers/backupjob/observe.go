@@ -64,7 +64,8 @@ func (r *Reconciler) observe(ctx context.Context, job *backupsv1alpha1.BackupJob
 		secrets: r.secretCache.NewReader(r.APIReader, job.CreationTimestamp.Time, now),
 	}
 
-	// Only what can affect the decision is read. For these jobs, that is nothing.
+	// No further fact can affect the decision about an ignored or succeeded job. A failed job is still observed,
+	// because it may have to delete its snapshot.
 	ignored := !o.state.Application.Supported || o.state.Job.Deleting
 	if ignored || job.Status.Phase == backupsv1alpha1.BackupJobSucceeded {
 		return o, nil
@@ -236,13 +237,15 @@ func wrapUnlessNotFound(err error, format string, args ...any) error {
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=plans,verbs=get;list;watch
 
-// observeWindow finds the start time of a Plan's run within schedule.window. The window is applied here, and not by
-// the Plan, so that it also covers the runs that Cozystack's controller creates.
+// observeWindow finds the start time of a Plan's run within schedule.window, the period over which simultaneous runs
+// are spread. The window is applied here, and not by the Plan, so that it also covers the runs that Cozystack's
+// controller creates.
 func (r *Reconciler) observeWindow(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
 	if !o.state.Job.FromPlan {
 		return nil
 	}
-	// A job that takes the base of a change log does not wait for the window.
+	// A job that takes a base, the snapshot that a change log starts from, is not a scheduled run. So it does not wait
+	// for the window.
 	if expiry.IsBaseName(job.Name) {
 		return nil
 	}

@@ -43,7 +43,7 @@ func (r *Reconciler) observeApplication(ctx context.Context, job *backupsv1alpha
 		return nil
 	}
 	if application == nil {
-		// The template gets an application without values.
+		// The cluster exists, so the template gets an application that has only a name and a namespace.
 		application = backupstrategy.Application(job.Spec.ApplicationRef, job.Namespace, nil)
 	}
 
@@ -58,7 +58,7 @@ func (r *Reconciler) observeApplication(ctx context.Context, job *backupsv1alpha
 }
 
 // getApplication returns the application object for the strategy's template, or nil if there is none. If the cluster
-// exists and the template needs only names, it saves the read and returns nil too.
+// exists and the template needs only names, it skips the read and returns nil too.
 func (r *Reconciler) getApplication(
 	ctx context.Context, job *backupsv1alpha1.BackupJob, key client.ObjectKey, o *observation,
 ) (map[string]any, error) {

@@ -20,7 +20,8 @@ func snapshotKey(job *backupsv1alpha1.BackupJob, o *observation) types.Namespace
 	return types.NamespacedName{Namespace: job.Namespace, Name: o.state.Snapshot.Name}
 }
 
-// snapshotWasRequested reports whether a job's status says that its snapshot was created.
+// snapshotWasRequested reports whether a job's status says that its snapshot was created. The condition SnapshotStored
+// is first set, to False, after that creation.
 func snapshotWasRequested(job *backupsv1alpha1.BackupJob) bool {
 	return meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionSnapshotStored) != nil
 }

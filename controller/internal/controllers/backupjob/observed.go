@@ -56,7 +56,7 @@ type JobFacts struct {
 	FromPlan bool
 	// NotBefore is the job's start time within schedule.window. Zero means immediately.
 	NotBefore time.Time
-	// Blocker is the reason and message of the job's Ready condition.
+	// Blocker is what the job last waited for: the reason and message of its Ready condition.
 	Blocker string
 }
 
@@ -189,13 +189,14 @@ type BackupFacts struct {
 const maxClockSkew = 5 * time.Minute
 
 // startTime returns the time from which the job's timeouts count. That is its startedAt, clamped between its creation
-// and the end of its queue limit, so that a wrong controller clock neither expires a job at once nor keeps it forever.
+// and the end of its queue limit. Without these bounds, a wrong controller clock could expire a job at once or keep it
+// forever.
 func (s Observed) startTime() time.Time {
 	startedAt := s.Job.StartedAt
 	createdAt := s.Job.CreatedAt
 	createdInFuture := createdAt.After(s.Now.Add(maxClockSkew))
 	if createdAt.IsZero() || createdInFuture {
-		// Such a creation time is no use as a bound.
+		// A creation time that is missing or in the future cannot serve as a bound.
 		return startedAt
 	}
 	if startedAt.Before(createdAt.Add(-maxClockSkew)) {

@@ -151,7 +151,8 @@ func TestRejectedSnapshotReleasesTheLock(t *testing.T) {
 	require.Empty(t, s.holder())
 }
 
-// The API server stores the snapshot but the response is lost. The lock must be kept, even if the following read fails too.
+// The API server stores the snapshot but the response is lost. The lock must be kept, even if the following read fails
+// too.
 func TestLostCreateResponseKeepsTheLock(t *testing.T) {
 	for _, readable := range []bool{true, false} {
 		t.Run(fmt.Sprint(readable), func(t *testing.T) { testLostCreateResponse(t, readable) })
@@ -306,7 +307,7 @@ func TestSlotsAreShared(t *testing.T) {
 	}
 	free := func(limit int) int { return limit - s.count(types.NamespacedName{}, slow, limit, now) }
 	require.Zero(t, free(10))
-	now = now.Add(slowAfter)
+	now = now.Add(slotSlowAfter)
 	require.Equal(t, 2, free(10))
 	require.Equal(t, 1, free(2))
 	require.Zero(t, free(1), "one at a time stays one at a time")

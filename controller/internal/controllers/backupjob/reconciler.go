@@ -134,7 +134,8 @@ func (r *Reconciler) limits() Limits {
 }
 
 // Started returns a job and the driver that started it. The job is nil if it cannot be read, or is not for an etcd. The
-// Cozystack guard calls this method through an optional interface.
+// guard in package cozystack, which watches for Cozystack's built-in driver, calls this method through an optional
+// interface.
 func (r *Reconciler) Started(ctx context.Context, key types.NamespacedName) (client.Object, cozystack.JobOwner) {
 	job := &backupsv1alpha1.BackupJob{}
 	if err := r.Get(ctx, key, job); err != nil {

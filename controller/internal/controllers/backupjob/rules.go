@@ -16,6 +16,8 @@ const (
 	recheck = 30 * time.Second
 	// recheckCredentials is the polling interval for Secrets, which are not watched.
 	recheckCredentials = 15 * time.Second
+	// noTimer is the delay of a decision that sets no timer of its own for the next reconcile.
+	noTimer time.Duration = 0
 )
 
 // Stage says how far a job has come, and so decides the conditions other than Ready. Each stage implies that the
@@ -110,7 +112,8 @@ func ignore(Observed) Decision { return decide.Idle() }
 
 func cleanUpSnapshot(s Observed) Decision {
 	deletion := action{Name: "DeleteSnapshot", Do: (*reconcileContext).deleteSnapshot}
-	return decide.Do(deletion, "", "deleting EtcdSnapshot %q of the failed job", s.Snapshot.Name).Requeue(0)
+	const noReason = ""
+	return decide.Do(deletion, noReason, "deleting EtcdSnapshot %q of the failed job", s.Snapshot.Name).Requeue(noTimer)
 }
 
 func awaitWindow(s Observed) Decision {

@@ -63,7 +63,7 @@ func credentialsAre(state CredentialsState) func(Observed) bool {
 }
 
 func awaitCluster(s Observed) Decision {
-	return decide.Wait(0, backupsv1alpha1.ReasonClusterNotFound,
+	return decide.Wait(noTimer, backupsv1alpha1.ReasonClusterNotFound,
 		"EtcdCluster %q does not exist: waiting until the application is installed", s.Application.Name).
 		With(StageResolved)
 }
@@ -178,7 +178,8 @@ func corruptMessage(member string) string {
 		"; or, if you know that the data is correct, run etcdctl alarm disarm. Then create another BackupJob"
 }
 
-// createSnapshot reserves a slot, acquires the lock and creates the snapshot.
+// createSnapshot asks the members for the Backup's facts and for alarms. Unless an alarm is on, it then reserves a
+// slot, acquires the lock and creates the snapshot.
 func (rc *reconcileContext) createSnapshot(ctx context.Context) error {
 	o := &rc.observation
 
@@ -236,7 +237,8 @@ func (rc *reconcileContext) submitSnapshot(ctx context.Context, facts backupstra
 // handleSubmitError gives up the slot and the lock after the creation of the snapshot has failed.
 //
 // The snapshot may have been stored despite the error, for example if the API server went down before it responded.
-// Such a snapshot runs, so the job keeps the slot and the lock until it knows that there is none.
+// Such a snapshot runs, so the job keeps the slot and the lock until it knows that there is none. If the snapshot
+// exists, the result is nil.
 func (rc *reconcileContext) handleSubmitError(ctx context.Context, key client.ObjectKey, submitErr error) error {
 	exists, err := rc.ownsSnapshot(ctx, key)
 	if err != nil {
@@ -246,7 +248,7 @@ func (rc *reconcileContext) handleSubmitError(ctx context.Context, key client.Ob
 		return nil
 	}
 
-	// The job must not block others while it waits to try again. If releasing the lock fails, it continues as the
+	// The job must not block others while it waits to try again. If releasing the lock fails, the job remains the
 	// holder.
 	rc.slots.release(key)
 	releaseErr := rc.releaseLock(ctx, &rc.observation)

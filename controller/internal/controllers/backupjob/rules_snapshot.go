@@ -72,8 +72,8 @@ func (s Observed) snapshotCannotReachMembers() bool {
 }
 
 // membersStayedUnready reports whether the members' own conditions have shown no quorum for the grace period, counted
-// from the snapshot's creation at the earliest. They count because the operator may leave the cluster's status
-// unchanged after all members are lost.
+// from the snapshot's creation at the earliest. The members' conditions are needed, because the operator may leave the
+// cluster's status unchanged after all members are lost.
 func (s Observed) membersStayedUnready() bool {
 	if s.Cluster.EndedPods > 0 {
 		// The members return with their data when the Pods are recreated.
@@ -120,7 +120,8 @@ func succeedWithBackup(s Observed) Decision {
 	return succeeded(s).WithAction(action{Name: "StoreBackup", Do: (*reconcileContext).storeBackup})
 }
 
-// snapshotUnreachable fails the job instead of waiting, because the job holds the lock that the remedy needs.
+// snapshotUnreachable fails the job instead of waiting, because the job holds the etcd's lock, which a restore or a
+// repair of the cluster needs.
 func snapshotUnreachable(s Observed) Decision {
 	if s.Cluster.Corrupt {
 		return decide.Fail(backupsv1alpha1.ReasonCorruptAlarm, "%s", corruptMessage(s.Cluster.CorruptMember)).

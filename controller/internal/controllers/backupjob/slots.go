@@ -21,12 +21,13 @@ const reservationTTL = time.Minute
 // must not block all other backups for that long.
 const slotTTL = 10 * time.Minute
 
-// slowAfter is the age from which a snapshot counts as slow when slots are counted. Slow snapshots cannot take all
+// slotSlowAfter is the age from which a snapshot counts as slow when slots are counted. Slow snapshots cannot take all
 // slots, so that tenants with an unresponsive store do not block the others.
-const slowAfter = time.Minute
+const slotSlowAfter = time.Minute
 
-// slots enforces the limits on concurrent snapshots. The cache alone would let jobs that start at the same time exceed
-// them, so slots also remembers a reservation for each snapshot that is not in the cache yet.
+// slots enforces the limits on concurrent snapshots: each running snapshot takes one slot. The cache alone would let
+// jobs that start at the same time exceed the limits, so slots also remembers a reservation for each snapshot that is
+// not in the cache yet.
 type slots struct {
 	mu sync.Mutex
 	// reservations has the names of the snapshots as its keys.
@@ -39,20 +40,26 @@ type reservation struct {
 	store string
 }
 
+// These values say whether slots.observe also reserves a slot.
+const (
+	countOnly       = false
+	countAndReserve = true
+)
+
 // anyStore makes countTaken count the reservations of all stores.
 const anyStore = ""
 
 // countSlots sets in s.Queue how many slots other snapshots take.
 func (r *Reconciler) countSlots(ctx context.Context, own types.NamespacedName, s *Observed) error {
 	list := func() ([]etcdv1alpha2.EtcdSnapshot, error) { return r.cachedSnapshots(ctx) }
-	return r.slots.observe(own, s, false, list)
+	return r.slots.observe(own, s, countOnly, list)
 }
 
 // reserveSlot is like countSlots, and also reserves a slot for the job's own snapshot. If s.slotsFull is true
 // afterwards, no slot was free.
 func (r *Reconciler) reserveSlot(ctx context.Context, own types.NamespacedName, s *Observed) error {
 	list := func() ([]etcdv1alpha2.EtcdSnapshot, error) { return r.cachedSnapshots(ctx) }
-	return r.slots.observe(own, s, true, list)
+	return r.slots.observe(own, s, countAndReserve, list)
 }
 
 // cachedSnapshots returns the snapshots of BackupJobs that are in progress or have recently finished. They are the
@@ -110,8 +117,9 @@ func (sl *slots) dropReservations(cached []etcdv1alpha2.EtcdSnapshot, now time.T
 	}
 }
 
-// countTaken returns how many slots the given snapshots and the reservations for a store take, without own. The caller
-// must hold the mutex.
+// countTaken returns how many slots the given snapshots and the reservations for a store take. It does not count own,
+// which is the job's snapshot. Slow snapshots count only up to their share of the limit. The caller must hold the
+// mutex.
 func (sl *slots) countTaken(
 	own types.NamespacedName, cached []etcdv1alpha2.EtcdSnapshot, store string, limit int, now time.Time,
 ) int {
@@ -123,7 +131,7 @@ func (sl *slots) countTaken(
 		if !holdsSlot || client.ObjectKeyFromObject(snapshot) == own {
 			continue
 		}
-		if age >= slowAfter {
+		if age >= slotSlowAfter {
 			slow++
 		} else {
 			recent++
@@ -140,7 +148,8 @@ func (sl *slots) countTaken(
 	return recent + min(slow, maxSlow)
 }
 
-// fastSlots returns how many slots slow snapshots cannot take: a fifth, and at least one if the limit is two or more.
+// fastSlots returns how many slots are kept free of slow snapshots, which is about a fifth. It is 0 for a limit of 1, 1
+// for limits from 2 to 6, 2 for limits from 7 to 11, and so on.
 func fastSlots(limit int) int { return (limit + 3) / 5 }
 
 // release frees the slot of a snapshot that was not created.

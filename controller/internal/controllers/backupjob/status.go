@@ -28,11 +28,13 @@ func statusFields(job *backupsv1alpha1.BackupJob) statemachine.Status {
 	}
 }
 
-// onActionError fails a job that is past its deadline if the API server forbids its Backup. The deadline does not
-// otherwise apply to a snapshot that completed in time, but retrying does not get past a quota or a policy.
+// onActionError fails a job that is past its deadline if the API server forbids its Backup. A job whose snapshot
+// completed in time normally has no deadline. But a quota or a policy would refuse every retry, and the job would never
+// end.
 func onActionError(s Observed, _ *reconcileContext, d Decision, err error) (Decision, bool) {
 	backupForbidden := d.Detail == StageStored && apierrors.IsForbidden(err)
-	if !backupForbidden || s.Now.Before(s.deadline()) {
+	mustFail := backupForbidden && s.hasReached(s.deadline())
+	if !mustFail {
 		return d, false
 	}
 	s.Job.Blocker = err.Error()
@@ -42,7 +44,7 @@ func onActionError(s Observed, _ *reconcileContext, d Decision, err error) (Deci
 // onObserveError reports a read error in the status of an unfinished job.
 func onObserveError(s Observed, err error) (Decision, bool) {
 	unfinished := !s.Job.Phase.Terminal()
-	return decide.Wait(0, backupsv1alpha1.ReasonRetrying, "%s", err), unfinished
+	return decide.Wait(noTimer, backupsv1alpha1.ReasonRetrying, "%s", err), unfinished
 }
 
 // observeDeadline returns when a job fails if its state cannot be read.
@@ -53,8 +55,8 @@ func observeDeadline(_ *backupsv1alpha1.BackupJob, s Observed) time.Time {
 	return s.queueEnd()
 }
 
-// abandon fails a job whose state still cannot be read at its deadline. It does nothing for a deleted job, which needs
-// no cleanup.
+// abandon fails a job whose state still cannot be read at its deadline. The state machine also calls it for a job that
+// is being deleted or has ended. That alone changes nothing, because such a job has nothing to release.
 func abandon(s Observed, _ *reconcileContext, unreadable statemachine.Unreadable) (Decision, bool) {
 	mustFail := unreadable.Expired && !unreadable.Ended
 
@@ -94,7 +96,7 @@ func isSkipped(d Decision) bool {
 }
 
 func setResolved(d Decision, conditions status.Conditions) {
-	// The condition identifies the job as ours, so the very first status has to include it.
+	// The condition Resolved identifies the job as ours, so the very first status has to include it.
 	if meta.FindStatusCondition(*conditions.List, backupsv1alpha1.ConditionResolved) == nil {
 		conditions.Set(backupsv1alpha1.ConditionResolved, metav1.ConditionUnknown, backupsv1alpha1.ReasonProgressing,
 			"class and strategy have not been resolved yet")

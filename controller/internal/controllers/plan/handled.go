@@ -10,14 +10,15 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// handledUpTo returns the time up to which ticks need no run: the last handled tick, or the Plan's creation.
+// handledUpTo returns the time up to which ticks, the scheduled times, need no run. That is the last tick whose outcome
+// the condition LastRun records, or else the Plan's creation.
 func handledUpTo(plan *backupsv1alpha1.Plan, now time.Time) time.Time {
 	lastRun := status.Find(plan.Status.Conditions, backupsv1alpha1.ConditionLastRun).LastTransitionTime.Time
 	return later(clampFuture(plan.CreationTimestamp.Time, now), clampFuture(lastRun, now))
 }
 
 // clampFuture replaces a stored time that is well in the future. Such a time comes from a wrong clock, and would
-// suspend the Plan until then.
+// suspend the Plan until then. The replacement lets a recent tick still run, and counts no older tick as missed.
 func clampFuture(stored, now time.Time) time.Time {
 	if stored.After(now.Add(missedAfter)) {
 		return now.Add(-missedAfter)
@@ -34,38 +35,39 @@ func announcedRun(plan *backupsv1alpha1.Plan) time.Time {
 	return nextRun.LastTransitionTime.Time
 }
 
-// skipUnannounced returns the time handled, advanced past the ticks that the status never announced. These are the
-// ticks from a time when the schedule was different or the Plan was stalled. Counting them as missed would fire an
-// alert on every edit.
-func skipUnannounced(plan *backupsv1alpha1.Plan, ticks schedule, handled, now time.Time) time.Time {
+// skipUnannounced returns handledUntil, advanced past the ticks that the condition NextRun never announced. Such ticks
+// fall in a time when the schedule was different or the Plan was stalled. Counting them as missed would fire an alert
+// on every edit.
+func skipUnannounced(plan *backupsv1alpha1.Plan, ticks schedule, handledUntil, now time.Time) time.Time {
 	ready := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionReady)
 	if ready == nil {
-		return handled
+		return handledUntil
 	}
 	switch ready.Reason {
 	case backupsv1alpha1.ReasonScheduleInvalid:
 		// The schedule was just corrected, so its earlier ticks were never due.
-		return later(handled, now)
+		return later(handledUntil, now)
 	case backupsv1alpha1.ReasonApplicationNotFound, backupsv1alpha1.ReasonEtcdNotShared:
 		// The Plan had no etcd. A recent tick may still run, but the older ones do not count as missed.
-		return later(handled, now.Add(-missedAfter))
+		return later(handledUntil, now.Add(-missedAfter))
 	}
 
 	announced := announcedRun(plan)
 	if announced.IsZero() {
-		return handled
+		return handledUntil
 	}
 	if !announced.After(now) {
-		return later(handled, justBefore(announced))
+		return later(handledUntil, justBefore(announced))
 	}
 
-	// The announced run is in the future, so no tick until now was announced. There is one exception: if the Plan was
-	// not edited and that run is not the next tick, it was announced with a wrong clock, and is ignored.
+	// The announced run is in the future, so no tick until now was announced. The announcement is plausible if the Plan
+	// was edited since, or if it names the next tick. Otherwise it was made with a wrong clock, and is ignored.
 	edited := ready.ObservedGeneration != plan.Generation
-	if edited || announced.Equal(ticks.After(now)) {
-		return later(handled, now)
+	plausible := edited || announced.Equal(ticks.After(now))
+	if plausible {
+		return later(handledUntil, now)
 	}
-	return handled
+	return handledUntil
 }
 
 // supersededRun returns a run that was announced but not started before the schedule was edited, or zero. Such a run
@@ -84,6 +86,7 @@ func supersededRun(plan *backupsv1alpha1.Plan, ticks schedule, now time.Time) ti
 	if now.Sub(announced) < maxJitter {
 		return time.Time{}
 	}
+	// The new schedule has the same tick, so the run is due or missed like any other.
 	if ticks.hasTick(announced) {
 		return time.Time{}
 	}

@@ -27,7 +27,7 @@ import (
 // observe reads the state of a Plan. It stops as soon as further facts cannot affect the decision.
 func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (Observed, error) {
 	delegated := status.Find(plan.Status.Conditions, backupsv1alpha1.ConditionDelegated)
-	// Package delegation sets that condition on the Plans of the Kubernetes applications that it serves.
+	// Package delegation sets the condition Delegated on the Plans of the Kubernetes applications that it serves.
 	ofKubernetesApplication := delegated.Type != ""
 	s := Observed{
 		Now:         r.Now(),
@@ -60,13 +60,13 @@ func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (O
 		s.LastError = ready.Message
 	}
 
-	handled := skipUnannounced(plan, ticks, handledUpTo(plan, s.Now), s.Now)
-	observeTicks(plan, ticks, handled, &s)
+	handledUntil := skipUnannounced(plan, ticks, handledUpTo(plan, s.Now), s.Now)
+	observeTicks(plan, ticks, handledUntil, &s)
 	latestRun, err := r.observeRuns(ctx, plan, &s)
 	if err != nil {
 		return s, err
 	}
-	if latestRun.After(handled) {
+	if latestRun.After(handledUntil) {
 		// Cozystack's controller has been running the Plan. It creates jobs, but does not write LastRun.
 		s.Missed = ticks.missed(latestRun, s.Now)
 	}
@@ -101,11 +101,12 @@ func (r *Reconciler) maxDelay(ctx context.Context, plan *backupsv1alpha1.Plan) (
 	return max(missedAfter, settings.CatchUp), nil
 }
 
-// observeTicks finds the next, the due and the missed tick. Ticks up to the time handled need no run.
-func observeTicks(plan *backupsv1alpha1.Plan, ticks schedule, handled time.Time, s *Observed) {
+// observeTicks finds the next, the due and the missed tick. A tick is a scheduled time. Ticks up to handledUntil need
+// no run.
+func observeTicks(plan *backupsv1alpha1.Plan, ticks schedule, handledUntil time.Time, s *Observed) {
 	s.Next = ticks.After(s.Now)
-	s.Due = ticks.due(handled, s.Now)
-	s.Missed = ticks.missed(handled, s.Now)
+	s.Due = ticks.due(handledUntil, s.Now)
+	s.Missed = ticks.missed(handledUntil, s.Now)
 	if superseded := supersededRun(plan, ticks, s.Now); superseded.After(handledUpTo(plan, s.Now)) {
 		s.Due = time.Time{}
 		s.Missed = superseded
@@ -131,7 +132,8 @@ func refersToPlan(job *backupsv1alpha1.BackupJob, plan *backupsv1alpha1.Plan) bo
 
 // blocksNextRun reports whether a job is an unfinished run of the Plan, which makes the Plan skip its next run.
 func blocksNextRun(job *backupsv1alpha1.BackupJob, plan *backupsv1alpha1.Plan) bool {
-	// A job that takes the base of a change log replaces no scheduled run. That run waits for the lock instead.
+	// A job that takes a base, the snapshot that a change log starts from, replaces no scheduled run. The scheduled run
+	// is created, and waits for the etcd's lock.
 	if expiry.IsBaseName(job.Name) {
 		return false
 	}
@@ -198,13 +200,14 @@ func (r *Reconciler) listJobs(ctx context.Context, namespace string, s *Observed
 
 // observeRestores finds a restore of the application that is in progress.
 func (r *Reconciler) observeRestores(ctx context.Context, plan *backupsv1alpha1.Plan, s *Observed) error {
+	// The claims are the RestoreJobs that hold or want the etcd's lock.
 	restores, err := lock.RestoreClaims(ctx, r.Client, plan.Namespace, plan.Spec.ApplicationRef.Name)
 	if err != nil {
 		return err
 	}
 	for _, restore := range restores {
-		// The restore of a Kubernetes application does not count. A tenant that inherits the etcd could otherwise
-		// make the owner's Plan skip its runs.
+		// A delegate, which is a job that restores one Kubernetes application on this etcd, does not count. A tenant
+		// that inherits the etcd could otherwise make the owner's Plan skip its runs.
 		if restore.Started && !backupsv1alpha1.IsDelegateName(restore.Name) {
 			s.Active = restore.String()
 		}

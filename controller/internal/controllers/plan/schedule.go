@@ -32,10 +32,11 @@ func parseSchedule(spec backupsv1alpha1.PlanSchedule) (schedule, error) {
 	return schedule{Schedule: parsed, maxDelay: missedAfter}, err
 }
 
-// due returns the latest tick up to now that is after the time handled and is not too old to run, or zero.
-func (s schedule) due(handled, now time.Time) time.Time {
+// due returns the latest tick (scheduled time) after handledUntil and up to now. It returns zero if there is none, or
+// if that tick is too old to run.
+func (s schedule) due(handledUntil, now time.Time) time.Time {
 	oldestAllowed := now.Add(-s.maxDelay)
-	from := later(justBefore(oldestAllowed), handled)
+	from := later(justBefore(oldestAllowed), handledUntil)
 
 	var latest time.Time
 	for tick := s.After(from); !tick.IsZero() && !tick.After(now); tick = s.After(tick) {
@@ -44,9 +45,9 @@ func (s schedule) due(handled, now time.Time) time.Time {
 	return latest
 }
 
-// missed returns the first tick after the time handled if that tick is too old to run, or zero.
-func (s schedule) missed(handled, now time.Time) time.Time {
-	tick := s.After(handled)
+// missed returns the first tick after handledUntil if that tick is too old to run, or zero.
+func (s schedule) missed(handledUntil, now time.Time) time.Time {
+	tick := s.After(handledUntil)
 	if tick.IsZero() || now.Sub(tick) <= s.maxDelay {
 		return time.Time{}
 	}

@@ -35,8 +35,10 @@ func onActionError(s Observed, _ *reconcileContext, d Decision, err error) (Deci
 	return failed, true
 }
 
-// updateStatus records the handled tick in the LastRun condition, and the next tick in NextRun.
+// updateStatus records the handled tick in the LastRun condition, and the next tick in NextRun. It also records when
+// the schedule has restarted.
 func updateStatus(_ *backupsv1alpha1.Plan, s Observed, _ *reconcileContext, d Decision, conditions status.Conditions) {
+	// Earlier releases kept the times of runs in messages. Convert those conditions first.
 	*conditions.List = legacy.Runs(*conditions.List)
 	recordScheduleRestart(s, d, conditions)
 	setNextRun(d, conditions)
@@ -72,8 +74,8 @@ func setLastRun(d Decision, conditions status.Conditions) {
 }
 
 // recordScheduleRestart records that the schedule applies only from now on. That is the case if the Plan was edited, or
-// if its etcd was missing or scaled to zero. Package assessment would otherwise expect Backups of runs that were never
-// due. The last run that really was due is kept in the EarlierRun condition.
+// if its etcd was missing or scaled to zero. Package assessment, which reports overdue backups, would otherwise expect
+// Backups of runs that were never due. The last run that really was due is kept in the EarlierRun condition.
 func recordScheduleRestart(s Observed, d Decision, conditions status.Conditions) {
 	previous := status.Find(*conditions.List, status.Ready)
 	edited := previous.Type != "" && previous.ObservedGeneration != conditions.Generation
@@ -87,6 +89,7 @@ func recordScheduleRestart(s Observed, d Decision, conditions status.Conditions)
 		backupsv1alpha1.ReasonScheduled, "the schedule applies from "+formatTime(s.Now))
 
 	lastDue := cron.LastDueRun(*conditions.List)
+	// The tick of this decision was due too, unless it is skipped because the etcd is scaled to zero.
 	if !scaledToZero {
 		lastDue = later(lastDue, d.Detail.Tick)
 	}
