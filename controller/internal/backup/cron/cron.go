@@ -21,6 +21,8 @@ var parser = cron.NewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month | cr
 const (
 	// fieldCount is the number of fields in an expression: minute, hour, day of the month, month and day of the week.
 	fieldCount = 5
+	// fieldCountWithSeconds is the number of fields in the dialects of cron that start with the second.
+	fieldCountWithSeconds = 6
 	// dayOfWeekField is the index of the day of the week among these fields.
 	dayOfWeekField = 4
 )
@@ -52,6 +54,7 @@ func Parse(s backupsv1alpha1.PlanSchedule) (Schedule, error) {
 // splitZone splits the time zone off an expression such as "CRON_TZ=Europe/Berlin 30 2 * * *". The zone is nil if the
 // expression names none.
 func splitZone(expression string) (*time.Location, string, error) {
+	// Both CRON_TZ= and TZ= are accepted.
 	afterPrefix, hasZone := strings.CutPrefix(strings.TrimPrefix(expression, "CRON_"), "TZ=")
 	if !hasZone {
 		return nil, expression, nil
@@ -67,7 +70,7 @@ func splitZone(expression string) (*time.Location, string, error) {
 
 // loadZone returns the time zone of that name, and reports whether there is one.
 func loadZone(name string) (*time.Location, bool) {
-	// time.LoadLocation would take these names for UTC and for the zone of the process.
+	// time.LoadLocation would take "" for UTC, and "Local" for the zone of the process.
 	if name == "" || name == "Local" {
 		return nil, false
 	}
@@ -84,7 +87,7 @@ func parseExpression(expression string) (cron.Schedule, error) {
 	case strings.HasPrefix(expression, "@every"):
 		return nil, fmt.Errorf("spec.schedule.cron: %q depends on when the controller was started: "+
 			"use five fields, such as \"0 */6 * * *\"", expression)
-	case len(fields) == fieldCount+1:
+	case len(fields) == fieldCountWithSeconds:
 		return nil, fmt.Errorf("spec.schedule.cron: %q has six fields: omit the seconds", expression)
 	}
 

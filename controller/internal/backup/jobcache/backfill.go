@@ -29,7 +29,8 @@ const (
 // Backfill labels, in the background, the jobs that finished under a controller version that did not label them. Until
 // it is done, the informers drop those jobs from their lists, because years of backups would not fit in memory.
 type Backfill struct {
-	// started is the time by which a job counts as old. Dropping and labelling both use it, so they agree on the jobs.
+	// started is when the controller started. A job is old if its grace period was over by then. The informers and the
+	// backfill both use this time, so exactly the dropped jobs get labelled.
 	started    time.Time
 	reader     client.Reader
 	writer     client.Client
@@ -74,9 +75,12 @@ func (b *Backfill) Start(ctx context.Context) error {
 		return true, nil
 	}
 
-	// The first attempt starts immediately, and the delay counts from the end of an attempt. The only possible error
-	// is the cancellation at shutdown.
-	_ = wait.Backoff{Duration: b.retryDelay}.DelayFunc().Until(ctx, true, true, attempt)
+	const (
+		startImmediately  = true
+		delayAfterAttempt = true // the delay counts from the end of an attempt
+	)
+	// The only possible error is the cancellation at shutdown.
+	_ = wait.Backoff{Duration: b.retryDelay}.DelayFunc().Until(ctx, startImmediately, delayAfterAttempt, attempt)
 	return nil
 }
 

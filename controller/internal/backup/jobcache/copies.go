@@ -22,7 +22,8 @@ import (
 )
 
 // setupCopies adds the controller that removes the label from copies. A copy is a BackupJob that was created from the
-// manifest of a finished job. It has to run, but the label that it has inherited hides it from the manager's cache.
+// manifest of a finished job. A copy has to run, but the label LabelFinished, which it has inherited, hides it from the
+// manager's cache.
 func (r *Reconciler) setupCopies(mgr ctrl.Manager) error {
 	labelledJobs, err := addLabelledJobsCache(mgr)
 	if err != nil {
@@ -41,7 +42,7 @@ func (r *Reconciler) setupCopies(mgr ctrl.Manager) error {
 }
 
 func (r *Reconciler) unlabelCopy(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
-	return reconcile.Result{}, patchFinishedLabel(ctx, r.Client, jobKind, request.NamespacedName, "null")
+	return reconcile.Result{}, patchFinishedLabel(ctx, r.Client, jobKind, request.NamespacedName, removeLabel)
 }
 
 // addLabelledJobsCache adds a second cache to the manager, for the jobs that the manager's own cache excludes.

@@ -51,8 +51,8 @@ type pagedListWatch struct{ *toolscache.ListWatch }
 // IsWatchListSemanticsUnSupported tells client-go not to use a streaming list.
 func (pagedListWatch) IsWatchListSemanticsUnSupported() bool { return true }
 
-// filterPage drops the objects that the backfill is about to label, and trims the remaining jobs. Callers read a
-// dropped object from the API server, as they do once it is labelled.
+// filterPage drops the objects that the backfill is about to label as finished, and strips the remaining jobs to what
+// the cache keeps. Callers read a dropped object from the API server, as they do once it is labelled.
 func (b *Backfill) filterPage(page runtime.Object) {
 	switch page := page.(type) {
 	case *backupsv1alpha1.BackupJobList:

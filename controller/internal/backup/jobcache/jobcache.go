@@ -77,6 +77,7 @@ func trimJob(job *backupsv1alpha1.BackupJob) *backupsv1alpha1.BackupJob {
 // application counts, because only its class tells which driver runs it.
 func mayBeOurs(job *backupsv1alpha1.BackupJob) bool {
 	if backupstrategy.IsKubernetesApplication(job.Spec.ApplicationRef) {
+		// Only this controller writes the condition Resolved.
 		claimed := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionResolved) != nil
 		return claimed || !job.Status.Phase.Terminal()
 	}
@@ -97,8 +98,11 @@ func labelJob(ctx context.Context, c client.Client, job *backupsv1alpha1.BackupJ
 	return patchFinishedLabel(ctx, c, jobKind, client.ObjectKeyFromObject(job), strconv.Quote(string(job.UID)))
 }
 
-// patchFinishedLabel sets an object's label to a JSON value. The value null removes the label. A missing object is not
-// an error.
+// removeLabel is the JSON value with which a merge patch removes a label.
+const removeLabel = "null"
+
+// patchFinishedLabel sets an object's label to a JSON value, which is a quoted string or removeLabel. A missing object
+// is not an error.
 func patchFinishedLabel(
 	ctx context.Context, c client.Client, kind schema.GroupVersionKind, key types.NamespacedName, jsonValue string,
 ) error {

@@ -61,7 +61,8 @@ func deletesUnfinishedSnapshot(e event.DeleteEvent) bool {
 	return ok && !hasFinished(snapshot)
 }
 
-// Reconcile labels one job and its snapshot, unless the job is the last failure of its etcd.
+// Reconcile labels one job and its snapshot, after the grace period. A failed job stays unlabelled while it is the last
+// job of its etcd.
 func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.Result, error) {
 	job := &backupsv1alpha1.BackupJob{}
 	if err := r.Get(ctx, request.NamespacedName, job); err != nil {
@@ -84,8 +85,9 @@ func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.
 	return ctrl.Result{}, r.excludeFromCache(ctx, job)
 }
 
-// excludeFromCache labels a finished job and its snapshot. It does nothing while the snapshot is unfinished: the job
-// has failed then, and must stay cached until its controller has deleted the snapshot.
+// excludeFromCache labels a finished job and its snapshot. It does nothing while the snapshot is unfinished. Only a
+// failed job has such a snapshot, and that job must stay cached until the BackupJob controller has deleted the
+// snapshot.
 func (r *Reconciler) excludeFromCache(ctx context.Context, job *backupsv1alpha1.BackupJob) error {
 	snapshot := &etcdv1alpha2.EtcdSnapshot{}
 	err := r.Get(ctx, snapshotOf(job), snapshot)

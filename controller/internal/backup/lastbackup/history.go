@@ -21,8 +21,9 @@ const pageSize = 500
 type history struct {
 	// lastCompleted is when the latest backup completed.
 	lastCompleted time.Time
-	// newest and previous are the sizes of the two newest Backups. They may belong to different lineages. That is
-	// intended, because comparing them is meant to find an empty cluster that has replaced a full one.
+	// newest and previous are the sizes of the two newest Backups. The two may be of different clusters with the same
+	// name. That is intended, because comparing the sizes is meant to find an empty cluster that has replaced a full
+	// one.
 	newest   backupSize
 	previous backupSize
 }
@@ -87,6 +88,7 @@ func (h history) export(key client.ObjectKey) {
 
 // deleteMetrics deletes all metrics of an application.
 func deleteMetrics(key client.ObjectKey) {
+	// An empty history has no values, so exporting it deletes every metric.
 	history{}.export(key)
 }
 

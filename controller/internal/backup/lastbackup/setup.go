@@ -25,8 +25,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
-// SetupWithManager adds the controller. It only reads, so it also runs while jobs are blocked. Otherwise every etcd
-// would then seem to have no backup.
+// SetupWithManager adds the controller. The controller only reads, so it also runs while the controllers that write are
+// blocked. If it were blocked too, every etcd would seem to have no backup.
 func (t *Tracker) SetupWithManager(mgr ctrl.Manager) error {
 	refreshNamespace := handler.EnqueueRequestsFromMapFunc(requestForNamespace)
 	deleted := predicate.Funcs{
@@ -36,7 +36,7 @@ func (t *Tracker) SetupWithManager(mgr ctrl.Manager) error {
 	}
 	imported := predicate.NewPredicateFuncs(func(o client.Object) bool { return backupsv1alpha1.IsImported(o) })
 	deletedOrImported := predicate.Or[client.Object](deleted, imported)
-	// This predicate accepts all creations and deletions too.
+	// This predicate filters only updates, so it accepts all creations and deletions.
 	usageChanged := builder.WithPredicates(predicate.Funcs{UpdateFunc: scaledToOrFromZero})
 
 	b := ctrl.NewControllerManagedBy(mgr).
@@ -77,6 +77,7 @@ func requestInitialLoad(_ context.Context, queue workqueue.TypedRateLimitingInte
 
 // requestForNamespace returns the request that refreshes the namespace of a Backup, or a Namespace itself.
 func requestForNamespace(_ context.Context, o client.Object) []reconcile.Request {
+	// A Namespace has no namespace of its own, so its name is used.
 	namespace := cmp.Or(o.GetNamespace(), o.GetName())
 	return []reconcile.Request{{NamespacedName: types.NamespacedName{Namespace: namespace}}}
 }

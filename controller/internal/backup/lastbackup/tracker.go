@@ -55,7 +55,8 @@ func (app *application) setIdle(idle bool, now time.Time) {
 	app.idle = idle
 }
 
-// applyListed takes over the history that a load has listed.
+// applyListed updates an application with the history that a load has read from the stored Backups. The time of the
+// last backup only moves forward, and the sizes are replaced.
 func (app *application) applyListed(listed history, loadNumber int) {
 	app.addCompletion(listed.lastCompleted)
 	if app.loadAtLastSuccess == loadNumber {
@@ -180,6 +181,7 @@ func (t *Tracker) forgetApplicationsWithoutBackups(
 
 // refresh updates the metrics of a namespace after Backups were deleted or imported, or the namespace was deleted.
 func (t *Tracker) refresh(ctx context.Context, namespace string) error {
+	// If the namespace is deleted or terminating, this drops its counters.
 	metrics.ForgetTenant(ctx, t.Reader, namespace)
 	return t.load(ctx, namespace)
 }

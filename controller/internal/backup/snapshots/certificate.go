@@ -91,8 +91,8 @@ func isPermanent(err error) bool {
 	return missing || refused
 }
 
-// addDNSName adds a name to the Certificate that issues a Secret. If the name is already there, it returns what
-// cert-manager reports about its progress.
+// addDNSName adds a name to the Certificate that issues a Secret. If the name is already there, the result issuing is
+// what cert-manager reports about its progress, as a suffix for a message.
 func (m Manager) addDNSName(
 	ctx context.Context, key client.ObjectKey, secret, name string,
 ) (issuing string, err error) {

@@ -56,8 +56,8 @@ func (m Manager) describeControlPlanes(
 		entry := recovery.Describe(plane)
 		entry.UID = string(plane.UID)
 		entry.HalfRestored = halfRestored
-		// markDeleting checks this again later, but that check may fail. The control plane's data must not look
-		// complete then.
+		// markDeleting checks for a deletion again after the snapshot. In case that check fails, a deletion that has
+		// already begun is recorded now.
 		entry.Deleting = !plane.DeletionTimestamp.IsZero()
 		entry.KubernetesVersion = cmp.Or(plane.Status.Kubernetes.Version.Version, plane.Spec.Kubernetes.Version)
 		entries = append(entries, entry)
@@ -104,8 +104,8 @@ func isGoneOrDeleting(uid string, all []kamajiv1alpha1.TenantControlPlane) bool 
 }
 
 // isHalfRestored reports whether a restore has written only some of a control plane's keys. Such a control plane has an
-// annotation. Earlier releases set none: their only trace is that the control plane stays scaled to zero after the
-// restore has ended.
+// annotation. Earlier releases set no annotation. There, the only trace is that the control plane stays scaled to zero
+// after the restore has ended.
 func (m Manager) isHalfRestored(
 	ctx context.Context, namespace string, plane *kamajiv1alpha1.TenantControlPlane,
 ) (bool, error) {
@@ -117,6 +117,7 @@ func (m Manager) isHalfRestored(
 		return true, nil
 	}
 
+	// This annotation has the UID of the operation that scaled the control plane to zero.
 	stoppedBy := plane.Annotations[backupsv1alpha1.AnnotationAsleepFor]
 	running := ptr.Deref(plane.Spec.ControlPlane.Deployment.Replicas, 1) > 0
 	if stoppedBy == "" || running {

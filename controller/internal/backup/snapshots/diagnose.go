@@ -98,6 +98,7 @@ func (m Manager) diagnoseStore(
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 
+	// CheckExists takes the description of a staged snapshot. Only the key is known here.
 	object := location.Snapshot(destination, snapshot.Name)
 	err := m.Store.CheckExists(ctx, snapshot.Namespace, object, verifier.StagedSnapshot{Key: object.Key})
 	if errors.Is(err, store.ErrMissingKeyDenied) {
@@ -111,7 +112,7 @@ func (m Manager) diagnoseStore(
 		return ""
 	}
 	if errors.Is(err, store.ErrNotFound) || errors.Is(err, store.ErrChanged) {
-		// The store has answered the request, so the credentials work.
+		// The object is missing or has another size. The store has answered the request, so the credentials work.
 		return ""
 	}
 	return "; the controller's own request to the object store failed: " + err.Error()

@@ -37,7 +37,8 @@ func (m Manager) Facts(ctx context.Context, object *unstructured.Unstructured) (
 }
 
 // Inspect returns the Facts, and the status of the member that reported them. The status is empty if no member
-// answered.
+// answered. If the server certificate lacks the name by which the operator's snapshot Job connects, Inspect may add
+// that name to the Certificate, and returns an error that says to wait.
 func (m Manager) Inspect(
 	ctx context.Context, object *unstructured.Unstructured,
 ) (backupstrategy.Facts, etcd.Status, error) {

@@ -31,7 +31,8 @@ func (m Manager) TakenAt(ctx context.Context, request backupstrategy.BackupReque
 	return agentStart(jobPods, requested, request.StoredAt)
 }
 
-// agentStart returns when the agent container that succeeded was started, or the time of the request if there is none.
+// agentStart returns the start time of the container that took the snapshot successfully. If none of the Pods has such
+// a container, it returns the time of the request.
 func agentStart(pods []corev1.Pod, requested, stored metav1.Time) metav1.Time {
 	for i := range pods {
 		for _, container := range pods[i].Status.ContainerStatuses {
@@ -42,7 +43,8 @@ func agentStart(pods []corev1.Pod, requested, stored metav1.Time) metav1.Time {
 			}
 			// A start outside the life of the snapshot comes from a node with a wrong clock, and is ignored.
 			started := terminated.StartedAt
-			if requested.Before(&started) && !stored.Before(&started) {
+			duringSnapshot := started.After(requested.Time) && !started.After(stored.Time)
+			if duringSnapshot {
 				return started
 			}
 		}
