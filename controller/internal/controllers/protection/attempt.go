@@ -114,13 +114,15 @@ func votersOf(owned []etcdv1alpha2.EtcdMember) []*etcdv1alpha2.EtcdMember {
 	return voters
 }
 
-// attemptCheck makes one attempt to check a cluster. It probes only voters whose Pod is running.
+// attemptCheck makes one attempt to check a cluster. It probes only voters whose Pod is running. It calls
+// endPreparation before it connects, so that a member that does not answer delays no other etcd's check.
 func (c *checker) attemptCheck(
 	ctx context.Context,
 	reader client.Reader,
 	cluster *etcdv1alpha2.EtcdCluster,
 	voters []*etcdv1alpha2.EtcdMember,
 	state checkState,
+	endPreparation func(),
 ) protectionv1alpha1.HealthCheck {
 	observations := make([]assessment.MemberObservation, len(voters))
 	var running []runningMember
@@ -138,7 +140,9 @@ func (c *checker) attemptCheck(
 	}
 
 	if len(running) > 0 {
-		probeMembers(running, c.newProbe(ctx, reader, cluster), state)
+		probe := c.newProbe(ctx, reader, cluster)
+		endPreparation()
+		probeMembers(running, probe, state)
 	}
 
 	check := assessment.Summarize(observations)

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/semaphore"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -42,8 +43,10 @@ type checker struct {
 	cache client.Reader
 	// reader bypasses the cache.
 	reader client.Reader
-	probe  func(context.Context, etcd.Target) etcd.ProbeResult
-	now    func() time.Time
+	// preparing has one slot for each check that is reading what it needs to connect.
+	preparing *semaphore.Weighted
+	probe     func(context.Context, etcd.Target) etcd.ProbeResult
+	now       func() time.Time
 	// controlPlanes returns the control planes that use an etcd, from the cache.
 	controlPlanes func(context.Context, client.ObjectKey) ([]*kamajiv1alpha1.TenantControlPlane, error)
 	// notify is called when the results of an etcd in the namespace have changed.
@@ -90,6 +93,12 @@ func (c *checker) Reconcile(ctx context.Context, request reconcile.Request) (rec
 		return reconcile.Result{RequeueAfter: untilDue}, nil
 	}
 
+	if err := c.preparing.Acquire(ctx, 1); err != nil {
+		return reconcile.Result{}, err
+	}
+	endPreparation := sync.OnceFunc(func() { c.preparing.Release(1) })
+	defer endPreparation()
+
 	if podsChanged || state.pods == nil {
 		state.pods, err = c.readPods(ctx, key)
 		if err != nil {
@@ -106,7 +115,7 @@ func (c *checker) Reconcile(ctx context.Context, request reconcile.Request) (rec
 	if err != nil {
 		return reconcile.Result{}, err
 	}
-	if err := c.checkAndInspect(ctx, key, cluster, owned, &state); err != nil {
+	if err := c.checkAndInspect(ctx, key, cluster, owned, &state, endPreparation); err != nil {
 		return reconcile.Result{}, err
 	}
 	return reconcile.Result{RequeueAfter: max(state.checkDue.Sub(c.now()), time.Second)}, nil
@@ -119,6 +128,7 @@ func (c *checker) checkAndInspect(
 	cluster *etcdv1alpha2.EtcdCluster,
 	owned []etcdv1alpha2.EtcdMember,
 	state *checkState,
+	endPreparation func(),
 ) error {
 	began := c.now()
 	reader := newSecretsOnce(c.reader)
@@ -128,7 +138,7 @@ func (c *checker) checkAndInspect(
 		state.checkDue = began.Add(checkInterval)
 	} else {
 		voters := votersOf(owned)
-		attempt := c.attemptCheck(ctx, reader, cluster, voters, *state)
+		attempt := c.attemptCheck(ctx, reader, cluster, voters, *state, endPreparation)
 		if err := ctx.Err(); err != nil {
 			// The attempt was cut short, so it says nothing about the etcd.
 			return err

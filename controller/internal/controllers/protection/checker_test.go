@@ -351,3 +351,17 @@ func TestChecksShareAFewRequestsToTheAPIServer(t *testing.T) {
 		require.EqualValues(t, maxChecks, open.Load())
 	})
 }
+
+func TestMembersThatDoNotAnswerDelayNoOtherCheck(t *testing.T) {
+	f := newCheckedFixture(t)
+	probes := 0
+	f.r.Probe = func(context.Context, etcd.Target) etcd.ProbeResult {
+		probes++
+		require.True(t, f.r.checker.preparing.TryAcquire(maxPreparing), "a check holds a slot while it waits for a member")
+		f.r.checker.preparing.Release(maxPreparing)
+		return served
+	}
+	f.restart()
+	require.Equal(t, healthy, f.after(0))
+	require.Equal(t, 1, probes)
+}

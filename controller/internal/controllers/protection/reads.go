@@ -12,6 +12,10 @@ import (
 // controller could no longer renew the Lease of its leader election.
 const maxReads = 4
 
+// maxPreparing is the number of checks that read and decode an etcd's objects and Secrets at once. When the checks fall
+// behind, as after a start, the others wait before they have read anything, and so need hardly any memory.
+const maxPreparing = 2 * maxReads
+
 // limitedReader makes at most maxReads requests at once.
 type limitedReader struct {
 	reader client.Reader

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -152,6 +153,7 @@ func (r *Reconciler) newChecker(notify func(namespace string)) *checker {
 	return &checker{
 		cache:         r.Cache,
 		reader:        newLimitedReader(r.Reader),
+		preparing:     semaphore.NewWeighted(maxPreparing),
 		probe:         r.Probe,
 		now:           r.Now,
 		controlPlanes: r.controlPlanesOn,
