@@ -32,15 +32,15 @@ type admission struct {
 	replace bool // the copy exists, and a check has found it damaged
 }
 
-// admit decides from the mirror's listing whether a copy is to be written now. If not, it returns nil, and records the
-// reason on the Backup.
+// admit decides from the mirror's listing whether a copy is to be written now. If the copy already exists, would expire
+// at once or exceeds the daily limit, admit returns nil, and saves that state in the Backup's record for the mirror.
 func (r *Reconciler) admit(
 	ctx context.Context, m *mirrorv1alpha1.BackupMirror, t *tracker, b *backupsv1alpha1.Backup, checksum string,
 ) (*admission, error) {
 	ctx, cancel := context.WithTimeout(ctx, admitTimeout)
 	defer cancel()
 
-	// The selection is checked again, because a tenant may have written the record.
+	// The selection is checked again, because a tenant can edit the Backup and give it a record for any mirror.
 	_, selected, err := r.selects(ctx, m, b)
 	if err != nil {
 		return nil, err
@@ -52,7 +52,7 @@ func (r *Reconciler) admit(
 	name, err := mirror.NewName(mirror.Origin{
 		Namespace:   b.Namespace,
 		Application: b.Spec.ApplicationRef.Name,
-		Lineage:     lineage.OfBackup(b, nil),
+		Lineage:     lineage.OfBackup(b, nil), // without regard to a running cluster
 		UID:         string(b.UID),
 		Checksum:    checksum,
 		TakenAt:     b.Spec.TakenAt.Time,
@@ -105,7 +105,8 @@ func isMissingOrDamaged(err error) bool {
 	return errors.Is(err, store.ErrNotFound) || errors.Is(err, mirror.ErrDamaged)
 }
 
-// refusal returns the state of a copy that must not be written now, or "". The entries are those of its namespace.
+// refusal returns StateExpired or StateLimited for a copy that must not be written now, and otherwise "". The entries
+// are the copies in its namespace.
 func refusal(entries []mirror.Entry, name mirror.Name, s offsite.Settings, now time.Time) string {
 	isSelf := func(e mirror.Entry) bool { return e.Name == name }
 	// An interrupted attempt must not count against its own retry.
@@ -120,6 +121,7 @@ func refusal(entries []mirror.Entry, name mirror.Name, s offsite.Settings, now t
 	limit := s.DailyLimit
 	if now.Sub(name.Time) > day {
 		// Old Backups may use only half of the limit, so that the other half is left for new Backups.
+		// The half is rounded up.
 		limit = (limit + 1) / 2
 	}
 	if mirror.WrittenSince(others, name.Namespace, now.Add(-day)) >= limit {

@@ -43,8 +43,8 @@ const (
 // target is a copy to check.
 type target struct {
 	mirror.Entry
-	text   string // the copy's name, as the status records it
-	newest bool   // it is the newest complete copy of its application
+	nameText string // the copy's name, as the status records it
+	newest   bool   // it is the newest complete copy of its application
 }
 
 // targetsAfter returns the copies whose names follow the given one, in order. The entries are newest first.
@@ -54,19 +54,20 @@ func targetsAfter(entries []mirror.Entry, last string) []target {
 	hasComplete := map[applicationKey]bool{}
 	for _, e := range entries {
 		application := applicationKey{namespace: e.Name.Namespace, name: e.Name.Application}
-		t := target{Entry: e, text: e.Name.String(), newest: e.Complete && !hasComplete[application]}
+		t := target{Entry: e, nameText: e.Name.String(), newest: e.Complete && !hasComplete[application]}
 		if e.Complete {
 			hasComplete[application] = true
 		}
-		if t.text > last {
+		if t.nameText > last {
 			targets = append(targets, t)
 		}
 	}
-	slices.SortFunc(targets, func(a, b target) int { return strings.Compare(a.text, b.text) })
+	slices.SortFunc(targets, func(a, b target) int { return strings.Compare(a.nameText, b.nameText) })
 	return targets
 }
 
-// checker runs a check for one checkSlice.
+// checker runs a check for one checkSlice. A check verifies the mirror's copies in the order of their names. It also
+// restores the newest copy of each application as a test, if the identities, which are private keys, are available.
 type checker struct {
 	*Reconciler
 	mirror     *mirrorv1alpha1.BackupMirror
@@ -89,9 +90,9 @@ func (r *Reconciler) check(
 	last := m.Status.Check
 	sameSpec := last != nil && last.Generation == m.Generation
 	switch {
-	case sameSpec && last.CompletedAt == nil:
+	case sameSpec && last.CompletedAt == nil: // the last check is unfinished
 		c.progress = *last
-	case sameSpec && now.Before(last.CompletedAt.Add(open.CheckInterval)):
+	case sameSpec && now.Before(last.CompletedAt.Add(open.CheckInterval)): // the next check is not due yet
 		return last.CompletedAt.Add(open.CheckInterval).Sub(now), nil
 	case !slices.ContainsFunc(entries, func(e mirror.Entry) bool { return e.Complete }):
 		return listInterval, nil
@@ -147,20 +148,20 @@ func (c *checker) run(ctx context.Context, targets []target, until time.Time) er
 			if !c.givesUp(ctx, err) {
 				return err
 			}
-			log.FromContext(ctx).Error(err, "a copy is unreadable", "copy", t.text)
+			log.FromContext(ctx).Error(err, "a copy is unreadable", "copy", t.nameText)
 			c.progress.Unreadable++
-			problem := status.Truncate(fmt.Sprintf("copy %s: %s", t.text, err))
+			problem := status.Truncate(fmt.Sprintf("copy %s: %s", t.nameText, err))
 			c.progress.ReadProblem = cmp.Or(c.progress.ReadProblem, problem)
 		}
-		c.progress.LastCopy = t.text
+		c.progress.LastCopy = t.nameText
 		c.progress.RetryingSince = nil
 	}
 	c.progress.CompletedAt = ptr.To(metav1.NewTime(c.Now()))
 	return nil
 }
 
-// givesUp reports whether the check skips the current copy. It does so if the store answers other requests, but refuses
-// this copy or keeps failing to send it.
+// givesUp reports whether the check skips the current copy. It does so only if the store answers other requests, and
+// either refuses this copy or has failed to send it for retryCopyFor.
 func (c *checker) givesUp(ctx context.Context, err error) bool {
 	refused := errors.Is(err, store.ErrRefused) || errors.Is(err, store.ErrForbidden)
 	notSent := errors.Is(err, store.ErrUnavailable) ||
@@ -170,6 +171,7 @@ func (c *checker) givesUp(ctx context.Context, err error) bool {
 		return false
 	}
 	if probeStore(ctx, c.open) != nil {
+		// The whole store fails, so the time does not count against this copy.
 		c.progress.RetryingSince = nil
 		return false
 	}
@@ -207,18 +209,18 @@ func (c *checker) checkOne(ctx context.Context, t target) error {
 
 	// From here on, an error means that the copy is damaged.
 	c.progress.Checked++
-	if err == nil && !slices.Contains(c.mirror.Status.DamagedCopies, t.text) {
+	if err == nil && !slices.Contains(c.mirror.Status.DamagedCopies, t.nameText) {
 		return nil
 	}
 	if err != nil {
-		log.FromContext(ctx).Error(err, "a copy is damaged", "copy", t.text)
+		log.FromContext(ctx).Error(err, "a copy is damaged", "copy", t.nameText)
 	}
 	c.listings.Delete(c.mirror.Name) // the next listing marks its Backup
-	return c.saveDamage(ctx, c.mirror, t.text, err)
+	return c.saveDamage(ctx, c.mirror, t.nameText, err)
 }
 
-// checkLog checks the change log of an etcd's newest copy, which a recovery would use. The older segments are too many
-// to download.
+// checkLog checks the change log of an etcd's newest copy, which a recovery would use, and updates the list of damaged
+// copies. The segments of older copies are too many to download, so their logs count as intact.
 func (c *checker) checkLog(ctx context.Context, t target) (err error) {
 	if t.newest {
 		limited, cancel := context.WithTimeout(ctx, timeoutFor(t.SizeBytes))
@@ -230,23 +232,23 @@ func (c *checker) checkLog(ctx context.Context, t target) (err error) {
 	}
 
 	// From here on, an error means that the change log is damaged.
-	if err == nil && !slices.Contains(c.mirror.Status.DamagedCopies, t.text+damagedLog) {
+	if err == nil && !slices.Contains(c.mirror.Status.DamagedCopies, t.nameText+damagedLog) {
 		return nil
 	}
 	if err != nil {
 		err = fmt.Errorf("%w. A change log is not written again: take a new Backup", err)
-		log.FromContext(ctx).Error(err, "the change log of a copy is damaged", "copy", t.text)
+		log.FromContext(ctx).Error(err, "the change log of a copy is damaged", "copy", t.nameText)
 	}
-	return c.saveDamage(ctx, c.mirror, t.text+damagedLog, err)
+	return c.saveDamage(ctx, c.mirror, t.nameText+damagedLog, err)
 }
 
 // testRestore reports whether an etcd started from a copy. Its error means that the copy is damaged, or that the test
 // must be repeated.
 func (c *checker) testRestore(ctx context.Context, stored mirror.Stored) (bool, error) {
 	// The test is saved as failed once it has a worker, so that a copy that kills the controller is not tried again.
-	killed := c.progress
-	killed.LastCopy = stored.Name.String()
-	killed.TestRestoreProblem = cmp.Or(killed.TestRestoreProblem,
+	progressIfKilled := c.progress
+	progressIfKilled.LastCopy = stored.Name.String()
+	progressIfKilled.TestRestoreProblem = cmp.Or(progressIfKilled.TestRestoreProblem,
 		fmt.Sprintf("copy %s: the controller was killed during its test restore. "+
 			"If it ran out of memory, raise resources.limits.memory of its chart", stored.Name))
 
@@ -254,8 +256,8 @@ func (c *checker) testRestore(ctx context.Context, stored mirror.Stored) (bool, 
 	err := c.Verifier.TestRestoreCopy(ctx, c.open, stored, verifier.Task{
 		Timeout: timeoutFor(stored.Data.SizeBytes),
 		Started: func(ctx context.Context, interruptions int) error {
-			if interruptions > 0 {
-				saveErr = c.save(ctx, killed, nil)
+			if mayKillController := interruptions > 0; mayKillController { // it is 0 for a worker in a Job
+				saveErr = c.save(ctx, progressIfKilled, nil)
 			}
 			return saveErr
 		},
@@ -291,7 +293,8 @@ func workerUnavailable(err error) bool {
 	return reason == backupsv1alpha1.ReasonWorkerUnavailable || scratchIsFull
 }
 
-// save writes the progress, and the conditions if the check has ended or is blocked.
+// save writes the progress, and the conditions if the check has ended or is blocked. The error blocked is why the
+// current copy must be tried again, or nil.
 func (c *checker) save(ctx context.Context, progress mirrorv1alpha1.CheckStatus, blocked error) error {
 	return c.updateStatus(ctx, c.mirror, func(s *mirrorv1alpha1.BackupMirrorStatus, conditions status.Conditions) {
 		s.Check = &progress
@@ -323,7 +326,7 @@ func (c *checker) save(ctx context.Context, progress mirrorv1alpha1.CheckStatus,
 	})
 }
 
-// saveDamage applies setDamaged to the mirror's current status.
+// saveDamage adds a copy to the mirror's status.damagedCopies. With a nil cause, it removes the copy from that list.
 func (r *Reconciler) saveDamage(ctx context.Context, m *mirrorv1alpha1.BackupMirror, name string, cause error) error {
 	return r.updateStatus(ctx, m, func(s *mirrorv1alpha1.BackupMirrorStatus, conditions status.Conditions) {
 		setDamaged(s, conditions, name, cause)

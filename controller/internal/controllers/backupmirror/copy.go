@@ -33,6 +33,8 @@ const (
 	unknownSize = 8 << 30
 	// verifyNow is the value of AnnotationNextProof that requests a verification.
 	verifyNow = "now"
+	// notDownloaded stands for the checksum of a download that has not been made yet.
+	notDownloaded = ""
 )
 
 func timeoutFor(sizeBytes int64) time.Duration {
@@ -66,6 +68,7 @@ func (r *Reconciler) copyNext(ctx context.Context, request reconcile.Request) (r
 	c := &copier{Reconciler: r, tracker: t, name: request.Name, key: key}
 	err := c.run(ctx)
 	if c.started {
+		// The controller has survived the attempt, so the count of attempts that killed it is reset.
 		cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), saveTimeout)
 		defer cancel()
 		err = errors.Join(err, c.setAttempts(cleanup, offsite.Attempts{}))
@@ -75,13 +78,13 @@ func (r *Reconciler) copyNext(ctx context.Context, request reconcile.Request) (r
 	}
 
 	t.finished(key, err, r.Now())
-	r.reconciles.sendAfter("", c.name, t.refillDelay())
+	r.reconciles.sendAfter(wholeMirror, c.name, t.refillDelay())
 	return reconcile.Result{}, nil
 }
 
 // run copies the Backup. It downloads nothing if the copy already exists, or must not be written.
 func (c *copier) run(ctx context.Context) error {
-	ok, err := c.admitted(ctx, "")
+	ok, err := c.admitted(ctx, notDownloaded)
 	if err != nil {
 		return err
 	}
@@ -126,7 +129,7 @@ func (c *copier) handleCopyError(ctx context.Context, err error) error {
 }
 
 // admitted reports whether the copy is to be written now. It reads from the API server, so that no copy starts for a
-// recipient that has been removed. The checksum is that of the download, or empty before it.
+// recipient that has been removed. The checksum is that of the download, or notDownloaded.
 func (c *copier) admitted(ctx context.Context, checksum string) (ok bool, err error) {
 	m := &mirrorv1alpha1.BackupMirror{}
 	mirrorErr := c.Reader.Get(ctx, client.ObjectKey{Name: c.name}, m)
@@ -152,8 +155,8 @@ func (c *copier) admitted(ctx context.Context, checksum string) (ok bool, err er
 }
 
 // task returns the worker's task. The task counts the attempt on the Backup once it has a worker, so that the next
-// leader knows if the controller was killed during the copy. A snapshot that may be what kills the controller gets no
-// task.
+// leader knows if the controller was killed during the copy. If this snapshot may be what has killed the controller
+// before, task returns an error.
 func (c *copier) task() (verifier.Task, error) {
 	verified := meta.FindStatusCondition(c.backup.Status.Conditions, backupsv1alpha1.ConditionVerified)
 	if verified != nil && verified.Reason == backupsv1alpha1.ReasonVerificationInterrupted {
@@ -205,7 +208,8 @@ func (c *copier) prepare(ctx context.Context, snapshot verifier.Verified) (*offs
 	}
 	a := c.admission
 
-	// The keys come from the cluster, because tenants can write the sealed keys in the primary store.
+	// The copy includes the CA and service-account keys of the control planes. They are read from the cluster, because
+	// tenants can write the sealed keys in the primary store.
 	keys, err := recovery.Build(ctx, c.Reader, c.backup)
 	if err != nil {
 		return nil, mirror.Request{}, err
@@ -236,7 +240,7 @@ func (c *copier) prepare(ctx context.Context, snapshot verifier.Verified) (*offs
 // mirror's list of damaged copies.
 func (c *copier) recordCopy(ctx context.Context, stored mirror.Stored) error {
 	c.tracker.copied()
-	c.maintenances.sendAfter("", c.name, debounce)
+	c.maintenances.sendAfter(wholeMirror, c.name, debounce)
 	log.FromContext(ctx).Info("copied a Backup", "backup", c.key, "mirror", c.name, "copy", stored.Name.String(),
 		"bytes", stored.Data.SizeBytes, "missingKeys", c.missingKeys)
 

@@ -12,13 +12,14 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 )
 
-// tenantLogs is what a mirror has of the change logs of one namespace. It comes from listings, and follows the
-// controller's own writes, because a log has too many segments to be listed for each new one. One worker uses it at a
-// time.
+// tenantLogs is what a mirror has of the change logs of one namespace. It is filled from listings, and then updated
+// with each segment that the controller writes, because listing a whole log after each write would take too many
+// requests. One worker uses it at a time.
 type tenantLogs struct {
+	// uid and generation identify the BackupMirror's spec for which this state holds.
 	uid        types.UID
 	generation int64
-	bases      map[types.UID]*baseState
+	bases      map[types.UID]*baseState // by the UID of the Backup
 	// written has the bytes that the store received, by the end of their hour in Unix time. It is nil until they have
 	// been counted.
 	written map[int64]int64
@@ -53,6 +54,7 @@ func (t *tenantLogs) add(e mirror.SegmentEntry) {
 	}
 }
 
+// writtenWithinADay returns the bytes that count against the daily limit, and forgets the older hours.
 func (t *tenantLogs) writtenWithinADay(now time.Time) (bytes int64) {
 	maps.DeleteFunc(t.written, func(end, _ int64) bool { return end <= now.Add(-day).Unix() })
 	for _, size := range t.written {
@@ -61,7 +63,7 @@ func (t *tenantLogs) writtenWithinADay(now time.Time) (bytes int64) {
 	return bytes
 }
 
-// coverage is the revisions that a mirror has of the log after one base.
+// coverage is the revisions that a mirror has of the log after one base, which is a snapshot that the log continues.
 type coverage struct {
 	log    mirror.Log
 	listed time.Time

@@ -91,12 +91,14 @@ func (c *logCopier) destination(ctx context.Context) (d destination, err error) 
 	return d, nil
 }
 
-// advance copies a base's record and the segments that are due. It reports whether the mirror has all that is stored of
-// the part.
+// advance copies the record of a base and the segments that are due, and sets when the next segments are due. A base is
+// a snapshot that the log continues, and its part is the stretch of the log up to the next base. advance reports
+// whether the mirror now has all that the primary store has of the part.
 func (c *logCopier) advance(
 	ctx context.Context, id mirror.Log, b base, s *baseState, p part,
 ) (complete bool, err error) {
 	now := c.Now()
+	// The interval may have become shorter since the due time was set.
 	if latest := now.Add(p.interval); s.due.After(latest) {
 		s.due = latest
 	}
@@ -118,8 +120,8 @@ func (c *logCopier) advance(
 		s.verified = nil
 	}
 
-	if now.After(c.until) {
-		// The slice has ended, so the next reconcile continues.
+	if now.After(c.sliceEnd) {
+		// The namespace has used up its time with the worker, so the next reconcile continues.
 		s.due = now
 		return false, s.retry.err
 	}
@@ -132,6 +134,7 @@ func (c *logCopier) advance(
 	return complete, err
 }
 
+// copyNow does the copying for advance, whether or not it is due.
 func (c *logCopier) copyNow(
 	ctx context.Context, id mirror.Log, b base, s *baseState, p part,
 ) (complete bool, err error) {
@@ -159,11 +162,12 @@ func (c *logCopier) copyNow(
 	return c.copySegments(ctx, to, id, s, p)
 }
 
-// copyBase verifies all that a Backup claims, and stores its base record in the mirror. The name of a copy covers the
-// Backup's UID and the snapshot's checksum, so a tenant cannot attach a log to another copy.
-func (c *logCopier) copyBase(ctx context.Context, to destination, id mirror.Log, hint base, s *baseState) error {
+// copyBase verifies that a Backup is the base that its metadata claims, stores the signed base record in the mirror,
+// and sets s.verified. The name of a copy covers the Backup's UID and the snapshot's checksum, so a tenant cannot
+// attach a log to another copy.
+func (c *logCopier) copyBase(ctx context.Context, to destination, id mirror.Log, claimed base, s *baseState) error {
 	b := &backupsv1alpha1.Backup{}
-	if err := c.Reader.Get(ctx, client.ObjectKeyFromObject(hint.backup), b); err != nil {
+	if err := c.Reader.Get(ctx, client.ObjectKeyFromObject(claimed.backup), b); err != nil {
 		return err
 	}
 	if _, selected, err := c.selects(ctx, c.mirror, b); !selected {
@@ -174,7 +178,7 @@ func (c *logCopier) copyBase(ctx context.Context, to destination, id mirror.Log,
 	if err != nil {
 		return err
 	}
-	name := hint.record.Stored.Name
+	name := claimed.record.Stored.Name
 	if !name.IsCopyOf(string(b.UID), source.Checksum) {
 		return fmt.Errorf("%s is not the copy of this Backup's snapshot", name)
 	}
@@ -187,11 +191,12 @@ func (c *logCopier) copyBase(ctx context.Context, to destination, id mirror.Log,
 	if err != nil {
 		return err
 	}
-	if found.Application != id.Application || found.Revision != hint.revision {
+	if found.Application != id.Application || found.Revision != claimed.revision {
 		return fmt.Errorf("the Backup's annotation %s differs from its base record",
 			backupsv1alpha1.AnnotationChangeLog)
 	}
 
+	// A missing or damaged copy is a problem of this Backup only, so it is no storeError.
 	_, err = to.Bucket.Stat(ctx, name)
 	if isMissingOrDamaged(err) {
 		return err
@@ -211,7 +216,8 @@ func (c *logCopier) copyBase(ctx context.Context, to destination, id mirror.Log,
 	return nil
 }
 
-// copySegments copies until the goal or the end of the slice, and reports whether it has reached the goal.
+// copySegments copies segments until the mirror has the part's goal, or until c.sliceEnd. It reports whether it has
+// reached the goal.
 func (c *logCopier) copySegments(
 	ctx context.Context, to destination, id mirror.Log, s *baseState, p part,
 ) (bool, error) {
@@ -238,7 +244,7 @@ func (c *logCopier) copySegments(
 		batch := nextBatch(stored, reach, batchBytes)
 		switch {
 		case len(batch) == 0 && p.goal == unknownEnd:
-			return true, nil
+			return true, nil // all that the primary store has is copied
 		case len(batch) == 0:
 			return false, fmt.Errorf("the primary store lacks revision %d of change log %s, whose head is at %d",
 				reach+1, id.ID, p.goal)
@@ -248,7 +254,7 @@ func (c *logCopier) copySegments(
 		if err := c.copyBatch(ctx, to, primary, s, batch); err != nil {
 			return false, err
 		}
-		if c.Now().After(c.until) {
+		if c.Now().After(c.sliceEnd) {
 			break
 		}
 	}
@@ -259,6 +265,7 @@ func (c *logCopier) copySegments(
 func (c *logCopier) copyBatch(
 	ctx context.Context, to destination, from changelog.Archive, s *baseState, batch []changelog.SegmentInfo,
 ) error {
+	// The size is capped, because the semaphore would never grant more than its capacity.
 	var size int64
 	for _, info := range batch {
 		size = min(size+info.Size, maxInMemory)

@@ -28,15 +28,18 @@ const (
 	// An open log is copied after flushesPerCopy flush intervals, and after maxLogInterval at the latest.
 	flushesPerCopy = 5
 	maxLogInterval = 5 * time.Minute
-	// endingInterval applies while the writer has yet to end a log that is switched off. The end may not change the
-	// log's bases again, so no event would report it.
+	// endingInterval applies while the log's writer has yet to end a log, for example one that was switched off. Ending
+	// the log does not always change a Backup, so the controller cannot rely on an event.
 	endingInterval = 3 * time.Second
 	// logSlice is how long one namespace keeps a worker before other namespaces get it.
 	logSlice = 30 * time.Second
 	// logTimeout bounds the last request of a logSlice.
 	logTimeout = 10 * time.Minute
-	// unknownEnd is the goal in a log whose head is no longer recorded: all that the primary store has.
+	// unknownEnd is the goal in a log whose head, the record of how far it reaches, no longer exists. It means all that
+	// the primary store has.
 	unknownEnd = math.MaxInt64
+	// noNextBase stands for the revision of the next base, after the newest base of a log.
+	noNextBase = 0
 )
 
 var (
@@ -44,7 +47,8 @@ var (
 	errLogLimited = errors.New("the namespace has used its daily limit")
 )
 
-// base is a copied Backup that claims to be the base of a change log. The claim is not verified: see baseState.
+// base is a copied Backup that claims to be a base of a change log: a snapshot to which a restore can apply that log.
+// The claim comes from metadata that a tenant can edit, and baseState.verified shows whether it has been verified.
 type base struct {
 	backup   *metav1.PartialObjectMetadata
 	record   offsite.Record
@@ -70,18 +74,21 @@ type baseState struct {
 
 // part is the stretch of a log that belongs to one base: from that base to the next base, or to the end of the log.
 type part struct {
-	goal     int64 // the last revision that is stored so far
-	final    bool  // the goal will not move
-	interval time.Duration
+	goal     int64         // the last revision that is stored so far
+	final    bool          // the goal will not move
+	interval time.Duration // how often new segments are copied
 }
 
-// partOf returns the part that ends at the next base's revision, or if that is 0 at the end of the log.
+// partOf returns the part that ends at the revision next, or with noNextBase at the end of the log.
 func partOf(state logstate.State, logID string, next int64) part {
-	p := part{goal: cmp.Or(next, unknownEnd), final: true, interval: maxLogInterval}
+	p := part{goal: next, final: true, interval: maxLogInterval}
+	if next == noNextBase {
+		p.goal = unknownEnd
+	}
 	if a := state.Assignment; a != nil && a.FlushInterval.Duration > 0 {
 		p.interval = min(p.interval, flushesPerCopy*a.FlushInterval.Duration)
 	}
-	if state.Outdated() != "" {
+	if mustEnd := state.Outdated() != ""; mustEnd {
 		p.interval = endingInterval
 	}
 	if l, found := state.Log(logID); found {
@@ -140,6 +147,7 @@ func isBaseOfOpenLog(backup metav1.Object) bool {
 	if !isBase {
 		return false
 	}
+	// Cause says why the log has ended, except that a lagging log is still open.
 	return hint.Cause == "" || hint.Cause == logstate.CauseLagging
 }
 
@@ -149,9 +157,11 @@ type logCopier struct {
 	*tenantLogs
 	mirror  *mirrorv1alpha1.BackupMirror
 	tracker *tracker
-	wait    time.Duration // primaryRetentionWait
-	until   time.Time     // the end of its slice
-	again   time.Time     // when to reconcile next
+	// retentionWait is the mirror's primaryRetentionWait: how long the primary store keeps data that cannot be copied.
+	retentionWait time.Duration
+	// sliceEnd is when this reconcile has used up its logSlice.
+	sliceEnd      time.Time
+	nextReconcile time.Time
 }
 
 // copyLogs copies the new segments of a namespace. The request's name is the name of the mirror. If the heads of the
@@ -186,7 +196,7 @@ func (r *Reconciler) copyLogs(ctx context.Context, request reconcile.Request) (r
 	if err != nil {
 		return reconcile.Result{}, err
 	}
-	return reconcile.Result{RequeueAfter: max(c.again.Sub(r.Now()), time.Millisecond)}, nil
+	return reconcile.Result{RequeueAfter: max(c.nextReconcile.Sub(r.Now()), time.Millisecond)}, nil
 }
 
 // observeLogs returns the copier for a request, and the bases of the logs that need copying. It returns neither if the
@@ -220,31 +230,31 @@ func (r *Reconciler) observeLogs(
 
 	now := r.Now()
 	return &logCopier{
-		Reconciler: r,
-		tenantLogs: t,
-		mirror:     m,
-		tracker:    r.trackers.of(m),
-		wait:       selection.PrimaryRetentionWait,
-		until:      now.Add(logSlice),
-		again:      now.Add(maxLogInterval),
+		Reconciler:    r,
+		tenantLogs:    t,
+		mirror:        m,
+		tracker:       r.trackers.of(m),
+		retentionWait: selection.PrimaryRetentionWait,
+		sliceEnd:      now.Add(logSlice),
+		nextReconcile: now.Add(maxLogInterval),
 	}, basesByLog(backups, m.Name), nil
 }
 
 func (c *logCopier) requeueAt(at time.Time) {
-	if at.Before(c.again) {
-		c.again = at
+	if at.Before(c.nextReconcile) {
+		c.nextReconcile = at
 	}
 }
 
-// copyLog starts with the newest base, which a recovery would use. A part that cannot be copied does not block the
-// others.
+// copyLog copies the parts of one log, and saves their state on the Backups. It starts with the newest base, which a
+// recovery would use. A part that cannot be copied does not block the other parts.
 func (c *logCopier) copyLog(ctx context.Context, id mirror.Log, bases []base) error {
 	state, _, err := logstate.Get(ctx, c.States, c.Opener.Namespace, id.Namespace, id.Application)
 	if err != nil {
 		return err
 	}
 
-	var next int64 // the revision of the next newer base, or 0 if there is none
+	next := int64(noNextBase) // the revision of the next newer base
 	for _, b := range bases {
 		s := c.bases[b.backup.UID]
 		if s != nil {
@@ -277,7 +287,7 @@ func (c *logCopier) copyPart(ctx context.Context, id mirror.Log, b base, s *base
 	}
 	if err != nil {
 		c.requeueAt(s.retry.until)
-		return overdue(b.record.Log, errors.Is(err, errLogLimited), c.wait, c.Now())
+		return overdue(b.record.Log, errors.Is(err, errLogLimited), c.retentionWait, c.Now())
 	}
 
 	c.requeueAt(s.due)
@@ -285,7 +295,7 @@ func (c *logCopier) copyPart(ctx context.Context, id mirror.Log, b base, s *base
 	if catchingUp {
 		return b.record.Log
 	}
-	return onSchedule(c.wait)
+	return onSchedule(c.retentionWait)
 }
 
 // noteResult sets when a part is tried again. An error of the store is also reported for the whole mirror.
@@ -301,13 +311,13 @@ func (c *logCopier) noteResult(ctx context.Context, b base, s *baseState, p part
 		s.retry = s.retry.after(err, c.Now(), max(p.interval, refresh))
 		if isStoreError(err) {
 			c.tracker.logsResult(err, c.Now())
-			c.reconciles.send("", c.mirror.Name)
+			c.reconciles.send(wholeMirror, c.mirror.Name)
 		}
 	}
 }
 
-// onSchedule returns the record of a part that is copied in time. Its hold needs no renewal, because the wait starts
-// with a failure.
+// onSchedule returns the record of a part that is copied in time. Its hold, which keeps retention from deleting the
+// segments in the primary store, has no end. The wait only starts once a copy fails: see overdue.
 func onSchedule(wait time.Duration) offsite.LogRecord {
 	record := offsite.LogRecord{State: mirrorv1alpha1.StatePending}
 	if wait > 0 {

@@ -39,6 +39,8 @@ const (
 	deletionsPerListing = 500
 	// logPruningSlice bounds how long change logs are deleted before the spec and the store are read again.
 	logPruningSlice = 5 * time.Minute
+	// everyNamespace makes a listing cover the whole mirror.
+	everyNamespace = ""
 )
 
 // listing is the content of a mirror at one time.
@@ -48,7 +50,7 @@ type listing struct {
 	entries    []mirror.Entry
 	// due is when the mirror is listed again.
 	due time.Time
-	// earliest is the time to which a new copy may bring due forward.
+	// earliest is how soon the mirror may be listed again after a new copy.
 	earliest time.Time
 	// logs has the result of the last pruning of change logs, and when the next is due.
 	logs pause
@@ -109,7 +111,7 @@ func (r *Reconciler) currentListing(
 
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	entries, err := open.Bucket.List(ctx, "")
+	entries, err := open.Bucket.List(ctx, everyNamespace)
 	if err != nil {
 		return nil, storeError{err}
 	}
@@ -124,6 +126,7 @@ func (r *Reconciler) currentListing(
 
 	var pruneErr error
 	if !open.ReadOnly {
+		// Retention needs the summaries of the copies, so no copy is pruned unless Summarize can read them.
 		pruneErr = open.Bucket.Summarize(ctx, entries, previous.entries, open.Retention, r.RetentionNow())
 		if pruneErr == nil {
 			l.entries, pruneErr = prune(ctx, open, entries, m.Status.DamagedCopies, r.RetentionNow())
@@ -137,7 +140,8 @@ func (r *Reconciler) currentListing(
 		}
 		pruneErr = cmp.Or(pruneErr, l.logs.err)
 
-		moreToDelete := deleted == deletionsPerListing || l.logs.until.Equal(now)
+		logsRanOutOfTime := l.logs.until.Equal(now)
+		moreToDelete := deleted == deletionsPerListing || logsRanOutOfTime
 		if moreToDelete {
 			l.due = now
 		}
@@ -250,7 +254,7 @@ func (r *Reconciler) pruneLogs(ctx context.Context, open *offsite.Mirror, copies
 	return result
 }
 
-// reportListing saves the number and size of the copies, and the Pruned condition.
+// reportListing saves the number and size of the copies and the Pruned condition, and updates status.damagedCopies.
 func (r *Reconciler) reportListing(
 	ctx context.Context, m *mirrorv1alpha1.BackupMirror, open *offsite.Mirror, entries []mirror.Entry, pruneErr error,
 ) error {

@@ -30,6 +30,7 @@ func (g *gauges) set(m *mirrorv1alpha1.BackupMirror, q *queue, now time.Time) {
 		c := meta.FindStatusCondition(m.Status.Conditions, name)
 		switch {
 		case c == nil || c.Reason == mirrorv1alpha1.ReasonNoIdentity:
+			// Without a private key no test restore is tried, so that condition does not apply either.
 			metrics.MirrorCondition.DeleteLabelValues(m.Name, name)
 		case c.Status == metav1.ConditionTrue:
 			metrics.MirrorCondition.WithLabelValues(m.Name, name).Set(1)

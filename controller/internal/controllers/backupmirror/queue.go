@@ -37,15 +37,16 @@ func queueOf(backups []metav1.PartialObjectMetadata, mirrorName string) *queue {
 	behind := map[string]bool{}      // the namespaces in which a Backup or a change log waits
 	for i := range backups {
 		b := &backups[i]
-		state := b.Labels[mirrorv1alpha1.LabelMirror]
-		if state != "" && b.CreationTimestamp.After(newest[b.Namespace]) {
+		// The label sums up the states in all mirrors. It is cheaper to read than the record for this mirror.
+		overallState := b.Labels[mirrorv1alpha1.LabelMirror]
+		if overallState != "" && b.CreationTimestamp.After(newest[b.Namespace]) {
 			newest[b.Namespace] = b.CreationTimestamp.Time
 		}
 		if offsite.MayLagInLog(b) && !offsite.RecordOf(b, mirrorName).Log.Since.IsZero() {
 			behind[b.Namespace] = true
 			q.logsWait = true
 		}
-		if !offsite.Waiting(state) {
+		if !offsite.Waiting(overallState) {
 			continue
 		}
 		if state := offsite.RecordOf(b, mirrorName).State; offsite.Waiting(state) {
@@ -63,8 +64,12 @@ func queueOf(backups []metav1.PartialObjectMetadata, mirrorName string) *queue {
 		q.add(&backups[i], mirrorName, behind[backups[i].Namespace])
 	}
 
-	// The rank is 0 for the newest Backup of a namespace, and 1 for the others.
-	rank := func(w waiter) int { return newest[w.key.Namespace].Compare(w.created) }
+	rank := func(w waiter) int {
+		if hasNewerBackup := w.created.Before(newest[w.key.Namespace]); hasNewerBackup {
+			return 1
+		}
+		return 0
+	}
 	slices.SortFunc(q.waiting, func(a, b waiter) int {
 		return cmp.Or(
 			cmp.Compare(rank(a), rank(b)),
@@ -77,6 +82,7 @@ func queueOf(backups []metav1.PartialObjectMetadata, mirrorName string) *queue {
 
 // awaitsVerification reports whether the first verification of a Backup, or a requested one, has yet to end.
 func awaitsVerification(b metav1.Object) bool {
+	// The label says how far the Backup is verified. ProofStored means that only its existence and size are.
 	level := b.GetLabels()[backupsv1alpha1.LabelProof]
 	next := b.GetAnnotations()[backupsv1alpha1.AnnotationNextProof]
 	firstIsScheduled := level == backupsv1alpha1.ProofStored && next != ""

@@ -26,7 +26,8 @@ import (
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupclasses,verbs=get;list;watch
 // +kubebuilder:rbac:groups="",resources=namespaces,verbs=get;list;watch
 
-// Select records on a Backup which mirrors it waits for. If the records need no change, it reads only the cache.
+// Select gives a Backup a record for each mirror that selects it. A record holds the state of the copy in that mirror.
+// If the records need no change, Select reads only the cache.
 func (r *Reconciler) Select(ctx context.Context, key client.ObjectKey) error {
 	b := apis.Metadata(backupKind)
 	if err := r.Metadata.Get(ctx, key, b); err != nil {
@@ -47,7 +48,10 @@ func (r *Reconciler) Select(ctx context.Context, key client.ObjectKey) error {
 	if settled {
 		return nil
 	}
-	return r.updateRecords(ctx, b, func(records []offsite.Record) []offsite.Record { return records })
+
+	// updateRecords itself applies the selection, so no edit is needed.
+	noEdit := func(records []offsite.Record) []offsite.Record { return records }
+	return r.updateRecords(ctx, b, noEdit)
 }
 
 // settled reports whether the metadata of a Backup shows that its records need no change.
@@ -224,15 +228,18 @@ func waitingSince(recorded, now time.Time) time.Time {
 
 // logMayFollow reports whether a copy may still need segments of a change log.
 func logMayFollow(b metav1.Object, record offsite.Record) bool {
-	if record.State != mirrorv1alpha1.StateCopied || record.Log.State != "" {
-		return offsite.Waiting(record.Log.State)
+	copiedWithoutLogState := record.State == mirrorv1alpha1.StateCopied && record.Log.State == ""
+	if copiedWithoutLogState {
+		// A log follows if the Backup is a base: a snapshot that a change log continues.
+		_, isBase := logstate.BaseOf(b)
+		return isBase
 	}
-	_, isBase := logstate.BaseOf(b)
-	return isBase
+	return offsite.Waiting(record.Log.State)
 }
 
-// reselectLog returns the state of the change log after a copy. The hold for the segments starts in the write that ends
-// the hold for the snapshot. The mirror is nil if it does not exist.
+// reselectLog returns the state of the change log that follows a copy. A hold keeps retention from deleting data in the
+// primary store. The hold for the segments starts in the same write that ends the hold for the snapshot. m is nil if
+// the mirror does not exist.
 func (r *Reconciler) reselectLog(
 	ctx context.Context, b *backupsv1alpha1.Backup, record offsite.Record, m *mirrorv1alpha1.BackupMirror,
 ) (offsite.LogRecord, error) {

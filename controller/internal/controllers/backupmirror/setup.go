@@ -29,8 +29,8 @@ import (
 )
 
 const (
-	// concurrency is the number of workers of the controllers that handle a whole mirror. With that many unreachable
-	// mirrors, the other mirrors are delayed.
+	// concurrency is the number of workers of the controllers that handle a whole mirror. Unreachable mirrors delay the
+	// other mirrors only once they occupy all of these workers.
 	concurrency = 4
 	// copiesAtOnce is how many copies may run or wait for a worker. The workers' queue limits the load.
 	copiesAtOnce = 8 * copiesPerMirror
@@ -38,6 +38,8 @@ const (
 	logWorkers = 8
 	// debounce merges the changes of many Backups into one reconcile of their mirror.
 	debounce = time.Second
+	// wholeMirror is the namespace of a request that concerns all namespaces of a mirror.
+	wholeMirror = ""
 )
 
 // Reconciler copies Backups to BackupMirrors, and maintains the copies.
@@ -50,7 +52,7 @@ type Reconciler struct {
 	Metadata client.Reader
 	Opener   offsite.Opener
 	Verifier *verifier.Verifier
-	// States is a cache of the change logs' heads.
+	// States is a cache of the change logs' heads, which say how far each log reaches.
 	States client.Reader
 	// Sources and Logs find snapshots and segments in the primary store.
 	Sources location.Resolver
@@ -95,7 +97,7 @@ func (t *trigger) sendAfter(namespace, name string, delay time.Duration) {
 	}
 }
 
-// requestFor returns the request for a mirror. The namespace is empty unless the work concerns only one namespace.
+// requestFor returns the request for one namespace of a mirror, or with wholeMirror for all its namespaces.
 func requestFor(namespace, mirrorName string) reconcile.Request {
 	return reconcile.Request{NamespacedName: client.ObjectKey{Namespace: namespace, Name: mirrorName}}
 }
@@ -117,7 +119,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 
 	// The metrics follow the status, which changes with each copy.
 	refreshMetrics := func(_ context.Context, e event.UpdateEvent, _ workQueue) {
-		r.reconciles.sendAfter("", e.ObjectNew.GetName(), debounce)
+		r.reconciles.sendAfter(wholeMirror, e.ObjectNew.GetName(), debounce)
 	}
 	reporting := ctrl.NewControllerManagedBy(mgr).Named("mirror").
 		For(&mirrorv1alpha1.BackupMirror{}, edited).
@@ -157,7 +159,7 @@ func mirrorsOfBackup() handler.EventHandler {
 	later := func(q workQueue, backups ...client.Object) {
 		for _, b := range backups {
 			for _, record := range offsite.RecordsOf(b) {
-				q.AddAfter(requestFor("", record.Mirror), debounce)
+				q.AddAfter(requestFor(wholeMirror, record.Mirror), debounce)
 			}
 		}
 	}
@@ -167,8 +169,9 @@ func mirrorsOfBackup() handler.EventHandler {
 	}
 }
 
-// logsOfBackup enqueues the namespace of a base, for each mirror that may lack segments for it. The end of a log
-// changes its bases, and copyLogs finds new segments with a timer.
+// logsOfBackup enqueues the namespace of a Backup that a change log continues, for each mirror that may lack segments
+// of that log. The end of a log causes an event, because it changes such Backups. New segments cause none, so copyLogs
+// looks for them with a timer.
 func logsOfBackup() handler.EventHandler {
 	later := func(q workQueue, b client.Object) {
 		for _, record := range offsite.RecordsOf(b) {

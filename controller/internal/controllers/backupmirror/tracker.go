@@ -147,15 +147,17 @@ func (t *tracker) probed(err error, now time.Time) {
 	}
 	t.probe = pause{until: now.Add(probeInterval)}
 
+	// An entry without an error has only bridged cacheLag.
 	maps.DeleteFunc(t.backups, func(_ client.ObjectKey, p pause) bool { return p.err == nil || now.Sub(p.until) > day })
 	maps.DeleteFunc(t.limited, func(_ string, until time.Time) bool { return now.After(until) })
 }
 
-// problem returns why the mirror is not ready. A failed write counts until one succeeds, or nothing is left to write.
-func (t *tracker) problem(waiting, logsWait bool) error {
+// problem returns why the mirror is not ready. A failed write counts until a write succeeds, or until no Backup waits.
+// A failed request for a change log counts only while a log is behind.
+func (t *tracker) problem(backupsWait, logsWait bool) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !waiting {
+	if !backupsWait {
 		t.store = pause{}
 	}
 	if !logsWait {
@@ -164,7 +166,7 @@ func (t *tracker) problem(waiting, logsWait bool) error {
 	return cmp.Or(t.probe.err, t.store.err, t.logs.err)
 }
 
-// nextAttempt returns how long nothing can change without an event.
+// nextAttempt returns the time until the next probe is due or the next pause ends, but at most refresh.
 func (t *tracker) nextAttempt(now time.Time) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -249,6 +251,7 @@ func (t *tracker) refillDelay() time.Duration {
 	return 0
 }
 
+// copied records a successful write, which ends the pause of the store and brings the next listing forward.
 func (t *tracker) copied() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
