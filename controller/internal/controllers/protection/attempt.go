@@ -58,7 +58,7 @@ func inCluster(cluster client.ObjectKey) []client.ListOption {
 }
 
 // fingerprintOf returns a text that changes whenever a member's Pod or the set of voters changes. It reads only the
-// cache.
+// cache. owned are the cluster's EtcdMembers.
 func (c *checker) fingerprintOf(
 	ctx context.Context, cluster client.ObjectKey, owned []etcdv1alpha2.EtcdMember,
 ) (string, error) {

@@ -45,7 +45,8 @@ func (r *Reconciler) namespacesOf(ctx context.Context, object client.Object) []s
 	}
 }
 
-// noteChange records that a namespace has a change which is not stored yet.
+// noteChange records that a namespace has a change which its EtcdProtections do not reflect yet. If a Backup has
+// changed, it also drops what is known of the namespace's Backups.
 func (r *Reconciler) noteChange(namespace string, backupChanged bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -59,7 +60,7 @@ func (r *Reconciler) noteChange(namespace string, backupChanged bool) {
 }
 
 // beginAssessment records that a reconcile takes over a namespace's pending changes, and returns what is known of the
-// namespace's Backups. If a Backup changes during the reconcile, the next reconcile gets an empty cache.
+// namespace's Backups. If a Backup changes during the reconcile, the next reconcile gets an empty BackupCache.
 func (r *Reconciler) beginAssessment(namespace string) *assessment.BackupCache {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -76,11 +77,11 @@ func (r *Reconciler) beginAssessment(namespace string) *assessment.BackupCache {
 }
 
 // endAssessment records the outcome of a reconcile, which has found the given number of etcds.
-func (r *Reconciler) endAssessment(namespace string, etcds int, err error) {
+func (r *Reconciler) endAssessment(namespace string, etcdCount int, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	if etcds == 0 {
+	if etcdCount == 0 {
 		delete(r.backups, namespace)
 	}
 	if err != nil {

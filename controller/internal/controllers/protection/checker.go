@@ -34,7 +34,8 @@ const (
 	maxCheckAge = 3 * time.Minute
 )
 
-// checker checks each etcd once a minute, and when one of its Pods changes. It keeps the results in memory, and writes
+// checker checks each etcd once a minute, and when one of its Pods changes. A check connects to the members. Less often
+// it also reads the certificates, which is called an inspection. The checker keeps the results in memory, and writes
 // nothing.
 //
 // After the controller has started, the etcds that already exist get their first checks one after another. That is
@@ -186,7 +187,7 @@ func (c *checker) stateOf(ctx context.Context, cluster client.Object, fingerprin
 		state.checkDue = firstCheck
 
 		// An inspection makes ten more reads than a check, so the first inspections are spread over their own, longer
-		// interval.
+		// interval. An etcd has the same relative position in that interval as in the first round.
 		const checksPerInspection = float64(inspectInterval / checkInterval)
 		untilFirstCheck := firstCheck.Sub(c.now())
 		state.inspectionDue = c.now().Add(time.Duration(checksPerInspection * float64(untilFirstCheck)))
@@ -272,6 +273,7 @@ type checkResults struct {
 	awaitsFirstRound bool
 }
 
+// evidence returns the results in the form from which package assessment derives the etcd's health.
 func (r checkResults) evidence() assessment.Evidence {
 	return assessment.Evidence{Stored: r.check, CertificateProblems: r.certificates.Problems}
 }

@@ -34,7 +34,8 @@ type checkState struct {
 	inspectionFailsSince time.Time
 }
 
-// recordAttempt makes an attempt the current result, unless it is a new failure that a second attempt has to confirm.
+// recordAttempt makes an attempt the current result, and schedules the next attempt. A new failure becomes the result
+// only if a second attempt confirms it, or if too few Pods are ready for a quorum.
 func (s *checkState) recordAttempt(attempt protectionv1alpha1.HealthCheck, voters int, now time.Time) {
 	s.attempts++
 

@@ -86,8 +86,8 @@ func (r *Reconciler) writeLease(ctx context.Context, spec *coordinationac.LeaseS
 	return r.Writer.Apply(ctx, lease, client.FieldOwner(protectionv1alpha1.LeaseName), client.ForceOwnership)
 }
 
-// markOutdatedNamespaces annotates the Lease if the last reconcile of any namespace has failed. The UID of one of its
-// EtcdProtections stands for each such namespace, because tenants must not learn the names of other namespaces.
+// markOutdatedNamespaces annotates the Lease with the namespaces whose last reconcile has failed. Tenants must not
+// learn the names of other namespaces, so each namespace is represented by the UID of one of its EtcdProtections.
 func (r *Reconciler) markOutdatedNamespaces(ctx context.Context, lease *coordinationac.LeaseApplyConfiguration) error {
 	failed := r.failedNamespaces()
 	if len(failed) == 0 {

@@ -55,8 +55,8 @@ type Reconciler struct {
 	started bool
 	// pending has, for each namespace, the time of the oldest change that no reconcile has taken over yet.
 	pending map[string]time.Time
-	// assessing is the time that the running reconcile has taken over from pending, or zero between two reconciles.
-	// Only one reconcile runs at a time.
+	// assessing is the time of the oldest change that the running reconcile has taken over from pending, or the start
+	// of that reconcile if nothing was pending. It is zero between two reconciles. Only one reconcile runs at a time.
 	assessing time.Time
 	// backups has what is known of each namespace's Backups.
 	backups map[string]*assessment.BackupCache
@@ -120,6 +120,7 @@ func (r *Reconciler) assessAndStore(
 		results[key.Name] = r.checker.resultsOf(key, existing[key.Name])
 		return results[key.Name].evidence()
 	}
+	// Any list that fails makes the assessment fail, instead of leaving out a part of it.
 	tolerateNothing := func(_ string, err error) error { return err }
 
 	source := assessment.Source{
@@ -128,7 +129,7 @@ func (r *Reconciler) assessAndStore(
 		Tolerate:   tolerateNothing,
 		Evidence:   evidenceOf,
 		Backups:    backups,
-		Redact:     true,
+		Redact:     true, // hides the names of control planes in other namespaces
 		Now:        now,
 	}
 	etcds, err := source.Assess(ctx, namespace)

@@ -111,6 +111,7 @@ func (r *Reconciler) watchOptionalKinds(mgr ctrl.Manager, b *builder.Builder, en
 	for _, kind := range kinds {
 		// This call only serves to find out whether the kind is known.
 		if _, err := mgr.GetClient().IsObjectNamespaced(kind.object); meta.IsNoMatchError(err) {
+			// The key is the Go type of the kind's list, by which listCached looks it up.
 			r.unservedKinds[fmt.Sprintf("%TList", kind.object)] = err
 			continue
 		}

@@ -24,7 +24,7 @@ import (
 // These limits keep an EtcdProtection small, whatever a tenant creates.
 const (
 	maxItems   = 32
-	maxWindows = 256
+	maxWindows = 256 // the periods of a change log to which an etcd can be restored
 	maxMessage = 1024
 )
 
@@ -68,8 +68,9 @@ func (r *Reconciler) storeProtections(
 	return errors.Join(errs...)
 }
 
-// keepsStoredVerdict reports whether a stored verdict is kept until the etcd's first check. Earlier releases stored no
-// check with their verdict, and an upgrade must not make every etcd unready for a minute.
+// keepsStoredVerdict reports whether an EtcdProtection keeps its stored verdict, status.health, until the etcd's first
+// check. Earlier releases stored no check with their verdict, and an upgrade must not make every etcd unready for a
+// minute.
 func keepsStoredVerdict(
 	stored *protectionv1alpha1.EtcdProtection, assessed *assessment.Etcd, results checkResults,
 ) bool {
