@@ -41,26 +41,27 @@ type Reconciler struct {
 // SetupWithManager watches new EtcdClusters, and the metadata of the ConfigMaps. The ConfigMaps have a separate cache,
 // which selects them by name.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	copies, err := cluster.New(mgr.GetConfig(), func(o *cluster.Options) {
+	configMaps, err := cluster.New(mgr.GetConfig(), func(o *cluster.Options) {
 		o.Scheme = mgr.GetScheme()
 		o.HTTPClient = mgr.GetHTTPClient()
 		o.Cache.DefaultFieldSelector = fields.OneTermEqualSelector("metadata.name", storeca.ConfigMapName)
 	})
 	if err == nil {
-		err = mgr.Add(copies)
+		err = mgr.Add(configMaps)
 	}
 	if err != nil {
 		return fmt.Errorf("set up the cache of ConfigMaps: %w", err)
 	}
 
 	configMap := apis.Metadata(corev1.SchemeGroupVersion.WithKind("ConfigMap"))
-	toCopy := enqueue.Named(func(client.Object) string { return storeca.ConfigMapName })
+	toConfigMap := enqueue.Named(func(client.Object) string { return storeca.ConfigMapName })
+	// Of the updates, only those count that stand for a deletion and a creation which the watch has missed.
 	recreated := predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		return e.ObjectOld.GetUID() != e.ObjectNew.GetUID()
 	}}
 	b := ctrl.NewControllerManagedBy(mgr).Named("cabundle").
-		Watches(etcdv1alpha2.WholeCluster(), toCopy, builder.WithPredicates(recreated)).
-		WatchesRawSource(source.Kind[client.Object](copies.GetCache(), configMap, toCopy))
+		Watches(etcdv1alpha2.WholeCluster(), toConfigMap, builder.WithPredicates(recreated)).
+		WatchesRawSource(source.Kind[client.Object](configMaps.GetCache(), configMap, toConfigMap))
 	return ratelimit.Complete(b, controller.Options{}, r)
 }
 

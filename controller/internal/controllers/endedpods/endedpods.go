@@ -60,7 +60,8 @@ func isMemberPod(pod client.Object) bool {
 	return owner != nil && owner.Kind == "EtcdMember"
 }
 
-// Reconcile deletes a member's Pod if it has ended and no data is lost with it.
+// Reconcile deletes a member's Pod that has ended, unless the member would lose data that the other members cannot
+// replace.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	pod := &corev1.Pod{}
 	if err := r.Reader.Get(ctx, req.NamespacedName, pod); err != nil {

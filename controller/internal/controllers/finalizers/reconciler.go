@@ -79,8 +79,9 @@ func (r *Reconciler) reconcileRestoreJob(ctx context.Context, req ctrl.Request) 
 	return ctrl.Result{}, r.removeFinalizers(ctx, job)
 }
 
-// restoresEtcd identifies an etcd restore by its Backup's strategy or, without a Backup, by its target. A job with
-// neither counts as an etcd restore, because it would otherwise block the deletion of its namespace forever.
+// restoresEtcd identifies an etcd restore by its Backup's strategy or, without a Backup, by its target. A job that has
+// no Backup and no target counts as an etcd restore, because it would otherwise block the deletion of its namespace
+// forever.
 func (r *Reconciler) restoresEtcd(ctx context.Context, job *backupsv1alpha1.RestoreJob) (bool, error) {
 	backup := &backupsv1alpha1.Backup{}
 	err := r.Get(ctx, client.ObjectKey{Namespace: job.Namespace, Name: job.Spec.BackupRef.Name}, backup)

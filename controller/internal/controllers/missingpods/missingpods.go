@@ -29,6 +29,9 @@ import (
 // have no watch.
 const recheck = 5 * time.Second
 
+// nothingToExplain stands for an absent annotation.
+const nothingToExplain = ""
+
 // Reconciler annotates members that have no Pod.
 type Reconciler struct {
 	Client client.Client
@@ -60,16 +63,16 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		return ctrl.Result{}, err
 	}
 	hasPod := err == nil
-	needsPod := !m.Spec.Dormant && m.DeletionTimestamp.IsZero()
+	needsPod := !m.Spec.Dormant && m.DeletionTimestamp.IsZero() // a dormant member's cluster is scaled to zero
 	if hasPod || !needsPod {
 		r.missingSince.Delete(req)
-		return ctrl.Result{}, r.annotate(ctx, m, "")
+		return ctrl.Result{}, r.annotate(ctx, m, nothingToExplain)
 	}
 
 	first, _ := r.missingSince.LoadOrStore(req, r.Now())
 	since, _ := first.(time.Time)
-	if missing := r.Now().Sub(since); missing >= recheck {
-		if err := r.explain(ctx, m, missing); err != nil {
+	if missingFor := r.Now().Sub(since); missingFor >= recheck {
+		if err := r.explain(ctx, m, missingFor); err != nil {
 			return ctrl.Result{}, err
 		}
 	}
@@ -77,7 +80,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 }
 
 // explain finds out why a member's Pod is missing, and records that in the annotation.
-func (r *Reconciler) explain(ctx context.Context, m *etcdv1alpha2.EtcdMember, missing time.Duration) error {
+func (r *Reconciler) explain(ctx context.Context, m *etcdv1alpha2.EtcdMember, missingFor time.Duration) error {
 	cluster := &etcdv1alpha2.EtcdCluster{}
 	key := client.ObjectKey{Namespace: m.Namespace, Name: m.Spec.ClusterName}
 	if err := r.Checks.Reader.Get(ctx, key, cluster); err != nil {
@@ -89,22 +92,22 @@ func (r *Reconciler) explain(ctx context.Context, m *etcdv1alpha2.EtcdMember, mi
 	}
 
 	annotated := m.Annotations[opsv1alpha1.AnnotationPodMissing] != ""
-	needsExplanation := annotated || missing >= time.Minute
+	needsExplanation := annotated || missingFor >= time.Minute
 	if why == "" && needsExplanation {
 		// The text changes every minute, so the operator also retries after a cause that is not known here.
 		why = fmt.Sprintf("no cause is known after %dm; if the Pod stays missing, see the etcd-operator's log",
-			missing/time.Minute)
+			missingFor/time.Minute)
 	}
 	return r.annotate(ctx, m, why)
 }
 
-// annotate sets the annotation, or removes it if why is empty.
+// annotate sets the annotation, or removes it if why is nothingToExplain.
 func (r *Reconciler) annotate(ctx context.Context, m *etcdv1alpha2.EtcdMember, why string) error {
 	if m.Annotations[opsv1alpha1.AnnotationPodMissing] == why {
 		return nil
 	}
 	before := m.DeepCopy()
-	if why == "" {
+	if why == nothingToExplain {
 		delete(m.Annotations, opsv1alpha1.AnnotationPodMissing)
 	} else {
 		metav1.SetMetaDataAnnotation(&m.ObjectMeta, opsv1alpha1.AnnotationPodMissing, why)

@@ -27,7 +27,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// recent limits events to recently finished jobs, because a restarted controller sees all of them again.
+// recent is how long after its end a job still gets an event. Without this limit, each restart of the controller would
+// repeat the event for all finished jobs.
 const recent = time.Hour
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupjobs;plans;backupclasses,verbs=get;list;watch

@@ -32,7 +32,8 @@ import (
 // recheck is how often a member is checked while its cluster has no ID. No watch reports that the ID was set.
 const recheck = 30 * time.Second
 
-// Reconciler reconciles EtcdMembers. It needs no checkpoint, so it also covers past restores.
+// Reconciler reconciles EtcdMembers. It reads nothing from the RestoreJob or its saved state, so it also covers past
+// restores.
 type Reconciler struct {
 	Client client.Client
 	Reader client.Reader // uncached
@@ -88,7 +89,8 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		return ctrl.Result{}, nil
 	}
 	if cluster.Status.ClusterID == "" {
-		// Without a source and a cluster ID, the operator would let a new Pod start an empty cluster.
+		// If the member had neither spec.restore nor a cluster ID, the operator would let a new Pod start an empty
+		// cluster.
 		return ctrl.Result{RequeueAfter: recheck}, nil
 	}
 

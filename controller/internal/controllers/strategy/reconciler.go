@@ -75,7 +75,8 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	return ctrl.Result{}, client.IgnoreNotFound(err)
 }
 
-// setKeysSealed reports whether new Backups get the CA and service-account keys of their control planes.
+// setKeysSealed sets the condition that says whether new Backups get the encrypted CA and service-account keys of their
+// control planes.
 func setKeysSealed(strategy *strategyv1alpha1.Etcd, conditions status.Conditions) {
 	const condition = backupsv1alpha1.ConditionKeysSealed
 	recipients, err := sealing.Recipients(strategy.Annotations)

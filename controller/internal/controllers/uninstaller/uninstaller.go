@@ -72,8 +72,9 @@ func deletedWhileHeld(o client.Object) bool {
 		controllerutil.ContainsFinalizer(o, backupsv1alpha1.RestoreFinalizer)
 }
 
-// heldByRunningJob reports whether a RestoreJob may still handle the release itself. A job whose finalizer was removed
-// manually does not count.
+// heldByRunningJob reports whether a RestoreJob may still handle the release itself. That is so if the release has the
+// finalizer of a restore, and any job in its namespace is unfinished. A job whose own finalizer was removed manually
+// does not count.
 func (r *Reconciler) heldByRunningJob(ctx context.Context, release client.Object) (bool, error) {
 	if !controllerutil.ContainsFinalizer(release, backupsv1alpha1.RestoreFinalizer) {
 		return false, nil
@@ -90,7 +91,7 @@ func (r *Reconciler) heldByRunningJob(ctx context.Context, release client.Object
 	return false, nil
 }
 
-// Reconcile makes at most one change.
+// Reconcile takes the next step of a release's uninstall, once no RestoreJob handles the release any more.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	object := fluxv2.WholeRelease()
 	if err := r.Reader.Get(ctx, req.NamespacedName, object); err != nil {
@@ -111,6 +112,8 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	if err != nil {
 		return ctrl.Result{}, err
 	}
+	// Observe also takes a cluster and the UID of a job. There is neither here, and uninstall reads no field that
+	// depends on them.
 	release := flux.Observe(&flux.Release{Object: object, Typed: typed}, nil, typed.UID)
 	err = r.uninstall(ctx, object, release)
 	if fault.ClassOf(err) == fault.Conflict {
@@ -144,6 +147,7 @@ func (r *Reconciler) uninstall(
 
 // resume lets Flux uninstall the release, and records when the wait for Flux began.
 func (r *Reconciler) resume(ctx context.Context, object *unstructured.Unstructured) error {
+	// In a merge patch, nil removes the field.
 	annotations := map[string]any{
 		backupsv1alpha1.AnnotationSuspendedBy:    nil,
 		backupsv1alpha1.AnnotationUninstallSince: r.Now().UTC().Format(time.RFC3339),

@@ -67,8 +67,10 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	return ctrl.Result{}, r.unpause(ctx, req.String())
 }
 
+// unpause lifts the pause of the control plane with the given namespace/name. If a job has also suspended the control
+// plane's owner, which sets its replicas, unpause resumes that owner.
 func (r *Reconciler) unpause(ctx context.Context, name string) error {
-	// With RestoredAll, the scaler takes over what any job has left.
+	// The scaler acts for no job, so its Job matches no UID. RestoredAll lets it undo what any job has left.
 	scaler := kamaji.Scaler{Client: r.Client, Reader: r.Reader, Job: "none", RestoredAll: true}
 	controlPlane, err := scaler.Get(ctx, name)
 	if err != nil {
@@ -92,8 +94,9 @@ func (r *Reconciler) unpause(ctx context.Context, name string) error {
 	return scaler.Unpause(ctx, controlPlane)
 }
 
-// hasOperation reports whether a restore or a request may still be working on the control plane. It would pause the
-// control plane again, and the keys that it writes after Kamaji's cleanup would stay in etcd forever.
+// hasOperation reports whether a RestoreJob or an EtcdOpsRequest may still be working on the control plane. Such an
+// operation would pause the control plane again, and the keys that it writes after Kamaji's cleanup would stay in etcd
+// forever.
 func (r *Reconciler) hasOperation(ctx context.Context, controlPlane *kamajiv1alpha1.TenantControlPlane) (bool, error) {
 	store := &kamajiv1alpha1.DataStore{}
 	err := r.Client.Get(ctx, client.ObjectKey{Name: controlPlane.Status.Storage.DataStoreName}, store)
