@@ -21,7 +21,8 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 )
 
-// Runs returns the conditions of a Plan with the times of LastRun and NextRun.
+// Runs returns the conditions of a Plan, such that the lastTransitionTime of LastRun and NextRun is the time of that
+// run.
 func Runs(conditions []metav1.Condition) []metav1.Condition {
 	ready := meta.FindStatusCondition(conditions, backupsv1alpha1.ConditionReady)
 	next := meta.FindStatusCondition(conditions, backupsv1alpha1.ConditionNextRun)
@@ -75,11 +76,14 @@ func RetentionPolicy(conditions []metav1.Condition) (reason string, from time.Ti
 	if match == nil {
 		return "", time.Time{}
 	}
-	from, err := time.Parse(time.RFC3339, match[2])
+	policyText := match[1]
+	fromText := match[2]
+	from, err := time.Parse(time.RFC3339, fromText)
 	if err != nil {
 		return "", time.Time{}
 	}
-	return strings.ReplaceAll(match[1], "=", ":"), from
+	// The reason of a condition cannot contain "=".
+	return strings.ReplaceAll(policyText, "=", ":"), from
 }
 
 var (
@@ -122,7 +126,7 @@ func Blocks(r *opsv1alpha1.EtcdOpsRequest, current *metav1.Condition) bool {
 	return strings.Contains(current.Message, strconv.Quote(r.Name))
 }
 
-// EmptyVolume returns the field empty of an entry in status.volumes of a request.
+// EmptyVolume reports whether an entry in status.volumes of a request describes a volume without etcd data.
 func EmptyVolume(v *opsv1alpha1.VolumeStatus) bool {
 	return v.Empty || v.Message == "it holds no etcd data"
 }

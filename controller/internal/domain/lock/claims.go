@@ -34,7 +34,8 @@ func BackupClaim(j *backupsv1alpha1.BackupJob) Claim {
 	return Claim{Kind: "BackupJob", Name: j.Name, UID: j.UID, CreatedAt: j.CreationTimestamp.Time}
 }
 
-// RestoreClaims returns the claims of an application's unfinished RestoreJobs.
+// RestoreClaims returns the claims of an application's unfinished RestoreJobs. A delegated job, which restores a
+// Kubernetes application, has no claim of its own.
 func RestoreClaims(ctx context.Context, r client.Reader, namespace, application string) ([]Claim, error) {
 	jobs := &backupsv1alpha1.RestoreJobList{}
 	if err := r.List(ctx, jobs, client.InNamespace(namespace)); err != nil {
@@ -144,6 +145,7 @@ func BackupLeftQueue(e event.UpdateEvent) bool {
 		return false
 	}
 	stoppedWaiting := wantsLock(before) && !wantsLock(after)
+	// The condition exists, as False at first, once the job has requested its snapshot under the lock.
 	holdsLock := meta.FindStatusCondition(after.Status.Conditions, backupsv1alpha1.ConditionSnapshotStored) != nil
 	return stoppedWaiting && !holdsLock
 }

@@ -28,8 +28,9 @@ import (
 
 // +kubebuilder:rbac:groups=helm.toolkit.fluxcd.io,resources=helmreleases,verbs=get;list;watch
 
-// FenceReconciler removes the fence of a failed restore once the fenced HelmRelease is deleted: an installation after a
-// full uninstall is meant to start empty. A fence that names no release can only be removed manually.
+// FenceReconciler removes the fence of a failed restore once the fenced HelmRelease is deleted. A fence is a mark on
+// the lock that prevents an empty EtcdCluster from being created, but an installation after a full uninstall is meant
+// to start empty. A fence that names no release can only be removed manually.
 type FenceReconciler struct {
 	Store  *Store // must read Leases uncached
 	Leases cache.Cache
@@ -70,18 +71,18 @@ func (r *FenceReconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl
 		return ctrl.Result{}, nil
 	}
 
-	removed, err := r.removeFence(ctx, req.Namespace, application)
+	deletedRelease, err := r.removeFence(ctx, req.Namespace, application)
 	if fault.ClassOf(err) == fault.Conflict {
 		return ctrl.Result{RequeueAfter: time.Second}, nil
 	}
 	if err != nil {
 		return ctrl.Result{}, err
 	}
-	if removed == "" {
+	if deletedRelease == "" {
 		return ctrl.Result{}, nil
 	}
 	r.Events.Eventf(lease, nil, corev1.EventTypeNormal, backupsv1alpha1.ReasonFenceLifted, "Restore",
-		"HelmRelease %q was deleted: a new EtcdCluster can be created", removed)
+		"HelmRelease %q was deleted: a new EtcdCluster can be created", deletedRelease)
 	return ctrl.Result{}, nil
 }
 

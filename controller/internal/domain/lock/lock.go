@@ -46,8 +46,8 @@ const (
 	AnnotationFenceRelease = "cozy-etcd.io/fence-helmrelease"
 )
 
-// highestRevision limits AnnotationHighWater. A tenant may be able to edit it, and a higher revision could not be
-// bumped.
+// highestRevision limits AnnotationHighWater, which a tenant may be able to edit. A restore raises the new cluster's
+// revision above that value, which would be impossible for a higher value.
 const highestRevision = 1 << 61
 
 // Lock is the lock of one application, as it was read.
@@ -59,7 +59,7 @@ type Lock struct {
 	Fence *Fence
 	// HighWater is the highest revision that restores have recorded, or 0.
 	HighWater int64
-	// Writes are the latest live restores, oldest first.
+	// Writes are the latest live restores, which write keys into a running etcd. The oldest comes first.
 	Writes []LiveWrite
 
 	lease *coordinationv1.Lease // nil if it does not exist

@@ -71,14 +71,14 @@ type Verdict struct {
 	BlockedBy string // describes the holder, or the claim that is first in the queue
 }
 
-// Evaluate evaluates a claim against the holder, which may be nil, and the waiters. A holder is never preempted before
-// it has ended.
-func Evaluate(claimant Claim, holder *Claim, ended bool, waiters []Claim) Verdict {
+// Evaluate decides whether a claim holds the lock, may acquire it, or has to wait. The holder is nil for a free lock. A
+// holder is never preempted before it has ended.
+func Evaluate(claimant Claim, holder *Claim, holderEnded bool, waiters []Claim) Verdict {
 	isHolder := holder != nil && holder.UID == claimant.UID && holder.Kind == claimant.Kind
 	if isHolder {
 		return Verdict{Held: true}
 	}
-	if holder != nil && !ended {
+	if holder != nil && !holderEnded {
 		return Verdict{BlockedBy: fmt.Sprintf("%s holds the lock of the application", holder)}
 	}
 

@@ -97,7 +97,8 @@ func (s *Store) restoreLabel(ctx context.Context, hidden *coordinationv1.Lease) 
 	return s.Client.Update(ctx, lease)
 }
 
-// Evaluate evaluates a claim to a lock. It calls waiters only if the lock has no active holder.
+// Evaluate decides whether a claim holds the lock, may acquire it, or has to wait. It calls waiters only if the lock
+// has no active holder.
 func (s *Store) Evaluate(
 	ctx context.Context, l *Lock, claimant Claim, waiters func() ([]Claim, error),
 ) (Verdict, error) {
@@ -109,7 +110,8 @@ func (s *Store) Evaluate(
 		}
 	}
 	if l.Holder != nil && !ended {
-		return Evaluate(claimant, l.Holder, false, nil), nil
+		// The holder is active, so the waiters do not matter.
+		return Evaluate(claimant, l.Holder, ended, nil), nil
 	}
 	all, err := waiters()
 	if err != nil {

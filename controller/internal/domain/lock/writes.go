@@ -13,16 +13,16 @@ const AnnotationLiveWrites = "cozy-etcd.io/live-writes"
 // maxLiveWrites bounds the list. The oldest entry is dropped first.
 const maxLiveWrites = 50
 
-// LiveWrite is the period in which a live restore wrote keys. A change log records these writes like any others, so a
-// recovery target within the period is a half-restored state.
+// LiveWrite is the period in which a live restore wrote keys into a running etcd. A change log records these writes
+// like any others, so a recovery target within the period is a half-restored state.
 type LiveWrite struct {
 	// ControlPlane is namespace/name, or empty for all control planes.
 	ControlPlane string      `json:"controlPlane,omitempty"`
 	From         metav1.Time `json:"from"`
 	// Until is zero if the write did not finish.
 	Until metav1.Time `json:"until,omitzero"`
-	// Part is a digest of the selection of a partial restore. Such a restore completes only what a restore of the same
-	// selection left unfinished.
+	// Part is a digest of the selection of a partial restore, or empty for a full restore. A partial restore completes
+	// only what a restore of the same selection left unfinished.
 	Part string `json:"part,omitempty"`
 }
 
@@ -40,7 +40,8 @@ func (l *Lock) RecordWrite(w LiveWrite) {
 // between since and at count.
 func (l *Lock) HalfWritten(controlPlane string, since, at time.Time) bool {
 	halfRestored := false
-	unfinishedPart := "" // set if only one selection is unfinished
+	// unfinishedPart is the Part that all unfinished writes share. If it is empty, only a full restore completes them.
+	unfinishedPart := ""
 	for _, w := range l.Writes {
 		inPeriod := !w.From.Time.Before(since) && !w.From.After(at)
 		coversControlPlane := w.ControlPlane == "" || w.ControlPlane == controlPlane

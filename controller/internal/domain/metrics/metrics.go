@@ -78,7 +78,8 @@ var (
 	// UnmanagedBackups is the number of Backups that no retention rule can delete.
 	UnmanagedBackups = gauge("backups_unmanaged",
 		"Backups that no retention rule can delete, by reason.", "namespace", "application", "reason")
-	// MirrorLag is how long a Backup has waited that is newer than its application's newest copy.
+	// MirrorLag is how long a Backup has waited for its copy. Only the Backups that are newer than their application's
+	// newest copy count.
 	MirrorLag = gauge("mirror_lag_seconds",
 		"How long a Backup has waited that is newer than the application's newest copy in a BackupMirror, or 0.",
 		"mirror", "namespace", "application")

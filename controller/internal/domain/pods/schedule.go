@@ -105,8 +105,9 @@ func notReady(node *corev1.Node) bool {
 // untolerated returns a taint that keeps the Pod off a node, or "".
 func (c Candidate) untolerated(node *corev1.Node) string {
 	hard := func(t *corev1.Taint) bool { return t.Effect != corev1.TaintEffectPreferNoSchedule }
+	const enableComparisonOperators = true // tolerations may use Lt and Gt
 	taint, found := scheduling.FindMatchingUntoleratedTaint(
-		klog.Background(), node.Spec.Taints, c.Pod.Spec.Tolerations, hard, true)
+		klog.Background(), node.Spec.Taints, c.Pod.Spec.Tolerations, hard, enableComparisonOperators)
 	if found {
 		return taint.ToString()
 	}
@@ -189,9 +190,10 @@ func (c Candidate) exceedsSkew(spread corev1.TopologySpreadConstraint, node *cor
 
 	skew := counts[domain]
 	if matches(spread.LabelSelector, c.Pod) {
-		skew++
+		skew++ // the Pod itself
 	}
-	// With fewer domains than minDomains, the scheduler takes the lowest count to be 0.
+	// The skew is relative to the domain with the lowest count. With fewer domains than minDomains, the scheduler takes
+	// that count to be 0, so nothing is subtracted.
 	if len(counts) >= int(ptr.Deref(spread.MinDomains, 1)) {
 		skew -= slices.Min(slices.Collect(maps.Values(counts)))
 	}

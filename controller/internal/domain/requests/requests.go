@@ -63,7 +63,8 @@ func failed(r *request) bool {
 	return r.Status.Phase == opsv1alpha1.Failed
 }
 
-// unresolved reports whether a failure still needs attention. A failed request is kept after its cause is gone.
+// unresolved reports whether a failure still needs attention, because a failed request is kept after its cause is gone.
+// retried means that a newer request of the same type has started or succeeded. current is as in Failures.
 func unresolved(r *request, retried bool, current *metav1.Condition) bool {
 	rollsOutEdit := r.Labels[opsv1alpha1.LabelEdited] != ""
 	if !rollsOutEdit || current == nil {
@@ -72,7 +73,8 @@ func unresolved(r *request, retried bool, current *metav1.Condition) bool {
 	if current.Status != metav1.ConditionFalse {
 		return false // the edit was corrected or reverted
 	}
-	// An edit that is made again after a revert reuses its old request.
+	// The request may still block the rollout although it is old, because an edit that is made again after a revert
+	// reuses its old request.
 	if legacy.Blocks(r, current) {
 		return true
 	}

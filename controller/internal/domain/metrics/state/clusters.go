@@ -61,7 +61,7 @@ func (o *objects) collectProtections(emit emitFunc) {
 	for i := range o.protections.Items {
 		p := &o.protections.Items[i]
 		if p.Status.Health == "" {
-			continue
+			continue // a user has created it, and the controller has not assessed an etcd for it
 		}
 		emit(protectionStatus, 1, p.Namespace, p.Name, string(p.Status.Health), string(p.Status.Protection))
 

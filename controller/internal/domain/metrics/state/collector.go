@@ -42,7 +42,7 @@ var leaderSince = newDesc("leader_since_timestamp_seconds",
 type Collector struct {
 	Cache    client.Reader
 	Registry prometheus.Registerer
-	// These report whether EtcdOpsRequests, GitOps Etcds, EtcdAutoscalers and EtcdProtections are served.
+	// These fields say whether EtcdOpsRequests, GitOps Etcds, EtcdAutoscalers and EtcdProtections are served.
 	Ops, GitOps, Autoscalers, Protections bool
 	// RunsPlans reports whether this controller schedules Plans. Otherwise nothing updates their LastRun condition.
 	RunsPlans bool
@@ -63,7 +63,8 @@ func (c *Collector) Start(ctx context.Context) error {
 		_, err := c.read(ctx)
 		return err == nil, nil // the readiness checks report missing kinds and permissions
 	}
-	if wait.Interrupted(wait.PollUntilContextCancel(ctx, syncRetry, true, synced)) {
+	const checkImmediately = true
+	if wait.Interrupted(wait.PollUntilContextCancel(ctx, syncRetry, checkImmediately, synced)) {
 		return nil
 	}
 
@@ -145,7 +146,7 @@ func (c *Collector) read(ctx context.Context) (*objects, error) {
 		o.controlPlanes = c.controlPlanes.List()
 	}
 
-	servedLists := map[client.ObjectList]bool{
+	wantedLists := map[client.ObjectList]bool{
 		&o.clusters:    true,
 		&o.backupJobs:  true,
 		&o.restores:    true,
@@ -155,8 +156,8 @@ func (c *Collector) read(ctx context.Context) (*objects, error) {
 		&o.protections: c.Protections,
 		&o.plans:       c.RunsPlans,
 	}
-	for list, served := range servedLists {
-		if !served {
+	for list, wanted := range wantedLists {
+		if !wanted {
 			continue
 		}
 		if err := c.Cache.List(ctx, list, client.UnsafeDisableDeepCopy); err != nil {

@@ -38,8 +38,9 @@ func (c *Collector) watchControlPlanes(ctx context.Context) error {
 		return nil
 	}
 	resource := kamajiv1alpha1.GroupVersion.WithResource("tenantcontrolplanes")
+	const noResync = 0
 	informer := metadatainformer.
-		NewFilteredMetadataInformer(c.Kamaji, resource, metav1.NamespaceAll, 0, nil, nil).
+		NewFilteredMetadataInformer(c.Kamaji, resource, metav1.NamespaceAll, noResync, nil, nil).
 		Informer()
 
 	starting, stopWaiting := context.WithCancel(ctx)

@@ -22,7 +22,8 @@ var (
 		"A Plan whose last scheduled run created no BackupJob. Always 1.", "namespace", "plan", "reason")
 )
 
-// collectFailedBackups relies on package jobcache, which keeps the last job of an etcd in the cache if it failed.
+// collectFailedBackups reports the etcds whose last BackupJob has failed. It relies on package jobcache, which keeps
+// such a job in the cache.
 func (o *objects) collectFailedBackups(emit emitFunc) {
 	last := map[client.ObjectKey]*backupsv1alpha1.BackupJob{}
 	for i := range o.backupJobs.Items {
@@ -41,7 +42,7 @@ func (o *objects) collectFailedBackups(emit emitFunc) {
 	for i := range o.clusters.Items {
 		cluster := &o.clusters.Items[i]
 		job := last[client.ObjectKeyFromObject(cluster)]
-		if job == nil || etcdv1alpha2.Parked(cluster) {
+		if job == nil || etcdv1alpha2.Parked(cluster) { // parked means scaled to zero
 			continue
 		}
 		if job.Status.Phase == backupsv1alpha1.BackupJobFailed {
@@ -80,8 +81,9 @@ func (o *objects) collectFailedRestores(emit emitFunc) {
 	}
 }
 
-// startedOnAnEtcd reports whether a job has captured an etcd. That excludes the jobs of other drivers. It also excludes
-// the jobs of Kubernetes applications, because their delegates are counted instead.
+// startedOnAnEtcd reports whether a job has captured an etcd, which means that it has saved the cluster's spec. That
+// excludes the jobs of other drivers. It also excludes the jobs of Kubernetes applications, because they delegate the
+// work to RestoreJobs of the etcd, which are counted instead.
 func startedOnAnEtcd(job *backupsv1alpha1.RestoreJob) bool {
 	captured := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionCaptured) != nil
 	return captured && !job.IsDelegated()
@@ -91,6 +93,7 @@ func (o *objects) collectLostRuns(emit emitFunc) {
 	for i := range o.plans.Items {
 		plan := &o.plans.Items[i]
 		lastRun := status.Find(plan.Status.Conditions, backupsv1alpha1.ConditionLastRun)
+		// No run is expected while the cluster is scaled to zero.
 		intended := lastRun.Reason == backupsv1alpha1.ReasonClusterParked
 		if lastRun.Status == metav1.ConditionFalse && !intended {
 			emit(planLastRunLost, 1, plan.Namespace, plan.Name, lastRun.Reason)

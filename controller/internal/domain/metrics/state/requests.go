@@ -43,8 +43,8 @@ func (o *objects) collectRequests(emit emitFunc) {
 	for i := range o.requests.Items {
 		r := &o.requests.Items[i]
 		key := client.ObjectKey{Namespace: r.Namespace, Name: r.Spec.ClusterRef.Name}
-		// A request that has started may have deleted its cluster. Otherwise, the name of a cluster that does not exist
-		// is just text that a tenant wrote.
+		// A request counts if its cluster exists, or if it has started and so may have deleted the cluster itself. In
+		// any other request, the cluster's name is just text that a tenant wrote.
 		if clusters[key] != nil || r.Status.StartedAt != nil {
 			byCluster[key] = append(byCluster[key], r)
 		}
@@ -77,7 +77,7 @@ func collectUnfinished(emit emitFunc, key client.ObjectKey, oldestFirst []*reque
 		}
 		metric := requestProgress
 		since := requests.LastProgress(r)
-		if r.AwaitsWord() {
+		if awaitsApproval := r.AwaitsWord(); awaitsApproval {
 			metric = requestProposed
 			since = r.CreationTimestamp.Time
 		}
