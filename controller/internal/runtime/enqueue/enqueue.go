@@ -43,11 +43,12 @@ func Matching[T client.Object](
 	return requests
 }
 
-// Named enqueues one object in the namespace of the event's object. The function returns its name, or "" for none.
-func Named[T client.Object](name func(T) string) handler.EventHandler {
+// Named enqueues one object in the namespace of the event's object. nameOf gets the event's object, and returns the
+// name to enqueue, or "" for none.
+func Named[T client.Object](nameOf func(T) string) handler.EventHandler {
 	return handler.EnqueueRequestsFromMapFunc(func(_ context.Context, o client.Object) []reconcile.Request {
-		if o, ok := o.(T); ok && name(o) != "" {
-			return []reconcile.Request{{NamespacedName: client.ObjectKey{Namespace: o.GetNamespace(), Name: name(o)}}}
+		if o, ok := o.(T); ok && nameOf(o) != "" {
+			return []reconcile.Request{{NamespacedName: client.ObjectKey{Namespace: o.GetNamespace(), Name: nameOf(o)}}}
 		}
 		return nil
 	})

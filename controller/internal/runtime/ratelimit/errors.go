@@ -30,15 +30,16 @@ func (b *backoff) retry(ctx context.Context, request reconcile.Request, err erro
 		return mayBeRace && isRace(err)
 	}
 	shuttingDown := errors.Is(ctx.Err(), context.Canceled) // the next leader repeats the reconcile
-	if !shuttingDown && !allCauses(err, expected) {
-		return reconcile.Result{}, err
+	if shuttingDown || allCauses(err, expected) {
+		log.FromContext(ctx).V(1).Info("retrying", "cause", err.Error())
+		return reconcile.Result{RequeueAfter: b.When(request)}, nil
 	}
-	log.FromContext(ctx).V(1).Info("retrying", "cause", err.Error())
-	return reconcile.Result{RequeueAfter: b.When(request)}, nil
+	return reconcile.Result{}, err
 }
 
-// countFailures records the result of a reconcile, and returns how many have failed in a row. NumRequeues would also
-// count waits, and failures before a recent success.
+// countFailures records the result of a reconcile, and returns how many reconciles have failed in a row. A success or a
+// wait resets the count. NumRequeues cannot serve instead, because it also counts waits, and failures before a recent
+// success.
 func (b *backoff) countFailures(request reconcile.Request, err error) int {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -20,7 +20,7 @@ const (
 	maxDelay = 30 * time.Second
 )
 
-// NewLimiter returns the same backoff for retries outside a work queue.
+// NewLimiter returns the backoff of the controllers, for retries outside a work queue.
 func NewLimiter[T comparable]() workqueue.TypedRateLimiter[T] {
 	return workqueue.NewTypedItemExponentialFailureRateLimiter[T](minDelay, maxDelay)
 }
@@ -77,7 +77,7 @@ func (b *backoff) enforce(inner reconcile.Reconciler) reconcile.Reconciler {
 		if err != nil {
 			return b.retry(ctx, request, err)
 		}
-		b.countFailures(request, nil)
+		b.countFailures(request, nil) // a success resets the count
 		return result, nil
 	})
 }

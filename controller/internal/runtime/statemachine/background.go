@@ -32,7 +32,8 @@ type Background[R any] struct {
 	// failures holds the error of each job whose last step failed. The work queue cannot provide the backoff, because
 	// it is reset by the successful reconcile that restarts the step.
 	failures map[types.UID]*BackoffError
-	// waited is the time that each job's steps have spent queued, less what MarkRecorded has subtracted.
+	// waited is the time that each job's steps have spent queued for a shared resource, less what MarkRecorded has
+	// subtracted.
 	waited    map[types.UID]time.Duration
 	backoff   workqueue.TypedRateLimiter[types.UID]
 	onWaiting func(context.Context, func(waiting bool)) context.Context

@@ -47,14 +47,15 @@ type Hooks[O client.Object, S, P, X any] struct {
 	Skip func(O) bool
 	// OnDeleted is called when the object no longer exists.
 	OnDeleted func(context.Context, types.NamespacedName)
-	// OnObserveError returns the decision to report when Observe fails. With false, the status is left unchanged. The
-	// reconcile is retried with backoff, unless the decision is Fail.
+	// OnObserveError returns the decision to report when Observe fails. If it returns false, the status is left
+	// unchanged. The reconcile is retried with backoff, unless the decision is Fail.
 	OnObserveError func(S, error) (Decision[P, X], bool)
 	// ObserveDeadline returns when an operation expires if its state cannot be read; zero means no deadline yet. S may
 	// be incomplete.
 	ObserveDeadline func(O, S) time.Time
 	// Abandon ends or releases an operation whose state cannot be read, once it has expired, is being deleted or has
-	// ended. S and P may be incomplete. False keeps retrying, for what is unsafe to do without the full state.
+	// ended. S and P may be incomplete. If acting without the full state is unsafe, it returns false, and the reconcile
+	// is retried.
 	Abandon func(S, P, Unreadable) (Decision[P, X], bool)
 	// BeforeAction is a last check before each action. If it returns an error, the action does not run and fails with
 	// that error.
@@ -62,8 +63,8 @@ type Hooks[O client.Object, S, P, X any] struct {
 	// Cause returns why a decision's action runs, for the log of disruptive actions. The default is the decision's
 	// message.
 	Cause func(P, Decision[P, X]) string
-	// OnActionError can replace the decision after its action has failed; the replacement's action then runs too. With
-	// false, the error is handled according to its fault.Class.
+	// OnActionError can replace the decision after its action has failed; the replacement's action then runs too. If it
+	// returns false, the error is handled according to its fault.Class.
 	OnActionError func(S, P, Decision[P, X], error) (Decision[P, X], bool)
 	// RetryForever retries a failed action whatever its fault.Class, so that only OnActionError can end the operation.
 	RetryForever bool
@@ -147,6 +148,7 @@ func (o *Operation[O, S, P, X]) run(ctx context.Context, object O) (ctrl.Result,
 		}
 	}
 
+	// The released log keys "row" and "deed" stand for the rule and the action.
 	log.FromContext(ctx).V(1).Info("reconciled",
 		"row", d.Rule, "verb", d.Verb, "deed", d.Action.Name, "reason", d.Reason)
 	return o.finish(ctx, object, s, p, d, err)
@@ -170,7 +172,7 @@ func (o *Operation[O, S, P, X]) runAction(ctx context.Context, p P, d Decision[P
 
 // withError adjusts a decision whose action has failed. A terminal error fails the operation, a waiting error reports
 // what is missing, and a BackoffError waits until its time. Any other error is returned, so that the work queue retries
-// with backoff.
+// with backoff. With retryForever, terminal and waiting errors are returned too.
 func (d Decision[P, X]) withError(err error, retryForever bool) (Decision[P, X], error) {
 	if err == nil {
 		return d, nil

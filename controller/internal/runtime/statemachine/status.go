@@ -64,9 +64,9 @@ func (o *Operation[O, S, P, X]) finish(
 		return ctrl.Result{RequeueAfter: d.RequeueAfter}, actionErr
 	}
 
-	d, retry := d.withError(actionErr, o.RetryForever)
+	d, retryErr := d.withError(actionErr, o.RetryForever)
 	if d.Verb == Idle {
-		return ctrl.Result{}, retry
+		return ctrl.Result{}, retryErr
 	}
 
 	if !d.SkipStatus {
@@ -89,7 +89,7 @@ func (o *Operation[O, S, P, X]) finish(
 			o.AfterStatusPatch(object, after, p, d, changed)
 		}
 	}
-	return ctrl.Result{RequeueAfter: o.requeueAfter(s, d)}, retry
+	return ctrl.Result{RequeueAfter: o.requeueAfter(s, d)}, retryErr
 }
 
 func (o *Operation[O, S, P, X]) ended(object O, s S) bool {
@@ -245,7 +245,7 @@ func (o *Operation[O, S, P, X]) requeueAfter(s S, d Decision[P, X]) time.Duratio
 	return left
 }
 
-// maxEventNote is a length of message that the events API accepts.
+// maxEventNote is below the 1024 bytes to which the events API limits a message.
 const maxEventNote = 1000
 
 // EventNote truncates a message to the length that the events API accepts.

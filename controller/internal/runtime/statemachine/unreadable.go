@@ -49,14 +49,15 @@ func (o *Operation[O, S, P, X]) abandon(object O, s S, p P, err error) (Decision
 	}
 	st := o.Status(object)
 	u := Unreadable{Err: err, Deleting: !object.GetDeletionTimestamp().IsZero(), Ended: st.final()}
+	// The reason Retrying shows that the previous reconcile has failed too.
 	if o.ObserveDeadline != nil && status.ReadyReason(*st.Conditions) == reasonRetrying {
 		deadline := o.ObserveDeadline(object, s)
 		u.Expired = !deadline.IsZero() && !o.Now().Before(deadline)
 	}
-	if !u.Expired && !u.Deleting && !u.Ended {
-		return Decision[P, X]{}, false
+	if u.Expired || u.Deleting || u.Ended {
+		return o.Abandon(s, p, u)
 	}
-	return o.Abandon(s, p, u)
+	return Decision[P, X]{}, false
 }
 
 // decideOnObserveError returns the decision that reports the error, and whether to save it in the status. An operation
@@ -66,5 +67,6 @@ func (o *Operation[O, S, P, X]) decideOnObserveError(s S, err error) (Decision[P
 		return o.OnObserveError(s, err)
 	}
 	err = fmt.Errorf("cannot read the current state: %w", err)
-	return Decision[P, X]{Verb: Wait, Reason: reasonRetrying, Message: err.Error(), Err: err}, o.Abandon != nil
+	canBeAbandoned := o.Abandon != nil
+	return Decision[P, X]{Verb: Wait, Reason: reasonRetrying, Message: err.Error(), Err: err}, canBeAbandoned
 }

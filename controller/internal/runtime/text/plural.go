@@ -8,10 +8,10 @@ func Count[N ~int | ~int32 | ~int64](n N, noun string) string {
 	return fmt.Sprintf("%d %s", n, Form(n, noun, noun+"s"))
 }
 
-// Form returns one if the number is 1, and other otherwise. Use it for verbs and irregular nouns.
-func Form[N ~int | ~int32 | ~int64](n N, one, other string) string {
+// Form returns singular if the number is 1, and plural otherwise. Use it for verbs and irregular nouns.
+func Form[N ~int | ~int32 | ~int64](n N, singular, plural string) string {
 	if n == 1 {
-		return one
+		return singular
 	}
-	return other
+	return plural
 }
