@@ -70,6 +70,7 @@ func (insp *inspection) checkCA(ctx context.Context, leaf *secret) error {
 	}
 
 	wasRenewed := secretIsOutdated || !trusted.Since.IsZero()
+	// API servers are clients of etcd, so they must trust the CA of the server certificate, but not that of the peers.
 	if wasRenewed && leaf.Name == insp.Cluster.ServerSecret() {
 		if err := insp.checkControlPlanes(ctx, newestExpiry); err != nil {
 			return err
@@ -96,9 +97,10 @@ func (insp *inspection) checkControlPlanes(ctx context.Context, newestExpiry tim
 	return nil
 }
 
-// trackCA returns since when a Secret has had its CA certificate. The Secret does not record that, so the first
-// inspection that sees a renewed CA takes the time at which the leaf was issued. Later renewals of the leaf keep that
-// time, because they need no restart.
+// trackCA returns the record of the CA certificate in a leaf's Secret. Its field Since says when a renewed CA
+// certificate arrived there, and is zero if there is no renewal to follow. The Secret does not record that time, so the
+// first inspection that sees a renewed CA takes the time at which the leaf was issued. Later renewals of the leaf keep
+// that time, because they need no restart.
 func (insp *inspection) trackCA(leaf *secret) protectionv1alpha1.TrustedCA {
 	renewed := leaf.ca.NotBefore.After(leaf.CreationTimestamp.Add(firstIssuance))
 	for _, previous := range insp.Previous.CAs {

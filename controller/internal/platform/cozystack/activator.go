@@ -19,8 +19,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/backoff"
 )
 
-// TakeoverRole names a Role of the chart and its RoleBinding, in the controller's namespace. The takeover policies
-// leave new etcd jobs to the built-in driver until that binding exists.
+// TakeoverRole names a Role of the chart and its RoleBinding, in the controller's namespace. The takeover policies are
+// admission policies that keep Cozystack's built-in driver from starting etcd jobs. They take effect only once that
+// binding exists.
 const TakeoverRole = "cozy-etcd-takeover"
 
 const (

@@ -26,12 +26,12 @@ const (
 	InUse        State = "InUse"
 )
 
-// StateOf looks up the EtcdCluster with the application's name. If there is none and flux is true, it looks up the
-// HelmRelease.
-func StateOf(ctx context.Context, r client.Reader, key client.ObjectKey, flux bool) (State, error) {
+// StateOf returns the state of an application, from the EtcdCluster with its name. If there is no such cluster and
+// checkRelease is true, a HelmRelease with that name also counts as InUse.
+func StateOf(ctx context.Context, r client.Reader, key client.ObjectKey, checkRelease bool) (State, error) {
 	cluster := etcdv1alpha2.WholeCluster()
 	err := r.Get(ctx, key, cluster)
-	if apierrors.IsNotFound(err) && flux {
+	if apierrors.IsNotFound(err) && checkRelease {
 		err = r.Get(ctx, key, fluxv2.WholeRelease())
 	}
 	switch {

@@ -1,9 +1,9 @@
 // Package cozystack integrates with the Cozystack platform. It looks up the state of applications, coordinates with
 // Cozystack's built-in backup driver, and hands etcd jobs back to that driver.
 //
-// Both drivers act on the same objects, and two restores of one cluster would delete it twice. If the takeover policies
-// reserve etcd jobs for this controller, both run and each finishes the jobs it started. Otherwise this controller
-// starts no job while the built-in driver is running.
+// Both drivers act on the same objects, and two restores of one cluster would delete it twice. The takeover policies
+// are admission policies that reserve etcd jobs for this controller. If they are active, both drivers run and each
+// finishes the jobs it started. Otherwise this controller starts no job while the built-in driver is running.
 package cozystack
 
 import (
@@ -110,6 +110,7 @@ func (g *Guard) Reconcile(ctx context.Context, _ ctrl.Request) (ctrl.Result, err
 }
 
 // refresh reads the Lease from the cache and returns how long its holder still counts as running, or 0 if it has none.
+// It records the holder for DriverRunning.
 func (g *Guard) refresh(ctx context.Context) (time.Duration, error) {
 	var leases coordinationv1.LeaseList
 	if err := g.Client.List(ctx, &leases); err != nil {
@@ -127,6 +128,7 @@ func (g *Guard) refresh(ctx context.Context) (time.Duration, error) {
 		}
 
 		left, certain := g.remaining(lease)
+		// At startup, the Guard stays unsynced until the result is certain. The driver counts as running meanwhile.
 		if !certain && !g.synced.Load() {
 			return left, nil
 		}

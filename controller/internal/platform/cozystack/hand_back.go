@@ -31,8 +31,8 @@ const LabelHandBack = "cozy-etcd.io/hand-back"
 
 // +kubebuilder:rbac:groups=batch,resources=jobs,namespace=system,verbs=list;watch
 
-// HandBackMessage describes the hand-back in progress, or returns "" if there is none. The manager caches no other
-// Jobs.
+// HandBackMessage describes the hand-back in progress, or returns "" if there is none. It lists Jobs without a
+// selector, because the manager caches only the Jobs that have LabelHandBack.
 func (g *Guard) HandBackMessage(ctx context.Context) string {
 	var list batchv1.JobList
 	if err := g.Client.List(ctx, &list); err != nil {
@@ -56,8 +56,8 @@ type HandBack struct {
 	Interval time.Duration
 }
 
-// Wait blocks until this controller has no job in progress and no etcd member is down on its account. It prints what it
-// waits for.
+// Wait blocks until this controller has no job in progress and no unfinished change, such as a restarted member that is
+// not healthy yet. It prints what it waits for.
 func (h HandBack) Wait(ctx context.Context) error {
 	printed := ""
 	idlePolls := 0
@@ -153,6 +153,7 @@ func mayHaveScaledDown(r *opsv1alpha1.EtcdOpsRequest) bool {
 // wouldBeMisread reports whether the built-in driver would start a waiting job, but ignore its options or the name of
 // its etcd. If a request to the API server fails, it reports true to be safe.
 func (h HandBack) wouldBeMisread(ctx context.Context, job *backupsv1alpha1.RestoreJob) bool {
+	// A delegate is a job that this controller has created for an etcd, on behalf of a Kubernetes application.
 	if RestoreJobOwner(job) != Unclaimed || backupsv1alpha1.IsDelegateName(job.Name) {
 		return false
 	}
@@ -165,6 +166,7 @@ func (h HandBack) wouldBeMisread(ctx context.Context, job *backupsv1alpha1.Resto
 	if err := h.Reader.Get(ctx, key, backup); err != nil {
 		return !apierrors.IsNotFound(err)
 	}
+	// Only the restore of an etcd is at risk, so the Backup must have an etcd snapshot of its own.
 	if !backupstrategy.HoldsSnapshot(backup) {
 		return false
 	}

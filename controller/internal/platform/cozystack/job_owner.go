@@ -41,6 +41,7 @@ func RestoreJobOwner(job *backupsv1alpha1.RestoreJob) JobOwner {
 	case job.Status.Phase.Terminal(), !job.DeletionTimestamp.IsZero():
 		return Finished
 	case job.Annotations[backupsv1alpha1.AnnotationRunAs] == string(job.UID):
+		// This controller sets the annotation when it runs a job. The finalizer is gone, so that run is over.
 		return Finished
 	case job.Status.StartedAt == nil:
 		return Unclaimed

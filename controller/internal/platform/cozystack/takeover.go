@@ -20,8 +20,8 @@ import (
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupjobs;backups,verbs=create
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupjobs/status;restorejobs/status,verbs=patch
 
-// The takeover policies of charts/etcd-controller deny the built-in driver's writes for etcd jobs. The first covers all
-// writes that can be judged on their own; each of the others needs a parameter object.
+// The takeover policies of charts/etcd-controller deny the built-in driver's writes for etcd jobs. policyJobs covers
+// the writes that can be judged by the written object alone. Each of the others also needs a parameter object.
 const (
 	policyJobs      = "etcd-takeover.cozy-etcd.io"
 	policyClasses   = "etcd-takeover-classes.cozy-etcd.io"

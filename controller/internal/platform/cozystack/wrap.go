@@ -53,12 +53,14 @@ func (g *Guard) WrapExclusive(inner reconcile.Reconciler) reconcile.Reconciler {
 
 // delay returns how long to postpone the reconcile, or 0 to run it now.
 func (g *Guard) delay(ctx context.Context, jobs jobReconciler, key types.NamespacedName) time.Duration {
+	// why is the reason that a new job must wait. A hand-back is one: the chart is being uninstalled, or etcd jobs are
+	// returning to the built-in driver.
 	why := g.HandBackMessage(ctx)
 	if why == "" && !g.DriverRunning() {
 		return 0
 	}
 	if jobs == nil {
-		// A reconciler of other objects than jobs waits only while new jobs are blocked.
+		// This reconciler handles no jobs. It waits only while new jobs are blocked.
 		if g.Blocked(ctx) != "" {
 			return requeueInterval
 		}

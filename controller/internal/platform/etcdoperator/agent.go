@@ -29,6 +29,7 @@ func (a Agent) Pod(namespace, endpoint string) *corev1.Pod {
 		corev1.ResourceCPU:    resource.MustParse("50m"),
 		corev1.ResourceMemory: resource.MustParse("64Mi"),
 	}
+	// plain is the template of the agent. If the agent is an init container, plain is also the main container.
 	plain := restrictedContainer(EtcdContainer, "ghcr.io/cozystack/etcd-operator:v"+OldestSupported.String())
 	plain.Resources = corev1.ResourceRequirements{Requests: resources, Limits: resources}
 	plain.VolumeMounts = nil

@@ -72,7 +72,7 @@ const SuspendGracePeriod = 10 * time.Second
 //
 // helm-controller reconciles one generation at a time, so once it has observed the suspended generation it is idle,
 // whatever the conditions say. Until then the Reconciling condition counts, unless it is older than any action can be.
-// The fence blocks what an undetected action would create.
+// If an action goes undetected, the fence, an admission policy, keeps it from creating an empty EtcdCluster.
 func IsBusy(hr *fluxv2.HelmRelease, suspendedAt, now time.Time) bool {
 	if hr.Spec.Suspend && hr.Status.ObservedGeneration >= hr.Generation {
 		return false
@@ -108,9 +108,9 @@ func appliedByFlux(cluster *unstructured.Unstructured) bool {
 // fluxFieldManager is helm-controller's field manager.
 const fluxFieldManager = "helm-controller"
 
-// UnsafeReason returns why a release could delete or replace the restored cluster when it is resumed, or "". applied
-// says whether helm-controller applied the cluster server-side.
-func UnsafeReason(hr *fluxv2.HelmRelease, applied bool) string {
+// UnsafeReason returns why a release could delete or replace the restored cluster when it is resumed, or "".
+// appliedServerSide says whether helm-controller applied the cluster server-side.
+func UnsafeReason(hr *fluxv2.HelmRelease, appliedServerSide bool) string {
 	if why := unsafeInstall(hr); why != "" {
 		return why
 	}
@@ -119,7 +119,7 @@ func UnsafeReason(hr *fluxv2.HelmRelease, applied bool) string {
 	if upgrade == nil {
 		return ""
 	}
-	if upgrade.Force && !usesServerSideApply(upgrade.ServerSideApply, applied) {
+	if upgrade.Force && !usesServerSideApply(upgrade.ServerSideApply, appliedServerSide) {
 		return "spec.upgrade.force replaces objects that cannot be patched, " +
 			"and a patch cannot remove a restored cluster's spec.bootstrap: " +
 			"remove it, or set spec.upgrade.serverSideApply to enabled"
@@ -144,7 +144,7 @@ func UnsafeReason(hr *fluxv2.HelmRelease, applied bool) string {
 
 	rollback := hr.Spec.Rollback
 	forcesRollback := rollback != nil && rollback.Force
-	if forcesRollback && !usesServerSideApply(rollback.ServerSideApply, applied) {
+	if forcesRollback && !usesServerSideApply(rollback.ServerSideApply, appliedServerSide) {
 		return "spec.rollback.force replaces objects that cannot be patched after a failed upgrade, " +
 			"which would delete the restored cluster: remove it, or set spec.rollback.serverSideApply to enabled"
 	}

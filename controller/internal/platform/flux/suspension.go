@@ -43,8 +43,9 @@ func isRestoresSuspension(entry metav1.ManagedFieldsEntry) bool {
 	return fields.Has(fieldpath.MakePathOrDie("spec", "suspend"))
 }
 
-// SuspendPatch returns the patch that suspends a release, adds our finalizer and annotates it with the restore's UID.
-// An empty UID means that a user or another controller had already suspended it.
+// SuspendPatch returns the patch that suspends a release, adds our finalizer and annotates it with by, the restore's
+// UID. An empty UID means that a user or another controller had suspended the release before the restore. suspended
+// says whether the release is suspended now.
 func SuspendPatch(finalizers []string, by types.UID, suspended bool) map[string]any {
 	if !slices.Contains(finalizers, backupsv1alpha1.RestoreFinalizer) {
 		finalizers = append(slices.Clone(finalizers), backupsv1alpha1.RestoreFinalizer)
@@ -56,7 +57,9 @@ func SuspendPatch(finalizers []string, by types.UID, suspended bool) map[string]
 	}
 
 	patch := map[string]any{"metadata": map[string]any{"finalizers": finalizers, "annotations": annotations}}
-	if by != "" || !suspended {
+	// While another party's suspension lasts, the patch leaves spec.suspend alone.
+	suspendedByOther := by == "" && suspended
+	if !suspendedByOther {
 		patch["spec"] = map[string]any{"suspend": true}
 	}
 	return patch
@@ -69,7 +72,8 @@ func ForeignFinalizers(release *unstructured.Unstructured) []string {
 	})
 }
 
-// PatchRelease applies a merge patch with an optimistic lock, and logs a change of spec.suspend.
+// PatchRelease applies a merge patch with an optimistic lock, and logs a change of spec.suspend. The patch must have
+// the key "metadata". verb names the change in an error, as in "suspend".
 func PatchRelease(
 	ctx context.Context,
 	c client.Client,

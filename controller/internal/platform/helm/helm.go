@@ -78,7 +78,8 @@ func SecretName(release string, revision int) string {
 }
 
 // Limits of the search for a revision. Helm keeps the last ten revisions by default, and Flux five. The search tries
-// every denseStep-th revision up to denseUntil, and then every sparseStep-th up to lastRevision.
+// every denseStep-th revision up to denseUntil, and then every sparseStep-th up to lastRevision. From a revision that
+// exists, it looks at up to maxHistory revisions in each direction.
 const (
 	lastRevision = 2000
 	denseUntil   = 60
@@ -114,7 +115,8 @@ func DeployedRevision(ctx context.Context, r client.Reader, release client.Objec
 // deployedAround searches the history in both directions from an existing revision, and returns the deployed revision
 // or 0. It looks at newer revisions first. Older revisions matter if all newer ones are failed upgrades.
 func deployedAround(ctx context.Context, r client.Reader, release client.ObjectKey, start int) (int, error) {
-	for _, direction := range []int{1, -1} {
+	const newer, older = 1, -1
+	for _, direction := range []int{newer, older} {
 		for distance := range maxHistory {
 			revision := start + distance*direction
 			status, err := revisionStatus(ctx, r, release, revision)

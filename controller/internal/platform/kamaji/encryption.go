@@ -48,7 +48,7 @@ type provider struct {
 // Secrets it follows the API server's order of rules. For other resources any rule counts.
 func (c EncryptionConfiguration) CanDecrypt(key database.EncryptionKey) bool {
 	if !key.Secrets {
-		return slices.Contains(c.keyNames(""), key.Name)
+		return slices.Contains(c.keyNames(anyResource), key.Name)
 	}
 	// "*." matches all resources of the core group, and "*.*" all resources.
 	for _, resource := range []string{"secrets", "*.", "*.*"} {
@@ -56,13 +56,17 @@ func (c EncryptionConfiguration) CanDecrypt(key database.EncryptionKey) bool {
 			return slices.Contains(names, key.Name)
 		}
 	}
+	// No rule covers Secrets, so the API server can read them only if they are not encrypted.
 	return key.Name == database.Identity
 }
 
-// keyNames lists the keys of the rules for a resource, or of all rules if resource is empty.
+// anyResource makes keyNames list the keys of all rules.
+const anyResource = ""
+
+// keyNames lists the keys of the rules for a resource.
 func (c EncryptionConfiguration) keyNames(resource string) (names []string) {
 	for _, rule := range c.Resources {
-		if resource != "" && !slices.Contains(rule.Resources, resource) {
+		if resource != anyResource && !slices.Contains(rule.Resources, resource) {
 			continue
 		}
 		for _, providers := range rule.Providers {

@@ -16,8 +16,9 @@ func WholeControlPlane() *unstructured.Unstructured {
 	return apis.Unstructured(kamajiv1alpha1.GroupVersion.WithKind("TenantControlPlane"))
 }
 
-// MakeRecreatable changes a control plane so that a copy of it would run on the same data. It names the DataStore,
-// schema and user that Kamaji chose, and undoes the scale-down of a running job. typed is the typed form of u.
+// MakeRecreatable changes the control plane u so that a copy of it would run on the same data. It writes the DataStore,
+// schema and user that Kamaji chose into the spec. It also undoes the scale-down and the pause of a job, and removes
+// that job's annotations. typed is the same control plane in its Go type.
 func MakeRecreatable(u *unstructured.Unstructured, typed *kamajiv1alpha1.TenantControlPlane) {
 	// The setters fail only if a parent is not a map, which the typed object rules out.
 	storage := map[string]string{

@@ -60,8 +60,8 @@ func (s Scaler) observePods(ctx context.Context, p *ControlPlane) error {
 	return nil
 }
 
-// startupTime returns how long a ready Pod took to become ready. It returns 0 if that took so long that the Pod was
-// probably ready before.
+// startupTime returns how long a ready Pod took to become ready. It returns 0 if that is longer than PodRestartTimeout:
+// the Pod was then probably ready earlier, and the condition shows only its last recovery.
 func startupTime(pod *corev1.Pod) time.Duration {
 	for _, c := range pod.Status.Conditions {
 		if c.Type != corev1.PodReady || c.LastTransitionTime.IsZero() {

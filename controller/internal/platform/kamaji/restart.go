@@ -19,8 +19,11 @@ type Pod struct {
 // RestartStep is the result of AdvanceRestart: the state to save, and the Pod to evict or the reason to wait.
 type RestartStep struct {
 	Restart *Restart
+	// Changed means that Restart differs from the saved state.
 	Changed bool
-	Next    string
+	// Next is the namespace/name of the Pod to evict now, or empty.
+	Next string
+	// Waiting says what the restart waits for, or is empty.
 	Waiting string
 }
 

@@ -47,11 +47,12 @@ type Scaler struct {
 	Client client.Client
 	Reader client.Reader // uncached
 	Job    types.UID
-	// RestoredAll is set once the job has restored all keys. It then also scales up what other jobs left stopped or
-	// half restored.
+	// RestoredAll is set once the job has restored all keys. The job then also scales up the control planes that other
+	// jobs left stopped or half restored. A control plane is half restored if a restore has written only some of its
+	// keys.
 	RestoredAll bool
-	// Part describes the selection of a partial restore. Such a job completes only what a job with the same Part left
-	// half restored.
+	// Part describes the objects that a partial restore selects, and is empty for a full restore. A partial restore
+	// completes a half-restored control plane only if the unfinished job had the same Part.
 	Part string
 }
 
@@ -62,8 +63,8 @@ func HalfRestoredPart(value string) string {
 	return part
 }
 
-// forControlPlane returns the Scaler to use for one control plane. In it, RestoredAll is false if the job is a partial
-// restore of another selection than the one that left the control plane half restored.
+// forControlPlane returns the Scaler to use for one control plane. RestoredAll stays true in it only if the job is a
+// full restore, or has the same Part as the job that left the control plane half restored.
 func (s Scaler) forControlPlane(p *ControlPlane) Scaler {
 	coversUnfinished := s.Part == "" || s.Part == p.Observed.HalfRestoredPart
 	s.RestoredAll = s.RestoredAll && coversUnfinished
@@ -233,7 +234,8 @@ func (s Scaler) claim(p *ControlPlane) map[string]any {
 }
 
 // MarkHalfRestored annotates a control plane whose keys are only partly restored, so that its backups record that. The
-// value is the job, followed by its Part if nothing else is unfinished.
+// value is the job's UID. A partial restore adds its Part, unless the control plane was already half restored:
+// repeating this Part alone would then not complete it.
 func (s Scaler) MarkHalfRestored(ctx context.Context, p *ControlPlane) error {
 	value := string(s.Job)
 	if s.Part != "" && !p.Observed.HalfRestored {
