@@ -103,6 +103,7 @@ func (c Clock) parseWritten(s string) (time.Time, error) {
 	if zone == nil {
 		return time.Time{}, fmt.Errorf("has no time zone. Write %q, or add %s", s+" UTC", c.otherZones())
 	}
+	// Without Now, "today" and "yesterday" count from the zero time, which is in year 1.
 	relativeToUnknownNow := c.Now.IsZero() && day.Year() <= 1
 	if relativeToUnknownNow {
 		return time.Time{}, errRelative

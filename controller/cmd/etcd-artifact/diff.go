@@ -26,12 +26,14 @@ func diff(ctx context.Context, out io.Writer, nowPath, thenPath string, o keyspa
 	}
 	defer func() { _ = then.Close() }()
 
+	// Range(nil, nil) yields all keys of a snapshot.
 	tally := &keyspace.Tally{}
 	for change, err := range keyspace.Compare(then.Range(nil, nil), now.Range(nil, nil), keyspace.SameValue) {
 		if err != nil {
 			return err
 		}
 		prefix, rest := splitPrefix(change.Key, o.Prefix)
+		// The runtime state of a running control plane is not data, so it does not count as a difference.
 		if !keyspace.OfServers(rest) {
 			tally.Add(prefix, rest, change.Verdict)
 		}

@@ -73,6 +73,9 @@ func trim(o any) (any, error) {
 // informerRetry is the polling interval for a kind that is not served yet.
 const informerRetry = 10 * time.Second
 
+// pollAtOnce makes wait.PollUntilContextCancel check its condition before the first interval has passed.
+const pollAtOnce = true
+
 // cacheSync makes the leader unready until its caches have synced. A standby replica has none to sync.
 type cacheSync struct {
 	cache   cache.Cache
@@ -103,7 +106,7 @@ func (c *cacheSync) Start(ctx context.Context) error {
 			_, err := c.cache.GetInformer(ctx, o)
 			return err == nil, nil
 		}
-		if wait.Interrupted(wait.PollUntilContextCancel(ctx, informerRetry, true, synced)) {
+		if wait.Interrupted(wait.PollUntilContextCancel(ctx, informerRetry, pollAtOnce, synced)) {
 			return nil
 		}
 	}

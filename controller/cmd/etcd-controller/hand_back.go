@@ -13,7 +13,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
 
-// handBack runs in the chart's hook and waits for the jobs in progress.
+// handBack waits until the controller's jobs in progress have finished. It runs in the chart's hook, before an
+// uninstall or before etcd jobs return to Cozystack's built-in driver.
 func handBack(ctx context.Context, config *rest.Config) error {
 	reader, err := client.New(config, client.Options{Scheme: api.NewScheme()})
 	if err != nil {

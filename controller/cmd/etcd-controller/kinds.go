@@ -124,7 +124,7 @@ func (w *kindWatcher) Start(ctx context.Context) error {
 	case <-announced:
 	}
 
-	err = wait.PollUntilContextCancel(ctx, w.every, true, func(context.Context) (bool, error) {
+	err = wait.PollUntilContextCancel(ctx, w.every, pollAtOnce, func(context.Context) (bool, error) {
 		for _, kind := range w.waiting {
 			// A discovery error does not mean that the kind was installed.
 			if _, err := w.mapper.RESTMapping(kind.GroupKind(), kind.Version); err == nil {

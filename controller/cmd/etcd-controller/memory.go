@@ -33,8 +33,8 @@ type memoryCheck struct {
 	tuned bool // only Start uses it
 }
 
-// newMemoryCheck reads the container's limit from GOMEMLIMIT, which the chart sets, and lowers it to leave memory for
-// child processes.
+// newMemoryCheck reads the container's limit from GOMEMLIMIT, which the chart sets. It lowers the Go runtime's limit by
+// childReserve, but by at most half, to leave memory for child processes.
 func newMemoryCheck() *memoryCheck {
 	container := currentMemoryLimit()
 	if container == math.MaxInt64 {

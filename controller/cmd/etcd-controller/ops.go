@@ -21,8 +21,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumereader"
 )
 
-// setupOps adds the deletion of ended member Pods and, if their kind is served, the controllers that run and create
-// EtcdOpsRequests.
+// setupOps adds the deletion of ended member Pods. If EtcdOpsRequests are served, it also adds the controllers that run
+// and create them, and the controller that retries missing member Pods.
 func (w *wiring) setupOps() {
 	if w.deleteEnded {
 		w.add("the deletion of ended Pods", &endedpods.Reconciler{
@@ -121,8 +121,8 @@ func (w *wiring) restorableMinors(ctx context.Context) ([]string, error) {
 	return slices.DeleteFunc(slices.Clone(minors), lacksEtcdutl), err
 }
 
-// volumeReaders returns nil unless the chart has named the controller's image, the only image that the chart's
-// admission policy allows for readers.
+// volumeReaders returns what starts the Pods that read the members' volumes. It returns nil unless the chart has named
+// the controller's image, the only image that the chart's admission policy allows for those Pods.
 func (w *wiring) volumeReaders() (*volumereader.Readers, error) {
 	image := os.Getenv("READER_IMAGE")
 	if image == "" {

@@ -47,7 +47,8 @@ func (w *wiring) restoreTools() restorejob.Tools {
 // reconcile waits seconds for dead members.
 const restoreConcurrencyFactor = 4
 
-// setupRestores adds the RestoreJob controller, and the cleanup of what restores leave behind.
+// setupRestores adds the RestoreJob controller, and the cleanup of what restores leave behind. The fence is the
+// admission policy that blocks an empty EtcdCluster during a restore.
 func (w *wiring) setupRestores() {
 	restores := &restorejob.Reconciler{
 		Tools:       w.restoreTools(),

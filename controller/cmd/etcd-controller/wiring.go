@@ -48,7 +48,7 @@ type wiring struct {
 	// guard coordinates with Cozystack's built-in driver.
 	guard *cozystack.Guard
 
-	// The method setup sets leases and verifier.
+	// newWiring leaves these two fields empty, and setup fills them in. leases caches the Leases that serve as locks.
 	leases   cache.Cache
 	verifier *verifier.Verifier
 }

@@ -24,7 +24,10 @@ const (
 // newQueue returns the queue of all tasks on snapshots. Without a Pod template, it runs them all in this process.
 func (w *wiring) newQueue(local worker.Environment) (*worker.Queue, error) {
 	// The flag's 0 means that no snapshot is small. The queue takes 0 as its default, and a negative size as none.
-	o := worker.Options{Local: local, MaxJobs: w.workers.maxJobs, SmallBytes: cmp.Or(w.workers.smallBytes, -1)}
+	const noneIsSmall = -1
+	smallBytes := cmp.Or(w.workers.smallBytes, noneIsSmall)
+
+	o := worker.Options{Local: local, MaxJobs: w.workers.maxJobs, SmallBytes: smallBytes}
 	if text := os.Getenv(templateVariable); text != "" {
 		launcher, err := w.newLauncher(text)
 		if err != nil {

@@ -37,12 +37,13 @@ func (a *EtcdAutoscaler) isOlderThan(other *EtcdAutoscaler) bool {
 // Sections returns the sections of the spec that apply to its Etcd. The others are nil. If the autoscaler has
 // AnnotationAutoscaling, only the sections apply that the same annotation on the Etcd lists. Otherwise all apply.
 func (a *EtcdAutoscaler) Sections(etcd metav1.Object) (storage *StorageSpec, compute *ComputeSpec) {
-	_, coupled := a.Annotations[AnnotationAutoscaling]
+	_, annotated := a.Annotations[AnnotationAutoscaling]
+	allApply := !annotated
 	listed := strings.Split(strings.ReplaceAll(etcd.GetAnnotations()[AnnotationAutoscaling], " ", ""), ",")
-	if !coupled || slices.Contains(listed, "storage") {
+	if allApply || slices.Contains(listed, "storage") {
 		storage = a.Spec.Storage
 	}
-	if !coupled || slices.Contains(listed, "compute") {
+	if allApply || slices.Contains(listed, "compute") {
 		compute = a.Spec.Compute
 	}
 	return storage, compute

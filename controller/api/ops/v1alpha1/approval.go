@@ -29,10 +29,10 @@ func (r *EtcdOpsRequest) ApprovalWithheld() *metav1.Condition {
 	c := meta.FindStatusCondition(r.Status.Conditions, ConditionAutoApproved)
 	withheld := c != nil && c.Status == metav1.ConditionFalse
 	waiting := r.AwaitsWord() && !r.Status.Phase.Terminal()
-	if !withheld || !waiting {
-		return nil
+	if withheld && waiting {
+		return c
 	}
-	return c
+	return nil
 }
 
 // SharesSlot reports whether the controller allows another request of the same cluster to include this request's change
