@@ -23,13 +23,14 @@ type item struct {
 	SizeBytes    int64     `json:"sizeBytes"`
 	Verification string    `json:"verification"`
 	HalfRestored bool      `json:"halfRestored,omitempty"`
-	Lineage      string    `json:"lineage"`
+	// Lineage identifies an EtcdCluster together with the clusters that were restored from it.
+	Lineage string `json:"lineage"`
 	// Kubernetes is set in place of Etcd for the Backup of a Kubernetes application. Such a Backup has neither a size
 	// nor a lineage.
 	Kubernetes string `json:"kubernetes,omitempty"`
 	// Mirror is the state of the Backup's off-site copy. It is empty unless a BackupMirror selects the Backup.
 	Mirror string `json:"mirror,omitempty"`
-	// Base is nil unless a change log follows the Backup.
+	// Base is nil unless the Backup is a base, which is a Backup that a change log can be applied to.
 	Base *changeLogBase `json:"base,omitempty"`
 	// CurrentLineage says whether the running cluster has the Backup's lineage. It is nil if there is no cluster.
 	CurrentLineage *bool `json:"currentLineage,omitempty"`
@@ -106,7 +107,8 @@ func verificationOf(b *backupsv1alpha1.Backup) string {
 	return backupsv1alpha1.ProofPending
 }
 
-// changeLogBaseOf returns nil unless the Backup is a base that has not expired, and whose signing key is still trusted.
+// changeLogBaseOf describes a Backup that is a usable base. It returns nil for any other Backup, including a base that
+// has expired or whose signing key is no longer trusted.
 func changeLogBaseOf(b *backupsv1alpha1.Backup) *changeLogBase {
 	base, isBase := logstate.BaseOf(b)
 	if !isBase {

@@ -76,6 +76,7 @@ func (t Target) Find(ctx context.Context, r client.Reader, namespace string) (Ta
 	if etcdErr == nil {
 		return Target{Etcd: etcd}, nil
 	}
+	// The name is invalid, or the namespace has several etcds. Either way, the user has to name one.
 	if ExitCode(etcdErr) == ExitUsage {
 		return Target{}, etcdErr
 	}
@@ -122,6 +123,7 @@ func kubernetesNames(ctx context.Context, r client.Reader, namespace string) ([]
 		names.Insert(backup.Spec.ApplicationRef.Name)
 	}
 	plansErr := Each(ctx, r, &backupsv1alpha1.PlanList{}, func(plan *backupsv1alpha1.Plan) {
+		// A delegated Plan is the Plan of a Kubernetes application that this controller handles.
 		if plan.IsDelegated() {
 			names.Insert(plan.Spec.ApplicationRef.Name)
 		}

@@ -14,12 +14,12 @@ import (
 // completionTimeout keeps an unreachable cluster from blocking the shell.
 const completionTimeout = 5 * time.Second
 
-// CompleteNames completes the names of the objects of a kind in the namespace. The list empty only selects the kind.
+// CompleteNames completes the names of the objects of a kind in the namespace. emptyList only selects the kind.
 // Errors are not shown.
-func (e *Env) CompleteNames(empty client.ObjectList) cobra.CompletionFunc {
+func (e *Env) CompleteNames(emptyList client.ObjectList) cobra.CompletionFunc {
 	return e.Complete(func(ctx context.Context, r client.Reader, namespace string) ([]string, error) {
 		var names []string
-		err := Each(ctx, r, empty, func(object client.Object) {
+		err := Each(ctx, r, emptyList, func(object client.Object) {
 			names = append(names, object.GetName())
 		}, client.InNamespace(namespace))
 		return names, err

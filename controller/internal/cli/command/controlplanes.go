@@ -16,7 +16,8 @@ import (
 )
 
 // CompleteControlPlanes completes the control planes in a Backup, as NAMESPACE/NAME. If the Backup does not list them,
-// it completes those that use its etcd now. Without a readable Backup, it does so for all etcds of the namespace.
+// it completes the control planes that use the Backup's etcd now. If backupName is empty or the Backup cannot be read,
+// it completes the control planes of all etcds in the namespace.
 func (e *Env) CompleteControlPlanes(backupName string) cobra.CompletionFunc {
 	return e.Complete(func(ctx context.Context, r client.Reader, namespace string) ([]string, error) {
 		backup := backupIfReadable(ctx, r, namespace, backupName)
@@ -65,8 +66,8 @@ func validNamesOf(listed []backupstrategy.ManifestControlPlane) (names []string)
 	return names
 }
 
-// currentControlPlanes returns the control planes that use the etcds now. For a user who may not find that out, it
-// returns the control planes in the namespace instead.
+// currentControlPlanes returns the control planes that use the etcds now. Finding them needs cluster-wide permissions.
+// For a user without those, it returns the control planes in the namespace instead.
 func currentControlPlanes(ctx context.Context, r client.Reader, namespace string, etcds ...string) ([]string, error) {
 	var names []string
 	add := func(controlPlane *kamajiv1alpha1.TenantControlPlane) {

@@ -40,7 +40,8 @@ type Env struct {
 
 // NewEnv returns an Env that connects to the cluster that its flags select.
 func NewEnv(t *terminal.Terminal) *Env {
-	e := &Env{Terminal: t, Flags: genericclioptions.NewConfigFlags(false), Now: time.Now}
+	const usePersistentConfig = false
+	e := &Env{Terminal: t, Flags: genericclioptions.NewConfigFlags(usePersistentConfig), Now: time.Now}
 	// The plugin caches nothing, so it does not offer --cache-dir.
 	e.Flags.CacheDir = nil
 	e.Client = sync.OnceValues(e.newClient)
@@ -82,7 +83,8 @@ func (e *Env) RESTConfig() (*rest.Config, error) {
 // LimitRequests sets the default of --request-timeout. The timeout would also end a watch, so it is only for commands
 // that watch nothing. Call it before the client is created.
 func (e *Env) LimitRequests(timeout time.Duration) {
-	if *e.Flags.Timeout == "0" {
+	const noTimeout = "0" // This is the default of kubectl's flag.
+	if *e.Flags.Timeout == noTimeout {
 		*e.Flags.Timeout = timeout.String()
 	}
 }

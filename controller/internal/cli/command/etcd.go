@@ -62,9 +62,10 @@ func noEtcdError(ctx context.Context, r client.Reader, namespace string) error {
 		namespace, Name)
 }
 
-// etcdNames returns the names of the EtcdClusters in a namespace. There is no EtcdCluster during a restore, and a user
-// may not be allowed to list them. It then returns the etcds that Plans refer to, or else those that Backups refer to.
-// An error from a kind that is forbidden or not installed is returned only if no other kind gives a name.
+// etcdNames returns the names of the etcds in a namespace. It tries EtcdClusters, then Plans, then Backups, and stops
+// at the first kind that gives a name. The fallbacks are needed because there is no EtcdCluster during a restore, and a
+// user may not be allowed to list them. A kind that is forbidden or not installed is skipped, and its error is returned
+// only if no other kind gives a name.
 func etcdNames(ctx context.Context, r client.Reader, namespace string) ([]string, error) {
 	names := sets.New[string]()
 	collect := func(object client.Object) {

@@ -11,14 +11,14 @@ import (
 // PageSize is the number of objects in one response. It bounds the memory that a list takes.
 const PageSize = 1000
 
-// Each lists objects page by page, and calls visit for each object. The list empty only selects the kind. visit must
-// not keep the pointer that it gets, because that would keep the whole page in memory.
+// Each lists objects page by page, and calls visit for each object. emptyList only selects the kind. visit must not
+// keep the pointer that it gets, because that would keep the whole page in memory.
 func Each[T runtime.Object](
-	ctx context.Context, r client.Reader, empty client.ObjectList, visit func(T), opts ...client.ListOption,
+	ctx context.Context, r client.Reader, emptyList client.ObjectList, visit func(T), opts ...client.ListOption,
 ) error {
 	continueToken := ""
 	for {
-		page := empty.DeepCopyObject().(client.ObjectList)
+		page := emptyList.DeepCopyObject().(client.ObjectList)
 		pageOptions := append([]client.ListOption{client.Limit(PageSize), client.Continue(continueToken)}, opts...)
 		if err := r.List(ctx, page, pageOptions...); err != nil {
 			return err

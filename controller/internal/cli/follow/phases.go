@@ -119,6 +119,7 @@ func requestPhase(request *opsv1alpha1.EtcdOpsRequest, state kinds.State) string
 	case state.Reason == opsv1alpha1.ReasonReadingVolumes:
 		return "Reading the volumes"
 	case state.Reason == opsv1alpha1.ReasonCarried:
+		// Another request applies this request's change in its own rolling restart.
 		return "Carried by " + request.Status.CarriedBy
 	case !state.Started, state.Reason == opsv1alpha1.ReasonWaitingForQuorum:
 		return "Waiting for the cluster"

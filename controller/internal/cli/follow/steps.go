@@ -19,6 +19,7 @@ func HowToAbort(o client.Object, hints hint.Scope) hint.Step {
 	ref := kinds.RefOf(o)
 	name := ref.String()
 	state := kinds.StateOf(o)
+	// A committed operation has passed the point up to which a deletion would stop it.
 	if state.Committed {
 		return hint.Step{Text: "It can no longer be aborted: it runs to its end even if you delete " + name + "."}
 	}
@@ -26,7 +27,7 @@ func HowToAbort(o client.Object, hints hint.Scope) hint.Step {
 		return hint.Step{Text: name + " is already being deleted, and stops as soon as that is safe."}
 	}
 
-	// The controller creates such a request for an edit of the EtcdCluster.
+	// The controller sets this label on the requests that it creates to roll out an edit of the EtcdCluster.
 	rollsOutEdit := o.GetLabels()[opsv1alpha1.LabelEdited] != ""
 	step := hint.Step{Command: hints.Kubectl("delete", ref.Arg())}
 	switch {

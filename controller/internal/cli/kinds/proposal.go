@@ -28,15 +28,17 @@ var approvableReasons = []string{
 	opsv1alpha1.ReasonProposed, opsv1alpha1.ReasonWaitingForSlot, opsv1alpha1.ReasonVersionNotRestorable,
 }
 
-// ApproveTogether reports whether requests of two different types belong in one approval. If a user approves them one
-// by one, each may restart all members.
+// ApproveTogether reports whether requests of two different types belong in one approval. That is so if both roll out
+// an edit. Approved one by one, each type that restarts the members would cause a rolling restart of its own.
 func ApproveTogether(a, b opsv1alpha1.Type) bool {
 	if a == b {
 		return false
 	}
-	return mayRestartMembers(a) && mayRestartMembers(b)
+	return rollsOutEdit(a) && rollsOutEdit(b)
 }
 
-func mayRestartMembers(requestType opsv1alpha1.Type) bool {
+// rollsOutEdit reports whether a type of request rolls out an edit of the EtcdCluster. A volume expansion is the only
+// such type that restarts no member, so specdiff.Restarts leaves it out.
+func rollsOutEdit(requestType opsv1alpha1.Type) bool {
 	return requestType == opsv1alpha1.VolumeExpansion || specdiff.Restarts(requestType)
 }

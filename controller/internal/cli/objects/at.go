@@ -28,7 +28,9 @@ const atHelp = `
 const awaitingFlush = "Later changes appear with the next flush of the change log, by default within a minute. " +
 	"If one is missing, run the command again."
 
-// input is a state that a command reads: either a source among the arguments, or a moment in the change log.
+// input is a state that a command reads. It is either a source, which is a Backup or snapshot file among the arguments,
+// or a moment, which is a time given with --at. A moment is built from a base: a Backup to which the change log is
+// applied.
 type input struct {
 	// arg is the source. For a moment, it is the base if the user has named one.
 	arg string
@@ -49,7 +51,8 @@ func (in input) String() string {
 	return in.arg
 }
 
-// needsSources requires sourceCount sources and otherCount further arguments. With --at, the sources are optional.
+// needsSources requires sourceCount sources and otherCount further arguments. With --at, the sources are optional. what
+// describes the required arguments in the error.
 func (s *session) needsSources(sourceCount, otherCount int, what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(s.at) > 0 {
@@ -59,7 +62,8 @@ func (s *session) needsSources(sourceCount, otherCount int, what string) cobra.P
 	}
 }
 
-// parseInputs returns the count inputs of a command, and the arguments after them.
+// parseInputs returns a command's inputs, of which there are count, and the arguments after them. With --at, it also
+// opens the change log, and saves the arguments for commandWithBase.
 func (s *session) parseInputs(
 	ctx context.Context, args []string, count int,
 ) (inputs []input, rest []string, err error) {
@@ -86,10 +90,10 @@ func (s *session) parseInputs(
 	return s.completeMoments(moments, args, count)
 }
 
-// completeMoments makes count inputs from the moments of --at and from the first argument, if that is a source.
+// completeMoments combines the moments of --at with the first argument, if that is a source, into count inputs.
 //
-// If diff has only one moment, it compares the source with that moment. Without a source, it compares the moment with
-// the end of the log. If there are enough moments, the source is their base.
+// If there are count moments, the source is their base. Only diff, which needs two inputs, can have fewer. It then
+// compares the source with the moment or, without a source, the moment with the end of the log.
 func (s *session) completeMoments(
 	moments []input, args []string, count int,
 ) (inputs []input, rest []string, err error) {
@@ -215,7 +219,7 @@ func (s *session) printReachedPoint(target changelog.Target, base *backupsv1alph
 		point.Revision, moment.Describe(point.Time, s.env.Now()), base.Name)
 
 	recorded, _ := logstate.BaseOf(base)
-	logIsOpen := recorded.Cause == ""
+	logIsOpen := recorded.Cause == "" // Cause says why the log has ended.
 	if target.Latest && logIsOpen {
 		s.env.Notef("%s\n", awaitingFlush)
 	}

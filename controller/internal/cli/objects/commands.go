@@ -121,9 +121,11 @@ func (s *session) completeArgs(sourceCount int) cobra.CompletionFunc {
 func (s *session) completeControlPlanes(
 	cmd *cobra.Command, args []string, prefix string,
 ) ([]string, cobra.ShellCompDirective) {
-	takesSource := len(s.at) == 0 && s.commandName != ""
+	isHistory := s.commandName == ""
+	takesSource := len(s.at) == 0 && !isHistory
 	if !takesSource {
-		return s.env.CompleteControlPlanes("")(cmd, args, prefix)
+		const noBackup = ""
+		return s.env.CompleteControlPlanes(noBackup)(cmd, args, prefix)
 	}
 	if len(args) == 0 || source.IsFile(args[0]) {
 		return nil, cobra.ShellCompDirectiveNoFileComp
@@ -131,7 +133,7 @@ func (s *session) completeControlPlanes(
 	return s.env.CompleteControlPlanes(path.Base(args[0]))(cmd, args, prefix)
 }
 
-// needsArgs requires a minimum number of arguments. Its error describes them as what.
+// needsArgs requires at least count arguments. what describes them in the error.
 func needsArgs(count int, what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) < count {

@@ -39,6 +39,7 @@ func objectsToCompare(
 			if namesTypes {
 				entry.Leased = false
 			} else {
+				// Events have an etcd lease, and OfServers matches the control plane's runtime state, such as Leases.
 				entry.Leased = entry.Leased || keyspace.OfServers(entry.Key)
 			}
 			if !yield(entry, err) {
@@ -48,8 +49,8 @@ func objectsToCompare(
 	}
 }
 
-// sameContent reports whether two different values are known to differ only in fields that the server sets. That is
-// not known if a value cannot be decoded completely.
+// sameContent reports whether two values are equal apart from the fields that the server sets. It reports false if a
+// value cannot be decoded completely, because the difference may be in the part that is lost.
 func sameContent(pair catalog.Pair, before, after keyspace.Entry) bool {
 	oldObject, oldErr := contentOf(pair.Old, before)
 	newObject, newErr := contentOf(pair.New, after)

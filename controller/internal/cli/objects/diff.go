@@ -23,6 +23,9 @@ type diffRun struct {
 	newName string
 }
 
+// diffInputs is the number of states that diff reads: the old and the new one.
+const diffInputs = 2
+
 func diffCommand(env *command.Env) *cobra.Command {
 	d := &diffRun{session: session{env: env}}
 	cmd := &cobra.Command{
@@ -47,10 +50,10 @@ The exit code is 0 without differences and 3 with differences. Any other code is
 
   # How one object changed
   kubectl cozy-etcd diff old.db new.db deploy/web -N shop`,
-		Args: d.needsSources(2, 0, "two Backups or snapshot files, or --at"),
+		Args: d.needsSources(diffInputs, 0, "two Backups or snapshot files, or --at"),
 		RunE: func(cmd *cobra.Command, args []string) error { return d.run(cmd.Context(), args) },
 	}
-	d.addFlags(cmd, 2)
+	d.addFlags(cmd, diffInputs)
 	cmd.Flags().BoolVar(&d.names, "names", false, "List each object that differs instead of counts or a unified diff")
 	cmd.Flags().BoolVar(&d.showSecrets, "show-secrets", false, "Print the values of Secrets")
 	return cmd
@@ -58,7 +61,7 @@ The exit code is 0 without differences and 3 with differences. Any other code is
 
 func (d *diffRun) run(ctx context.Context, args []string) error {
 	defer d.close()
-	inputs, query, err := d.parseArgs(ctx, args, 2)
+	inputs, query, err := d.parseArgs(ctx, args, diffInputs)
 	if err != nil {
 		return err
 	}

@@ -102,12 +102,13 @@ func (g *getRun) wasGuessed(controlPlane catalog.ControlPlane) bool {
 var creationOrder = map[string]int{"namespaces": -2, "serviceaccounts": -1}
 
 // findObjects returns the objects that a query selects, in creationOrder and otherwise in the order of the terms. Each
-// name must identify exactly one object, so that a command with a typo prints nothing that could be applied.
+// name must identify exactly one object, so that a command with a typo prints nothing that could be applied. where
+// names the snapshot in errors.
 func findObjects(
 	ctx context.Context, controlPlane catalog.ControlPlane, query catalog.Query, where string,
 ) ([]keyspace.Entry, error) {
 	var entries []keyspace.Entry
-	seen := map[int]bool{}
+	seen := map[int]bool{} // Several terms may select one key. Its Number is its position in the snapshot.
 	for _, term := range query.Terms {
 		var namespaces []string
 		for entry, err := range controlPlane.Objects(ctx, query.Only(term)) {

@@ -46,7 +46,8 @@ A Backup is downloaded only if the log does not tell whether the object exists.`
 			return h.run(cmd.Context(), args)
 		},
 	}
-	h.addObjectFlags(cmd, 0)
+	const sourceCount = 0
+	h.addObjectFlags(cmd, sourceCount)
 	cmd.Flags().StringVar(&since, "since", "",
 		"Show only what happened after this `time`, such as 2h or 2026-12-24T14:00:00Z")
 	return cmd
@@ -62,13 +63,14 @@ type objectHistory struct {
 	Exists  bool             `json:"exists"`
 	Items   []timeline.Entry `json:"items"`
 	Restore *suggestion      `json:"restore,omitempty"`
-	// EndUnverified means that the head of the newest log was not read.
+	// EndUnverified means that the newest log was read without its head, which is the controller's record of where the
+	// log ends.
 	EndUnverified bool     `json:"endUnverified,omitempty"`
 	Warnings      []string `json:"warnings,omitempty"`
 }
 
 // suggestion is the restore to the moment before a deletion. It gives that moment as a time if possible, and otherwise
-// as a revision together with its base.
+// as a revision together with its base, which is the Backup that the log is applied to.
 type suggestion struct {
 	hint.Step
 	Time     time.Time `json:"time,omitzero"`
@@ -127,7 +129,8 @@ func parseHistoryQuery(args, namespaces []string) (catalog.Query, error) {
 	return query, nil
 }
 
-// startTime returns when the history begins: at --since, but not before the first window that was read.
+// startTime returns when the history begins: at --since, but not before the first window that was read. A window is a
+// period in which the log recorded every change.
 func (h *historyRun) startTime() time.Time {
 	start := h.recorder.Windows[0].Start
 	if h.since.After(start) {

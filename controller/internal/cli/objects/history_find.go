@@ -15,8 +15,9 @@ import (
 
 // findObject returns the object that the query means, and reads the bases that its history needs.
 //
-// The log shows every change within a window, so only a gap can hide a creation or a removal. findObject therefore
-// reads the bases after the object's last write, from the newest backwards, until one agrees with the log.
+// A window is a period in which the log recorded every change, and its base is the Backup with the state at its start.
+// Only a gap between windows can hide a creation or a removal. findObject therefore reads the bases after the object's
+// last write, from the newest backwards, until one agrees with the log.
 func (h *historyRun) findObject(ctx context.Context, query catalog.Query) (catalog.Object, error) {
 	if err := h.checkControlPlaneName(); err != nil {
 		return catalog.Object{}, err
@@ -134,7 +135,8 @@ func namesCustomResource(word, resource, kind string) bool {
 	return nameMatches && groupMatches
 }
 
-// hasReadEnoughBases reports whether the bases after nextWindow, which have been read, complete an object's history.
+// hasReadEnoughBases reports whether the bases that have been read complete an object's history. Those are the bases of
+// the windows after nextWindow.
 func (h *historyRun) hasReadEnoughBases(object catalog.Object, nextWindow int) bool {
 	lastWritten, existsAfterWrite := h.recorder.LastWrite(object)
 	readAllAfterLastWrite := nextWindow <= lastWritten
@@ -156,7 +158,7 @@ func (h *historyRun) hasReadEnoughBases(object catalog.Object, nextWindow int) b
 func (h *historyRun) recordAbsence(object catalog.Object) {
 	for window, objects := range h.inBase {
 		if !objects[object] {
-			h.recorder.InBase(window, object, 0, nil)
+			h.recorder.NotInBase(window, object)
 		}
 	}
 }

@@ -113,7 +113,8 @@ func withoutTrailingGaps(entries []timeline.Entry) []timeline.Entry {
 	return entries
 }
 
-// mayReadEarlierBase reports whether traceDeletion would read a base. That can add rows before those that are known.
+// mayReadEarlierBase reports whether traceDeletion would download a Backup to find where a deletion began. That Backup
+// can add rows before the rows that are known now.
 func (h *historyRun) mayReadEarlierBase(object catalog.Object, history timeline.History) bool {
 	if !needsTracing(history) {
 		return false

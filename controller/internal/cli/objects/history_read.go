@@ -20,7 +20,8 @@ import (
 )
 
 // historyRun is one run of the command history. It first reads the change log, window by window. A window is a period
-// in which every change was recorded. It then downloads only as many bases as it needs to fill the gaps between them.
+// in which every change was recorded, and a base is a Backup from which a window can be read. The command then
+// downloads only as many bases as it needs to fill the gaps between the windows.
 type historyRun struct {
 	session
 	// since is the value of --since, or zero.
@@ -31,7 +32,8 @@ type historyRun struct {
 	recorder *timeline.Recorder
 	// namedControlPlanes are the control planes that the bases list, those of the newest window first.
 	namedControlPlanes []backupstrategy.ManifestControlPlane
-	// endUnverified means that the last window was read without the log's head.
+	// endUnverified means that the last window was read without the log's head, which is the controller's record of
+	// where the log ends.
 	endUnverified bool
 	// inBase has the matching objects in the base of each window, once that base has been read.
 	inBase map[int]map[catalog.Object]bool
@@ -63,7 +65,8 @@ func (h *historyRun) findWindows(ctx context.Context) ([]logstate.Window, error)
 	if err != nil {
 		return nil, err
 	}
-	all := logstate.Windows(bases, time.Time{})
+	var unknownLogEnd time.Time
+	all := logstate.Windows(bases, unknownLogEnd)
 	if len(all) == 0 {
 		return nil, h.log.NoLog()
 	}
@@ -76,6 +79,7 @@ func (h *historyRun) findWindows(ctx context.Context) ([]logstate.Window, error)
 		if endedEarlier && !sinceIsInGap {
 			continue
 		}
+		// The first base is not needed if the second one also starts at or before --since.
 		for len(window.Bases) > 1 && !window.Bases[1].Start.After(h.since) {
 			window.Bases = window.Bases[1:]
 		}

@@ -120,12 +120,15 @@ func mayMeanResource(word, resource string) bool {
 
 // unrecordedRestore returns the name of a RestoreJob whose writes the log may not have yet, or "".
 func (h *historyRun) unrecordedRestore(logEnd time.Time) string {
+	const unknownFlushInterval = 0
+	maxLag := logstate.MaxLag(unknownFlushInterval)
+
 	for _, restore := range h.recorder.Restores {
 		if restore.From.After(logEnd) {
 			return restore.Job
 		}
 		// A job that began before the log's end counts only while its last writes can still be on their way to the log.
-		if restore.Until.After(logEnd) && h.env.Now().Sub(restore.Until) < logstate.MaxLag(0) {
+		if restore.Until.After(logEnd) && h.env.Now().Sub(restore.Until) < maxLag {
 			return restore.Job
 		}
 	}

@@ -139,7 +139,8 @@ func (l *lsRun) printCounts(ctx context.Context, controlPlanes []catalog.Control
 // countObjects counts the objects of a control plane by resource and namespace, and sorts the rows in that order.
 func countObjects(ctx context.Context, controlPlane catalog.ControlPlane) ([]objectCount, error) {
 	counts := map[keyspace.Place]int{}
-	for entry, err := range controlPlane.Objects(ctx, catalog.Query{}) {
+	everything := catalog.Query{}
+	for entry, err := range controlPlane.Objects(ctx, everything) {
 		if err != nil {
 			return nil, err
 		}

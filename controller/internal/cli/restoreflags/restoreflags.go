@@ -309,7 +309,7 @@ func (o Options) Flags() (flags []string, ok bool) {
 		flags = append(flags, "--"+known.flag+suffix)
 	}
 
-	// Nil options are those that Of could not decode.
+	// Of returns nil if it cannot decode spec.options.
 	decoded := o != nil
 	allAreKnown := len(flags) == len(o)
 	return flags, decoded && allAreKnown

@@ -131,6 +131,7 @@ func needsQuotes(s string) bool {
 	if strings.Contains(s, "\n") {
 		return strings.ContainsAny(s[:1], " \t\n")
 	}
+	// A longer string is taken not to be a keyword, which saves parsing it.
 	const longestKeyword = 32
 	if len(s) > longestKeyword {
 		return false

@@ -32,9 +32,10 @@ func (t *Terminal) Table(header ...any) *Table {
 func (t *Table) Row(values ...any) {
 	row := make([]cell, len(values))
 	for i, value := range values {
+		const noColor = false
 		row[i] = cell{
 			text:  sprintf(t.terminal.out.color, "%v", value),
-			width: utf8.RuneCountInString(sprintf(false, "%v", value)),
+			width: utf8.RuneCountInString(sprintf(noColor, "%v", value)),
 		}
 		if i == len(t.widths) {
 			t.widths = append(t.widths, 0)

@@ -84,7 +84,8 @@ func (t *Terminal) Progressf(format string, args ...any) {
 	if t.err.width == 0 {
 		return
 	}
-	line := []rune(sanitize(t.Reword(sprintf(false, format, args...)), isUnsafe))
+	const noColor = false
+	line := []rune(sanitize(t.Reword(sprintf(noColor, format, args...)), isUnsafe))
 	// The line is cut off because a line that wraps could not be erased.
 	line = line[:min(len(line), t.err.width-1)]
 

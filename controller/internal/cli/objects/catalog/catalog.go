@@ -189,6 +189,7 @@ func (p ControlPlane) keysUnder(path string) iter.Seq2[keyspace.Entry, error] {
 // plane's prefix, as RefOf expects.
 func (p ControlPlane) Objects(ctx context.Context, q Query) iter.Seq2[keyspace.Entry, error] {
 	return func(yield func(keyspace.Entry, error) bool) {
+		// The empty path yields all keys of the control plane.
 		for entry, err := range p.keysUnder("") {
 			if err == nil {
 				err = ctx.Err()

@@ -124,7 +124,7 @@ func Pairs(before, after *Catalog, selector string) ([]Pair, error) {
 	inBefore := before.Matching(selector)
 	inAfter := after.Matching(selector)
 
-	// Select words the error for a selector that matches nothing, or that is ambiguous.
+	// Select is called only for its error, which explains that the selector matches nothing or is ambiguous.
 	inNeither := len(inBefore) == 0 && len(inAfter) == 0
 	ambiguousBefore := selector != "" && len(inBefore) > 1
 	ambiguousAfter := selector != "" && len(inAfter) > 1

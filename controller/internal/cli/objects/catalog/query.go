@@ -118,6 +118,8 @@ func (q Query) Only(t Term) Query { return Query{Terms: []Term{t}, Namespaces: q
 // in a snapshot, so it rejects other names before it allocates anything.
 func (q Query) matches(key []byte) bool {
 	if len(q.Terms) == 0 {
+		// Without a type, namespaces select only what is in them. A cluster-scoped object needs a term that asks for
+		// it.
 		return len(q.Namespaces) == 0 || slices.Contains(q.Namespaces, keyspace.PlaceOf(key).Namespace)
 	}
 

@@ -46,7 +46,7 @@ func unknownFields(message []byte, goType reflect.Type, path string) (unknown []
 
 // isHarmless reports whether no data is lost with a field that fieldsOf does not list.
 func isHarmless(goType reflect.Type, wireType protowire.Type, content []byte) bool {
-	// The only other field of a map's entry is its key.
+	// fieldsOf lists only the value of a map's entry. The other field is the key, which the decoder keeps.
 	if goType.Kind() == reflect.Map {
 		return true
 	}

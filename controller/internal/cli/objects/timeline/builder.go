@@ -7,11 +7,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/catalog"
 )
 
-// builder makes the entries of one object, by going through the windows in order.
+// builder makes the entries of one object, by going through the windows in order. A window is a period in which the log
+// recorded every change, and its base is the Backup with the state at its start.
 type builder struct {
 	entries     []Entry
 	isNamespace bool
-	opaque      bool
+	// opaque means that a value of the object could not be decoded, so a deletionTimestamp may have gone unnoticed.
+	opaque bool
 	// current is the object's state after the entries so far.
 	current objectState
 	// lastKnown is the end of the last window in which the object's state is known. It is nil if there is none.
@@ -58,7 +60,8 @@ func (b *builder) inferStateAtStart(first write, start time.Time) objectState {
 		return objectState{exists: true, terminatingSince: b.current.terminatingSince}
 	}
 	if first.version == 1 {
-		return objectState{}
+		// This write created the key.
+		return objectState{exists: false}
 	}
 
 	state := objectState{
@@ -144,7 +147,8 @@ func (b *builder) addWrite(change write) {
 		before:            &change.before,
 	}
 
-	// No API server removes a deletionTimestamp, so only a restore can have done it.
+	// No API server removes a deletionTimestamp, so only a restore can have done it. The value of an opaque object may
+	// just hide its deletionTimestamp.
 	lostDeletionTimestamp := b.current.terminating() && change.alive()
 	switch {
 	case !change.exists:

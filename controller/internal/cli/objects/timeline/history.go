@@ -130,7 +130,8 @@ func happenedAfter(entry, other Entry) bool {
 	if !entry.Time.Equal(other.Time) {
 		return entry.Time.After(other.Time)
 	}
-	return other.Revision > 0 && entry.Revision > other.Revision
+	revisionIsKnown := other.Revision > 0
+	return revisionIsKnown && entry.Revision > other.Revision
 }
 
 // lastDeletion returns the first entry of the last deletion. A deletion begins with Terminating, or with Removed if the

@@ -120,10 +120,11 @@ func (r *Recorder) Begin(start time.Time) {
 	}
 }
 
-// End ends the current window.
+// End ends the current window at a point of the log. cause says why the log ended there, and may be empty.
 func (r *Recorder) End(end changelog.Point, cause string) {
 	window := &r.Windows[len(r.Windows)-1]
 	window.End = end.Time
+	// Recorded is the number of the last revision that the log has up to this point, or else that of the base.
 	window.EndRevision = end.Recorded
 	window.Cause = cause
 }
@@ -198,7 +199,13 @@ func (r *Recorder) InBase(window int, object catalog.Object, revision int64, val
 	tracked.inBase[window] = state
 }
 
-// Written returns the objects that have writes, including all such Namespaces. Each has its kind, if that is known.
+// NotInBase records that the base of a window lacks an object.
+func (r *Recorder) NotInBase(window int, object catalog.Object) {
+	r.track(object).inBase[window] = objectState{exists: false}
+}
+
+// Written maps each object that has writes to its kind, or to "" if the kind is unknown. The result includes the
+// written Namespaces, even if the query does not select them.
 func (r *Recorder) Written() map[catalog.Object]string {
 	kinds := map[catalog.Object]string{}
 	for object, tracked := range r.objects {
