@@ -85,6 +85,9 @@ func (r backupJobs) Reconcile(ctx context.Context, req reconcile.Request) (recon
 		"the class backs up the application through its etcd")
 
 	current, err := r.advanceJob(ctx, job)
+	if job.Status.StartedAt == nil {
+		current.expiresOnError = true
+	}
 	err = r.setJobStatus(job, backupStatusFields(job), current, err)
 	if job.Status.Phase == backupsv1alpha1.BackupJobFailed {
 		err = r.deleteEarlierFailures(ctx, job)
@@ -137,7 +140,7 @@ func (r backupJobs) advanceJob(ctx context.Context, job *backupsv1alpha1.BackupJ
 	if err != nil {
 		return progress{}, err
 	}
-	if !found {
+	if !found && !r.isPastQueueLimit(job) {
 		if err := r.Create(ctx, delegate); client.IgnoreAlreadyExists(err) != nil {
 			return progress{}, err
 		}
@@ -253,7 +256,9 @@ func (r backupJobs) followDelegate(
 	if delegate.Status.BackupRef == nil {
 		return progress{}, fault.Terminalf(reason, "the etcd was not backed up: %s", message)
 	}
-	return r.createReference(ctx, job, app, delegate.Status.BackupRef.Name)
+	current, err := r.createReference(ctx, job, app, delegate.Status.BackupRef.Name)
+	current.expiresOnError = true
+	return current, err
 }
 
 // createReference creates the job's Backup, as a reference to the Backup that the delegate has stored.

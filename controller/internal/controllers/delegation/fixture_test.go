@@ -92,13 +92,19 @@ func (f *fixture) source(name, uid, labels string) {
 
 func (f *fixture) reconcile(o client.Object) {
 	f.t.Helper()
+	require.NoError(f.t, f.tryReconcile(f.t.Context(), o))
+}
+
+// tryReconcile reconciles a job, reads it again, and returns the error of the reconcile.
+func (f *fixture) tryReconcile(ctx context.Context, o client.Object) error {
+	f.t.Helper()
 	var r reconcile.Reconciler = backupJobs{f.Controllers}
 	if _, restores := o.(*backupsv1alpha1.RestoreJob); restores {
 		r = &restoreJobs{f.Controllers}
 	}
-	_, err := r.Reconcile(f.t.Context(), reconcile.Request{NamespacedName: client.ObjectKeyFromObject(o)})
-	require.NoError(f.t, err)
-	require.NoError(f.t, client.IgnoreNotFound(f.Get(f.t.Context(), client.ObjectKeyFromObject(o), o)))
+	_, err := r.Reconcile(ctx, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(o)})
+	require.NoError(f.t, client.IgnoreNotFound(f.Get(ctx, client.ObjectKeyFromObject(o), o)))
+	return err
 }
 
 func (f *fixture) restore(name, options string) *backupsv1alpha1.RestoreJob {

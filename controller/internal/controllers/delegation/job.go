@@ -27,6 +27,8 @@ type progress struct {
 	message string
 	// requeueAfter is when to reconcile the job again. With 0, only an event causes the next reconcile.
 	requeueAfter time.Duration
+	// expiresOnError reports that repeated errors may fail the job at the queue limit, because no delegate works for it.
+	expiresOnError bool
 }
 
 // BackupJobs and RestoreJobs have the same phases.
@@ -42,11 +44,14 @@ const (
 //
 // A terminal error fails the job, and becomes its message. The tenant does not see the text of any other error.
 func (c *Controllers) setJobStatus(job client.Object, fields statemachine.Status, current progress, err error) error {
+	mayExpire := true
 	var retryErr error
 	if fault.ClassOf(err) == fault.Terminal {
 		current = progress{phase: phaseFailed, reason: fault.ReasonOf(err, ""), message: err.Error()}
 	} else if err != nil {
 		retryErr = err
+		failedBefore := status.ReadyReason(*fields.Conditions) == backupsv1alpha1.ReasonRetrying
+		mayExpire = current.expiresOnError && failedBefore
 		current = progress{
 			phase:   phasePending,
 			reason:  backupsv1alpha1.ReasonRetrying,
@@ -55,8 +60,7 @@ func (c *Controllers) setJobStatus(job client.Object, fields statemachine.Status
 	}
 
 	now := metav1.NewTime(c.Now())
-	age := now.Sub(job.GetCreationTimestamp().Time)
-	if current.phase == phasePending && age > lock.DefaultQueueLimit {
+	if current.phase == phasePending && mayExpire && c.isPastQueueLimit(job) {
 		current = progress{
 			phase:   phaseFailed,
 			reason:  backupsv1alpha1.ReasonQueueLimitExceeded,
@@ -87,6 +91,11 @@ func (c *Controllers) setJobStatus(job client.Object, fields statemachine.Status
 		conditions.Progressing(current.reason, "%s", current.message)
 	}
 	return retryErr
+}
+
+// isPastQueueLimit reports whether a job is too old to wait any longer, or to get a delegate.
+func (c *Controllers) isPastQueueLimit(job client.Object) bool {
+	return c.Now().Sub(job.GetCreationTimestamp().Time) > lock.DefaultQueueLimit
 }
 
 // requeue returns the result of a reconcile. After an error it sets no timer, because the work queue retries with

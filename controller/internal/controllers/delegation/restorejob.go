@@ -243,8 +243,8 @@ func mayChangeData(job *backupsv1alpha1.RestoreJob) bool {
 	return !options.isDryRun()
 }
 
-// delegateOfJob returns the delegate of a job, or nil. A deleted job ends as soon as it has no delegate, so for such a
-// job a cache miss is confirmed with the API server.
+// delegateOfJob returns the delegate of a job, or nil. A job that is deleted or past the queue limit ends as soon as it
+// has no delegate, so for such a job a cache miss is confirmed with the API server.
 func (r *restoreJobs) delegateOfJob(
 	ctx context.Context, job *backupsv1alpha1.RestoreJob,
 ) (*backupsv1alpha1.RestoreJob, error) {
@@ -252,10 +252,11 @@ func (r *restoreJobs) delegateOfJob(
 	if err != nil {
 		return nil, err
 	}
+	endsWithoutDelegate := isDeleted(job) || r.isPastQueueLimit(job)
 	for _, key := range keys {
 		delegate := &backupsv1alpha1.RestoreJob{}
 		err := r.Get(ctx, key, delegate)
-		if apierrors.IsNotFound(err) && isDeleted(job) {
+		if apierrors.IsNotFound(err) && endsWithoutDelegate {
 			err = r.Reader.Get(ctx, key, delegate)
 		}
 		if apierrors.IsNotFound(err) {
@@ -298,7 +299,9 @@ func (r *restoreJobs) advanceJob(ctx context.Context, job *backupsv1alpha1.Resto
 	if r.isQueued(ctx, job) {
 		return waitingForLock("waiting for earlier RestoreJobs of this namespace"), nil
 	}
-	return r.createDelegate(ctx, job)
+	current, err := r.createDelegate(ctx, job)
+	current.expiresOnError = true
+	return current, err
 }
 
 func waitingForLock(message string) progress {
@@ -346,8 +349,10 @@ func (r *restoreJobs) createDelegate(ctx context.Context, job *backupsv1alpha1.R
 	if err != nil {
 		return progress{}, err
 	}
-	if err := r.Create(ctx, delegate); client.IgnoreAlreadyExists(err) != nil {
-		return progress{}, err
+	if !r.isPastQueueLimit(job) {
+		if err := r.Create(ctx, delegate); client.IgnoreAlreadyExists(err) != nil {
+			return progress{}, err
+		}
 	}
 	return progress{
 		phase:        phasePending,
