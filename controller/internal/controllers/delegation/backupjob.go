@@ -90,7 +90,7 @@ func (r backupJobs) Reconcile(ctx context.Context, req reconcile.Request) (recon
 	}
 	err = r.setJobStatus(job, backupStatusFields(job), current, err)
 	if job.Status.Phase == backupsv1alpha1.BackupJobFailed {
-		err = r.deleteEarlierFailures(ctx, job)
+		err = errors.Join(err, r.deleteEarlierFailures(ctx, job))
 	}
 	_, patchErr := status.Patch(ctx, r, before, job)
 	return requeue(current.requeueAfter, errors.Join(err, patchErr))

@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/go-logr/logr"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -185,8 +188,43 @@ func TestAnOldBackupGivesUpOnItsReferenceAtTheSecondError(t *testing.T) {
 	require.ErrorIs(t, f.tryReconcile(t.Context(), job), errAPI)
 	require.Equal(t, backupsv1alpha1.BackupJobRunning, job.Status.Phase)
 
-	_ = f.tryReconcile(t.Context(), job)
+	require.Contains(t, f.reconcileAndLog(job), errAPI.Error())
 	require.Equal(t, backupsv1alpha1.ReasonQueueLimitExceeded, status.ReadyReason(job.Status.Conditions))
 	require.Nil(t, job.Status.BackupRef)
+	require.NotContains(t, fmt.Sprint(job.Status), "neighbor")
+}
+
+// reconcileAndLog returns what a reconcile adds to the log. That includes its error, which controller-runtime logs.
+func (f *fixture) reconcileAndLog(job client.Object) string {
+	var output strings.Builder
+	logger := logr.FromSlogHandler(slog.NewTextHandler(&output, nil))
+	if err := f.tryReconcile(logr.NewContext(f.t.Context(), logger), job); err != nil {
+		logger.Error(err, "Reconciler error")
+	}
+	return output.String()
+}
+
+func TestTheLogHasTheErrorThatEndedABackup(t *testing.T) {
+	f := newFixture(t)
+	job := f.run("prod", "c")
+	f.Metadata = fakeFailingReader{}
+	require.ErrorIs(t, f.tryReconcile(t.Context(), job), errAPI)
+	f.now = f.now.Add(pastQueueLimit)
+
+	require.Contains(t, f.reconcileAndLog(job), errAPI.Error())
+	require.Equal(t, backupsv1alpha1.BackupJobFailed, job.Status.Phase)
+	require.Equal(t, "not finished within a day: a request failed: the controller's log has the cause",
+		job.Status.Message)
+}
+
+func TestTheLogHasTheErrorThatEndedARestore(t *testing.T) {
+	f := newFixture(t)
+	job := f.restoreWithoutDelegate()
+	f.Reader = interceptor.NewClient(f.Client.(client.WithWatch), interceptor.Funcs{
+		List: func(context.Context, client.WithWatch, client.ObjectList, ...client.ListOption) error { return errAPI },
+	})
+
+	require.Contains(t, f.reconcileAndLog(job), errAPI.Error())
+	require.Equal(t, backupsv1alpha1.ReasonQueueLimitExceeded, reasonOf(job))
 	require.NotContains(t, fmt.Sprint(job.Status), "neighbor")
 }
