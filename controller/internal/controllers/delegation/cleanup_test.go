@@ -138,6 +138,6 @@ func TestTheGuardDoesNotHoldAJobThatHasADelegate(t *testing.T) {
 	f := newFixture(t)
 	job := f.restore("r", "{}")
 	require.Len(t, f.delegates(), 1)
-	held, _ := (&restoreJobs{f.Controllers}).Started(t.Context(), client.ObjectKeyFromObject(job))
+	held, _ := newRestoreJobs(f.Controllers).Started(t.Context(), client.ObjectKeyFromObject(job))
 	require.Nil(t, held)
 }

@@ -125,7 +125,9 @@ func TestAnOldRestoreFindsADelegateThatTheCacheLacks(t *testing.T) {
 	job := f.restore("r", "{}")
 	f.now = f.now.Add(pastQueueLimit)
 	f.intercept(interceptor.Funcs{
-		Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, o client.Object, _ ...client.GetOption) error {
+		Get: func(
+			ctx context.Context, c client.WithWatch, key client.ObjectKey, o client.Object, _ ...client.GetOption,
+		) error {
 			if backupsv1alpha1.IsDelegateName(key.Name) {
 				return apierrors.NewNotFound(schema.GroupResource{}, key.Name)
 			}

@@ -95,14 +95,19 @@ func (f *fixture) reconcile(o client.Object) {
 	require.NoError(f.t, f.tryReconcile(f.t.Context(), o))
 }
 
-// tryReconcile reconciles a job, reads it again, and returns the error of the reconcile.
+// tryReconcile reconciles a job, reads it again, and returns the error of the reconcile. After a step that only edits
+// the job, it reconciles once more, as the watch would.
 func (f *fixture) tryReconcile(ctx context.Context, o client.Object) error {
 	f.t.Helper()
-	var r reconcile.Reconciler = backupJobs{f.Controllers}
+	var r reconcile.Reconciler = newBackupJobs(f.Controllers)
 	if _, restores := o.(*backupsv1alpha1.RestoreJob); restores {
-		r = &restoreJobs{f.Controllers}
+		r = newRestoreJobs(f.Controllers)
 	}
-	_, err := r.Reconcile(ctx, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(o)})
+	request := reconcile.Request{NamespacedName: client.ObjectKeyFromObject(o)}
+	result, err := r.Reconcile(ctx, request)
+	if err == nil && result.RequeueAfter == afterOwnWrite {
+		_, err = r.Reconcile(ctx, request)
+	}
 	require.NoError(f.t, client.IgnoreNotFound(f.Get(ctx, client.ObjectKeyFromObject(o), o)))
 	return err
 }

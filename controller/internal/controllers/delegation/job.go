@@ -7,6 +7,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -20,82 +21,62 @@ import (
 // pollInterval is how often a waiting job checks the caches for what it waits for.
 const pollInterval = 2 * time.Second
 
-// progress is what a job reports after one reconcile.
-type progress struct {
-	phase   string
-	reason  string
-	message string
-	// requeueAfter is when to reconcile the job again. With 0, only an event causes the next reconcile.
-	requeueAfter time.Duration
-	// expiresOnError reports that repeated errors may fail the job at the queue limit, because no delegate works for it.
-	expiresOnError bool
+// retryMessage takes the place of an error in a job's status. The error itself may name objects of another tenant.
+const retryMessage = "a request failed: the controller's log has the cause"
+
+// queueLimitFormat is the message of a job that fails at the queue limit. Its argument is what the job waited for.
+const queueLimitFormat = "not finished within a day: %s"
+
+// jobState is the part of the observed state that BackupJobs and RestoreJobs have in common.
+type jobState struct {
+	// pastQueueLimit reports that the job is too old to wait any longer, or to get a delegate.
+	pastQueueLimit bool
+	// retrying reports that the job's status already shows an error.
+	retrying bool
+	// refusal is the terminal error that says why the job cannot be served, or nil. The tenant may see its text.
+	refusal error
 }
 
-// BackupJobs and RestoreJobs have the same phases.
-const (
-	phasePending   = string(backupsv1alpha1.BackupJobPending)
-	phaseRunning   = string(backupsv1alpha1.BackupJobRunning)
-	phaseSucceeded = string(backupsv1alpha1.BackupJobSucceeded)
-	phaseFailed    = string(backupsv1alpha1.BackupJobFailed)
-)
-
-// setJobStatus sets a job's status fields, in memory, from the result of one reconcile. It returns the error if the
-// reconcile has to be retried.
-//
-// A terminal error fails the job, and becomes its message. The tenant does not see the text of any other error.
-func (c *Controllers) setJobStatus(job client.Object, fields statemachine.Status, current progress, err error) error {
-	mayExpire := true
-	var retryErr error
-	if fault.ClassOf(err) == fault.Terminal {
-		current = progress{phase: phaseFailed, reason: fault.ReasonOf(err, ""), message: err.Error()}
-	} else if err != nil {
-		retryErr = err
-		failedBefore := status.ReadyReason(*fields.Conditions) == backupsv1alpha1.ReasonRetrying
-		mayExpire = current.expiresOnError && failedBefore
-		current = progress{
-			phase:   phasePending,
-			reason:  backupsv1alpha1.ReasonRetrying,
-			message: "a request failed: the controller's log has the cause",
-		}
+func (c *Controllers) observeJob(job client.Object, conditions []metav1.Condition) jobState {
+	return jobState{
+		pastQueueLimit: c.isPastQueueLimit(job),
+		retrying:       status.ReadyReason(conditions) == backupsv1alpha1.ReasonRetrying,
 	}
-
-	now := metav1.NewTime(c.Now())
-	if current.phase == phasePending && mayExpire && c.isPastQueueLimit(job) {
-		current = progress{
-			phase:   phaseFailed,
-			reason:  backupsv1alpha1.ReasonQueueLimitExceeded,
-			message: "not finished within a day: " + current.message,
-		}
-	}
-
-	started := *fields.StartedAt != nil
-	pending := current.phase == phasePending
-	// A job that has started never returns to Pending, not even after an error.
-	if !pending || !started {
-		*fields.Phase = current.phase
-	}
-	if !pending && !started {
-		*fields.StartedAt = &now
-	}
-	*fields.Message = status.Truncate(current.message)
-
-	conditions := status.Conditions{List: fields.Conditions, Generation: job.GetGeneration()}
-	switch current.phase {
-	case phaseSucceeded:
-		*fields.CompletedAt = &now
-		conditions.Done(current.reason, "%s", current.message)
-	case phaseFailed:
-		*fields.CompletedAt = &now
-		conditions.Failed(current.reason, "%s", current.message)
-	default:
-		conditions.Progressing(current.reason, "%s", current.message)
-	}
-	return retryErr
 }
 
-// isPastQueueLimit reports whether a job is too old to wait any longer, or to get a delegate.
+func queueEnd(job client.Object) time.Time {
+	return job.GetCreationTimestamp().Add(lock.DefaultQueueLimit)
+}
+
 func (c *Controllers) isPastQueueLimit(job client.Object) bool {
-	return c.Now().Sub(job.GetCreationTimestamp().Time) > lock.DefaultQueueLimit
+	return c.Now().After(queueEnd(job))
+}
+
+// isOutOfRetries reports whether a job has been retried for long enough. A single error never ends a job, however old
+// the job is.
+func (s jobState) isOutOfRetries() bool {
+	return s.pastQueueLimit && s.retrying
+}
+
+// splitRefusal tells a terminal error, which is a fact about the job, from an error that a retry may overcome.
+func splitRefusal(err error) (refusal, transient error) {
+	if fault.ClassOf(err) == fault.Terminal {
+		return err, nil
+	}
+	return nil, err
+}
+
+// startWithEnd gives a job that ends without having run a startedAt, so that every ended job has both times.
+func startWithEnd(fields statemachine.Status, verb statemachine.Verb) {
+	ends := verb == statemachine.Succeed || verb == statemachine.Fail
+	if ends && *fields.StartedAt == nil {
+		*fields.StartedAt = *fields.CompletedAt
+	}
+}
+
+// logFinalError logs the read error that ends a job. The state machine returns only the errors that it retries.
+func logFinalError(ctx context.Context, err error) {
+	log.FromContext(ctx).Error(err, "giving up on a job whose state cannot be read")
 }
 
 // requeue returns the result of a reconcile. After an error it sets no timer, because the work queue retries with

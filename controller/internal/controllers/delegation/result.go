@@ -1,7 +1,6 @@
 package delegation
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"path"
@@ -20,47 +19,23 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // +kubebuilder:rbac:groups="",resources=configmaps,verbs=get
 
-// These are the messages of a job whose delegate was deleted without a result.
-const (
-	neverStartedMessage  = "the restore was deleted before it started: nothing was changed"
-	resultUnknownMessage = "the owner of the etcd deleted the restore, so its result is unknown. " +
-		"Check the data, and create another RestoreJob"
-)
-
-// followDelegate reports the delegate's state. It copies the delegate's safety Backup and report to the application
-// before it lets the job end.
-func (r *restoreJobs) followDelegate(ctx context.Context, job, delegate *backupsv1alpha1.RestoreJob) (progress, error) {
-	conditionsOf(job).Set(backupsv1alpha1.ConditionDelegated, metav1.ConditionTrue, backupsv1alpha1.ReasonDelegated,
-		"to RestoreJob %s", client.ObjectKeyFromObject(delegate))
-	copyObjectsPresent(job, delegate)
-
-	view := delegateView{job: job, delegate: delegate, referenceNames: map[string]string{}}
-	reason := cmp.Or(status.ReadyReason(delegate.Status.Conditions), backupsv1alpha1.ReasonProgressing)
-	if !hasEnded(delegate) && !isAbandoned(delegate) {
-		return progress{phase: phaseRunning, reason: reason, message: view.progressMessage(reason)}, nil
+// copyResult gives the application the safety Backup and the report.
+func (rc *restoreContext) copyResult(ctx context.Context) error {
+	app, err := rc.restoredApplication(ctx, rc.view.delegate, rc.job.Namespace)
+	if err != nil {
+		return err
 	}
-
-	if err := r.copyResult(ctx, view); err != nil {
-		return progress{}, err
+	if app == nil {
+		return nil
 	}
-	if hasEnded(delegate) {
-		return progress{
-			phase:   string(delegate.Status.Phase),
-			reason:  reason,
-			message: view.resultMessage(reason, delegate.Status.Message),
-		}, nil
+	if err := ignoreRefusal(rc.copyBackups(ctx, *app)); err != nil {
+		return err
 	}
-
-	// The delegate was abandoned. A restore sets this annotation before it changes anything.
-	if delegate.Annotations[backupsv1alpha1.AnnotationRunAs] == "" {
-		return progress{}, fault.Terminalf(backupsv1alpha1.ReasonAborted, "%s", neverStartedMessage)
-	}
-	return progress{}, fault.Terminalf(backupsv1alpha1.ReasonAborted, "%s", resultUnknownMessage)
+	return ignoreRefusal(rc.copyReport(ctx, rc.view, *app))
 }
 
 // restoredApplication returns the application of a namespace that a delegate has restored, or nil if the application
@@ -91,21 +66,6 @@ func (r *restoreJobs) restoredApplication(
 		return nil, nil
 	}
 	return &app, nil
-}
-
-// copyResult gives the application the safety Backup and the report.
-func (r *restoreJobs) copyResult(ctx context.Context, view delegateView) error {
-	app, err := r.restoredApplication(ctx, view.delegate, view.job.Namespace)
-	if err != nil {
-		return err
-	}
-	if app == nil {
-		return nil
-	}
-	if err := ignoreRefusal(r.copyBackups(ctx, view, *app)); err != nil {
-		return err
-	}
-	return ignoreRefusal(r.copyReport(ctx, view, *app))
 }
 
 // leaveSafetyBackup gives the application the safety Backup of a restore whose requester is gone.
@@ -171,30 +131,29 @@ func copyObjectsPresent(job, delegate *backupsv1alpha1.RestoreJob) {
 
 // copyBackups creates the application's reference to the safety Backup. It also adds two names to the view: the name of
 // that reference, and the name of the reference that the job restores.
-func (r *restoreJobs) copyBackups(ctx context.Context, view delegateView, app application) error {
-	sources, err := r.listSources(ctx, app)
+func (rc *restoreContext) copyBackups(ctx context.Context, app application) error {
+	sources, err := rc.listSources(ctx, app)
 	if err != nil {
 		return err
 	}
 
 	// The restored reference may have expired by now. Its metadata then stays empty, and matches no source.
 	restored := apis.Metadata(backupKind)
-	_ = r.Metadata.Get(ctx, client.ObjectKey{Namespace: app.Namespace, Name: view.job.Spec.BackupRef.Name}, restored)
+	_ = rc.Metadata.Get(ctx, client.ObjectKey{Namespace: app.Namespace, Name: rc.job.Spec.BackupRef.Name}, restored)
 	if source := findSourceOf(restored, sources); source != nil {
-		view.referenceNames[source.Name] = restored.Name
+		rc.view.referenceNames[source.Name] = restored.Name
 	}
 
-	safety := safetyBackupOf(view.delegate, sources)
+	safety := safetyBackupOf(rc.view.delegate, sources)
 	if safety == nil {
 		return nil
 	}
 	reference := newReference(app, safety)
-	if err := r.Create(ctx, reference); client.IgnoreAlreadyExists(err) != nil {
+	if err := rc.Create(ctx, reference); client.IgnoreAlreadyExists(err) != nil {
 		return err
 	}
-	view.referenceNames[safety.Name] = reference.Name
-	conditionsOf(view.job).Set(backupsv1alpha1.ConditionSafetyCopied, metav1.ConditionTrue,
-		backupsv1alpha1.ReasonSafetySnapshotStored, "Backup %q holds the state before the restore", reference.Name)
+	rc.view.referenceNames[safety.Name] = reference.Name
+	rc.safetyReference = reference.Name
 	return nil
 }
 

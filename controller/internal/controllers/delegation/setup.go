@@ -10,6 +10,8 @@
 //   - A descendant is a tenant that inherits the etcd of another tenant. That other tenant is its ancestor, and the
 //     owner of the etcd. A neighbor is another application on the same etcd.
 //   - The verdict says how healthy and how well protected an application is. It is stored in a KubernetesProtection.
+//
+// BackupJobs and RestoreJobs run on the state machine. STATES.md lists their rules.
 package delegation
 
 import (
@@ -79,13 +81,13 @@ func (c *Controllers) setupBackupJobs(mgr ctrl.Manager) error {
 	b := newBuilder(mgr, "backupjob").
 		For(&backupsv1alpha1.BackupJob{}).
 		Watches(&backupsv1alpha1.BackupClass{}, handler.EnqueueRequestsFromMapFunc(c.backupJobsOfClass))
-	return c.addController(b, backupJobs{Controllers: c})
+	return c.addController(b, newBackupJobs(c))
 }
 
 func (c *Controllers) setupRestoreJobs(mgr ctrl.Manager) error {
 	b := newBuilder(mgr, "restorejob").
 		Watches(&backupsv1alpha1.RestoreJob{}, handler.EnqueueRequestsFromMapFunc(c.relatedRestoreJobs))
-	return c.addController(b, &restoreJobs{Controllers: c})
+	return c.addController(b, newRestoreJobs(c))
 }
 
 func (c *Controllers) setupReferences(mgr ctrl.Manager) error {
