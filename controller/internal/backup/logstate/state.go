@@ -23,6 +23,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 )
 
 // The causes for which a log, or the window of a base, ends. These values are stored. The writer has further causes of
@@ -170,6 +171,15 @@ func (s State) Audited(logID string, base, target int64) error {
 		}
 	}
 	return nil
+}
+
+// Head returns the head of a change log, or nil if this Kubernetes cluster has no record of the log.
+func (s State) Head(logID string) *changelog.Head {
+	log, found := s.Log(logID)
+	if !found {
+		return nil
+	}
+	return &log.Head
 }
 
 // MaxLag returns how far a head may be behind before the log counts as lagging. It allows the writer to miss two moves

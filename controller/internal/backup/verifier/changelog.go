@@ -44,15 +44,14 @@ func (v *Verifier) Resolve(
 	resolve := func(ctx context.Context) error {
 		return v.withLog(ctx, namespace, source, func(log storedLog) error {
 			log.Head = heads(log.Base.LogID)
-			log.Target = target
 			var err error
-			point, err = readToTarget(ctx, log, onRevision)
+			point, err = readToTarget(ctx, log.Log, target, onRevision)
 
 			// A mirror lags behind the primary log, and a log that ends before its head counts as damaged.
 			mayEndBeforeHead := log.lastResort && log.Head != nil
 			if mayEndBeforeHead && errors.Is(err, changelog.ErrDamaged) {
 				log.Head = nil
-				point, err = readToTarget(ctx, log, onRevision)
+				point, err = readToTarget(ctx, log.Log, target, onRevision)
 			}
 			return err
 		})
@@ -64,7 +63,7 @@ func (v *Verifier) Resolve(
 
 // readToTarget reads a change log once, and returns the point of its target with the size of the changes up to there.
 func readToTarget(
-	ctx context.Context, log storedLog, onRevision func(changelog.Revision) error,
+	ctx context.Context, log changelog.Log, target changelog.Target, onRevision func(changelog.Revision) error,
 ) (location.LogPoint, error) {
 	point := location.LogPoint{BaseRevision: log.Base.Revision}
 	countChanges := func(revision changelog.Revision) error {
@@ -82,8 +81,7 @@ func readToTarget(
 		return onRevision(revision)
 	}
 
-	readRevisions := log.Revisions(ctx)
-	reached, err := readRevisions(countChanges)
+	reached, err := log.Read(ctx, target, countChanges)
 	point.Point = reached
 	return point, err
 }
@@ -112,10 +110,39 @@ func (v *Verifier) LogArchive(
 
 // storedLog is the change log of a base in one store.
 type storedLog struct {
-	worker.Log
+	changelog.Log
+	// beside is the object beside which the log is stored.
+	beside worker.Object
 	// lastResort is set for a mirror's log if the primary log is lost, and not just unavailable. Only then may the log
 	// end before the head.
 	lastResort bool
+}
+
+// openStoredLog opens the change log of the snapshot with a checksum, in the store of an object.
+func openStoredLog(
+	ctx context.Context, beside worker.Object, keys changelog.Keys, namespace, checksum string,
+) (storedLog, error) {
+	archive, err := beside.ChangeLog()
+	if err != nil {
+		return storedLog{}, err
+	}
+	log, err := changelog.Open(ctx, archive, keys, namespace, checksum)
+	if err != nil {
+		return storedLog{}, err
+	}
+	return storedLog{Log: log, beside: beside}, nil
+}
+
+// forWorker returns the log up to a target, in the form that can be sent to a worker.
+func (l storedLog) forWorker(target changelog.Target) worker.Log {
+	return worker.Log{
+		Beside:    l.beside,
+		Namespace: l.Namespace,
+		Keys:      l.Keys,
+		Base:      l.Base,
+		Head:      l.Head,
+		Target:    target,
+	}
 }
 
 // withLog calls use with the primary change log of a source. If that fails because of the log or its store, withLog
@@ -127,24 +154,12 @@ func (v *Verifier) withLog(
 		return fault.Terminalf(backupsv1alpha1.ReasonChangeLogNotFound,
 			"the Backup has no checksum, so no change log belongs to it")
 	}
-	findBaseAndUse := func(log storedLog) error {
-		archive, err := log.Beside.ChangeLog()
-		if err != nil {
-			return err
-		}
-		log.Namespace = namespace
-		log.Base, err = changelog.FindBase(ctx, archive, log.Keys, namespace, source.Checksum)
-		if err != nil {
-			return err
-		}
-		return use(log)
-	}
 
-	primaryErr := v.withPrimaryLog(ctx, namespace, source, findBaseAndUse)
+	primaryErr := v.withPrimaryLog(ctx, namespace, source, use)
 	if primaryErr == nil {
 		return nil
 	}
-	return v.fallBackOnMirroredLogs(ctx, namespace, source, primaryErr, findBaseAndUse)
+	return v.fallBackOnMirroredLogs(ctx, namespace, source, primaryErr, use)
 }
 
 // fallBackOnMirroredLogs calls use with the change log in each mirror, until one call succeeds. It returns primaryErr
@@ -167,7 +182,7 @@ func (v *Verifier) fallBackOnMirroredLogs(
 
 	var failures []error
 	for _, c := range source.Copies {
-		if err := v.withMirroredLog(ctx, namespace, c, useMirrored); err != nil {
+		if err := v.withMirroredLog(ctx, namespace, source.Checksum, c, useMirrored); err != nil {
 			failure := fmt.Errorf("the change log in BackupMirror %q cannot be used: %w", c.Mirror, err)
 			failures = append(failures, failure)
 			continue
@@ -198,7 +213,7 @@ func noUsableLog(primaryErr error, mirrorFailures []error) error {
 	return err
 }
 
-// withPrimaryLog calls use with the location and the trusted keys of the change log in the primary store.
+// withPrimaryLog calls use with the change log in the primary store.
 func (v *Verifier) withPrimaryLog(
 	ctx context.Context, namespace string, source location.Source, use func(storedLog) error,
 ) error {
@@ -210,12 +225,16 @@ func (v *Verifier) withPrimaryLog(
 	if err != nil {
 		return err
 	}
-	return use(storedLog{Log: worker.Log{Beside: object, Keys: keys}})
+	log, err := openStoredLog(ctx, object, keys, namespace, source.Checksum)
+	if err != nil {
+		return err
+	}
+	return use(log)
 }
 
-// withMirroredLog calls use with the location and the trusted keys of the change log beside a copy.
+// withMirroredLog calls use with the change log beside a copy of the snapshot with a checksum.
 func (v *Verifier) withMirroredLog(
-	ctx context.Context, namespace string, c location.Copy, use func(storedLog) error,
+	ctx context.Context, namespace, checksum string, c location.Copy, use func(storedLog) error,
 ) error {
 	m, err := v.openMirror(ctx, namespace, c)
 	if err != nil {
@@ -230,6 +249,9 @@ func (v *Verifier) withMirroredLog(
 		return withKeyAdvice(m, err)
 	}
 
-	log := worker.Log{Beside: locateCopy(m, c.Name, identities), Keys: keys}
-	return withKeyAdvice(m, use(storedLog{Log: log}))
+	log, err := openStoredLog(ctx, locateCopy(m, c.Name, identities), keys, namespace, checksum)
+	if err != nil {
+		return withKeyAdvice(m, err)
+	}
+	return withKeyAdvice(m, use(log))
 }

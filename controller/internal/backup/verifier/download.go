@@ -66,8 +66,8 @@ func (v *Verifier) download(ctx context.Context, w *worker.Worker, needs worker.
 	}
 
 	return v.withLog(ctx, needs.Namespace, source, func(log storedLog) error {
-		log.Target = changelog.Target{Pinned: &source.Log.Point}
-		_, err := w.Do(ctx, worker.ApplyLog{Log: log.Log})
+		target := changelog.Target{Pinned: &source.Log.Point}
+		_, err := w.Do(ctx, worker.ApplyLog{Log: log.forWorker(target)})
 		return err
 	})
 }

@@ -101,7 +101,8 @@ func (o Object) ChangeLog() (changelog.Archive, error) {
 	return mirrorBucket.ChangeLog(o.Copy.Name, identities), err
 }
 
-// Log is the part of a change log between a base and a target.
+// Log is the part of a change log between a base and a target. Unlike a changelog.Log, it has the location of the
+// archive instead of a client, so that it can be sent to a worker.
 type Log struct {
 	// Beside is the object beside which the log is stored.
 	Beside    Object
@@ -122,7 +123,8 @@ func (l Log) Revisions(ctx context.Context) overlay.Log {
 		if err != nil {
 			return changelog.Point{}, err
 		}
-		return changelog.Read(ctx, archive, l.Keys, l.Namespace, l.Base, l.Head, l.Target, each)
+		log := changelog.Log{Archive: archive, Keys: l.Keys, Namespace: l.Namespace, Base: l.Base, Head: l.Head}
+		return log.Read(ctx, l.Target, each)
 	}
 }
 

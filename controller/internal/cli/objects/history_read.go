@@ -106,9 +106,9 @@ func (h *historyRun) findBases(ctx context.Context) ([]logstate.Base, error) {
 		}
 		bases = append(bases, logstate.Base{
 			Backup:   backup.Name,
-			LogID:    reader.Base.LogID,
-			Revision: reader.Base.Revision,
-			Start:    reader.Base.TakenBy,
+			LogID:    reader.Base().LogID,
+			Revision: reader.Base().Revision,
+			Start:    reader.Base().TakenBy,
 		})
 	}
 	return bases, nil
@@ -178,7 +178,7 @@ func (h *historyRun) findLogEnd(ctx context.Context) {
 // interruptionPoint returns the end of a window after which a part of the log is missing or has failed its audit. The
 // log itself continues, so reading must stop at this point.
 func interruptionPoint(window logstate.Window, reader *source.Reader) changelog.Point {
-	return changelog.Point{Revision: max(window.EndRevision, reader.Base.Revision), Time: window.End}
+	return changelog.Point{Revision: max(window.EndRevision, reader.Base().Revision), Time: window.End}
 }
 
 // openWindow returns the reader of a window, and the window's end. The end is zero if it is not known in advance.
@@ -208,7 +208,7 @@ func (h *historyRun) readWindow(ctx context.Context, index int, query catalog.Qu
 	endIsKnown := knownEnd.Revision != 0
 	target := changelog.Target{Revision: knownEnd.Revision, Latest: !endIsKnown}
 
-	h.recorder.Begin(reader.Base.TakenBy)
+	h.recorder.Begin(reader.Base().TakenBy)
 	end, err := reader.Read(ctx, target, func(revision changelog.Revision) error {
 		if h.recorder.Add(revision) {
 			h.printed.pendingChanges++

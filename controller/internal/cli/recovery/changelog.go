@@ -20,20 +20,21 @@ var (
 	errNoBase     = errors.New("the source has segments of a change log, but no snapshot of this lineage is their base")
 )
 
-// logBase is a snapshot that a change log follows, with the signed record that binds the two.
+// logBase is a snapshot with the change log that follows it.
 type logBase struct {
 	snapshot *importer.Item
-	record   changelog.Base
+	log      changelog.Log
 }
 
 // startsAfter reports whether the base is too new to reach a target, which is a time or the latest state.
 func (b logBase) startsAfter(target changelog.Target) bool {
-	return !target.Latest && b.record.TakenBy.After(target.Time)
+	return !target.Latest && b.log.Base.TakenBy.After(target.Time)
 }
 
 // position is the state in a change log that an etcd is recovered to.
 type position struct {
-	base changelog.Base
+	// log is the change log that leads to this position.
+	log changelog.Log
 	changelog.Point
 	// changes is what the log shows of the control planes, between the base and this position.
 	changes changesBySchema
@@ -43,7 +44,7 @@ type position struct {
 
 // differsFromBase reports whether the log adds changes to the snapshot. It is false for a nil position.
 func (p *position) differsFromBase() bool {
-	return p != nil && p.Recorded > p.base.Revision
+	return p != nil && p.Recorded > p.log.Base.Revision
 }
 
 // choosePosition verifies the change log up to the target, and sets the position. It may replace the chosen snapshot
@@ -228,11 +229,11 @@ func (s *session) baseOf(ctx context.Context, snapshot *importer.Item) (logBase,
 	if checksum == "" {
 		return logBase{}, fmt.Errorf("%w: the snapshot has no manifest with its checksum", changelog.ErrNoLog)
 	}
-	record, err := changelog.FindBase(ctx, s.source.ChangeLog(snapshot), s.logKeys, snapshot.Namespace, checksum)
+	log, err := changelog.Open(ctx, s.source.ChangeLog(snapshot), s.logKeys, snapshot.Namespace, checksum)
 	if err != nil {
 		return logBase{}, err
 	}
-	return logBase{snapshot: snapshot, record: record}, nil
+	return logBase{snapshot: snapshot, log: log}, nil
 }
 
 // lastSegmentRevision returns the highest revision in the names of an etcd's segments, or 0. The names are not
@@ -258,44 +259,33 @@ func (s *session) readLog(ctx context.Context, t *tenant, base logBase, target c
 	if err != nil {
 		return nil, err
 	}
-	var head *changelog.Head
-	if log, found := state.Log(base.record.LogID); found {
-		head = &log.Head
-	}
+	log := base.log
+	head := state.Head(log.Base.LogID)
+	log.Head = head
 
-	p, err := s.readPosition(ctx, base, head, target)
+	p, err := readPosition(ctx, log, target)
 
 	// A mirror is often a few minutes behind the head, which looks like damage. It is then read to its own end.
 	mirrorMayBeBehind := s.fromMirror() && head != nil
 	if mirrorMayBeBehind && errors.Is(err, changelog.ErrDamaged) {
-		p, err = s.readPosition(ctx, base, nil, target)
+		log.Head = nil
+		p, err = readPosition(ctx, log, target)
 		p.missedThrough = head.Through
 	}
 	if err != nil {
 		return nil, err
 	}
-	return &p, state.Audited(base.record.LogID, base.record.Revision, p.Recorded)
+	return &p, state.Audited(log.Base.LogID, log.Base.Revision, p.Recorded)
 }
 
-// readPosition reads the log once, and collects what it shows of the control planes. The head may be nil.
-func (s *session) readPosition(
-	ctx context.Context, base logBase, head *changelog.Head, target changelog.Target,
-) (position, error) {
+// readPosition reads the log once, and collects what it shows of the control planes.
+func readPosition(ctx context.Context, log changelog.Log, target changelog.Target) (position, error) {
 	changes := changesBySchema{}
-	point, err := s.readRevisions(ctx, base, head, target, func(revision changelog.Revision) error {
+	point, err := log.Read(ctx, target, func(revision changelog.Revision) error {
 		changes.addRevision(revision)
 		return nil
 	})
-	return position{base: base.record, Point: point, changes: changes}, err
-}
-
-// readRevisions is changelog.Read for a log in the source.
-func (s *session) readRevisions(
-	ctx context.Context, base logBase, head *changelog.Head, target changelog.Target,
-	each func(changelog.Revision) error,
-) (changelog.Point, error) {
-	archive := s.source.ChangeLog(base.snapshot)
-	return changelog.Read(ctx, archive, s.logKeys, base.snapshot.Namespace, base.record, head, target, each)
+	return position{log: log, Point: point, changes: changes}, err
 }
 
 // warnOfPosition warns if the recovered state may lack changes that the user expects.

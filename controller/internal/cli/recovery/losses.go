@@ -172,7 +172,7 @@ func secondBefore(at time.Time) time.Time {
 // after the base that the log does not reach such a time.
 func (p *position) momentBefore(event time.Time) time.Time {
 	before := secondBefore(event)
-	if before.Before(p.base.TakenBy) {
+	if before.Before(p.log.Base.TakenBy) {
 		return time.Time{}
 	}
 	return before
@@ -194,7 +194,7 @@ func (s *session) searchLastIntact(ctx context.Context, t *tenant, l loss, snaps
 	goneBy := l.missingSince(snapshots)
 	schema := l.schema()
 	changes := changesBySchema{}
-	logEnd, err := s.readRevisions(ctx, base, nil, latest, func(revision changelog.Revision) error {
+	logEnd, err := base.log.Read(ctx, latest, func(revision changelog.Revision) error {
 		changes.addRevision(revision)
 		if !revision.Received.Before(goneBy) {
 			return errStopReading
@@ -215,7 +215,7 @@ func (s *session) searchLastIntact(ctx context.Context, t *tenant, l loss, snaps
 	if logEndsEarlier {
 		lastIntact = logEnd.Time.Truncate(time.Second)
 	}
-	if lastIntact.Before(base.record.TakenBy) || lastIntact.Before(l.lastSnapshot.TakenAt) {
+	if lastIntact.Before(base.log.Base.TakenBy) || lastIntact.Before(l.lastSnapshot.TakenAt) {
 		return time.Time{}
 	}
 	return lastIntact

@@ -170,9 +170,9 @@ func (s *session) isCopied(ctx context.Context, staging store.Store, object back
 
 // copyLog copies the verified segments that the restore needs, and then the base record.
 func (s *session) copyLog(ctx context.Context, t *tenant, to changelog.Directory) error {
-	from := s.source.ChangeLog(t.snapshot)
-	base := t.position.base
-	for segment, err := range changelog.Segments(ctx, from, s.logKeys, t.position.LogID) {
+	log := t.position.log
+	base := log.Base
+	for segment, err := range changelog.Segments(ctx, log.Archive, log.Keys, t.position.LogID) {
 		if err != nil {
 			return err
 		}
@@ -181,7 +181,7 @@ func (s *session) copyLog(ctx context.Context, t *tenant, to changelog.Directory
 			continue
 		}
 
-		content, err := changelog.FetchSegment(ctx, from, s.logKeys, base.Identity, segment)
+		content, err := changelog.FetchSegment(ctx, log.Archive, log.Keys, base.Identity, segment)
 		if err != nil {
 			return err
 		}
@@ -190,7 +190,7 @@ func (s *session) copyLog(ctx context.Context, t *tenant, to changelog.Directory
 		}
 	}
 
-	_, record, err := changelog.FetchBase(ctx, from, s.logKeys, t.snapshot.Namespace, base.Checksum)
+	_, record, err := changelog.FetchBase(ctx, log.Archive, log.Keys, log.Namespace, base.Checksum)
 	if err != nil {
 		return err
 	}

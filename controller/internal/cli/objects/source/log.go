@@ -86,15 +86,11 @@ func (l *Log) ControlPlanes(ctx context.Context, b *backupsv1alpha1.Backup) []ba
 // Reader reads the change log that follows one base. A base is a Backup to which the log can be applied.
 type Reader struct {
 	Backup *backupsv1alpha1.Backup
-	// Base is the signed record in the bucket that makes the Backup a base.
-	Base changelog.Base
 
-	log     *Log
-	bucket  *backupBucket
-	archive changelog.Archive
-	keys    changelog.Keys
-	// head is nil if it is missing or the user may not read it, which is the case for tenants.
-	head *changelog.Head
+	log    *Log
+	bucket *backupBucket
+	// stored has no head if that is missing or the user may not read it, which is the case for tenants.
+	stored changelog.Log
 }
 
 // From finds the change log that follows a Backup, without downloading the snapshot.
@@ -109,19 +105,14 @@ func (l *Log) From(ctx context.Context, backup *backupsv1alpha1.Backup) (*Reader
 	if err != nil {
 		return nil, err
 	}
-	reader := &Reader{
-		Backup:  backup,
-		log:     l,
-		bucket:  bucket,
-		archive: changelog.Beside(bucket.Bucket, bucket.snapshotKey),
-		keys:    keys,
-	}
+	reader := &Reader{Backup: backup, log: l, bucket: bucket}
 
 	checksum := ""
 	if backup.Status.Artifact != nil {
 		checksum = backup.Status.Artifact.Checksum
 	}
-	reader.Base, err = changelog.FindBase(ctx, reader.archive, keys, backup.Namespace, checksum)
+	archive := changelog.Beside(bucket.Bucket, bucket.snapshotKey)
+	reader.stored, err = changelog.Open(ctx, archive, keys, backup.Namespace, checksum)
 	if err != nil {
 		return nil, reader.explain(err)
 	}
@@ -130,10 +121,13 @@ func (l *Log) From(ctx context.Context, backup *backupsv1alpha1.Backup) (*Reader
 	if err != nil && !apierrors.IsForbidden(err) {
 		return nil, fmt.Errorf("read the head of the change log: %w", err)
 	}
-	if log, found := state.Log(reader.Base.LogID); found {
-		reader.head = &log.Head
-	}
+	reader.stored.Head = state.Head(reader.Base().LogID)
 	return reader, nil
+}
+
+// Base returns the signed record in the bucket that makes the Backup a base.
+func (r *Reader) Base() changelog.Base {
+	return r.stored.Base
 }
 
 // trustedKeys returns the public keys with which the signatures in a change log are checked.
@@ -165,7 +159,7 @@ func (r *Reader) Read(
 	ctx context.Context, target changelog.Target, visit func(changelog.Revision) error,
 ) (changelog.Point, error) {
 	r.log.env.Progressf("Reading the change log after Backup %s", r.Backup.Name)
-	point, err := changelog.Read(ctx, r.archive, r.keys, r.Backup.Namespace, r.Base, r.head, target, visit)
+	point, err := r.stored.Read(ctx, target, visit)
 	if err != nil {
 		return point, r.explain(err)
 	}
@@ -174,7 +168,7 @@ func (r *Reader) Read(
 
 // End returns the revision and the time at which the log ends. It reads only the last segment.
 func (r *Reader) End(ctx context.Context) (changelog.Point, error) {
-	return changelog.End(ctx, r.archive, r.keys, r.Backup.Namespace, r.Base, r.head)
+	return r.stored.End(ctx)
 }
 
 // At builds the snapshot of a target, by applying the log to the base. The caller must close the result.

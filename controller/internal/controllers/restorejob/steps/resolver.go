@@ -86,11 +86,7 @@ func (r resolver) findPoint(ctx context.Context) (location.LogPoint, error) {
 
 // headOf returns the head of a change log, or nil if this Kubernetes cluster has no record of the log.
 func (r resolver) headOf(logID string) *changelog.Head {
-	changeLog, found := r.logs.Log(logID)
-	if !found {
-		return nil
-	}
-	return &changeLog.Head
+	return r.logs.Head(logID)
 }
 
 // listBackups returns the application's Backups in the restored lineage. With the option controlPlaneUID, it returns
