@@ -7,9 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
-	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
@@ -104,74 +101,4 @@ func Describe(windows []Window) string {
 		parts = append(parts, window.String())
 	}
 	return strings.Join(parts, ", ")
-}
-
-// Pick returns the newest base from which a target can be reached. The error is terminal, and names the nearest
-// reachable times.
-func Pick(windows []Window, target changelog.Target) (Base, error) {
-	if len(windows) == 0 {
-		return Base{}, fault.Terminalf(backupsv1alpha1.ReasonChangeLogNotFound,
-			"no Backup of this etcd is the base of a change log: see condition %s of its Plan",
-			backupsv1alpha1.ConditionChangeLog)
-	}
-
-	newerWindowBeforeTarget := false
-	for _, window := range slices.Backward(windows) {
-		// If the target is in the gap that missing segments have left, the window is treated as open. A mirror may
-		// have these segments, and only the restore can find that out.
-		if window.Cause == CauseSegmentsMissing && !newerWindowBeforeTarget {
-			window.Cause = ""
-		}
-
-		for _, base := range slices.Backward(window.Bases) {
-			if window.reaches(base, target) {
-				return base, nil
-			}
-		}
-
-		if !window.Start.After(target.Time) {
-			newerWindowBeforeTarget = true
-		}
-	}
-	return Base{}, fault.Terminalf(backupsv1alpha1.ReasonRecoveryTargetUnreachable,
-		"%s is outside the restorable windows. %s", target, describeNearest(windows, target))
-}
-
-// reaches reports whether a restore can get from one of the window's bases to a target.
-func (w Window) reaches(base Base, target changelog.Target) bool {
-	if target.Latest {
-		return true
-	}
-
-	// A lagging window counts as open. The writer may have caught up since, and the restore checks the head itself.
-	open := w.Cause == "" || w.Cause == CauseLagging
-	if target.Revision > 0 {
-		pastEnd := !open && target.Revision > w.EndRevision
-		return target.Revision >= base.Revision && !pastEnd
-	}
-	pastEnd := !open && target.Time.After(w.End)
-	return !target.Time.Before(base.Start) && !pastEnd
-}
-
-// describeNearest names the reachable times just before and just after a target that is outside all windows. For a
-// target that is not a time, it lists the windows instead.
-func describeNearest(windows []Window, target changelog.Target) string {
-	if target.Time.IsZero() {
-		return "They are: " + Describe(windows)
-	}
-
-	next := slices.IndexFunc(windows, func(w Window) bool { return w.Start.After(target.Time) })
-	if next < 0 {
-		next = len(windows)
-	}
-
-	var times []string
-	if next > 0 {
-		previous := windows[next-1]
-		times = append(times, fmt.Sprintf("%s (before a gap: %s)", formatTime(previous.End), previous.Cause))
-	}
-	if next < len(windows) {
-		times = append(times, formatTime(windows[next].Start))
-	}
-	return "Nearest reachable: " + strings.Join(times, " and ")
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
@@ -31,33 +30,6 @@ func TestWindowsAreSplitByGapsAndMismatches(t *testing.T) {
 		Describe(Windows(history, time.Time{})))
 	assert.Equal(t, at(11), Windows(history, at(11))[2].End)
 	assert.Equal(t, at(10), Windows(history, at(9))[2].End, "a window never ends before its base")
-}
-
-func TestPick(t *testing.T) {
-	windows := Windows(history, time.Time{})
-	for want, targets := range map[string][]changelog.Target{
-		"a": {{Time: at(1)}, {Revision: 19}},
-		"b": {{Time: at(2)}, {Time: at(4)}, {Revision: 40}},
-		"c": {{Time: at(7)}, {Revision: 80}},
-		"d": {{Time: at(23)}, {Revision: 1000}, {Latest: true}},
-	} {
-		for _, target := range targets {
-			b, err := Pick(windows, target)
-			require.NoError(t, err, target)
-			assert.Equal(t, want, b.Backup, target)
-		}
-	}
-	for want, target := range map[string]changelog.Target{
-		"Nearest reachable: 2026-12-24T01:00:00Z":                                     {Time: at(0)},
-		"2026-12-24T04:00:00Z (before a gap: Compacted) and 2026-12-24T06:00:00Z":     {Time: at(5)},
-		"2026-12-24T08:00:00Z (before a gap: AuditMismatch) and 2026-12-24T10:00:00Z": {Time: at(9)},
-		"They are: 2026-12-24T01:00:00Z to":                                           {Revision: 81},
-	} {
-		_, err := Pick(windows, target)
-		require.ErrorContains(t, err, want)
-	}
-	_, err := Pick(nil, changelog.Target{Latest: true})
-	require.ErrorContains(t, err, "no Backup of this etcd is the base")
 }
 
 func TestStoredAnnotationOpens(t *testing.T) {

@@ -10,9 +10,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -105,23 +103,19 @@ func (s *Set) Recorded() []logstate.Base {
 // Imported returns the imported Backups that may be bases, oldest first. They have no annotation that says so, and only
 // the store knows whether a log follows them.
 func (s *Set) Imported() []*backupsv1alpha1.Backup {
-	return slices.DeleteFunc(slices.Clone(s.Backups), func(b *backupsv1alpha1.Backup) bool {
-		return !mayBeImportedBase(b)
-	})
-}
-
-// mayBeImportedBase reports whether a Backup was imported, is not recorded as a base, and has no flaw.
-func mayBeImportedBase(b *backupsv1alpha1.Backup) bool {
-	if _, recorded := logstate.BaseOf(b); recorded {
-		return false
+	var imported []*backupsv1alpha1.Backup
+	for _, b := range s.Backups {
+		if snapshot, ok := logstate.SnapshotOf(b); ok && snapshot.Unconfirmed {
+			imported = append(imported, b)
+		}
 	}
-	return backupsv1alpha1.IsImported(b) && goodstate.OfBackup(b).Flaw == ""
+	return imported
 }
 
 // mayBeBase reports whether a Backup is a usable base, or is an imported Backup that may be one.
 func mayBeBase(b *backupsv1alpha1.Backup) bool {
-	_, usable := logstate.UsableBase(b)
-	return usable || mayBeImportedBase(b)
+	_, ok := logstate.SnapshotOf(b)
+	return ok
 }
 
 // Lineage returns the lineage of a Backup, and whether it is known to differ from that of the running cluster.
@@ -134,16 +128,22 @@ func (s *Set) Lineage(b *backupsv1alpha1.Backup) (id string, earlier bool) {
 // Choose returns the base for a target. Some errors offer the user a choice of bases. For those, suggest must return
 // the user's command with the given Backup as its base.
 func (s *Set) Choose(target changelog.Target, suggest func(backup string) string) (*backupsv1alpha1.Backup, error) {
-	windows := s.windows()
-	imported := s.Imported()
-	if len(windows) == 0 && len(imported) == 0 {
+	var snapshots []logstate.Snapshot
+	for _, b := range s.Backups {
+		if snapshot, ok := logstate.SnapshotOf(b); ok {
+			snapshots = append(snapshots, snapshot)
+		}
+	}
+	if len(snapshots) == 0 {
 		return nil, s.NoLog()
 	}
 
-	base, err := s.pickBase(windows, imported, target)
+	// All lineages count, because a user may want the data from before the etcd was recreated.
+	chosen, err := logstate.ChooseBase(snapshots, target, logstate.Rules{TryUnconfirmed: true})
 	if err != nil {
 		return nil, command.Errorf(command.ExitFailed, "%w", err)
 	}
+	base := s.Backup(chosen.Backup)
 
 	// Only a time identifies a lineage. Any lineage has a latest state, and several can have the same revision.
 	if target.Time.IsZero() {
@@ -163,92 +163,6 @@ func (s *Set) NoLog() error {
 		"no Backup of %s/%s is the base of a change log, so only the Backups themselves can be read or restored. "+
 			"List them with: %s\nTo record changes from now on, see docs/guides/change-log.md",
 		s.Namespace, s.Etcd, s.hints.Plugin("backups", "--etcd="+s.Etcd))
-}
-
-// windows returns the restorable windows. The end of the open window is not known here, so it counts as unlimited. If
-// the log has not reached the target, the restore waits for it, or refuses.
-func (s *Set) windows() []logstate.Window {
-	windows := logstate.Windows(s.Recorded(), time.Time{})
-	for i := range windows {
-		windows[i].Bases = s.withoutNeedlessFlawedBases(windows[i].Bases)
-	}
-	return windows
-}
-
-// withoutNeedlessFlawedBases filters the bases of one window, oldest first. It leaves out a flawed base, such as one
-// with a half-restored control plane, if an earlier good base reaches the same times. Otherwise the flawed base stays,
-// because the other control planes still need it.
-func (s *Set) withoutNeedlessFlawedBases(bases []logstate.Base) []logstate.Base {
-	var kept []logstate.Base
-	hasEarlierGoodBase := false
-	for _, base := range bases {
-		state := goodstate.OfBackup(s.Backup(base.Backup))
-		flawed := state.Flaw != "" || len(state.HalfRestored) > 0
-		if flawed && hasEarlierGoodBase {
-			continue
-		}
-		kept = append(kept, base)
-		if !flawed {
-			hasEarlierGoodBase = true
-		}
-	}
-	return kept
-}
-
-// pickBase prefers a recorded base whose window has the target. Otherwise it takes the newest imported Backup before
-// the target, unless a window starts between that Backup and the target.
-func (s *Set) pickBase(
-	windows []logstate.Window, imported []*backupsv1alpha1.Backup, target changelog.Target,
-) (*backupsv1alpha1.Backup, error) {
-	var fallback *backupsv1alpha1.Backup
-	for _, b := range imported {
-		if precedes(b, target) {
-			fallback = b
-		}
-	}
-	if len(windows) == 0 && fallback == nil {
-		oldest := imported[0]
-		return nil, fmt.Errorf("%s is before the oldest Backup. "+
-			"The nearest reachable time is about %s, when Backup %s was taken",
-			target, moment.Format(oldest.Spec.TakenAt.Time), oldest.Name)
-	}
-
-	recorded, err := logstate.Pick(windows, target)
-	if fallback == nil || windowStartsBetween(windows, fallback, target) {
-		return s.Backup(recorded.Backup), err
-	}
-
-	// Every window has a latest state. But no window starts after the imported Backup, so that Backup is more recent.
-	inWindow := err == nil
-	if inWindow && !target.Latest {
-		return s.Backup(recorded.Backup), nil
-	}
-	return fallback, nil
-}
-
-// windowStartsBetween reports whether a window starts after a Backup was taken, and not after the target's time. For a
-// target without a time, any window after the Backup counts.
-func windowStartsBetween(windows []logstate.Window, b *backupsv1alpha1.Backup, target changelog.Target) bool {
-	for _, window := range windows {
-		afterBackup := window.Start.After(b.Spec.TakenAt.Time)
-		afterTarget := !target.Time.IsZero() && window.Start.After(target.Time)
-		if afterBackup && !afterTarget {
-			return true
-		}
-	}
-	return false
-}
-
-// precedes reports whether a Backup is known to be no later than the target.
-func precedes(b *backupsv1alpha1.Backup, target changelog.Target) bool {
-	if target.Revision > 0 {
-		revision, err := strconv.ParseInt(b.Spec.DriverMetadata[backupsv1alpha1.MetadataRevision], 10, 64)
-		if err != nil {
-			return false
-		}
-		return revision <= target.Revision
-	}
-	return target.Latest || !b.Spec.TakenAt.After(target.Time)
 }
 
 // checkLineage refuses to guess between several lineages, and lists them in its error. There is nothing to guess if a

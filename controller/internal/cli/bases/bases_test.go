@@ -25,6 +25,7 @@ func at(hour int) time.Time { return time.Date(2026, 12, 24, hour, 0, 0, 0, time
 func plain(name, lineage string, hour int) *backupsv1alpha1.Backup {
 	b := &backupsv1alpha1.Backup{}
 	b.Name, b.Spec.TakenAt.Time = name, at(hour)
+	b.Status.Phase = backupsv1alpha1.BackupReady
 	b.Spec.DriverMetadata = map[string]string{backupsv1alpha1.MetadataLineage: lineage, backupsv1alpha1.MetadataRevision: "5"}
 	return b
 }
@@ -104,7 +105,6 @@ func TestAHalfRestoredBaseIsUsedOnlyWhereNoOtherReaches(t *testing.T) {
 	builder := fake.NewClientBuilder().WithScheme(api.NewScheme())
 	for _, b := range (backups{base("whole", "old", 1, 4), half(base("covered", "old", 2, 4)), half(base("only", "old", 6, 0))}) {
 		b.Namespace, b.Spec.ApplicationRef.Kind, b.Spec.ApplicationRef.Name = "a", "Etcd", "etcd"
-		b.Status.Phase = backupsv1alpha1.BackupReady
 		builder.WithObjects(b)
 	}
 	s := &Set{Namespace: "a", Etcd: "etcd"}

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
@@ -24,11 +23,6 @@ var (
 type logBase struct {
 	snapshot *importer.Item
 	log      changelog.Log
-}
-
-// startsAfter reports whether the base is too new to reach a target, which is a time or the latest state.
-func (b logBase) startsAfter(target changelog.Target) bool {
-	return !target.Latest && b.log.Base.TakenBy.After(target.Time)
 }
 
 // position is the state in a change log that an etcd is recovered to.
@@ -135,9 +129,8 @@ func recoveryRevisionOf(job *backupsv1alpha1.RestoreJob) int64 {
 	return jobOptions.Revision
 }
 
-// findBase returns the base from which to read the log up to a target. It takes the given snapshot if that is a base,
-// and does not start after the target. Otherwise it takes the next older snapshot of the same lineage that fits. With
-// --backup, no other snapshot is considered.
+// findBase returns the base from which to read the log up to a target. That is the given snapshot, or an older
+// snapshot of its lineage. With --backup, no other snapshot is considered.
 //
 // If all bases start after the target, findBase returns the oldest. Reading the log from there fails with a message
 // that names the earliest reachable time.
@@ -148,24 +141,16 @@ func (s *session) findBase(
 	if s.backupNamed() {
 		return base, err
 	}
-
-	switch {
-	case errors.Is(err, changelog.ErrNoLog):
+	if errors.Is(err, changelog.ErrNoLog) {
 		return s.findBaseBefore(ctx, t, newest, target, err)
-	case err != nil:
-		return logBase{}, err
-	case !base.startsAfter(target):
-		return base, nil
 	}
-
-	older, found, err := s.searchOlderBases(ctx, t, newest, target)
 	if err != nil {
 		return logBase{}, err
 	}
-	if !found {
-		return base, nil
-	}
-	return older, nil
+
+	search := newBaseSearch(t.snapshots, newest)
+	search.confirm(base)
+	return search.run(ctx, target, s.baseOf)
 }
 
 // findBaseBefore is findBase for a snapshot that is no base itself, as noLogErr says. It first looks at the names of
@@ -184,43 +169,11 @@ func (s *session) findBaseBefore(
 		return logBase{}, errLogIsOlder
 	}
 
-	older, found, err := s.searchOlderBases(ctx, t, newest, target)
-	if err != nil {
-		return logBase{}, err
-	}
-	if !found {
+	base, err := newBaseSearch(t.snapshots, newest).run(ctx, target, s.baseOf)
+	if errors.Is(err, errNoBase) {
 		return logBase{}, fmt.Errorf("%w: %w", errNoBase, noLogErr)
 	}
-	return older, nil
-}
-
-// searchOlderBases goes back from a snapshot through its lineage, and returns the first base that does not start after
-// the target. If all do, it returns the oldest. found is false if no older snapshot is a base.
-func (s *session) searchOlderBases(
-	ctx context.Context, t *tenant, newest *importer.Item, target changelog.Target,
-) (base logBase, found bool, _ error) {
-	for _, snapshot := range slices.Backward(t.snapshots) {
-		isOlder := snapshot != newest && !snapshot.TakenAt.After(newest.TakenAt)
-		usableInLineage := snapshot.Lineage == newest.Lineage && snapshot.Usable()
-		if !isOlder || !usableInLineage {
-			continue
-		}
-
-		candidate, err := s.baseOf(ctx, snapshot)
-		if errors.Is(err, changelog.ErrNoLog) {
-			continue
-		}
-		if err != nil {
-			return logBase{}, false, err
-		}
-
-		base = candidate
-		found = true
-		if !base.startsAfter(target) {
-			break
-		}
-	}
-	return base, found, nil
+	return base, err
 }
 
 // baseOf verifies the base record of a snapshot. The error is changelog.ErrNoLog if the snapshot is no base.

@@ -137,6 +137,18 @@ func TestChoiceOfTheTarget(t *testing.T) {
 	require.Regexp(t, "Refused:.*revisions 15 to 15 .* are missing.*--to snapshot", l.plan(command.ExitFailed, options{}))
 }
 
+func TestTheBaseIsKeptIfItShowsThatAControlPlaneIsHalfRestored(t *testing.T) {
+	l := newLogged(t)
+	l.snapshot("complete", true)
+	l.write()
+	l.snapshot("half", true, func(m *backupstrategy.Manifest) {
+		m.ControlPlanes = listing{plane("kube", ""), plane("neighbor", "")}
+		m.ControlPlanes[0].HalfRestored = true
+	})
+	l.write()
+	require.Regexp(t, `(?s)lineage l1, Backup half of.*revision 12, from`, l.plan(0, options{}))
+}
+
 func TestSegmentsWithoutABaseAreNotPassedOverInSilence(t *testing.T) {
 	l := newLogged(t)
 	l.snapshot("base", true)

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -139,15 +138,15 @@ func (o restoreOptions) recoveryTarget() (changelog.Target, bool) {
 
 // chooseBase returns the name of the source from which the change log reaches a target.
 func chooseBase(app application, target changelog.Target, sources []backupsv1alpha1.Backup) (string, error) {
-	var bases []logstate.Base
+	var snapshots []logstate.Snapshot
 	for i := range sources {
 		source := &sources[i]
-		base, usable := logstate.UsableBase(source)
-		if usable && app.canRestore(source) {
-			bases = append(bases, base)
+		snapshot, ok := logstate.SnapshotOf(source)
+		if ok && app.canRestore(source) {
+			snapshots = append(snapshots, snapshot)
 		}
 	}
-	base, err := logstate.Pick(logstate.Windows(bases, time.Time{}), target)
+	base, err := logstate.ChooseBase(snapshots, target, logstate.Rules{ControlPlaneUID: string(app.controlPlane.UID)})
 	return base.Backup, err
 }
 

@@ -143,20 +143,29 @@ func recordedDataStore(backup *backupsv1alpha1.Backup, uid string) string {
 	return ""
 }
 
-// windowsOf returns the windows that the usable bases among these Backups cover, oldest first.
-func (r resolver) windowsOf(backups []backupsv1alpha1.Backup) []logstate.Window {
-	var bases []logstate.Base
+// snapshotsOf describes those of the Backups that are bases, or may be.
+func snapshotsOf(backups []backupsv1alpha1.Backup) []logstate.Snapshot {
+	var snapshots []logstate.Snapshot
 	for i := range backups {
-		if base, usable := logstate.UsableBase(&backups[i]); usable {
-			bases = append(bases, base)
+		if snapshot, ok := logstate.SnapshotOf(&backups[i]); ok {
+			snapshots = append(snapshots, snapshot)
 		}
 	}
+	return snapshots
+}
 
-	var through time.Time
+// baseRules returns the rules by which a restore chooses among the Backups of listBackups, which are of one lineage.
+func (r resolver) baseRules() logstate.Rules {
+	rules := logstate.Rules{ControlPlaneUID: r.cp.ControlPlaneUID}
 	if open := r.logs.Logs.Open; open != nil {
-		through = open.Head.Through
+		rules.Through = open.Head.Through
 	}
-	return logstate.Windows(bases, through)
+	return rules
+}
+
+// windowsOf returns the windows of these Backups, oldest first, with the bases from which a restore should start.
+func (r resolver) windowsOf(backups []backupsv1alpha1.Backup) []logstate.Window {
+	return logstate.WindowsToRestore(snapshotsOf(backups), r.baseRules())
 }
 
 // reasonsWithAlternative are the reasons of the refusals that a restore from another Backup may avoid.
@@ -178,16 +187,18 @@ func (r resolver) withAlternative(ctx context.Context, refusal error) error {
 	if err != nil {
 		return err
 	}
-	windows := r.windowsOf(backups)
-	if len(windows) == 0 {
+
+	// An earlier base would need the damaged part of the log too, so a flawed base may be the only alternative.
+	rules := r.baseRules()
+	rules.KeepFlawed = reason == backupsv1alpha1.ReasonChangeLogDamaged
+	base, err := logstate.ChooseBase(snapshotsOf(backups), r.target, rules)
+	if fault.ReasonOf(err, "") == backupsv1alpha1.ReasonChangeLogNotFound {
 		return refusal
 	}
-
-	base, err := logstate.Pick(windows, r.target)
 	if err != nil {
 		return fault.Terminalf(reason, "%w. No other Backup reaches it: %w", refusal, err)
 	}
-	if base.Backup == r.backupName || !r.avoidsRefusal(base, refusal) {
+	if base.Backup == r.backupName || !r.avoidsRefusal(base.Base, refusal) {
 		return refusal
 	}
 	return fault.Terminalf(reason, "%w. Backup %q reaches the target, so restore that one", refusal, base.Backup)
