@@ -187,8 +187,9 @@ func findBases(ctx context.Context, archive Archive, keys Keys, namespace, check
 	}
 
 	notFoundErr := noLog("there is no base record for checksum %s; "+
-		"choose a Backup that was taken while the change log was enabled, "+
-		"and within changeLog.retention if that is set", checksum)
+		"only the Backups of a Plan become bases, so a manual Backup without planRef or a safety snapshot is not one. "+
+		"Choose a Backup that a Plan took with the change log enabled, within changeLog.retention if that is set",
+		checksum)
 	return nil, cmp.Or(loadErr, unknownKeyErr, notFoundErr)
 }
 

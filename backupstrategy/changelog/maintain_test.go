@@ -109,6 +109,19 @@ func (f *fixture) removeBase(b changelog.Base, use changelog.Use) error {
 	return changelog.RemoveBase(f.t.Context(), f.Dir, f.Keys, namespace, b.Snapshot, b.Checksum, func(string) changelog.Use { return use })
 }
 
+func TestASnapshotThatIsNoBaseIsToldWhichBackupsAre(t *testing.T) {
+	f := emptyLog(t)
+	_, err := changelog.Open(t.Context(), f.Dir, f.Keys, namespace, checksum(2))
+	if !errors.Is(err, changelog.ErrNoLog) {
+		t.Fatalf("got %v, want %v", err, changelog.ErrNoLog)
+	}
+	for _, want := range []string{"only the Backups of a Plan", "manual Backup without planRef"} {
+		if !strings.Contains(err.Error(), want) {
+			t.Errorf("%q lacks %q", err, want)
+		}
+	}
+}
+
 func TestFindBase(t *testing.T) {
 	f := emptyLog(t)
 	beside := changelog.Beside(f.bucket, "tenant-a/etcd/first.db")
