@@ -34,6 +34,8 @@ type position struct {
 	changes changesBySchema
 	// missedThrough is the end of the log according to its head. It is set only if the mirror has less than that.
 	missedThrough time.Time
+	// auditErr is set if the log has failed an audit between the base and this position.
+	auditErr error
 }
 
 // differsFromBase reports whether the log adds changes to the snapshot. It is false for a nil position.
@@ -63,6 +65,9 @@ func (s *session) choosePosition(ctx context.Context, t *tenant) error {
 	p, err := s.readLog(ctx, t, base, s.target)
 	if err != nil {
 		return s.handleUnusableLog(t, err)
+	}
+	if p.auditErr != nil {
+		return s.handleUnusableLog(t, p.auditErr)
 	}
 
 	snapshotIsNewer := base.snapshot != t.snapshot && p.Time.Before(t.snapshot.TakenAt)
@@ -101,7 +106,8 @@ func (s *session) handleUnusableLog(t *tenant, err error) error {
 }
 
 // resumePosition reads the log up to the revision of an earlier run's restore. That position decides which keys and
-// specs the control planes get.
+// specs the control planes get. It does so even if the log has failed an audit since, because the keys must match the
+// data that were restored. After an error, there is no position.
 func (s *session) resumePosition(ctx context.Context, t *tenant) error {
 	revision := recoveryRevisionOf(t.job)
 	if revision == 0 {
@@ -111,8 +117,16 @@ func (s *session) resumePosition(ctx context.Context, t *tenant) error {
 	if err != nil {
 		return err
 	}
-	t.position, err = s.readLog(ctx, t, base, changelog.Target{Revision: revision})
-	return err
+	p, err := s.readLog(ctx, t, base, changelog.Target{Revision: revision})
+	if err != nil {
+		return err
+	}
+
+	t.position = p
+	if p.auditErr != nil {
+		t.warnf("the data at revision %d may be wrong, because %v", revision, p.auditErr)
+	}
+	return nil
 }
 
 // recoveryRevisionOf returns the revision that a RestoreJob restores from the change log, or 0.
@@ -205,8 +219,7 @@ func lastSegmentRevision(ctx context.Context, archive changelog.Archive) (int64,
 }
 
 // readLog verifies the log from a base up to a target. It uses the log's head if this cluster has it, which shows
-// whether the last segments are missing. If an audit found a mismatch in that part of the log, readLog returns the
-// position together with an error.
+// whether the last segments are missing. The caller must check the position's auditErr.
 func (s *session) readLog(ctx context.Context, t *tenant, base logBase, target changelog.Target) (*position, error) {
 	state, _, err := logstate.Get(ctx, s.client, s.ControllerNamespace, t.name.Namespace, t.name.Name)
 	if err != nil {
@@ -228,7 +241,8 @@ func (s *session) readLog(ctx context.Context, t *tenant, base logBase, target c
 	if err != nil {
 		return nil, err
 	}
-	return &p, state.Audited(log.Base.LogID, log.Base.Revision, p.Recorded)
+	p.auditErr = state.Audited(log.Base.LogID, log.Base.Revision, p.Recorded)
+	return &p, nil
 }
 
 // readPosition reads the log once, and collects what it shows of the control planes.

@@ -15,6 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 )
 
@@ -199,6 +200,41 @@ func TestKeysAndSpecsAreThoseOfTheTarget(t *testing.T) {
 		out := l.run(0, options{dryRun: true}, "")
 		return out.stderr.String() + out.stdout.String()
 	}())
+}
+
+func TestARepeatedRunKeepsTheRestoredMomentAfterAFailedAudit(t *testing.T) {
+	l := newLogged(t)
+	l.hosts("first", plane("kube", "1"))
+	l.snapshot("base", true)
+	l.write(publishes("kube", "rotated"))
+	l.hosts("rotated", plane("kube", "1"))
+	l.snapshot("manual", false)
+	l.write()
+
+	s := l.session(options{}, "", &outcome{})
+	tenants, err := s.plan(t.Context())
+	require.NoError(t, err)
+	job, err := s.createJob(t.Context(), tenants[0])
+	require.NoError(t, err)
+	job.Status.Phase = backupsv1alpha1.RestoreJobRunning
+	require.NoError(t, l.Update(t.Context(), job))
+
+	state, _, err := logstate.Get(t.Context(), l, "system", "a", "etcd")
+	require.NoError(t, err)
+	state.Ledger.Mismatches = []logstate.Mismatch{{LogID: l.log.Head.LogID, From: 10, To: 12, Finding: "1 key differs"}}
+	_, err = logstate.Save(t.Context(), l, state)
+	require.NoError(t, err)
+
+	// The etcd gets the data of revision 12, so it needs the keys of that time, whatever the audit has found.
+	out := l.run(0, options{dryRun: true}, "")
+	plan := out.stderr.String()
+	require.Contains(t, plan, "of an earlier run")
+	require.Contains(t, out.stdout.String(), "since: rotated")
+	require.NotContains(t, plan, "those of the snapshot")
+	require.Regexp(t, "Warning: +the data at revision 12 may be wrong.*failed its audit.*1 key differs", plan)
+
+	require.NoError(t, l.DeleteAllOf(t.Context(), &backupsv1alpha1.RestoreJob{}, client.InNamespace("a")))
+	require.Regexp(t, "Refused:.*failed its audit", l.plan(command.ExitFailed, options{}), "a first run is refused")
 }
 
 func TestKeysThatWereStoredAfterTheTargetAreUsedIfTheLogConfirmsThem(t *testing.T) {
