@@ -40,8 +40,8 @@ func observeSpec(ctx context.Context, rc *steps.Context) error {
 	rc.Request.Older = found.olderCheckpoint
 	request.SpecFrom = found.from
 
-	spec := found.cluster["spec"].(map[string]any)
-	request.Version, _ = spec["version"].(string)
+	// An EtcdCluster may have no spec at all.
+	request.Version, _, _ = unstructured.NestedString(found.cluster, "spec", "version")
 	request.Replicas = etcdv1alpha2.DefaultReplicas
 	if replicas, set := clusterspec.NestedInt(found.cluster, "spec", "replicas"); set {
 		request.Replicas = replicas
