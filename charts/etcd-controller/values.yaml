@@ -82,7 +82,7 @@ podDisruptionBudget:
 # the platform assigns user IDs, set `{runAsNonRoot: true}`.
 # @type map
 podSecurityContext: {}
-# PriorityClass of the Pod.
+# PriorityClass of the Pod, and of the workers of restores.
 # @schema {"pattern": "^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$", "maxLength": 253}
 priorityClassName: ""
 # Additional labels of the Pod, for example policy.cozystack.io/allow-to-apiserver: "true" on Cozystack.

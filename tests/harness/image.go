@@ -13,7 +13,8 @@ func (p *Platform) loadImage(d *appsv1.Deployment) {
 		p.Operator.LoadImage(container.Image, p.Binary)
 	}
 	for _, variable := range container.Env {
-		if variable.Name == "READER_IMAGE" || variable.Name == "WORKER_POD_TEMPLATE" {
+		switch variable.Name {
+		case "READER_IMAGE", "WORKER_POD_TEMPLATE", "WORKER_BACKGROUND_PRIORITY_CLASS":
 			p.chartVariables = append(p.chartVariables, variable.Name+"="+variable.Value)
 		}
 	}

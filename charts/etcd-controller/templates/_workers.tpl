@@ -36,6 +36,8 @@ no such flags. That image ignores the variables.
   valueFrom:
     fieldRef:
       fieldPath: metadata.uid
+- name: WORKER_BACKGROUND_PRIORITY_CLASS
+  value: etcd-worker-background
 - name: WORKER_POD_TEMPLATE
   {{- /* Doubled, or the kubelet would expand references to variables here. */}}
   value: {{ include "etcd-controller.workers.pod" . | fromYaml | toJson | replace "$" "$$" | quote }}

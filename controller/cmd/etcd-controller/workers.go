@@ -17,6 +17,8 @@ const (
 	// templateVariable has the Pod template of the worker Jobs. The chart sets it together with their policy and RBAC
 	// permissions.
 	templateVariable = "WORKER_POD_TEMPLATE"
+	// backgroundClassVariable names the PriorityClass of background tasks, which the chart creates.
+	backgroundClassVariable = "WORKER_BACKGROUND_PRIORITY_CLASS"
 	// defaultWorkerScratch is enough to audit the change log of an etcd with the largest recommended quota, 8 GiB.
 	defaultWorkerScratch = 32 << 30
 )
@@ -54,6 +56,7 @@ func (w *wiring) newLauncher(text string) (*workerjobs.Launcher, error) {
 		MaxMemory:  w.workers.maxMemory,
 		MaxScratch: cmp.Or(w.workers.maxScratch, max(defaultWorkerScratch, w.scratchLimit)),
 	}
+	o.BackgroundPriorityClass = os.Getenv(backgroundClassVariable)
 
 	// The controller's Pod owns the worker Jobs, so that they are deleted with it.
 	name := os.Getenv("POD_NAME")

@@ -22,7 +22,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// Each kind of task runs in a Job. Meanwhile, the worker of another tenant's restore cannot be scheduled, which is reported after a minute.
+// Each kind of task runs in a Job. Meanwhile, the worker of another tenant's restore cannot be scheduled, so it
+// moves to the controller.
 func TestTasksRunInWorkerJobs(t *testing.T) {
 	ctx := t.Context()
 	store, err := s3.StartProxy(platform.S3.Endpoint)
@@ -34,12 +35,10 @@ func TestTasksRunInWorkerJobs(t *testing.T) {
 
 	blocked := stage.Tenant(t, platform, "workers-blocked", time.Hour, harness.Quick(1))
 	stage.Backup(t, blocked, "b")
-	var full atomic.Bool
 	var scheduled sync.Map // the purposes of the other tenant's workers
-	full.Store(true)
 	t.Cleanup(platform.Operator.Faults.Inject(harness.SystemNamespace, etcdoperator.Plan{Unschedulable: func(pod *corev1.Pod) bool {
 		if pod.Labels["cozy-etcd.io/namespace"] == blocked.Namespace {
-			return full.Load()
+			return true
 		}
 		scheduled.Store(pod.Labels["app.kubernetes.io/component"], true)
 		return false
@@ -49,9 +48,8 @@ func TestTasksRunInWorkerJobs(t *testing.T) {
 		_, found := scheduled.LoadAndDelete(purpose)
 		require.True(t, found, "no Job had the purpose %s", purpose)
 	}
-	before, err := blocked.Cluster(ctx)
-	require.NoError(t, err)
-	_, err = blocked.Restore(ctx, "r", "b", nil)
+	// A dry run needs only one worker, and each takes a minute to be given up.
+	_, err = blocked.Restore(ctx, "r", "b", map[string]any{"dryRun": true})
 	require.NoError(t, err)
 
 	t.Log("a verification with a test restore")
@@ -104,12 +102,7 @@ func TestTasksRunInWorkerJobs(t *testing.T) {
 	stage.AwaitCopy(t, tenant, "b")
 	requireJob("copy")
 
-	t.Log("the other restore names the cause, has deleted nothing, and continues once there is capacity")
-	awaitMessage(t, blocked, "r", "Insufficient ephemeral-storage")
-	after, err := blocked.Cluster(ctx)
-	require.NoError(t, err)
-	require.Equal(t, before.UID, after.UID)
-	full.Store(false)
+	t.Log("the other restore succeeds without a Job")
 	_, err = blocked.AwaitRestore(ctx, "r", stepTimeout)
 	require.NoError(t, err)
 	eventually(t, "no Job is left", func() bool {

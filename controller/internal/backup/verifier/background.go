@@ -107,7 +107,32 @@ type Outcome struct {
 
 // VerifyInBackground checks the primary object as Verify does, and optionally runs a test restore. A failure of the
 // test restore is returned in the Outcome, and not as the error.
+//
+// A test restore needs a larger worker. If there is no such worker, the snapshot is still verified on a smaller one.
 func (v *Verifier) VerifyInBackground(
+	ctx context.Context, namespace string, source location.Source, testRestore bool, task Task,
+) (Outcome, error) {
+	outcome, firstErr := v.verifyOnOneWorker(ctx, namespace, source, testRestore, task)
+	if !testRestore || !smallerWorkerMayHelp(firstErr) {
+		return outcome, firstErr
+	}
+
+	outcome, err := v.verifyOnOneWorker(ctx, namespace, source, false, task)
+	if err != nil {
+		return Outcome{}, err
+	}
+	outcome.TestRestoreErr = firstErr
+	return outcome, nil
+}
+
+// smallerWorkerMayHelp reports whether an error says that a worker did not start, or that its needs cannot be met.
+func smallerWorkerMayHelp(err error) bool {
+	reason := fault.ReasonOf(err, "")
+	return reason == backupsv1alpha1.ReasonWorkerUnavailable || reason == backupsv1alpha1.ReasonScratchTooSmall
+}
+
+// verifyOnOneWorker runs the verification and the optional test restore on a worker that is sized for both.
+func (v *Verifier) verifyOnOneWorker(
 	ctx context.Context, namespace string, source location.Source, testRestore bool, task Task,
 ) (Outcome, error) {
 	// outcome is set once the snapshot has passed the verification. It stays set if the test restore has to be repeated
@@ -137,10 +162,9 @@ func (v *Verifier) VerifyInBackground(
 }
 
 func (v *Verifier) runTestRestore(ctx context.Context, w *worker.Worker, task Task) (worker.TestRestoreResult, error) {
-	// Each interruption halves the memory of the test restore, to protect the controller. With a Launcher that is not
-	// needed, because an interrupted task runs in a Job.
+	// Each interruption halves the memory of the test restore, to protect the controller. A Job needs no such limit.
 	interruptions := task.Interruptions
-	if v.Workers.Launcher != nil {
+	if !w.InController() {
 		interruptions = 0
 	}
 	result, err := w.Do(ctx, worker.RunTestRestore{Interruptions: interruptions})

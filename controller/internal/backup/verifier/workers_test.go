@@ -64,6 +64,8 @@ func valueOf(i int) string { return strings.Repeat(fmt.Sprintf("%04d", i), 256) 
 type fakeLauncher struct {
 	t        *testing.T
 	launched []net.Conn // the workers' ends
+	// refusesTestRestores acts as a LimitRange that admits only the smaller workers.
+	refusesTestRestores bool
 }
 
 type fakeProcess struct {
@@ -82,7 +84,10 @@ func (fakeProcess) Cause(context.Context) error {
 
 func (*fakeLauncher) Check(worker.Needs) error { return nil }
 
-func (l *fakeLauncher) Launch(context.Context, worker.Needs) (worker.Process, error) {
+func (l *fakeLauncher) Launch(_ context.Context, needs worker.Needs) (worker.Process, error) {
+	if needs.TestRestore && l.refusesTestRestores {
+		return nil, &worker.CapacityError{Err: fault.Transientf("WorkerUnavailable", "its Pod is refused")}
+	}
 	ours, theirs := net.Pipe()
 	p, env := fakeProcess{ours, make(chan struct{})}, environment(l.t)
 	l.launched = append(l.launched, theirs)
@@ -275,4 +280,28 @@ func TestSlowUploadDoesNotBlockVerification(t *testing.T) {
 	_, err = f.stage(ctx, first)
 	require.NoError(t, err)
 	require.NoError(t, <-second)
+}
+
+func TestVerificationDoesNotDependOnTheWorkerOfTheTestRestore(t *testing.T) {
+	launcher := &fakeLauncher{t: t, refusesTestRestores: true}
+	f := newFixture(t, snapshot(t), launcher)
+	requireOnlyVerified := func() {
+		t.Helper()
+		outcome, err := f.VerifyInBackground(t.Context(), "tenant", f.source, true, Task{})
+		require.NoError(t, err)
+		require.EqualValues(t, keyCount+1, outcome.Facts.Keys.Keys)
+		require.Equal(t, "WorkerUnavailable", fault.ReasonOf(outcome.TestRestoreErr, ""))
+	}
+
+	t.Log("the controller has the space, but too little memory for the test restore")
+	f.Workers.Local.TestRestoreMemory = 1 << 20
+	requireOnlyVerified()
+	require.Empty(t, launcher.launched)
+
+	t.Log("the controller has no space, so a smaller Job verifies the snapshot")
+	var err error
+	f.Workers.Local.Scratch, err = artifact.NewScratch(t.TempDir(), 1, math.MaxInt)
+	require.NoError(t, err)
+	requireOnlyVerified()
+	require.Len(t, launcher.launched, 1)
 }

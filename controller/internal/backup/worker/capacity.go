@@ -30,6 +30,8 @@ func lacksCapacity(err error) bool { return errors.As(err, new(*CapacityError)) 
 // launch starts a worker outside the controller. The worker also gets the ExtraScratchBytes, unless the limits or the
 // cluster cannot provide them.
 func (q *Queue) launch(ctx context.Context, needs Needs, forRestore bool) (Process, error) {
+	needs.Background = !forRestore
+
 	// During downtime, a restore does not wait for capacity, because it can fall back on the controller.
 	launch := q.Launcher.Launch
 	if forRestore && !isDuringDowntime(ctx) {

@@ -43,7 +43,7 @@ func TestAnIdleJobMakesWayInAFullCluster(t *testing.T) {
 
 func TestARestoreThatFitsNoNodeInterruptsTasksOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := newTestQueue(t, 0, Options{Launcher: &fakeLauncher{maxScratch: 100}})
+		q := newTestQueue(t, tooSmallForJobs, Options{Launcher: &fakeLauncher{maxScratch: 100}})
 		ended, huge := inBackground(t, q, large("a"), 5*time.Minute), large("b")
 		huge.ScratchBytes++
 		for range 10 {

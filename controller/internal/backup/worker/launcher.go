@@ -19,6 +19,8 @@ type Needs struct {
 	ExtraScratchBytes int64
 	// TestRestore means that the worker also starts an etcd, which needs memory for the index of the snapshot's keys.
 	TestRestore bool
+	// Background means that no restore waits for the task, so its worker must not preempt any Pod. The Queue sets it.
+	Background bool
 }
 
 func (n Needs) allScratchBytes() int64 { return n.ScratchBytes + n.ExtraScratchBytes }

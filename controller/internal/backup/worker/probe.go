@@ -80,7 +80,7 @@ func (q *Queue) runProbe(ctx context.Context, needs Needs) error {
 	}
 	_ = space.Close()
 
-	w, err := q.startWorker(ctx, q.poolFor(needs), needs.Namespace, needs, nil)
+	w, err := q.startAnywhere(ctx, needs.Namespace, needs, nil)
 	if err != nil {
 		return err
 	}

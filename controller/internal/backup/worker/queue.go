@@ -8,6 +8,7 @@
 //
 //   - queue.go and pool.go decide who gets a worker, and which kind. idle.go keeps a restore's worker between steps.
 //   - capacity.go puts restores first when nodes or scratch space are short.
+//   - fallback.go moves a task to the controller if its Job does not start.
 //   - probe.go checks that a worker would start.
 //   - reads.go limits what restores read in the controller itself.
 //   - worker.go is the controller's side of the protocol, and serve.go is the worker's. errors.go carries the error
@@ -24,9 +25,6 @@ import (
 	"sync"
 
 	"k8s.io/apimachinery/pkg/util/cache"
-
-	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
 // The defaults of Options.
@@ -119,8 +117,8 @@ func (q *Queue) Check(needs Needs) error {
 
 type downtimeKey struct{}
 
-// DuringDowntime returns a context for a restore that has stopped etcd's clients. If no Job starts for such a restore,
-// it gets a worker in the controller, instead of waiting for capacity.
+// DuringDowntime returns a context for a restore that has stopped etcd's clients. If its Job does not start, such a
+// restore moves to the controller at once, instead of first waiting for other Jobs to end.
 func DuringDowntime(ctx context.Context) context.Context {
 	return context.WithValue(ctx, downtimeKey{}, true)
 }
@@ -138,16 +136,7 @@ func (q *Queue) Acquire(ctx context.Context, needs Needs) (*Worker, error) {
 		_ = kept.Close()
 	}
 
-	w, err := q.startWorker(ctx, q.poolFor(needs), needs.Namespace, needs, nil)
-	if err == nil {
-		return w, nil
-	}
-
-	jobUnavailable := fault.ReasonOf(err, "") == backupsv1alpha1.ReasonWorkerUnavailable
-	if jobUnavailable && q.canFallBackOnController(ctx, needs) {
-		return q.startWorker(ctx, &q.large, needs.Namespace, needs, nil)
-	}
-	return nil, err
+	return q.startAnywhere(ctx, needs.Namespace, needs, nil)
 }
 
 // canReuse reports whether the worker that a restore has kept meets the needs of the restore's next step.
@@ -168,11 +157,6 @@ func (q *Queue) canReuse(kept *Worker, needs Needs) bool {
 	return needs.allScratchBytes() <= requested+tolerance
 }
 
-// canFallBackOnController reports whether a restore whose Job does not start may use a worker in the controller.
-func (q *Queue) canFallBackOnController(ctx context.Context, needs Needs) bool {
-	return isDuringDowntime(ctx) && q.Local.Scratch.Check(needs.ScratchBytes) == nil
-}
-
 // Background runs a task that restores may preempt, and repeats the task after each preemption. Owners take turns.
 func (q *Queue) Background(
 	ctx context.Context, owner string, needs Needs, do func(context.Context, *Worker) error,
@@ -181,9 +165,9 @@ func (q *Queue) Background(
 		attempt, cancel := context.WithCancelCause(ctx)
 		preempt := func() { cancel(errPreempted) }
 
-		w, err := q.startWorker(attempt, q.poolFor(needs), owner, needs, preempt)
+		w, err := q.startAnywhere(attempt, owner, needs, preempt)
 		if err == nil {
-			err = do(attempt, w)
+			err = w.explainFailure(do(attempt, w))
 			_ = w.Close()
 		}
 		cancel(nil)

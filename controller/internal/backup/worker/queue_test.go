@@ -63,6 +63,9 @@ func newTestQueue(t *testing.T, limit int64, o Options) *Queue {
 	return NewQueue(o)
 }
 
+// tooSmallForJobs is a scratch limit of the controller at which no large task can fall back on it.
+const tooSmallForJobs = 99
+
 func large(namespace string) Needs {
 	return Needs{Namespace: namespace, SnapshotBytes: DefaultSmallBytes + 1, ScratchBytes: 100}
 }
@@ -182,7 +185,7 @@ func TestARestoreKeepsItsJobUntilOthersHaveWaited(t *testing.T) {
 func TestRestoresGoFirstInAClusterThatHoldsOneJob(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		launcher := &fakeLauncher{delay: time.Second, capacity: 1}
-		q := newTestQueue(t, 0, Options{Launcher: launcher})
+		q := newTestQueue(t, tooSmallForJobs, Options{Launcher: launcher})
 		go func() {
 			_ = q.Background(t.Context(), "a", large("a"), func(ctx context.Context, _ *Worker) error {
 				<-ctx.Done()
@@ -207,29 +210,14 @@ func TestRestoresGoFirstInAClusterThatHoldsOneJob(t *testing.T) {
 	})
 }
 
-func TestStoppedClientsDoNotWaitForAJobThatCannotStart(t *testing.T) {
-	q := newTestQueue(t, 150, Options{Launcher: &fakeLauncher{err: errNoNode}})
-	n := large("a")
-	_, err := q.Acquire(t.Context(), n)
-	require.ErrorIs(t, err, errNoNode)
-	w, err := q.Acquire(DuringDowntime(t.Context()), n)
-	require.NoError(t, err)
-	require.True(t, w.InController())
-	require.NoError(t, w.Close())
-
-	n.ScratchBytes = 151
-	_, err = q.Acquire(DuringDowntime(t.Context()), n)
-	require.ErrorIs(t, err, errNoNode, "the controller has no space for it")
-}
-
 func TestAProbeOutlivesItsCaller(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		launcher := &fakeLauncher{delay: time.Minute, err: errNoNode}
-		q := newTestQueue(t, 0, Options{Launcher: launcher})
+		q := newTestQueue(t, tooSmallForJobs, Options{Launcher: launcher, SmallBytes: -1})
 		probe := func() string {
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 			defer cancel()
-			return fault.ReasonOf(q.Probe(ctx, large("a")), "")
+			return fault.ReasonOf(q.Probe(ctx, Needs{Namespace: "a", ScratchBytes: 100}), "")
 		}
 		require.Equal(t, "WaitingForSlot", probe())
 		time.Sleep(time.Minute)

@@ -26,6 +26,8 @@ type Worker struct {
 	responses     *gob.Decoder
 	requests      *gob.Encoder
 	closed        bool
+	// launchErr is why no Job started, if the worker runs in the controller for that reason.
+	launchErr error
 }
 
 func newWorker(process Process, s *slot, needs Needs) *Worker {

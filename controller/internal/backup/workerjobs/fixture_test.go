@@ -59,6 +59,9 @@ func render(t *testing.T, namespace, values string) ([]*unstructured.Unstructure
 		d := &appsv1.Deployment{}
 		require.NoError(t, runtime.DefaultUnstructuredConverter.FromUnstructured(o.Object, d))
 		for _, v := range d.Spec.Template.Spec.Containers[0].Env {
+			if v.Name == "WORKER_BACKGROUND_PRIORITY_CLASS" {
+				l.BackgroundPriorityClass = v.Value
+			}
 			if v.Name == "WORKER_POD_TEMPLATE" {
 				l.Template, err = ParseTemplate(strings.ReplaceAll(v.Value, "$$", "$")) // as the kubelet does
 				require.NoError(t, err)

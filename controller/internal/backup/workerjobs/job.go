@@ -19,6 +19,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/podtls"
 )
 
 // Labels of a worker's Job and Pod.
@@ -131,6 +132,9 @@ func (l *Launcher) newPodTemplate(needs worker.Needs) *corev1.PodTemplateSpec {
 	spec.RestartPolicy = corev1.RestartPolicyNever
 	spec.AutomountServiceAccountToken = new(false)
 	spec.EnableServiceLinks = new(false)
+	if needs.Background {
+		spec.PriorityClassName = l.BackgroundPriorityClass
+	}
 	spec.Volumes = append(spec.Volumes, corev1.Volume{
 		Name:         keyVolume,
 		VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}},
@@ -160,7 +164,7 @@ func (l *Launcher) newPodTemplate(needs worker.Needs) *corev1.PodTemplateSpec {
 // termination message, which the controller reads from the Pod's status.
 func createKeyContainer(workerContainer *corev1.Container) corev1.Container {
 	container := workerContainer.DeepCopy()
-	container.Name = "create-key"
+	container.Name = podtls.KeyContainer
 	container.Env = nil
 	container.VolumeMounts = []corev1.VolumeMount{{Name: keyVolume, MountPath: keyMount}}
 	container.Args = []string{Command, keyFileFlag, "--public-key-file=" + corev1.TerminationMessagePathDefault}

@@ -81,6 +81,20 @@ func TestAWorkerReachesTheStoreAsTheControllerDoes(t *testing.T) {
 	assert.Len(t, pod.Spec.Volumes, 3)
 }
 
+func TestBackgroundTasksPreemptNoPod(t *testing.T) {
+	objects, l := render(t, "system", "priorityClassName: system-cluster-critical")
+	assert.Equal(t, "system-cluster-critical", l.newJob(needs).Spec.Template.Spec.PriorityClassName)
+
+	preemptionPolicies := map[string]any{}
+	for _, o := range objects {
+		if o.GetKind() == "PriorityClass" {
+			preemptionPolicies[o.GetName()] = o.Object["preemptionPolicy"]
+		}
+	}
+	class := l.newJob(worker.Needs{Background: true}).Spec.Template.Spec.PriorityClassName
+	assert.Equal(t, "Never", preemptionPolicies[class])
+}
+
 func TestThePolicyAdmitsOnlyWorkers(t *testing.T) {
 	f, ctx := newFixture(t, customized), t.Context()
 	job := f.newJob(needs)

@@ -50,6 +50,8 @@ type Options struct {
 	Reader    client.Reader // uncached
 	Namespace string
 	Template  corev1.PodTemplateSpec // from ParseTemplate
+	// BackgroundPriorityClass replaces the template's PriorityClass for background tasks. It never preempts.
+	BackgroundPriorityClass string
 	// Owners has the controller's Pod, if the controller runs in a Pod. Uninstalling then deletes the Jobs too.
 	Owners []metav1.OwnerReference
 	// MaxMemory and MaxScratch limit one worker, in bytes. MaxMemory is at least BaseMemory.

@@ -41,6 +41,7 @@ func TestLaunch(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, *fixture){
 		"Close deletes the Job and its Pod": testClose, "failures to start": testStartFailures, "causes": testCauses,
 		"a new node is awaited": testNewNode, "leftovers": testLeftovers, "a full node is avoided": testFullNode,
+		"without another node, the controller does the work": testFullNodesFallBack,
 	} {
 		t.Run(name, func(t *testing.T) { f.t = t; test(t, f) })
 	}

@@ -13,6 +13,7 @@ import (
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/podtls"
 )
 
 // The chart's policy etcd-volume-reader admits only the Pod that this file builds. Change them together.
@@ -68,7 +69,7 @@ func (r *Readers) newPod(request *opsv1alpha1.EtcdOpsRequest, member specdiff.Me
 }
 
 func (r *Readers) newPodSpec(member specdiff.Member) corev1.PodSpec {
-	createKey := newContainer("create-key", r.Image, "--public-key-file="+corev1.TerminationMessagePathDefault)
+	createKey := newContainer(podtls.KeyContainer, r.Image, "--public-key-file="+corev1.TerminationMessagePathDefault)
 
 	reader := newContainer(Container, r.Image, "--listen=:"+port, "--data-dir="+dataDirOf(member), r.clientKeyFlag())
 	// Only the mount is read-only, and not the volume's source. A storage driver may fail to mount the source read-only

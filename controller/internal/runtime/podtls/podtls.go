@@ -52,9 +52,16 @@ func ServerConfig(keyFile, clientPublicKey string) (*tls.Config, error) {
 	return Identity{key: key}.Config(clientPublicKey)
 }
 
-// PublicKey returns the public key that a Pod's init container has reported, or "" if it has not reported a key yet.
+// KeyContainer is the name of the init container that calls CreateKey.
+const KeyContainer = "create-key"
+
+// PublicKey returns the public key that a Pod's KeyContainer has reported, or "" if it has not reported a key yet.
 func PublicKey(pod *corev1.Pod) string {
 	for _, container := range pod.Status.InitContainerStatuses {
+		// Admission may have added other init containers.
+		if container.Name != KeyContainer {
+			continue
+		}
 		terminated := container.State.Terminated
 		if terminated != nil && terminated.ExitCode == 0 {
 			return terminated.Message
