@@ -42,8 +42,8 @@ type (
 
 var decide statemachine.Decider[*reconcileContext, struct{}]
 
-// Table is the state machine of a marked Backup. The first rule that matches applies. No other code deletes what a
-// BackupJob has stored.
+// Table is the state machine of a marked Backup. The first rule that matches applies. No other code deletes the
+// snapshot of a Backup.
 var Table = statemachine.Table[Observed, *reconcileContext, struct{}]{{Name: "all", Rules: []rule{
 	statemachine.On("Unmarked", func(s Observed) bool { return !s.Marked }, ignore),
 	statemachine.On("Needed", func(s Observed) bool { return s.NeededBy != "" }, waitWhileNeeded),

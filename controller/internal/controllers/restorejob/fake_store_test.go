@@ -124,6 +124,11 @@ func (f *fixture) Discard(ctx context.Context, ns, _ string, source location.Sou
 	return nil
 }
 
+// Remove implements Artifacts.
+func (f *fixture) Remove(ctx context.Context, ns string, source location.Source) error {
+	return f.Discard(ctx, ns, "", source, source.Key)
+}
+
 // login checks the source's Secret, if the fake store has a password.
 func (f *fixture) login(ctx context.Context, ns string, source location.Source) error {
 	if f.password == "" {

@@ -3,6 +3,7 @@ package restorejob
 // The names of actions. TestDecide ties them to the rules, so the invariants cannot miss an action that was renamed.
 const (
 	actionAddFinalizer          = "AddFinalizer"
+	actionAwaitCancelledUpload  = "AwaitCancelledUpload"
 	actionBeginDelete           = "BeginDelete"
 	actionBeginScaleDown        = "BeginScaleDown"
 	actionBeginSuspend          = "BeginSuspend"
@@ -57,6 +58,7 @@ const (
 	actionRollBack              = "RollBack"
 	actionScaleDown             = "ScaleDown"
 	actionScaleUp               = "ScaleUp"
+	actionSettleSafety          = "SettleSafety"
 	actionShowCaptured          = "ShowCaptured"
 	actionShowDeleted           = "ShowDeleted"
 	actionShowRollback          = "ShowRollback"

@@ -35,6 +35,9 @@ type SafetySnapshot struct {
 	// Final marks the snapshot that a live restore takes after its control planes have stopped. It is verified later,
 	// like any Backup.
 	Final bool `json:"final,omitempty"`
+	// Orphan is set if the restore has ended before the snapshot got its Backup. It has the key of Source, which is
+	// then deleted in the same way as a staged snapshot.
+	Orphan *verifier.StagedSnapshot `json:"orphan,omitempty"`
 }
 
 // Wanted reports whether a safety snapshot has been or will be taken.
@@ -140,11 +143,11 @@ func (cp *Checkpoint) ClusterToDelete() (uid types.UID, clusterID string) {
 	return cp.PreviousUID, cp.PreviousClusterID
 }
 
-// StagedSnapshots returns the staged snapshots that may still exist in S3.
+// StagedSnapshots returns the staged snapshots that may still exist in S3, and an orphaned safety snapshot.
 func (cp *Checkpoint) StagedSnapshots() []*verifier.StagedSnapshot {
 	all := []*verifier.StagedSnapshot{cp.Staged}
 	if cp.Safety != nil {
-		all = append(all, cp.Safety.Staged)
+		all = append(all, cp.Safety.Staged, cp.Safety.Orphan)
 	}
 	return slices.DeleteFunc(all, func(staged *verifier.StagedSnapshot) bool {
 		return staged == nil || staged.Discarded

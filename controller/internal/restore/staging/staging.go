@@ -21,11 +21,13 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -58,6 +60,8 @@ type Artifacts interface {
 	CheckWritable(ctx context.Context, namespace string, source location.Source) error
 	// Discard deletes a staged snapshot if it exists.
 	Discard(ctx context.Context, namespace, owner string, source location.Source, key string) error
+	// Remove deletes the source's own object if it exists.
+	Remove(ctx context.Context, namespace string, source location.Source) error
 }
 
 // ConfirmTimeout bounds one check that a staged snapshot exists.
@@ -156,12 +160,48 @@ func (c *Cleaner) tenantCanReadStaged(ctx context.Context, cp *checkpoint.Checkp
 
 // Delete deletes a staged snapshot. The log line names the job, because the sweep runs outside the job's reconciles.
 func (c *Cleaner) Delete(ctx context.Context, cp *checkpoint.Checkpoint, key string) error {
+	ctx = actionlog.WithCause(ctx, fmt.Sprintf("RestoreJob %s/%s no longer needs it", cp.Job.Namespace, cp.Job.Name))
+	if isSafetySnapshot(cp, key) {
+		return c.deleteOrphanedSafety(ctx, cp)
+	}
+
 	if err := c.deleteObject(ctx, cp, key); err != nil {
 		return err
 	}
-	ctx = actionlog.WithCause(ctx, fmt.Sprintf("RestoreJob %s/%s no longer needs it", cp.Job.Namespace, cp.Job.Name))
 	target := actionlog.S3Object(cp.Source.Bucket, key)
 	actionlog.Log(ctx, actionlog.Delete, target, "deleted the staged snapshot "+target)
+	return nil
+}
+
+// isSafetySnapshot reports whether a key is that of the safety snapshot itself, and not of a staged copy.
+func isSafetySnapshot(cp *checkpoint.Checkpoint, key string) bool {
+	return cp.Safety.Wanted() && cp.Safety.Source.Key == key
+}
+
+// deleteOrphanedSafety deletes the object of a safety snapshot, unless a Backup may refer to it after all.
+func (c *Cleaner) deleteOrphanedSafety(ctx context.Context, cp *checkpoint.Checkpoint) error {
+	ctx, cancel := context.WithTimeout(ctx, deleteTimeout)
+	defer cancel()
+
+	source := cp.Safety.Source
+	orphan, err := snapshots.IsOrphan(ctx, c.Reader, cp.Job.Namespace, source.Key)
+	if err != nil {
+		return err
+	}
+	if !orphan {
+		return nil
+	}
+
+	// Mostly nothing was uploaded. Asking first avoids an error from credentials that cannot delete.
+	err = c.Artifacts.CheckExists(ctx, cp.Job.Namespace, source, verifier.StagedSnapshot{Key: source.Key})
+	if errors.Is(err, store.ErrNotFound) {
+		return nil
+	}
+	if err := c.Artifacts.Remove(ctx, cp.Job.Namespace, source); err != nil {
+		return err
+	}
+	target := actionlog.S3Object(source.Bucket, source.Key)
+	actionlog.Log(ctx, actionlog.Delete, target, "deleted the cancelled safety snapshot "+target)
 	return nil
 }
 
@@ -189,8 +229,12 @@ func (c *Cleaner) deleteObject(ctx context.Context, cp *checkpoint.Checkpoint, k
 
 // LeftoverMessage describes a staged snapshot that could not be deleted.
 func LeftoverMessage(cp *checkpoint.Checkpoint, staged *verifier.StagedSnapshot, err error) string {
-	message := fmt.Sprintf("the staged snapshot s3://%s/%s could not be deleted; retrying for %d days: %v",
-		cp.Source.Bucket, staged.Key, int(RetryPeriod/day), err)
+	kind := "staged snapshot"
+	if isSafetySnapshot(cp, staged.Key) {
+		kind = "cancelled safety snapshot"
+	}
+	message := fmt.Sprintf("the %s s3://%s/%s could not be deleted; retrying for %d days: %v",
+		kind, cp.Source.Bucket, staged.Key, int(RetryPeriod/day), err)
 	return statemachine.EventNote(message)
 }
 

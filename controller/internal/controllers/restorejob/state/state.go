@@ -358,6 +358,10 @@ type Safety struct {
 	Complete bool
 	// Detail is the operator's message.
 	Detail string
+	// Orphaned reports that the restore has ended before the snapshot got its Backup, and has yet to deal with that.
+	Orphaned bool
+	// MayUpload reports that the Pod of an orphaned snapshot may still finish its upload.
+	MayUpload bool
 	// Stored reports that the Backup is Ready.
 	Stored   bool
 	Verified bool

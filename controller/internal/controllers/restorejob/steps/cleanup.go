@@ -42,6 +42,19 @@ var CleanupRules = []Rule{
 		Then: decideUnlock,
 	},
 	{
+		Name: "AwaitCancelledUpload",
+		When: func(s state.Observed) bool { return s.Safety.Orphaned && s.Safety.MayUpload },
+		Then: decideAwaitCancelledUpload,
+	},
+	{
+		Name: "SettleSafety",
+		When: func(s state.Observed) bool { return s.Safety.Orphaned },
+		Then: func(s state.Observed) Decision {
+			return Do("SettleSafety", settleOrphanedSafety, backupsv1alpha1.ReasonAborted,
+				"the safety snapshot %q has no Backup", s.Safety.Name)
+		},
+	},
+	{
 		Name: "DeleteSuperseded",
 		When: func(s state.Observed) bool { return restoredData(s) && s.Checkpoint.Superseded != "" },
 		Then: func(s state.Observed) Decision {

@@ -60,6 +60,9 @@ func (rc *Context) observeDecidedSafety(ctx context.Context) error {
 		if err := rc.observeSafetyBackup(ctx); err != nil {
 			return err
 		}
+		if err := rc.observeOrphanedSafety(ctx); err != nil {
+			return err
+		}
 	}
 
 	// The restore does not verify the final snapshot. That would keep the control planes down for as long as other
