@@ -94,6 +94,8 @@ test-e2e: PACKAGES_AT_ONCE ?= 4
 test-e2e: tools programs ## The other end-to-end tests, a sample of the crash replays (CRASH_SEED=…), and the tests of the fakes
 	@$(GOTEST_E2E) -json -skip '$(FEATURES)' $(E2E) | $(REPORT)
 
+# The overlay gives the controller a clock for retention that tests can put ahead.
+OVERLAY := -overlay tests/harness/testdata/overlay.json
 .PHONY: programs
 programs:
 	@$(GO) build $(RACE) $(OVERLAY) $(LINK) -o $(PROGRAMS)/ ./controller/cmd/{etcd-controller,kubectl-cozy_etcd}
@@ -127,8 +129,6 @@ COMMIT =
 SOAK = SOAK_DIR=$(BIN)/soak SOAK_SEED=$(SEED) SOAK_DURATION=$(DURATION) SOAK_PATIENCE=$(PATIENCE) SOAK_STEPS=$(abspath $(STEPS)) \
   SOAK_RELEASE=$(COMMIT:%=$(PROGRAMS)/%) $(GOTEST_E2E) -v ./tests/soak
 soak soak-shorten: GOTEST_TIMEOUT = 0
-soak soak-shorten: PROGRAMS = $(BIN)/programs-soak
-soak soak-shorten: OVERLAY = -overlay tests/soak/testdata/overlay.json
 .PHONY: soak
 soak: tools programs released-programs ## Random steps on three tenants, checked against a model (SEED=… DURATION=10m, or STEPS=file to replay)
 	@$(SOAK) -run '^TestSoak$$'

@@ -158,7 +158,8 @@ func (p *Platform) launch(ctx context.Context, until string, extra ...string) (*
 		"--etcdutl-dir="+p.Bin, "--scratch-dir="+filepath.Join(p.Dir, "scratch"),
 	), append(extra, "--etcd-resolve=*="+p.Front.Addr())...) // the first matching --etcd-resolve wins
 	c.Process, err = process.Start(ctx, process.Spec{
-		Name: name, Path: p.Binary, Args: args, Dir: p.Dir, Env: slices.Concat(p.chartVariables, p.Variables),
+		Name: name, Path: p.Binary, Args: args, Dir: p.Dir,
+		Env:   slices.Concat(p.chartVariables, p.Variables, []string{"FAKE_RETENTION_CLOCK=" + p.clockFile()}),
 		Ready: process.AnswersOK(http.DefaultClient, c.Health+until),
 	})
 	if err != nil {

@@ -20,7 +20,7 @@ func (p *Platform) program(ctx context.Context, variable, name string) (string, 
 		return path, nil
 	}
 	path := filepath.Join(p.Dir, name)
-	cmd := exec.CommandContext(ctx, "go", "build", "-ldflags=-w", "-o", path, "./controller/cmd/"+name)
+	cmd := exec.CommandContext(ctx, "go", "build", clockOverlay, "-ldflags=-w", "-o", path, "./controller/cmd/"+name)
 	cmd.Dir = p.Root
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build %s: %w\n%s", name, err, out)

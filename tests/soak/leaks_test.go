@@ -30,8 +30,13 @@ func (r *run) leaks(t *tenant) error {
 	r.must(err)
 	keys = slices.DeleteFunc(keys, func(key string) bool { return slices.Contains(t.orphans, key) })
 	backups := r.backups(t)
-	return errors.Join(r.leakedObjects(t), r.leakedBackups(t, backups), r.leakedJobs(t, backups), t.leakedKeys(keys, backups),
-		r.leakedReferences(t, backups))
+	unexpired := errors.Join(r.leakedBackups(t, backups), r.leakedJobs(t, backups))
+	if unexpired != nil && t.retaining {
+		// An import or a new lineage starts the notice period again.
+		plan := client.ObjectKey{Namespace: t.Namespace, Name: planName}
+		unexpired = errors.Join(unexpired, r.env.StartRetention(r.ctx, plan))
+	}
+	return errors.Join(r.leakedObjects(t), unexpired, t.leakedKeys(keys, backups), r.leakedReferences(t, backups))
 }
 
 // leakedJobs returns an error for BackupJobs that have outlived their Backups, and for EtcdSnapshots that have outlived either.

@@ -56,7 +56,6 @@ func startLocal(t *testing.T, logs string) *local {
 		platform: startPlatform(t, prepared, s3.Loopback), logs: logs,
 		programs: map[program]*child{controller: {}, writer: {}}, stopped: map[client.ObjectKey]int{},
 	}
-	l.Variables = append(l.Variables, "SOAK_CLOCK="+l.clockFile())
 	if dir := os.Getenv("SOAK_RELEASE"); dir != "" {
 		binary, plugin := l.Binary, l.plugin
 		l.Binary, l.plugin = filepath.Join(dir, "etcd-controller"), filepath.Join(dir, "kubectl-cozy_etcd")
@@ -127,15 +126,12 @@ func (l *local) Upgrade(ctx context.Context, downtime time.Duration) error {
 	return errors.Join(l.Kill(ctx, writer, 0), l.Kill(ctx, controller, downtime))
 }
 
-// clockFile is read by testdata/clock.go.
-func (l *local) clockFile() string { return filepath.Join(l.Dir, "clock") }
-
 // PassTime also edits the mirror, which would otherwise apply its retention only within an hour.
 func (l *local) PassTime(ctx context.Context, d time.Duration) (end func() error, err error) {
 	if l.upgrade != nil {
 		return nil, nil
 	}
-	return func() error { return os.Remove(l.clockFile()) }, errors.Join(os.WriteFile(l.clockFile(), []byte(d.String()), 0o600),
+	return func() error { return l.SetRetentionClock(0) }, errors.Join(l.SetRetentionClock(d),
 		l.Client.Patch(ctx, l.offsite.BackupMirror, mergePatch(`{"spec":{"dailyLimit":%d}}`, 10001+l.offsite.Generation)))
 }
 

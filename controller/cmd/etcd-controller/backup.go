@@ -41,6 +41,13 @@ func (w *wiring) setupBackups() {
 		Leases:             w.leases,
 		Locks:              w.cachedLocks(),
 	})
+	w.add("the cleanup of cancelled snapshots", &backupjob.OrphanCleaner{
+		Reader:  w.live,
+		Sources: w.sources,
+		Now:     time.Now,
+		Wrap:    w.guard.Wrap,
+		Store:   &verifier.Verifier{Reader: w.live, Credentials: w.copier, CABundle: w.storeCA.PEM()},
+	})
 	if w.trust != nil {
 		w.add("the copies of the CA bundle", &cabundle.Reconciler{Clusters: w.mgr.GetCache(), Trust: w.trust})
 	}
@@ -65,17 +72,18 @@ func (w *wiring) setupPlans() {
 	}
 }
 
-// retentionNow is the clock by which Backups and their copies expire. The soak test replaces it, to let days pass.
+// retentionNow is the clock by which Backups, change logs and copies expire. Tests replace it, to let days pass.
 var retentionNow = time.Now
 
 // setupRetention adds the controllers that mark old Backups for deletion and delete them.
 func (w *wiring) setupRetention() {
 	w.add("retention", &retention.Reconciler{
-		Client: w.client,
-		Reader: w.live,
-		Events: w.events,
-		Now:    retentionNow,
-		Wrap:   w.guard.Wrap,
+		Client:  w.client,
+		Reader:  w.live,
+		Events:  w.events,
+		Now:     retentionNow,
+		Wrap:    w.guard.Wrap,
+		Mirrors: w.serves(mirrorKind),
 	})
 	objects := &verifier.Verifier{Reader: w.live, Credentials: w.copier, CABundle: w.storeCA.PEM()}
 	w.add("the deletion of Backups", &backupdeletion.Reconciler{
@@ -101,18 +109,19 @@ func (w *wiring) setupVerification() {
 	cached.Reader = &credentials.RecentReader{Reader: w.live, Now: time.Now}
 
 	logs := &changelogs.Reconciler{
-		Client:      w.client,
-		Reader:      w.live,
-		Metadata:    w.mgr.GetCache(),
-		Namespace:   w.namespace,
-		Sources:     w.sources,
-		Store:       w.verifier,
-		Credentials: w.copier,
-		Events:      w.events,
-		Now:         time.Now,
-		Concurrency: w.concurrency,
-		Wrap:        w.guard.Wrap,
-		Kamaji:      w.serves(kamajiKind),
+		Client:       w.client,
+		Reader:       w.live,
+		Metadata:     w.mgr.GetCache(),
+		Namespace:    w.namespace,
+		Sources:      w.sources,
+		Store:        w.verifier,
+		Credentials:  w.copier,
+		Events:       w.events,
+		Now:          time.Now,
+		Concurrency:  w.concurrency,
+		Wrap:         w.guard.Wrap,
+		Kamaji:       w.serves(kamajiKind),
+		RetentionNow: retentionNow,
 	}
 	verifications := &verification.Reconciler{
 		Client:             w.client,

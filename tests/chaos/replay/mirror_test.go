@@ -15,6 +15,7 @@ import (
 	"filippo.io/age"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
@@ -184,6 +185,9 @@ func (m *mirroring) await(ctx context.Context, s *session) error {
 			return false, err
 		}
 		if err := s.tenant.Client.Get(ctx, client.ObjectKey{Name: "offsite"}, status); err != nil {
+			return false, err
+		}
+		if err := harness.SkipMirrorNotice(ctx, s.tenant.Client, status); err != nil && !apierrors.IsConflict(err) {
 			return false, err
 		}
 		err = s.tenant.Client.Get(ctx, client.ObjectKey{Namespace: s.tenant.Namespace, Name: "b"}, b)

@@ -114,6 +114,10 @@ func TestBackupsAreMirrored(t *testing.T) {
 	o.awaitCondition("Ready", "True "+mirrorv1alpha1.ReasonMirrorAvailable, "")
 	o.awaitCondition(mirrorv1alpha1.ConditionChecked, "True Succeeded", "")
 	o.awaitCondition(mirrorv1alpha1.ConditionTestRestored, "Unknown "+mirrorv1alpha1.ReasonNoIdentity, "offsite-identity")
+	o.awaitCondition(mirrorv1alpha1.ConditionPruned, "True "+backupsv1alpha1.ReasonAnnounced, "deleted then: 1")
+	o.await(func(c *assert.CollectT, m *mirrorv1alpha1.BackupMirror) {
+		assert.NoError(c, harness.SkipMirrorNotice(ctx, platform.Client, m))
+	})
 	o.awaitCondition(mirrorv1alpha1.ConditionPruned, "False "+backupsv1alpha1.ReasonObjectForbidden, "Copying is not affected")
 
 	t.Log("a hanging upload delays no verification, and new copies have the new recipient")

@@ -40,6 +40,9 @@ const (
 	ConditionTestRestored = "TestRestored"
 	// ConditionPruned is False if expired copies cannot be deleted. It is absent without a retention.
 	ConditionPruned = "Pruned"
+	// ConditionRetentionPolicy has a digest of the retention and the destination as its reason. Copies are deleted from
+	// its lastTransitionTime on. It is absent without a retention.
+	ConditionRetentionPolicy = "RetentionPolicy"
 )
 
 // Reasons of a BackupMirror's conditions.

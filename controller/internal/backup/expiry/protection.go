@@ -35,6 +35,12 @@ func (s Scope) whyProtected(backup *backupsv1alpha1.Backup, restores []backupsv1
 	}
 }
 
+// KeptUntilEdited reports whether no rule applies to a Backup until a user unpins it, adopts it, releases its lineage
+// or recreates its Plan.
+func (s Scope) KeptUntilEdited(backup *backupsv1alpha1.Backup) bool {
+	return pinned(backup) || s.ExemptionOf(backup).Reason != ""
+}
+
 // pinned reports whether a user has annotated a Backup to keep it. A misspelled name of the annotation counts too,
 // because a deletion cannot be undone.
 func pinned(backup *backupsv1alpha1.Backup) bool {

@@ -54,6 +54,8 @@ type listing struct {
 	earliest time.Time
 	// logs has the result of the last pruning of change logs, and when the next is due.
 	logs pause
+	// announcedFor is when the retention takes effect. It is zero unless the listing was made in the notice period.
+	announcedFor time.Time
 }
 
 // maintain lists a mirror, applies its retention, and continues its check. It reads the spec from the API server,
@@ -109,6 +111,11 @@ func (r *Reconciler) currentListing(
 		return previous, nil
 	}
 
+	effectiveFrom, err := r.announceRetention(ctx, m, open.Settings)
+	if err != nil {
+		return nil, err
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	entries, err := open.Bucket.List(ctx, everyNamespace)
@@ -125,7 +132,12 @@ func (r *Reconciler) currentListing(
 	}
 
 	var pruneErr error
-	if !open.ReadOnly {
+	if noticeLeft := effectiveFrom.Sub(r.RetentionNow()); noticeLeft > 0 {
+		l.announcedFor = effectiveFrom
+		l.due = now.Add(min(listInterval, noticeLeft))
+		// The summaries are needed to count the copies that will be deleted.
+		pruneErr = open.Bucket.Summarize(ctx, entries, previous.entries, open.Retention, effectiveFrom)
+	} else if !open.ReadOnly {
 		// Retention needs the summaries of the copies, so no copy is pruned unless Summarize can read them.
 		pruneErr = open.Bucket.Summarize(ctx, entries, previous.entries, open.Retention, r.RetentionNow())
 		if pruneErr == nil {
@@ -147,7 +159,7 @@ func (r *Reconciler) currentListing(
 		}
 	}
 
-	if err := r.reportListing(ctx, m, open, l.entries, pruneErr); err != nil {
+	if err := r.reportListing(ctx, m, open, l, pruneErr); err != nil {
 		return nil, err
 	}
 	if err := r.correctRecords(ctx, m, open, l.entries); err != nil {
@@ -256,8 +268,9 @@ func (r *Reconciler) pruneLogs(ctx context.Context, open *offsite.Mirror, copies
 
 // reportListing saves the number and size of the copies and the Pruned condition, and updates status.damagedCopies.
 func (r *Reconciler) reportListing(
-	ctx context.Context, m *mirrorv1alpha1.BackupMirror, open *offsite.Mirror, entries []mirror.Entry, pruneErr error,
+	ctx context.Context, m *mirrorv1alpha1.BackupMirror, open *offsite.Mirror, l *listing, pruneErr error,
 ) error {
+	entries := l.entries
 	names := namesOf(entries)
 	return r.updateStatus(ctx, m, func(s *mirrorv1alpha1.BackupMirrorStatus, c status.Conditions) {
 		s.Copies = ptr.To[int32](0)
@@ -287,6 +300,11 @@ func (r *Reconciler) reportListing(
 			c.Set(mirrorv1alpha1.ConditionPruned, metav1.ConditionFalse,
 				fault.ReasonOf(pruneErr, backupsv1alpha1.ReasonRetrying),
 				"expired copies remain, and are tried again every hour. Copying is not affected: %s", pruneErr)
+		case !l.announcedFor.IsZero():
+			toDelete := expired(entries, s.DamagedCopies, open.Retention, l.announcedFor)
+			c.Set(mirrorv1alpha1.ConditionPruned, metav1.ConditionTrue, backupsv1alpha1.ReasonAnnounced,
+				"nothing is deleted before %s. Copies older than %s that are deleted then: %d",
+				l.announcedFor.UTC().Format(time.RFC3339), maxAgeOf(m), len(toDelete))
 		default:
 			c.Set(mirrorv1alpha1.ConditionPruned, metav1.ConditionTrue, backupsv1alpha1.ReasonSucceeded,
 				"copies older than %s are deleted, except the newest good ones of each lineage", maxAgeOf(m))

@@ -6,6 +6,7 @@
 //   - copy.go has a worker download, verify and copy each chosen Backup.
 //   - logs.go copies the change logs of the copied Backups, with logcopy.go.
 //   - maintenance.go lists a mirror and applies its retention, and check.go checks its copies.
+//     notice.go delays a new retention by an hour.
 //
 // A Backup has one record (offsite.Record) for each mirror that selects it, with the state of its copy there. A base is
 // a snapshot to which a restore can apply the change log. The head of a change log says how far the log reaches. A hold

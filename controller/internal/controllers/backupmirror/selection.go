@@ -201,6 +201,10 @@ func (r *Reconciler) reselect(
 		if isFinal(record, m) {
 			continue
 		}
+		if offsite.Waiting(record.State) && hasInvalidSelection(m) {
+			result = append(result, record)
+			continue
+		}
 		selection, selected, err := r.selects(ctx, m, b)
 		if err != nil {
 			return nil, err
@@ -224,6 +228,13 @@ func waitingSince(recorded, now time.Time) time.Time {
 		return now.UTC().Truncate(time.Second)
 	}
 	return recorded
+}
+
+// hasInvalidSelection reports whether it is unknown which Backups a mirror selects, or for how long they wait. Those
+// that wait already keep their records meanwhile, so that a mistake does not release them to the Plans' retention.
+func hasInvalidSelection(m *mirrorv1alpha1.BackupMirror) bool {
+	_, err := offsite.SelectionOf(m)
+	return err != nil
 }
 
 // logMayFollow reports whether a copy may still need segments of a change log.
@@ -250,6 +261,9 @@ func (r *Reconciler) reselectLog(
 	isCopiedBase := isBase && record.State == mirrorv1alpha1.StateCopied
 	if !isCopiedBase || m == nil {
 		return offsite.LogRecord{}, nil
+	}
+	if hasInvalidSelection(m) {
+		return record.Log, nil
 	}
 
 	selection, selected, err := r.selects(ctx, m, b)

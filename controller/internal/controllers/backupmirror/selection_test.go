@@ -57,6 +57,8 @@ func TestSelection(t *testing.T) {
 		"damaged after its copy":       {edit: failed, old: copied, want: copied},
 		"copied, no longer selected":   {spec: tier("2"), old: copied, want: copied},
 		"the wait does not start over": {spec: spec{PrimaryRetentionWait: "1d"}, old: waited, want: waited},
+		"an invalid selector":          {spec: tier("not a label"), old: waited, want: waited},
+		"an invalid wait":              {spec: spec{PrimaryRetentionWait: "1 month"}, old: waited, want: waited},
 		"expired":                      {spec: spec{Retention: &mirrorv1alpha1.Retention{MaxAge: "30d"}}, old: tooOld, want: tooOld},
 		"expired, then kept longer":    {spec: spec{Retention: &mirrorv1alpha1.Retention{MaxAge: "1y"}}, old: tooOld, want: pending},
 	} {

@@ -112,9 +112,10 @@ func (f *fixture) meta(name string) metav1.ObjectMeta {
 }
 
 func (f *fixture) reconciler(c client.Client, store Store) *Reconciler {
+	now := func() time.Time { return time.Now().Add(f.ahead) }
 	return &Reconciler{
 		Client: c, Reader: f, Metadata: f, Namespace: f.system, Sources: location.Resolver{Client: f, Reader: f}, Store: store,
-		Events: &events.FakeRecorder{}, Now: func() time.Time { return time.Now().Add(f.ahead) },
+		Events: &events.FakeRecorder{}, Now: now, RetentionNow: now,
 	}
 }
 

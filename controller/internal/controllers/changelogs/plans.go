@@ -29,9 +29,10 @@ type planSettings struct {
 	// problem says what is invalid about the settings. If Enabled is set nevertheless, the other fields have the
 	// settings of the running log.
 	problem string
-	// deletesNothing means that the Plan's retention rules are a dry run or invalid, so that no part of the log may be
-	// deleted either.
-	deletesNothing bool
+	// dryRun and rulesInvalid describe the Plan's retention rules. In both cases they delete nothing, so that no part
+	// of the log may be deleted either.
+	dryRun       bool
+	rulesInvalid bool
 }
 
 func (p planSettings) invalid() bool { return p.problem != "" }
@@ -107,8 +108,8 @@ func (r *Reconciler) settingsOf(
 	}
 
 	rules, rulesErr := backupstrategy.ParseRetention(entry.Parameters, plan.Annotations)
-	rulesInvalid := rulesErr != nil
-	settings.deletesNothing = rulesInvalid || rules.DryRun
+	settings.rulesInvalid = rulesErr != nil
+	settings.dryRun = rules.DryRun
 
 	if class.Name == "" {
 		return planSettings{}, fault.Terminalf(backupsv1alpha1.ReasonChangeLogInvalid,

@@ -62,7 +62,9 @@ type Reconciler struct {
 	Credentials *credentials.Copier
 	Events      events.EventRecorder
 	Now         func() time.Time
-	Concurrency int
+	// RetentionNow is the clock by which bases expire.
+	RetentionNow func() time.Time
+	Concurrency  int
 	// Kamaji means that the API server serves TenantControlPlanes.
 	Kamaji bool
 	// Wrap is optional middleware around each reconciler.

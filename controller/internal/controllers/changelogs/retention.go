@@ -18,6 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -115,7 +116,7 @@ func (r *Reconciler) usesRetention(ctx context.Context, key client.ObjectKey) (b
 
 // observeRetention reads the state, the EtcdCluster and the Backups from the API server, and the Plans from the cache.
 func (r *Reconciler) observeRetention(ctx context.Context, key client.ObjectKey) (*retentionState, error) {
-	e := &observedEtcd{key: key, now: r.Now(), memory: newEtcdMemory()}
+	e := &observedEtcd{key: key, now: r.RetentionNow(), memory: newEtcdMemory()}
 
 	var err error
 	e.state, e.hasConfigMap, err = r.readState(ctx, r.Reader, key)
@@ -223,6 +224,11 @@ func (rs *retentionState) expired(index int) bool {
 		return false
 	}
 
+	// The notice period starts only once no mirror waits for the log, because an edit of the mirror can end that wait.
+	if offsite.HoldUntil(base.backup).After(rs.now) {
+		return false
+	}
+
 	// A user has to release an earlier lineage, or adopt an import, before anything of it is deleted.
 	exemption := rs.scope.ExemptionOf(base.backup).Reason
 	if exemption == backupsv1alpha1.ReasonEarlierLineage || exemption == backupsv1alpha1.ReasonNotAdopted {
@@ -245,14 +251,21 @@ func (e *observedEtcd) whyTrimmingPaused() string {
 			return fmt.Sprintf("the settings of Plan %q are invalid", p.plan.Name)
 		case p.Enabled && p.Retention == 0:
 			return fmt.Sprintf("Plan %q enables the log without it", p.plan.Name)
-		case p.Enabled && p.deletesNothing:
-			return fmt.Sprintf("the retention rules of Plan %q are a dry run or invalid", p.plan.Name)
+		case p.Enabled && p.rulesInvalid:
+			return fmt.Sprintf("the retention rules of Plan %q are invalid", p.plan.Name)
+		case p.Enabled && p.dryRun:
+			return fmt.Sprintf("the retention rules of Plan %q are a dry run", p.plan.Name)
 		}
 	}
 	if e.cluster == nil {
 		return "the etcd does not exist"
 	}
 	return ""
+}
+
+// hasInvalidSettings reports whether the change log settings or the retention rules of any Plan are invalid.
+func (e *observedEtcd) hasInvalidSettings() bool {
+	return slices.ContainsFunc(e.plans, func(p planSettings) bool { return p.invalid() || p.rulesInvalid })
 }
 
 // annotateBases gives each base the annotation that it should have.
@@ -321,6 +334,10 @@ func (rs *retentionState) desiredAnnotation(index int, startsWindow bool) logsta
 	// A run that descendants share is left to expire early, unless a window starts with it.
 	expiresEarly := isSharedRun(base.backup) && !startsWindow
 	annotation.Retained = neededForPeriod && !expiresEarly
+	// While a setting is invalid, the intended period is unknown, so no base loses its protection.
+	if base.Retained && rs.hasInvalidSettings() {
+		annotation.Retained = true
+	}
 	annotation.Expires = time.Time{}
 	return annotation
 }
@@ -339,11 +356,14 @@ func (r *Reconciler) annotateBase(ctx context.Context, base *baseBackup, annotat
 	return nil
 }
 
-// untilNextChange returns how long it is until a base passes the cutoff or reaches the end of its notice period. It
-// returns 0 if no base will.
+// untilNextChange returns how long it is until a base passes the cutoff or reaches the end of its notice period, or
+// until a base that waits for a mirror is checked again. It returns 0 if there is no such base.
 func (rs *retentionState) untilNextChange() time.Duration {
 	var next time.Duration
-	for _, base := range rs.bases {
+	for i, base := range rs.bases {
+		if rs.olderThanAnchor(i) && offsite.HoldUntil(base.backup).After(rs.now) {
+			next = sooner(next, trimRetry)
+		}
 		if base.Expires.After(rs.now) {
 			next = sooner(next, base.Expires.Sub(rs.now))
 		}

@@ -137,6 +137,37 @@ func TestRetentionDeletesTheOldLogAndKeepsTheSnapshots(t *testing.T) {
 	assert.False(t, f.base("third").Retained)
 }
 
+func TestNoBaseLosesItsProtectionWhileASettingIsInvalid(t *testing.T) {
+	f := threeBases(t, startEtcd(t))
+	const maxCount = "cozy-etcd.io/retention.maxCount"
+	requireProtected := func() {
+		t.Helper()
+		f.ahead += 2 * expiry.NoticePeriod
+		f.flush()
+		f.converge()
+		for _, name := range []string{"first", "second"} {
+			require.True(t, f.base(name).Retained, name)
+			require.Zero(t, f.base(name).Expires, name)
+		}
+	}
+	f.annotatePlan(logRetention, "7d")
+	f.after(3 * day)
+	f.annotatePlan(logRetention, "1d")
+	f.after(0)
+	require.NotZero(t, f.base("first").Expires)
+
+	f.annotatePlan(logRetention, "1 month")
+	requireProtected()
+
+	f.annotatePlan(logRetention, "0")
+	f.annotatePlan(maxCount, "many")
+	requireProtected()
+
+	f.annotatePlan(maxCount, "1")
+	f.after(0)
+	require.False(t, f.base("first").Retained)
+}
+
 func TestTheOldLogWaitsForRestoresAndMirrorsAndNeedsASignedBase(t *testing.T) {
 	f := threeBases(t, startEtcd(t))
 	f.annotatePlan(logRetention, "1d")
@@ -168,6 +199,8 @@ func TestTheOldLogWaitsForRestoresAndMirrorsAndNeedsASignedBase(t *testing.T) {
 	require.ErrorIs(t, f.read("first"), changelog.ErrNoLog)
 	require.NoError(t, f.read("second"), "the mirror lacks it")
 	f.after(day)
+	require.NoError(t, f.read("second"), "the notice period starts when the wait for the mirror has ended")
+	f.after(expiry.NoticePeriod)
 	f.requireOnlyTheThirdBase()
 }
 

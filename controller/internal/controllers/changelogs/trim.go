@@ -14,7 +14,6 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 )
@@ -109,8 +108,7 @@ func (rs *retentionState) canTrim(index int, restores []backupsv1alpha1.RestoreJ
 	if rs.trimmingBegun(base) {
 		return true
 	}
-	mirrorNeedsLog := offsite.HoldUntil(base.backup).After(rs.now)
-	return rs.expired(index) && !mirrorNeedsLog
+	return rs.expired(index)
 }
 
 // restoreMayRead reports whether a restore is in progress, and may read the log of an expired base.

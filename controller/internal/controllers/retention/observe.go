@@ -66,6 +66,8 @@ type backupInfo struct {
 	// snapshot is the name of the Backup's EtcdSnapshot. It is empty if the Backup is not usable, so that the
 	// EtcdSnapshot of such a Backup is kept.
 	snapshot string
+	// keptUntilEdited means that the Backup is pinned or exempt.
+	keptUntilEdited bool
 }
 
 // observe collects the facts that the rules decide from, and the objects that the actions work on.
@@ -81,7 +83,7 @@ func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (O
 	}
 	s.Reported = status.Find(plan.Status.Conditions, backupsv1alpha1.ConditionRetention).Message
 
-	class, err := rc.readClass(ctx)
+	class, err := rc.readClass(ctx, plan)
 	if err != nil {
 		return s, rc, err
 	}
@@ -113,6 +115,9 @@ func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (O
 		return s, rc, err
 	}
 	rc.evaluate(&s, policy, backups)
+	if err := rc.observeExceptions(ctx, &s, backups); err != nil {
+		return s, rc, err
+	}
 
 	deletesNothing := s.Policy == "" || s.DryRun || s.ClusterGone
 	if deletesNothing {
@@ -124,9 +129,11 @@ func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (O
 	return s, rc, errors.Join(snapshotsErr, jobsErr)
 }
 
-// readClass returns the Plan's BackupClass, or an empty BackupClass if it does not exist.
-func (rc *reconcileContext) readClass(ctx context.Context) (*backupsv1alpha1.BackupClass, error) {
-	name := rc.plan.Spec.BackupClassName
+// readClass returns a Plan's BackupClass, or an empty BackupClass if it does not exist.
+func (rc *reconcileContext) readClass(
+	ctx context.Context, plan *backupsv1alpha1.Plan,
+) (*backupsv1alpha1.BackupClass, error) {
+	name := plan.Spec.BackupClassName
 	class := &backupsv1alpha1.BackupClass{}
 	if !backupsv1alpha1.PossibleName(name) {
 		return class, nil
@@ -175,7 +182,7 @@ func (rc *reconcileContext) observeBackups(ctx context.Context) ([]backupInfo, e
 			rc.unmanaged.add(backup, rc.whyUnmanaged(backup, restores.Items))
 		}
 
-		info := backupInfo{Candidate: candidate, ref: refOf(backup)}
+		info := backupInfo{Candidate: candidate, ref: refOf(backup), keptUntilEdited: rc.scope.KeptUntilEdited(backup)}
 		if candidate.Usable {
 			info.snapshot = backup.Spec.DriverMetadata[backupsv1alpha1.MetadataBackupName]
 		}

@@ -24,6 +24,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
@@ -38,6 +39,8 @@ type Reconciler struct {
 	Reader client.Reader
 	Events events.EventRecorder
 	Now    func() time.Time
+	// Mirrors means that the API server serves BackupMirrors.
+	Mirrors bool
 	// Wrap is optional middleware around the reconciler.
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 
@@ -74,7 +77,7 @@ func discardedStatus(*backupsv1alpha1.Plan) statemachine.Status {
 }
 
 // updateStatus sets the condition UnmanagedBackups. Unless the action failed or the decision keeps them, it also sets
-// the conditions Retention and RetentionPolicy.
+// the conditions Retention, RetentionPolicy and RetentionExceptions.
 func updateStatus(
 	plan *backupsv1alpha1.Plan, s Observed, rc *reconcileContext, decision Decision, _ status.Conditions,
 ) {
@@ -88,6 +91,7 @@ func updateStatus(
 	}
 	setRetentionCondition(conditions, decision)
 	setPolicyCondition(conditions, s)
+	setExceptionsCondition(conditions, s)
 }
 
 func setUnmanagedCondition(conditions status.Conditions, counts unmanagedCounts) {
@@ -123,6 +127,17 @@ func setPolicyCondition(conditions status.Conditions, s Observed) {
 	conditions.SetAt(s.EffectiveFrom, conditionType, metav1.ConditionTrue, reason, s.announcement())
 }
 
+// setExceptionsCondition stores the digest of the exceptions with which the policy was announced.
+func setExceptionsCondition(conditions status.Conditions, s Observed) {
+	const conditionType = backupsv1alpha1.ConditionRetentionExceptions
+	if s.Policy == "" || s.Exceptions == "" {
+		meta.RemoveStatusCondition(conditions.List, conditionType)
+		return
+	}
+	conditions.Set(conditionType, metav1.ConditionTrue, s.Exceptions,
+		"other settings keep Backups from the rules; after an edit of those, nothing is deleted for an hour")
+}
+
 // emitEvent reports expired Backups and an invalid policy in an event, if the Plan's status has changed.
 func (r *Reconciler) emitEvent(plan, _ *backupsv1alpha1.Plan, _ *reconcileContext, decision Decision, changed bool) {
 	if decision.Err != nil {
@@ -141,8 +156,8 @@ func (r *Reconciler) emitEvent(plan, _ *backupsv1alpha1.Plan, _ *reconcileContex
 	}
 }
 
-// SetupWithManager watches Plans, BackupClasses, RestoreJobs, EtcdClusters and the metadata of Backups. It also starts
-// the census.
+// SetupWithManager watches Plans, BackupClasses, BackupMirrors, RestoreJobs, EtcdClusters and the metadata of Backups
+// and namespaces. It also starts the census.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	specChanged := predicate.GenerationChangedPredicate{}
 	edited := predicate.Or(specChanged, predicate.AnnotationChangedPredicate{})
@@ -152,6 +167,11 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		For(&backupsv1alpha1.Plan{}, builder.WithPredicates(edited)).
 		Watches(&backupsv1alpha1.BackupClass{}, allPlans, builder.WithPredicates(specChanged))
 	scopeWatcher{requests: r.plansOfNamespace}.addTo(b)
+	if r.Mirrors {
+		b.Watches(&mirrorv1alpha1.BackupMirror{}, allPlans, builder.WithPredicates(specChanged))
+		b.WatchesMetadata(&corev1.Namespace{}, handler.EnqueueRequestsFromMapFunc(r.plansInNamespaceObject),
+			builder.WithPredicates(predicate.LabelChangedPredicate{}))
+	}
 	if err := ratelimit.Complete(b, controller.Options{}, r, r.Wrap); err != nil {
 		return err
 	}
@@ -166,4 +186,9 @@ func (r *Reconciler) allPlans(ctx context.Context, _ client.Object) []reconcile.
 // plansOfNamespace returns a request for each Plan in an object's namespace.
 func (r *Reconciler) plansOfNamespace(ctx context.Context, object client.Object) []reconcile.Request {
 	return enqueue.All(ctx, r, &backupsv1alpha1.PlanList{}, client.InNamespace(object.GetNamespace()))
+}
+
+// plansInNamespaceObject returns a request for each Plan in a Namespace.
+func (r *Reconciler) plansInNamespaceObject(ctx context.Context, namespace client.Object) []reconcile.Request {
+	return enqueue.All(ctx, r, &backupsv1alpha1.PlanList{}, client.InNamespace(namespace.GetName()))
 }

@@ -26,6 +26,8 @@ type Observed struct {
 	ClusterGone bool
 	// Reported is the current message of the Retention condition.
 	Reported string
+	// Exceptions is the digest of the settings that keep Backups from the policy. It is empty if there are none.
+	Exceptions string
 	// EffectiveFrom is when the policy takes effect.
 	EffectiveFrom time.Time
 	// Expired has the names of the expired Backups, oldest first.

@@ -89,7 +89,7 @@ func TestAnEmptyClusterDisplacesNoBackupOfAnEarlierLineage(t *testing.T) {
 	s.annotate(backupsv1alpha1.AnnotationReleaseLineages, "true")
 	require.Equal(t, []string{"empty"}, s.converge())
 	s.annotate(backupsv1alpha1.AnnotationReleaseLineages, "other, "+strings.ToUpper(lineage.Short(earlier)))
-	require.Equal(t, []string{"b0", "empty"}, s.converge())
+	require.Equal(t, []string{"b0", "empty"}, s.enforce())
 	require.Empty(t, s.unmanaged())
 }
 
@@ -103,7 +103,7 @@ func TestARestoredClusterContinuesItsLineage(t *testing.T) {
 	s.replaceCluster(restored(data))
 	require.Equal(t, []string{"b1"}, s.enforce())
 	s.annotate(backupsv1alpha1.AnnotationReleaseLineages, empty)
-	require.Equal(t, []string{"b1"}, s.converge(), "a released lineage does not displace the current one")
+	require.Equal(t, []string{"b1"}, s.enforce(), "a released lineage does not displace the current one")
 	s.run("after", s.now)
 	require.Equal(t, []string{"b0", "b1", "empty"}, s.converge())
 }
@@ -155,7 +155,7 @@ func TestNoRuleDeletesAnImportedBackupUntilItIsAdopted(t *testing.T) {
 	adopted := s.get("older")
 	delete(adopted.Labels, backupsv1alpha1.LabelImported)
 	require.NoError(t, s.Update(t.Context(), adopted))
-	require.Equal(t, []string{"older"}, s.converge())
+	require.Equal(t, []string{"older"}, s.enforce())
 }
 
 func TestOnlyScheduledRunsCountAgainstAPlan(t *testing.T) {

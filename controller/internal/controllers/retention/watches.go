@@ -2,6 +2,7 @@ package retention
 
 import (
 	"context"
+	"maps"
 	"time"
 
 	"k8s.io/client-go/util/workqueue"
@@ -78,12 +79,11 @@ func backupProtectionChanged(before, after client.Object) bool {
 	return !offsite.HoldUntil(before).Equal(offsite.HoldUntil(after))
 }
 
-// planScopeChanged reports whether a Plan's spec, or the list of lineages that the Plan releases, has changed.
+// planScopeChanged reports whether a Plan's spec or annotations have changed. Released lineages and the settings of the
+// change log affect the other Plans too.
 func planScopeChanged(before, after client.Object) bool {
-	const released = backupsv1alpha1.AnnotationReleaseLineages
 	specChanged := before.GetGeneration() != after.GetGeneration()
-	releasedChanged := before.GetAnnotations()[released] != after.GetAnnotations()[released]
-	return specChanged || releasedChanged
+	return specChanged || !maps.Equal(before.GetAnnotations(), after.GetAnnotations())
 }
 
 func restoreProgressChanged(before, after client.Object) bool {

@@ -1,0 +1,49 @@
+package backupmirror
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+)
+
+// announceRetention returns when a mirror's retention takes effect, and saves that time in the status. The notice
+// period starts when the settings that decide which copies are deleted are first seen. The time is zero if the mirror
+// deletes nothing.
+func (r *Reconciler) announceRetention(
+	ctx context.Context, m *mirrorv1alpha1.BackupMirror, settings offsite.Settings,
+) (effectiveFrom time.Time, err error) {
+	const conditionType = mirrorv1alpha1.ConditionRetentionPolicy
+	announced := status.Find(m.Status.Conditions, conditionType)
+
+	if deletesNothing := settings.ReadOnly || settings.Retention.MaxAge == 0; deletesNothing {
+		if announced.Reason == "" {
+			return time.Time{}, nil
+		}
+		return time.Time{}, r.updateStatus(ctx, m, func(_ *mirrorv1alpha1.BackupMirrorStatus, c status.Conditions) {
+			meta.RemoveStatusCondition(c.List, conditionType)
+		})
+	}
+
+	digest := expiry.Digest([]string{
+		"maxAge " + settings.Retention.MaxAge.String(),
+		"lock " + settings.Retention.Lock.String(),
+		"destination " + settings.Destination.String(),
+	})
+	afterNotice := r.RetentionNow().Add(expiry.NoticePeriod).Truncate(time.Second)
+	if announced.Reason == digest && !announced.LastTransitionTime.After(afterNotice) {
+		return announced.LastTransitionTime.Time, nil
+	}
+
+	message := fmt.Sprintf("maxAge=%s from %s", maxAgeOf(m), afterNotice.UTC().Format(time.RFC3339))
+	return afterNotice, r.updateStatus(ctx, m, func(_ *mirrorv1alpha1.BackupMirrorStatus, c status.Conditions) {
+		c.SetAt(afterNotice, conditionType, metav1.ConditionTrue, digest, message)
+	})
+}

@@ -1,0 +1,156 @@
+package retention
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+)
+
+// +kubebuilder:rbac:groups=mirror.cozy-etcd.io,resources=backupmirrors,verbs=get;list;watch
+// +kubebuilder:rbac:groups="",resources=namespaces,verbs=get;list;watch
+
+// observeExceptions starts the notice period again if an exception has changed. An exception is a setting that keeps
+// Backups from the rules, so editing or removing it can delete as much as a new rule can. A new setting of that kind
+// belongs in this file.
+//
+// It must run after the Backups were read. Other controllers apply these settings to the Backups, from the same cache.
+// In this order, a reconcile that sees a Backup without its protection also sees the edit that has ended it.
+func (rc *reconcileContext) observeExceptions(ctx context.Context, s *Observed, backups []backupInfo) error {
+	ofLogs, err := rc.changeLogExceptions(ctx)
+	if err != nil {
+		return err
+	}
+	ofMirrors, err := rc.mirrorExceptions(ctx)
+	if err != nil {
+		return err
+	}
+
+	exceptions := slices.Concat(ofLogs, ofMirrors)
+	if s.DryRun {
+		exceptions = append(exceptions, "dryRun")
+	}
+	for _, backup := range backups {
+		if backup.keptUntilEdited {
+			exceptions = append(exceptions, "Backup "+backup.Name)
+		}
+	}
+	s.Exceptions = expiry.Digest(exceptions)
+
+	// If there was no exception before, none can have ended.
+	previous := status.Find(rc.plan.Status.Conditions, backupsv1alpha1.ConditionRetentionExceptions).Reason
+	if previous != "" && previous != s.Exceptions {
+		s.EffectiveFrom = s.Now.Add(expiry.NoticePeriod)
+	}
+	return nil
+}
+
+// changeLogExceptions describes changeLog.retention of each Plan of the application.
+func (rc *reconcileContext) changeLogExceptions(ctx context.Context) ([]string, error) {
+	var plans backupsv1alpha1.PlanList
+	if err := rc.List(ctx, &plans, client.InNamespace(rc.plan.Namespace)); err != nil {
+		return nil, fmt.Errorf("list Plans: %w", err)
+	}
+
+	var exceptions []string
+	for i := range plans.Items {
+		plan := &plans.Items[i]
+		ref := plan.Spec.ApplicationRef
+		sameApplication := backupstrategy.IsEtcdApplication(ref) && ref.Name == rc.plan.Spec.ApplicationRef.Name
+		if !sameApplication || !plan.DeletionTimestamp.IsZero() {
+			continue
+		}
+
+		class, err := rc.readClass(ctx, plan)
+		if err != nil {
+			return nil, err
+		}
+		if setting := describeLogRetention(plan, class); setting != "" {
+			exceptions = append(exceptions, "Plan "+plan.Name+" "+setting)
+		}
+	}
+	return exceptions, nil
+}
+
+// describeLogRetention returns the changeLog.retention of a Plan, or "" if it has none. Invalid settings count too,
+// because all bases stay protected for as long as they last.
+func describeLogRetention(plan *backupsv1alpha1.Plan, class *backupsv1alpha1.BackupClass) string {
+	entry, classErr := backupstrategy.Resolve(class, plan.Spec.ApplicationRef)
+	changeLog, logErr := backupstrategy.ParseChangeLog(entry.Parameters, plan.Annotations)
+	_, rulesErr := backupstrategy.ParseRetention(entry.Parameters, plan.Annotations)
+
+	var parts []string
+	if changeLog.Enabled && changeLog.Retention > 0 {
+		parts = append(parts, changeLog.Retention.String())
+	}
+	if errors.Join(classErr, logErr, rulesErr) != nil {
+		parts = append(parts, "invalid")
+	}
+
+	// Only the change log's controller knows whether the destination is valid.
+	reported := status.Find(plan.Status.Conditions, backupsv1alpha1.ConditionChangeLog)
+	if reported.Reason == backupsv1alpha1.ReasonChangeLogInvalid {
+		parts = append(parts, reported.Reason)
+	}
+	return strings.Join(parts, " ")
+}
+
+// mirrorExceptions describes the settings by which BackupMirrors make the namespace's Backups wait for their copies.
+func (rc *reconcileContext) mirrorExceptions(ctx context.Context) ([]string, error) {
+	if !rc.Mirrors {
+		return nil, nil
+	}
+	var mirrors mirrorv1alpha1.BackupMirrorList
+	if err := rc.List(ctx, &mirrors); err != nil {
+		return nil, fmt.Errorf("list BackupMirrors: %w", err)
+	}
+	if len(mirrors.Items) == 0 {
+		return nil, nil
+	}
+
+	namespace := apis.Metadata(corev1.SchemeGroupVersion.WithKind("Namespace"))
+	if err := rc.Get(ctx, client.ObjectKey{Name: rc.plan.Namespace}, namespace); err != nil {
+		return nil, fmt.Errorf("read Namespace %q: %w", rc.plan.Namespace, err)
+	}
+
+	var exceptions []string
+	for i := range mirrors.Items {
+		m := &mirrors.Items[i]
+		if setting := describeMirrorWait(m, namespace.Labels); setting != "" {
+			exceptions = append(exceptions, "BackupMirror "+m.Name+" "+setting)
+		}
+	}
+	return exceptions, nil
+}
+
+// describeMirrorWait returns the settings that decide which Backups wait for a mirror, and for how long. It returns ""
+// if the mirror does not select the namespace.
+func describeMirrorWait(m *mirrorv1alpha1.BackupMirror, namespace labels.Set) string {
+	selection, err := offsite.SelectionOf(m)
+	if err != nil {
+		return "invalid"
+	}
+	if !selection.Namespaces.Matches(namespace) {
+		return ""
+	}
+
+	// A Backup that is older than the mirror's maxAge does not wait for a copy.
+	var maxAge mirrorv1alpha1.Duration
+	if m.Spec.Retention != nil {
+		maxAge = m.Spec.Retention.MaxAge
+	}
+	return fmt.Sprintf("%q %s %s", selection.Classes, selection.PrimaryRetentionWait, maxAge)
+}
