@@ -34,7 +34,7 @@ const (
 
 // diskRisk says why the restore could lose the disk of one volume.
 type diskRisk struct {
-	volume string
+	volume *comparedKey
 	// problem continues a sentence that has named the volume.
 	problem string
 	remedy  string
@@ -62,12 +62,12 @@ func (insp *inspection) checkDisks(scope diskScope) *checkpoint.Refusal {
 		reason = backupsv1alpha1.ReasonSelectionUnchecked
 	}
 	refusal := refuse(reason, "the disk of PersistentVolume %s could be lost: %s. %s",
-		printable(first.volume), first.problem, remedy)
+		printable(first.volume.name), first.problem, remedy)
 
 	var others []string
 	for _, risk := range risks {
-		if risk.volume != first.volume {
-			others = append(others, risk.volume)
+		if risk.volume.name != first.volume.name {
+			others = append(others, risk.volume.name)
 		}
 	}
 	if len(others) > 0 {
@@ -106,7 +106,7 @@ func (insp *inspection) isInScope(risk *diskRisk, scope diskScope) bool {
 	if scope == allDisks {
 		return true
 	}
-	return !risk.uncertain && insp.hasLastingDisk(insp.objects[volumes][risk.volume])
+	return !risk.uncertain && insp.hasLastingDisk(risk.volume)
 }
 
 // hasLastingDisk reports whether a volume exists now, and Kubernetes is not about to destroy its disk.
@@ -176,7 +176,7 @@ func (insp *inspection) volumeRisk(volume *comparedKey) *diskRisk {
 	unreadable := live.unreadable() || result.unreadable()
 	if volume.written && unreadable {
 		return &diskRisk{
-			volume:    volume.name,
+			volume:    volume,
 			problem:   "the restore writes this volume, which is encrypted at rest or unreadable",
 			remedy:    "List other types in spec.options.onlyResources, or restore the whole control plane",
 			uncertain: true,
@@ -186,7 +186,7 @@ func (insp *inspection) volumeRisk(volume *comparedKey) *diskRisk {
 	removesBoundVolume := volume.mayRemoveLiveObject() && live.claimUID != ""
 	if removesBoundVolume && !insp.whole {
 		return &diskRisk{
-			volume:  volume.name,
+			volume:  volume,
 			problem: "the restore deletes this volume, which is newer than the snapshot and names the disk",
 			remedy:  "Set spec.options.addOnly, or delete the volume yourself first",
 		}
@@ -210,7 +210,7 @@ func (insp *inspection) volumeRisk(volume *comparedKey) *diskRisk {
 // reclaimRisk describes a volume that is released after the restore, and whose reclaim policy then destroys its disk.
 func reclaimRisk(volume *comparedKey, problem string, uncertain bool) *diskRisk {
 	return &diskRisk{
-		volume:    volume.name,
+		volume:    volume,
 		problem:   fmt.Sprintf("its reclaim policy is %s, and %s", volume.on[after].reclaimPolicy, problem),
 		remedy:    retainRemedy,
 		uncertain: uncertain,
@@ -303,7 +303,7 @@ func (insp *inspection) volumeOf(claim *object, opaqueVolume *comparedKey) *comp
 // opaqueVolumeRisk describes an unreadable volume whose claim the restore may delete.
 func opaqueVolumeRisk(volume, claim *comparedKey) *diskRisk {
 	return &diskRisk{
-		volume: volume.name,
+		volume: volume,
 		problem: "it is encrypted at rest or unreadable, and the restore may delete its claim " +
 			printable(claim.path()),
 		remedy: "Set spec.options.addOnly, list other types in spec.options.onlyResources, " +

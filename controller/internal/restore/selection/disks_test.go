@@ -85,3 +85,17 @@ func TestARestoreThatCouldLoseADiskIsRefused(t *testing.T) {
 		})
 	}
 }
+
+func TestAVolumeWhoseKeyHasAnExtraSegmentIsChecked(t *testing.T) {
+	misplaced := func(s stored) stored {
+		s.key = volumes + "/x/pv"
+		return s
+	}
+	data := claim("shop/data", "pv")
+	then := encode(t, false, objects{data.terminating(), misplaced(volume("pv", "data", "Delete", "Bound"))})
+	now := encode(t, false, objects{data, misplaced(volume("pv", "data", "Retain", "Bound"))})
+
+	found, err := InspectReplace(prefix, then.Range(nil, nil), now.Range(nil, nil))
+	require.NoError(t, err)
+	require.Regexp(t, "^VolumeAtRisk: the disk of PersistentVolume pv ", refusalOf(found))
+}
