@@ -17,6 +17,7 @@ annotations: [
 ]
 options: [
   addOnly, allowOtherMinor, allowUnknownEncryptionKeys, allowVolumeDeletion, controlPlane, controlPlaneUID, dryRun, fromPrefix,
-  includeControlPlanes, keepOldVolumes, method, onlyNamespaces, onlyResources, pauseControlPlane, prefix, recoveryRevision,
-  recoveryTime, restartConsumers, restoreTimeoutSeconds, safetySnapshot, storageClassName, storageSize, tls, undelete, unwritten
+  includeControlPlanes, keepOldVolumes, method, onlyNamespaces, onlyResources, partOfDeletion, pauseControlPlane, prefix,
+  recoveryRevision, recoveryTime, restartConsumers, restoreTimeoutSeconds, safetySnapshot, storageClassName, storageSize, tls,
+  undelete, unwritten
 ]

@@ -3,6 +3,8 @@ package liverestore
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -78,6 +80,8 @@ type site struct {
 	name         string
 	controlPlane *controlPlane
 	user         operator
+	// expected are the objects that must exist after the recovery, as awaitSettled returns them.
+	expected map[string]any
 }
 
 func (s site) expand(text string) string { return strings.ReplaceAll(text, "NAME", s.name) }
@@ -127,7 +131,14 @@ func (s site) awaitGone(m manifest) {
 	eventually(s.t, s.url(m)+" is gone", func() bool { return apierrors.IsNotFound(s.get(m)) })
 }
 
-// deleteAndWait sends all requests before it waits, as kubectl delete does.
+// createAndExpect creates an object in the middle of an accident. It has to return like those from before.
+func (s site) createAndExpect(m manifest) {
+	s.create(m)
+	maps.Copy(s.expected, s.awaitSettled())
+}
+
+// deleteAndWait deletes in the background, and sends all requests before it waits. Those are the defaults of kubectl
+// delete, and Flux prunes in the same way.
 func (s site) deleteAndWait(all ...manifest) {
 	for _, m := range all {
 		s.delete(m, metav1.DeletePropagationBackground)
@@ -138,6 +149,32 @@ func (s site) deleteAndWait(all ...manifest) {
 }
 
 func (s site) deleteNamespace() { s.deleteAndWait(namespace) }
+
+// deleteDirectory is a fake kubectl delete -f DIR, for files with one object each. kubectl goes through the files in
+// the lexical order of their names, and does not sort the objects by their kinds.
+func (s site) deleteDirectory(files map[string]manifest) {
+	var ordered []manifest
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		ordered = append(ordered, files[name])
+	}
+	s.deleteAndWait(ordered...)
+}
+
+// fluxApplyOrder has the resources that Flux applies first, in its order. All others follow, such as claims.
+var fluxApplyOrder = []string{"crds", "namespaces", "clusterroles", "configmaps", "secrets", "services", "deployments"}
+
+// prune is a fake garbage collection of a Flux Kustomization. Flux deletes in the reverse of the order in which it
+// applies, so a Namespace is deleted after its contents.
+func (s site) prune(all ...manifest) {
+	rank := func(m manifest) int {
+		if i := slices.Index(fluxApplyOrder, m.resource); i >= 0 {
+			return i
+		}
+		return len(fluxApplyOrder)
+	}
+	slices.SortStableFunc(all, func(a, b manifest) int { return rank(b) - rank(a) })
+	s.deleteAndWait(all...)
+}
 
 // deleteAll is kubectl delete --all.
 func (s site) deleteAll(resources ...string) {

@@ -79,9 +79,52 @@ var accidents = []accident{
 		name:    "directory",
 		objects: []manifest{clusterRole, definition, customObject, settings, deployment},
 		happen: func(s site) {
-			s.deleteAndWait(clusterRole, definition, settings, deployment, namespace)
+			s.deleteDirectory(map[string]manifest{
+				"clusterrole.yaml": clusterRole,
+				"configmap.yaml":   settings,
+				"crd.yaml":         definition,
+				"deployment.yaml":  deployment,
+				"namespace.yaml":   namespace,
+				"widget.yaml":      customObject,
+			})
 		},
 		undelete: "ns/NAME", says: "--add-only", first: incomplete,
+	},
+	{
+		name:    "numbered-directory",
+		objects: []manifest{clusterRole, definition, customObject, settings, deployment},
+		happen: func(s site) {
+			s.deleteDirectory(map[string]manifest{
+				"1-namespace.yaml":   namespace,
+				"2-crd.yaml":         definition,
+				"3-clusterrole.yaml": clusterRole,
+				"4-configmap.yaml":   settings,
+				"5-deployment.yaml":  deployment,
+				"6-widget.yaml":      customObject,
+			})
+		},
+		undelete: "ns/NAME", says: "--add-only", first: declined,
+	},
+	{
+		name:    "delete-create-and-namespace",
+		objects: []manifest{settings},
+		happen: func(s site) {
+			s.deleteAndWait(settings)
+			s.createAndExpect(password)
+			s.deleteNamespace()
+		},
+		undelete: "ns/NAME", says: "an earlier deletion took configmaps NAME/settings", first: incomplete, byChild: true,
+	},
+	{
+		name:    "all-in-recreated",
+		objects: []manifest{password, service},
+		prepare: func(s site) {
+			s.prune(namespace, password, service)
+			s.create(namespace, newPassword, service, deployment)
+			s.awaitDefaults()
+		},
+		happen:   func(s site) { s.deleteAll("pods", "services", "deployments", "replicasets") },
+		undelete: "ns/NAME", says: "To undo the later deletion", first: declined,
 	},
 	{
 		name:    "all",
@@ -126,14 +169,14 @@ var accidents = []accident{
 	{
 		name:     "prune",
 		objects:  []manifest{settings, password, service},
-		happen:   func(s site) { s.deleteAndWait(service, settings, password, namespace) },
+		happen:   func(s site) { s.prune(namespace, settings, password, service) },
 		undelete: "ns/NAME", says: "also took", first: declined,
 	},
 	{
 		name:    "prune-and-recreate",
 		objects: []manifest{password, retainedVolume, dataClaim},
 		happen: func(s site) {
-			s.deleteAndWait(dataClaim, password, namespace)
+			s.prune(namespace, password, dataClaim)
 			s.create(namespace, newPassword, newClaim)
 			s.awaitDefaults()
 		},
@@ -166,10 +209,14 @@ func (o operator) recover(t *testing.T, a accident) {
 	commands := printedCommand.FindAllStringSubmatch(output, -1)
 	if a.first == suffices {
 		require.Empty(t, commands)
+		require.Contains(t, output, "is back")
 		return
 	}
+	require.NotContains(t, output, "is back")
 	require.Len(t, commands, 1)
-	require.NotRegexp(t, printedCommand, o.plugin(0, o.confirmation, strings.ReplaceAll(commands[0][1], "'", "")))
+	output = o.plugin(0, o.confirmation, strings.ReplaceAll(commands[0][1], "'", ""))
+	require.NotRegexp(t, printedCommand, output)
+	require.NotContains(t, output, "only partly back")
 }
 
 // requireLaterDeletionIsChosen deletes an object in a namespace that was undeleted. The deletion of the namespace no longer counts.
@@ -213,10 +260,10 @@ func TestThePrintedCommandsUndoOrdinaryAccidents(t *testing.T) {
 			if a.prepare != nil {
 				a.prepare(s)
 			}
-			before := s.awaitSettled()
+			s.expected = s.awaitSettled()
 			a.happen(s)
 			user.recover(t, a)
-			require.Equal(t, before, s.awaitSettled())
+			require.Equal(t, s.expected, s.awaitSettled())
 			if a.check != nil {
 				a.check(s)
 			}

@@ -145,7 +145,6 @@ func (s *session) printRestoreRemarks(job *backupsv1alpha1.RestoreJob) {
 			terminal.Yellow("warning:"), restarted.Message)
 	}
 
-	// Only the dry run has searched the change log, so the job's own message may not say that a part is missing.
 	if len(s.nextSteps) > 0 {
 		s.say("%s what was deleted is only partly back. Follow the steps above for the rest.\n",
 			terminal.Yellow("warning:"))

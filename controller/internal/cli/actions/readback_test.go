@@ -34,7 +34,6 @@ func TestObjectsThatDidNotStayAreTheLastLineOfARestore(t *testing.T) {
 	}
 }
 
-// The restore of a confirmed revision does not search the change log, so only its dry run knows what else the deletion took.
 func TestTheLastLineOfAnUndeleteSaysThatStepsRemain(t *testing.T) {
 	var stdout strings.Builder
 	s := session{
@@ -44,7 +43,7 @@ func TestTheLastLineOfAnUndeleteSaysThatStepsRemain(t *testing.T) {
 	}
 	job := &backupsv1alpha1.RestoreJob{ObjectMeta: named("r")}
 	job.Status.Phase = backupsv1alpha1.RestoreJobSucceeded
-	job.Status.Message = "namespaces/shop is back"
+	job.Status.Message = "namespaces/shop is only partly back"
 	s.printSuccess(t.Context(), job)
-	require.Regexp(t, `only partly back[^\n]*\n$`, stdout.String())
+	require.Regexp(t, `only partly back. Follow the steps[^\n]*\n$`, stdout.String())
 }

@@ -173,7 +173,7 @@ func (r *restoration) printDryRun(ctx context.Context) error {
 	if dryRunErr != nil {
 		return dryRunErr
 	}
-	r.printSteps(titleInPlace, r.suggestions(findings, inPlaceOfUndelete))
+	r.printSuggestionsBeforeUndelete(findings)
 	return nil
 }
 
@@ -209,7 +209,7 @@ func (r *restoration) confirmAndStart(ctx context.Context) error {
 	r.printConsequences(findings)
 	// The suggestions come now if the user can still decline, or if the command will not be there when the job ends.
 	if !r.yes || !r.wait {
-		r.printSteps(titleInPlace, r.suggestions(findings, inPlaceOfUndelete))
+		r.printSuggestionsBeforeUndelete(findings)
 	}
 	if !r.yes {
 		if err := r.confirm(ctx, "the cluster's name", r.clusterName()); err != nil {

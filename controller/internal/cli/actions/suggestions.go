@@ -27,6 +27,7 @@ var inheritedOptions = []string{
 // The headings above the suggested commands, before and after the undelete has run.
 const (
 	titleInPlace    = "This undelete does not bring back the whole deletion. In its place, or afterwards:"
+	titleNotInPlace = "This undelete does not bring back the whole deletion. Let it run, and then:"
 	titleAfterwards = "The undelete does not cover the whole deletion. Next:"
 )
 
@@ -74,6 +75,20 @@ func (r *restoration) suggestions(findings *report.Report, when suggestionTime) 
 	return steps
 }
 
+// printSuggestionsBeforeUndelete prints the suggestions of an undelete that has not run yet. findings may be nil.
+func (r *restoration) printSuggestionsBeforeUndelete(findings *report.Report) {
+	steps := r.suggestions(findings, inPlaceOfUndelete)
+	if len(steps) == 0 {
+		return
+	}
+
+	title := titleInPlace
+	if findings.Scope.Suggestions[0].Afterwards {
+		title = titleNotInPlace
+	}
+	r.printSteps(title, steps)
+}
+
 // printSteps prints steps under a title to stderr. Without steps, it prints nothing.
 func (s *session) printSteps(title string, steps []hint.Step) {
 	if len(steps) == 0 {
@@ -94,7 +109,8 @@ func (r *restoration) suggestedArgs(
 	options := r.suggestedOptions(suggestion)
 	object := suggestion.Selection.Undelete
 	undeletesNamespace := object.Type == "namespaces"
-	if undeletesNamespace && when == afterUndelete {
+	namespaceExists := when == afterUndelete || suggestion.Afterwards
+	if undeletesNamespace && namespaceExists {
 		options[restoreflags.PauseControlPlane] = true
 	}
 

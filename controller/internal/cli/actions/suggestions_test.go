@@ -35,6 +35,10 @@ func TestASuggestedCommandNamesTheSameControlPlane(t *testing.T) {
 			want: "undelete namespaces/shop --to=2026-11-19T12:00:00Z --control-plane=prod --pause-control-plane --etcd=etcd",
 		},
 		{
+			suggestion: checkpoint.Suggestion{Selection: shop, Moment: noon, Afterwards: true},
+			want:       "undelete namespaces/shop --to=2026-11-19T12:00:00Z --control-plane=prod --pause-control-plane --etcd=etcd",
+		},
+		{
 			suggestion: checkpoint.Suggestion{Selection: shop, Moment: revision},
 			want:       "restore found --undelete=namespaces/shop --to-revision=7" + target,
 		},

@@ -147,6 +147,11 @@ func (r *restoration) pinTarget(ctx context.Context, findings *report.Report) er
 		r.jobOptions[restoreflags.RecoveryRevision] = strconv.FormatInt(r.target.Revision, 10)
 	}
 
+	// The pinned job does not search the change log, so it cannot see what else the deletion took.
+	if r.undeletes() && isLiveRestore(findings) && findings.Scope.Incomplete {
+		r.jobOptions[restoreflags.PartOfDeletion] = true
+	}
+
 	// The search for a deletion may have ended at an older Backup than it started from.
 	if r.undeletes() && !r.delegated() {
 		return r.selectBackup(ctx, kinds.Ref{Kind: kinds.Backup, Name: findings.Backup})

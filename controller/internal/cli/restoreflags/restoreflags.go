@@ -34,6 +34,7 @@ const (
 	OnlyResources        = "onlyResources"
 	AddOnly              = "addOnly"
 	Undelete             = "undelete"
+	PartOfDeletion       = "partOfDeletion"
 	RecoveryTime         = "recoveryTime"
 	RecoveryRevision     = "recoveryRevision"
 )
@@ -106,6 +107,10 @@ var options = []option{
 		name: Undelete, flag: "undelete", value: textValue,
 		usage: "Do what the command undelete does for this `TYPE/[NAMESPACE/]NAME`, " +
 			"and search from the Backup backwards",
+	},
+	{
+		name: PartOfDeletion, flag: "part-of-deletion", value: offByDefault,
+		usage: "Report that the undelete brings back only a part of a deletion",
 	},
 	{
 		name: "method", flag: "method", value: textValue,

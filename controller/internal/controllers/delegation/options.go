@@ -33,6 +33,7 @@ var allowedOptions = []string{
 	"dryRun",
 	"onlyNamespaces",
 	"onlyResources",
+	"partOfDeletion",
 	"pauseControlPlane",
 	"recoveryRevision",
 	"recoveryTime",

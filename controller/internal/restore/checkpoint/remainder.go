@@ -67,7 +67,8 @@ type Remainder struct {
 	Before Moment `json:"before,omitzero"`
 	// Extent covers the deleted objects.
 	Extent Extent `json:"extent,omitzero"`
-	// Incomplete is true if a warning names objects of the snapshot that do not return.
+	// Incomplete is true if a warning names objects of the snapshot that do not return or lack their CRD, or says
+	// that a part of the deletion could not be read from the change log.
 	Incomplete bool `json:"incomplete,omitempty"`
 	// Missing is true if some deleted objects stay absent, and a wider selection would create them.
 	Missing bool `json:"missing,omitempty"`
@@ -77,12 +78,29 @@ type Remainder struct {
 	Releases Extent `json:"releases,omitzero"`
 	// Terminating are the first few objects that are left out because their own deletion had begun.
 	Terminating []Object `json:"terminating,omitempty"`
+	// Earlier are the steps just before the deletion whose objects the moment Before lacks, newest first.
+	Earlier []EarlierSteps `json:"earlier,omitempty"`
+	// OfLaterDeletion is true if the undelete restores a Namespace that was recreated, and objects in the new Namespace
+	// were deleted too. The other fields then describe that later deletion.
+	OfLaterDeletion bool `json:"ofLaterDeletion,omitempty"`
+}
+
+// EarlierSteps have deleted objects of one namespace that all existed at the same moment.
+type EarlierSteps struct {
+	Namespace string `json:"namespace"`
+	// Before is the moment before the first of these steps.
+	Before Moment `json:"before"`
+}
+
+// isEmpty reports whether nothing remains.
+func (r Remainder) isEmpty() bool {
+	hasObjects := r.Incomplete || r.Missing || r.Replaced
+	staysUninstalled := len(r.Releases.Namespaces) > 0
+	return !hasObjects && !staysUninstalled && len(r.Earlier) == 0
 }
 
 // LeavesRemainder reports whether an undelete is known not to bring back all of its deletion.
 func (cp *Checkpoint) LeavesRemainder() bool {
 	warnedAboutObjects := cp.Findings != nil && cp.Findings.Remainder.Incomplete
-	staysUninstalled := len(cp.Remainder.Releases.Namespaces) > 0
-	logShowsMoreObjects := cp.Remainder.Missing || cp.Remainder.Replaced
-	return warnedAboutObjects || staysUninstalled || logShowsMoreObjects
+	return warnedAboutObjects || !cp.Remainder.isEmpty() || cp.PartOfDeletion
 }

@@ -13,6 +13,8 @@ type Suggestion struct {
 	// itself an undelete, it then searches for its own moment.
 	Moment
 	Selection Selection `json:"selection"`
+	// Afterwards is true if the restore only adds to the undelete, and so cannot run in its place.
+	Afterwards bool `json:"afterwards,omitempty"`
 }
 
 // Options encodes the suggestion as the spec.options of a RestoreJob, without the control plane.
@@ -28,6 +30,8 @@ func (s Suggestion) Options() string {
 
 const (
 	purposeWhole    = "To bring back everything that this deletion took"
+	purposeLater    = "To undo the later deletion instead, in the namespace that exists now"
+	purposeEarlier  = "To bring back the objects that were deleted shortly before"
 	purposeReplaced = "To put the deleted objects in place of those that have their names now. " +
 		"This also reverts all later changes in the namespace and deletes its newer objects, " +
 		"so first set the volumes of new claims to Retain"
@@ -45,10 +49,17 @@ func (cp *Checkpoint) Suggestions() []Suggestion {
 	inSnapshot := cp.Findings.Remainder
 	moment := cmp.Or(inLog.Before, cp.restoredMoment())
 
+	purposeMissing := purposeWhole
+	if inLog.OfLaterDeletion {
+		// The snapshot has the earlier namespace. Its state must not be offered as a replacement for the current one.
+		inSnapshot = Remainder{}
+		purposeMissing = purposeLater
+	}
+
 	var suggestions []Suggestion
 	if inLog.Missing || inSnapshot.Missing {
-		selection := selectMissing(cp.deletionExtent())
-		suggestions = append(suggestions, Suggestion{Purpose: purposeWhole, Moment: moment, Selection: selection})
+		selection := selectMissing(cp.deletionExtent(inSnapshot))
+		suggestions = append(suggestions, Suggestion{Purpose: purposeMissing, Moment: moment, Selection: selection})
 	}
 
 	switch {
@@ -56,15 +67,35 @@ func (cp *Checkpoint) Suggestions() []Suggestion {
 		selection := Selection{OnlyNamespaces: []string{cp.Undelete.Name}}
 		suggestions = append(suggestions, Suggestion{Purpose: purposeReplaced, Moment: moment, Selection: selection})
 	case len(inLog.Releases.Namespaces) > 0:
-		selection := Selection{OnlyNamespaces: inLog.Releases.Namespaces, OnlyResources: inLog.Releases.Resources}
-		suggestions = append(suggestions, Suggestion{Purpose: purposeReleases, Moment: moment, Selection: selection})
+		suggestions = append(suggestions, Suggestion{
+			Purpose:    purposeReleases,
+			Moment:     moment,
+			Selection:  Selection{OnlyNamespaces: inLog.Releases.Namespaces, OnlyResources: inLog.Releases.Resources},
+			Afterwards: true,
+		})
 	}
 
+	// These follow the restores that overwrite, which would delete their objects again.
+	for _, earlier := range inLog.Earlier {
+		suggestions = append(suggestions, Suggestion{
+			Purpose:    purposeEarlier,
+			Moment:     earlier.Before,
+			Selection:  undeleteNamespace(earlier.Namespace),
+			Afterwards: true,
+		})
+	}
 	for _, object := range inSnapshot.Terminating {
-		purpose := "To bring back " + object.String() + " from before its own deletion"
-		suggestions = append(suggestions, Suggestion{Purpose: purpose, Selection: Selection{Undelete: object}})
+		suggestions = append(suggestions, Suggestion{
+			Purpose:    "To bring back " + object.String() + " from before its own deletion",
+			Selection:  Selection{Undelete: object},
+			Afterwards: true,
+		})
 	}
 	return suggestions
+}
+
+func undeleteNamespace(name string) Selection {
+	return Selection{Undelete: Object{Type: "namespaces", Name: name}}
 }
 
 // restoredMoment returns the recovery target with which another restore would reach the same state as this restore.
@@ -80,10 +111,10 @@ func (cp *Checkpoint) restoredMoment() Moment {
 
 // deletionExtent returns the extent of the whole deletion. It also covers what the undelete itself creates, so that a
 // user can run a suggestion in place of the undelete.
-func (cp *Checkpoint) deletionExtent() Extent {
+func (cp *Checkpoint) deletionExtent(inSnapshot Remainder) Extent {
 	var extent Extent
 	extent.merge(cp.Remainder.Extent)
-	extent.merge(cp.Findings.Remainder.Extent)
+	extent.merge(inSnapshot.Extent)
 
 	searchedInLog := cp.Remainder.Before != Moment{}
 	if searchedInLog || cp.Findings.Scope == nil {
@@ -103,7 +134,7 @@ func (cp *Checkpoint) deletionExtent() Extent {
 func selectMissing(extent Extent) Selection {
 	inOneNamespace := len(extent.Namespaces) == 1 && !extent.ClusterScoped
 	if inOneNamespace {
-		return Selection{Undelete: Object{Type: "namespaces", Name: extent.Namespaces[0]}}
+		return undeleteNamespace(extent.Namespaces[0])
 	}
 
 	selection := Selection{AddOnly: true}

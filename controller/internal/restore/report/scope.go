@@ -17,6 +17,8 @@ type Scope struct {
 	// Selection is absent unless only a part of the control plane is restored.
 	Selection checkpoint.Selection `json:"selection,omitzero"`
 	checkpoint.Scope
+	// Incomplete means that the restore does not bring back all that was deleted.
+	Incomplete bool `json:"incomplete,omitempty"`
 	// Suggestions are the restores that bring back what an undelete does not.
 	Suggestions []checkpoint.Suggestion `json:"suggestions,omitempty"`
 	// WriteSeconds estimates the duration of the writes. The downtime is longer, because it also includes the shutdown
@@ -51,6 +53,7 @@ func ScopeOf(cp *checkpoint.Checkpoint) *Scope {
 		Prefix:       cp.Prefix,
 		Selection:    cp.Selection,
 		Scope:        compared,
+		Incomplete:   cp.LeavesRemainder(),
 		Suggestions:  cp.Suggestions(),
 		WriteSeconds: 1 + objects/objectsPerSecond + compared.Bytes/bytesPerSecond,
 	}

@@ -59,6 +59,25 @@ func newDeletion(target *Deleted, around surroundings) *Deletion {
 	return d
 }
 
+// FoundAt returns the time of the step around which the deletion is built.
+func (d *Deletion) FoundAt() time.Time {
+	return d.anchor.deletionBegan.time
+}
+
+// Reach returns the part of the change log that can have steps of this deletion.
+func (d *Deletion) Reach() (from, to time.Time) {
+	return d.FoundAt().Add(-maxSpan), d.FoundAt().Add(maxSpan)
+}
+
+// OldestRevision returns the oldest revision that the undelete, or a restore that it suggests, may need.
+func (d *Deletion) OldestRevision() int64 {
+	oldestStep := d.first.deletionBegan.revision
+	for _, l := range d.lostEarlier() {
+		oldestStep = min(oldestStep, l.deletionBegan.revision)
+	}
+	return oldestStep - 1
+}
+
 // inAnchorNamespace reports whether an object belongs to the same namespace as the anchor.
 func (d *Deletion) inAnchorNamespace(l *lifetime) bool {
 	namespace := l.homeNamespace()

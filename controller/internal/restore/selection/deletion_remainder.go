@@ -2,6 +2,7 @@ package selection
 
 import (
 	"fmt"
+	"slices"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -64,7 +65,7 @@ func (d *Deletion) Assess(snapshot Snapshot, presence Presence) (Assessment, err
 	a.warnAbout(missing, warnMembersMissing)
 	a.warnAbout(replaced, warnMembersReplaced)
 	a.warnAbout(releases, warnReleasesUninstalled)
-	a.Warnings = append(a.Warnings, d.cutOffWarnings()...)
+	d.warnAboutEarlierSteps(&a)
 
 	wentFurtherBack := d.Revision < d.anchor.deletionBegan.revision-1
 	if wentFurtherBack {
@@ -87,29 +88,6 @@ func (a *Assessment) warnAbout(names []string, format string) {
 	}
 }
 
-// cutOffWarnings names the objects that were deleted just before the deletion, but that cannot return from the same
-// revision as its members.
-func (d *Deletion) cutOffWarnings() []string {
-	var names []string
-	var oldest *lifetime
-	for _, l := range d.cutOff {
-		// After a step was cut off, Helm's mark can still have moved the start of the burst to before that step.
-		precedesBurst := l.deletionBegan.revision < d.first.deletionBegan.revision
-		if precedesBurst && !l.recreated {
-			names = append(names, l.String())
-			oldest = l
-		}
-	}
-	if oldest == nil {
-		return nil
-	}
-
-	return []string{fmt.Sprintf(
-		"an earlier deletion took %s, shortly before other deleted objects were created, so no moment has them all. "+
-			"For the earlier ones, undelete their namespace again with %s",
-		joinNames(names), oldest.deletionBegan.momentBefore().Option())}
-}
-
 // Refuse describes a deletion inside a Namespace that still exists. An undelete undoes such a deletion only if the user
 // chooses the moment before it, so the refusal names that moment.
 func (d *Deletion) Refuse() Assessment {
@@ -121,6 +99,8 @@ func (d *Deletion) Refuse() Assessment {
 		}
 	}
 
+	d.warnAboutEarlierSteps(&a)
+
 	a.Refusal = refuse(backupsv1alpha1.ReasonNotDeleted,
 		"namespace %s exists, but a deletion that began at %s took %s. "+
 			"To bring back what the namespace had before, use %s",
@@ -129,14 +109,24 @@ func (d *Deletion) Refuse() Assessment {
 	return a
 }
 
-// WarnAsLater describes a deletion inside a recreated Namespace. The warning is for an undelete that has chosen to undo
-// the deletion of the earlier Namespace of that name instead.
-func (d *Deletion) WarnAsLater() string {
-	began := d.first.deletionBegan
-	return fmt.Sprintf(
+// PreferAsLater changes the assessment of an undelete that restores an earlier Namespace of the same name. The user may
+// well mean this deletion, inside the Namespace that exists now, so the suggested restores undo this one.
+func (d *Deletion) PreferAsLater(earlier Assessment) Assessment {
+	later := d.Refuse()
+	later.Remainder.OfLaterDeletion = true
+
+	warning := fmt.Sprintf(
 		"this is the state of an earlier namespace of that name. A later deletion, which began at %s, took %s. "+
 			"To undo that one instead, use %s",
-		checkpoint.FormatTime(began.time), joinNames(d.memberNames()), began.momentBefore().Option())
+		checkpoint.FormatTime(d.first.deletionBegan.time), joinNames(d.memberNames()), later.Remainder.Before.Option())
+	if before := earlier.Remainder.Before; before != (checkpoint.Moment{}) {
+		warning += ". For all of the earlier namespace, use " + before.Option()
+	}
+
+	return Assessment{
+		Remainder: later.Remainder,
+		Warnings:  slices.Concat(earlier.Warnings, []string{warning}, later.Warnings),
+	}
 }
 
 // memberNames returns the names of the members, except for the members that a controller deleted.
@@ -150,9 +140,10 @@ func (d *Deletion) memberNames() []string {
 	return names
 }
 
-// remainder returns a Remainder with the moment before the deletion, and the namespaces and types of its members.
+// remainder returns a Remainder with the moment before the deletion, the namespaces and types of its members, and the
+// steps that were cut off.
 func (d *Deletion) remainder() checkpoint.Remainder {
-	remainder := checkpoint.Remainder{Before: d.first.deletionBegan.momentBefore()}
+	remainder := checkpoint.Remainder{Before: d.first.deletionBegan.momentBefore(), Earlier: d.earlierSteps()}
 	for _, l := range d.members {
 		addToExtent(&remainder.Extent, l.Resource, l.selectingNamespace)
 		if l.Resource == volumes {

@@ -94,12 +94,16 @@ func record(t *testing.T, asJSON bool, base objects) *recording {
 	return &recording{t: t, asJSON: asJSON, now: time.Unix(0, 0), states: []keys{encode(t, asJSON, append(objects{namespace("shop")}, base...))}}
 }
 
-// suggested returns the options of the suggestions, with the times shortened to their minutes and seconds.
-func suggested(of checkpoint.Object, a Assessment, found Findings) string {
+func checkpointOf(of checkpoint.Object, a Assessment, found Findings) *checkpoint.Checkpoint {
 	cp := &checkpoint.Checkpoint{Remainder: a.Remainder, Findings: &checkpoint.Findings{Remainder: found.Remainder}}
 	cp.Undelete = of
+	return cp
+}
+
+// suggested returns the options of the suggestions, with the times shortened to their minutes and seconds.
+func suggested(of checkpoint.Object, a Assessment, found Findings) string {
 	var all []string
-	for _, s := range cp.Suggestions() {
+	for _, s := range checkpointOf(of, a, found).Suggestions() {
 		all = append(all, s.Options())
 	}
 	return strings.NewReplacer(`"`, "", "recoveryTime", "after", "1970-01-01T00:", "", ".999999999Z", "").Replace(strings.Join(all, " "))
@@ -205,7 +209,24 @@ func TestADeletionBeginsWithItsFirstStep(t *testing.T) {
 		"a deletion before another deleted object was created": {
 			of: theShop, base: objects{other},
 			accident: func(r *recording) { r.remove(other).put(cm).deleteNamespace(cm) },
-			revision: 2, warning: "an earlier deletion took configmaps shop/other, .*recoveryTime 1970-01-01T00:00:00.9",
+			revision: 2, suggested: wholeShop,
+			warning: "an earlier deletion took configmaps shop/other, .*recoveryTime 1970-01-01T00:00:00.9",
+		},
+		"earlier deletions that share a moment": {
+			of: theShop, base: objects{other, hook},
+			accident: func(r *recording) { r.remove(other, hook).put(cm).deleteNamespace(cm) },
+			revision: 3, suggested: wholeShop,
+			warning: "an earlier deletion took configmaps shop/hook, configmaps shop/other",
+		},
+		"earlier deletions that share no moment": {
+			of: theShop, base: objects{other},
+			accident: func(r *recording) { r.remove(other).put(hook).remove(hook).put(cm).deleteNamespace(cm) },
+			revision: 4, suggested: "{after:00:02,undelete:namespaces/shop} " + wholeShop, warning: ", and then with ",
+		},
+		"an earlier deletion that has not ended": {
+			of: theShop, base: objects{other},
+			accident: func(r *recording) { r.put(other.terminating(), cm).deleteNamespace(cm, other) },
+			revision: 2, suggested: "{undelete:configmaps/shop/other}", warning: "left out.*: configmaps shop/other",
 		},
 		"an object that is created while one of a Helm release is being deleted": {
 			of: theShop, base: objects{release, cm},
@@ -245,6 +266,7 @@ func TestADeletionBeginsWithItsFirstStep(t *testing.T) {
 				found := run(t, checkpoint.Selection{Undelete: c.of, AddOnly: true}, state, r.live(), maxMemory)
 				require.Equal(t, "passed", refusalOf(found))
 				assert.Equal(t, c.suggested, suggested(c.of, assessment, found))
+				assert.Equal(t, c.suggested != "", checkpointOf(c.of, assessment, found).LeavesRemainder())
 				warnings := strings.Join(append(assessment.Warnings, found.Warnings...), "\n")
 				if c.warning == "" {
 					assert.Empty(t, warnings)
@@ -270,7 +292,42 @@ func TestDeletionsInsideAnExistingNamespaceAreNamedWithTheirMoment(t *testing.T)
 	assessment := emptying.Refuse()
 	assert.Regexp(t, "took configmaps shop/settings, configmaps shop/other. .*recoveryTime 1970-01-01T00:01:20.9", assessment.Refusal.Message)
 	assert.Equal(t, "{after:01:20,undelete:namespaces/shop}", suggested(theShop, assessment, Findings{}))
-	assert.Regexp(t, "took configmaps shop/settings, configmaps shop/other. .*recoveryTime 1970-01-01T00:01:20.9", emptying.WarnAsLater())
+}
+
+func TestADeletionInsideARecreatedNamespaceIsSuggestedInPlaceOfAnOverwrite(t *testing.T) {
+	cm := configMap("shop/settings", "")
+	other := configMap("shop/other", "")
+	r := record(t, false, objects{cm, other})
+	r.deleteNamespace(cm, other).put(namespace("shop").recreated(), cm.recreated(), other.recreated())
+	r.wait(2 * time.Minute).remove(other)
+
+	deleted, history := r.history(theShop)
+	deletion := history.Deletion()
+	state := r.states[deletion.Revision]
+	presence, err := deleted.In(state)
+	require.NoError(t, err)
+	ofEarlier, err := deletion.Assess(state, presence)
+	require.NoError(t, err)
+	found := run(t, checkpoint.Selection{Undelete: theShop, AddOnly: true}, state, r.live(), maxMemory)
+	require.True(t, found.Remainder.Replaced)
+
+	assessment := history.Emptying().PreferAsLater(ofEarlier)
+	assert.Nil(t, assessment.Refusal)
+	assert.Equal(t, "{after:02:17,undelete:namespaces/shop}", suggested(theShop, assessment, found))
+	assert.True(t, checkpointOf(theShop, assessment, Findings{}).LeavesRemainder())
+	assert.Regexp(t, "took configmaps shop/other. .*T00:02:17.9.* earlier namespace, use .*T00:00:00.9",
+		strings.Join(assessment.Warnings, "\n"))
+}
+
+func TestTheRefusalOfAnEmptiedNamespaceSuggestsItsEarlierStepsToo(t *testing.T) {
+	cm := configMap("shop/settings", "")
+	other := configMap("shop/other", "")
+	r := record(t, false, objects{other})
+	r.remove(other).put(cm).remove(cm)
+
+	_, history := r.history(theShop)
+	assert.Equal(t, "{after:00:02,undelete:namespaces/shop} {after:00:00,undelete:namespaces/shop}",
+		suggested(theShop, history.Emptying().Refuse(), Findings{}))
 }
 
 func TestASuggestionThatOnlyCreatesPrecedesOneThatOverwrites(t *testing.T) {

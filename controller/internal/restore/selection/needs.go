@@ -159,6 +159,11 @@ func (insp *inspection) findNeeds() Findings {
 		if state == notListed {
 			continue
 		}
+		// No API server serves a custom object without its CRD, so that object is not back.
+		isUnserved := n.needType == checkpoint.NeedDefinition && isMissingOrTerminating(state)
+		if isUnserved && insp.Undeletes() {
+			insp.remainder.Incomplete = true
+		}
 		all = append(all, checkpoint.Need{
 			Type:     n.needType,
 			Name:     n.name,
@@ -217,6 +222,11 @@ func (insp *inspection) stateOf(n need) (state, takenBy string) {
 	default:
 		return insp.addressState(n)
 	}
+}
+
+// isMissingOrTerminating reports whether the state of a need says that its object is missing or being deleted.
+func isMissingOrTerminating(state string) bool {
+	return state == checkpoint.NeedMissing || state == checkpoint.NeedTerminating
 }
 
 // stateOfPresent returns the state of a need whose object is present. Only an object outside the selection is listed.

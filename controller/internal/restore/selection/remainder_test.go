@@ -74,6 +74,10 @@ func TestAnUndeleteNamesWhatDoesNotReturn(t *testing.T) {
 			of: theShop, then: objects{shop, crd, blue, cm}, now: objects{newer},
 			written: "settings shop", says: "no longer has the version.*: widgets.a.io shop/blue",
 		},
+		"a custom object whose CRD is gone": {
+			of: theShop, then: objects{shop, crd, blue},
+			written: "blue shop", says: "their CRDs are missing",
+		},
 		"an encrypted object that may have that version": {
 			of: theShop, then: objects{shop, crd, blue.encrypted()}, now: objects{newer},
 			written: "shop", says: "no longer has the version.*: widgets.a.io shop/blue",

@@ -42,6 +42,9 @@ func partWrittenOutcome(cp *state.Checkpoint, note string) state.Outcome {
 		format = "%s of %s is only partly back as %s. It was written in %dms, and no existing object was changed%s"
 	case cp.Undeletes():
 		format = "%s of %s is back as %s. It was written in %dms, and no existing object was changed%s"
+	case cp.Incomplete:
+		format = "%s of %s are only partly back as %s, because some objects were left out. " +
+			"The others were written in %dms, and no other key was changed%s"
 	case cp.AddOnly:
 		format = "%s of %s: what was missing is back as %s. It was written in %dms, and no existing key was changed%s"
 	default:

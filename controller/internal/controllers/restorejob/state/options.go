@@ -70,6 +70,7 @@ var options = []option{
 	{"onlyResources", liveOnly, decodeOnlyResources},
 	{"allowVolumeDeletion", bothMethods, boolean(func(o *decodedOptions, v bool) { o.AllowVolumeDeletion = v })},
 	{"addOnly", liveOnly, boolean(func(o *decodedOptions, v bool) { o.AddOnly = v })},
+	{"partOfDeletion", liveOnly, boolean(func(o *decodedOptions, v bool) { o.PartOfDeletion = v })},
 	{"keepOldVolumes", replaceOnly, decodeKeepOldVolumes},
 	{"restoreTimeoutSeconds", bothMethods, decodeTimeout},
 	{"includeControlPlanes", bothMethods, decodeIncludeControlPlanes},

@@ -186,7 +186,7 @@ type Checkpoint struct {
 	StagedKey string
 	// Warnings are the warnings of the report.
 	Warnings []string
-	// Incomplete is true if an undelete does not bring back all objects of its deletion.
+	// Incomplete is true if an undelete or a partial restore does not bring back all objects.
 	Incomplete bool
 	// FromMirror says from which mirror the snapshot or its change log was read, and why. It is empty if only the
 	// primary store was used.

@@ -52,6 +52,10 @@ func isMalformedPathPart(part string) bool {
 
 // checkUndelete refuses the options that contradict an undelete.
 func (o *decodedOptions) checkUndelete() error {
+	if o.PartOfDeletion && !o.Undeletes() {
+		return errors.New("spec.options.partOfDeletion applies only to an undelete: leave it out, " +
+			"or set spec.options.undelete")
+	}
 	if !o.Undeletes() {
 		return nil
 	}

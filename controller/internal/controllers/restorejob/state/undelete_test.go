@@ -21,6 +21,7 @@ func TestOptionsOfAnUndelete(t *testing.T) {
 	require.False(t, o.KeepRunning || o.SkipSafetySnapshot)
 
 	for fields, want := range map[string]string{
+		`"partOfDeletion": true`:                        "applies only to an undelete",
 		`"undelete": "shop"`:                            "must be TYPE/NAME",
 		`"undelete": "ns/"`:                             "must be TYPE/NAME",
 		`"undelete": "ns/shop", "prefix": "/"`:          "single control plane",

@@ -12,7 +12,6 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
@@ -47,6 +46,8 @@ type candidate struct {
 	revision int64
 	// deletion begins after the revision. It is nil if no change log has the deletion.
 	deletion *selection.Deletion
+	// partlyRead is true if the deletion may have further steps in a part of the change log that could not be read.
+	partlyRead bool
 }
 
 // searchResult is the state that the search has chosen, with everything that the checkpoint records about it.
@@ -82,6 +83,10 @@ func (r *searchResult) applyTo(cp *checkpoint.Checkpoint) {
 	cp.Remainder = r.assessment.Remainder
 	cp.SearchRefusal = r.assessment.Refusal
 	cp.RecoveryWarnings = append(cp.RecoveryWarnings, r.assessment.Warnings...)
+	if r.partlyRead {
+		cp.Remainder.Incomplete = true
+		cp.RecoveryWarnings = append(cp.RecoveryWarnings, partlyReadWarning)
+	}
 }
 
 // run is the background work of the search.
@@ -187,7 +192,7 @@ func (s *deletionSearch) searchPeriod(ctx context.Context, p period) (*searchRes
 		result.applyTo(&trial)
 		presence, assessment, err := s.examine(ctx, trial.Source, c)
 		if err != nil {
-			return nil, fmt.Errorf("search Backup %q: %w", p.backup.Name, err)
+			return nil, fmt.Errorf("search Backup %q: %w", c.backup.Name, err)
 		}
 		neverDeleted := presence.Current && c.deletion == nil
 		if !presence.Intact || neverDeleted {
@@ -199,7 +204,7 @@ func (s *deletionSearch) searchPeriod(ctx context.Context, p period) (*searchRes
 				// The deletion of the Namespace was undone already, so the user means the later deletion inside it.
 				return s.refuseEmptied(ctx)
 			}
-			assessment.Warnings = append(assessment.Warnings, s.emptied.deletion.WarnAsLater())
+			assessment = s.emptied.deletion.PreferAsLater(assessment)
 		}
 		result.assessment = assessment
 		return result, nil
@@ -231,8 +236,7 @@ func (s *deletionSearch) candidatesIn(ctx context.Context, p period, source loca
 		return []candidate{backupItself}, nil
 	}
 
-	base, _ := logstate.BaseOf(p.backup) // Only the period of a base has an end.
-	history := s.object.History(base.Start)
+	history := s.object.History(p.start)
 	end, err := s.ChangeLogs.Resolve(ctx, s.cp.Job.Namespace, source, p.end, s.headOf, history.Add)
 	if isUnusableLog(err) {
 		s.unreadLogWarning = fmt.Sprintf("the change log of Backup %q was not searched", p.backup.Name)
@@ -248,18 +252,26 @@ func (s *deletionSearch) candidatesIn(ctx context.Context, p period, source loca
 
 	var candidates []candidate
 	// If no period follows directly, the object may have been deleted in the gap after the end of this log.
-	if !p.continued && !history.EndsDeleted() {
+	if p.newer == nil && !history.EndsDeleted() {
 		candidates = append(candidates, candidate{backup: p.backup, source: source, revision: end.Revision})
 	}
 	if deletion := history.Deletion(); deletion != nil {
-		candidates = append(candidates, candidateBefore(deletion, p.backup, source))
+		c, err := s.joinAcrossBases(ctx, p, candidateBefore(deletion, p.backup, source), (*selection.History).Deletion)
+		if err != nil {
+			return nil, err
+		}
+		candidates = append(candidates, c)
 	}
 
 	// The search goes backwards, so the first emptying that it finds is the latest.
 	emptying := history.Emptying()
 	isLatestEmptying := emptying != nil && s.emptied == nil
 	if isLatestEmptying && s.object.Exists() {
-		s.emptied = new(candidateBefore(emptying, p.backup, source))
+		c, err := s.joinAcrossBases(ctx, p, candidateBefore(emptying, p.backup, source), (*selection.History).Emptying)
+		if err != nil {
+			return nil, err
+		}
+		s.emptied = &c
 	}
 	return candidates, nil
 }

@@ -13,10 +13,27 @@ import (
 // period is a part of the past that an undelete searches at once: a Backup, and the change log that is read with it.
 type period struct {
 	backup *backupsv1alpha1.Backup
+	// start is the earliest recovery time of the Backup. It is zero if the Backup is not a base.
+	start time.Time
 	// end is how far the change log is read. It is zero if the Backup is not a base.
 	end changelog.Target
-	// continued is true if a newer period starts exactly at the end.
-	continued bool
+	// older and newer are the periods that directly precede and follow this one in the same window, or nil.
+	older *period
+	newer *period
+}
+
+// widened returns the period joined with those of its neighbors that have changes between two times. It reports false
+// if there are no such neighbors.
+func (p period) widened(from, to time.Time) (period, bool) {
+	oldest := &p
+	for oldest.older != nil && oldest.start.After(from) {
+		oldest = oldest.older
+	}
+	newest := &p
+	for newest.newer != nil && newest.newer.start.Before(to) {
+		newest = newest.newer
+	}
+	return period{backup: oldest.backup, start: oldest.start, end: newest.end}, oldest != newest
 }
 
 // periodsOf divides the past up to a time among the usable Backups, newest first. It leaves out a Backup that is not a
@@ -61,12 +78,17 @@ func periodsOfWindow(window logstate.Window, until time.Time, backups map[string
 	var periods []period
 	for _, base := range slices.Backward(window.Bases) {
 		if backup := backups[base.Backup]; backup != nil {
-			periods = append(periods, period{backup: backup, end: end, continued: len(periods) > 0})
+			periods = append(periods, period{backup: backup, start: base.Start, end: end})
 			end = changelog.Target{Revision: base.Revision}
 		} else if base.Start.After(until) {
 			// This base is newer than the searched past, so the change log is not read beyond it.
 			end = changelog.Target{Revision: base.Revision}
 		}
+	}
+
+	for i := 1; i < len(periods); i++ {
+		periods[i].newer = &periods[i-1]
+		periods[i-1].older = &periods[i]
 	}
 	return periods
 }

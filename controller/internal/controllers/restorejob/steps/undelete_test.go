@@ -37,7 +37,7 @@ func TestTheSearchPrefersALogToTheBackupsInItsWindow(t *testing.T) {
 			} else if p.end.Revision > 0 {
 				line += fmt.Sprint(" to revision ", p.end.Revision)
 			}
-			if p.continued {
+			if p.newer != nil {
 				line += ", continued"
 			}
 			got = append(got, line)

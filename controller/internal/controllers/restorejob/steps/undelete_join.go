@@ -1,0 +1,58 @@
+package steps
+
+import (
+	"context"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
+)
+
+const partlyReadWarning = "a part of the change log near the deletion could not be read, so the deletion may have " +
+	"taken more objects than this report shows. If some are missing, choose an earlier recovery target"
+
+// joinAcrossBases completes the deletion of a candidate that was found near the start or the end of its period, because
+// a base may have been taken between two steps of one deletion. deletionIn finds that deletion in a longer history.
+func (s *deletionSearch) joinAcrossBases(
+	ctx context.Context, p period, found candidate, deletionIn func(*selection.History) *selection.Deletion,
+) (candidate, error) {
+	wider, hasNeighbors := p.widened(found.deletion.Reach())
+	if !hasNeighbors {
+		return found, nil
+	}
+
+	history, widerSource, err := s.readHistory(ctx, wider)
+	if isUnusableLog(err) || fault.ClassOf(err) == fault.Terminal {
+		found.partlyRead = true
+		return found, nil
+	}
+	if err != nil {
+		return candidate{}, err
+	}
+
+	// A newer period may have another deletion, which the search has already rejected.
+	joined := deletionIn(history)
+	if joined == nil || joined.FoundAt().After(found.deletion.FoundAt()) {
+		return found, nil
+	}
+
+	// The suggested restores start from the same Backup, so it has to reach their moments too.
+	base, _ := logstate.BaseOf(p.backup) // Only the period of a base has a deletion.
+	if joined.OldestRevision() < base.Revision {
+		return candidateBefore(joined, wider.backup, widerSource), nil
+	}
+	return candidateBefore(joined, found.backup, found.source), nil
+}
+
+// readHistory reads the change log of a period, and also returns the source of the period's Backup.
+func (s *deletionSearch) readHistory(ctx context.Context, p period) (*selection.History, location.Source, error) {
+	source, err := s.SourceOf(ctx, p.backup)
+	if err != nil {
+		return nil, location.Source{}, err
+	}
+
+	history := s.object.History(p.start)
+	_, err = s.ChangeLogs.Resolve(ctx, s.cp.Job.Namespace, source, p.end, s.headOf, history.Add)
+	return history, source, err
+}

@@ -1,0 +1,77 @@
+package selection
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+)
+
+// maxEarlierMoments limits the restores that an undelete suggests for the steps that were cut off from its deletion.
+const maxEarlierMoments = 3
+
+// lostEarlier returns the objects that were deleted just before the deletion, but that cannot return from the same
+// revision as its members. They are ordered from the newest deletion to the oldest.
+func (d *Deletion) lostEarlier() []*lifetime {
+	var lost []*lifetime
+	for _, l := range d.cutOff {
+		// After a step was cut off, Helm's mark can still have moved the start of the burst to before that step.
+		precedesBurst := l.deletionBegan.revision < d.first.deletionBegan.revision
+		// The inspection of the undelete names such an object, and suggests an undelete of its own.
+		isLeftTerminating := d.undeleteSelects(l.ref) && l.isBeingDeletedAt(d.Revision)
+		if precedesBurst && !isLeftTerminating && !l.recreated {
+			lost = append(lost, l)
+		}
+	}
+	return lost
+}
+
+// earlierSteps returns the moments from which the objects of lostEarlier can return, newest first. One moment serves
+// several objects, unless one of them was created after another was deleted.
+func (d *Deletion) earlierSteps() []checkpoint.EarlierSteps {
+	namespace := d.anchor.homeNamespace()
+	if !isPrintable(namespace) {
+		return nil
+	}
+
+	var all []checkpoint.EarlierSteps
+	var newestCreation int64
+	for _, l := range d.lostEarlier() {
+		steps := checkpoint.EarlierSteps{Namespace: namespace, Before: l.deletionBegan.momentBefore()}
+
+		sharesMoment := len(all) > 0 && l.deletionBegan.revision > newestCreation
+		if sharesMoment {
+			all[len(all)-1] = steps
+			newestCreation = max(newestCreation, l.createdRevision)
+			continue
+		}
+
+		if len(all) == maxEarlierMoments {
+			break
+		}
+		all = append(all, steps)
+		newestCreation = l.createdRevision
+	}
+	return all
+}
+
+// warnAboutEarlierSteps names the objects of lostEarlier, with the moments in the assessment's Remainder.
+func (d *Deletion) warnAboutEarlierSteps(a *Assessment) {
+	if len(a.Remainder.Earlier) == 0 {
+		return
+	}
+
+	var names []string
+	for _, l := range d.lostEarlier() {
+		names = append(names, l.String())
+	}
+	var options []string
+	for _, steps := range a.Remainder.Earlier {
+		options = append(options, steps.Before.Option())
+	}
+
+	a.Warnings = append(a.Warnings, fmt.Sprintf(
+		"an earlier deletion took %s, shortly before other deleted objects were created, so no moment has them all. "+
+			"For the earlier ones, undelete their namespace again with %s",
+		joinNames(names), strings.Join(options, ", and then with ")))
+}
