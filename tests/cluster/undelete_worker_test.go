@@ -13,12 +13,13 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/helm"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
@@ -42,14 +43,24 @@ func TestUndeleteAsATenant(t *testing.T) {
 	s.connectShop() // A control plane that starts after the first base would cause a second one during the timed runs.
 	stage.Plan(t, parent, parent.key(release), "Etcd", setting("BACKUP_CLASS", "etcd-s3"), "changeLog.enabled=true", "descendants.enabled=true")
 	parent.awaitBaseOtherThan("")
+	eventually(t, "a Backup of the application", func(ctx context.Context) error {
+		backups := &backupsv1alpha1.BackupList{}
+		if err := s.List(ctx, backups, client.InNamespace(s.namespace)); err != nil {
+			return err
+		}
+		return unless(len(backups.Items) > 0, "there is none")
+	})
 
 	t.Run("timed", func(t *testing.T) { s.in(t).timeUndeletes() })
+	t.Run("deletion-hangs", func(t *testing.T) { s.in(t).undeleteDuringDeletion() })
 	t.Run("helm", func(t *testing.T) {
 		if setting("JOIN_WORKER", "") == "" || setting("REMOVE_WORKER", "") == "" {
 			t.Skip("needs JOIN_WORKER and REMOVE_WORKER; see README.md")
 		}
 		s.in(t).undeleteHelmRelease()
 	})
+	// This comes last, because the writer needs time to catch up afterwards.
+	t.Run("writer-stopped", func(t *testing.T) { s.in(t).undeleteWithoutWriter() })
 }
 
 // timeUndeletes logs how long after the plugin's start the Namespace can be read. That is the last object that an undelete writes.
@@ -124,17 +135,13 @@ func (s *selfService) undeleteHelmRelease() {
 	values := map[string]any{"image": setting("WORKER_IMAGE", "registry.k8s.io/pause:3.10")}
 
 	s.createStoreVolume()
-	_, err = core.Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: storeName}}, metav1.CreateOptions{})
-	require.NoError(t, err)
+	s.createNamespace(storeName)
 	_, err = releases.Install(ctx, storeName, storeName, storeChart, values)
 	require.NoError(t, err)
 	claim := s.awaitStore()
 
 	require.NoError(t, releases.Uninstall(storeName, storeName))
-	eventually(t, "the namespace to be deleted", func(ctx context.Context) error {
-		err := core.Namespaces().Delete(ctx, storeName, metav1.DeleteOptions{})
-		return unless(apierrors.IsNotFound(err), "it still exists (%v)", err)
-	})
+	s.deleteNamespace(storeName)
 
 	output, err := s.as(append(s.suggestedUndelete(storeName), "--yes")...)
 	t.Log(output)
