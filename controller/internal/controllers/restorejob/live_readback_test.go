@@ -55,6 +55,36 @@ func TestAnUndeleteIsBackOnceItsObjectsWereReadAgain(t *testing.T) {
 	require.Equal(t, "True/ObjectsPresent", condition(job, backupsv1alpha1.ConditionObjectsPresent))
 }
 
+func TestAnUndeleteOfAPartOfADeletionIsOnlyPartlyBack(t *testing.T) {
+	t.Parallel()
+	in := newDeletedShop(t)
+	in.start(`"undelete":"ns/shop","partOfDeletion":true`)
+	job := in.readBackAfter(func() {})
+	require.Contains(t, job.Status.Message, "is only partly back")
+}
+
+func TestAPartialRestoreThatLeavesOutObjectsIsOnlyPartlyBack(t *testing.T) {
+	t.Parallel()
+	const (
+		definition = "apiextensions.k8s.io/customresourcedefinitions/widgets.a.io"
+		widget     = "a.io/widgets/shop/blue"
+		secret     = "secrets/shop/a"
+	)
+	in := newIncident(t)
+	in.put("namespaces/shop", `{"metadata":{"uid":"shop"}}`)
+	in.put(definition, `{"metadata":{"uid":"crd"},"spec":{"versions":[{"name":"v2"}]}}`)
+	in.put(widget, `{"apiVersion":"a.io/v1","metadata":{"uid":"blue"}}`)
+	in.put(secret, `{"metadata":{"uid":"a"}}`)
+	in.keys.snapshot = snapshots.Of(t, in.keys.Server)
+	in.remove(widget)
+	in.remove(secret)
+
+	in.start(`"onlyNamespaces":["shop"],"addOnly":true,"pauseControlPlane":false,` + noSafety)
+	job := in.readBackAfter(func() {})
+	require.Contains(t, job.Status.Message, "are only partly back")
+	require.NotContains(t, job.Status.Message, "is back")
+}
+
 // The first controller is replaced after it has written Secret a, so the second finds no difference in that key.
 func TestObjectsThatDoNotStayAreNamedWhoeverWroteThem(t *testing.T) {
 	t.Parallel()
