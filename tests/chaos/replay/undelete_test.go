@@ -24,14 +24,26 @@ import (
 // orphanKey is an object of the deleted namespace that a fake garbage collector deletes whenever it returns.
 const orphanKey = "/registry/secrets/shop/orphan"
 
-// undelete starts from a Backup that lacks the namespace. It has a fake change log flushed first, and one of its objects does not stay.
+// The namespace owned this ClusterRole. It does not return, so the report has to suggest another restore.
+const (
+	ownedRoleKey = "/registry/clusterroles/shop"
+	ownedRole    = `{"metadata":{"uid":"5",` +
+		`"ownerReferences":[{"apiVersion":"v1","kind":"Namespace","name":"shop","uid":"1"}]}}`
+)
+
+// undelete starts from a Backup that lacks the namespace. It has a fake change log flushed first, one of its
+// objects does not stay, and another is outside its selection.
 var undelete = scenario{
 	name: "undelete",
 	prepare: func(ctx context.Context, s *session) {
 		etcd := stage.Login(s.t, s.tenant)
 		_, err := etcd.Put(ctx, orphanKey, storedObject("4"))
 		require.NoError(s.t, err)
+		_, err = etcd.Put(ctx, ownedRoleKey, ownedRole)
+		require.NoError(s.t, err)
 		livePart.prepare(ctx, s)
+		_, err = etcd.Delete(ctx, ownedRoleKey)
+		require.NoError(s.t, err)
 		collectGarbage := func() {
 			_, err := etcd.Delete(ctx, orphanKey)
 			assert.NoError(s.t, err)
@@ -59,8 +71,21 @@ var undelete = scenario{
 		if present == nil || !strings.HasPrefix(present.Message, "1 object was deleted again (secrets shop/orphan).") {
 			return fmt.Errorf("the job does not name the object that was deleted again: %s", job.Status.Message)
 		}
-		return nil
+		return checkRemainderIsReported(ctx, s)
 	},
+}
+
+// checkRemainderIsReported requires the report to suggest a restore of the ClusterRole.
+func checkRemainderIsReported(ctx context.Context, s *session) error {
+	configMap := &corev1.ConfigMap{}
+	key := client.ObjectKey{Namespace: s.tenant.Namespace, Name: "r-report"}
+	if err := s.tenant.Client.Get(ctx, key, configMap); err != nil {
+		return err
+	}
+	if text := configMap.Data["report.txt"]; !strings.Contains(text, `"onlyResources":["clusterroles",`) {
+		return fmt.Errorf("the report suggests no restore of the ClusterRole:\n%s", text)
+	}
+	return nil
 }
 
 // logState names the ConfigMap with the state of the tenant's change log.
@@ -105,7 +130,8 @@ func answerFlushRequest(ctx context.Context, s *session, clusterUID string) erro
 	return client.IgnoreNotFound(s.tenant.Client.Patch(ctx, state, client.MergeFrom(before)))
 }
 
-// A controller that takes over gets the log flushed, restores the Backup that the search has found, and names the same lost object.
+// A controller that takes over gets the log flushed, restores the Backup that the search has found, names the same
+// lost object, and suggests the same restore for the rest.
 func TestUndeleteDisturbedAtEachWrite(t *testing.T) {
 	end := acquire(t).replay(t, undelete, 1)
 	require.Subset(t, end.keys, harness.Keys{
