@@ -124,7 +124,7 @@ var accidents = []accident{
 			s.awaitDefaults()
 		},
 		happen:   func(s site) { s.deleteAll("pods", "services", "deployments", "replicasets") },
-		undelete: "ns/NAME", says: "To undo the later deletion", first: declined,
+		undelete: "ns/NAME", says: "To undo the later deletion", first: refused,
 	},
 	{
 		name:    "all",
