@@ -20,6 +20,9 @@ var temporaryKeyID = regexp.MustCompile(`^ASIA[A-Z0-9]{16}$`)
 // byteOrderMark is what some editors write at the start of a file.
 const byteOrderMark = '\ufeff'
 
+// IsTemporaryKeyID reports whether an access key ID belongs to temporary AWS credentials, which need a session token.
+func IsTemporaryKeyID(id []byte) bool { return temporaryKeyID.Match(id) }
+
 // CredentialProblem describes what is wrong with one credential, without revealing its value. The operator uses the
 // value verbatim, so a trailing newline, as echo writes it, makes every request fail with a signature mismatch.
 func CredentialProblem(value []byte) string {
@@ -32,7 +35,7 @@ func CredentialProblem(value []byte) string {
 	case bytes.ContainsFunc(value, isControlOrByteOrderMark):
 		return "has a line break, a byte order mark or another control character inside its value: " +
 			"remove it, for example by using kubectl create secret --from-literal"
-	case temporaryKeyID.Match(value):
+	case IsTemporaryKeyID(value):
 		return "belongs to temporary credentials, which are not supported: " +
 			"the etcd-operator sends no session token, and members read the Secret again later. " +
 			"Use long-lived credentials"

@@ -86,8 +86,8 @@ func classify(verb string, r errorResponse) (advice string, sentinel error) { //
 	case "InvalidAccessKeyId", "AuthFailure", "XAdminUserNotFound":
 		return "", store.ErrUnauthorized
 	case "ExpiredToken", "InvalidToken", "InvalidTokenId", "TokenRefreshRequired":
-		return "temporary credentials are not supported, because no session token is sent: " +
-			"use long-lived credentials", store.ErrUnauthorized
+		return "temporary credentials work only in the plugin, with a current AWS_SESSION_TOKEN: " +
+			"in a Secret, use long-lived credentials", store.ErrUnauthorized
 	case "RequestTimeTooSkewed", "RequestExpired":
 		return "the local clock and the store's clock differ", store.ErrUnauthorized
 	case codeMalformedAuth, "PermanentRedirect", "TemporaryRedirect", "IllegalLocationConstraintException":

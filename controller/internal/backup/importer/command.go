@@ -49,6 +49,11 @@ func (o *Options) Run(ctx context.Context, connect func() (client.Client, error)
 	if err != nil && needsCredentials {
 		return nil, err
 	}
+	if o.writeCredentials && creds.SessionToken != "" {
+		return nil, errors.New("--write-keys cannot store the credentials in the environment, because " +
+			sessionTokenVariable + " is set, and the etcd operator sends no session token: " +
+			"leave out --write-keys, and create the Secrets with long-lived credentials")
+	}
 	if err := o.Load(); err != nil {
 		return nil, err
 	}

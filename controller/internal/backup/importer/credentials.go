@@ -13,23 +13,41 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
+// sessionTokenVariable is the environment variable with the session token of temporary credentials.
+const sessionTokenVariable = "AWS_SESSION_TOKEN" //nolint:gosec // the name of a variable
+
 // Credentials are S3 credentials, as the data of a Secret.
 type Credentials struct {
 	Data map[string][]byte
+	// SessionToken is set only for temporary credentials from the environment.
+	SessionToken string
 	// From names their origin in messages.
 	From string
 }
 
-// EnvironmentCredentials reads AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+// EnvironmentCredentials reads AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN.
 func EnvironmentCredentials() (Credentials, error) {
 	data := map[string][]byte{
 		etcdv1alpha2.AccessKeyIDKey:     []byte(os.Getenv(etcdv1alpha2.AccessKeyIDKey)),
 		etcdv1alpha2.SecretAccessKeyKey: []byte(os.Getenv(etcdv1alpha2.SecretAccessKeyKey)),
 	}
-	if variable, problem := backupstrategy.CredentialsProblem(data); problem != "" {
+	token := os.Getenv(sessionTokenVariable)
+	if variable, problem := environmentProblem(data, token); problem != "" {
 		return Credentials{}, fmt.Errorf("environment variable %s %s", variable, problem)
 	}
-	return Credentials{Data: data, From: "the environment"}, nil
+	return Credentials{Data: data, SessionToken: token, From: "the environment"}, nil
+}
+
+// environmentProblem returns the first invalid variable and its problem. Unlike the credentials in a Secret, those in
+// the environment may be temporary, because the operator never gets them.
+func environmentProblem(data map[string][]byte, token string) (variable, problem string) {
+	if !backupstrategy.IsTemporaryKeyID(data[etcdv1alpha2.AccessKeyIDKey]) {
+		return backupstrategy.CredentialsProblem(data)
+	}
+	if problem := backupstrategy.CredentialProblem([]byte(token)); problem != "" {
+		return sessionTokenVariable, problem
+	}
+	return etcdv1alpha2.SecretAccessKeyKey, backupstrategy.CredentialProblem(data[etcdv1alpha2.SecretAccessKeyKey])
 }
 
 // SecretCredentials reads the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY of a Secret, and no others.

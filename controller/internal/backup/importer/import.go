@@ -81,7 +81,6 @@ func (imp Importer) createBackup(ctx context.Context, item *Item) error {
 
 	hasNamespace, err := imp.namespaceExists(ctx, item.Namespace)
 	if err != nil {
-		item.refuse(noNamespace)
 		return err
 	}
 	if !hasNamespace {
@@ -210,7 +209,6 @@ func (imp Importer) createSecret(ctx context.Context, s *ControlPlaneSecret) err
 
 	hasNamespace, err := imp.namespaceExists(ctx, s.Namespace)
 	if err != nil {
-		s.refuse(noNamespace)
 		return err
 	}
 	if !hasNamespace {

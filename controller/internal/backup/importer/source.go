@@ -143,6 +143,7 @@ func (s *Source) openMirror(ctx context.Context, c client.Reader) (*Mirror, erro
 func (s *Source) Store(destination backupstrategy.Destination, endpoint string, creds Credentials) *s3.Store {
 	config := location.StoreConfig(destination, creds.Data, creds.From)
 	config.Endpoint = cmp.Or(endpoint, destination.Endpoint)
+	config.SessionToken = creds.SessionToken
 	config.Roots = s.roots
 	config.TrustAdvice = "pass its CA with --ca-bundle"
 	return s3.New(config)
