@@ -14,6 +14,9 @@ import (
 // maxStalls is how often in a row a broken download is resumed without receiving a byte.
 const maxStalls = 3
 
+// errVersionKept means that a lock or a missing permission prevents the permanent deletion of an object.
+var errVersionKept = errors.New("the bucket refuses to delete the object's version")
+
 // Entry is an object in an Archive.
 type Entry struct {
 	Name string
@@ -82,24 +85,27 @@ func listingAfter(archive Archive, name string) Archive {
 	return dir
 }
 
-// cheapestDeleter returns the function that permanently deletes small objects with the fewest requests. If the bucket
-// keeps no versions, a plain deletion is enough. The object named justWritten shows whether the bucket keeps versions.
-func cheapestDeleter(ctx context.Context, dir Directory, justWritten string) func(context.Context, string) error {
+// replacedSegmentDeleter returns the function with which a merge permanently deletes segments. If the bucket keeps no
+// versions, a plain deletion is enough. The object named justWritten shows whether the bucket keeps versions. It is
+// empty if the merge has written nothing.
+func replacedSegmentDeleter(
+	ctx context.Context, dir Directory, justWritten string,
+) func(context.Context, string) error {
 	inBucket, ok := dir.(bucketDirectory)
 	if !ok {
 		return dir.Delete
 	}
 	checker, ok := inBucket.bucket.(store.VersionChecker)
-	if !ok {
-		return dir.Delete
+	if !ok || justWritten == "" {
+		return inBucket.deleteWithoutHiding
 	}
 
 	keepsVersions, err := checker.KeepsVersions(ctx, inBucket.root+justWritten)
 	if err != nil {
-		return dir.Delete
+		return inBucket.deleteWithoutHiding
 	}
 	if keepsVersions {
-		return dir.Delete
+		return inBucket.deleteWithoutHiding
 	}
 	return inBucket.deleteUnversioned
 }
@@ -126,6 +132,10 @@ func (d bucketDirectory) List(ctx context.Context, prefix string) iter.Seq2[Entr
 }
 
 func (d bucketDirectory) listObjects(ctx context.Context, prefix string) iter.Seq2[store.Listed, error] {
+	// An incomplete listing would make an intact log look damaged, or shorter than it is.
+	if lister, ok := d.bucket.(store.ConfirmingLister); ok {
+		return lister.ListConfirmed(ctx, prefix, d.listAfter)
+	}
 	lister, canListAfter := d.bucket.(store.AfterLister)
 	if canListAfter && d.listAfter != "" {
 		return lister.ListAfter(ctx, prefix, d.listAfter)
@@ -157,6 +167,36 @@ func (d bucketDirectory) Delete(ctx context.Context, name string) error {
 		return nil
 	}
 	return err
+}
+
+// deleteWithoutHiding is like Delete. But if the bucket refuses to delete the object's version, it leaves the object
+// visible, and returns errVersionKept.
+func (d bucketDirectory) deleteWithoutHiding(ctx context.Context, name string) error {
+	locker, ok := d.bucket.(store.Locker)
+	if !ok {
+		return d.Delete(ctx, name)
+	}
+
+	info, err := d.bucket.Head(ctx, d.root+name)
+	if errors.Is(err, store.ErrNotFound) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if info.Version == "" {
+		return d.Delete(ctx, name)
+	}
+
+	err = locker.DeleteVersion(ctx, d.root+name, info.Version)
+	if errors.Is(err, store.ErrForbidden) || errors.Is(err, store.ErrRefused) {
+		return errVersionKept
+	}
+	if err != nil {
+		return err
+	}
+	// An upload that was retried may have left further versions.
+	return d.Delete(ctx, name)
 }
 
 // deleteUnversioned deletes an object with a single request. In a versioned bucket, it would only hide the object.

@@ -21,6 +21,8 @@ type part struct {
 
 func (p part) isSmall() bool { return p.size < smallSegmentBytes }
 
+func (p part) hasRedundant() bool { return len(p.redundant) > 0 }
+
 // follows reports whether no revision is missing between the previous part and this part.
 func (p part) follows(previous part) bool { return p.from <= previous.to+1 }
 
@@ -28,7 +30,7 @@ func (p part) follows(previous part) bool { return p.from <= previous.to+1 }
 // segment contains. It returns the number of segments that it deleted.
 //
 // It takes all steps of a Merger from the beginning of the log, with one request at a time. Damage is reported after
-// the other runs have been merged.
+// the other runs have been merged. It stops without an error at a segment that the bucket would only hide.
 func Merge(ctx context.Context, d Directory, s *Signer, keys Keys, h Head) (removed int, err error) {
 	merger := NewMerger(2*FullBytes, 1)
 	progress := Progress{More: true}
@@ -61,6 +63,9 @@ func groupIntoParts(segments []segmentName) []part {
 			cmp.Compare(a.full, b.full),
 		)
 	})
+
+	// A store may list a name twice where two pages meet. The segment must not count as its own replacement.
+	segments = slices.CompactFunc(segments, func(a, b segmentName) bool { return a.full == b.full })
 
 	var parts []part
 	for _, segment := range segments {

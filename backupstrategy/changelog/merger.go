@@ -61,6 +61,10 @@ type Progress struct {
 	More bool
 	// Skipped means that the last step has left a run unmerged, because one of its segments is damaged or gone.
 	Skipped bool
+	// Blocked means that the last step has stopped, because the bucket would only hide the replaced segments. Merging
+	// would then add a copy of the log and a delete marker for each segment, and free nothing. The next step tries the
+	// same deletion again.
+	Blocked bool
 	// Removed counts the segments that were deleted.
 	Removed int
 
@@ -78,6 +82,14 @@ func (m *Merger) Step(ctx context.Context, d Directory, s *Signer, keys Keys, h 
 	p.More = true
 	p.Skipped = false
 	err := m.mergeNextRun(ctx, d, s, keys, h, &p)
+
+	if errors.Is(err, errVersionKept) {
+		p.Blocked = true
+		p.More = false
+		err = nil
+	} else if err == nil {
+		p.Blocked = false
+	}
 
 	switch {
 	case !p.More:
@@ -106,6 +118,11 @@ func (m *Merger) mergeNextRun(
 	progress.lastDeleted = ""
 
 	runs := splitIntoRuns(parts)
+	retriesDeletion := progress.Blocked && slices.ContainsFunc(parts, part.hasRedundant)
+	if retriesDeletion {
+		// With each part in a run of its own, the step only deletes, and stores no further segment.
+		runs = slices.Collect(slices.Chunk(parts, 1))
+	}
 	runIndex := slices.IndexFunc(runs, hasReplacedSegments)
 	if runIndex < 0 {
 		progress.More = truncated
@@ -133,10 +150,11 @@ func (m *Merger) mergeNextRun(
 		return err
 	}
 
-	deleteSegment := dir.Delete
-	if wroteSegment := len(run) > 1; wroteSegment {
-		deleteSegment = cheapestDeleter(ctx, dir, kept.full)
+	justWritten := ""
+	if len(run) > 1 {
+		justWritten = kept.full
 	}
+	deleteSegment := replacedSegmentDeleter(ctx, dir, justWritten)
 	removed, err := m.runRequests(ctx, len(replaced), func(ctx context.Context, i int) error {
 		return deleteSegment(ctx, replaced[i].full)
 	})
@@ -147,7 +165,7 @@ func (m *Merger) mergeNextRun(
 	progress.lastDeleted = replaced[0].full
 
 	runs[runIndex] = []part{{segmentName: kept}}
-	progress.More = truncated || slices.ContainsFunc(runs, hasReplacedSegments)
+	progress.More = truncated || retriesDeletion || slices.ContainsFunc(runs, hasReplacedSegments)
 	if progress.More {
 		// The next step must list the runs that follow the merged run again.
 		runs = runs[:runIndex+1]

@@ -30,6 +30,16 @@ var ErrMissingKeyDenied = errors.New("the store answers 403 instead of 404 for a
 const MissingKeyDeniedAdvice = "the etcd operator needs a 404 before it uploads a snapshot: " +
 	"give the tenant a bucket of its own, or grant s3:ListBucket without a condition on s3:prefix"
 
+// These errors mean that a store accepts the controller's uploads, but not the operator's. Their texts include the
+// remedy.
+var (
+	ErrChecksumRequired = errors.New("the bucket rejects uploads without a checksum, and the etcd operator sends " +
+		"none: remove the bucket's default retention or the policy that requires a checksum, " +
+		"and lock the copies of a BackupMirror instead")
+	ErrEncodingRewritten = errors.New("the store or a proxy changes the header Accept-Encoding, which the etcd " +
+		"operator signs: bypass the proxy, or take snapshots in another store and use this one for a BackupMirror")
+)
+
 // faultBySentinel has the class and the reason of each sentinel. Only an outage is worth retrying.
 var faultBySentinel = map[error]struct {
 	class  fault.Class

@@ -36,6 +36,13 @@ type AfterLister interface {
 	ListAfter(ctx context.Context, prefix, after string) iter.Seq2[Listed, error]
 }
 
+// ConfirmingLister lists a directory in which many objects may have been deleted.
+type ConfirmingLister interface {
+	// ListConfirmed is like AfterLister.ListAfter, for a prefix without directories under it. It confirms the end of
+	// the listing with another request, because some stores end a listing early if it meets delete markers.
+	ListConfirmed(ctx context.Context, prefix, after string) iter.Seq2[Listed, error]
+}
+
 // DirectoryLister lets a caller leave a large directory out of a listing.
 type DirectoryLister interface {
 	// ListDirectories returns the directories directly under a prefix, as prefixes that end in a slash. A directory may

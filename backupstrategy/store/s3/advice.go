@@ -127,6 +127,9 @@ func (s *Store) redirectAdvice(location string) string {
 	if s.endpoint.Scheme == "http" && target.Scheme == "https" {
 		return "it redirects to https: write the endpoint with https://"
 	}
+	if s.endpoint.Scheme == "https" && target.Scheme == "http" {
+		return "it redirects to plain http, which is not followed: correct the store or the proxy in front of it"
+	}
 	return ""
 }
 

@@ -18,6 +18,8 @@ const (
 	maxRedirects   = 3
 	acceptEncoding = "Accept-Encoding"
 	dialTimeout    = 10 * time.Second
+	// holdEncodingStep names the middleware that keeps Accept-Encoding out of the signature.
+	holdEncodingStep = "HoldAcceptEncoding"
 	// storeIdleTimeout closes the idle connections of a Store without a Pool. It is short, because most of these Stores
 	// serve one operation, and nothing else closes their connections.
 	storeIdleTimeout = 5 * time.Second
@@ -45,13 +47,16 @@ func newHTTPClient(roots *x509.CertPool, stall, idleTimeout time.Duration) *http
 // checkRedirect follows a redirect only if the request's signature stays valid. The signature covers the method and the
 // host, so a redirect from http to https can qualify. Other redirects are returned as responses. Following them would
 // drop the credentials, and the result would look like a missing permission.
+//
+// A redirect from https to http is never followed, because it would send the request and the data in plain text.
 func checkRedirect(next *http.Request, via []*http.Request) error {
 	status := next.Response.StatusCode
 	keepsMethod := status == http.StatusTemporaryRedirect || status == http.StatusPermanentRedirect
 	keepsHost := signedHost(next.URL) == signedHost(via[0].URL)
 	keepsSignature := keepsMethod && keepsHost
+	dropsTLS := via[len(via)-1].URL.Scheme == "https" && next.URL.Scheme != "https"
 
-	if keepsSignature && len(via) < maxRedirects {
+	if keepsSignature && !dropsTLS && len(via) < maxRedirects {
 		return nil
 	}
 	return http.ErrUseLastResponse
@@ -99,7 +104,7 @@ func leaveEncodingUnsigned(stack *middleware.Stack) error {
 	// Each request has its own stack, so requests do not share this variable.
 	var heldValues []string
 
-	removeHeader := editRequest("HoldAcceptEncoding", func(request *smithyhttp.Request) {
+	removeHeader := editRequest(holdEncodingStep, func(request *smithyhttp.Request) {
 		heldValues = request.Header.Values(acceptEncoding)
 		request.Header.Del(acceptEncoding)
 	})
@@ -113,6 +118,12 @@ func leaveEncodingUnsigned(stack *middleware.Stack) error {
 		return err
 	}
 	return stack.Finalize.Insert(restoreHeader, "Signing", middleware.After)
+}
+
+// signEncoding undoes leaveEncodingUnsigned for one request.
+func signEncoding(stack *middleware.Stack) error {
+	_, err := stack.Finalize.Remove(holdEncodingStep)
+	return err
 }
 
 // editRequest returns an SDK middleware that modifies a request.

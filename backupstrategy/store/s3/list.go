@@ -2,6 +2,7 @@ package s3
 
 import (
 	"context"
+	"errors"
 	"iter"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -11,8 +12,9 @@ import (
 )
 
 var (
-	_ store.Lister      = (*Store)(nil)
-	_ store.AfterLister = (*Store)(nil)
+	_ store.Lister           = (*Store)(nil)
+	_ store.AfterLister      = (*Store)(nil)
+	_ store.ConfirmingLister = (*Store)(nil)
 )
 
 // List implements store.Lister.
@@ -37,6 +39,48 @@ func (s *Store) ListAfter(ctx context.Context, prefix, after string) iter.Seq2[s
 					Modified: aws.ToTime(object.LastModified),
 				}
 				if !yield(listed, nil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// ListConfirmed implements store.ConfirmingLister.
+//
+// SeaweedFS before 4.39 counts the objects behind delete markers towards the size of a page, and then reports the short
+// page as the last one. Its listing of versions has no such fault, so that listing continues after the last key. It
+// adds nothing if the store or the credentials do not list versions.
+func (s *Store) ListConfirmed(ctx context.Context, prefix, after string) iter.Seq2[store.Listed, error] {
+	return func(yield func(store.Listed, error) bool) {
+		highestKey := after
+		for listed, err := range s.ListAfter(ctx, prefix, after) {
+			if err != nil {
+				yield(store.Listed{}, err)
+				return
+			}
+			if !yield(listed, nil) {
+				return
+			}
+			highestKey = max(highestKey, listed.Key)
+		}
+
+		for page, err := range s.versionPages(ctx, prefix, highestKey) {
+			if isRefusal(err) || errors.Is(err, store.ErrNotFound) {
+				return
+			}
+			if err != nil {
+				yield(store.Listed{}, err)
+				return
+			}
+
+			for _, version := range page.Versions {
+				key := aws.ToString(version.Key)
+				if key <= highestKey || !aws.ToBool(version.IsLatest) {
+					continue
+				}
+				size := aws.ToInt64(version.Size)
+				if !yield(store.Listed{Key: key, Size: size, Modified: aws.ToTime(version.LastModified)}, nil) {
 					return
 				}
 			}
@@ -117,10 +161,18 @@ func nextPageStart(page *awss3.ListObjectsV2Output) pageStart {
 	return pageStart{key: max(lastKey, lastDirectory)}
 }
 
-// versionPages yields the pages of a listing of the versions and directories directly under a prefix.
-func (s *Store) versionPages(ctx context.Context, prefix string) iter.Seq2[*awss3.ListObjectVersionsOutput, error] {
+// versionPages yields the pages of a listing of the versions and directories directly under a prefix. It begins after
+// a key, unless that is empty.
+func (s *Store) versionPages(
+	ctx context.Context, prefix, after string,
+) iter.Seq2[*awss3.ListObjectVersionsOutput, error] {
 	return func(yield func(*awss3.ListObjectVersionsOutput, error) bool) {
-		request := awss3.ListObjectVersionsInput{Bucket: &s.config.Bucket, Prefix: &prefix, Delimiter: aws.String("/")}
+		request := awss3.ListObjectVersionsInput{
+			Bucket:    &s.config.Bucket,
+			Prefix:    &prefix,
+			Delimiter: aws.String("/"),
+			KeyMarker: nilIfEmpty(after),
+		}
 		visited := visitedPages{}
 		for {
 			page, err := s.client.ListObjectVersions(ctx, &request, s.withReadRetryer)

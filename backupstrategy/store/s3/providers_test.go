@@ -202,3 +202,47 @@ func TestHeadIsRepeatedIfTheObjectCanBeRead(t *testing.T) {
 		require.ErrorIs(t, err, store.ErrUnavailable, key)
 	}
 }
+
+func TestTakesLeavesNoVersionOnAStoreThatIgnoresChecksums(t *testing.T) {
+	server := serveWith(t, envs3.Options{Locks: true})
+	// The proxy acknowledges the wrong checksum, and the test stores the byte as such a store would.
+	require.NoError(t, server.Put(t.Context(), "k", []byte("x"), nil))
+	acknowledgePut := func(_ http.ResponseWriter, r *http.Request) bool { return r.Method == http.MethodPut }
+	c := config(server)
+	c.Endpoint = startProxy(t, server, acknowledgePut).String()
+
+	require.NoError(t, s3.New(c).Takes(t.Context(), "k"))
+	requireNoVersions(t, server, "")
+}
+
+func TestAStoreThatRejectsOnlyTheOperatorsUploadsIsRecognized(t *testing.T) {
+	server := serveWith(t, envs3.Options{Locks: true})
+	s, proxy := behindProxy(t, server)
+	require.NoError(t, s.TakesFromOperator(t.Context(), "k"))
+	requireNoVersions(t, server, "")
+
+	lacksChecksum := func(r *http.Request) bool {
+		return r.Method == http.MethodPut && r.Header.Get("Content-Md5") == ""
+	}
+	signsEncoding := func(r *http.Request) bool {
+		return strings.Contains(r.Header.Get("Authorization"), "accept-encoding")
+	}
+	for _, c := range []struct {
+		fault envs3.Fault
+		want  error
+	}{
+		{fault: envs3.Fault{Match: lacksChecksum, Status: 400, Code: "InvalidRequest"}, want: store.ErrChecksumRequired},
+		{fault: envs3.Fault{Match: lacksChecksum, Status: 503, Code: "SlowDown"}, want: store.ErrUnavailable},
+		{fault: envs3.Fault{Status: 403, Code: "AccessDenied"}, want: store.ErrForbidden},
+		{
+			fault: envs3.Fault{Match: signsEncoding, Status: 403, Code: "SignatureDoesNotMatch"},
+			want:  store.ErrEncodingRewritten,
+		},
+	} {
+		remove := proxy.Inject(c.fault)
+		err := s.TakesFromOperator(t.Context(), "k")
+		require.ErrorIs(t, err, c.want)
+		require.ErrorContains(t, err, c.fault.Code)
+		remove()
+	}
+}

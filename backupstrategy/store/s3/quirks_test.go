@@ -1,6 +1,7 @@
 package s3_test
 
 import (
+	"crypto/x509"
 	"encoding/base64"
 	"errors"
 	"io"
@@ -123,6 +124,25 @@ func TestRedirectOnSameHostIsFollowed(t *testing.T) {
 	require.NoError(t, err)
 }
 
+// The redirect names the same host and port, so a client that followed it would open a second connection.
+func TestRedirectToPlainHTTPIsNotFollowed(t *testing.T) {
+	front := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		http.Redirect(w, r, "http://"+r.Host+r.URL.Path, http.StatusTemporaryRedirect)
+	}))
+	defer front.Close()
+	roots := x509.NewCertPool()
+	roots.AddCert(front.Certificate())
+	s := s3.New(s3.Config{
+		Endpoint: front.URL, Roots: roots, Bucket: "b", ForcePathStyle: true,
+		AccessKeyID: "AKIA-me", SecretAccessKey: "hush-hush", MaxAttempts: 1,
+	})
+
+	_, err := s.Get(t.Context(), "k", store.Range{})
+	require.ErrorIs(t, err, store.ErrRefused)
+	require.ErrorContains(t, err, "status 307")
+	require.ErrorContains(t, err, "redirects to plain http")
+}
+
 // A key that was encoded twice ends in "=", which makes the Authorization header unparsable. The region and endpoint are not at fault.
 func TestCredentialsEncodedTwiceAreReported(t *testing.T) {
 	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -178,7 +198,11 @@ func TestTakesChecksWriteAccess(t *testing.T) {
 	require.ErrorContains(t, err, "the bucket policy requires a header that is not sent")
 
 	stored := map[string]bool{}
-	s = fakeStore(t, func(_ http.ResponseWriter, r *http.Request) { stored[r.URL.Path] = r.Method == http.MethodPut })
+	s = fakeStore(t, func(_ http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodHead {
+			stored[r.URL.Path] = r.Method == http.MethodPut
+		}
+	})
 	require.NoError(t, s.Takes(t.Context(), "k"))
 	require.Equal(t, map[string]bool{"/b/k": false}, stored, "the object is deleted if the store ignores checksums")
 }

@@ -60,7 +60,7 @@ func (s *Store) listVersionsIn(ctx context.Context, prefix string) ([]store.List
 	subdirectories := directorySet{}
 	hasSeveralPages := false
 
-	for page, err := range s.versionPages(ctx, prefix) {
+	for page, err := range s.versionPages(ctx, prefix, "") {
 		if err != nil {
 			return nil, nil, err
 		}

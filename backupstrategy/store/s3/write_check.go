@@ -2,6 +2,8 @@ package s3
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 
@@ -11,7 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 )
 
-// writeCheckSuffix is appended to the key of the byte that Takes may store, so that this byte is not mistaken for the
+// writeCheckSuffix is appended to the key of the byte that a check may store, so that this byte is not mistaken for the
 // object that the caller will write.
 const writeCheckSuffix = ".write-check"
 
@@ -34,7 +36,7 @@ func (s *Store) Takes(ctx context.Context, key string) error {
 		ContentMD5: &wrongChecksum,
 	}, withoutRetries)
 	if err == nil {
-		return s.Delete(ctx, key)
+		return s.purgeCheckByte(ctx, key)
 	}
 
 	response := parseResponse(err)
@@ -44,16 +46,44 @@ func (s *Store) Takes(ctx context.Context, key string) error {
 	if !response.received() {
 		return s.convertError(ctx, http.MethodPut, key, err)
 	}
-	return s.writeAndPurge(ctx, key+writeCheckSuffix)
+
+	checkKey := key + writeCheckSuffix
+	if err := s.Put(ctx, checkKey, store.Content{Body: strings.NewReader("x"), Size: 1}); err != nil {
+		return err
+	}
+	return s.purgeCheckByte(ctx, checkKey)
 }
 
-// writeAndPurge stores one byte and deletes it again. If the store refuses the deletion, the byte remains, and that is
-// not an error.
-func (s *Store) writeAndPurge(ctx context.Context, key string) error {
-	if err := s.Put(ctx, key, store.Content{Body: strings.NewReader("x"), Size: 1}); err != nil {
+// TakesFromOperator is Takes for the operator's snapshot Job, whose uploads have no checksum and sign the header
+// Accept-Encoding. It stores one byte in that way, and deletes it again. If the store rejects only such an upload, the
+// error wraps store.ErrChecksumRequired or store.ErrEncodingRewritten.
+func (s *Store) TakesFromOperator(ctx context.Context, key string) error {
+	if err := s.Takes(ctx, key); err != nil {
 		return err
 	}
 
+	checkKey := key + writeCheckSuffix
+	input := &awss3.PutObjectInput{Bucket: &s.config.Bucket, Key: &checkKey, Body: strings.NewReader("x")}
+	_, err := s.client.PutObject(ctx, input, awss3.WithAPIOptions(signEncoding))
+	if err == nil {
+		return s.purgeCheckByte(ctx, checkKey)
+	}
+
+	// Takes has shown that the credentials and the permissions are not at fault.
+	converted := s.convertError(ctx, http.MethodPut, checkKey, err)
+	answer := s.describeResponse(parseResponse(err))
+	if errors.Is(converted, store.ErrUnauthorized) {
+		return fmt.Errorf("%w (%s)", store.ErrEncodingRewritten, answer)
+	}
+	if isRefusal(converted) {
+		return fmt.Errorf("%w (%s)", store.ErrChecksumRequired, answer)
+	}
+	return converted
+}
+
+// purgeCheckByte deletes the byte that a check has stored. If the store refuses the deletion, the byte remains, and
+// that is not an error.
+func (s *Store) purgeCheckByte(ctx context.Context, key string) error {
 	err := s.deleteAllVersions(ctx, key)
 	if isRefusal(err) {
 		return nil

@@ -1,14 +1,20 @@
 package importer
 
 import (
+	"context"
+	"errors"
+	"iter"
 	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/shared"
@@ -69,4 +75,57 @@ func TestImportCreatesBackupsOnce(t *testing.T) {
 	require.True(t, backupsv1alpha1.IsImported(backup), "no rule may delete it")
 	got, _ = runImport(Importer{})
 	require.Equal(t, Present, got["one"])
+}
+
+// unreadableNamespaces is a fake client that is forbidden to read Namespaces, and finds no other object.
+type unreadableNamespaces struct{ client.Client }
+
+func (unreadableNamespaces) Get(_ context.Context, key client.ObjectKey, o client.Object, _ ...client.GetOption) error {
+	if _, ok := o.(*corev1.Namespace); ok {
+		return apierrors.NewForbidden(corev1.Resource("namespaces"), key.Name, errors.New("no permission"))
+	}
+	return apierrors.NewNotFound(schema.GroupResource{}, key.Name)
+}
+
+func TestAnUnreadableNamespaceIsNotReportedAsMissing(t *testing.T) {
+	bucket := storetest.NewMemory()
+	stored(t, bucket, "here/a/etcd/one-1.db", "a", "one")
+	items, err := (&Inventory{Bucket: bucket, Destinations: destinations()}).Find(t.Context())
+	require.NoError(t, err)
+	imp := Importer{Client: unreadableNamespaces{}}
+
+	_, err = imp.CreateBackups(t.Context(), items)
+	require.ErrorContains(t, err, `read namespace "a"`)
+	require.Equal(t, Found, items[0].Outcome)
+	require.Empty(t, items[0].Problem)
+
+	secret := &ControlPlaneSecret{}
+	secret.Namespace = "a"
+	secret.Outcome = Found
+	err = imp.CreateSecrets(t.Context(), []*ControlPlaneSecret{secret})
+	require.ErrorContains(t, err, `read namespace "a"`)
+	require.Equal(t, Found, secret.Outcome)
+}
+
+// shortListings is a fake bucket that lists its objects only in a confirmed listing.
+type shortListings struct{ *storetest.Memory }
+
+func (shortListings) List(context.Context, string) iter.Seq2[store.Listed, error] {
+	return func(func(store.Listed, error) bool) {}
+}
+
+func (s shortListings) ListConfirmed(ctx context.Context, prefix, _ string) iter.Seq2[store.Listed, error] {
+	return s.Memory.List(ctx, prefix)
+}
+
+func TestTheListingOfAChangeLogIsConfirmed(t *testing.T) {
+	bucket := shortListings{Memory: storetest.NewMemory()}
+	require.NoError(t, bucket.Put(t.Context(), "a/changelog/log/1.seg", storetest.Content(nil)))
+
+	var names []string
+	for entry, err := range (&Inventory{Bucket: bucket}).ChangeLog(&Item{Key: "a/one.db"}).List(t.Context(), "log/") {
+		require.NoError(t, err)
+		names = append(names, entry.Name)
+	}
+	require.Equal(t, []string{"log/1.seg"}, names)
 }

@@ -40,6 +40,8 @@ type Log struct {
 	// MergeFrom is the revision at which the writer continues to merge segments. The writer may already have merged
 	// further.
 	MergeFrom int64 `json:"mergeFrom,omitempty"`
+	// MergeBlocked means that the writer does not merge segments, because the bucket would only hide the replaced ones.
+	MergeBlocked bool `json:"mergeBlocked,omitempty"`
 }
 
 // Period is a span of time.

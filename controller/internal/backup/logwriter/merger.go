@@ -88,7 +88,7 @@ func (m *merger) Schedule(store capture.Store, log logstate.Log) {
 	if merge == nil {
 		merge = &logMerge{
 			slots:    m.slotsFor(log.Destination.Endpoint),
-			progress: changelog.Progress{From: log.MergeFrom},
+			progress: changelog.Progress{From: log.MergeFrom, Blocked: log.MergeBlocked},
 		}
 		m.logs[log.Head.Identity] = merge
 		m.runAt(m.nextDue(log.ID()), merge)
@@ -116,6 +116,17 @@ func (m *merger) Position(id changelog.Identity) int64 {
 		return merge.progress.From
 	}
 	return 0
+}
+
+// Blocked implements capture.Merger.
+func (m *merger) Blocked(id changelog.Identity) (blocked, known bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	if merge := m.logs[id]; merge != nil {
+		return merge.progress.Blocked, true
+	}
+	return false, false
 }
 
 func (m *merger) runAt(at time.Time, merge *logMerge) {

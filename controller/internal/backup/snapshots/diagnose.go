@@ -38,8 +38,8 @@ type Store interface {
 	// CheckExists checks that an object exists. For a missing object or a wrong size, it returns an error of package
 	// store.
 	CheckExists(ctx context.Context, namespace string, source location.Source, wanted verifier.StagedSnapshot) error
-	// CheckWritable checks that a new object could be written.
-	CheckWritable(ctx context.Context, namespace string, source location.Source) error
+	// CheckOperatorCanWrite checks that the operator's snapshot Job could write a new object.
+	CheckOperatorCanWrite(ctx context.Context, namespace string, source location.Source) error
 }
 
 // NeedsDiagnosis reports whether a snapshot has failed, or has not completed within DiagnoseAfter.
@@ -106,7 +106,7 @@ func (m Manager) diagnoseStore(
 	}
 	// A write is tested only after a failure, because a running Pod may be writing the object.
 	if errors.Is(err, store.ErrNotFound) && snapshot.Status.Phase == etcdv1alpha2.SnapshotFailed {
-		err = m.Store.CheckWritable(ctx, snapshot.Namespace, object)
+		err = m.Store.CheckOperatorCanWrite(ctx, snapshot.Namespace, object)
 	}
 	if err == nil {
 		return ""
@@ -114,6 +114,9 @@ func (m Manager) diagnoseStore(
 	if errors.Is(err, store.ErrNotFound) || errors.Is(err, store.ErrChanged) {
 		// The object is missing or has another size. The store has answered the request, so the credentials work.
 		return ""
+	}
+	if errors.Is(err, store.ErrChecksumRequired) || errors.Is(err, store.ErrEncodingRewritten) {
+		return "; " + err.Error()
 	}
 	return "; the controller's own request to the object store failed: " + err.Error()
 }

@@ -85,6 +85,15 @@ func (v *Verifier) CheckWritable(ctx context.Context, namespace string, source l
 	return bucket.Takes(ctx, source.Key)
 }
 
+// CheckOperatorCanWrite is CheckWritable for an upload as the operator's snapshot Job makes it.
+func (v *Verifier) CheckOperatorCanWrite(ctx context.Context, namespace string, source location.Source) error {
+	bucket, err := v.openStoreWithFreshCredentials(ctx, namespace, source)
+	if err != nil {
+		return err
+	}
+	return bucket.TakesFromOperator(ctx, source.Key)
+}
+
 // Remove permanently deletes a Backup's object, all its versions and its accompanying files. Missing objects are not an
 // error. If only hidden versions remain, everything else is deleted and the error is a store.HiddenError.
 func (v *Verifier) Remove(ctx context.Context, namespace string, source location.Source) error {

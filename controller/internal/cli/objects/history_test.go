@@ -80,6 +80,10 @@ func (f *fakeEtcd) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, "</ListBucketResult>")
 		return
 	}
+	if r.URL.Query().Has("versions") {
+		fmt.Fprint(w, "<ListVersionsResult/>")
+		return
+	}
 	if strings.HasSuffix(r.URL.Path, ".seg") {
 		f.segmentsRead.Add(1)
 	}

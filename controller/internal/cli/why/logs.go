@@ -24,7 +24,7 @@ const (
 	searchedBytes = 1 << 20
 	// shownLines and shownBytesPerLine limit the part that an explanation shows.
 	shownLines        = 5
-	shownBytesPerLine = 300
+	shownBytesPerLine = 400
 )
 
 // describeLog adds the end of a container's log to the finding of its Pod. If the log of a running member names an
@@ -58,7 +58,8 @@ func (w *walker) describeLog(
 	}
 
 	for _, line := range shown {
-		f.addDetail("| " + text.Truncate(strings.TrimSpace(line), shownBytesPerLine))
+		// A wrapped error has its cause at the end of the line.
+		f.addDetail("| " + text.TruncateMiddle(strings.TrimSpace(line), shownBytesPerLine))
 	}
 }
 

@@ -213,6 +213,17 @@ func TestCausesAndRemedies(t *testing.T) {
 			has:   []string{"| upload failed", "previous=false", "kubectl logs p -c agent -n ns", "backup --wait --etcd=etcd --class=s3 -n ns"},
 			lacks: []string{"hunter2", "| 1\n"},
 		},
+		"a long line in a Pod's log": {
+			scene: scene{log: "upload to s3: " + strings.Repeat("é", 300) + ": MD5 is required", objects: []string{
+				backupJob("j", status("Failed", "SnapshotFailed", "failed")),
+				`EtcdSnapshot s {metadata: {ownerReferences: [{uid: j, controller: true}]}, status: {phase: Failed}}`,
+				`Job s-snapshot {}`,
+				`Pod p {metadata: {labels: {batch.kubernetes.io/job-name: s-snapshot}}, ` +
+					`status: {phase: Failed, containerStatuses: [{name: agent, state: {terminated: {exitCode: 1}}}]}}`,
+			}},
+			arg: "backup/j", chain: "BackupJob/j EtcdSnapshot/s Job/s-snapshot Pod/p",
+			has: []string{"| upload to s3: é", "é…é", "é: MD5 is required"},
+		},
 		"a missing credentials Secret": {
 			scene: scene{objects: []string{
 				backupJob("j", status("Running", "WaitingForCredentials", "")),

@@ -125,6 +125,19 @@ func TestDenialOfMissingKeysIsReported(t *testing.T) {
 	s.requireFailed(j, backupsv1alpha1.ReasonSnapshotFailed, "a bucket of its own")
 }
 
+func TestABucketThatRequiresChecksumsIsReported(t *testing.T) {
+	s := newFixture(t)
+	j := s.job("nightly")
+	s.converge(j)
+	s.readErr = store.Failed("HEAD s3://backups/x", store.ErrNotFound, "")
+	s.writeErr = store.ErrChecksumRequired
+	s.jobPod(s.snapshot(j), "agent", terminated(1, "Error"))
+	s.setPhase(s.snapshot(j), etcdv1alpha2.SnapshotFailed, etcdv1alpha2.ReasonJobFailed, "snapshot job failed")
+	s.converge(j)
+	s.requireFailed(j, backupsv1alpha1.ReasonSnapshotFailed, "remove the bucket's default retention")
+	require.NotContains(t, j.Status.Message, "the controller's own request")
+}
+
 // Editing a snapshot must not make the controller call an arbitrary endpoint and report the response (SSRF).
 func TestEditedSnapshotEndpointIsNotProbed(t *testing.T) {
 	s := newFixture(t)

@@ -48,7 +48,9 @@ func (s *fixture) CheckExists(context.Context, string, location.Source, verifier
 }
 
 // CheckWritable fakes a write to the object store.
-func (s *fixture) CheckWritable(context.Context, string, location.Source) error { return s.writeErr }
+func (s *fixture) CheckOperatorCanWrite(context.Context, string, location.Source) error {
+	return s.writeErr
+}
 
 // newFixture creates a class, a strategy, credentials and a cluster with three ready voters.
 func newFixture(t *testing.T) *fixture {

@@ -120,3 +120,12 @@ func TestWindowOfALogWithoutAHead(t *testing.T) {
 	b.End, b.Cause = noon.Add(time.Hour), logstate.CauseCompacted
 	assert.Equal(t, b, withWindowEnd(b, logstate.State{}, false), "the end that was recorded earlier stays")
 }
+
+func TestABucketThatBlocksMergingIsReported(t *testing.T) {
+	open := &logstate.Log{}
+	e := &observedEtcd{state: logstate.State{Assignment: &logstate.Assignment{}, Logs: logstate.Logs{Open: open}}}
+	assert.NotContains(t, e.health(nil).message, "not merged")
+
+	open.MergeBlocked = true
+	assert.Contains(t, e.health(nil).message, "remove its default retention, or grant s3:DeleteObjectVersion")
+}

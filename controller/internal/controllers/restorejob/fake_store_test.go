@@ -112,6 +112,10 @@ func (f *fixture) CheckWritable(context.Context, string, location.Source) error 
 	return f.storeError("writable")
 }
 
+func (f *fixture) CheckOperatorCanWrite(context.Context, string, location.Source) error {
+	return f.storeError("writable")
+}
+
 // Discard implements Artifacts.
 func (f *fixture) Discard(ctx context.Context, ns, _ string, source location.Source, key string) error {
 	if err := f.storeError("discard"); err != nil {

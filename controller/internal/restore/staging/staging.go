@@ -58,6 +58,8 @@ type Artifacts interface {
 	CheckExists(ctx context.Context, namespace string, source location.Source, staged verifier.StagedSnapshot) error
 	// CheckWritable checks that an object could be written at the source's key, which must be unused.
 	CheckWritable(ctx context.Context, namespace string, source location.Source) error
+	// CheckOperatorCanWrite is CheckWritable for an upload as the operator's snapshot Job makes it.
+	CheckOperatorCanWrite(ctx context.Context, namespace string, source location.Source) error
 	// Discard deletes a staged snapshot if it exists.
 	Discard(ctx context.Context, namespace, owner string, source location.Source, key string) error
 	// Remove deletes the source's own object if it exists.

@@ -16,3 +16,16 @@ func Truncate(s string, limit int) string {
 	}
 	return s[:cut] + ellipsis
 }
+
+// TruncateMiddle is like Truncate, but keeps the beginning and the end of s.
+func TruncateMiddle(s string, limit int) string {
+	if len(s) <= limit {
+		return s
+	}
+	endStart := len(s) - limit/2
+	for endStart < len(s) && !utf8.RuneStart(s[endStart]) {
+		endStart++
+	}
+	end := s[endStart:]
+	return Truncate(s, limit-len(end)) + end
+}

@@ -86,6 +86,8 @@ type Merger interface {
 	Schedule(Store, logstate.Log)
 	// Position returns the MergeFrom to save with the next head, or 0.
 	Position(changelog.Identity) int64
+	// Blocked returns the MergeBlocked to save with the next head. If it is not known, the saved value stays.
+	Blocked(changelog.Identity) (blocked, known bool)
 }
 
 // Dial connects to one member.

@@ -341,16 +341,21 @@ func TestNextTickSpreadsNamesOverTheInterval(t *testing.T) {
 // fixedMerger has merged up to a position, and passes on what is scheduled.
 type fixedMerger struct {
 	position  int64
+	blocked   bool
 	scheduled chan logstate.Log
 }
 
 func (m fixedMerger) Position(changelog.Identity) int64 { return m.position }
 
+func (m fixedMerger) Blocked(changelog.Identity) (blocked, known bool) {
+	return m.blocked, m.position > 0
+}
+
 func (m fixedMerger) Schedule(_ Store, log logstate.Log) { m.scheduled <- log }
 
 func TestThePositionOfTheMergerOutlastsTheWriter(t *testing.T) {
 	r := newRig(t, startServer(t), often)
-	first := fixedMerger{position: 2, scheduled: make(chan logstate.Log, 10)}
+	first := fixedMerger{position: 2, blocked: true, scheduled: make(chan logstate.Log, 10)}
 	stop := r.run(&Capture{Heads: r.heads, Access: r, Budget: r.budget, Merger: first})
 	r.await("a log is open", func(logs logstate.Logs) bool { return logs.Open != nil })
 	require.EqualValues(t, 2, r.awaitHead(r.put("/a", "1")).MergeFrom)
@@ -359,5 +364,7 @@ func TestThePositionOfTheMergerOutlastsTheWriter(t *testing.T) {
 	next := fixedMerger{scheduled: make(chan logstate.Log, 10)}
 	r.run(&Capture{Heads: r.heads, Access: r, Budget: r.budget, Merger: next})
 	r.awaitHead(r.put("/a", "2"))
-	require.EqualValues(t, 2, (<-next.scheduled).MergeFrom)
+	scheduled := <-next.scheduled
+	require.EqualValues(t, 2, scheduled.MergeFrom)
+	require.True(t, scheduled.MergeBlocked)
 }

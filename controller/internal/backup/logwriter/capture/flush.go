@@ -115,6 +115,9 @@ func (c *Capture) moveHead(ctx context.Context) error {
 	if c.Merger != nil {
 		mergePosition := c.Merger.Position(c.log.flushed.Head.Identity)
 		c.log.flushed.MergeFrom = max(c.log.flushed.MergeFrom, mergePosition)
+		if blocked, known := c.Merger.Blocked(c.log.flushed.Head.Identity); known {
+			c.log.flushed.MergeBlocked = blocked
+		}
 	}
 	needsMerge := c.hasSegmentsToMerge()
 
