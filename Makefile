@@ -163,6 +163,15 @@ contract: tools ## The operator's contract against a real operator (KUBECONFIG=�
 	@test -n "$(KUBECONFIG)" || { echo "name the cluster: make contract KUBECONFIG=…"; exit 1; }
 	CONTRACT_KUBECONFIG=$(abspath $(KUBECONFIG)) $(GO) test $(LINK) -count=1 -timeout 120m -run TestRealOperator -v ./tests/contract/...
 
+# The suite writes to the store, so an ENDPOINT from the environment does not count.
+STORE_SETTINGS := ENDPOINT BUCKET PREFIX REGION VIRTUAL_HOSTED CA_BUNDLE OBJECT_LOCK
+.PHONY: test-stores
+test-stores: ## A backup, a log, a restore and a mirror on an S3 store (ENDPOINT=… BUCKET=…: see docs/reference/stores.md)
+	@[ "$(origin ENDPOINT)" = "command line" ] && [ -n "$(ENDPOINT)" ] || { echo "name the store on the command line: make test-stores ENDPOINT=… BUCKET=…"; exit 1; }
+	@hack/build-tools.sh etcd
+	@$(foreach s,$(STORE_SETTINGS),TEST_STORE_$(s)='$(if $(filter command line,$(origin $(s))),$($(s)))') \
+	  $(GO) test $(LINK) -vet=off -count=1 -timeout 20m -v -run '^TestStore$$' ./tests/stores
+
 # The suite disrupts the cluster, so a KUBECONFIG from the environment does not count.
 CLUSTER_SETTINGS := CONTEXT BACKUP_CLASS CREDENTIALS CLUSTER_DOMAIN KUBERNETES_VERSION NODE STOP_NODE START_NODE LOCAL_CLASS KEEP CHARTS
 CLUSTER_SETTINGS += JOIN_WORKER REMOVE_WORKER WORKER_IMAGE
