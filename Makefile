@@ -1,4 +1,4 @@
-# Everything builds from Go modules; bin/ holds the tools. `make help` lists the targets.
+# Everything but the manual's site builds from Go modules; bin/ holds the tools. `make help` lists the targets.
 SHELL := bash
 .SHELLFLAGS := -eu -o pipefail -c
 BIN := $(CURDIR)/bin
@@ -213,6 +213,11 @@ build: ## Build the controller, the kubectl plugin and etcd-artifact into bin/
 generate: ## Generate deepcopy, CRDs, RBAC, chart schema and tables
 	hack/build-tools.sh gen
 	hack/generate.sh
+
+.PHONY: docs
+docs: SITE_DIR ?= $(BIN)/site
+docs: ## Build the manual as a site in bin/site/html (needs Python and npm: see docs/development/site.md)
+	@hack/site/build.sh $(SITE_DIR)
 
 .PHONY: tools
 tools: ## Build the servers that tests and demo run (kube-apiserver, etcd, S3; PREBUILT=1 downloads the first two)
