@@ -22,7 +22,7 @@ image:
   # Set when the chart is packaged; do not change it. It reveals values that were reused from another version of the chart.
   # @schema {"pattern": "^(sha256:[a-f0-9]{64})?$"}
   packagedDigest: ""
-  # Other repositories from which volume readers and workers may run this image. List the one to which admission rewrites it.
+  # Other repositories from which volume readers, download checks and workers may run this image. List the one to which admission rewrites it.
   # @schema {"items": {"type": "string", "minLength": 1}}
   mirrors: []
   # Image pull policy.

@@ -72,7 +72,7 @@ func acceptsGoodEdits(t *testing.T, s *server) {
 // uncheckedGroups are the API groups whose CRDs are missing on one or both sides of the comparison.
 var uncheckedGroups = []string{
 	"cert-manager.io", "monitoring.coreos.com", "operator.victoriametrics.com", "autoscaling.k8s.io", "argoproj.io", opsv1alpha1.Group,
-	gitopsv1alpha1.Group, autoscalingv1alpha1.Group, mirrorv1alpha1.Group,
+	gitopsv1alpha1.Group, autoscalingv1alpha1.Group, mirrorv1alpha1.Group, "cilium.io",
 }
 
 func acceptsWhatWeWrite(t *testing.T, s *server) {

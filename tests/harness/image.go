@@ -14,7 +14,7 @@ func (p *Platform) loadImage(d *appsv1.Deployment) {
 	}
 	for _, variable := range container.Env {
 		switch variable.Name {
-		case "READER_IMAGE", "WORKER_POD_TEMPLATE", "WORKER_BACKGROUND_PRIORITY_CLASS":
+		case "READER_IMAGE", "DOWNLOAD_CHECK_IMAGE", "WORKER_POD_TEMPLATE", "WORKER_BACKGROUND_PRIORITY_CLASS":
 			p.chartVariables = append(p.chartVariables, variable.Name+"="+variable.Value)
 		}
 	}

@@ -134,6 +134,11 @@ func (r *run) leakedObjects(t *tenant) (err error) {
 	checkpoints, readers, claims := &corev1.ConfigMapList{}, &corev1.PodList{}, &corev1.PersistentVolumeClaimList{}
 	r.must(t.Client.List(r.ctx, checkpoints, client.MatchingLabels{"cozy-etcd.io/record": "restore", "cozy-etcd.io/namespace": t.Namespace}))
 	r.must(t.Client.List(r.ctx, readers, client.InNamespace(t.Namespace), client.HasLabels{"cozy-etcd.io/volume-reader"}))
+	downloadChecks := &corev1.PodList{}
+	r.must(t.Client.List(r.ctx, downloadChecks, client.InNamespace(t.Namespace), client.HasLabels{"cozy-etcd.io/download-check"}))
+	if len(downloadChecks.Items) > 0 {
+		return fmt.Errorf("%s has %d Pods of download checks", t.Namespace, len(downloadChecks.Items))
+	}
 	r.must(t.Client.List(r.ctx, claims, client.InNamespace(t.Namespace)))
 	if len(checkpoints.Items)+len(readers.Items) > 0 || len(claims.Items) != t.values["replicas"] {
 		return fmt.Errorf("%s has %d checkpoints, %d volume readers and %d claims for %d members",

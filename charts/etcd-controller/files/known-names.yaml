@@ -2,7 +2,7 @@
 annotations: [
   allow-deletion, allow-downtime, allow-tls-downgrade, application, approved, asleep-for, auto-approve, autoscaling, backup-class,
   change-log, changeLog.enabled, changeLog.flushInterval, changeLog.retention, changes, cluster-id, cluster-spec, cluster-uid,
-  automatic, consumers, control-planes, generated-job, restorable-minors,
+  automatic, consumers, download-check, skip-download-check, control-planes, generated-job, restorable-minors,
   copies, data-bytes, datastore, defragment, defragment-free, defragment-full, delete-cluster, deletion-policy, descendants.enabled,
   descendants.interval, driver, edited-cluster, etcd-version, fence, fence-helmrelease, fence-restorejob, fence-source, finished,
   for-version, former-destinations, half-restored, hand-back, high-water-revision, image-digest, imported, kept-by, kept-claim-uid,
@@ -19,5 +19,5 @@ options: [
   addOnly, allowOtherMinor, allowUnknownEncryptionKeys, allowVolumeDeletion, controlPlane, controlPlaneUID, dryRun, fromPrefix,
   includeControlPlanes, keepOldVolumes, method, onlyNamespaces, onlyResources, partOfDeletion, pauseControlPlane, prefix,
   recoveryRevision, recoveryTime, restartConsumers, restoreTimeoutSeconds, safetySnapshot, storageClassName, storageSize, tls,
-  undelete, unwritten
+  skipDownloadCheck, undelete, unwritten
 ]

@@ -1,13 +1,15 @@
 {{- /*
 Mounts the CA bundle into the etcd-operator's two containers that connect to S3, if their endpoint is https. It never keeps a member from
 starting: a failure is ignored, and the volume is optional, because a restored member that has its data no longer reads the bundle. Jobs
-test the policy with a dry run instead.
+test the policy with a dry run instead. The Pod of a download check gets the bundle in the same way.
 */ -}}
 {{- $api := include "etcd-controller.mutatingPolicyAPI" . }}
 {{- if and (include "etcd-controller.storeCA" .) $api }}
 {{- $https := "c.?env.orValue([]).exists(e, e.name == 'S3_ENDPOINT' && e.?value.orValue('').startsWith('https://'))" }}
+{{- $snapshotAgent := "c.name == 'snapshot-agent' && 'snapshot-agent' in c.?command.orValue([])" }}
+{{- $downloadCheck := "c.name == 'check' && 'check-download' in c.?args.orValue([])" }}
 {{- $agents := dict
-  "containers" (print "c.name == 'snapshot-agent' && 'snapshot-agent' in c.?command.orValue([]) && " $https)
+  "containers" (printf "((%s) || (%s)) && %s" $snapshotAgent $downloadCheck $https)
   "initContainers" (print "c.name == 'restore' && 'restore-agent' in c.?command.orValue([]) && " $https) }}
 apiVersion: {{ $api }}
 kind: MutatingAdmissionPolicy

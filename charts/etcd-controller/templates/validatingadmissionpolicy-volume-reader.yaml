@@ -1,6 +1,7 @@
 {{- /*
-The controller may create only the Pod that reads a member's volume for a quorum recovery, and delete only such Pods and members. It
-creates none until this policy has rejected a dry run. The permission is in this file, so that it is never rendered without the policy.
+The controller may create only two Pods: the one that reads a member's volume for a quorum recovery, and the one that checks a download
+before a restore. It may delete only such Pods and members. It creates none until this policy has rejected a dry run. The permission is in
+this file, so that it is never rendered without the policy.
 */ -}}
 {{- include "etcd-controller.normalize" . -}}
 {{- $name := include "etcd-controller.name" . -}}
@@ -28,6 +29,9 @@ spec:
         && object.metadata.?generateName.orValue('') in ['cozy-etcd-ca-check-', 'cozy-etcd-dry-run-'])
   variables:
     - {name: deletes, expression: request.operation == 'DELETE'}
+    - {name: labels, expression: "object.metadata.?labels.orValue({})"}
+    - {name: createsCheck, expression: "!variables.deletes && 'cozy-etcd.io/download-check' in variables.labels"}
+    - {name: createsReader, expression: "!variables.deletes && !variables.createsCheck"}
     - {name: image, expression: {{ include "etcd-controller.image" . | toJson | toJson }}}
     - {name: images, expression: {{ $images | toJson | toJson }}}
     - {name: spec, expression: object.spec}
@@ -38,7 +42,7 @@ spec:
       reason: Forbidden
       message: the controller may delete only the Pods of etcd clusters and of volume readers
     - expression: >-
-        variables.deletes || 'cozy-etcd.io/volume-reader' in object.metadata.?labels.orValue({})
+        !variables.createsReader || 'cozy-etcd.io/volume-reader' in object.metadata.?labels.orValue({})
         && !object.metadata.labels.exists(l, l.startsWith('etcd-operator.cozystack.io/'))
       reason: Forbidden
       message: the Pod must have the label cozy-etcd.io/volume-reader, and none of the etcd-operator's
@@ -48,7 +52,7 @@ spec:
         'the Pod may run only the image ' + variables.image
         + '. If admission rewrites it, add the new repository to image.mirrors of the chart etcd-controller'
     - expression: >-
-        variables.deletes || size(variables.containers) == 2 && size(variables.spec.containers) == 1
+        !variables.createsReader || size(variables.containers) == 2 && size(variables.spec.containers) == 1
         && variables.containers[0].args == ['read-volume', '--key-file=/run/reader/key', '--public-key-file=/dev/termination-log']
         && size(variables.containers[1].args) == 5
         && ['read-volume', '--key-file=/run/reader/key', '--listen=:2379'] == [0, 1, 2].map(i, variables.containers[1].args[i])
@@ -59,12 +63,39 @@ spec:
       reason: Forbidden
       message: the Pod may run only the command read-volume, without variables, hooks, probes or ports
     - expression: >-
-        variables.deletes || size(variables.spec.?volumes.orValue([])) == 2 && has(variables.spec.volumes[0].emptyDir)
+        !variables.createsReader || size(variables.spec.?volumes.orValue([])) == 2 && has(variables.spec.volumes[0].emptyDir)
         && variables.spec.volumes[1].?persistentVolumeClaim.?claimName.orValue('').startsWith('data-')
         && variables.containers.all(c, !has(c.volumeDevices) && c.?volumeMounts.orValue([]).all(m, m.name == variables.spec.volumes[0].name
         ? m.mountPath == '/run/reader' : m.mountPath == '/var/lib/etcd' && m.?readOnly.orValue(false)))
       reason: Forbidden
       message: the Pod may mount only an empty directory and, read-only, the volume of a member
+    - expression: >-
+        !variables.createsCheck || 'etcd-operator.cozystack.io/cluster' in variables.labels
+        && !variables.labels.exists(l, l.startsWith('etcd-operator.cozystack.io/') && l != 'etcd-operator.cozystack.io/cluster')
+        && !variables.labels.exists(l, l in ['app.kubernetes.io/name', 'app.kubernetes.io/instance', 'app.kubernetes.io/managed-by'])
+        && !object.metadata.?ownerReferences.orValue([]).exists(o, !(o.kind in ['RestoreJob', 'EtcdOpsRequest']))
+        && variables.spec.?readinessGates.orValue([]).exists(g, g.conditionType == 'cozy-etcd.io/download-check')
+        && !has(variables.spec.hostname) && !has(variables.spec.subdomain)
+      reason: Forbidden
+      message: the Pod of a download check must never be ready, and may have the cluster label but no other label, owner or name of a member
+    - expression: >-
+        !variables.createsCheck || size(variables.containers) == 1
+        && variables.containers.all(c, c.?args.orValue([]) == ['check-download', '--result-file=/dev/termination-log']
+        && !has(c.command) && !has(c.envFrom) && !has(c.lifecycle) && !has(c.ports)
+        && !has(c.startupProbe) && !has(c.readinessProbe) && !has(c.livenessProbe))
+      reason: Forbidden
+      message: the Pod may run only the command check-download, without hooks, probes or ports
+    - expression: >-
+        !variables.createsCheck || variables.containers.all(c, c.?env.orValue([]).all(e, has(e.valueFrom)
+        ? e.name in ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY'] && e.valueFrom.?secretKeyRef.?key.orValue('') == e.name
+        : e.name in ['S3_ENDPOINT', 'S3_BUCKET', 'S3_KEY', 'S3_REGION', 'S3_FORCE_PATH_STYLE', 'AWS_CA_BUNDLE']))
+      reason: Forbidden
+      message: the Pod of a download check may have only the variables that name an S3 object, its credentials and its CA bundle
+    - expression: >-
+        !variables.createsCheck || variables.spec.?volumes.orValue([]).all(v, v.?configMap.?name.orValue('') == 'cozy-etcd-store-ca')
+        && variables.containers.all(c, c.?volumeMounts.orValue([]).all(m, m.mountPath == '/etc/cozy-etcd/store-ca'))
+      reason: Forbidden
+      message: the Pod of a download check may mount only the store's CA bundle
     - expression: >-
         variables.deletes || !variables.spec.?hostNetwork.orValue(false) && !variables.spec.?hostPID.orValue(false)
         && !variables.spec.?hostIPC.orValue(false) && !variables.spec.?automountServiceAccountToken.orValue(true)

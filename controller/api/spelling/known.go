@@ -19,14 +19,16 @@ var classParameters = []string{
 var userAnnotations = []string{
 	"allow-deletion", "allow-downtime", "allow-tls-downgrade", "approved", "auto-approve", "backup-class", "changes",
 	"defragment", "defragment-free", "defragment-full", "deletion-policy", "former-destinations", "next-proof",
-	"release-lineages", "remove", "secrets-recipients", "skip-pod-dry-run", "autoscaling",
+	"release-lineages", "remove", "secrets-recipients", "skip-download-check",
+	"skip-pod-dry-run", "autoscaling",
 }
 
 // otherNames are the remaining annotations, labels, finalizers and metadata keys in the domain. They are never
 // suggested.
 var otherNames = []string{
 	"application", "asleep-for", "cluster-id", "cluster-spec", "cluster-uid", "consumers", "control-planes", "copies",
-	"data-bytes", "datastore", "delete-cluster", "driver", "edited-cluster", "etcd-version", "fence",
+	"data-bytes", "datastore", "delete-cluster", "download-check",
+	"driver", "edited-cluster", "etcd-version", "fence",
 	"fence-helmrelease", "fence-restorejob", "fence-source", "finished", "for-version", "half-restored", "hand-back",
 	"high-water-revision", "image-digest", "imported", "kept-by", "kept-claim-uid", "kept-until", "lineage", "mirror",
 	"change-log", "live-writes", "lock", "lost-control-planes", "namespace", "ops-request", "parameters",

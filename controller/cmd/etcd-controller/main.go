@@ -19,6 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/workerjobs"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadcheck"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumereader"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/version"
 )
@@ -38,6 +39,8 @@ func run() error {
 			return runImport(args)
 		case volumereader.Command:
 			return volumereader.Run(ctrl.SetupSignalHandler(), args)
+		case downloadcheck.Command:
+			return downloadcheck.Run(ctrl.SetupSignalHandler(), args)
 		case workerjobs.Command:
 			return workerjobs.Run(ctrl.SetupSignalHandler(), args, artifact.Tools{Dir: etcdutlDir()})
 		case writerCommand:

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"os"
+	"strings"
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob"
@@ -9,6 +11,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadcheck"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumes"
@@ -36,10 +39,23 @@ func (w *wiring) restoreTools() restorejob.Tools {
 		OperatorRuns:       w.operator.CheckAvailable,
 		OperatorImages:     w.operator.Images,
 		StoreCA:            w.trust,
+		Downloads:          w.downloadChecker(),
 		Locks:              w.liveLocks(),
 		QueueLimit:         w.queueLimit,
 		MissingFence:       w.missingFence,
 		RepairCertificates: w.fixCertificates,
+	}
+}
+
+// downloadChecker returns the checker of downloads. A chart that is older than the check sets no image, because its
+// admission policy would refuse the Pod. Each restore then warns that the check did not run.
+func (w *wiring) downloadChecker() *downloadcheck.Checker {
+	return &downloadcheck.Checker{
+		Client:      w.client,
+		Reader:      w.live,
+		Image:       os.Getenv("DOWNLOAD_CHECK_IMAGE"),
+		PullSecrets: strings.Fields(os.Getenv("READER_PULL_SECRETS")),
+		Now:         time.Now,
 	}
 }
 

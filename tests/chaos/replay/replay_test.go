@@ -17,6 +17,7 @@ import (
 func TestRestoreDisturbedAtEachWrite(t *testing.T) {
 	p := acquire(t)
 	want := p.replay(t, restore, 4)
+	require.Subset(t, want.writes, []string{"POST pods", "DELETE pods/download-check-<uid>"}, "the download check")
 	last := beforeCreations(want.writes)
 	require.GreaterOrEqual(t, len(whileDeleted(want.writes))+len(last), 3,
 		"kill points from the cluster's deletion to its creation, the deletion itself included")

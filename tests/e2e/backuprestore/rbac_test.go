@@ -73,6 +73,9 @@ func TestExamplesApply(t *testing.T) {
 		if folder == "values" {
 			continue // chart values, which tests/conformance renders
 		}
+		if name == "allow-etcd-to-store.yaml" {
+			continue // needs Cilium's CRDs
+		}
 		if name == "package.yaml" {
 			continue // needs Cozystack's CRDs, against which tests/conformance checks it
 		}

@@ -14,6 +14,9 @@ type Plan struct {
 	Frozen bool
 	// BlockPVC keeps a claim Pending.
 	BlockPVC func(namespace, claim string) bool
+	// BlockStore keeps a Pod from the store, as a network policy would, while the controller still reaches it. It
+	// applies to snapshot Jobs, restoring members and download checks, from the next start of their container.
+	BlockStore func(namespace, pod string) bool
 	// FailSeed makes the etcd container of a cluster's seed member crash at each start.
 	FailSeed func(namespace, cluster string) bool
 	// GiveUp makes a cluster's progress deadline expire immediately.

@@ -1,6 +1,6 @@
 package etcdoperator
 
-// LoadImage makes an image available to the Pods of EtcdOpsRequests. Its entrypoint is this binary.
+// LoadImage makes an image available to the Pods that the controller creates. Its entrypoint is this binary.
 func (o *Operator) LoadImage(image, binary string) { o.node.LoadImage(image, binary) }
 
 // KillWorker kills the process of a worker's Pod, which then ends in phase Failed.

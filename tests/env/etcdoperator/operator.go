@@ -107,6 +107,7 @@ func (o *Operator) hooks() node.Hooks {
 	return node.Hooks{
 		HoldReady:     o.tooEarly,
 		BlockClaim:    func(ns, claim string) bool { f := o.Faults.in(ns).BlockPVC; return f != nil && f(ns, claim) },
+		BlockStore:    func(ns, pod string) bool { f := o.Faults.in(ns).BlockStore; return f != nil && f(ns, pod) },
 		HoldSecrets:   func(ns, pod string) bool { f := o.Faults.in(ns).HoldSecrets; return f != nil && f(ns, pod) },
 		HoldStart:     func(ns, pod string) bool { f := o.Faults.in(ns).HoldStart; return f != nil && f(ns, pod) },
 		Partition:     func(from, to string) bool { f := o.Faults.in("").Partition; return f != nil && f(from, to) },

@@ -99,6 +99,23 @@ const (
 // client TLS or peer TLS. The recreated cluster does not have it.
 const AnnotationAllowTLSDowngrade = "cozy-etcd.io/allow-tls-downgrade"
 
+// AnnotationSkipDownloadCheck set to "true" on an EtcdCluster turns off the download check, for its RestoreJobs and its
+// EtcdOpsRequests. That check tests in a Pod that a new member can download its snapshot.
+const AnnotationSkipDownloadCheck = "cozy-etcd.io/skip-download-check"
+
+// LabelDownloadCheck on the Pod of a download check is the UID of its RestoreJob or EtcdOpsRequest.
+const LabelDownloadCheck = "cozy-etcd.io/download-check"
+
+// Reasons of the download check.
+const (
+	// ReasonCheckingDownload means that the restore waits for the Pod of the check.
+	ReasonCheckingDownload = "CheckingDownload"
+	// ReasonDownloadFailed means that a Pod in the etcd's namespace could not download from the store.
+	ReasonDownloadFailed = "DownloadFailed"
+	// ReasonDownloadNotChecked means that the check has not shown that a new member can download its snapshot.
+	ReasonDownloadNotChecked = "DownloadNotChecked"
+)
+
 // Reasons for refusing a restore before it changes anything.
 const (
 	// ReasonTLSDowngrade means that the new spec.tls protects less than the current one, and that this was not confirmed.

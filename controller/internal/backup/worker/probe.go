@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// probeTimeout bounds how long a probe waits, in the queue and for its worker to start.
+	// probeTimeout bounds how long a probe waits, in the queue, for its worker to start, and for its tasks.
 	probeTimeout = 6 * time.Minute
 	// probeResultLifetime is how long the result of a probe is kept if no caller collects it.
 	probeResultLifetime = time.Minute
@@ -23,10 +23,10 @@ type probe struct {
 }
 
 // Probe checks that a restore would get a worker with these needs now, and that the snapshot fits into the controller's
-// scratch space. The check continues after the context has ended. A caller that cannot wait gets a waiting error, and
-// gets the result from a later call.
-func (q *Queue) Probe(ctx context.Context, needs Needs) error {
-	p := q.findOrStartProbe(ctx, needs)
+// scratch space. That worker must then complete the tasks. The check continues after the context has ended. A caller
+// that cannot wait gets a waiting error, and gets the result from a later call.
+func (q *Queue) Probe(ctx context.Context, needs Needs, tasks ...Task) error {
+	p := q.findOrStartProbe(ctx, needs, tasks)
 
 	select {
 	case <-p.done:
@@ -43,7 +43,7 @@ func (q *Queue) Probe(ctx context.Context, needs Needs) error {
 }
 
 // findOrStartProbe returns the probe of a namespace. It starts a probe if the namespace has none.
-func (q *Queue) findOrStartProbe(ctx context.Context, needs Needs) *probe {
+func (q *Queue) findOrStartProbe(ctx context.Context, needs Needs, tasks []Task) *probe {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if existing := q.probes[needs.Namespace]; existing != nil {
@@ -53,7 +53,7 @@ func (q *Queue) findOrStartProbe(ctx context.Context, needs Needs) *probe {
 	p := &probe{done: make(chan struct{})}
 	q.probes[needs.Namespace] = p
 	go func() {
-		p.err = q.runProbe(context.WithoutCancel(ctx), needs)
+		p.err = q.runProbe(context.WithoutCancel(ctx), needs, tasks)
 		close(p.done)
 		time.AfterFunc(probeResultLifetime, func() { q.forgetProbe(needs.Namespace, p) })
 	}()
@@ -69,8 +69,8 @@ func (q *Queue) forgetProbe(namespace string, p *probe) {
 	}
 }
 
-// runProbe acquires scratch space and then a worker, and gives each back at once.
-func (q *Queue) runProbe(ctx context.Context, needs Needs) error {
+// runProbe acquires scratch space and then a worker, and gives each back at once. The worker first runs the tasks.
+func (q *Queue) runProbe(ctx context.Context, needs Needs, tasks []Task) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 
@@ -83,6 +83,12 @@ func (q *Queue) runProbe(ctx context.Context, needs Needs) error {
 	w, err := q.startAnywhere(ctx, needs.Namespace, needs, nil)
 	if err != nil {
 		return err
+	}
+	for _, task := range tasks {
+		if _, err := w.Do(ctx, task); err != nil {
+			_ = w.Close()
+			return err
+		}
 	}
 	return w.Close()
 }

@@ -30,6 +30,7 @@ func init() {
 		Upload{},
 		WriteCopy{},
 		Audit{},
+		CheckStore{},
 		addLiveKeys{},
 		readKeys{},
 	}

@@ -64,6 +64,7 @@ var restorePhases = map[string]string{
 	backupsv1alpha1.ReasonWaitingForQuorum:      phaseWaitingForQuorum,
 	backupsv1alpha1.ReasonWaitingForCertificate: phaseSafetySnapshot,
 	backupsv1alpha1.ReasonSnapshotRunning:       phaseSafetySnapshot,
+	backupsv1alpha1.ReasonCheckingDownload:      "Checking the download",
 	backupsv1alpha1.ReasonSuspending:            "Suspending the HelmRelease",
 	backupsv1alpha1.ReasonFencing:               "Setting the fence",
 	backupsv1alpha1.ReasonFenceMissing:          "Setting the fence",

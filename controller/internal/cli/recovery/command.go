@@ -70,6 +70,7 @@ var offeredRestoreFlags = []string{
 	"allow-other-minor",
 	"allow-unknown-encryption-keys",
 	"include-control-planes",
+	"skip-download-check",
 }
 
 // Command returns the recover command.

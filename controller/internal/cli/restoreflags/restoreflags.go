@@ -153,6 +153,10 @@ var options = []option{
 		usage: "Replace: keep the previous volumes for this `duration`, from 1h to 90d",
 	},
 	{
+		name: "skipDownloadCheck", flag: "skip-download-check", value: offByDefault,
+		usage: "Replace: do not test in a Pod that a new member can download the snapshot",
+	},
+	{
 		name: "unwritten", flag: "unwritten", value: offByDefault,
 		usage: "Replace: change nothing if etcd was modified after the Backup",
 	},

@@ -297,6 +297,13 @@ var restoreAdvice = adviceTable{
 	backupsv1alpha1.ReasonMembersUnschedulable: {
 		text: "Add or uncordon a node, or relax the placement of the members",
 	},
+	backupsv1alpha1.ReasonDownloadFailed: {
+		text: "Let the Pods of the etcd's namespace download from the store, as the message describes",
+	},
+	backupsv1alpha1.ReasonDownloadNotChecked: {
+		text:    "Let the Pod of the download check run. To restore without that check",
+		addFlag: "--skip-download-check",
+	},
 	backupsv1alpha1.ReasonMemberPodStuck: {
 		text: "Bring the member's node back. Or make sure that it is powered off, " +
 			"and then force the deletion of the Pod",

@@ -67,6 +67,7 @@ type fixture struct {
 	fakeHistory  fakeHistory
 	missingFence bool // the controller's flag
 	operatorRuns error
+	downloads    *fakeDownloads // nil turns the download check off
 
 	clockOffset  time.Duration // added to the clock
 	killAt       points.Point  // the write after which the controller is killed; by default none
@@ -138,6 +139,7 @@ func (f *fixture) reconciler() *Reconciler {
 		Client: c, Reader: r, Checkpoints: &checkpoint.Store{Client: c, Reader: r, Namespace: controllerNamespace}, Sources: f,
 		Dialer: f, Events: f.events,
 		Artifacts: f, ChangeLogs: f.changeLogs, Background: f.background, KeySync: f.keySync, MissingFence: f.missingFence,
+		Downloads:     f.downloadChecker(c),
 		Locks:         &lock.Store{Client: c, Leases: r, Live: r, Now: time.Now},
 		TLS:           func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil },
 		Now:           func() time.Time { return time.Now().Add(f.clockOffset) },

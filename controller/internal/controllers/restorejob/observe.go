@@ -161,7 +161,8 @@ func observeSnapshots(ctx context.Context, rc *steps.Context) error {
 	rc.State.Recovery.Unresolved = needsResolving && state.Reversible(rc.State)
 
 	err := runObservers(ctx, rc,
-		steps.ObserveQuorum, steps.ObserveRecovery, steps.ObserveSafety, replace.ObserveVolumes)
+		steps.ObserveQuorum, steps.ObserveRecovery, steps.ObserveSafety, replace.ObserveVolumes,
+		replace.ObserveDownload)
 	if err != nil {
 		return err
 	}

@@ -2,14 +2,19 @@ package restorejob
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
@@ -19,6 +24,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadcheck"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -131,7 +137,7 @@ func checkPlanned(
 const readyTimeout = 10 * time.Second
 
 // Ready checks that a snapshot can be taken and restored right now: the store accepts an object at the source, the
-// scratch directory has enough space, and a worker starts.
+// scratch directory has enough space, and a worker starts and reaches the store.
 func (p *Planner) Ready(ctx context.Context, namespace string, source location.Source) error {
 	storeCtx, cancelStore := context.WithTimeout(ctx, readyTimeout)
 	defer cancelStore()
@@ -141,5 +147,68 @@ func (p *Planner) Ready(ctx context.Context, namespace string, source location.S
 
 	workerCtx, cancelWorker := context.WithTimeout(ctx, readyTimeout)
 	defer cancelWorker()
-	return p.Verifier.Workers.Probe(workerCtx, verifier.RestoreNeeds(namespace, source.SizeBytes))
+	source.Key += workerCheckSuffix
+	return p.Verifier.ProbeWorker(workerCtx, namespace, source)
+}
+
+// These suffixes keep the objects of the checks from being taken for snapshots.
+const (
+	workerCheckSuffix   = ".worker-check"
+	downloadCheckSuffix = ".download-check"
+)
+
+// maxTestObjectBytes is enough for two ranges of the operator's download.
+const maxTestObjectBytes = 2 * s3.OperatorRangeBytes
+
+// CheckDownload checks that a new member of a running cluster could download a snapshot of the source's size. That
+// snapshot does not exist yet, so a test object stands in for it. The call lasts as long as the Pod of the check. A
+// terminal fault is the refusal with which the restore would end.
+func (p *Planner) CheckDownload(
+	ctx context.Context, owner metav1.OwnerReference, cluster *etcdv1alpha2.EtcdCluster, source location.Source,
+) error {
+	// The RestoreJob warns that the check was skipped.
+	if p.Tools.Downloads.Skipped(cluster) != nil {
+		return nil
+	}
+	if err := p.Tools.StoreCA.PrepareRestore(ctx, cluster.Namespace, source, false); err != nil {
+		return err
+	}
+
+	testObject := source
+	testObject.Key += downloadCheckSuffix
+	testObject.SizeBytes = min(source.SizeBytes, maxTestObjectBytes)
+	putCtx, cancel := context.WithTimeout(ctx, downloadcheck.Limit)
+	defer cancel()
+	if err := p.Verifier.PutTestObject(putCtx, cluster.Namespace, testObject); err != nil {
+		return fmt.Errorf("store the test object of the download check: %w", err)
+	}
+
+	target := downloadcheck.Target{Owner: owner, Cluster: cluster, Object: testObject}
+	result, runErr := p.Tools.Downloads.Run(ctx, target)
+	if err := p.deleteTestObject(ctx, cluster.Namespace, testObject); err != nil {
+		return err
+	}
+	if runErr != nil {
+		return runErr
+	}
+
+	stakes := downloadcheck.Stakes{ClusterExists: true, HasQuorum: true, LargestBytes: source.SizeBytes}
+	if refusal := result.Refusal(stakes); refusal != nil {
+		return fault.Terminalf(refusal.Reason, "%s. Nothing was stopped or deleted", refusal.Message)
+	}
+	return nil
+}
+
+// deleteTestObject returns only errors that a retry may resolve. Credentials that may not delete are good enough for a
+// restore.
+func (p *Planner) deleteTestObject(ctx context.Context, namespace string, object location.Source) error {
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+	defer cancel()
+
+	err := p.Verifier.DeleteTestObject(ctx, namespace, object)
+	if errors.Is(err, store.ErrForbidden) || errors.Is(err, store.ErrRefused) {
+		log.FromContext(ctx).Error(err, "cannot delete the test object of a download check", "key", object.Key)
+		return nil
+	}
+	return err
 }

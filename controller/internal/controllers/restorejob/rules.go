@@ -16,8 +16,8 @@ import (
 // because they apply after the end of a restore, or in place of its start.
 var Table = statemachine.Table[state.Observed, *steps.Context, steps.Detail]{
 	{Name: "ended", When: state.Terminal, Rules: slices.Concat(
-		steps.FinishedRules, replace.DeleteStagedRules, steps.CleanupRules, replace.OrphanedReleaseRules,
-		steps.RemoveFinalizerRules,
+		steps.FinishedRules, replace.CancelDownloadRules, replace.DeleteStagedRules, steps.CleanupRules,
+		replace.OrphanedReleaseRules, steps.RemoveFinalizerRules,
 	)},
 	{Name: "already run, or deleted early", Rules: steps.EarlyExitRules},
 
@@ -31,11 +31,12 @@ var Table = statemachine.Table[state.Observed, *steps.Context, steps.Detail]{
 	// 1. Validate the job, take the lock and capture the cluster.
 	{Name: "no checkpoint yet", When: awaitsCheckpoint, Rules: slices.Concat(steps.ValidateRules, steps.StartRules)},
 
-	// 2. Verify the snapshot, write the report and take the safety snapshot. Replace also stages both snapshots.
+	// 2. Verify the snapshot, write the report and take the safety snapshot. Replace also stages both snapshots,
+	// and checks that a new member can download from the store.
 	{Name: "before any data change", When: state.Reversible, Rules: slices.Concat(
 		live.DowntimeLimitRules, steps.AbortRules, steps.RecaptureRules, steps.RecordWaitRules,
-		steps.ResolveRules, steps.VerifyRules, steps.ReportRules, replace.StageRules,
-		steps.SafetyRules, steps.VerifySafetyRules, replace.StageSafetyRules,
+		steps.ResolveRules, steps.VerifyRules, replace.CheckDownloadRules, steps.ReportRules, replace.StageRules,
+		steps.SafetyRules, steps.VerifySafetyRules, replace.StageSafetyRules, replace.AwaitDownloadRules,
 	)},
 
 	// 3, for Live. Stop the control planes and write the keys.

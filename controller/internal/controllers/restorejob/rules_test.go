@@ -140,7 +140,7 @@ func decideCases() []decideCase {
 	return slices.Concat(finalCases(), releaseCleanupCases(), waitingCases(), lostCheckpointCases(), untouchedCases(), lockCases(),
 		reversibleCases(), safetyCases(), volumeCases(), deletedCases(), expiredIntentCases(), lateRefusalCases(), rollbackCases(),
 		memberCases(), reportCases(), alarmCases(), apiServerCases(), phaseOverwrittenCases(), alreadyRunCases(), historyCases(), liveCases(),
-		recoveryCases())
+		recoveryCases(), downloadCases())
 }
 
 func TestDecide(t *testing.T) {

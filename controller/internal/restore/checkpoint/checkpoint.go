@@ -102,6 +102,8 @@ type Checkpoint struct {
 	Verified *verifier.Verified `json:"proof,omitempty"`
 	// Staged is the staged snapshot that the cluster starts from. It is nil until it is planned.
 	Staged *verifier.StagedSnapshot `json:"prepared,omitempty"`
+	// DownloadCheck is empty in checkpoints of earlier releases, and of live restores.
+	DownloadCheck DownloadCheck `json:"downloadCheck,omitzero"`
 	// Findings are the inputs of the report. They are nil until verification has passed.
 	Findings *Findings `json:"findings,omitempty"`
 	// ReportError explains why there is no report.

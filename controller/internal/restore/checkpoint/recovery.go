@@ -43,7 +43,11 @@ func (cp *Checkpoint) Warnings() []string {
 	if cp.Findings == nil {
 		return cp.RecoveryWarnings
 	}
-	return slices.Concat(cp.RecoveryWarnings, cp.Findings.Warnings)
+	warnings := slices.Concat(cp.RecoveryWarnings, cp.Findings.Warnings)
+	if cp.DownloadCheck.Warning != "" {
+		warnings = append(warnings, cp.DownloadCheck.Warning)
+	}
+	return warnings
 }
 
 // MirrorNote says what was read from a mirror, and why. It is empty if only the primary store was used.

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdoperator/agent"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/ports"
 )
 
 // errWaiting prevents a container from starting. The reason is the one that a kubelet reports.
@@ -32,7 +33,11 @@ func (r *runner) attempt(c corev1.Container, status *corev1.ContainerStatus) (ti
 	if hold := r.opts.Hooks.HoldContainer; hold != nil && hold(r.key.Namespace, r.key.Name, c.Name) {
 		return at, 1
 	}
-	var err error
+	release, err := r.blockStoreIfWanted(env)
+	if err != nil {
+		return at, 1
+	}
+	defer release()
 	switch {
 	case len(c.Command) == 0:
 		err = r.runEntrypoint(c, env, status)
@@ -55,6 +60,24 @@ func (r *runner) attempt(c corev1.Container, status *corev1.ContainerStatus) (ti
 		return at, 1
 	}
 	return at, 0
+}
+
+// blockStoreIfWanted simulates a network policy that keeps a container from the store. It points the container's
+// endpoint to a loopback port on which nothing listens. The caller releases that port when the container has ended.
+func (r *runner) blockStoreIfWanted(env map[string]string) (release func(), err error) {
+	const endpoint = "S3_ENDPOINT"
+	block := r.opts.Hooks.BlockStore
+	blocked := env[endpoint] != "" && block != nil && block(r.key.Namespace, r.key.Name)
+	if !blocked {
+		return func() {}, nil
+	}
+
+	port, err := ports.Free()
+	if err != nil {
+		return nil, err
+	}
+	env[endpoint] = "http://" + ports.Join(port)
+	return func() { ports.Release(port) }, nil
 }
 
 const (

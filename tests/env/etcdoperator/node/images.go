@@ -22,8 +22,8 @@ func (n *Node) entrypoint(image string) string {
 	return path
 }
 
-// runEntrypoint runs a container of a loaded image as a child process and waits for it to exit. Paths and the port in its flags are
-// translated for the host. Its user, its limits and read-only mounts are not enforced.
+// runEntrypoint runs a container of a loaded image as a child process and waits for it to exit. Paths in its flags and variables,
+// and its port, are translated for the host. Its user, its limits and read-only mounts are not enforced.
 func (r *runner) runEntrypoint(c corev1.Container, env map[string]string, status *corev1.ContainerStatus) error {
 	port, err := ports.Free()
 	if err != nil {
@@ -39,7 +39,7 @@ func (r *runner) runEntrypoint(c corev1.Container, env map[string]string, status
 	}
 	var args, variables []string
 	for name, value := range env {
-		variables = append(variables, name+"="+value)
+		variables = append(variables, name+"="+r.hostPath(c, value))
 	}
 	for _, arg := range c.Args {
 		switch flag, value, hasValue := strings.Cut(arg, "="); {
@@ -64,7 +64,8 @@ func (r *runner) runEntrypoint(c corev1.Container, env map[string]string, status
 	r.change(func() { r.process = child })
 	defer r.change(func() { r.process = nil })
 	r.started(status)
-	if !r.isInit(status) {
+	// Nothing sets the conditions of readiness gates, so such a Pod is never ready and gets no traffic.
+	if !r.isInit(status) && len(r.pod.Spec.ReadinessGates) == 0 {
 		r.opts.Router.SetPod(r.key.Namespace, r.key.Name, front.Pod{Labels: r.pod.Labels, Addr: ports.Join(port), Ready: true})
 		r.ready(status, true)
 		r.retry(r.publish)

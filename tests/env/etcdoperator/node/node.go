@@ -1,6 +1,6 @@
 // Package node simulates the scheduler, kubelet, volume provisioner and Job controller, only for the Pods of etcd members, snapshot
-// Jobs, workers and volume readers. Containers are child processes or in-process functions, volumes are directories, and the network is
-// loopback.
+// Jobs, workers, volume readers and download checks. Containers are child processes or in-process functions, volumes are directories,
+// and the network is loopback.
 package node
 
 import (
@@ -61,6 +61,7 @@ type Timing struct {
 // Hooks inject faults. Each may be nil.
 type Hooks struct {
 	BlockClaim    func(namespace, claim string) bool          // the claim stays Pending
+	BlockStore    func(namespace, pod string) bool            // connections to the Pod's S3_ENDPOINT are refused
 	HoldContainer func(namespace, pod, container string) bool // the container exits immediately with code 1
 	HoldStart     func(namespace, pod string) bool            // the containers wait
 	HoldReady     func(namespace, pod string) bool            // a healthy container is not reported as ready yet

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"path/filepath"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -81,13 +82,17 @@ func (p pods) beginIfCurrent(ctx context.Context, cached *corev1.Pod) error {
 	return client.IgnoreNotFound(err)
 }
 
-// ours reports whether this node runs the Pod. It only runs the Pods of members, snapshot Jobs, workers and EtcdOpsRequests.
+// ours reports whether this node runs the Pod. It only runs the Pods of members, snapshot Jobs, workers,
+// EtcdOpsRequests and RestoreJobs.
 func ours(pod *corev1.Pod) bool {
 	owner := metav1.GetControllerOf(pod)
 	if owner == nil {
 		return false
 	}
-	return owner.Kind == "EtcdMember" || owner.Kind == "EtcdOpsRequest" || owner.Kind == "Job" && simulated(pod.Labels)
+	if owner.Kind == "Job" {
+		return simulated(pod.Labels)
+	}
+	return slices.Contains([]string{"EtcdMember", "EtcdOpsRequest", "RestoreJob"}, owner.Kind)
 }
 
 func (n *Node) runner(uid types.UID) *runner {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
@@ -86,6 +87,10 @@ type Restores interface {
 	Blocked(ctx context.Context) string
 	// Ready checks that a snapshot can be stored at source right now, and that scratch space for it is free.
 	Ready(ctx context.Context, namespace string, source location.Source) error
+	// CheckDownload checks in a Pod that a new member could download a snapshot like the one at source. A terminal fault
+	// is the refusal that the restore would end with.
+	CheckDownload(ctx context.Context, owner metav1.OwnerReference, cluster *etcdv1alpha2.EtcdCluster,
+		source location.Source) error
 }
 
 // Member is an EtcdMember with its Pod, its volume and its response to a status call.

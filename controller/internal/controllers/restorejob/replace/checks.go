@@ -14,7 +14,6 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
@@ -49,6 +48,14 @@ func Check(ctx context.Context, rc *steps.Context) (*observed.Problem, error) {
 		return nil, err
 	}
 	problem, err = checkFit(cp, minors)
+	if err != nil {
+		return nil, err
+	}
+	if problem != nil {
+		return problem, nil
+	}
+
+	problem, err = downloadRefusal(ctx, rc)
 	if err != nil {
 		return nil, err
 	}
@@ -178,11 +185,10 @@ func largestStagedSize(cp *checkpoint.Checkpoint) int64 {
 // fail in the same way as the restore.
 func checkMembersCanStart(ctx context.Context, rc *steps.Context) error {
 	cp := rc.Checkpoint
-	cluster, err := etcdv1alpha2.ClusterOf(&unstructured.Unstructured{Object: clusterspec.WithChanges(cp)})
+	cluster, err := recreatedCluster(rc)
 	if err != nil {
-		return fault.Terminalf(backupsv1alpha1.ReasonRecreateRefused, "%w", err)
+		return err
 	}
-	cluster.Namespace = rc.Job.Namespace
 
 	if err := etcd.CheckMemberSecrets(ctx, rc.Reader, cluster, rc.State.Now); err != nil {
 		return err

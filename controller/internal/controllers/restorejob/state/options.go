@@ -64,6 +64,7 @@ var options = []option{
 	{"recoveryRevision", bothMethods, decodeRecoveryRevision},
 	{"allowOtherMinor", replaceOnly, boolean(func(o *decodedOptions, v bool) { o.AllowOtherMinor = v })},
 	{"restartConsumers", replaceOnly, boolean(func(o *decodedOptions, v bool) { o.SkipAPIServerRestart = !v })},
+	{"skipDownloadCheck", replaceOnly, boolean(func(o *decodedOptions, v bool) { o.SkipDownloadCheck = v })},
 	{"unwritten", replaceOnly, boolean(func(o *decodedOptions, v bool) { o.RequireUnmodified = v })},
 	{"pauseControlPlane", liveOnly, boolean(func(o *decodedOptions, v bool) { o.KeepRunning = !v })},
 	{"onlyNamespaces", liveOnly, decodeOnlyNamespaces},

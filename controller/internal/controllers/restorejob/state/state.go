@@ -30,6 +30,7 @@ type Observed struct {
 	Gates      Gates
 	Recovery   Recovery
 	Safety     Safety
+	Download   Download
 	// Quorum counts the voters of the cluster that the restore found running.
 	Quorum  quorum.Verdict
 	Volumes Volumes
@@ -253,6 +254,16 @@ type Gates struct {
 	SafetyCopied bool
 	// Fenced reports that the fence is confirmed to work.
 	Fenced bool
+}
+
+// Download is the state of the check that a new member can download its snapshot.
+type Download struct {
+	// Pending reports that the restore needs the check, and has not saved its result.
+	Pending bool
+	// PodExists, PodDeleting and PodFinished describe the Pod of the check. A Pod that is out of time is finished too.
+	PodExists   bool
+	PodDeleting bool
+	PodFinished bool
 }
 
 // ReadCheck is the result of reading a key as the DataStores' clients do, once the members agree.

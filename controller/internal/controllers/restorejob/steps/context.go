@@ -22,6 +22,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadcheck"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -52,6 +53,8 @@ type Context struct {
 	ChangeLog logstate.State
 	Safety    safetyObjects
 	Volumes   []corev1.PersistentVolume
+	// DownloadResult is the result of the download check's Pod, or nil while there is none.
+	DownloadResult *downloadcheck.Result
 	// ControlPlanes are the control planes that the restore scales down or up.
 	ControlPlanes []*kamaji.ControlPlane
 }

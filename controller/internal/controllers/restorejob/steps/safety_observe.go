@@ -119,7 +119,7 @@ func ObserveQuorum(ctx context.Context, rc *Context) error {
 		return nil
 	}
 
-	votes, err := rc.countVoters(ctx)
+	votes, err := rc.CountVoters(ctx)
 	if err != nil {
 		return err
 	}
@@ -146,7 +146,7 @@ func (rc *Context) needsQuorum() bool {
 	return skippedForNow || safetyIsNext
 }
 
-func (rc *Context) countVoters(ctx context.Context) (quorum.Verdict, error) {
+func (rc *Context) CountVoters(ctx context.Context) (quorum.Verdict, error) {
 	clusterMembers, err := members.Of(ctx, rc.Reader, rc.Cluster)
 	if err != nil {
 		return quorum.Verdict{}, err
@@ -199,7 +199,7 @@ func (rc *Context) observeLateOutage(ctx context.Context) error {
 		return nil
 	}
 
-	votes, err := rc.countVoters(ctx)
+	votes, err := rc.CountVoters(ctx)
 	if err != nil {
 		return err
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadcheck"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
@@ -60,6 +61,8 @@ type Tools struct {
 	// StoreCA, if set, gives the store's private CA to safety snapshots and to the first member of a recreated cluster.
 	StoreCA *storeca.Trust
 
+	// Downloads, if set, checks before a deletion that a new member can download its snapshot.
+	Downloads *downloadcheck.Checker
 	// Artifacts verifies and stages snapshots.
 	Artifacts  staging.Artifacts
 	ChangeLogs ChangeLogs

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -67,7 +68,16 @@ func checkBeforeScaleDown(ctx context.Context, h *handler.Context) error {
 	}
 	// The probe stands in for the snapshot, under a name of its own.
 	probe := snapshotObject(request.Destination, backupstrategy.SnapshotName(h.Request)+"-check", h.LargestDatabase())
-	return h.Restores.Ready(ctx, h.Request.Namespace, probe)
+	if err := h.Restores.Ready(ctx, h.Request.Namespace, probe); err != nil {
+		return err
+	}
+
+	// While the scale-down has to wait, each retry would start another Pod.
+	if whyNoScaleDown(h) != "" {
+		return nil
+	}
+	owner := metav1.NewControllerRef(h.Request, opsv1alpha1.GroupVersion.WithKind("EtcdOpsRequest"))
+	return h.Restores.CheckDownload(ctx, *owner, h.Cluster, probe)
 }
 
 // checkUnblocked returns a waiting fault while Cozystack's built-in driver could take the RestoreJob, and delete the

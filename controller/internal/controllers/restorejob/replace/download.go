@@ -1,0 +1,280 @@
+package replace
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadcheck"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+)
+
+const checkingDownloadMessage = "checking in a Pod of the namespace that a new member can download the snapshot"
+
+// CheckDownloadRules start the download check and save its result. A restore usually does not wait for the Pod here,
+// so that the Pod runs beside the safety snapshot.
+var CheckDownloadRules = []steps.Rule{
+	{
+		Name: "StartDownloadCheck",
+		When: func(s state.Observed) bool { return downloadCheckDue(s) && !s.Download.PodExists && s.Refusal == nil },
+		Then: func(state.Observed) steps.Decision {
+			return steps.Do("StartDownloadCheck", startDownloadCheck, backupsv1alpha1.ReasonCheckingDownload,
+				checkingDownloadMessage)
+		},
+	},
+	{
+		Name: "RecordDownloadCheck",
+		When: func(s state.Observed) bool { return s.Download.Pending && s.Download.PodFinished },
+		Then: func(state.Observed) steps.Decision {
+			return steps.Persist("RecordDownloadCheck", recordPodResult, backupsv1alpha1.ReasonCheckingDownload,
+				"recording the result of the download check")
+		},
+	},
+	{
+		Name: "DeleteDownloadPod",
+		When: func(s state.Observed) bool { return !s.Download.Pending && hasDownloadPodToDelete(s) },
+		Then: decideDeleteDownloadPod,
+	},
+	{Name: "AwaitDownloadCheckFirst", When: needsDownloadResultNow, Then: decideAwaitDownloadCheck},
+}
+
+// AwaitDownloadRules hold a restore back until its download check has a result.
+var AwaitDownloadRules = []steps.Rule{
+	{
+		Name: "AwaitDownloadCheck",
+		When: func(s state.Observed) bool { return s.Download.Pending },
+		Then: decideAwaitDownloadCheck,
+	},
+}
+
+// CancelDownloadRules delete the Pod of a restore that has ended during its download check.
+var CancelDownloadRules = []steps.Rule{
+	{Name: "CancelDownloadCheck", When: hasDownloadPodToDelete, Then: decideDeleteDownloadPod},
+}
+
+// downloadCheckDue reports whether the check has no result, and the object to download is there. That is the staged
+// snapshot. A dry run stages nothing, and uses the Backup's object.
+func downloadCheckDue(s state.Observed) bool {
+	objectReady := s.Gates.Staged || s.Checkpoint.DryRun
+	return s.Download.Pending && objectReady
+}
+
+// needsDownloadResultNow reports whether the next rules have to wait for a running check. The report of a dry run has
+// its result. And if the safety snapshot has failed, the check may name the cause, since both need the store.
+func needsDownloadResultNow(s state.Observed) bool {
+	running := s.Download.Pending && s.Download.PodExists
+	safetyFailed := s.Safety.Problem != ""
+	needed := s.Checkpoint.DryRun || safetyFailed
+	return running && needed
+}
+
+func hasDownloadPodToDelete(s state.Observed) bool {
+	return s.Download.PodExists && !s.Download.PodDeleting
+}
+
+func decideAwaitDownloadCheck(state.Observed) steps.Decision {
+	return steps.Decide.Wait(downloadcheck.PollInterval, backupsv1alpha1.ReasonCheckingDownload,
+		checkingDownloadMessage)
+}
+
+func decideDeleteDownloadPod(state.Observed) steps.Decision {
+	return steps.Do("DeleteDownloadPod", deleteDownloadPod, backupsv1alpha1.ReasonCheckingDownload,
+		"deleting the Pod of the download check")
+}
+
+// ObserveDownload reads how far the download check is.
+func ObserveDownload(ctx context.Context, rc *steps.Context) error {
+	cp := rc.Checkpoint
+	if rc.Downloads == nil || cp == nil {
+		return nil
+	}
+	// The Pod is created after the verification, and is deleted before the intent to delete the cluster.
+	mayHavePod := !cp.Live() && cp.Verified != nil && !cp.HasIntent(checkpoint.StepDelete)
+	if !mayHavePod {
+		return nil
+	}
+
+	pod, err := rc.Downloads.Pod(ctx, rc.Job.Namespace, rc.Job.UID)
+	if err != nil {
+		return err
+	}
+	rc.State.Download = state.Download{Pending: cp.DownloadCheck.Result == nil}
+	if pod == nil {
+		return nil
+	}
+
+	rc.DownloadResult = downloadcheck.ResultOf(pod, rc.State.Now)
+	rc.State.Download.PodExists = true
+	rc.State.Download.PodDeleting = !pod.DeletionTimestamp.IsZero()
+	rc.State.Download.PodFinished = rc.DownloadResult != nil
+	return nil
+}
+
+// startDownloadCheck creates the Pod, or records why there is none.
+func startDownloadCheck(ctx context.Context, rc *steps.Context) error {
+	cp := rc.Checkpoint
+	cluster, err := recreatedCluster(rc)
+	if err != nil {
+		return err
+	}
+	if skipped := skippedDownloadCheck(rc, cluster); skipped != nil {
+		return recordDownloadResult(ctx, rc, *skipped)
+	}
+
+	// The Pod needs the CA bundle in its namespace, even in a dry run.
+	if err := rc.StoreCA.PrepareRestore(ctx, rc.Job.Namespace, cp.Source, false); err != nil {
+		if !cp.DryRun {
+			return err
+		}
+		// Check has just passed the same step in a dry run, and reports the error if it persists.
+		return recordDownloadResult(ctx, rc, *downloadcheck.NotCreated(err))
+	}
+
+	target := downloadcheck.Target{
+		Owner:   *metav1.NewControllerRef(rc.Job, backupsv1alpha1.GroupVersion.WithKind("RestoreJob")),
+		Cluster: cluster,
+		Object:  cp.Source,
+	}
+	if !cp.DryRun {
+		target.Object.Key = cp.Staged.Key
+	}
+	refused, err := rc.Downloads.Start(ctx, target)
+	if err != nil {
+		return retryDownloadPod(ctx, rc, err)
+	}
+	if refused != nil {
+		return recordDownloadResult(ctx, rc, *refused)
+	}
+	return nil
+}
+
+// recreatedCluster returns the EtcdCluster that the restore is going to create.
+func recreatedCluster(rc *steps.Context) (*etcdv1alpha2.EtcdCluster, error) {
+	cluster, err := etcdv1alpha2.ClusterOf(&unstructured.Unstructured{Object: clusterspec.WithChanges(rc.Checkpoint)})
+	if err != nil {
+		return nil, fault.Terminalf(backupsv1alpha1.ReasonRecreateRefused, "%w", err)
+	}
+	cluster.Namespace = rc.Job.Namespace
+	return cluster, nil
+}
+
+// skippedDownloadCheck returns the result of a check that is not to run, or nil.
+func skippedDownloadCheck(rc *steps.Context, cluster *etcdv1alpha2.EtcdCluster) *downloadcheck.Result {
+	cp := rc.Checkpoint
+	if cp.SkipDownloadCheck {
+		return &downloadcheck.Result{Outcome: downloadcheck.NotRun, Cause: "spec.options.skipDownloadCheck is true"}
+	}
+	if cp.DryRun && cp.Source.FromMirror != "" {
+		return &downloadcheck.Result{
+			Outcome: downloadcheck.NotRun,
+			Cause:   "the primary store has no usable snapshot until a restore stages one",
+		}
+	}
+	return rc.Downloads.Skipped(cluster)
+}
+
+// retryDownloadPod returns the error of a failed creation, so that it is retried. Once the creation has failed for
+// downloadcheck.Limit, as with a webhook that is down, it records that as the result.
+func retryDownloadPod(ctx context.Context, rc *steps.Context, createErr error) error {
+	check := &rc.Checkpoint.DownloadCheck
+	if check.FailingSince.IsZero() {
+		check.FailingSince = metav1.NewTime(rc.State.Now)
+		return errors.Join(createErr, rc.SaveCheckpoint(ctx))
+	}
+	if rc.State.Now.Sub(check.FailingSince.Time) > downloadcheck.Limit {
+		return recordDownloadResult(ctx, rc, *downloadcheck.NotCreated(createErr))
+	}
+	return createErr
+}
+
+func recordPodResult(ctx context.Context, rc *steps.Context) error {
+	return recordDownloadResult(ctx, rc, *rc.DownloadResult)
+}
+
+// recordDownloadResult saves a result. One that has not passed and does not refuse the restore becomes a warning.
+func recordDownloadResult(ctx context.Context, rc *steps.Context, result downloadcheck.Result) error {
+	check := &rc.Checkpoint.DownloadCheck
+	*check = checkpoint.DownloadCheck{Result: &result}
+	if result.Outcome == downloadcheck.Incomplete {
+		// Under an alarm no member is ready, so only their answers show the quorum.
+		_, quorumAnswers, err := liveAnswers(ctx, rc)
+		if err != nil {
+			return err
+		}
+		check.QuorumAnswered = quorumAnswers
+	}
+
+	refusal, err := downloadRefusal(ctx, rc)
+	if err != nil {
+		return err
+	}
+	if refusal != nil || result.Outcome == downloadcheck.Passed {
+		return rc.SaveCheckpoint(ctx)
+	}
+
+	check.Warning = result.Warning()
+	addWarning := func(content *report.Report) {
+		if !slices.Contains(content.Warnings, check.Warning) {
+			content.Warnings = append(content.Warnings, check.Warning)
+		}
+	}
+	if err := rc.UpdateReport(ctx, nil, addWarning); err != nil {
+		return err
+	}
+	if err := rc.SaveCheckpoint(ctx); err != nil {
+		return err
+	}
+	rc.Warn(backupsv1alpha1.ReasonDownloadNotChecked, "%s", status.Brief(check.Warning))
+	return nil
+}
+
+// downloadRefusal returns why the result of the download check refuses the restore, or nil. A result that was only a
+// warning can become a refusal: a cluster may appear or regain its quorum, and the safety snapshot may be large.
+func downloadRefusal(ctx context.Context, rc *steps.Context) (*observed.Problem, error) {
+	check := rc.Checkpoint.DownloadCheck
+	if check.Result == nil || rc.Cluster == nil {
+		return nil, nil
+	}
+
+	stakes := downloadcheck.Stakes{
+		ClusterExists: true,
+		HasQuorum:     check.QuorumAnswered,
+		LargestBytes:  largestDownload(rc.Checkpoint),
+	}
+	if check.Result.Outcome == downloadcheck.Incomplete && !stakes.HasQuorum {
+		votes, err := rc.CountVoters(ctx)
+		if err != nil {
+			return nil, err
+		}
+		stakes.HasQuorum = votes.CanServe()
+	}
+	return check.Result.Refusal(stakes), nil
+}
+
+// largestDownload returns the size of the largest snapshot that the restore or its rollback may download, as far as
+// that is known yet.
+func largestDownload(cp *checkpoint.Checkpoint) int64 {
+	if !cp.Staged.Stored() {
+		return stagedSize(cp.Verified)
+	}
+	if cp.Safety.Ready() {
+		return max(cp.Staged.SizeBytes, cp.Safety.Staged.SizeBytes)
+	}
+	return cp.Staged.SizeBytes
+}
+
+func deleteDownloadPod(ctx context.Context, rc *steps.Context) error {
+	return rc.Downloads.Delete(ctx, rc.Job.Namespace, rc.Job.UID)
+}

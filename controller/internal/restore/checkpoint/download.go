@@ -1,0 +1,19 @@
+package checkpoint
+
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadcheck"
+)
+
+// DownloadCheck is the state of the check that a new member can download its snapshot.
+type DownloadCheck struct {
+	// FailingSince is when the creation of the check's Pod first failed with an error that is retried.
+	FailingSince metav1.Time `json:"failingSince,omitzero"`
+	// Result is nil until the check has ended.
+	Result *downloadcheck.Result `json:"result,omitempty"`
+	// QuorumAnswered means that a quorum of members answered when the check ended incomplete.
+	QuorumAnswered bool `json:"quorumAnswered,omitempty"`
+	// Warning is set if the check has not passed, and the restore has continued.
+	Warning string `json:"warning,omitempty"`
+}

@@ -1,0 +1,165 @@
+package downloadcheck
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
+)
+
+// The chart's policy etcd-volume-reader admits only the Pod that this file builds. Change them together.
+const (
+	containerName = "check"
+	// podLifetime ends a Pod whose controller is gone.
+	podLifetime = 2 * Limit
+	// operatorPrefix begins the names of the operator's labels, by which it selects voters.
+	operatorPrefix = "etcd-operator.cozystack.io/"
+)
+
+// memberLabels are the labels that, beside the operator's own, identify a member to Services, disruption budgets,
+// affinities and monitors.
+var memberLabels = []string{
+	"app.kubernetes.io/name",
+	"app.kubernetes.io/instance",
+	"app.kubernetes.io/component",
+	etcdv1alpha2.LabelManagedBy,
+}
+
+// Target is the download to try.
+type Target struct {
+	// Owner is the RestoreJob or the EtcdOpsRequest that needs the result.
+	Owner metav1.OwnerReference
+	// Cluster is the EtcdCluster as it would be recreated.
+	Cluster *etcdv1alpha2.EtcdCluster
+	Object  location.Source
+}
+
+// PodName returns the name of the Pod of a RestoreJob or an EtcdOpsRequest.
+func PodName(owner types.UID) string { return "download-check-" + string(owner) }
+
+// newPod builds the Pod of a check. The chart's policy etcd-store-ca adds the CA bundle, as it does for a member.
+func (c *Checker) newPod(target Target) *corev1.Pod {
+	// With BlockOwnerDeletion, the controller would need the permission to update the owner's finalizers.
+	owner := target.Owner
+	owner.BlockOwnerDeletion = nil
+
+	// Nothing sets this condition. The operator's client Service selects all Pods with the cluster label, but sends
+	// traffic only to those that are ready.
+	neverReady := corev1.PodReadinessGate{ConditionType: backupsv1alpha1.LabelDownloadCheck}
+
+	return &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: target.Cluster.Namespace,
+			Name:      PodName(owner.UID),
+			Labels:    podLabels(target),
+			// The Pod opts out of Linkerd's sidecar, because the policy admits no sidecar.
+			Annotations:     map[string]string{"linkerd.io/inject": "disabled"},
+			OwnerReferences: []metav1.OwnerReference{owner},
+		},
+		Spec: corev1.PodSpec{
+			Containers:                    []corev1.Container{c.newContainer(target.Object)},
+			ReadinessGates:                []corev1.PodReadinessGate{neverReady},
+			Affinity:                      nodeAffinityOf(target.Cluster),
+			RestartPolicy:                 corev1.RestartPolicyNever,
+			ActiveDeadlineSeconds:         new(int64(podLifetime.Seconds())),
+			TerminationGracePeriodSeconds: new(int64(0)),
+			AutomountServiceAccountToken:  new(false),
+			EnableServiceLinks:            new(false),
+			ImagePullSecrets:              c.pullSecrets(target.Cluster),
+			SecurityContext: &corev1.PodSecurityContext{
+				RunAsNonRoot:   new(true),
+				RunAsUser:      new(int64(etcdoperator.User)),
+				RunAsGroup:     new(int64(etcdoperator.User)),
+				SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
+			},
+		},
+	}
+}
+
+// podLabels returns the labels by which network policies select a member: the cluster label, and the additional labels
+// of the EtcdCluster.
+func podLabels(target Target) map[string]string {
+	labels := map[string]string{}
+	if additional := target.Cluster.Spec.AdditionalMetadata; additional != nil {
+		maps.Copy(labels, additional.Labels)
+	}
+	maps.DeleteFunc(labels, func(name, _ string) bool {
+		identifiesMember := strings.HasPrefix(name, operatorPrefix) || slices.Contains(memberLabels, name)
+		return identifiesMember || name == opsv1alpha1.LabelVolumeReader
+	})
+
+	labels[etcdv1alpha2.LabelCluster] = target.Cluster.Name
+	labels[backupsv1alpha1.LabelDownloadCheck] = string(target.Owner.UID)
+	labels["sidecar.istio.io/inject"] = "false"
+	return labels
+}
+
+func (c *Checker) newContainer(object location.Source) corev1.Container {
+	return corev1.Container{
+		Name:            containerName,
+		Image:           c.Image,
+		ImagePullPolicy: corev1.PullIfNotPresent,
+		Args:            []string{Command, "--result-file=" + corev1.TerminationMessagePathDefault},
+		Env: []corev1.EnvVar{
+			{Name: envEndpoint, Value: object.Endpoint},
+			{Name: envBucket, Value: object.Bucket},
+			{Name: envKey, Value: object.Key},
+			{Name: envRegion, Value: object.Region},
+			{Name: envPathStyle, Value: strconv.FormatBool(object.ForcePathStyle)},
+			variableFromSecret(object.CredentialsSecretName, etcdv1alpha2.AccessKeyIDKey),
+			variableFromSecret(object.CredentialsSecretName, etcdv1alpha2.SecretAccessKeyKey),
+		},
+		// These are the resources of the operator's restore container, so a LimitRange treats both alike.
+		Resources: corev1.ResourceRequirements{
+			Requests: corev1.ResourceList{
+				corev1.ResourceCPU:    resource.MustParse("50m"),
+				corev1.ResourceMemory: resource.MustParse("64Mi"),
+			},
+		},
+		SecurityContext: &corev1.SecurityContext{
+			AllowPrivilegeEscalation: new(false),
+			ReadOnlyRootFilesystem:   new(true),
+			Capabilities:             &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
+		},
+		TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
+	}
+}
+
+func variableFromSecret(secret, key string) corev1.EnvVar {
+	selector := &corev1.SecretKeySelector{LocalObjectReference: corev1.LocalObjectReference{Name: secret}, Key: key}
+	return corev1.EnvVar{Name: key, ValueFrom: &corev1.EnvVarSource{SecretKeyRef: selector}}
+}
+
+// nodeAffinityOf keeps the Pod on the nodes that can run a member, because other nodes may have other routes to the
+// store. The members' Pod affinities are left out: the running members would keep the Pod from every such node.
+func nodeAffinityOf(cluster *etcdv1alpha2.EtcdCluster) *corev1.Affinity {
+	affinity := cluster.Spec.Affinity
+	if affinity == nil || affinity.NodeAffinity == nil {
+		return nil
+	}
+	return &corev1.Affinity{NodeAffinity: affinity.NodeAffinity.DeepCopy()}
+}
+
+// pullSecrets returns the cluster's image pull Secrets, and the names of the controller's. Such a name works only if
+// the tenant's namespace has a Secret of that name.
+func (c *Checker) pullSecrets(cluster *etcdv1alpha2.EtcdCluster) []corev1.LocalObjectReference {
+	secrets := slices.Clone(cluster.Spec.ImagePullSecrets)
+	for _, name := range c.PullSecrets {
+		secret := corev1.LocalObjectReference{Name: name}
+		if !slices.Contains(secrets, secret) {
+			secrets = append(secrets, secret)
+		}
+	}
+	return secrets
+}

@@ -1,0 +1,110 @@
+package downloadcheck
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
+)
+
+// Command is the subcommand of the controller's program that runs in the Pod.
+const Command = "check-download"
+
+// The program reads the same variables as the operator's restore container.
+const (
+	envEndpoint  = "S3_ENDPOINT"
+	envBucket    = "S3_BUCKET"
+	envKey       = "S3_KEY"
+	envRegion    = "S3_REGION"
+	envPathStyle = "S3_FORCE_PATH_STYLE"
+	envCABundle  = "AWS_CA_BUNDLE"
+)
+
+const (
+	// requestAttempts is the default of the operator's SDK.
+	requestAttempts = 3
+	// responseTimeout lets all attempts of a request end well within Limit, so that the result can name the cause.
+	responseTimeout = 10 * time.Second
+	// maxCauseBytes keeps a result within the 4096 bytes of a termination message, even if JSON escapes every byte.
+	maxCauseBytes = 640
+)
+
+// Run tries the download that the environment describes, and writes the Result to a file. A failed download is a
+// result, and not an error.
+func Run(ctx context.Context, args []string) error {
+	flags := flag.NewFlagSet(Command, flag.ContinueOnError)
+	resultFile := flags.String("result-file", "", "the file to which the result is written")
+	if err := flags.Parse(args); err != nil {
+		return err
+	}
+	if *resultFile == "" {
+		return errors.New("--result-file is required")
+	}
+
+	result := tryDownload(ctx, os.Getenv)
+	if err := ctx.Err(); err != nil {
+		return fmt.Errorf("the download was interrupted: %w", err)
+	}
+
+	result.Cause = text.Truncate(result.Cause, maxCauseBytes)
+	encoded, err := json.Marshal(result)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(*resultFile, encoded, 0o600)
+}
+
+func tryDownload(ctx context.Context, getenv func(string) string) Result {
+	roots, err := readRoots(getenv(envCABundle))
+	if err != nil {
+		return Result{Outcome: Failed, Cause: err.Error()}
+	}
+	bucket := s3.New(s3.Config{
+		Endpoint:        getenv(envEndpoint),
+		Bucket:          getenv(envBucket),
+		Region:          getenv(envRegion),
+		ForcePathStyle:  getenv(envPathStyle) == "true",
+		AccessKeyID:     getenv(etcdv1alpha2.AccessKeyIDKey),
+		SecretAccessKey: getenv(etcdv1alpha2.SecretAccessKeyKey),
+		Roots:           roots,
+		TrustAdvice:     "add the store's CA to store.caBundle of the chart etcd-controller",
+		Stall:           responseTimeout,
+		MaxAttempts:     requestAttempts,
+	})
+
+	failure := bucket.TryOperatorDownload(ctx, getenv(envKey))
+	switch {
+	case failure == nil:
+		return Result{Outcome: Passed}
+	case failure.SecondRange:
+		return Result{Outcome: SecondRangeFailed, Cause: failure.Error()}
+	case failure.NoResponse:
+		return Result{Outcome: Unreachable, Cause: failure.Error()}
+	}
+	return Result{Outcome: Failed, Cause: failure.Error()}
+}
+
+// readRoots returns the CAs in a PEM file. As in the operator, they replace the system roots. Without a file name it
+// returns nil, which means the system roots.
+func readRoots(file string) (*x509.CertPool, error) {
+	if file == "" {
+		return nil, nil
+	}
+	bundle, err := os.ReadFile(file)
+	if err != nil {
+		return nil, fmt.Errorf("read the CA bundle: %w", err)
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(bundle) {
+		return nil, fmt.Errorf("the CA bundle %s has no certificate", file)
+	}
+	return roots, nil
+}

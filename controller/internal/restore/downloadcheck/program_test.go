@@ -1,0 +1,171 @@
+package downloadcheck
+
+import (
+	"bytes"
+	"encoding/pem"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
+)
+
+const (
+	fakeETag      = `"5a"`
+	fakeSecretKey = "the-secret-key"
+)
+
+// fakeStore serves one object under every key, and records the requests.
+type fakeStore struct {
+	size int
+	// intercept returns true if it has answered a request.
+	intercept func(http.ResponseWriter, *http.Request) bool
+
+	mu       sync.Mutex
+	requests []*http.Request
+}
+
+func (s *fakeStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	s.mu.Lock()
+	s.requests = append(s.requests, r.Clone(r.Context()))
+	s.mu.Unlock()
+
+	if s.intercept != nil && s.intercept(w, r) {
+		return
+	}
+	w.Header().Set("ETag", fakeETag)
+	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(make([]byte, s.size)))
+}
+
+func downloadFrom(t *testing.T, endpoint, caBundle string) Result {
+	t.Helper()
+	variables := map[string]string{
+		envEndpoint:             endpoint,
+		envBucket:               "backups",
+		envKey:                  "a/x.db",
+		envPathStyle:            "true",
+		envCABundle:             caBundle,
+		"AWS_ACCESS_KEY_ID":     "the-access-key",
+		"AWS_SECRET_ACCESS_KEY": fakeSecretKey,
+	}
+	return tryDownload(t.Context(), func(name string) string { return variables[name] })
+}
+
+func TestTheRequestsAreThoseOfTheOperator(t *testing.T) {
+	store := &fakeStore{size: 3 * s3.OperatorRangeBytes}
+	server := httptest.NewServer(store)
+	defer server.Close()
+
+	require.Equal(t, Result{Outcome: Passed}, downloadFrom(t, server.URL, ""))
+
+	var sent [][]string
+	for _, r := range store.requests {
+		sent = append(sent, []string{r.Method, r.URL.Path, r.Header.Get("Range"), r.Header.Get("If-Match")})
+		require.Contains(t, r.Header.Get("Authorization"), "SignedHeaders=accept-encoding;")
+	}
+	require.Equal(t, [][]string{
+		{"HEAD", "/backups/a/x.db", "", ""},
+		{"GET", "/backups/a/x.db", "bytes=0-5242879", ""},
+		{"GET", "/backups/a/x.db", "bytes=5242880-10485759", fakeETag},
+	}, sent)
+	require.Equal(t, "ENABLED", store.requests[1].Header.Get("X-Amz-Checksum-Mode"))
+}
+
+func TestTheResultNamesTheCause(t *testing.T) {
+	for name, c := range map[string]struct {
+		intercept func(http.ResponseWriter, *http.Request) bool
+		outcome   Outcome
+		cause     string
+	}{
+		"If-Match is refused": {
+			intercept: func(w http.ResponseWriter, r *http.Request) bool {
+				if r.Header.Get("If-Match") == "" {
+					return false
+				}
+				w.WriteHeader(http.StatusPreconditionFailed)
+				return true
+			},
+			outcome: SecondRangeFailed,
+			cause:   "status 412 for If-Match",
+		},
+		"ranges are ignored": {
+			intercept: func(_ http.ResponseWriter, r *http.Request) bool {
+				r.Header.Del("Range")
+				return false
+			},
+			outcome: SecondRangeFailed,
+			cause:   "it ignores the range",
+		},
+		"access is denied": {
+			intercept: func(w http.ResponseWriter, _ *http.Request) bool {
+				w.WriteHeader(http.StatusForbidden)
+				_, _ = w.Write([]byte("<Error><Code>AccessDenied</Code><Message>" + fakeSecretKey + "</Message></Error>"))
+				return true
+			},
+			outcome: Failed,
+			cause:   "the credentials lack s3:GetObject",
+		},
+		"only HEAD is refused": {
+			intercept: func(w http.ResponseWriter, r *http.Request) bool {
+				if r.Method != http.MethodHead {
+					return false
+				}
+				w.WriteHeader(http.StatusMethodNotAllowed)
+				return true
+			},
+			outcome: Failed,
+			cause:   "HEAD s3://backups/a/x.db",
+		},
+		"each transfer breaks off": {
+			intercept: func(w http.ResponseWriter, _ *http.Request) bool {
+				w.Header().Set("Content-Length", "1000")
+				return true
+			},
+			outcome: Failed,
+			cause:   "unexpected EOF",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			server := httptest.NewServer(&fakeStore{size: 1000, intercept: c.intercept})
+			defer server.Close()
+
+			result := downloadFrom(t, server.URL, "")
+			require.Equal(t, c.outcome, result.Outcome, result.Cause)
+			require.Contains(t, result.Cause, c.cause)
+			require.NotContains(t, result.Cause, fakeSecretKey)
+		})
+	}
+}
+
+func TestAStoreThatDropsConnectionsIsUnreachable(t *testing.T) {
+	drop := func(http.ResponseWriter, *http.Request) bool { panic(http.ErrAbortHandler) }
+	server := httptest.NewServer(&fakeStore{intercept: drop})
+	defer server.Close()
+
+	result := downloadFrom(t, server.URL, "")
+	require.Equal(t, Unreachable, result.Outcome, result.Cause)
+	require.Contains(t, result.Warning(), examplePolicy)
+	require.FileExists(t, filepath.Join("../../../..", examplePolicy))
+}
+
+func TestAPrivateCAIsTrustedOnlyThroughTheBundle(t *testing.T) {
+	server := httptest.NewTLSServer(&fakeStore{size: 1000})
+	defer server.Close()
+
+	result := downloadFrom(t, server.URL, "")
+	require.Equal(t, Failed, result.Outcome)
+	require.Contains(t, result.Cause, "store.caBundle")
+
+	bundle := filepath.Join(t.TempDir(), "ca-bundle.crt")
+	require.Equal(t, Failed, downloadFrom(t, server.URL, bundle).Outcome, "the bundle is not mounted")
+
+	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	require.NoError(t, os.WriteFile(bundle, certificate, 0o600))
+	require.Equal(t, Result{Outcome: Passed}, downloadFrom(t, server.URL, bundle))
+}

@@ -1,0 +1,106 @@
+// Package downloadcheck finds out whether the first member of a restored cluster can download its snapshot. That member
+// runs in the tenant's namespace and is another program, so what the controller can read proves nothing.
+//
+//   - pod.go builds a Pod with the member's network labels, credentials and CA bundle.
+//   - program.go is the program in that Pod.
+//   - checker.go creates the Pod, and reads its result.
+//   - result.go decides whether a result refuses a restore.
+package downloadcheck
+
+import (
+	"fmt"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+)
+
+// Outcome is how a check has ended. The values are stored in checkpoints.
+type Outcome string
+
+// These outcomes are reported by the Pod.
+const (
+	// Passed means that both ranges were downloaded.
+	Passed Outcome = "Passed"
+	// Unreachable means that the Pod got no response from the store.
+	Unreachable Outcome = "Unreachable"
+	// SecondRangeFailed means that only a snapshot that fits into one range can be downloaded.
+	SecondRangeFailed Outcome = "SecondRangeFailed"
+	// Failed is any other failure of the download.
+	Failed Outcome = "Failed"
+)
+
+// These outcomes say nothing about the download.
+const (
+	// Incomplete means that the Pod could not be created, or reported no result in time.
+	Incomplete Outcome = "Incomplete"
+	// NotRun means that no Pod was attempted.
+	NotRun Outcome = "NotRun"
+)
+
+// Result is the result of a check.
+type Result struct {
+	Outcome Outcome `json:"outcome"`
+	// Cause explains any outcome but Passed.
+	Cause string `json:"cause,omitempty"`
+}
+
+// Stakes describe what a restore would destroy, and what it has to download.
+type Stakes struct {
+	ClusterExists bool
+	HasQuorum     bool
+	// LargestBytes is the size of the largest snapshot that the restore or its rollback may download.
+	LargestBytes int64
+}
+
+// Refusal returns why a restore must not continue after this result, or nil.
+func (r Result) Refusal(stakes Stakes) *observed.Problem {
+	if !stakes.ClusterExists {
+		return nil
+	}
+
+	failed := &observed.Problem{Reason: backupsv1alpha1.ReasonDownloadFailed, Message: r.Warning()}
+	switch r.Outcome {
+	case Unreachable, Failed:
+		return failed
+	case SecondRangeFailed:
+		if stakes.LargestBytes > s3.OperatorRangeBytes {
+			return failed
+		}
+	case Incomplete:
+		if stakes.HasQuorum {
+			return &observed.Problem{
+				Reason:  backupsv1alpha1.ReasonDownloadNotChecked,
+				Message: r.Warning() + ". " + skipAdvice,
+			}
+		}
+	}
+	return nil
+}
+
+const skipAdvice = "Remove the cause. Or, to continue without the check, " +
+	"set spec.options.skipDownloadCheck to true in the RestoreJob, " +
+	"or annotate the EtcdCluster with " + backupsv1alpha1.AnnotationSkipDownloadCheck + "=true"
+
+// examplePolicy is the path of the example network policy in this project's repository.
+const examplePolicy = "examples/cozystack/allow-etcd-to-store.yaml"
+
+// Warning describes the result for a user. It is empty if the check has passed.
+func (r Result) Warning() string {
+	switch r.Outcome {
+	case Passed:
+		return ""
+	case Unreachable:
+		return fmt.Sprintf("a new member could not download the snapshot, "+
+			"because a Pod in its namespace cannot reach the store: %s. "+
+			"Allow that connection in the network policies; on Cozystack, adapt cozy-etcd's %s", r.Cause, examplePolicy)
+	case SecondRangeFailed:
+		return fmt.Sprintf("a new member could not download a snapshot above %d MiB, "+
+			"because the etcd-operator's request for the second range fails: %s", s3.OperatorRangeBytes>>20, r.Cause)
+	case Failed:
+		return "a new member could not download the snapshot, because that fails in a Pod of its namespace: " + r.Cause
+	case Incomplete:
+		return "the download check, which tests that a new member can get the snapshot, did not complete: " + r.Cause
+	}
+	return "the download check, which tests that a new member can get the snapshot, did not run: " + r.Cause
+}

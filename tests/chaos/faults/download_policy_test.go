@@ -1,0 +1,93 @@
+package faults
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdoperator"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
+)
+
+// forbiddenDownloadPods maps a message of the policy to the changes of a download check's Pod that it rejects.
+var forbiddenDownloadPods = map[string][]func(*corev1.Pod){
+	"must never be ready": {
+		func(p *corev1.Pod) { p.Spec.ReadinessGates = nil },
+		func(p *corev1.Pod) { p.Labels[etcdv1alpha2.LabelRole] = etcdv1alpha2.RoleVoter },
+		func(p *corev1.Pod) { p.Labels[etcdv1alpha2.LabelManagedBy] = etcdv1alpha2.ManagedByOperator },
+		func(p *corev1.Pod) { p.OwnerReferences[0].Kind = "EtcdMember" },
+		func(p *corev1.Pod) { p.Spec.Subdomain = "etcd" },
+	},
+	"only the image": {
+		func(p *corev1.Pod) { p.Spec.Containers[0].Image += "-other" },
+	},
+	"only the command check-download": {
+		func(p *corev1.Pod) { p.Spec.Containers[0].Command = []string{"etcd"} },
+		func(p *corev1.Pod) { p.Spec.Containers[0].Args[0] = "import" },
+		func(p *corev1.Pod) { p.Spec.Containers[0].Ports = []corev1.ContainerPort{{ContainerPort: 2379}} },
+	},
+	"only the variables": {
+		func(p *corev1.Pod) { p.Spec.Containers[0].Env[0].Name = "HTTPS_PROXY" },
+		func(p *corev1.Pod) { p.Spec.Containers[0].Env[5].ValueFrom.SecretKeyRef.Key = "tls.key" },
+	},
+	"only the store's CA bundle": {
+		func(p *corev1.Pod) {
+			secret := corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "other"}}
+			p.Spec.Volumes = []corev1.Volume{{Name: "other", VolumeSource: secret}}
+		},
+	},
+	"must be unprivileged": {
+		func(p *corev1.Pod) { p.Spec.HostNetwork = true },
+		func(p *corev1.Pod) { p.Spec.ActiveDeadlineSeconds = nil },
+	},
+}
+
+// policyConfinesTheDownloadPod sends variants of a Pod that the controller has created to the API server, as dry runs
+// with the controller's token.
+func policyConfinesTheDownloadPod(t *testing.T) {
+	tenant, _, _ := backedUp(t, "confined")
+	release := stage.Inject(t, tenant, etcdoperator.Plan{HoldStart: everyPod})
+	restore(t, tenant, "held", map[string]any{"dryRun": true})
+	pods := &corev1.PodList{}
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		ofChecks := client.HasLabels{backupsv1alpha1.LabelDownloadCheck}
+		require.NoError(c, platform.Client.List(t.Context(), pods, client.InNamespace(tenant.Namespace), ofChecks))
+		require.Len(c, pods.Items, 1)
+	}, waitTimeout, harness.Poll)
+	release()
+
+	config := rest.AnonymousClientConfig(platform.Config)
+	config.BearerToken = platform.Token
+	config.QPS = -1
+	controller, err := client.New(config, client.Options{})
+	require.NoError(t, err)
+	variant := func() *corev1.Pod {
+		created := pods.Items[0].DeepCopy()
+		return &corev1.Pod{
+			ObjectMeta: metav1.ObjectMeta{
+				Namespace:       created.Namespace,
+				Name:            "variant",
+				Labels:          created.Labels,
+				OwnerReferences: created.OwnerReferences,
+			},
+			Spec: created.Spec,
+		}
+	}
+
+	require.NoError(t, controller.Create(t.Context(), variant(), client.DryRunAll))
+	for message, changes := range forbiddenDownloadPods {
+		for i, change := range changes {
+			pod := variant()
+			change(pod)
+			assert.ErrorContains(t, controller.Create(t.Context(), pod, client.DryRunAll), message, "change %d", i)
+		}
+	}
+}
