@@ -22,7 +22,7 @@ const (
 	mergeSlots = 4
 	// mergeRequests is the number of requests that each step makes at once.
 	mergeRequests = 8
-	// stepTimeout keeps a slow log from holding a slot. The log's next step is smaller, and continues the work.
+	// stepTimeout keeps a slow log from holding a slot. The log's next step is smaller, and continues the merge.
 	stepTimeout = 2 * time.Minute
 	// firstMergeRetry is the delay after a failed step. It doubles with each failure in a row, up to mergeInterval.
 	firstMergeRetry = time.Minute
@@ -31,6 +31,8 @@ const (
 )
 
 // merger merges the segments of all logs, in the background of the captures.
+//
+// A step merges one run of adjacent segments. An endpoint is the S3 server that stores a log.
 //
 // The logs of one endpoint take turns, with one step each. A long backlog therefore delays the other logs by one step
 // at most. Each endpoint has its own slots, so an endpoint that stalls delays no other endpoint.
@@ -155,15 +157,17 @@ func (m *merger) run(merge *logMerge) {
 	}
 }
 
-// markDueOrForget reports whether a log has work, and then marks it as due. A log without new segments is forgotten if
-// it is merged or has used up its attempts. Its position is not lost, because the capture saves that with the head.
+// markDueOrForget reports whether a log needs a step, because it has new segments or a failed step to retry. It marks
+// such a log as due, and forgets any other. The position of a forgotten log is not lost, because the capture saves
+// that with the head.
 func (m *merger) markDueOrForget(merge *logMerge) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
 	isMerged := merge.dueSince.IsZero()
 	needsRetry := !isMerged && merge.failures < mergeAttempts
-	if !merge.hasNewSegments && !needsRetry {
+	needsStep := merge.hasNewSegments || needsRetry
+	if !needsStep {
 		delete(m.logs, merge.head.Identity)
 		return false
 	}
@@ -202,6 +206,7 @@ func (m *merger) takeStep(merge *logMerge) (more bool) {
 	}
 	merge.progress = progress
 
+	// Skipped means that the step has passed over a run with a damaged or missing segment, which a retry cannot merge.
 	mustRepeatStep := err != nil && !progress.Skipped
 	if mustRepeatStep {
 		retryDelay := backoff.Delay(firstMergeRetry, mergeInterval, merge.failures)

@@ -18,7 +18,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 )
 
-// supervisor keeps one capture running for each etcd in its shard that has an assignment or an open log.
+// supervisor keeps one capture running for each etcd in its shard that has an assignment or an open log. It learns both
+// from the etcd's state, which is a ConfigMap. The assignment is the controller's order to record the etcd's changes.
 type supervisor struct {
 	shard, shards int
 	// run runs the capture of an etcd. It returns after the context has ended and the capture has flushed.
@@ -89,11 +90,13 @@ func (s *supervisor) onStateDeleted(ctx context.Context, object any) {
 	if configMap.Name != logstate.Name(name.Namespace, name.Name) {
 		return
 	}
+	// A state with neither an assignment nor an open log stops the capture.
 	emptyState := logstate.State{Namespace: name.Namespace, Application: name.Name}
 	s.applyState(ctx, emptyState)
 }
 
-// applyState starts, replaces or stops the capture of an etcd, so that it matches the state. It never blocks.
+// applyState starts, replaces or stops the capture of an etcd, so that it matches the state. A capture that already
+// matches gets the state's flush request. applyState never blocks.
 func (s *supervisor) applyState(ctx context.Context, state logstate.State) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

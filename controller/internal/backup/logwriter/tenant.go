@@ -49,16 +49,17 @@ type sharedResources struct {
 }
 
 func newSharedResources(writer *Writer) *sharedResources {
+	const defaultStallTimeout = 0
 	return &sharedResources{
 		Writer:  writer,
 		reads:   make(chan struct{}, readSlots),
-		pool:    s3.NewPool(writer.Roots, 0),
+		pool:    s3.NewPool(writer.Roots, defaultStallTimeout),
 		buckets: lru.New(cachedBuckets),
 	}
 }
 
-// withReadSlot calls read with a timeout, once a slot is free. The function read may call only the API server. A tenant
-// may control the speed of etcd and the store, and could otherwise occupy the slots of all tenants.
+// withReadSlot calls read with a timeout, once a slot is free. The function read must call only the API server, and
+// never etcd or the store. A tenant may be able to slow those down, and could then occupy the slots of all tenants.
 func (r *sharedResources) withReadSlot(ctx context.Context, read func(context.Context) error) error {
 	select {
 	case r.reads <- struct{}{}:
@@ -142,7 +143,9 @@ func (t *tenant) readMembers(ctx context.Context, assignment logstate.Assignment
 	if err != nil {
 		return nil, err
 	}
-	adminTarget, err := connector.AdminTarget(ctx, cluster, "")
+	// All members take the same credentials, so those are read once. The loop below sets the host.
+	const noHost = ""
+	adminTarget, err := connector.AdminTarget(ctx, cluster, noHost)
 	if err != nil {
 		return nil, err
 	}
@@ -158,7 +161,7 @@ func (t *tenant) readMembers(ctx context.Context, assignment logstate.Assignment
 	return dials, nil
 }
 
-// Store implements capture.Access.
+// Store implements capture.Access. It reads the tenant's S3 credentials, and the controller's key that signs segments.
 func (t *tenant) Store(ctx context.Context, assignment logstate.Assignment) (capture.Store, error) {
 	destination := assignment.Destination
 

@@ -39,7 +39,7 @@ type Writer struct {
 	Namespace string
 	// Shard is this writer's number, which is below the number of writers in Shards.
 	Shard, Shards int
-	// BufferBytes is the memory for all changes that are not stored yet.
+	// BufferBytes is the memory for all changes that are not stored yet. Merges get half as much in addition.
 	BufferBytes int64
 	// Roots verify the store's certificate. Nil means the system roots.
 	Roots   *x509.CertPool
@@ -66,7 +66,8 @@ func (w *Writer) Start(ctx context.Context) error {
 
 	budget := capture.NewBudget(w.BufferBytes)
 	shared := newSharedResources(w)
-	segmentMerger := newMerger(ctx, w.BufferBytes/2, w.trustedKeys)
+	mergeMemoryBytes := w.BufferBytes / 2
+	segmentMerger := newMerger(ctx, mergeMemoryBytes, w.trustedKeys)
 	if err := segmentMerger.register(ctrlmetrics.Registry); err != nil {
 		return err
 	}

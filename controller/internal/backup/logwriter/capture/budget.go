@@ -72,7 +72,8 @@ func (b *Budget) waitForBacklogTurn(ctx context.Context) (endTurn func(), err er
 	endTurn = sync.OnceFunc(func() { <-b.backlogTurns })
 
 	hasFreeMemory := func(context.Context) (bool, error) { return b.used.Load() <= b.limit, nil }
-	if err := wait.PollUntilContextCancel(ctx, memoryPollInterval, true, hasFreeMemory); err != nil {
+	const immediately = true
+	if err := wait.PollUntilContextCancel(ctx, memoryPollInterval, immediately, hasFreeMemory); err != nil {
 		endTurn()
 		return nil, errNoMemory
 	}
@@ -123,7 +124,8 @@ func (s *budgetShare) waitForLargeTurn(ctx context.Context) error {
 	}
 }
 
-// neededByOthers reports whether other captures need the memory of this buffer.
+// neededByOthers reports whether other captures need the memory of this buffer. They do while the buffer has the only
+// turn for a large revision. They also do if over half of the Budget is used, and the buffer exceeds its equal share.
 func (s *budgetShare) neededByOthers() bool {
 	if s.hasLargeTurn {
 		return true

@@ -20,6 +20,7 @@ const (
 )
 
 // buffer is an open log, together with what was received after the log's last segment. It outlives each watch.
+// The log's head says how far the log has been stored, and is kept in the state that the controller reads.
 type buffer struct {
 	// flushed is the log as of the last flush. The head in the state is older if the state could not be written.
 	flushed logstate.Log
@@ -29,7 +30,7 @@ type buffer struct {
 
 	// revision is the last whole revision that was received, whether or not any of its events are recorded.
 	revision int64
-	// fingerprint is the fingerprint of that revision, if it is known.
+	// fingerprint has the checksums of that revision's events, if they are known.
 	fingerprint logstate.Fingerprint
 	// through is a time by which no later revision had happened.
 	through time.Time
@@ -56,7 +57,7 @@ func newBuffer(open logstate.Log, budget *Budget) *buffer {
 	}
 }
 
-// checkContinues returns a gap if the cluster does not have the history of this log.
+// checkContinues returns a gapError, which ends the log, if the cluster does not have the history of this log.
 //
 // The position must come from a linearizable read that began after the last revision was received. Otherwise a member
 // that lags could be mistaken for a cluster that has lost data.
@@ -77,7 +78,8 @@ func (b *buffer) checkContinues(current watch.Position) error {
 	return nil
 }
 
-// addEvent appends an event to the partial revision, unless the log's filter leaves the event out.
+// addEvent appends an event to the partial revision, unless the log's filter leaves the event out. It returns a
+// gapError if the log cannot continue with the event. For a large revision, it first waits for its turn in the Budget.
 func (b *buffer) addEvent(ctx context.Context, watched *mvccpb.Event) error {
 	// Every revision has at least one event. Before filtering, the numbers must therefore follow without a break.
 	kv := watched.GetKv()
@@ -140,7 +142,8 @@ func (b *buffer) filterLosesData(kv *mvccpb.KeyValue) bool {
 
 	key := kv.GetKey()
 	value := kv.GetValue()
-	return b.flushed.Filter.Omits(key, value) && !changelog.FilterByValue.Omits(key, value)
+	filterOfNewLogs := changelog.FilterByValue
+	return b.flushed.Filter.Omits(key, value) && !filterOfNewLogs.Omits(key, value)
 }
 
 // noteAuth records that etcd's users or roles have changed, if the result of Member.Auth differs from the last result.

@@ -145,7 +145,8 @@ var (
 	errBufferFull = errors.New("the buffer is full")
 )
 
-// Run captures until the context ends, and then stores what it has received.
+// Run captures until the context ends, and then stores what it has received. It retries with backoff, and reports a
+// problem in the state if several attempts in a row fail.
 func (c *Capture) Run(ctx context.Context) {
 	c.Budget.captures.Add(1)
 	defer c.Budget.captures.Add(-1)
@@ -179,10 +180,12 @@ func (c *Capture) retryDelay(failures int) time.Duration {
 	if assignment := c.state.Assignment; assignment != nil {
 		delay = min(delay, 2*assignment.FlushInterval.Duration)
 	}
-	return wait.Jitter(delay/2, 1)
+	const upToDouble = 1.0
+	return wait.Jitter(delay/2, upToDouble)
 }
 
-// connectAndWatch makes one attempt. It follows one watch for as long as it can, and returns why it has stopped.
+// connectAndWatch makes one attempt. It connects to a member, and starts a new log or checks that the open log can
+// continue. It then follows one watch for as long as it can, and returns why it has stopped.
 func (c *Capture) connectAndWatch(ctx context.Context) error {
 	if err := c.prepareAttempt(ctx); err != nil {
 		return err
@@ -213,7 +216,7 @@ func (c *Capture) prepareAttempt(ctx context.Context) error {
 			return err
 		}
 	}
-	if c.store.Directory == nil {
+	if storeIsOpen := c.store.Directory != nil; !storeIsOpen {
 		store, err := c.Access.Store(ctx, *c.assignment)
 		if err != nil {
 			return err
@@ -231,7 +234,8 @@ func (c *Capture) prepareAttempt(ctx context.Context) error {
 	return nil
 }
 
-// loadState reads the state, and ends the open log if that log no longer matches the assignment.
+// loadState reads the state, and ends the open log if that log no longer matches the assignment. Otherwise it creates
+// the buffer that continues that log. It returns errUnassigned if there is nothing to record.
 func (c *Capture) loadState(ctx context.Context) error {
 	state, err := c.Heads.Load(ctx)
 	if err != nil {
@@ -240,7 +244,8 @@ func (c *Capture) loadState(ctx context.Context) error {
 	c.state = state
 
 	cause := state.Outdated()
-	if cause != "" && state.Logs.Open != nil {
+	logIsOutdated := cause != "" && state.Logs.Open != nil
+	if logIsOutdated {
 		if err := c.endLog(ctx, &gapError{cause: cause, detail: errReassigned.Error()}); err != nil {
 			return err
 		}

@@ -26,8 +26,9 @@ const (
 
 var errStoreBusy = errors.New("the store is slow or does not respond: too many uploads are waiting for it")
 
-// flush stores the buffer as a segment, and then moves the head. It also works after the context has ended.
-// After an error, the capture may have been reset.
+// flush stores the buffer as a segment, and then moves the head, which is the state's record of how far the log has
+// been stored. It also works after the context has ended. After an error the capture may have been reset, so that
+// c.log is nil.
 func (c *Capture) flush(ctx context.Context) error {
 	if err := c.storeSegment(ctx); err != nil {
 		c.recoverFromStoreFailure(ctx)
@@ -83,7 +84,7 @@ func (c *Capture) storeSegment(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if segment.Name != "" {
+	if hasRevisions := segment.Name != ""; hasRevisions {
 		if err := c.uploadSegment(ctx, segment, head.LogID); err != nil {
 			return err
 		}
@@ -109,8 +110,9 @@ func (c *Capture) uploadSegment(ctx context.Context, segment changelog.Segment, 
 	return nil
 }
 
-// moveHead writes the head of the stored segments into the state, and clears any reported problem. If the state then
-// shows another assignment, it resets the capture and returns errReassigned.
+// moveHead writes the head of the stored segments into the state, and clears any reported problem. It saves the
+// Merger's position with the head, and tells the Merger of new segments. If the state then shows another assignment,
+// it resets the capture and returns errReassigned.
 func (c *Capture) moveHead(ctx context.Context) error {
 	if c.Merger != nil {
 		mergePosition := c.Merger.Position(c.log.flushed.Head.Identity)

@@ -67,15 +67,15 @@ func readFingerprint(ctx context.Context, member Member, revision int64) logstat
 	return logstate.Fingerprint{}
 }
 
-// shouldReplay reports whether a new watch starts at the log's last revision, and not after it. It is given the
-// cluster's current revision.
+// shouldReplay reports whether a new watch starts at the log's last revision, and not after it.
 //
 // The replay lets finishReplay compare that revision. It also protects the next revision. If a watch starts exactly at
 // the compacted revision, old releases of etcd omit that revision's deletions instead of refusing the watch (etcd issue
 // 18089). A watch that starts one revision earlier is refused.
 func (s *session) shouldReplay(currentRevision int64) bool {
 	hasBacklog := currentRevision > s.log.revision
-	// Without a backlog, only the puts of the last revision are certain to arrive. A replay could otherwise never end.
+	// A replay ends only when an event arrives. A backlog guarantees that, and so does a put in the last revision. A
+	// deletion does not, because a compaction may have dropped it.
 	lastRevisionHasPuts := s.log.fingerprint.Puts != 0
 	return hasBacklog || lastRevisionHasPuts
 }

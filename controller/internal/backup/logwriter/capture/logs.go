@@ -22,7 +22,8 @@ const (
 	maxLogDelayFactor = 15
 )
 
-// startLog opens a new log after the revision of the first probe, and writes the log's head into the state.
+// startLog opens a new log, and writes the log's head into the state. The log begins after the revision that etcd had
+// when the capture connected, which firstProbe holds.
 func (c *Capture) startLog(ctx context.Context, member Member, firstProbe probe) error {
 	auth, err := member.Auth(ctx)
 	if err != nil {
@@ -82,7 +83,7 @@ func (c *Capture) checkLogMayStart() error {
 
 // nextLogStart returns when the next log may start, or the zero time if it need not wait.
 //
-// Each new log needs a snapshot as its base, so an etcd that keeps causing gaps gets only a few logs an hour. The logs
+// Each new log needs a snapshot to start from, so an etcd whose logs keep ending gets only a few logs an hour. The logs
 // of previous EtcdClusters do not count, because a restore is deliberate.
 func nextLogStart(ended []logstate.Log, clusterUID string, delay time.Duration, now time.Time) time.Time {
 	recentLogs := 0
@@ -96,6 +97,7 @@ func nextLogStart(ended []logstate.Log, clusterUID string, delay time.Duration, 
 		return time.Time{}
 	}
 
+	// The first log that has to wait gets the plain delay.
 	doublings := recentLogs - freeLogs - 1
 	return newestLog(ended).Head.Started.Add(backoff.Delay(delay, maxLogDelayFactor*delay, doublings))
 }

@@ -24,8 +24,10 @@ func (r *flushRequest) dueAt(logThrough time.Time) (time.Time, bool) {
 	if !logThrough.Before(r.through) {
 		return time.Time{}, false
 	}
-	// One flush is allowed as soon as the burst has been refilled by one.
-	allowedAt := r.refilledAt.Add(-(requestBurst - 1) * requestInterval)
+	// The limit is a token bucket that gains one token in each requestInterval, and is full at refilledAt. A flush
+	// needs only the first token.
+	const refillAfterFirstToken = (requestBurst - 1) * requestInterval
+	allowedAt := r.refilledAt.Add(-refillAfterFirstToken)
 	return laterOf(r.through, allowedAt), true
 }
 
@@ -40,8 +42,9 @@ func (r *flushRequest) takeIfDue(logThrough, at time.Time) bool {
 	return true
 }
 
-// wakeForRequest brings the next probe forward to the time at which a requested flush is due. It does nothing while a
-// probe is pending, because that probe has to end first.
+// wakeForRequest brings the next probe forward to the time at which a requested flush is due. A probe reads etcd's
+// revision, and the flush follows once the watch has delivered that revision. While a probe is pending, wakeForRequest
+// does nothing, because that probe has to end first.
 func (s *session) wakeForRequest(now time.Time) {
 	dueAt, wanted := s.request.dueAt(s.state.Logs.Open.Head.Through)
 	if !wanted || s.pendingProbe != nil {

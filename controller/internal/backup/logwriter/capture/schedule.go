@@ -17,8 +17,8 @@ const (
 	// idleInterval is the time after which the next probe moves the head of an idle log. The head therefore moves at
 	// least once a minute.
 	idleInterval = time.Minute - probeInterval
-	// youngLogAge is the age up to which an idle log moves its head in each flush interval. The log's first base is
-	// waiting for the head during that time.
+	// youngLogAge is the age up to which an idle log moves its head in each flush interval. During that time the log's
+	// first base, which is the snapshot that restores start from, is waiting for the head.
 	youngLogAge = 2 * time.Minute
 	// stallTimeout ends a watch that is behind and gets no further revision. It is long, because etcd takes many
 	// seconds to split a large deletion into fragments.
@@ -87,7 +87,8 @@ func (s *session) startProbe(ctx context.Context, now time.Time) error {
 	return s.log.checkContinues(started.Position)
 }
 
-// confirmProbe ends the pending probe if its revision has arrived, and then flushes if a flush is due.
+// confirmProbe ends the pending probe if its revision has arrived. It then marks the log as complete up to the time of
+// the probe, flushes if a flush is due, and sets the timer.
 func (s *session) confirmProbe(ctx context.Context) error {
 	if s.pendingProbe == nil {
 		return nil
@@ -116,8 +117,8 @@ func (s *session) confirmProbe(ctx context.Context) error {
 	return nil
 }
 
-// flushIfDue flushes after a confirmed probe, if the schedule or a request asks for that. Before the flush it checks
-// whether etcd's users or roles have changed.
+// flushIfDue flushes after a confirmed probe, if the schedule or a request asks for that, or if the capture has just
+// taken over the log. Before the flush it checks whether etcd's users or roles have changed.
 func (s *session) flushIfDue(ctx context.Context, now time.Time, requested bool) error {
 	intervalPassed := s.flushIntervalPassed(now)
 	if intervalPassed {
@@ -128,10 +129,10 @@ func (s *session) flushIfDue(ctx context.Context, now time.Time, requested bool)
 	if s.isIdle() {
 		scheduled = s.idleFlushIsDue(now, intervalPassed)
 	}
-	wanted := scheduled || requested
 	// A writer that takes over a log flushes as soon as it has caught up.
 	justTookOver := s.log.headMovedAt.IsZero()
-	if !wanted && !justTookOver {
+	due := scheduled || requested || justTookOver
+	if !due {
 		return nil
 	}
 

@@ -29,12 +29,13 @@ type session struct {
 	member    Member
 	clusterID uint64
 
-	// replaying is set while the watch repeats the log's last revision. The field replayed is the fingerprint of the
-	// events that have been repeated so far.
+	// replaying is set while the watch repeats the log's last revision, to show that etcd still has the same history.
+	// The field replayed has the checksums of the events that have been repeated so far.
 	replaying bool
 	replayed  logstate.Fingerprint
 
-	// pendingProbe is the probe whose revision has not arrived yet, or nil.
+	// pendingProbe is the probe whose revision has not arrived yet, or nil. A probe is a read of etcd's current
+	// revision. It is confirmed when the watch has delivered that revision.
 	pendingProbe *probe
 	// behind means that revisions may arrive long after they happened. It stays set until a probe is confirmed
 	// promptly.
@@ -69,6 +70,7 @@ func (s *session) follow(ctx context.Context, firstProbe probe) error {
 	s.replaying = s.shouldReplay(firstProbe.Revision)
 	if s.replaying {
 		watchFrom = s.log.revision
+		// Only a replay starts with past revisions, whose first message can be large.
 		endTurn, err := s.Budget.waitForBacklogTurn(ctx)
 		if err != nil {
 			return err
@@ -174,7 +176,8 @@ func (s *session) onMessage(ctx context.Context, message watchMessage) error {
 	return s.completeRevision(ctx)
 }
 
-// onWatchError returns a gap if another watch could not continue the log either. Otherwise it returns the given error.
+// onWatchError returns a gapError, which ends the log, if a new watch would fail in the same way. Otherwise it returns
+// the given error, and the capture retries.
 func (s *session) onWatchError(err error) error {
 	if errors.Is(err, etcd.ErrCompacted) {
 		return &gapError{
@@ -210,9 +213,10 @@ func (s *session) onEvent(ctx context.Context, event *mvccpb.Event) error {
 	return s.log.addEvent(ctx, event)
 }
 
-// completeRevision ends the partial revision, if there is such a revision, and flushes if that fills the buffer.
+// completeRevision ends the partial revision, if there is such a revision, and flushes if that fills the buffer. If
+// the session is behind, the revision is recorded as late.
 func (s *session) completeRevision(ctx context.Context) error {
-	if s.log.partial.Number == 0 {
+	if betweenRevisions := s.log.partial.Number == 0; betweenRevisions {
 		return nil
 	}
 
