@@ -13,7 +13,7 @@ const MaxLag = 6 * time.Hour
 
 // Backlog computes how far the mirrors are behind for one application. It needs only the metadata of Backups.
 type Backlog struct {
-	// Selected counts the Backups that have a record for a mirror.
+	// Selected counts the Backups that a mirror has selected for a copy, whether or not that copy has been written.
 	Selected int
 	// Pending counts the Backups that wait for a copy.
 	Pending int
@@ -22,7 +22,7 @@ type Backlog struct {
 	waiting []backlogEntry
 	// newestCopied has the creation time of the newest copied Backup, by mirror.
 	newestCopied map[string]time.Time
-	// newestBase has the newest copied Backup that a change log follows, by mirror.
+	// newestBase has the newest copied base, by mirror. A base is a Backup that a change log follows.
 	newestBase map[string]backlogEntry
 }
 
@@ -79,8 +79,8 @@ func (b *Backlog) addCopied(record Record, created time.Time) {
 	b.newestCopied[record.Mirror] = later(b.newestCopied[record.Mirror], created)
 
 	isBase := record.Log.State != ""
-	hasNewerBase := created.Before(b.newestBase[record.Mirror].created)
-	if isBase && !hasNewerBase {
+	newestSoFar := !created.Before(b.newestBase[record.Mirror].created)
+	if isBase && newestSoFar {
 		b.newestBase[record.Mirror] = backlogEntry{
 			mirror:       record.Mirror,
 			created:      created,

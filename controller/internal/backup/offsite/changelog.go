@@ -13,13 +13,15 @@ import (
 )
 
 // SigningKeys returns the public keys that may have signed a change log in the mirror. These are the keys that the
-// cluster trusts, and the keys stored in the mirror. The latter are left out if tenants can write the mirror's bucket.
+// cluster trusts, and the keys stored in the mirror. If tenants can write the mirror's bucket, they could add a key of
+// their own, so only the cluster's keys are returned then.
 func (m *Mirror) SigningKeys(ctx context.Context) (changelog.Keys, error) {
 	trusted, err := logstate.TrustedKeys(ctx, m.opener.Reader, m.opener.Namespace)
 	if err != nil {
 		return nil, err
 	}
 
+	// CheckSeparate returns a terminal error if the mirror shares its bucket with a BackupClass.
 	err = m.CheckSeparate(ctx)
 	tenantsCanWrite := fault.ClassOf(err) == fault.Terminal
 	if tenantsCanWrite {

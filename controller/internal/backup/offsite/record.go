@@ -35,7 +35,7 @@ type Record struct {
 	Stored mirror.Stored `json:"stored,omitzero"`
 	// MissingKeys counts the control planes whose keys were unavailable when the copy was written.
 	MissingKeys int `json:"missingKeys,omitempty"`
-	// Log is set if the Backup is the base of a change log, and has been copied.
+	// Log is set if the Backup has been copied and is a base, which means that a change log follows it.
 	Log LogRecord `json:"log,omitzero"`
 	// Attempts is set while a worker writes the copy, and remains if the controller is killed.
 	Attempts Attempts `json:"attempts,omitzero"`
@@ -63,7 +63,7 @@ type LogRecord struct {
 	HoldUntil time.Time `json:"holdUntil,omitzero"`
 }
 
-// UntilCopied is the HoldUntil of a change log that is copied on schedule.
+// UntilCopied is the HoldUntil of a change log that is copied on schedule. The date stands for "no time limit".
 var UntilCopied = time.Date(9999, time.January, 1, 0, 0, 0, 0, time.UTC)
 
 // MayLagInLog reports whether the change log after a Backup may be behind in a mirror. It is a cheap test that does not
@@ -276,7 +276,7 @@ func (r Record) describeWait() string {
 		message += ". The controller was killed while it wrote the copy. " +
 			"After a second kill, it waits for an edit of the BackupMirror"
 	}
-	if r.HoldUntil.After(r.Since) {
+	if heldByRetention := r.HoldUntil.After(r.Since); heldByRetention {
 		message += ". Retention keeps the Backup for it until " + r.HoldUntil.UTC().Format(time.RFC3339)
 	}
 	return message

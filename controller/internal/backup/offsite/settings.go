@@ -47,9 +47,9 @@ type Settings struct {
 	Roots *x509.CertPool
 	// Recipients are the public keys for which copies are encrypted.
 	Recipients []age.Recipient
-	// CABundle is the text from which Roots was parsed, for workers.
+	// CABundle is the text from which Roots was parsed. It is passed to the workers that write copies.
 	CABundle []byte
-	// RecipientKeys is the text from which Recipients was parsed, for workers.
+	// RecipientKeys is the text from which Recipients was parsed. It is passed to those workers too.
 	RecipientKeys []string
 	// IdentitySecret names the Secret with the private keys. That Secret need not exist.
 	IdentitySecret string
@@ -72,6 +72,7 @@ func SettingsOf(m *mirrorv1alpha1.BackupMirror) (Settings, error) {
 	}
 
 	var problems []string
+	// A field of the spec may have had a value that could not be decoded.
 	if problem := readable.Problem(m); problem != "" {
 		problems = append(problems, problem)
 	}
@@ -230,7 +231,8 @@ func (s *Settings) parseCheckInterval(spec *mirrorv1alpha1.BackupMirrorSpec) err
 	if err != nil {
 		return err
 	}
-	if interval > 0 && interval < minCheckInterval {
+	checksEnabled := interval > 0
+	if checksEnabled && interval < minCheckInterval {
 		return fmt.Errorf("spec.checkInterval is %q: write at least 1m, or 0 for never", spec.CheckInterval)
 	}
 	s.CheckInterval = interval
