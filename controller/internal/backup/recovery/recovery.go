@@ -33,9 +33,9 @@ import (
 // +kubebuilder:rbac:groups=kamaji.clastix.io,resources=tenantcontrolplanes,verbs=get;list
 // +kubebuilder:rbac:groups=kamaji.clastix.io,resources=datastores,verbs=list
 
-// These limit what tenants can put into a document, in bytes of JSON. A control plane takes about 20 KiB.
+// These constants limit what tenants can put into a document, in bytes of JSON. A control plane takes about 20 KiB.
 const (
-	// maxPartBytes limits each of these: the keys of a control plane, a spec, and the values of a release.
+	// maxPartBytes limits each single part: the keys of a control plane, a spec, and the values of a release.
 	maxPartBytes = 256 << 10
 	// maxControlPlanesBytes limits all control planes together.
 	maxControlPlanesBytes = 12 << 20
@@ -150,7 +150,8 @@ func (b *builder) addControlPlanes(ctx context.Context, listed []backupstrategy.
 	return nil
 }
 
-// addControlPlane adds the keys and the spec of a control plane. Each is added even if the other is unavailable.
+// addControlPlane checks that a listed control plane still exists and uses the etcd. It then adds the control plane's
+// manifest entry, its keys and its spec. The keys are added even if the spec is unavailable, and the other way round.
 func (b *builder) addControlPlane(ctx context.Context, listed backupstrategy.ManifestControlPlane) error {
 	whole := kamaji.WholeControlPlane()
 	if err := b.get(ctx, "TenantControlPlane", listed.Namespace, listed.Name, whole); err != nil {
@@ -214,7 +215,8 @@ func (b *builder) addKeys(ctx context.Context, cp *kamajiv1alpha1.TenantControlP
 	return nil
 }
 
-// addSpec adds the spec from which a control plane can be recreated. whole and cp are the same object.
+// addSpec adds the spec from which a control plane can be recreated, and the HelmRelease of its Cozystack application
+// if it has one. whole and cp are the same object, but only whole has the fields that the Go type lacks.
 func (b *builder) addSpec(
 	ctx context.Context, whole *unstructured.Unstructured, cp *kamajiv1alpha1.TenantControlPlane,
 ) error {
@@ -227,6 +229,7 @@ func (b *builder) addSpec(
 			running.Spec.DataStore, errUnavailable)
 	}
 
+	// This writes the DataStore, schema and user that Kamaji chose into the spec, and undoes a job's scale-down.
 	kamaji.MakeRecreatable(whole, cp)
 	object, err := authoredPart(whole)
 	if err != nil {

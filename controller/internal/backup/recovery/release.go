@@ -32,6 +32,7 @@ func (b *builder) addRelease(ctx context.Context, etcd client.ObjectKey) error {
 		return err
 	}
 
+	// Flux labels what it installs with the name of the HelmRelease. Without such labels, the etcd's name is tried.
 	fluxName := etcd
 	if installed.Labels[fluxv2.LabelNamespace] == etcd.Namespace {
 		fluxName.Name = installed.Labels[fluxv2.LabelName]
@@ -46,7 +47,7 @@ func (b *builder) addRelease(ctx context.Context, etcd client.ObjectKey) error {
 	if !backupsv1alpha1.PossibleName(name) {
 		return nil
 	}
-	if revision == 0 {
+	if knownToFlux := revision != 0; !knownToFlux {
 		revision, err = helm.DeployedRevision(ctx, b.reader, client.ObjectKey{Namespace: etcd.Namespace, Name: name})
 		if err != nil {
 			return err
@@ -112,7 +113,8 @@ func (b *builder) readHelmRelease(ctx context.Context, name client.ObjectKey) (*
 	}
 	revision := deployedRevision(whole)
 
-	// Only a restore's suspension is removed. Any other suspension may hold back a spec that must not run.
+	// A restore suspends the HelmRelease only while it runs, so that suspension is not stored. Any other suspension is
+	// kept, because it may hold back a spec that must not run.
 	suspendedByRestore := whole.GetAnnotations()[backupsv1alpha1.AnnotationSuspendedBy] != ""
 	if suspendedByRestore {
 		unstructured.RemoveNestedField(whole.Object, "spec", "suspend")
