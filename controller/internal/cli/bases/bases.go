@@ -1,9 +1,9 @@
 // Package bases finds the Backup from which the change log reaches a target. Its choice is only a proposal: whatever
 // reads the log afterwards checks the signatures.
 //
-// A base is a Backup that a change log follows. A window is a period without gaps that can be restored from one or more
-// bases. A lineage is the history of an EtcdCluster and of the clusters restored from it. An etcd that is reinstalled
-// empty starts a new lineage.
+// A base is a Backup that a change log follows. A target is a time, a revision, or the latest state. A lineage is the
+// history of an EtcdCluster and of the clusters restored from it. An etcd that is reinstalled empty starts a new
+// lineage.
 package bases
 
 import (
@@ -73,6 +73,7 @@ func (s *Set) read(ctx context.Context, c client.Client) error {
 	})
 
 	s.cluster, err = lineage.RunningCluster(ctx, c, s.Namespace, s.Etcd)
+	// The cluster only tells which lineage is running, so the Set is usable without it.
 	if apierrors.IsForbidden(err) || meta.IsNoMatchError(err) {
 		return nil
 	}
@@ -125,8 +126,9 @@ func (s *Set) Lineage(b *backupsv1alpha1.Backup) (id string, earlier bool) {
 	return id, earlier
 }
 
-// Choose returns the base for a target. Some errors offer the user a choice of bases. For those, suggest must return
-// the user's command with the given Backup as its base.
+// Choose returns the base for a target. It refuses to guess between lineages, and refuses the latest state if a Backup
+// is newer than the end of the log. Those errors offer the user a command to run instead, so suggest must return the
+// user's command with the given Backup as its base.
 func (s *Set) Choose(target changelog.Target, suggest func(backup string) string) (*backupsv1alpha1.Backup, error) {
 	var snapshots []logstate.Snapshot
 	for _, b := range s.Backups {
@@ -138,7 +140,8 @@ func (s *Set) Choose(target changelog.Target, suggest func(backup string) string
 		return nil, s.NoLog()
 	}
 
-	// All lineages count, because a user may want the data from before the etcd was recreated.
+	// All lineages count, because a user may want the data from before the etcd was recreated. So do the unconfirmed
+	// snapshots, which are imported Backups that may turn out not to be bases.
 	chosen, err := logstate.ChooseBase(snapshots, target, logstate.Rules{TryUnconfirmed: true})
 	if err != nil {
 		return nil, command.Errorf(command.ExitFailed, "%w", err)
@@ -195,10 +198,12 @@ func (s *Set) checkLineage(base *backupsv1alpha1.Backup, suggest func(backup str
 // was never restored has its own UID as its lineage.
 func (s *Set) runsRestoredLineageOf(b *backupsv1alpha1.Backup) bool {
 	id, earlier := s.Lineage(b)
-	if s.cluster == nil || earlier {
+	isRunningLineage := s.cluster != nil && !earlier
+	if !isRunningLineage {
 		return false
 	}
-	return id != string(s.cluster.GetUID())
+	wasRestored := id != string(s.cluster.GetUID())
+	return wasRestored
 }
 
 // candidateOfEachLineage returns one Backup of each lineage: the newest that may be a base, or else the newest of all.
@@ -248,6 +253,7 @@ func (s *Set) checkNewest(base *backupsv1alpha1.Backup, suggest func(backup stri
 			states = append(states, goodstate.OfBackup(b))
 		}
 	}
+	// A flawed Backup, such as a safety snapshot, does not count as the newest.
 	newest := goodstate.Choose(states).Newest
 	if newest == nil || newest.Name == base.Name {
 		return nil
