@@ -50,7 +50,7 @@ func (o Options) openBucket(
 		return nil, err
 	}
 
-	// The configuration has no credentials until setCredentials adds them.
+	// The credentials and the name of their origin stay empty here, until setCredentials adds them.
 	config := location.StoreConfig(object.Folder(), nil, "")
 	config.TrustAdvice = "pass the store's CA with --ca-bundle"
 	config.Roots, err = storeca.ReadRoots(cmp.Or(o.caBundle, os.Getenv("AWS_CA_BUNDLE")))
@@ -88,12 +88,14 @@ func (b *backupBucket) remedy(err error) string {
 func locate(
 	ctx context.Context, c client.Client, backup *backupsv1alpha1.Backup, userEndpoint string,
 ) (location.Source, error) {
+	// This is the location that the Backup itself names, and that a tenant can edit.
 	claimed, err := backupstrategy.RestoreSource(backup)
 	if err != nil {
 		return location.Source{}, err
 	}
 	claimedEndpoint, _ := backupstrategy.CanonicalEndpoint(claimed.Endpoint)
 
+	// The Resolver checks that claim against the administrator's strategy.
 	object, err := location.Resolver{Client: c, Reader: c}.Source(ctx, backup)
 	if apierrors.IsForbidden(err) {
 		// Tenants cannot read strategies. The Backup's own claim is enough if the user chooses the endpoint.
@@ -110,7 +112,7 @@ func locate(
 		return object, checkEndpointIsFixed(ctx, c, backup, claimedEndpoint)
 	}
 	object.Endpoint = userEndpoint
-	// A port-forward listens at localhost, and not at BUCKET.localhost.
+	// A port-forward listens at localhost, and not at BUCKET.localhost. So the bucket has to be named in the path.
 	if isLocalhost(userEndpoint) {
 		object.ForcePathStyle = true
 	}

@@ -21,6 +21,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
+// systemTempDir makes scratch.TempFile use the default directory for temporary files.
+const systemTempDir = ""
+
 // checkEndpoint rejects an invalid --endpoint before any request is made.
 func (o Options) checkEndpoint() error {
 	if o.endpoint == "" {
@@ -90,7 +93,7 @@ func (o Options) fetch(
 }
 
 // keptFileName names the file of a Backup in --download-dir. The UID distinguishes Backups of the same name, even in
-// different clusters.
+// different clusters. The name and the UID are shortened, because the length of a file name is limited.
 func keptFileName(backup *backupsv1alpha1.Backup) string {
 	return fmt.Sprintf("%s_%.150s_%.8s.db", backup.Namespace, backup.Name, backup.UID)
 }
@@ -133,7 +136,7 @@ func controlPlanesOf(
 
 // intoTempFile downloads into a file that disappears however the process ends.
 func intoTempFile(download func(*os.File) error) (*os.File, error) {
-	f, err := scratch.TempFile("")
+	f, err := scratch.TempFile(systemTempDir)
 	if err != nil {
 		return nil, fmt.Errorf("%w. Select another directory with --download-dir", err)
 	}

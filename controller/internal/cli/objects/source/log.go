@@ -89,11 +89,13 @@ type Reader struct {
 
 	log    *Log
 	bucket *backupBucket
-	// stored has no head if that is missing or the user may not read it, which is the case for tenants.
+	// stored is the log in the bucket. Its Head is nil if the cluster has none, or if the user may not read it, which
+	// is the case for tenants.
 	stored changelog.Log
 }
 
-// From finds the change log that follows a Backup, without downloading the snapshot.
+// From finds the change log that follows a Backup, without downloading the snapshot. It verifies the signed record
+// that makes the Backup a base, and reads the log's head if the user may.
 func (l *Log) From(ctx context.Context, backup *backupsv1alpha1.Backup) (*Reader, error) {
 	recorded, _ := logstate.BaseOf(backup)
 	controllerNamespace := cmp.Or(l.options.controllerNamespace, recorded.Controller, defaultControllerNamespace)
@@ -177,12 +179,13 @@ func (r *Reader) At(ctx context.Context, target changelog.Target) (*Snapshot, ch
 	if err != nil {
 		return nil, changelog.Point{}, err
 	}
+	// The base is verified completely before the log is applied to it.
 	readNothing := func() error { return nil }
 	if err := base.WhileVerifying(ctx, readNothing); err != nil {
 		return nil, changelog.Point{}, err
 	}
 
-	out, err := scratch.TempFile("")
+	out, err := scratch.TempFile(systemTempDir)
 	if err != nil {
 		return nil, changelog.Point{}, err
 	}

@@ -114,6 +114,7 @@ func openFile(path string) (*Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
+	// AllowBare also accepts a database that was copied from a data directory, and so lacks etcd's trailing sha256.
 	return &Snapshot{File: file, Record: artifact.Record{AllowBare: true}}, nil
 }
 
