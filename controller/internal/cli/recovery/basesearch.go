@@ -10,8 +10,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 )
 
-// baseSearch applies logstate.ChooseBase to the snapshots in the source. Only a request to the store shows whether a
-// snapshot is a base, so the search asks only about the snapshots that ChooseBase proposes.
+// baseSearch applies logstate.ChooseBase to the snapshots in the source. A base is a snapshot that a change log
+// follows, which a signed record in the store confirms. Reading that record takes a request, so the search reads it
+// only for the snapshots that ChooseBase proposes.
 type baseSearch struct {
 	rules logstate.Rules
 	// snapshots are the snapshots that are bases, or may be. Each is named by its key.
@@ -22,7 +23,7 @@ type baseSearch struct {
 	confirmed map[string]logBase
 }
 
-// newBaseSearch returns a search among the snapshots that precede the snapshot newest in its lineage.
+// newBaseSearch returns a search among the snapshots that are older than the snapshot newest, and of the same lineage.
 func newBaseSearch(all []*importer.Item, newest *importer.Item) *baseSearch {
 	search := &baseSearch{
 		rules: logstate.Rules{
@@ -54,6 +55,7 @@ func newBaseSearch(all []*importer.Item, newest *importer.Item) *baseSearch {
 }
 
 // run returns the base for a target, or errNoBase if no snapshot is a base. baseOf reads a snapshot's base record.
+// Each round confirms or drops the proposed snapshot, and chooses again, until the choice is a confirmed base.
 func (b *baseSearch) run(
 	ctx context.Context, target changelog.Target, baseOf func(context.Context, *importer.Item) (logBase, error),
 ) (logBase, error) {
@@ -82,7 +84,7 @@ func (b *baseSearch) run(
 }
 
 // confirm adds a snapshot whose base record has been verified. The record does not say where the log ends, so the base
-// counts as part of an open window.
+// counts as reaching any later time.
 func (b *baseSearch) confirm(base logBase) {
 	item := base.snapshot
 	record := base.log.Base

@@ -29,10 +29,12 @@ type logBase struct {
 type position struct {
 	// log is the change log that leads to this position.
 	log changelog.Log
+	// Point has the position's time. Its field Recorded is the last revision up to that time that the log records.
 	changelog.Point
 	// changes is what the log shows of the control planes, between the base and this position.
 	changes changesBySchema
-	// missedThrough is the end of the log according to its head. It is set only if the mirror has less than that.
+	// missedThrough is the end of the log according to its head, which is the cluster's own record of that end. It is
+	// set only if the mirror has less than that.
 	missedThrough time.Time
 	// auditErr is set if the log has failed an audit between the base and this position.
 	auditErr error
@@ -54,7 +56,7 @@ func (s *session) choosePosition(ctx context.Context, t *tenant) error {
 		}
 		return nil
 	}
-	if s.target.IsZero() {
+	if snapshotOnly := s.target.IsZero(); snapshotOnly {
 		return nil
 	}
 
@@ -176,7 +178,7 @@ func (s *session) findBaseBefore(
 	if err != nil {
 		return logBase{}, err
 	}
-	if lastRevision == 0 {
+	if hasSegments := lastRevision > 0; !hasSegments {
 		return logBase{}, noLogErr
 	}
 	if target.Latest && lastRevision <= newest.Revision() {
@@ -206,8 +208,9 @@ func (s *session) baseOf(ctx context.Context, snapshot *importer.Item) (logBase,
 // lastSegmentRevision returns the highest revision in the names of an etcd's segments, or 0. The names are not
 // verified.
 func lastSegmentRevision(ctx context.Context, archive changelog.Archive) (int64, error) {
+	const allLogs = ""
 	var last int64
-	for entry, err := range archive.List(ctx, "") {
+	for entry, err := range archive.List(ctx, allLogs) {
 		if err != nil {
 			return 0, err
 		}

@@ -9,7 +9,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 )
 
-// These etcd keys, below a control plane's schema, show in a change log what happened to the control plane.
+// These etcd keys show in a change log what happened to a control plane. Each follows the control plane's schema, which
+// is the prefix of its data in etcd.
 const (
 	// No API server deletes this namespace. So its deletion means that Kamaji has deleted all data of the control
 	// plane, as it does when the TenantControlPlane is deleted.
@@ -30,7 +31,7 @@ type controlPlaneChange struct {
 	rootCA    []byte
 }
 
-// gone reports whether the control plane has no data in the end.
+// gone reports whether the control plane was deleted, and has not been created again since.
 func (c controlPlaneChange) gone() bool {
 	return !c.deleted.IsZero() && c.created.IsZero()
 }

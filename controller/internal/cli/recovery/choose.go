@@ -58,7 +58,8 @@ func (s selection) candidates(snapshots []*importer.Item) []*importer.Item {
 		candidates = named
 	}
 
-	// If no snapshot has data, a change log may have. So empty snapshots stay then, and checkWritten decides.
+	// Snapshots of an etcd that was never written to are dropped, unless there are no others. A change log may then
+	// still add data, which checkWritten checks later.
 	if s.backup == "" {
 		written := filterSnapshots(candidates, func(snapshot *importer.Item) bool { return !snapshot.NeverWritten() })
 		if len(written) > 0 {
@@ -70,7 +71,8 @@ func (s selection) candidates(snapshots []*importer.Item) []*importer.Item {
 	return candidates
 }
 
-// allows reports whether a snapshot may be recovered. A flawed snapshot may only if --backup names it.
+// allows reports whether a snapshot may be recovered. A safety snapshot, or a snapshot in which all control planes are
+// half restored, is allowed only if --backup names it.
 func (s selection) allows(snapshot *importer.Item) bool {
 	if s.backup == "" {
 		return snapshot.Usable()
@@ -94,7 +96,8 @@ func (s selection) errNoSnapshot(snapshots []*importer.Item) error {
 		return fmt.Errorf("it has no usable snapshot of a Backup named %q: "+
 			"'import --dry-run' lists the names", s.backup)
 	}
-	if refused := describeRefusedAfter(snapshots, time.Time{}); refused != "" {
+	var beginningOfTime time.Time
+	if refused := describeRefusedAfter(snapshots, beginningOfTime); refused != "" {
 		return errors.New(refused)
 	}
 	return errors.New("it has no snapshot to recover, apart from safety snapshots, half-restored ones " +
@@ -117,7 +120,8 @@ func (s *session) checkWritten(_ context.Context, t *tenant) error {
 	alreadyChosen := s.backupNamed() || t.resumed()
 	empty := t.snapshot.NeverWritten() && !t.position.differsFromBase()
 	if empty && !alreadyChosen {
-		return selection{}.errNoSnapshot(t.snapshots)
+		var withoutBackupFlag selection
+		return withoutBackupFlag.errNoSnapshot(t.snapshots)
 	}
 	return nil
 }

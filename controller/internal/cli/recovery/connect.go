@@ -36,6 +36,7 @@ func connect(ctx context.Context, env *command.Env, o *options) (*session, error
 	if err := s.openSource(ctx); err != nil {
 		return nil, err
 	}
+	// These credentials are copied into tenants' namespaces, so they must not be the mirror's.
 	if err := s.source.CheckShareable(s.stagingCredentials); err != nil {
 		return nil, command.Errorf(command.ExitUsage, "--credentials: %w", err)
 	}
@@ -47,10 +48,14 @@ func connect(ctx context.Context, env *command.Env, o *options) (*session, error
 	if err := s.loadLogKeys(ctx); err != nil {
 		return nil, err
 	}
-	return s, check.RestoreDriver(ctx, c, &backupsv1alpha1.Backup{}, env.Now())
+
+	// Cozystack's built-in driver must not be able to run the RestoreJobs. No Backup has been imported yet.
+	noBackup := &backupsv1alpha1.Backup{}
+	return s, check.RestoreDriver(ctx, c, noBackup, env.Now())
 }
 
-// loadStagingCredentials reads the Secret that --credentials names, if that flag is set.
+// loadStagingCredentials reads the Secret that --credentials names, if that flag is set. The Secret is for the staging
+// store, where a restore puts the snapshot that the new members start from.
 func (s *session) loadStagingCredentials(ctx context.Context) error {
 	if s.credentials == "" {
 		return nil
@@ -163,7 +168,7 @@ func (s *session) checkMirror(separateErr error) error {
 // loadLogKeys collects the public keys that may have signed a change log. None of them comes from a store that tenants
 // can write.
 func (s *session) loadLogKeys(ctx context.Context) error {
-	if s.target.IsZero() {
+	if snapshotOnly := s.target.IsZero(); snapshotOnly {
 		return nil
 	}
 

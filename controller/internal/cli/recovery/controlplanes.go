@@ -47,7 +47,8 @@ type controlPlane struct {
 	// survived means that the existing TenantControlPlane is the very object that the snapshot lists.
 	survived bool
 
-	// successorUID is set if the existing TenantControlPlane is a successor, and is to get the data.
+	// successorUID is set if the existing TenantControlPlane is a successor, and is to get the data. A successor was
+	// created again under the same name, but has another key prefix in etcd.
 	successorUID types.UID
 	// whyNoData is why a successor does not get the data, or has not got it.
 	whyNoData string
@@ -107,7 +108,8 @@ func deploymentPath(field string) []string {
 	return []string{"spec", "controlPlane", "deployment", field}
 }
 
-// planControlPlanes compares each control plane with what the cluster has of it.
+// planControlPlanes compares each control plane with what the cluster has of it: its namespace, its TenantControlPlane,
+// its keys and the Secrets that it mounts.
 func (s *session) planControlPlanes(ctx context.Context, t *tenant) error {
 	for _, cp := range t.controlPlanes {
 		if err := s.observeNamespace(ctx, t, cp); err != nil {
@@ -151,15 +153,17 @@ func (s *session) observeNamespace(ctx context.Context, t *tenant, cp *controlPl
 }
 
 // checkKeys compares the stored keys with the Secrets in the cluster. It refuses the etcd while a new control plane has
-// other keys. The user must delete that control plane now: after the restore, that would delete the restored data. A
-// control plane that has survived keeps its current keys, because its users and nodes have those.
+// other keys. The user must delete that control plane now: after the restore, that would delete the restored data.
+// Other keys therefore cause only a warning once an earlier run has started the restore. They also do for a control
+// plane that has survived, because its users and nodes have its current keys.
 func (s *session) checkKeys(ctx context.Context, t *tenant, cp *controlPlane) error {
 	namespaceIsToBeCreated := cp.name.Namespace == t.name.Namespace && !t.namespaceExists
 	if namespaceIsToBeCreated {
 		return nil
 	}
 
-	// The dry run sets the outcome of each key.
+	// The dry run sets the outcome of each key: Found if the cluster lacks it, Present if the cluster has the same one,
+	// and Refused if the cluster has a different one.
 	dryRun := importer.Importer{Client: s.client, DryRun: true}
 	if err := dryRun.CreateSecrets(ctx, cp.keys); err != nil {
 		return err

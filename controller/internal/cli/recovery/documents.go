@@ -66,6 +66,7 @@ func (s *session) readDocuments(ctx context.Context, t *tenant) error {
 	docs := newNearbyDocuments(until, after)
 	t.clusterSpec = docs.nearest.ClusterSpec()
 
+	// Sealed means that a snapshot has a recovery document. Identities are the private keys that decrypt it.
 	encrypted := t.snapshot.Sealed || docs.nearest.Sealed
 	if encrypted && len(s.Identities) == 0 {
 		t.warnf("its keys, specs and values are encrypted, and are not restored without --identity")
@@ -148,7 +149,7 @@ func (t *tenant) listControlPlanes(until []*importer.Item, next *importer.Item) 
 }
 
 // lastSnapshotWithList returns the last snapshot up to the recovered state that has recorded its control planes.
-// Without a change log, and if none has, that is the restored snapshot.
+// It returns the restored snapshot if no change log is used, or if no snapshot has such a record.
 func (t *tenant) lastSnapshotWithList(until []*importer.Item) *importer.Item {
 	if t.position == nil {
 		return t.snapshot
@@ -184,6 +185,7 @@ func (t *tenant) addCreatedInLog(
 		}
 	}
 
+	// What remains in createdAt after this loop are the schemas that no snapshot names.
 	for _, cp := range slices.Concat(listed, last.ControlPlanes) {
 		delete(createdAt, cp.DataStoreSchema)
 	}
@@ -213,7 +215,7 @@ func (s *session) documentWithKeys(
 		if err != nil {
 			return document, err
 		}
-		if findStoredSpec(withoutKeys, name) == nil {
+		if hasSpec := findStoredSpec(withoutKeys, name) != nil; !hasSpec {
 			withoutKeys.ControlPlanes = document.ControlPlanes
 		}
 

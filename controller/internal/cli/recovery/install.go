@@ -34,6 +34,7 @@ func (s *session) planInstall(ctx context.Context, t *tenant) error {
 
 	installed, err := s.isInstalled(ctx, t)
 	if err != nil {
+		// The plan shows the warnings of a refused etcd too.
 		t.warnIfSmaller()
 		return err
 	}
@@ -126,9 +127,12 @@ func (t *tenant) errCozystackMustInstall() error {
 // its Tenant and that Tenant's ancestors below the root. So tenant-a-b belongs to Tenant b in namespace tenant-a, and
 // tenant-a belongs to Tenant a in namespace tenant-root.
 func cozystackTenantAdvice(namespace string) string {
-	lastDash := strings.LastIndex(namespace, "-")
-	name := namespace[lastDash+1:]
-	parent := namespace[:max(lastDash, 0)]
+	name := namespace
+	parent := ""
+	if lastDash := strings.LastIndex(namespace, "-"); lastDash >= 0 {
+		name = namespace[lastDash+1:]
+		parent = namespace[:lastDash]
+	}
 	if !strings.HasPrefix(parent, "tenant-") {
 		parent = "tenant-root"
 	}

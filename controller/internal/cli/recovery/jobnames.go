@@ -17,7 +17,8 @@ import (
 //	recover-<etcd><snapshot>-<target>-<attempt>  also uses the change log
 //	recover-move-<successor>-<attempt>           gives a successor its data
 //
-// Each part but the attempt's number is a short digest.
+// Each part but the attempt's number is a short digest. A successor is a control plane that was created again under the
+// same name, but with another key prefix.
 const (
 	// jobPrefix begins the name of every RestoreJob that the command creates.
 	jobPrefix = "recover-"

@@ -38,6 +38,7 @@ func (l loss) seenInLog() bool {
 // state, newest first.
 func (t *tenant) losses(snapshots []*importer.Item) []loss {
 	var losses []loss
+	// Lost has the control planes that the snapshots show as deleted, and whose deletion may be an accident.
 	lostInSnapshots := chooseGoodState(snapshots).Lost
 
 	// First come the control planes of the restored snapshot that the change log deletes.
@@ -77,7 +78,8 @@ func indexOfLost(lost []goodstate.Loss, cp backupstrategy.ManifestControlPlane) 
 }
 
 // unlistedLosses returns the control planes that the change log both creates and deletes, so that its base does not
-// list them. It leaves out those that are already known from a later snapshot.
+// list them. The base is the restored snapshot. Control planes that are already known from a later snapshot are left
+// out.
 func (t *tenant) unlistedLosses(known []loss) []loss {
 	if t.position == nil {
 		return nil
@@ -172,7 +174,7 @@ func secondBefore(at time.Time) time.Time {
 // after the base that the log does not reach such a time.
 func (p *position) momentBefore(event time.Time) time.Time {
 	before := secondBefore(event)
-	if before.Before(p.log.Base.TakenBy) {
+	if logStart := p.log.Base.TakenBy; before.Before(logStart) {
 		return time.Time{}
 	}
 	return before

@@ -82,6 +82,7 @@ func (s *session) observe(ctx context.Context, t *tenant) error {
 		return err
 	}
 
+	// A running restore deletes and recreates the cluster itself, so the cluster's state means nothing until it ends.
 	if t.restoreRunning() || t.cluster == nil {
 		return nil
 	}
@@ -92,7 +93,9 @@ func (s *session) observe(ctx context.Context, t *tenant) error {
 	return nil
 }
 
-// observeJobs looks for the RestoreJob of an earlier run. A running job takes precedence over one that has ended.
+// observeJobs looks for the RestoreJob of an earlier run. A running job takes precedence over one that has ended. It
+// refuses the etcd if another client's job is restoring it. A job that moves data to a recreated control plane is this
+// command's own, and moveData follows it later.
 func (s *session) observeJobs(ctx context.Context, t *tenant, jobs []backupsv1alpha1.RestoreJob) error {
 	for i := range jobs {
 		job := &jobs[i]

@@ -111,12 +111,13 @@ func (o *options) backupNamed() bool {
 
 // usageProblem returns the first thing that is wrong with the flags, or "". The namespace is the value of -n.
 func (o *options) usageProblem(namespace string) string {
-	oneNamespace := namespace != ""
+	bothSelections := o.allNamespaces && namespace != ""
+	noSelection := !o.allNamespaces && namespace == ""
 	hasStagingFlag := o.stagingClass != "" || o.stagingEndpoint != ""
 	rehearsesFromMirror := o.rehearse && o.fromMirror()
 
 	switch {
-	case o.allNamespaces == oneNamespace: // both or neither
+	case bothSelections, noSelection:
 		return "select either one tenant with -n NAMESPACE, or all with -A"
 	case !o.fromMirror() && o.Class == "":
 		return "name the source: a BackupMirror with --mirror, or the bucket of a BackupClass with --class"

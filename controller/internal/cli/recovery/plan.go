@@ -26,6 +26,7 @@ func (s *session) plan(ctx context.Context) ([]*tenant, error) {
 	s.Progressf("Listing the snapshots…")
 	if !s.backupNamed() {
 		// The newest snapshots are enough to find the etcds. chooseSnapshot lists the older ones, one etcd at a time.
+		// Newest is a number for each lineage. KeepFlawed adds the safety snapshots and half-restored snapshots.
 		s.source.Newest = 1
 		s.source.KeepFlawed = true
 	}
@@ -178,6 +179,7 @@ func (s *session) needsOlderSnapshots(t *tenant) bool {
 
 // addOlderSnapshots lists all snapshots of an etcd, which shows control planes that have been deleted. A user who asks
 // for the newest state with --to accepts deletions, so an old manifest that cannot be read does not block that user.
+// A resumed recovery always needs the list, because the earlier run may have chosen an older snapshot.
 func (s *session) addOlderSnapshots(ctx context.Context, t *tenant) error {
 	all, err := s.listAllSnapshots(ctx, t)
 	if err == nil {
@@ -201,7 +203,8 @@ func (s *session) addOlderSnapshots(ctx context.Context, t *tenant) error {
 func (s *session) listAllSnapshots(ctx context.Context, t *tenant) ([]*importer.Item, error) {
 	// The inventory is copied, because several etcds are planned at once.
 	inventory := *s.source
-	inventory.Newest = 0
+	const noLimit = 0
+	inventory.Newest = noLimit
 	inventory.Namespace = t.name.Namespace
 	snapshots, err := inventory.Find(ctx)
 	if err != nil {

@@ -81,7 +81,8 @@ func (s *session) describeTarget(t *tenant) string {
 	if !t.position.differsFromBase() {
 		return at + ": the snapshot, because its change log has no change until then"
 	}
-	return fmt.Sprintf("%s: revision %d, from the snapshot and its change log", at, t.position.Recorded)
+	revision := t.position.Recorded
+	return fmt.Sprintf("%s: revision %d, from the snapshot and its change log", at, revision)
 }
 
 // describeSteps says what happens to the etcd. The result is a string, or a colored text for the terminal.

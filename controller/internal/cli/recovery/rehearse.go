@@ -137,7 +137,8 @@ func (s *session) copySnapshot(ctx context.Context, t *tenant, staging store.Sto
 		return nil
 	}
 
-	file, err := scratch.TempFile("")
+	const systemTempDir = ""
+	file, err := scratch.TempFile(systemTempDir)
 	if err != nil {
 		return err
 	}
@@ -168,15 +169,17 @@ func (s *session) isCopied(ctx context.Context, staging store.Store, object back
 	return info.Size == object.SizeBytes, nil
 }
 
-// copyLog copies the verified segments that the restore needs, and then the base record.
+// copyLog copies the verified segments that the restore needs. It then copies the base record, which is the signed
+// statement that the log follows the snapshot.
 func (s *session) copyLog(ctx context.Context, t *tenant, to changelog.Directory) error {
 	log := t.position.log
 	base := log.Base
+	lastRevision := t.position.Recorded
 	for segment, err := range changelog.Segments(ctx, log.Archive, log.Keys, t.position.LogID) {
 		if err != nil {
 			return err
 		}
-		needed := segment.To > base.Revision && segment.From <= t.position.Recorded
+		needed := segment.To > base.Revision && segment.From <= lastRevision
 		if !needed {
 			continue
 		}

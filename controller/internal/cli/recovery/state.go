@@ -32,7 +32,8 @@ func (t *tenant) history() (until, after []*importer.Item) {
 	return until, after
 }
 
-// chooseGoodState is goodstate.Choose for snapshots in the source. snapshotOfState maps its results back to them.
+// chooseGoodState compares snapshots with goodstate.Choose. That finds the flawed snapshots, and the control planes
+// that are lost or half restored. snapshotOfState maps the states in the result back to the snapshots.
 func chooseGoodState(snapshots []*importer.Item) goodstate.Choice {
 	states := make([]goodstate.State, len(snapshots))
 	for i, snapshot := range snapshots {
@@ -49,7 +50,8 @@ func snapshotOfState(snapshots []*importer.Item, state goodstate.State) *importe
 
 // checkState warns of what the recovered state lacks, compared with other snapshots. It refuses the etcd if a control
 // plane was deleted before that state. The deletion may be the disaster itself, or may have been intended, and the
-// command does not guess: only --to or --backup accepts it.
+// command does not guess: only --to or --backup accepts it. The refusal names the last moment before the deletion, if
+// the change log reaches that.
 func (s *session) checkState(ctx context.Context, t *tenant) error {
 	if t.resumed() {
 		return nil
@@ -58,7 +60,8 @@ func (s *session) checkState(ctx context.Context, t *tenant) error {
 	s.warnOfNewer(t, after)
 	t.warnOfHalfRestored(until)
 
-	noControlPlaneLeft := len(until[0].State().ControlPlanes) == 0
+	lastSnapshot := until[0]
+	noControlPlaneLeft := len(lastSnapshot.State().ControlPlanes) == 0
 	accepted := s.acceptsDeletions(noControlPlaneLeft)
 
 	losses := t.losses(until)
@@ -83,6 +86,7 @@ func (s *session) checkState(ctx context.Context, t *tenant) error {
 
 	var refusal error
 	for _, l := range losses {
+		// A control plane that exists again only gets a warning.
 		needsDecision := !accepted && !l.recreated
 		if needsDecision && refusal == nil {
 			refusal = fmt.Errorf("%s. To accept the deletion, use %s", l.describe(), t.acceptFlag(noControlPlaneLeft))

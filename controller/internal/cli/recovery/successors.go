@@ -100,7 +100,8 @@ func (s *session) moveDataToSuccessors(ctx context.Context, t *tenant) error {
 }
 
 // moveData gives one successor its data. It goes through the attempts since the etcd was recovered, and skips those
-// that have failed. It then follows a running attempt or a new one, unless an attempt has already succeeded.
+// that have failed. It then follows a running attempt or a new one, unless an attempt has already succeeded. Each
+// attempt is a RestoreJob.
 func (s *session) moveData(ctx context.Context, t *tenant, cp *controlPlane) error {
 	prefix := successorJobPrefix(t.job.UID, cp.successorUID)
 	for attempt := 1; ; attempt++ {
@@ -142,6 +143,7 @@ func (s *session) createMoveJob(
 	recoveryOptions := restoreflags.Of(t.job)
 	inherited := []string{restoreflags.RecoveryRevision, "restoreTimeoutSeconds", "allowUnknownEncryptionKeys"}
 	for _, name := range inherited {
+		// The flags of this run take precedence over the options of the job that recovered the etcd.
 		if value := cmp.Or(s.restoreOptions[name], recoveryOptions[name]); value != nil {
 			jobOptions[name] = value
 		}

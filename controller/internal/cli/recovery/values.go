@@ -28,8 +28,9 @@ func (s *session) valuesFor(t *tenant, stored []byte) (map[string]any, error) {
 }
 
 // checkDataStoreName checks the one value that reaches beyond the namespace. DataStores are cluster-scoped, and a
-// DataStore with another tenant's name would receive that tenant's control planes. So any other name than the
-// namespace's is accepted only if a trusted source shows that a control plane of this etcd used that DataStore alone.
+// DataStore with another tenant's name would receive that tenant's control planes. So the value must be unset or the
+// namespace's name. Another name is accepted only if tenants cannot write the source, and a stored control plane of
+// this etcd used that DataStore alone.
 func (s *session) checkDataStoreName(t *tenant, values map[string]any) error {
 	value, _, _ := unstructured.NestedFieldNoCopy(values, "dataStore", "name")
 	if value == nil {

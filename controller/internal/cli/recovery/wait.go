@@ -78,6 +78,7 @@ func (s *session) restoreObstacle(ctx context.Context, t *tenant) (string, error
 	if gitOpsMode {
 		return noCluster, nil
 	}
+	// Only the release exists. The restore creates the cluster.
 	return "", nil
 }
 
