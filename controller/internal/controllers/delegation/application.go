@@ -35,8 +35,8 @@ type application struct {
 	client.ObjectKey
 	controlPlane *kamajiv1alpha1.TenantControlPlane
 	etcd         client.ObjectKey
-	// sharingPlan is the Plan with which an ancestor allows the use of its etcd. It is nil if the etcd is in the
-	// application's own namespace.
+	// sharingPlan is the Plan with which an ancestor allows the use of its etcd. An ancestor is the tenant whose etcd
+	// other tenants, its descendants, inherit. The field is nil if the etcd is in the application's own namespace.
 	sharingPlan *backupsv1alpha1.Plan
 	// snapshotInterval is set by the sharingPlan. All descendants together get one snapshot in each interval.
 	snapshotInterval time.Duration
@@ -88,6 +88,7 @@ func (c *Controllers) resolveApplication(ctx context.Context, namespace, name st
 		return app, err
 	}
 
+	// If the control plane or its DataStore was not found, the store is empty and names no etcd.
 	app.etcd = kamaji.ClusterOf(store)
 	runsOnEtcd := app.etcd.Name != ""
 	beingDeleted := !app.controlPlane.DeletionTimestamp.IsZero()
@@ -179,8 +180,8 @@ func (c *Controllers) classUsesEtcdStrategy(ctx context.Context, class string) b
 	return routed
 }
 
-// listSources returns the Backups of the etcd that record the UID and the DataStore of the application's control
-// plane, newest first. The application never gets access to any other Backup.
+// listSources returns the application's sources, newest first. A source is a Backup of the etcd that records the UID
+// and the DataStore of the application's control plane. The application never gets access to any other Backup.
 func (c *Controllers) listSources(ctx context.Context, app application) ([]backupsv1alpha1.Backup, error) {
 	list := &backupsv1alpha1.BackupList{}
 	if err := c.Reader.List(ctx, list, client.InNamespace(app.etcd.Namespace)); err != nil {

@@ -22,9 +22,11 @@ import (
 
 // +kubebuilder:rbac:groups=kamaji.clastix.io,resources=tenantcontrolplanes,verbs=get
 
-// keptAutomatic is how many automatic references an application keeps of each lineage. An automatic reference is one
-// that the controller creates without a BackupJob. The previous one remains beside the newest, because a user may have
-// just chosen it for a restore.
+// A reference is an application's Backup that only points at a Backup of the etcd, which is its source. An automatic
+// reference is one that the controller creates without a BackupJob.
+
+// keptAutomatic is how many automatic references an application keeps of each lineage, which is one history of the
+// etcd's data. The previous reference remains beside the newest, because a user may have just chosen it for a restore.
 const keptAutomatic = 2
 
 // cachedReference is the metadata of a reference. It shares its maps with the cache, and must not be modified.
@@ -171,8 +173,8 @@ func (c *Controllers) deleteOldAutomaticReferences(
 	return errors.Join(errs...)
 }
 
-// oldAutomaticReferences returns the automatic references beyond the first keptAutomatic of each lineage. The newest
-// references that can be restored count first.
+// oldAutomaticReferences returns the automatic references that are not kept. Each lineage keeps keptAutomatic of them,
+// and prefers the newest that can be restored.
 func oldAutomaticReferences(sources assessment.Sources, references []cachedReference) []cachedReference {
 	var automatic []cachedReference
 	for _, reference := range references {

@@ -79,8 +79,8 @@ func (c *Controllers) backupJobsOfClass(ctx context.Context, class client.Object
 	})
 }
 
-// Started returns a job and the driver that started it, for the Cozystack guard. The job is nil if this controller is
-// not responsible for it.
+// Started returns a job and the driver that started it. The job is nil if this controller is not responsible for it.
+// The caller is the Cozystack guard, which holds jobs back while Cozystack's built-in driver may be running.
 func (r *backupJobs) Started(ctx context.Context, key types.NamespacedName) (client.Object, cozystack.JobOwner) {
 	job := &backupsv1alpha1.BackupJob{}
 	if err := r.Get(ctx, key, job); err != nil {
@@ -125,10 +125,11 @@ func backupMessage(_ backupState, _ *backupContext, d backupDecision) string {
 
 // retryBackup reports a read error in the job's status, without the error's text.
 func retryBackup(backupState, error) (backupDecision, bool) {
-	return decideBackup.Wait(0, backupsv1alpha1.ReasonRetrying, retryMessage), true
+	return decideBackup.Wait(noTimer, backupsv1alpha1.ReasonRetrying, retryMessage), true
 }
 
-// abandonBackup fails a job whose state still cannot be read at the queue limit.
+// abandonBackup fails a job whose state still cannot be read at the queue limit, a day after its creation. It returns
+// false if the job is to be retried instead: see endsOnError.
 func abandonBackup(s backupState, _ *backupContext, unreadable statemachine.Unreadable) (backupDecision, bool) {
 	giveUp := backupAction{Name: "GiveUp", Do: func(rc *backupContext, ctx context.Context) error {
 		logFinalError(ctx, unreadable.Err)
@@ -137,7 +138,8 @@ func abandonBackup(s backupState, _ *backupContext, unreadable statemachine.Unre
 	return backupQueueLimitExceeded(retryMessage).WithAction(giveUp), s.endsOnError()
 }
 
-// onBackupActionError waits for a reference that already exists, and fails a job that is out of retries.
+// onBackupActionError waits for a reference that already exists, and fails a job that is out of retries. For any other
+// error it returns false, and the state machine retries.
 func onBackupActionError(s backupState, _ *backupContext, d backupDecision, err error) (backupDecision, bool) {
 	// Only the creation of the reference returns this error. The cache is behind: a later reconcile finds the Backup
 	// there, and checks whether it belongs to this job.
@@ -155,7 +157,8 @@ func (rc *backupContext) createDelegate(ctx context.Context) error {
 	return client.IgnoreAlreadyExists(rc.Create(ctx, rc.delegate))
 }
 
-// createReference creates the job's Backup, as a reference to the Backup that the delegate has stored.
+// createReference creates the job's Backup. That Backup is a reference: it has no snapshot of its own, and points at
+// the Backup that the delegate has stored.
 func (rc *backupContext) createReference(ctx context.Context) error {
 	reference := newReference(rc.app, rc.source)
 	reference.Name = rc.job.Name
@@ -195,9 +198,10 @@ func (r *backupJobs) deleteEarlierFailures(ctx context.Context, job *backupsv1al
 	}
 
 	// The API server lists by name, and the names of runs sort by time. So the oldest failures come first.
+	surplus := max(len(failures)-keptFailures, 0)
 	var errs []error
-	for i := range len(failures) - keptFailures {
-		errs = append(errs, r.deleteByUID(ctx, failures[i]))
+	for _, failure := range failures[:surplus] {
+		errs = append(errs, r.deleteByUID(ctx, failure))
 	}
 	return errors.Join(errs...)
 }

@@ -41,7 +41,8 @@ type backupState struct {
 	// backupOwned reports that the existing Backup was created for this job.
 	backupOwned bool
 
-	// ancestor is the namespace of the etcd if the job's tenant is a descendant, and otherwise empty.
+	// ancestor is the namespace of the etcd if the job's tenant is a descendant, which means that it inherits the etcd
+	// of another tenant. Otherwise it is empty.
 	ancestor         string
 	snapshotInterval time.Duration
 	// notBefore is the earliest time at which the delegate may be created. It is zero if there is no such limit.
@@ -202,9 +203,12 @@ func (r *backupJobs) delegateOnOwnEtcd(
 	if err != nil {
 		return nil, err
 	}
-	if !equality.Semantic.DeepEqual(etcdPlan.Spec.ApplicationRef, app.etcdRef()) {
+	// A Plan delegate that does not exist has an empty spec, and so is not for this etcd either.
+	planIsForThisEtcd := equality.Semantic.DeepEqual(etcdPlan.Spec.ApplicationRef, app.etcdRef())
+	if !planIsForThisEtcd {
 		return dedicated, nil
 	}
+	// A run's name is that of its Plan, followed by the scheduled time.
 	tickSuffix := strings.TrimPrefix(job.Name, planRef.Name)
 	return cron.NewJob(etcdPlan, etcdPlan.Name+tickSuffix), nil
 }
@@ -212,8 +216,8 @@ func (r *backupJobs) delegateOnOwnEtcd(
 // sharedRun returns the job that takes the snapshot for all descendants, and the start of its interval. That is the
 // interval in which the descendant's job was created, or the next interval if the snapshot would be too old.
 //
-// The shared run is named like an extra base of a change log. So its Backup expires with the owner's scheduled
-// Backups, and displaces none of them.
+// The shared run is named like the unscheduled snapshots that a change log starts from. So its Backup expires with the
+// owner's scheduled Backups, and displaces none of them.
 func (r *backupJobs) sharedRun(
 	ctx context.Context, job *backupsv1alpha1.BackupJob, app application,
 ) (*backupsv1alpha1.BackupJob, time.Time, error) {

@@ -20,7 +20,8 @@ type (
 
 var decideBackup statemachine.Decider[*backupContext, struct{}]
 
-// backupTable is the state machine of an application's BackupJob.
+// backupTable is the state machine of an application's BackupJob. The delegate is the BackupJob of the etcd that takes
+// the snapshot. Its Backup is the source, and the application gets a reference, which is a Backup that points at it.
 var backupTable = statemachine.Table[backupState, *backupContext, struct{}]{
 	{Name: "lifecycle", Rules: []backupRule{
 		statemachine.On("UnrelatedBackup", backupState.isUnrelated, ignoreBackup),
@@ -122,8 +123,8 @@ func requestBackup(s backupState) backupDecision {
 	return s.untilQueueLimit(request.Requeue(pollInterval))
 }
 
-// awaitBackupStart leaves the job Pending. A hand-back to Cozystack's built-in driver waits for all running jobs, and
-// lets no new job start. So a job must not count as running before its delegate has started.
+// awaitBackupStart leaves the job Pending. When the controller hands back to Cozystack's built-in driver, it waits for
+// all running jobs, and lets no new job start. So a job must not count as running before its delegate has started.
 func awaitBackupStart(s backupState) backupDecision {
 	wait := decideBackup.Wait(pollInterval, s.delegate.reason, "%s", s.delegate.progressMessage())
 	return s.untilQueueLimit(wait)

@@ -14,7 +14,8 @@ import (
 // keepDelegate is how long a delegate remains after it has ended.
 const keepDelegate = 24 * time.Hour
 
-// cleanupState is the observed state of a delegate that is reconciled itself.
+// cleanupState is the observed state of a delegate that is reconciled itself. A delegate is the RestoreJob of the etcd
+// that does the work, and its requester is the application's own RestoreJob.
 type cleanupState struct {
 	// requesterDeleted reports that the requester is being deleted, is gone, or was replaced by a job of the same name.
 	requesterDeleted bool
@@ -72,7 +73,7 @@ func releaseDelegate(restoreState) restoreDecision {
 }
 
 func awaitExpiry(s restoreState) restoreDecision {
-	return decideRestore.Wait(s.cleanup.keepFor, "", "").WithoutStatus()
+	return decideRestore.Wait(s.cleanup.keepFor, noReason, noMessage).WithoutStatus()
 }
 
 func (r *restoreJobs) observeCleanup(

@@ -16,7 +16,8 @@ import (
 
 func isDeleted(job *backupsv1alpha1.RestoreJob) bool { return !job.DeletionTimestamp.IsZero() }
 
-// awaitsResult reports whether a requester or a delegate has to stay until the result is copied.
+// awaitsResult reports whether a job has to stay until the result is copied. The result goes from the delegate, which
+// is the RestoreJob of the etcd, to the requester, which is the application's RestoreJob. Both get this finalizer.
 func awaitsResult(job *backupsv1alpha1.RestoreJob) bool {
 	return controllerutil.ContainsFinalizer(job, backupsv1alpha1.ResultFinalizer)
 }

@@ -21,6 +21,10 @@ import (
 // pollInterval is how often a waiting job checks the caches for what it waits for.
 const pollInterval = 2 * time.Second
 
+// noTimer as the delay of a decision means that only a watch event, or the retry after an error, causes the next
+// reconcile.
+const noTimer time.Duration = 0
+
 // retryMessage takes the place of an error in a job's status. The error itself may name objects of another tenant.
 const retryMessage = "a request failed: the controller's log has the cause"
 
@@ -29,7 +33,8 @@ const queueLimitFormat = "not finished within a day: %s"
 
 // jobState is the part of the observed state that BackupJobs and RestoreJobs have in common.
 type jobState struct {
-	// pastQueueLimit reports that the job is too old to wait any longer, or to get a delegate.
+	// pastQueueLimit reports that the job is older than a day. It is then too old to wait any longer, or to get a
+	// delegate, which is the job of the etcd that does the work.
 	pastQueueLimit bool
 	// retrying reports that the job's status already shows an error.
 	retrying bool
@@ -44,6 +49,7 @@ func (c *Controllers) observeJob(job client.Object, conditions []metav1.Conditio
 	}
 }
 
+// queueEnd returns when a job reaches the queue limit.
 func queueEnd(job client.Object) time.Time {
 	return job.GetCreationTimestamp().Add(lock.DefaultQueueLimit)
 }

@@ -18,12 +18,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// These limits apply to restores on an ancestor's etcd.
+// These limits apply to the restores of a descendant, which is a tenant that inherits the etcd of an ancestor.
 const (
 	// descendantTimeout is the timeout of such a restore. A descendant cannot change it.
 	descendantTimeout = 10 * time.Minute
-	// maxSafetySnapshots is how many safety snapshots the applications on an etcd may take within the same number of
-	// snapshot intervals. Beyond that, no restore that takes a safety snapshot starts.
+	// maxSafetySnapshots is how many safety snapshots the applications on an etcd may take within a period of
+	// maxSafetySnapshots snapshot intervals. Beyond that, a restore starts only if it takes no safety snapshot.
 	maxSafetySnapshots = 12
 )
 
@@ -96,6 +96,7 @@ func (r *restoreJobs) isBusy(ctx context.Context, etcd client.ObjectKey) (bool, 
 		return false, err
 	}
 
+	// A claim stands for an unfinished job that wants the lock.
 	backups, err := lock.BackupClaims(ctx, r, etcd.Namespace, etcd.Name)
 	if err != nil {
 		return false, err

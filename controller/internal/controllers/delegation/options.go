@@ -24,8 +24,8 @@ import (
 
 const timeoutOption = "restoreTimeoutSeconds"
 
-// allowedOptions are the options that an application may set, because their effect stays within one control plane. The
-// delegate validates their values.
+// allowedOptions are the options that an application may set, because their effect stays within one control plane.
+// Their values are validated by the delegate, which is the RestoreJob of the etcd.
 var allowedOptions = []string{
 	"addOnly",
 	"allowUnknownEncryptionKeys",
@@ -110,9 +110,10 @@ func (o restoreOptions) takesSafetySnapshot() bool {
 	return o.boolean("safetySnapshot", !o.isUndelete())
 }
 
-// chooseStartBackup returns the name of the source that a restore starts from. Usually that is namedSource, the source
-// of the reference that the job names. But an application sees only some Backups of its etcd, so the controller
-// chooses for it in two cases: the base for a recovery target, and the newest source for an undelete.
+// chooseStartBackup returns the name of the source, which is a Backup of the etcd, that a restore starts from. Usually
+// that is namedSource, at which the Backup in the job's spec points. But an application sees only some Backups of its
+// etcd, so the controller chooses for it in two cases. A recovery target gets the source from which the change log
+// reaches that target, and an undelete gets the newest source.
 func chooseStartBackup(
 	app application, options restoreOptions, namedSource *backupsv1alpha1.Backup, sources []backupsv1alpha1.Backup,
 ) (string, error) {

@@ -28,7 +28,7 @@ import (
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=plans,verbs=get;list;watch;create;patch;delete
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=plans/status,verbs=patch
 
-// planSuffix is appended to the name of a Plan to name its delegate.
+// planSuffix is appended to the name of an application's Plan to name its delegate, which is the Plan for its etcd.
 const planSuffix = "-etcd"
 
 // planRecheckInterval bounds how long a change of a namespace's label or of a DataStore goes unnoticed. The controller
@@ -90,6 +90,7 @@ func (c *Controllers) reconcilePlan(ctx context.Context, req reconcile.Request) 
 	case c.shouldDelegate(ctx, plan):
 		err = c.delegatePlan(ctx, plan)
 	case plan.IsDelegated():
+		// The Plan or its class was edited, so that the Plan no longer backs up an application through its etcd.
 		err = c.deletePlanDelegate(ctx, plan)
 		plan.Status.Conditions = nil
 	default:

@@ -21,6 +21,9 @@ import (
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backups,verbs=get;list;watch;create;patch;delete
 
+// A reference is an application's Backup. It has no snapshot of its own, and points at a Backup of the etcd, which is
+// its source.
+
 var backupKind = backupsv1alpha1.GroupVersion.WithKind("Backup")
 
 // bySourceNamespace is the name of the cache index that finds the references to the Backups of a namespace.
@@ -83,7 +86,8 @@ func findSourceOf(reference client.Object, sources []backupsv1alpha1.Backup) *ba
 	return findBackup(sources, func(source *backupsv1alpha1.Backup) bool { return source.UID == uid })
 }
 
-// setVerification labels a reference with the verification level of its source, and sets its phase to match.
+// setVerification labels a reference with the verification level of its source, and sets its phase to match. The
+// labels and their constants call a verification a proof.
 func setVerification(reference *backupsv1alpha1.Backup, level string) {
 	metav1.SetMetaDataLabel(&reference.ObjectMeta, backupsv1alpha1.LabelSourceProof, level)
 	if level == backupsv1alpha1.ProofFailed {

@@ -19,7 +19,7 @@ import (
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=restorejobs/status,verbs=patch
 
 // restoreJobs reconciles the RestoreJobs of Kubernetes applications and cleans up their delegates, with the rules in
-// restoreTable.
+// restoreTable. A delegate is the RestoreJob of the etcd that does the work. The application's job is its requester.
 type restoreJobs struct {
 	*Controllers
 	operation statemachine.Operation[*backupsv1alpha1.RestoreJob, restoreState, *restoreContext, statusSource]
@@ -52,7 +52,7 @@ func newRestoreJobs(c *Controllers) *restoreJobs {
 			ObserveDeadline: func(job *backupsv1alpha1.RestoreJob, _ restoreState) time.Time { return queueEnd(job) },
 			Abandon:         abandonRestore,
 			RetryForever:    true,
-			// Only a job in progress gets a status. Any other is not even told about an error.
+			// Only the status of a job in progress is written, even after an error.
 			Ended:        func(s restoreState) bool { return !s.inProgress() },
 			Message:      restoreMessage,
 			UpdateStatus: updateRestoreStatus,
@@ -85,7 +85,8 @@ func (c *Controllers) relatedRestoreJobs(ctx context.Context, job client.Object)
 	return requests
 }
 
-// Started returns a job if the Cozystack guard has to check it before it gets a delegate, and nil otherwise.
+// Started returns a job if the Cozystack guard has to check it before it gets a delegate, and nil otherwise. The guard
+// holds jobs back while Cozystack's built-in driver may be running.
 func (r *restoreJobs) Started(ctx context.Context, key types.NamespacedName) (client.Object, cozystack.JobOwner) {
 	job := &backupsv1alpha1.RestoreJob{}
 	if err := r.Get(ctx, key, job); err != nil {
@@ -165,13 +166,15 @@ func restoreMessage(_ restoreState, rc *restoreContext, d restoreDecision) strin
 	return d.Message
 }
 
-// retryRestore reports a read error in the status of a job in progress, without the error's text.
+// retryRestore reports a read error in the status of a job in progress, without the error's text. For any other job
+// it returns false, and the status stays as it is.
 func retryRestore(s restoreState, _ error) (restoreDecision, bool) {
-	return decideRestore.Wait(0, backupsv1alpha1.ReasonRetrying, retryMessage), s.inProgress()
+	return decideRestore.Wait(noTimer, backupsv1alpha1.ReasonRetrying, retryMessage), s.inProgress()
 }
 
-// abandonRestore fails a job whose state still cannot be read at the queue limit. A job that may have a delegate is
-// retried instead, because that delegate may be writing, and the application has to get its result.
+// abandonRestore fails a job whose state still cannot be read at the queue limit, a day after its creation. For a job
+// that may have a delegate it returns false, and the job is retried. That delegate may be writing, and the application
+// has to get its result.
 func abandonRestore(s restoreState, _ *restoreContext, unreadable statemachine.Unreadable) (restoreDecision, bool) {
 	giveUp := restoreAction{Name: "GiveUp", Do: func(_ *restoreContext, ctx context.Context) error {
 		logFinalError(ctx, unreadable.Err)
@@ -181,7 +184,8 @@ func abandonRestore(s restoreState, _ *restoreContext, unreadable statemachine.U
 }
 
 // claim marks a job as ours. First it sets the Delegated condition, which makes our controller for the RestoreJobs of
-// etcds skip the job. Then it sets the driver label, which makes Cozystack's controller skip it.
+// etcds skip the job. Then it sets the driver label, which makes Cozystack's controller skip it. With that label it
+// records the job's UID: see needsRunAs.
 func (rc *restoreContext) claim(ctx context.Context) error {
 	job := rc.job
 	if !job.IsDelegated() {

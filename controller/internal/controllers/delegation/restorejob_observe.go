@@ -26,7 +26,8 @@ type restoreState struct {
 	// awaitsResult reports that the job has the finalizer that keeps it until the result is copied.
 	awaitsResult bool
 
-	// isDelegate reports that the job works for a requester. Then cleanup is filled, and none of the fields after it.
+	// isDelegate reports that the job is the RestoreJob of an etcd, and works for a requester, which is the RestoreJob
+	// of an application. Then cleanup is filled, and the fields after it stay empty.
 	isDelegate bool
 	cleanup    cleanupState
 
@@ -262,7 +263,8 @@ func (r *restoreJobs) delegateOfJob(
 	return nil, nil
 }
 
-// referenceOf returns the Backup that a job restores, or nil if that Backup is missing or is not a reference.
+// referenceOf returns the Backup that a job restores, or nil if that Backup is missing or is not a reference. A
+// reference is an application's Backup, which points at a Backup of the etcd.
 func (r *restoreJobs) referenceOf(
 	ctx context.Context, job *backupsv1alpha1.RestoreJob,
 ) (*backupsv1alpha1.Backup, error) {

@@ -16,6 +16,12 @@ const (
 		"Check the data, and create another RestoreJob"
 )
 
+// noReason and noMessage are for decisions that write no status, or whose message restoreMessage provides.
+const (
+	noReason  = ""
+	noMessage = ""
+)
+
 // afterOwnWrite is the delay after a step that only edits the job itself. The watch event usually arrives sooner, and
 // a reconcile before that event would repeat the step on a stale job.
 const afterOwnWrite = 500 * time.Millisecond
@@ -41,7 +47,8 @@ type (
 
 var decideRestore statemachine.Decider[*restoreContext, statusSource]
 
-// restoreTable is the state machine of an application's RestoreJob, and of the cleanup of its delegate.
+// restoreTable is the state machine of an application's RestoreJob, which is the requester, and of the cleanup of its
+// delegate, which is the RestoreJob of the etcd that does the work.
 var restoreTable = statemachine.Table[restoreState, *restoreContext, statusSource]{
 	{Name: "cleanup", When: func(s restoreState) bool { return s.isDelegate }, Rules: cleanupRules},
 	{Name: "lifecycle", Rules: []restoreRule{
@@ -98,7 +105,7 @@ func ignoreRestore(restoreState) restoreDecision {
 
 // doSilently runs an action that the job's status does not show.
 func doSilently(name string, do func(*restoreContext, context.Context) error) restoreDecision {
-	return decideRestore.Do(restoreAction{Name: name, Do: do}, "", "").WithoutStatus().Requeue(0)
+	return decideRestore.Do(restoreAction{Name: name, Do: do}, noReason, noMessage).WithoutStatus().Requeue(noTimer)
 }
 
 func release(restoreState) restoreDecision {
@@ -117,11 +124,11 @@ func holdForResult(restoreState) restoreDecision {
 var copyResultAction = restoreAction{Name: "CopyResult", Do: (*restoreContext).copyResult}
 
 func restoreSucceeded(s restoreState) restoreDecision {
-	return decideRestore.Succeed(s.delegate.reason, "").WithAction(copyResultAction).With(fromDelegateResult)
+	return decideRestore.Succeed(s.delegate.reason, noMessage).WithAction(copyResultAction).With(fromDelegateResult)
 }
 
 func restoreFailed(s restoreState) restoreDecision {
-	return decideRestore.Fail(s.delegate.reason, "").WithAction(copyResultAction).With(fromDelegateResult)
+	return decideRestore.Fail(s.delegate.reason, noMessage).WithAction(copyResultAction).With(fromDelegateResult)
 }
 
 func restoreAbandoned(s restoreState) restoreDecision {
@@ -134,7 +141,8 @@ func restoreAbandoned(s restoreState) restoreDecision {
 
 // awaitRestoreEnd sets no timer, because each event of the delegate reconciles the job.
 func awaitRestoreEnd(s restoreState) restoreDecision {
-	return decideRestore.Wait(0, s.delegate.reason, "%s", s.delegate.progressMessage).Starting().With(fromDelegate)
+	wait := decideRestore.Wait(noTimer, s.delegate.reason, "%s", s.delegate.progressMessage)
+	return wait.Starting().With(fromDelegate)
 }
 
 func resultUnknown(restoreState) restoreDecision {

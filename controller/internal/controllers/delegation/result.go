@@ -23,7 +23,8 @@ import (
 
 // +kubebuilder:rbac:groups="",resources=configmaps,verbs=get
 
-// copyResult gives the application the safety Backup and the report.
+// copyResult gives the application the safety Backup and the report of the delegate, which is the RestoreJob of the
+// etcd that has done the work.
 func (rc *restoreContext) copyResult(ctx context.Context) error {
 	app, err := rc.restoredApplication(ctx, rc.view.delegate, rc.job.Namespace)
 	if err != nil {
@@ -56,7 +57,8 @@ func (r *restoreJobs) restoredApplication(
 	if err != nil && !refused {
 		return nil, err
 	}
-	if refused && fault.ReasonOf(err, "") != backupsv1alpha1.ReasonEtcdNotShared {
+	applicationGone := refused && fault.ReasonOf(err, "") != backupsv1alpha1.ReasonEtcdNotShared
+	if applicationGone {
 		return nil, nil
 	}
 
@@ -106,7 +108,8 @@ func safetyBackupOf(delegate *backupsv1alpha1.RestoreJob, sources []backupsv1alp
 	for i := range sources {
 		source := &sources[i]
 		ofEarlierDelegate := source.CreationTimestamp.Before(&delegate.CreationTimestamp)
-		if backupstrategy.SafetyFor(source) != delegate.Name || ofEarlierDelegate {
+		takenForThisName := backupstrategy.SafetyFor(source) == delegate.Name
+		if !takenForThisName || ofEarlierDelegate {
 			continue
 		}
 		// A restore can take two safety snapshots. The final one has the delegate's name, and holds every write.

@@ -39,7 +39,8 @@ func (a *trackedApplication) isBehind(cutoff time.Time) bool {
 // indexSlot holds the index of a namespace's Backups once they have been listed.
 type indexSlot struct{ index *assessment.SourceIndex }
 
-// tracker knows which applications an event concerns, and whose verdicts are behind. The zero value is empty.
+// tracker knows which applications an event concerns, and whose verdicts are behind. A verdict is the assessment that
+// is stored in an application's KubernetesProtection. The zero value is empty.
 type tracker struct {
 	mu           sync.Mutex
 	applications map[client.ObjectKey]*trackedApplication
@@ -99,12 +100,14 @@ func (t *tracker) endReconcile(key client.ObjectKey, verdictStored bool) {
 
 	// An application without dependencies has no control plane, or its control plane has no DataStore yet. It can be
 	// forgotten, because an event of the control plane adds it again.
-	if *state == (trackedApplication{}) {
+	nothingToRemember := *state == trackedApplication{}
+	if nothingToRemember {
 		delete(t.applications, key)
 	}
 }
 
-// setDependencies records the dependencies of an application, and reports whether they have changed.
+// setDependencies records the dependencies of an application, and reports whether they have changed. If the
+// application has left the namespace of an etcd, it discards that namespace's index.
 func (t *tracker) setDependencies(key client.ObjectKey, current dependencies) (changed bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

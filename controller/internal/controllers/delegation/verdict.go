@@ -35,8 +35,9 @@ const (
 	maxVerdictDelay = time.Minute
 )
 
-// reconcileApplication maintains the references of an application and its KubernetesProtection. It makes no request to
-// the API server unless one of these objects or a Backup of the etcd has changed.
+// reconcileApplication maintains an application's references, which are its Backups that point at those of the etcd,
+// and its verdict, which is the assessment in its KubernetesProtection. It makes no request to the API server unless a
+// reference, the verdict or a Backup of the etcd has changed.
 func (c *Controllers) reconcileApplication(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, applicationTimeout)
 	defer cancel()
@@ -57,7 +58,8 @@ func (c *Controllers) reconcileApplication(ctx context.Context, req reconcile.Re
 
 	controlPlaneGone := app.controlPlane.UID == "" || !app.controlPlane.DeletionTimestamp.IsZero()
 	if controlPlaneGone {
-		c.tracker.setDependencies(key, dependencies{})
+		var none dependencies
+		c.tracker.setDependencies(key, none)
 		err := c.deleteVerdict(ctx, key)
 		verdictStored = err == nil
 		return reconcile.Result{}, err
@@ -151,7 +153,7 @@ func (c *Controllers) storeVerdict(
 		if err := c.Get(ctx, app.etcd, etcd); client.IgnoreNotFound(err) != nil {
 			return time.Time{}, fmt.Errorf("read EtcdProtection %s: %w", app.etcd, err)
 		}
-		if etcd.Status.Health != "" {
+		if etcdIsAssessed := etcd.Status.Health != ""; etcdIsAssessed {
 			facts.Etcd = &etcd.Status.Assessment
 		}
 		restoring, err := c.isRestoring(ctx, app)
@@ -168,6 +170,7 @@ func (c *Controllers) storeVerdict(
 // isRestoring reports whether an unfinished operation has stopped the application's control plane, or is writing its
 // keys. Only such an operation explains an outage. A waiting job, a dry run and a neighbor's restore do not.
 func (c *Controllers) isRestoring(ctx context.Context, app application) (bool, error) {
+	// The annotation has the UID of the RestoreJob or EtcdOpsRequest that has scaled the control plane to zero.
 	stoppedBy := types.UID(app.controlPlane.Annotations[backupsv1alpha1.AnnotationAsleepFor])
 	besideEtcd := client.InNamespace(app.etcd.Namespace)
 
@@ -233,7 +236,7 @@ func (c *Controllers) writeVerdict(
 	meta.SetStatusCondition(&protection.Status.Conditions, readyCondition(assessed))
 
 	var err error
-	if protection.ResourceVersion == "" {
+	if exists := protection.ResourceVersion != ""; !exists {
 		err = c.Create(ctx, protection)
 	} else if !equality.Semantic.DeepEqual(before, protection) {
 		err = c.Patch(ctx, protection, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
@@ -280,8 +283,8 @@ func (c *Controllers) deleteVerdict(ctx context.Context, key client.ObjectKey) e
 	return c.deleteByUID(ctx, protection)
 }
 
-// OutdatedVerdicts returns the sorted UIDs of the KubernetesProtections that are not current. outdatedEtcds are the
-// namespaces whose EtcdProtections are not current, which makes the verdicts of their applications outdated too.
+// OutdatedVerdicts returns the sorted UIDs of the KubernetesProtections that are outdated. outdatedEtcds are the
+// namespaces whose EtcdProtections are outdated, which makes the verdicts of their applications outdated too.
 func (c *Controllers) OutdatedVerdicts(ctx context.Context, outdatedEtcds []string) ([]string, error) {
 	cutoff := c.Now().Add(-maxVerdictDelay)
 	outdated := c.tracker.matching(func(_ client.ObjectKey, state *trackedApplication) bool {

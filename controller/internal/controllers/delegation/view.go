@@ -11,8 +11,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 )
 
-// reasonsWithSafeMessages are the reasons whose messages concern only the restored control plane, so that a descendant
-// may see them. The messages of other reasons may describe the store, the members or a neighbor.
+// reasonsWithSafeMessages are the reasons whose messages concern only the restored control plane. A descendant, which
+// is a tenant on another tenant's etcd, may see those messages. The messages of other reasons may describe the store,
+// the members, or a neighbor, which is another application on the same etcd.
 var reasonsWithSafeMessages = sets.New(
 	backupsv1alpha1.ReasonSucceeded,
 	backupsv1alpha1.ReasonDryRun,
@@ -53,7 +54,8 @@ var descendantSummaries = map[string]string{
 		"ask its owner to replace the corrupt member. ",
 }
 
-// delegateView reduces the messages and the report of a delegate to what the application may see.
+// delegateView reduces the messages and the report of a delegate to what the application may see. The delegate is the
+// RestoreJob of the etcd that works for the application's job.
 type delegateView struct {
 	job      *backupsv1alpha1.RestoreJob
 	delegate *backupsv1alpha1.RestoreJob
@@ -120,6 +122,7 @@ func (v delegateView) filterReport(full report.Report, app application) report.R
 		Snapshot:         report.Snapshot{TakenAt: full.Snapshot.TakenAt},
 		Compatibility:    report.Compatibility{Compatible: true},
 	}
+	// The reason and the message of a refusal reach the application only through Compatibility, which is filtered.
 	filtered.Scope.Reason = ""
 	filtered.Scope.Message = ""
 	if !full.Compatibility.Compatible {

@@ -32,6 +32,7 @@ type applicationMapper func(client.Object) []client.ObjectKey
 // watchApplications watches everything that the verdicts and the automatic references depend on. EtcdOpsRequests need
 // no watch, because their progress changes the EtcdProtection.
 func (c *Controllers) watchApplications(b *builder.Builder) *builder.Builder {
+	// The control planes that exist at the start cause the first reconcile of each application.
 	b.Watches(&kamajiv1alpha1.TenantControlPlane{}, c.onEachEvent(applicationOfControlPlane))
 	b.Watches(&kamajiv1alpha1.DataStore{}, c.onChange(c.applicationsOnDataStore))
 	b.Watches(&backupsv1alpha1.Plan{}, c.onChange(c.applicationsWithEtcdInNamespace))
