@@ -1,59 +1,5 @@
 # Everything but the manual's site builds from Go modules; bin/ holds the tools. `make help` lists the targets.
-SHELL := bash
-.SHELLFLAGS := -eu -o pipefail -c
-BIN := $(CURDIR)/bin
-GO ?= go
-GOTEST_TIMEOUT ?= 50m
-UPSTREAM_CRDS ?= $(abspath $(wildcard ../shared/upstream/crds))
-TRANSCRIPTS ?= $(abspath $(wildcard ../shared/transcripts))
-export UPSTREAM_CRDS TRANSCRIPTS
-# Pure Go links faster and needs no C library on the machine that runs it; only the race detector needs cgo.
-export CGO_ENABLED ?= 0
-LINK := -ldflags=-w
-# Nothing built here is debugged. These libraries are large and use little CPU time, and they compile faster without inlining.
-# Releases set their own flags.
-NOT_INLINED := $(addprefix k8s.io/,api@ apiextensions-apiserver apiserver client-go cloud-provider component-helpers controller-manager)
-NOT_INLINED += k8s.io/kube-aggregator k8s.io/kubectl k8s.io/kubernetes sigs.k8s.io/gateway-api sigs.k8s.io/kustomize helm.sh oras.land
-NOT_INLINED += $(addprefix github.com/,aws cert-manager google/cel-go hashicorp/vault-client-go nats-io segmentio/kafka-go versity)
-# The patterns name directories, because Go 1.26 compiles a pattern of import paths again for each dependency of each test, which takes
-# minutes. Such a pattern must be relative, so it first climbs to the root.
-MODULES := ../../../../../../../../../../../../../../../..$(shell $(GO) env GOMODCACHE)
-export GOFLAGS := $(shell $(GO) env GOFLAGS) -gcflags=all=-dwarf=false $(foreach m,$(NOT_INLINED),'-gcflags=$(MODULES)/$m...=-l -dwarf=false')
-# Shell code that sets $version, and the linker flag that puts it into a program.
-SET_VERSION := version=$$(hack/version.sh)
-STAMP := -X github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/version.stamped=$$version
-
-# The tests of tests/e2e that `make test` runs: each feature once. `make test-e2e` runs the others.
-FEATURES := TestBackUpDamageRestore|TestOneNamespaceIsRestoredAlone|TestPointInTimeRestores|TestRecoverCommand
-FEATURES := $(FEATURES)|TestATenantUndeletesBesideRunningControllers|TestJobsOfKubernetesApplications
-FEATURES := ^($(FEATURES)|TestUpgradeIsRolledOutAutomatically|TestAnEtcdGrowsWithItsData|TestRestoreAndBackup|TestAlongsideTheBuiltInDriver)$$
-# Each list starts with its slow packages, so that none of them runs alone at the end.
-SLOW := ./controller/internal/controllers/{restorejob,backupjob,changelogs,retention,protection,opsrequest}
-SLOW += ./controller/internal/{platform/cozystack,restore/keysync} ./tests/{chart/...,conformance,bench/installation} ./hack/...
-UNIT := ./controller/internal/controllers/{opsrequest,restorejob} ./controller/... ./backupstrategy/... ./docs
-E2E := ./tests/chaos/replay ./tests/e2e/{backuprestore,opsrequest} ./tests/contract ./tests/e2e/gitops ./tests/chaos/faults ./tests/e2e/liverestore
-E2E += ./tests/chaos/... ./tests/e2e/... ./tests/env/...
-# Whatever is not in E2E, so that a new package cannot be forgotten.
-LIST_OTHERS = $(GO) list ./... | grep -vxFf <($(GO) list $(E2E))
-
-# Three or four packages keep two cores busy. With more, each test polls for longer, and all of them take more CPU time.
-AT_ONCE = $(or $(PACKAGES_AT_ONCE),3)
-# Test binaries are kept there, about 7 GB, and are linked again only when their sources change. Empty keeps none.
-TEST_BINARIES ?= $(BIN)/tests
-# The controller and the plugin that the tests run.
-PROGRAMS := $(BIN)/programs
-# Runs a command with fewer context switches.
-BATCH := $(GO) run ./hack/batch
-# Go's cached results would miss a change of those programs, hence -count=1. `make lint` runs go vet.
-GOTEST = COZY_ETCD_CONTROLLER=$${COZY_ETCD_CONTROLLER:-$(PROGRAMS)/etcd-controller} COZY_ETCD_PLUGIN=$${COZY_ETCD_PLUGIN:-$(PROGRAMS)/kubectl-cozy_etcd} \
-  COZY_ETCD_SERVER_THREADS=1 $(BATCH) $(GO) test $(RACE) -count=1 -vet=off -ldflags='-s -w' -p $(AT_ONCE) -timeout $(GOTEST_TIMEOUT) \
-  $(if $(TEST_BINARIES),-toolexec '$(CURDIR)/hack/reuse-links.sh $(TEST_BINARIES)')
-# Dozens of servers share the cores, so each gets one thread, collects garbage rarely and uses the cheaper TLS key exchange. The race
-# detector needs several threads.
-SHARED_CORES := GOMAXPROCS=1 GOGC=400 GODEBUG=gcshrinkstackoff=1,tlsmlkem=0
-GOTEST_E2E = $(if $(RACE),,$(SHARED_CORES)) $(GOTEST) -parallel 2
-REPORT = tee $(BIN)/$@.json | $(GO) run ./hack/testreport
-
+include hack/make/settings.mk hack/make/tuning.mk hack/make/suites.mk tests/cluster/rows.mk
 .DEFAULT_GOAL := help
 
 ##@ Run
@@ -94,8 +40,6 @@ test-e2e: PACKAGES_AT_ONCE ?= 4
 test-e2e: tools programs ## The other end-to-end tests, a sample of the crash replays (CRASH_SEED=…), and the tests of the fakes
 	@$(GOTEST_E2E) -json -skip '$(FEATURES)' $(E2E) | $(REPORT)
 
-# The overlay gives the controller a clock for retention that tests can put ahead.
-OVERLAY := -overlay tests/harness/testdata/overlay.json
 .PHONY: programs
 programs:
 	@$(GO) build $(RACE) $(OVERLAY) $(LINK) -o $(PROGRAMS)/ ./controller/cmd/{etcd-controller,kubectl-cozy_etcd}
@@ -173,31 +117,6 @@ test-stores: ## A backup, a log, a restore and a mirror on an S3 store (ENDPOINT
 	  $(GO) test $(LINK) -vet=off -count=1 -timeout 20m -v -run '^TestStore$$' ./tests/stores
 
 # The suite disrupts the cluster, so a KUBECONFIG from the environment does not count.
-CLUSTER_SETTINGS := CONTEXT BACKUP_CLASS CREDENTIALS CLUSTER_DOMAIN KUBERNETES_VERSION NODE STOP_NODE START_NODE LOCAL_CLASS KEEP CHARTS
-CLUSTER_SETTINGS += JOIN_WORKER REMOVE_WORKER WORKER_IMAGE
-CLUSTER_SETTINGS += LOCAL_ADDRESS MIRROR_ENDPOINT MIRROR_BUCKET MIRROR_CA MIRROR_CREDENTIALS PERCENT RATE
-CLUSTER_SETTINGS += OPERATOR BLOCK_CONTROLLER UNBLOCK_CONTROLLER BLOCK_STORE UNBLOCK_STORE
-CLUSTER_TEST_main := TestMainJob
-CLUSTER_TEST_getting-started := TestGettingStarted
-CLUSTER_TEST_autoscaler := TestAutoscaler
-CLUSTER_TEST_one-restart := TestOneRestartPerMember
-CLUSTER_TEST_point-in-time := TestPointInTimeNamespace
-CLUSTER_TEST_point-in-time-latest := TestPointInTimeLatest
-CLUSTER_TEST_power-cut := TestPowerCut
-CLUSTER_TEST_private-ca := TestPrivateCA
-CLUSTER_TEST_recover := TestRecover
-CLUSTER_TEST_new-prefix := TestNewPrefix
-CLUSTER_TEST_undelete := TestUndelete$$/$(OPERATION)
-CLUSTER_TEST_undelete-incident := TestUndeleteIncident/$(OPERATION)
-CLUSTER_TEST_undelete-tenant := TestUndeleteAsATenant/$(OPERATION)
-CLUSTER_TEST_workloads := TestWorkloadsAfterARestore
-CLUSTER_TEST_good-state := TestGoodState
-CLUSTER_TEST_admission := TestAdmission
-CLUSTER_TEST_download := TestDownload/$(OPERATION)
-CLUSTER_TEST_verdicts := TestVerdicts/$(OPERATION)
-CLUSTER_TEST_mirror-incident := TestMirrorIncident/$(OPERATION)
-CLUSTER_TEST_workers := TestWorkers$$/$(OPERATION)
-CLUSTER_TEST_workers-bench := TestWorkersBench/$(OPERATION)
 .PHONY: test-cluster
 test-cluster: ## The main job and the incident matrix on a real cluster (KUBECONFIG=…, ROW=…: see tests/cluster/README.md)
 	@[ "$(origin KUBECONFIG)" = "command line" ] && [ -n "$(KUBECONFIG)" ] || { echo "name the cluster on the command line: make test-cluster KUBECONFIG=…"; exit 1; }
@@ -206,6 +125,10 @@ test-cluster: ## The main job and the incident matrix on a real cluster (KUBECON
 	  -run '$(if $(ROW),$(or $(CLUSTER_TEST_$(ROW)),TestMatrix/^$(ROW)$$/^$(or $(OPERATION),.*)$$),.)' $(if $(ROW),,-skip 'TestPrivateCA|TestWorkersBench'); fi
 
 ##@ Build
+# Shell code that sets $version, and the linker flag that puts it into a program.
+SET_VERSION := version=$$(hack/version.sh)
+STAMP := -X github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/version.stamped=$$version
+
 .PHONY: build
 build: ## Build the controller, the kubectl plugin and etcd-artifact into bin/
 	$(SET_VERSION); $(GO) build -ldflags "-w $(STAMP)" -o $(BIN)/ ./controller/cmd/...

@@ -1,0 +1,11 @@
+# Settings that all targets of the Makefile share.
+SHELL := bash
+.SHELLFLAGS := -eu -o pipefail -c
+BIN := $(CURDIR)/bin
+GO ?= go
+GOTEST_TIMEOUT ?= 50m
+UPSTREAM_CRDS ?= $(abspath $(wildcard ../shared/upstream/crds))
+TRANSCRIPTS ?= $(abspath $(wildcard ../shared/transcripts))
+export UPSTREAM_CRDS TRANSCRIPTS
+# Pure Go links faster and needs no C library on the machine that runs it; only the race detector needs cgo.
+export CGO_ENABLED ?= 0
