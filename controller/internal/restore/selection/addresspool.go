@@ -63,8 +63,10 @@ func newIPPool(text string) *addressPool {
 
 	var size int
 	if firstIP.Is4() {
+		// The first and the last address are left out.
 		size = min(1<<hostBits, maxIPv4Addresses) - 2
 	} else {
+		// Only the first address is left out.
 		size = (1 << min(hostBits, maxIPv6HostBits)) - 1
 	}
 

@@ -5,10 +5,9 @@ import (
 	"strings"
 )
 
-// claimDeletionProblem says why Kubernetes deletes a claim after the restore. It returns "" if the claim stays.
-//
-// bindingRestored is true if the restore writes the claim or its volume. If it writes neither, it is blamed only for an
-// outcome that is worse than the outcome without the restore.
+// claimDeletionProblem says why Kubernetes deletes a PersistentVolumeClaim after the restore. It returns "" if the
+// claim stays. bindingRestored is true if the restore writes the claim or its volume. Otherwise a problem is reported
+// only if the claim would fare better without the restore.
 func (insp *inspection) claimDeletionProblem(
 	claim *comparedKey, bindingRestored bool,
 ) (problem string, uncertain bool) {
@@ -16,8 +15,12 @@ func (insp *inspection) claimDeletionProblem(
 	if outcomeAfter == stays {
 		return "", false
 	}
-	if !bindingRestored && outcomeAfter <= insp.claimOutcome(claim, before) {
-		return "", false
+	if !bindingRestored {
+		// A higher outcome is worse.
+		restoreMakesItWorse := outcomeAfter > insp.claimOutcome(claim, before)
+		if !restoreMakesItWorse {
+			return "", false
+		}
 	}
 
 	itsClaim := "its claim " + printable(claim.path())

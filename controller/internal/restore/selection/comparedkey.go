@@ -76,6 +76,7 @@ func (c *comparedKey) mayRemoveOwner() bool {
 // readKey compares one key, and passes it to the planner. restored says whether the restore would write the key if it
 // differed. The snapshot's value is decoded only if it is written, or if a check reads it.
 func (insp *inspection) readKey(change keyspace.Change, restored bool) error {
+	// A key appears if only the snapshot has it, and vanishes if only the running etcd has it.
 	existsNow := change.Verdict != keyspace.Appears
 	existsInSnapshot := change.Verdict != keyspace.Vanishes
 

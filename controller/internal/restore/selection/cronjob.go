@@ -12,6 +12,7 @@ import (
 func (insp *inspection) keepSchedule(c *comparedKey, snapshotValue, liveValue []byte) {
 	adjusted := keepLastRun(snapshotValue, liveValue, c.sameObject(), time.Now())
 
+	// The method Replace writes the snapshot as it is, so it cannot use the adjusted value.
 	if insp.methodReplace {
 		needsNoAdjustment := c.sameObject() && bytes.Equal(adjusted, snapshotValue)
 		if !needsNoAdjustment {

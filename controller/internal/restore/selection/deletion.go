@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// The steps of one deletion are at most this far apart.
+// The steps of one deletion are at most this far apart. The anchor is the step that the search through the change log
+// has found, and the other steps are collected around it.
 const (
 	// pauseInNamespace applies within the anchor's namespace. It allows for a user who types one command after another.
 	pauseInNamespace = time.Minute

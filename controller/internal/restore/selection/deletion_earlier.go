@@ -7,6 +7,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
+// A Deletion is a burst of steps, such as single deletes, around the step that the search has found, the anchor. Its
+// members are the objects that it took. A step just before the burst is cut off if a member was created after that
+// step, because no revision has both objects. This file suggests further restores for the steps that were cut off.
+
 // maxEarlierMoments limits the restores that an undelete suggests for the steps that were cut off from its deletion.
 const maxEarlierMoments = 3
 
@@ -17,7 +21,8 @@ func (d *Deletion) lostEarlier() []*lifetime {
 	for _, l := range d.cutOff {
 		// After a step was cut off, Helm's mark can still have moved the start of the burst to before that step.
 		precedesBurst := l.deletionBegan.revision < d.first.deletionBegan.revision
-		// The inspection of the undelete names such an object, and suggests an undelete of its own.
+		// If the undelete selects an object that is still being deleted, the inspection already names that object, and
+		// suggests a separate undelete for it.
 		isLeftTerminating := d.undeleteSelects(l.ref) && l.isBeingDeletedAt(d.Revision)
 		if precedesBurst && !isLeftTerminating && !l.recreated {
 			lost = append(lost, l)

@@ -8,6 +8,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
+// This file compares a Deletion with what its undelete brings back. The members of a Deletion are the objects that it
+// took, and its anchor is the delete that the search through the change log has found. The remainder is what stays
+// missing, and an extent lists the namespaces and types of a set of objects.
+
 // Assessment is what the change log says about an undelete of one revision.
 type Assessment struct {
 	// Remainder is the part of the deletion that the undelete does not bring back.
@@ -109,8 +113,9 @@ func (d *Deletion) Refuse() Assessment {
 	return a
 }
 
-// PreferAsLater changes the assessment of an undelete that restores an earlier Namespace of the same name. The user may
-// well mean this deletion, inside the Namespace that exists now, so the suggested restores undo this one.
+// PreferAsLater handles a Namespace that was deleted, recreated and then emptied. d is the emptying, and earlier is the
+// assessment of the undelete that restores the first Namespace. The user may well mean the emptying, so the result
+// suggests the restores that undo it, and has the warnings of both deletions.
 func (d *Deletion) PreferAsLater(earlier Assessment) Assessment {
 	later := d.Refuse()
 	later.Remainder.OfLaterDeletion = true
@@ -163,8 +168,9 @@ func addToExtent(extent *checkpoint.Extent, resource, namespace string) {
 	}
 }
 
-// undeleteSelects reports whether the undelete selects an object for another reason than its owner. It selects the
-// named object, the contents of a named Namespace, the objects of a named CRD, and the Namespace of any other object.
+// undeleteSelects reports whether the undelete selects an object, leaving aside the dependents that return with their
+// owner. It selects the named object, the contents of a named Namespace, the objects of a named CRD, and the Namespace
+// of any other named object.
 func (d *Deletion) undeleteSelects(r ref) bool {
 	wanted := d.target.wanted
 	switch {

@@ -28,7 +28,7 @@ type diskScope int
 const (
 	// allDisks covers every risk.
 	allDisks diskScope = iota
-	// existingDisks covers only a certain risk to a disk that exists now, and that is not about to be lost anyway.
+	// existingDisks covers only a certain risk to a disk that exists now, and that would survive without the restore.
 	existingDisks
 )
 
@@ -226,7 +226,8 @@ func (insp *inspection) releaseProblem(volume, claim *comparedKey) (problem stri
 			return "", false
 		}
 		// The restore may still remove an owner of the claim.
-		return insp.claimDeletionProblem(claim, false)
+		const bindingRestored = false
+		return insp.claimDeletionProblem(claim, bindingRestored)
 	}
 
 	itsClaim := "its claim " + printable(volume.on[after].claim)
@@ -238,7 +239,8 @@ func (insp *inspection) releaseProblem(volume, claim *comparedKey) (problem stri
 		if reclaimedNow || insp.isReclaimed(volume, after) {
 			return "it is released, so the disk may be deleted although " + itsClaim + " returns", false
 		}
-		return insp.claimDeletionProblem(claim, true)
+		const bindingRestored = true
+		return insp.claimDeletionProblem(claim, bindingRestored)
 	}
 
 	// No claim holds the volume after the restore. That is not the restore's doing if the volume has already lost the

@@ -53,6 +53,8 @@ func Whole(prefix string) *Filter {
 
 // Writes reports whether a difference is written. The key of the change includes the prefix.
 func (f *Filter) Writes(change keyspace.Change) bool {
+	// A key appears if only the snapshot has it, and vanishes if only the running etcd has it. In a Change, Then is the
+	// snapshot's entry, and Now is the live entry.
 	creates := change.Verdict == keyspace.Appears
 	if f.addOnly && !creates {
 		return false

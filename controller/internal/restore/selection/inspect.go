@@ -143,6 +143,7 @@ func (f *Filter) inspect(
 		if err != nil {
 			return Findings{}, err
 		}
+		// The runtime state of API servers is not data, and is never restored.
 		if keyspace.OfServers(f.relativeKey(change.Key)) {
 			continue
 		}

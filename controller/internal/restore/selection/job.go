@@ -6,11 +6,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 )
 
-// restartDeadline returns the value to write for a snapshot's Job. Either argument is nil if its side lacks the key.
+// restartDeadline returns the value to write for a snapshot's Job. Each value is nil if its side lacks the key.
 //
 // Kubernetes counts activeDeadlineSeconds from status.startTime, so a recreated Job would fail at once. The restore
 // therefore removes that field, and the Job controller sets it to the current time.
 func (insp *inspection) restartDeadline(key, snapshotValue, liveValue []byte) []byte {
+	// The method Replace writes the snapshot as it is, so it cannot adjust a value.
 	if insp.methodReplace {
 		return snapshotValue
 	}

@@ -119,6 +119,8 @@ func decode(resource string, value []byte) *object {
 	}
 
 	isObject := valid && o.uid != ""
+	// A list beyond maxItems makes the object opaque. The limit does not apply to podCIDRs, so a Node with more of them
+	// stays readable. The inspection counts each Pod CIDR against its own memory limit.
 	longestList := max(len(o.owners), len(o.clusterIPs), len(o.nodePorts), len(o.versions))
 	if !isObject || longestList > maxItems {
 		return &object{opaque: true}

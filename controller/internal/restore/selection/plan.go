@@ -7,6 +7,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
 )
 
+// A difference is withheld if it is selected, but must not be written.
+//
 // The rules in this file decide which differences are withheld. They must give the same answers after an interrupted
 // write. That holds because an owner that an earlier attempt has recreated equals the snapshot and has no newer
 // dependents, so its dependents are still restored.
@@ -48,7 +50,8 @@ func newPlanner() planner {
 	}
 }
 
-// plan records a key at once if its result is certain. Otherwise the key is pending until all keys are read.
+// plan notes the facts about a key's live object. It then records the key at once if its result is certain. Otherwise
+// the key is pending until all keys are read.
 func (insp *inspection) plan(c *comparedKey, existsInSnapshot bool) {
 	if c.on[before] != nil {
 		insp.noteLiveObject(c, existsInSnapshot)
@@ -269,7 +272,7 @@ func (insp *inspection) keepsLiveDependent(c *comparedKey) bool {
 }
 
 // keepsLiveJob withholds a Job that its controller has replaced, a Job that still exists, and an unfinished run of a
-// CronJob. Writing any of these could run a Job again.
+// CronJob. In each case, the write could make the Job run again.
 func (insp *inspection) keepsLiveJob(c *comparedKey) bool {
 	if insp.controllerThatMovedOn(c) != nil {
 		return true

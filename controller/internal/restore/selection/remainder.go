@@ -54,7 +54,8 @@ func (insp *inspection) collectExistingObject(c *comparedKey) {
 	}
 }
 
-// concludeRemainder names the objects that stay absent, and the objects whose names other objects have now.
+// concludeRemainder names the objects that stay absent, the objects whose names other objects have now, and the volumes
+// whose claim was replaced by another claim.
 func (insp *inspection) concludeRemainder() {
 	insp.noteAbsentDependents()
 
@@ -96,7 +97,8 @@ func (insp *inspection) noteAbsentDependents() {
 	}
 }
 
-// noteAbsentDependent warns about one such object, and adds it to the restore that the report suggests.
+// noteAbsentDependent warns about a dependent outside the selection, and adds it to the restore that the report
+// suggests. The dependents of this object are then looked for too.
 func (insp *inspection) noteAbsentDependent(c *comparedKey) {
 	insp.returningUIDs[c.inSnapshot.uid] = true
 	insp.warnNotReturning(warnDependentsOutside, c)

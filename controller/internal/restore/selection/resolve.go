@@ -84,7 +84,9 @@ func (f *Filter) checkNamespaceInSnapshot(snapshot Snapshot, name string) (*chec
 		name, suggestion), nil
 }
 
-// selectResources limits the Filter to the resource types that a user has named, in any of kubectl's spellings.
+// selectResources limits the Filter to the resource types that a user has named, in any of kubectl's spellings. It
+// refuses a type that is unknown, ambiguous or cannot be restored. It then records the namespaces of the selected
+// objects.
 func (f *Filter) selectResources(snapshot Snapshot, typeNames []string) (*checkpoint.Refusal, error) {
 	usages, err := f.findResourceUsages(snapshot)
 	if err != nil {
@@ -119,7 +121,8 @@ func (f *Filter) selectResources(snapshot Snapshot, typeNames []string) (*checkp
 
 // resourceUsage says where a resource has objects in the snapshot.
 type resourceUsage struct {
-	// clusterScoped is false for volumes, because the namespaces of their claims select them.
+	// clusterScoped is true if the objects are in no namespace. Volumes are the exception, because the namespaces of
+	// their claims select them.
 	clusterScoped       bool
 	inSelectedNamespace bool
 }
@@ -133,6 +136,8 @@ func (f *Filter) findResourceUsages(snapshot Snapshot) (map[string]resourceUsage
 		}
 
 		key := f.relativeKey(entry.Key)
+		// A restore skips the keys that have a lease, the runtime state of API servers, and the bitmaps of allocated
+		// addresses.
 		neverRestored := entry.Leased || keyspace.OfServers(key) || isAllocatorKey(key)
 		if neverRestored {
 			continue
@@ -184,18 +189,22 @@ func (f *Filter) checkResource(resource string, usage resourceUsage) *checkpoint
 	}
 
 	if usage.clusterScoped {
-		limitedToNamespaces := len(f.namespaces) > 0
-		if limitedToNamespaces && !f.addOnly {
-			return refuseNotFound(resourceOption+"%s are in no namespace. "+
-				"Restore them separately, without spec.options.onlyNamespaces, or set spec.options.addOnly", name)
+		// A list of namespaces does not limit a cluster-scoped type, so the restore would update and delete objects
+		// outside those namespaces. With addOnly it only creates missing objects. That is allowed, so that one restore
+		// can bring back a Helm release together with its cluster-scoped objects.
+		coversAllNamespaces := len(f.namespaces) == 0
+		if coversAllNamespaces || f.addOnly {
+			return nil
 		}
-		return nil
+		return refuseNotFound(resourceOption+"%s are in no namespace. "+
+			"Restore them separately, without spec.options.onlyNamespaces, or set spec.options.addOnly", name)
 	}
 
 	if !usage.inSelectedNamespace {
 		selected := checkpoint.Selection{OnlyNamespaces: f.namespaces, OnlyResources: []string{name}}
+		description := selected.Objects() // For example "secrets in namespace shop".
 		return refuseNotFound(resourceOption+"the snapshot has no %s. "+
-			"Leave the type out, or restore another time or Backup", selected.Objects())
+			"Leave the type out, or restore another time or Backup", description)
 	}
 	return nil
 }

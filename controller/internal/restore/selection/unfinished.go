@@ -60,11 +60,12 @@ func (insp *inspection) checkUnfinishedDeletions() *checkpoint.Refusal {
 	return refuseToLoseDisksOfSelected(insp.selects, doomed)
 }
 
-// checkUnfinished refuses an undelete while its object, or the namespace of that object, is being deleted. It needs
-// only the running etcd. found identifies d.current, if that exists.
-func (d *Deleted) checkUnfinished(found ref, live Snapshot) (*checkpoint.Refusal, error) {
+// checkUnfinished refuses an undelete while its object, or the namespace of that object, is being deleted. It also
+// refuses the undelete of a Namespace while a claim in it is about to lose its disk. It needs only the running etcd. If
+// the object exists now, liveRef is its resource, namespace and name.
+func (d *Deleted) checkUnfinished(liveRef ref, live Snapshot) (*checkpoint.Refusal, error) {
 	if d.current.terminating() {
-		return d.refuseUnfinished(found, d.current, live)
+		return d.refuseUnfinished(liveRef, d.current, live)
 	}
 	if d.wantsNamespace() {
 		return d.checkTerminatingClaims(live)
@@ -133,7 +134,8 @@ func (d *Deleted) hasTerminatingClaim(live Snapshot) (bool, error) {
 	return false, nil
 }
 
-// doomedVolumes finds the doomed volumes of the running etcd, by inspecting a restore that writes nothing.
+// doomedVolumes finds the volumes of the running etcd whose disks Kubernetes is going to destroy. It does so by
+// inspecting a restore that writes nothing.
 func (d *Deleted) doomedVolumes(live Snapshot) ([]doomedVolume, error) {
 	emptySnapshot := func(func(keyspace.Entry, error) bool) {}
 	writesNothing := func(keyspace.Change) bool { return false }
@@ -199,17 +201,17 @@ func refuseToLoseDisksOfSelected(selects func(ref) bool, doomed []doomedVolume) 
 		return nil
 	}
 
-	deleting := printable(causes[0].String())
+	subject := printable(causes[0].String())
 	hasSeveralCauses := len(slices.Compact(causes)) > 1
 	if hasSeveralCauses {
-		deleting += ", among others,"
+		subject += ", among others,"
 	}
-	return adviseRetain(deleting, reached)
+	return adviseRetain(subject, reached)
 }
 
-// adviseRetain returns the refusal with the command that saves the disks. The text deleting describes the object that
-// is being deleted.
-func adviseRetain(deleting string, doomed []doomedVolume) *checkpoint.Refusal {
+// adviseRetain returns the refusal with the command that saves the disks. subject names the object that is being
+// deleted.
+func adviseRetain(subject string, doomed []doomedVolume) *checkpoint.Refusal {
 	var names, descriptions []string
 	size := 0
 	for _, volume := range doomed {
@@ -233,7 +235,7 @@ func adviseRetain(deleting string, doomed []doomedVolume) *checkpoint.Refusal {
 		"act now: %s is still being deleted, and Kubernetes is about to destroy the %s of %s %s%s. "+
 			"To keep the data, run this in the control plane: kubectl patch pv %s -p '%s'. "+
 			"Then let the deletion end, and try again",
-		deleting,
+		subject,
 		text.Form(count, "disk", "disks"),
 		text.Form(count, "PersistentVolume", "PersistentVolumes"),
 		strings.Join(descriptions, ", "), more,

@@ -8,6 +8,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
+// A difference is withheld if it is selected, but must not be written. This file finds the objects that are withheld
+// because they would do harm, and warns about every withheld key.
+
 // maxSuggestedObjects limits the single objects for which an undelete suggests a command.
 const maxSuggestedObjects = 3
 
