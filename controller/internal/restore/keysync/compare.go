@@ -42,13 +42,15 @@ func (s *Syncer) Compare(ctx context.Context) (*Diff, error) {
 	s.comparedAt = 0
 	s.missingUIDs = map[string]bool{}
 
-	live := s.liveEntries(ctx, prefixSpan(s.prefix), func(kv etcd.KeyValue) {
+	live := s.observedLiveEntries(ctx, prefixSpan(s.prefix), func(kv etcd.KeyValue) {
+		// Write compares a key again only if it was modified after the revision of this first read.
 		if s.comparedAt == 0 {
 			s.comparedAt = kv.ReadRevision
 		}
 		s.noteRunningAPIServer(diff, kv.Key)
 	})
 
+	// A range without bounds covers the whole snapshot, which was opened with the Syncer's prefix.
 	for change, err := range s.changes(s.snapshot.Range(nil, nil), live, s.compareAndRemember) {
 		if err != nil {
 			return nil, err
@@ -75,7 +77,8 @@ func (s *Syncer) noteRunningAPIServer(diff *Diff, key []byte) {
 	diff.addRunning(string(clipKey(prefix)))
 }
 
-// addToDiff counts one difference.
+// addToDiff counts one difference and its bytes. It also records the UID of an object that the running etcd lacks, so
+// that the dependents of that object can wait for it.
 func (s *Syncer) addToDiff(diff *Diff, change keyspace.Change) error {
 	controlPlane, relativeKey := s.splitKey(change.Key)
 	diff.Add(string(clipKey(controlPlane)), clipKey(relativeKey), change.Verdict)

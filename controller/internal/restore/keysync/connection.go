@@ -78,7 +78,7 @@ func (c *connection) retry(ctx context.Context, mayGiveUp func() bool, do func(e
 	}
 }
 
-// always is the argument mayGiveUp of retry for work that only reads.
+// always is the argument mayGiveUp of retry for a call that only reads from etcd.
 func always() bool {
 	return true
 }

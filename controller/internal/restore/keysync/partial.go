@@ -82,9 +82,8 @@ func (s *Syncer) findControlPlanes(kubernetesRoots []string) {
 }
 
 // inspect decides which keys the Syncer withholds or adjusts, and checks the result of the restore. For a resumed
-// restore, it reports no findings of those checks, because keys may have been written already.
-//
-// With an error, it returns the findings up to that error.
+// restore, it reports no findings of those checks, because keys may have been written already. If it fails, it returns
+// the findings so far together with the error.
 func (c *connection) inspect(ctx context.Context, s *Syncer) (selection.Findings, error) {
 	if s.snapshotRefusal != nil {
 		return selection.Findings{Refusal: s.snapshotRefusal}, nil
@@ -106,6 +105,7 @@ func (c *connection) inspect(ctx context.Context, s *Syncer) (selection.Findings
 		if err != nil {
 			return all, err
 		}
+		// Left has the keys that must not be written, and Values has the values that replace the snapshot's.
 		maps.Copy(s.withheldKeys, found.Left)
 		maps.Copy(s.adjustedValues, found.Values)
 		if c.request.Resumed {
@@ -129,7 +129,7 @@ func (s *Syncer) inspectControlPlane(ctx context.Context, prefix string) (select
 	keys := prefixSpan([]byte(prefix))
 	filter := cmp.Or(s.filter, selection.Whole(prefix))
 	writes := func(change keyspace.Change) bool { return !s.leavesUnchanged(change) }
-	return filter.Inspect(s.snapshot.Range(keys.from, keys.to), s.liveEntries(ctx, keys, nil), writes)
+	return filter.Inspect(s.snapshot.Range(keys.from, keys.to), s.liveEntries(ctx, keys), writes)
 }
 
 // InspectReplace checks the control planes of a snapshot that replaces all keys. roots are the first path segments that
@@ -145,7 +145,7 @@ func InspectReplace(
 		keys := prefixSpan([]byte(prefix))
 		live := noEntries
 		if space != nil {
-			live = s.liveEntries(ctx, keys, nil)
+			live = s.liveEntries(ctx, keys)
 		}
 
 		found, err := selection.InspectReplace(prefix, snapshot(ctx, keys.from, keys.to), live)
@@ -169,6 +169,7 @@ func (s *Syncer) mergeFindings(
 		where = "below " + printable(prefix) + ", "
 	}
 
+	// Displaced is a second, less urgent refusal. It applies if the user has accepted the risk of the first.
 	for _, refusal := range []*checkpoint.Refusal{found.Refusal, found.Displaced} {
 		if refusal == nil {
 			continue

@@ -59,10 +59,10 @@ type Request struct {
 	KeepRunning bool
 	// ScaledDown are the prefixes of the control planes that are scaled to zero. No other API server may be running.
 	ScaledDown []string
-	// Skip returns the prefixes, with both slashes, that a restore of all control planes leaves unchanged.
-	// It may be nil.
+	// Skip lists the prefixes, in the form /ROOT/, that a restore of all control planes leaves unchanged. It is called
+	// with the facts of the opened snapshot. The function may be nil.
 	Skip func(context.Context, artifact.Facts) ([]string, error)
-	// Resumed is true if an earlier attempt may have written keys, so the work must not give up.
+	// Resumed is true if an earlier attempt may have written keys. The restore must then not give up.
 	Resumed bool
 }
 
@@ -75,7 +75,8 @@ func (req Request) snapshotPrefix() string {
 type Preview struct {
 	Verified verifier.Verified
 	Facts    artifact.Facts
-	Scope    checkpoint.Scope
+	// Scope counts the changes. If the restore is refused, it also has the reason and the message.
+	Scope checkpoint.Scope
 	// Warnings are about the result of the restore.
 	Warnings []string
 	// Remainder is what an undelete does not bring back.
@@ -207,6 +208,7 @@ func (c *connection) compareAndCheck(ctx context.Context, opened *verifier.OpenS
 		if err != nil {
 			return err
 		}
+		// The Scope has a reason only if the restore is refused.
 		if preview.Scope.Reason != "" {
 			return fault.Terminalf(preview.Scope.Reason, "%s", preview.Scope.Message)
 		}

@@ -58,7 +58,8 @@ type limits struct {
 	inspectionRefusal *checkpoint.Refusal
 }
 
-// scopeOf summarizes a Diff for the checkpoint and the report, and checks it against the limits.
+// scopeOf summarizes a Diff for the checkpoint and the report, as a Scope: the numbers of deleted, created and updated
+// objects, by group. If the Diff exceeds the limits, the Scope also has the reason and message of the refusal.
 func scopeOf(diff *Diff, l limits) checkpoint.Scope {
 	scope := checkpoint.Scope{
 		Deleted:  diff.Vanish,
@@ -141,6 +142,7 @@ func (l limits) checkQuota(diff *Diff) *checkpoint.Refusal {
 		return nil
 	}
 
+	// This is the quota of which grownBytes is maxQuotaPercent, rounded up.
 	neededQuota := (grownBytes/maxQuotaPercent + 1) * 100
 	return refuse(backupsv1alpha1.ReasonQuotaTooSmall,
 		"the database has %d bytes and would grow to %d, more than %d%% of the quota that the members run with (%d). "+
@@ -153,6 +155,7 @@ func (l limits) checkQuota(diff *Diff) *checkpoint.Refusal {
 // checkSafeWhileRunning refuses writes that are too risky, or too many, for running controllers.
 func (l limits) checkSafeWhileRunning(diff *Diff) *checkpoint.Refusal {
 	for _, group := range diff.Groups() {
+		// An undelete may create critical resources, because its own checks find the cases that need a pause.
 		if !l.undelete && slices.Contains(criticalResources, group.Resource) {
 			return refuse(backupsv1alpha1.ReasonPauseNeeded,
 				"the restore writes %s (%d), and running controllers would act on their half-restored state. %s",

@@ -112,6 +112,7 @@ func (s *Syncer) changes(
 // leavesUnchanged reports whether the restore skips a difference, regardless of what the other keys hold.
 func (s *Syncer) leavesUnchanged(change keyspace.Change) bool {
 	controlPlane, relativeKey := s.splitKey(change.Key)
+	// OfServers is true for the runtime state of API servers, which is not data.
 	if s.isProtectedByResource(change, relativeKey) || keyspace.OfServers(relativeKey) {
 		return true
 	}
@@ -125,10 +126,10 @@ func (s *Syncer) leavesUnchanged(change keyspace.Change) bool {
 	return change.Verdict == keyspace.Vanishes && s.isNewPrefix(controlPlane)
 }
 
-// isProtectedByResource reports whether the treatment of a key's resource forbids the change.
-//
-// Two names are exempt, because such keys belong to other programs. Kubernetes stores its Events with leases, so they
-// never get here, and it stores its Nodes below minions/.
+// isProtectedByResource reports whether the treatment of a key's resource forbids the change. A LeftAlone resource is
+// never written, and a CreatedOnly resource is never updated or deleted. Keys below events/ and nodes/ are not
+// protected, because they belong to other programs. Kubernetes stores its Events with leases, so they never get here,
+// and it stores its Nodes below minions/.
 func (s *Syncer) isProtectedByResource(change keyspace.Change, relativeKey []byte) bool {
 	resource := keyspace.PlaceOf(clipKey(relativeKey)).Resource
 	switch resources.TreatmentOf(resource) {
@@ -190,13 +191,18 @@ func (s *Syncer) snapshotHasKeys(keys span) bool {
 	return false
 }
 
-// liveEntries yields the live keys of a span. It also passes each key to observe, unless that is nil.
-func (s *Syncer) liveEntries(
+// liveEntries yields the live keys of a span.
+func (s *Syncer) liveEntries(ctx context.Context, keys span) iter.Seq2[keyspace.Entry, error] {
+	return s.observedLiveEntries(ctx, keys, func(etcd.KeyValue) {})
+}
+
+// observedLiveEntries yields the live keys of a span, and first passes each key to observe.
+func (s *Syncer) observedLiveEntries(
 	ctx context.Context, keys span, observe func(etcd.KeyValue),
 ) iter.Seq2[keyspace.Entry, error] {
 	return func(yield func(keyspace.Entry, error) bool) {
 		for kv, err := range s.space.Range(ctx, keys.from, keys.to) {
-			if err == nil && observe != nil {
+			if err == nil {
 				observe(kv)
 			}
 
