@@ -9,6 +9,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
+// A root is the first path segment of a key, so the keys of one control plane have the prefix /ROOT/. A predecessor is
+// a deleted control plane in whose place another one was created.
+
 // blocker is a reason not to restore a control plane. A live restore of one control plane is refused for it, and a live
 // restore of all control planes skips the blocked ones.
 type blocker struct {

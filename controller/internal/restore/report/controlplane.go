@@ -31,6 +31,7 @@ const (
 
 // controlPlane is a control plane that uses the etcd now, or whose data are in the snapshot.
 type controlPlane struct {
+	// root is the first path segment of the control plane's keys. Kamaji calls it the schema.
 	root  string
 	state controlPlaneState
 	// current is nil if the control plane was deleted.

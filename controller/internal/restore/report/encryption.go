@@ -12,13 +12,13 @@ import (
 type Encryption struct {
 	// Unknown lists the keys that API servers lack.
 	Unknown Names
-	// Unchecked lists the keys of which it could not be determined whether API servers have them.
+	// Unchecked lists the keys that API servers may or may not have, because the check was not possible.
 	Unchecked Names
 }
 
-// AddTo adds the refusal or the warnings to a review. Unknown keys are only a warning if the user has allowed them, or
-// if the review already has a refusal.
-func (e Encryption) AddTo(review *checkpoint.Review, allowed bool) {
+// AddTo adds the refusal or the warnings to a review. Unknown keys are only a warning if the user has set
+// allowUnknownKeys, or if the review already has a refusal.
+func (e Encryption) AddTo(review *checkpoint.Review, allowUnknownKeys bool) {
 	warnAbout(review, e.Unchecked,
 		"the snapshot is encrypted with %s. Make sure that the API server's EncryptionConfiguration has each key, "+
 			"because this could not be checked")
@@ -32,7 +32,7 @@ func (e Encryption) AddTo(review *checkpoint.Review, allowed bool) {
 		text.Form(e.Unknown.Count, "an encryption key", "encryption keys"),
 		e.Unknown.Join(maxMessageNames),
 		text.Form(e.Unknown.Count, "that key", "those keys"))
-	if allowed || review.Refusal != nil {
+	if allowUnknownKeys || review.Refusal != nil {
 		review.Warnings = append(review.Warnings, problem)
 		return
 	}

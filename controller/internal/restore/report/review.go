@@ -50,6 +50,7 @@ func (s Survey) Refusal() *checkpoint.Refusal {
 // That is not the case in a disaster recovery, where all control planes are new and are meant to get the old data. Nor
 // is it the case with RequireUnmodified, because such a restore leaves the data as they are.
 func (s Survey) replaceRewindsHistory() bool {
+	// SameLineage is true if the running cluster continues the history of the Backup.
 	return s.cp.Origin.SameLineage && !s.cp.RequireUnmodified
 }
 
@@ -131,6 +132,7 @@ func (s Survey) reviewNodes(review *checkpoint.Review, facts artifact.Facts) {
 		return
 	}
 
+	// A Node vanishes if only the running etcd has it, and appears if only the snapshot has it.
 	removed := s.nodeNames(facts.Difference.Vanish.Nodes)
 	review.RemovedNodes = checkpoint.Names(removed)
 	warnAbout(review, removed, "the restore removes "+text.Count(removed.Count, "Node")+

@@ -55,6 +55,7 @@ func ScopeOf(cp *checkpoint.Checkpoint) *Scope {
 		Scope:        compared,
 		Incomplete:   cp.LeavesRemainder(),
 		Suggestions:  cp.Suggestions(),
+		// The added second keeps the estimate from being rounded down to zero.
 		WriteSeconds: 1 + objects/objectsPerSecond + compared.Bytes/bytesPerSecond,
 	}
 }

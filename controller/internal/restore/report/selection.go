@@ -26,6 +26,7 @@ func (s Survey) checkUnfinishedOperations() *checkpoint.Refusal {
 		if !isHalfRestored && !s.isStoppedByOtherJob(plane) {
 			continue
 		}
+		// A part is a selection, encoded as the options of a restore. It is empty for a whole control plane.
 		unfinishedPart := kamaji.HalfRestoredPart(annotation)
 		if unfinishedPart == s.cp.Part() {
 			continue
@@ -46,6 +47,7 @@ func (s Survey) checkUnfinishedOperations() *checkpoint.Refusal {
 
 // isStoppedByOtherJob reports whether another job has scaled a control plane to zero, and it is still at zero.
 func (s Survey) isStoppedByOtherJob(plane controlPlane) bool {
+	// This annotation has the UID of the job that has scaled the control plane to zero.
 	jobUID := plane.current.Annotations[backupsv1alpha1.AnnotationAsleepFor]
 	isOtherJob := jobUID != "" && jobUID != string(s.cp.Job.UID)
 	return isOtherJob && plane.replicas() == 0

@@ -16,6 +16,8 @@ const defaultRoot = "registry"
 
 // Survey matches the prefixes in a snapshot with the control planes that exist now.
 type Survey struct {
+	// cp has the job's options and what the Backup says about its origin. findings lists the roots in the snapshot,
+	// which are the first path segments of its keys.
 	cp       *checkpoint.Checkpoint
 	findings *checkpoint.Findings
 	// dataStores are the names of the DataStores on the etcd.
@@ -28,7 +30,9 @@ type Survey struct {
 	fromPrefixUser string
 }
 
-// ReadSurvey reads the DataStores and the TenantControlPlanes, and returns the Survey of a restore.
+// ReadSurvey reads the DataStores on the etcd and the TenantControlPlanes of all DataStores, and matches them with the
+// prefixes in a restore's snapshot. It reads no TenantControlPlanes if Kamaji neither uses the etcd nor did so at the
+// backup.
 func ReadSurvey(
 	ctx context.Context, finder *kamaji.Finder, cp *checkpoint.Checkpoint, findings *checkpoint.Findings,
 ) (Survey, error) {
@@ -168,6 +172,7 @@ func (s Survey) controlPlaneRoots() []string {
 	// On an etcd with a DataStore, a root with Kubernetes objects counts even if the Backup does not list it.
 	if len(s.dataStores) > 0 {
 		for _, root := range s.findings.Roots {
+			// OtherRoots are the roots that hold the keys of other programs.
 			hasKubernetesObjects := !slices.Contains(s.findings.OtherRoots, root)
 			if hasKubernetesObjects && root != defaultRoot {
 				roots = append(roots, root)

@@ -60,6 +60,7 @@ func (r *Report) shortenLists() {
 		// The summary is copied, because the caller of Data shares it.
 		restart := *r.APIServerRestart
 		restart.Failed.Names = firstItems(restart.Failed.Names, maxTextNames)
+		// The text form shows only the number of the pending Pods.
 		restart.Pending.Names = nil
 		restart.Errors = firstItems(restart.Errors, maxTextNames)
 		r.APIServerRestart = &restart
