@@ -75,6 +75,7 @@ func findBuiltInTypes() map[string]resourceType {
 		// A test compares each of these guessed plurals with what a real API server serves.
 		plural, singular := meta.UnsafeGuessKindToResource(gvk)
 		resource := plural.Resource
+		// A resource without a short name repeats its plural in that place.
 		types[resource] = resourceType{
 			names:  []string{resource, singular.Resource, cmp.Or(shortNames[resource], resource)},
 			groups: append(types[resource].groups, gvk.Group),
