@@ -143,6 +143,7 @@ func (a *approval) review(ctx context.Context, ref kinds.Ref) (*opsv1alpha1.Etcd
 	if err != nil {
 		return nil, err
 	}
+	// AwaitsWord reports whether the request is waiting for approval.
 	if !request.AwaitsWord() || request.Status.Phase.Terminal() {
 		a.say("%s is not waiting for approval.\n", ref)
 		return request, nil
@@ -184,7 +185,7 @@ func (a *approval) awaitAll(ctx context.Context, requests []*opsv1alpha1.EtcdOps
 }
 
 // readProposal reads a request. If the request needs approval, it waits until the controller has said what the request
-// would do.
+// would do. For a quorum recovery, it also waits until the controller has read the members' volumes.
 func (a *approval) readProposal(ctx context.Context, ref kinds.Ref) (*opsv1alpha1.EtcdOpsRequest, error) {
 	object, err := a.get(ctx, ref)
 	if err != nil {
@@ -262,6 +263,7 @@ func recreatesCluster(r *opsv1alpha1.EtcdOpsRequest) bool {
 // confirmRequest gets the user's confirmation for a request that cannot be undone. Other requests need none.
 func (a *approval) confirmRequest(ctx context.Context, request *opsv1alpha1.EtcdOpsRequest) error {
 	if request.Spec.Type == opsv1alpha1.RecoverFromQuorumLoss {
+		// The proposal in the request's status names the most up-to-date member.
 		return a.confirmSurvivor(ctx, legacy.Proposal(request.Status).Member)
 	}
 	if a.member != "" {

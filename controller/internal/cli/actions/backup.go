@@ -49,7 +49,7 @@ With --wait, the name is printed once the Backup exists, and the exit code is 3 
 		},
 	}
 
-	opts.addCreateFlags(cmd, kinds.BackupJob, false)
+	opts.addCreateFlags(cmd, kinds.BackupJob, returnAtOnce)
 	env.AddTargetFlags(cmd, &target)
 	cmd.Flags().StringVar(&class, "class", "", "The `name` of the BackupClass")
 	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("class", env.CompleteNames(&backupsv1alpha1.BackupClassList{})))

@@ -6,9 +6,13 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
+
+// In this file, findings is the report of the dry run. A restore is delegated if it is for a Kubernetes application,
+// because the controller passes it on to a job of the application's etcd.
 
 // printConsequences tells the user what the restore will change and destroy. It writes to stderr, like the prompt that
 // follows. findings may be nil.
@@ -97,7 +101,7 @@ func (r *restoration) describeDowntime(findings *report.Report) string {
 
 	if isLiveRestore(findings) {
 		pauseDeclined := r.jobOptions[restoreflags.PauseControlPlane] == false
-		prefixOfNoControlPlane := findings.Scope.ControlPlane == "" && findings.Scope.Prefix != "/"
+		prefixOfNoControlPlane := findings.Scope.ControlPlane == "" && findings.Scope.Prefix != checkpoint.RootPrefix
 		if pauseDeclined || prefixOfNoControlPlane {
 			return " No client is stopped."
 		}

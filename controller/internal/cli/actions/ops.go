@@ -129,7 +129,7 @@ func requestCommand(env *command.Env, requestType opsv1alpha1.Type, cmd *cobra.C
 		return s.startRequest(cmd.Context(), cmd.Name(), spec)
 	}
 
-	opts.addCreateFlags(cmd, kinds.Request, true)
+	opts.addCreateFlags(cmd, kinds.Request, waitForEnd)
 	values.addTo(env, cmd)
 	return cmd
 }

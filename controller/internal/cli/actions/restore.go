@@ -88,7 +88,7 @@ func restoreCommand(env *command.Env) *cobra.Command {
 		},
 	}
 
-	opts.addCreateFlags(cmd, kinds.RestoreJob, true)
+	opts.addCreateFlags(cmd, kinds.RestoreJob, waitForEnd)
 	restoreflags.Add(cmd.Flags())
 	env.AddTargetFlags(cmd, &r.application)
 	cmd.Flags().BoolVarP(&r.yes, "yes", "y", false, "Do not ask for the cluster's name")

@@ -48,6 +48,12 @@ func (o *options) addWaitFlags(cmd *cobra.Command) {
 		"Stop waiting after this `duration`. The operation continues (default: no limit)")
 }
 
+// These are the two defaults of the flag --wait, for addCreateFlags.
+const (
+	waitForEnd   = true
+	returnAtOnce = false
+)
+
 // addCreateFlags adds the flags of a command that creates an operation.
 func (o *options) addCreateFlags(cmd *cobra.Command, kind *kinds.Kind, waitByDefault bool) {
 	o.addWaitFlags(cmd)
@@ -184,17 +190,18 @@ func (s *session) prepareForOutput(o client.Object) error {
 	return err
 }
 
-// confirm asks the user to type the value want. The prompt describes that value as what, such as "the cluster's name".
-func (s *session) confirm(ctx context.Context, what, want string) error {
-	err := s.Confirm(ctx, fmt.Sprintf("Type %s (%s) to continue: ", what, want), want)
+// confirm asks the user to type the expected answer. description says what that answer is, such as "the cluster's
+// name".
+func (s *session) confirm(ctx context.Context, description, expected string) error {
+	err := s.Confirm(ctx, fmt.Sprintf("Type %s (%s) to continue: ", description, expected), expected)
 	if !errors.Is(err, terminal.ErrNotConfirmed) {
 		return err
 	}
 	if s.Interactive {
-		return fmt.Errorf("%w: the answer was not %s. Nothing was changed", err, want)
+		return fmt.Errorf("%w: the answer was not %s. Nothing was changed", err, expected)
 	}
 	return fmt.Errorf("%w: stdin is not a terminal, and did not contain %s. Nothing was changed. In scripts, use --yes",
-		err, want)
+		err, expected)
 }
 
 // explainer returns an Explainer for the objects in the session's namespace.

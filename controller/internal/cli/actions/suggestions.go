@@ -100,9 +100,10 @@ func (s *session) printSteps(title string, steps []hint.Step) {
 	}
 }
 
-// suggestedArgs returns the plugin's arguments that run a suggestion. reportedBackup is the Backup that the dry run's
-// report names. It is empty if a Kubernetes application has no name for that Backup of its etcd. The result is nil if
-// the suggestion needs that name, or if flags cannot express its options.
+// suggestedArgs returns the plugin's arguments that run a suggestion. reportedBackup is the Backup in the dry run's
+// report. For a Kubernetes application, reportedBackup may be empty, because the application need not have a name for
+// the Backup of its etcd. The result is nil if the suggestion needs that missing name, or if flags cannot express its
+// options.
 func (r *restoration) suggestedArgs(
 	suggestion checkpoint.Suggestion, reportedBackup string, when suggestionTime,
 ) []string {

@@ -19,6 +19,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 )
 
+// The target is the time or revision in the change log that a restore goes back to. Its base is the Backup to which the
+// change log is applied. A lineage is one continuous history of an etcd. A restore is delegated if it is for a
+// Kubernetes application, and findings is the report of the dry run.
+
 // resolveTarget parses --to or --to-revision, and returns the zero target if neither is set. It replaces a relative
 // time in options with an absolute time, so that the dry run and the restore get the same target.
 func resolveTarget(options restoreflags.Options, now time.Time) (changelog.Target, error) {
@@ -58,8 +62,8 @@ func parseRevisionTarget(text string) (changelog.Target, error) {
 	return changelog.Target{Revision: revision}, nil
 }
 
-// chooseBackup sets r.backup if the user has named no Backup. For an etcd and a target, it takes the base: the Backup
-// from which the change log reaches the target.
+// chooseBackup sets r.backup if the user has named no Backup. For a Kubernetes application, and for an undelete without
+// a target, it takes the newest Backup. Otherwise it takes the base from which the change log reaches the target.
 func (r *restoration) chooseBackup(ctx context.Context) error {
 	application, err := r.application.Find(ctx, r.client, r.namespace)
 	if err != nil {
@@ -87,7 +91,7 @@ func (r *restoration) chooseBackup(ctx context.Context) error {
 		return err
 	}
 
-	if id, earlier := set.Lineage(r.backup); earlier {
+	if id, ofOtherLineage := set.Lineage(r.backup); ofOtherLineage {
 		r.Notef("%s the target is in lineage %s, and not in that of the running cluster.\n",
 			terminal.Yellow("Note:"), lineage.Short(id))
 	}
@@ -134,7 +138,8 @@ func (r *restoration) describeTarget() string {
 }
 
 // pinTarget replaces the target "latest", or the search for a deletion, with the revision and Backup that the dry run
-// has found. The restore then does exactly what the user has confirmed. findings may be nil.
+// has found. The restore then does exactly what the user has confirmed. It also tells the job if the undelete covers
+// only a part of the deletion. findings may be nil.
 func (r *restoration) pinTarget(ctx context.Context, findings *report.Report) error {
 	targetCanMove := r.target.Latest || r.undeletes()
 	if findings == nil || !targetCanMove {
@@ -185,6 +190,7 @@ func (r *restoration) chooseControlPlane(ctx context.Context) error {
 	if r.delegated() || r.namesControlPlaneOrPrefix() {
 		return nil
 	}
+	// The method Replace always restores the whole etcd.
 	if method, _ := r.jobOptions[restoreflags.Method].(string); strings.EqualFold(method, "Replace") {
 		return nil
 	}

@@ -56,7 +56,7 @@ func undeleteCommand(env *command.Env) *cobra.Command {
 		},
 	}
 
-	opts.addCreateFlags(cmd, kinds.RestoreJob, true)
+	opts.addCreateFlags(cmd, kinds.RestoreJob, waitForEnd)
 	env.AddTargetFlags(cmd, &r.application)
 	flags := cmd.Flags()
 	addUndeleteOptionFlags(flags)
@@ -109,7 +109,8 @@ func parseDeletedObject(args []string, namespace string) (string, error) {
 	return strings.Join(parts, "/"), nil
 }
 
-// runUndelete runs the restore. backupName is the value of --backup, and may be empty.
+// runUndelete runs the restore. backupName is the value of --backup, and may be empty. It refuses that flag for a
+// Kubernetes application.
 func (r *restoration) runUndelete(ctx context.Context, backupName string) error {
 	backup := kinds.Ref{Kind: kinds.Backup, Name: backupName}
 	if backupName != "" {
@@ -125,10 +126,11 @@ func (r *restoration) runUndelete(ctx context.Context, backupName string) error 
 
 func (r *restoration) undeletes() bool { return r.jobOptions[restoreflags.Undelete] != nil }
 
-// chooseNewest selects the newest Backup of the running cluster's lineage. The search for a deletion starts there.
+// chooseNewest selects the newest Backup of the running cluster's lineage, which is the history that this cluster
+// continues. The search for a deletion starts at that Backup.
 func (r *restoration) chooseNewest(set *bases.Set) error {
 	for _, backup := range slices.Backward(set.Backups) {
-		if _, earlier := set.Lineage(backup); !earlier {
+		if _, ofOtherLineage := set.Lineage(backup); !ofOtherLineage {
 			r.backup = backup
 			return nil
 		}
