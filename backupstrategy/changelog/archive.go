@@ -86,7 +86,9 @@ func listingAfter(archive Archive, name string) Archive {
 }
 
 // replacedSegmentDeleter returns the function with which a merge permanently deletes segments. If the bucket keeps no
-// versions, a plain deletion is enough. The object named justWritten shows whether the bucket keeps versions. It is
+// versions, a plain deletion is enough. In all other cases, and when in doubt, the function is deleteWithoutHiding.
+//
+// justWritten names the segment that the merge has stored, which shows whether the bucket keeps versions now. It is
 // empty if the merge has written nothing.
 func replacedSegmentDeleter(
 	ctx context.Context, dir Directory, justWritten string,
@@ -169,8 +171,8 @@ func (d bucketDirectory) Delete(ctx context.Context, name string) error {
 	return err
 }
 
-// deleteWithoutHiding is like Delete. But if the bucket refuses to delete the object's version, it leaves the object
-// visible, and returns errVersionKept.
+// deleteWithoutHiding is like Delete, except when the bucket refuses to delete the object's version. Delete then hides
+// the object behind a delete marker. deleteWithoutHiding leaves the object visible, and returns errVersionKept.
 func (d bucketDirectory) deleteWithoutHiding(ctx context.Context, name string) error {
 	locker, ok := d.bucket.(store.Locker)
 	if !ok {

@@ -32,7 +32,7 @@ var (
 	baseStem = regexp.MustCompile(`^bases/[0-9a-f]{16}-[0-9a-f]{8}-([0-9a-f]{16})-([0-9]{19})$`)
 )
 
-// Base is the record that binds a snapshot to a log.
+// Base is the record that binds a snapshot to a log. It says that the log's revisions can be applied to the snapshot.
 type Base struct {
 	Identity
 	// Snapshot is the last part of the snapshot's key. It distinguishes Backups of an idle etcd, which can have the
@@ -128,6 +128,7 @@ func FindBase(ctx context.Context, a Archive, keys Keys, namespace, checksum str
 // storedBase is a base record together with the object that it was read from.
 type storedBase struct {
 	Base
+	// object has the record's name and content. The type Segment stands for any object in a Directory.
 	object Segment
 }
 
@@ -145,7 +146,8 @@ func FetchBase(ctx context.Context, a Archive, keys Keys, namespace, checksum st
 }
 
 // findBases returns the verified base records for a checksum. It returns at least one record, or an error. A damaged
-// record or an unknown key is an error only if no other record can be used.
+// record or an unknown key is an error only if no other record can be used. A name with a wrong signature is forged,
+// and is ignored.
 func findBases(ctx context.Context, archive Archive, keys Keys, namespace, checksum string) ([]storedBase, error) {
 	prefix, ok := checksumPrefix(checksum)
 	if !ok {

@@ -13,8 +13,9 @@ const (
 	// builderFrameBytes is the size of a segment's first frames. It is small, because a process holds a Builder for
 	// each of its logs.
 	builderFrameBytes = 16 << 10
-	// maxClockStep is the largest step back of the clock for which the log's times stand still until the clock has
-	// caught up. After a larger step, the times before it count as wrong, and the new times are recorded as they are.
+	// maxClockStep limits how far the clock may step back while the log keeps its times in order. After a step up to
+	// this size, the log's times stand still until the clock has caught up. After a larger step, the earlier times
+	// count as wrong, and the new times are recorded as they are.
 	maxClockStep = time.Hour
 )
 
@@ -22,7 +23,8 @@ const (
 // garbage collector.
 var recordBuffers = sync.Pool{New: func() any { return new([builderFrameBytes]byte) }}
 
-// Builder collects the revisions that follow a head into one segment. It is not safe for concurrent use.
+// Builder collects the revisions that follow a head into one segment. The head says how far the log has been written.
+// A Builder is not safe for concurrent use.
 type Builder struct {
 	// start is the head before the segment, and next is the head after what has been added so far.
 	start Head
@@ -87,8 +89,8 @@ func isInvalidEvent(e Event) bool {
 	return len(e.Key) == 0 || hasNegativeNumber
 }
 
-// Progress records that etcd has reached a revision, and that everything that happened by a time has been added.
-// A zero time is ignored.
+// Progress records that etcd has reached a revision. It also records that the log is complete up to the time in the
+// argument through, unless that time is zero.
 func (b *Builder) Progress(revision int64, through time.Time) {
 	b.next.Revision = max(b.next.Revision, revision)
 

@@ -10,11 +10,11 @@ import (
 type visitFunc func(revision Revision, record []byte, chainAfter Chain) (bool, error)
 
 // cursor moves through the segments of one log. Segments may overlap, so it skips the revisions that it has already
-// passed. It verifies that each segment continues the chain.
+// passed. It verifies that each segment continues the chain, which is the running hash over the log's revisions.
 type cursor struct {
 	archive Archive
 	id      Identity
-	// head is nil if the log's head is lost.
+	// head is the end of the log as its writer has recorded it. It is nil if that record is lost.
 	head *Head
 	// visit is called for each recorded revision after the position.
 	visit visitFunc
@@ -73,6 +73,7 @@ func (c *cursor) consume(ctx context.Context, name signedName, header segmentHea
 			continue
 		}
 
+		// The revisions between the position and this record had nothing to record.
 		if err := c.advance(name, lastDecoded-1, chainBefore); err != nil {
 			return err
 		}
@@ -90,9 +91,9 @@ func (c *cursor) consume(ctx context.Context, name signedName, header segmentHea
 	return ctx.Err()
 }
 
-// decodeNext decodes the next record into c.revision, and checks that its number is above after and not above last.
+// decodeNext decodes the next record into c.revision, and checks that the revision is in order and within the segment.
 // It returns the record, or nil at the end of the segment.
-func (c *cursor) decodeNext(after, last int64) ([]byte, error) {
+func (c *cursor) decodeNext(previousRevision, segmentEnd int64) ([]byte, error) {
 	record, err := c.body.next()
 	if err != nil {
 		return nil, err
@@ -104,7 +105,7 @@ func (c *cursor) decodeNext(after, last int64) ([]byte, error) {
 	if err := decodeRecord(record, &c.revision); err != nil {
 		return nil, err
 	}
-	if c.revision.Number <= after || c.revision.Number > last {
+	if c.revision.Number <= previousRevision || c.revision.Number > segmentEnd {
 		return nil, errMalformed
 	}
 	return record, nil
@@ -123,8 +124,8 @@ func (c *cursor) finishSegment(name signedName, header segmentHeader, chain Chai
 }
 
 // advance moves the cursor to a revision, over revisions that had nothing to record. Such revisions do not change the
-// chain. The value that the named segment has there must therefore equal the cursor's value, and also the head's value
-// if the head is among these revisions.
+// chain. The argument chain, which comes from the named segment, must therefore equal the cursor's chain. It must also
+// equal the head's chain if the move passes the head's last stored revision.
 func (c *cursor) advance(name signedName, to int64, chain Chain) error {
 	if c.chainKnown && chain != c.chain {
 		return damaged("%s does not continue the segments before it: their histories differ up to revision %d",

@@ -17,7 +17,9 @@ const (
 	FilterByValue
 )
 
-// Ignored reports whether a key is named like runtime state of a control plane. The key includes its prefix.
+// Ignored reports whether a key is named like runtime state of a control plane: a Lease, the address of an API server,
+// or another key that keyspace.OfServers knows. The key includes its prefix. Omits decides whether a change of such a
+// key is really left out.
 func Ignored(key []byte) bool {
 	// Only two forms of keys can match: /PREFIX/PATH, and a name without any slash, such as compact_rev_key.
 	rest, startsWithSlash := bytes.CutPrefix(key, []byte("/"))
@@ -52,7 +54,8 @@ func isCompactionKey(key []byte) bool {
 }
 
 // Filter returns the event that a log records for a change, or false if the log records nothing. Leased keys are not
-// restored, so a put with a lease is recorded as a deletion, unless it creates the key.
+// restored, so a put with a lease is recorded as a deletion. If such a put creates the key, there is nothing to delete,
+// and nothing is recorded.
 func (v FilterVersion) Filter(e Event, leased bool) (Event, bool) {
 	if v.Omits(e.Key, e.Value) {
 		return Event{}, false

@@ -16,7 +16,8 @@ type Hole struct {
 	Since time.Time `json:"since,omitzero"`
 }
 
-// Holes returns the holes between a revision and the head, in order. It downloads only the segment before each hole.
+// Holes returns the holes between a revision and the head, which is the recorded end of the log. The holes are in
+// order. Holes downloads only the segment before each hole.
 func Holes(ctx context.Context, a Archive, keys Keys, head Head, after int64) ([]Hole, error) {
 	var previous []Hole
 	for listing := 1; ; listing++ {
@@ -76,7 +77,8 @@ func listHoles(
 func setHoleTimes(ctx context.Context, archive Archive, id Identity, holes []Hole, segmentsBefore []signedName) {
 	loader := cursor{archive: archive, id: id}
 	for i, name := range segmentsBefore {
-		if name.full == "" {
+		hasSegmentBefore := name.full != ""
+		if !hasSegmentBefore {
 			continue
 		}
 		header, _, err := loader.load(ctx, name)

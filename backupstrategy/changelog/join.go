@@ -5,8 +5,8 @@ import (
 	"errors"
 )
 
-// Join returns one segment with the revisions of several segments. These must be in the order of Segments. They may
-// overlap, but must leave no hole. A single segment is returned as it is.
+// Join returns one segment with the revisions of several segments. The segments must be in the order in which Segments
+// yields them. They may overlap, but no revision may be missing between them. A single segment is returned as it is.
 //
 // Join writes nothing, and needs about three times the size of the segments in memory.
 func Join(ctx context.Context, a Archive, s *Signer, keys Keys, id Identity, segments []SegmentInfo) (Segment, error) {
@@ -35,7 +35,7 @@ func Join(ctx context.Context, a Archive, s *Signer, keys Keys, id Identity, seg
 	return joinRun(ctx, a, s, noHead, groupIntoParts(names))
 }
 
-// joinRun returns a new signed segment with the revisions of a run.
+// joinRun returns a new signed segment with the revisions of a run, which is a sequence of neighbouring segments.
 func joinRun(ctx context.Context, archive Archive, signer *Signer, head Head, run []part) (Segment, error) {
 	body := &bodyWriter{frameBytes: maxFrameBytes}
 	addRecord := func(_ Revision, record []byte, _ Chain) (bool, error) {

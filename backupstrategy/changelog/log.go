@@ -27,9 +27,9 @@ func Open(ctx context.Context, a Archive, keys Keys, namespace, checksum string)
 	return Log{Archive: a, Keys: keys, Namespace: namespace, Base: base}, nil
 }
 
-// Read calls each for the revisions between the base and a target. See the function Read for details.
-func (l Log) Read(ctx context.Context, target Target, each func(Revision) error) (Point, error) {
-	return Read(ctx, l.Archive, l.Keys, l.Namespace, l.Base, l.Head, target, each)
+// Read calls onRevision for the revisions between the base and a target. See the function Read for details.
+func (l Log) Read(ctx context.Context, target Target, onRevision func(Revision) error) (Point, error) {
+	return Read(ctx, l.Archive, l.Keys, l.Namespace, l.Base, l.Head, target, onRevision)
 }
 
 // End returns the revision and the time at which the log ends. See the function End for details.

@@ -32,7 +32,8 @@ func (p part) follows(previous part) bool { return p.from <= previous.to+1 }
 // It takes all steps of a Merger from the beginning of the log, with one request at a time. Damage is reported after
 // the other runs have been merged. It stops without an error at a segment that the bucket would only hide.
 func Merge(ctx context.Context, d Directory, s *Signer, keys Keys, h Head) (removed int, err error) {
-	merger := NewMerger(2*FullBytes, 1)
+	const oneRequestAtATime = 1
+	merger := NewMerger(2*FullBytes, oneRequestAtATime)
 	progress := Progress{More: true}
 	var firstDamage error
 
@@ -119,7 +120,8 @@ func firstRunLength(parts []part) int {
 	return length
 }
 
-// replacedSegments returns the segments that are deleted when a run is merged. The part in a run of one part stays.
+// replacedSegments returns the segments that are deleted when a run is merged: the parts, and the segments that they
+// contain. A run with a single part is not rewritten, so that part stays.
 func replacedSegments(run []part) []segmentName {
 	var replaced []segmentName
 	for _, member := range run {
@@ -134,7 +136,8 @@ func replacedSegments(run []part) []segmentName {
 func hasReplacedSegments(run []part) bool { return len(replacedSegments(run)) > 0 }
 
 // firstUnsettledRevision returns the revision at which the next step must begin to list. That is where the small parts
-// at the end begin, because they may still be merged with later segments.
+// at the end begin, because they may still be merged with later segments. moreFollow means that the log has segments
+// after the given parts.
 func firstUnsettledRevision(parts []part, moreFollow bool) int64 {
 	last := parts[len(parts)-1]
 	if !last.isSmall() {

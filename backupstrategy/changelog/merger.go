@@ -27,7 +27,8 @@ const (
 )
 
 // Merger replaces runs of small segments with larger segments, and deletes the segments that another segment contains.
-// It works in bounded steps, and serves any number of logs at once.
+// It works in bounded steps, and serves any number of logs at once. A part is a segment that no other segment contains,
+// and a run is a sequence of neighbouring parts that become one segment.
 //
 // A segment is deleted only after a segment that contains it has been read back from the store and verified. A step
 // can therefore be interrupted at any request, and can run beside readers, writers, pruning and another Merger.
@@ -100,7 +101,8 @@ func (m *Merger) Step(ctx context.Context, d Directory, s *Signer, keys Keys, h 
 	return p, err
 }
 
-// mergeNextRun merges the first run after progress.From that has segments to replace, and updates the progress.
+// mergeNextRun merges the first run after progress.From that has segments to replace, and updates the progress. It
+// lists the segments, stores and verifies the merged segment, and then deletes the segments that are replaced.
 func (m *Merger) mergeNextRun(
 	ctx context.Context, dir Directory, signer *Signer, keys Keys, head Head, progress *Progress,
 ) error {
@@ -181,10 +183,11 @@ func listNextParts(
 	if progress.From > head.Stored {
 		return nil, false, nil
 	}
-	limit := max(maxStepSegments>>progress.timeouts, minStepSegments)
+	halvedForEachTimeout := maxStepSegments >> progress.timeouts
+	limit := max(halvedForEachTimeout, minStepSegments)
 
-	// The head says that there are segments. A store that lists none may have misunderstood where to begin, so the log
-	// is then listed again from its beginning.
+	// According to the head, there are segments from progress.From on. A store that lists none may have misunderstood
+	// where to begin, so the log is then listed again from its beginning, which is revision 0.
 	listingStarts := []int64{progress.From}
 	if progress.From != 0 {
 		listingStarts = append(listingStarts, 0)
@@ -223,8 +226,9 @@ func (m *Merger) storeAndVerify(
 	// A step reserves at most half of the memory, so that a single large segment need not wait for all other steps.
 	var reserved int64
 	for _, member := range run {
-		reserved = min(reserved+member.size, m.memoryBytes/2)
+		reserved += member.size
 	}
+	reserved = min(reserved, m.memoryBytes/2)
 	if err := m.memory.Acquire(ctx, reserved); err != nil {
 		return segmentName{}, fmt.Errorf("wait for the memory to merge: %w", err)
 	}

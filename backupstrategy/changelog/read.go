@@ -19,20 +19,20 @@ const (
 	baseLookBack = 1 << 16
 )
 
-// Read calls each for the recorded revisions between a base and a target, in order, and returns the point that it
-// reached. A revision's events are valid only during the call. After an error, the caller must discard what it has
-// received. The argument each may be nil.
+// Read calls onRevision for the recorded revisions between a base snapshot and a target, in order, and returns the
+// point that it reached. A revision's events are valid only during the call. After an error, the caller must discard
+// what it has received. onRevision may be nil.
 //
 // The base must come from FindBase. The namespace is the namespace in which the log was written, and must not come from
-// a field that a tenant can write. The head is the head of the base's log, or nil if the head is lost.
+// a field that a tenant can write. The head is the end of the log as its writer has recorded it, or nil if it is lost.
 //
 // If the target is out of range, or the log is damaged before the target, the error is a *RangeError. Damage after the
 // target does not matter.
 func Read(
 	ctx context.Context, a Archive, keys Keys, namespace string, base Base, head *Head, t Target,
-	each func(Revision) error,
+	onRevision func(Revision) error,
 ) (Point, error) {
-	return newReader(a, keys, base, head, t, each).read(ctx, namespace)
+	return newReader(a, keys, base, head, t, onRevision).read(ctx, namespace)
 }
 
 // End returns the revision and the time that Read would reach with the target Latest. It downloads only the last
@@ -77,7 +77,8 @@ type reader struct {
 	obstacles obstacles
 }
 
-// obstacles describes why the last listing did not lead further than the cursor's position.
+// obstacles describes why the last listing did not lead further than the cursor's position. A segment is genuine if a
+// trusted key has signed its name.
 type obstacles struct {
 	// segmentErr is the error from reading a genuine segment that covers the next revision.
 	segmentErr error
@@ -94,6 +95,7 @@ func newReader(
 ) *reader {
 	stopRevision := cmp.Or(target.Revision, math.MaxInt64)
 	if target.Pinned != nil {
+		// A pinned target is the result of an earlier Read. Recorded is the last revision that this Read delivered.
 		stopRevision = target.Pinned.Recorded
 	}
 
@@ -161,7 +163,8 @@ func (r *reader) deliver(revision Revision, _ []byte, chainAfter Chain) (bool, e
 	targetTime := r.target.Time
 	if !targetTime.IsZero() && revision.Received.After(targetTime) {
 		// The result is uncertain if this revision was received late, and may have happened by the target's time.
-		r.point.Uncertain = !revision.NotBefore.IsZero() && !revision.NotBefore.After(targetTime)
+		receivedLate := !revision.NotBefore.IsZero()
+		r.point.Uncertain = receivedLate && !revision.NotBefore.After(targetTime)
 		return false, nil
 	}
 
@@ -225,6 +228,7 @@ func (r *reader) readToTarget(ctx context.Context) error {
 // log. It reports whether it has arrived at the target. Such a listing can miss a segment that begins even earlier, so
 // it never proves that revisions are missing.
 func (r *reader) readWithShortListings(ctx context.Context) (arrived bool, err error) {
+	// Only the head says where the log starts and ends, which the steps below need to know.
 	if !canSkipNames(r.archive) || r.head == nil {
 		return false, nil
 	}

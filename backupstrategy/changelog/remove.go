@@ -10,6 +10,9 @@ import (
 // that deleting the segments up to it deletes all segments.
 const noBase int64 = math.MaxInt64
 
+// ignoreNoRecords is the ignoredPrefix with which oldestBaseRevision counts all base records.
+const ignoreNoRecords = ""
+
 // Use says whether a log may get bases that are not recorded yet.
 type Use struct {
 	// Open means that the log is still written, so future snapshots need the segments at its end.
@@ -22,8 +25,10 @@ type Use struct {
 // RemoveBase deletes the base record of a snapshot that has been deleted, and the segments that no other base needs.
 // The record is deleted after the segments, so that a repeated call finishes an interrupted call. A snapshot without a
 // record is not an error.
+//
+// useOf reports whether the log with an ID may get further bases, for which segments must be kept.
 func RemoveBase(
-	ctx context.Context, d Directory, keys Keys, namespace, snapshot, checksum string, use func(logID string) Use,
+	ctx context.Context, d Directory, keys Keys, namespace, snapshot, checksum string, useOf func(logID string) Use,
 ) error {
 	prefix, ok := snapshotPrefix(namespace, snapshot, checksum)
 	if !ok {
@@ -39,7 +44,7 @@ func RemoveBase(
 			continue
 		}
 
-		if err := pruneSegments(ctx, d, keys, base, prefix, use(base.logID)); err != nil {
+		if err := pruneSegments(ctx, d, keys, base, prefix, useOf(base.logID)); err != nil {
 			return err
 		}
 		if err := d.Delete(ctx, name.full); err != nil {
@@ -47,7 +52,7 @@ func RemoveBase(
 		}
 		// If two bases are removed at once, each call has seen the record of the other base, and has kept the segments
 		// for it. Pruning again after the record is gone deletes these segments.
-		if err := pruneSegments(ctx, d, keys, base, prefix, use(base.logID)); err != nil {
+		if err := pruneSegments(ctx, d, keys, base, prefix, useOf(base.logID)); err != nil {
 			return err
 		}
 	}
@@ -84,12 +89,12 @@ func RemoveLog(ctx context.Context, d Directory, keys Keys, logID string) error 
 	if hasBase {
 		return nil
 	}
-	return deleteSegments(ctx, d, keys, logID, math.MaxInt64)
+	return deleteSegments(ctx, d, keys, logID, noBase)
 }
 
 // Trim deletes a log's base records below a revision, and then the segments up to that revision that no remaining base
-// needs. The snapshots stay. Because of this order, a base never has a record without its segments. A repeated call
-// finishes an interrupted call.
+// needs. The snapshots stay. The records are deleted first, so that no record outlives the segments that it needs.
+// A repeated call finishes an interrupted call.
 func Trim(ctx context.Context, d Directory, keys Keys, logID string, revision int64) error {
 	for name, err := range listNames(ctx, d, basesPrefix, baseExtension) {
 		if err != nil {
@@ -107,7 +112,7 @@ func Trim(ctx context.Context, d Directory, keys Keys, logID string, revision in
 		}
 	}
 
-	oldest, err := oldestBaseRevision(ctx, d, keys, logID, "")
+	oldest, err := oldestBaseRevision(ctx, d, keys, logID, ignoreNoRecords)
 	if err != nil {
 		return err
 	}
@@ -122,7 +127,7 @@ func oldestBaseRevision(ctx context.Context, archive Archive, keys Keys, logID, 
 		if err != nil {
 			return 0, err
 		}
-		if ignoredPrefix != "" && strings.HasPrefix(name.full, ignoredPrefix) {
+		if ignoredPrefix != ignoreNoRecords && strings.HasPrefix(name.full, ignoredPrefix) {
 			continue
 		}
 		base, ok := parseBaseName(name)
@@ -142,7 +147,7 @@ func oldestBaseRevision(ctx context.Context, archive Archive, keys Keys, logID, 
 	return oldest, nil
 }
 
-// deleteSegments deletes the genuine segments that end at or before a revision.
+// deleteSegments deletes the segments that end at or before a revision, if a trusted key has signed them.
 func deleteSegments(ctx context.Context, dir Directory, keys Keys, logID string, upTo int64) error {
 	for segment, err := range Segments(ctx, dir, keys, logID) {
 		if err != nil {
@@ -163,7 +168,7 @@ func deleteSegments(ctx context.Context, dir Directory, keys Keys, logID string,
 
 // HasBase reports whether a base record names a log, in which case RemoveLog keeps the log.
 func HasBase(ctx context.Context, a Archive, keys Keys, logID string) (bool, error) {
-	oldest, err := oldestBaseRevision(ctx, a, keys, logID, "")
+	oldest, err := oldestBaseRevision(ctx, a, keys, logID, ignoreNoRecords)
 	if err != nil {
 		return false, err
 	}

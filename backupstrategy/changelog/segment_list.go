@@ -71,7 +71,7 @@ func Segments(ctx context.Context, a Archive, keys Keys, logID string) iter.Seq2
 }
 
 // SegmentsBetween is like Segments, but returns only the segments that cover any of the revisions from after+1 to to.
-// It also reports whether they cover all of these revisions. If they do, its cost does not depend on the log's age.
+// It also reports whether the segments cover that whole range. If so, its cost does not depend on the log's age.
 //
 // It begins to list at the range. A merged segment may begin earlier, so it lists from further back while a revision
 // is missing.
@@ -86,7 +86,7 @@ func SegmentsBetween(
 	for {
 		listFrom := after + 1 - lookBack
 		if !canSkipNames(a) || lookBack > maxLookBack {
-			listFrom = 0
+			listFrom = 0 // This lists the whole log.
 		}
 
 		found, complete, err := listBetween(ctx, skipSegmentsBefore(a, logID, listFrom), keys, logID, after, to)

@@ -51,6 +51,7 @@ func parseTimeTarget(text string) (Target, error) {
 		return Target{Latest: true}, nil
 	}
 
+	// A zero Clock has no current time, so it accepts only absolute times.
 	parsed, err := spelling.Clock{}.Time(text)
 	if err != nil {
 		return Target{}, invalidRecoveryTime(text)
