@@ -66,12 +66,12 @@ func Failed(what string, sentinel error, detail string) error {
 }
 
 // CheckListBucket checks that the credentials can detect a missing key. Without s3:ListBucket, S3 returns 403 instead
-// of 404. That fails the operator's snapshot Job, which checks its key before it writes. The key named absent should
-// not exist, but it is no error if it does.
+// of 404. That fails the operator's snapshot Job, which checks its key before it writes. absentKey should not exist,
+// but it is no error if it does.
 //
 // Deprecated: The controller no longer calls it. It checks a store with a test write instead.
-func CheckListBucket(ctx context.Context, r Reader, absent string) error {
-	_, err := r.Head(ctx, absent)
+func CheckListBucket(ctx context.Context, r Reader, absentKey string) error {
+	_, err := r.Head(ctx, absentKey)
 	switch {
 	case errors.Is(err, ErrMissingKeyDenied):
 		return fault.Terminalf(backupsv1alpha1.ReasonListBucketForbidden, "%w; %s", err, MissingKeyDeniedAdvice)
@@ -80,7 +80,7 @@ func CheckListBucket(ctx context.Context, r Reader, absent string) error {
 	case errors.Is(err, ErrForbidden):
 		return fault.Terminalf(backupsv1alpha1.ReasonListBucketForbidden,
 			"the credentials cannot check whether %q exists, so snapshots would fail: "+
-				"grant s3:ListBucket on the bucket: %w", absent, err)
+				"grant s3:ListBucket on the bucket: %w", absentKey, err)
 	}
 	return err
 }

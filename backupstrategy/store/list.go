@@ -31,24 +31,24 @@ type Lister interface {
 
 // AfterLister lets a caller leave the beginning of a large directory out of a listing.
 type AfterLister interface {
-	// ListAfter is like Lister.List, but leaves out the keys up to and including after. Not every store honours that,
-	// so the caller must still expect these keys.
-	ListAfter(ctx context.Context, prefix, after string) iter.Seq2[Listed, error]
+	// ListAfter is like Lister.List, but leaves out the keys up to and including afterKey. Some stores list those keys
+	// anyway, so the caller must still expect them.
+	ListAfter(ctx context.Context, prefix, afterKey string) iter.Seq2[Listed, error]
 }
 
 // ConfirmingLister lists a directory in which many objects may have been deleted.
 type ConfirmingLister interface {
 	// ListConfirmed is like AfterLister.ListAfter, for a prefix without directories under it. It confirms the end of
 	// the listing with another request, because some stores end a listing early if it meets delete markers.
-	ListConfirmed(ctx context.Context, prefix, after string) iter.Seq2[Listed, error]
+	ListConfirmed(ctx context.Context, prefix, afterKey string) iter.Seq2[Listed, error]
 }
 
 // DirectoryLister lets a caller leave a large directory out of a listing.
 type DirectoryLister interface {
 	// ListDirectories returns the directories directly under a prefix, as prefixes that end in a slash. A directory may
-	// be empty. If versions is set, the result includes the directories whose objects are all behind delete markers,
-	// which needs the permission to list versions.
-	ListDirectories(ctx context.Context, prefix string, versions bool) ([]string, error)
+	// be empty. If withVersions is set, the result includes the directories whose objects are all behind delete
+	// markers, which needs the permission to list versions.
+	ListDirectories(ctx context.Context, prefix string, withVersions bool) ([]string, error)
 }
 
 // At returns a random-access reader for an object. Each read is a separate request.

@@ -58,7 +58,8 @@ func httpResponseOf(err error) *smithyhttp.Response {
 // received reports whether the request got a response at all.
 func (r errorResponse) received() bool { return r.status != 0 }
 
-// lacksErrorCode reports whether the body had no S3 error code. The SDK may then derive a code from the status.
+// lacksErrorCode reports whether the body had no S3 error code. The SDK then leaves the code empty, or derives it from
+// the status, such as NotFound for 404.
 func (r errorResponse) lacksErrorCode() bool {
 	derivedCode := strings.ReplaceAll(http.StatusText(r.status), " ", "")
 	return r.code == "" || r.code == derivedCode
@@ -112,6 +113,7 @@ func classifyStatus(verb string, r errorResponse) (advice string, sentinel error
 
 	switch {
 	case r.status < http.StatusBadRequest:
+		// An error with such a status is usually a redirect that was not followed.
 		return "check region and endpoint", store.ErrRefused
 	case isDenial && r.lacksErrorCode():
 		// A firewall or a proxy has answered, without checking the credentials.

@@ -56,7 +56,8 @@ func checkRedirect(next *http.Request, via []*http.Request) error {
 	keepsSignature := keepsMethod && keepsHost
 	dropsTLS := via[len(via)-1].URL.Scheme == "https" && next.URL.Scheme != "https"
 
-	if keepsSignature && !dropsTLS && len(via) < maxRedirects {
+	withinLimit := len(via) < maxRedirects
+	if keepsSignature && !dropsTLS && withinLimit {
 		return nil
 	}
 	return http.ErrUseLastResponse

@@ -13,10 +13,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 )
 
+// latestVersion is the version ID that asks for the current version of an object.
+const latestVersion = ""
+
 // Head implements store.Reader. The response to a rejected HEAD has no body, so Head then requests the object's first
 // byte to learn the cause.
 func (s *Store) Head(ctx context.Context, key string) (store.Info, error) {
-	return s.HeadVersion(ctx, key, "")
+	return s.HeadVersion(ctx, key, latestVersion)
 }
 
 // HeadVersion implements store.Versions.
@@ -103,7 +106,7 @@ func (s *Store) convertReadError(ctx context.Context, verb, key, version string,
 	if !errors.Is(converted, store.ErrForbidden) {
 		return converted
 	}
-	if version != "" {
+	if version != latestVersion {
 		// A listing of the current objects cannot show whether a version exists.
 		return converted
 	}

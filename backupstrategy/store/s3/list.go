@@ -49,8 +49,8 @@ func (s *Store) ListAfter(ctx context.Context, prefix, after string) iter.Seq2[s
 // ListConfirmed implements store.ConfirmingLister.
 //
 // SeaweedFS before 4.39 counts the objects behind delete markers towards the size of a page, and then reports the short
-// page as the last one. Its listing of versions has no such fault, so that listing continues after the last key. It
-// adds nothing if the store or the credentials do not list versions.
+// page as the last one. Its listing of versions has no such fault. ListConfirmed therefore continues after the last key
+// with a listing of versions, if the store and the credentials allow that.
 func (s *Store) ListConfirmed(ctx context.Context, prefix, after string) iter.Seq2[store.Listed, error] {
 	return func(yield func(store.Listed, error) bool) {
 		highestKey := after

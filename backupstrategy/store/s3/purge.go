@@ -43,7 +43,8 @@ func (s *Store) Purge(ctx context.Context, key string) error {
 }
 
 // deleteAllVersions deletes the current version of a key until no version is left. That includes delete markers,
-// because they may hide versions that an earlier Delete has left.
+// because they may hide versions that an earlier Delete has left. If the store refuses to delete a version, the object
+// is hidden instead, and the error is a store.HiddenError.
 func (s *Store) deleteAllVersions(ctx context.Context, key string) error {
 	for range maxPurgedVersions {
 		version, isDeleteMarker, err := s.currentVersion(ctx, key)
@@ -88,7 +89,7 @@ func (s *Store) hideObject(ctx context.Context, key, version string, alreadyHidd
 // currentVersion returns the ID of a key's latest version or delete marker. The ID is empty if the bucket is not
 // versioned. The error wraps store.ErrNotFound if the key has neither.
 func (s *Store) currentVersion(ctx context.Context, key string) (version string, isDeleteMarker bool, err error) {
-	output, headErr := s.sendHead(ctx, key, "")
+	output, headErr := s.sendHead(ctx, key, latestVersion)
 	if headErr == nil {
 		return aws.ToString(output.VersionId), false, nil
 	}
@@ -96,7 +97,7 @@ func (s *Store) currentVersion(ctx context.Context, key string) (version string,
 		return marker, true, nil
 	}
 
-	output, err = s.resolveFailedHead(ctx, key, "", headErr)
+	output, err = s.resolveFailedHead(ctx, key, latestVersion, headErr)
 	if err == nil {
 		return aws.ToString(output.VersionId), false, nil
 	}

@@ -20,8 +20,9 @@ const concurrentParts = 4
 // Put implements store.Store. It streams each part from the caller's body without buffering it. It does not use the
 // SDK's upload managers, because they buffer parts, have their own checksum setting, and cannot send Content-MD5.
 func (s *Store) Put(ctx context.Context, key string, c store.Content) error {
+	var noLock store.Lock
 	if c.Size <= s.config.PartSize {
-		if err := s.putInOneRequest(ctx, key, c, store.Lock{}); err != nil {
+		if err := s.putInOneRequest(ctx, key, c, noLock); err != nil {
 			return s.convertError(ctx, http.MethodPut, key, err)
 		}
 		return nil
@@ -30,7 +31,7 @@ func (s *Store) Put(ctx context.Context, key string, c store.Content) error {
 	hasSize := func(info store.Info) bool { return info.Size == c.Size }
 	sendParts := func(uploadID *string) ([]types.CompletedPart, error) { return s.putParts(ctx, key, uploadID, c) }
 
-	if err := s.runMultipartUpload(ctx, key, c.Metadata, store.Lock{}, sendParts); err != nil {
+	if err := s.runMultipartUpload(ctx, key, c.Metadata, noLock, sendParts); err != nil {
 		if !s.completedDespiteError(ctx, key, c.Metadata, hasSize, err) {
 			return s.convertError(ctx, http.MethodPut, key, err)
 		}
@@ -39,7 +40,7 @@ func (s *Store) Put(ctx context.Context, key string, c store.Content) error {
 	return err
 }
 
-// putInOneRequest writes an object without a multipart upload. Its error is not converted yet.
+// putInOneRequest writes an object without a multipart upload. The caller must pass an error to convertError.
 func (s *Store) putInOneRequest(ctx context.Context, key string, content store.Content, lock store.Lock) error {
 	body := io.NewSectionReader(content.Body, 0, content.Size)
 	checksum, err := contentMD5(body)

@@ -60,7 +60,9 @@ func isRetryable(err error) aws.Ternary {
 	if !response.received() {
 		return aws.UnknownTernary
 	}
-	if _, sentinel := classify("", response); errors.Is(sentinel, store.ErrUnavailable) {
+	// The verb affects only the advice, which is not needed here.
+	const anyVerb = ""
+	if _, sentinel := classify(anyVerb, response); errors.Is(sentinel, store.ErrUnavailable) {
 		return aws.TrueTernary
 	}
 	return aws.UnknownTernary

@@ -51,7 +51,7 @@ func (s *Store) convertUploadError(ctx context.Context, key string, lock store.L
 }
 
 // sendStream writes a stream with one request if it ends within the first part, and otherwise as a multipart upload.
-// Its error is not converted yet.
+// The caller must pass an error to convertError.
 func (s *Store) sendStream(ctx context.Context, key string, upload store.Upload) error {
 	firstPart, ended, err := readFirstPart(upload.Body, min(s.config.PartSize, maxStreamPart))
 	if err != nil {

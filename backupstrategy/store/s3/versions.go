@@ -43,8 +43,8 @@ func (s *Store) ListVersions(ctx context.Context, prefix string) iter.Seq2[store
 }
 
 // ListDirectories implements store.DirectoryLister.
-func (s *Store) ListDirectories(ctx context.Context, prefix string, versions bool) ([]string, error) {
-	if versions {
+func (s *Store) ListDirectories(ctx context.Context, prefix string, withVersions bool) ([]string, error) {
+	if withVersions {
 		_, found, err := s.listVersionsIn(ctx, prefix)
 		return found.sorted(), err
 	}
@@ -88,7 +88,7 @@ func (s *Store) listVersionsIn(ctx context.Context, prefix string) ([]store.List
 	}
 
 	// SeaweedFS can also skip directories between two pages of versions. A listing of current objects has no such
-	// fault, so it adds what may be missing.
+	// fault, so such a listing adds the directories that may be missing.
 	if hasSeveralPages && len(subdirectories) > 0 {
 		err := s.addCurrentDirectories(ctx, prefix, subdirectories)
 		return versions, subdirectories, err

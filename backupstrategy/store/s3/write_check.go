@@ -13,12 +13,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 )
 
-// writeCheckSuffix is appended to the key of the byte that a check may store, so that this byte is not mistaken for the
-// object that the caller will write.
+// writeCheckSuffix is appended to the key of the one-byte object that a write check may store. That object is then not
+// mistaken for the object that the caller will write.
 const writeCheckSuffix = ".write-check"
 
-// Takes checks that an object could be written, without storing an object. It sends a wrong checksum, which stores
-// reject only after they have checked permissions, policies and quotas.
+// Takes checks that the store would accept an upload to a key, without storing an object. It sends a wrong checksum,
+// which stores reject only after they have checked permissions, policies and quotas.
 //
 // If a store ignores the checksum, Takes deletes the object again, so the key must be unused. If the response does not
 // clearly blame the checksum, a real write decides.

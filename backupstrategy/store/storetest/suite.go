@@ -15,8 +15,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-// Run tests an adapter against the contract. Nothing may exist under "storetest/", and large must be a size that the
-// adapter uploads in several parts.
+// Run tests an adapter against the contract. Nothing may exist under "storetest/". The argument large is a size in
+// bytes that the adapter uploads in several parts.
 func Run(t *testing.T, s store.Store, large int64) {
 	t.Run("round trip", func(t *testing.T) { roundTrip(t, s, large) })
 	t.Run("absent", func(t *testing.T) { absent(t, s) })
@@ -135,16 +135,18 @@ func lists(t *testing.T, s store.Store) {
 		var got []string
 		for listed, err := range lister.List(t.Context(), prefix) {
 			require.NoError(t, err)
-			require.EqualValues(t, slices.Index(keys, listed.Key)+1, listed.Size)
+			wantSize := slices.Index(keys, listed.Key) + 1
+			require.EqualValues(t, wantSize, listed.Size)
 			require.False(t, listed.Modified.IsZero())
 			got = append(got, listed.Key)
 		}
 		require.ElementsMatch(t, want, got)
 
-		// In the empty listing both indexes are -1, and max lets the check pass.
-		firstIndex := slices.Index(got, keys[0])
-		secondIndex := slices.Index(got, keys[1])
-		require.Less(t, firstIndex, max(secondIndex, 0), "the names in a directory ascend")
+		if len(want) > 0 {
+			firstIndex := slices.Index(got, keys[0])
+			secondIndex := slices.Index(got, keys[1])
+			require.Less(t, firstIndex, secondIndex, "the names in a directory ascend")
+		}
 	}
 
 	if lister, ok := s.(store.AfterLister); ok {
@@ -157,7 +159,8 @@ func lists(t *testing.T, s store.Store) {
 	}
 
 	if lister, ok := s.(store.DirectoryLister); ok {
-		got, err := lister.ListDirectories(t.Context(), "storetest/list/", false)
+		const withVersions = false
+		got, err := lister.ListDirectories(t.Context(), "storetest/list/", withVersions)
 		require.NoError(t, err)
 		require.ElementsMatch(t, []string{"storetest/list/a/", "storetest/list/ab/"}, got)
 	}
