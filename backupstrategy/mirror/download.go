@@ -50,7 +50,7 @@ type download struct {
 
 	// body is the current response, or nil if the next read must send a request.
 	body io.ReadCloser
-	// received covers the bytes that have been read so far.
+	// received has the size and the checksum of the bytes that have been read so far.
 	received *digest
 	// finalErr ends the download: every further Read returns it. It is io.EOF after an intact object.
 	finalErr error
@@ -86,7 +86,7 @@ func (d *download) Read(p []byte) (int, error) {
 			return n, nil
 		}
 		if n > 0 {
-			// The connection broke after some bytes. The next Read resumes with a new request.
+			// The response ended or broke after some bytes. If more are missing, the next Read sends a new request.
 			return n, nil
 		}
 

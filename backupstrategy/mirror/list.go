@@ -14,7 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 )
 
-// Entry is a copy in a listing.
+// Entry is a copy in a listing. A copy is two objects: an encrypted snapshot and its manifest.
 type Entry struct {
 	Name Name
 	// Complete means that both objects exist. Otherwise a write or a deletion is in progress, or was interrupted.
@@ -33,13 +33,15 @@ const concurrentListings = 8
 // List returns the copies of a namespace, newest first. If the namespace is empty, it returns the copies of all
 // namespaces. It ignores all other objects.
 func (b Bucket) List(ctx context.Context, namespace string) ([]Entry, error) {
-	return b.listCopies(ctx, namespace, false)
+	const withVersions = false
+	return b.listCopies(ctx, namespace, withVersions)
 }
 
 // ListAll is like List, but includes the copies that delete markers hide. If the store or the credentials do not list
 // versions, it returns the same as List.
 func (b Bucket) ListAll(ctx context.Context, namespace string) ([]Entry, error) {
-	entries, err := b.listCopies(ctx, namespace, true)
+	const withVersions = true
+	entries, err := b.listCopies(ctx, namespace, withVersions)
 	if isRefusal(err) {
 		return b.List(ctx, namespace)
 	}

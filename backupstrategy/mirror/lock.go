@@ -26,7 +26,8 @@ func (e *lockFailedError) Error() string { return e.cause.Error() }
 // Unwrap returns the cause.
 func (e *lockFailedError) Unwrap() error { return e.cause }
 
-// hasLock reports whether an object is locked at least as long as wanted. Locks are sent in whole seconds.
+// hasLock reports whether an object is locked at least as long as wanted, which is always true if no lock is wanted.
+// Locks are sent in whole seconds.
 func hasLock(info store.Info, wanted store.Lock) bool {
 	return !info.LockedUntil.Before(wanted.Until.Truncate(time.Second))
 }
@@ -105,7 +106,8 @@ func (b Bucket) probeLock(ctx context.Context, request Request) error {
 		return nil
 	}
 
-	_, err = b.uploadAndConfirm(ctx, key, newDigest(), store.Upload{
+	emptyBodyDigest := newDigest()
+	_, err = b.uploadAndConfirm(ctx, key, emptyBodyDigest, store.Upload{
 		Body:     strings.NewReader(""),
 		Metadata: map[string]string{metadataAttempt: rand.Text()},
 		Lock:     request.Lock,

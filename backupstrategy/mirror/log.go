@@ -84,8 +84,11 @@ type Protection struct {
 // basesPrefix returns the prefix of a copy's base records.
 func (b Bucket) basesPrefix(name Name) string { return b.root() + basesDir + name.String() + "/" }
 
-// segmentsPrefix returns the prefix of the segments in a namespace, an application or a log. The last arguments may be
-// empty.
+// allLogs is the log ID with which segmentsPrefix selects all logs of an application.
+const allLogs = ""
+
+// segmentsPrefix returns the prefix of a log's segments. Without a log ID, the prefix covers the whole application.
+// Without an application too, it covers the whole namespace.
 func (b Bucket) segmentsPrefix(namespace, application, logID string) string {
 	return b.root() + path.Join(segmentsDir, namespace, application, logID) + "/"
 }
@@ -123,7 +126,7 @@ func (b Bucket) objectExists(ctx context.Context, key string) (bool, error) {
 // WriteSegment stores a segment of the log that follows a copy. The caller must have verified the segment. The signed
 // name includes the segment's hash, so the write cannot replace other content.
 func (b Bucket) WriteSegment(ctx context.Context, n Name, s changelog.Segment, p Protection) (SegmentEntry, error) {
-	key := b.segmentsPrefix(n.Namespace, n.Application, "") + s.Name + encryptedSuffix
+	key := b.segmentsPrefix(n.Namespace, n.Application, allLogs) + s.Name + encryptedSuffix
 	entry, ok := b.parseSegment(store.Listed{Key: key})
 	if !ok {
 		return SegmentEntry{}, fmt.Errorf("%q is not the name of a segment", s.Name)
@@ -231,18 +234,21 @@ func (b Bucket) SegmentsAfter(ctx context.Context, l Log, revision int64) iter.S
 		// The first wanted segment usually begins before the revision, so each listing begins further back.
 		for lookBack := int64(firstLookBack); lookBack < min(revision, maxLookBack); lookBack *= lookBackFactor {
 			shortListing := b.listSegmentsFrom(ctx, l, revision-lookBack)
-			if yieldSegmentsAfter(shortListing, revision, false, yield) {
+			const listsWholeLog = false
+			if yieldSegmentsAfter(shortListing, revision, listsWholeLog, yield) {
 				return
 			}
 		}
-		yieldSegmentsAfter(b.ListSegments(ctx, l), revision, true, yield)
+		const listsWholeLog = true
+		yieldSegmentsAfter(b.ListSegments(ctx, l), revision, listsWholeLog, yield)
 	}
 }
 
-// yieldSegmentsAfter yields the segments in a listing that end after a revision, and reports whether the work is done.
+// yieldSegmentsAfter yields the segments in a listing that end after a revision.
 //
-// A listing that does not cover the whole log may have begun too late. That is so if it is empty, or if the next
-// revision is missing before the first segment to yield. The function then yields nothing, and returns false.
+// A listing of only a part of the log may have begun too late. The signs are that the listing is empty, or that the
+// first segment to yield does not cover the next revision. The function then yields nothing, and returns false, so that
+// the caller lists from further back.
 func yieldSegmentsAfter(
 	listing iter.Seq2[SegmentEntry, error], revision int64, listsWholeLog bool, yield func(SegmentEntry, error) bool,
 ) (done bool) {

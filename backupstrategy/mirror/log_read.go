@@ -31,12 +31,13 @@ type logArchive struct {
 }
 
 // prefixesFor translates between a name in the archive and its key in the mirror. The key is the name with keyPrefix in
-// place of namePrefix.
+// place of namePrefix. A mirror stores base records for each copy, and segments for each application. The names of
+// segments have no prefix to replace.
 func (a *logArchive) prefixesFor(name string) (keyPrefix, namePrefix string) {
 	if strings.HasPrefix(name, archiveBasesDir) {
 		return a.bucket.basesPrefix(a.copyName), archiveBasesDir
 	}
-	return a.bucket.segmentsPrefix(a.copyName.Namespace, a.copyName.Application, ""), ""
+	return a.bucket.segmentsPrefix(a.copyName.Namespace, a.copyName.Application, allLogs), ""
 }
 
 // List implements changelog.Archive. The sizes are those of the encrypted objects.

@@ -14,7 +14,8 @@ import (
 // concurrentDeletions is the number of segments that are deleted at once.
 const concurrentDeletions = 8
 
-// Pruning describes what retention deletes from one change log.
+// Pruning describes what retention deletes from one change log. A base record ties a copy to the log, and the log's
+// segments hold the changes after that copy.
 type Pruning struct {
 	Log Log
 	// Records are the keys of the base records whose copies have expired.
@@ -23,7 +24,7 @@ type Pruning struct {
 	// end at or before this revision are no longer needed.
 	Through int64
 	// Before is the time before which an object must have been written to be deleted. A newer object may still be
-	// locked, or still counts for the daily limit.
+	// locked, or still counts for the mirror's limit on what a namespace may add in a day.
 	Before time.Time
 }
 
@@ -154,8 +155,8 @@ func (b Bucket) listSegmentsThrough(
 	return keys, newest, nil
 }
 
-// purgeSegments deletes segments with all their versions. It is no error if a segment can only be hidden. The same then
-// happens to the base records, and Prune reports it for them.
+// purgeSegments deletes segments with all their versions. It is no error if a segment can only be hidden behind a
+// delete marker. The base records can then only be hidden too, and Prune returns that error.
 func (b Bucket) purgeSegments(ctx context.Context, keys []string) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(concurrentDeletions)

@@ -29,7 +29,7 @@ type Reader struct {
 	// encrypted and decoder are nil until the first Read, and after Close.
 	encrypted *download
 	decoder   *zstd.Decoder
-	// decoded covers the bytes of the snapshot that have been decoded so far.
+	// decoded has the size and the checksum of the part of the snapshot that has been decoded so far.
 	decoded *digest
 	// finalErr ends the stream: every further Read returns it. It is io.EOF after an intact snapshot.
 	finalErr error

@@ -7,8 +7,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 )
 
-// day is the period of a mirror's daily limit, which is counted from the listing. No copy expires within a day after it
-// was written. Otherwise a backdated copy would be deleted at once, and would no longer count.
+// day is the period of a mirror's daily limit, which bounds how many copies a namespace may add. The copies are counted
+// in the bucket's listing, so no copy expires within a day after it was written. Otherwise a backdated copy would be
+// deleted at once, and would no longer count.
 const day = 24 * time.Hour
 
 // Retention says how long a mirror keeps its copies.
@@ -23,7 +24,7 @@ type Retention struct {
 // it counts for the daily limit.
 func (r Retention) minStoredTime() time.Duration { return max(day, r.Lock) }
 
-// lineageKey identifies a lineage among those of all applications in a mirror.
+// lineageKey identifies a lineage within a mirror. A lineage is an EtcdCluster and the clusters restored from it.
 type lineageKey struct{ namespace, application, lineage string }
 
 func lineageOf(entry Entry) lineageKey {
@@ -82,7 +83,8 @@ func newestCompleteCopies(entries []Entry) map[lineageKey]Entry {
 	return newest
 }
 
-// chooseGoodStates lets package goodstate choose among the complete copies of each lineage.
+// chooseGoodStates finds, among the complete copies of each lineage, the copies that a recovery may need: the newest
+// good copy, and the last copy of each control plane whose deletion may be an accident.
 func chooseGoodStates(entries []Entry) map[lineageKey]goodstate.Choice {
 	statesByLineage := map[lineageKey][]goodstate.State{}
 	for _, entry := range entries {
@@ -100,12 +102,13 @@ func chooseGoodStates(entries []Entry) map[lineageKey]goodstate.Choice {
 	return choices
 }
 
-// halfRestoredFallbacks returns the copies that may hold the newest good state of a half-restored control plane. That
-// includes a control plane that was half restored until it was recently deleted.
+// halfRestoredFallbacks returns the copies that may hold the newest good state of a half-restored control plane, of
+// which a restore has written only some keys. That includes a control plane that was half restored until it was
+// recently deleted.
 //
 // A summary does not name control planes, so the exact copy is unknown. The function therefore goes back in time, and
-// keeps the last copy before each change of the set of half-restored control planes. It ends at a copy that has none,
-// unless an older copy is still recent enough to matter.
+// keeps each copy whose next newer copy has half-restored control planes, if the two copies differ in which those are.
+// It stops at the first settled copy whose next newer copy has no half-restored control plane.
 func halfRestoredFallbacks(entries []Entry, goodStates map[lineageKey]goodstate.Choice) map[Name]bool {
 	fallbacks := map[Name]bool{}
 	// For each lineage, this is the set of half-restored control planes in the next newer copy.
@@ -120,7 +123,7 @@ func halfRestoredFallbacks(entries []Entry, goodStates map[lineageKey]goodstate.
 		newerSet := setInNewerCopy[lineage]
 		newerIsHalfRestored := newerSet != ""
 
-		// If a control plane of a settled copy has been deleted since, that deletion counts as intended.
+		// A copy is settled if it is so old that a later deletion of its control planes counts as intended.
 		settled := !entry.Name.Time.After(goodStates[lineage].Settled)
 		if settled && !newerIsHalfRestored {
 			continue

@@ -17,7 +17,7 @@ import (
 
 // A summary is what retention can know about a copy without a private key. It is stored in the user metadata of the
 // manifest, and is one of these:
-//   - the copy's goodstate.Flaw;
+//   - the copy's goodstate.Flaw, if it is a safety snapshot or all its control planes are half restored;
 //   - summaryUnknown, if the Backup does not record its control planes;
 //   - summaryEmpty, if the Backup has no control planes;
 //   - a hash of the control planes. If some of them are half restored, summarySeparator and a hash of their names
@@ -32,6 +32,7 @@ const (
 const concurrentSummaries = 16
 
 func summaryOf(backup backupstrategy.Manifest) string {
+	// The state needs no name and no time, because a summary includes neither.
 	state := goodstate.New("", time.Time{}, backup.SafetyFor, backup.ControlPlanes)
 	switch {
 	case state.Flaw != "":
@@ -51,7 +52,7 @@ func summaryOf(backup backupstrategy.Manifest) string {
 	return summary
 }
 
-// state describes a copy for package goodstate, as far as its summary allows.
+// state describes a copy, as far as its summary allows, for package goodstate, which decides what a recovery needs.
 //
 // User metadata has no space for a list, so all control planes of the copy count as a single control plane whose name
 // is the summary. Any change then looks like a deletion, which keeps more copies, and never fewer.

@@ -56,7 +56,7 @@ type Request struct {
 	Replace bool
 }
 
-// Write stores a copy in bounded memory. If the copy already exists, Write adopts it, and does not read the snapshot.
+// Write stores a copy in bounded memory. If the copy already exists, Write returns it, and does not read the snapshot.
 // Write can be repeated after any interruption. It deletes nothing, except an upload of its own that it could not lock.
 func (b Bucket) Write(ctx context.Context, r Request) (Stored, error) {
 	if _, err := ParseName(r.Name.String()); err != nil {
@@ -219,8 +219,8 @@ func encryptManifest(manifest Manifest, recipients []age.Recipient) (*bytes.Buff
 	return &encrypted, nil
 }
 
-// uploadAndConfirm writes an object, and confirms that the store reports its size and its lock. The digest must cover
-// the whole body by the time that the upload has read the body.
+// uploadAndConfirm writes an object, and confirms that the store reports its size and its lock. If the lock is missing,
+// it tries to set the lock afterwards. The digest must cover the whole body by the time that the upload has read it.
 func (b Bucket) uploadAndConfirm(
 	ctx context.Context, key string, bodyDigest *digest, upload store.Upload,
 ) (Object, error) {
