@@ -25,6 +25,7 @@ func (inv *Inventory) ChangeLog(item *Item) changelog.Archive {
 	if item.mirrored != nil {
 		return inv.Mirror.Bucket.ChangeLog(item.mirrored.stored.Name, inv.Mirror.Identities)
 	}
+	// The log is in the same folder as the snapshot.
 	return changelog.Beside(readOnlyStore{Bucket: inv.Bucket}, item.Key)
 }
 

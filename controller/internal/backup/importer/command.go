@@ -43,7 +43,7 @@ func (o *Options) Run(ctx context.Context, connect func() (client.Client, error)
 	if o.Class == "" {
 		return nil, errors.New("--class is empty: set it to the BackupClass that created the backups")
 	}
-	// A mirror is read with its own credentials.
+	// A mirror is read with its own credentials. The environment's credentials are then needed only for --write-keys.
 	needsCredentials := o.Mirror == "" || o.writeCredentials
 	creds, err := EnvironmentCredentials()
 	if err != nil && needsCredentials {

@@ -38,8 +38,10 @@ func EnvironmentCredentials() (Credentials, error) {
 	return Credentials{Data: data, SessionToken: token, From: "the environment"}, nil
 }
 
-// environmentProblem returns the first invalid variable and its problem. Unlike the credentials in a Secret, those in
-// the environment may be temporary, because the operator never gets them.
+// environmentProblem returns the first invalid variable and its problem. The problem is empty if all are valid.
+//
+// The etcd operator sends no session token, so the credentials in a Secret must be long-lived. The credentials in the
+// environment may be temporary, because the operator never gets them.
 func environmentProblem(data map[string][]byte, token string) (variable, problem string) {
 	if !backupstrategy.IsTemporaryKeyID(data[etcdv1alpha2.AccessKeyIDKey]) {
 		return backupstrategy.CredentialsProblem(data)

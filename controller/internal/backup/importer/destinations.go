@@ -27,7 +27,9 @@ func LoadDestinations(ctx context.Context, reader client.Reader, className strin
 			"apply it first, with its strategy: %w", className, err)
 	}
 
-	entry, err := backupstrategy.Resolve(class, etcdApplication(""))
+	// A class has an entry for each kind of application, so the name does not matter.
+	anyEtcd := etcdApplication("")
+	entry, err := backupstrategy.Resolve(class, anyEtcd)
 	if err != nil {
 		return Destinations{}, err
 	}
@@ -47,6 +49,7 @@ func LoadDestinations(ctx context.Context, reader client.Reader, className strin
 
 // For returns the destination of an application.
 func (d Destinations) For(namespace, name string) (backupstrategy.Destination, error) {
+	// This is the value .Application in the strategy's template. It has no chart values.
 	application := backupstrategy.Application(etcdApplication(name), namespace, nil)
 	return backupstrategy.Render(d.Strategy.Spec.Template, application, d.Entry.Parameters)
 }

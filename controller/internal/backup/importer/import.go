@@ -29,8 +29,9 @@ type Importer struct {
 	Credentials map[string][]byte
 }
 
-// CreateBackups creates the Backups of the items whose outcome is Found, and updates that outcome. It returns the
-// Secrets with S3 credentials that restores of these Backups need and that do not exist, as namespace/name.
+// CreateBackups creates the Backups of the items whose outcome is Found, and updates that outcome. Restores of these
+// Backups need Secrets with S3 credentials, which CreateBackups also creates if Credentials is set. It returns the
+// Secrets that are still missing, as namespace/name.
 func (imp Importer) CreateBackups(ctx context.Context, items []*Item) (missing []string, err error) {
 	checked := map[client.ObjectKey]bool{}
 	for _, item := range items {
@@ -102,6 +103,7 @@ func (imp Importer) writeBackup(ctx context.Context, item *Item) error {
 		return err
 	}
 	if item.mirrored != nil {
+		// The Backup records its copy in the mirror, and is left out of the verification of the primary store.
 		offsite.SetCopy(backup, item.mirrored.mirrorName, item.mirrored.stored)
 	}
 

@@ -24,8 +24,9 @@ import (
 // the API server limits to less than this.
 const maxManifestBytes = 4 << 20
 
-// inspect fills in an item of a bucket from its manifest or, if it has none, from the snapshot itself. A problem of the
-// snapshot refuses the item. An error means that the object store is unavailable.
+// inspect fills in an item of a bucket from its manifest or, if it has none, from the snapshot itself. It then checks
+// that the snapshot is where a restore would look for it. A problem of the snapshot marks the item as Refused. An error
+// means that the object store is unavailable.
 func (inv *Inventory) inspect(ctx context.Context, item *Item) error {
 	snapshot := strings.TrimSuffix(path.Base(item.Key), snapshotSuffix)
 	item.request = newRequest(snapshot)
@@ -137,6 +138,7 @@ func namesAreValid(m backupstrategy.Manifest) bool {
 // readContent fills in an item that has no manifest. It takes the namespace and the application from the members'
 // addresses in the snapshot.
 func (inv *Inventory) readContent(ctx context.Context, item *Item, snapshot string) error {
+	// Peek reads only a few pages of the snapshot, and does not verify it.
 	facts, err := artifact.Peek(ctx, store.At(ctx, inv.Bucket, item.Key), item.SizeBytes)
 	if err != nil {
 		return err
@@ -199,8 +201,8 @@ func hasUnsafeChars(texts ...string) bool {
 	return false
 }
 
-// checkLocation refuses an item unless a restore would look for its snapshot at the key where it is. This prevents a
-// manifest in one tenant's folder from creating a Backup for another tenant.
+// checkLocation assigns an item to the BackupClass, and refuses the item if a restore would look for its snapshot at
+// another key. This prevents a manifest in one tenant's folder from creating a Backup for another tenant.
 func (inv *Inventory) checkLocation(item *Item) {
 	if err := item.StoreIn(inv.Destinations); err != nil {
 		item.refuse("%v", err)

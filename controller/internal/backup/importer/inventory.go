@@ -35,8 +35,8 @@ type Inventory struct {
 	Bucket       Bucket
 	Mirror       *Mirror
 	Destinations Destinations
-	// Newest limits the number of snapshots of each lineage. It also skips flawed snapshots, which are safety snapshots
-	// and those with only half-restored control planes. 0 means all snapshots.
+	// Newest limits the number of snapshots of each lineage, and 0 means no limit. With a limit, flawed snapshots are
+	// skipped too. Those are safety snapshots, and snapshots with only half-restored control planes.
 	Newest int
 	// KeepFlawed returns the flawed snapshots although Newest is set. They do not count towards that limit.
 	KeepFlawed bool
@@ -96,7 +96,7 @@ func (inv *Inventory) findSnapshots(ctx context.Context) ([]*Item, error) {
 }
 
 // listBucket returns an item for each snapshot in the bucket, and notes the objects that belong to no snapshot as
-// skipped. It downloads nothing.
+// skipped. Folders and the objects of change logs are ignored without a note. It downloads nothing.
 func (inv *Inventory) listBucket(ctx context.Context) ([]*Item, error) {
 	prefix, err := inv.Destinations.Prefix(inv.Namespace)
 	if err != nil {

@@ -55,13 +55,14 @@ type Item struct {
 	mirrored *mirrorCopy
 }
 
-// State describes the snapshot for package goodstate. The state's name is the item's key.
+// State describes the snapshot for package goodstate, which finds the newest good snapshot for a recovery. The state's
+// name is the item's key.
 func (i *Item) State() goodstate.State {
 	return goodstate.New(i.Key, i.TakenAt, i.SafetyFor, i.ControlPlanes)
 }
 
 // Usable reports whether the snapshot can be imported, and has no flaw. A snapshot has a flaw if it is a safety
-// snapshot, or if all its control planes are half restored.
+// snapshot, or if all its control planes are half restored, which means that a restore had written only some keys.
 func (i *Item) Usable() bool {
 	return i.Outcome != Refused && i.State().Flaw == ""
 }
@@ -88,8 +89,8 @@ func (i *Item) Object() backupstrategy.S3Object {
 	return object
 }
 
-// StoreIn assigns the item's Backup to a BackupClass. Restores read the snapshot from that class's destination, and
-// stage it there.
+// StoreIn assigns the item's Backup to a BackupClass, and writes nothing. Restores read the snapshot from that class's
+// destination, and stage it there.
 func (i *Item) StoreIn(class Destinations) error {
 	destination, err := class.For(i.Namespace, i.Application)
 	if err != nil {

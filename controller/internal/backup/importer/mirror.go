@@ -34,7 +34,7 @@ type mirrorCopy struct {
 	stored     mirror.Stored
 }
 
-// etcdLineage identifies one lineage of one etcd.
+// etcdLineage identifies one lineage of one etcd. A lineage is an EtcdCluster and the clusters restored from it.
 type etcdLineage struct {
 	namespace   string
 	application string
@@ -141,7 +141,8 @@ func (inv *Inventory) inspectCopy(ctx context.Context, item *Item) error {
 
 // openManifest downloads and decrypts the manifest of an item's copy.
 func (inv *Inventory) openManifest(ctx context.Context, item *Item) (mirror.Manifest, error) {
-	return inv.Mirror.Bucket.Open(ctx, item.mirrored.stored.Name, "", inv.Mirror.Identities)
+	const noRecordedVersion = ""
+	return inv.Mirror.Bucket.Open(ctx, item.mirrored.stored.Name, noRecordedVersion, inv.Mirror.Identities)
 }
 
 // fillFromCopy fills in an item from the manifest of its copy. The description inside that manifest comes from the

@@ -14,6 +14,9 @@ type Skip struct {
 	Reason string `json:"reason"`
 }
 
+// noReasonToSkip is the reason for an item that is kept.
+const noReasonToSkip = ""
+
 const otherLineage = "belongs to another lineage than --lineage"
 
 func (inv *Inventory) skip(key, reason string) {
@@ -26,14 +29,14 @@ func (inv *Inventory) limitWithoutManifest(items []*Item) []*Item {
 	countByFolder := map[string]int{}
 	return inv.filterNewestFirst(items, func(item *Item) string {
 		if item.hasManifest() {
-			return ""
+			return noReasonToSkip
 		}
 		return inv.countTowardsNewest(countByFolder, path.Dir(item.Key))
 	})
 }
 
-// applySelection applies Namespace, Lineage and Newest. A refused snapshot is kept, so that it is reported, and does
-// not count as one of the newest.
+// applySelection returns the items that the Inventory's Namespace, Lineage and Newest select. A refused snapshot is
+// kept, so that it is reported, and does not count as one of the newest.
 func (inv *Inventory) applySelection(items []*Item) []*Item {
 	countByLineage := map[string]int{}
 	return inv.filterNewestFirst(items, func(item *Item) string {
@@ -41,7 +44,7 @@ func (inv *Inventory) applySelection(items []*Item) []*Item {
 			return "belongs to another namespace than --tenant"
 		}
 		if item.Outcome == Refused {
-			return ""
+			return noReasonToSkip
 		}
 		if !inv.selectsLineage(item.Lineage) {
 			return otherLineage
@@ -51,7 +54,7 @@ func (inv *Inventory) applySelection(items []*Item) []*Item {
 		limited := inv.Newest > 0
 		switch {
 		case flawed && inv.KeepFlawed:
-			return ""
+			return noReasonToSkip
 		case limited && item.SafetyFor != "":
 			return "safety snapshot of a restore; omit --newest to import it"
 		case limited && flawed:
@@ -75,13 +78,13 @@ func (inv *Inventory) selectsLineage(id string) bool {
 }
 
 // countTowardsNewest counts a snapshot in its group. It returns a reason to skip the snapshot if the group was already
-// full, and otherwise "".
+// full, and otherwise noReasonToSkip.
 func (inv *Inventory) countTowardsNewest(counts map[string]int, group string) string {
 	counts[group]++
 	if inv.Newest > 0 && counts[group] > inv.Newest {
 		return fmt.Sprintf("not among the --newest %d of its lineage", inv.Newest)
 	}
-	return ""
+	return noReasonToSkip
 }
 
 // filterNewestFirst calls reasonToSkip for each item, from the newest to the oldest. It notes the items with a reason
@@ -89,7 +92,7 @@ func (inv *Inventory) countTowardsNewest(counts map[string]int, group string) st
 func (inv *Inventory) filterNewestFirst(items []*Item, reasonToSkip func(*Item) string) []*Item {
 	var kept []*Item
 	for _, item := range sortedNewestFirst(items) {
-		if reason := reasonToSkip(item); reason != "" {
+		if reason := reasonToSkip(item); reason != noReasonToSkip {
 			inv.skip(item.Key, reason)
 			continue
 		}

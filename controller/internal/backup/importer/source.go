@@ -96,8 +96,8 @@ func (s *Source) loadIdentities() error {
 	return nil
 }
 
-// Open returns the inventory of a namespace or, if the namespace is empty, of all. The credentials are those of the
-// class's bucket. A mirror is read with its own.
+// Open returns the inventory of a namespace, or of all namespaces if the namespace is empty. The given credentials are
+// for the class's bucket. A mirror is read with the credentials in its own Secret.
 func (s *Source) Open(ctx context.Context, c client.Reader, namespace string, creds Credentials) (*Inventory, error) {
 	destinations, err := LoadDestinations(ctx, c, s.Class)
 	if err != nil {

@@ -70,7 +70,8 @@ func keyOwnerOf(item *Item, cp backupstrategy.ManifestControlPlane) keyOwner {
 }
 
 // Unseal decrypts the Secrets that are stored with the snapshots. For each control plane, it takes the latest Secrets
-// of each lineage. A document that cannot be decrypted is reported as a refused Secret without a name.
+// of each lineage, and refuses them if the lineages disagree. The Secrets of a snapshot are in its encrypted ("sealed")
+// recovery document. A document that cannot be decrypted is reported as a refused Secret without a name.
 func (inv *Inventory) Unseal(
 	ctx context.Context, items []*Item, identities []age.Identity,
 ) ([]*ControlPlaneSecret, error) {
@@ -166,9 +167,9 @@ func (inv *Inventory) checkSecret(item *Item, content sealing.Secret) *ControlPl
 	return s
 }
 
-// mergeLineages drops the Secrets that only repeat one of a newer lineage. If lineages disagree on a control plane's
-// keys, it refuses all Secrets of that control plane: the newest keys may belong to a control plane that was recreated
-// on an empty etcd.
+// mergeLineages takes Secrets from the newest to the oldest, and drops each Secret whose content a newer lineage has
+// too. If lineages disagree on a control plane's keys, it refuses all Secrets of that control plane: the newest keys
+// may belong to a control plane that was recreated on an empty etcd.
 func mergeLineages(secrets []*ControlPlaneSecret) []*ControlPlaneSecret {
 	var kept []*ControlPlaneSecret
 	newestByName := map[string]*ControlPlaneSecret{}
