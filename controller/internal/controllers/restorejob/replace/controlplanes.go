@@ -88,6 +88,7 @@ func RestartsAPIServers(s state.Observed) bool {
 	if s.Job.Deleting || s.Namespace.Terminating {
 		return false
 	}
+	// The cluster must be the one that this restore has created, and must have formed a quorum.
 	return s.Ours() && s.Bootstrapped()
 }
 
@@ -101,8 +102,9 @@ func ObserveAPIServers(ctx context.Context, rc *steps.Context) error {
 	}
 	saved := rc.Checkpoint.APIServerRestart
 
+	const anyControlPlaneUID = ""
 	listPods := func(namespace, controlPlane string) ([]kamaji.Pod, error) {
-		pods, err := rc.Finder().APIServers(ctx, namespace, controlPlane, "")
+		pods, err := rc.Finder().APIServers(ctx, namespace, controlPlane, anyControlPlaneUID)
 		return podStates(pods), err
 	}
 	progress := kamaji.AdvanceRestart(saved, listPods, rc.State.Now)
@@ -213,6 +215,7 @@ func predatesRestore(s state.Observed, pod corev1.Pod) bool {
 // terminating or gone.
 func evictNextAPIServer(ctx context.Context, rc *steps.Context) error {
 	next := kamaji.NextPod(rc.Checkpoint.APIServerRestart)
+	// A negative index means that no Pod is left to restart.
 	if next < 0 {
 		return nil
 	}

@@ -27,7 +27,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// DeleteIntentTTL is how long an intent to delete is valid. It rests on checks that ran just before it was saved.
+// DeleteIntentTTL is how long an intent to delete is valid. The intent is a note in the checkpoint that the cluster is
+// about to be deleted. It expires because it rests on checks that ran just before it was saved.
 const DeleteIntentTTL = time.Minute
 
 // BeginDeleteRules save the intent to delete, after the last checks.
@@ -107,9 +108,9 @@ var DeleteRules = []steps.Rule{
 	},
 }
 
-// DeleteIntentExpired reports whether the captured cluster still exists and the intent to delete it no longer holds:
-// no controller was running, the deadline has passed, or the cluster or its application has changed. Nothing is lost
-// yet, so all checks run again.
+// DeleteIntentExpired reports whether the captured cluster still exists and the intent to delete it no longer holds: no
+// controller was running, the deadline has passed, or the cluster or its application has changed. Nothing is lost yet,
+// so all checks run again. The captured cluster is the EtcdCluster whose spec the checkpoint holds.
 func DeleteIntentExpired(s state.Observed) bool {
 	if s.RollingBack() {
 		return false
@@ -128,13 +129,15 @@ func DeleteIntentExpired(s state.Observed) bool {
 // applicationDeleted reports whether a user is deleting the namespace or the HelmRelease.
 func applicationDeleted(s state.Observed) bool { return s.Namespace.Terminating || s.ReleaseDeleted() }
 
-// lostFenceOrLock reports whether the fence no longer admits exactly this restore's snapshot, or the lock is free.
+// lostFenceOrLock reports whether the fence no longer admits exactly this restore's snapshot, or the lock is free. The
+// fence is the admission policy that keeps an empty cluster from being created. The application's lock turns it on.
 func lostFenceOrLock(s state.Observed) bool {
 	lockIsFree := !s.Lock.Mine && s.Lock.Ahead == ""
 	return !s.Lock.Fenced || lockIsFree
 }
 
-// lostHoldOnRelease reports whether the application's HelmRelease must be suspended again.
+// lostHoldOnRelease reports whether the application's HelmRelease must be suspended again, because it was resumed or
+// has lost our finalizer.
 func lostHoldOnRelease(s state.Observed) bool {
 	ownsRelease := s.Release != nil && s.Release.ForeignRelease == ""
 	return ownsRelease && !releaseHeld(s)
@@ -192,7 +195,8 @@ func decideDeletionTimedOut(s state.Observed) steps.Decision {
 	})
 }
 
-// beginDelete runs the last checks, and saves the intent to delete the cluster.
+// beginDelete runs the last checks, and saves the intent to delete the cluster. It first copies the S3 credentials,
+// with which the staged snapshots can be deleted even if the tenant's Secret is gone by then.
 func beginDelete(ctx context.Context, rc *steps.Context) error {
 	if err := dryRunRecreate(ctx, rc); err != nil {
 		return err
@@ -222,7 +226,9 @@ func cancelDelete(ctx context.Context, rc *steps.Context) error {
 	return rc.SaveCheckpoint(ctx)
 }
 
-// deleteCluster deletes exactly the version of the EtcdCluster that was captured, since a later edit would be lost.
+// deleteCluster deletes exactly the version of the EtcdCluster that was captured, since a later edit would be lost. It
+// first checks that the fence still works and, if the options ask for that, that etcd was not modified after the
+// backup.
 func deleteCluster(ctx context.Context, rc *steps.Context) error {
 	if err := requireFence(ctx, rc); err != nil {
 		return err
@@ -256,13 +262,14 @@ func deleteCluster(ctx context.Context, rc *steps.Context) error {
 	return nil
 }
 
-// changedSinceCapture reports whether the cluster with the given UID was replaced or edited. Edits do not count in a
-// rollback, because the failed cluster was never captured.
+// changedSinceCapture reports whether the cluster with the given UID was replaced, or no longer matches its copy in the
+// checkpoint. Edits do not count in a rollback, because the failed cluster was never captured.
 func changedSinceCapture(rc *steps.Context, uid types.UID) bool {
 	if rc.Cluster.GetUID() != uid {
 		return true
 	}
-	return !rc.State.RollingBack() && !rc.State.Cluster.Captured
+	edited := !rc.State.Cluster.Captured
+	return edited && !rc.State.RollingBack()
 }
 
 // logDeletion logs the deletion and emits an event, for users who find their etcd gone and do not know of the
@@ -305,7 +312,8 @@ func creatorOf(job *backupsv1alpha1.RestoreJob) string {
 const compareTimeout = 3 * time.Minute
 
 // requireUnmodified refuses the deletion if the restore has the option RequireUnmodified and etcd was modified after
-// the backup. Writes that arrive after this check are still lost.
+// the backup. Writes that arrive after this check are still lost. A rollback is not checked, because it deletes the
+// failed cluster and not the cluster that was backed up.
 func requireUnmodified(ctx context.Context, rc *steps.Context) error {
 	if !rc.Checkpoint.RequireUnmodified || rc.State.RollingBack() {
 		return nil

@@ -31,7 +31,8 @@ const (
 )
 
 // FenceRules make the API server refuse any EtcdCluster of the application that does not start from the staged
-// snapshot.
+// snapshot. This block is called the fence. It is an admission policy that the application's lock turns on. Without it,
+// Flux or a user could create an empty cluster after the deletion.
 var FenceRules = []steps.Rule{
 	{
 		Name: "Fence",
@@ -82,7 +83,7 @@ func setFence(ctx context.Context, rc *steps.Context) error {
 	if rc.State.Lock.Ahead == "" {
 		rc.Lock.Acquire(lock.RestoreClaim(rc.Job))
 	}
-	fence := DesiredFence(rc, nil)
+	fence := DesiredFence(rc, nil /* no old fence */)
 	rc.Lock.Fence = &fence
 	return rc.Locks.Save(ctx, rc.Lock)
 }
@@ -126,7 +127,8 @@ func fencedSource(source location.Source, key string) string {
 	return source.Endpoint + "/" + source.Bucket + "/" + key
 }
 
-// ObserveFence probes whether the API server enforces the fence.
+// ObserveFence probes whether the API server enforces the fence. State.Lock.Fenced says only that the lock asks for the
+// right fence. This function sets State.Gates.Fenced, which lets the restore continue.
 func ObserveFence(ctx context.Context, rc *steps.Context) error {
 	if !needsFenceProbe(rc) {
 		return nil

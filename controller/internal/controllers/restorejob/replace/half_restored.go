@@ -15,13 +15,15 @@ import (
 )
 
 // HalfRestoredRules stop the control planes that are half restored in the Backup, before the cluster is replaced with
-// that Backup. On such data, their controllers could delete disks.
+// that Backup. Half restored means that a live restore had written some of a control plane's keys, but not all. On such
+// data, its controllers could delete disks.
 var HalfRestoredRules = []steps.Rule{
 	{Name: "StopHalfRestored", When: steps.AnyControlPlane(needsStop), Then: decideStopHalfRestored},
 	{Name: "AwaitHalfRestored", When: anyControlPlaneRuns, Then: steps.DecideAwaitScaleDown},
 }
 
-// needsStop reports whether one of the three steps that stop a control plane is due.
+// needsStop reports whether one of the three steps that stop a control plane is due: pausing the KamajiControlPlane
+// that owns it, scaling it to zero, or pausing Kamaji's reconciliation of it.
 func needsStop(controlPlane observed.ControlPlane) bool {
 	return controlPlane.OwnerActive() || controlPlane.NeedsScaleDown() || controlPlane.NeedsPause()
 }
@@ -50,7 +52,8 @@ func controlPlanesToScale(ctx context.Context, rc *steps.Context) ([]string, err
 		if !backupHasHalfRestored && !searchesStoppedControlPlanes(rc.State) {
 			return nil, nil
 		}
-		// The first search may be stale: the control planes were stopped before this restore, and a second search
+		// NeedsHistory is true at the first of the two searches that searchesStoppedControlPlanes describes. That
+		// search may read stale data: the control planes were stopped before this restore, and the second search
 		// follows.
 		finder.AllowStale = steps.NeedsHistory(rc.State)
 		// The error is ignored, because the restore must end even if the control planes cannot be listed.
@@ -78,7 +81,9 @@ func leftStopped(controlPlane *kamajiv1alpha1.TenantControlPlane) bool {
 // Each search lists all control planes of the platform, so the restore searches at only two steps. The second search
 // covers a failure of the first.
 func searchesStoppedControlPlanes(s state.Observed) bool {
+	// After a success, the restore first adds itself to the cluster's history.
 	firstStepAfterOutcome := steps.NeedsHistory(s)
+	// Later it removes the fence, and then lists the API servers to restart.
 	lastStepBeforeRestart := !holdsLockWithFence(s) && !s.APIServers.Listed
 	return firstStepAfterOutcome || lastStepBeforeRestart
 }

@@ -24,7 +24,9 @@ const (
 	recheckUnready = 2 * time.Second
 )
 
-// HealthRules wait until the recreated cluster is healthy, or the deadline has passed. The last rule always applies.
+// HealthRules wait until the recreated cluster is healthy, or the deadline has passed. The last rule always applies. In
+// these rules, a cluster is bootstrapped once it has formed a quorum, and complete once all of its members have joined
+// and are ready. It is full if it has the alarm NOSPACE and no other.
 var HealthRules = []steps.Rule{
 	{
 		Name: "BootstrapFailed",
@@ -91,6 +93,7 @@ func decideBootstrapFailed(s state.Observed) steps.Decision {
 }
 
 func decideSucceeded(s state.Observed) steps.Decision {
+	// The message says "restored" for a single member, and "same" for several.
 	restoredOrSame := text.Form(s.Cluster.Replicas, "restored", "same")
 	return steps.RecordOutcome(state.Outcome{
 		Succeeded: true,

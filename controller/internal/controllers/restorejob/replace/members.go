@@ -25,7 +25,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// ObserveMembers reads the members of the recreated cluster until the outcome is recorded.
+// ObserveMembers reads the members of the recreated cluster until the outcome is recorded. It asks the members for
+// their status if a rule needs that. Until the cluster is complete, which means that all members have joined and are
+// ready, it also collects the problems of their Pods.
 func ObserveMembers(ctx context.Context, rc *steps.Context) error {
 	inProgress := rc.State.Checkpoint != nil && !state.Decided(rc.State)
 	if !inProgress || !rc.State.Ours() {
@@ -152,7 +154,8 @@ func podProblem(pod *corev1.Pod, now time.Time) string {
 }
 
 // queryMembers asks the ready members for their status, or all members if none is ready. If the cluster is complete, it
-// also compares their data and reads a key. A missing answer is part of the state, not an error.
+// also fetches the hashes of their data, counts the keys and reads a key as a client. Finally it asks whether the
+// members have finished their compaction. A missing answer is part of the state, not an error.
 func queryMembers(ctx context.Context, rc *steps.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 2*members.RequestTimeout)
 	defer cancel()

@@ -113,7 +113,7 @@ func restartablePods(ctx context.Context, rc *steps.Context) (ended []string, st
 		return nil, 0, fmt.Errorf("list member Pods: %w", err)
 	}
 	medium, _, _ := unstructured.NestedString(rc.Cluster.Object, "spec", "storage", "medium")
-	if medium != "" {
+	if inMemory := medium != ""; inMemory {
 		return nil, 0, nil
 	}
 

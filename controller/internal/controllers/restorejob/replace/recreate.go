@@ -34,7 +34,8 @@ var RecreateRules = []steps.Rule{
 	},
 }
 
-// FinalizeClusterRules undo the temporary changes to the recreated EtcdCluster.
+// FinalizeClusterRules undo the temporary changes to the recreated EtcdCluster: the longer progress deadline, and the
+// ownership of fields that the restore got by creating the object.
 var FinalizeClusterRules = []steps.Rule{
 	{
 		Name: "ResetProgressDeadline",

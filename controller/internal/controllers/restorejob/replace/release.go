@@ -73,7 +73,9 @@ var ResumeRules = []steps.Rule{
 	{Name: "LeaveSuspended", When: mustLeaveSuspended, Then: decideLeaveSuspended},
 }
 
-// OrphanedReleaseRules end the hold on the HelmRelease of a job that has ended without its checkpoint.
+// OrphanedReleaseRules remove our finalizer from the HelmRelease of a job that has ended without its checkpoint. They
+// resume the release only if a cluster exists that has formed a quorum, because Flux would otherwise create an empty
+// cluster.
 var OrphanedReleaseRules = []steps.Rule{
 	{
 		Name: "ResumeOrphaned",
@@ -159,7 +161,8 @@ func decideUninstallTimedOut(s state.Observed) steps.Decision {
 	return steps.Persist("UninstallLeft", saveNote, backupsv1alpha1.ReasonUninstallLeft, "%s", note)
 }
 
-// beginSuspend saves the intent to suspend the release, together with the previous value of spec.suspend.
+// beginSuspend saves the intent to suspend the release, together with the previous value of spec.suspend. It first
+// checks in a dry run that the cluster could be recreated.
 func beginSuspend(ctx context.Context, rc *steps.Context) error {
 	if err := dryRunRecreate(ctx, rc); err != nil {
 		return err
@@ -189,7 +192,8 @@ func suspendRelease(ctx context.Context, rc *steps.Context) error {
 }
 
 // resumeRelease removes our finalizer. If this job has suspended the release, it also sets spec.suspend back to its
-// previous value.
+// previous value. If Flux did not uninstall a deleted release in time, it emits a warning about the objects that are
+// left.
 func resumeRelease(ctx context.Context, rc *steps.Context) error {
 	metadata := map[string]any{"finalizers": flux.ForeignFinalizers(rc.Release.Object)}
 	patch := map[string]any{"metadata": metadata}

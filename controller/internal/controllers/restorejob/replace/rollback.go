@@ -43,7 +43,8 @@ var RollbackRules = []steps.Rule{
 	},
 }
 
-// canRollBack reports whether the safety snapshot is staged, and has not been used yet.
+// canRollBack reports whether the safety snapshot, which holds the data from just before the restore, is ready for a
+// new cluster to start from and has not been used yet.
 func canRollBack(s state.Observed) bool { return !s.RollingBack() && s.Safety.Staged }
 
 func decideRollBack(s state.Observed) steps.Decision {
@@ -166,8 +167,8 @@ func fromVoterOfNewCluster(s state.Observed, answer observed.MemberStatus) bool 
 	return answer.ClusterID == s.Cluster.ClusterID && answer.ClusterID != s.Checkpoint.OldClusterID
 }
 
-// DataMismatch is like state.Observed.DefiniteMismatch, but ignores the alarms that say nothing about the data, such as
-// NOSPACE.
+// DataMismatch returns what the members' answers show to be wrong with the data, or "". Unlike
+// state.Observed.DefiniteMismatch, it ignores the alarms that say nothing about the data, such as NOSPACE.
 func DataMismatch(s state.Observed) string {
 	// The members are copied, so that the caller's state keeps all alarms.
 	s.Members = slices.Clone(s.Members)

@@ -30,7 +30,7 @@ const (
 )
 
 // StageRules store a copy of the snapshot with a revision above any that clients have seen. The new cluster starts from
-// that copy.
+// that copy, which is called the staged snapshot.
 var StageRules = slices.Concat(
 	planStagingRules,
 	steps.BackgroundRules("AwaitStaging", "Stage",
@@ -109,7 +109,8 @@ func planStaging(ctx context.Context, rc *steps.Context) error {
 	return rc.SaveCheckpoint(ctx)
 }
 
-// stageSnapshot creates and uploads the planned staged snapshot in the background.
+// stageSnapshot creates and uploads the planned staged snapshot in the background. It first copies the S3 credentials,
+// with which the upload can be deleted even if the tenant's Secret is gone by then.
 func stageSnapshot(ctx context.Context, rc *steps.Context) error {
 	if err := rc.Staging().SaveCredentials(ctx, rc.Checkpoint); err != nil {
 		return err
@@ -137,7 +138,8 @@ func stageSnapshot(ctx context.Context, rc *steps.Context) error {
 	return rc.RunUntilDeadline(ctx, steps.StepStage, stage)
 }
 
-// stageSafety creates and uploads the staged safety snapshot in the background.
+// stageSafety creates and uploads the staged safety snapshot in the background. Like stageSnapshot, it first copies the
+// S3 credentials.
 func stageSafety(ctx context.Context, rc *steps.Context) error {
 	if err := rc.Staging().SaveCredentials(ctx, rc.Checkpoint); err != nil {
 		return err

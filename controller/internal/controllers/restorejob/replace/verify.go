@@ -24,7 +24,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// verifySnapshot verifies the snapshot in the background, and compares its keys with those of the running cluster.
+// verifySnapshot verifies the snapshot in the background, and compares its keys with those of the running cluster. It
+// then reviews what the restore would do to the control planes and their objects. The result and the findings are saved
+// in the checkpoint.
 func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 	// The background work outlives this reconcile, so its inputs are read first.
 	namespace := rc.Job.Namespace
@@ -51,6 +53,7 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 		if err != nil {
 			return nil, err
 		}
+		// If the snapshot does not show its minor version of etcd, the version that the Backup names is used.
 		verified.Minor = cmp.Or(verified.Minor, database.MinorOf(etcdVersion))
 		if requireUnmodified {
 			// The last check before the deletion needs this count if etcd has compacted its history by then.

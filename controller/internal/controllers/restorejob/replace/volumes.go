@@ -59,10 +59,12 @@ func volumesKeptNeedlessly(s state.Observed) bool {
 	return endedWithoutDeletion && len(s.Volumes.Kept) > 0
 }
 
-// ObserveVolumes reads the volumes that the checkpoint lists. It stops doing so with the intent to delete the cluster.
+// ObserveVolumes reads the volumes that the checkpoint lists, and notes which of them this job has retained and which
+// it has yet to retain. It reads none once the restore has saved the intent to delete the cluster.
 func ObserveVolumes(ctx context.Context, rc *steps.Context) error {
 	cp := rc.Checkpoint
 	progress := &rc.State.Volumes
+	// PreviousUID is empty if no cluster existed before the restore, and so no volumes either.
 	progress.Wanted = cp.KeepVolumesSeconds > 0 && cp.PreviousUID != ""
 	progress.Intended = cp.HasIntent(checkpoint.StepRetainVolumes)
 	if !progress.Intended || cp.HasIntent(checkpoint.StepDelete) {
