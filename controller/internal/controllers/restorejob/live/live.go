@@ -30,12 +30,14 @@ var Method = steps.Method{
 }
 
 // verifySnapshot verifies the snapshot in the background, and compares its values below the prefix with those in the
-// running etcd.
+// running etcd. It then reviews the control planes and their encryption keys. The result and the findings are saved in
+// the checkpoint.
 func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 	// The background work outlives this reconcile, so its inputs are read first.
 	etcdVersion := rc.Checkpoint.EtcdVersion
 	reviewer := rc.NewReviewer()
 	request := syncRequest(rc)
+	// Skip returns the prefixes that the restore leaves unchanged. The comparison leaves them out.
 	request.Skip = reviewer.Skip
 
 	verify := func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
@@ -43,6 +45,7 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 		if err != nil {
 			return nil, err
 		}
+		// If the snapshot does not show its minor version of etcd, the version that the Backup names is used.
 		preview.Verified.Minor = cmp.Or(preview.Verified.Minor, database.MinorOf(etcdVersion))
 
 		findings := report.NewFindings(preview.Facts, report.Live{Member: preview.Member, Revision: preview.Revision})
@@ -71,6 +74,7 @@ func checkRefusals(_ context.Context, rc *steps.Context) (*observed.Problem, err
 	if findings == nil || findings.Scope == nil {
 		return nil, nil
 	}
+	// The scope describes what the restore would change. It has a reason only if that change is refused.
 	if scope := findings.Scope; scope.Reason != "" {
 		return &observed.Problem{Reason: scope.Reason, Message: scope.Message}, nil
 	}

@@ -36,6 +36,7 @@ func partWrittenOutcome(cp *state.Checkpoint, note string) state.Outcome {
 		note += ". Existing Nodes and CSINodes were kept as they are: a live restore only recreates deleted ones"
 	}
 
+	// Each format takes the selected objects, the control plane, the restored state, the milliseconds and the note.
 	var format string
 	switch {
 	case cp.Undeletes() && cp.Incomplete:

@@ -63,7 +63,7 @@ func needsReadBack(s state.Observed) bool {
 // untilReadBack returns how much of readBackDelay is left.
 func untilReadBack(s state.Observed) time.Duration {
 	left := s.Checkpoint.Written.At.Add(readBackDelay).Sub(s.Now)
-	if left > readBackTimeout {
+	if clockSkewed := left > readBackTimeout; clockSkewed {
 		// The time of the write came from a clock that was far ahead of this controller's.
 		return 0
 	}
@@ -75,6 +75,7 @@ func untilReadBack(s state.Observed) time.Duration {
 func readBack(ctx context.Context, rc *steps.Context) error {
 	planned := rc.Checkpoint.PlannedWrites
 	allUnread := &checkpoint.ReadBack{Unread: planned.Count()}
+	// If the cluster was deleted meanwhile, there is nothing to read from.
 	if !rc.State.Bootstrapped() {
 		rc.Checkpoint.ReadBack = allUnread
 		return rc.SaveCheckpoint(ctx)

@@ -23,7 +23,9 @@ const (
 	MaxDowntime = 10 * time.Minute
 )
 
-// ScaleDownRules stop the control planes of a live restore. They run after all slow steps.
+// ScaleDownRules stop the control planes of a live restore. They run after all slow steps. They pause the
+// KamajiControlPlane that owns a control plane, scale the control plane to zero, and then pause Kamaji's reconciliation
+// of it.
 var ScaleDownRules = []steps.Rule{
 	{
 		Name: "BeginScaleDown",
@@ -138,7 +140,8 @@ func decidePause(s state.Observed) steps.Decision {
 		"pausing Kamaji's reconciliation of %s", s.Checkpoint.Subject())
 }
 
-// hasAPIServers reports whether a control plane has API servers, or a Deployment that would start them.
+// hasAPIServers reports whether a control plane has API servers, or a Deployment that would start them. Deployed is
+// spec.replicas of that Deployment.
 func hasAPIServers(controlPlane observed.ControlPlane) bool {
 	return controlPlane.Deployed > 0 || controlPlane.Servers > 0
 }
@@ -213,6 +216,7 @@ func awaitsScaleUp(s state.Observed) bool {
 }
 
 // downtimeUnrecorded reports whether all control planes serve again, and their downtime is not recorded yet.
+// steps.WasScaledDown checks the latter: it is true only until the downtime is recorded.
 func downtimeUnrecorded(s state.Observed) bool {
 	allBack := anyServing(s) && !anyStarting(s)
 	return steps.WasScaledDown(s) && allBack

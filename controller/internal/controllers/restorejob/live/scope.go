@@ -15,7 +15,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
-// needsScope reports whether a new job has valid options that name one control plane or one prefix.
+// needsScope reports whether a new job has valid options that name one control plane or one prefix. The scope of such a
+// job is the control plane together with its prefix, and the options give only one of the two.
 func needsScope(rc *steps.Context) bool {
 	if rc.Request == nil {
 		return false
@@ -128,6 +129,8 @@ func notInRestore(cp *checkpoint.Checkpoint, controlPlane *kamajiv1alpha1.Tenant
 	if cp.Findings.Skips(prefixOf(controlPlane)) {
 		return true
 	}
+	// The roots are the first path segments of the snapshot's keys, and Kamaji calls the root of a control plane its
+	// schema. If the list of roots is truncated, any control plane may be in the snapshot.
 	allRootsKnown := cp.Findings != nil && !cp.Findings.MoreRoots
 	if !allRootsKnown {
 		return false

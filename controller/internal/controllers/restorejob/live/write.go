@@ -65,7 +65,8 @@ var LoadRules = []steps.Rule{
 }
 
 // RecheckRules repeat the checks of a live restore once the control plane has stopped. They precede the intent to
-// write, after which nothing is refused.
+// write, after which nothing is refused. That intent is the note in the checkpoint that the first key is about to be
+// written.
 var RecheckRules = []steps.Rule{
 	{
 		Name: "Recheck",
@@ -146,7 +147,8 @@ func syncKeys(ctx context.Context, rc *steps.Context) error {
 		return func(cp *checkpoint.Checkpoint) { recordWritten(cp, written) }, nil
 	}
 
-	// The first write may extend the deadline, and the work must not end before the job does.
+	// The first write may extend the deadline by GraceAfterRecreate, and the background work must not end before the
+	// job does.
 	limit := rc.State.Deadline().Sub(rc.State.Now) + state.GraceAfterRecreate
 	ctx = actionlog.WithCause(ctx, rc.Cause("writing the keys that differ"))
 	err := rc.RunInBackground(ctx, steps.StepSyncKeys, limit, run)
