@@ -200,8 +200,9 @@ type Outcome struct {
 	At             metav1.Time `json:"at"`
 }
 
-// ClusterRecreated reports whether the restore has succeeded or was rolled back. In both cases it ends with a cluster
-// whose revisions the clients have not followed.
+// ClusterRecreated reports whether the restore has succeeded or was rolled back. With the method Replace, both end with
+// a new cluster, which the caches of its clients do not match. The result is also true for a successful dry run or live
+// restore, although these recreate nothing.
 func (o *Outcome) ClusterRecreated() bool {
 	return o.Succeeded || o.Reason == backupsv1alpha1.ReasonRolledBack
 }

@@ -18,7 +18,7 @@ type Findings struct {
 	Deleted *KeyCounts `json:"vanish,omitempty"`
 	Created *KeyCounts `json:"appear,omitempty"`
 
-	// Scope is set for a live restore only.
+	// Scope is what a live restore changes. It is nil for the method Replace.
 	Scope *Scope `json:"scope,omitempty"`
 
 	// Remainder is what an undelete does not bring back, although the snapshot has it.

@@ -17,7 +17,7 @@ type LiveState struct {
 	// HalfRestored names the control planes that were half restored when the Backup was taken or at the recovery
 	// target, as namespace/name.
 	HalfRestored []string `json:"halfRestored,omitempty"`
-	// ScaledBy is a field manager that set the replicas of a control plane back during the restore.
+	// ScaledBy is a field manager that scaled a control plane up again while the restore kept it at zero.
 	ScaledBy string `json:"scaledBy,omitempty"`
 	// Attempt is the long step that was started and has not succeeded yet.
 	Attempt Attempt `json:"attempt,omitzero"`

@@ -61,7 +61,8 @@ func insertBounded(sorted []string, name string) []string {
 	return slices.Insert(sorted, i, name)
 }
 
-// Remainder is the part of a deletion that an undelete does not bring back.
+// Remainder is the part of a deletion that an undelete does not bring back. An undelete restores one object or one
+// Namespace, but the same deletion may have removed more.
 type Remainder struct {
 	// Before is the moment before the first step of the deletion. Only the change log shows it.
 	Before Moment `json:"before,omitzero"`
@@ -78,7 +79,8 @@ type Remainder struct {
 	Releases Extent `json:"releases,omitzero"`
 	// Terminating are the first few objects that are left out because their own deletion had begun.
 	Terminating []Object `json:"terminating,omitempty"`
-	// Earlier are the steps just before the deletion whose objects the moment Before lacks, newest first.
+	// Earlier are other deletions that came shortly before, newest first. Their objects were already gone at the moment
+	// Before.
 	Earlier []EarlierSteps `json:"earlier,omitempty"`
 	// OfLaterDeletion is true if the undelete restores a Namespace that was recreated, and objects in the new Namespace
 	// were deleted too. The other fields then describe that later deletion.

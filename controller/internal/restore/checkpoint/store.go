@@ -109,7 +109,8 @@ func (s *Store) FindSuperseded(ctx context.Context, ended *Checkpoint) (*Checkpo
 }
 
 // makesObsolete reports whether the other checkpoint was kept before this restore ended. The checkpoint that this
-// restore took its spec from always counts, regardless of timestamps.
+// restore took its spec from always counts, regardless of timestamps. A checkpoint that is CleanupOnly never counts,
+// because it is still needed to delete its staged snapshots.
 func (cp *Checkpoint) makesObsolete(other *Checkpoint) bool {
 	if other.CleanupOnly {
 		return false

@@ -45,6 +45,8 @@ func (cp *Checkpoint) Suggestions() []Suggestion {
 	if !cp.Undeletes() || cp.Findings == nil {
 		return nil
 	}
+	// Two sources show what the undelete does not bring back: the search in the change log, and the inspection of the
+	// snapshot.
 	inLog := cp.Remainder
 	inSnapshot := cp.Findings.Remainder
 	moment := cmp.Or(inLog.Before, cp.restoredMoment())
@@ -75,7 +77,8 @@ func (cp *Checkpoint) Suggestions() []Suggestion {
 		})
 	}
 
-	// These follow the restores that overwrite, which would delete their objects again.
+	// The remaining suggestions only create objects. They come after the restores that overwrite, which would delete
+	// those objects again.
 	for _, earlier := range inLog.Earlier {
 		suggestions = append(suggestions, Suggestion{
 			Purpose:    purposeEarlier,
