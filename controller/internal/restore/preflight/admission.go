@@ -20,7 +20,8 @@ type replacement struct {
 	successors Objects
 }
 
-// plannedChange is a sequence of replacements in one namespace.
+// plannedChange is a sequence of replacements in one namespace. The objects that the replacements create are called
+// successors.
 type plannedChange struct {
 	namespace string
 	// subject names the successors in a refusal, such as "new members".
@@ -111,10 +112,13 @@ func (c *Checks) dryRunAll(ctx context.Context, limits Limits, pods []corev1.Pod
 // problem returns why the Pod is not admitted however much quota is free, with a remedy, or "".
 func (v podVerdict) problem(limits Limits) string {
 	switch v.outcome {
+	// Without a dry run, only the ResourceQuotas and LimitRanges can show a problem.
 	case untried:
 		return limits.podProblem(&v.pod)
 	case refused:
 		return v.explainRefusal(limits)
+	// The Pod was admitted, or checkAdmission handles the outcome: it recounts the quotas, and reports a temporary
+	// refusal.
 	default:
 		return ""
 	}

@@ -50,7 +50,8 @@ func IsRefusal(err error) bool {
 }
 
 // CheckRecreation checks that a cluster could be restored after its current members are gone. live is true if the
-// EtcdCluster exists. size is the size of the largest snapshot that the cluster may have to start from.
+// EtcdCluster exists. size is the size of the largest snapshot that the cluster may have to start from. The check
+// covers admission, quotas, and the memory that the first member needs to unpack that snapshot.
 func (c *Checks) CheckRecreation(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, live bool, size int64) error {
 	recreation, err := c.planRecreation(ctx, cluster, live)
 	if err != nil {

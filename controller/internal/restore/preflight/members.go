@@ -27,8 +27,9 @@ func (c *Checks) Members(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster)
 	return members, nil
 }
 
-// compareWithAdmitted sets the member's fields Adjusted and Equivalent, which say whether admission explains how its
-// Pod differs from the member's spec and from the wanted resources.
+// compareWithAdmitted sets two fields of the member. Adjusted means that admission is why the Pod's resources differ
+// from the member's spec. Equivalent is set to the wanted resources if admission would turn them into the resources
+// that the Pod has now.
 func (c *Checks) compareWithAdmitted(
 	ctx context.Context, member *specdiff.Member, wanted corev1.ResourceRequirements,
 ) error {
@@ -87,7 +88,9 @@ func (c *Checks) dryRunWithResources(
 	changed := member.DeepCopy()
 	changed.Spec.Resources = resources
 	nextPod := template.pod(changed)
-	return c.dryRun(ctx, Limits{}, &nextPod)
+	// The limits serve only to estimate a Pod that the API server does not return, and the callers use no estimate.
+	var noLimits Limits
+	return c.dryRun(ctx, noLimits, &nextPod)
 }
 
 // matchesRunningPod reports whether the Pod was admitted with the resources that the member's running Pod has.

@@ -85,7 +85,8 @@ func exceededQuotaProblem(quota *corev1.ResourceQuota, added, removed, remaining
 	return ""
 }
 
-// usedByOthers returns how much of a resource other workloads use.
+// usedByOthers returns how much of a resource other workloads use. That is the usage in the quota's status without the
+// removed objects, or a recount of the remaining objects if the recount is lower.
 func usedByOthers(
 	quota *corev1.ResourceQuota, name corev1.ResourceName, added, removed, remaining Objects,
 ) resource.Quantity {

@@ -161,7 +161,8 @@ func (c *Checks) checkDefaultClass(ctx context.Context, cluster *etcdv1alpha2.Et
 	}
 
 	// Without a default class, a claim can bind only to a volume that has no class.
-	available, err := c.hasAvailableVolume(ctx, "")
+	const noClass = ""
+	available, err := c.hasAvailableVolume(ctx, noClass)
 	if err != nil {
 		return err
 	}
