@@ -25,7 +25,8 @@ const defaultDeadlineSeconds = 600
 var Kind = etcdv1alpha2.GroupVersion.WithKind("EtcdCluster")
 
 // Capture returns an EtcdCluster's spec, labels, annotations, owners and managed fields. It omits what the API server
-// or an earlier restore added.
+// has added, and the annotations restored-by and restored-lineage, which each restore sets again. The restore history
+// stays, so that it continues in the recreated cluster.
 func Capture(live *unstructured.Unstructured) map[string]any {
 	cluster := live.DeepCopy()
 	annotations := cluster.GetAnnotations()
@@ -99,7 +100,8 @@ func setSpecField(cluster map[string]any, value any, path ...string) {
 }
 
 // Recreated returns the EtcdCluster that replaces the captured cluster. It adds the bootstrap source, our annotations
-// and, if needed, a longer progress deadline.
+// and, if needed, a longer progress deadline. In a rollback, it also reverts the version and the resources to those
+// that the previous members ran with.
 func Recreated(cp *checkpoint.Checkpoint) *unstructured.Unstructured {
 	cluster := &unstructured.Unstructured{Object: WithChanges(cp)}
 	cluster.SetGroupVersionKind(Kind)
@@ -125,6 +127,8 @@ func Recreated(cp *checkpoint.Checkpoint) *unstructured.Unstructured {
 			"source": map[string]any{"s3": s3Location(cp.BootstrapSource())},
 		},
 	}
+	// A lineage is a cluster and the clusters that were restored from it. A rollback continues the lineage of the
+	// previous cluster, and a restore continues that of the Backup.
 	if cp.Rollback != nil {
 		lineage.Stamp(cluster, cp.PreviousLineage)
 	} else {

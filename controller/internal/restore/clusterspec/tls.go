@@ -26,13 +26,14 @@ var tlsProtections = []struct {
 	},
 }
 
-// DroppedTLS returns the protections that the EtcdCluster from has and the EtcdCluster to lacks, each with the field
-// that is missing. Field names are compared exactly, because the API server drops a misspelled field.
-func DroppedTLS(from, to map[string]any) []string {
+// DroppedTLS compares two EtcdClusters. It returns the protections that the old cluster has and the new cluster lacks,
+// each with the field that is missing. Field names are compared exactly, because the API server drops a misspelled
+// field.
+func DroppedTLS(oldCluster, newCluster map[string]any) []string {
 	var dropped []string
 	for _, protection := range tlsProtections {
-		before := firstSetRef(from, protection.refs)
-		after := firstSetRef(to, protection.refs)
+		before := firstSetRef(oldCluster, protection.refs)
+		after := firstSetRef(newCluster, protection.refs)
 		if before != "" && after == "" {
 			dropped = append(dropped, protection.name+" ("+before+")")
 		}
