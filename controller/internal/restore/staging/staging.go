@@ -160,7 +160,8 @@ func (c *Cleaner) tenantCanReadStaged(ctx context.Context, cp *checkpoint.Checkp
 	return false
 }
 
-// Delete deletes a staged snapshot. The log line names the job, because the sweep runs outside the job's reconciles.
+// Delete deletes a staged snapshot, or the object of a safety snapshot that never got its Backup. The log line names
+// the job, because the sweep runs outside the job's reconciles.
 func (c *Cleaner) Delete(ctx context.Context, cp *checkpoint.Checkpoint, key string) error {
 	ctx = actionlog.WithCause(ctx, fmt.Sprintf("RestoreJob %s/%s no longer needs it", cp.Job.Namespace, cp.Job.Name))
 	if isSafetySnapshot(cp, key) {
@@ -180,7 +181,8 @@ func isSafetySnapshot(cp *checkpoint.Checkpoint, key string) bool {
 	return cp.Safety.Wanted() && cp.Safety.Source.Key == key
 }
 
-// deleteOrphanedSafety deletes the object of a safety snapshot, unless a Backup may refer to it after all.
+// deleteOrphanedSafety deletes the object of a safety snapshot whose restore ended before it created the Backup. The
+// object stays if a Backup may refer to it after all.
 func (c *Cleaner) deleteOrphanedSafety(ctx context.Context, cp *checkpoint.Checkpoint) error {
 	ctx, cancel := context.WithTimeout(ctx, deleteTimeout)
 	defer cancel()
@@ -194,7 +196,8 @@ func (c *Cleaner) deleteOrphanedSafety(ctx context.Context, cp *checkpoint.Check
 		return nil
 	}
 
-	// Mostly nothing was uploaded. Asking first avoids an error from credentials that cannot delete.
+	// Usually nothing was uploaded. Checking that first avoids an error from credentials that cannot delete. If the
+	// check fails for another reason, the deletion is tried anyway.
 	err = c.Artifacts.CheckExists(ctx, cp.Job.Namespace, source, verifier.StagedSnapshot{Key: source.Key})
 	if errors.Is(err, store.ErrNotFound) {
 		return nil
@@ -291,8 +294,9 @@ func (c *Cleaner) jobInProgress(ctx context.Context, cp *checkpoint.Checkpoint) 
 	return job.UID == cp.Job.UID && !c.Finished(job), nil
 }
 
-// cleanUp deletes the staged snapshots of a finished restore, except a snapshot that a cluster may still start from.
-// It then deletes the saved credentials or the whole checkpoint, if nothing needs them any more.
+// cleanUp deletes the staged snapshots of a finished restore. It keeps a snapshot that a cluster may still start from,
+// and gives up on a snapshot after RetryPeriod. If a deletion is still to come, it refreshes the saved credentials.
+// Otherwise it deletes them, or the whole checkpoint if nothing needs that any more.
 func (c *Cleaner) cleanUp(ctx context.Context, cp *checkpoint.Checkpoint) error {
 	// A force-deleted job could still be uploading.
 	c.Background.Stop(cp.Job.UID)
