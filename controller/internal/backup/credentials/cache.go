@@ -107,7 +107,8 @@ type RecentReader struct {
 
 // Get implements client.Reader.
 func (r *RecentReader) Get(ctx context.Context, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
-	reader := r.cache.NewReader(r.Reader, time.Time{}, r.Now())
+	var noJob time.Time // Without the creation time of a job, only cacheTTL limits which Secrets are fresh.
+	reader := r.cache.NewReader(r.Reader, noJob, r.Now())
 	defer reader.Share()
 	return reader.Get(ctx, key, o, opts...)
 }
