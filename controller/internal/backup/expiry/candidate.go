@@ -26,8 +26,8 @@ type Candidate struct {
 	// ExtraBase means that the Backup was taken outside the schedule, because a change log needed a base. It expires
 	// under the same rules as the scheduled runs, but displaces none of them.
 	ExtraBase bool
-	// Delegated means that the Backup was taken for Kubernetes applications. It is either a run that descendants
-	// share, or the safety snapshot of an application's restore.
+	// Delegated means that the Backup was taken for Kubernetes applications. It is either a run that the tenants
+	// below the etcd's owner (its descendants) share, or the safety snapshot of an application's restore.
 	Delegated bool
 	// Usable means that the Backup can be restored, as far as is known.
 	Usable bool
@@ -47,7 +47,8 @@ type Candidate struct {
 	// NeededByLog means that changeLog.retention needs the Backup as a base. The Backup is either within that period,
 	// or the newest base before the period.
 	NeededByLog bool
-	// ControlPlanes and HalfRestored come from the Backup's goodstate.State. They are set only for a good Backup.
+	// ControlPlanes has the UID of each control plane in the snapshot, by namespace/name. HalfRestored lists the
+	// control planes whose restore was unfinished when the snapshot was taken. Both are set only for a good Backup.
 	ControlPlanes map[string]string
 	HalfRestored  []string
 }
@@ -80,7 +81,8 @@ func (s Scope) CandidateOf(
 	}
 	candidate.NeededByLog = candidate.Usable && RetainedByLog(backup)
 
-	// The Backups of a released lineage can be deleted, but never displace the Backups of the running cluster.
+	// A lineage is one cluster and the clusters restored from it. The Backups of an earlier lineage can be deleted once
+	// a user has released that lineage, but they never displace the Backups of the running cluster.
 	candidate.Good = deletionmark.CanReplaceOlder(backup) && s.inRunningLineage(backup)
 	if candidate.Good {
 		state := goodstate.OfBackup(backup)
@@ -93,6 +95,8 @@ func (s Scope) CandidateOf(
 		candidate.Manual = !isPlanRun(backup.Name, candidate.Plan, candidate.TakenAt)
 		candidate.ExtraBase = IsBaseName(backup.Name)
 	}
+	// SafetyFor names the RestoreJob that took the Backup as its safety snapshot. A delegate is the RestoreJob that the
+	// controller creates on behalf of a Kubernetes application.
 	isApplicationSafetySnapshot := backupsv1alpha1.IsDelegateName(backupstrategy.SafetyFor(backup))
 	isRunForDescendants := candidate.ExtraBase && !candidate.Manual && IsSharedRun(backup.Name, candidate.Plan)
 	candidate.Delegated = isApplicationSafetySnapshot || isRunForDescendants

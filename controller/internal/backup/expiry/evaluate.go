@@ -191,22 +191,25 @@ func (e *evaluator) applyPolicyToRun(candidate Candidate) Verdict {
 		}
 	}
 
+	const atOnce = 0
+	hasRuleForRuns := e.policy.OfPlans()
 	switch {
-	case !e.policy.OfPlans():
+	case !hasRuleForRuns:
 		return Verdict{Reason: noRule}
 	case e.policy.MaxCount > 0 && newerRuns >= e.policy.MaxCount:
-		return e.expireAtAge(candidate, 0, "maxCount")
+		return e.expireAtAge(candidate, atOnce, "maxCount")
 	case e.policy.MaxAge > 0:
 		return e.expireAtAge(candidate, e.policy.MaxAge, "maxAge")
 	case e.policy.MaxCount > 0:
 		return Verdict{Reason: "within maxCount"}
 	default:
-		return e.expireAtAge(candidate, 0, "not a daily, weekly or monthly one")
+		return e.expireAtAge(candidate, atOnce, "not a daily, weekly or monthly one")
 	}
 }
 
 // countGoodRun counts one of the Plan's good Backups. It returns the daily, weekly or monthly rule that keeps the
-// Backup, or "". An extra base is not counted, so that it displaces no scheduled Backup.
+// Backup, or "". An extra base, which was taken outside the schedule for a change log, is not counted, so that it
+// displaces no scheduled Backup.
 func (e *evaluator) countGoodRun(candidate Candidate) (keptBy string) {
 	if candidate.ExtraBase {
 		return e.periods.coverExtraBase(candidate.TakenAt)
@@ -233,6 +236,9 @@ func (e *evaluator) limitDelegated(candidate Candidate, verdict Verdict) Verdict
 func (e *evaluator) applyExceptions(candidate Candidate, verdict Verdict) Verdict {
 	hasSuccessor := e.successor != ""
 	isNewestVerified := candidate.Good && candidate.Verified && !e.foundVerified
+
+	// A control plane that is half restored in newer Backups, or missing from them, can be recovered only from an older
+	// Backup. FallbackIn and LostIn name such a control plane if this Backup is its newest good Backup.
 	halfRestoredControlPlane := e.goodStates.FallbackIn(candidate.Name)
 
 	switch {

@@ -45,8 +45,8 @@ func (f Forecast) Verdicts(backups []backupsv1alpha1.Backup) map[string]Verdict 
 	return verdicts
 }
 
-// hasOrphanedMark reports whether a Backup was marked for deletion by a Plan that is gone. Only the Plan that set a
-// mark removes it, so such a Backup will be deleted.
+// hasOrphanedMark reports whether a Backup was marked for deletion by a Plan that is gone. A Plan removes only its
+// own marks, so such a Backup will be deleted whatever the remaining Plans say.
 func (f Forecast) hasOrphanedMark(candidate Candidate) bool {
 	if candidate.MarkedBy == "" {
 		return false

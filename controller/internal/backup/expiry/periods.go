@@ -55,8 +55,9 @@ func (all periods) claim(takenAt time.Time) (keptBy string) {
 	return keptBy
 }
 
-// coverExtraBase returns the reason to keep an extra base, or "". The base is kept if the shortest period that the
-// policy sets reaches back to its date. Unlike claim, it uses up no unit.
+// coverExtraBase returns the reason to keep a Backup that was taken outside the schedule for a change log, or "". Such
+// a Backup is kept if the shortest period that the policy sets reaches back to its date. Unlike claim, coverExtraBase
+// uses up no unit.
 func (all periods) coverExtraBase(takenAt time.Time) (keptBy string) {
 	for _, p := range all {
 		reachesBack := p.unitsLeft > 0 || p.lastUnit == p.unitOf(takenAt.UTC())

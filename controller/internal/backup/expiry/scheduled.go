@@ -12,7 +12,7 @@ import (
 //
 //	PLAN-MINUTE              a scheduled run
 //	PLAN-MINUTE-base         a run that takes a base for a change log
-//	PLAN-MINUTE-shared-base  a run that the descendants of the etcd's owner share
+//	PLAN-MINUTE-shared-base  a run that the tenants below the etcd's owner (its descendants) share
 //
 // The run that replaces a damaged Backup appends "-again" to the name of that Backup.
 const (

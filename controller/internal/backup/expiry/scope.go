@@ -25,6 +25,9 @@ type Exemption struct {
 }
 
 // ExemptionOf returns why no retention rule applies to a Backup, or the zero value if the rules apply.
+//
+// A Backup is exempt if it is imported, if its Plan is gone, or if it belongs to an earlier lineage that no user has
+// released. A lineage is one EtcdCluster and the clusters restored from it.
 func (s Scope) ExemptionOf(backup *backupsv1alpha1.Backup) Exemption {
 	if backupsv1alpha1.IsImported(backup) {
 		return Exemption{Reason: backupsv1alpha1.ReasonNotAdopted}
@@ -32,6 +35,7 @@ func (s Scope) ExemptionOf(backup *backupsv1alpha1.Backup) Exemption {
 
 	application := backup.Spec.ApplicationRef.Name
 	lineageID := lineage.OfBackup(backup, s.Cluster)
+	// Without a cluster, there is no running lineage to compare with. Retention deletes nothing meanwhile.
 	ofEarlierLineage := s.Cluster != nil && !s.inRunningLineage(backup)
 	if ofEarlierLineage && !lineage.Released(s.Plans, application, lineageID) {
 		return Exemption{Reason: backupsv1alpha1.ReasonEarlierLineage, Subject: lineageID}
