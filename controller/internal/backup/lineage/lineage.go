@@ -152,8 +152,9 @@ func RunningCluster(
 	return cluster, nil
 }
 
-// NewestGood chooses the newest good state among the usable Backups that an application has in one lineage. backups are
-// all Backups of the application's namespace, and running is the application's EtcdCluster, or nil.
+// NewestGood chooses the Backups that a recovery would start from, for the etcd and for each control plane. It looks
+// only at the usable Backups that an application has in one lineage. backups are all Backups of the application's
+// namespace, and running is the application's EtcdCluster, or nil.
 func NewestGood(
 	backups []backupsv1alpha1.Backup, application, lineage string, running *unstructured.Unstructured,
 ) goodstate.Choice {
