@@ -101,6 +101,7 @@ func (r Resolver) applicationForTemplates(
 		Version: backupsv1alpha1.DefaultApplicationVersion,
 		Kind:    ref.Kind,
 	}
+	// The Resolver does not know which APIs are served. It tries both, and treats a missing API as a missing object.
 	applications := Applications{Cached: r.Reader, Reader: r.Reader, Apps: true, Flux: true}
 	application, err := applications.getOfKind(ctx, kind, ref, client.ObjectKey{Namespace: namespace, Name: ref.Name})
 	if err != nil {
