@@ -38,6 +38,9 @@ type Rules struct {
 //
 // The error is terminal. Its reason is ChangeLogNotFound if there is nothing to choose from. Otherwise its message
 // names the nearest reachable times.
+//
+// A base is flawed if it is a safety snapshot, or if a control plane that is to be restored is half restored in it. A
+// snapshot is unconfirmed if only the store knows whether it is a base, as for an imported Backup.
 func ChooseBase(snapshots []Snapshot, target changelog.Target, rules Rules) (Snapshot, error) {
 	eligible := rules.eligible(snapshots)
 	if len(eligible) == 0 {
@@ -132,7 +135,7 @@ func newestReaching(windows []Window, target changelog.Target) (Base, bool) {
 		// If the target is in the gap that missing segments have left, the window is treated as open. A mirror may
 		// have these segments, and only the restore can find that out.
 		if window.Cause == CauseSegmentsMissing && !newerWindowBeforeTarget {
-			window.Cause = ""
+			window.Cause = "" // An open window has no cause for its end.
 		}
 
 		for _, base := range slices.Backward(window.Bases) {

@@ -75,33 +75,34 @@ func nextBase(after Base, backups []metav1.PartialObjectMetadata) (next Base, fo
 	return next, found
 }
 
-// Unrecorded returns the Backups that could lose their segments if the base named except were deleted from a log. These
-// Backups are not recorded as bases yet, but may become bases, and no remaining base is old enough to keep their
-// segments. siblings are all Backups of the same application.
+// Unrecorded returns the Backups that could lose their segments if the base with the name deletedBase were deleted from
+// a log. These Backups are not recorded as bases yet, but may become bases, and no remaining base is old enough to keep
+// their segments. siblings are all Backups of the same application.
 func Unrecorded(
-	logID, except string, siblings []metav1.PartialObjectMetadata, now time.Time,
+	logID, deletedBase string, siblings []metav1.PartialObjectMetadata, now time.Time,
 ) []metav1.PartialObjectMetadata {
-	keptFrom := oldestRemainingStart(logID, except, siblings)
+	keptFrom := oldestRemainingStart(logID, deletedBase, siblings)
 
 	var unrecorded []metav1.PartialObjectMetadata
 	for i := range siblings {
 		backup := &siblings[i]
-		if backup.Name == except {
+		if backup.Name == deletedBase {
 			continue
 		}
 		_, isCandidate := CandidateOf(backup)
 		mayBecomeBase := isCandidate || Undecided(backup, now)
-		segmentsKept := !keptFrom.IsZero() && !backup.CreationTimestamp.Time.Before(keptFrom)
-		if mayBecomeBase && !segmentsKept {
+		noBaseStays := keptFrom.IsZero()
+		losesSegments := noBaseStays || backup.CreationTimestamp.Time.Before(keptFrom)
+		if mayBecomeBase && losesSegments {
 			unrecorded = append(unrecorded, *backup)
 		}
 	}
 	return unrecorded
 }
 
-// oldestRemainingStart returns the Start of the oldest base of a log that stays, or zero if no base stays. The base
-// named except does not stay, and neither does a base that is marked for deletion.
-func oldestRemainingStart(logID, except string, backups []metav1.PartialObjectMetadata) time.Time {
+// oldestRemainingStart returns the Start of the oldest base of a log that stays, or zero if no base stays. All bases
+// stay, except deletedBase and the bases that are marked for deletion.
+func oldestRemainingStart(logID, deletedBase string, backups []metav1.PartialObjectMetadata) time.Time {
 	var oldest time.Time
 	for i := range backups {
 		backup := &backups[i]
@@ -109,7 +110,7 @@ func oldestRemainingStart(logID, except string, backups []metav1.PartialObjectMe
 		if !isBase || base.LogID != logID {
 			continue
 		}
-		if backup.Name == except || backupsv1alpha1.ToRemove(backup) {
+		if backup.Name == deletedBase || backupsv1alpha1.ToRemove(backup) {
 			continue
 		}
 		if oldest.IsZero() || base.Start.Before(oldest) {

@@ -18,7 +18,8 @@ type Snapshot struct {
 	Unconfirmed bool
 	// Lineage is needed only together with Rules.Lineage.
 	Lineage string
-	// State has the snapshot's flaw and its half-restored control planes.
+	// State names the snapshot's half-restored control planes. Its Flaw is set for a safety snapshot, and for a
+	// snapshot in which all control planes are half restored.
 	State goodstate.State
 }
 

@@ -155,8 +155,8 @@ func (s State) indexToDrop(ended []Log) int {
 	return 0
 }
 
-// Audited checks the revisions that a restore would read from a log: those after the revision base, up to the revision
-// target. It returns an ErrMismatch if an audit has found different keys for some of them.
+// Audited returns an ErrMismatch if a restore would read a range of a log that has failed its audit. The restore reads
+// the revisions above base, up to and including target.
 func (s State) Audited(logID string, base, target int64) error {
 	for _, mismatch := range s.Ledger.Mismatches {
 		// A restore notices a damaged log itself, and may then succeed from a mirror.
