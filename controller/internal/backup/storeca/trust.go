@@ -77,6 +77,7 @@ func (t *Trust) prepare(
 	ctx context.Context, namespace string, agent etcdoperator.Agent, store backupstrategy.Destination,
 	options ...client.ApplyOption,
 ) error {
+	// mountErr says why the Pod would not get the bundle. A known reason is reported only if the store needs the bundle.
 	var mountErr error
 	if strings.HasPrefix(store.Endpoint, "https://") {
 		// The policy applies to every https endpoint, so a store with a public certificate needs the ConfigMap too.
