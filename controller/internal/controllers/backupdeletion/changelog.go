@@ -31,8 +31,10 @@ func (rc *reconcileContext) siblings(ctx context.Context) ([]metav1.PartialObjec
 	return logstate.Backups(ctx, rc.Reader, application)
 }
 
-// neededByLog names the work for which the change log still needs the Backup, or returns "". The Backup may have to be
-// recorded as a base, or the next base may have to be audited against it.
+// neededByLog names the part of the change log's controller that still needs the Backup, or returns "".
+//
+// A base is a Backup to which a restore can apply the change log. The Backup may be about to be recorded as a base. Or
+// it is a base already, and awaits its audit, which applies the log to it and compares the result with the next base.
 func (rc *reconcileContext) neededByLog(ctx context.Context) (string, error) {
 	now := rc.Now()
 	if isAboutToBeRecorded(rc.backup, now) {
@@ -61,8 +63,8 @@ func (rc *reconcileContext) neededByLog(ctx context.Context) (string, error) {
 	return "", nil
 }
 
-// isAboutToBeRecorded reports whether a Backup is a recent candidate whose revision has been read. The change log
-// controller may be storing its base record right now.
+// isAboutToBeRecorded reports whether a Backup is recent, may become a base, and has had its revision read. The change
+// log controller may be storing the Backup's base record in S3 right now.
 func isAboutToBeRecorded(backup *backupsv1alpha1.Backup, now time.Time) bool {
 	candidate, isCandidate := logstate.CandidateOf(backup)
 	if !isCandidate {

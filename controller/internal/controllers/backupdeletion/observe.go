@@ -112,8 +112,9 @@ func (rc *reconcileContext) clusterBootstrapsFromObject() bool {
 	return clusterspec.PendingBootstrapKey(rc.cluster) == rc.source.Key
 }
 
-// whyMarkIsInvalid returns why retention's mark is no longer valid, or "" if the Backup may be deleted. The successor
-// may have been deleted or found broken since the mark was set. A user's mark is always valid.
+// whyMarkIsInvalid returns why retention's mark is no longer valid, or "" if the Backup may be deleted. The mark names
+// a successor, which is the newer Backup that replaces the marked Backup. The successor may have been deleted or found
+// broken since the mark was set, or the marked Backup may be exempt from retention. A user's mark is always valid.
 func (rc *reconcileContext) whyMarkIsInvalid(ctx context.Context) (string, error) {
 	markedByRetention := rc.backup.Annotations[backupsv1alpha1.AnnotationRemoveBy] != ""
 	if !markedByRetention {
@@ -156,6 +157,8 @@ func (rc *reconcileContext) whyExempt(ctx context.Context, successor *backupsv1a
 		return "it was imported and has not been adopted", nil
 	}
 
+	// A lineage is one EtcdCluster and the clusters restored from it. A successor from another lineage has other data,
+	// so a user must have released the marked Backup's lineage.
 	ownLineage := lineage.OfBackup(rc.backup, rc.cluster)
 	if ownLineage == lineage.OfBackup(successor, rc.cluster) {
 		return "", nil

@@ -14,6 +14,8 @@ const (
 	recheckNeeded = 47 * time.Second
 	// recheckBlocked is the retry interval for a deletion that is blocked for long, for example by an object lock.
 	recheckBlocked = 6 * time.Hour
+	// noRequeue follows an action after which the Backup is gone or no longer marked, so that nothing is left to do.
+	noRequeue time.Duration = 0
 )
 
 // Observed is the state of a Backup that may be marked for deletion.
@@ -63,7 +65,7 @@ func waitWhileNeeded(s Observed) Decision {
 func cancelDeletion(s Observed) Decision {
 	unmark := action{Name: "Unmark", Do: (*reconcileContext).unmark}
 	return decide.Do(unmark, backupsv1alpha1.ReasonMarkTakenBack,
-		"deletion was cancelled because %s", s.CancelCause).Requeue(0)
+		"deletion was cancelled because %s", s.CancelCause).Requeue(noRequeue)
 }
 
 func waitForLocation(s Observed) Decision {
@@ -73,10 +75,10 @@ func waitForLocation(s Observed) Decision {
 func deleteBackupOnly(s Observed) Decision {
 	deleteBackup := action{Name: "DeleteBackup", Do: (*reconcileContext).deleteBackup}
 	return decide.Do(deleteBackup, backupsv1alpha1.ReasonRemoved,
-		"deleted the Backup, but kept its object because Backup %q also refers to it", s.SharedWith).Requeue(0)
+		"deleted the Backup, but kept its object because Backup %q also refers to it", s.SharedWith).Requeue(noRequeue)
 }
 
 func deleteBackupAndObject(Observed) Decision {
 	deleteAll := action{Name: "DeleteAll", Do: (*reconcileContext).deleteAll}
-	return decide.Do(deleteAll, backupsv1alpha1.ReasonRemoved, "deleted the Backup and its object").Requeue(0)
+	return decide.Do(deleteAll, backupsv1alpha1.ReasonRemoved, "deleted the Backup and its object").Requeue(noRequeue)
 }
