@@ -16,7 +16,8 @@ import (
 // refreshInterval limits how often the S3 credentials are copied again for a log that is not advancing.
 const refreshInterval = 5 * time.Minute
 
-// assign saves the assignment that the Plans ask for. It first provides what the writer needs for that assignment.
+// assign saves the assignment, which tells the writer which cluster to record and where to store the log. It also saves
+// the names and the retention of the Plans that enable the log. It first provides the writer's key and credentials.
 func (r *Reconciler) assign(ctx context.Context, e *observedEtcd) error {
 	desired := e.desiredState()
 	assignmentChanged := !reflect.DeepEqual(desired.Assignment, e.state.Assignment)

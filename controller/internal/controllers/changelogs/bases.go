@@ -35,7 +35,8 @@ func (r *Reconciler) MayBeBase(ctx context.Context, backup *backupsv1alpha1.Back
 	return state.IsCandidate(backup)
 }
 
-// recordBases decides on each candidate whose revision verification has read.
+// recordBases decides on each candidate, which is a Backup that may become a base of a log. It skips a candidate until
+// verification has read the revision of its snapshot.
 func (r *Reconciler) recordBases(ctx context.Context, e *observedEtcd) error {
 	for i := range e.backups {
 		candidate, isCandidate := logstate.CandidateOf(&e.backups[i])
@@ -49,8 +50,9 @@ func (r *Reconciler) recordBases(ctx context.Context, e *observedEtcd) error {
 	return nil
 }
 
-// decideOnCandidate records a candidate as a base, or removes its annotation if it belongs to no log. It leaves the
-// candidate for a later reconcile if the writer has not caught up with the snapshot yet.
+// decideOnCandidate records a candidate as a base, or removes its annotation if it belongs to no log, or if retention
+// has deleted the segments that follow it. It leaves the candidate for a later reconcile if the writer has not caught
+// up with the snapshot yet.
 func (r *Reconciler) decideOnCandidate(
 	ctx context.Context, e *observedEtcd, metadata *metav1.PartialObjectMetadata,
 ) error {
@@ -73,11 +75,11 @@ func (r *Reconciler) decideOnCandidate(
 
 	l, found := logOf(e.state, backup, source, candidate.Revision)
 	if !found {
-		return r.annotate(ctx, metadata, nil)
+		return r.removeAnnotation(ctx, metadata)
 	}
 	segmentsTrimmed := candidate.Revision < e.state.Ledger.Trimmed[l.ID()]
 	if segmentsTrimmed {
-		return r.annotate(ctx, metadata, nil)
+		return r.removeAnnotation(ctx, metadata)
 	}
 	if !headConfirms(l.Head, candidate.Revision, takenBy(backup)) {
 		return nil
@@ -153,7 +155,8 @@ func logOf(
 	state logstate.State, backup *backupsv1alpha1.Backup, source location.Source, revision int64,
 ) (logstate.Log, bool) {
 	for _, l := range slices.Backward(state.All()) {
-		if slices.Contains(state.Ledger.Swept, l.ID()) {
+		deletedFromStore := slices.Contains(state.Ledger.Swept, l.ID())
+		if deletedFromStore {
 			continue
 		}
 		if !l.OfSameCluster(backup) || !inSameFolder(source, l.Source()) {
@@ -189,10 +192,16 @@ func takenAfterStart(l logstate.Log, backup *backupsv1alpha1.Backup, revision in
 // takenBeforeEnd reports whether a log is still open, or has ended after a snapshot at a revision was taken.
 func takenBeforeEnd(l logstate.Log, backup *backupsv1alpha1.Backup, revision int64) bool {
 	// A log that no longer matches the assignment still counts as open, because the writer flushes it before it ends.
-	if l.Cause == "" {
+	stillOpen := l.Cause == ""
+	if stillOpen {
 		return true
 	}
 	return revision <= l.Head.Revision && !takenBy(backup).After(l.Head.Through)
+}
+
+// removeAnnotation turns a candidate into an ordinary Backup.
+func (r *Reconciler) removeAnnotation(ctx context.Context, metadata *metav1.PartialObjectMetadata) error {
+	return r.annotate(ctx, metadata, nil)
 }
 
 // annotate sets the change log annotation of a Backup, or removes the annotation if base is nil. It then updates

@@ -36,7 +36,7 @@ const (
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=restorejobs,verbs=list;watch
 
 // findHoles is the reconciler of the controller change-log-segments. It lists the segments that the bases of an etcd
-// need, and saves the missing ranges in the ledger.
+// need, and saves the missing ranges, which are called holes, in the ledger.
 func (r *Reconciler) findHoles(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
 	key := req.NamespacedName
 	_, afterRestore := r.fullListingDue.LoadAndDelete(key)
@@ -182,7 +182,8 @@ type revisionRange struct{ after, to int64 }
 
 // samplesOf returns three samples of the part of a log that follows a revision. Each has as many revisions as the log
 // gets in an average sampleSpan. They are the oldest revisions, which a lifecycle rule deletes first, the newest
-// revisions, and a range between these two. pick chooses that range, by returning a number from 0 to n-1.
+// revisions, and a range between these two. The function pick chooses that range: it returns a number from 0
+// to n-1.
 //
 // samplesOf returns nil if the log is not longer than three samples.
 func samplesOf(head changelog.Head, after int64, pick func(n int64) int64) []revisionRange {

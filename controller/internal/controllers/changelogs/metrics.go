@@ -35,7 +35,8 @@ func (e *observedEtcd) exportMetrics(health logHealth) {
 	}
 }
 
-// labelValues returns the values of all labels of a series, given the label of its gaugeValue.
+// labelValues returns the values of all labels of a series, given the label of its gaugeValue. An empty label is left
+// out, because that gauge has only two labels.
 func (e *observedEtcd) labelValues(label string) []string {
 	values := []string{e.key.Namespace, e.key.Name, label}
 	return slices.DeleteFunc(values, func(value string) bool { return value == "" })

@@ -29,8 +29,8 @@ type planSettings struct {
 	// problem says what is invalid about the settings. If Enabled is set nevertheless, the other fields have the
 	// settings of the running log.
 	problem string
-	// dryRun and rulesInvalid describe the Plan's retention rules. In both cases they delete nothing, so that no part
-	// of the log may be deleted either.
+	// dryRun and rulesInvalid describe the Plan's retention rules. In both cases the rules delete no Backup, and the
+	// whole log is kept too.
 	dryRun       bool
 	rulesInvalid bool
 }
@@ -111,7 +111,8 @@ func (r *Reconciler) settingsOf(
 	settings.rulesInvalid = rulesErr != nil
 	settings.dryRun = rules.DryRun
 
-	if class.Name == "" {
+	classExists := class.Name != ""
+	if !classExists {
 		return planSettings{}, fault.Terminalf(backupsv1alpha1.ReasonChangeLogInvalid,
 			"BackupClass %q not found", plan.Spec.BackupClassName)
 	}

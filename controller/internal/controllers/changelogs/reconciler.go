@@ -117,8 +117,8 @@ func (r *Reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 	}
 }
 
-// auditAndSweep is the reconciler of the controller change-log-audit. It does the work for one etcd that is slow and
-// not urgent.
+// auditAndSweep is the reconciler of the controller change-log-audit. It runs the next audit of an etcd, and then
+// deletes the logs that nothing needs. Both steps are slow and not urgent.
 func (r *Reconciler) auditAndSweep(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
 	auditAgain, err := r.auditNext(ctx, req.NamespacedName)
 	if err != nil {

@@ -39,7 +39,7 @@ type logHealth struct {
 
 // health assesses the log. The message includes the error of the reconcile's steps, unless a write only lost a race.
 func (e *observedEtcd) health(stepsErr error) logHealth {
-	windows := logstate.Windows(sortedBases(e.backups, logstate.OfferedBase), time.Time{})
+	windows := windowsOf(sortedBases(e.backups, logstate.OfferedBase))
 	reason, message := e.diagnose()
 
 	lostRace := apierrors.IsConflict(stepsErr) || apierrors.IsAlreadyExists(stepsErr)

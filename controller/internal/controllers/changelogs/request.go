@@ -44,6 +44,10 @@ const (
 	refreshPause = 30 * time.Minute
 )
 
+// catchUpTime is how long the controllers and their caches may take to reflect that a BackupJob was created or has
+// succeeded.
+const catchUpTime = time.Minute
+
 // maxQueued is the number of namespaces whose bases may wait for a snapshot slot, for each BackupClass.
 //
 // An outage ends all logs at once. Without this limit, scheduled BackupJobs would wait behind all the new bases, and
@@ -226,7 +230,7 @@ func (e *observedEtcd) jobGivesBaseSoon(job *backupsv1alpha1.BackupJob) bool {
 	switch {
 	case job.Status.Phase == backupsv1alpha1.BackupJobSucceeded:
 		// The Backup of a job that has just succeeded may not have reached the cache yet.
-		justCompleted := job.Status.CompletedAt != nil && e.now.Sub(job.Status.CompletedAt.Time) < retryPause
+		justCompleted := job.Status.CompletedAt != nil && e.now.Sub(job.Status.CompletedAt.Time) < catchUpTime
 		return justCompleted && !e.hasBackup(job.Name)
 	case job.Status.Phase.Terminal():
 		return false
@@ -262,7 +266,7 @@ func mayWaitForSlot(job *backupsv1alpha1.BackupJob, now time.Time) bool {
 
 	ready := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionReady)
 	if ready == nil || ready.Reason == backupsv1alpha1.ReasonProgressing {
-		justCreated := now.Sub(job.CreationTimestamp.Time) < retryPause
+		justCreated := now.Sub(job.CreationTimestamp.Time) < catchUpTime
 		return justCreated
 	}
 	return ready.Reason == backupsv1alpha1.ReasonWaitingForSlot
@@ -324,8 +328,10 @@ func nextRequest(requests []logstate.Request, logID string, now time.Time) time.
 
 // nextRefresh returns the earliest time to replace a base that a change has made outdated.
 func nextRefresh(refreshes []logstate.Request, changed, now time.Time) time.Time {
-	// The time of the change is rounded down. Otherwise changes that never stop would postpone the base forever.
-	settled := changed.Truncate(2 * settleTime).Add(settleTime)
+	// If the wait began with the last change, changes that never stop would postpone the base forever. So time is
+	// divided into slots, and the wait ends in the middle of the slot that has the change.
+	const slot = 2 * settleTime
+	settled := changed.Truncate(slot).Add(settleTime)
 	refreshes = recentRequests(refreshes, now)
 	if len(refreshes) == 0 {
 		return settled

@@ -38,6 +38,7 @@ const noAnchor = -1
 // An expired base loses its part of the log after a notice period. Its Backup is not deleted.
 type retentionState struct {
 	*observedEtcd
+	// scope tells which Backups are exempt from retention.
 	scope expiry.Scope
 	// cutoff is the oldest moment that must stay restorable. It is zero if no Plan sets changeLog.retention.
 	cutoff time.Time
@@ -199,7 +200,7 @@ func (b baseBackup) sound() bool {
 	return logstate.Intact(b.backup) && b.Audit != logstate.AuditMismatch
 }
 
-// isSharedRun reports whether a Backup was taken for the descendants of the etcd's owner.
+// isSharedRun reports whether a Backup was taken for the tenants below the etcd's owner, its descendants.
 func isSharedRun(backup *backupsv1alpha1.Backup) bool {
 	return backup.Spec.PlanRef != nil && expiry.IsSharedRun(backup.Name, backup.Spec.PlanRef.Name)
 }
@@ -218,7 +219,7 @@ func (rs *retentionState) expired(index int) bool {
 	base := rs.bases[index]
 	anchor := rs.bases[rs.anchor]
 
-	// Without the log's head, nothing shows that the log belongs to this etcd.
+	// Only the log's head in the state shows that the log belongs to this etcd.
 	l, known := rs.state.Log(base.LogID)
 	if !known {
 		return false
@@ -292,8 +293,8 @@ func (rs *retentionState) desiredAnnotations() []logstate.Base {
 	return annotations
 }
 
-// firstBasesOfWindows returns the names of the Backups with which a window starts. Expired bases count too, because
-// their expiry may yet be cancelled.
+// firstBasesOfWindows returns the names of the Backups with which a window starts. A window is a period in which any
+// moment can be restored. Expired bases count too, because their expiry may yet be cancelled.
 func (rs *retentionState) firstBasesOfWindows() map[string]bool {
 	var sound []logstate.Base
 	for _, base := range rs.bases {
@@ -303,7 +304,7 @@ func (rs *retentionState) firstBasesOfWindows() map[string]bool {
 	}
 
 	first := map[string]bool{}
-	for _, window := range logstate.Windows(sound, time.Time{}) {
+	for _, window := range windowsOf(sound) {
 		first[window.Bases[0].Backup] = true
 	}
 	return first
@@ -340,6 +341,11 @@ func (rs *retentionState) desiredAnnotation(index int, startsWindow bool) logsta
 	}
 	annotation.Expires = time.Time{}
 	return annotation
+}
+
+// removeBaseAnnotation turns a base into an ordinary Backup.
+func (r *Reconciler) removeBaseAnnotation(ctx context.Context, base *baseBackup) error {
+	return r.annotateBase(ctx, base, nil)
 }
 
 // annotateBase sets the annotation of a base, or removes the annotation if it is nil. It then updates base.

@@ -37,12 +37,15 @@ type leftovers struct {
 	logsToKeep int
 	// stateUnused means that no Plan and no Backup needs the state.
 	stateUnused bool
-	// stateExpired means that the state is unused, and that its heads have been kept for long enough.
+	// stateExpired means that the state is unused, and that no log was written within keepHeads.
 	stateExpired bool
 }
 
 // sweep deletes the ended logs that have no base, and then the state if nothing needs it. It returns when to look
 // again, or 0.
+//
+// A base is a Backup to which a restore can apply a log. The state is the etcd's ConfigMap. It has the head of each
+// log, which says how far that log was written.
 func (r *Reconciler) sweep(ctx context.Context, key client.ObjectKey) (requeueAfter time.Duration, err error) {
 	cached, err := r.findLeftovers(ctx, r.Client, r.Metadata, key)
 	if err != nil {
@@ -109,7 +112,8 @@ func leftoversOf(state logstate.State, backups []metav1.PartialObjectMetadata, n
 			continue
 		}
 		// An open log stays until the state expires, because a writer that comes back may continue that log.
-		endedUnused := l.Cause != "" && !inUse(l)
+		ended := l.Cause != ""
+		endedUnused := ended && !inUse(l)
 		if endedUnused || left.stateExpired {
 			left.logsToDelete = append(left.logsToDelete, l)
 		} else {

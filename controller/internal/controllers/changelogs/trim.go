@@ -18,12 +18,18 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 )
 
+// Trimming deletes the oldest part of a change log, once changeLog.retention no longer covers it.
+//
+// A base is a Backup to which a restore can apply the log. The anchor is the newest good base from before the retention
+// period. Every moment of that period can be restored from the anchor or from a newer base, so the bases before the
+// anchor expire. retentionState has a diagram.
+
 // trimRetry is the requeue interval while a restore or a mirror still needs the log of an expired base, or after its
 // deletion has failed or timed out.
 const trimRetry = 5 * time.Minute
 
 // trim deletes the parts of the logs that only expired bases need, once the notice period of these bases has ended.
-// waiting means that the log of such a base has to stay for now.
+// The result waiting is true if the log of such a base has to stay for now, so that the caller must try again.
 func (r *Reconciler) trim(ctx context.Context, rs *retentionState) (waiting bool, err error) {
 	if !slices.ContainsFunc(rs.bases, rs.noticeEnded) {
 		return false, nil
@@ -37,9 +43,9 @@ func (r *Reconciler) trim(ctx context.Context, rs *retentionState) (waiting bool
 	var errs []error
 	for _, l := range rs.state.All() {
 		keptFrom := rs.keptFrom(l, restores.Items)
-		trimmed, kept := rs.splitBases(l.ID(), keptFrom)
-		if len(trimmed) > 0 {
-			errs = append(errs, r.trimLog(ctx, rs, l, keptFrom, trimmed))
+		basesToDrop, kept := rs.splitBases(l.ID(), keptFrom)
+		if len(basesToDrop) > 0 {
+			errs = append(errs, r.trimLog(ctx, rs, l, keptFrom, basesToDrop))
 		}
 		if slices.ContainsFunc(kept, rs.noticeEnded) {
 			waiting = true
@@ -85,7 +91,8 @@ func (rs *retentionState) keptFrom(l logstate.Log, restores []backupsv1alpha1.Re
 		}
 	}
 
-	// Without an expired base, no new deletion begins. Only a deletion that was interrupted is finished.
+	// A new deletion begins only for an expired base. Otherwise the log is deleted at most up to the revision that the
+	// ledger has from an earlier attempt, so that an interrupted deletion is finished.
 	if !hasExpiredBase {
 		return min(keptFrom, rs.state.Ledger.Trimmed[l.ID()])
 	}
@@ -124,8 +131,8 @@ func (rs *retentionState) restoreMayRead(job *backupsv1alpha1.RestoreJob, base b
 		return true
 	}
 
-	// The restore of a Kubernetes application never starts from an expired base. So descendants cannot use restores to
-	// keep the log from being deleted.
+	// The restore of a Kubernetes application never starts from an expired base. So the tenants below the etcd's owner
+	// cannot use restores to keep the log from being deleted.
 	if backupsv1alpha1.IsDelegateName(job.Name) {
 		return false
 	}
@@ -146,12 +153,13 @@ func (rs *retentionState) backupNamed(name string) *backupsv1alpha1.Backup {
 }
 
 // trimLog deletes the base records of a log below the revision keptFrom, and the segments that only these bases need.
-// trimmed are these bases.
+// basesToDrop lists the bases below that revision. Their Backups stay, but lose the annotation that makes them bases.
 //
-// It saves the intent first, and removes the annotations of the bases last. So the next attempt finishes an interrupted
-// deletion, even if the settings have changed in between.
+// Before a new deletion, trimLog checks that the anchor can replace these bases, and saves the intent in the ledger. It
+// removes the annotations last. So the next attempt finishes an interrupted deletion, even if the settings have changed
+// in between.
 func (r *Reconciler) trimLog(
-	ctx context.Context, rs *retentionState, l logstate.Log, keptFrom int64, trimmed []baseBackup,
+	ctx context.Context, rs *retentionState, l logstate.Log, keptFrom int64, basesToDrop []baseBackup,
 ) error {
 	storeCtx, cancel := context.WithTimeout(actionlog.WithCause(ctx, "changeLog.retention"), deletionTimeout)
 	defer cancel()
@@ -175,16 +183,17 @@ func (r *Reconciler) trimLog(
 		return fmt.Errorf("delete change log %s before revision %d: %w", l.ID(), keptFrom, err)
 	}
 
-	for i := range trimmed {
-		if err := r.annotateBase(ctx, &trimmed[i], nil); client.IgnoreNotFound(err) != nil {
+	for i := range basesToDrop {
+		if err := r.removeBaseAnnotation(ctx, &basesToDrop[i]); client.IgnoreNotFound(err) != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// confirmAnchor checks in the store that the anchor can take over from the older bases. A tenant can write the anchor's
-// annotation, so the annotation is compared with the signed base record. The anchor's snapshot must still exist too.
+// confirmAnchor checks in the store that the anchor, the newest good base from before the retention period, can take
+// over from the older bases. A tenant can write the anchor's annotation, so the annotation is compared with the signed
+// base record. The anchor's snapshot must still exist too.
 func (r *Reconciler) confirmAnchor(ctx context.Context, rs *retentionState, keys changelog.Keys) error {
 	anchor := rs.bases[rs.anchor]
 	source, err := r.Sources.Source(ctx, anchor.backup)

@@ -137,7 +137,8 @@ func affectsRetention(e event.UpdateEvent) bool {
 		return true
 	}
 
-	// An interruption splits a window in two, and the first base of a window is retained even if it is a shared run.
+	// A failed audit or a missing segment interrupts a window, and so splits it in two. That matters for a Backup that
+	// was taken for the tenants below the etcd's owner, because such a base is retained only if a window starts with it.
 	involvesInterruption := logstate.Interrupted(before.Cause) || logstate.Interrupted(after.Cause)
 	return before.Cause != after.Cause && involvesInterruption
 }

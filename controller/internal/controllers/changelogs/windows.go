@@ -10,6 +10,8 @@ import (
 
 // updateWindows writes into the annotation of each base where its window ends, and whether its key is still trusted.
 // Tenants cannot read the state in the controller's namespace, so they learn both from the annotation.
+//
+// A base is a Backup to which a restore can apply the log, and its window is the period that such a restore can reach.
 func (r *Reconciler) updateWindows(ctx context.Context, e *observedEtcd) error {
 	usable := sortedBases(e.backups, logstate.UsableBase)
 
@@ -42,8 +44,14 @@ func (r *Reconciler) updateWindows(ctx context.Context, e *observedEtcd) error {
 	return errors.Join(append(errs, keysErr)...)
 }
 
+// windowsOf joins bases into windows. An open window gets no end, so that the result does not change as the log grows.
+func windowsOf(bases []logstate.Base) []logstate.Window {
+	var noEnd time.Time
+	return logstate.Windows(bases, noEnd)
+}
+
 // withWindowEnd returns a copy of a base with the end of its window. The window ends at the first failed audit or hole
-// after the base, or else where the log ends.
+// (a range of missing segments) after the base, or else where the log ends.
 func withWindowEnd(base logstate.Base, state logstate.State, lagging bool) logstate.Base {
 	if mismatch, found := mismatchEndingWindow(base, state); found {
 		return endAtMismatch(base, mismatch)
@@ -68,7 +76,7 @@ func withWindowEnd(base logstate.Base, state logstate.State, lagging bool) logst
 	case lagging:
 		return endAt(base, l.Head.Through, l.Head.Revision, logstate.CauseLagging)
 	default: // The window is open.
-		return endAt(base, time.Time{}, 0, "")
+		return withoutEnd(base)
 	}
 }
 
@@ -78,7 +86,8 @@ func mismatchEndingWindow(base logstate.Base, state logstate.State) (logstate.Mi
 	hole, hasHole := firstHoleAfter(base, state)
 	for _, mismatch := range state.Ledger.Mismatches {
 		affectsBase := mismatch.LogID == base.LogID && mismatch.To > base.Revision
-		holeComesFirst := hasHole && max(base.Revision, hole.After) < mismatch.From
+		mismatchIsAhead := base.Revision < mismatch.From
+		holeComesFirst := hasHole && mismatchIsAhead && hole.After < mismatch.From
 		if affectsBase && !holeComesFirst {
 			return mismatch, true
 		}
@@ -128,6 +137,13 @@ func endWithoutHead(base logstate.Base) logstate.Base {
 	default: // The window had ended already.
 		return base
 	}
+}
+
+func withoutEnd(base logstate.Base) logstate.Base {
+	base.End = time.Time{}
+	base.EndRevision = 0
+	base.Cause = ""
+	return base
 }
 
 func endAt(base logstate.Base, at time.Time, revision int64, cause string) logstate.Base {
