@@ -23,7 +23,8 @@ import (
 // setupCensus adds the controller that reviews each namespace's Backups, whether or not the namespace has a Plan.
 func (r *Reconciler) setupCensus(mgr ctrl.Manager) error {
 	b := ctrl.NewControllerManagedBy(mgr).Named("backup-census")
-	scopeWatcher{requests: requestForNamespace, includeInitial: true}.addTo(b)
+	// Review a namespace at startup, and after each change that affects which retention rules cover its Backups.
+	coverageWatches{requests: requestForNamespace, includeInitial: true}.addTo(b)
 
 	reconcileNamespace := func(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 		return ctrl.Result{}, r.census(ctx, req.Namespace)
@@ -38,13 +39,17 @@ func requestForNamespace(_ context.Context, object client.Object) []reconcile.Re
 
 // census records the lineage of the Backups that were created without a lineage, and updates the metric of unmanaged
 // Backups.
+//
+// A lineage is one EtcdCluster and the clusters restored from it. A Backup is unmanaged if no retention rule applies to
+// it.
 func (r *Reconciler) census(ctx context.Context, namespace string) error {
 	var plans backupsv1alpha1.PlanList
 	if err := r.List(ctx, &plans, client.InNamespace(namespace)); err != nil {
 		return fmt.Errorf("list Plans: %w", err)
 	}
 
-	// Both maps have an entry for each application that has a Backup.
+	// Both maps have an entry for each application that has a Backup. A scope is the application's cluster and the
+	// Plans, which together decide whether the retention rules apply to a Backup.
 	scopes := map[string]expiry.Scope{}
 	counts := map[string]unmanagedCounts{}
 	err := eachBackup(ctx, r.Reader, namespace, func(backup *backupsv1alpha1.Backup) error {

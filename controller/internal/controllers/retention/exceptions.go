@@ -27,8 +27,9 @@ import (
 // Backups from the rules, so editing or removing it can delete as much as a new rule can. A new setting of that kind
 // belongs in this file.
 //
-// It must run after the Backups were read. Other controllers apply these settings to the Backups, from the same cache.
-// In this order, a reconcile that sees a Backup without its protection also sees the edit that has ended it.
+// It must run after the Backups were read. Other controllers protect Backups according to these settings, which they
+// read from the same cache. In this order, a reconcile that sees a Backup without its protection also sees the edit
+// that has ended the protection.
 func (rc *reconcileContext) observeExceptions(ctx context.Context, s *Observed, backups []backupInfo) error {
 	ofLogs, err := rc.changeLogExceptions(ctx)
 	if err != nil {
@@ -50,7 +51,7 @@ func (rc *reconcileContext) observeExceptions(ctx context.Context, s *Observed, 
 	}
 	s.Exceptions = expiry.Digest(exceptions)
 
-	// If there was no exception before, none can have ended.
+	// Only the end of an exception deletes more. So the first exception of a Plan needs no notice.
 	previous := status.Find(rc.plan.Status.Conditions, backupsv1alpha1.ConditionRetentionExceptions).Reason
 	if previous != "" && previous != s.Exceptions {
 		s.EffectiveFrom = s.Now.Add(expiry.NoticePeriod)

@@ -28,7 +28,8 @@ const pageSize = 100
 // reconcileContext is what the actions of one reconcile work on.
 type reconcileContext struct {
 	*Reconciler
-	plan  *backupsv1alpha1.Plan
+	plan *backupsv1alpha1.Plan
+	// scope has the application's cluster and the namespace's Plans, which decide to which Backups the rules apply.
 	scope expiry.Scope
 	// unmanaged is nil if the Plan has no policy, because unmanaged Backups are then not reported.
 	unmanaged unmanagedCounts
@@ -59,7 +60,7 @@ func refOf(object client.Object) objectRef {
 	return objectRef{name: object.GetName(), uid: object.GetUID(), resourceVersion: object.GetResourceVersion()}
 }
 
-// backupInfo is a Candidate, with what the actions need.
+// backupInfo has the facts that the policy is evaluated on for one Backup, and what the actions need.
 type backupInfo struct {
 	expiry.Candidate
 	ref objectRef
@@ -145,7 +146,7 @@ func (rc *reconcileContext) readClass(
 }
 
 // observeScope reads the Plans of the namespace, and the EtcdCluster. The EtcdCluster is read without a cache, because
-// its lineage decides what may be deleted.
+// only the Backups of its lineage (that cluster and the clusters it was restored from) can replace older Backups.
 func (rc *reconcileContext) observeScope(ctx context.Context) error {
 	var plans backupsv1alpha1.PlanList
 	if err := rc.List(ctx, &plans, client.InNamespace(rc.plan.Namespace)); err != nil {

@@ -76,8 +76,8 @@ func discardedStatus(*backupsv1alpha1.Plan) statemachine.Status {
 	return statemachine.Status{Conditions: new([]metav1.Condition)}
 }
 
-// updateStatus sets the condition UnmanagedBackups. Unless the action failed or the decision keeps them, it also sets
-// the conditions Retention, RetentionPolicy and RetentionExceptions.
+// updateStatus sets the condition UnmanagedBackups. It also sets the conditions Retention, RetentionPolicy and
+// RetentionExceptions, unless the action failed or the decision's effect is Keep.
 func updateStatus(
 	plan *backupsv1alpha1.Plan, s Observed, rc *reconcileContext, decision Decision, _ status.Conditions,
 ) {
@@ -127,7 +127,8 @@ func setPolicyCondition(conditions status.Conditions, s Observed) {
 	conditions.SetAt(s.EffectiveFrom, conditionType, metav1.ConditionTrue, reason, s.announcement())
 }
 
-// setExceptionsCondition stores the digest of the exceptions with which the policy was announced.
+// setExceptionsCondition stores the digest of the exceptions with which the policy was announced. An exception is a
+// setting that keeps Backups from the rules, such as a pin or a dry run.
 func setExceptionsCondition(conditions status.Conditions, s Observed) {
 	const conditionType = backupsv1alpha1.ConditionRetentionExceptions
 	if s.Policy == "" || s.Exceptions == "" {
@@ -166,7 +167,8 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	b := ctrl.NewControllerManagedBy(mgr).Named("retention").
 		For(&backupsv1alpha1.Plan{}, builder.WithPredicates(edited)).
 		Watches(&backupsv1alpha1.BackupClass{}, allPlans, builder.WithPredicates(specChanged))
-	scopeWatcher{requests: r.plansOfNamespace}.addTo(b)
+	// Each Plan is reconciled at startup anyway, so these watches leave out the objects that exist by then.
+	coverageWatches{requests: r.plansOfNamespace}.addTo(b)
 	if r.Mirrors {
 		b.Watches(&mirrorv1alpha1.BackupMirror{}, allPlans, builder.WithPredicates(specChanged))
 		b.WatchesMetadata(&corev1.Namespace{}, handler.EnqueueRequestsFromMapFunc(r.plansInNamespaceObject),

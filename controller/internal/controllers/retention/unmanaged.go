@@ -11,7 +11,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// unmanagedCounts counts the Backups to which no retention rule applies, by their exemption.
+// unmanagedCounts counts the Backups to which no retention rule applies, by the reason why they are exempt.
 type unmanagedCounts map[expiry.Exemption]int
 
 // add counts a Backup, unless the rules apply to it, or a user has already decided to keep or delete it.

@@ -24,9 +24,9 @@ const debounce = 5 * time.Second
 
 type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
 
-// scopeWatcher enqueues requests when Backups, Plans, RestoreJobs or EtcdClusters change in a way that affects which
+// coverageWatches enqueues requests when Backups, Plans, RestoreJobs or EtcdClusters change in a way that affects which
 // retention rules apply to which Backup.
-type scopeWatcher struct {
+type coverageWatches struct {
 	// requests maps the object that has changed to the requests to enqueue.
 	requests handler.MapFunc
 	// includeInitial also enqueues requests for the objects that exist at startup.
@@ -34,15 +34,15 @@ type scopeWatcher struct {
 }
 
 // addTo adds the watches to a controller.
-func (w scopeWatcher) addTo(b *builder.Builder) {
+func (w coverageWatches) addTo(b *builder.Builder) {
 	b.WatchesMetadata(&backupsv1alpha1.Backup{}, w.handler(backupProtectionChanged))
-	b.Watches(&backupsv1alpha1.Plan{}, w.handler(planScopeChanged))
+	b.Watches(&backupsv1alpha1.Plan{}, w.handler(planEdited))
 	b.Watches(&backupsv1alpha1.RestoreJob{}, w.handler(restoreProgressChanged))
 	b.Watches(etcdv1alpha2.WholeCluster(), w.handler(clusterReplaced))
 }
 
-// handler enqueues requests for creations, for deletions, and for the updates that changed accepts.
-func (w scopeWatcher) handler(changed func(before, after client.Object) bool) handler.Funcs {
+// handler enqueues requests for creations, for deletions, and for the updates for which isRelevant returns true.
+func (w coverageWatches) handler(isRelevant func(before, after client.Object) bool) handler.Funcs {
 	return handler.Funcs{
 		CreateFunc: func(ctx context.Context, e event.CreateEvent, q queue) {
 			if w.includeInitial || !e.IsInInitialList {
@@ -50,7 +50,7 @@ func (w scopeWatcher) handler(changed func(before, after client.Object) bool) ha
 			}
 		},
 		UpdateFunc: func(ctx context.Context, e event.UpdateEvent, q queue) {
-			if changed(e.ObjectOld, e.ObjectNew) {
+			if isRelevant(e.ObjectOld, e.ObjectNew) {
 				w.enqueueLater(ctx, e.ObjectNew, q)
 			}
 		},
@@ -60,7 +60,7 @@ func (w scopeWatcher) handler(changed func(before, after client.Object) bool) ha
 	}
 }
 
-func (w scopeWatcher) enqueueLater(ctx context.Context, object client.Object, q queue) {
+func (w coverageWatches) enqueueLater(ctx context.Context, object client.Object, q queue) {
 	for _, request := range w.requests(ctx, object) {
 		q.AddAfter(request, debounce)
 	}
@@ -79,9 +79,9 @@ func backupProtectionChanged(before, after client.Object) bool {
 	return !offsite.HoldUntil(before).Equal(offsite.HoldUntil(after))
 }
 
-// planScopeChanged reports whether a Plan's spec or annotations have changed. Released lineages and the settings of the
+// planEdited reports whether a Plan's spec or annotations have changed. Released lineages and the settings of the
 // change log affect the other Plans too.
-func planScopeChanged(before, after client.Object) bool {
+func planEdited(before, after client.Object) bool {
 	specChanged := before.GetGeneration() != after.GetGeneration()
 	return specChanged || !maps.Equal(before.GetAnnotations(), after.GetAnnotations())
 }
