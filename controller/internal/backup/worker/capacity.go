@@ -11,8 +11,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 )
 
-// A restore may lack capacity that no preemption can free. It therefore preempts the background tasks only at
-// intervals, so that they can still finish.
+// To preempt a background task is to cancel it for the sake of a restore. The task starts over later. A restore may
+// lack capacity that no preemption can free, so it preempts only at intervals. Background tasks can then still finish.
 const (
 	// preemptJobsInterval is the time before a namespace preempts the Jobs again, after doing so in vain.
 	preemptJobsInterval = 30 * time.Minute
@@ -32,9 +32,10 @@ func lacksCapacity(err error) bool { return errors.As(err, new(*CapacityError)) 
 func (q *Queue) launch(ctx context.Context, needs Needs, forRestore bool) (Process, error) {
 	needs.Background = !forRestore
 
-	// During downtime, a restore does not wait for capacity, because it can fall back on the controller.
+	// A restore waits for capacity, unless it has already stopped etcd's clients. It then falls back on the controller.
+	waitsForCapacity := forRestore && !isDuringDowntime(ctx)
 	launch := q.Launcher.Launch
-	if forRestore && !isDuringDowntime(ctx) {
+	if waitsForCapacity {
 		launch = q.launchWithPriority
 	}
 
@@ -80,8 +81,8 @@ func (q *Queue) launchWithPriority(ctx context.Context, needs Needs) (Process, e
 	return process, err
 }
 
-// Workspace opens a workspace in the controller for a restore. If scratch space is short, background tasks and idle
-// restores have to give up their space.
+// Workspace opens a directory for a restore in the controller's scratch space. If that space is short, background
+// tasks and idle restores have to give up their share. A restore is idle between two of its steps.
 func (q *Queue) Workspace(ctx context.Context, need int64) (*scratch.Workspace, error) {
 	// With a cancelled context, Open succeeds if the space is free now, and otherwise returns context.Canceled.
 	cancelled, cancel := context.WithCancel(context.Background())

@@ -38,7 +38,8 @@ func (t CheckStore) run(ctx context.Context, _ *session, _ *Result) error {
 }
 
 func readAndDiscard(ctx context.Context, bucket store.Reader, key string) error {
-	body, err := bucket.Get(ctx, key, store.Range{})
+	wholeObject := store.Range{}
+	body, err := bucket.Get(ctx, key, wholeObject)
 	if err != nil {
 		return err
 	}

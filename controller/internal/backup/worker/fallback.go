@@ -10,9 +10,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-// startAnywhere starts a worker where its size belongs. If that is a Job, and the Job does not start, the task gets a
-// worker in the controller instead, provided that it fits into the controller's scratch space. Such workers run one at
-// a time.
+// startAnywhere starts a worker in the controller or in a Job, depending on the size of the snapshot. If a Job does not
+// start, the task gets a worker in the controller instead, provided that it fits into the controller's scratch space.
+// Such workers run one at a time. A background task passes the function that preempts it, and a restore passes nil.
 func (q *Queue) startAnywhere(ctx context.Context, owner string, needs Needs, preempt func()) (*Worker, error) {
 	w, launchErr := q.startWorker(ctx, q.poolFor(needs), owner, needs, preempt)
 	if fault.ReasonOf(launchErr, "") != backupsv1alpha1.ReasonWorkerUnavailable {

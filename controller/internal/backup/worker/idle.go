@@ -49,7 +49,7 @@ func ForRestore(ctx context.Context, job types.UID) context.Context {
 // Keep holds a worker for the restore's next Acquire. It closes the worker instead if the worker is broken, or if it
 // runs in the controller and has no snapshot, because such a worker is cheap to replace.
 func (q *Queue) Keep(ctx context.Context, w *Worker) {
-	cheapToReplace := w.InController() && w.Holds == ""
+	cheapToReplace := w.InController() && !w.hasSnapshot()
 	if w.closed || cheapToReplace {
 		_ = w.Close()
 		return
@@ -94,9 +94,9 @@ func (q *Queue) keepIdle(ctx context.Context, kind idleKind, value io.Closer) {
 	}
 }
 
-// gracePeriod returns how long an idle worker is safe from other restores.
+// gracePeriod returns how long an idle worker is safe from other restores. Only a Job with a snapshot is protected.
 func gracePeriod(w *Worker) time.Duration {
-	if w.InController() || w.Holds == "" {
+	if w.InController() || !w.hasSnapshot() {
 		return 0
 	}
 	return idleGrace

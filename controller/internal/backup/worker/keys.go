@@ -147,18 +147,20 @@ func openKeysInPlace(
 func (q *Queue) copyKeysToController(
 	ctx context.Context, w *Worker, prefix string, size int64,
 ) (keys *keyspace.Snapshot, release func() error, err error) {
-	w.Holds = ""
+	w.Holds = "" // the Job is kept as a worker without a verified snapshot
 	defer q.Keep(ctx, w)
 
 	space, err := q.Workspace(ctx, size)
 	if err != nil {
 		return nil, nil, err
 	}
-	keys, err = keyspace.Copy(space.Path(scratch.SnapshotName), prefix, w.Range(ctx, prefix, nil, nil))
+	allBelowPrefix := w.Range(ctx, prefix, nil, nil)
+	keys, err = keyspace.Copy(space.Path(scratch.SnapshotName), prefix, allBelowPrefix)
 	if err != nil {
 		return nil, nil, errors.Join(err, space.Close())
 	}
 
+	// The keys are only read from now on. The file stays, but the workspace gives up its reservation of scratch space.
 	space.Keep()
 	return keys, space.Close, nil
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // pool hands out a fixed number of slots. Restores go first, owners take turns, and no owner gets more than half of
-// the slots.
+// the slots. A slot is the permission to run one worker or one read, and an owner is usually a tenant's namespace.
 type pool struct {
 	name     string
 	capacity int
@@ -40,6 +40,9 @@ type slot struct {
 	workerStarted bool
 }
 
+// notPreemptible is the nil function that a restore passes where a background task passes its preempt function.
+var notPreemptible func()
+
 // acquire waits for a slot. A background task passes the function that preempts it, and a restore passes nil.
 func (p *pool) acquire(ctx context.Context, owner string, preempt func()) (*slot, error) {
 	s := &slot{
@@ -60,7 +63,7 @@ func (p *pool) acquire(ctx context.Context, owner string, preempt func()) (*slot
 
 // withRestoreSlot waits for a slot with the priority of a restore, and holds the slot while do runs.
 func (p *pool) withRestoreSlot(ctx context.Context, owner string, do func(*slot) error) error {
-	s, err := p.acquire(ctx, owner, nil)
+	s, err := p.acquire(ctx, owner, notPreemptible)
 	if err != nil {
 		return err
 	}
@@ -91,8 +94,9 @@ func (s *slot) setPreempt(preempt func()) {
 	})
 }
 
-// awaitWorkerEnd waits until any worker of the pool has ended, and then returns true. With preemptIdle, it has an idle
-// worker ended for that purpose. It returns false if no restore has a worker to wait for, or if the context ends.
+// awaitWorkerEnd waits until any worker of the pool has ended, and then returns true. With preemptIdle, the pool ends
+// a worker that another restore keeps between its steps. awaitWorkerEnd returns false at once if no restore has a
+// worker, and also if the context ends.
 func (p *pool) awaitWorkerEnd(ctx context.Context, preemptIdle bool) bool {
 	var ended chan struct{}
 	p.update(func() {

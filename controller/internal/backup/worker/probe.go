@@ -80,7 +80,7 @@ func (q *Queue) runProbe(ctx context.Context, needs Needs, tasks []Task) error {
 	}
 	_ = space.Close()
 
-	w, err := q.startAnywhere(ctx, needs.Namespace, needs, nil)
+	w, err := q.startAnywhere(ctx, needs.Namespace, needs, notPreemptible)
 	if err != nil {
 		return err
 	}

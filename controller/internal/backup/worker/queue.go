@@ -9,7 +9,7 @@
 //   - queue.go and pool.go decide who gets a worker, and which kind. idle.go keeps a restore's worker between steps.
 //   - capacity.go puts restores first when nodes or scratch space are short.
 //   - fallback.go moves a task to the controller if its Job does not start.
-//   - probe.go checks that a worker would start.
+//   - probe.go checks that a worker would start, and checkstore.go that it reaches the object store.
 //   - reads.go limits what restores read in the controller itself.
 //   - worker.go is the controller's side of the protocol, and serve.go is the worker's. errors.go carries the error
 //     of a task from the worker to the controller.
@@ -130,13 +130,13 @@ func isDuringDowntime(ctx context.Context) bool { return ctx.Value(downtimeKey{}
 func (q *Queue) Acquire(ctx context.Context, needs Needs) (*Worker, error) {
 	if kept, ok := q.takeIdle(ctx, idleWorker).(*Worker); ok {
 		if q.canReuse(kept, needs) {
-			kept.slot.setPreempt(nil)
+			kept.slot.setPreempt(notPreemptible)
 			return kept, nil
 		}
 		_ = kept.Close()
 	}
 
-	return q.startAnywhere(ctx, needs.Namespace, needs, nil)
+	return q.startAnywhere(ctx, needs.Namespace, needs, notPreemptible)
 }
 
 // canReuse reports whether the worker that a restore has kept meets the needs of the restore's next step.

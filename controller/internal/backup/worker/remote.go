@@ -16,7 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 )
 
-// Bucket is a bucket with its credentials.
+// Bucket is an S3 bucket with its credentials, in a form that can be sent to a worker.
 type Bucket struct {
 	// Config describes the bucket. Its field Roots is ignored, because Open derives the roots from CABundle.
 	Config s3.Config
@@ -101,8 +101,8 @@ func (o Object) ChangeLog() (changelog.Archive, error) {
 	return mirrorBucket.ChangeLog(o.Copy.Name, identities), err
 }
 
-// Log is the part of a change log between a base and a target. Unlike a changelog.Log, it has the location of the
-// archive instead of a client, so that it can be sent to a worker.
+// Log is the part of a change log between a base and a target. A base is a snapshot to which the log can be applied.
+// Unlike a changelog.Log, a Log has the location of the archive instead of a client, so it can be sent to a worker.
 type Log struct {
 	// Beside is the object beside which the log is stored.
 	Beside    Object

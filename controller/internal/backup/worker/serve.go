@@ -50,7 +50,7 @@ type session struct {
 	// readKeys opens keys, which are the snapshot's keys below keysPrefix.
 	keys       *keyspace.Snapshot
 	keysPrefix string
-	// Prepare creates the staged copy.
+	// Prepare creates the staged copy, which is the form of the snapshot from which a restored cluster starts.
 	prepared artifact.Prepared
 }
 
@@ -70,7 +70,8 @@ func (s *session) removeSnapshot() error {
 
 // Serve runs tasks until the connection ends. The end of the connection also cancels the current task.
 func Serve(ctx context.Context, conn io.ReadWriter, env Environment) error {
-	space, err := env.Scratch.Open(ctx, 0)
+	const reservedBytes = 0 // each task reserves the space that it needs
+	space, err := env.Scratch.Open(ctx, reservedBytes)
 	if err != nil {
 		return err
 	}

@@ -156,7 +156,8 @@ func (t RunTestRestore) run(ctx context.Context, s *session, result *Result) err
 	}
 	defer largeChildProcess.Release(1)
 
-	test := TestRestore{Tools: s.Tools, Dialer: etcd.NetDialer{}, Memory: s.TestRestoreMemory >> t.Interruptions}
+	memory := s.TestRestoreMemory >> t.Interruptions // halved once for each interruption
+	test := TestRestore{Tools: s.Tools, Dialer: etcd.NetDialer{}, Memory: memory}
 	var err error
 	result.TestRestore, err = test.Run(ctx, s.space, s.snapshot, s.facts)
 	return err

@@ -22,6 +22,8 @@ const (
 	// A starting etcd is asked for its status every statusInterval, and has statusTimeout to answer.
 	statusInterval = 100 * time.Millisecond
 	statusTimeout  = time.Second
+	// currentRevision asks etcd for its newest data.
+	currentRevision = 0
 )
 
 // TestRestore starts a temporary etcd on loopback from a snapshot, and reads the data back.
@@ -50,6 +52,7 @@ func (t TestRestore) Run(
 	if err := t.checkMemory(ctx, file); err != nil {
 		return TestRestoreResult{}, err
 	}
+	// Unpacking the snapshot into a data directory makes a second copy of the database.
 	if err := space.Need(artifact.PrepareNeed(file.Sums.Size)); err != nil {
 		return TestRestoreResult{}, err
 	}
@@ -110,11 +113,11 @@ func (t TestRestore) queryEtcd(ctx context.Context, server *etcdProcess) (TestRe
 	}
 
 	reported := TestRestoreResult{Version: status.Version, Revision: status.Revision}
-	reported.Keys, err = reader.CountKeys(ctx, 0)
+	reported.Keys, err = reader.CountKeys(ctx, currentRevision)
 	if err != nil {
 		return reported, err
 	}
-	hash, err := reader.HashKV(ctx, 0)
+	hash, err := reader.HashKV(ctx, currentRevision)
 	reported.Hash = hash.Hash
 	return reported, err
 }

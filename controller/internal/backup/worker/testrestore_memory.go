@@ -81,7 +81,8 @@ func (l memoryLimit) enforce(ctx context.Context, pid int) {
 	if l.bytes <= 0 {
 		return
 	}
-	_ = wait.PollUntilContextCancel(ctx, memorySampleInterval, false, func(context.Context) (bool, error) {
+	const sampleAtOnce = false
+	_ = wait.PollUntilContextCancel(ctx, memorySampleInterval, sampleAtOnce, func(context.Context) (bool, error) {
 		exceeded := anonymousMemory(pid) > l.bytes
 		if exceeded {
 			l.onExceeded(tooLittleMemory("was stopped: its etcd used", l.bytes))

@@ -48,6 +48,9 @@ func (w *Worker) local() *localProcess {
 	return process
 }
 
+// hasSnapshot reports whether the worker holds a verified snapshot.
+func (w *Worker) hasSnapshot() bool { return w.Holds != "" }
+
 // InController reports whether the worker runs in the controller's process.
 func (w *Worker) InController() bool { return w.local() != nil }
 
@@ -98,6 +101,7 @@ func (w *Worker) exchange(ctx context.Context, task Task) (response, error) {
 // only read its files, and it must be closed instead of kept. Yield does nothing to a worker outside the controller.
 func (w *Worker) Yield() {
 	if process := w.local(); process != nil {
+		// The files stay, but the workspace gives up its reservation of scratch space.
 		process.space.Keep()
 		w.slot.release()
 	}
