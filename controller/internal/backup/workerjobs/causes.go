@@ -71,7 +71,8 @@ func (p *process) missingPodFailure(ctx context.Context, waited time.Duration) e
 // schedulingFailure returns an error if the Pod has been unschedulable for too long, and no node is on its way.
 func (p *process) schedulingFailure(ctx context.Context, pod *corev1.Pod, waited time.Duration) error {
 	unschedulable := podCondition(pod, corev1.PodScheduled).Reason == corev1.PodReasonUnschedulable
-	if !unschedulable || waited <= pendingLimit {
+	pendingTooLong := unschedulable && waited > pendingLimit
+	if !pendingTooLong {
 		return nil
 	}
 	if p.expectsNode(ctx, pod) {
@@ -134,7 +135,8 @@ func (p *process) Cause(ctx context.Context) error {
 		}
 		return cause != nil, nil
 	}
-	_ = wait.PollUntilContextTimeout(ctx, statusPollInterval, statusDelay, true, causeIsKnown)
+	const pollAtOnce = true
+	_ = wait.PollUntilContextTimeout(ctx, statusPollInterval, statusDelay, pollAtOnce, causeIsKnown)
 
 	if cause != nil {
 		return cause

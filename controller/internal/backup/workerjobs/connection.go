@@ -43,6 +43,7 @@ func (l *Launcher) dialPod(ctx context.Context, pod *corev1.Pod) (*connection, e
 		return nil, errors.New(
 			"it has no Pod: the Job was deleted or suspended, or kube-controller-manager is not running")
 	}
+	// The Pod's status has the worker's public key once the init container has created that key.
 	if pod.Status.PodIP == "" || podtls.PublicKey(pod) == "" {
 		return nil, errors.New(cmp.Or(l.diagnose(pod), "its Pod is pending"))
 	}
@@ -78,7 +79,7 @@ func dial(ctx context.Context, address string, config *tls.Config) (*connection,
 // limitRetransmission ends a connection whose sent data stay unacknowledged. That covers a case that keepalive does
 // not: a node that is lost while a task is being sent to it.
 //
-// Only the controller sets this option. It also ends a connection whose receiver stops reading, and the controller
+// The option also ends a connection whose receiver stops reading. The worker therefore must not set it: the controller
 // stops reading while it writes keys to etcd.
 func limitRetransmission(_, _ string, conn syscall.RawConn) error {
 	if runtime.GOOS != "linux" {

@@ -40,7 +40,7 @@ func diskOf(dir string) diskReader {
 	return func() (capacity, free int64) {
 		var stats syscall.Statfs_t
 		if err := syscall.Statfs(dir, &stats); err != nil {
-			// The disk counts as empty. The scratch folder runs into the same error, and reports it.
+			// All space counts as free. The scratch folder runs into the same error, and reports it.
 			return 0, math.MaxInt64
 		}
 		blockSize := int64(stats.Bsize) //nolint:unconvert // the type differs by platform
@@ -90,6 +90,7 @@ func evictionThreshold(capacity, free int64) int64 {
 // a lost worker and tries again, whereas the task's own error would be terminal.
 func (g diskGuard) taskFailed(err error) {
 	_, free := g.read()
+	// With more free space than the worker's limit, the task can only have run into that limit.
 	nodeMayBeTheCause := free < g.limit
 	outOfSpace := fault.ReasonOf(err, "") == backupsv1alpha1.ReasonScratchTooSmall
 	if outOfSpace && nodeMayBeTheCause {
@@ -108,6 +109,7 @@ func excludeNode(spec *corev1.PodSpec, name string) {
 	}
 	affinity := spec.Affinity.NodeAffinity
 	if affinity.RequiredDuringSchedulingIgnoredDuringExecution == nil {
+		// The loop below fills in this one empty term.
 		affinity.RequiredDuringSchedulingIgnoredDuringExecution = &corev1.NodeSelector{
 			NodeSelectorTerms: []corev1.NodeSelectorTerm{{}},
 		}

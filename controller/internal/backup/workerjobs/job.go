@@ -94,6 +94,7 @@ func (l *Launcher) Check(needs worker.Needs) error {
 	return nil
 }
 
+// memoryLimit returns the memory limit of a worker's container. A test restore adds memory for the index of its etcd.
 func (l *Launcher) memoryLimit(needs worker.Needs) int64 {
 	if !needs.TestRestore {
 		return BaseMemory

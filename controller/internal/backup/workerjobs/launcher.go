@@ -50,7 +50,8 @@ type Options struct {
 	Reader    client.Reader // uncached
 	Namespace string
 	Template  corev1.PodTemplateSpec // from ParseTemplate
-	// BackgroundPriorityClass replaces the template's PriorityClass for background tasks. It never preempts.
+	// BackgroundPriorityClass replaces the template's PriorityClass for background tasks. Pods of this class never
+	// preempt other Pods.
 	BackgroundPriorityClass string
 	// Owners has the controller's Pod, if the controller runs in a Pod. Uninstalling then deletes the Jobs too.
 	Owners []metav1.OwnerReference
@@ -78,7 +79,8 @@ func (l *Launcher) instanceID() string { return l.identity.Public()[:instanceIDL
 // Start implements manager.Runnable. It deletes the Jobs of previous leaders, and retries until that succeeds. A new
 // leader cannot use those Jobs, because a worker accepts only the key of the process that created it.
 func (l *Launcher) Start(ctx context.Context) error {
-	_ = wait.PollUntilContextCancel(ctx, callTimeout, true, func(ctx context.Context) (bool, error) {
+	const tryAtOnce = true
+	_ = wait.PollUntilContextCancel(ctx, callTimeout, tryAtOnce, func(ctx context.Context) (bool, error) {
 		err := l.deleteJobsOfPreviousLeaders(ctx)
 		if err != nil && ctx.Err() == nil {
 			log.FromContext(ctx).Error(err, "cannot delete the workers of previous leaders")
@@ -194,7 +196,8 @@ func (l *Launcher) deleteJobEventually(ctx context.Context, name string) {
 		return deleted, nil
 	}
 	go func() {
-		err := wait.PollUntilContextTimeout(ctx, deleteRetryInterval, deleteRetryLimit, false, tryAgain)
+		const tryAtOnce = false
+		err := wait.PollUntilContextTimeout(ctx, deleteRetryInterval, deleteRetryLimit, tryAtOnce, tryAgain)
 		if err != nil {
 			log.FromContext(ctx).Error(firstErr, "a worker Job remains until it has expired")
 		}
