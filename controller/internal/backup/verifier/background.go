@@ -20,12 +20,12 @@ import (
 // manifestTimeout bounds the download of a copy's manifest.
 const manifestTimeout = 10 * time.Minute
 
-// Task has the settings for work in the background. Such work waits behind restores, and starts over if a restore takes
-// its worker.
+// Task has the settings for a background task, such as a verification. Such a task waits behind restores, and starts
+// over if a restore takes its worker.
 type Task struct {
-	// Started, if set, is called each time that the task has got a worker, before any download. It should save its
-	// argument, which is the value of Interruptions for the next attempt in case the controller is killed now. An
-	// attempt in a Job does not raise that value, because a Job cannot kill the controller.
+	// Started, if set, is called each time that the task has got a worker, before any download. It should save the
+	// number that it gets. If the controller is killed during the attempt, that number is the next attempt's
+	// Interruptions. An attempt in a Job does not raise the number, because a Job cannot kill the controller.
 	Started func(ctx context.Context, interruptions int) error
 	// Timeout limits an attempt once it has a worker, and 0 means no limit. The error of a timeout wraps
 	// context.DeadlineExceeded.
@@ -62,7 +62,7 @@ func (t Task) runAttempt(ctx context.Context, w *worker.Worker, do func(context.
 }
 
 // inBackground waits for a worker, and runs do on it. If a worker in the controller has too little memory, inBackground
-// repeats the work in a Job.
+// runs do again in a Job. A task that was interrupted before gets a worker for large snapshots from the start.
 func (v *Verifier) inBackground(
 	ctx context.Context, owner string, needs worker.Needs, task Task, do func(context.Context, *worker.Worker) error,
 ) error {
@@ -83,6 +83,12 @@ func (v *Verifier) inBackground(
 	return err
 }
 
+// These constants name the argument testRestore.
+const (
+	withTestRestore    = true
+	withoutTestRestore = false
+)
+
 // backgroundNeeds sizes the worker of a task on one snapshot.
 func backgroundNeeds(namespace, purpose string, size int64, testRestore bool) worker.Needs {
 	needs := worker.Needs{
@@ -93,6 +99,7 @@ func backgroundNeeds(namespace, purpose string, size int64, testRestore bool) wo
 		TestRestore:   testRestore,
 	}
 	if testRestore {
+		// The data directory of the temporary etcd holds a second copy of the database.
 		needs.ScratchBytes += artifact.PrepareNeed(size)
 	}
 	return needs
@@ -105,19 +112,20 @@ type Outcome struct {
 	TestRestoreErr error
 }
 
-// VerifyInBackground checks the primary object as Verify does, and optionally runs a test restore. A failure of the
-// test restore is returned in the Outcome, and not as the error.
+// VerifyInBackground checks the hashes and pages of the snapshot in the primary store, and optionally runs a test
+// restore. It never falls back on a mirror. A failure of the test restore is returned in the Outcome, not as the error.
 //
 // A test restore needs a larger worker. If there is no such worker, the snapshot is still verified on a smaller one.
 func (v *Verifier) VerifyInBackground(
 	ctx context.Context, namespace string, source location.Source, testRestore bool, task Task,
 ) (Outcome, error) {
 	outcome, firstErr := v.verifyOnOneWorker(ctx, namespace, source, testRestore, task)
-	if !testRestore || !smallerWorkerMayHelp(firstErr) {
+	retryWithoutTestRestore := testRestore && smallerWorkerMayHelp(firstErr)
+	if !retryWithoutTestRestore {
 		return outcome, firstErr
 	}
 
-	outcome, err := v.verifyOnOneWorker(ctx, namespace, source, false, task)
+	outcome, err := v.verifyOnOneWorker(ctx, namespace, source, withoutTestRestore, task)
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -197,13 +205,13 @@ func checkObject(ctx context.Context, w *worker.Worker, object worker.Object) (w
 	return inspected, nil
 }
 
-// Audit applies the change log to one base, and compares the result with the next base. It returns how the two differ,
-// or "" if they are equal. It calls describeLog only once it has a worker.
+// Audit applies the change log to the previous snapshot, and compares the result with the next snapshot. It returns how
+// the two differ, or "" if they are equal. It calls describeLog only once it has a worker.
 func (v *Verifier) Audit(
 	ctx context.Context, namespace string, previous, next location.Source, task Task,
 	describeLog func(context.Context) (worker.AuditedLog, error),
 ) (finding string, err error) {
-	needs := backgroundNeeds(namespace, "audit", max(previous.SizeBytes, next.SizeBytes), false)
+	needs := backgroundNeeds(namespace, "audit", max(previous.SizeBytes, next.SizeBytes), withoutTestRestore)
 	needs.ScratchBytes = previous.SizeBytes + 2*next.SizeBytes
 
 	err = v.inBackground(ctx, namespace, needs, task, func(ctx context.Context, w *worker.Worker) error {
@@ -258,7 +266,7 @@ func (v *Verifier) Copy(
 	ctx context.Context, namespace string, source location.Source, mirrorName string, task Task,
 	prepare func(context.Context, Verified) (*offsite.Mirror, mirror.Request, error),
 ) (stored mirror.Stored, err error) {
-	needs := backgroundNeeds(namespace, "copy", v.sizeOf(ctx, namespace, source), false)
+	needs := backgroundNeeds(namespace, "copy", v.sizeOf(ctx, namespace, source), withoutTestRestore)
 	err = v.inBackground(ctx, mirrorOwner(mirrorName), needs, task, func(ctx context.Context, w *worker.Worker) error {
 		inspected, err := v.checkPrimaryObject(ctx, w, namespace, source)
 		if err != nil {
@@ -302,7 +310,7 @@ func (v *Verifier) TestRestoreCopy(ctx context.Context, m *offsite.Mirror, store
 		return err
 	}
 
-	needs := backgroundNeeds(stored.Name.Namespace, "copy-check", object.SizeBytes, true)
+	needs := backgroundNeeds(stored.Name.Namespace, "copy-check", object.SizeBytes, withTestRestore)
 	return v.inBackground(ctx, mirrorOwner(m.Name), needs, task, func(ctx context.Context, w *worker.Worker) error {
 		if _, err := checkObject(ctx, w, object); err != nil {
 			return err

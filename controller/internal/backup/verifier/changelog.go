@@ -31,11 +31,12 @@ func OnLogFallback(ctx context.Context, notify func(note string)) context.Contex
 	return context.WithValue(ctx, logFallbackKey{}, notify)
 }
 
-// Heads returns the recorded head of a change log, or nil.
+// Heads returns the head of a change log, or nil. The head is the end of the log as its writer has recorded it.
 type Heads func(logID string) *changelog.Head
 
-// Resolve verifies the change log of a base up to a target, and returns the point in the log that the target stands
-// for. onRevision, if not nil, gets each revision on the way. If the read starts over, it gets the revisions again.
+// Resolve verifies the change log from the source's snapshot, which is called the base, up to a target. It returns the
+// point in the log that the target stands for. onRevision, if not nil, gets each revision on the way. If the read
+// starts over, onRevision gets the revisions again.
 func (v *Verifier) Resolve(
 	ctx context.Context, namespace string, source location.Source, target changelog.Target, heads Heads,
 	onRevision func(changelog.Revision) error,
@@ -47,7 +48,8 @@ func (v *Verifier) Resolve(
 			var err error
 			point, err = readToTarget(ctx, log.Log, target, onRevision)
 
-			// A mirror lags behind the primary log, and a log that ends before its head counts as damaged.
+			// A log that ends before its head counts as damaged. But a mirror lags behind the primary log, so if the
+			// primary log is lost, the mirror's log is read again without the head.
 			mayEndBeforeHead := log.lastResort && log.Head != nil
 			if mayEndBeforeHead && errors.Is(err, changelog.ErrDamaged) {
 				log.Head = nil

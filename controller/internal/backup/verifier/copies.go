@@ -16,8 +16,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
-// primaryFailures are the reasons for which a copy can stand in for the primary object. The values describe the cause
-// for users.
+// primaryFailures are the reasons for which a copy in a BackupMirror can stand in for the primary object, which is the
+// snapshot in the store of the Backup's strategy. The values describe the cause for users.
 var primaryFailures = map[string]string{
 	backupsv1alpha1.ReasonObjectNotFound: "is missing",
 	backupsv1alpha1.ReasonBucketNotFound: "is missing",

@@ -9,7 +9,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
-// RestoreNeeds sizes the worker that verifies and stages a snapshot.
+// RestoreNeeds sizes the worker that verifies and stages a snapshot. To stage a snapshot is to make the copy from which
+// the restored cluster starts, so the worker needs space for both.
 func RestoreNeeds(namespace string, size int64) worker.Needs {
 	return worker.Needs{
 		Namespace:     namespace,
@@ -44,6 +45,7 @@ func (v *Verifier) workerWithSnapshot(
 		return nil, err
 	}
 	if err := v.download(ctx, w, needs, source); err != nil {
+		// The restore's next attempt can reuse the worker.
 		v.Workers.Keep(ctx, w)
 		return nil, err
 	}
@@ -53,7 +55,7 @@ func (v *Verifier) workerWithSnapshot(
 // download has a worker download the source's snapshot. If the source names a point in its change log, the worker also
 // applies the log, and then has the state at that point.
 func (v *Verifier) download(ctx context.Context, w *worker.Worker, needs worker.Needs, source location.Source) error {
-	w.Holds = ""
+	w.Holds = "" // the download replaces any snapshot that the worker has verified
 	err := v.fetchPrimaryOrCopy(ctx, needs.Namespace, source, func(object worker.Object) error {
 		_, err := w.Do(ctx, worker.Download{Object: object, Reserve: needs.ScratchBytes})
 		return err
@@ -66,6 +68,7 @@ func (v *Verifier) download(ctx context.Context, w *worker.Worker, needs worker.
 	}
 
 	return v.withLog(ctx, needs.Namespace, source, func(log storedLog) error {
+		// The target is pinned to the exact point in the log that Resolve has returned earlier.
 		target := changelog.Target{Pinned: &source.Log.Point}
 		_, err := w.Do(ctx, worker.ApplyLog{Log: log.forWorker(target)})
 		return err

@@ -82,6 +82,7 @@ func (v *Verifier) CheckWritable(ctx context.Context, namespace string, source l
 	if err != nil {
 		return err
 	}
+	// Takes tries an upload, and leaves no object behind.
 	return bucket.Takes(ctx, source.Key)
 }
 
@@ -101,6 +102,7 @@ func (v *Verifier) Remove(ctx context.Context, namespace string, source location
 	if err != nil {
 		return err
 	}
+	// The files beside a snapshot are its sealed keys and its manifest.
 	keys := append([]string{source.Key}, backupstrategy.Beside(source.Key)...)
 	return store.PurgeAll(ctx, bucket, keys...)
 }

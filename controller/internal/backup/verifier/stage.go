@@ -30,6 +30,7 @@ func (v *Verifier) Stage(
 	}
 	defer v.Workers.Keep(ctx, w)
 
+	// Holds is the checksum of the snapshot that the worker has verified, or empty.
 	hasVerifiedSnapshot := w.Holds != "" && w.Holds == verified.Checksum
 	if !hasVerifiedSnapshot {
 		if err := v.download(ctx, w, needs, source); err != nil {
@@ -56,7 +57,8 @@ func (v *Verifier) Stage(
 	if err != nil {
 		return plan, err
 	}
-	w.Yield() // a slow object store must not block other restores
+	// A slow object store must not block other restores, so a worker in the controller gives up its slot first.
+	w.Yield()
 	if _, err := w.Do(ctx, worker.Upload{Bucket: primary.Bucket, Key: plan.Key, Owner: owner}); err != nil {
 		return plan, err
 	}

@@ -38,7 +38,9 @@ func (v *Verifier) Store(
 
 	var description artifact.Description
 	err = v.Workers.Read(ctx, namespace, func() (err error) {
-		description, err = artifact.Describe(ctx, file, artifact.Record{}, space.Dir)
+		// Describe verifies the snapshot. No Backup records a size or a checksum for it yet.
+		noExpectedSums := artifact.Record{}
+		description, err = artifact.Describe(ctx, file, noExpectedSums, space.Dir)
 		return err
 	})
 	if err != nil {

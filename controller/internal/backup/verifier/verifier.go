@@ -14,6 +14,7 @@
 //   - stage.go uploads the staged snapshot from which a restored cluster starts.
 //   - upload.go stores a snapshot that a member streams.
 //   - objects.go checks, writes and deletes objects without downloading them.
+//   - testobject.go tries out the store and the workers with a temporary object.
 //   - damage.go tells damage to a snapshot from other errors.
 //
 // Package verification decides when each Backup is verified.

@@ -10,7 +10,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
-// Verified describes a snapshot that was read completely. It is stored in the checkpoint.
+// Verified describes a snapshot that was read completely. It is stored in the checkpoint of the restore.
 type Verified struct {
 	SizeBytes int64  `json:"sizeBytes"`
 	Checksum  string `json:"checksum"` // sha256:<hex> over all bytes
@@ -22,7 +22,8 @@ type Verified struct {
 	Revision  int64  `json:"revision"`
 	Revisions int64  `json:"revisions"` // entries, history included
 	Keys      int64  `json:"keys"`      // live keys
-	// UnleasedKeys counts the live keys without a lease. It is recorded only for the option unwritten.
+	// UnleasedKeys counts the live keys without a lease. It is recorded only if the RestoreJob has the option
+	// "unwritten", which stops the restore if etcd was modified after the Backup.
 	UnleasedKeys *int64 `json:"unleasedKeys,omitempty"`
 	AuthEnabled  bool   `json:"authEnabled,omitempty"`
 	// CorruptMember is the hex ID of a member with a CORRUPT alarm in the snapshot, if there is one.
@@ -35,6 +36,7 @@ type Verified struct {
 func (v *Verifier) Verify(
 	ctx context.Context, namespace string, source location.Source, login Login,
 ) (Verified, error) {
+	// Verify neither compares the snapshot with a running etcd nor reads its keys.
 	verified, _, err := v.Examine(ctx, namespace, source, login, nil, nil)
 	return verified, err
 }
@@ -46,10 +48,10 @@ type Keys func(ctx context.Context, from, to []byte) iter.Seq2[keyspace.Entry, e
 // Stage.
 //
 // liveKeys, if not nil, yields the keys of the running etcd. The facts then say how the snapshot differs from them.
-// read, if not nil, is called after the verification, and can read the snapshot's keys until it returns.
+// useKeys, if not nil, is called after the verification, and can read the snapshot's keys until it returns.
 func (v *Verifier) Examine(
 	ctx context.Context, namespace string, source location.Source, login Login,
-	liveKeys iter.Seq2[[]byte, error], read func(Keys, artifact.Facts),
+	liveKeys iter.Seq2[[]byte, error], useKeys func(Keys, artifact.Facts),
 ) (Verified, artifact.Facts, error) {
 	w, err := v.workerWithSnapshot(ctx, namespace, source)
 	if err != nil {
@@ -76,9 +78,9 @@ func (v *Verifier) Examine(
 		return Verified{}, artifact.Facts{}, err
 	}
 
-	if read != nil {
+	if useKeys != nil {
 		keys := &workerKeys{worker: w}
-		read(keys.between, inspected.Facts)
+		useKeys(keys.between, inspected.Facts)
 		if keys.failure != nil {
 			return Verified{}, artifact.Facts{}, keys.failure
 		}
@@ -99,7 +101,8 @@ type workerKeys struct {
 // between implements Keys. If the callback's own context has ended, an error is not a failure of the worker.
 func (k *workerKeys) between(ctx context.Context, from, to []byte) iter.Seq2[keyspace.Entry, error] {
 	return func(yield func(keyspace.Entry, error) bool) {
-		for entry, err := range k.worker.Range(ctx, "", from, to) {
+		const anyPrefix = ""
+		for entry, err := range k.worker.Range(ctx, anyPrefix, from, to) {
 			if err != nil && ctx.Err() == nil {
 				k.failure = err
 			}
