@@ -28,7 +28,7 @@ type reconcileContext struct {
 	source          location.Source
 	locationProblem *observed.Problem
 	policy          proving.Policy
-	// newest means that no later Backup of the application is good.
+	// newest means that no later Backup of the application is good, that is, has passed its first check and not failed.
 	newest bool
 	// testRestoreDue is the time until which the test restore of another Backup of the application counts as recent.
 	testRestoreDue time.Time
@@ -36,12 +36,12 @@ type reconcileContext struct {
 	interrupted int
 	// condition is the type of the condition that is being checked. An error of the action is reported on it.
 	condition string
-	// observedNextProof is the value of AnnotationNextProof that the rules decided on.
+	// observedNextProof is the value of AnnotationNextProof, the time of the next verification, that the rules saw.
 	observedNextProof string
 
 	// The following fields are written with the next status patch.
 	conditionUpdates []metav1.Condition
-	// level is the new value of LabelProof. If it is empty, the label stays unchanged.
+	// level is the new value of LabelProof, which says how far the Backup is verified. "" leaves the label as it is.
 	level string
 	// annotations has the annotations to set. An annotation with an empty value is removed.
 	annotations map[string]string
@@ -52,7 +52,10 @@ func (rc *reconcileContext) setCondition(condition string, status metav1.Conditi
 	rc.conditionUpdates = append(rc.conditionUpdates, update)
 }
 
-// schedule sets the time of the next verification. The zero time means that there is no further verification.
+// never is the zero time. As the time of the next verification, it means that there is no further verification.
+var never time.Time
+
+// schedule sets the time of the next verification, which may be never.
 func (rc *reconcileContext) schedule(at time.Time) {
 	if at.IsZero() {
 		rc.annotations[backupsv1alpha1.AnnotationNextProof] = ""
@@ -73,12 +76,13 @@ func (rc *reconcileContext) reportLocation(context.Context) error {
 
 // unschedule ends the verification of a Backup that has reached its required level.
 func (rc *reconcileContext) unschedule(context.Context) error {
-	rc.schedule(time.Time{})
+	rc.schedule(never)
 	return nil
 }
 
-// checkStored is the first check of a new Backup. It checks that the object exists, writes the manifest and the sealed
-// keys, and queues the Backup if its snapshot has to be read.
+// checkStored is the first check of a new Backup. It checks that the object exists, and writes the manifest and the
+// sealed keys, which are the encrypted keys of the control planes. It notes the restorable etcd versions,
+// and whether the Backup may become the base of a change log. It queues the Backup if its snapshot has to be read.
 func (rc *reconcileContext) checkStored(ctx context.Context) error {
 	if err := rc.checkObjectAndManifest(ctx); err != nil {
 		return err
@@ -92,6 +96,7 @@ func (rc *reconcileContext) checkStored(ctx context.Context) error {
 		rc.annotations[backupsv1alpha1.AnnotationChangeLog] = logstate.Base{}.Annotation()
 	}
 
+	// A mirror copies only a verified Backup, and a change log needs the snapshot's revision.
 	neededByOthers := awaitsCopy(rc.backup) || candidate
 	if rc.policy.Wants(backupsv1alpha1.ProofVerified) || neededByOthers {
 		rc.schedule(rc.Now())
@@ -99,7 +104,8 @@ func (rc *reconcileContext) checkStored(ctx context.Context) error {
 	return nil
 }
 
-// isBaseCandidate reports whether the Backup may become the base of a change log, and is not a base already.
+// isBaseCandidate reports whether the Backup may become the base of a change log, and is not a base already. A base is
+// a snapshot from which the log is replayed.
 func (rc *reconcileContext) isBaseCandidate(ctx context.Context) bool {
 	if _, isBase := logstate.BaseOf(rc.backup); isBase {
 		return false

@@ -20,6 +20,9 @@ import (
 // cleanupTimeout bounds the removal of the attempt counter, which also runs while the controller shuts down.
 const cleanupTimeout = 5 * time.Second
 
+// removeCounter is the JSON value that removes the attempt counter in a merge patch.
+const removeCounter = "null"
+
 // interruptions returns how many verifications of a Backup were started and did not end.
 func interruptions(b *backupsv1alpha1.Backup) int {
 	n, _ := strconv.Atoi(b.Annotations[backupsv1alpha1.AnnotationVerificationAttempts])
@@ -48,13 +51,13 @@ func (rc *reconcileContext) attemptVerification(
 
 	cleanupCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
-	cleanupErr := rc.patchAttemptCounter(cleanupCtx, "null")
+	cleanupErr := rc.patchAttemptCounter(cleanupCtx, removeCounter)
 	return outcome, began, cmp.Or(cleanupErr, err)
 }
 
-// patchAttemptCounter sets the counter to a JSON value, of which null removes it. It then replaces rc.backup with the
-// Backup as it is now, because mirrors, change logs and users edit a Backup while its verification waits or runs. It
-// returns a conflict only for an edit that may change the result.
+// patchAttemptCounter sets the counter to a JSON value, or removes it. It then replaces rc.backup with the Backup as it
+// is now, because mirrors, change logs and users edit a Backup while its verification waits or runs. It returns a
+// conflict only for an edit that may change the result.
 func (rc *reconcileContext) patchAttemptCounter(ctx context.Context, jsonValue string) error {
 	old := rc.backup
 	current := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: old.Namespace, Name: old.Name}}
@@ -69,7 +72,8 @@ func (rc *reconcileContext) patchAttemptCounter(ctx context.Context, jsonValue s
 			"Backup %q was changed or deleted during its verification", old.Name)
 	}
 
-	current.Generation = 0 // for the same reason as in observe
+	// The conditions must not report the generation, because each write of the status increments it.
+	current.Generation = 0
 	*rc.backup = *current
 	return nil
 }
@@ -102,6 +106,6 @@ func (rc *reconcileContext) abandon(context.Context) error {
 			"Then annotate the Backup with %s=now",
 		rc.interrupted, backupsv1alpha1.AnnotationNextProof)
 	rc.setCondition(rc.condition, metav1.ConditionUnknown, backupsv1alpha1.ReasonVerificationInterrupted, message)
-	rc.schedule(time.Time{})
+	rc.schedule(never)
 	return nil
 }

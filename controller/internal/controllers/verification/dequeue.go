@@ -25,6 +25,9 @@ const (
 	// namespacesAtOnce is how many namespaces may have a verification that runs or waits for a worker. It can be high,
 	// because the workers' queue limits the load.
 	namespacesAtOnce = 128
+	// backfillNamespace is the namespace of the request for the backfill, which starts the verification of Backups from
+	// releases that did not verify Backups.
+	backfillNamespace = ""
 )
 
 // queueState is what the controller remembers about the queue of a namespace. Only one reconcile uses it at a time.
@@ -35,8 +38,7 @@ type queueState struct {
 	awaiting       awaitingGauge
 }
 
-// setupQueues adds the controller that downloads snapshots. Its requests name only a namespace. The request with an
-// empty namespace is for the backfill.
+// setupQueues adds the controller that downloads snapshots. Its requests name only a namespace.
 func (r *Reconciler) setupQueues(mgr ctrl.Manager) error {
 	b := ctrl.NewControllerManagedBy(mgr).
 		Named("verify-turns").
@@ -55,8 +57,7 @@ func queueRequestsFor(_ context.Context, backup client.Object) []reconcile.Reque
 		return []reconcile.Request{namespaceRequest(backup.GetNamespace())}
 	}
 	if predatesVerification(backup) {
-		backfillRequest := namespaceRequest("")
-		return []reconcile.Request{backfillRequest}
+		return []reconcile.Request{namespaceRequest(backfillNamespace)}
 	}
 	return nil
 }
@@ -68,7 +69,7 @@ func namespaceRequest(namespace string) reconcile.Request {
 // verifyNext verifies the next Backup of a namespace, and updates the namespace's metrics.
 func (r *Reconciler) verifyNext(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
 	r.initOnce.Do(r.initOperations)
-	if request.Namespace == "" {
+	if request.Namespace == backfillNamespace {
 		requeueAfter, err := r.backfillNext(ctx)
 		return reconcile.Result{RequeueAfter: requeueAfter}, err
 	}

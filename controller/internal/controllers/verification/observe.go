@@ -25,7 +25,7 @@ type Observed struct {
 	EtcdStrategy bool   // the Etcd strategy created the Backup
 	Deleting     bool   // the Backup is being deleted or marked for deletion
 	Ready        bool   // the Backup's phase is Ready
-	Level        string // the value of LabelProof
+	Level        string // how far the Backup is verified; the value of LabelProof
 	AwaitsCopy   bool   // a mirror selects the Backup, and has no copy of it yet
 	// AwaitsRevision means that the Backup may become the base of a change log, and its snapshot has not been read yet.
 	AwaitsRevision bool
@@ -41,11 +41,11 @@ type Observed struct {
 	Requested bool
 	// VerifyEnabled and TestRestoreEnabled come from the parameters of the BackupClass.
 	VerifyEnabled, TestRestoreEnabled bool
-	// Sampled means that the Backup is in the share of Backups that the class has verified.
+	// Sampled means that the Backup is in the percentage of Backups that its class selects for verification.
 	Sampled bool
 	// VerifyEvery is the interval between verifications. 0 means that the Backup is verified only once.
 	VerifyEvery time.Duration
-	// Newest means that no later Backup of the application is good.
+	// Newest means that no later Backup of the application is good, that is, has passed its first check and not failed.
 	Newest bool
 	// TestRestoreDue means that no other Backup of the application had a recent test restore.
 	TestRestoreDue bool
@@ -93,6 +93,9 @@ func (s Observed) needsVerification() bool {
 	verifiedRepeatedly := s.VerifyEvery > 0
 	return unverified || verifiedRepeatedly
 }
+
+// alwaysLocate is the value of needsSource for a caller of observe that needs the object whatever the Backup's level.
+const alwaysLocate = true
 
 // observeNew observes a Backup for its first check.
 func (r *Reconciler) observeNew(ctx context.Context, b *backupsv1alpha1.Backup) (Observed, *reconcileContext, error) {
@@ -147,7 +150,7 @@ func (r *Reconciler) observe(
 func (r *Reconciler) observeDequeued(
 	ctx context.Context, b *backupsv1alpha1.Backup,
 ) (Observed, *reconcileContext, error) {
-	s, rc, err := r.observe(ctx, b, true)
+	s, rc, err := r.observe(ctx, b, alwaysLocate)
 	if err != nil {
 		return s, rc, err
 	}
@@ -166,6 +169,7 @@ func (r *Reconciler) observeDequeued(
 	s.Sampled = inSample(b, rc.policy.Sample)
 
 	// The queue works from the cache, which may be stale. So the Backup itself has to show that it is due.
+	// If the annotation is missing or is not a time, dueAt is the zero time, which has always passed.
 	nextProof, annotated := b.Annotations[backupsv1alpha1.AnnotationNextProof]
 	dueAt, parseErr := spelling.Clock{}.Time(nextProof)
 	scheduled := annotated || s.failed()
@@ -186,6 +190,7 @@ func stableHash(text string) int64 {
 	return int64(sum.Sum32())
 }
 
+// testRestoresEnabled reports whether a policy asks for test restores. DrillEvery is their interval, and 0 means never.
 func testRestoresEnabled(policy proving.Policy) bool {
 	return policy.Wants(backupsv1alpha1.ProofRestorable) && policy.DrillEvery > 0
 }
@@ -213,10 +218,13 @@ func predatesVerification(backup metav1.Object) bool {
 	return levelOf(backup) == "" && fromBackupJob(backup)
 }
 
+// awaitsCopy reports whether a mirror selects a Backup, and has no copy of it yet.
 func awaitsCopy(b *backupsv1alpha1.Backup) bool {
 	return offsite.Waiting(b.Labels[mirrorv1alpha1.LabelMirror])
 }
 
+// awaitsRevision reports whether a Backup may become the base from which a change log is replayed, but lacks the
+// revision of its snapshot. Only a verification reads that revision.
 func awaitsRevision(b *backupsv1alpha1.Backup) bool {
 	base, isCandidate := logstate.CandidateOf(b)
 	return isCandidate && base.Revision == 0

@@ -124,13 +124,15 @@ func probeTargets(all []metav1.PartialObjectMetadata) []backupSummary {
 	for i := range all {
 		backup := &all[i]
 		summary, tracked := summarize(backup)
-		if !tracked && !predatesVerification(backup) {
+		probed := tracked || predatesVerification(backup)
+		if !probed {
 			continue
 		}
 		// The other two controllers repeat their own checks of new and failed Backups.
 		if summary.level == backupsv1alpha1.ProofPending || summary.level == backupsv1alpha1.ProofFailed {
 			continue
 		}
+		// A Backup that was imported from a mirror need not have an object in the primary store.
 		if offsite.OnlyInMirror(backup) {
 			continue
 		}
@@ -180,7 +182,7 @@ func (r *Reconciler) newestBackupUIDs(
 	newest := map[types.UID]bool{}
 	createdLast := map[client.ObjectKey]types.UID{} // by application
 	for _, backup := range oldestFirst {
-		if backup.level != "" {
+		if subjectToVerification := backup.level != ""; subjectToVerification {
 			createdLast[backup.application] = backup.uid
 		}
 		if slices.Contains(namedByProtections, backup.key.Name) {
@@ -204,8 +206,8 @@ func (r *Reconciler) runRound(
 	now := r.Now()
 	results := r.probeDueBackups(ctx, oldestFirst, newest, state, round)
 
-	// The oldest Backup is saved first. In the opposite order, each missing Backup in turn would be the newest good
-	// Backup, and would be retaken.
+	// The oldest Backup is saved first. When the newest good Backup fails, a new backup is taken in its place. In the
+	// opposite order, each missing Backup in turn would be the newest good Backup, and would cause a new backup.
 	failingSince := map[types.UID]time.Time{}
 	for _, backup := range oldestFirst {
 		result, probed := results[backup.uid]
@@ -291,6 +293,7 @@ func (r *Reconciler) probeDueBackups(
 
 // hasTurn reports whether the daily probe of an older Backup falls into a round after lastRound, up to currentRound.
 func hasTurn(uid types.UID, lastRound, currentRound int64) bool {
+	// The hash gives each Backup a fixed round of the day. In that round, roundsSinceTurn is 0.
 	roundsSinceTurn := (currentRound + stableHash(string(uid))) % roundsPerDay
 	return roundsSinceTurn < currentRound-lastRound
 }

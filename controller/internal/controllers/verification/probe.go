@@ -84,11 +84,13 @@ func (r *Reconciler) compareWithStatus(
 	result := probeResult{finding: findingOf(problem)}
 	switch result.finding {
 	case present:
+		// The newest Backup also carries the list of etcd minor versions that the operator can restore.
 		minorsOutdated := newest && r.minorsChanged(ctx, b)
 		result.changed = showsAProblem || minorsOutdated
 	case missing:
-		// Without a copy, the Backup has to fail, even if its status already shows the problem.
-		result.changed = !showsThisProblem || !hasCopy(b)
+		// Showing the problem is enough only if a mirror has a copy. Otherwise the Backup has yet to be failed.
+		upToDate := showsThisProblem && hasCopy(b)
+		result.changed = !upToDate
 	case unreadable:
 		result.changed = !showsThisProblem
 	}
@@ -135,12 +137,13 @@ func hasCopy(b *backupsv1alpha1.Backup) bool {
 func (r *Reconciler) observeProbed(
 	ctx context.Context, b *backupsv1alpha1.Backup,
 ) (Observed, *reconcileContext, error) {
-	s, rc, err := r.observe(ctx, b, true)
+	s, rc, err := r.observe(ctx, b, alwaysLocate)
 	s.Probed = s.Ready && !s.pending()
 	return s, rc, err
 }
 
-// recordProbe looks for the object once more, and records the result. If it returns an error, onActionError records it.
+// recordProbe looks for the object once more, and records the result. If only a mirror still has the snapshot, it also
+// has a new backup taken. If recordProbe returns an error, onActionError records that error.
 func (rc *reconcileContext) recordProbe(ctx context.Context) error {
 	err := rc.lookForObject(ctx, rc.backup.Namespace, rc.source)
 	onlyInMirror := findingOf(err) == missing && hasCopy(rc.backup)

@@ -22,7 +22,7 @@ type backupSummary struct {
 	key         client.ObjectKey
 	application client.ObjectKey
 	created     time.Time
-	level       string
+	level       string // how far the Backup is verified; the value of LabelProof
 	imported    bool
 	// scheduled means that a verification is due at dueAt.
 	scheduled bool
@@ -55,6 +55,7 @@ func summarize(backup *metav1.PartialObjectMetadata) (summary backupSummary, tra
 	if !markedForVerification || deleting(backup) {
 		return summary, false
 	}
+	// A Backup that was imported from a mirror need not have an object in the primary store.
 	return summary, !offsite.OnlyInMirror(backup)
 }
 
@@ -99,6 +100,7 @@ func nextInQueue(
 	wait := maxRetry
 	for i := range all {
 		backup := &all[i]
+		// A pending Backup joins the queue only after its first check.
 		if !backup.scheduled || backup.level == backupsv1alpha1.ProofPending {
 			continue
 		}

@@ -16,7 +16,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// sealKeys stores the encrypted recovery document beside the snapshot, and sets the KeysSealed condition.
+// sealKeys stores the encrypted recovery document beside the snapshot, and sets the KeysSealed condition. That document
+// has the CA and service-account keys of the control planes. Its recipients are the public keys that encrypt it.
 //
 // The recipients come only from the strategy, never from the Backup. The author of a Backup could name their own key,
 // and the same etcd may have control planes of other tenants.

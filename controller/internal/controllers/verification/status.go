@@ -18,8 +18,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// onActionError fails the Backup if the error shows damage, and otherwise leaves its phase unchanged. In both cases the
-// Backup is checked again.
+// onActionError fails the Backup if the error shows damage, and may then have a new backup taken in its place. After
+// any other error, the phase stays unchanged. In both cases the Backup is checked again.
 func onActionError(s Observed, rc *reconcileContext, d Decision, err error) (Decision, bool) {
 	next := rc.decideAfterError(s, err)
 	next.Rule = d.Rule
@@ -58,8 +58,9 @@ func (rc *reconcileContext) decideAfterError(s Observed, err error) Decision {
 }
 
 const (
-	// lastRecheckInGrace is shortly before retention may delete a failed Backup, which is a day after the failure. With
-	// a check at that time, a store that loses its objects for some hours does not cost a weekly or monthly Backup.
+	// lastRecheckInGrace is the time from a failure to the last check in the grace period. That period lasts a day, and
+	// retention may then delete the failed Backup. With this check, a store that loses its objects for some hours does
+	// not cost a weekly or monthly Backup.
 	lastRecheckInGrace = 23 * time.Hour
 	// longestMissingRecheck is the longest interval between two checks of a Backup whose object is missing.
 	longestMissingRecheck = 24 * time.Hour

@@ -23,11 +23,13 @@ import (
 const workerRetry = 10 * time.Minute
 
 func (rc *reconcileContext) verify(ctx context.Context) error {
-	return rc.runVerification(ctx, false)
+	const withTestRestore = false
+	return rc.runVerification(ctx, withTestRestore)
 }
 
 func (rc *reconcileContext) testRestore(ctx context.Context) error {
-	return rc.runVerification(ctx, true)
+	const withTestRestore = true
+	return rc.runVerification(ctx, withTestRestore)
 }
 
 // runVerification reads the snapshot, optionally runs a test restore, and schedules the next verification.
@@ -132,6 +134,7 @@ func (rc *reconcileContext) nextVerification(now time.Time, testRestored bool) t
 		return next
 	}
 
+	// DrillEvery is the interval between test restores. A sibling is another Backup of the same application.
 	nextTestRestore := now.Add(rc.policy.DrillEvery)
 	coveredBySibling := !testRestored && rc.testRestoreDue.After(now)
 	if coveredBySibling {
