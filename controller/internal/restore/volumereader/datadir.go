@@ -131,6 +131,7 @@ func (d dataDir) inspect(ctx context.Context, size int64) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
+	// A compaction can remove the last entries of the history, so the compacted revision may be the highest.
 	report := Report{Revision: max(facts.Revision, facts.CompactedRevision), RaftIndex: facts.ConsistentIndex}
 	err = database.RevisionsOfFile(ctx, file, size, func(revision database.Revision) error {
 		report.Revision = max(report.Revision, revision.Main)

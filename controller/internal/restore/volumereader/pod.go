@@ -43,8 +43,8 @@ func PodName(request *opsv1alpha1.EtcdOpsRequest, member string) string {
 	return fmt.Sprintf("%s-reader-%.8s", member, request.UID)
 }
 
-// newPod builds the reader of a member. The reader has none of the member's labels, so no Service, disruption budget or
-// operator selects it.
+// newPod builds the reader of a member, which is the Pod that mounts and serves the member's volume. The reader has
+// none of the member's labels, so no Service, disruption budget or operator selects it.
 func (r *Readers) newPod(request *opsv1alpha1.EtcdOpsRequest, member specdiff.Member) *corev1.Pod {
 	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{
@@ -187,9 +187,11 @@ func securityContext(memberPod *corev1.Pod) *corev1.PodSecurityContext {
 	return reader
 }
 
-// adoptUserAndGroup sets the user and the group that are not nil. It ignores the user root.
+// adoptUserAndGroup sets the user and the group that are not nil. It ignores the user root, because a reader has
+// runAsNonRoot set.
 func adoptUserAndGroup(reader *corev1.PodSecurityContext, user, group *int64) {
-	if user != nil && *user != 0 {
+	const rootUID = 0
+	if user != nil && *user != rootUID {
 		reader.RunAsUser = user
 	}
 	if group != nil {

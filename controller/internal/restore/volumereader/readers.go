@@ -52,8 +52,8 @@ type Readers struct {
 	identity podtls.Identity
 }
 
-// New returns Readers with a new TLS key. A reader accepts only the key that it was created for, so the Readers replace
-// the Pods of an earlier process.
+// New returns Readers with a new TLS key. A reader Pod accepts only the key of the controller process that created it,
+// so the Pods of an earlier process are deleted and recreated when they are next needed.
 func New(o Options) (*Readers, error) {
 	identity, err := podtls.NewIdentity()
 	return &Readers{Options: o, identity: identity}, err
@@ -82,7 +82,7 @@ func (r *Readers) Delete(ctx context.Context, pod *corev1.Pod) error {
 	return nil
 }
 
-// Report describes a member's volume, and starts a reader for that if there is none. It returns a waiting error until
+// Report describes a member's volume, and first starts a reader if there is none. It returns a waiting error until
 // the reader has finished, and a terminal error if the reader never will.
 func (r *Readers) Report(
 	ctx context.Context, request *opsv1alpha1.EtcdOpsRequest, member specdiff.Member,
@@ -178,6 +178,7 @@ func (r *Readers) checkRunning(pod *corev1.Pod) error {
 		return r.waitOrGiveUp(pod, scheduleLimit, pods.Diagnose(pod, r.Now()))
 	}
 
+	// The Pod's status has the reader's public key once the init container has created that key.
 	hasAddressAndKey := pod.Status.PodIP != "" && podtls.PublicKey(pod) != ""
 	if pod.Status.Phase != corev1.PodRunning || !hasAddressAndKey {
 		return r.waitOrGiveUp(pod, startLimit, cmp.Or(pods.Diagnose(pod, r.Now()), "it has not started"))

@@ -70,6 +70,7 @@ func Run(ctx context.Context, args []string) error {
 	stopWatching := context.AfterFunc(ctx, func() { _ = server.Close() })
 	defer stopWatching()
 
+	// The file names are empty, because TLSConfig already has the certificate and the key.
 	if err := server.ListenAndServeTLS("", ""); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
