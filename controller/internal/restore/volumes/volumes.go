@@ -1,4 +1,7 @@
 // Package volumes retains the PersistentVolumes of a replaced cluster for a limited time.
+//
+// A restore retains a volume by setting its reclaim policy to Retain. The label LabelKeptBy then has the RestoreJob's
+// UID, and annotations have the prior policy, the UID of the claim, and the time at which the retention expires.
 package volumes
 
 import (
@@ -30,8 +33,8 @@ func OriginalReclaimPolicy(pv *corev1.PersistentVolume) string {
 	return string(pv.Spec.PersistentVolumeReclaimPolicy)
 }
 
-// Release ends the retention of a volume. It removes our label and annotations, and sets the reclaim policy back if the
-// volume still belongs to the claim that it was retained for. A volume that was bound to another claim keeps its
+// Release ends the retention of a volume. It removes the label and the annotations, and sets the reclaim policy back if
+// the volume still belongs to the claim that it was retained for. A volume that was bound to another claim keeps its
 // current policy.
 func Release(ctx context.Context, c client.Client, pv *corev1.PersistentVolume) error {
 	before := pv.DeepCopy()
