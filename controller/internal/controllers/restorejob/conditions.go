@@ -47,6 +47,7 @@ func setConditions(rc *steps.Context, c status.Conditions) {
 	}
 
 	// Leftovers of the restored cluster or of a rollback do not count: the previous cluster is gone by then.
+	// Ours reports that the existing EtcdCluster is the cluster that this restore has created.
 	pastFirstDeletion := s.Ours() || s.RollingBack()
 	if s.HasLeftovers() && !pastFirstDeletion {
 		c.Set(backupsv1alpha1.ConditionDeleted, metav1.ConditionFalse, backupsv1alpha1.ReasonWaitingForDeletion,
@@ -108,7 +109,8 @@ func setSafetyCondition(s state.Observed, c status.Conditions) {
 		return
 	}
 
-	// The cleanup deletes the staged copy. The condition must stay true then, because the Backup remains.
+	// The staged copy is the S3 object from which a rollback would start. The cleanup deletes it, but the condition
+	// must stay true, because the Backup remains.
 	wasReadyForDeletion := safety.Verified && s.Checkpoint.DeleteIntended
 	switch {
 	case safety.Skipped != "":
@@ -264,14 +266,15 @@ func restartProblemsNote(summary report.RestartSummary) string {
 	return note
 }
 
-// setFencedCondition reports whether the API server refuses an empty cluster. After the deletion, the condition keeps
-// the result of the last probe.
+// setFencedCondition reports whether the fence works: an admission policy that refuses an empty EtcdCluster while the
+// application's Lease has a label. After the deletion, the condition keeps the result of the last probe.
 func setFencedCondition(rc *steps.Context, c status.Conditions) {
 	const condition = backupsv1alpha1.ConditionFenced
 	s := rc.State
 
 	// Before the intent to delete, the condition only shows the wait for the fence to take effect.
 	if !s.Checkpoint.DeleteIntended {
+		// Lock.Fenced means that the fence is set. Gates.Fenced means that a probe has confirmed it.
 		unconfirmed := s.Lock.Fenced && !s.Gates.Fenced
 		if unconfirmed && state.Reversible(s) {
 			reason := backupsv1alpha1.ReasonFencing

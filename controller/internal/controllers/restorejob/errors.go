@@ -108,9 +108,11 @@ func decideFailure(s state.Observed, reason string, err error) steps.Decision {
 const cannotRead = "the state of the restore cannot be read"
 
 // onObserveError reports why a restore makes no progress. It leaves the status of an ended restore unchanged.
-func onObserveError(s state.Observed, err error) (steps.Decision, bool) {
+func onObserveError(s state.Observed, err error) (_ steps.Decision, updatesStatus bool) {
 	ended := state.Terminal(s) || s.Job.Ran
-	return steps.Decide.Wait(0, backupsv1alpha1.ReasonRetrying, "%s: %v", cannotRead, err), !ended
+	const noTimer = 0 // The state machine retries after the error.
+	wait := steps.Decide.Wait(noTimer, backupsv1alpha1.ReasonRetrying, "%s: %v", cannotRead, err)
+	return wait, !ended
 }
 
 // deadlineWhileUnreadable returns when a restore expires if its state cannot be read.
@@ -127,9 +129,10 @@ func deadlineWhileUnreadable(_ *backupsv1alpha1.RestoreJob, s state.Observed) ti
 func abandonUnreadable(
 	s state.Observed, rc *steps.Context, unreadable statemachine.Unreadable,
 ) (steps.Decision, bool) {
-	// Without its checkpoint and lock, nothing shows what a job that has begun has changed.
+	// Only the checkpoint and the lock show what a job has changed, so a job that has begun cannot end without them.
 	begun := s.Job.Finalizer || !s.Job.StartedAt.IsZero()
-	if begun && !s.Partial {
+	checkpointAndLockRead := s.Partial
+	if begun && !checkpointAndLockRead {
 		return steps.Decision{}, false
 	}
 	if s.Checkpoint == nil {
@@ -150,7 +153,8 @@ func abandonUnreadable(
 	if !state.Decided(s) {
 		return steps.Decision{}, false
 	}
-	// Without any intent and without a fence, the rules can end the job from the partial state.
+	// Steps holds the intents, which are saved before each change. If there is no intent and no fence of this job,
+	// the rules can end the job from the partial state.
 	nothingToUndo := len(rc.Checkpoint.Steps) == 0 && !s.Lock.FenceMine
 	if !nothingToUndo {
 		return steps.Decision{}, false
@@ -165,7 +169,8 @@ func abandonWithoutCheckpoint(
 ) (steps.Decision, bool) {
 	suspended := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionSuspended)
 	mayHoldRelease := suspended != nil && suspended.Status != metav1.ConditionFalse
-	deletionUnfinished := s.Job.Deleted && !state.Terminal(s)
+	beganToDeleteCluster := s.Job.Deleted
+	deletionUnfinished := beganToDeleteCluster && !state.Terminal(s)
 	if mayHoldRelease || deletionUnfinished {
 		return steps.Decision{}, false
 	}

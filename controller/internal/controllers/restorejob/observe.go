@@ -111,7 +111,7 @@ func observeCheckpointAndLock(ctx context.Context, rc *steps.Context) error {
 		return err
 	}
 	if cp == nil {
-		options, _ := state.OptionsOf(rc.Job, "") // The timeout is usable even if the options are invalid.
+		options, _ := state.OptionsOf(rc.Job, noDefaultMethod) // The timeout is usable even if options are invalid.
 		rc.State.Request = &state.Request{Timeout: seconds(options.TimeoutSeconds)}
 		return nil
 	}
@@ -187,7 +187,8 @@ func checkVerifiedSnapshot(ctx context.Context, rc *steps.Context) (*observed.Pr
 	return rc.Method.Check(ctx, rc)
 }
 
-// observeLock reads the application's Lease, which stores the lock and the fence.
+// observeLock reads the application's Lease, which stores the lock and the fence. The fence makes an admission policy
+// refuse an empty EtcdCluster. Until the job has ended, observeLock also finds the job's place in the queue.
 func observeLock(ctx context.Context, rc *steps.Context) error {
 	application := rc.Application()
 	current, err := rc.Locks.Get(ctx, rc.Job.Namespace, application)

@@ -34,6 +34,7 @@ func observeCheckpoint(rc *steps.Context) {
 	rc.State.Checkpoint = facts
 
 	captured := meta.FindStatusCondition(rc.Job.Status.Conditions, backupsv1alpha1.ConditionCaptured)
+	// The message of the condition Captured has the digest, so an equal message means that the status is up to date.
 	if captured != nil && captured.Message == capturedMessage(rc) {
 		rc.State.Job.CapturedDigest = facts.SHA256
 	}

@@ -108,7 +108,9 @@ func foreignReleaseIsHarmless(ctx context.Context, rc *steps.Context, foreignRel
 	if !safeSettings || !installsHere {
 		return false, nil
 	}
-	return typed.Spec.Suspend && !flux.IsBusy(typed, time.Time{}, rc.State.Now), nil
+
+	var unknownSuspendTime time.Time // This restore has not suspended the release.
+	return typed.Spec.Suspend && !flux.IsBusy(typed, unknownSuspendTime, rc.State.Now), nil
 }
 
 // provesReleaseAbsent reports whether the error of a read shows that there is no HelmRelease. cp may be nil.

@@ -19,9 +19,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
+// noDefaultMethod stands for the default method of the BackupClass while that has not been read.
+const noDefaultMethod = ""
+
 // observeRequest resolves the job's spec. What is invalid becomes part of the state. Only failed reads are errors.
 func observeRequest(ctx context.Context, rc *steps.Context) error {
-	options, optionsProblem := state.OptionsOf(rc.Job, "")
+	options, optionsProblem := state.OptionsOf(rc.Job, noDefaultMethod)
 	request := &state.Request{
 		BackupName: rc.Job.Spec.BackupRef.Name,
 		Timeout:    seconds(options.TimeoutSeconds),
@@ -55,7 +58,8 @@ func targetToCheck(job *backupsv1alpha1.RestoreJob, options checkpoint.Options) 
 	if target == nil {
 		return ""
 	}
-	// A delegate restores one control plane from the etcd's Backup, and names the Kubernetes application as its target.
+	// A delegate is a RestoreJob that runs on behalf of the RestoreJob of a Kubernetes application. It restores one
+	// control plane from the etcd's Backup, and names the Kubernetes application as its target.
 	if options.ControlPlaneUID != "" && backupstrategy.IsKubernetesApplication(*target) {
 		return ""
 	}

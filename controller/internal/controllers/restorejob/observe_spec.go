@@ -22,7 +22,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 )
 
-// observeSpec finds the EtcdCluster to recreate, until the checkpoint holds it.
+// observeSpec finds the EtcdCluster to recreate, until the checkpoint holds it. It also checks the option tls against
+// that cluster.
 func observeSpec(ctx context.Context, rc *steps.Context) error {
 	request := rc.State.Request
 	if request == nil {

@@ -216,14 +216,15 @@ func (r *Reconciler) isForOtherKind(ctx context.Context, key types.NamespacedNam
 		}
 	}
 
-	// A delegate is always the job of an etcd, although its target is a Kubernetes application.
+	// A delegate is the job that package delegation creates to restore one control plane. It is always the job of an
+	// etcd, although its target is a Kubernetes application.
 	target := job.Spec.TargetApplicationRef
 	if target != nil && !backupsv1alpha1.IsDelegateName(job.Name) {
 		return isOtherKind(*target), nil
 	}
 
-	// The kind is unknown, so this controller fails the job with BackupNotFound. It ignores a job that is being
-	// deleted, because the finalizers may be another driver's, unless it has already reported that failure.
+	// The kind is unknown, so this controller fails the job with BackupNotFound. A job that is being deleted is
+	// ignored, because its finalizers may be another driver's. But a job that this controller has failed stays its job.
 	ready := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionReady)
 	alreadyFailedHere := ready != nil && ready.Reason == backupsv1alpha1.ReasonBackupNotFound
 	return !job.DeletionTimestamp.IsZero() && !alreadyFailedHere, nil

@@ -38,7 +38,7 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 	reviewer := rc.NewReviewer()
 	request := syncRequest(rc)
 	// Skip returns the prefixes that the restore leaves unchanged. The comparison leaves them out.
-	request.Skip = reviewer.Skip
+	request.Skip = reviewer.SkippedPrefixes
 
 	verify := func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
 		preview, err := rc.KeySync.Preview(ctx, request)

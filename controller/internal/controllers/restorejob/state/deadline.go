@@ -35,6 +35,8 @@ func (s Observed) Expired() bool {
 // over late, and for a deletion, a write or a recreation that began late.
 func (s Observed) Deadline() time.Time {
 	deadline := s.regularDeadline()
+
+	// Checkpoint.GraceUntil is the deadline that a controller has set after it took over late.
 	if s.changesData() && s.Checkpoint.GraceUntil.After(deadline) {
 		deadline = s.Checkpoint.GraceUntil
 	}
@@ -51,7 +53,8 @@ func (s Observed) Deadline() time.Time {
 	return deadline
 }
 
-// regularDeadline returns the deadline without any grace period.
+// regularDeadline returns the deadline without any grace period. The time that the restore has waited for a worker
+// extends it, except in a rollback, which gets a new timeout.
 func (s Observed) regularDeadline() time.Time {
 	if s.RollingBack() {
 		return s.Checkpoint.RollbackAt.Add(s.Timeout())

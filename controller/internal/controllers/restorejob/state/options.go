@@ -111,7 +111,8 @@ func parseOptions(
 	return o.Options, nil
 }
 
-// decode first decodes each option by itself, and then checks that the options fit each other and the method.
+// decode first decodes each option separately, and then checks that the options fit each other and the method. For a
+// live restore, it also sets the control plane or the prefix.
 func (o *decodedOptions) decode(raw *runtime.RawExtension, defaultMethod string) error {
 	fields, err := knownFields(raw)
 	if err != nil {

@@ -31,8 +31,8 @@ func (o *decodedOptions) checkOrigin() error {
 		return errors.New("spec.options.fromPrefix needs the successor that gets the keys: " +
 			"name it in spec.options.controlPlane")
 	}
-	restoresAllWhileStopped := !o.Partial() && !o.KeepRunning
-	if !restoresAllWhileStopped || o.ControlPlaneUID != "" {
+	hasSelection := o.Partial()
+	if hasSelection || o.KeepRunning || o.ControlPlaneUID != "" {
 		return errors.New("spec.options.fromPrefix restores all of a predecessor into a stopped control plane: " +
 			"leave out any selection, spec.options.pauseControlPlane and spec.options.controlPlaneUID")
 	}

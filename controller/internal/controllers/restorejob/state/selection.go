@@ -50,10 +50,11 @@ func selectionList(value json.RawMessage, want string, isValid func(name string)
 	return names, nil
 }
 
-// checkSelection refuses a selection in a restore of all control planes. Namespaces of different control planes are
-// unrelated, even if they have the same name.
+// checkSelection refuses a selection in a restore of all control planes. A selection is any of the options addOnly,
+// onlyNamespaces and onlyResources. Namespaces of different control planes are unrelated, even with the same name.
 func (o *decodedOptions) checkSelection() error {
-	if !o.AllControlPlanes() || !o.Partial() {
+	selectsInAllControlPlanes := o.AllControlPlanes() && o.Partial()
+	if !selectsInAllControlPlanes {
 		return nil
 	}
 

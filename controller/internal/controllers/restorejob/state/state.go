@@ -244,7 +244,8 @@ func (cp *Checkpoint) WarningsNote() string {
 // Outcome is how the restore ends.
 type Outcome = checkpoint.Outcome
 
-// Gates are the conditions that must hold before the cluster is deleted.
+// Gates are the conditions that must hold before the cluster is deleted. A staged snapshot is the copy in S3 from
+// which the recreated cluster starts.
 type Gates struct {
 	// Verified reports that the snapshot has passed verification.
 	Verified bool
@@ -273,7 +274,8 @@ type ReadCheck struct {
 	Error string
 }
 
-// Lock is the state of the application's lock and fence. One Lease stores both.
+// Lock is the state of the application's lock and fence. One Lease stores both. While the fence is set, an admission
+// policy admits only an EtcdCluster that starts from the restore's snapshot.
 type Lock struct {
 	// Namespace and Name identify the Lease.
 	Namespace string
@@ -342,7 +344,7 @@ type Live struct {
 	FinalSafety bool
 	// ScaledBy is a field manager that has set the replicas of a control plane back.
 	ScaledBy string
-	// HalfInBackup names the control planes that are half restored in the Backup.
+	// HalfInBackup names the control planes that are half restored in the Backup, which has only some of their keys.
 	HalfInBackup []string
 }
 

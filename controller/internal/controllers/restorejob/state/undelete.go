@@ -24,9 +24,9 @@ func decodeUndelete(o *decodedOptions, value json.RawMessage) error {
 
 	var object checkpoint.Object
 	switch len(parts) {
-	case 2:
+	case 2: // TYPE/NAME
 		object.Name = parts[1]
-	case 3:
+	case 3: // TYPE/NAMESPACE/NAME
 		object.Namespace = parts[1]
 		object.Name = parts[2]
 	default:

@@ -9,8 +9,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 )
 
-// MaxUnwrittenWait bounds the total time that a restore with the option unwritten waits for a worker. The clients of
-// such a restore are stopped meanwhile.
+// MaxUnwrittenWait bounds the total time that a restore with the option unwritten waits for a worker. That option
+// requires that nothing was written since the Backup, so etcd's clients are stopped during the wait.
 const MaxUnwrittenWait = 2 * time.Minute
 
 // AbortRules end a restore that has not changed any data. The release is resumed, and the cluster stays as it was.
@@ -58,11 +58,14 @@ var AbortRules = []Rule{
 		},
 	},
 	{
+		// Only a live restore needs a running cluster. Replace creates a new cluster.
 		Name: "AbortNotRunning",
 		When: func(s state.Observed) bool { return !usesReplace(s) && !s.Bootstrapped() },
 		Then: asAbort(refuseNotRunning),
 	},
 	{
+		// This rule and the next apply only to Replace, because a live restore neither deletes the cluster nor suspends
+		// its HelmRelease.
 		Name: "AbortForeignRelease",
 		When: func(s state.Observed) bool { return usesReplace(s) && releaseIsForeign(s) },
 		Then: asAbort(refuseForeignRelease),
@@ -100,6 +103,7 @@ var AbortRules = []Rule{
 }
 
 // fenceUnconfirmed reports whether the restore has set the fence, but the API server has not been seen to enforce it.
+// The fence is a label on the application's Lease, with which an admission policy refuses an empty EtcdCluster.
 func fenceUnconfirmed(s state.Observed) bool { return s.Lock.Fenced && !s.Gates.Fenced }
 
 func abortExpired(s state.Observed) Decision {

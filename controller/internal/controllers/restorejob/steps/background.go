@@ -52,27 +52,30 @@ type (
 	checkpointUpdate = func(*checkpoint.Checkpoint)
 )
 
-// BackgroundRules returns the two rules of a long step. The rule named await waits while the step runs. The rule named
-// start calls run, which starts the step or saves its result.
+// BackgroundRules returns the two rules of a long step, which apply as long as needed returns true. The first rule
+// waits while the step runs. The second rule calls run, which starts the step or saves its result.
 func BackgroundRules(
-	await, start string, needed func(state.Observed) bool, run Action,
+	awaitRuleName, startRuleName string, needed func(state.Observed) bool, run Action,
 	reason string, message func(state.Observed) string,
 ) []Rule {
 	return []Rule{
 		{
-			Name: await,
+			Name: awaitRuleName,
 			When: func(s state.Observed) bool { return needed(s) && s.Working },
 			Then: func(s state.Observed) Decision { return Decide.Wait(RecheckBackground, reason, "%s", message(s)) },
 		},
 		{
-			Name: start,
+			Name: startRuleName,
 			When: needed,
-			Then: func(s state.Observed) Decision { return WithStatus(Do(start, run, reason, "%s", message(s))) },
+			Then: func(s state.Observed) Decision {
+				return WithStatus(Do(startRuleName, run, reason, "%s", message(s)))
+			},
 		},
 	}
 }
 
-// RunUntilDeadline is RunInBackground with the time that the restore has left.
+// RunUntilDeadline is RunInBackground with the time that the restore has left. If the step uses Cozystack's S3
+// credentials, it also waits briefly for their Secret to appear.
 func (rc *Context) RunUntilDeadline(ctx context.Context, step backgroundStep, work backgroundWork) error {
 	usesCozystackCredentials := rc.Checkpoint.Source.CredentialsSecretName == credentials.SecretName
 	if usesCozystackCredentials {
@@ -150,6 +153,7 @@ func (rc *Context) clientsAreWaiting() bool {
 // killed during the same step.
 func (rc *Context) recordAttempt(ctx context.Context, step string) error {
 	previous := rc.Checkpoint.Attempt
+	// The time of a process's first reconcile identifies that process.
 	attempt := checkpoint.Attempt{Step: step, Process: rc.State.ActiveSince.UnixNano()}
 	if previous.Step == step {
 		if previous.Process == attempt.Process {
@@ -221,7 +225,7 @@ func recordingFallback(work backgroundWork) backgroundWork {
 			apply(cp)
 			cp.Source.FromMirror = cmp.Or(snapshotNote, cp.Source.FromMirror)
 			if logNote != "" {
-				// Copies of the checkpoint share the point, so it must not be changed in place.
+				// Copies of the checkpoint share Source.Log, so that value must not be changed in place.
 				cp.Source.Log = shallowCopy(cp.Source.Log)
 				cp.Source.Log.FromMirror = logNote
 			}

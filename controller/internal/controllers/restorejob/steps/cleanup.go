@@ -99,13 +99,14 @@ func safetyInProgress(s state.Observed) bool {
 	return s.Safety.Exists && !ended
 }
 
-// checkpointUnneeded reports whether the job has to delete its checkpoint. A checkpoint stays if a later restore needs
-// its spec, or if it is already left to the periodic sweep.
+// checkpointUnneeded reports whether the job has to delete its checkpoint.
 func checkpointUnneeded(s state.Observed) bool {
 	if !state.Decided(s) {
 		return false
 	}
-	return !s.Checkpoint.Outcome.KeepCheckpoint && !s.Checkpoint.CleanupOnly
+	laterRestoreNeedsSpec := s.Checkpoint.Outcome.KeepCheckpoint
+	leftToPeriodicSweep := s.Checkpoint.CleanupOnly
+	return !laterRestoreNeedsSpec && !leftToPeriodicSweep
 }
 
 func deletedWithoutCheckpoint(s state.Observed) bool { return s.Job.Deleting && s.Checkpoint == nil }
@@ -130,8 +131,8 @@ func decideRemoveFinalizer(state.Observed) Decision {
 		"removing the finalizer from the RestoreJob")
 }
 
-// DeleteStaged deletes a staged snapshot, and saves the result in its checkpoint. It tries only once, so that the job
-// can end. The periodic sweep retries a failed deletion.
+// DeleteStaged deletes a staged snapshot, which is the copy in S3 that a recreated cluster starts from. It saves the
+// result in the checkpoint. It tries only once, so that the job can end. The periodic sweep retries a failed deletion.
 func (rc *Context) DeleteStaged(ctx context.Context, cp *checkpoint.Checkpoint, staged *verifier.StagedSnapshot) error {
 	if err := rc.Staging().Delete(ctx, cp, staged.Key); err != nil {
 		// If the controller is shutting down, the attempt does not count, and the next leader tries again.

@@ -19,7 +19,8 @@ import (
 // RecheckPods is the requeue interval for Pods in a control plane's namespace, which no watch covers.
 const RecheckPods = 200 * time.Millisecond
 
-// ScaleUpRules scale control planes back up once the outcome is recorded. Half-restored control planes stay at zero.
+// ScaleUpRules scale control planes back up once the outcome is recorded. A control plane is half restored if etcd has
+// only some of its keys. Such a control plane stays at zero.
 var ScaleUpRules = []Rule{
 	{
 		Name: "MarkHalfRestored",
@@ -96,6 +97,7 @@ func needsHalfRestoredAnnotation(s state.Observed, controlPlane observed.Control
 	return annotatedPart != "" && annotatedPart != s.Checkpoint.Part()
 }
 
+// needsOwnerResume reports whether the restore has yet to resume the KamajiControlPlane that owns a control plane.
 func needsOwnerResume(s state.Observed, controlPlane observed.ControlPlane) bool {
 	return controlPlane.OwnerSuspendedByJob && !leavesHalfRestored(s, controlPlane)
 }
@@ -215,8 +217,8 @@ func Replaced(cp *checkpoint.Checkpoint) bool {
 	return cp.Outcome != nil && cp.Outcome.Succeeded
 }
 
-// ForEachControlPlane returns an action that changes all selected control planes. An error does not stop it: the next
-// reconcile selects the control planes for which the change failed.
+// ForEachControlPlane returns an action that saves any conflict over the replicas, and then changes all selected
+// control planes. If one change fails, the action continues with the others, and the next reconcile tries again.
 func ForEachControlPlane(
 	selects Selector, change func(kamaji.Scaler, context.Context, *kamaji.ControlPlane) error,
 ) Action {

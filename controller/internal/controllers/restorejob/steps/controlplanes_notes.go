@@ -13,7 +13,8 @@ import (
 func controlPlanesNote(s state.Observed) string {
 	note := downtimeNote(s) + ConflictNote(s)
 
-	// After an unfinished write, the cause is not the Backup, and the outcome has its own message.
+	// The rest of the note blames the Backup for half-restored control planes. That would be wrong after an unfinished
+	// write, which the message of the outcome explains.
 	if EndsHalfRestored(s) {
 		return note
 	}

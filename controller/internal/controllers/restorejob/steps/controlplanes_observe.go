@@ -47,6 +47,7 @@ func ObserveControlPlanes(ctx context.Context, rc *Context) error {
 	if !state.Reversible(rc.State) {
 		return nil
 	}
+	// A restore of one control plane cannot continue without it. Other restores ignore a control plane that is gone.
 	stopsNamedControlPlane := cp.ControlPlane != "" && len(names) == 1
 	if stopsNamedControlPlane && len(facts.ControlPlanes) == 0 {
 		rc.State.Refusal = &observed.Problem{

@@ -91,6 +91,7 @@ func (l *liveValues) keysNotInUse(
 	ctx context.Context, root string, keys []database.EncryptionKey,
 ) (missing []string, checked bool) {
 	for _, key := range keys {
+		// Identity stands for values that are not encrypted, and so need no key.
 		if key.Name != database.Identity {
 			missing = append(missing, key.Name)
 		}

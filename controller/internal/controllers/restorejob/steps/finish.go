@@ -100,6 +100,7 @@ func NeedsHistory(s state.Observed) bool {
 	if s.Cluster == nil || s.Cluster.Deleting {
 		return false
 	}
+	// The data are in the cluster that this restore has created, or for a live restore in the existing cluster.
 	hasRestoredData := s.Ours() || s.Checkpoint.Live()
 	return hasRestoredData && !s.Cluster.RestoreListed
 }
@@ -153,8 +154,8 @@ func resumesOntoCluster(s state.Observed) bool {
 	return s.Checkpoint.Outcome.Resume && s.Bootstrapped()
 }
 
-// FenceUnneeded reports whether this restore may remove the fence. That is the case if the release resumes onto a
-// bootstrapped cluster, or if the application is being deleted.
+// FenceUnneeded reports whether this restore may remove the fence, which keeps Flux from creating an empty EtcdCluster.
+// It may do so if the release resumes onto a bootstrapped cluster, or if the application is being deleted.
 func FenceUnneeded(s state.Observed) bool {
 	// A restore that deleted nothing removes only its own fence.
 	if !s.Checkpoint.DeleteIntended && !s.Lock.FenceMine {

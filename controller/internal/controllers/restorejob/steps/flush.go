@@ -14,9 +14,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 )
 
+// The writer of a change log uploads the changes that it has collected in a flush. After each flush it moves the head,
+// which records how far the log has been written.
 const (
-	// idleHeadInterval is how often the writer moves the head if it has nothing to store. Otherwise it moves the head
-	// at each flush.
+	// idleHeadInterval is how often the writer moves the head if it has nothing to store.
 	idleHeadInterval = time.Minute
 	// flushMargin is the time that the upload of a flush may take.
 	flushMargin = 30 * time.Second
@@ -86,7 +87,8 @@ func (rc *Context) runningHead() *changelog.Head {
 	}
 
 	recordsRunningCluster := open.ClusterUID == rc.State.Cluster.UID
-	if !recordsRunningCluster || rc.Checkpoint.Origin.OtherCluster {
+	backupIsOfRunningCluster := !rc.Checkpoint.Origin.OtherCluster
+	if !recordsRunningCluster || !backupIsOfRunningCluster {
 		return nil
 	}
 	return &open.Head

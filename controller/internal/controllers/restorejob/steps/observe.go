@@ -153,8 +153,8 @@ func showsReconciled(condition map[string]any, generation int64) bool {
 	return finished && observedGeneration == generation
 }
 
-// observeHistory checks whether a job of the same name has already restored the same Backup into the cluster. A dry run
-// may be repeated.
+// observeHistory checks whether a job of the same name has already restored the same Backup into the cluster. It
+// skips a dry run, which may be repeated, and a cluster that is being deleted.
 func (rc *Context) observeHistory() {
 	if rc.Request == nil || rc.Request.Options.DryRun {
 		return

@@ -61,6 +61,7 @@ func (r Reviewer) predecessorAdvice(ctx context.Context) (string, error) {
 	}
 	backupAdvice := fmt.Sprintf("Backup %q of %s is the last that has it",
 		last.Name, checkpoint.FormatTime(last.Spec.TakenAt.Time))
+	// Only a base has a change log that can be applied to it.
 	if _, isBase := logstate.UsableBase(last); !isBase {
 		return backupAdvice, nil
 	}
@@ -94,6 +95,7 @@ func (r resolver) timeBeforePredecessorDeletion(
 		if !deletesKey(revision, kubeSystemKey) {
 			return nil
 		}
+		// NotBefore is set if the deletion may have happened some time before the writer received it.
 		earliest := revision.Received
 		if !revision.NotBefore.IsZero() {
 			earliest = revision.NotBefore

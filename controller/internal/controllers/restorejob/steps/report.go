@@ -202,8 +202,8 @@ func lostControlPlanesNote(controlPlanes report.ControlPlanes) string {
 		text.Count(lost.Count, "TenantControlPlane"), text.Form(lost.Count, "is", "are"), lost.Join(maxLostNames))
 }
 
-// UpdateReport changes a part of the report, if the job has a report. The restore has succeeded regardless, so a
-// permanent error is only noted in the checkpoint, which the caller saves.
+// UpdateReport changes a part of the report and annotates its ConfigMap, if the job has a report. The restore has
+// succeeded regardless, so a permanent error is only noted in the checkpoint, which the caller saves.
 func (rc *Context) UpdateReport(ctx context.Context, annotations map[string]string, change func(*report.Report)) error {
 	configMap := &corev1.ConfigMap{}
 	if err := rc.Reader.Get(ctx, rc.Key(report.ConfigMapName(rc.Job.Name)), configMap); err != nil {
@@ -265,7 +265,8 @@ func (rc *Context) handleFailedReportUpdate(err error) error {
 	}
 
 	err = fmt.Errorf("update the report: %w", err)
-	if !isPermanent(err) && !rc.State.Expired() {
+	worthRetrying := !isPermanent(err) && !rc.State.Expired()
+	if worthRetrying {
 		return err
 	}
 	rc.Checkpoint.ReportError = status.Brief(err.Error())

@@ -90,9 +90,10 @@ func (rc *Context) reportControlPlanes(ctx context.Context) report.ControlPlanes
 	return survey.ControlPlanes()
 }
 
-// reportCompatibility sets the snapshot beside the cluster, and gives the refusal of the checks if there is any.
+// reportCompatibility lists the size, version and auth setting of the snapshot and of the cluster. If a check has
+// refused the restore, the result includes that refusal.
 func (rc *Context) reportCompatibility(snapshotVersion string) (report.Compatibility, error) {
-	target, err := FitTarget(rc.Checkpoint, nil)
+	target, err := fitTargetWithoutMinors(rc.Checkpoint)
 	if err != nil {
 		return report.Compatibility{}, err
 	}
@@ -114,6 +115,11 @@ func (rc *Context) reportCompatibility(snapshotVersion string) (report.Compatibi
 		compatibility.Message = refusal.Message
 	}
 	return compatibility, nil
+}
+
+// fitTargetWithoutMinors is FitTarget for callers that do not check which versions the operator can restore.
+func fitTargetWithoutMinors(cp *checkpoint.Checkpoint) (artifact.Target, error) {
+	return FitTarget(cp, nil)
 }
 
 // FitTarget returns the properties of the recreated cluster that a snapshot has to fit. minors are the etcd minor

@@ -78,10 +78,11 @@ func beganBy(cp *checkpoint.Checkpoint) time.Time {
 
 // targetOf returns the recovery target that the options name.
 func targetOf(options checkpoint.Options) (changelog.Target, error) {
+	const noTime, noRevision = "", ""
 	if options.RecoveryRevision > 0 {
-		return changelog.ParseTarget("", strconv.FormatInt(options.RecoveryRevision, 10))
+		return changelog.ParseTarget(noTime, strconv.FormatInt(options.RecoveryRevision, 10))
 	}
-	return changelog.ParseTarget(options.RecoveryTime, "")
+	return changelog.ParseTarget(options.RecoveryTime, noRevision)
 }
 
 // DescribeTarget returns the time and revision of a resolved target, or "" for nil.

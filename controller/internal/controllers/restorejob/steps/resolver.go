@@ -22,6 +22,9 @@ import (
 )
 
 // resolver resolves a recovery target in the background, on copies of what the reconcile has read.
+//
+// A base is a Backup to which a change log can be applied, and a window is a period in which any moment can be restored
+// from a base. A lineage is an EtcdCluster and the clusters that were restored from it.
 type resolver struct {
 	*Tools
 	cp checkpoint.Checkpoint
@@ -71,10 +74,10 @@ func (r resolver) resolve(ctx context.Context) (checkpointUpdate, error) {
 	}, nil
 }
 
-// findPoint verifies the change log up to the target. It refuses a target that needs a part of the log whose audit has
-// failed.
+// findPoint verifies the change log up to the target. It refuses a target that needs a part of the log in which an
+// audit has found other keys than etcd had.
 func (r resolver) findPoint(ctx context.Context) (location.LogPoint, error) {
-	point, err := r.ChangeLogs.Resolve(ctx, r.cp.Job.Namespace, r.cp.Source, r.target, r.headOf, nil)
+	point, err := r.pointOf(ctx, r.target)
 	if err != nil {
 		return location.LogPoint{}, err
 	}
@@ -84,7 +87,14 @@ func (r resolver) findPoint(ctx context.Context) (location.LogPoint, error) {
 	return point, nil
 }
 
-// headOf returns the head of a change log, or nil if this Kubernetes cluster has no record of the log.
+// pointOf verifies the change log of the restored Backup up to a target, and returns the target's point in that log.
+func (r resolver) pointOf(ctx context.Context, target changelog.Target) (location.LogPoint, error) {
+	var noRevisionCallback func(changelog.Revision) error
+	return r.ChangeLogs.Resolve(ctx, r.cp.Job.Namespace, r.cp.Source, target, r.headOf, noRevisionCallback)
+}
+
+// headOf returns the head of a change log, which records how far the log has been written. It returns nil if this
+// Kubernetes cluster has no record of the log.
 func (r resolver) headOf(logID string) *changelog.Head {
 	return r.logs.Head(logID)
 }

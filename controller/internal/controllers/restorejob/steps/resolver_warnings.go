@@ -45,7 +45,8 @@ func (r resolver) warnings(point location.LogPoint, newerNote string, halfRestor
 			at, JoinNames(halfRestored)))
 	}
 
-	// The remaining warnings apply only to the method Replace.
+	// The remaining warnings apply only to the method Replace, which builds the whole database from the Backup and the
+	// change log.
 	if r.cp.Live() {
 		return warnings
 	}
@@ -80,7 +81,8 @@ func (r resolver) mayHaveMissedWrites(age time.Duration) bool {
 		return true
 	}
 	// Without members, only the age shows that the log had ended or stalled before the members were lost.
-	return age > logstate.MaxLag(0)
+	const shortestFlushInterval = 0
+	return age > logstate.MaxLag(shortestFlushInterval)
 }
 
 // newerBackupNote names the newest usable Backup that was taken after the point, or returns "".
@@ -147,7 +149,8 @@ func (r resolver) lostControlPlaneWarnings(ctx context.Context, point location.L
 	return nil, nil
 }
 
-// halfRestoredAtTarget names the control planes that are half restored in the state that the target stands for.
+// halfRestoredAtTarget names the control planes that are half restored in the state that the target stands for. A
+// control plane is half restored while a live restore has written only some of its keys.
 func (r resolver) halfRestoredAtTarget(ctx context.Context, point location.LogPoint) ([]string, error) {
 	halfRestored, err := r.halfRestoredAt(ctx, point)
 	if err != nil {
@@ -170,7 +173,7 @@ func (r resolver) halfRestoredAtTarget(ctx context.Context, point location.LogPo
 // pointAfterTarget returns the point of the revision that follows the target, if the change log reaches it.
 func (r resolver) pointAfterTarget(ctx context.Context) (point location.LogPoint, reachable bool) {
 	next := changelog.Target{Revision: r.target.Revision + 1}
-	point, err := r.ChangeLogs.Resolve(ctx, r.cp.Job.Namespace, r.cp.Source, next, r.headOf, nil)
+	point, err := r.pointOf(ctx, next)
 	return point, err == nil
 }
 
@@ -187,7 +190,8 @@ func (r resolver) halfRestoredAt(ctx context.Context, point location.LogPoint) (
 	}
 
 	// A restore of all control planes is recorded without a name, so the names come from Kamaji.
-	if r.lock.HalfWritten("", since, at) {
+	const allControlPlanes = ""
+	if r.lock.HalfWritten(allControlPlanes, since, at) {
 		_, controlPlanes, err := r.Finder().ControlPlanes(ctx, r.cp.Job.Namespace, r.cp.Application)
 		if err != nil {
 			return nil, err

@@ -173,8 +173,8 @@ func RetakeName(job metav1.Object, retakes int) string {
 	return backupstrategy.SnapshotName(&metav1.ObjectMeta{Name: job.GetName(), UID: uid})
 }
 
-// PlanSafetySnapshot records the names of the EtcdSnapshot and the Backup before either is created. The caller has set
-// the name of the EtcdSnapshot.
+// PlanSafetySnapshot records the names of the EtcdSnapshot and the Backup before either is created. It first checks
+// that the name of the EtcdSnapshot, which the caller has set, is free, and that the store does not deny the upload.
 func (rc *Context) PlanSafetySnapshot(ctx context.Context, safety *checkpoint.SafetySnapshot) error {
 	backupName, err := rc.safetyBackupName(ctx, safety)
 	if err != nil {

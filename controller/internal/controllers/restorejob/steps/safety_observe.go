@@ -65,8 +65,8 @@ func (rc *Context) observeDecidedSafety(ctx context.Context) error {
 		}
 	}
 
-	// The restore does not verify the final snapshot. That would keep the control planes down for as long as other
-	// restores use the scratch space.
+	// The final snapshot is taken while the control planes are stopped. The restore does not verify it, because that
+	// would keep the control planes down for as long as other restores use the scratch space.
 	if saved.Final && facts.Stored {
 		facts.Verified = true
 		facts.Staged = true
@@ -115,7 +115,8 @@ func revalidateSafety(facts *state.Safety, saved *checkpoint.SafetySnapshot, s s
 // ObserveQuorum counts the voters of the live cluster, if a rule depends on them.
 func ObserveQuorum(ctx context.Context, rc *Context) error {
 	if !rc.needsQuorum() {
-		rc.State.Quorum = quorum.Count(nil)
+		var noMembers []quorum.Member
+		rc.State.Quorum = quorum.Count(noMembers)
 		return nil
 	}
 
@@ -146,6 +147,7 @@ func (rc *Context) needsQuorum() bool {
 	return skippedForNow || safetyIsNext
 }
 
+// CountVoters counts the ready voters of the existing cluster, from the status of its EtcdMembers.
 func (rc *Context) CountVoters(ctx context.Context) (quorum.Verdict, error) {
 	clusterMembers, err := members.Of(ctx, rc.Reader, rc.Cluster)
 	if err != nil {
@@ -180,7 +182,8 @@ func (rc *Context) observeSafetySnapshot(ctx context.Context) error {
 	rc.Safety.Snapshot = snapshot
 
 	if !snapshots.NeedsDiagnosis(snapshot, rc.State.Now) {
-		safetyFromSnapshot(facts, snapshot, rc.Job, "")
+		const noDiagnosis = ""
+		safetyFromSnapshot(facts, snapshot, rc.Job, noDiagnosis)
 		return nil
 	}
 	diagnosis := rc.snapshotManager().Diagnose(ctx, snapshot, rc.Checkpoint.Safety.Source.Folder(), rc.State.Now)
@@ -194,7 +197,8 @@ func (rc *Context) observeLateOutage(ctx context.Context) error {
 	if rc.Cluster == nil || rc.State.Safety.Problem != "" {
 		return nil
 	}
-	// The rule CancelSafety deletes an unfinished snapshot only if it has no problem, so none is set after the outcome.
+	// Once the outcome is recorded, the rule CancelSafety deletes an unfinished snapshot. Setting a problem now would
+	// keep that rule from applying.
 	if state.Decided(rc.State) {
 		return nil
 	}

@@ -30,7 +30,8 @@ func (rc *Context) observeOrphanedSafety(ctx context.Context) error {
 	}
 	saved := rc.Checkpoint.Safety
 	foreign := rc.Safety.Snapshot != nil && !metav1.IsControlledBy(rc.Safety.Snapshot, rc.Job)
-	if foreign || saved.Orphan != nil {
+	alreadySettled := saved.Orphan != nil
+	if foreign || alreadySettled {
 		return nil
 	}
 
@@ -53,8 +54,8 @@ func decideAwaitCancelledUpload(s state.Observed) Decision {
 		"the Pod of the safety snapshot %q has not ended yet", s.Safety.Name).Requeue(cancelledUploadPoll)
 }
 
-// settleOrphanedSafety records a complete safety snapshot as a Backup, because it may be the last copy of its data. It
-// deletes the object of any other, and of one whose Backup the API server refuses.
+// settleOrphanedSafety records a complete safety snapshot as a Backup, because it may be the last copy of its data. If
+// the snapshot is incomplete, or the API server refuses the Backup, it deletes the snapshot's S3 object instead.
 func settleOrphanedSafety(ctx context.Context, rc *Context) error {
 	if rc.State.Safety.Complete {
 		err := storeSafety(ctx, rc)

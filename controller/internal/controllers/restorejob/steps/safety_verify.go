@@ -35,14 +35,15 @@ func verifySafety(ctx context.Context, rc *Context) error {
 	source.SizeBytes = uploaded.SizeBytes
 	source.Checksum = uploaded.Checksum
 
-	target, err := FitTarget(rc.Checkpoint, nil)
+	target, err := fitTargetWithoutMinors(rc.Checkpoint)
 	if err != nil {
 		return err
 	}
 
 	return rc.RunUntilDeadline(ctx, stepVerifySafety, func(ctx context.Context) (checkpointUpdate, error) {
-		// The empty login skips the login check. The snapshot is of the very cluster that the login works with.
-		verified, err := rc.Artifacts.Verify(ctx, namespace, source, verifier.Login{})
+		// The operator's login needs no check, because the operator has just taken this snapshot with it.
+		var skipLoginCheck verifier.Login
+		verified, err := rc.Artifacts.Verify(ctx, namespace, source, skipLoginCheck)
 		if err != nil {
 			return nil, err
 		}
@@ -74,6 +75,8 @@ func (rc *Context) EtcdVersion() string {
 // RollbackDistance is how far the revision of the staged safety snapshot is above the revision of the staged snapshot.
 // The restored cluster cannot serve that many revisions before it is given up, so a rollback never takes the revision
 // backwards.
+//
+// A staged snapshot is a copy in S3 from which a recreated cluster starts. Its revision is raised by its Bump.
 const RollbackDistance = 1_000_000_000
 
 // PlanSafetyStaging plans the staged safety snapshot, once the safety snapshot is verified and the restored snapshot is

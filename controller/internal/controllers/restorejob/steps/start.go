@@ -126,7 +126,7 @@ func verificationNote(label string) string {
 	return "; the Backup has not been verified yet, which is done now"
 }
 
-// addFinalizer adds the finalizer, and labels the job as run by this controller.
+// addFinalizer adds the job's finalizers, labels the job as run by this controller, and annotates it with its own UID.
 func addFinalizer(ctx context.Context, rc *Context) error {
 	before := rc.Job.DeepCopy()
 	controllerutil.AddFinalizer(rc.Job, backupsv1alpha1.RestoreFinalizer)

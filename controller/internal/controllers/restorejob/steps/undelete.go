@@ -23,7 +23,8 @@ import (
 const maxSearched = 30
 
 // deletionSearch finds the state that an undelete restores. It goes back from the job's Backup, period by period, to
-// the last state in which the object existed and was not being deleted.
+// the last state in which the object existed and was not being deleted. A period is a Backup and the part of the change
+// log that follows it.
 type deletionSearch struct {
 	resolver
 
@@ -204,6 +205,7 @@ func (s *deletionSearch) searchPeriod(ctx context.Context, p period) (*searchRes
 				// The deletion of the Namespace was undone already, so the user means the later deletion inside it.
 				return s.refuseEmptied(ctx)
 			}
+			// The user may mean the later deletion inside the Namespace, so the assessment covers both deletions.
 			assessment = s.emptied.deletion.PreferAsLater(assessment)
 		}
 		result.assessment = assessment
@@ -232,7 +234,8 @@ func (s *deletionSearch) refuseEmptied(ctx context.Context) (*searchResult, erro
 // s.unreadLogWarning and s.emptied.
 func (s *deletionSearch) candidatesIn(ctx context.Context, p period, source location.Source) ([]candidate, error) {
 	backupItself := candidate{backup: p.backup, source: source}
-	if p.end.IsZero() {
+	hasChangeLog := !p.end.IsZero()
+	if !hasChangeLog {
 		return []candidate{backupItself}, nil
 	}
 
@@ -263,7 +266,8 @@ func (s *deletionSearch) candidatesIn(ctx context.Context, p period, source loca
 		candidates = append(candidates, c)
 	}
 
-	// The search goes backwards, so the first emptying that it finds is the latest.
+	// An emptying is a deletion of objects inside a Namespace that itself remains. The search goes backwards, so the
+	// first emptying that it finds is the latest.
 	emptying := history.Emptying()
 	isLatestEmptying := emptying != nil && s.emptied == nil
 	if isLatestEmptying && s.object.Exists() {

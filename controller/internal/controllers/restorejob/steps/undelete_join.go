@@ -37,7 +37,8 @@ func (s *deletionSearch) joinAcrossBases(
 		return found, nil
 	}
 
-	// The suggested restores start from the same Backup, so it has to reach their moments too.
+	// The report suggests further restores, which start from the candidate's Backup. If the joined deletion reaches
+	// back before this period's Backup, the candidate must therefore use the older Backup.
 	base, _ := logstate.BaseOf(p.backup) // Only the period of a base has a deletion.
 	if joined.OldestRevision() < base.Revision {
 		return candidateBefore(joined, wider.backup, widerSource), nil

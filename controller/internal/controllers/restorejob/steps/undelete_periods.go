@@ -11,6 +11,7 @@ import (
 )
 
 // period is a part of the past that an undelete searches at once: a Backup, and the change log that is read with it.
+// Only a Backup that is a base has a change log. A window is a span of time that one change log covers without a gap.
 type period struct {
 	backup *backupsv1alpha1.Backup
 	// start is the earliest recovery time of the Backup. It is zero if the Backup is not a base.
@@ -33,7 +34,9 @@ func (p period) widened(from, to time.Time) (period, bool) {
 	for newest.newer != nil && newest.newer.start.Before(to) {
 		newest = newest.newer
 	}
-	return period{backup: oldest.backup, start: oldest.start, end: newest.end}, oldest != newest
+
+	hasNeighbors := oldest != newest
+	return period{backup: oldest.backup, start: oldest.start, end: newest.end}, hasNeighbors
 }
 
 // periodsOf divides the past up to a time among the usable Backups, newest first. It leaves out a Backup that is not a

@@ -33,8 +33,8 @@ func (rc *Context) highestRevisionServed() int64 {
 		return 0
 	}
 
-	// Without the intent to delete, no cluster has started from the staged snapshot, so its revision does not count.
-	// The revision that the members reported for the staging does.
+	// Without the intent to delete, no cluster has started from the staged snapshot, so its raised revision does not
+	// count. Staged.Live does count: it is the revision that the members reported when the snapshot was staged.
 	stagedButUnused := cp.Staged != nil && !cp.HasIntent(checkpoint.StepDelete)
 	if stagedButUnused {
 		return max(cp.HighWater, cp.Staged.Live)

@@ -14,6 +14,8 @@ import (
 // replacing the cluster.
 var ValidateRules = []Rule{
 	{
+		// A job with the condition Deleted has lost its checkpoint after it began to delete the cluster. This rule
+		// leaves it out, because the message "nothing was changed" would be false.
 		Name: "PhaseOverwritten",
 		When: func(s state.Observed) bool { return s.PhaseOverwritten() && !s.Job.Deleted },
 		Then: func(s state.Observed) Decision {
@@ -136,6 +138,8 @@ var ValidateRules = []Rule{
 		},
 	},
 	{
+		// This rule and the next apply only to Replace, because a live restore neither deletes the cluster nor suspends
+		// its HelmRelease.
 		Name: "RefuseForeignRelease",
 		When: func(s state.Observed) bool { return !s.Request.Live && releaseIsForeign(s) },
 		Then: refuseForeignRelease,

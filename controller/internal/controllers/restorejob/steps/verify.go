@@ -20,7 +20,8 @@ import (
 
 const verifyingMessage = "fetching and verifying the snapshot"
 
-// MinRecordedWait is how much waiting is saved at a time, and so the most that a crash can lose.
+// MinRecordedWait is how long a restore waits for a worker before it saves that time in the checkpoint. A crash loses
+// only the time that is not saved yet.
 const MinRecordedWait = 30 * time.Second
 
 // RecordWaitRules save the time that background steps have waited for a worker.
@@ -62,6 +63,9 @@ const ListTimeout = 3 * time.Minute
 
 // Reviewer compares a verified snapshot with the current control planes. It runs in the background, on a copy of the
 // checkpoint.
+//
+// Each comparison starts with a report.Survey. The survey lists Kamaji's TenantControlPlanes through the Finder, and
+// matches each of them with its key prefix in the snapshot.
 type Reviewer struct {
 	*Tools
 	Checkpoint checkpoint.Checkpoint
@@ -74,9 +78,15 @@ func (rc *Context) NewReviewer() Reviewer {
 	return Reviewer{Tools: rc.Tools, Checkpoint: *rc.Checkpoint, cluster: rc.Cluster.DeepCopy()}
 }
 
-// Skip returns the prefixes that a live restore leaves unchanged, and so leaves out of its comparison.
-func (r Reviewer) Skip(ctx context.Context, facts artifact.Facts) ([]string, error) {
-	survey, err := report.ReadSurvey(ctx, r.Finder(), &r.Checkpoint, report.NewFindings(facts, report.Live{}))
+// SkippedPrefixes returns the key prefixes that a live restore of all control planes neither compares nor writes. They
+// belong to the control planes that cannot take the snapshot's keys, such as a control plane that was recreated since
+// the backup or is migrating to another DataStore. A restore of a single control plane or prefix skips nothing.
+func (r Reviewer) SkippedPrefixes(ctx context.Context, facts artifact.Facts) ([]string, error) {
+	// The live keys are compared later. The survey needs only the snapshot's part of the findings.
+	var noLiveKeys report.Live
+	snapshotFindings := report.NewFindings(facts, noLiveKeys)
+
+	survey, err := report.ReadSurvey(ctx, r.Finder(), &r.Checkpoint, snapshotFindings)
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +101,7 @@ func (r Reviewer) Review(ctx context.Context, facts artifact.Facts, found *check
 		if r.Checkpoint.Live() {
 			return err
 		}
-		// A fault in Kamaji must not block the recovery of a broken etcd.
+		// The method Replace continues, because a fault in Kamaji must not block the recovery of a broken etcd.
 		found.Warnings = []string{
 			"the control planes, their Nodes and encryption keys were not checked: " + status.Brief(err.Error()),
 		}
@@ -142,7 +152,7 @@ func (rc *Context) CheckReview(ctx context.Context) (*observed.Problem, error) {
 
 // controlPlanesChanged reports whether the findings of the review no longer fit the current control planes.
 func controlPlanesChanged(found *checkpoint.Findings, current report.Survey) bool {
-	currentUID := current.NamedUID()
+	currentUID := current.NamedUID() // This is the control plane in spec.options.controlPlane, if any.
 	bothUIDsKnown := currentUID != "" && found.ControlPlaneUID != ""
 	if bothUIDsKnown && currentUID != found.ControlPlaneUID {
 		return true
@@ -157,7 +167,7 @@ func controlPlanesChanged(found *checkpoint.Findings, current report.Survey) boo
 	return false
 }
 
-// DialMember connects to the keys of a member of the running etcd.
+// DialMember connects to a member of the running etcd, to read its keys. member is its name or its host name.
 func (r Reviewer) DialMember(ctx context.Context, member string) (etcd.KeySpace, error) {
 	noMember := errors.New("no member answers")
 	if r.cluster == nil || member == "" {
