@@ -14,7 +14,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/cron"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/safetysnapshot"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -50,7 +49,7 @@ func (s Safety) Snapshot(
 	job *backupsv1alpha1.RestoreJob,
 	facts backupstrategy.Facts,
 ) (*etcdv1alpha2.EtcdSnapshot, error) {
-	return safetysnapshot.NewSnapshot(job, s.checkpoint(job), facts)
+	return checkpoint.NewSafetyEtcdSnapshot(job, s.checkpoint(job), facts)
 }
 
 // Backup returns the Backup of a completed safety snapshot.
@@ -58,7 +57,7 @@ func (s Safety) Backup(
 	job *backupsv1alpha1.RestoreJob,
 	snapshot *etcdv1alpha2.EtcdSnapshot,
 ) (*backupsv1alpha1.Backup, error) {
-	request, err := safetysnapshot.NewBackupRequest(job, s.checkpoint(job), snapshot)
+	request, err := checkpoint.NewSafetyBackupRequest(job, s.checkpoint(job), snapshot)
 	if err != nil {
 		return nil, err
 	}

@@ -69,6 +69,9 @@ const (
 // RestoreFinalizer blocks the deletion of a RestoreJob, and of the HelmRelease that it suspended, until the restore has ended.
 const RestoreFinalizer = "cozy-etcd.io/restore"
 
+// RestoreFieldManager is the field manager of everything that a restore writes.
+const RestoreFieldManager = "cozy-etcd-restore"
+
 // ResultFinalizer blocks the deletion of a Kubernetes application's RestoreJob, and of its delegate, until the
 // application has the result of the restore.
 const ResultFinalizer = "cozy-etcd.io/restore-result"

@@ -18,8 +18,8 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/datasize"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
@@ -348,7 +348,7 @@ func (c *collector) readSizes(ctx context.Context, r *report) {
 	if err := c.Get(ctx, key, backup); err != nil {
 		return
 	}
-	sizes, recorded := datasize.Parse(backup.Annotations[backupsv1alpha1.AnnotationDataBytes])
+	sizes, recorded := verifier.ParseDataSizes(backup.Annotations[backupsv1alpha1.AnnotationDataBytes])
 	if !recorded {
 		return
 	}

@@ -17,7 +17,6 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/fieldmanager"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
@@ -204,7 +203,7 @@ func ownFields(t *testing.T, u *unstructured.Unstructured) []string {
 	t.Helper()
 	var owned []string
 	for _, e := range u.GetManagedFields() {
-		if e.Manager == fieldmanager.Restore {
+		if e.Manager == backupsv1alpha1.RestoreFieldManager {
 			owned = append(owned, leaves("", clusterspec.DecodeFields(e))...)
 		}
 	}

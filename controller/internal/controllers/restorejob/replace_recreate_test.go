@@ -19,7 +19,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/fieldmanager"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
@@ -113,7 +112,7 @@ func TestServerSideApplyAfterARestore(t *testing.T) {
 	for _, leaf := range ownFields(t, after) {
 		require.Regexp(t, `^/f:spec/f:bootstrap/|^/f:metadata/f:annotations/f:cozy-etcd.io/restored(-by|-lineage)?$`, leaf)
 	}
-	require.Equal(t, mainFields(before), mainFields(after, fieldmanager.Restore), "all other managers own the same fields as before")
+	require.Equal(t, mainFields(before), mainFields(after, backupsv1alpha1.RestoreFieldManager), "all other managers own the same fields as before")
 	deadline, _ := clusterspec.NestedInt(after.Object, "spec", "progressDeadlineSeconds")
 	require.EqualValues(t, 600, deadline, "the operator's default is restored")
 
@@ -147,7 +146,7 @@ func TestClientSideUpgradeAfterARestore(t *testing.T) {
 	require.Equal(t, phaseSucceeded, f.finish("again").Status.Phase)
 
 	after := f.cluster()
-	require.Equal(t, mainFields(before), mainFields(after, fieldmanager.Restore),
+	require.Equal(t, mainFields(before), mainFields(after, backupsv1alpha1.RestoreFieldManager),
 		"all other managers own the same fields as before, including the deadline")
 	deadline, _ := clusterspec.NestedInt(after.Object, "spec", "progressDeadlineSeconds")
 	require.EqualValues(t, 700, deadline, "the captured deadline is restored")
@@ -186,7 +185,7 @@ func TestSecondRestoreStartsFromTheFirst(t *testing.T) {
 	require.NotEqual(t, first.GetUID(), second.GetUID())
 	key, _, _ := unstructured.NestedString(second.Object, "spec", "bootstrap", "restore", "source", "s3", "key")
 	require.Equal(t, artifact.PreparedKey("p/y.db", string(f.job("two").UID)), key)
-	require.Equal(t, mainFields(first, fieldmanager.Restore), mainFields(second, fieldmanager.Restore))
+	require.Equal(t, mainFields(first, backupsv1alpha1.RestoreFieldManager), mainFields(second, backupsv1alpha1.RestoreFieldManager))
 	require.NotContains(t, f.job("two").Status.Message, string(first.GetUID()))
 	require.Equal(t, string(f.job("two").UID), second.GetAnnotations()[backupsv1alpha1.AnnotationRestoredBy])
 }

@@ -20,7 +20,6 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/fieldmanager"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
 )
 
@@ -85,7 +84,7 @@ func TestStaleAnnotationDoesNotClaimASuspension(t *testing.T) {
 		require.NoError(t, f.admin.Patch(t.Context(), f.helmRelease(), client.RawPatch("application/merge-patch+json", []byte(patch)),
 			client.FieldOwner(manager)))
 	}
-	release(fieldmanager.Restore, `{"metadata":{"annotations":{"cozy-etcd.io/suspended-by":"failed-job"}},"spec":{"suspend":true}}`)
+	release(backupsv1alpha1.RestoreFieldManager, `{"metadata":{"annotations":{"cozy-etcd.io/suspended-by":"failed-job"}},"spec":{"suspend":true}}`)
 	require.True(t, flux.SuspendedByRestore(f.helmRelease()))
 	release("flux", `{"spec":{"suspend":false}}`)
 	require.False(t, flux.SuspendedByRestore(f.helmRelease()))

@@ -12,7 +12,6 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/uninstaller"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/fieldmanager"
 )
 
 // createDeletedSuspendedRelease creates a release as a failed restore leaves it, and deletes it.
@@ -23,7 +22,7 @@ func (f *fixture) createDeletedSuspendedRelease(suspendedBy string) {
 	hr.Annotations = map[string]string{backupsv1alpha1.AnnotationSuspendedBy: suspendedBy}
 	hr.Spec.Suspend = true
 	hr.SetNamespace(f.ns)
-	require.NoError(f.t, f.admin.Create(f.t.Context(), hr, client.FieldOwner(fieldmanager.Restore)))
+	require.NoError(f.t, f.admin.Create(f.t.Context(), hr, client.FieldOwner(backupsv1alpha1.RestoreFieldManager)))
 	at := metav1.Now()
 	f.setReleaseHistory(fluxv2.Snapshot{
 		Name: "etcd", Namespace: f.ns, Version: 1, Status: "deployed", ChartName: "etcd", ChartVersion: "1", FirstDeployed: at,

@@ -22,7 +22,6 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/fieldmanager"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
@@ -97,7 +96,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	before := m.DeepCopy()
 	m.Spec.Restore = nil
 	err := r.Client.Patch(ctx, m, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}),
-		client.FieldOwner(fieldmanager.Restore))
+		client.FieldOwner(backupsv1alpha1.RestoreFieldManager))
 	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
 		return ctrl.Result{}, nil // the member is gone, or its newer version triggers another reconcile
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/datasize"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
@@ -94,7 +93,7 @@ func (rc *reconcileContext) markVerified(facts artifact.Facts, began time.Time) 
 	metrics.BackupVerifications.WithLabelValues(backupsv1alpha1.ProofVerified).Inc()
 
 	rc.level = backupsv1alpha1.ProofVerified
-	rc.annotations[backupsv1alpha1.AnnotationDataBytes] = datasize.Annotation(facts)
+	rc.annotations[backupsv1alpha1.AnnotationDataBytes] = verifier.DataSizesAnnotation(facts)
 	if awaitsRevision(rc.backup) {
 		// If the last changes were deletions, a compaction can remove them from the history. The compacted revision is
 		// then higher than that of any entry.

@@ -13,7 +13,6 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/fieldmanager"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -31,7 +30,7 @@ func SuspendedByRestore(release *unstructured.Unstructured) bool {
 
 // isRestoresSuspension reports whether an entry of the managed fields shows that a restore owns spec.suspend.
 func isRestoresSuspension(entry metav1.ManagedFieldsEntry) bool {
-	writtenByRestore := entry.Manager == fieldmanager.Restore && entry.Subresource == ""
+	writtenByRestore := entry.Manager == backupsv1alpha1.RestoreFieldManager && entry.Subresource == ""
 	if !writtenByRestore || entry.FieldsV1 == nil {
 		return false
 	}
@@ -91,7 +90,8 @@ func PatchRelease(
 	target := apis.Unstructured(release.GroupVersionKind())
 	target.SetNamespace(release.GetNamespace())
 	target.SetName(release.GetName())
-	err = c.Patch(ctx, target, client.RawPatch(types.MergePatchType, raw), client.FieldOwner(fieldmanager.Restore))
+	err = c.Patch(ctx, target, client.RawPatch(types.MergePatchType, raw),
+		client.FieldOwner(backupsv1alpha1.RestoreFieldManager))
 	if err != nil {
 		action := fmt.Sprintf("%s HelmRelease %q", verb, target.GetName())
 		return statemachine.ClassifyAPIError(err, backupsv1alpha1.ReasonReleaseUnsafe, action)

@@ -15,7 +15,6 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/fieldmanager"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
@@ -324,7 +323,7 @@ func (s Scaler) patch(ctx context.Context, u *unstructured.Unstructured, annotat
 		return err
 	}
 	err = s.Client.Patch(ctx, u.DeepCopy(), client.RawPatch(types.MergePatchType, raw),
-		client.FieldOwner(fieldmanager.Restore))
+		client.FieldOwner(backupsv1alpha1.RestoreFieldManager))
 	return statemachine.ClassifyAPIError(err, backupsv1alpha1.ReasonSleepRefused,
 		fmt.Sprintf("change %s %s/%s", u.GetKind(), u.GetNamespace(), u.GetName()))
 }

@@ -12,7 +12,6 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/fieldmanager"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
@@ -36,7 +35,7 @@ func DesiredManagedFields(live *unstructured.Unstructured, cp *checkpoint.Checkp
 	captured := &unstructured.Unstructured{Object: cp.Cluster}
 	takenFromCapture := map[string]bool{}
 	for _, entry := range captured.GetManagedFields() {
-		if entry.Subresource != "" || entry.Manager == fieldmanager.Restore {
+		if entry.Subresource != "" || entry.Manager == backupsv1alpha1.RestoreFieldManager {
 			continue
 		}
 		takenFromCapture[entryKey(entry)] = true
@@ -51,7 +50,7 @@ func DesiredManagedFields(live *unstructured.Unstructured, cp *checkpoint.Checkp
 	keepOwnFields := func(fields map[string]any) { keepOnly(fields, ownFields) }
 	for _, entry := range live.GetManagedFields() {
 		switch {
-		case entry.Subresource == "" && entry.Manager == fieldmanager.Restore:
+		case entry.Subresource == "" && entry.Manager == backupsv1alpha1.RestoreFieldManager:
 			desired = append(desired, editFields(entry, keepOwnFields))
 		case !takenFromCapture[entryKey(entry)]:
 			desired = append(desired, entry)

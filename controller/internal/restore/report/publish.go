@@ -12,7 +12,6 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/fieldmanager"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
@@ -31,7 +30,7 @@ func Publish(ctx context.Context, c client.Client, job *backupsv1alpha1.RestoreJ
 	}
 
 	configuration := client.ApplyConfigurationFromUnstructured(published)
-	err := c.Apply(ctx, configuration, client.FieldOwner(fieldmanager.Restore), client.ForceOwnership)
+	err := c.Apply(ctx, configuration, client.FieldOwner(backupsv1alpha1.RestoreFieldManager), client.ForceOwnership)
 	kindNotServed := meta.IsNoMatchError(err) || apierrors.IsNotFound(err)
 	if kindNotServed {
 		return nil

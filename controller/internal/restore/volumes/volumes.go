@@ -16,7 +16,6 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/fieldmanager"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -67,7 +66,7 @@ func Release(ctx context.Context, c client.Client, pv *corev1.PersistentVolume) 
 // Patch patches a volume with an optimistic lock.
 func Patch(ctx context.Context, c client.Client, pv, before *corev1.PersistentVolume) error {
 	patch := client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})
-	err := c.Patch(ctx, pv, patch, client.FieldOwner(fieldmanager.Restore))
+	err := c.Patch(ctx, pv, patch, client.FieldOwner(backupsv1alpha1.RestoreFieldManager))
 	return statemachine.ClassifyAPIError(err, backupsv1alpha1.ReasonVolumesNotKept,
 		fmt.Sprintf("patch PersistentVolume %q", pv.Name))
 }

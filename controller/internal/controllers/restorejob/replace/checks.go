@@ -17,7 +17,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/fieldmanager"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
@@ -228,7 +227,7 @@ func dryRunRecreate(ctx context.Context, rc *steps.Context) error {
 	}
 
 	recreated := clusterspec.Recreated(rc.Checkpoint)
-	err := rc.Client.Create(ctx, recreated, client.DryRunAll, client.FieldOwner(fieldmanager.Restore))
+	err := rc.Client.Create(ctx, recreated, client.DryRunAll, client.FieldOwner(backupsv1alpha1.RestoreFieldManager))
 	switch {
 	case apierrors.IsAlreadyExists(err):
 		// The API server runs admission and validation before it looks for an existing object, so both have passed.

@@ -14,7 +14,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/fieldmanager"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
@@ -161,7 +160,7 @@ func probeFence(ctx context.Context, rc *steps.Context) (bool, error) {
 	empty := clusterspec.Recreated(rc.Checkpoint)
 	unstructured.RemoveNestedField(empty.Object, "spec", "bootstrap")
 
-	err := rc.Client.Create(ctx, empty, client.DryRunAll, client.FieldOwner(fieldmanager.Restore))
+	err := rc.Client.Create(ctx, empty, client.DryRunAll, client.FieldOwner(backupsv1alpha1.RestoreFieldManager))
 	switch {
 	case err == nil, apierrors.IsAlreadyExists(err), preflight.RefusedByQuota(err):
 		// No policy has refused the cluster. The API server checks quotas only after all policies.

@@ -11,7 +11,6 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/fieldmanager"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -63,7 +62,8 @@ func decideResetFieldOwners(state.Observed) steps.Decision {
 }
 
 func recreateCluster(ctx context.Context, rc *steps.Context) error {
-	err := rc.Client.Create(ctx, clusterspec.Recreated(rc.Checkpoint), client.FieldOwner(fieldmanager.Restore))
+	err := rc.Client.Create(ctx, clusterspec.Recreated(rc.Checkpoint),
+		client.FieldOwner(backupsv1alpha1.RestoreFieldManager))
 	return classifyCreateError(err, "recreate the EtcdCluster")
 }
 

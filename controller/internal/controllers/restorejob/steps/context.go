@@ -16,7 +16,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/fieldmanager"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
@@ -156,7 +155,7 @@ func shallowCopy[T any](original *T) *T {
 // patchJob saves changes to the RestoreJob's metadata.
 func (rc *Context) patchJob(ctx context.Context, before *backupsv1alpha1.RestoreJob) error {
 	patch := client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})
-	if err := rc.Client.Patch(ctx, rc.Job, patch, client.FieldOwner(fieldmanager.Restore)); err != nil {
+	if err := rc.Client.Patch(ctx, rc.Job, patch, client.FieldOwner(backupsv1alpha1.RestoreFieldManager)); err != nil {
 		return fmt.Errorf("save the RestoreJob's finalizers: %w", err)
 	}
 	return nil
@@ -165,7 +164,7 @@ func (rc *Context) patchJob(ctx context.Context, before *backupsv1alpha1.Restore
 // PatchCluster patches the EtcdCluster, unless it has changed since it was read. what describes the change in an error.
 func (rc *Context) PatchCluster(ctx context.Context, after *unstructured.Unstructured, what string) error {
 	patch := client.MergeFromWithOptions(rc.Cluster, client.MergeFromWithOptimisticLock{})
-	err := rc.Client.Patch(ctx, after, patch, client.FieldOwner(fieldmanager.Restore))
+	err := rc.Client.Patch(ctx, after, patch, client.FieldOwner(backupsv1alpha1.RestoreFieldManager))
 	return statemachine.ClassifyAPIError(err, backupsv1alpha1.ReasonInternalError, what)
 }
 

@@ -13,7 +13,6 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/fieldmanager"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -109,7 +108,7 @@ func writeReport(ctx context.Context, rc *Context) error {
 		return err
 	}
 
-	if err := rc.Client.Create(ctx, configMap, client.FieldOwner(fieldmanager.Restore)); err != nil {
+	if err := rc.Client.Create(ctx, configMap, client.FieldOwner(backupsv1alpha1.RestoreFieldManager)); err != nil {
 		err = fmt.Errorf("write the report into ConfigMap %q: %w", configMap.Name, err)
 		if isPermanent(err) {
 			return rc.handleRefusedReport(ctx, content, err)
@@ -252,7 +251,7 @@ func (rc *Context) patchReport(ctx context.Context, before, after *corev1.Config
 		return err
 	}
 	patch := client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})
-	return rc.Client.Patch(ctx, after, patch, client.FieldOwner(fieldmanager.Restore))
+	return rc.Client.Patch(ctx, after, patch, client.FieldOwner(backupsv1alpha1.RestoreFieldManager))
 }
 
 // handleFailedReportUpdate returns an error if the update is to be retried, and nil if it is given up.

@@ -20,7 +20,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/safetysnapshot"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
@@ -272,7 +271,7 @@ func requestSafety(ctx context.Context, rc *Context) error {
 	if err != nil {
 		return err
 	}
-	snapshot, err := safetysnapshot.NewSnapshot(rc.Job, rc.Checkpoint, facts)
+	snapshot, err := checkpoint.NewSafetyEtcdSnapshot(rc.Job, rc.Checkpoint, facts)
 	if err != nil {
 		return err
 	}
@@ -281,7 +280,7 @@ func requestSafety(ctx context.Context, rc *Context) error {
 
 // storeSafety creates the Backup of a complete safety snapshot.
 func storeSafety(ctx context.Context, rc *Context) error {
-	request, err := safetysnapshot.NewBackupRequest(rc.Job, rc.Checkpoint, rc.Safety.Snapshot)
+	request, err := checkpoint.NewSafetyBackupRequest(rc.Job, rc.Checkpoint, rc.Safety.Snapshot)
 	if err != nil {
 		return err
 	}

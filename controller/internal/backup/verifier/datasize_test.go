@@ -1,4 +1,4 @@
-package datasize
+package verifier
 
 import (
 	"fmt"
@@ -11,26 +11,26 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 )
 
-func TestStoredFormat(t *testing.T) {
+func TestStoredFormatOfDataSizes(t *testing.T) {
 	sample, err := os.ReadFile("testdata/data-bytes.json")
 	require.NoError(t, err)
 	roots := map[string]int64{"tenant_a_prod": 900, "tenant_a_test": 80}
-	require.JSONEq(t, string(sample), Annotation(database.Facts{Keys: database.Count{Bytes: 1000}, RootBytes: roots}))
-	sizes, ok := Parse(string(sample))
+	require.JSONEq(t, string(sample), DataSizesAnnotation(database.Facts{Keys: database.Count{Bytes: 1000}, RootBytes: roots}))
+	sizes, ok := ParseDataSizes(string(sample))
 	require.True(t, ok)
-	require.Equal(t, Sizes{Total: 1000, Roots: roots}, sizes)
+	require.Equal(t, DataSizes{Total: 1000, Roots: roots}, sizes)
 	for _, invalid := range []string{"", "[]", `{"total":-1}`, `{"total":1,"roots":{"a":2}}`, `{"total":1,"roots":{"a":-1}}`} {
-		_, ok := Parse(invalid)
+		_, ok := ParseDataSizes(invalid)
 		require.False(t, ok, invalid)
 	}
 }
 
-func TestOnlyTheLargestShortRootsAreKept(t *testing.T) {
+func TestInDataSizesOnlyTheLargestShortRootsAreKept(t *testing.T) {
 	facts := database.Facts{Keys: database.Count{Bytes: 1 << 30}, RootBytes: map[string]int64{strings.Repeat("\x01", 100): 5000}}
 	for i := range int64(1000) {
 		facts.RootBytes[fmt.Sprint(i)] = i
 	}
-	sizes, _ := Parse(Annotation(facts))
+	sizes, _ := ParseDataSizes(DataSizesAnnotation(facts))
 	require.Len(t, sizes.Roots, maxRoots)
 	require.Subset(t, sizes.Roots, map[string]int64{"999": 999, "968": 968})
 }

@@ -1,6 +1,4 @@
-// Package datasize records how much of a Backup's data belongs to each control plane. The sizes come from the Backup's
-// verification, which reads the whole snapshot anyway. A running etcd could report them only by sending every value.
-package datasize
+package verifier
 
 import (
 	"cmp"
@@ -11,8 +9,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 )
 
-// These constants limit the size of the annotation, because tenants choose their keys, and the controller caches the
-// annotations of all Backups.
+// These constants limit the size of AnnotationDataBytes, because tenants choose their keys, and the controller caches
+// the annotations of all Backups.
 const (
 	// maxRoots is how many roots the annotation lists.
 	maxRoots = 32
@@ -20,20 +18,22 @@ const (
 	maxRootBytes = 128
 )
 
-// Sizes are the bytes of live keys and values, without history.
-type Sizes struct {
+// DataSizes say how much of a Backup's data belongs to each control plane, in bytes of live keys and values, without
+// history. The sizes come from the Backup's verification, which reads the whole snapshot anyway. A running etcd could
+// report them only by sending every value.
+type DataSizes struct {
 	Total int64 `json:"total"`
 	// Roots has the sizes of the largest roots. A root is the first segment of a key. The root of a control plane's
 	// keys is its dataStoreSchema.
 	Roots map[string]int64 `json:"roots,omitempty"`
 }
 
-// Annotation returns the value of AnnotationDataBytes for a snapshot.
-func Annotation(facts database.Facts) string {
+// DataSizesAnnotation returns the value of AnnotationDataBytes for a snapshot.
+func DataSizesAnnotation(facts database.Facts) string {
 	largestFirst := func(a, b string) int {
 		return cmp.Or(cmp.Compare(facts.RootBytes[b], facts.RootBytes[a]), cmp.Compare(a, b))
 	}
-	sizes := Sizes{Total: facts.Keys.Bytes, Roots: map[string]int64{}}
+	sizes := DataSizes{Total: facts.Keys.Bytes, Roots: map[string]int64{}}
 	for _, root := range slices.SortedFunc(maps.Keys(facts.RootBytes), largestFirst) {
 		if len(sizes.Roots) == maxRoots {
 			break
@@ -48,18 +48,18 @@ func Annotation(facts database.Facts) string {
 	return string(encoded)
 }
 
-// Parse reads the annotation. It reports false if the annotation is missing or invalid.
-func Parse(annotation string) (Sizes, bool) {
-	var sizes Sizes
+// ParseDataSizes reads AnnotationDataBytes. It reports false if the annotation is missing or invalid.
+func ParseDataSizes(annotation string) (DataSizes, bool) {
+	var sizes DataSizes
 	if err := json.Unmarshal([]byte(annotation), &sizes); err != nil {
-		return Sizes{}, false
+		return DataSizes{}, false
 	}
 	if sizes.Total < 0 {
-		return Sizes{}, false
+		return DataSizes{}, false
 	}
 	for _, bytes := range sizes.Roots {
 		if bytes < 0 || bytes > sizes.Total {
-			return Sizes{}, false
+			return DataSizes{}, false
 		}
 	}
 	return sizes, true

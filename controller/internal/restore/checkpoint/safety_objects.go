@@ -1,6 +1,4 @@
-// Package safetysnapshot builds the objects of a restore's safety snapshot, which holds the data from before the
-// restore. It is a separate package so that package writes can use it.
-package safetysnapshot
+package checkpoint
 
 import (
 	corev1 "k8s.io/api/core/v1"
@@ -8,13 +6,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
-// NewSnapshot returns the EtcdSnapshot that a restore requests before it changes any data. The snapshot is stored in
-// the same S3 folder as the restored Backup.
-func NewSnapshot(
-	job *backupsv1alpha1.RestoreJob, cp *checkpoint.Checkpoint, facts backupstrategy.Facts,
+// NewSafetyEtcdSnapshot returns the EtcdSnapshot that a restore requests before it changes any data. The snapshot is
+// stored in the same S3 folder as the restored Backup.
+func NewSafetyEtcdSnapshot(
+	job *backupsv1alpha1.RestoreJob, cp *Checkpoint, facts backupstrategy.Facts,
 ) (*etcdv1alpha2.EtcdSnapshot, error) {
 	snapshot, err := backupstrategy.NewSnapshot(backupstrategy.SnapshotRequest{
 		Job:         job,
@@ -33,9 +30,9 @@ func NewSnapshot(
 	return snapshot, nil
 }
 
-// NewBackupRequest returns the request for the Backup of a complete safety snapshot.
-func NewBackupRequest(
-	job *backupsv1alpha1.RestoreJob, cp *checkpoint.Checkpoint, snapshot *etcdv1alpha2.EtcdSnapshot,
+// NewSafetyBackupRequest returns the request for the Backup of a complete safety snapshot.
+func NewSafetyBackupRequest(
+	job *backupsv1alpha1.RestoreJob, cp *Checkpoint, snapshot *etcdv1alpha2.EtcdSnapshot,
 ) (backupstrategy.BackupRequest, error) {
 	group := backupsv1alpha1.DefaultApplicationGroup
 	request := backupstrategy.BackupRequest{
