@@ -223,12 +223,21 @@ func recordingFallback(work backgroundWork) backgroundWork {
 
 		return func(cp *checkpoint.Checkpoint) {
 			apply(cp)
-			cp.Source.FromMirror = cmp.Or(snapshotNote, cp.Source.FromMirror)
-			if logNote != "" {
-				// Copies of the checkpoint share Source.Log, so that value must not be changed in place.
-				cp.Source.Log = shallowCopy(cp.Source.Log)
-				cp.Source.Log.FromMirror = logNote
-			}
+			recordMirrorNotes(cp, snapshotNote, logNote)
 		}, nil
+	}
+}
+
+// recordMirrorNotes saves in a checkpoint from which mirror its snapshot and its change log were read. An empty note
+// changes nothing.
+func recordMirrorNotes(cp *checkpoint.Checkpoint, snapshotNote, logNote string) {
+	cp.Source.FromMirror = cmp.Or(snapshotNote, cp.Source.FromMirror)
+
+	// An undelete may search a change log and then choose a Backup itself. No restored data comes from that log.
+	appliesLog := cp.Source.Log != nil
+	if appliesLog && logNote != "" {
+		// Copies of the checkpoint share Source.Log, so that value must not be changed in place.
+		cp.Source.Log = shallowCopy(cp.Source.Log)
+		cp.Source.Log.FromMirror = logNote
 	}
 }

@@ -39,6 +39,20 @@ func TestAStepWaitsForThePlatformsCredentialsOnlyForALimitedTime(t *testing.T) {
 	}
 }
 
+func TestAMirrorsLogIsRecordedOnlyIfTheRestoreAppliesALog(t *testing.T) {
+	t.Parallel()
+	backupItself := &checkpoint.Checkpoint{}
+	recordMirrorNotes(backupItself, "snapshot note", "log note")
+	require.Nil(t, backupItself.Source.Log)
+	require.Equal(t, "snapshot note", backupItself.MirrorNote())
+
+	shared := &location.LogPoint{}
+	withLog := &checkpoint.Checkpoint{Source: location.Source{Log: shared}}
+	recordMirrorNotes(withLog, "", "log note")
+	require.Equal(t, "log note", withLog.MirrorNote())
+	require.Empty(t, shared.FromMirror, "copies of the checkpoint share the point")
+}
+
 func TestPlanSafetyStagingKeepsTheRevisionDistance(t *testing.T) {
 	cp := &checkpoint.Checkpoint{Staged: &verifier.StagedSnapshot{Revision: 2000}, Safety: &checkpoint.SafetySnapshot{
 		Source: location.Source{S3Object: backupstrategy.S3Object{Key: "p/s.db"}}, Verified: &verifier.Verified{Revision: 1500},
