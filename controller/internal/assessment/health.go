@@ -9,6 +9,7 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
@@ -147,8 +148,7 @@ func (e *Etcd) healthProblems() []problem {
 	p := problem{Reason: string(e.Health)}
 	switch e.Health {
 	case protectionv1alpha1.NoQuorum:
-		p.Message = "There is no quorum, so etcd serves no requests. " +
-			"Bring the members back, or create an EtcdOpsRequest of type RecoverFromQuorumLoss."
+		p.Message = "There is no quorum, so etcd serves no requests. " + remedies.RegainQuorum + "."
 	case protectionv1alpha1.Unavailable, protectionv1alpha1.Alarm:
 		p.Message = "etcd is unavailable: " + e.outageCause() + "."
 	case protectionv1alpha1.Degraded:

@@ -5,6 +5,7 @@ import (
 
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 )
 
 // nearQuotaPercent is the percentage of the quota at which a database needs attention.
@@ -26,8 +27,8 @@ func (r *report) listProblems() {
 		case m.Problem != "" && membersShouldRun:
 			r.problemf("Member %s: %s", m.Name, m.Problem)
 		case r.needsQuotaWarning(m):
-			r.problemf("Member %s is near its quota. Raise quotaBackendBytes, or run: %s",
-				m.Name, r.CommandOn("ops", "defrag"))
+			r.problemf("Member %s is near its quota. %s, or run: %s",
+				m.Name, remedies.RaiseQuota, r.CommandOn("ops", "defrag"))
 		}
 	}
 
@@ -75,6 +76,6 @@ func (r *report) explainAlarms() {
 			r.Command("why", "etcdautoscaler/"+r.Autoscaler.Name))
 		return
 	}
-	r.problemf("Alarm NOSPACE: etcd rejects writes. Raise quotaBackendBytes, or delete keys and then run: %s && %s",
-		r.CommandOn("ops", "compact"), r.CommandOn("ops", "defrag"))
+	r.problemf("Alarm NOSPACE: etcd rejects writes. %s, then run: %s && %s",
+		remedies.RaiseQuotaOrDeleteKeys, r.CommandOn("ops", "compact"), r.CommandOn("ops", "defrag"))
 }

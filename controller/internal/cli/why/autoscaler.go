@@ -10,6 +10,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 )
 
 // autoscalerOf returns the autoscaler of an etcd, or nil.
@@ -61,7 +62,7 @@ func (w *walker) describeAutoscaler(ctx context.Context, f *Finding, autoscaler 
 func (w *walker) adviseOnFullDatabase(ctx context.Context, f *Finding, etcd string) {
 	autoscaler := w.autoscalerOf(ctx, etcd)
 	if !assessment.AutoscalerOf(autoscaler).OwnsQuota() {
-		w.applyAdvice(f, databaseFull, etcd, nil)
+		w.applyAdvice(f, remedies.DatabaseFull, etcd, nil)
 		return
 	}
 

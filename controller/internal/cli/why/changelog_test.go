@@ -6,6 +6,11 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 )
 
 func TestAPlanExplainsItsChangeLog(t *testing.T) {
@@ -39,4 +44,10 @@ func TestTheRecoveryTargetIsLabelled(t *testing.T) {
 		`status: {phase: Failed, conditions: [{type: RecoveryTarget, status: "True", reason: TargetResolved, message: revision 7}]}`)
 	_, text := scene{objects: []string{backup, job}}.explain(t, "restorejob/r")
 	assert.Contains(t, text, "Recovery target: revision 7")
+}
+
+// Package remedies is in a lower layer than logstate, so it has to repeat the name.
+func TestTheRemedyForAnUntrustedLogNamesTheConfigMapOfKeys(t *testing.T) {
+	remedy := remedies.Recovery[backupsv1alpha1.ReasonChangeLogUntrusted]
+	require.Contains(t, remedy.Text, "ConfigMap "+logstate.KeysConfigMap+".")
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/requests"
 )
 
@@ -196,7 +197,7 @@ func (w *walker) adviseOnImpairedCluster(
 			"If most members are corrupt, restore a Backup from before the alarm. Otherwise replace it:",
 			w.Hints.Plugin("ops", "replace-member", corruptMember, "--etcd="+etcd))
 	case isAlarmRaised(alarmCorrupt, alarms, unreadyMembers):
-		w.applyAdvice(f, replaceCorruptMember, etcd, nil)
+		w.applyAdvice(f, remedies.ReplaceCorruptMember, etcd, nil)
 	case isAlarmRaised(alarmNoSpace, alarms, unreadyMembers):
 		w.adviseOnFullDatabase(ctx, f, etcd)
 	case available.Reason == etcdv1alpha2.ReasonQuorumLost:
@@ -223,8 +224,7 @@ func (w *walker) adviseOnLostQuorum(f *Finding) {
 		f.addLastStep("If all member Pods are running, first rule out a full database: "+
 			"its alarm also makes them unready. Their logs then say ALARM NOSPACE.", "")
 	}
-	f.addLastStep("Bring back enough members, and do not restart the remaining ones. "+
-		"If the others are lost for good, see \"Quorum lost\" in docs/guides/incidents.md.", "")
+	f.addLastStep(remedies.Cluster[etcdv1alpha2.ReasonQuorumLost].Text+".", "")
 }
 
 // adviseReplacingMembers suggests to replace the broken members of a cluster that has a quorum.

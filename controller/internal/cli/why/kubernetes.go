@@ -11,6 +11,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/follow"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 )
 
 // describeDelegatedJob describes a job of a Kubernetes application, which the controller passes on to a job of the
@@ -28,14 +29,14 @@ func (w *walker) describeDelegatedJob(f *Finding, job client.Object, repeatArgs 
 		return
 	}
 
-	a, _ := lookupAdvice(state.Reason, restoreAdvice, recoveryAdvice, jobAdvice)
-	repeatArgs = withoutArg(repeatArgs, a.dropFlag)
-	flagOverridesRefusal := strings.HasPrefix(a.addFlag, "--allow-")
+	remedy, _ := remedies.Lookup(state.Reason, remedies.Restore, remedies.Recovery, remedies.Job)
+	repeatArgs = withoutArg(repeatArgs, remedy.DropFlag)
+	flagOverridesRefusal := strings.HasPrefix(remedy.AddFlag, "--allow-")
 	switch {
 	case flagOverridesRefusal:
 		const unknownEtcd = ""
-		w.applyAdvice(f, a, unknownEtcd, repeatArgs)
-	case !a.noRetry:
+		w.applyAdvice(f, remedy, unknownEtcd, repeatArgs)
+	case !remedy.NoRetry:
 		f.setRetry(startAnother, w.Hints.Plugin(repeatArgs...))
 	}
 }

@@ -11,6 +11,7 @@ import (
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 )
 
 // describeBackup describes a Backup: its phase, the advice for its conditions, and its verification.
@@ -29,14 +30,14 @@ func (w *walker) describeBackup(f *Finding, backup *backupsv1alpha1.Backup) {
 		if condition.Type == backupsv1alpha1.ConditionKeysSealed && backupsv1alpha1.IsImported(backup) {
 			continue
 		}
-		w.adviseOnCondition(f, condition, etcd, backupAdvice, storeAdvice)
+		w.adviseOnCondition(f, condition, etcd, remedies.Backup, remedies.Store)
 	}
 	w.describeVerification(f, backup)
 
 	switch {
 	case backupsv1alpha1.ToRemove(backup):
 		f.addDetail("It is marked for deletion, so no restore can use it.")
-		w.applyAdvice(f, chooseAnother, etcd, nil)
+		w.applyAdvice(f, remedies.ChooseAnotherBackup, etcd, nil)
 	case backup.Status.Phase == "":
 		f.advise("The Backup has no status, so its snapshot is unknown. "+
 			"Delete it, and import it again with 'kubectl cozy-etcd import'.", "")
@@ -56,7 +57,7 @@ func (w *walker) describeVerification(f *Finding, backup *backupsv1alpha1.Backup
 			continue
 		}
 
-		_, shownWithAdvice := lookupAdvice(condition.Reason, backupAdvice, storeAdvice)
+		_, shownWithAdvice := remedies.Lookup(condition.Reason, remedies.Backup, remedies.Store)
 		if !shownWithAdvice && condition.Message != f.Message {
 			f.addConditionDetail(condition)
 		}
@@ -82,7 +83,7 @@ func (w *walker) describePlan(ctx context.Context, f *Finding, plan *backupsv1al
 	neverReconciled := f.Reason == ""
 	w.checkController(ctx, f, plan, neverReconciled)
 	for _, condition := range plan.Status.Conditions {
-		w.adviseOnCondition(f, condition, etcd, planAdvice)
+		w.adviseOnCondition(f, condition, etcd, remedies.Plan)
 	}
 	w.describeChangeLog(f, plan)
 
@@ -117,8 +118,8 @@ func (w *walker) describeGitOpsEtcd(ctx context.Context, f *Finding, etcd *gitop
 	f.setStateFromReady(etcd.Status.Conditions)
 	neverReconciled := etcd.Status.ObservedGeneration == 0 && f.Reason == ""
 	w.checkController(ctx, f, etcd, neverReconciled)
-	if a, known := gitopsAdvice[f.Reason]; known {
-		w.applyAdvice(f, a, etcd.Name, nil)
+	if remedy, known := remedies.GitOps[f.Reason]; known {
+		w.applyAdvice(f, remedy, etcd.Name, nil)
 	}
 
 	var cause *Finding

@@ -15,6 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 )
 
 // operation has what BackupJobs, RestoreJobs and EtcdOpsRequests have in common.
@@ -24,8 +25,8 @@ type operation struct {
 	etcd string
 	// repeatArgs are the plugin's arguments that create the same operation. They are nil if the plugin cannot.
 	repeatArgs []string
-	// adviceTables are searched for the operation's reason, in this order.
-	adviceTables []adviceTable
+	// remedyTables are searched for the operation's reason, in this order.
+	remedyTables []remedies.Table
 }
 
 const startAnother = "A finished operation never runs again. Once the cause is gone, start another:"
@@ -39,17 +40,17 @@ func (w *walker) describeOperation(ctx context.Context, f *Finding, op operation
 		return state
 	}
 
-	a, known := lookupAdvice(state.Reason, op.adviceTables...)
+	remedy, known := remedies.Lookup(state.Reason, op.remedyTables...)
 	repeatArgs := op.repeatArgs
-	if a.dropFlag != "" {
-		repeatArgs = withoutArg(repeatArgs, a.dropFlag)
+	if remedy.DropFlag != "" {
+		repeatArgs = withoutArg(repeatArgs, remedy.DropFlag)
 	}
 	if known {
-		w.applyAdvice(f, a, op.etcd, repeatArgs)
+		w.applyAdvice(f, remedy, op.etcd, repeatArgs)
 	}
 
 	if state.Ended {
-		if repeatArgs != nil && !a.noRetry {
+		if repeatArgs != nil && !remedy.NoRetry {
 			f.setRetry(startAnother, w.Hints.Plugin(repeatArgs...))
 		}
 		return state
@@ -134,7 +135,7 @@ func (w *walker) describeBackupJob(ctx context.Context, f *Finding, job *backups
 		object:       job,
 		etcd:         application.Name,
 		repeatArgs:   repeatArgs,
-		adviceTables: []adviceTable{jobAdvice, storeAdvice},
+		remedyTables: []remedies.Table{remedies.Job, remedies.Store},
 	})
 	if !state.Succeeded {
 		w.addJobCauses(ctx, f, job, application.Name)
@@ -170,7 +171,10 @@ func (w *walker) describeRestoreJob(ctx context.Context, f *Finding, job *backup
 		return
 	}
 
-	op := operation{object: job, adviceTables: []adviceTable{restoreAdvice, recoveryAdvice, jobAdvice, storeAdvice}}
+	op := operation{
+		object:       job,
+		remedyTables: []remedies.Table{remedies.Restore, remedies.Recovery, remedies.Job, remedies.Store},
+	}
 	// Without its Backup, the job's etcd is unknown and the job cannot be repeated. The rest is still explained.
 	backup := &backupsv1alpha1.Backup{}
 	if err := w.get(ctx, job.Spec.BackupRef.Name, backup); err == nil {

@@ -11,6 +11,7 @@ import (
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
@@ -25,7 +26,7 @@ func (w *walker) describeRequest(ctx context.Context, f *Finding, request *opsv1
 		object:       request,
 		etcd:         etcd,
 		repeatArgs:   requestArgs(request),
-		adviceTables: []adviceTable{requestAdvice},
+		remedyTables: []remedies.Table{remedies.Request},
 	})
 	if state.Started && !state.Ended {
 		w.disrupting = true

@@ -4,7 +4,7 @@
 // An explanation is a tree of Findings. The root describes the object that the user has asked about, and the causes of
 // each Finding describe the objects that it depends on. The path from the root to a cause is called a chain. The
 // methods of walker build that tree: those named "explain…" return a new Finding, and those named "describe…" fill in
-// the Finding for one kind of object. advice.go has the remedies for the reasons that the controller reports.
+// the Finding for one kind of object. Package remedies has the remedies for the controller's reasons.
 package why
 
 import (

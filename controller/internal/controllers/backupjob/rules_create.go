@@ -13,6 +13,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -42,7 +43,7 @@ const (
 	// noSlotMessage omits the current count, because each change of the count would be written to all waiting jobs.
 	noSlotMessage  = "waiting for other snapshots: at most %d run at once"
 	noSpaceMessage = "The database is full (alarm NOSPACE), so no member is ready to provide a snapshot. " +
-		"Raise spec.options.quotaBackendBytes of the EtcdCluster (chart value quotaBackendBytes)"
+		remedies.RaiseQuota
 )
 
 func (s Observed) scaledToZero() bool {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -74,8 +75,7 @@ func (s Observed) remedy() string {
 	case worst.Ended:
 		return ". Delete the ended Pods, or create a Restart request: the operator recreates them on their volumes"
 	case running < needed:
-		return ". Bring back enough members for a quorum; " +
-			"if they are lost permanently, create a RecoverFromQuorumLoss request"
+		return ". " + remedies.RegainQuorum
 	case s.healthyMembers() < needed:
 		return ". Enough members are running. " +
 			"If this persists, check their logs and the network between them and the controller"

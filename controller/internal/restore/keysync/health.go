@@ -8,6 +8,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 )
 
 // clusterHealth is what the members reported when a connection was last made.
@@ -80,8 +81,7 @@ func (h clusterHealth) alarm() (reason, message string) {
 	case h.full:
 		return backupsv1alpha1.ReasonQuotaTooSmall,
 			"the running etcd is full (alarm NOSPACE) and refuses all writes. " +
-				"Raise the EtcdCluster's spec.options.quotaBackendBytes (chart value quotaBackendBytes), " +
-				"which also clears the alarm. " +
+				remedies.RaiseQuotaToClearAlarm + ". " +
 				"If much of the database is unused, an EtcdOpsRequest of type Defragment does too. " +
 				"Then create a new RestoreJob"
 	}

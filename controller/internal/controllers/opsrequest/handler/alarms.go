@@ -9,6 +9,7 @@ import (
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 )
@@ -138,10 +139,6 @@ func Fits(size, quota int64) bool {
 	return size+headroom < quota
 }
 
-// FreeSpaceRemedy is the advice for a full database.
-const FreeSpaceRemedy = "Raise spec.options.quotaBackendBytes (chart value quotaBackendBytes), " +
-	"which also clears the alarm; or delete keys, then create a Compact and a Defragment request"
-
 // LargestDatabase returns the largest database size that any member reports.
 func (h *Context) LargestDatabase() int64 {
 	var largest int64
@@ -163,7 +160,7 @@ func (h *Context) DatabaseFull() *Refusal {
 		if !Fits(size, m.RunningQuota()) {
 			return Refuse(opsv1alpha1.ReasonDatabaseFull, "etcd has raised the NOSPACE alarm and rejects writes: "+
 				"the database of member %s has %d bytes, with a quota of %d. %s",
-				m.Name, size, m.RunningQuota(), FreeSpaceRemedy)
+				m.Name, size, m.RunningQuota(), remedies.FreeSpaceWithRequests)
 		}
 	}
 	return nil

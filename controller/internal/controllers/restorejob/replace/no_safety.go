@@ -15,6 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
@@ -28,8 +29,7 @@ func skipSafety(ctx context.Context, rc *steps.Context) error {
 	if full {
 		return fault.Terminalf(backupsv1alpha1.ReasonSafetySnapshotFailed, "no safety snapshot can be taken, "+
 			"because the database is full (alarm NOSPACE) and no member is ready. The members have all data. "+
-			"Raise spec.options.quotaBackendBytes of the EtcdCluster (chart value quotaBackendBytes), "+
-			"which also clears the alarm; or, to discard what the Backup does not have, "+
+			remedies.RaiseQuotaToClearAlarm+"; or, to discard what the Backup does not have, "+
 			"set spec.options.safetySnapshot to false. Then create a new RestoreJob")
 	}
 	if err := awaitIntactMembers(ctx, rc); err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -205,7 +206,7 @@ func checkDefragmentSpace(h *handler.Context) *handler.Refusal {
 		if staysFull := h.NoSpace() && !handler.Fits(answer.DBInUse, m.RunningQuota()); staysFull {
 			return handler.Refuse(opsv1alpha1.ReasonDatabaseFull,
 				"a defragmentation would not clear the NOSPACE alarm: member %s uses %d bytes, with a quota of %d. %s",
-				m.Name, answer.DBInUse, m.RunningQuota(), handler.FreeSpaceRemedy)
+				m.Name, answer.DBInUse, m.RunningQuota(), remedies.FreeSpaceWithRequests)
 		}
 
 		capacity := volumeCapacity(m)

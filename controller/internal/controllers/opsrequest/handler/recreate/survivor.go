@@ -9,6 +9,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -77,7 +78,7 @@ func recoveryUnneeded(h *handler.Context) *handler.Refusal {
 		if m.Answer.HasLeader && h.NoSpace() {
 			return handler.Refuse(opsv1alpha1.ReasonQuorumThere,
 				"etcd has a quorum (member %s sees a leader), but the NOSPACE alarm makes its Pods unready. "+
-					"Nothing was changed. Raise the quota, or compact and defragment the database", m.Name)
+					"Nothing was changed. %s", m.Name, remedies.FreeSpaceWithRequests)
 		}
 		// No member is ready without a quorum. A ready member that does not respond to the controller may still serve
 		// other clients.

@@ -1,0 +1,37 @@
+// Package remedies says what a user has to do about each reason. The plugin prints these remedies, the controllers take
+// their general advice from here, and the program reasondocs writes the remedies into docs/reference/reasons.md.
+//
+// One reason can need different remedies on different kinds of objects, so each kind has its own Table. A reason has no
+// entry if it means progress, if its cause is in another object, or if its remedy depends on the case and is therefore
+// in the controller's message.
+package remedies
+
+// Remedy is what a user has to do about a reason.
+type Remedy struct {
+	// Text has no punctuation at its end. It gets a colon if a command follows, and otherwise a period.
+	Text string
+	// Command has the arguments of kubectl. EtcdPlaceholder stands for the name of the etcd.
+	Command string
+	// AddFlag is a flag of the plugin with which the operation succeeds when it is repeated.
+	AddFlag string
+	// DropFlag is a flag that was refused. The command that repeats the operation leaves it out.
+	DropFlag string
+	// NoRetry means that repeating the same operation does not help, or does harm.
+	NoRetry bool
+}
+
+// EtcdPlaceholder stands for the name of the etcd in the command of a remedy.
+const EtcdPlaceholder = "ETCD"
+
+// Table maps reasons to their remedies.
+type Table map[string]Remedy
+
+// Lookup returns the remedy for a reason from the first table that has one.
+func Lookup(reason string, tables ...Table) (Remedy, bool) {
+	for _, table := range tables {
+		if remedy, found := table[reason]; found {
+			return remedy, true
+		}
+	}
+	return Remedy{}, false
+}

@@ -1,0 +1,68 @@
+package remedies
+
+// These sentences are part of the tables, and of the messages of the controllers and of the command "status". They have
+// no punctuation at their end, so that a message can continue them.
+const (
+	// RaiseQuota names two chart values, because the quota must not exceed the size of a volume.
+	RaiseQuota = "Raise spec.options.quotaBackendBytes (chart values size and quotaBackendBytes)"
+	// RaiseQuotaToClearAlarm is the remedy for the alarm NOSPACE that keeps all data.
+	RaiseQuotaToClearAlarm = RaiseQuota + ", which also clears the alarm"
+	// RaiseQuotaOrDeleteKeys has both remedies for the alarm NOSPACE. The caller adds how to compact and defragment,
+	// which the plugin does with commands, and a user of the API with requests.
+	RaiseQuotaOrDeleteKeys = RaiseQuotaToClearAlarm + "; or delete keys"
+	// FreeSpaceWithRequests has both remedies for the alarm NOSPACE, for a user of the API.
+	FreeSpaceWithRequests = RaiseQuotaOrDeleteKeys + ", then create a Compact and a Defragment request"
+
+	// RegainQuorum is the remedy for a lost quorum.
+	RegainQuorum = "Bring back enough members for a quorum, and do not restart the remaining ones. " +
+		"If the others are lost permanently, create an EtcdOpsRequest of type RecoverFromQuorumLoss"
+)
+
+// These commands are part of the remedies for several reasons.
+const (
+	listBackups       = "cozy-etcd backups --etcd=ETCD"
+	showStatus        = "cozy-etcd status --etcd=ETCD"
+	backUpNow         = "cozy-etcd backup --wait --etcd=ETCD"
+	checkInstallation = "cozy-etcd check"
+)
+
+// These remedies are shared by several reasons.
+var (
+	ChooseAnotherBackup = Remedy{
+		Text:    "Choose another Backup",
+		Command: listBackups,
+		NoRetry: true,
+	}
+	DatabaseFull = Remedy{
+		Text: "The database is full (alarm NOSPACE). " + RaiseQuotaOrDeleteKeys +
+			", then run 'ops compact' and 'ops defrag'. See \"Database full\" in docs/guides/incidents.md",
+	}
+	ReplaceCorruptMember = Remedy{
+		Text: "A member has different data (alarm CORRUPT). Replace it with 'ops replace-member', " +
+			"or restore a Backup from before the alarm if most members are corrupt. To find the member",
+		Command: showStatus,
+	}
+	scaleUpCluster = Remedy{
+		Text: "The cluster is scaled to zero. Set the chart value replicas to 1 or more",
+	}
+	raiseMemory = Remedy{
+		Text: "Raise resources.limits.memory in the controller's chart",
+	}
+	notAdmitted = Remedy{
+		Text:    "Change the quota, LimitRange or policy that rejects new members",
+		Command: "get resourcequota,limitrange",
+	}
+	noSuchEtcd = Remedy{
+		Text:    "Use the name of an etcd in this namespace",
+		Command: "get etcdclusters",
+		NoRetry: true,
+	}
+	createClass = Remedy{
+		Text:    "An administrator must create the BackupClass or its strategy, or you must use another class",
+		Command: checkInstallation,
+	}
+	restoreAgain = Remedy{
+		Text: "The etcd is without its data. Fix the cause, " +
+			"and restore again as \"Restore again\" in docs/guides/failed-restore.md describes",
+	}
+)
