@@ -10,9 +10,9 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
-// Application builds the .Application value for templates from a plain Helm release, when Cozystack's API does not
-// serve the object. It has the same shape as the served object, so one template works for both. The chart values may be
-// nil.
+// Application builds the .Application value for templates from a plain Helm release. It stands in for the application
+// object when Cozystack's API does not serve that object. It has the same shape as the served object, so one template
+// works for both. The chart values may be nil.
 func Application(ref corev1.TypedLocalObjectReference, namespace string, values map[string]any) map[string]any {
 	if values == nil {
 		values = map[string]any{}

@@ -75,6 +75,7 @@ func FromSnapshot(r BackupRequest, snapshot *etcdv1alpha2.EtcdSnapshot) (BackupR
 		}
 	}
 
+	// Artifact has already checked that the destination is in S3.
 	r.Destination, _ = DestinationOf(snapshot.Spec)
 	r.Strategy = snapshot.Annotations[AnnotationStrategy]
 	r.Facts = FactsOf(snapshot.Annotations)
@@ -156,8 +157,8 @@ func StoredAs(a backupsv1alpha1.BackupArtifact) string {
 	return fmt.Sprintf("%s, %d bytes, %s", a.URI, a.SizeBytes, a.Checksum)
 }
 
-// backupLabels returns the request's labels, and two more: one marks the new Backup as not verified yet, and one names
-// its application. The second is left out if the name is not a valid label value.
+// backupLabels adds two labels to those of the request. One marks the new Backup as not verified yet. The other names
+// its application, unless that name is not a valid label value.
 func backupLabels(r BackupRequest) map[string]string {
 	labels := map[string]string{backupsv1alpha1.LabelProof: backupsv1alpha1.ProofPending}
 	maps.Copy(labels, r.Labels)

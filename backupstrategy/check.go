@@ -20,8 +20,8 @@ import (
 
 // Check validates a strategy before any job uses it. It reports invalid or misspelled annotations and parameters,
 // templates that do not parse, and parameters that a BackupClass entry lacks. It also reports destinations that are
-// invalid, that tenants would share, or that depend on mutable fields of the application. Each problem names its field,
-// and the entry if it concerns one.
+// invalid, that tenants would share, or that depend on mutable fields of the application. Each problem names its field.
+// A problem with a BackupClass entry names that entry too.
 func Check(strategy *strategyv1alpha1.Etcd, classes []backupsv1alpha1.BackupClass) []string {
 	var problems []string
 	if _, err := (Trust{Strategy: strategy}).previousTemplates(); err != nil {
@@ -84,9 +84,9 @@ func checkGoogleStorage(template strategyv1alpha1.EtcdTemplate, entry backupsv1a
 	return nil
 }
 
-// ClassInBucket returns the name of a BackupClass for which the strategy writes to the bucket of a destination, under
-// any key, or "". It does not recognize another name of the same store, or a bucket whose name depends on the
-// application.
+// ClassInBucket finds a BackupClass whose snapshots the strategy writes to the bucket of d, under any key. It returns
+// the name of the class, or "" if there is none. It does not recognize another name of the same store, or a bucket
+// whose name depends on the application.
 func ClassInBucket(strategy *strategyv1alpha1.Etcd, classes []backupsv1alpha1.BackupClass, d Destination) string {
 	for i := range classes {
 		for _, entry := range classes[i].Spec.Strategies {
@@ -142,8 +142,8 @@ type sampleApplication struct{ namespace, name string }
 // defaultSample serves the checks that need only one application.
 var defaultSample = sampleApplication{namespace: "one", name: "etcd"}
 
-// collisionSamples are pairs of applications that must not share a destination: a user who can create a Backup in one
-// namespace could then claim the other's snapshots.
+// collisionSamples are pairs of applications that must not share a destination. If they did, a user could create a
+// Backup in one namespace and claim the snapshots of the other.
 var collisionSamples = [][2]sampleApplication{
 	// The first pair collides if a template ignores the namespace.
 	{defaultSample, {namespace: "other", name: "etcd"}},
@@ -184,9 +184,9 @@ func checkHost(template strategyv1alpha1.EtcdTemplate, entry backupsv1alpha1.Bac
 		"write the store's Service with its namespace, as in http://name.namespace.svc:9000", fieldPath, d.Endpoint)
 }
 
-// checkIsolation checks that an entry gives each tenant its own, stable destination. The sample applications have only
-// a name and a namespace: any other field can change or be missing, and a restore renders the destination again from
-// the current application.
+// checkIsolation checks that an entry gives each tenant its own, stable destination. A restore renders the destination
+// again from the current application, so a template must not read a field that can change. To catch such a template,
+// the sample applications have only a name and a namespace.
 func checkIsolation(template strategyv1alpha1.EtcdTemplate, entry backupsv1alpha1.BackupClassStrategy) error {
 	for i, pair := range collisionSamples {
 		one, err := sampleDestination(template, entry, pair[0])
@@ -220,8 +220,8 @@ func checkIsolation(template strategyv1alpha1.EtcdTemplate, entry backupsv1alpha
 	return nil
 }
 
-// explainUnstableField rewords the error of a template that reads a field which sample applications lack. It returns
-// other errors unchanged.
+// explainUnstableField rewords the error for a missing field of .Application. Sample applications lack every field that
+// can change, so the template has read such a field. It returns other errors unchanged.
 func explainUnstableField(err error) error {
 	var missing *missingKeyError
 	if errors.As(err, &missing) && strings.HasPrefix(missing.path, ".Application") {

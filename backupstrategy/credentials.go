@@ -23,8 +23,9 @@ const byteOrderMark = '\ufeff'
 // IsTemporaryKeyID reports whether an access key ID belongs to temporary AWS credentials, which need a session token.
 func IsTemporaryKeyID(id []byte) bool { return temporaryKeyID.Match(id) }
 
-// CredentialProblem describes what is wrong with one credential, without revealing its value. The operator uses the
-// value verbatim, so a trailing newline, as echo writes it, makes every request fail with a signature mismatch.
+// CredentialProblem describes what is wrong with one credential, without revealing its value. It returns "" if nothing
+// is wrong. The operator uses the value verbatim, so a trailing newline, as echo writes it, makes every request fail
+// with a signature mismatch.
 func CredentialProblem(value []byte) string {
 	switch {
 	case len(value) == 0:

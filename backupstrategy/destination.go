@@ -23,7 +23,7 @@ type Destination struct {
 	CredentialsSecretName string `json:"credentialsSecretName"` // a Secret in the application's namespace
 }
 
-// Object returns the object that has a full key in the destination's bucket.
+// Object returns an object in the destination's bucket. The key is the full key: the prefix is not added.
 func (d Destination) Object(key string) S3Object {
 	return S3Object{
 		Endpoint:              d.Endpoint,

@@ -54,7 +54,8 @@ const (
 // Descendants are the nested tenants that have no etcd of their own, and so inherit this one.
 type Descendants struct {
 	Enabled bool
-	// Interval is the period in which all of the descendants' BackupJobs together cause at most one snapshot.
+	// Interval limits the snapshots that descendants cause. All of their BackupJobs together cause at most one per
+	// interval.
 	Interval time.Duration
 }
 

@@ -7,9 +7,8 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
-// RecordedLineage returns the lineage in a Backup's spec, or else the lineage that an annotation has assigned to the
-// Backup later. The result is empty if there is neither.
-// A lineage names one history of an etcd's data.
+// RecordedLineage returns a Backup's lineage, which names one history of an etcd's data. The lineage comes from the
+// spec, or else from an annotation that was added later. The result is empty if there is neither.
 func RecordedLineage(b *backupsv1alpha1.Backup) string {
 	return cmp.Or(b.Spec.DriverMetadata[backupsv1alpha1.MetadataLineage],
 		b.Annotations[backupsv1alpha1.AnnotationLineage])
@@ -45,7 +44,8 @@ func EncodeControlPlanes(controlPlanes []ManifestControlPlane) string {
 	return string(raw)
 }
 
-// HalfRestored returns the control planes of which a restore had written only some keys, as namespace/name.
+// HalfRestored returns the half-restored control planes, as namespace/name. A control plane is half restored if a
+// restore had written only some of its keys.
 func HalfRestored(controlPlanes []ManifestControlPlane) []string {
 	var names []string
 	for _, p := range controlPlanes {

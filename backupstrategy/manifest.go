@@ -61,8 +61,8 @@ type ManifestEtcd struct {
 	Revision   string `json:"revision,omitempty"`
 }
 
-// ManifestControlPlane describes a Kamaji TenantControlPlane. A recreated one finds the old data only if it has the
-// same schema, which newer Kamaji releases derive from the object's UID by default.
+// ManifestControlPlane describes a Kamaji TenantControlPlane. A recreated control plane finds the old data only if it
+// has the same schema. By default, newer Kamaji releases derive the schema from the object's UID.
 type ManifestControlPlane struct {
 	Namespace         string `json:"namespace"`
 	Name              string `json:"name"`
@@ -161,8 +161,8 @@ func (m Manifest) Facts() Facts {
 		Lineage:     m.Lineage,
 		SafetyFor:   m.SafetyFor,
 	}
-	// A manifest without a lineage is from an earlier release, which listed the control planes at the time of
-	// verification and not of the snapshot. That list is not used.
+	// A manifest without a lineage is from an earlier release. Its list of control planes is not used, because it dates
+	// from the verification and not from the snapshot.
 	if m.Lineage != "" {
 		facts.ControlPlanes = EncodeControlPlanes(m.ControlPlanes)
 	}

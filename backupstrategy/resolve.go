@@ -24,9 +24,9 @@ func Resolve(
 		class.Name, ref.Kind, groupOrDefault(ref.APIGroup))
 }
 
-// entriesFor returns the entries of a class that match an application. An etcd without an entry of its own gets the
-// entry for Kubernetes applications, if that entry uses an Etcd strategy. The reason is that such applications are
-// backed up by a backup of their etcd.
+// entriesFor returns the entries of a class that match an application. A Kubernetes application is backed up through a
+// backup of its etcd. So if an etcd has no entry of its own, it gets the entry for Kubernetes applications, provided
+// that this entry uses an Etcd strategy.
 func entriesFor(
 	class *backupsv1alpha1.BackupClass,
 	ref corev1.TypedLocalObjectReference,

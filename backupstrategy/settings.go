@@ -24,7 +24,7 @@ type settingParsers map[string]func(string) error
 // prefix, such as "retention.". Annotations take precedence.
 // An unknown name is an error, because it may be a misspelled rule.
 func parseSettings(family string, parameters, annotations map[string]string, known settingParsers) error {
-	// A misspelled name may lack the prefix, so it counts for the family of the name that was probably meant.
+	// The mistake may be in the prefix itself. So the name that was probably meant decides which family reports it.
 	for _, mistake := range slices.Concat(spelling.Parameters(parameters), spelling.Annotations(annotations)) {
 		if strings.HasPrefix(mistake.Meant, family) {
 			return errors.New(mistake.Message)

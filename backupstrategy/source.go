@@ -9,9 +9,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-// RestoreSource returns the object that a Backup refers to, whether this controller or Cozystack's built-in driver
-// created it. The result is untrusted, because tenants can edit Backups: TrustedSource decides whether the object may
-// be read.
+// RestoreSource returns the object that a Backup refers to. It also reads the Backups of Cozystack's built-in driver.
+// The result is untrusted, because tenants can edit Backups: TrustedSource decides whether the object may be read.
 //
 // The destination comes from status.underlyingResources, or else from spec.driverMetadata. The key comes from the
 // artifact's URI if that is in the same bucket, or else from the prefix and the snapshot's name. An underlyingResources

@@ -11,14 +11,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
-// AnnotationFormerDestinations on a strategy lists previous destinations that Backups may still be read from after the
+// AnnotationFormerDestinations on a strategy lists its previous destinations. Backups in them stay readable after the
 // strategy or a class has changed. It is a JSON array of objects like spec.template.destination.s3, and may contain
 // templates.
 const AnnotationFormerDestinations = "cozy-etcd.io/former-destinations"
 
-// Trust is the input from which trusted destinations are rendered: the administrator's configuration and the
-// application, both read from the API server. The Backup, which a tenant can edit, only supplies the name by which the
-// strategy is looked up.
+// Trust is the input for rendering trusted destinations. The administrator's configuration and the application are both
+// read from the API server. A tenant can edit the Backup, so the Backup supplies only the name of the strategy.
 type Trust struct {
 	Strategy    *strategyv1alpha1.Etcd
 	Classes     []backupsv1alpha1.BackupClass // all BackupClasses
@@ -26,10 +25,10 @@ type Trust struct {
 }
 
 // TrustedSource returns the object that a Backup refers to, if the administrator's templates render the same
-// destination. It tries the strategy and its previous destinations with each BackupClass entry that uses the strategy
-// for the Backup's kind of application. Endpoint, bucket, prefix and credentials Secret must match; region and
-// addressing style come from the template. Otherwise the reason is DestinationMismatch, and the error names the field
-// that differs from the closest destination.
+// destination. It renders the strategy's current and previous destinations with the parameters from EntryParameters.
+// Endpoint, bucket, prefix and credentials Secret must match. Region and addressing style come from the template. If no
+// destination matches, the reason is DestinationMismatch, and the error names the field that differs from the closest
+// one.
 func TrustedSource(b *backupsv1alpha1.Backup, t Trust) (S3Object, error) {
 	object, _, err := t.findObject(b)
 	return object, err
@@ -116,7 +115,8 @@ type trustedDestination struct {
 }
 
 // destinations renders every destination that the strategy may have used. It skips the templates that fail to render.
-// The problem is the last such failure, and does not make the other destinations invalid.
+// The problem is the last such failure, or else an error in the annotation that lists previous destinations. The
+// returned destinations are valid even if there is a problem.
 func (t Trust) destinations(b *backupsv1alpha1.Backup) (all []trustedDestination, problem error) {
 	previous, problem := t.previousTemplates()
 	entries := EntryParameters(t.Classes, b)

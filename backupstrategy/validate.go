@@ -34,7 +34,7 @@ var (
 // defaultPorts has the port that each supported scheme implies.
 var defaultPorts = map[string]string{"http": "80", "https": "443"}
 
-// These errors never quote the endpoint, because it contains a secret.
+// These errors never quote the endpoint, because it may contain a secret.
 var (
 	errUserInfo = errors.New("it contains a user name or password: put credentials into the Secret")
 	errQuery    = errors.New("it has a query or a fragment, like a signed URL: " +

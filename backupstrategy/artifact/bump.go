@@ -10,8 +10,8 @@ const (
 	bumpSlack = 1_000_000
 	// bumpSlackWithoutQuorum covers an unknown number of writes: 1,500 per second for a week.
 	bumpSlackWithoutQuorum = 1_000_000_000
-	// maxRevision is the revision above which only bumpSlack is added, even without a quorum. That leaves enough of the
-	// 63 bits for many years of restores.
+	// Above maxRevision, Bump adds only bumpSlack, even without a quorum. That leaves enough of the 63 bits for many
+	// years of restores.
 	maxRevision = math.MaxInt64 / 2
 )
 

@@ -70,8 +70,8 @@ func fetchOnce(ctx context.Context, from store.Reader, key string, r Record, w *
 	return File{Path: path, Sums: d.sums}, nil
 }
 
-// Download is Fetch for an empty file of the caller, which it leaves open. It fails if the object is replaced
-// meanwhile.
+// Download is like Fetch, but writes to out, which must be empty and stays open. It does not restart if the object is
+// replaced meanwhile, but fails.
 func Download(ctx context.Context, from store.Reader, key string, r Record, out *os.File) error {
 	d, err := newDownload(ctx, from, key, r)
 	if err != nil {

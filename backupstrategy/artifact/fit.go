@@ -39,8 +39,8 @@ type Target struct {
 	AllowMinor bool
 }
 
-// Fit returns an error if a snapshot cannot be restored into the target. The size is that of the object that the
-// restore starts from.
+// Fit returns an error if a snapshot cannot be restored into the target. The argument size is the size of the object
+// that the restore starts from.
 func Fit(f database.Facts, size int64, t Target) error {
 	return cmp.Or(
 		fitVersion(f.Minor(), t),

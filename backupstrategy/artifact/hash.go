@@ -88,7 +88,8 @@ func (h *hasher) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// sums finishes the computation. It adds the bytes in tail to the hash, so it must be called only once for them.
+// sums finishes the computation. It adds the bytes in tail to the hash, so tail must be emptied before the hasher is
+// used again.
 func (h *hasher) sums() Sums {
 	out := Sums{Size: h.size, Head: h.head}
 	h.hash.Sum(out.Database[:0])
@@ -217,8 +218,8 @@ func checkSize(size int64, r Record) error {
 // headSize is the length of the longest magic number in fileFormats.
 const headSize = 18
 
-// fileFormats are the formats that other tools wrap snapshots in. A database starts with the ID of its first page,
-// which is 0.
+// fileFormats are the formats that other tools wrap snapshots in. No database is mistaken for one of them, because a
+// database starts with zeros: the ID of its first page.
 var fileFormats = []struct{ magic, name string }{
 	{magic: "\x1f\x8b", name: "gzip"},
 	{magic: "\x28\xb5\x2f\xfd", name: "zstd"},

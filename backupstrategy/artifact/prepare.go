@@ -75,7 +75,7 @@ func Prepare(ctx context.Context, f File, facts database.Facts, o PrepareOptions
 // directory.
 func (o PrepareOptions) makeCopy(ctx context.Context, tool string, f File, facts database.Facts) (Prepared, error) {
 	data := o.Workspace.Path(dataName)
-	// The checksum was verified during the download. Checking it again would take a quarter of etcdutl's time.
+	// The download has already verified the checksum. Checking it again would take a quarter of etcdutl's time.
 	args := []string{
 		"snapshot", "restore", f.Path, "--skip-hash-check", "--data-dir", data,
 		"--bump-revision", strconv.FormatInt(o.Bump, 10), "--mark-compacted",

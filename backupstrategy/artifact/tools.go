@@ -101,7 +101,8 @@ func patchOf(version string) (int, bool) {
 // runTool executes a tool in a directory. The child is killed when ctx ends or this process dies. An error includes the
 // end of its output.
 func runTool(ctx context.Context, dir, path string, args ...string) error {
-	// The kernel ties Pdeathsig to the thread that forked.
+	// On Linux, the kernel kills the child when the thread that started it ends (Pdeathsig). The lock keeps that thread
+	// alive.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 
@@ -160,8 +161,8 @@ func (t Tools) Etcd(minor string) (string, error) {
 	return t.newestBinary(serverPrefix, minor, anyPatch)
 }
 
-// Unpack restores a verified snapshot, unchanged, into the workspace's data directory of the given name, with etcdutl's
-// default member name and URLs.
+// Unpack restores a verified snapshot without changing its revision. It creates the data directory in the workspace,
+// under the given name. The member gets etcdutl's default name and URLs.
 func Unpack(ctx context.Context, w *scratch.Workspace, f File, tools Tools, minor, name string) error {
 	tool, err := tools.Etcdutl(minor)
 	if err != nil {

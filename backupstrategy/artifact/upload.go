@@ -16,8 +16,9 @@ const (
 	objectSuffix  = ".db"
 	// MetadataOwner is the user metadata key of a staged snapshot that holds the RestoreJob's UID.
 	MetadataOwner = "cozy-etcd-restore-job-uid"
-	// MetadataChecksum is the user metadata key that holds the checksum. Only the checksum tells apart two copies that
-	// one job has staged with different revisions: key, owner and usually size are the same.
+	// MetadataChecksum is the user metadata key that holds the checksum. One job may stage two copies with different
+	// revisions. They have the same key, the same job UID and usually the same size, so only the checksum tells them
+	// apart.
 	MetadataChecksum = "cozy-etcd-checksum"
 )
 

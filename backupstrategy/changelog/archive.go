@@ -46,7 +46,7 @@ type Bucket interface {
 	store.Lister
 }
 
-// In returns the directory of the application whose snapshots are stored under a prefix.
+// In returns an application's change log directory. The prefix is where that application's snapshots are stored.
 func In(b Bucket, prefix string) Directory {
 	if prefix != "" && !strings.HasSuffix(prefix, "/") {
 		prefix += "/"
@@ -54,7 +54,7 @@ func In(b Bucket, prefix string) Directory {
 	return bucketDirectory{bucket: b, root: prefix + "changelog/"}
 }
 
-// Beside returns the directory of the application that a snapshot belongs to.
+// Beside returns the change log directory that is next to a snapshot.
 func Beside(b Bucket, snapshotKey string) Directory {
 	snapshotDirectory := snapshotKey[:strings.LastIndexByte(snapshotKey, '/')+1]
 	return In(b, snapshotDirectory)
@@ -85,11 +85,12 @@ func listingAfter(archive Archive, name string) Archive {
 	return dir
 }
 
-// replacedSegmentDeleter returns the function with which a merge permanently deletes segments. If the bucket keeps no
-// versions, a plain deletion is enough. In all other cases, and when in doubt, the function is deleteWithoutHiding.
+// replacedSegmentDeleter returns the function with which a merge permanently deletes segments. If the bucket is known
+// to keep no versions, a plain deletion is enough. Any other bucket gets deleteWithoutHiding. A Directory that is not
+// in a bucket uses its own Delete.
 //
-// justWritten names the segment that the merge has stored, which shows whether the bucket keeps versions now. It is
-// empty if the merge has written nothing.
+// justWritten names the segment that the merge has just stored. That object shows whether the bucket keeps versions
+// now. The name is empty if the merge has written nothing.
 func replacedSegmentDeleter(
 	ctx context.Context, dir Directory, justWritten string,
 ) func(context.Context, string) error {

@@ -146,8 +146,8 @@ func FetchBase(ctx context.Context, a Archive, keys Keys, namespace, checksum st
 }
 
 // findBases returns the verified base records for a checksum. It returns at least one record, or an error. A damaged
-// record or an unknown key is an error only if no other record can be used. A name with a wrong signature is forged,
-// and is ignored.
+// record or an unknown key is an error only if no other record can be used. findBases ignores a name with a wrong
+// signature, because such a name is forged.
 func findBases(ctx context.Context, archive Archive, keys Keys, namespace, checksum string) ([]storedBase, error) {
 	prefix, ok := checksumPrefix(checksum)
 	if !ok {

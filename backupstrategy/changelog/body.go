@@ -18,8 +18,8 @@ import (
 const (
 	// maxFrameBytes is the most input that is compressed as one frame.
 	maxFrameBytes = 1 << 20
-	// frameGrowthRatio says when a bodyWriter doubles its frames: when the compressed body has this many times the
-	// size of a frame's input.
+	// frameGrowthRatio says when a bodyWriter doubles the size of its frames. It does so once the compressed body is
+	// this many times as large as the input of one frame.
 	frameGrowthRatio = 8
 	// lengthBufferBytes is the size of the buffer through which a bodyReader reads the length of each record. It is
 	// the smallest that bufio allows, because the decoder has a buffer of its own.
@@ -95,7 +95,8 @@ func (w *bodyWriter) finishFrame() {
 	w.compressed += len(frame)
 	w.pending = w.pending[:0]
 
-	// Larger frames compress better, and beside a large body their pending input adds little memory.
+	// Larger frames compress better, but need a larger buffer for pending input. That buffer matters little once the
+	// body is large.
 	bodyIsLarge := w.compressed >= frameGrowthRatio*w.frameBytes
 	canGrow := 2*w.frameBytes <= maxFrameBytes
 	if bodyIsLarge && canGrow {

@@ -89,8 +89,8 @@ func isInvalidEvent(e Event) bool {
 	return len(e.Key) == 0 || hasNegativeNumber
 }
 
-// Progress records that etcd has reached a revision. It also records that the log is complete up to the time in the
-// argument through, unless that time is zero.
+// Progress records that etcd has reached a revision, and that the log is complete up to a time. If that time is zero,
+// it records only the revision.
 func (b *Builder) Progress(revision int64, through time.Time) {
 	b.next.Revision = max(b.next.Revision, revision)
 

@@ -82,7 +82,7 @@ func (c *Chain) UnmarshalText(text []byte) error {
 func (c Chain) next(record []byte) (next Chain) {
 	hash := sha256.New()
 	_, _ = hash.Write(c[:])
-	_, _ = hash.Write(record[timesBytes:])
+	_, _ = hash.Write(record[bothTimesBytes:])
 	hash.Sum(next[:0])
 	return next
 }

@@ -51,7 +51,8 @@ type RangeError struct {
 	Last   int64
 }
 
-// Error implements error. It rounds times to a second inside the reachable range, so that they can be used as targets.
+// Error implements error. It rounds times to whole seconds, towards the inside of the reachable range, so that a user
+// can copy them as targets.
 func (e *RangeError) Error() string {
 	targetBeforeBase := e.Latest.IsZero()
 	if targetBeforeBase {

@@ -6,8 +6,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 )
 
-// FilterVersion says how a log recognizes the runtime state of API servers, which the log leaves out. The version is
-// stored, and never changes within a log, because two writers of the log would otherwise disagree on the chain.
+// FilterVersion selects the rule by which a log leaves out the runtime state of API servers. The version is stored, and
+// never changes within a log, because two writers of the log would otherwise disagree on the chain.
 type FilterVersion int
 
 const (

@@ -16,8 +16,8 @@ type Hole struct {
 	Since time.Time `json:"since,omitzero"`
 }
 
-// Holes returns the holes between a revision and the head, which is the recorded end of the log. The holes are in
-// order. Holes downloads only the segment before each hole.
+// Holes returns the holes between a revision and the head, in order. The head is the recorded end of the log. The
+// function downloads only the segment before each hole.
 func Holes(ctx context.Context, a Archive, keys Keys, head Head, after int64) ([]Hole, error) {
 	var previous []Hole
 	for listing := 1; ; listing++ {
@@ -41,7 +41,7 @@ func Holes(ctx context.Context, a Archive, keys Keys, head Head, after int64) ([
 }
 
 // listHoles lists the log once, and returns the holes between a revision and the head. It also returns the name of the
-// segment before each hole, which is zero if there is no such segment.
+// segment before each hole. That name is zero if there is no such segment.
 func listHoles(
 	ctx context.Context, archive Archive, keys Keys, head Head, after int64,
 ) (holes []Hole, segmentsBefore []signedName, _ error) {

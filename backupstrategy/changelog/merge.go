@@ -29,10 +29,12 @@ func (p part) follows(previous part) bool { return p.from <= previous.to+1 }
 // Merge replaces runs of small segments up to the head with larger segments, and deletes the segments that another
 // segment contains. It returns the number of segments that it deleted.
 //
-// It takes all steps of a Merger from the beginning of the log, with one request at a time. Damage is reported after
-// the other runs have been merged. It stops without an error at a segment that the bucket would only hide.
+// It takes all steps of a Merger from the beginning of the log, with one request at a time. It skips a damaged run,
+// merges the others, and then reports the damage. If the bucket would only hide a replaced segment behind a delete
+// marker, Merge stops without an error.
 func Merge(ctx context.Context, d Directory, s *Signer, keys Keys, h Head) (removed int, err error) {
 	const oneRequestAtATime = 1
+	// A run has at most FullBytes, and a step reserves at most half of the Merger's memory.
 	merger := NewMerger(2*FullBytes, oneRequestAtATime)
 	progress := Progress{More: true}
 	var firstDamage error
@@ -135,9 +137,9 @@ func replacedSegments(run []part) []segmentName {
 
 func hasReplacedSegments(run []part) bool { return len(replacedSegments(run)) > 0 }
 
-// firstUnsettledRevision returns the revision at which the next step must begin to list. That is where the small parts
-// at the end begin, because they may still be merged with later segments. moreFollow means that the log has segments
-// after the given parts.
+// firstUnsettledRevision returns the revision at which the next step must begin to list. If the last parts are small,
+// the listing begins at them, because they may still be merged with later segments. moreFollow means that the log has
+// segments after the given parts.
 func firstUnsettledRevision(parts []part, moreFollow bool) int64 {
 	last := parts[len(parts)-1]
 	if !last.isSmall() {

@@ -21,8 +21,8 @@ const (
 	// maxStepSegments is the number of segments that one step lists. At the shortest flush interval, a writer stores
 	// about that many in an hour.
 	maxStepSegments = 400
-	// minStepSegments is the number of segments that a step lists at least. It is more than the number of small
-	// segments that splitIntoRuns can leave unmerged in a row, so that each step gets further.
+	// minStepSegments is the number of segments that a step lists at least. splitIntoRuns can leave several small
+	// segments in a row unmerged. A step must list more than those, or it would get no further.
 	minStepSegments = 32
 )
 
@@ -62,9 +62,9 @@ type Progress struct {
 	More bool
 	// Skipped means that the last step has left a run unmerged, because one of its segments is damaged or gone.
 	Skipped bool
-	// Blocked means that the last step has stopped, because the bucket would only hide the replaced segments. Merging
-	// would then add a copy of the log and a delete marker for each segment, and free nothing. The next step tries the
-	// same deletion again.
+	// Blocked means that the last step has stopped, because the bucket would only hide the replaced segments behind
+	// delete markers. Merging would then add a copy of the log and a delete marker for each segment, and free nothing.
+	// The next step tries the same deletion again.
 	Blocked bool
 	// Removed counts the segments that were deleted.
 	Removed int

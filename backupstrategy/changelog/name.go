@@ -28,7 +28,7 @@ const (
 	maxListed = 5_000_000
 )
 
-// These are the positions of the fields in a signedName, which dots separate.
+// Dots separate the fields of a signedName. These are the positions of the fields.
 const (
 	nameStem = iota
 	nameSize
@@ -156,7 +156,8 @@ func download(ctx context.Context, archive Archive, name signedName, buffer []by
 	}
 	defer func() { _ = body.Close() }()
 
-	// The read asks for one byte more than was signed. It therefore succeeds only for an object that is too long.
+	// The read asks for one byte more than was signed. So ReadFull returns no error only if the object is too long. An
+	// intact object ends with an EOF.
 	content := slices.Grow(buffer[:0], int(name.size)+1)[:name.size+1]
 	size, err := io.ReadFull(body, content)
 	if err == nil {
@@ -175,8 +176,8 @@ func download(ctx context.Context, archive Archive, name signedName, buffer []by
 	return content[:size], nil
 }
 
-// isEndOfObject reports whether a read failed only because the object has no more bytes. An error that already has a
-// class is a failure of the stream, even if it wraps an EOF.
+// isEndOfObject reports whether a read failed only because the object has no more bytes. A fault.Error comes from the
+// store and means that the stream broke, even if it wraps an EOF.
 func isEndOfObject(err error) bool {
 	isEOF := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 	return isEOF && !errors.As(err, new(*fault.Error))

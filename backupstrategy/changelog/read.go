@@ -14,8 +14,8 @@ import (
 const (
 	// maxListings limits how often Read and Holes list a log in which segments are being merged.
 	maxListings = 8
-	// baseLookBack is how many revisions before its base Read begins its first listing. The segment that covers the
-	// revision after the base can begin before the base.
+	// Read begins its first listing baseLookBack revisions before the base. It looks back because the first segment
+	// that it needs can begin before the base.
 	baseLookBack = 1 << 16
 )
 
@@ -95,7 +95,8 @@ func newReader(
 ) *reader {
 	stopRevision := cmp.Or(target.Revision, math.MaxInt64)
 	if target.Pinned != nil {
-		// A pinned target is the result of an earlier Read. Recorded is the last revision that this Read delivered.
+		// A pinned target is the result of an earlier Read. Recorded is the last revision that the earlier Read
+		// delivered.
 		stopRevision = target.Pinned.Recorded
 	}
 
@@ -188,8 +189,8 @@ func (r *reader) reachedConfirmedEnd() bool { return r.reachedHead() && r.contin
 
 // readToTarget reads as far as the target or the log allows.
 //
-// A listing that runs during a merge can miss both the merged segment and its parts. An end that the head does not
-// confirm therefore counts only when another listing leads no further.
+// A listing that runs during a merge can miss both the merged segment and its parts. So if the log seems to end and the
+// head does not confirm that, readToTarget lists again. It accepts the end once a listing leads no further.
 func (r *reader) readToTarget(ctx context.Context) error {
 	arrived, err := r.readWithShortListings(ctx)
 	if err != nil {
@@ -224,9 +225,9 @@ func (r *reader) readToTarget(ctx context.Context) error {
 	return nil
 }
 
-// readWithShortListings reads the log with listings that begin shortly before the base, which is much cheaper in an old
-// log. It reports whether it has arrived at the target. Such a listing can miss a segment that begins even earlier, so
-// it never proves that revisions are missing.
+// readWithShortListings reads the log with listings that begin shortly before the base. In an old log, that is much
+// cheaper than a full listing. The function reports whether it has arrived at the target. A short listing can miss a
+// segment that begins even earlier, so it never proves that revisions are missing.
 func (r *reader) readWithShortListings(ctx context.Context) (arrived bool, err error) {
 	// Only the head says where the log starts and ends, which the steps below need to know.
 	if !canSkipNames(r.archive) || r.head == nil {
@@ -324,8 +325,8 @@ func (r *reader) trySegment(ctx context.Context, name signedName) error {
 	return err
 }
 
-// continuationError returns the evidence that the log continues after the cursor's position, where the reader could
-// not follow it. It returns nil if the log may end at the position.
+// continuationError returns an error if there is evidence that the log continues after the cursor's position. The error
+// says why the reader could not go on. It is nil if the log may really end there.
 func (r *reader) continuationError() error {
 	if r.obstacles.segmentErr != nil {
 		return r.obstacles.segmentErr
@@ -359,7 +360,7 @@ func (r *reader) knownEnd() (lastRevision int64, completeThrough time.Time) {
 	return r.position, r.through
 }
 
-// rangeError adds the range that the reader could reach to the reason why it did not reach the target.
+// rangeError wraps the reason why the reader missed the target. It adds the range of targets that can be reached.
 func (r *reader) rangeError(cause error) error {
 	lastRevision, completeThrough := r.knownEnd()
 	return &RangeError{

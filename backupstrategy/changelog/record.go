@@ -21,10 +21,10 @@ const (
 	eventOverhead = 1 + 4*binary.MaxVarintLen64
 	// timeBytes is the length of an encoded time.
 	timeBytes = 8
-	// timesBytes is the length of the two times at the start of a record, which the chain leaves out.
-	timesBytes = 2 * timeBytes
+	// bothTimesBytes is the length of the two times at the start of a record. The chain does not hash these bytes.
+	bothTimesBytes = 2 * timeBytes
 	// recordOverhead is the most that a record adds to its events.
-	recordOverhead = timesBytes + binary.MaxVarintLen64
+	recordOverhead = bothTimesBytes + binary.MaxVarintLen64
 )
 
 // Each encoded event starts with one of these flags.
@@ -91,10 +91,10 @@ func appendRecord(record []byte, revision Revision) []byte {
 // decodeRecord decodes a record into a revision, and reuses the memory of the revision's Events. The keys and values
 // point into the record.
 func decodeRecord(record []byte, revision *Revision) error {
-	if len(record) < timesBytes {
+	if len(record) < bothTimesBytes {
 		return errMalformed
 	}
-	fields := fieldReader{rest: record[timesBytes:]}
+	fields := fieldReader{rest: record[bothTimesBytes:]}
 	*revision = Revision{
 		Received:  parseTime(record),
 		NotBefore: parseTime(record[timeBytes:]),

@@ -50,8 +50,8 @@ func RemoveBase(
 		if err := d.Delete(ctx, name.full); err != nil {
 			return err
 		}
-		// If two bases are removed at once, each call has seen the record of the other base, and has kept the segments
-		// for it. Pruning again after the record is gone deletes these segments.
+		// Two calls may remove two bases at once. Each then sees the other's record above, and keeps the segments for
+		// it. So each call prunes again after its own record is gone.
 		if err := pruneSegments(ctx, d, keys, base, prefix, useOf(base.logID)); err != nil {
 			return err
 		}
@@ -59,8 +59,8 @@ func RemoveBase(
 	return nil
 }
 
-// pruneSegments deletes the segments that the log no longer needs without the removed base. The names of the removed
-// snapshot's base records start with removedPrefix, and these records do not count.
+// pruneSegments deletes the segments that no remaining base needs. The removed snapshot's own records may still be
+// listed. Their names start with removedPrefix, and pruneSegments ignores them.
 func pruneSegments(
 	ctx context.Context, dir Directory, keys Keys, removed baseName, removedPrefix string, use Use,
 ) error {
@@ -92,9 +92,9 @@ func RemoveLog(ctx context.Context, d Directory, keys Keys, logID string) error 
 	return deleteSegments(ctx, d, keys, logID, noBase)
 }
 
-// Trim deletes a log's base records below a revision, and then the segments up to that revision that no remaining base
-// needs. The snapshots stay. The records are deleted first, so that no record outlives the segments that it needs.
-// A repeated call finishes an interrupted call.
+// Trim deletes a log's base records below a revision. It then deletes the segments up to that revision, except those
+// that a remaining base needs. The snapshots stay. The records are deleted first, so that no record outlives the
+// segments that it needs. A repeated call finishes an interrupted call.
 func Trim(ctx context.Context, d Directory, keys Keys, logID string, revision int64) error {
 	for name, err := range listNames(ctx, d, basesPrefix, baseExtension) {
 		if err != nil {

@@ -7,14 +7,14 @@ import (
 	"math"
 )
 
-// A listing can begin in the middle of a log, but names are sorted by their first revision, and a merged segment may
-// begin long before the revision that is wanted. Callers therefore look back further and further until they find it.
+// A listing can begin in the middle of a log. But names are sorted by their first revision, and a merged segment may
+// begin long before the wanted revision. So callers list from further and further back until they find that segment.
 const (
 	// lookBackFactor is how much further each listing looks back than the previous one. It keeps the attempts few.
 	lookBackFactor = 16
 	// maxLookBack is the largest distance that can be multiplied by lookBackFactor without an overflow.
 	maxLookBack = math.MaxInt64 / lookBackFactor
-	// rangeLookBack is how many revisions before its range SegmentsBetween begins its second listing.
+	// SegmentsBetween begins its second listing rangeLookBack revisions before the wanted range.
 	rangeLookBack = 1 << 12
 )
 
@@ -51,8 +51,8 @@ func skipSegmentsBefore(archive Archive, logID string, revision int64) Archive {
 	return listingAfter(archive, fmt.Sprintf("%s/%019d", logID, revision))
 }
 
-// Segments yields the segments of a log whose names a trusted key has signed, ordered by first and then by last
-// revision. The segments may overlap. It stops after an error.
+// Segments yields the segments of a log, ordered by first and then by last revision. It skips a segment unless a
+// trusted key has signed its name. The segments may overlap. It stops after an error.
 func Segments(ctx context.Context, a Archive, keys Keys, logID string) iter.Seq2[SegmentInfo, error] {
 	return func(yield func(SegmentInfo, error) bool) {
 		for segment, err := range listSegmentNames(ctx, a, logID) {

@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// Fallback is the newest good state of a control plane that is half restored in the newest state of its etcd.
+// Fallback is what a half-restored control plane can go back to. The etcd's newest state has only some of the control
+// plane's keys. Last is the newest good state that has all of them.
 type Fallback struct {
 	ControlPlane string
 	Last         State
@@ -35,7 +36,8 @@ func fallbacks(states []State) []Fallback {
 	return found
 }
 
-// FallbackIn returns a half-restored control plane whose newest good state has this name, or "".
+// FallbackIn takes the name of a state. It returns a half-restored control plane that falls back on this state, or ""
+// if there is none.
 func (c Choice) FallbackIn(name string) string {
 	for _, f := range c.HalfRestored {
 		if f.Last.Name == name {
@@ -45,8 +47,9 @@ func (c Choice) FallbackIn(name string) string {
 	return ""
 }
 
-// trackUnfinished is called for each state, newest first. It adds a deleted control plane to unfinished if the state
-// has it half restored, and removes it again at the first good state that holds all of its data.
+// trackUnfinished collects the control planes that were deleted while half restored. Choose calls it for each state,
+// newest first. A control plane enters unfinished at a state that has it half restored. It leaves at the next older
+// good state that holds all of its data.
 func (c *Choice) trackUnfinished(unfinished map[string]bool, s State, current map[string]string) {
 	if current == nil {
 		return
@@ -63,9 +66,9 @@ func (c *Choice) trackUnfinished(unfinished map[string]bool, s State, current ma
 	}
 }
 
-// addUnfinishedLosses searches the states beyond the Grace for the control planes in unfinished, and adds them to Lost.
-// These control planes were deleted recently, but had been half restored for longer.
-// A user may delete such a control plane to start its restore over, so its fallback must last through the Grace.
+// addUnfinishedLosses adds the control planes in unfinished to Lost. They were deleted recently, but had been half
+// restored for longer. So their last complete data is in the states that are older than the Grace. A user may delete
+// such a control plane to start its restore over, so its fallback must last through the Grace.
 func (c *Choice) addUnfinishedLosses(older []State, unfinished map[string]bool, current map[string]string) {
 	for _, s := range older {
 		if s.Flaw != "" {

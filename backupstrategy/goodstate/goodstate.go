@@ -14,7 +14,8 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
-// Grace is how long an etcd must continue to serve other control planes before the deletion of one counts as intended.
+// Grace is how long the deletion of a control plane counts as a possible accident. The etcd must serve other control
+// planes for that long before the deletion counts as intended.
 const Grace = 7 * 24 * time.Hour
 
 // Flaw is why an intact snapshot is not a good state. Its values are stored in mirrors.
@@ -43,8 +44,8 @@ type State struct {
 	Name string
 	Time time.Time
 	Flaw Flaw
-	// ControlPlanes has the UID of each control plane whose data it holds, by namespace/name. It is nil if they were
-	// not recorded.
+	// ControlPlanes maps namespace/name to the UID of each control plane in the snapshot. It is nil if the control
+	// planes were not recorded.
 	ControlPlanes map[string]string
 	// HalfRestored lists, in sorted order, the keys of ControlPlanes that are half restored in this state.
 	HalfRestored []string
@@ -95,8 +96,8 @@ func OfBackup(b *backupsv1alpha1.Backup) State {
 	return New(b.Name, b.Spec.TakenAt.Time, backupstrategy.SafetyFor(b), controlPlanes)
 }
 
-// Loss is a control plane whose data an earlier state has, and the newest lacks. Kamaji deletes the data with the
-// control plane.
+// Loss is a deleted control plane: an earlier state has its data, and the newest state does not. Kamaji deletes the
+// data together with the control plane.
 type Loss struct {
 	ControlPlane string
 	// Last is the newest good state of that control plane.
@@ -116,8 +117,8 @@ type Choice struct {
 	Lost []Loss
 	// HalfRestored are the control planes that are half restored in the newest state, and complete in an earlier one.
 	HalfRestored []Fallback
-	// Settled is the time of the newest state that is old enough for the deletion of its control planes to count as
-	// intended. It is zero if there is none.
+	// Settled is the time of the newest state beyond the Grace, or zero if there is none. A control plane that was last
+	// seen at or before this time counts as deleted on purpose.
 	Settled time.Time
 }
 
@@ -125,8 +126,8 @@ type Choice struct {
 // states may be in any order.
 //
 // A deleted control plane counts as lost until its deletion counts as intended. That takes at least two later states
-// that have other control planes, and the newest of them must be more than Grace newer than the last state that lists
-// the deleted control plane, even as half restored. So the last control planes of an etcd stay lost, however many
+// that have other control planes. The newest of them must also be more than Grace newer than the last state with the
+// deleted control plane, complete or half restored. So the last control planes of an etcd stay lost, however many
 // snapshots of the emptied etcd follow.
 func Choose(states []State) Choice {
 	states = slices.SortedFunc(slices.Values(states), newestFirst)
@@ -211,14 +212,15 @@ func stillExists(name, uid string, current map[string]string) bool {
 	return uidUnknown || currentUID == uid
 }
 
-// Needs reports whether a state is the newest good one: of the etcd, of a lost control plane or of a half-restored one.
-// Retention must keep it.
+// Needs reports whether retention must keep a state. It must keep the newest good state of the etcd, of each lost
+// control plane, and of each half-restored control plane.
 func (c Choice) Needs(name string) bool {
 	isNewest := c.Newest != nil && c.Newest.Name == name
 	return isNewest || c.LostIn(name) != "" || c.FallbackIn(name) != ""
 }
 
-// LostIn returns a lost control plane whose newest good state has this name, or "".
+// LostIn takes the name of a state. It returns a lost control plane for which this is the newest good state, or "" if
+// there is none.
 func (c Choice) LostIn(name string) string {
 	for _, l := range c.Lost {
 		if l.Last.Name == name {

@@ -17,7 +17,7 @@ import (
 const maxAttemptsWithoutProgress = 3
 
 // headVersionOrCurrent returns the metadata of the recorded version of an object. The Version in the result is the
-// version that the caller should read, where empty means the current version.
+// version that the caller should read. An empty Version means the current one.
 //
 // If the recorded version cannot be read, it falls back on the current version. Version IDs change when a bucket is
 // moved, and reading by ID needs another permission. Callers compare the content with a checksum either way.
@@ -131,8 +131,8 @@ func (d *download) verifyChecksum() error {
 	return io.EOF
 }
 
-// ownErrorOr returns the error with which the download has failed, or else the given error of a decoder. A decoder
-// reports a failed download as damaged content, but an outage is not damage.
+// ownErrorOr returns the download's own error if the download has failed. Otherwise it returns decoderErr. A decoder
+// would report a failed download as damaged content, but an outage is not damage.
 func (d *download) ownErrorOr(decoderErr error) error {
 	if isReadFailure(d.finalErr) {
 		return d.finalErr

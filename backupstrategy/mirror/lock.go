@@ -11,7 +11,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 )
 
-// metadataLockFailed marks the empty object that takes the place of a snapshot that could not be locked.
+// metadataLockFailed marks an empty object that replaces a snapshot. Write stores such a marker when it cannot lock the
+// snapshot.
 const metadataLockFailed = "cozy-etcd-lock-failed"
 
 // lockFailedError reports that a version was stored without its lock, and that locking it afterwards failed too.
@@ -26,8 +27,8 @@ func (e *lockFailedError) Error() string { return e.cause.Error() }
 // Unwrap returns the cause.
 func (e *lockFailedError) Unwrap() error { return e.cause }
 
-// hasLock reports whether an object is locked at least as long as wanted, which is always true if no lock is wanted.
-// Locks are sent in whole seconds.
+// hasLock reports whether an object is locked at least as long as wanted. That is always true if no lock is wanted. The
+// comparison drops fractions of a second, because locks are sent in whole seconds.
 func hasLock(info store.Info, wanted store.Lock) bool {
 	return !info.LockedUntil.Before(wanted.Until.Truncate(time.Second))
 }
@@ -69,8 +70,9 @@ func (b Bucket) ensureLock(ctx context.Context, key string, info store.Info, loc
 	return nil
 }
 
-// discardUnlocked replaces a snapshot that could not be locked with an empty marker, on which probeLock tries the lock.
-// It ignores errors, because the credentials need not be able to delete. Retention removes what remains.
+// discardUnlocked replaces a snapshot with an empty marker after its lock has failed. On the next attempt, probeLock
+// tries the lock on that marker. Errors are ignored, because the credentials may lack the permission to delete.
+// Retention removes what remains.
 func (b Bucket) discardUnlocked(ctx context.Context, key, version string) {
 	metadata := map[string]string{metadataAttempt: rand.Text(), metadataLockFailed: "true"}
 	_, _ = b.Store.Upload(ctx, key, store.Upload{Body: strings.NewReader(""), Metadata: metadata})
@@ -80,9 +82,9 @@ func (b Bucket) discardUnlocked(ctx context.Context, key, version string) {
 	}
 }
 
-// probeLock tries the lock on an empty object if an earlier attempt to write the copy could not confirm its lock.
-// A store may apply a lock without confirming it. Without this probe, each retry would then leave a whole snapshot that
-// cannot be deleted.
+// probeLock tries the lock on an empty object if an earlier attempt to write the copy could not confirm its lock. A
+// store may apply a lock without confirming it. Without this probe, each retry would then leave behind a whole snapshot
+// that is locked and cannot be deleted.
 func (b Bucket) probeLock(ctx context.Context, request Request) error {
 	if request.Lock.Until.IsZero() {
 		return nil

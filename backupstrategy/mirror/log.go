@@ -25,9 +25,9 @@ import (
 //	PREFIX/~changelog/segments/NAMESPACE/APPLICATION/LOGID/SEGMENT.seg.age
 //	PREFIX/~changelog/keys/KEYID.pem
 //
-// A base record ties the copy that its directory names to a log, whose segments hold the changes after that copy. The
-// keys are the public signing keys, and are not encrypted. The directory cannot collide with the copies of a namespace,
-// because no namespace has a tilde in its name.
+// A base record ties a copy to a log. The record's directory names the copy, and the log's segments hold the changes
+// after that copy. The keys are the public signing keys, and are not encrypted. The directory ~changelog cannot collide
+// with the copies of a namespace, because no namespace has a tilde in its name.
 const (
 	logsDir     = "~changelog/"
 	basesDir    = logsDir + "bases/"
@@ -123,8 +123,8 @@ func (b Bucket) objectExists(ctx context.Context, key string) (bool, error) {
 	return true, nil
 }
 
-// WriteSegment stores a segment of the log that follows a copy. The caller must have verified the segment. The signed
-// name includes the segment's hash, so the write cannot replace other content.
+// WriteSegment stores a segment. It belongs to the log that continues the copy n. The caller must have verified the
+// segment. The signed name includes the segment's hash, so the write cannot replace other content.
 func (b Bucket) WriteSegment(ctx context.Context, n Name, s changelog.Segment, p Protection) (SegmentEntry, error) {
 	key := b.segmentsPrefix(n.Namespace, n.Application, allLogs) + s.Name + encryptedSuffix
 	entry, ok := b.parseSegment(store.Listed{Key: key})

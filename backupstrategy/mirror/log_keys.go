@@ -24,9 +24,9 @@ const (
 	keyLockMargin = 2 * keyRewriteInterval
 )
 
-// WriteKeys stores public signing keys. It writes each key again after a day, so that neither the end of its lock nor a
-// lifecycle rule of the bucket removes a key before the segments that the key has signed. If the store refuses to
-// overwrite a key, that is not an error, because the stored key still verifies the log.
+// WriteKeys stores public signing keys. It writes each key again after a day, so that the key outlives the segments
+// that it has signed. Otherwise the key's lock would end first, or a lifecycle rule of the bucket would remove the key
+// first. If the store refuses to overwrite a key, that is not an error, because the stored key still verifies the log.
 func (b Bucket) WriteKeys(ctx context.Context, keys changelog.Keys, lock store.Lock, now time.Time) error {
 	if !lock.Until.IsZero() {
 		lock.Until = lock.Until.Add(keyLockMargin)

@@ -63,8 +63,9 @@ func (a *logArchive) List(ctx context.Context, prefix string) iter.Seq2[changelo
 	}
 }
 
-// listOldestVersions lists the oldest version of each object, even behind a delete marker. The objects of a change log
-// never change, but even a locked bucket accepts new versions from anyone who has its credentials.
+// listOldestVersions lists the oldest version of each object, even behind a delete marker. The oldest version is the
+// genuine one, because the objects of a change log never change. Anyone with the credentials can add a newer version,
+// even in a locked bucket.
 //
 // If the store or the credentials do not list versions, it lists the current objects.
 func (b Bucket) listOldestVersions(ctx context.Context, prefix string) ([]store.Listed, error) {

@@ -23,8 +23,8 @@ type Pruning struct {
 	// Through is the lowest revision among the remaining bases, or math.MaxInt64 if no base remains. The segments that
 	// end at or before this revision are no longer needed.
 	Through int64
-	// Before is the time before which an object must have been written to be deleted. A newer object may still be
-	// locked, or still counts for the mirror's limit on what a namespace may add in a day.
+	// Only objects that were written earlier than Before may be deleted. A newer object may still be locked. It may
+	// also still count towards the limit on what a namespace may add in a day.
 	Before time.Time
 }
 
@@ -74,8 +74,8 @@ func ExpiredLogs(bases []BaseEntry, copies []Entry, r Retention, now time.Time) 
 // Prune deletes the segments of a Pruning, and then its base records. The records are deleted last, because a later
 // call needs them to find what an interrupted call has left.
 //
-// Prune deletes nothing, and reports false, while one of the segments is too recent, or while the copy of one of the
-// records exists. It returns the same errors as Remove.
+// Prune deletes nothing and reports false if a segment is too recent, or if a record's copy still exists. It returns
+// the same errors as Remove.
 func (b Bucket) Prune(ctx context.Context, p Pruning) (done bool, err error) {
 	copyExists, err := b.anyCopyExists(ctx, p.Records)
 	if err != nil {
@@ -112,8 +112,8 @@ func (b Bucket) Prune(ctx context.Context, p Pruning) (done bool, err error) {
 	return true, nil
 }
 
-// anyCopyExists reports whether the copy of one of the base records exists. It asks for each copy by its key, so that
-// an incomplete listing cannot cost a copy its change log.
+// anyCopyExists reports whether the copy of one of the base records exists. It asks for each copy by its key. A listing
+// could miss a copy, and Prune would then delete that copy's change log.
 func (b Bucket) anyCopyExists(ctx context.Context, recordKeys []string) (bool, error) {
 	for _, key := range recordKeys {
 		base, ok := b.parseBase(store.Listed{Key: key})
@@ -131,8 +131,8 @@ func (b Bucket) anyCopyExists(ctx context.Context, recordKeys []string) (bool, e
 	return false, nil
 }
 
-// listSegmentsThrough returns the keys of a log's segments that end at or before a revision. It also returns the
-// segment among them that was written last, which is zero if there are none.
+// listSegmentsThrough returns the keys of a log's segments that end at or before a revision. The result newest is the
+// most recently written of these segments, or zero if there are none.
 func (b Bucket) listSegmentsThrough(
 	ctx context.Context, log Log, revision int64,
 ) (keys []string, newest SegmentEntry, _ error) {

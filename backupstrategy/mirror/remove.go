@@ -14,6 +14,7 @@ import (
 // error wraps ErrLocked. If the credentials may only hide versions, both objects are hidden, and the error is a
 // store.HiddenError.
 func (b Bucket) Remove(ctx context.Context, n Name) error {
+	// The manifest goes first, because a copy counts as existing for as long as its manifest does.
 	keys := []string{b.ManifestKey(n), b.DataKey(n)}
 	if err := b.checkUnlocked(ctx, keys...); err != nil {
 		return err

@@ -7,7 +7,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 )
 
-// day is the period of a mirror's daily limit, which bounds how many copies a namespace may add. The copies are counted
+// day is the period of a mirror's daily limit: a namespace may add only so many copies in a day. The copies are counted
 // in the bucket's listing, so no copy expires within a day after it was written. Otherwise a backdated copy would be
 // deleted at once, and would no longer count.
 const day = 24 * time.Hour
@@ -102,13 +102,13 @@ func chooseGoodStates(entries []Entry) map[lineageKey]goodstate.Choice {
 	return choices
 }
 
-// halfRestoredFallbacks returns the copies that may hold the newest good state of a half-restored control plane, of
-// which a restore has written only some keys. That includes a control plane that was half restored until it was
-// recently deleted.
+// halfRestoredFallbacks returns the copies that a half-restored control plane may need to go back to. A control plane
+// is half restored if a restore has written only some of its keys. One that was recently deleted in that state counts
+// too.
 //
 // A summary does not name control planes, so the exact copy is unknown. The function therefore goes back in time, and
-// keeps each copy whose next newer copy has half-restored control planes, if the two copies differ in which those are.
-// It stops at the first settled copy whose next newer copy has no half-restored control plane.
+// compares each copy with the next newer one. It keeps the older copy if the newer one has half-restored control planes
+// and the two sets differ. It skips a settled copy, unless the newer copy has half-restored control planes.
 func halfRestoredFallbacks(entries []Entry, goodStates map[lineageKey]goodstate.Choice) map[Name]bool {
 	fallbacks := map[Name]bool{}
 	// For each lineage, this is the set of half-restored control planes in the next newer copy.

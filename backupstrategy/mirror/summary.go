@@ -52,10 +52,10 @@ func summaryOf(backup backupstrategy.Manifest) string {
 	return summary
 }
 
-// state describes a copy, as far as its summary allows, for package goodstate, which decides what a recovery needs.
+// state turns a copy's summary into input for package goodstate. That package decides which copies a recovery needs.
 //
-// User metadata has no space for a list, so all control planes of the copy count as a single control plane whose name
-// is the summary. Any change then looks like a deletion, which keeps more copies, and never fewer.
+// User metadata has no space for a list. So all control planes of the copy count as one control plane, named after the
+// summary. Any change to them then looks like a deletion. That makes retention keep more copies, never fewer.
 func (e Entry) state() goodstate.State {
 	state := goodstate.State{Name: e.Name.String(), Time: e.Name.Time}
 	if e.Summary == "" || e.Summary == summaryUnknown {

@@ -21,8 +21,8 @@ import (
 // The user metadata of a manifest repeats the facts that are not secret, so that a copy can be adopted and checked
 // without a private key.
 const (
-	// metadataAttempt is a random value that both objects of one write share. It distinguishes the snapshot that
-	// belongs to a manifest from the snapshot of a later, interrupted attempt.
+	// metadataAttempt is a random value that both objects of one write share. A later, interrupted write may have
+	// replaced the snapshot but not the manifest. The two values then differ.
 	metadataAttempt      = "cozy-etcd-attempt"
 	metadataChecksum     = "cozy-etcd-checksum"
 	metadataDataVersion  = "cozy-etcd-data-version"
@@ -52,7 +52,7 @@ type Request struct {
 	Recovery   json.RawMessage
 	Recipients []age.Recipient
 	Lock       store.Lock
-	// Replace writes the copy even if Stat finds it. It is for a copy that Check or Read has refused.
+	// Replace writes the copy even if Stat finds it. Use it after Check or Read has found the copy damaged.
 	Replace bool
 }
 

@@ -47,7 +47,8 @@ func (p Policy) Wants(level string) bool {
 	return slices.Index(levels, p.Level) >= slices.Index(levels, level)
 }
 
-// PolicyOf parses the policy. Invalid parameters keep their defaults and are listed in the error.
+// PolicyOf parses the policy. The Policy is usable even with an error: an invalid parameter keeps its default, and the
+// error lists it.
 func PolicyOf(parameters map[string]string) (Policy, error) {
 	p := Policy{Level: backupsv1alpha1.ProofRestorable, Sample: 100, DrillEvery: defaultTestRestoreInterval}
 	var problems []string

@@ -30,8 +30,8 @@ func Check(parameters map[string]string) error {
 }
 
 // Method takes the parameters of each BackupClass entry that uses a strategy. It returns the method that all entries
-// agree on, or "" if they differ. If an entry sets Live under a misspelled name, the result is not a valid method, so
-// that the restore is rejected instead of replacing the cluster.
+// agree on, or "" if they differ. If an entry sets Live under a misspelled name, Method returns an invalid method on
+// purpose. The restore is then rejected. Otherwise it would fall back on replacing the cluster.
 func Method(entries []map[string]string) string {
 	for _, parameters := range entries {
 		for _, mistake := range spelling.Parameters(parameters) {

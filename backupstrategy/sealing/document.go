@@ -2,8 +2,8 @@ package sealing
 
 import "encoding/json"
 
-// Secrets is the recovery document: what an etcd and its control planes need, beside the snapshot, to be recreated.
-// Documents of earlier releases have only Items.
+// Secrets is the recovery document. Together with the snapshot, it has what is needed to recreate an etcd and its
+// control planes. Documents of earlier releases have only Items.
 type Secrets struct {
 	Kind       string `json:"kind"`
 	APIVersion string `json:"apiVersion"`
@@ -36,7 +36,7 @@ type Object struct {
 // them.
 type ControlPlane struct {
 	Object
-	// Owner is the kind of the object that controlled the control plane, such as KamajiControlPlane.
+	// Owner is the kind in the control plane's controller reference, such as KamajiControlPlane.
 	Owner string `json:"owner,omitempty"`
 	// HelmRelease is the release of the Cozystack application that the control plane belonged to.
 	HelmRelease *Object `json:"helmRelease,omitempty"`

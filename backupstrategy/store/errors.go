@@ -21,8 +21,8 @@ var (
 	ErrRefused        = errors.New("the store rejected the request")
 )
 
-// ErrMissingKeyDenied accompanies ErrNotFound if only a listing showed that the key is missing. The operator's snapshot
-// Job does not list, so it fails with such credentials.
+// ErrMissingKeyDenied comes together with ErrNotFound. It means that the store denied the read, and only a listing
+// showed that the key is missing. The operator's snapshot Job does not list, so it fails with such credentials.
 var ErrMissingKeyDenied = errors.New("the store answers 403 instead of 404 for a missing key, " +
 	"although listing is allowed")
 

@@ -46,8 +46,8 @@ type ConfirmingLister interface {
 // DirectoryLister lets a caller leave a large directory out of a listing.
 type DirectoryLister interface {
 	// ListDirectories returns the directories directly under a prefix, as prefixes that end in a slash. A directory may
-	// be empty. If withVersions is set, the result includes the directories whose objects are all behind delete
-	// markers, which needs the permission to list versions.
+	// be empty. If withVersions is set, the result also includes a directory in which delete markers hide every object.
+	// That needs the permission to list versions.
 	ListDirectories(ctx context.Context, prefix string, withVersions bool) ([]string, error)
 }
 

@@ -57,12 +57,13 @@ type Store interface {
 type Content struct {
 	Body io.ReaderAt
 	Size int64
-	// Metadata must be empty, or distinguish the content from all other content with the same key and size. If a
-	// response is lost, the metadata shows whether the write has taken effect.
+	// Metadata shows whether a write has taken effect if its response is lost. So two different contents with the same
+	// key and size must have different metadata. It may also be empty.
 	Metadata map[string]string
 }
 
-// Purger is implemented by stores whose bucket may be versioned, where Delete only hides the latest version.
+// Purger is implemented by stores whose bucket may be versioned. In such a bucket, Delete only hides the latest
+// version.
 type Purger interface {
 	// Purge deletes all versions of an object, if the object exists. It returns a HiddenError if the store refuses to
 	// delete a version.
@@ -100,8 +101,8 @@ func PurgeAll(ctx context.Context, s Store, keys ...string) (hidden error) {
 	return hidden
 }
 
-// HiddenError reports that an object is hidden from readers, but that a lock or a missing permission prevents the
-// deletion of one of its versions.
+// HiddenError reports that an object was hidden instead of deleted. Readers no longer see it, but a lock or a missing
+// permission has kept one of its versions in the bucket.
 type HiddenError struct{ Err error }
 
 // Error implements error.

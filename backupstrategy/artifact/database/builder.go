@@ -19,8 +19,8 @@ const (
 	builderBatch = 2 << 20
 )
 
-// Builder writes a database without history and leases, which is compacted at its revision. The same calls produce the
-// same bytes.
+// Builder writes a database that has no history and no leases. The database is compacted at its revision. The same
+// calls produce the same bytes.
 type Builder struct {
 	out      *os.File
 	db       *bbolt.DB
@@ -35,7 +35,8 @@ type Builder struct {
 	size    int64  // at the last commit
 }
 
-// NewBuilder starts a database at a revision in an empty file, which stays open. The caller must close the Builder.
+// NewBuilder starts a database at a revision. The file must be empty, and stays open. The caller must close the
+// Builder.
 func NewBuilder(out *os.File, revision int64) (*Builder, error) {
 	db, err := bbolt.Open(out.Name(), 0o600, &bbolt.Options{
 		PageSize:       builderPageSize,

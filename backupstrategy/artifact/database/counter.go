@@ -80,7 +80,8 @@ func (c *keyCounter) put(key []byte, s keyState) error {
 	return c.update(key, s)
 }
 
-// update records a state of a key. The keys of the compared list must follow all revisions.
+// update records a state of a key. The caller must record all revisions before any key of the compared list, because a
+// revision replaces the state and would clear stateListed.
 func (c *keyCounter) update(key []byte, s keyState) error {
 	h := keyHash{maphash.Bytes(c.seeds[0], key), maphash.Bytes(c.seeds[1], key)}
 	if c.partitions != nil {

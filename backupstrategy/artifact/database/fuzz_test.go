@@ -133,7 +133,7 @@ func tryPatched(t testing.TB, path string, b []byte) (accepted bool) {
 		if key != nil {
 			entries[string(bucket)]++
 		}
-		return r.entry(bucket, key, value, at)
+		return r.addEntry(bucket, key, value, at)
 	})
 	require.NotErrorIs(t, err, errEndless)
 	if err != nil {

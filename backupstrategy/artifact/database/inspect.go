@@ -45,7 +45,7 @@ func InspectFile(ctx context.Context, f *os.File, o Options) (_ Facts, err error
 
 	r := newReport(o.SpillDir)
 	defer r.keys.close()
-	d, err := walk(ctx, f, o.DatabaseBytes, r.entry)
+	d, err := walk(ctx, f, o.DatabaseBytes, r.addEntry)
 	if err != nil {
 		return Facts{}, fmt.Errorf("%s: %w", filepath.Base(path), err)
 	}
@@ -104,8 +104,8 @@ func newReport(spillDir string) *report {
 	}
 }
 
-// entry is the visitor for walk. It records one entry of a bucket, or that a bucket exists.
-func (r *report) entry(bucket, key, value []byte, at int64) error {
+// addEntry is the visitor for walk. It records one entry of a bucket, or that a bucket exists.
+func (r *report) addEntry(bucket, key, value []byte, at int64) error {
 	if isBucketStart(key) {
 		if string(bucket) == bucketKey {
 			r.hasKeyBucket = true
@@ -160,8 +160,8 @@ func Peek(ctx context.Context, file io.ReaderAt, size int64) (Facts, error) {
 		if !slices.Contains(peekedBuckets, name) {
 			return nil
 		}
-		return d.bucket(ctx, e, func(inner element) error {
-			return r.entry([]byte(name), inner.key, inner.value, inner.at)
+		return d.walkBucketTree(ctx, e, func(inner element) error {
+			return r.addEntry([]byte(name), inner.key, inner.value, inner.at)
 		})
 	})
 	r.facts.DatabaseBytes = size

@@ -123,7 +123,7 @@ func TestSpillingDoesNotChangeCounts(t *testing.T) {
 		r := newReport(t.TempDir())
 		r.keys.limit = limit
 		f, size := openDB(t, path)
-		_, err = walk(t.Context(), f, size, r.entry)
+		_, err = walk(t.Context(), f, size, r.addEntry)
 		require.NoError(t, err)
 		out, err := r.finish(nil)
 		require.NoError(t, err)
@@ -173,7 +173,7 @@ func TestCompareWithALiveList(t *testing.T) {
 		r := newReport(t.TempDir())
 		r.keys.limit = limit
 		f, size := openDB(t, path)
-		_, err := walk(t.Context(), f, size, r.entry)
+		_, err := walk(t.Context(), f, size, r.addEntry)
 		require.NoError(t, err)
 		facts, err := r.finish(list(keys...))
 		require.NoError(t, err)
@@ -195,7 +195,7 @@ func TestBumpEntriesAreNotKeys(t *testing.T) {
 	k := make([]byte, revisionSize)
 	binary.BigEndian.PutUint64(k, 77)
 	k[8] = '_'
-	require.NoError(t, r.entry([]byte(bucketKey), k, []byte{}, 0))
+	require.NoError(t, r.addEntry([]byte(bucketKey), k, []byte{}, 0))
 	f, err := r.finish(nil)
 	require.NoError(t, err)
 	require.Zero(t, f.Keys.Keys)

@@ -39,7 +39,7 @@ func TestOnlyLiveKeysCountForEncryptionNodesAndLeases(t *testing.T) {
 		r := newReport(t.TempDir())
 		r.keys.limit = limit
 		f, size := openDB(t, path)
-		_, err = walk(ctx, f, size, r.entry)
+		_, err = walk(ctx, f, size, r.addEntry)
 		require.NoError(t, err)
 		facts, err := r.finish(func(yield func([]byte, error) bool) {
 			for _, key := range []string{"/a/minions/stays", "/a/minions/rejoined", "/a/minions/joined"} {

@@ -95,7 +95,8 @@ func (p *prefixes) number(key []byte) uint32 {
 	return n
 }
 
-// isOverflow distinguishes overflow entries from the prefix of keys without a slash, whose name is also empty.
+// isOverflow reports whether a number belongs to an overflow entry. An empty name does not prove that: keys without a
+// slash have the empty prefix too.
 func (p *prefixes) isOverflow(n uint32) bool {
 	if p.names[n] != "" {
 		return false

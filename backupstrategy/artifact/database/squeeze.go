@@ -22,10 +22,10 @@ const squeezeBuffer = 1 << 20
 // result to sum, so that the caller can hash it without another read. Like etcd's own files, the result has no free
 // list.
 //
-// Only page IDs change, so it costs about as much as reading the file twice. Rewriting each entry, as bbolt's Compact
-// does, takes several times as long as etcdutl's entire restore, and a second copy dominates the cost once the page
-// cache is full. Pages only move towards the start, so none is overwritten before it is read. If Squeeze is
-// interrupted, the file is unusable.
+// Only page IDs change, so it costs about as much as reading the file twice. bbolt's Compact rewrites each entry
+// instead, which takes several times as long as etcdutl's entire restore. Squeeze works in place because writing a
+// second copy is the main cost once the page cache is full. Pages only move towards the start, so none is overwritten
+// before it is read. If Squeeze is interrupted, the file is unusable.
 func Squeeze(ctx context.Context, path string, sum io.Writer) error {
 	f, m, err := openDatabase(path)
 	if err != nil {
@@ -70,8 +70,8 @@ type squeezer struct {
 // squeezeDepth is a depth at which load accepts large leaves.
 const squeezeDepth = maxRootDepth
 
-// findUsedPages finds the pages of all trees, including nested buckets. All pages share one buffer, so the IDs that a
-// page refers to are copied before the next page is read. It then fills s.before.
+// findUsedPages finds the pages of all trees, including nested buckets. It then fills s.before. All pages share one
+// buffer, so it copies the child IDs out of each page before it reads the next.
 func (s *squeezer) findUsedPages(ctx context.Context) error {
 	var below []uint64 // the pages that the current page refers to
 	next := []uint64{s.meta.root}

@@ -74,7 +74,7 @@ func walk(ctx context.Context, file io.ReaderAt, size int64, v visitor) (*databa
 // eachBucket calls visit for each entry of the root bucket. In an intact file, these entries are etcd's buckets.
 func (d *database) eachBucket(ctx context.Context, visit func(element) error) error {
 	const rootDepth = 0
-	_, err := d.tree(ctx, d.meta.root, rootDepth, anyKey, visit)
+	_, err := d.walkTree(ctx, d.meta.root, rootDepth, anyKey, visit)
 	return err
 }
 
@@ -90,7 +90,7 @@ func (d *database) visitBucket(ctx context.Context, e element, v visitor) error 
 		return err
 	}
 
-	return d.bucket(ctx, e, func(inner element) error {
+	return d.walkBucketTree(ctx, e, func(inner element) error {
 		if inner.bucket {
 			return damagedAt(inner.at,
 				"bucket %s contains another bucket, %s, which etcd never writes",
@@ -100,9 +100,9 @@ func (d *database) visitBucket(ctx context.Context, e element, v visitor) error 
 	})
 }
 
-// bucket walks a bucket's tree. Each depth has one buffer, and the root's pages are still in use, so this tree starts
-// at depth maxRootDepth. A small bucket's only page is inline in its value.
-func (d *database) bucket(ctx context.Context, e element, each func(element) error) error {
+// walkBucketTree walks a bucket's tree. Each depth has one buffer, and the root bucket's pages still occupy the buffers
+// below maxRootDepth. So this tree starts at depth maxRootDepth. A small bucket's only page is inline in its value.
+func (d *database) walkBucketTree(ctx context.Context, e element, each func(element) error) error {
 	if len(e.value) < bucketHeaderSize {
 		return damagedAt(e.at, "bucket %s has a header of %d bytes", quoteKey(e.key), len(e.value))
 	}
@@ -111,7 +111,7 @@ func (d *database) bucket(ctx context.Context, e element, each func(element) err
 	if root != 0 {
 		d.depthLimit = maxDepth
 		defer func() { d.depthLimit = maxRootDepth }()
-		_, err := d.tree(ctx, root, maxRootDepth, anyKey, each)
+		_, err := d.walkTree(ctx, root, maxRootDepth, anyKey, each)
 		return err
 	}
 
@@ -125,12 +125,12 @@ func (d *database) bucket(ctx context.Context, e element, each func(element) err
 		return damagedAt(p.at, "the inline page of bucket %s has flags %#x", quoteKey(e.key), p.flags)
 	}
 
-	_, err := d.leaf(p, anyKey, each)
+	_, err := d.walkLeaf(p, anyKey, each)
 	return err
 }
 
-// tree walks a page and its descendants, and returns the last key.
-func (d *database) tree(
+// walkTree walks a page and its descendants, and returns the last key.
+func (d *database) walkTree(
 	ctx context.Context,
 	id uint64,
 	depth int,
@@ -151,15 +151,15 @@ func (d *database) tree(
 
 	switch p.flags {
 	case flagLeaf:
-		return d.leaf(p, within, each)
+		return d.walkLeaf(p, within, each)
 	case flagBranch:
-		return d.branch(ctx, p, depth, within, each)
+		return d.walkBranch(ctx, p, depth, within, each)
 	}
 	return nil, damagedAt(p.at, "page %d of a tree has flags %#x, which is neither branch nor leaf", id, p.flags)
 }
 
-// leaf visits the entries of a leaf page, and returns the last key.
-func (d *database) leaf(p *page, within keyRange, each func(element) error) (last []byte, err error) {
+// walkLeaf visits the entries of a leaf page, and returns the last key.
+func (d *database) walkLeaf(p *page, within keyRange, each func(element) error) (last []byte, err error) {
 	last = within.from
 	for i := range p.count {
 		e, err := p.orderedElement(i, last, within.to)
@@ -174,9 +174,9 @@ func (d *database) leaf(p *page, within keyRange, each func(element) error) (las
 	return last, nil
 }
 
-// branch walks the children of a branch page, and returns the last key below it. A child may contain the keys from its
-// own entry up to the next entry.
-func (d *database) branch(
+// walkBranch walks the children of a branch page, and returns the last key below it. A child may contain the keys from
+// its own entry up to the next entry.
+func (d *database) walkBranch(
 	ctx context.Context,
 	p *page,
 	depth int,
@@ -201,7 +201,7 @@ func (d *database) branch(
 			}
 			below.to = next.key
 		}
-		lastBelow, err := d.tree(ctx, e.child, depth+1, below, each)
+		lastBelow, err := d.walkTree(ctx, e.child, depth+1, below, each)
 		if err != nil {
 			return nil, err
 		}

@@ -12,8 +12,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 )
 
-// Copy returns a Snapshot of entries that are in key order and below the prefix, such as those of another Snapshot. It
-// writes their values to a new file.
+// Copy writes the values of entries to a new file, and returns a Snapshot of them. The entries must be in key order and
+// below the prefix. They may come from another Snapshot.
 func Copy(path, prefix string, entries iter.Seq2[Entry, error]) (_ *Snapshot, err error) {
 	s := &Snapshot{owned: true, prefix: []byte(prefix)}
 	if s.rows, err = scratch.TempFile(filepath.Dir(path)); err != nil {

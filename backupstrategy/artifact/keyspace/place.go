@@ -21,8 +21,8 @@ var renamed = map[string]string{
 	"services/specs":     "services",
 }
 
-// PlaceOf parses a key without the API server's prefix and the following slash. Keys of resources that are not built in
-// start with a group.
+// PlaceOf parses a key such as pods/default/web. The caller must have removed the API server's prefix and the slash
+// after it. If the resource is not built in, the key starts with its API group.
 func PlaceOf(key []byte) Place {
 	parts := strings.Split(string(key), "/")
 	resource := parts[0]
@@ -62,7 +62,8 @@ var runtimePrefixes = []string{
 // compactionKeys are written by API servers outside all prefixes, or under a prefix that an etcd proxy adds.
 var compactionKeys = []string{"compact_rev_key", "compact_rev_key_apiserver"}
 
-// OfServers reports whether a key, without its prefix, is runtime state of the control plane and not data.
+// OfServers reports whether a key holds runtime state of the control plane, such as a leader's Lease, and not data. The
+// key is given without the API server's prefix.
 func OfServers(key []byte) bool {
 	for _, prefix := range runtimePrefixes {
 		if bytes.HasPrefix(key, []byte(prefix)) {

@@ -64,8 +64,8 @@ func (d *Difference) add(c keyspace.Change) {
 // Audit checks that a change log is complete. It applies the log to the previous base, and compares the result with the
 // next base, which is a later snapshot of the same etcd. The log's target must be the revision of the next base.
 //
-// The result need not have the next base's values for two kinds of keys, because a log does not record them: keys with
-// a lease, and the runtime state of API servers, which o.Filter recognizes.
+// A log does not record two kinds of keys, so Audit does not compare their values. These are keys with a lease, and the
+// runtime state of API servers. o.Filter recognizes the second kind.
 func Audit(ctx context.Context, previous, next *os.File, log Log, o Options) (Difference, error) {
 	if o.SpillDir == "" {
 		o.SpillDir = os.TempDir()
@@ -92,8 +92,8 @@ func Audit(ctx context.Context, previous, next *os.File, log Log, o Options) (Di
 	}
 	defer func() { _ = want.Close() }()
 	var d Difference
-	// Only the next base shows the last write of a key, so only that side is tested against the filter. A value in the
-	// result may be an older one, which a recorded write should have replaced.
+	// The filter is applied to the next base only, because only that side has the last write of each key. The result
+	// may have an older value because the log lost a write, and the filter must not hide that.
 	wantKeys := comparedKeys(ctx, want, o.Filter.Omits)
 	gotKeys := comparedKeys(ctx, got, nil)
 	for change, err := range keyspace.Compare(wantKeys, gotKeys, sameWrite) {

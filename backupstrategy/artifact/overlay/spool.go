@@ -29,9 +29,8 @@ const (
 	recordHeader    = 20
 )
 
-// spool is a temporary file with the revisions of a log, in order. Whenever its size has doubled, it drops the
-// revisions that a later one of the same key supersedes, so its size depends on the keys that changed and not on how
-// often they did.
+// spool is a temporary file with the revisions of a log, in order. Whenever its size has doubled, it keeps only the
+// last revision of each key. So its size depends on how many keys changed, and not on how often they changed.
 type spool struct {
 	file     *os.File
 	dir      string
@@ -102,8 +101,8 @@ func (s *spool) write(r database.Revision) error {
 	return nil
 }
 
-// compact keeps the last revision of each key. That includes deletions, because a deletion must still remove the key
-// from the base, the snapshot that the log is applied to.
+// compact keeps the last revision of each key. It keeps deletions too, because a deletion must still remove the key
+// from the snapshot that the log is applied to.
 func (s *spool) compact(ctx context.Context) error {
 	var last positions
 	var keys int64

@@ -43,7 +43,7 @@ func (f *Folder) BorrowSpare(ctx context.Context, need int64) (context.Context, 
 //
 // Deprecated: Use Keep, or a Folder with more slots.
 func (w *Workspace) Detach() {
-	w.folder.change(func() {
+	w.folder.releaseAndWake(func() {
 		borrowed := w.cancel != nil
 		if borrowed {
 			w.active = false
@@ -58,8 +58,8 @@ func (w *Workspace) InTurns(ctx context.Context, do func(ctx context.Context, lo
 	return do(ctx, false)
 }
 
-// cancelBorrowers cancels the borrowed workspaces that keep a call of Open waiting: all of them if Open lacks space,
-// and otherwise those that hold a slot. The error lack is the reason why Open waits. The caller holds the lock.
+// cancelBorrowers makes way for a call of Open that has to wait. The error lack says why it waits. If Open lacks space,
+// all borrowed workspaces are cancelled. Otherwise only those that hold a slot are. The caller holds the lock.
 func (f *Folder) cancelBorrowers(lack error) {
 	lacksSpace := errors.Is(lack, errInUse)
 	for w := range f.open {

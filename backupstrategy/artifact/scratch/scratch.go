@@ -38,8 +38,8 @@ type Folder struct {
 }
 
 // New initializes a folder. The limit applies to the total size of all files; 0 means unlimited. Up to parallel
-// workspaces, at least 1, are active at a time. New removes workspaces that a dead process left behind, but none that
-// any process still uses.
+// workspaces, at least 1, are active at a time. New removes the workspaces that a dead process left behind. It leaves
+// alone those that a process still has locked.
 func New(dir string, limit int64, parallel int) (*Folder, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, Failed(err)
@@ -62,7 +62,7 @@ func New(dir string, limit int64, parallel int) (*Folder, error) {
 	}, nil
 }
 
-// Open creates a workspace, and waits for a slot and for the needed space.
+// Open waits for a slot and for need bytes of space, and then creates a workspace.
 func (f *Folder) Open(ctx context.Context, need int64) (*Workspace, error) {
 	for {
 		w, changed, err := f.tryOpen(need, nil)
@@ -76,8 +76,9 @@ func (f *Folder) Open(ctx context.Context, need int64) (*Workspace, error) {
 	}
 }
 
-// tryOpen creates a workspace without waiting. If only other workspaces prevent that, it returns both an error and a
-// channel. The channel is closed when another try may succeed. The cancel function is nil except for Borrow.
+// tryOpen creates a workspace without waiting. If it fails only because other workspaces hold the slots or the space,
+// it returns a channel together with the error. The channel is closed when another try may succeed. The cancel function
+// is nil except for Borrow.
 func (f *Folder) tryOpen(need int64, cancel *context.CancelFunc) (*Workspace, <-chan struct{}, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -160,7 +161,8 @@ func (w *Workspace) Need(more int64) error {
 	return nil
 }
 
-// dirSize returns the size of all files under a directory. Files of other workspaces may be deleted during the walk.
+// dirSize returns the size of all files under a directory. It skips a file that disappears during the walk. That can
+// happen because usageOfOthers measures workspaces while their tasks are still running.
 func dirSize(dir string) (total int64, err error) {
 	err = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error {
 		if err != nil {
@@ -198,7 +200,7 @@ func (w *Workspace) Close() error {
 	err := os.RemoveAll(w.Dir)
 	_ = w.lock.Close()
 	w.lock = nil
-	w.folder.change(func() { delete(w.folder.open, w) })
+	w.folder.releaseAndWake(func() { delete(w.folder.open, w) })
 	if w.cancel != nil {
 		(*w.cancel)()
 	}

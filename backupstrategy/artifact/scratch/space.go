@@ -82,17 +82,18 @@ func (f *Folder) usageOfOthers(self *Workspace) (written, reserved int64, _ erro
 	return written, reserved, nil
 }
 
-// Keep releases the slot and the reserved space while the files are still read, for example by an upload.
+// Keep releases the slot and the reserved space, but keeps the files. The caller can still read them, for example to
+// upload them.
 func (w *Workspace) Keep() {
-	w.folder.change(func() {
+	w.folder.releaseAndWake(func() {
 		w.active = false
 		w.need = 0
 	})
 }
 
-// change calls the function release under the lock, to give up a slot or space. It then wakes up the callers of Open
-// that are waiting.
-func (f *Folder) change(release func()) {
+// releaseAndWake calls the function release under the lock, to give up a slot or space. It then wakes up the callers of
+// Open that are waiting.
+func (f *Folder) releaseAndWake(release func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	release()

@@ -44,8 +44,8 @@ func Delete(key string) changelog.Event { return changelog.Event{Key: []byte(key
 func InBubble(t *testing.T, test func(*testing.T)) {
 	t.Helper()
 
-	// Package changelog creates its shared encoders at their first use, and their channels must belong to no bubble.
-	// A revision that is large enough to need both encoders creates them before the bubble starts.
+	// Package changelog creates its shared encoders at their first use, and their channels must belong to no bubble. So
+	// this writes a revision before the bubble starts. The revision is large enough to need both encoders.
 	log := New(t, changelog.In(storetest.NewMemory(), ""), changelog.Identity{}, 1, time.Now())
 	largePut := Put("k", string(storetest.Noise(1<<20)), 2, 1)
 	log.Add(changelog.Revision{Number: 2, Received: time.Now(), Events: []changelog.Event{largePut}})

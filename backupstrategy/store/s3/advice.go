@@ -86,7 +86,8 @@ func (s *Store) proxyHint() string {
 		"add the store to NO_PROXY if it is directly reachable", proxy.Host)
 }
 
-// headerAdvice returns advice that is based on the headers of a response, which classify has mapped to the sentinel.
+// headerAdvice returns advice from the headers of the response in err. The sentinel is what classify returned for that
+// response.
 func (s *Store) headerAdvice(err, sentinel error) string {
 	response := httpResponseOf(err)
 	if response == nil {
@@ -133,8 +134,8 @@ func (s *Store) redirectAdvice(location string) string {
 	return ""
 }
 
-// credentialsAdvice describes credentials that look like a mistake. Such credentials are not refused beforehand,
-// because a store that was configured from the same Secret accepts them.
+// credentialsAdvice describes credentials that look like a mistake. They are tried first and not refused outright,
+// because the store may have been configured from the same Secret, and then accepts them.
 func (s *Store) credentialsAdvice() string {
 	return cmp.Or(
 		malformedKeyAdvice("access key ID", s.config.AccessKeyID),

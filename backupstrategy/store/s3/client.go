@@ -63,7 +63,7 @@ func checkRedirect(next *http.Request, via []*http.Request) error {
 	return http.ErrUseLastResponse
 }
 
-// signedHost returns a URL's host as it is signed, which is without a default port.
+// signedHost returns a URL's host in the form that the signature covers: without a default port.
 func signedHost(u *url.URL) string {
 	if u.Port() == defaultPortByScheme[u.Scheme] {
 		return u.Hostname()

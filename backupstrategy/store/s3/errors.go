@@ -18,7 +18,7 @@ import (
 // maxStoreMessage is the number of characters that an error quotes from a store's message.
 const maxStoreMessage = 200
 
-// These verbs stand for requests in messages. Such requests use the HTTP methods GET and PUT, but need other
+// Messages name a listing and a lock request by these verbs. Their HTTP methods are GET and PUT, but they need other
 // permissions than the GET and PUT of an object.
 const (
 	verbList = "LIST"
@@ -56,7 +56,7 @@ func (s *Store) convertError(ctx context.Context, verb, key string, err error) e
 	return s.convertResponseError(request, verb, err)
 }
 
-// convertResponseError converts the error of a request to which the store, or a proxy, has responded.
+// convertResponseError converts an error response. The response may come from the store or from a proxy.
 func (s *Store) convertResponseError(request, verb string, err error) error {
 	response := parseResponse(err)
 	advice, sentinel := classify(verb, response)
@@ -64,7 +64,8 @@ func (s *Store) convertResponseError(request, verb string, err error) error {
 		advice = headerAdvice
 	}
 
-	// A malformed access key can make the Authorization header unparsable, which gets the same code as a wrong region.
+	// A malformed access key can make the Authorization header unparsable. The store then answers with the same code as
+	// for a wrong region.
 	mayBeMalformedKey := errors.Is(sentinel, store.ErrUnauthorized) || response.code == codeMalformedAuth
 	if credentialsAdvice := s.credentialsAdvice(); credentialsAdvice != "" && mayBeMalformedKey {
 		advice = credentialsAdvice

@@ -77,7 +77,8 @@ func (s *Store) resolveFailedHead(
 	return nil, s.convertError(ctx, http.MethodHead, key, err)
 }
 
-// needsErrorBody reports whether a HEAD got a rejection or a redirect that only the body of a response would explain.
+// needsErrorBody reports whether a HEAD was rejected or redirected. The cause would be in the response's body, which a
+// HEAD lacks. A 429 needs no explanation.
 func needsErrorBody(headErr error) bool {
 	status := parseResponse(headErr).status
 	isRedirectOrClientError := status >= http.StatusMultipleChoices && status < http.StatusInternalServerError
@@ -99,8 +100,8 @@ func (s *Store) getFirstByte(ctx context.Context, key, version string) error {
 	return nil
 }
 
-// convertReadError is convertError for a HEAD or GET. After a denial, a listing decides whether the key exists, because
-// Ceph denies the reading of a missing key to credentials that may list only a prefix.
+// convertReadError is convertError for a HEAD or GET. After a denial, it lists the key to see whether the key exists.
+// The reason is Ceph: if credentials may list only a prefix, it answers a read of a missing key with 403 and not 404.
 func (s *Store) convertReadError(ctx context.Context, verb, key, version string, readErr error) error {
 	converted := s.convertError(ctx, verb, key, readErr)
 	if !errors.Is(converted, store.ErrForbidden) {

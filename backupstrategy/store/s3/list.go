@@ -66,6 +66,7 @@ func (s *Store) ListConfirmed(ctx context.Context, prefix, after string) iter.Se
 		}
 
 		for page, err := range s.versionPages(ctx, prefix, highestKey) {
+			// If the store or the credentials do not list versions, the first listing has to do.
 			if isRefusal(err) || errors.Is(err, store.ErrNotFound) {
 				return
 			}
@@ -106,8 +107,8 @@ func (v visitedPages) advance(next pageStart) bool {
 	return true
 }
 
-// objectPages yields the pages of a listing of current objects. It does not use the SDK's paginator, which takes a
-// truncated page without a token for the last page.
+// objectPages yields the pages of a listing of current objects. It does not use the SDK's paginator. If a truncated
+// page has no token, that paginator mistakes it for the last page.
 func (s *Store) objectPages(
 	ctx context.Context, input awss3.ListObjectsV2Input,
 ) iter.Seq2[*awss3.ListObjectsV2Output, error] {
@@ -162,7 +163,7 @@ func nextPageStart(page *awss3.ListObjectsV2Output) pageStart {
 }
 
 // versionPages yields the pages of a listing of the versions and directories directly under a prefix. It begins after
-// a key, unless that is empty.
+// the key in after, or at the start if after is empty.
 func (s *Store) versionPages(
 	ctx context.Context, prefix, after string,
 ) iter.Seq2[*awss3.ListObjectVersionsOutput, error] {

@@ -25,7 +25,7 @@ const (
 )
 
 // runMultipartUpload starts a multipart upload, lets sendParts upload the parts, and completes the upload. After a
-// failure it aborts the upload. The caller must pass an error to convertError.
+// failure it aborts the upload. Its error is not converted yet, so the caller must pass it to convertError.
 func (s *Store) runMultipartUpload(
 	ctx context.Context, key string, metadata map[string]string, lock store.Lock,
 	sendParts func(uploadID *string) ([]types.CompletedPart, error),

@@ -40,7 +40,8 @@ func (s *Store) Put(ctx context.Context, key string, c store.Content) error {
 	return err
 }
 
-// putInOneRequest writes an object without a multipart upload. The caller must pass an error to convertError.
+// putInOneRequest writes an object without a multipart upload. Its error is not converted yet, so the caller must pass
+// it to convertError.
 func (s *Store) putInOneRequest(ctx context.Context, key string, content store.Content, lock store.Lock) error {
 	body := io.NewSectionReader(content.Body, 0, content.Size)
 	checksum, err := contentMD5(body)

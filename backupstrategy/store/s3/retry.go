@@ -33,8 +33,8 @@ func newRetryer(maxAttempts int, firstChecks ...retry.IsErrorRetryable) aws.Retr
 // withReadRetryer is the option for a request that only reads.
 func (s *Store) withReadRetryer(options *awss3.Options) { options.Retryer = s.readRetryer }
 
-// noRetryOnHeaderTimeout stops the retries of a read from a store that accepts requests but never responds. The callers
-// retry on their own. Meanwhile they can release their slot, and report what they are waiting for.
+// noRetryOnHeaderTimeout keeps the SDK from retrying a read if the store accepted the request but never responded. The
+// callers retry on their own. Meanwhile they can release their slot, and report what they are waiting for.
 func noRetryOnHeaderTimeout(err error) aws.Ternary {
 	if parseResponse(err).received() {
 		return aws.UnknownTernary
@@ -47,7 +47,8 @@ func noRetryOnHeaderTimeout(err error) aws.Ternary {
 }
 
 // isRetryable stops the retries of permanent errors. It also retries some errors that the SDK treats as final, such as
-// a 429 or a part that was damaged in transit. A large upload that restarted for each of these might never finish.
+// a 429 or a part that was damaged in transit. Otherwise each such error would restart a large upload, which might then
+// never finish.
 func isRetryable(err error) aws.Ternary {
 	if _, untrusted := describeTLSError(err); untrusted {
 		return aws.FalseTernary

@@ -1,9 +1,9 @@
 // Package s3 implements package store for S3.
 //
 // It sends the SDK's checksums only if an operation requires them, because stores other than AWS reject the SDK's
-// default trailers. Uploads are protected by the signed sha256 of each body and by Content-MD5, which every store
-// supports and Object Lock accepts. The caller must verify downloads against the recorded sha256, and never against an
-// ETag.
+// default trailers. Uploads are protected by the signed sha256 of each body, and by Content-MD5. Every store supports
+// Content-MD5, and Object Lock accepts it. The caller must verify downloads against the recorded sha256, and never
+// against an ETag.
 //
 // The store's certificate is verified against the system roots, unless Config.Roots is set. RootsWith adds a CA bundle
 // to the system roots.

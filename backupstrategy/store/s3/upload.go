@@ -51,7 +51,7 @@ func (s *Store) convertUploadError(ctx context.Context, key string, lock store.L
 }
 
 // sendStream writes a stream with one request if it ends within the first part, and otherwise as a multipart upload.
-// The caller must pass an error to convertError.
+// Its error is not converted yet, so the caller must pass it to convertError.
 func (s *Store) sendStream(ctx context.Context, key string, upload store.Upload) error {
 	firstPart, ended, err := readFirstPart(upload.Body, min(s.config.PartSize, maxStreamPart))
 	if err != nil {
@@ -163,8 +163,8 @@ func (s *Store) streamParts(
 	return parts, nil
 }
 
-// fillBuffer reads until the buffer is full or the body ends. Unlike with io.ReadFull, an io.ErrUnexpectedEOF from the
-// body itself cannot be mistaken for the body's end.
+// fillBuffer reads until the buffer is full or the body ends. It does not use io.ReadFull, which reports a short body
+// as io.ErrUnexpectedEOF. A broken body can return that same error, and would then look complete.
 func fillBuffer(body io.Reader, buffer []byte) (filled int, ended bool, _ error) {
 	for filled < len(buffer) {
 		n, err := body.Read(buffer[filled:])

@@ -13,15 +13,15 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 )
 
-// writeCheckSuffix is appended to the key of the one-byte object that a write check may store. That object is then not
-// mistaken for the object that the caller will write.
+// writeCheckSuffix is appended to the caller's key when a write check stores a one-byte object. So that object cannot
+// be mistaken for the one that the caller will write.
 const writeCheckSuffix = ".write-check"
 
 // Takes checks that the store would accept an upload to a key, without storing an object. It sends a wrong checksum,
 // which stores reject only after they have checked permissions, policies and quotas.
 //
-// If a store ignores the checksum, Takes deletes the object again, so the key must be unused. If the response does not
-// clearly blame the checksum, a real write decides.
+// If a store ignores the checksum, Takes deletes the object again, so the key must be unused. If the store rejects the
+// upload without clearly blaming the checksum, Takes writes one byte with a correct checksum, and deletes it again.
 func (s *Store) Takes(ctx context.Context, key string) error {
 	wrongChecksum, err := contentMD5(strings.NewReader("another body"))
 	if err != nil {
@@ -40,6 +40,7 @@ func (s *Store) Takes(ctx context.Context, key string) error {
 	}
 
 	response := parseResponse(err)
+	// The store got as far as the checksum, so it would have accepted a correct upload.
 	if response.code == codeBadDigest {
 		return nil
 	}
@@ -54,7 +55,7 @@ func (s *Store) Takes(ctx context.Context, key string) error {
 	return s.purgeCheckByte(ctx, checkKey)
 }
 
-// TakesFromOperator is Takes for the operator's snapshot Job, whose uploads have no checksum and sign the header
+// TakesFromOperator is Takes for the operator's snapshot Job. That Job sends no checksum, and signs the header
 // Accept-Encoding. It stores one byte in that way, and deletes it again. If the store rejects only such an upload, the
 // error wraps store.ErrChecksumRequired or store.ErrEncodingRewritten.
 func (s *Store) TakesFromOperator(ctx context.Context, key string) error {
