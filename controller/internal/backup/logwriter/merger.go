@@ -135,8 +135,8 @@ func (m *merger) runAt(at time.Time, merge *logMerge) {
 	time.AfterFunc(time.Until(at), func() { m.run(merge) })
 }
 
-// run takes steps until the log is merged or a step fails. It gives up its slot after each step, and a channel serves
-// its waiting senders in order, so the logs of an endpoint take turns.
+// run takes steps until the log is merged or a step fails. It gives up its slot after each step. A channel serves its
+// waiting senders in order, so the logs of an endpoint take turns.
 func (m *merger) run(merge *logMerge) {
 	if !m.markDueOrForget(merge) {
 		return
@@ -158,8 +158,8 @@ func (m *merger) run(merge *logMerge) {
 }
 
 // markDueOrForget reports whether a log needs a step, because it has new segments or a failed step to retry. It marks
-// such a log as due, and forgets any other. The position of a forgotten log is not lost, because the capture saves
-// that with the head.
+// such a log as due, and forgets any other. A forgotten log does not lose its merge position, because the capture saves
+// the position with the log's head.
 func (m *merger) markDueOrForget(merge *logMerge) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -178,7 +178,7 @@ func (m *merger) markDueOrForget(merge *logMerge) bool {
 	return true
 }
 
-// takeStep runs one step of a merge, and reports whether the next step can follow at once. Otherwise it has set the
+// takeStep runs one step of a merge, and reports whether the next step can follow at once. If not, takeStep sets the
 // timer for the next run, unless the writer is stopping.
 func (m *merger) takeStep(merge *logMerge) (more bool) {
 	m.mu.Lock()

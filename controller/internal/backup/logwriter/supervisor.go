@@ -18,8 +18,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 )
 
-// supervisor keeps one capture running for each etcd in its shard that has an assignment or an open log. It learns both
-// from the etcd's state, which is a ConfigMap. The assignment is the controller's order to record the etcd's changes.
+// supervisor runs the captures of one shard. An etcd gets one capture if it has an assignment or an open log. The
+// supervisor learns both from the etcd's state, which is a ConfigMap. The assignment is the controller's order to
+// record the etcd's changes.
 type supervisor struct {
 	shard, shards int
 	// run runs the capture of an etcd. It returns after the context has ended and the capture has flushed.
@@ -85,7 +86,7 @@ func (s *supervisor) onStateDeleted(ctx context.Context, object any) {
 		return
 	}
 
-	// A ConfigMap with another name, such as a copy, is not the state of the etcd that its data names.
+	// A copy of a state names the same etcd, but has another name. Its deletion must not stop the capture.
 	name := logstate.ApplicationOf(configMap)
 	if configMap.Name != logstate.Name(name.Namespace, name.Name) {
 		return
@@ -102,7 +103,7 @@ func (s *supervisor) applyState(ctx context.Context, state logstate.State) {
 	defer s.mu.Unlock()
 
 	name := client.ObjectKey{Namespace: state.Namespace, Name: state.Application}
-	// An open log without an assignment needs a capture too, which ends that log.
+	// An open log without an assignment needs a capture too. That capture's job is to end the log.
 	needsCapture := state.Assignment != nil || state.Logs.Open != nil
 
 	previous := s.captures[name]
@@ -174,8 +175,8 @@ func (s *supervisor) wait() {
 	}
 }
 
-// requestFlush asks the capture to move its head to a time, unless that has already been asked. The supervisor's lock
-// must be held.
+// requestFlush asks the capture to store all changes up to a time. It ignores a repeat of the last request. The
+// supervisor's lock must be held.
 func (r *runningCapture) requestFlush(through time.Time) {
 	if through.Equal(r.lastRequest) {
 		return

@@ -29,7 +29,7 @@ const (
 	// cachedBuckets is the number of S3 clients that are kept for other etcds with the same bucket and credentials.
 	cachedBuckets = 64
 	// uploadSlots is the number of segments that are sent to one endpoint at a time. Without this limit, all captures
-	// would upload at once when the writer stops, and most would hold a connection when the store stalls.
+	// would upload at once when the writer stops. Most of them would also hold a connection when the store stalls.
 	uploadSlots = 64
 	// storeAttempts is the number of attempts for each request to the store. It is low, because the watch waits during
 	// a request, and the capture retries on its own.

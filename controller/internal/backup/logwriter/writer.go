@@ -2,8 +2,8 @@
 // assigned to it, and merges the small segments that the captures store.
 //
 // The controller and the writer share one ConfigMap for each etcd, which is called the state (see package logstate).
-// The controller writes the assignment into it, which says what to record and where. The writer adds the head of each
-// log, which says how far the log has been written.
+// The controller writes an assignment into it. The assignment says what to record and where. The writer adds a head for
+// each log. The head says how far the log has been written.
 package logwriter
 
 import (
@@ -37,7 +37,7 @@ type Writer struct {
 	States cache.Informers
 	// Namespace is the controller's namespace.
 	Namespace string
-	// Shard is this writer's number, which is below the number of writers in Shards.
+	// Shards is the number of writers. Shard is this writer's number, from 0 to Shards-1.
 	Shard, Shards int
 	// BufferBytes is the memory for all changes that are not stored yet. Merges get half as much in addition.
 	BufferBytes int64

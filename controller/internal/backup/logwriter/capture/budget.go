@@ -13,15 +13,16 @@ import (
 )
 
 const (
-	// largeRevisionBytes is the size above which only one capture at a time may hold a revision. A single put is always
-	// smaller.
+	// A revision above largeRevisionBytes is large. Only one capture at a time may hold a large revision. A single put
+	// is never that large.
 	largeRevisionBytes = 2 << 20
 	// memoryWait is how long a capture waits for memory before it disconnects.
 	memoryWait = time.Minute
 	// memoryPollInterval is how often a waiting capture checks whether memory has become free.
 	memoryPollInterval = 20 * time.Millisecond
-	// backlogSlots is the number of captures that may wait for the first message of a backlog at a time. Such a message
-	// has up to 2 MiB, and cannot be counted before it has arrived.
+	// backlogSlots limits how many captures wait at once for the first message of a backlog. A backlog is the past
+	// revisions that a new watch has to catch up on. Its first message has up to 2 MiB, and cannot be counted before it
+	// has arrived.
 	backlogSlots = 8
 	// maxBacklogTurn ends the turn of a capture whose member is slow to send that first message.
 	maxBacklogTurn = time.Second
@@ -91,7 +92,8 @@ type budgetShare struct {
 	hasLargeTurn bool
 }
 
-// resize records the size of the buffer. If the buffer has shrunk, that ends its turn to hold a large revision.
+// resize records the size of the buffer. A size below largeRevisionBytes ends the buffer's turn to hold a large
+// revision.
 func (s *budgetShare) resize(size int64) {
 	if s.hasLargeTurn && size < largeRevisionBytes {
 		s.hasLargeTurn = false

@@ -32,7 +32,7 @@ type buffer struct {
 	revision int64
 	// fingerprint has the checksums of that revision's events, if they are known.
 	fingerprint logstate.Fingerprint
-	// through is a time by which no later revision had happened.
+	// through is the time up to which the buffer is complete: every revision that happened by then has been received.
 	through time.Time
 
 	// headMovedAt is when this buffer has last moved the head in the state. It is zero until it has done so.
@@ -130,8 +130,8 @@ func toLogEvent(watched *mvccpb.Event) changelog.Event {
 	}
 }
 
-// filterLosesData reports whether the log has the filter of an earlier release, and would leave out a put that a new
-// log records.
+// filterLosesData reports whether this log would leave out a put that a new log would record. That can happen only if
+// the log still has the filter of an earlier release.
 func (b *buffer) filterLosesData(kv *mvccpb.KeyValue) bool {
 	// A deletion does not show which client wrote the key, and a key with a lease is never restored.
 	isPut := kv.GetVersion() > 0
@@ -146,9 +146,9 @@ func (b *buffer) filterLosesData(kv *mvccpb.KeyValue) bool {
 	return b.flushed.Filter.Omits(key, value) && !filterOfNewLogs.Omits(key, value)
 }
 
-// noteAuth records that etcd's users or roles have changed, if the result of Member.Auth differs from the last result.
-// A change does not count while authentication is off. Users and roles then have no effect, and Kamaji recreates the
-// users and roles that it needs.
+// noteAuth takes the latest result of Member.Auth. If that differs from the previous result, it records that etcd's
+// users or roles have changed. A change does not count while authentication is off. Users and roles then have no
+// effect, and Kamaji recreates the users and roles that it needs.
 func (b *buffer) noteAuth(auth string, now time.Time) {
 	previous := b.flushed.Auth
 	authInUse := watch.AuthEnabled(previous) || watch.AuthEnabled(auth)

@@ -48,8 +48,8 @@ const (
 const (
 	firstRetryDelay = 250 * time.Millisecond
 	maxRetryDelay   = 20 * time.Second
-	// failuresBeforeReport is the number of failed attempts in a row from which the problem is reported in the state.
-	// It is high enough that an ordinary failover is not reported.
+	// After failuresBeforeReport failed attempts in a row, the capture reports the problem in the state. The number is
+	// high enough that an ordinary failover is not reported.
 	failuresBeforeReport = 4
 )
 
@@ -75,8 +75,8 @@ type Access interface {
 type Store struct {
 	Directory changelog.Directory
 	Signer    *changelog.Signer
-	// Uploads, if set, limits the uploads of all captures that share the channel to its capacity. Each upload needs a
-	// connection and a copy of its buffer.
+	// Uploads, if set, is shared between captures. Its capacity limits how many of them upload at once. Each upload
+	// needs a connection and a copy of its buffer.
 	Uploads chan struct{}
 }
 
@@ -103,14 +103,14 @@ type Member interface {
 
 // Capture writes the change log of one etcd.
 //
-// Two captures of the same etcd may run at once, for example during an upgrade. Their segments agree. If the state
-// rejects the head of one capture, that capture continues from the head that the other capture has written.
+// Two captures of the same etcd may run at once, for example during an upgrade. Their segments agree. If both try to
+// write the head, one of them loses. The loser continues from the head that the winner has written.
 type Capture struct {
 	Heads  Heads
 	Access Access
 	Budget *Budget
-	// LogDelay is the least time between the starts of two logs, once logs end too often. It doubles with each further
-	// log.
+	// LogDelay slows down an etcd whose logs end too often. It is then the least time between the starts of two logs,
+	// and doubles with each further log.
 	LogDelay time.Duration
 	// Merger may be nil.
 	Merger Merger
@@ -165,6 +165,7 @@ func (c *Capture) Run(ctx context.Context) {
 			earlierFailures = 0
 		}
 
+		// A nil error has just reset the count, so err is not nil if the capture keeps failing.
 		keepsFailing := earlierFailures+1 >= failuresBeforeReport
 		if keepsFailing && ctx.Err() == nil {
 			c.reportProblem(ctx, err)
@@ -234,8 +235,8 @@ func (c *Capture) prepareAttempt(ctx context.Context) error {
 	return nil
 }
 
-// loadState reads the state, and ends the open log if that log no longer matches the assignment. Otherwise it creates
-// the buffer that continues that log. It returns errUnassigned if there is nothing to record.
+// loadState reads the state. If the open log still matches the assignment, it creates a buffer to continue the log. If
+// not, it ends the log. It returns errUnassigned if there is nothing to record.
 func (c *Capture) loadState(ctx context.Context) error {
 	state, err := c.Heads.Load(ctx)
 	if err != nil {

@@ -26,8 +26,8 @@ const (
 
 var errStoreBusy = errors.New("the store is slow or does not respond: too many uploads are waiting for it")
 
-// flush stores the buffer as a segment, and then moves the head, which is the state's record of how far the log has
-// been stored. It also works after the context has ended. After an error the capture may have been reset, so that
+// flush stores the buffer as a segment, and then moves the head. The head is the state's record of how far the log has
+// been stored. A flush also works after the context has ended. After an error the capture may have been reset, so that
 // c.log is nil.
 func (c *Capture) flush(ctx context.Context) error {
 	if err := c.storeSegment(ctx); err != nil {
@@ -41,8 +41,9 @@ func (c *Capture) flush(ctx context.Context) error {
 	return c.moveHead(ctx)
 }
 
-// recoverFromStoreFailure prepares the next flush after the store has failed. It keeps the buffer if it can, so that an
-// outage that is longer than etcd's history causes no gap. It drops the buffer if other captures need the memory.
+// recoverFromStoreFailure prepares the next flush after the store has failed. It keeps the buffer, unless other
+// captures need the memory. Without the buffer, the revisions must be read from etcd again, and after a long outage
+// etcd may have compacted them.
 func (c *Capture) recoverFromStoreFailure(ctx context.Context) {
 	if c.log.share.neededByOthers() {
 		c.reset()

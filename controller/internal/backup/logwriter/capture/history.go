@@ -71,7 +71,7 @@ func readFingerprint(ctx context.Context, member Member, revision int64) logstat
 //
 // The replay lets finishReplay compare that revision. It also protects the next revision. If a watch starts exactly at
 // the compacted revision, old releases of etcd omit that revision's deletions instead of refusing the watch (etcd issue
-// 18089). A watch that starts one revision earlier is refused.
+// 18089). A watch that starts one revision earlier is refused, so the loss is noticed.
 func (s *session) shouldReplay(currentRevision int64) bool {
 	hasBacklog := currentRevision > s.log.revision
 	// A replay ends only when an event arrives. A backlog guarantees that, and so does a put in the last revision. A
@@ -82,8 +82,9 @@ func (s *session) shouldReplay(currentRevision int64) bool {
 
 // finishReplay ends the replay of the log's last revision, if a replay is in progress.
 //
-// It returns a gap if etcd now has other events at that revision. That happens if etcd's volumes were rolled back,
-// which keeps the cluster ID, and etcd has since reached that revision again.
+// It returns a gap if etcd now has other events at that revision. That happens if etcd's volumes were rolled back, and
+// etcd has since reached that revision again. The cluster ID does not reveal such a rollback, because it stays the
+// same.
 func (s *session) finishReplay() error {
 	if !s.replaying {
 		return nil

@@ -22,8 +22,8 @@ const (
 	maxLogDelayFactor = 15
 )
 
-// startLog opens a new log, and writes the log's head into the state. The log begins after the revision that etcd had
-// when the capture connected, which firstProbe holds.
+// startLog opens a new log, and writes the log's head into the state. The log begins after the revision in firstProbe.
+// That is where etcd was when the capture connected.
 func (c *Capture) startLog(ctx context.Context, member Member, firstProbe probe) error {
 	auth, err := member.Auth(ctx)
 	if err != nil {

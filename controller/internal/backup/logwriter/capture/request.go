@@ -3,14 +3,14 @@ package capture
 import "time"
 
 // These constants limit the flushes that can be requested for one etcd. After a burst of requestBurst flushes, one
-// flush is allowed in each requestInterval. Requests then cost no more than the shortest flush interval does.
+// flush is allowed in each requestInterval. So requests cause no more flushes than the shortest flush interval would.
 const (
 	requestBurst    = 5
 	requestInterval = 10 * time.Second
 )
 
-// flushRequest is the latest request to flush before the flush interval has passed, and the state of the limit on such
-// requests. A request above the limit is delayed, not dropped.
+// flushRequest holds the latest request to flush early, before the flush interval has passed. It also holds the rate
+// limit for such requests. A request above the limit is delayed, not dropped.
 type flushRequest struct {
 	// through is the time that the head has to reach. It is zero once the flush has been attempted.
 	through time.Time

@@ -14,11 +14,11 @@ import (
 const (
 	// probeInterval is the longest time between two probes.
 	probeInterval = 10 * time.Second
-	// idleInterval is the time after which the next probe moves the head of an idle log. The head therefore moves at
+	// Once the head of an idle log has not moved for idleInterval, the next probe moves it. The head therefore moves at
 	// least once a minute.
 	idleInterval = time.Minute - probeInterval
-	// youngLogAge is the age up to which an idle log moves its head in each flush interval. During that time the log's
-	// first base, which is the snapshot that restores start from, is waiting for the head.
+	// Until a log reaches youngLogAge, its head moves in each flush interval, even if the log is idle. The reason is
+	// that the log's first base is waiting for the head. A base is a snapshot that restores start from.
 	youngLogAge = 2 * time.Minute
 	// stallTimeout ends a watch that is behind and gets no further revision. It is long, because etcd takes many
 	// seconds to split a large deletion into fragments.
@@ -54,7 +54,8 @@ func (s *session) scheduleWake(now time.Time) {
 	s.wakeForRequest(now)
 }
 
-// onTimer starts a probe. If the previous probe is still pending, it stores what has arrived so far instead.
+// onTimer starts a probe, unless the previous probe is still pending. In that case it fails if the watch has stalled.
+// Otherwise it stores what has arrived so far, once the flush interval has passed.
 func (s *session) onTimer(ctx context.Context) error {
 	now := time.Now()
 	if s.pendingProbe == nil {
@@ -152,7 +153,8 @@ func (s *session) isIdle() bool {
 }
 
 // idleFlushIsDue reports whether to move the head of an idle log. Each move writes to the API server, so the head
-// follows the flush interval only while something waits for it: the first base, or a reported problem to be cleared.
+// normally moves only after idleInterval. It follows the flush interval in two cases: the first base is waiting for it,
+// or a reported problem has to be cleared.
 func (s *session) idleFlushIsDue(now time.Time, intervalPassed bool) bool {
 	if now.Sub(s.log.headMovedAt) >= idleInterval {
 		return true

@@ -15,11 +15,10 @@ import (
 )
 
 const (
-	// delayTolerance is the delay up to which the time of receipt counts as the time of a revision.
+	// A revision that arrives within delayTolerance counts as having happened when it was received.
 	delayTolerance = 500 * time.Millisecond
-	// maxOversizedWatches is the number of watches in a row that must end with too large a message before that counts
-	// as a gap. A retry can succeed, because the message may only have been the start of a backlog: see
-	// watch.ErrTooLarge.
+	// The log ends with a gap once maxOversizedWatches watches in a row have failed on too large a message. A retry can
+	// succeed, because the message may only have been the start of a backlog: see watch.ErrTooLarge.
 	maxOversizedWatches = 3
 )
 
@@ -240,8 +239,9 @@ func (s *session) completeRevision(ctx context.Context) error {
 	return err
 }
 
-// noteDelaySince is called when the watch may not have been read since a time. If that was too long ago, revisions may
-// have piled up. The session then counts as behind, and probes at once to find out when it has caught up.
+// noteDelaySince is called after work during which the session did not read the watch. The work began at since. If it
+// took longer than delayTolerance, revisions may have piled up. The session then counts as behind, and probes at once
+// to find out when it has caught up.
 func (s *session) noteDelaySince(since time.Time) {
 	now := time.Now()
 	if now.Sub(since) <= delayTolerance {
