@@ -27,8 +27,8 @@ func (d NetDialer) DialBackend(target Target) (Backend, error) {
 	return dialAs[Backend](d, target)
 }
 
-// AwaitCompaction requests the same compaction again. etcd rejects the repeat with ErrCompacted. But if the request is
-// for a physical compaction, etcd answers only after the earlier compactions have finished.
+// AwaitCompaction requests the same compaction again, as a physical compaction. etcd answers such a request only after
+// the earlier compactions have finished. Its answer to a repeat is ErrCompacted, so that error means success.
 func (c *conn) AwaitCompaction(ctx context.Context, revision int64) error {
 	_, err := c.client.Compact(ctx, revision, clientv3.WithCompactPhysical())
 	if errors.Is(err, rpctypes.ErrCompacted) {

@@ -163,6 +163,8 @@ func (c *conn) CountKeys(ctx context.Context, revision int64) (int64, error) {
 
 func (c *conn) Close() error {
 	err := c.client.Close()
+	// The client's Close cancels the client's own context. It returns that context's error if no connection is left to
+	// close, as on a second call. That is no failure.
 	if errors.Is(err, context.Canceled) {
 		return nil
 	}

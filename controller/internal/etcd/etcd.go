@@ -53,8 +53,8 @@ type Reader interface {
 	Status(ctx context.Context) (Status, error)
 	// HashKV hashes the member's key space up to a revision. Revision 0 means the current revision.
 	HashKV(ctx context.Context, revision int64) (Hash, error)
-	// CountKeys counts the keys at a revision. Revision 0 means the current revision. The count omits the empty key
-	// that a restore with a revision bump writes. It returns ErrCompacted if the revision is too old.
+	// CountKeys counts the keys at a revision. Revision 0 means the current revision. A restore with a revision bump
+	// writes an empty key, and the count omits that key. It returns ErrCompacted if the revision is too old.
 	CountKeys(ctx context.Context, revision int64) (int64, error)
 	Close() error
 }

@@ -25,8 +25,8 @@ const historyTimeout = 10 * time.Second
 
 // History detects writes to a cluster.
 type History interface {
-	// WrittenSince returns 0 if no client has written or deleted a key since the baseline. Otherwise it returns a later
-	// revision, at or before which a client did. It needs quorum.
+	// WrittenSince returns 0 if no client has written or deleted a key since the baseline. Otherwise it returns a
+	// revision after the baseline: the write happened at or before that revision. It needs quorum.
 	//
 	// Keys that expired with their lease do not count, because they expire even while all clients are stopped.
 	// ErrCompacted means that the history is gone, and that the baseline has no key count to compare with.
@@ -96,7 +96,7 @@ func (c *conn) firstWriteAfter(ctx context.Context, revision int64) (int64, erro
 }
 
 // scanHistory returns the revision of a client's first write after afterRevision. It returns 0 if it reaches
-// untilRevision without finding a write. The scan is certain to get there, because each revision has at least one
+// untilRevision without finding a write. The scan cannot miss untilRevision, because each revision has at least one
 // event. The deletion of a key with a lease counts as an expiry, and not as a write.
 //
 // It uses the gRPC API directly, because only there can the size of a watch response be limited.

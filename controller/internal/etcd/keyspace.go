@@ -20,7 +20,7 @@ type KeySpace interface {
 	// Write applies all changes in one transaction, and returns its revision.
 	//
 	// After an error, the outcome is known only if NotApplied returns true. Otherwise the transaction may have been
-	// applied, or may still be applied until its first key is written again.
+	// applied. It may also be applied later, as long as no other write changes its first key.
 	Write(ctx context.Context, writes []Write) (revision int64, err error)
 	Close() error
 }
@@ -99,7 +99,7 @@ func (c *conn) Range(ctx context.Context, from, to []byte) iter.Seq2[KeyValue, e
 
 // Write guards the transaction: it adds the condition that the first key still has the revision that was read just
 // before. A member may freeze with the request in its queue, and resume after the keys were written through another
-// member. The guard keeps that member from applying the old request.
+// member. The guard keeps the frozen member from applying the old request. writes must not be empty.
 func (c *conn) Write(ctx context.Context, writes []Write) (int64, error) {
 	ctx = clientv3.WithRequireLeader(ctx)
 	callerConditions, ops := transactionOf(writes)
@@ -190,7 +190,8 @@ func (c *conn) modRevision(ctx context.Context, key []byte) (int64, error) {
 // had revisionBefore before the transaction.
 func (c *conn) wasRejected(ctx context.Context, commitErr error, firstKey []byte, revisionBefore int64) bool {
 	if errors.Is(commitErr, rpctypes.ErrNoSpace) {
-		// etcd also returns this error for the transaction that it applied beyond the quota, so the key is read again.
+		// etcd may apply the transaction that exceeds the quota, and still return this error. Only the key's revision
+		// shows whether it did.
 		revisionAfter, err := c.modRevision(ctx, firstKey)
 		if err != nil {
 			return false

@@ -20,7 +20,8 @@ type Maintenance interface {
 	DisarmNoSpace(ctx context.Context) error
 	// DisarmRemoved clears the CORRUPT alarm of a member. It fails if that member still belongs to the cluster.
 	DisarmRemoved(ctx context.Context, member uint64) error
-	// ProbeWrite makes a write that every alarm and the quota would reject, without changing any key.
+	// ProbeWrite tests that etcd accepts writes, without changing any key. It fails under any alarm, and if the quota
+	// is used up.
 	ProbeWrite(ctx context.Context) error
 	// AwaitIdle returns once the member is not defragmenting. It needs no quorum.
 	AwaitIdle(ctx context.Context) error
@@ -80,7 +81,8 @@ func (c *conn) disarm(ctx context.Context, member uint64, alarm pb.AlarmType) er
 	return nil
 }
 
-// ProbeWrite grants a lease, which expires after a few seconds.
+// ProbeWrite grants a lease, which is a write that touches no key. The lease expires after a few seconds, so nothing
+// has to revoke it.
 func (c *conn) ProbeWrite(ctx context.Context) error {
 	const ttlSeconds = 1
 	_, err := c.client.Grant(ctx, ttlSeconds)

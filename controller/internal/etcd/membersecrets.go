@@ -59,8 +59,9 @@ func (c secretChecker) checkMemberSecret(ctx context.Context, field, name string
 	return c.checkSecret(ctx, name, useOwnCA, consequence)
 }
 
-// checkOperatorSecret checks that a member that starts now accepts the operator, which otherwise could never reach the
-// cluster. A new member trusts the current CA in the server Secret, while running members may have loaded another CA.
+// checkOperatorSecret checks that a new member would accept the operator's certificate. Otherwise the operator could
+// not reach that member. A new member trusts the CA that is in the server Secret now, while running members may have
+// loaded another CA.
 func (c secretChecker) checkOperatorSecret(ctx context.Context, spec *etcdv1alpha2.ClientTLS) error {
 	if spec.OperatorClientSecretRef == nil {
 		return nil

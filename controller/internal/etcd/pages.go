@@ -16,9 +16,8 @@ import (
 )
 
 const (
-	// pageKeys bounds the member's memory. etcd limits a read only by its number of keys, and loads the values even for
-	// a keys-only read. Any key with its value may have 1.5 MiB, whatever the size of the previous keys. With this
-	// limit, a member loads at most 50 MiB for a page.
+	// pageKeys bounds the member's memory. etcd can limit a read only by the number of keys, and it loads the values
+	// even for a keys-only read. Each key with its value may have 1.5 MiB, so 32 keys take at most 50 MiB.
 	pageKeys = 32
 	// pageBytes bounds the controller's memory. gRPC drops a larger response unread, and the page is then requested
 	// again with fewer keys.
@@ -92,7 +91,7 @@ func (c *conn) readPage(ctx context.Context, request *pb.RangeRequest) (*pb.Rang
 }
 
 // callError converts the error of a gRPC call to the error that etcd's client would return. If the context has ended,
-// it says that the member did not respond.
+// the error says that the member did not respond.
 func callError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("no response: %w", ctx.Err())
@@ -153,8 +152,8 @@ func (c *cursor) advance(page *pb.RangeResponse) bool {
 
 	first, last := page.Kvs[0].Key, page.Kvs[len(page.Kvs)-1].Key
 	if page.Count > windowKeys {
-		// The prefix grows by at least one byte. It may jump to what all keys of the page share, but not right after
-		// the window was widened, because the jump would undo that.
+		// The prefix grows by at least one byte. It may also jump to the prefix that all keys of the page share. Right
+		// after a widening it does not jump, because that would undo the widening.
 		c.prefixLen++
 		if !c.justWidened {
 			c.prefixLen = max(c.prefixLen, commonPrefixLen(first, last))

@@ -105,7 +105,7 @@ func (d NetDialer) Probe(ctx context.Context, target Target) ProbeResult {
 	return result
 }
 
-// newProbeConnection returns a gRPC client that connects on its first call, and records in attempt how that ended.
+// newProbeConnection returns a gRPC client that connects on its first call. attempt records the outcome of connecting.
 func (d NetDialer) newProbeConnection(target Target, attempt *connectionAttempt) (*grpc.ClientConn, error) {
 	connect := func(ctx context.Context, address string) (net.Conn, error) {
 		connection, err := d.connect(ctx, "tcp", address)
@@ -165,7 +165,7 @@ func (a *connectionAttempt) explainFailure(callErr error) ProbeResult {
 	if Unauthorized(etcdErr) {
 		return ProbeResult{Outcome: ProbeUnauthorized, Cause: etcdErr.Error()}
 	}
-	// A login needs a quorum, and fails with one of these errors without it.
+	// A login fails with one of these errors if the cluster has no quorum.
 	if errors.Is(etcdErr, rpctypes.ErrNoLeader) || errors.Is(etcdErr, rpctypes.ErrTimeout) {
 		return ProbeResult{Outcome: ProbeNoRead, Cause: etcdErr.Error()}
 	}

@@ -32,8 +32,8 @@ type ClientTLS struct {
 	serverChain []*x509.Certificate
 }
 
-// LoadClientTLS builds a client configuration from the Secrets in the cluster's spec. The roots are the ca.crt of the
-// server Secret, which members also use to verify clients. The client certificate is the operator's, if the operator
+// LoadClientTLS builds a client configuration from the Secrets in the cluster's spec. The client trusts the ca.crt of
+// the server Secret. Members verify clients with the same CA. The client certificate is the operator's, if the operator
 // has one. Only these Secrets are read, so reader should be uncached.
 func LoadClientTLS(ctx context.Context, reader client.Reader, cluster *etcdv1alpha2.EtcdCluster) (ClientTLS, error) {
 	if cluster.ServerSecret() == "" {
@@ -75,8 +75,9 @@ func LoadClientTLS(ctx context.Context, reader client.Reader, cluster *etcdv1alp
 	return config, nil
 }
 
-// VerifyServer returns an error if the Secrets show that a client that dials host would reject the server certificate.
-// Members may still serve the previous certificate for a minute after the Secret has changed.
+// VerifyServer checks the server certificate in the Secret as a client that dials host would. It makes no connection,
+// and returns nil if the certificate could not be parsed. Members may still serve the previous certificate for a minute
+// after the Secret has changed.
 func (c ClientTLS) VerifyServer(host string) error {
 	if len(c.serverChain) == 0 {
 		return nil
@@ -96,7 +97,7 @@ func (c ClientTLS) VerifyServer(host string) error {
 }
 
 // VerifyClient returns an error if the Secrets show that members would reject a client certificate. It returns nil if
-// the members require no client certificate.
+// the members require no client certificate. c.TLS must not be nil.
 func (c ClientTLS) VerifyClient(certificate tls.Certificate) error {
 	// The operator has a certificate only if the members require one.
 	membersRequireCertificate := len(c.TLS.Certificates) > 0

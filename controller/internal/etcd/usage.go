@@ -38,7 +38,7 @@ func (d NetDialer) Usage(ctx context.Context, target Target) (Usage, error) {
 		return Usage{}, err
 	}
 
-	// A transport without an http.Client follows no redirect, and this one uses no proxy.
+	// The transport is used without an http.Client, so no redirect is followed. It has no proxy either.
 	transport := &http.Transport{
 		TLSClientConfig:        target.TLS,
 		DisableKeepAlives:      true,

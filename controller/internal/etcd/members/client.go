@@ -46,8 +46,8 @@ func (c *Connector) AsRoot(
 // rootUser is the only user that the operator creates, regardless of the user name in the Secret.
 const rootUser = "root"
 
-// AdminTarget returns a member with the credentials for administrative calls. These are the operator's client
-// certificate, and also root's password if auth is enabled and the certificate is not root's.
+// AdminTarget returns a member with the credentials for administrative calls. They always start from the operator's
+// client certificate. If auth is enabled and that certificate is not root's, root's password is added.
 func (c *Connector) AdminTarget(
 	ctx context.Context, cluster *unstructured.Unstructured, host string,
 ) (etcd.Target, error) {

@@ -78,7 +78,7 @@ func (c *Connector) Status(ctx context.Context, target etcd.Target) (etcd.Reader
 	return reader, StatusOf(answer)
 }
 
-// StatusOf converts a member's answer to the form from which rules decide.
+// StatusOf converts a member's answer to the type that the controllers' rules read.
 func StatusOf(answer etcd.Status) observed.MemberStatus {
 	hasLeader := answer.Leader != 0
 	return observed.MemberStatus{
@@ -145,8 +145,8 @@ func (c *Connector) Statuses(
 	return results
 }
 
-// statusWithAnyLogin queries a member with the client certificate, and if that is not authorized, with root's password.
-// The password comes last, because logging in with it is slow and needs quorum.
+// statusWithAnyLogin queries a member with the client certificate. If etcd does not authorize the certificate, it tries
+// root's password. The password comes last, because logging in with it is slow and needs quorum.
 func (c *Connector) statusWithAnyLogin(
 	ctx context.Context, cluster *unstructured.Unstructured, target etcd.Target,
 ) observed.MemberStatus {
@@ -193,7 +193,7 @@ func FetchHashes(ctx context.Context, members []observed.Member, readers []etcd.
 	})
 
 	// Compacted revisions are not hashed, so only the hashes of members with the same compaction revision can be
-	// compared. The first member's compaction revision is the one that counts.
+	// compared. A member's hash counts as known only if the member has the compaction revision of the first member.
 	for i := range members {
 		sameCompaction := hashes[i].CompactRevision == hashes[0].CompactRevision
 		members[i].Etcd.HashKnown = members[i].Etcd.Error == "" && sameCompaction

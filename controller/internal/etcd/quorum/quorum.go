@@ -14,7 +14,7 @@ type Member struct {
 	Voter bool
 	// Since is when Ready last changed, or zero if that is unknown.
 	Since time.Time
-	// Current is false for a member that is being deleted, or that an earlier cluster of the same name owns.
+	// Current is false if the member is being deleted, or belongs to an earlier cluster of the same name.
 	Current bool
 }
 
@@ -66,8 +66,9 @@ func Of(n int) int {
 	return n/2 + 1
 }
 
-// NextSize returns the next cluster size when scaling from one size to another. Each size on the way is odd, so that
-// the cluster has the full fault tolerance of its size if the scaling stops there.
+// NextSize returns the next cluster size when scaling from one size to another. The sizes on the way are odd, for
+// example 1, 3, 5. The scaling may stop at any of them, and an even size tolerates no more failures than the odd size
+// below it.
 func NextSize(from, to int) int {
 	// The next odd size is two away from an odd size, and one away from an even size.
 	step := 2

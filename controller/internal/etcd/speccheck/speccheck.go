@@ -41,9 +41,9 @@ func Invalid(spec etcdv1alpha2.EtcdClusterSpec, running *etcdv1alpha2.EtcdCluste
 		return strings.Join(problems(spec), "; ")
 	}
 
-	// Problems are compared by their messages, and the message about the quota also names the volume's size. So an
-	// unchanged quota, which is the only option that is checked, is left out. Otherwise its problem would look new if
-	// the volume grows but is still smaller than the quota, or if the spec spells out etcd's default.
+	// An unchanged quota is not checked, and the quota is the only option with a check. The reason is that problems are
+	// compared by their messages, and the quota's message names the volume's size. So an old problem would look new if
+	// the volume grows but stays below the quota. It would also look new if the spec spells out etcd's default.
 	if specdiff.Quota(spec.Options) == specdiff.Quota(running.Spec.Options) {
 		spec.Options = nil
 	}

@@ -26,8 +26,9 @@ func (m Member) container() *corev1.Container {
 	return nil
 }
 
-// HasResources reports whether the member's spec has these resources, and its container, if any, runs with the
-// resources of that spec. Additional resources on the container are ignored, because a LimitRange may have added them.
+// HasResources reports whether the member has the wanted resources. Its spec must have them, or have resources that
+// admission would turn into the same Pod. Its container, if any, must run with the resources of that spec. Additional
+// resources on the container are ignored, because a LimitRange may have added them.
 func (m Member) HasResources(want corev1.ResourceRequirements) bool {
 	inSpec := SameResources(m.Spec.Resources, want)
 	sameAfterAdmission := m.Equivalent != nil && SameResources(*m.Equivalent, want)
@@ -35,7 +36,8 @@ func (m Member) HasResources(want corev1.ResourceRequirements) bool {
 		return false
 	}
 
-	// If admission has changed the Pod's resources, it would change those of the next Pod in the same way.
+	// Adjusted means that admission has changed the Pod's resources. A restart would not help then, because admission
+	// would change the next Pod in the same way.
 	container := m.container()
 	if container == nil || m.Adjusted {
 		return true

@@ -19,8 +19,9 @@ func MayRestart(cluster *etcdv1alpha2.EtcdCluster) bool {
 	return keepsQuorum || opsv1alpha1.DowntimeAllowed(cluster.Annotations)
 }
 
-// DenialLifted reports whether a denied request is worth retrying immediately. That is so if the downtime that the
-// request needs is allowed now, or if the members have recovered since the denial. deniedAt may be nil.
+// DenialLifted reports whether a denied request is worth retrying immediately. A denial for downtime is lifted once
+// MayRestart is true. Any other denial is lifted once all members serve, if one of them has become ready since
+// deniedAt. deniedAt may be nil.
 func DenialLifted(cluster *etcdv1alpha2.EtcdCluster, members []Member, reason string, deniedAt *metav1.Time) bool {
 	if reason == opsv1alpha1.ReasonDowntimeNotAllowed {
 		return MayRestart(cluster)

@@ -88,8 +88,8 @@ func Edits(want etcdv1alpha2.EtcdClusterSpec, members []Member) []Edit {
 // So no request is created twice, a restored cluster gets its own requests, and an edit that is reverted and repeated
 // gets a new request.
 //
-// A denied or failed request keeps representing its edit, so that the edit is not retried. That ends when the request
-// is deleted, or when a request that failed together with it is deleted or corrected.
+// Request keeps returning a denied or failed request until that request is deleted, so the edit is not retried.
+// worthRetrying describes the one exception.
 func (e Edit) Request(
 	cluster *etcdv1alpha2.EtcdCluster, existing ...opsv1alpha1.EtcdOpsRequest,
 ) *opsv1alpha1.EtcdOpsRequest {
@@ -125,8 +125,9 @@ func requestName(cluster *etcdv1alpha2.EtcdCluster, requestType opsv1alpha1.Type
 	return fmt.Sprintf("%s-%s-%s", cluster.Name, strings.ToLower(string(requestType)), hash)
 }
 
-// worthRetrying reports whether a request failed in a rolling restart that it shared with another request, and the
-// other request has since been deleted or its value has changed. The other request may have caused the failure.
+// worthRetrying reports whether another request may have caused a request's failure, and is now out of the way. The two
+// must have failed in one shared rolling restart. The other request is out of the way if it was deleted, or if the spec
+// no longer has its value.
 func (e Edit) worthRetrying(
 	cluster *etcdv1alpha2.EtcdCluster, request *opsv1alpha1.EtcdOpsRequest, existing []opsv1alpha1.EtcdOpsRequest,
 ) bool {

@@ -30,8 +30,8 @@ type Member struct {
 
 	// Adjusted means that the Pod's resources differ from the member's spec because admission has changed them.
 	Adjusted bool
-	// Equivalent holds resources that differ from the member's spec, but from which admission would produce the same
-	// Pod. It is nil if none are known.
+	// Equivalent holds other resources than the member's spec has. Admission would produce the same Pod from both. It
+	// is nil if none are known.
 	Equivalent *corev1.ResourceRequirements
 }
 

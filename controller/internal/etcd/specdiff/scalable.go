@@ -78,9 +78,9 @@ func setMemory(spec *etcdv1alpha2.EtcdClusterSpec, running etcdv1alpha2.EtcdClus
 	spec.Resources.Requests = withShiftedMemory(spec.Resources.Requests, running.Resources.Requests, added, bytes)
 }
 
-// withShiftedMemory replaces the memory in a list by the running amount plus the added bytes, which may be negative.
-// If nothing is added or nothing would be left, the running amount is kept, but capped at the new limit. The result has
-// no memory if the running list has none.
+// withShiftedMemory replaces the memory in a list by the running amount plus the added bytes, which may be negative. If
+// added is 0 or the sum is not positive, it uses the running amount, capped at newLimit. The result has no memory if
+// the running list has none.
 func withShiftedMemory(list, running corev1.ResourceList, added, newLimit int64) corev1.ResourceList {
 	delete(list, corev1.ResourceMemory)
 	amount, found := running[corev1.ResourceMemory]

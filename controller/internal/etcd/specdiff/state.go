@@ -79,8 +79,8 @@ func (m Member) RunningVersion() string {
 	return cmp.Or(m.Status.Version, m.Spec.Version)
 }
 
-// Count returns how many members exist and how many of them are serving. The dormant member of a cluster that is scaled
-// to zero is not counted once its Pod is gone.
+// Count returns how many members exist and how many of them are serving. A cluster that is scaled to zero keeps one
+// dormant member. That member does not count once its Pod is gone.
 func Count(members []Member) (present, serving int) {
 	for _, member := range members {
 		stopped := member.Spec.Dormant && member.Pod == nil

@@ -50,8 +50,8 @@ func MixedMinors(members []Member) bool {
 	return len(minors) > 1
 }
 
-// VersionConflict explains why the members cannot move from the versions that they run to the given version. It returns
-// "" if they can.
+// VersionConflict explains why the members cannot change to the given version, or returns "" if they can. An unfinished
+// upgrade may return to the previous minor version.
 func VersionConflict(members []Member, to string) string {
 	upgradeUnfinished := MixedMinors(members)
 	for _, member := range members {

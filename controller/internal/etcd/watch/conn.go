@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// windowBytes is how much a member may send beyond the message that is being read. While the readers wait, for
-	// example for the object store to which they upload the events, the process holds this much for every etcd.
+	// windowBytes is how much a member may send beyond the message that is being read. A reader may have to wait, for
+	// example for an upload to the object store. The process then buffers this much for each waiting reader.
 	windowBytes = 32 << 10
 	// frameBytes is the smallest limit on the size of a frame that HTTP/2 allows.
 	frameBytes = 16 << 10
@@ -23,7 +23,7 @@ const (
 )
 
 // connect opens one HTTP/2 connection, which is never reopened. address is the member's own "host:port", and
-// dialAddress is where to connect for it. tlsConfig is nil for a member without TLS.
+// dialAddress is the address to dial, which a resolver may have changed. tlsConfig is nil for a member without TLS.
 func connect(ctx context.Context, address, dialAddress string, tlsConfig *tls.Config) (*http.ClientConn, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
