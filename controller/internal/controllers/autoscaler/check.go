@@ -16,9 +16,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 )
 
-// checkNextStep checks the values that the autoscaler is about to record in its status, and holds back each value that
-// the Etcd or the namespace would refuse. Such a value would block every later commit, and a size could not be taken
-// back.
+// checkNextStep checks the values that the autoscaler is about to record in its status. It holds back each value that
+// the Etcd or the namespace would refuse, because a refused value would block every later commit. A recorded size could
+// not even be taken back.
 //
 // The refusals are stored in the observed state. Each refusal changes the values that are checked after it, so the next
 // values are computed again for each check.
@@ -52,7 +52,8 @@ func (rc *reconcileContext) checkNextStep(ctx context.Context) error {
 	return nil
 }
 
-// clusterWith returns the EtcdCluster as the GitOps controller would write it for the values that are not 0.
+// clusterWith returns a copy of the EtcdCluster with the given values, as the GitOps controller would write them. A
+// value of 0 leaves its field unchanged.
 func (rc *reconcileContext) clusterWith(v values) *etcdv1alpha2.EtcdCluster {
 	grown := rc.cluster.DeepCopy()
 	if v.size > 0 {
@@ -135,8 +136,8 @@ func (rc *reconcileContext) namespaceRefusal(
 		"the namespace would not admit the next step: %s", refusal), nil
 }
 
-// dropUnrelatedLimits removes the quotas on other resources. Of the LimitRanges it keeps the items for volume claims if
-// the resource is storage, and otherwise all other items.
+// dropUnrelatedLimits removes the quotas on other resources. For storage, it keeps only the LimitRange items for volume
+// claims. For any other resource, it drops those items.
 func dropUnrelatedLimits(limits *preflight.Limits, resource corev1.ResourceName) {
 	for i := range limits.Quotas {
 		hard := limits.Quotas[i].Status.Hard

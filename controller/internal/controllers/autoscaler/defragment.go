@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// defragInterval is the time after a defragmentation during which new pressure raises the quota, instead of
-	// causing another defragmentation.
+	// defragInterval is the usual minimum time between two defragmentations. If the database needs space again sooner,
+	// the autoscaler raises the quota instead.
 	defragInterval = time.Hour
 	// defragRetry is the shorter wait for an etcd whose quota cannot be raised. It applies if the last defragmentation
 	// succeeded, or if etcd has raised the NOSPACE alarm.
@@ -97,8 +97,8 @@ func (rc *reconcileContext) observeDefragments() {
 	}
 }
 
-// defragmentThatKilled returns the name of the latest Defragment request if it caused the OOM kill of a member that
-// still has the same Pod. Otherwise it returns "".
+// defragmentThatKilled returns the name of the latest Defragment request if that request got a member OOM-killed. It
+// returns "" otherwise, and also once the member has a new Pod.
 func (rc *reconcileContext) defragmentThatKilled(pods []podDetails) string {
 	request := rc.latestDefragment
 	if request == nil || request.Status.StartedAt == nil {
@@ -117,8 +117,8 @@ func (rc *reconcileContext) defragmentThatKilled(pods []podDetails) string {
 }
 
 // createDefragment creates a Defragment request. Its name is derived from the name of the previous request, so that a
-// repeated reconcile creates no second request. Like the request of a commit, it waits until the drift controller
-// approves it, or for a user's approval if the policy for changes demands that.
+// repeated reconcile creates no second request. If the Etcd's changes are automatic, the drift controller approves the
+// request. Otherwise a user has to.
 func (rc *reconcileContext) createDefragment(ctx context.Context) error {
 	previous := ""
 	if rc.latestDefragment != nil {

@@ -62,8 +62,8 @@ func (s Observed) intervalForMemory() time.Duration {
 		next = min(next, memory.Cooldown)
 	}
 
-	// For writeGrace after the autoscaler has put a new limit in its status, a failure that the Etcd reports is
-	// ignored, because it may belong to the previous limit. So the autoscaler has to look again by then.
+	// After a new limit is recorded, the Etcd may still report a failure of the previous limit. The autoscaler
+	// therefore ignores failures for writeGrace, and has to look again when that time is over.
 	notWritten := memory.Written < memory.Limit
 	mayTurnOutFailed := memory.pending() && s.Blocked != "" && !memory.Failed
 	if notWritten || mayTurnOutFailed {

@@ -12,8 +12,7 @@ func problem(reason, format string, args ...any) *observed.Problem {
 	return &observed.Problem{Reason: reason, Message: fmt.Sprintf(format, args...)}
 }
 
-// shortage explains why storage or memory cannot grow although it is under pressure, or returns nil. Pressure is a sign
-// that a value is too small. A value is pending while it is in the autoscaler's status and a member lacks it.
+// shortage explains why storage or memory cannot grow although it is too small, or returns nil.
 func (s Observed) shortage() *observed.Problem {
 	if s.Storage != nil && s.Storage.pressure() != nil {
 		if limit := s.whyStorageCannotGrow(); limit != nil {
@@ -58,9 +57,9 @@ func (s Observed) whyStorageCannotGrow() *observed.Problem {
 
 // whyQuotaCannotGrow explains why the quota cannot be raised, or returns nil.
 func (s Observed) whyQuotaCannotGrow() *observed.Problem {
-	limit := s.Storage.exhausted()
+	limit := s.Storage.whyAtLimit()
 	if limit == nil {
-		// The quota can still grow. If it has to, only a member that is down holds it up.
+		// The quota has not reached any limit. If it needs to grow, only a member that is down can delay that.
 		if s.Storage.pressure() == nil {
 			return nil
 		}
@@ -90,10 +89,11 @@ func (s Observed) whyMemoryCannotGrow() *observed.Problem {
 	case memory.pending():
 		return nil
 	case memory.insufficient() && !memory.crashesWithRecordedLimit():
-		// A member that is down holds up the increase, unless the limit is what keeps that member down.
-		return cmp.Or(memory.exhausted(), s.memberDown())
+		// A member that is down delays the increase. The exception is a member that is down because the limit is too
+		// small, which the default case handles.
+		return cmp.Or(memory.whyAtLimit(), s.memberDown())
 	default:
-		return memory.exhausted()
+		return memory.whyAtLimit()
 	}
 }
 

@@ -80,8 +80,9 @@ func (rc *reconcileContext) updateTrend(growth *trend, now time.Time, usages map
 		return
 	}
 
-	// The writes of a live restore do not continue, so a measurement that includes them is discarded.
-	// restoredAt is stored in whole seconds, so the start of the measurement is truncated to match.
+	// A live restore writes many keys once, which says nothing about future growth. So a measurement that includes a
+	// restore is discarded. restoredAt is stored in whole seconds, so the start of the measurement is truncated to
+	// match.
 	measurementStart := growth.since.Truncate(time.Second)
 	includesRestore := !rc.restoredAt.Before(measurementStart)
 	if includesRestore {
@@ -148,6 +149,7 @@ func (rc *reconcileContext) cachedMembers(ctx context.Context) ([]etcdv1alpha2.E
 // readUsages returns the metrics of the members that respond, by name. It logs the cause if no member responds.
 func (rc *reconcileContext) readUsages(ctx context.Context, running []etcdv1alpha2.EtcdMember) map[string]etcd.Usage {
 	usages, err := rc.queryUsages(ctx, running)
+	// usages is valid even with an error, because some members may have responded.
 	if err != nil && len(usages) == 0 {
 		log.FromContext(ctx).Info("no member returns its metrics", "cause", err.Error())
 	}
@@ -257,8 +259,8 @@ func (rc *reconcileContext) applyStorageDetails(d details) {
 	storage.Volume = cmp.Or(d.smallestVolume, storage.Size)
 	storage.WAL = d.walSize
 
-	// A rolling restart clears the alarm only after the last member is back with its new quota. So the alarm is
-	// ignored during a restart if the quota already has enough free space.
+	// A rolling restart clears the alarm only at its end. So during a restart, the alarm is ignored if the running
+	// quota already leaves space for a write.
 	hasFreeSpace := storage.DB+maxRequest < storage.RunningQuota
 	alarmIsAboutToClear := rc.state.Restarting && hasFreeSpace
 	storage.NoSpace = d.noSpaceAlarm && !alarmIsAboutToClear

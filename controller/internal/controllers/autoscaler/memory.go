@@ -44,8 +44,9 @@ func (m *Memory) crashesWithRecordedLimit() bool {
 // increaseDue reports whether the limit is to be raised now.
 func (m *Memory) increaseDue() bool {
 	if m.pending() {
-		// The recorded limit has not reached every member yet, and the next increase normally waits for that. It cannot
-		// wait if that limit already kills a member, because the limit would be rolled back before the cool-down ends.
+		// The recorded limit has not reached every member yet, and the next increase normally waits for that. But if a
+		// member is OOM-killed even with that limit, the increase is due at once. Otherwise the limit would be rolled
+		// back before the cool-down ends.
 		return m.KilledAtLimit >= m.Limit
 	}
 	return m.insufficient() && m.Cooldown == 0
@@ -56,8 +57,8 @@ func (m *Memory) nextLimit() int64 {
 	return roundUp(m.Limit*(100+m.Step)/100, roundingUnit)
 }
 
-// exhausted explains why the memory cannot be raised beyond its recorded value, or returns nil.
-func (m *Memory) exhausted() *observed.Problem {
+// whyAtLimit explains why the memory cannot be raised beyond its recorded value, or returns nil.
+func (m *Memory) whyAtLimit() *observed.Problem {
 	if m.Limit >= m.Max {
 		return problem(autoscalingv1alpha1.ReasonAtMaximum,
 			"spec.compute.maxMemory is %s. Raise it (chart value autoscaling.compute.maxMemory)", quantity(m.Max))

@@ -145,8 +145,8 @@ func (rc *reconcileContext) observeEtcd(ctx context.Context) error {
 }
 
 // observeRestore reads the etcd's lock, and notes when the last live restore began. A live restore writes keys into the
-// running cluster. The Etcd's status does not report it, because it changes no object that the GitOps controller
-// watches.
+// running cluster. The Etcd's status does not report a live restore, because such a restore changes no object that the
+// GitOps controller watches.
 func (rc *reconcileContext) observeRestore(ctx context.Context) (restoring bool, err error) {
 	etcdLock, err := rc.Locks.Get(ctx, rc.etcd.Namespace, rc.etcd.Name)
 	if err != nil {
@@ -195,9 +195,9 @@ func (rc *reconcileContext) recordedValue(field specdiff.Scalable, inStatus *res
 		return max(live, inStatus.Value())
 	}
 
-	// The autoscaler starts from the committed value, so that the commit which adds the autoscaler still applies. But
-	// it starts from the cluster's value if an earlier autoscaler has overridden the committed value, or if the commit
-	// has failed.
+	// A new autoscaler normally starts from the committed value. One commit may both add the autoscaler and raise the
+	// field, and that raise should apply. The cluster's value is used instead if an earlier autoscaler has overridden
+	// the committed value, or if the commit has failed.
 	overridden := rc.etcd.Overridden(rc.cluster)[field.Name] == field.Key(rc.etcd.Spec)
 	commitFailed := rc.etcd.Status.GitOps.ChangeRequestStatus == gitopsv1alpha1.Failed
 	if overridden || commitFailed {
@@ -274,7 +274,8 @@ func (rc *reconcileContext) observeMemoryRollout() {
 	retryMustWait := memory.Cooldown > 0 || memory.FailedRequest != ""
 	memory.Withdrawn = wasWithdrawn && retryMustWait
 	if memory.Withdrawn && recorded.Memory != nil {
-		// The status counts even if it is below the EtcdCluster, which may still have the larger value.
+		// The withdrawal has lowered the value in the status. That value applies, although the EtcdCluster may still
+		// have the larger limit.
 		memory.Limit = recorded.Memory.Value()
 	}
 }

@@ -66,8 +66,8 @@ func (s Observed) mayGrowStorage() bool {
 		return false
 	}
 	if s.Down != "" {
-		// A rolling restart finishes first. A member that is down for another reason does not hold up an expansion,
-		// because its volume may be full, and the volumes of the other members would be next.
+		// During a rolling restart, the step waits for the restart to end. Otherwise the volumes may grow: the member
+		// may be down because its volume is full, and the other volumes would fill next.
 		return !s.Restarting
 	}
 	// A defragmentation comes first, if it is the answer to the pressure.
@@ -78,7 +78,7 @@ func (s Observed) mayGrowStorage() bool {
 // it waits while a member is down.
 func (s Observed) shouldRaiseQuota() bool {
 	membersCanRestart := s.Down == "" && s.CannotRestart == ""
-	return membersCanRestart && s.Storage.quotaPressure() != nil && s.Storage.exhausted() == nil
+	return membersCanRestart && s.Storage.quotaPressure() != nil && s.Storage.whyAtLimit() == nil
 }
 
 // mayGrowMemory reports whether the memory may take a step now.
@@ -86,11 +86,11 @@ func (s Observed) mayGrowMemory() bool {
 	if !s.ownsMemory() || s.CannotRestart != "" {
 		return false
 	}
-	if s.Memory.Withdrawn || s.Memory.exhausted() != nil {
+	if s.Memory.Withdrawn || s.Memory.whyAtLimit() != nil {
 		return false
 	}
-	// While a member is down, the memory grows only if an OOM kill with the recorded limit has taken the member down.
-	// Otherwise the current request has to time out and roll that member back, which a new value would prevent.
+	// While a member is down, the memory grows only if the recorded limit got that member OOM-killed. In any other
+	// case, the current request has to time out and roll the member back. A new value would prevent that rollback.
 	return s.Down == "" || s.Memory.crashesWithRecordedLimit()
 }
 
@@ -121,7 +121,7 @@ func (s Observed) wantsDefrag() bool {
 	if storage == nil || storage.quotaPressure() == nil {
 		return false
 	}
-	// A defragmentation that has had a member OOM-killed is not repeated while that member has the same memory.
+	// OOMRequest is set if a defragmentation got a member OOM-killed. With the same memory, that would happen again.
 	canDefrag := storage.defragFits() && s.CannotRestart == "" && s.Defrag.OOMRequest == ""
 	if !canDefrag {
 		return false
@@ -134,8 +134,9 @@ func (s Observed) wantsDefrag() bool {
 	}
 
 	stepIsStuck := storage.pending() && rolloutBlocked
-	if storage.exhausted() != nil || stepIsStuck {
-		// No larger quota can be expected, so partial relief is worth a defragmentation too, and so is an early repeat.
+	if storage.whyAtLimit() != nil || stepIsStuck {
+		// No larger quota can be expected. So a defragmentation is worthwhile even if it helps only in part, and it may
+		// be repeated early.
 		mayRetryUnderAlarm := s.Defrag.RetryIfFull && storage.NoSpace
 		mayRun := !s.Defrag.Recent || s.Defrag.Retry || mayRetryUnderAlarm
 		return storage.defragHelps() && mayRun
@@ -155,8 +156,8 @@ func (s Observed) shouldCreateDefragment() bool {
 	return s.wantsDefrag() && !s.hasOpenDefragment() && s.Down == ""
 }
 
-// obsoleteDefragment returns the name of a Defragment request to delete, or "". That is a request which awaits approval
-// and is no longer needed, or a request that a later request has replaced.
+// obsoleteDefragment returns the name of a Defragment request to delete, or "". A request is obsolete if it awaits
+// approval and is no longer needed. An ended request is obsolete once a later request exists.
 func (s Observed) obsoleteDefragment() string {
 	if s.Defrag.AwaitsApproval && !s.wantsDefrag() {
 		return s.Defrag.OpenRequest

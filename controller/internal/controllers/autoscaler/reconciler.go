@@ -90,7 +90,8 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		return ctrl.Result{RequeueAfter: pause}, nil
 	}
 
-	// A namespace gets one worker at a time, so that members which do not respond delay no other tenant.
+	// A namespace gets one worker at a time. So its unresponsive members cannot occupy all workers and delay other
+	// tenants.
 	if _, busy := r.busyNamespaces.LoadOrStore(req.Namespace, true); busy {
 		return ctrl.Result{RequeueAfter: minPause}, nil
 	}

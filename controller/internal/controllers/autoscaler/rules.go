@@ -75,7 +75,7 @@ func awaitEtcd(s Observed) Decision {
 }
 
 // reportSuspended polls, because the lock that a restore holds is not watched. A suspended autoscaler keeps its values
-// for later. A disabled autoscaler drops them, and so gives the fields back to the commits.
+// for later. A disabled autoscaler drops its values, so that commits control those fields again.
 func reportSuspended(s Observed) Decision {
 	d := decide.Succeed(autoscalingv1alpha1.ReasonSuspended, "%s", s.Suspended)
 	return d.With(effects{keepsValues: !s.Disabled}).Requeue(stuckInterval)
@@ -87,8 +87,8 @@ func reportUnavailable(s Observed) Decision {
 			"If the members are ready, check the network policies and the controller's log")
 }
 
-// withdrawMemory gives up a memory limit that a member could not get. Otherwise the Etcd would roll out nothing that
-// comes after the memory, such as a quota.
+// withdrawMemory gives up a memory limit that a member could not get. The Etcd rolls out its fields in order, so the
+// failed limit would otherwise block later fields, such as the quota.
 func withdrawMemory(s Observed) Decision {
 	next := s.recordedValues()
 	next.memory = min(s.Memory.Written, s.Memory.Running)

@@ -94,7 +94,7 @@ type Memory struct {
 
 	// Cooldown is the time that is left of the cool-down after the last change.
 	Cooldown time.Duration
-	// Failed reports that a failed request keeps the recorded limit from a member.
+	// Failed reports that a member lacks the recorded limit because a request has failed.
 	Failed bool
 	// Withdrawn reports that the last increase was given up, and may not be tried again yet.
 	Withdrawn bool
@@ -124,8 +124,8 @@ type Defrag struct {
 	Retry bool
 	// RetryIfFull is like Retry for a request with any outcome. It applies only under the NOSPACE alarm.
 	RetryIfFull bool
-	// OOMRequest is the name of a request that caused the OOM kill of a member. It is set for as long as that
-	// member has the same Pod, and so the same memory.
+	// OOMRequest is the name of the request that got a member OOM-killed. It stays set until that member gets a new
+	// Pod, because until then the member has the same memory.
 	OOMRequest string
 }
 

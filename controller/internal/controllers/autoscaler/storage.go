@@ -7,7 +7,7 @@ import (
 
 const (
 	// leadSeconds is how far ahead growth is projected. It covers the wait for approval, a volume expansion and a whole
-	// rolling restart, because etcd raises NOSPACE for all members as soon as one of them reaches its old quota.
+	// rolling restart. The last member matters too: if any member reaches its old quota, etcd raises NOSPACE for all.
 	leadSeconds = 600
 	// maxFactor limits one step of the quota, because a burst may be over before the step is rolled out.
 	maxFactor = 4
@@ -115,8 +115,8 @@ func (s *Storage) defragSuffices() bool {
 	return wellBelowThreshold && outlastsLeadTime
 }
 
-// defragHelps reports whether a defragmentation would free a worthwhile part of a quota that is nearly used up, or
-// would clear the alarm.
+// defragHelps reports whether a defragmentation would bring some relief. Either it frees a worthwhile part of a nearly
+// full quota, or it frees enough to clear the alarm.
 func (s *Storage) defragHelps() bool {
 	freed := s.DB - s.InUse
 	freesEnough := s.aboveThresholdOf(s.RunningQuota) && freed >= s.RunningQuota/worthwhileShare
@@ -157,7 +157,8 @@ func (s *Storage) largestQuota() int64 {
 
 // nextQuota returns the quota after one step.
 func (s *Storage) nextQuota() int64 {
-	// The step starts from a quota of which the database takes at most the threshold's share.
+	// If the database is already past the threshold, the step starts from the quota that would put it exactly at the
+	// threshold.
 	start := max(s.Quota, s.DB*100/s.Threshold)
 	regularStep := start * (100 + s.Step) / 100
 	// A database that grows fast gets enough for twice the lead time, which saves rolling restarts.
@@ -183,8 +184,8 @@ func (s *Storage) sizeFor(quota int64) int64 {
 	return max(s.Size, size)
 }
 
-// exhausted explains why the quota cannot be raised beyond the value in the autoscaler's status, or returns nil.
-func (s *Storage) exhausted() *observed.Problem {
+// whyAtLimit explains why the quota cannot be raised beyond the value in the autoscaler's status, or returns nil.
+func (s *Storage) whyAtLimit() *observed.Problem {
 	const orDelete = ", or delete keys"
 
 	// A new quota is of use only if it exceeds the recorded quota, and leaves space for a write.

@@ -17,8 +17,8 @@ type trend struct {
 	// since is the start of the current measurement, and size is the size of the file at that time.
 	since time.Time
 	size  int64
-	// members is a checksum of the members that were measured. The size of the largest file also changes when its
-	// member stops or starts to respond, which is no growth.
+	// members is a checksum of the members that were measured. The trend follows the largest file of these members. If
+	// the set changes, that size can jump without any growth.
 	members uint32
 	// rate is the result of the last complete measurement, in bytes per second.
 	rate int64
@@ -30,7 +30,7 @@ func (t *trend) add(now time.Time, size, quota int64, members uint32) {
 	grown := size - t.size
 	elapsed := now.Sub(t.since)
 
-	// A file that has shrunk was defragmented. The rate is kept, because that does not stop the client that writes.
+	// A file that has shrunk was defragmented. The rate is kept, because clients keep writing after a defragmentation.
 	canCompare := !t.since.IsZero() && members == t.members && grown >= 0
 	// While the file is idle, the measurement keeps restarting, so that idle time does not dilute the next growth.
 	idle := grown == 0 && t.rate == 0
