@@ -106,9 +106,9 @@ const (
 	startingDeadline = 10 * time.Minute
 )
 
-// due returns the latest tick whose start time has come, and the next start time after now. The tick is zero if that
-// start time is more than startingDeadline ago. A tick is a time at which the cron schedule fires, and its start time
-// is when this cluster is checked for it.
+// due returns the tick for which the cluster is to be checked now, and the time of the next check. A tick is a time at
+// which the cron schedule fires. The check starts a fixed delay after its tick. dueTick is zero if no start time falls
+// within the last startingDeadline.
 func (p *policy) due(now time.Time, cluster types.UID) (dueTick, nextStart time.Time) {
 	tick, start := p.firstStartAfter(now.Add(-startingDeadline), cluster)
 	// A zero tick means that the schedule never fires again.

@@ -41,7 +41,8 @@ type Reconciler struct {
 	Events       events.EventRecorder
 	Now          func() time.Time
 
-	// lastTick holds the last tick for which each cluster was checked.
+	// lastTick holds the last tick for which each cluster was checked. It needs no mutex, because the controller has
+	// one worker.
 	lastTick map[types.NamespacedName]time.Time
 }
 
@@ -95,8 +96,9 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	return ctrl.Result{RequeueAfter: max(0, nextStart.Sub(now))}, nil
 }
 
-// createRequestIfNeeded creates the request for one tick, if a member needs a defragmentation and the request of an
-// earlier tick is not still in progress. It deletes the finished requests of earlier ticks first.
+// createRequestIfNeeded creates the request for one tick if a member needs a defragmentation. It first deletes the
+// finished requests of earlier ticks. It does nothing while an earlier request has not ended, or if the cluster is not
+// running.
 func (r *Reconciler) createRequestIfNeeded(
 	ctx context.Context, rawCluster *unstructured.Unstructured, policy *policy, tick time.Time,
 ) error {
@@ -161,8 +163,9 @@ func newRequest(cluster *etcdv1alpha2.EtcdCluster, tick time.Time) *opsv1alpha1.
 	}
 }
 
-// wouldRunOutOfMemory reports whether a member was OOM-killed during an earlier request, and still has the same Pod and
-// so the same memory. The schedule resumes when the member is restarted or the earlier request is deleted.
+// wouldRunOutOfMemory reports whether an earlier request got a member OOM-killed, and that member still has the same
+// Pod. With the same Pod it has the same memory, so it would be killed again. The schedule resumes when the member is
+// restarted or the earlier request is deleted.
 func wouldRunOutOfMemory(earlierRequests []opsv1alpha1.EtcdOpsRequest, clusterMembers []specdiff.Member) bool {
 	for i := range earlierRequests {
 		result := &earlierRequests[i].Status
