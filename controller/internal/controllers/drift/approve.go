@@ -55,15 +55,16 @@ func nextToApprove(
 	}
 
 	for _, request := range want.requests {
-		// A denied request has changed nothing, so it blocks no other request. In GitOps mode it does, because the
-		// gitops controller is about to revert the rest of the commit.
+		// A denied request has changed nothing, so the later requests may run. In GitOps mode they must wait, because
+		// the gitops controller is about to revert the rest of the commit.
 		if request.Status.Phase == opsv1alpha1.Denied && !managedByGitOps {
 			continue
 		}
 		if isUnapproved(request) {
 			return request
 		}
-		// The request is already approved, or has failed. A failed request blocks the later ones until it is deleted.
+		// The request is already approved, has failed, or was denied in GitOps mode. A failed request blocks the later
+		// ones until it is deleted.
 		return nil
 	}
 	return nil
@@ -88,8 +89,8 @@ func unapprovedRequestOfCommit(
 // ReasonEarlierRequestFailed is a reason of the condition AutoApproved.
 const ReasonEarlierRequestFailed = "EarlierRequestFailed"
 
-// reportBlocked explains on each request that follows a failed request why it is not approved. It returns the blocked
-// requests.
+// reportBlocked finds the requests that a failed request blocks, and returns them. It explains the cause in their
+// condition AutoApproved.
 func (r *Reconciler) reportBlocked(ctx context.Context, want desiredState) ([]*opsv1alpha1.EtcdOpsRequest, error) {
 	if !want.automatic {
 		return nil, nil
@@ -144,11 +145,12 @@ func (r *Reconciler) approveOrDelay(
 	return wait.recheck, r.setAutoApproved(ctx, request, metav1.ConditionFalse, wait.reason, wait.message)
 }
 
-// approve gives a request a slot, which is one of the MaxChanging permits for an automatic change. It shares the slot
-// with the later requests that the same rolling restart can carry, and then sets the annotation that starts the
+// approve gives a request a slot, which is one of the MaxChanging permits for an automatic change. Later requests share
+// the slot if the same rolling restart can apply (carry) them. Finally approve sets the annotation that starts the
 // request.
 func (r *Reconciler) approve(ctx context.Context, request *opsv1alpha1.EtcdOpsRequest, want desiredState) error {
-	// The condition comes first, because slots are counted by it, and no request may run without being counted.
+	// The condition comes first, because slotHolders counts the requests that have it. No request may run without being
+	// counted.
 	err := r.setAutoApproved(ctx, request, metav1.ConditionTrue, opsv1alpha1.ReasonSlotGranted,
 		"Approved by the controller")
 	if err != nil {
@@ -204,8 +206,8 @@ func (r *Reconciler) clearStaleAutoApproved(
 	return nil
 }
 
-// versionDelay holds back a request that would start members with a new minor version whose backups cannot be
-// restored. It returns nil if the request may proceed.
+// versionDelay holds back a request that would start members with a new minor version, if backups of that version
+// cannot be restored. It returns nil if the request may proceed.
 func (r *Reconciler) versionDelay(
 	ctx context.Context, request *opsv1alpha1.EtcdOpsRequest, want desiredState,
 ) (*delay, error) {

@@ -13,8 +13,9 @@ import (
 
 // desiredState is the result of comparing a cluster's spec with its members.
 type desiredState struct {
-	// compared is false if the members were not compared with the spec, because the policy for changes is Off or the
-	// cluster keeps its data in memory. A member without a volume would lose its data in a rolling restart.
+	// compared reports that the members were compared with the spec. They are not compared if the policy for changes is
+	// Off, or if the cluster keeps its data in memory. A member without a volume would lose its data in a rolling
+	// restart.
 	compared bool
 	// automatic is true if the controller approves the requests.
 	automatic bool
@@ -24,8 +25,8 @@ type desiredState struct {
 	// requests has one entry for each edit that has not reached the members, in rollout order. A request that is still
 	// to be created has no UID.
 	requests []*opsv1alpha1.EtcdOpsRequest
-	// inProgress is a request that has started and not ended. It may be missing from requests, because it waits for
-	// the members to become healthy after they all have the edit.
+	// inProgress is a request that has started and not ended. It may be missing from requests: after all members have
+	// the edit, a request still waits for them to become healthy.
 	inProgress *opsv1alpha1.EtcdOpsRequest
 	// autoscaler names the VerticalPodAutoscaler that owns the members' resources, if these differ from the spec.
 	autoscaler string
@@ -81,7 +82,7 @@ func policyOf(cluster client.Object) string {
 }
 
 // requestInProgress returns a request that has started and not ended, or nil. If several requests share one rolling
-// restart, it prefers the carrier, which restarts the members, to the requests that are carried.
+// restart, it prefers the carrier, which is the request that restarts the members.
 func requestInProgress(existing []opsv1alpha1.EtcdOpsRequest) *opsv1alpha1.EtcdOpsRequest {
 	var found *opsv1alpha1.EtcdOpsRequest
 	for i := range existing {

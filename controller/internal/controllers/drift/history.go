@@ -34,11 +34,11 @@ func (r *Reconciler) trimHistory(
 	return nil
 }
 
-// requestsToTrim returns the cluster's own finished requests beyond historyLimit that were skipped, or that a later
-// success of the same type has superseded.
+// requestsToTrim selects from the finished requests that the cluster owns. The newest historyLimit requests always
+// stay. An older request is selected if it was skipped, or if a later request of the same type has succeeded.
 //
-// So an unresolved failure stays. The newest success of each type stays too, because it may be what resolves the
-// failure of a request that a user created.
+// So an unresolved failure stays. The newest success of each type stays too, because a user's own request may have
+// failed earlier, and this success marks that failure as resolved.
 func requestsToTrim(
 	cluster *etcdv1alpha2.EtcdCluster, existing []opsv1alpha1.EtcdOpsRequest,
 ) []*opsv1alpha1.EtcdOpsRequest {

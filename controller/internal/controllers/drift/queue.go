@@ -51,7 +51,8 @@ func (q *slotQueue) leave(cluster types.NamespacedName) {
 	}
 }
 
-// join adds a cluster to the queue. busy has the namespaces that already hold a slot.
+// join adds a cluster to the queue. busy has the namespaces that already hold a slot. leave must have run before,
+// because it creates the maps.
 //
 // nextInNamespace is false if the cluster's namespace is busy, or if another of its clusters comes first. Otherwise
 // namespacesAhead is the number of namespaces that get a slot before the cluster's own.
@@ -124,8 +125,8 @@ func (q *slotQueue) hasSynced(ctx context.Context, cached client.Reader) (bool, 
 	return true, nil
 }
 
-// editTime estimates when an edit was made. The edit cannot be newer than its request, nor newer than the last change
-// to the cluster by a field manager of the spec. So the estimate is the earlier of these two times.
+// editTime estimates when an edit was made. The edit happened before its request was created, and no later than the
+// last write by a field manager of the spec. So the estimate is the earlier of these two times.
 func editTime(cluster *unstructured.Unstructured, request *opsv1alpha1.EtcdOpsRequest) time.Time {
 	var lastChange time.Time
 	for _, entry := range cluster.GetManagedFields() {

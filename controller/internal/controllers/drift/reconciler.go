@@ -61,7 +61,8 @@ const (
 	deniedRetry = 10 * time.Minute
 	// liftedRetry replaces deniedRetry once the cause of the denial is known to be gone.
 	liftedRetry = 3 * time.Second
-	// stalledAfter is how long a request that has started may wait for its members before it gives up its slot.
+	// stalledAfter is how long a running request may wait for its members. After that, the request no longer holds a
+	// slot.
 	stalledAfter = time.Minute
 )
 

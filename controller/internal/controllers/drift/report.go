@@ -20,7 +20,7 @@ import (
 )
 
 // ConditionMembersCurrent on an EtcdCluster reports whether all members exist and run with the spec. The operator
-// preserves the condition. While the members wait for a request, its reason is the phase of that request.
+// preserves the condition. While the members wait for a request, the condition's reason is the phase of that request.
 const ConditionMembersCurrent = "MembersCurrent"
 
 // ConditionMixedVersions is on an EtcdCluster while its members run different minor versions. The admission policy
@@ -63,8 +63,9 @@ func (r *Reconciler) updateClusterConditions(
 	return err
 }
 
-// recordBlockedGeneration records on a failed or denied request that it stops the rollout of this generation of the
-// cluster. It does nothing if the request is nil or in any other phase.
+// recordBlockedGeneration sets status.blocksGeneration of a failed or denied request. That field says which generation
+// of the cluster cannot be rolled out because of the request. It does nothing if the request is nil or in any other
+// phase.
 func (r *Reconciler) recordBlockedGeneration(
 	ctx context.Context, request *opsv1alpha1.EtcdOpsRequest, generation int64,
 ) error {

@@ -124,8 +124,9 @@ func (r *Reconciler) givesUpSlot(request *opsv1alpha1.EtcdOpsRequest) bool {
 	return waitingSince != nil && r.Now().Sub(waitingSince.Time) >= stalledAfter
 }
 
-// requestsSharingSlot returns the unapproved requests that the cluster's automatically approved rolling restart may
-// carry. These follow the carrier in rollout order, up to the first request that has ended or must roll out alone.
+// requestsSharingSlot returns the unapproved requests that may join the rolling restart of the carrier. The carrier is
+// the request that has a slot of its own. The result follows the carrier in rollout order, and stops before the first
+// request that has ended or must roll out alone.
 func (want desiredState) requestsSharingSlot() []*opsv1alpha1.EtcdOpsRequest {
 	if !want.automatic {
 		return nil
@@ -156,8 +157,8 @@ func (want desiredState) canShareRestart(request *opsv1alpha1.EtcdOpsRequest) bo
 	return specdiff.SharesRestart(request.Spec.Type, want.version, want.members)
 }
 
-// shareSlot allows the approved rolling restart to carry the requests that follow it. A request that is not carried in
-// the end waits for a slot of its own.
+// shareSlot allows the approved rolling restart to carry the requests that follow it. If the restart does not carry
+// such a request after all, the request waits for a slot of its own.
 func (r *Reconciler) shareSlot(ctx context.Context, want desiredState) error {
 	for _, request := range want.requestsSharingSlot() {
 		err := r.setAutoApproved(ctx, request, metav1.ConditionTrue, opsv1alpha1.ReasonSlotShared,

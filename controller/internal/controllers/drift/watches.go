@@ -64,8 +64,8 @@ var (
 )
 
 // affectedClusters returns the cluster of a request. If the request has ended, it also returns the waiting clusters
-// that may get its slot. A request that a user created matters only once it has ended, because it may have held up an
-// automatic change of the same cluster.
+// that may get the request's slot. A request that a user created matters only once it has ended, because it may have
+// held up an automatic change of the same cluster.
 func (r *Reconciler) affectedClusters(_ context.Context, object client.Object) []reconcile.Request {
 	request, ok := object.(*opsv1alpha1.EtcdOpsRequest)
 	if !ok {
