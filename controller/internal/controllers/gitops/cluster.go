@@ -87,7 +87,7 @@ func (rc *reconcileContext) newCluster(spec map[string]any) *unstructured.Unstru
 }
 
 // patchCluster writes a changed copy of the live EtcdCluster. It uses optimistic locking, because a restore may have
-// started to capture the cluster since it was read.
+// started since the cluster was read. A restore saves the cluster's spec in order to recreate the cluster.
 func (rc *reconcileContext) patchCluster(ctx context.Context, changed *unstructured.Unstructured) error {
 	patch := client.MergeFromWithOptions(rc.live, client.MergeFromWithOptimisticLock{})
 	if err := rc.Client.Patch(ctx, changed, patch, fieldOwner); err != nil {

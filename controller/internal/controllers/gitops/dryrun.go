@@ -12,9 +12,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
-// dryRunSpec validates the spec, and has the API server apply its defaults. The result is either rc.desired, or an
-// explanation in the observed state of why the spec is refused. No dry run is needed if the EtcdCluster already has
-// the spec.
+// dryRunSpec validates the spec, and has the API server apply its defaults. It sets rc.desired if the spec is accepted.
+// Otherwise it sets rc.state.Refused or rc.state.Shrinks to the explanation. No dry run is needed if the EtcdCluster
+// already has the spec.
 func (rc *reconcileContext) dryRunSpec(ctx context.Context) error {
 	if rc.live != nil {
 		if sameSpec(rc.spec, rc.cluster.Spec) {
@@ -82,8 +82,8 @@ func (rc *reconcileContext) dryRunUpdate(ctx context.Context, spec map[string]an
 	return rc.Client.Patch(ctx, rc.desired, client.MergeFrom(rc.live), client.DryRunAll, fieldOwner)
 }
 
-// storageClassHint returns advice for a user who has reverted the commit that first set a StorageClass, which cannot
-// be unset. In all other cases it returns "".
+// storageClassHint returns advice if the commit removes the cluster's StorageClass, and otherwise "". A class cannot be
+// unset. A user runs into this by reverting the commit that first set the class.
 func (rc *reconcileContext) storageClassHint() string {
 	if rc.cluster == nil {
 		return ""

@@ -25,8 +25,8 @@ type immutableField struct {
 
 // changedImmutableFields returns the immutable fields in which the spec differs from the cluster, in rollout order.
 //
-// It omits a difference that no request can apply, so that the dry run rejects that difference. That is the case if
-// the commit removes the StorageClass or spec.tls, or if the cluster has never started.
+// No request can remove the StorageClass or spec.tls, or change a cluster that has never started. Such differences are
+// left out, so that the dry run rejects them.
 func (rc *reconcileContext) changedImmutableFields() []immutableField {
 	if !rc.state.Cluster.Started {
 		return nil
@@ -108,8 +108,9 @@ func (rc *reconcileContext) observeFieldRequests(ctx context.Context) error {
 	return nil
 }
 
-// isObsoleteFieldRequest reports whether a request for an immutable field can be deleted. Such a request has not
-// started, and is either no longer needed or was denied long enough ago to be retried.
+// isObsoleteFieldRequest reports whether a request for an immutable field can be deleted. A request that has started is
+// never deleted. A waiting or denied request is deleted if the spec no longer needs it. A denied request is also
+// deleted once its denial has expired.
 func (rc *reconcileContext) isObsoleteFieldRequest(request *opsv1alpha1.EtcdOpsRequest) bool {
 	if !metav1.IsControlledBy(request, rc.etcd) {
 		return false
@@ -125,8 +126,8 @@ func (rc *reconcileContext) isObsoleteFieldRequest(request *opsv1alpha1.EtcdOpsR
 	return !needed && !request.Status.Phase.Terminal()
 }
 
-// setNextStep makes the request for an immutable field the next step. If the request is still to be created and
-// recreates the cluster from a Backup, the step also reports a missing BackupClass.
+// setNextStep makes the request for an immutable field the next step. A request that recreates the cluster needs a
+// BackupClass. If such a request is still to be created, the step reports a missing class.
 func (rc *reconcileContext) setNextStep(field fieldRequest) {
 	request := field.EtcdOpsRequest
 	step := &Step{Part: field.path, NeedsRequest: true, Policy: rc.changesPolicy()}

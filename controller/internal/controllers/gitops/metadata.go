@@ -28,8 +28,8 @@ const (
 // argoLabelPrefix is the prefix of Argo CD's own labels, which the EtcdCluster does not get.
 const argoLabelPrefix = "argocd.argoproj.io/"
 
-// helmOwnershipAnnotations tie an object to a Helm release. They are copied from the Etcd, so that the release can
-// take its EtcdCluster back.
+// helmOwnershipAnnotations tie an object to a Helm release. They are copied from the Etcd, so that the same release can
+// adopt the EtcdCluster if it later renders the cluster itself.
 var helmOwnershipAnnotations = []string{"meta.helm.sh/release-name", "meta.helm.sh/release-namespace"}
 
 // mirroredAnnotations are set on the EtcdCluster if, and only if, the Etcd has the annotation or the matching setting.
@@ -41,7 +41,8 @@ var mirroredAnnotations = []string{
 }
 
 // setMetadata annotates a cluster as managed by the Etcd, protects it from pruning, and copies the Etcd's settings and
-// overrides to its annotations. It also copies the Etcd's labels, through which a restore finds the HelmRelease.
+// overrides to its annotations. It also copies the Etcd's labels, because a restore finds the HelmRelease by the
+// cluster's labels.
 func (rc *reconcileContext) setMetadata(cluster *unstructured.Unstructured) {
 	labels := k8slabels.Merge(cluster.GetLabels(), rc.etcd.Labels)
 	for name := range labels {

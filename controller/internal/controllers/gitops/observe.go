@@ -51,7 +51,7 @@ type reconcileContext struct {
 	requests []opsv1alpha1.EtcdOpsRequest
 	// fieldRequests are the existing or new requests for the immutable fields that the commit changes.
 	fieldRequests []fieldRequest
-	// nextRequest is the request for the next step, if it is this controller's task to create it.
+	// nextRequest is the request for the next step. It is set only for the types that this controller creates.
 	nextRequest     *opsv1alpha1.EtcdOpsRequest
 	obsoleteRequest *opsv1alpha1.EtcdOpsRequest
 	// noBackupClass explains why no BackupClass could be chosen for a recreation.
@@ -102,9 +102,9 @@ func (rc *reconcileContext) fillState(ctx context.Context) error {
 	return rc.observeDesired(ctx)
 }
 
-// observeRestore checks the etcd's lock for a restore, which captures, deletes and recreates the cluster. The restore
-// sets a fence on the lock, which restricts which EtcdCluster may be created. If a failed restore left no cluster, its
-// fence stays on, and only another restore may create the cluster.
+// observeRestore checks the etcd's lock for a restore. A restore deletes and recreates the cluster. Meanwhile it keeps
+// a fence on the lock, and the fence restricts which EtcdCluster may be created. If a failed restore has left no
+// cluster, its fence stays, and only another restore may create the cluster.
 func (rc *reconcileContext) observeRestore(ctx context.Context) error {
 	etcdLock, err := rc.Locks.Get(ctx, rc.etcd.Namespace, rc.etcd.Name)
 	if err != nil {
@@ -134,8 +134,9 @@ func (rc *reconcileContext) observeRestore(ctx context.Context) error {
 	return nil
 }
 
-// awaitsFlux reports whether a restore waits for a Helm action. That is the case if the restore is still suspending
-// the HelmRelease well after the grace period in which helm-controller should have observed the suspension.
+// awaitsFlux reports whether a restore waits for a Helm action. A restore first suspends the HelmRelease, and
+// helm-controller normally observes that within a grace period. If the restore still waits after twice that period, a
+// Helm action is taken to be the cause.
 func (rc *reconcileContext) awaitsFlux(job *backupsv1alpha1.RestoreJob) bool {
 	if status.ReadyReason(job.Status.Conditions) != backupsv1alpha1.ReasonSuspending {
 		return false

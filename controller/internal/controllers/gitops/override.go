@@ -73,8 +73,8 @@ func (rc *reconcileContext) observeOverrides(ctx context.Context) error {
 	return nil
 }
 
-// findAutoscaler returns the Etcd's autoscaler, or nil. If the cache has an autoscaler, the API server is asked too:
-// a commit that follows the autoscaler's deletion must not be ignored because the cache is stale.
+// findAutoscaler returns the Etcd's autoscaler, or nil. If the cache has an autoscaler, the API server is asked too.
+// The autoscaler may just have been deleted, and its stale copy would override the next commit.
 func (rc *reconcileContext) findAutoscaler(ctx context.Context) (*autoscalingv1alpha1.EtcdAutoscaler, error) {
 	if !rc.Autoscalers {
 		return nil, nil
@@ -106,8 +106,8 @@ func overrideSpec(
 ) (spec etcdv1alpha2.EtcdClusterSpec, overrides []gitopsv1alpha1.Override) {
 	spec = *etcd.Spec.DeepCopy()
 	claims := claimsOf(autoscaler, etcd)
-	// A field's key is its value as a canonical string. overriddenBefore has the key that each field had in the commit
-	// when it was last overridden.
+	// A field's key is its value as a canonical string. overriddenBefore maps each field that is already overridden to
+	// the key of the committed value that was replaced.
 	overriddenBefore := etcd.Overridden(cluster)
 
 	for _, field := range specdiff.Scalables {
@@ -184,8 +184,8 @@ func (rc *reconcileContext) applyOverrides(rawSpec map[string]any) error {
 	return nil
 }
 
-// annotateOverrides records the overrides in the cluster's annotations. The rules write the annotations before they
-// write an autoscaler's value, so that the value stays even if the autoscaler is deleted right afterwards.
+// annotateOverrides records the overrides in the cluster's annotations. The rules write these annotations before they
+// write an autoscaler's value to the spec. So the value stays even if the autoscaler is deleted right afterwards.
 func (rc *reconcileContext) annotateOverrides(annotations map[string]string) {
 	delete(annotations, gitopsv1alpha1.AnnotationOverridden)
 	if len(rc.overrides) == 0 {

@@ -129,9 +129,9 @@ func (p part) copyFields(from, to *unstructured.Unstructured) error {
 	return unstructured.SetNestedMap(to.Object, target, "spec")
 }
 
-// replaceSpec sets the spec of an unstructured cluster to the spec of an Etcd, except for bootstrap. typed is the
-// same cluster in typed form. A field that the Etcd omits is removed if the Go type knows that field, and kept
-// otherwise.
+// replaceSpec sets the spec of an unstructured cluster to the spec of an Etcd, except for bootstrap. typed is the same
+// cluster in typed form. If the Etcd omits a field that the Go type knows, the field is removed. Fields that the Go
+// type does not know are kept.
 func replaceSpec(cluster *unstructured.Unstructured, typed *etcdv1alpha2.EtcdCluster, etcdSpec map[string]any) error {
 	knownFields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(&typed.Spec)
 	if err != nil {

@@ -39,11 +39,13 @@ func requestOf(request *opsv1alpha1.EtcdOpsRequest) *Request {
 	return state
 }
 
-// requestForEdit returns the state of the request that rolls out an edit, which is a value that some member lacks. It
-// returns nil if there is no such request yet, or if a denied request is about to be retried.
+// requestForEdit returns the state of the request for an edit. An edit is a change of the spec that has not reached
+// every member. If the request does not exist, the result is its recent denial from the status history, or else nil.
+// The result is also nil if a denied request is about to be retried.
 func (rc *reconcileContext) requestForEdit(edit specdiff.Edit) *Request {
 	request := edit.Request(rc.cluster, rc.requests...)
 	if isNew(request) {
+		// The request was either never created, or it was denied and then deleted.
 		return rc.recentDenial(request.Name)
 	}
 
@@ -92,8 +94,8 @@ func (rc *reconcileContext) denialExpired(deniedAt *metav1.Time) bool {
 // recentDenial looks up a denied request in the status history of the current generation, because the request itself
 // was deleted when its value was rolled back. It returns nil if there was no denial, or if a retry is due.
 func (rc *reconcileContext) recentDenial(name string) *Request {
-	// A denial ends once the Etcd reports anything else. That happens when an autoscaler withdraws the denied value,
-	// which does not change the Etcd's generation.
+	// The denial counts only while the Etcd reports RequestFailed. The generation alone is not enough, because an
+	// autoscaler can withdraw the denied value without changing the generation.
 	conditions := rc.etcd.Status.Conditions
 	if status.ReadyReason(conditions) != gitopsv1alpha1.ReasonRequestFailed {
 		return nil

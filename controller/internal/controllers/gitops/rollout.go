@@ -19,8 +19,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// writePart writes the next part, a group of spec fields, to the EtcdCluster. The same patch has the parts that share
-// its rolling restart, so that their requests are approved together.
+// writePart writes the next part, a group of spec fields, to the EtcdCluster. The same patch writes the later parts
+// that share the rolling restart, so that the requests for all these parts are approved together.
 func writePart(s Observed) Decision {
 	action := func(rc *reconcileContext, ctx context.Context) error {
 		changed := rc.live.DeepCopy()
@@ -54,8 +54,9 @@ func deleteObsoleteRequest(s Observed) Decision {
 		"deleting EtcdOpsRequest %q, which has changed nothing", s.Cluster.Obsolete).WithoutStatus()
 }
 
-// recordFailure saves the failure in the status history before the rollback. The rollback causes a denied request to
-// be deleted, so without this entry the same value would be written and requested again.
+// recordFailure saves the failure in the status history before the rollback. After the rollback, the drift controller
+// deletes a denied request. Without the entry in the history, this controller would then write and request the same
+// value again.
 func recordFailure(s Observed) Decision {
 	step := s.nextStep()
 	d := decide.Wait(statemachine.Immediately, gitopsv1alpha1.ReasonRequestFailed,
@@ -75,8 +76,8 @@ func rollBack(s Observed) Decision {
 	return d
 }
 
-// resetFailedParts resets the next part. If that part restarts the members, it also resets the later parts that do,
-// because they may have been written for the same restart.
+// resetFailedParts resets the next part. If that part needs a restart, it also resets each later part that needs one,
+// because they may have been written together.
 func (rc *reconcileContext) resetFailedParts(ctx context.Context) error {
 	failedPart := *rc.nextPart
 	changed := rc.live.DeepCopy()
@@ -134,8 +135,8 @@ func awaitMembers(s Observed) Decision {
 }
 
 // reportAsStalled makes a wait appear as Stalled although nothing has failed, so that a Flux upgrade stops waiting for
-// the Etcd. Otherwise the two would block each other: a restore waits for that upgrade, and the control planes would
-// stay scaled to zero until the upgrade timed out.
+// the Etcd. Otherwise there would be a deadlock: the Etcd waits for a restore, the restore waits for the upgrade, and
+// the upgrade waits for the Etcd. The control planes would stay scaled to zero until the upgrade timed out.
 func reportAsStalled(d Decision) Decision {
 	d.Verb = statemachine.Fail
 	return d
@@ -149,6 +150,8 @@ func awaitConfirmation(s Observed) Decision {
 	return reportAsStalled(d)
 }
 
+// awaitRecreation waits for the request that recreates the cluster. The wait appears as Stalled until the old cluster
+// is gone (s.Replaced).
 func awaitRecreation(s Observed) Decision {
 	d := wait(gitopsv1alpha1.InProgress, gitopsv1alpha1.ReasonRecreating,
 		"EtcdOpsRequest %q is recreating the cluster", s.Recreating)

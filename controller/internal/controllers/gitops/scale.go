@@ -14,7 +14,8 @@ func (rc *reconcileContext) scalesByRequest(want etcdv1alpha2.EtcdClusterSpec) b
 	return rc.state.Cluster.Started && fromOdd && toOdd
 }
 
-// scalesOutFirst reports whether the commit adds the members without which a rolling restart would be denied.
+// scalesOutFirst reports whether a rolling restart would be denied now, but allowed with the desired cluster. An
+// example is a commit that scales from one member to three.
 func (rc *reconcileContext) scalesOutFirst(want *etcdv1alpha2.EtcdCluster) bool {
 	return !specdiff.MayRestart(rc.cluster) && specdiff.MayRestart(want)
 }

@@ -21,21 +21,21 @@ type Observed struct {
 	// Cluster is nil if there is no EtcdCluster.
 	Cluster *Cluster
 
-	// Restore describes a restore in progress, or a failed restore that has left no cluster and still forbids a new
-	// cluster.
+	// Restore describes a restore in progress. It also describes a failed restore that has left no cluster, because
+	// that restore still forbids a new cluster.
 	Restore string
 	// RestoreAwaitsFlux reports that the restore waits for a Helm action, which may in turn wait for this Etcd.
 	RestoreAwaitsFlux bool
 	// Recreating is the name of an approved, unfinished request that recreates the cluster.
 	Recreating string
-	// Replaced reports that the EtcdCluster for which the request in Recreating was created no longer exists.
+	// Replaced reports that the request in Recreating has already deleted the old EtcdCluster.
 	Replaced bool
 
 	// Shrinks explains that the spec cannot be applied because it asks for a smaller volume.
 	Shrinks string
 	// Refused explains why validation or the API server refuses the spec.
 	Refused string
-	// Overrides describes the committed values that are not rolled out, because of an autoscaler.
+	// Overrides describes each committed value that an autoscaler's value replaces.
 	Overrides []string
 }
 
@@ -133,8 +133,8 @@ func (s Observed) mustDeleteCluster() bool {
 	return s.finalizerAwaitsCluster() && !s.Cluster.Deleting
 }
 
-// bootstrapFailed reports whether the operator has given up on the first member. A cluster that has a quorum all the
-// same has merely started late.
+// bootstrapFailed reports whether the operator has given up on the first member. If the cluster has a quorum despite
+// the operator's error, it has merely started late.
 func (s Observed) bootstrapFailed() bool {
 	hasQuorum := s.Cluster.Ready >= quorum.Of(s.Cluster.Desired)
 	return s.Cluster.BootstrapError != "" && !hasQuorum

@@ -55,8 +55,8 @@ func isOperatorCondition(c metav1.Condition) bool {
 // updateHistory brings the status history up to date. The history lists requests by the generation of the Etcd, with
 // the newest generation first.
 //
-// New requests are added to the current generation, and the entries of the others get their current phase. The request
-// named failedRequest is listed under the current generation even if it was created for an earlier generation.
+// New requests are added to the current generation, and the entries of listed requests get their current phase. The
+// request named failedRequest is listed under the current generation even if it was created for an earlier generation.
 func updateHistory(
 	history []gitopsv1alpha1.Generation,
 	etcd *gitopsv1alpha1.Etcd,
@@ -130,8 +130,8 @@ func indexOfEntry(generation gitopsv1alpha1.Generation, name string) int {
 	return slices.IndexFunc(generation.Requests, func(e gitopsv1alpha1.ChangeRequest) bool { return e.Name == name })
 }
 
-// historyStart returns the creation time of the oldest request in the history, or else that of the Etcd. Older
-// requests have been dropped from the history, and must not be added again.
+// historyStart returns the creation time of the oldest request in the history, or else that of the Etcd. Older requests
+// have been dropped from the history, and must not be added again. requests must be sorted oldest first.
 func historyStart(
 	history []gitopsv1alpha1.Generation, etcd *gitopsv1alpha1.Etcd, requests []opsv1alpha1.EtcdOpsRequest,
 ) *metav1.Time {

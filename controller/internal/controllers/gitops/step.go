@@ -11,7 +11,7 @@ import (
 )
 
 // observeStep finds the next step: the first part of the spec that the cluster or its members do not have. A part is a
-// group of fields that are written together, and an edit is the value of a part that some member lacks.
+// group of fields that are written together. A part has an edit if some member lacks its desired value.
 func (rc *reconcileContext) observeStep(ctx context.Context) error {
 	want, err := etcdv1alpha2.ClusterOf(rc.desired)
 	if err != nil {
@@ -79,9 +79,9 @@ func (rc *reconcileContext) observeSharedRestart(step *Step, want *etcdv1alpha2.
 	step.Written = false
 }
 
-// partsSharingRestart returns the parts that the EtcdCluster lacks, and that one rolling restart can apply together
-// with the next part. The parts keep their order, so the search ends at the first part that has to be rolled out
-// separately, such as a part that has failed or a change of replicas.
+// partsSharingRestart returns the later parts to write together with the next part, so that one rolling restart applies
+// them all. It skips the parts that the EtcdCluster already has. The search ends at the first part that has to be
+// rolled out separately, such as a failed part or a change of replicas.
 func (rc *reconcileContext) partsSharingRestart(want *etcdv1alpha2.EtcdCluster, edits []specdiff.Edit) []part {
 	var sharing []part
 	for _, p := range partsAfter(*rc.nextPart) {
@@ -105,8 +105,8 @@ func (rc *reconcileContext) partsSharingRestart(want *etcdv1alpha2.EtcdCluster, 
 }
 
 // isUpgrade reports whether a part is a version that no member runs yet. Such a version waits until all members are
-// ready. A return to a version that some member still runs does not wait, because the version that is being reverted
-// may be the reason why a member is down.
+// ready. A return to a version that some member still runs does not wait, because the new version may be why a member
+// is down.
 func (rc *reconcileContext) isUpgrade(p part, want *etcdv1alpha2.EtcdCluster) bool {
 	if p.requestType != opsv1alpha1.UpdateVersion || !rc.state.Cluster.Started {
 		return false
@@ -200,9 +200,9 @@ func (rc *reconcileContext) observeRemaining() {
 	}
 }
 
-// runningSpec returns the cluster's spec, in which the part for a type of request has the value of the first member.
-// uniform reports whether all members run with that value. The storage keeps the cluster's value, because a volume
-// cannot shrink back.
+// runningSpec returns the cluster's spec with one part replaced by the first member's value. requestType selects the
+// part. uniform reports whether all members run with that value. The storage keeps the cluster's value, because a
+// volume cannot shrink back.
 func (rc *reconcileContext) runningSpec(
 	requestType opsv1alpha1.Type,
 ) (spec etcdv1alpha2.EtcdClusterSpec, uniform bool) {
