@@ -18,7 +18,8 @@ import (
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcddefrags,verbs=list
 
 // blocker explains why no member may be taken down now, or returns nil. A blocker makes the request wait rather than
-// denying it, although it has the type Refusal. It can come and go, so it is checked before every member.
+// denying it, although it has the type Refusal. Its cause can come and go, so the checks run again before each member
+// is changed.
 func (rc *reconcileContext) blocker() (*Refusal, error) {
 	s := rc.state
 	if m := s.restarting(); m != nil {
@@ -63,7 +64,8 @@ func (rc *reconcileContext) blocker() (*Refusal, error) {
 // restartBlocker checks every member that is still to be restarted, so that a rolling update does not stop halfway for
 // a known cause.
 func (rc *reconcileContext) restartBlocker() (*Refusal, error) {
-	// An in-place change was admitted without the checks for a restart, so they run once it turns out to need one.
+	// An in-place change was admitted without the checks for a restart. Those checks run here, once a member turns out
+	// to need a restart.
 	if next := rc.state.next(); next.NeedsRestart {
 		refusal, err := rc.restartRefusal()
 		if err != nil {
@@ -99,7 +101,8 @@ func (rc *reconcileContext) checkMembersReturn(members ...*Member) (*Refusal, er
 			}
 		}
 
-		// A Pod that has ended never runs again, so it may be deleted even if its successor is not admitted.
+		// A Pod that has ended never runs again. Deleting it loses nothing, so its replacement Pod need not pass the
+		// admission check.
 		if !state.Ended {
 			successors = append(successors, successor.Member)
 		}
@@ -147,7 +150,8 @@ func (rc *reconcileContext) checkReplacement(m *handler.Member) (*Refusal, error
 func (rc *reconcileContext) operatorDefragBlocker() (*Refusal, error) {
 	list := apis.UnstructuredList(etcdv1alpha2.GroupVersion.WithKind("EtcdDefrag"))
 	err := rc.Reader.List(rc.ctx, list, client.InNamespace(rc.Cluster.Namespace))
-	// Only newer operators have the kind EtcdDefrag.
+	// Only newer operators have the kind EtcdDefrag. If the list cannot be read for that reason or for lack of
+	// permission, the check is skipped.
 	kindMissing := meta.IsNoMatchError(err) || apierrors.IsNotFound(err)
 	if kindMissing || apierrors.IsForbidden(err) {
 		return nil, nil

@@ -103,8 +103,8 @@ func (rc *reconcileContext) observeCarrier() error {
 	if carrier == nil || s.Ended {
 		return nil
 	}
-	// Once its carrier has succeeded, a request observes the members itself. Before that, the rule Join must have
-	// marked it as started.
+	// Once its carrier has succeeded, a request checks the members itself. A request that has not started keeps its
+	// carrier for now, so that the rule Join can mark it as started.
 	carrierSucceeded := carrier.Status.Phase == opsv1alpha1.Successful
 	if carrierSucceeded && s.hasStarted() {
 		return nil
@@ -174,7 +174,8 @@ func byRolloutOrder(a, b opsv1alpha1.Type) int {
 	return cmp.Compare(specdiff.Rank(a), specdiff.Rank(b))
 }
 
-// observeJoining selects the joining requests: those that this request can carry from the next member on.
+// observeJoining selects the requests that can join this request's rolling restart. Their changes are applied from the
+// next member on.
 func (rc *reconcileContext) observeJoining() error {
 	s := &rc.state
 	inProgress := s.hasStarted() && !s.Ended
@@ -257,8 +258,8 @@ func (rc *reconcileContext) mayCarry(other *opsv1alpha1.EtcdOpsRequest) bool {
 	}
 
 	pending := unfinished(other) && other.Status.StartedAt == nil
-	// AwaitsWord means that a request still needs approval. With SharesSlot, the controller has approved it for a
-	// shared restart only.
+	// AwaitsWord means that a request lacks its own approval. SharesSlot means that the controller has approved it, but
+	// only as a part of another request's restart.
 	approved := !other.AwaitsWord() || other.SharesSlot()
 	if !pending || !approved {
 		return false
@@ -267,8 +268,9 @@ func (rc *reconcileContext) mayCarry(other *opsv1alpha1.EtcdOpsRequest) bool {
 		return false
 	}
 
-	// The controller sets LabelEdited on the requests that it creates for an edit of the cluster. They are not mixed
-	// with manual requests, because a failed edit is retried together with the requests that failed with it.
+	// The controller sets LabelEdited on the requests that it creates for an edit of the cluster. Such requests never
+	// share a restart with a manual request. The reason is that a failed edit is retried together with the other
+	// requests of its restart.
 	if other.Labels[opsv1alpha1.LabelEdited] != rc.Request.Labels[opsv1alpha1.LabelEdited] {
 		return false
 	}

@@ -8,7 +8,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
-// lockClaim describes a request to the application's lock, which it shares with backups and restores.
+// lockClaim returns a request's claim to the lock of its etcd. Requests, backups and restores all compete for that
+// lock.
 func lockClaim(request *opsv1alpha1.EtcdOpsRequest) lock.Claim {
 	return lock.Claim{
 		Kind:      "EtcdOpsRequest",
@@ -37,8 +38,9 @@ func (rc *reconcileContext) observeLock() error {
 	return err
 }
 
-// lockContenders returns the restores and the other requests that want the same lock. It leaves out a request that
-// has to wait for an earlier step of the rollout, and a request whose change this request's rolling restart applies.
+// lockContenders returns the restores and the other requests that want the same lock. It leaves out a request that has
+// to wait for an earlier step of the rollout. It also leaves out the requests that share this request's rolling
+// restart.
 func (rc *reconcileContext) lockContenders() ([]lock.Claim, error) {
 	claims, err := lock.RestoreClaims(rc.ctx, rc.Reader, rc.Request.Namespace, rc.Request.Spec.ClusterRef.Name)
 	if err != nil {

@@ -23,8 +23,8 @@ import (
 // reconcileContext holds the objects that one reconcile has read, for use by its action.
 type reconcileContext struct {
 	handler.Context
-	// handler implements the type of the request. For a carrier, which is a request whose rolling restart serves other
-	// requests too, it also applies the values of those carried requests.
+	// handler implements the type of the request. If the request's rolling restart serves other requests too, this
+	// handler also applies their values.
 	handler handler.Handler
 	locks   *lock.Store
 	ctx     context.Context
@@ -255,8 +255,9 @@ func (rc *reconcileContext) observeRestore() error {
 		return err
 	}
 
-	// If the job failed only because an API server did not return, the cluster still has its new spec and its data. The
-	// user learns of that API server from the request's message, which repeats the job's message.
+	// A job also fails if a control plane's API server does not come back. The cluster has its new spec and its data
+	// even then, so the request succeeds. The request's message repeats the job's message, and so tells the user about
+	// the API server.
 	succeeded := job.Status.Phase == backupsv1alpha1.RestoreJobSucceeded
 	onlyAPIServerMissing := status.ReadyReason(job.Status.Conditions) == backupsv1alpha1.ReasonControlPlaneNotReady
 	rc.state.Restore = &Restore{

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// maxCrashes is how often etcd may crash with new values. It is less than the five crashes after which the operator
-	// replaces the member, using the same values.
+	// maxCrashes is how often etcd may crash with new values. After five crashes the operator would replace the member,
+	// again with the same values, so the request has to react earlier.
 	maxCrashes = 3
 	// stableAfter is how long a container has to run for the kubelet to forget its crashes.
 	stableAfter = 10 * time.Minute
@@ -174,7 +174,8 @@ func (rc *reconcileContext) isCurrent(m *handler.Member) bool {
 		return true // The restore has created the member with the new spec.
 	}
 
-	// A change that is not made in place takes effect through the Pod, so that Pod must be going to keep running.
+	// A change that is not made in place takes effect through the Pod. So it does not count if the Pod is missing, is
+	// terminating or has ended.
 	needsLivePod := !rc.state.InPlace
 	hasLivePod := m.Pod != nil && m.Pod.DeletionTimestamp.IsZero() && !m.PodEnded()
 	if needsLivePod && !hasLivePod {

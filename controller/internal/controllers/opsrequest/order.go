@@ -10,7 +10,8 @@ import (
 // current once the request has been applied to it.
 
 // remainingMembers returns the members that are not current, in the order in which they are changed. Crashing members
-// come first, then other unhealthy members, then followers, and then the leader.
+// come first, then other unhealthy members, then followers, and then the leader. In a concurrent request, the members
+// that already wait for their change come last.
 func (s Observed) remainingMembers() []*Member {
 	var crashing, unhealthy, followers, leader, waiting []*Member
 	for i := range s.Members {
@@ -48,7 +49,7 @@ func (s Observed) next() *Member {
 }
 
 // nextLeader returns a healthy follower that can take over the leadership, or nil. It prefers a current member, because
-// that member is not changed again.
+// the request will not take that member down, and so the leadership moves only once.
 func (s Observed) nextLeader() *Member {
 	var fallback *Member
 	for i := range s.Members {

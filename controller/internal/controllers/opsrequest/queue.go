@@ -38,8 +38,8 @@ func inQueue(request *opsv1alpha1.EtcdOpsRequest) bool {
 		return false
 	}
 
-	// A request that waits for members before its start leaves the queue, because a later request may be the repair of
-	// those members.
+	// A request leaves the queue while it waits for members before its start. Otherwise it could block the later
+	// request that repairs those members.
 	waitsBeforeStart := request.Status.StartedAt == nil && request.Status.WaitingSince != nil
 	return !waitsBeforeStart
 }
@@ -72,9 +72,9 @@ func sameOperation(a, b *opsv1alpha1.EtcdOpsRequest) bool {
 	return a.Spec.Type != opsv1alpha1.ReplaceMember || a.Spec.Member == b.Spec.Member
 }
 
-// predecessor returns a queued request that must run before the given request starts, or nil. The order of the lock is
-// not enough for that: the requests for one edit have the same age, so a quota could be raised before the volume has
-// grown.
+// predecessor returns a queued request that must run before the given request starts, or nil. The lock alone cannot
+// ensure that order, because it goes by age, and the requests for one edit have the same age. For example, a quota
+// could be raised before the volume has grown.
 func predecessor(request *opsv1alpha1.EtcdOpsRequest, all []opsv1alpha1.EtcdOpsRequest) *opsv1alpha1.EtcdOpsRequest {
 	if request.Status.StartedAt != nil {
 		return nil
@@ -111,8 +111,8 @@ func (rc *reconcileContext) observeQueue() error {
 	if earlier := predecessor(rc.Request, others); earlier != nil {
 		s.Predecessor = fmt.Sprintf("EtcdOpsRequest %q (%s)", earlier.Name, earlier.Spec.Type)
 	}
-	// Only the requests that the controller creates for an edit are approved together. A manual request needs no such
-	// approval, so it does not wait for one.
+	// Only the requests that the controller creates for an edit are approved together. So a manual request never waits
+	// for the approval of another request.
 	if createdForEdit := rc.Request.Labels[opsv1alpha1.LabelEdited] != ""; createdForEdit {
 		s.EarlierProposal = hasEarlierProposal(rc.Request, others)
 	}

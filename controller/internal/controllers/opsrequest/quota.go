@@ -44,7 +44,7 @@ func (r restartRecord) rollbackValues(dbSize int64) (*handler.Values, *keptQuota
 	return &values, &keptQuota{Quota: newQuota, DBSize: dbSize}
 }
 
-// notice continues a message about the rollback. It is empty if k is nil.
+// notice returns a sentence to append to a message about the rollback. It is empty if k is nil.
 func (k *keptQuota) notice() string {
 	if k == nil {
 		return ""

@@ -1,5 +1,5 @@
 // Package opsrequest runs EtcdOpsRequests. It applies changes to running members one at a time, without losing the
-// quorum. What a type of request does to a member is defined by its handler, which registry.go lists.
+// quorum. Each type of request has a handler, which defines what happens to a member. registry.go lists the handlers.
 //
 // Each reconcile reads the state into an Observed (observe.go), and the first rule in Table that matches decides the
 // next step (rules.go). STATES.md lists the rules, and defines the terms that they use. The most common terms are:
@@ -127,7 +127,8 @@ func observeDeadline(_ *opsv1alpha1.EtcdOpsRequest, s Observed) time.Time {
 // abandon ends a request whose state cannot be read, or returns false to keep retrying. It does not have to release the
 // lock, because a holder with a final phase loses the lock.
 func abandon(s Observed, rc *reconcileContext, unreadable statemachine.Unreadable) (Decision, bool) {
-	// Only the full state shows when the control planes can be scaled back up.
+	// This request may have scaled control planes to zero. It must stay until the full state shows that they can be
+	// scaled back up.
 	if rc.handler.ScalesDown && s.hasStarted() {
 		return Decision{}, false
 	}

@@ -38,7 +38,7 @@ func specProblem(request *opsv1alpha1.EtcdOpsRequest) string {
 	return ""
 }
 
-// invalidClusterRef refuses a name that the CRD of an earlier release accepted, and that no EtcdCluster can have.
+// invalidClusterRef refuses a name that no EtcdCluster can have. The CRD of an earlier release accepted such names.
 func invalidClusterRef(request *opsv1alpha1.EtcdOpsRequest) *Refusal {
 	name := request.Spec.ClusterRef.Name
 	if violations := validation.IsDNS1123Subdomain(name); len(violations) == 0 {
@@ -75,8 +75,8 @@ func (rc *reconcileContext) isHorizontalScaling() bool {
 // layoutRefusal denies a request for a cluster that is scaled to zero, and a restart of members without volumes.
 func (rc *reconcileContext) layoutRefusal() (*Refusal, error) {
 	if rc.state.Replicas == 0 {
-		// These requests make a change that the members would not get when the cluster is scaled back up. The only type
-		// with IfInterrupted is RotateAuth.
+		// Scaling the cluster back up does not apply a scaling, a new password or a recreation, so these get another
+		// message. IfInterrupted identifies RotateAuth, and ScalesDown identifies a recreation.
 		needsRunningCluster := rc.isHorizontalScaling() || rc.state.IfInterrupted != "" || rc.handler.ScalesDown
 		if needsRunningCluster {
 			return handler.Refuse(opsv1alpha1.ReasonClusterParked,
@@ -147,7 +147,7 @@ func (rc *reconcileContext) healthRefusal() (*Refusal, error) {
 		}
 	}
 
-	// A full database refuses only a request that takes members down, and that cannot help to free space.
+	// While the database is full, a request may take members down only if it can help to free space.
 	if !s.Online && rc.handler.WhenFull == handler.DeniedWhenFull {
 		return rc.DatabaseFull(), nil
 	}
@@ -181,8 +181,8 @@ func (rc *reconcileContext) downtimeRefusal() *Refusal {
 		return nil
 	}
 
-	// A HorizontalScaling checks the downtime for its target size itself. Replacing the only member has a refusal of
-	// its own, which allowing downtime would not lift.
+	// A HorizontalScaling checks the downtime for its target size itself. A ReplaceMember for the only member is
+	// refused by its handler, even if downtime is allowed.
 	replacesOnlyMember := rc.state.Replaces && len(rc.Members) == 1
 	if rc.isHorizontalScaling() || replacesOnlyMember {
 		return nil

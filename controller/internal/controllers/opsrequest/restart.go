@@ -99,7 +99,8 @@ func (rc *reconcileContext) reapply() error {
 	return rc.patchMember(m, &record, record.Desired)
 }
 
-// rollBack restores the member's previous values, and selects its Pod for eviction.
+// rollBack restores the member's previous values. It selects the member's Pod for eviction, unless that is still the
+// original Pod.
 func (rc *reconcileContext) rollBack() error {
 	m, record := rc.restartingMember()
 	record.RolledBack = true
@@ -171,8 +172,8 @@ const evictionPause = 2 * time.Second
 // evict evicts exactly the Pod that the record names. An eviction respects the PodDisruptionBudget, so that a
 // concurrent drain cannot take a second member down.
 //
-// Where the budget would always refuse, the Pod is deleted instead. That is safe because the budget then refuses a
-// drain too, and the members' own responses have shown that the quorum holds.
+// If the budget would always refuse, the Pod is deleted instead. That is safe, because the budget then refuses a drain
+// too. The rules have also already checked that the member may go down.
 func (rc *reconcileContext) evict() error {
 	m, record := rc.restartingMember()
 	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: m.Namespace, Name: m.Pod.Name}}

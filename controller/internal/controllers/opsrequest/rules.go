@@ -86,8 +86,8 @@ func (s Observed) deletedBeforeStart() bool {
 	return s.Deleting && !s.hasStarted()
 }
 
-// canScaleUp reports whether control planes are scaled to zero and their data exists. On an empty etcd, the controllers
-// of a control plane would delete disks.
+// canScaleUp reports whether control planes are scaled to zero and their data exists. A control plane must not start on
+// an empty etcd, because its controllers would delete disks.
 func (s Observed) canScaleUp() bool {
 	return s.ScaledDown && s.HasData
 }

@@ -55,7 +55,8 @@ func awaitPredecessor(s Observed) Decision {
 }
 
 // approvalGrace is how long an approved request waits for the approval of a request that comes before it in the rollout
-// order. kubectl annotates several requests one after another, in the order of their names.
+// order. A user may approve both with one kubectl command, but kubectl annotates them one by one, in the order of their
+// names.
 const approvalGrace = 3 * time.Second
 
 // inApprovalGrace reports whether the request could start, but an earlier request is still proposed and approvalGrace
@@ -85,8 +86,8 @@ func denyRefused(s Observed) Decision {
 	return deny(s.Refused.Reason, "%s", s.Refused.Message)
 }
 
-// queued reports whether another job runs first, and there may be work left afterwards. That is also so for a missing
-// cluster, which the other job may be recreating.
+// queued reports whether another job runs first, and there may be work left afterwards. A missing cluster counts as
+// work left, because the other job may be recreating the cluster.
 func (s Observed) queued() bool {
 	mayHaveWork := s.ClusterGone != "" || !s.allCurrent()
 	return s.Lock.BlockedBy != "" && mayHaveWork
@@ -138,12 +139,13 @@ func (s Observed) tooUnhealthyToStart() bool {
 	return next != nil && !s.canDisrupt(next)
 }
 
-// unhealthyBeyondCrashes reports whether a member is unhealthy for a reason that the request cannot fix. A restart with
-// new values may fix a crashing member, and so also the members that have lost their quorum because others crash. An
-// in-place change fixes no crash.
+// unhealthyBeyondCrashes reports whether a member is unhealthy for a reason that the request cannot fix. A crashing
+// member does not count, because a restart with new values may fix it. That exception does not apply to an in-place
+// change, which fixes no crash.
 func (s Observed) unhealthyBeyondCrashes() bool {
 	shouldBeHealthy := s.count(func(m Member) bool { return !m.Crashing || s.InPlace })
-	// If too many members crash for a quorum, the other members are unhealthy only because of those crashes.
+	// If so many members crash that no quorum is possible, the other members are unhealthy only because of those
+	// crashes.
 	quorumPossible := shouldBeHealthy >= quorum.Of(s.totalMembers())
 	return quorumPossible && s.healthyMembers() < shouldBeHealthy
 }

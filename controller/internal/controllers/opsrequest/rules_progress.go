@@ -8,7 +8,8 @@ import (
 )
 
 // progressRules apply to a started request while no member is restarting. They end the request, or choose its next
-// change. The last three rules rely on AwaitQuorum, which leaves only states that have a next member.
+// change. The last three rules may assume that there is a next member, because AwaitQuorum matches every state without
+// one.
 //
 // A member is current once the request has been applied to it. The next member is the first that is not current.
 var progressRules = []Rule{
@@ -68,8 +69,8 @@ func failStillFull(s Observed) Decision {
 	return fail(s.StillFull.Reason, "%s, but %s", s.progress(), s.StillFull.Message)
 }
 
-// removedWithoutReplacement reports whether a ReplaceMember has done all it can. Its member is gone, but other members
-// were broken from the start, and the operator adds no member while another is not ready.
+// removedWithoutReplacement reports whether a ReplaceMember has done all it can. The member is removed, but other
+// members were broken before the request started. The operator adds no replacement until those members are ready.
 func (s Observed) removedWithoutReplacement() bool {
 	if memberRemoved := s.Replaces && s.next() == nil; !memberRemoved {
 		return false

@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// usualRestartTime is how long the transient states of a new Pod are kept out of the status.
+	// usualRestartTime is how long a restart normally takes. During that time, the status does not report why a new Pod
+	// is not ready yet.
 	usualRestartTime = 30 * time.Second
 	// maxMismatches limits the Pods that start without the new values. The operator's stale cache can explain one such
 	// Pod. More of them point to a webhook that changes the values.
@@ -157,8 +158,8 @@ func completeRestart(s Observed) Decision {
 		"member %s is back; %s", s.restarting().Name, s.progress())
 }
 
-// quorumNeedsNextMember reports whether the restarted member cannot become healthy until the next member, which is
-// crashing, has got the new values too.
+// quorumNeedsNextMember reports whether the restarted member lacks a quorum because the next member is crashing.
+// Waiting would not help: the next member has to get the new values too.
 func (s Observed) quorumNeedsNextMember() bool {
 	if !s.restarted() || s.healthyMembers() > 0 {
 		return false
@@ -186,8 +187,8 @@ func (s Observed) needsRollback() bool {
 	return s.restartTimedOut() || newPodCrashes || valuesNeverArrive
 }
 
-// rollBackOrFail gives the member its previous values. It ends the request instead if there is nothing to roll back, or
-// if the member could not run with those values any more.
+// rollBackOrFail gives the member its previous values. It fails the request instead if the restart changed no values,
+// or if the member could no longer run with the previous values.
 func rollBackOrFail(s Observed) Decision {
 	m := s.restarting()
 	neverEvicted := m.hasOldPod() && m.Restart.Mismatches == 0

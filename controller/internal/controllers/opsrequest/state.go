@@ -155,7 +155,7 @@ type RestartState struct {
 	Outdated bool
 	// Mismatches counts the Pods that started without the new values.
 	Mismatches int
-	// Kept is a sentence for messages, about a new value that the rollback has not reverted.
+	// Kept is a sentence for messages. It says that the rollback has left the member with its raised quota.
 	Kept string
 	// Cause explains why the member was rolled back.
 	Cause string

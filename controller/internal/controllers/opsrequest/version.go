@@ -5,8 +5,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 )
 
-// limitToApprovedMinor keeps an UpdateVersion from following spec.version to a newer minor version than it was approved
-// for. Such an upgrade cannot be undone, and the backups of the upgraded cluster may not be restorable.
+// limitToApprovedMinor stops an UpdateVersion if spec.version has moved to a newer minor version than the request was
+// approved for. Such an upgrade cannot be undone, and the backups of the upgraded cluster may not be restorable.
 func (rc *reconcileContext) limitToApprovedMinor() {
 	if rc.Request.Spec.Type != opsv1alpha1.UpdateVersion {
 		return

@@ -61,8 +61,8 @@ func readUnreadVolumes(s Observed) Decision {
 	return d.Requeue(recheckReaders).With(effects{stalled: s.hasStarted()})
 }
 
-// awaitsConfirmationWithFinalizer reports whether a request that only waits for a user still has the finalizer that it
-// needed for its reader Pods.
+// awaitsConfirmationWithFinalizer reports whether a request waits for a user's confirmation and still has its
+// finalizer. The finalizer was needed only while the reader Pods existed.
 func (s Observed) awaitsConfirmationWithFinalizer() bool {
 	awaitsConfirmation := s.Proposal != nil && !s.Ended
 	return awaitsConfirmation && s.HasFinalizer

@@ -43,8 +43,8 @@ func (h *Context) NoSpace() bool {
 	return len(h.alarms(observed.AlarmNoSpace)) > 0
 }
 
-// hasID reports whether the member has this etcd member ID, according to its response or to its EtcdMember. The status
-// of the EtcdMember has no ID until the member has been ready once.
+// hasID reports whether the member has this etcd member ID, according to its response or to its EtcdMember. Both are
+// checked, because the EtcdMember has no ID until the member has been ready once.
 func (m *Member) hasID(id uint64) bool {
 	if id == 0 {
 		return false // 0 stands for an unknown ID, so it must not match a member whose ID is unknown too.
@@ -148,8 +148,8 @@ func (h *Context) LargestDatabase() int64 {
 	return largest
 }
 
-// DatabaseFull refuses a request while the NOSPACE alarm is active and a member has no space left below the quota that
-// it runs with.
+// DatabaseFull refuses a request while the NOSPACE alarm is active and a member's database still fills that member's
+// quota.
 func (h *Context) DatabaseFull() *Refusal {
 	if !h.NoSpace() {
 		return nil
@@ -173,8 +173,8 @@ func (h *Context) ResolvedAlarm() *observed.Alarm {
 		return nil
 	}
 
-	// Only the request that removed a corrupt member knows that the corruption left with that member. Any other request
-	// must assume that the alarm may come from a restored snapshot.
+	// A CORRUPT alarm for a removed member is cleared only by a ReplaceMember that has started. That request knows that
+	// the corrupt data is gone. For any other request, the alarm may come from a restored snapshot.
 	replacingMember := h.Request.Spec.Type == opsv1alpha1.ReplaceMember && h.Request.Status.StartedAt != nil
 	if alarm := h.orphanedAlarm(); alarm != nil && replacingMember {
 		return alarm

@@ -15,7 +15,8 @@ func (h *Context) Scaler() kamaji.Scaler {
 	return kamaji.Scaler{Client: h.Client, Reader: h.Reader, Job: h.Request.UID}
 }
 
-// LoadControlPlanes reads the control planes that store their data in this etcd, and sets h.ControlPlanes.
+// LoadControlPlanes reads the control planes that store their data in this etcd, and sets h.ControlPlanes. If some
+// cannot be read, it keeps the others and also returns an error.
 func (h *Context) LoadControlPlanes(ctx context.Context) error {
 	finder := &kamaji.Finder{Reader: h.Reader}
 	_, found, err := finder.ControlPlanes(ctx, h.Request.Namespace, h.Request.Spec.ClusterRef.Name)
@@ -34,8 +35,9 @@ func (h *Context) LoadControlPlanes(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// ScaledDown reports whether any control plane is still scaled to zero for the request, or its owner is still
-// suspended. The owner is the object that sets the control plane's replicas, and would otherwise scale it back up.
+// ScaledDown reports whether the request still has to undo something for a control plane: either it is scaled to zero,
+// or its owner is suspended. The owner is the object that sets the control plane's replicas. It was suspended so that
+// it would not scale the control plane back up.
 func (h *Context) ScaledDown() bool {
 	for _, controlPlane := range h.ControlPlanes {
 		if controlPlane.Observed.ScaledDownByJob || controlPlane.Observed.OwnerSuspendedByJob {
@@ -46,7 +48,7 @@ func (h *Context) ScaledDown() bool {
 }
 
 // HasData reports whether the EtcdCluster has the data of the control planes. That is so if the cluster existed when
-// the request started, or if a restore created it.
+// the request started, or if a restore created the cluster and etcd has started.
 func (h *Context) HasData() bool {
 	started := h.Request.Status.StartedAt
 	if h.Cluster == nil || started == nil {

@@ -16,7 +16,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 )
 
-// maxLag is how many revisions a member may be behind. It is more than clients write while the members are queried.
+// maxLag is how many revisions a member may be behind. The members answer at slightly different times while clients
+// keep writing, and the limit allows for that.
 const maxLag = 5000
 
 // NoPod is the problem of a member without a Pod, for as long as the cause is unknown.

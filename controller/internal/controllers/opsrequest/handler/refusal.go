@@ -54,8 +54,8 @@ func RefuseUnlessAdmitted(err error) (*Refusal, error) {
 	return nil, err
 }
 
-// DenyUnlessAdmitted is RefuseUnlessAdmitted for a request that has not started. A denial is final, so a temporary
-// cause, such as a webhook that restarts, stays an error and is retried.
+// DenyUnlessAdmitted is RefuseUnlessAdmitted for a request that has not started. There a refusal ends the request for
+// good. So a temporary cause, such as a webhook that restarts, is returned as an error and retried.
 func DenyUnlessAdmitted(err error) (*Refusal, error) {
 	if temporary := err != nil && fault.ClassOf(err) != fault.Terminal; temporary {
 		return nil, err

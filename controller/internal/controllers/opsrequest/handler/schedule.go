@@ -92,7 +92,7 @@ func (h *Context) CheckReplaceable(ctx context.Context, m *Member) (*Refusal, er
 }
 
 // successorCandidate describes the Pod that would take the place of the leaving member's Pod. It is a copy of the model
-// Pod with the given values. Its peers are the Pods of the other members that stay on their nodes.
+// Pod with the given values. Its peers are the other members' Pods, except those that are terminating or have ended.
 func (h *Context) successorCandidate(model *corev1.Pod, leaving *Member, values Values) pods.Candidate {
 	pod := model.DeepCopy()
 	pod.Spec.Affinity = values.Placement.Affinity

@@ -23,8 +23,8 @@ func NewerMinor(a, b string) bool {
 	return minorA.GreaterThan(minorB)
 }
 
-// CheckVersion refuses a request if the members cannot be updated to spec.version, or cannot run beside a member with
-// that version.
+// CheckVersion refuses a request if a running member could not be updated to spec.version. A request that adds members
+// needs the check too, because the new members get that version.
 func (h *Context) CheckVersion() *Refusal {
 	return h.checkVersionChange("spec.version", h.Cluster.Spec.Version)
 }

@@ -54,7 +54,8 @@ func highestRevision(h *handler.Context) int64 {
 	return highest
 }
 
-// compactMember marks the member as done once it has deleted its old revisions. A call that times out is repeated.
+// compactMember marks the member as done once it has deleted its old revisions. If the call times out, a later
+// reconcile repeats it.
 func compactMember(ctx context.Context, h *handler.Context, m *handler.Member) error {
 	err := awaitCompaction(ctx, h, m)
 	if errors.Is(err, context.DeadlineExceeded) {

@@ -102,8 +102,8 @@ func memberStatus(ctx context.Context, h *handler.Context, m *handler.Member) (o
 	return answer, nil
 }
 
-// startDefragment asks the member to defragment. It sets m.SizeBefore if the member has finished or is still at work,
-// so that a later reconcile does not start the defragmentation again.
+// startDefragment asks the member to defragment. It sets m.SizeBefore if the call succeeds or times out, because etcd
+// continues after a timeout. That field makes sure that a later reconcile does not start the defragmentation again.
 func startDefragment(ctx context.Context, h *handler.Context, m *handler.Member) error {
 	target, err := h.Target(ctx, m)
 	if err != nil {
@@ -165,8 +165,8 @@ func admitDefragment(ctx context.Context, h *handler.Context) (*handler.Refusal,
 		return nil, nil
 	}
 
-	// The bytes in use that the members report may be from before the last compaction. So a refusal is based only on
-	// refreshed figures.
+	// A member's count of the bytes in use may predate the last compaction. So the counts are refreshed before the
+	// request is refused.
 	if err := refreshUsage(ctx, h); err != nil {
 		return nil, err
 	}

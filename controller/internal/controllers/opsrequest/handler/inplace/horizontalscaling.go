@@ -17,8 +17,8 @@ import (
 
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdclusters,verbs=patch
 
-// HorizontalScaling changes spec.replicas in steps, each to the next odd number, and waits after each step until that
-// many members vote. The operator adds and removes the members. This handler makes sure that each step keeps the
+// HorizontalScaling changes spec.replicas in steps of odd numbers, such as 1, 3, 5. After each step, it waits until
+// that many members vote. The operator adds and removes the members. This handler makes sure that each step keeps the
 // quorum.
 var HorizontalScaling = handler.Handler{
 	Outcome:     "vote",
@@ -47,8 +47,9 @@ func healthyAndStays(h *handler.Context, m *handler.Member) bool {
 	return stays && h.Healthy(m)
 }
 
-// nextScalingStep describes the next step. It returns an empty string until all members that stay are healthy, and the
-// other members can be removed without losing the quorum.
+// nextScalingStep describes the next step. It returns an empty string if the target is reached, or if the step has to
+// wait. A step waits for each unhealthy member that stays. A step up also waits for missing members, and a step down
+// waits until it keeps the quorum.
 func nextScalingStep(h *handler.Context) string {
 	nextSize := quorum.NextSize(h.Replicas, targetReplicas(h))
 	if nextSize == h.Replicas {
@@ -101,8 +102,8 @@ func takeScalingStep(ctx context.Context, h *handler.Context) error {
 	return nil
 }
 
-// scalingWaitReason explains the wait for a member that is unhealthy or is to be removed. The result is never empty,
-// because this request changes no member individually.
+// scalingWaitReason explains the wait for a member that is unhealthy or is to be removed. The result is never empty.
+// Without a reason to wait, the reconciler would restart the member.
 func scalingWaitReason(h *handler.Context, m *handler.Member) string {
 	if problem := h.Problem(m); problem != "" {
 		return problem

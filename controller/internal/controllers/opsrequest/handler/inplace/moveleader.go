@@ -21,8 +21,8 @@ func admitLeaderMove(_ context.Context, h *handler.Context) (*handler.Refusal, e
 	return refusal, nil
 }
 
-// hasRequestedRole reports whether the member leads if it is the requested leader, and does not lead otherwise. Another
-// member that is down needs no change, because it follows when it is back.
+// hasRequestedRole is true for the requested leader once it leads, and for any other member while it does not lead. So
+// another member that is down needs no change: it follows when it is back.
 func hasRequestedRole(h *handler.Context, m *handler.Member) bool {
 	successor := h.Member(h.Request.Spec.Member)
 	if successor == nil {

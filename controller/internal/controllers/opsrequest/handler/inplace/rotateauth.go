@@ -26,8 +26,8 @@ import (
 // RotateAuth changes root's password, first in etcd and then in the Secret. In the other order, an interruption would
 // lock clients out.
 //
-// Before that, the new password is staged under another key of the Secret. So it is never lost, and after a crash a
-// login shows whether etcd already has it.
+// Before both steps, the new password is staged: it is stored under another key of the Secret. So a crash cannot lose
+// it. After a crash, a login with the staged password shows whether etcd already has it.
 var RotateAuth = handler.Handler{
 	Outcome: "accept the password that is now in the Secret",
 	Impact:  handler.Online,
@@ -45,8 +45,9 @@ const (
 
 	// keyNext is the key of the Secret that holds the new password for as long as it is only staged.
 	keyNext = "next-password"
-	// keyPrevious, followed by a time in keyTimeFormat, is the key of a password that was valid until that time. The
-	// password is kept because restoring an older Backup makes it valid again.
+	// keyPrevious is the prefix of the keys that hold old passwords. The rest of such a key is the time, in
+	// keyTimeFormat, at which the password was replaced. Old passwords are kept, because restoring an older Backup
+	// makes one valid again.
 	keyPrevious   = "password-until-"
 	keyTimeFormat = "20060102T150405Z"
 
@@ -225,8 +226,8 @@ func nextPassword(ctx context.Context, h *handler.Context) ([]byte, error) {
 		}
 	}
 
-	// If the controller created this request for a commit, that commit named another Secret. Git no longer does, and a
-	// random password is not what the commit asked for.
+	// The controller creates a RotateAuth only for a commit that names another Secret. Git no longer names one, so that
+	// commit was reverted, and the password must stay.
 	if createdForCommit := h.Request.Labels[opsv1alpha1.LabelEdited] != ""; createdForCommit {
 		return nil, fault.Terminalf(opsv1alpha1.ReasonNothingToChange,
 			"the commit that changed the password was reverted")

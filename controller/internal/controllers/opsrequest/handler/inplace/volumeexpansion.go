@@ -72,7 +72,7 @@ func requestedSize(m *handler.Member) resource.Quantity {
 }
 
 // expandVolume takes one of two steps. It first resizes the claim. Once the volume has grown, it updates the size in
-// the EtcdMember, which is the only size that the operator compares.
+// the EtcdMember, because the operator compares only that size.
 func expandVolume(ctx context.Context, h *handler.Context, m *handler.Member) error {
 	size := h.Cluster.Spec.Storage.Size
 	if requested := requestedSize(m); requested.Cmp(size) < 0 {
@@ -123,8 +123,8 @@ func expansionWaitReason(h *handler.Context, m *handler.Member) string {
 	return "its volume is being expanded"
 }
 
-// admitExpansion refuses a request if a volume that has to grow cannot. A volume that is larger than the desired size
-// is a reason to refuse only if no other volume has to grow.
+// admitExpansion refuses a request if a volume that has to grow cannot. If no volume has to grow, it also refuses a
+// size that would shrink a volume.
 func admitExpansion(ctx context.Context, h *handler.Context) (*handler.Refusal, error) {
 	if dataInMemory := h.Cluster.Spec.Storage.Medium != ""; dataInMemory {
 		return handler.Refuse(opsv1alpha1.ReasonStorageInMemory,

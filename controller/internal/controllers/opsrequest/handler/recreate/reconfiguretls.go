@@ -117,6 +117,7 @@ func checkClients(
 			}
 		}
 
+		// The same server certificate is now verified with the DataStore's CA, as a control plane would verify it.
 		controlPlaneAccess := access
 		controlPlaneAccess.TLS = login.TLS
 		if err := controlPlaneAccess.VerifyServer(serviceHost); err != nil {

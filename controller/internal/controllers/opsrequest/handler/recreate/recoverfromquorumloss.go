@@ -9,7 +9,7 @@ import (
 )
 
 // RecoverFromQuorumLoss recreates a cluster from its survivor, which is the member with the most recent data. The data
-// comes from the survivor's etcd, or from its volume if it does not respond.
+// comes from the survivor's etcd, or from the survivor's volume if that etcd does not respond.
 //
 // The cluster has to be recreated, because the operator can neither start a member with --force-new-cluster nor remove
 // a member without a quorum. A user confirms the request by naming the survivor in spec.member. Only the RestoreJob
@@ -107,7 +107,7 @@ func takeRecoveryStep(ctx context.Context, h *handler.Context) error {
 }
 
 // recoveryOverruled explains why a started recovery must end: other members have come back, the data of the named
-// member is gone, or another member is now ahead of it. Nothing has been deleted at that point.
+// member is gone, or another member is now ahead of the named member. Nothing has been deleted at that point.
 func recoveryOverruled(h *handler.Context) string {
 	if refusal := recoveryUnneeded(h); refusal != nil {
 		return "nothing was deleted, because members have come back: " + refusal.Message

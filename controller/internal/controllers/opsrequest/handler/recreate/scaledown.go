@@ -35,7 +35,7 @@ func whyNoScaleDown(h *handler.Context) string {
 }
 
 // scaleDown stops the API servers of all control planes on the etcd, and returns a waiting fault until they have all
-// stopped. If the RestoreJob succeeds, it scales them back up. Otherwise the request does.
+// stopped. A RestoreJob that succeeds scales the control planes back up. In any other case the request does that.
 func scaleDown(ctx context.Context, h *handler.Context) error {
 	if why := whyNoScaleDown(h); why != "" {
 		return fault.Waitingf(opsv1alpha1.ReasonWaitingForSleep, "%s", why)

@@ -24,8 +24,9 @@ type storedState struct {
 	restoreArguments string
 }
 
-// refuseStaleMember denies a recovery that would lose writes which a restore would keep. The member's data would also
-// become the newest Backup, and hide the better Backup.
+// refuseStaleMember denies a recovery from a member that is behind a Backup or a change log. Such a recovery would lose
+// writes that a restore would keep. It would also save the member's data as the newest Backup, and so hide the better
+// Backup.
 func refuseStaleMember(ctx context.Context, h *handler.Context, m *handler.Member) (*handler.Refusal, error) {
 	if h.Request.Spec.AllowStaleMember {
 		return nil, nil
@@ -56,8 +57,8 @@ func newestStoredState(ctx context.Context, h *handler.Context) (storedState, er
 	}
 	backups := list.Items
 
-	// Only Backups of the cluster's lineage count, which is its history of data across restores. A Backup is good if a
-	// recovery may choose it. For example, a safety snapshot is not.
+	// A lineage is the history of a cluster's data across restores. Only Backups of this cluster's lineage count. A
+	// Backup is good if a recovery may choose it, which excludes a safety snapshot, for example.
 	good := lineage.NewestGood(backups, h.Cluster.Name, lineage.OfCluster(h.RawCluster), h.RawCluster).Newest
 	if good == nil {
 		return storedState{}, nil

@@ -22,8 +22,8 @@ type dataPosition struct {
 }
 
 // positionOf returns how recent the member's data is, or false if the data cannot be copied. The position comes from
-// the member's response, or else from what the request has read from its volume. If spec.member names a member that
-// responds, no volume counts.
+// the member's response, or else from what the request has read from its volume. All volumes are ignored if spec.member
+// names a member that responds.
 func positionOf(h *handler.Context, m *handler.Member) (position dataPosition, available bool) {
 	if responds(m) {
 		return dataPosition{revision: m.Answer.Revision, raftIndex: m.Answer.Applied}, true

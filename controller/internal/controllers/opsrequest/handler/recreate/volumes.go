@@ -16,8 +16,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// maxVolumeAge is how long before the start of a request a volume may have been read. An older result is discarded and
-// the volume is read again, because its member may have been part of a quorum while the request awaited confirmation.
+// maxVolumeAge is how long before the start of a request a volume may have been read. An older result is discarded, and
+// the volume is read again. While the request awaited confirmation, the member may have run in a quorum and received
+// more writes.
 const maxVolumeAge = time.Minute
 
 // recheckReader is the polling interval for the Pod that sends the database.
@@ -100,7 +101,8 @@ func hasUsableDatabase(volume *opsv1alpha1.VolumeStatus) bool {
 	return volume.Revision > 0
 }
 
-// describeVolume continues the description of a member. It is empty if there is nothing to say about the volume.
+// describeVolume returns a sentence about a member's volume, to append to the description of that member. It is empty
+// if there is nothing to say about the volume.
 func describeVolume(h *handler.Context, m *handler.Member) string {
 	volume := knownVolume(h, m)
 	if volume == nil {
@@ -117,7 +119,8 @@ func describeVolume(h *handler.Context, m *handler.Member) string {
 		volume.Revision, volume.RaftIndex, describeLog(volume))
 }
 
-// describeLog describes the writes that are only in the write-ahead log of a volume, which a recovery would lose.
+// describeLog describes the writes that are only in the write-ahead log of a volume. A recovery would lose those
+// writes.
 func describeLog(volume *opsv1alpha1.VolumeStatus) string {
 	if volume.LogOnlyEntries == nil {
 		return "its write-ahead log, which may have later writes, cannot be read: " + volume.Message

@@ -21,7 +21,8 @@ var Restart = handler.Handler{
 }
 
 // wasRestarted reports whether the member has got a new Pod since the request started, and has the placement of the
-// EtcdCluster. The placement in the Pod itself is not compared, because admission policies often rewrite it.
+// EtcdCluster. The placement in the Pod itself is not compared, because admission policies often rewrite it. The member
+// must have a Pod, which the reconciler checks first.
 func wasRestarted(h *handler.Context, m *handler.Member) bool {
 	started := h.Request.Status.StartedAt
 	hasNewPod := started != nil && m.Pod.CreationTimestamp.After(started.Time)
@@ -53,7 +54,8 @@ var Reconfigure = handler.Handler{
 	CopyValues: func(to, from *handler.Values) { to.Options = from.Options },
 }
 
-// admitQuota refuses a quota that is too small for a member's database, or that is raised beyond a member's volume.
+// admitQuota refuses a quota that is too small for a member's database. It also refuses to raise the quota beyond the
+// size of a member's volume.
 func admitQuota(_ context.Context, h *handler.Context) (*handler.Refusal, error) {
 	quota := specdiff.Quota(h.Cluster.Spec.Options)
 

@@ -40,8 +40,8 @@ func revertedTooLate(h *handler.Context) string {
 	return "spec.version was reverted, but " + why + ". Set it to the new version again"
 }
 
-// whyTooOld explains why a version can no longer start on the members' data. It returns an empty string while the
-// version can. etcd upgrades the data once all members have run a newer minor version, however briefly.
+// whyTooOld explains why a version can no longer start on the members' data. It returns an empty string if the version
+// can still start. etcd upgrades the data once all members have run a newer minor version, however briefly.
 func whyTooOld(h *handler.Context, version string) string {
 	if len(h.Members) == 0 {
 		return ""
@@ -55,8 +55,9 @@ func whyTooOld(h *handler.Context, version string) string {
 		"and %s would not start", version)
 }
 
-// lastStartedVersion returns the newest version that the member may have run. For a member that does not respond, that
-// is the version in its spec, unless its current Pod has never started.
+// lastStartedVersion returns the newest version that the member may have run. A member that responds reports its
+// version. For any other member, the version in its spec is assumed. But if its current Pod has never started, the
+// version in its status applies.
 func lastStartedVersion(m *handler.Member) string {
 	podNeverStarted := m.Pod != nil && !slices.ContainsFunc(m.Pod.Status.ContainerStatuses, hasStarted)
 	if podNeverStarted {
