@@ -72,7 +72,7 @@ func printError(env *command.Env, err error) {
 	env.Notef("%s %s\n", terminal.Red("error:"), terminal.Lines(strings.TrimSpace(message)))
 }
 
-// onStart makes each command in a tree call started before it runs, which is after cobra has accepted its flags and
+// onStart makes each command in a tree call started just before it runs. By then, cobra has accepted the flags and
 // arguments.
 func onStart(cmd *cobra.Command, started func(*cobra.Command)) {
 	if run := cmd.RunE; run != nil {

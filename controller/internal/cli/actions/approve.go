@@ -136,8 +136,8 @@ func (a *approval) run(ctx context.Context, refs []kinds.Ref) error {
 	return a.awaitAll(ctx, requests)
 }
 
-// review reads a request and prints what it would do. It returns an error if the request waits for an approval that
-// cannot be given.
+// review reads a request and prints what it would do. It returns an error if the request needs approval but cannot run
+// now, or if the user may not approve it.
 func (a *approval) review(ctx context.Context, ref kinds.Ref) (*opsv1alpha1.EtcdOpsRequest, error) {
 	request, err := a.readProposal(ctx, ref)
 	if err != nil {
@@ -302,9 +302,9 @@ func (a *approval) confirmSurvivor(ctx context.Context, survivor string) error {
 	return a.confirm(ctx, "the surviving member's name", survivor)
 }
 
-// effectOf returns the part of a proposal that the user agrees to. It leaves out a summary that can change although the
-// effect stays the same: a quorum recovery quotes the errors of the lost members, and a request that recreates the
-// cluster gives an estimate for a change that its spec already defines.
+// effectOf returns the part of a proposal that the user agrees to. Two kinds of summary are left out, because their
+// text can change while the effect stays the same. The summary of a quorum recovery quotes the errors of the lost
+// members. The summary of a request that recreates the cluster gives an estimate.
 func effectOf(request *opsv1alpha1.EtcdOpsRequest) opsv1alpha1.Proposal {
 	proposal := legacy.Proposal(request.Status)
 	if request.Spec.Type == opsv1alpha1.RecoverFromQuorumLoss || recreatesCluster(request) {
@@ -324,8 +324,8 @@ func stillAsShown(current, shown *opsv1alpha1.EtcdOpsRequest) bool {
 
 var errChanged = errors.New("it has changed since it was shown. Run the command again to review it")
 
-// approve writes the approval to the version of the request that was shown, or to a later version with the same effect.
-// Ctrl-C does not interrupt the write, so that the user learns whether the request is approved.
+// approve writes the approval. If the request has changed since it was shown, approve does so only if the effect is
+// still the same. Ctrl-C does not interrupt the write, so that the user learns whether the request is approved.
 func (a *approval) approve(
 	ctx context.Context, shown *opsv1alpha1.EtcdOpsRequest,
 ) (*opsv1alpha1.EtcdOpsRequest, error) {

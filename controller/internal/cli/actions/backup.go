@@ -56,7 +56,8 @@ With --wait, the name is printed once the Backup exists, and the exit code is 3 
 	return cmd
 }
 
-// backup creates a BackupJob and prints its name, which is also the name of its Backup. The class may be empty.
+// backup creates a BackupJob and prints its name, which is also the name of its Backup. If class is empty, backup
+// chooses one.
 func (s *session) backup(ctx context.Context, target command.Target, class string) error {
 	target, err := target.Find(ctx, s.client, s.namespace)
 	if err != nil {
@@ -93,7 +94,7 @@ func (s *session) backup(ctx context.Context, target command.Target, class strin
 	return nil
 }
 
-// checkClass refuses a class that is known not to exist, because a job would wait half an hour for it. Other errors are
+// checkClass refuses a class that does not exist, because a job would wait half an hour for it. Other errors are
 // ignored, since a tenant may not be allowed to read classes.
 func (s *session) checkClass(ctx context.Context, name string) error {
 	if !backupsv1alpha1.PossibleName(name) {

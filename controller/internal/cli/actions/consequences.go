@@ -11,8 +11,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// In this file, findings is the report of the dry run. A restore is delegated if it is for a Kubernetes application,
-// because the controller passes it on to a job of the application's etcd.
+// In this file, findings is the report of the dry run. A delegated restore is the restore of a Kubernetes application:
+// the controller passes it on to a job of the application's etcd.
 
 // printConsequences tells the user what the restore will change and destroy. It writes to stderr, like the prompt that
 // follows. findings may be nil.
@@ -92,8 +92,8 @@ func (r *restoration) describeSource() string {
 	return "Backup " + r.backup.Name + " and its change log"
 }
 
-// describeDowntime returns a sentence on the downtime, with a leading space. It is empty if there is no report that
-// says which method the restore uses.
+// describeDowntime returns a sentence on the downtime, with a leading space. It is empty if the report is missing, or
+// does not show which method the restore uses.
 func (r *restoration) describeDowntime(findings *report.Report) string {
 	if findings == nil {
 		return ""

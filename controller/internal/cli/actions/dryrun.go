@@ -103,8 +103,8 @@ func (r *restoration) tolerateMissingReport(job *backupsv1alpha1.RestoreJob, rea
 func (r *restoration) explainFailedDryRun(
 	ctx context.Context, job *backupsv1alpha1.RestoreJob, findings *report.Report,
 ) (*report.Report, error) {
-	// The remedy suggests a command from the job's options. That command must repeat what the user ran, which may be a
-	// real restore and not only a dry run.
+	// The remedy builds a command from the job's options. Use the user's options for that, because this job has dryRun
+	// set even if the user asked for a real restore.
 	userOptions, err := r.jobOptions.Raw()
 	if err != nil {
 		return nil, err
@@ -158,8 +158,8 @@ func (r *restoration) readReportData(ctx context.Context, job *backupsv1alpha1.R
 	return configMap.Data, configMapErr
 }
 
-// deleteDryRun deletes the job, and with it the report. It does so even after Ctrl-C, because a job that is still
-// running holds the etcd's lock.
+// deleteDryRun deletes the job and its report. It does so even after Ctrl-C, because a running job holds the etcd's
+// lock.
 func (r *restoration) deleteDryRun(ctx context.Context, job *backupsv1alpha1.RestoreJob) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
 	defer cancel()

@@ -95,7 +95,8 @@ func (s *session) await(ctx context.Context, operation client.Object) error {
 	return command.Exit(command.ExitFailed)
 }
 
-// detach tells the user what becomes of an operation that is no longer followed, and returns the command's error.
+// detach handles a wait that has ended before the operation did. It tells the user what becomes of the operation, and
+// returns the command's error.
 func (s *session) detach(last client.Object, cause error) error {
 	ref := kinds.RefOf(last)
 	if errors.Is(cause, follow.ErrDeleted) {
@@ -162,7 +163,7 @@ func (s *session) printLostObjects(job *backupsv1alpha1.RestoreJob) {
 	}
 }
 
-// printFailure explains an operation that has failed or is stuck, and that the command will not follow any further.
+// printFailure explains why an operation has failed or is stuck.
 func (s *session) printFailure(ctx context.Context, operation client.Object) {
 	s.Notef("\n")
 	s.explain(ctx, operation).Print(s.Notef)

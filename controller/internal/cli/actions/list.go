@@ -105,8 +105,8 @@ func (s *session) printRequestTable(requests []*opsv1alpha1.EtcdOpsRequest, allN
 	table.Print()
 }
 
-// suggestApproval prints the command that approves the first waiting request, together with the requests that can share
-// its rolling restart.
+// suggestApproval prints the command that approves the first waiting request. The command also names the requests that
+// can share a rolling restart with the first.
 func (s *session) suggestApproval(requests []*opsv1alpha1.EtcdOpsRequest) {
 	var waiting []*opsv1alpha1.EtcdOpsRequest
 	for _, request := range requests {

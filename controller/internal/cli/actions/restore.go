@@ -110,8 +110,8 @@ func (r *restoration) parseOptions(cmd *cobra.Command, now time.Time) (err error
 	return err
 }
 
-// parseBackupArg returns the Backup that the arguments name. It returns an empty reference if the user gave only a
-// target, for which the command has to choose the Backup.
+// parseBackupArg returns the Backup that the arguments name. If the user gave only a target, the reference is empty,
+// and run chooses the Backup.
 func (r *restoration) parseBackupArg(args []string) (kinds.Ref, error) {
 	switch {
 	case len(args) > 1:
@@ -146,6 +146,7 @@ func (r *restoration) run(ctx context.Context, backup kinds.Ref) error {
 	if err := r.selectBackup(ctx, backup); err != nil {
 		return err
 	}
+	// Stop if Cozystack's built-in driver might run the job, because that driver would carry out a dry run for real.
 	if err := check.RestoreDriver(ctx, r.client, r.backup, r.Now()); err != nil {
 		return err
 	}

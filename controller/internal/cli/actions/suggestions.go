@@ -100,10 +100,9 @@ func (s *session) printSteps(title string, steps []hint.Step) {
 	}
 }
 
-// suggestedArgs returns the plugin's arguments that run a suggestion. reportedBackup is the Backup in the dry run's
-// report. For a Kubernetes application, reportedBackup may be empty, because the application need not have a name for
-// the Backup of its etcd. The result is nil if the suggestion needs that missing name, or if flags cannot express its
-// options.
+// suggestedArgs returns the plugin's arguments that run a suggestion. reportedBackup is the Backup that the dry run's
+// report names. It may be empty for a Kubernetes application. The result is nil if the command needs that name and it
+// is empty, or if flags cannot express the suggestion's options.
 func (r *restoration) suggestedArgs(
 	suggestion checkpoint.Suggestion, reportedBackup string, when suggestionTime,
 ) []string {
@@ -153,8 +152,8 @@ func undeleteFlag(object checkpoint.Object) []string {
 	return []string{"--undelete=" + object.String()}
 }
 
-// undeleteHasFlags reports whether the command undelete has a flag for each of the options. If it does not, the user
-// needs "restore --undelete".
+// undeleteHasFlags reports whether "undelete" has a flag for each of the options. If not, the user needs "restore
+// --undelete".
 func undeleteHasFlags(options restoreflags.Options) bool {
 	onlyOfRestore := []string{
 		restoreflags.RecoveryRevision, restoreflags.Prefix, restoreflags.FromPrefix, "controlPlaneUID",

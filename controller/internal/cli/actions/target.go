@@ -20,8 +20,8 @@ import (
 )
 
 // The target is the time or revision in the change log that a restore goes back to. Its base is the Backup to which the
-// change log is applied. A lineage is one continuous history of an etcd. A restore is delegated if it is for a
-// Kubernetes application, and findings is the report of the dry run.
+// change log is applied. A lineage is one continuous history of an etcd. A delegated restore is the restore of a
+// Kubernetes application. findings is the report of the dry run.
 
 // resolveTarget parses --to or --to-revision, and returns the zero target if neither is set. It replaces a relative
 // time in options with an absolute time, so that the dry run and the restore get the same target.
@@ -137,9 +137,9 @@ func (r *restoration) describeTarget() string {
 	return moment.Describe(r.target.Time, r.Now())
 }
 
-// pinTarget replaces the target "latest", or the search for a deletion, with the revision and Backup that the dry run
-// has found. The restore then does exactly what the user has confirmed. It also tells the job if the undelete covers
-// only a part of the deletion. findings may be nil.
+// pinTarget makes sure that the restore does exactly what the user confirms. The target "latest" and the search for a
+// deletion could give another result later, so pinTarget replaces them with what the dry run has found. It also tells
+// the job if the undelete covers only a part of the deletion. findings may be nil.
 func (r *restoration) pinTarget(ctx context.Context, findings *report.Report) error {
 	targetCanMove := r.target.Latest || r.undeletes()
 	if findings == nil || !targetCanMove {
@@ -181,8 +181,9 @@ func (r *restoration) describeRestoredMoment(findings *report.Report) string {
 	return r.describeTarget()
 }
 
-// chooseControlPlane sets the option controlPlane to the etcd's only control plane, if the flags need a control plane
-// and name none. If no control plane is known, it leaves the matter to the controller.
+// chooseControlPlane handles flags that need a control plane when the user has named none. If the etcd has exactly one,
+// it sets the option controlPlane. If none is known, it leaves the matter to the controller. Otherwise it returns an
+// error that lists the choices.
 func (r *restoration) chooseControlPlane(ctx context.Context) error {
 	if !r.appliesToOneControlPlane() {
 		return nil

@@ -109,8 +109,8 @@ func parseDeletedObject(args []string, namespace string) (string, error) {
 	return strings.Join(parts, "/"), nil
 }
 
-// runUndelete runs the restore. backupName is the value of --backup, and may be empty. It refuses that flag for a
-// Kubernetes application.
+// runUndelete runs the restore. backupName is the value of --backup, and may be empty. A Kubernetes application does
+// not support that flag.
 func (r *restoration) runUndelete(ctx context.Context, backupName string) error {
 	backup := kinds.Ref{Kind: kinds.Backup, Name: backupName}
 	if backupName != "" {
@@ -140,8 +140,8 @@ func (r *restoration) chooseNewest(set *bases.Set) error {
 		set.Namespace, set.Etcd, r.hints.Plugin("backups"))
 }
 
-// offersPause reports whether an undelete's dry run that failed for this reason is repeated with a pause of the control
-// plane. The pause means downtime, so it is offered only to a user who is asked for a confirmation afterwards.
+// offersPause reports whether to repeat the failed dry run of an undelete, this time with a pause of the control plane.
+// A pause means downtime, so it is offered only if a prompt follows at which the user can decline.
 func (r *restoration) offersPause(reason string) bool {
 	if !r.undeletes() || reason != backupsv1alpha1.ReasonPauseNeeded {
 		return false

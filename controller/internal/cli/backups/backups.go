@@ -55,8 +55,8 @@ func run(ctx context.Context, env *command.Env, o options) error {
 	}
 	now := env.Now()
 
-	// The item of a Kubernetes application's Backup is complete at once. The Backups of an etcd are first collected,
-	// because the retention of each depends on the others.
+	// The Backups of an etcd are collected first and become items later, because the retention of each depends on the
+	// others. The Backup of a Kubernetes application becomes an item at once.
 	items := []item{}
 	backupsByEtcd := map[client.ObjectKey][]backupsv1alpha1.Backup{}
 	err = command.Each(ctx, c, &backupsv1alpha1.BackupList{}, func(b *backupsv1alpha1.Backup) {

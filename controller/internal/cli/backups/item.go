@@ -30,7 +30,7 @@ type item struct {
 	Kubernetes string `json:"kubernetes,omitempty"`
 	// Mirror is the state of the Backup's off-site copy. It is empty unless a BackupMirror selects the Backup.
 	Mirror string `json:"mirror,omitempty"`
-	// Base is nil unless the Backup is a base, which is a Backup that a change log can be applied to.
+	// Base is nil unless a change log can be applied to the Backup. Such a Backup is called a base.
 	Base *changeLogBase `json:"base,omitempty"`
 	// CurrentLineage says whether the running cluster has the Backup's lineage. It is nil if there is no cluster.
 	CurrentLineage *bool `json:"currentLineage,omitempty"`
@@ -49,7 +49,8 @@ type changeLogBase struct {
 	Audit string `json:"audit,omitempty"`
 }
 
-// newKubernetesItem describes the Backup of a Kubernetes application, which only refers to a Backup of its etcd.
+// newKubernetesItem describes the Backup of a Kubernetes application. Such a Backup only refers to a Backup of the
+// application's etcd.
 func newKubernetesItem(b *backupsv1alpha1.Backup) item {
 	kept := "as long as the etcd's Backup"
 	if b.Labels[backupsv1alpha1.LabelAutomatic] == "true" {
@@ -114,6 +115,7 @@ func changeLogBaseOf(b *backupsv1alpha1.Backup) *changeLogBase {
 	if !isBase {
 		return nil
 	}
+	// The controller sets Expires only once the base is too old, so it need not be compared with the current time.
 	expired := !base.Expires.IsZero()
 	if expired || base.Untrusted {
 		return nil

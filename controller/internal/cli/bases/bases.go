@@ -90,7 +90,8 @@ func (s *Set) Backup(name string) *backupsv1alpha1.Backup {
 	return nil
 }
 
-// Recorded returns the usable bases that the controller has recorded in the annotations of their Backups.
+// Recorded returns the usable bases that are known without the store. The controller records each base in an annotation
+// of its Backup.
 func (s *Set) Recorded() []logstate.Base {
 	var recorded []logstate.Base
 	for _, b := range s.Backups {
@@ -101,8 +102,8 @@ func (s *Set) Recorded() []logstate.Base {
 	return recorded
 }
 
-// Imported returns the imported Backups that may be bases, oldest first. They have no annotation that says so, and only
-// the store knows whether a log follows them.
+// Imported returns the imported Backups that may be bases, oldest first. An imported Backup lacks the annotation of a
+// base, so only the store knows whether a log follows it.
 func (s *Set) Imported() []*backupsv1alpha1.Backup {
 	var imported []*backupsv1alpha1.Backup
 	for _, b := range s.Backups {
@@ -127,8 +128,8 @@ func (s *Set) Lineage(b *backupsv1alpha1.Backup) (id string, earlier bool) {
 }
 
 // Choose returns the base for a target. It refuses to guess between lineages, and refuses the latest state if a Backup
-// is newer than the end of the log. Those errors offer the user a command to run instead, so suggest must return the
-// user's command with the given Backup as its base.
+// is newer than the end of the log. Those errors offer the user another command. suggest builds it: it returns the
+// user's command with the given Backup as the base.
 func (s *Set) Choose(target changelog.Target, suggest func(backup string) string) (*backupsv1alpha1.Backup, error) {
 	var snapshots []logstate.Snapshot
 	for _, b := range s.Backups {
@@ -140,8 +141,8 @@ func (s *Set) Choose(target changelog.Target, suggest func(backup string) string
 		return nil, s.NoLog()
 	}
 
-	// All lineages count, because a user may want the data from before the etcd was recreated. So do the unconfirmed
-	// snapshots, which are imported Backups that may turn out not to be bases.
+	// All lineages count, because a user may want the data from before the etcd was recreated. TryUnconfirmed also
+	// admits imported Backups, which may turn out not to be bases.
 	chosen, err := logstate.ChooseBase(snapshots, target, logstate.Rules{TryUnconfirmed: true})
 	if err != nil {
 		return nil, command.Errorf(command.ExitFailed, "%w", err)
@@ -194,8 +195,8 @@ func (s *Set) checkLineage(base *backupsv1alpha1.Backup, suggest func(backup str
 		s.Namespace, s.Etcd, choices.String())
 }
 
-// runsRestoredLineageOf reports whether the running cluster got a Backup's lineage through a restore. A cluster that
-// was never restored has its own UID as its lineage.
+// runsRestoredLineageOf reports whether the running cluster was restored, and has the same lineage as the Backup. A
+// cluster that was never restored has its own UID as its lineage.
 func (s *Set) runsRestoredLineageOf(b *backupsv1alpha1.Backup) bool {
 	id, earlier := s.Lineage(b)
 	isRunningLineage := s.cluster != nil && !earlier

@@ -26,7 +26,7 @@ type checker struct {
 	now time.Time
 	// etcds returns the assessed etcds. It reads them only once.
 	etcds func() ([]*fleet.Etcd, error)
-	// omitted has the parts that are missing from the assessments for lack of RBAC permissions.
+	// omitted lists what the assessments leave out because the user lacks RBAC permissions.
 	omitted *command.Omissions
 	// controller returns the controller's Deployment, or nil. It reads the Deployment only once.
 	controller func() (*appsv1.Deployment, error)

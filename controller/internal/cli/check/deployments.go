@@ -17,8 +17,8 @@ const (
 	operatorName   = "etcd-operator"
 )
 
-// findDeployment returns the Deployment with this name label, or nil. Any tenant can put that label on a Deployment, so
-// of several Deployments it takes the oldest.
+// findDeployment returns the Deployment with this name label, or nil. If there are several, it takes the oldest,
+// because any tenant can put that label on a Deployment.
 func findDeployment(ctx context.Context, reader client.Reader, name string) (*appsv1.Deployment, error) {
 	var oldest *appsv1.Deployment
 	keepIfOldest := func(deployment *appsv1.Deployment) {

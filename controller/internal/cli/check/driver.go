@@ -22,7 +22,7 @@ const (
 	restorePolicy = "etcd-takeover-restores" + policySuffix
 	driverRisk    = "Cozystack's built-in driver ignores dryRun and controlPlane, and would replace the whole etcd. " +
 		"Nothing was changed"
-	// maxClockSkew is how far the user's clock may be ahead when it is compared with the built-in driver's Lease.
+	// maxClockSkew is added to the duration of the built-in driver's Lease, in case the user's clock is ahead.
 	maxClockSkew = time.Minute
 )
 
@@ -54,7 +54,7 @@ func requireSignOfController(ctx context.Context, r client.Reader, backup *backu
 		return nil
 	}
 
-	// This Backup may be an older one of the built-in driver, and the controller labels only the newest of those. So
+	// The built-in driver may have taken this Backup. The controller labels only the newest Backup of that driver, so
 	// the label on any Backup in the namespace counts.
 	labeled := &backupsv1alpha1.BackupList{}
 	err := r.List(ctx, labeled,

@@ -134,9 +134,9 @@ func variableOf(policy *admissionv1.ValidatingAdmissionPolicy, name string) stri
 	return ""
 }
 
-// checkReaderImage fails the check if admission rewrites the image of volume readers to an image that their policy does
-// not allow. A volume reader is the Pod with which a quorum recovery reads a member's volume. The check creates such a
-// Pod in a dry run, in the namespace of each etcd.
+// checkReaderImage checks the image of volume readers, which are the Pods that read a member's volume in a quorum
+// recovery. It creates such a Pod in a dry run in each etcd's namespace. The check fails if admission rewrites the
+// image to one that the policy does not allow.
 func (c *checker) checkReaderImage(ctx context.Context, r *result, policy *admissionv1.ValidatingAdmissionPolicy) {
 	// The policy of an earlier chart has no list of images.
 	var allowedImages []string

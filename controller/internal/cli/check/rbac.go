@@ -99,8 +99,8 @@ func permissionsOf(rule rbacv1.PolicyRule, namespace string) []permission {
 	return all
 }
 
-// withoutUnneededPermissions drops the permissions that the controller needs only for kinds that are not installed. An
-// earlier release of the controller, for example, has no EtcdProtections, and does not watch DataStores for them.
+// withoutUnneededPermissions drops the permissions of features whose kind is not installed. For example, an earlier
+// release has no EtcdProtections, so its controller does not need to watch DataStores.
 func (c *checker) withoutUnneededPermissions(permissions []permission) []permission {
 	if c.isKindMissing(&protectionv1alpha1.EtcdProtection{}) {
 		permissions = slices.DeleteFunc(permissions, func(p permission) bool {

@@ -139,7 +139,6 @@ func checkDestinations(r *result, e *fleet.Etcd, entries map[string]classEntry) 
 		}
 		// checkClasses has reported the missing or invalid strategy.
 		if entry.strategy == nil {
-			// checkClasses has reported this.
 			continue
 		}
 

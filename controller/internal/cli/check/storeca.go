@@ -19,7 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// caExpiryWarningPeriod is how long before a CA certificate expires the check warns of that.
+// caExpiryWarningPeriod is how early the check warns that a CA certificate will expire.
 const caExpiryWarningPeriod = 30 * 24 * time.Hour
 
 // checkStoreCA checks that the chart's CA bundle for the store is valid, and that the operator's Pods get it.
@@ -45,8 +45,8 @@ func (c *checker) checkStoreCA(ctx context.Context, r *result) error {
 	return c.checkCACopies(ctx, r, controller)
 }
 
-// tryMountingCABundle returns an error unless the chart's admission policy mounts the bundle into both kinds of the
-// operator's Pods that talk to the store.
+// tryMountingCABundle returns an error unless the chart's admission policy mounts the bundle into the operator's
+// snapshot Pods and restore Pods.
 func (c *checker) tryMountingCABundle(ctx context.Context, namespace string) error {
 	if _, err := storeca.FindPolicy(ctx, c); err != nil {
 		return err

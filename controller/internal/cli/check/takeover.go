@@ -43,7 +43,7 @@ func takeoverCondition(policy *admissionv1.ValidatingAdmissionPolicy) string {
 	return variableOf(policy, "takenOver")
 }
 
-// readTakeoverState returns the state of the takeover by the controller in a namespace.
+// readTakeoverState returns the state of the takeover. namespace is the controller's namespace.
 func readTakeoverState(ctx context.Context, reader client.Reader, namespace string) (takeoverState, error) {
 	policy := &admissionv1.ValidatingAdmissionPolicy{}
 	if err := reader.Get(ctx, client.ObjectKey{Name: takeoverPolicy}, policy); err != nil {
@@ -114,8 +114,8 @@ func (c *checker) checkDrivers(ctx context.Context, r *result) error {
 	return nil
 }
 
-// otherDrivers returns the subjects, apart from the controller, that have the permissions of an etcd driver in all
-// namespaces.
+// otherDrivers returns the subjects that have the permissions of an etcd driver cluster-wide. It leaves out the
+// controller itself.
 func (c *checker) otherDrivers(ctx context.Context, controller *appsv1.Deployment) ([]rbacv1.Subject, error) {
 	rulesByRole := map[string][]rbacv1.PolicyRule{}
 	addRole := func(role *rbacv1.ClusterRole) { rulesByRole[role.Name] = role.Rules }

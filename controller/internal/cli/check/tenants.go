@@ -14,7 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// checkDataStores checks that each DataStore that points at a known etcd is ready, and that its etcd exists.
+// checkDataStores checks the DataStores of the known etcds. Each must be ready, and its etcd must exist.
 func (c *checker) checkDataStores(ctx context.Context, r *result) error {
 	stores := assessment.DataStores{}
 	err := command.Each(ctx, c, &kamajiv1alpha1.DataStoreList{}, stores.Add)
@@ -58,7 +58,7 @@ func validationErrorSuffix(store *kamajiv1alpha1.DataStore) string {
 	return ": " + validation.Message
 }
 
-// checkPlans checks that each etcd that needs backups has a working Plan and a current Backup.
+// checkPlans checks that each etcd has a working Plan and a current Backup. It skips an etcd with nothing to back up.
 func (c *checker) checkPlans(_ context.Context, r *result) error {
 	etcds, err := c.etcds()
 	if err != nil {

@@ -98,7 +98,7 @@ func (t Target) Find(ctx context.Context, r client.Reader, namespace string) (Ta
 }
 
 // References returns the usable Backups of a Kubernetes application, newest first. Such a Backup is a reference to a
-// Backup of the application's etcd. For an empty target, it returns those of all applications in the namespace.
+// Backup of the application's etcd. An empty target selects all applications in the namespace.
 func (t Target) References(ctx context.Context, r client.Reader, namespace string) ([]*backupsv1alpha1.Backup, error) {
 	var references []*backupsv1alpha1.Backup
 	err := Each(ctx, r, &backupsv1alpha1.BackupList{}, func(backup *backupsv1alpha1.Backup) {
@@ -123,7 +123,7 @@ func kubernetesNames(ctx context.Context, r client.Reader, namespace string) ([]
 		names.Insert(backup.Spec.ApplicationRef.Name)
 	}
 	plansErr := Each(ctx, r, &backupsv1alpha1.PlanList{}, func(plan *backupsv1alpha1.Plan) {
-		// A delegated Plan is the Plan of a Kubernetes application that this controller handles.
+		// A Plan is delegated if it is for a Kubernetes application and this controller handles it.
 		if plan.IsDelegated() {
 			names.Insert(plan.Spec.ApplicationRef.Name)
 		}

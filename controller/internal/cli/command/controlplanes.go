@@ -46,8 +46,8 @@ func backupIfReadable(ctx context.Context, r client.Reader, namespace, name stri
 	return backup
 }
 
-// ControlPlanesOf returns the control planes that a Backup lists, and those that use its etcd now as far as the user
-// may see them. complete reports whether the Backup has such a list.
+// ControlPlanesOf returns the control planes that a Backup lists, plus those that use its etcd now. It leaves out the
+// current ones that the user may not see. complete is false if the Backup has no list.
 func ControlPlanesOf(ctx context.Context, r client.Reader, b *backupsv1alpha1.Backup) (names []string, complete bool) {
 	listed, complete := backupstrategy.ControlPlanesOf(b)
 	current, _ := currentControlPlanes(ctx, r, b.Namespace, b.Spec.ApplicationRef.Name)

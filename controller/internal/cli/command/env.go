@@ -80,8 +80,8 @@ func (e *Env) RESTConfig() (*rest.Config, error) {
 	return config, nil
 }
 
-// LimitRequests sets the default of --request-timeout. The timeout would also end a watch, so it is only for commands
-// that watch nothing. Call it before the client is created.
+// LimitRequests sets the default of --request-timeout. Do not use it in a command that watches, because the timeout
+// would also end the watch. Call it before the client is created.
 func (e *Env) LimitRequests(timeout time.Duration) {
 	const noTimeout = "0" // This is the default of kubectl's flag.
 	if *e.Flags.Timeout == noTimeout {

@@ -63,9 +63,9 @@ func noEtcdError(ctx context.Context, r client.Reader, namespace string) error {
 }
 
 // etcdNames returns the names of the etcds in a namespace. It tries EtcdClusters, then Plans, then Backups, and stops
-// at the first kind that gives a name. The fallbacks are needed because there is no EtcdCluster during a restore, and a
-// user may not be allowed to list them. A kind that is forbidden or not installed is skipped, and its error is returned
-// only if no other kind gives a name.
+// at the first kind that gives a name. The fallbacks are needed because there is no EtcdCluster during a restore, and
+// because a user may not be allowed to list EtcdClusters. etcdNames skips a kind that is forbidden or not installed. It
+// returns that error only if no other kind gives a name.
 func etcdNames(ctx context.Context, r client.Reader, namespace string) ([]string, error) {
 	names := sets.New[string]()
 	collect := func(object client.Object) {

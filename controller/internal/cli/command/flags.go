@@ -44,7 +44,8 @@ func UseCommonGrammar(cmd *cobra.Command) {
 			takesNamespaces: takesNamespaces(flag),
 			notef:           cmd.PrintErrf,
 		}
-		// The help leaves out these empty defaults only for pflag's own types of values, and the wrapper is not one.
+		// pflag hides these empty defaults in the help only for its own types of values. It would show them for the
+		// wrapper.
 		if flag.DefValue == "[]" || flag.DefValue == "0s" {
 			flag.DefValue = ""
 		}
@@ -154,7 +155,8 @@ func invalidNamespaceError(name string) error {
 		name)
 }
 
-// suggestFlag adds to the error for an unknown flag which flag the user may have meant, or else the command's usage.
+// suggestFlag extends the error for an unknown flag. It names the flag that the user may have meant, or else prints the
+// command's usage.
 func suggestFlag(cmd *cobra.Command, err error) error {
 	var unknown *pflag.NotExistError
 	if !errors.As(err, &unknown) {

@@ -10,8 +10,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 )
 
-// JoinValues puts values together again that the shell has split into several words, as in "--add-only false",
-// "--at 10m ago" and "-N store, shop". Otherwise the later words would count as the names of Backups or objects.
+// JoinValues rejoins a value that the shell has split into several words, as in "--add-only false", "--at 10m ago" and
+// "-N store, shop". Otherwise the later words would count as the names of Backups or objects.
 func JoinValues(root *cobra.Command, args []string, now time.Time) []string {
 	// The result is never nil, because cobra would then read os.Args.
 	joined := []string{}
@@ -29,8 +29,8 @@ func JoinValues(root *cobra.Command, args []string, now time.Time) []string {
 	return append(joined, args...)
 }
 
-// joinArgument completes a word with the following words that belong to it. It returns the one or two words that
-// replace them, and the words after those.
+// joinArgument joins a word with the following words that belong to it. joined is the result: one word, or a flag and
+// its value. remaining has the words that were not used.
 func joinArgument(cmd *cobra.Command, word string, rest []string, now time.Time) (joined, remaining []string) {
 	name, value, hasValue := strings.Cut(word, "=")
 	flag := lookupFlag(cmd, name)
@@ -96,7 +96,8 @@ func joinValue(flag *pflag.Flag, value string, rest []string, now time.Time) (st
 	return joinList(value, rest)
 }
 
-// joinList appends to a word the following words that a comma connects with it. It also returns the words after those.
+// joinList joins the items of a comma-separated list, such as "store," and "shop". It also returns the words after the
+// list.
 func joinList(word string, rest []string) (string, []string) {
 	for len(rest) > 0 {
 		next := rest[0]

@@ -64,7 +64,7 @@ type Source struct {
 	Now        time.Time
 	// Hints has the user's connection flags, which suggested commands repeat.
 	Hints hint.Scope
-	// Observed has the checks that the plugin itself has just made, for some etcds.
+	// Observed has the health checks that the plugin itself has just made. Not every etcd has one.
 	Observed map[client.ObjectKey]*protectionv1alpha1.HealthCheck
 }
 
@@ -144,8 +144,8 @@ func (s Source) each(
 	return command.Each(ctx, s.Reader, empty, visit, opts...)
 }
 
-// completeAndSort adds to each assessment how far its change log is stored, and the user's connection flags. It puts
-// the most urgent etcds first.
+// completeAndSort adds two things to each assessment: the time up to which its change log is stored, and the user's
+// connection flags. It puts the most urgent etcds first.
 func (s Source) completeAndSort(ctx context.Context, assessed []*assessment.Etcd) ([]*Etcd, error) {
 	if err := s.readHeads(ctx, assessed); err != nil {
 		return nil, fmt.Errorf("read the heads of the change logs: %w", err)

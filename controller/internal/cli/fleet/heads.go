@@ -15,9 +15,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 )
 
-// readHeads adds the head of each open change log to its etcd. The head is the time up to which the log is stored, and
-// is in a ConfigMap in the controller's namespace. Tenants may not read that ConfigMap, and then rely on the Plan's
-// condition.
+// readHeads adds the head of each open change log to its etcd. The head is the time up to which the log is stored. It
+// is read from a ConfigMap in the controller's namespace. Tenants may not read that ConfigMap, and then rely on the
+// Plan's condition.
 func (s Source) readHeads(ctx context.Context, etcds []*assessment.Etcd) error {
 	// The key includes the controller's namespace, because any tenant can create a ConfigMap with the same name.
 	etcdByConfigMap := map[client.ObjectKey]*assessment.Etcd{}
@@ -40,8 +40,8 @@ func (s Source) readHeads(ctx context.Context, etcds []*assessment.Etcd) error {
 	return client.IgnoreNotFound(err)
 }
 
-// visitLogConfigMaps visits the ConfigMaps of change logs that have these keys, and possibly others. It gets a single
-// ConfigMap by name, and uses one list for several.
+// visitLogConfigMaps visits the ConfigMaps with these keys. For several keys it lists the ConfigMaps of all change
+// logs, so visit may get others too.
 func (s Source) visitLogConfigMaps(ctx context.Context, keys []client.ObjectKey, visit func(*corev1.ConfigMap)) error {
 	if len(keys) == 0 {
 		return nil

@@ -22,8 +22,8 @@ const (
 	probeRefusedMessage = "Readiness probe failed: HTTP probe failed with statuscode: 503"
 )
 
-// Probes are the members' recently failed readiness probes. They show an outage earlier than the operator does, which
-// reports a member as not ready only after three failed probes.
+// Probes are the members' recently failed readiness probes. They show an outage early: the operator reports a member as
+// not ready only after three failed probes.
 type Probes struct {
 	// listResult receives the result of listing the Events. lastFailure may be read only after that.
 	listResult chan error
@@ -67,8 +67,8 @@ func (p *Probes) add(event *corev1.Event, now time.Time) {
 	p.lastFailure[etcd][pod] = event.LastTimestamp.Time
 }
 
-// Observations returns a check for each etcd that is assessed as serving, although most of its members have just failed
-// a probe. It waits for the Events until ctx ends.
+// Observations finds the etcds whose assessment is out of date: it says that they serve, but most of their members have
+// just failed a probe. It returns a failed check for each. It waits for the Events until ctx ends.
 func (p *Probes) Observations(
 	ctx context.Context, etcds []*Etcd,
 ) (map[client.ObjectKey]*protectionv1alpha1.HealthCheck, error) {

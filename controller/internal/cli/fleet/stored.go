@@ -130,8 +130,8 @@ func (s Source) readEvidence(ctx context.Context, namespace string) func(client.
 }
 
 // Stored is like Load, but takes the assessments from the controller's EtcdProtections. It returns no etcds if that
-// kind is not installed, or if the user may not list it. Together with ErrIncomplete, it returns the etcds of the
-// namespaces that are current.
+// kind is not installed, or if the user may not list it. If the error is ErrIncomplete, the result is still usable: it
+// has the etcds of the namespaces that are current.
 func (s Source) Stored(ctx context.Context, namespace string) ([]*Etcd, error) {
 	stored, err := s.readProtections(ctx, namespace)
 	if isKindNotServed(err) || errors.Is(err, errListForbidden) {
@@ -153,8 +153,8 @@ func (s Source) Stored(ctx context.Context, namespace string) ([]*Etcd, error) {
 		return nil, err
 	}
 
-	// stored.incomplete may be about any namespace. If the user has asked for one namespace and that namespace has
-	// current EtcdProtections, the result is complete.
+	// stored.incomplete may be about any namespace. It does not matter if the user has asked for one namespace, and
+	// that namespace has current EtcdProtections.
 	mayLackEtcds := allNamespaces || len(etcds) == 0
 	if stored.incomplete && mayLackEtcds {
 		return etcds, ErrIncomplete

@@ -38,8 +38,8 @@ type Follower struct {
 // Ended is the condition for a wait until the end of an operation.
 func Ended(s kinds.State) bool { return s.Ended }
 
-// Until follows an operation until its state satisfies done. It returns the last version of the object that it has
-// seen, even together with an error.
+// Until follows an operation until its state satisfies done. It always returns the last version of the object that it
+// has seen, even with an error.
 func (f Follower) Until(ctx context.Context, o client.Object, done func(kinds.State) bool) (client.Object, error) {
 	if done(kinds.StateOf(o)) {
 		return o, nil

@@ -84,8 +84,8 @@ var restorePhases = map[string]string{
 	backupsv1alpha1.ReasonRestartingConsumers:   "Restarting the API servers",
 }
 
-// restorePhase names what a RestoreJob is doing. Some reasons occur in several phases, which only the job's other
-// conditions tell apart.
+// restorePhase names what a RestoreJob is doing. Some reasons occur in several phases. The job's other conditions then
+// decide.
 func restorePhase(state kinds.State, conditions []metav1.Condition) string {
 	rolledBack := kinds.Condition(conditions, backupsv1alpha1.ConditionRolledBack)
 	if rolledBack.Reason == backupsv1alpha1.ReasonRollingBack {
@@ -110,6 +110,7 @@ func restorePhase(state kinds.State, conditions []metav1.Condition) string {
 // requestPhase names what an EtcdOpsRequest is doing.
 func requestPhase(request *opsv1alpha1.EtcdOpsRequest, state kinds.State) string {
 	if request.Status.Phase == opsv1alpha1.Proposed {
+		// AwaitsWord reports whether the request needs an approval that it does not have yet.
 		if request.AwaitsWord() {
 			return "Waiting for approval"
 		}

@@ -19,7 +19,7 @@ func HowToAbort(o client.Object, hints hint.Scope) hint.Step {
 	ref := kinds.RefOf(o)
 	name := ref.String()
 	state := kinds.StateOf(o)
-	// A committed operation has passed the point up to which a deletion would stop it.
+	// Committed means that it is too late for a deletion to stop the operation.
 	if state.Committed {
 		return hint.Step{Text: "It can no longer be aborted: it runs to its end even if you delete " + name + "."}
 	}

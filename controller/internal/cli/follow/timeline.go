@@ -10,8 +10,8 @@ import (
 // operation.
 const printMessageAfter = 10 * time.Second
 
-// timeline prints each phase when it is over. It does not mark phases as successful, because a phase that has failed
-// is also followed by another one: the rollback.
+// timeline prints each phase when it is over. It does not mark phases as successful, because the next phase may be the
+// rollback after a failure.
 type timeline struct {
 	printf func(format string, args ...any)
 

@@ -41,7 +41,7 @@ type watcher struct {
 // readAndWatch reads the object, and then sends updates until one watch ends. The caller repeats it. Each watch starts
 // from a fresh read, so its resource version cannot have expired.
 func (w watcher) readAndWatch(ctx context.Context) {
-	// The timeout applies only to the requests. Their result is sent even after it, so send uses ctx.
+	// The timeout applies only to the requests. send uses ctx, so that it still delivers a result after the timeout.
 	requestCtx, cancel := context.WithTimeout(ctx, watchFor)
 	defer cancel()
 
@@ -50,7 +50,7 @@ func (w watcher) readAndWatch(ctx context.Context) {
 		w.send(ctx, update{err: err})
 		return
 	}
-	// The receiver owns the object once it has been sent.
+	// Read the version first, because the receiver owns the object once it has been sent.
 	version := current.GetResourceVersion()
 	w.send(ctx, update{object: current})
 
@@ -60,7 +60,7 @@ func (w watcher) readAndWatch(ctx context.Context) {
 		&client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: version}},
 	)
 	if err != nil {
-		// Without a watch, the caller's repetitions poll the object.
+		// The caller repeats readAndWatch, so without a watch the object is polled.
 		return
 	}
 	defer events.Stop()

@@ -15,6 +15,7 @@ func Proposal(r *opsv1alpha1.EtcdOpsRequest) string {
 
 // Approvable reports whether a request waits for approval and would not be denied.
 func Approvable(r *opsv1alpha1.EtcdOpsRequest) bool {
+	// AwaitsWord reports whether the request needs an approval that it does not have yet.
 	waitsForApproval := r.Status.Phase == opsv1alpha1.Proposed && r.AwaitsWord()
 	beingDeleted := !r.DeletionTimestamp.IsZero()
 	if !waitsForApproval || beingDeleted {
@@ -29,7 +30,7 @@ var approvableReasons = []string{
 }
 
 // ApproveTogether reports whether requests of two different types belong in one approval. That is so if both roll out
-// an edit. Approved one by one, each type that restarts the members would cause a rolling restart of its own.
+// an edit. If they were approved one by one, each could cause its own rolling restart.
 func ApproveTogether(a, b opsv1alpha1.Type) bool {
 	if a == b {
 		return false

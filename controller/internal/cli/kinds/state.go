@@ -27,8 +27,8 @@ type State struct {
 	Committed bool
 }
 
-// committedReasons are the reasons that a restore reports only after it has saved its outcome, or its intent to delete
-// the cluster or to write keys.
+// committedReasons show that a restore can no longer be aborted. The restore has then saved its outcome, or its intent
+// to delete the cluster or to write keys.
 var committedReasons = []string{
 	backupsv1alpha1.ReasonWaitingForDeletion,
 	backupsv1alpha1.ReasonWriting,

@@ -28,9 +28,9 @@ const atHelp = `
 const awaitingFlush = "Later changes appear with the next flush of the change log, by default within a minute. " +
 	"If one is missing, run the command again."
 
-// input is a state that a command reads. It is either a source, which is a Backup or snapshot file among the arguments,
-// or a moment, which is a time given with --at. A moment is built from a base: a Backup to which the change log is
-// applied.
+// input is a state that a command reads. It is a source or a moment. A source is a Backup or snapshot file among the
+// arguments. A moment is a time given with --at. Its state is built by applying the change log to a Backup, which is
+// called the base.
 type input struct {
 	// arg is the source. For a moment, it is the base if the user has named one.
 	arg string
@@ -51,8 +51,8 @@ func (in input) String() string {
 	return in.arg
 }
 
-// needsSources requires sourceCount sources and otherCount further arguments. With --at, the sources are optional. what
-// describes the required arguments in the error.
+// needsSources requires sourceCount sources and otherCount further arguments. With --at, the sources are optional. The
+// parameter what describes the required arguments in the error.
 func (s *session) needsSources(sourceCount, otherCount int, what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(s.at) > 0 {
@@ -62,8 +62,8 @@ func (s *session) needsSources(sourceCount, otherCount int, what string) cobra.P
 	}
 }
 
-// parseInputs returns a command's inputs, of which there are count, and the arguments after them. With --at, it also
-// opens the change log, and saves the arguments for commandWithBase.
+// parseInputs returns the command's count inputs, and the arguments after them. With --at, it also opens the change
+// log, and saves the arguments for commandWithBase.
 func (s *session) parseInputs(
 	ctx context.Context, args []string, count int,
 ) (inputs []input, rest []string, err error) {
@@ -90,10 +90,10 @@ func (s *session) parseInputs(
 	return s.completeMoments(moments, args, count)
 }
 
-// completeMoments combines the moments of --at with the first argument, if that is a source, into count inputs.
+// completeMoments turns the moments of --at into count inputs. It also uses the first argument, if that is a source.
 //
-// If there are count moments, the source is their base. Only diff, which needs two inputs, can have fewer. It then
-// compares the source with the moment or, without a source, the moment with the end of the log.
+// If there are count moments, the source is their base. Only diff can have fewer moments than inputs. "diff SOURCE --at
+// TIME" compares the source with the moment. "diff --at TIME" compares the moment with the end of the log.
 func (s *session) completeMoments(
 	moments []input, args []string, count int,
 ) (inputs []input, rest []string, err error) {

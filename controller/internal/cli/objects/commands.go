@@ -72,7 +72,8 @@ type session struct {
 	opened []io.Closer
 }
 
-// addFlags adds the flags and the completion of a command whose arguments are sourceCount sources and then a query.
+// addFlags adds the shared flags and the completion. The command's arguments are sourceCount sources, followed by a
+// query.
 func (s *session) addFlags(cmd *cobra.Command, sourceCount int) {
 	cmd.Long += sourceHelp + atHelp + namespaceHelp
 	s.commandName = cmd.Name()
@@ -133,7 +134,7 @@ func (s *session) completeControlPlanes(
 	return s.env.CompleteControlPlanes(path.Base(args[0]))(cmd, args, prefix)
 }
 
-// needsArgs requires at least count arguments. what describes them in the error.
+// needsArgs requires at least count arguments. The parameter what describes them in the error.
 func needsArgs(count int, what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) < count {

@@ -15,8 +15,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 )
 
-// changesOf yields the differences within one control plane. keyspace.Compare was made for restores, and describes the
-// way from the state Now to the state Then. So in each change, Now is the old entry and Then is the new entry.
+// changesOf yields the differences within one control plane. Note that in each change, Now is the old entry and Then is
+// the new entry. The names come from restores, which lead from the state Now to the state Then.
 func changesOf(ctx context.Context, pair catalog.Pair, query catalog.Query) iter.Seq2[keyspace.Change, error] {
 	isSame := func(after, before keyspace.Entry) (bool, error) {
 		sameBytes, err := keyspace.SameValue(after, before)

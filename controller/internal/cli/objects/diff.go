@@ -164,12 +164,12 @@ func countChanges(ctx context.Context, pairs []catalog.Pair, query catalog.Query
 			if err != nil {
 				return nil, err
 			}
-			// The tally groups by any string that it is given as the prefix, here by the control plane's name.
+			// Add uses its prefix only to group the counts, so the control plane's name can take that place.
 			tally.Add(pair.String(), change.Key, change.Verdict)
 		}
 	}
 
-	// The tally has a limit of groups, and counts what is beyond it in Rest.
+	// The tally keeps a limited number of groups. Rest counts the changes that fit in none of them.
 	groups := tally.Groups()
 	if tally.Rest.Sum() > 0 {
 		groups = append(groups, keyspace.Group{Place: keyspace.Place{Resource: "others"}, Counts: tally.Rest})

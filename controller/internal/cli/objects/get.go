@@ -88,8 +88,8 @@ func (g *getRun) run(ctx context.Context, args []string) error {
 	return g.printObjects(ctx, controlPlane, entries, singleObject)
 }
 
-// wasGuessed reports whether the user gave a name, and the control plane was selected only because its prefix looks as
-// if it was derived from that name.
+// wasGuessed reports whether the control plane's name is unknown, and its prefix merely resembles the name that the
+// user gave.
 func (g *getRun) wasGuessed(controlPlane catalog.ControlPlane) bool {
 	if controlPlane.Name != "" || g.controlPlane == "" {
 		return false
@@ -102,8 +102,8 @@ func (g *getRun) wasGuessed(controlPlane catalog.ControlPlane) bool {
 var creationOrder = map[string]int{"namespaces": -2, "serviceaccounts": -1}
 
 // findObjects returns the objects that a query selects, in creationOrder and otherwise in the order of the terms. Each
-// name must identify exactly one object, so that a command with a typo prints nothing that could be applied. where
-// names the snapshot in errors.
+// name must identify exactly one object, so that a command with a typo prints nothing that could be applied. The
+// parameter where names the snapshot in errors.
 func findObjects(
 	ctx context.Context, controlPlane catalog.ControlPlane, query catalog.Query, where string,
 ) ([]keyspace.Entry, error) {

@@ -69,8 +69,8 @@ type objectHistory struct {
 	Warnings      []string `json:"warnings,omitempty"`
 }
 
-// suggestion is the restore to the moment before a deletion. It gives that moment as a time if possible, and otherwise
-// as a revision together with its base, which is the Backup that the log is applied to.
+// suggestion is the restore to the moment before a deletion. It gives that moment as a time if possible. Otherwise it
+// gives a revision, and the Backup to apply the log to.
 type suggestion struct {
 	hint.Step
 	Time     time.Time `json:"time,omitzero"`
@@ -188,7 +188,8 @@ func (h *historyRun) buildResult(object catalog.Object) objectHistory {
 
 func (r *objectHistory) warn(warning string) { r.Warnings = append(r.Warnings, warning) }
 
-// addRestoreAdvice suggests the restore that undoes a deletion in the result, or adds a warning on why it cannot.
+// addRestoreAdvice adds to the result the restore that undoes the object's deletion. It adds a warning instead if the
+// start of the deletion is unknown, or if a recent RestoreJob may have undone it already.
 func (h *historyRun) addRestoreAdvice(result *objectHistory, object catalog.Object, history timeline.History) {
 	if job := h.unrecordedRestore(result.Through); job != "" {
 		result.warn("RestoreJob " + job + " may have restored the object after that time.")

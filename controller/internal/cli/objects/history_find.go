@@ -49,7 +49,7 @@ func (h *historyRun) findObject(ctx context.Context, query catalog.Query) (catal
 }
 
 // checkControlPlaneName refuses a name in --control-plane that matches no control plane, so that a misspelled name does
-// not cost the download of every base. It lets a prefix pass, and any name if the bases list no names.
+// not cost the download of every base. It does not check a prefix. It checks nothing if the bases list no names.
 func (h *historyRun) checkControlPlaneName() error {
 	isPrefix := strings.HasPrefix(h.controlPlane, "/")
 	if isPrefix || len(h.namedControlPlanes) == 0 {
@@ -63,8 +63,8 @@ func (h *historyRun) checkControlPlaneName() error {
 	return err
 }
 
-// controlPlanes returns a catalog of the control planes that the bases list, and of those in which the recorder or a
-// base has shown an object.
+// controlPlanes returns a catalog of the control planes known so far. It has those that the bases list by name, and a
+// nameless one for any other prefix at which an object was seen.
 func (h *historyRun) controlPlanes() *catalog.Catalog {
 	var prefixes []string
 	for object := range h.recorder.Written() {
@@ -122,8 +122,8 @@ func hasType(object catalog.Object, kind string, term catalog.Term) bool {
 }
 
 // namesCustomResource reports whether a word is the plural or the kind of a custom resource. The word may end in the
-// resource's group, or in the first parts of that group. A short name is not recognized, because that needs the CRD,
-// which is only in a base.
+// resource's group, or in the first parts of that group. A short name is not recognized, because only a base has the
+// CRD that defines it.
 func namesCustomResource(word, resource, kind string) bool {
 	plural, group, isCustom := strings.Cut(resource, ".")
 	if !isCustom {
@@ -135,8 +135,8 @@ func namesCustomResource(word, resource, kind string) bool {
 	return nameMatches && groupMatches
 }
 
-// hasReadEnoughBases reports whether the bases that have been read complete an object's history. Those are the bases of
-// the windows after nextWindow.
+// hasReadEnoughBases reports whether the bases that have been read complete an object's history. So far, the bases of
+// the windows after nextWindow have been read.
 func (h *historyRun) hasReadEnoughBases(object catalog.Object, nextWindow int) bool {
 	lastWritten, existsAfterWrite := h.recorder.LastWrite(object)
 	readAllAfterLastWrite := nextWindow <= lastWritten
@@ -192,8 +192,8 @@ func needsTracing(history timeline.History) bool {
 	return history.Deletion.Before == nil
 }
 
-// readBase downloads the base of a window, and records the objects in it that the query selects. It returns the query
-// with its type resolved, if the base knows that type.
+// readBase downloads the base of a window, and records the objects in it that the query selects. If the base knows the
+// query's type, the returned query has that type resolved.
 func (h *historyRun) readBase(ctx context.Context, window int, query catalog.Query) (catalog.Query, error) {
 	base := h.firstBase(h.windows[window])
 	snapshot, err := h.log.Download(ctx, base)
@@ -270,8 +270,8 @@ func (h *historyRun) objectNotFoundError(query catalog.Query) error {
 	return notFoundError(query, catalog.Term{Resource: cmp.Or(term.Resource, term.Type), Name: term.Name}, where)
 }
 
-// writtenObjectsNamed returns the objects with a name that the log has changed, as a sorted list of RESOURCE/NAME. It
-// leaves out Namespaces, which the recorder collects for every query.
+// writtenObjectsNamed looks for a name among the objects that the log has changed. It returns a sorted list of
+// RESOURCE/NAME. It leaves out Namespaces, which the recorder collects for every query.
 func (h *historyRun) writtenObjectsNamed(name string) []string {
 	var named []string
 	for object := range h.recorder.Written() {

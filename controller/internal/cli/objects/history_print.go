@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// Each attempt to print builds the whole history again, which would take quadratic time if it followed every
-	// change. New changes therefore wait until they amount to 1/printShare of the earlier ones, or for printInterval.
+	// Each attempt to print builds the whole history again, so an attempt after every change would take quadratic time.
+	// The next attempt is due when the number of changes has grown by 1/printShare, or after printInterval.
 	printShare    = 16
 	printInterval = time.Second
 	// timeWidth is the width of a time with nanoseconds.
@@ -104,8 +104,8 @@ func (h *historyRun) onlyPossibleObject(query catalog.Query) (catalog.Object, bo
 	return object, controlPlaneIsFixed && namespaceIsFixed
 }
 
-// withoutTrailingGaps holds back the gaps at the end, because a base may still show that something happened before the
-// last of them.
+// withoutTrailingGaps drops the gaps at the end of the entries. They cannot be printed yet, because a base may still
+// add an entry before the last gap.
 func withoutTrailingGaps(entries []timeline.Entry) []timeline.Entry {
 	for len(entries) > 0 && entries[len(entries)-1].Type == timeline.Gap {
 		entries = entries[:len(entries)-1]
@@ -147,8 +147,8 @@ func titleOf(result objectHistory) string {
 	return fmt.Sprintf("%v of control plane %s", result.Ref, result.ControlPlane)
 }
 
-// printRows prints the title and the rows that have not been printed yet. minWidths are the least widths of the first
-// columns, which leave space for later rows.
+// printRows prints the title and the rows that have not been printed yet. minWidths are the minimum widths of the first
+// columns, so that later rows fit too.
 func (h *historyRun) printRows(result objectHistory, minWidths ...int) {
 	printed := &h.printed
 	if printed.table == nil {

@@ -27,7 +27,8 @@ type historyRun struct {
 	// since is the value of --since, or zero.
 	since time.Time
 
-	// windows are the windows to read, each from its first base. They have the same indexes as in the recorder.
+	// windows are the windows to read, oldest first. Each is read from its first base. They have the same indexes as in
+	// the recorder.
 	windows  []logstate.Window
 	recorder *timeline.Recorder
 	// namedControlPlanes are the control planes that the bases list, those of the newest window first.
@@ -37,17 +38,18 @@ type historyRun struct {
 	endUnverified bool
 	// inBase has the matching objects in the base of each window, once that base has been read.
 	inBase map[int]map[catalog.Object]bool
-	// restoresOf is the object whose RestoreJobs the recorder has.
+	// restoresOf is the object for which findRestores last filled recorder.Restores.
 	restoresOf catalog.Object
 
-	// lastReader reads the last window, and logEnd is where that window ends. They are set before the log is read, but
-	// only if rows are printed while it is read.
+	// lastReader reads the last window, and logEnd is where that window ends. findLogEnd sets them in advance, so that
+	// rows can be printed early. They stay empty with -o, or if findLogEnd fails.
 	lastReader *source.Reader
 	logEnd     changelog.Point
 	printed    printedTable
 }
 
-// newestBaseUpTo returns the name of a window's newest base that is not past a revision, or else of its first base.
+// newestBaseUpTo returns the name of the window's newest base at or before a revision. If there is none, it returns the
+// name of the first base.
 func newestBaseUpTo(window logstate.Window, revision int64) string {
 	name := window.Bases[0].Backup
 	for _, base := range window.Bases {
@@ -140,7 +142,8 @@ func (h *historyRun) readLogs(ctx context.Context, query catalog.Query) error {
 	return nil
 }
 
-// withSkipAdvice adds to the error of a window how to start after that window, unless it is the last.
+// withSkipAdvice extends the error from reading a window with the --since that skips it. The last window cannot be
+// skipped.
 func (h *historyRun) withSkipAdvice(err error, index int) error {
 	if index == len(h.windows)-1 {
 		return err
@@ -175,8 +178,8 @@ func (h *historyRun) findLogEnd(ctx context.Context) {
 	h.logEnd = end
 }
 
-// interruptionPoint returns the end of a window after which a part of the log is missing or has failed its audit. The
-// log itself continues, so reading must stop at this point.
+// interruptionPoint returns the end of an interrupted window. The next part of the log is missing, or has failed its
+// audit. The log itself continues, so reading must stop at this point.
 func interruptionPoint(window logstate.Window, reader *source.Reader) changelog.Point {
 	return changelog.Point{Revision: max(window.EndRevision, reader.Base().Revision), Time: window.End}
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // baseSearch applies logstate.ChooseBase to the snapshots in the source. A base is a snapshot that a change log
-// follows, which a signed record in the store confirms. Reading that record takes a request, so the search reads it
+// follows. A signed record in the store confirms each base. Reading that record takes a request, so the search reads it
 // only for the snapshots that ChooseBase proposes.
 type baseSearch struct {
 	rules logstate.Rules
@@ -23,7 +23,8 @@ type baseSearch struct {
 	confirmed map[string]logBase
 }
 
-// newBaseSearch returns a search among the snapshots that are older than the snapshot newest, and of the same lineage.
+// newBaseSearch returns a search among the older snapshots of the same lineage as newest. It leaves out newest itself,
+// and the snapshots that the import refuses.
 func newBaseSearch(all []*importer.Item, newest *importer.Item) *baseSearch {
 	search := &baseSearch{
 		rules: logstate.Rules{

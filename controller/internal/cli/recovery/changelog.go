@@ -33,8 +33,8 @@ type position struct {
 	changelog.Point
 	// changes is what the log shows of the control planes, between the base and this position.
 	changes changesBySchema
-	// missedThrough is the end of the log according to its head, which is the cluster's own record of that end. It is
-	// set only if the mirror has less than that.
+	// missedThrough is set only if the mirror lacks the end of the log. It is the true end, from the log's head: the
+	// cluster's own record of how far the log was written.
 	missedThrough time.Time
 	// auditErr is set if the log has failed an audit between the base and this position.
 	auditErr error
@@ -46,8 +46,8 @@ func (p *position) differsFromBase() bool {
 }
 
 // choosePosition verifies the change log up to the target, and sets the position. It may replace the chosen snapshot
-// with an older one of the same lineage, which is the log's base. A log that exists and cannot be used refuses the
-// etcd.
+// with an older one of the same lineage, which is the log's base. If a log exists but cannot be used, the error is the
+// reason to refuse the etcd.
 func (s *session) choosePosition(ctx context.Context, t *tenant) error {
 	if t.resumed() {
 		if err := s.resumePosition(ctx, t); err != nil {
@@ -108,8 +108,8 @@ func (s *session) handleUnusableLog(t *tenant, err error) error {
 }
 
 // resumePosition reads the log up to the revision of an earlier run's restore. That position decides which keys and
-// specs the control planes get. It does so even if the log has failed an audit since, because the keys must match the
-// data that were restored. After an error, there is no position.
+// specs the control planes get. The position is kept even if the log has failed an audit since, because the keys must
+// match the restored data. After an error, there is no position.
 func (s *session) resumePosition(ctx context.Context, t *tenant) error {
 	revision := recoveryRevisionOf(t.job)
 	if revision == 0 {
@@ -169,8 +169,8 @@ func (s *session) findBase(
 	return search.run(ctx, target, s.baseOf)
 }
 
-// findBaseBefore is findBase for a snapshot that is no base itself, as noLogErr says. It first looks at the names of
-// the segments, so that older snapshots are examined only if there is a log that could help.
+// findBaseBefore continues findBase when newest is not a base. noLogErr is the error that showed this. It first looks
+// at the names of the segments, so that older snapshots are examined only if there is a log that could help.
 func (s *session) findBaseBefore(
 	ctx context.Context, t *tenant, newest *importer.Item, target changelog.Target, noLogErr error,
 ) (logBase, error) {
@@ -221,8 +221,8 @@ func lastSegmentRevision(ctx context.Context, archive changelog.Archive) (int64,
 	return last, nil
 }
 
-// readLog verifies the log from a base up to a target. It uses the log's head if this cluster has it, which shows
-// whether the last segments are missing. The caller must check the position's auditErr.
+// readLog verifies the log from a base up to a target. If this cluster has the log's head, readLog uses it to detect
+// missing segments at the end. The caller must check the position's auditErr.
 func (s *session) readLog(ctx context.Context, t *tenant, base logBase, target changelog.Target) (*position, error) {
 	state, _, err := logstate.Get(ctx, s.client, s.ControllerNamespace, t.name.Namespace, t.name.Name)
 	if err != nil {
@@ -248,7 +248,8 @@ func (s *session) readLog(ctx context.Context, t *tenant, base logBase, target c
 	return &p, nil
 }
 
-// readPosition reads the log once, and collects what it shows of the control planes.
+// readPosition reads the log once, and collects what it shows of the control planes. After an error, the position is
+// incomplete and must be discarded.
 func readPosition(ctx context.Context, log changelog.Log, target changelog.Target) (position, error) {
 	changes := changesBySchema{}
 	point, err := log.Read(ctx, target, func(revision changelog.Revision) error {

@@ -195,7 +195,7 @@ func TestABucketNeedsTheAdministratorsKey(t *testing.T) {
 		o.yes = true
 		s := l.session(o, "", out)
 		s.Mirror, s.source = "", &importer.Inventory{Bucket: l.primary, Destinations: class("primary")}
-		require.NoError(t, s.loadLogKeys(ctx))
+		require.NoError(t, s.loadChangeLogKeys(ctx))
 		err := s.run(ctx)
 		require.Empty(t, s.source.Skipped, "the log's objects are ignored")
 		return out.stderr.String(), err

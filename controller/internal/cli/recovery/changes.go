@@ -22,8 +22,8 @@ const (
 // controlPlaneChange is what a change log shows of one control plane. Each time is that of the last such event, or
 // zero.
 type controlPlaneChange struct {
-	// deleted stays set after a later creation, because that need not be a new control plane. The API server outlives
-	// the deletion by some seconds, and creates its namespaces again.
+	// deleted stays set after a later creation, which does not prove that there is a new control plane. The API server
+	// outlives the deletion by some seconds, and creates its namespaces again.
 	deleted time.Time
 	created time.Time
 	// published is when the ConfigMap with the CA was written, and rootCA is that ConfigMap as etcd stores it.

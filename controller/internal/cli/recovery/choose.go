@@ -21,7 +21,8 @@ type selection struct {
 	// backup and lineages are the values of --backup and --lineage.
 	backup   string
 	lineages []string
-	// earlierJob names the RestoreJob of an earlier run, if it is running or its cluster still exists.
+	// earlierJob names the RestoreJob of an earlier run. It is set only if that job is running, or has created the
+	// current cluster.
 	earlierJob string
 }
 
@@ -58,8 +59,8 @@ func (s selection) candidates(snapshots []*importer.Item) []*importer.Item {
 		candidates = named
 	}
 
-	// Snapshots of an etcd that was never written to are dropped, unless there are no others. A change log may then
-	// still add data, which checkWritten checks later.
+	// Snapshots of an etcd that was never written to are dropped, unless there are no others. If only such snapshots
+	// exist, a change log may still add data. checkNotEmpty checks that later.
 	if s.backup == "" {
 		written := filterSnapshots(candidates, func(snapshot *importer.Item) bool { return !snapshot.NeverWritten() })
 		if len(written) > 0 {
@@ -115,8 +116,8 @@ func filterSnapshots(snapshots []*importer.Item, keep func(*importer.Item) bool)
 	return kept
 }
 
-// checkWritten refuses the snapshot of a new, empty etcd, unless the user has chosen it or its change log adds data.
-func (s *session) checkWritten(_ context.Context, t *tenant) error {
+// checkNotEmpty refuses the snapshot of a new, empty etcd, unless the user has chosen it or its change log adds data.
+func (s *session) checkNotEmpty(_ context.Context, t *tenant) error {
 	alreadyChosen := s.backupNamed() || t.resumed()
 	empty := t.snapshot.NeverWritten() && !t.position.differsFromBase()
 	if empty && !alreadyChosen {
@@ -126,7 +127,8 @@ func (s *session) checkWritten(_ context.Context, t *tenant) error {
 	return nil
 }
 
-// describeRefusedAfter describes the snapshots after a time that cannot be imported. It returns "" if there are none.
+// describeRefusedAfter describes the snapshots that are newer than a time and cannot be imported. It returns "" if
+// there are none.
 func describeRefusedAfter(snapshots []*importer.Item, after time.Time) string {
 	refused := filterSnapshots(snapshots, func(snapshot *importer.Item) bool {
 		return snapshot.Outcome == importer.Refused && snapshot.TakenAt.After(after)

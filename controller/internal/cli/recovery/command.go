@@ -64,7 +64,8 @@ const examples = `  # Show what would be done
   # Rehearse in a second cluster, without writing to production's bucket
   kubectl cozy-etcd recover -n tenant-a --class etcd-s3 --identity key.txt --rehearse --staging-class scratch`
 
-// offeredRestoreFlags are the flags for those RestoreJob options that can get a recovery past a refusal.
+// offeredRestoreFlags are the flags of "restore" that "recover" has too. Each can help when a RestoreJob refuses or
+// fails.
 var offeredRestoreFlags = []string{
 	"deadline",
 	"allow-other-minor",
@@ -119,10 +120,11 @@ func (o *options) run(ctx context.Context, env *command.Env) error {
 	if problem := o.usageProblem(*env.Flags.Namespace); problem != "" {
 		return command.Errorf(command.ExitUsage, "%s", problem)
 	}
+	// Load reads the files of --identity and --ca-bundle.
 	if err := o.Load(); err != nil {
 		return command.Errorf(command.ExitUsage, "%w", err)
 	}
-	if err := o.loadLogFlags(env.Now()); err != nil {
+	if err := o.loadChangeLogFlags(env.Now()); err != nil {
 		return command.Errorf(command.ExitUsage, "%w", err)
 	}
 

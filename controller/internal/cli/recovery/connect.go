@@ -45,7 +45,7 @@ func connect(ctx context.Context, env *command.Env, o *options) (*session, error
 			return nil, err
 		}
 	}
-	if err := s.loadLogKeys(ctx); err != nil {
+	if err := s.loadChangeLogKeys(ctx); err != nil {
 		return nil, err
 	}
 
@@ -112,8 +112,8 @@ func (s *session) bucketCredentials() (importer.Credentials, error) {
 	return creds, command.Errorf(command.ExitUsage, "%w. The bucket of BackupClass %q is read with it", err, s.Class)
 }
 
-// classForMirror returns the BackupClass whose store stages the restores from a mirror. If no flag names one, that is
-// the only BackupClass for etcds.
+// classForMirror returns the BackupClass whose store stages the restores from a mirror. If no flag names a class,
+// exactly one BackupClass must cover etcds.
 func (s *session) classForMirror(ctx context.Context) (string, error) {
 	if s.rehearse {
 		return s.stagingClass, nil
@@ -151,8 +151,9 @@ func coversEtcds(class *backupsv1alpha1.BackupClass) bool {
 	return false
 }
 
-// checkMirror acts on the result of the mirror's CheckSeparate. A mirror in the bucket of a BackupClass is still read.
-// But tenants can write it, so it is trusted no more than that bucket.
+// checkMirror acts on the result of CheckSeparate, which checks that the mirror shares no bucket with a BackupClass. A
+// mirror that shares one is still read, but is not trusted, because tenants can write to it. checkMirror therefore
+// refuses --apply.
 func (s *session) checkMirror(separateErr error) error {
 	s.mirrorInClassBucket = fault.ClassOf(separateErr) == fault.Terminal
 	if !s.mirrorInClassBucket {
@@ -165,9 +166,9 @@ func (s *session) checkMirror(separateErr error) error {
 	return nil
 }
 
-// loadLogKeys collects the public keys that may have signed a change log. None of them comes from a store that tenants
-// can write.
-func (s *session) loadLogKeys(ctx context.Context) error {
+// loadChangeLogKeys collects the public keys that may have signed a change log. They come from --signing-keys, and from
+// the mirror or the controller's namespace. It never reads keys from the bucket of --class, which tenants can write.
+func (s *session) loadChangeLogKeys(ctx context.Context) error {
 	if snapshotOnly := s.target.IsZero(); snapshotOnly {
 		return nil
 	}

@@ -47,8 +47,8 @@ type controlPlane struct {
 	// survived means that the existing TenantControlPlane is the very object that the snapshot lists.
 	survived bool
 
-	// successorUID is set if the existing TenantControlPlane is a successor, and is to get the data. A successor was
-	// created again under the same name, but has another key prefix in etcd.
+	// successorUID is set if the existing TenantControlPlane is a successor that will get the data. A successor is a
+	// control plane that was created again under the same name, with another key prefix in etcd.
 	successorUID types.UID
 	// whyNoData is why a successor does not get the data, or has not got it.
 	whyNoData string
@@ -138,8 +138,8 @@ func (s *session) planControlPlanes(ctx context.Context, t *tenant) error {
 	return nil
 }
 
-// observeNamespace counts a control plane's namespace as the tenant's own if it is the etcd's namespace, or Cozystack
-// has labelled it as using that etcd. Tenants cannot label namespaces.
+// observeNamespace sets cp.inOwnNamespace and cp.hasPodSecurity. A namespace is the tenant's own if the etcd is in it,
+// or if Cozystack has labelled it as using the etcd. The label can be trusted, because tenants cannot label namespaces.
 func (s *session) observeNamespace(ctx context.Context, t *tenant, cp *controlPlane) error {
 	// A namespace that is missing or cannot be read counts as having no labels.
 	namespace := &corev1.Namespace{}
@@ -152,10 +152,9 @@ func (s *session) observeNamespace(ctx context.Context, t *tenant, cp *controlPl
 	return err
 }
 
-// checkKeys compares the stored keys with the Secrets in the cluster. It refuses the etcd while a new control plane has
-// other keys. The user must delete that control plane now: after the restore, that would delete the restored data.
-// Other keys therefore cause only a warning once an earlier run has started the restore. They also do for a control
-// plane that has survived, because its users and nodes have its current keys.
+// checkKeys compares the stored keys with the Secrets in the cluster. If a new control plane has other keys, it refuses
+// the etcd. The user must delete that control plane before the restore, because deleting it afterwards would delete the
+// restored data.
 func (s *session) checkKeys(ctx context.Context, t *tenant, cp *controlPlane) error {
 	namespaceIsToBeCreated := cp.name.Namespace == t.name.Namespace && !t.namespaceExists
 	if namespaceIsToBeCreated {
@@ -169,6 +168,8 @@ func (s *session) checkKeys(ctx context.Context, t *tenant, cp *controlPlane) er
 		return err
 	}
 
+	// In two cases, other keys cause only a warning. After an earlier run has started the restore, it is too late to
+	// delete the control plane. And a control plane that has survived must keep the keys that its users and nodes have.
 	keepsCurrentKeys := t.resumed() || cp.survived
 	for _, key := range cp.keysWithOutcome(importer.Refused) {
 		if !keepsCurrentKeys {
@@ -337,7 +338,7 @@ func (cp *controlPlane) creationObstacle() string {
 }
 
 // nodeAccess names a setting with which the control plane's Pods could take over their node, or returns "". A stored
-// spec can have such a setting even though the lost namespace never admitted those Pods.
+// spec can have such a setting even if Pod Security in the lost namespace never admitted those Pods.
 func (cp *controlPlane) nodeAccess() string {
 	for _, field := range []string{"additionalContainers", "additionalInitContainers"} {
 		containers, _, _ := unstructured.NestedSlice(cp.object.Object, deploymentPath(field)...)

@@ -23,8 +23,8 @@ import (
 // nearbySnapshots is how many snapshots on each side of the recovered state are searched for a control plane's keys.
 const nearbySnapshots = 5
 
-// nearbyDocuments are the snapshots around the recovered state, whose recovery documents may describe that state. The
-// restored snapshot's own document is not enough, because the base of a change log can be a day older than the state.
+// nearbyDocuments holds the snapshots around the recovered state, and their recovery documents. The restored snapshot's
+// own document is not enough, because the base of a change log can be a day older than the state.
 type nearbyDocuments struct {
 	// nearest is the last snapshot up to the recovered state.
 	nearest *importer.Item
@@ -57,7 +57,7 @@ func newNearbyDocuments(until, after []*importer.Item) *nearbyDocuments {
 
 // readDocuments finds the release and the control planes as they were at the recovered state.
 func (s *session) readDocuments(ctx context.Context, t *tenant) error {
-	until, after := t.history()
+	until, after := t.splitSnapshots()
 	if t.position == nil {
 		// The restored snapshot must be the nearest, although another snapshot may be of the same second.
 		others := filterSnapshots(until, func(snapshot *importer.Item) bool { return snapshot != t.snapshot })
@@ -66,7 +66,8 @@ func (s *session) readDocuments(ctx context.Context, t *tenant) error {
 	docs := newNearbyDocuments(until, after)
 	t.clusterSpec = docs.nearest.ClusterSpec()
 
-	// Sealed means that a snapshot has a recovery document. Identities are the private keys that decrypt it.
+	// Sealed means that a snapshot has a recovery document. Identities are the private keys that decrypt such a
+	// document.
 	encrypted := t.snapshot.Sealed || docs.nearest.Sealed
 	if encrypted && len(s.Identities) == 0 {
 		t.warnf("its keys, specs and values are encrypted, and are not restored without --identity")
@@ -120,9 +121,9 @@ func (s *session) documentOf(
 	return document, err
 }
 
-// listControlPlanes returns the control planes of the recovered state. These are the ones that the last snapshot lists,
-// with the deletions and creations in the log since then. until has the snapshots up to the state, newest first, and
-// next is the first snapshot after it, or nil.
+// listControlPlanes returns the control planes of the recovered state. It starts from the list in the last snapshot,
+// and applies the deletions and creations that the log shows since then. until has the snapshots up to the state,
+// newest first, and next is the first snapshot after it, or nil.
 func (t *tenant) listControlPlanes(until []*importer.Item, next *importer.Item) []backupstrategy.ManifestControlPlane {
 	last := t.lastSnapshotWithList(until)
 
@@ -197,7 +198,7 @@ func (t *tenant) addCreatedInLog(
 }
 
 // documentWithKeys returns the document with the keys that a control plane had at the recovered state. If no document
-// has them, it returns one with the nearest spec and without any keys. Wrong keys would be worse than none, because the
+// has them, it returns a document that has only the nearest spec. Wrong keys would be worse than none, because the
 // control plane would start as if all were well.
 func (s *session) documentWithKeys(
 	ctx context.Context, t *tenant, docs *nearbyDocuments, cp backupstrategy.ManifestControlPlane,

@@ -157,7 +157,7 @@ func (f *fixture) session(o options, stdin string, out *outcome) *session {
 	o.Mirror, o.Class, o.ControllerNamespace, o.credentials = "offsite", "primary", "system", "default/keys"
 	o.Identities, o.PrivateKeys = []age.Identity{f.identity}, []byte(f.identity.String())
 	o.parallel, o.timeout = 1, time.Minute
-	require.NoError(f.t, o.loadLogFlags(env.Now()))
+	require.NoError(f.t, o.loadChangeLogFlags(env.Now()))
 	opened := &offsite.Mirror{Name: o.Mirror, Bucket: f.bucket, Settings: offsite.Settings{IdentitySecret: "offsite-identity"}}
 	opened.Destination.Bucket = "offsite"
 	return &session{

@@ -51,7 +51,7 @@ func (s *session) helmReleaseProblem(ctx context.Context, t *tenant) (string, er
 	return s.missingPrerequisite(ctx, release)
 }
 
-// whyUnsafe returns why a HelmRelease must not be created for an etcd without a review, or "".
+// whyUnsafe returns why a stored HelmRelease is not safe to create without a review, or "".
 func whyUnsafe(release *flux.Release, etcd string) string {
 	if release.Typed.Labels[cozystack.LabelApplicationKind] != "" {
 		return "it belongs to Cozystack"

@@ -25,8 +25,7 @@ type installer struct {
 }
 
 // planInstall decides whether Flux or helm installs the etcd, and refuses the etcd if neither can. The etcd must be
-// installed before its restore, because the release brings the certificates and the DataStore, which a restore does not
-// create.
+// installed before its restore, because only the release creates the certificates and the DataStore.
 func (s *session) planInstall(ctx context.Context, t *tenant) error {
 	if t.resumed() {
 		return nil

@@ -27,7 +27,8 @@ const (
 	moveJobPrefix = jobPrefix + "move-"
 )
 
-// These are the lengths of the digests in names. A run finds the objects of an earlier run only if they stay the same.
+// These are the lengths of the digests in names. Do not change them, or a run will not find the objects of an earlier
+// run.
 const (
 	etcdDigestLength      = 4
 	snapshotDigestLength  = 8
@@ -55,12 +56,13 @@ func targetJobPrefix(snapshot *importer.Item, to string) string {
 	return snapshotJobPrefix(snapshot) + shortDigest(to, targetDigestLength) + "-"
 }
 
-// successorJobPrefix begins the names of the jobs that give a successor the data that one RestoreJob has recovered.
+// successorJobPrefix begins the names of the jobs that give a successor its data. recoveryJob is the RestoreJob that
+// recovered the etcd.
 func successorJobPrefix(recoveryJob, successor types.UID) string {
 	return moveJobPrefix + shortDigest(string(recoveryJob+successor), successorDigestLength) + "-"
 }
 
-// alternativeBackupName is the name for an imported Backup whose own name is taken.
+// alternativeBackupName is the name that an imported Backup gets if its original name is taken.
 func alternativeBackupName(snapshot *importer.Item) string {
 	return snapshotJobPrefix(snapshot) + shortDigest(snapshot.Object().Bucket, bucketDigestLength)
 }

@@ -77,9 +77,8 @@ func indexOfLost(lost []goodstate.Loss, cp backupstrategy.ManifestControlPlane) 
 	})
 }
 
-// unlistedLosses returns the control planes that the change log both creates and deletes, so that its base does not
-// list them. The base is the restored snapshot. Control planes that are already known from a later snapshot are left
-// out.
+// unlistedLosses returns the control planes that the change log both creates and deletes. The restored snapshot is
+// older, so it does not list them. Those that are already in known are left out.
 func (t *tenant) unlistedLosses(known []loss) []loss {
 	if t.position == nil {
 		return nil

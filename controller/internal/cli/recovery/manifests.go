@@ -14,8 +14,8 @@ import (
 )
 
 // printManifests prints the control planes to stdout, as a YAML stream for "kubectl apply". Whatever must not be
-// applied is in comments. Except in a dry run, an etcd that failed is left out, because a control plane would start
-// empty on it.
+// applied is in comments. It leaves out an etcd that was not recovered, because a control plane would start empty on
+// it. A dry run prints all etcds.
 func (s *session) printManifests(tenants []*tenant) error {
 	for _, t := range tenants {
 		if t.err != nil && !s.dryRun {

@@ -21,8 +21,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// startupTime is how long a new cluster may be unable to answer before it counts as broken, and so as possibly having
-// data. A younger cluster is taken to be empty, and is examined again before its restore.
+// startupTime is how long a new cluster may take to answer. Until then, a silent cluster counts as empty, and is
+// examined again before its restore. After that, it counts as broken, and may have data.
 const startupTime = 15 * time.Minute
 
 // observed is what the Kubernetes cluster has of an etcd.
@@ -33,7 +33,7 @@ type observed struct {
 	// existingData is set if the etcd has data, or may have. It continues a sentence about the etcd, as in
 	// "has 7 keys".
 	existingData string
-	// job is the RestoreJob of an earlier run, or nil. It is either still running, or restored is set.
+	// job is the RestoreJob of an earlier run, or nil. Unless restored is set, the job is still running.
 	job *backupsv1alpha1.RestoreJob
 	// restored means that job has ended, and has created the current cluster.
 	restored bool
@@ -93,9 +93,9 @@ func (s *session) observe(ctx context.Context, t *tenant) error {
 	return nil
 }
 
-// observeJobs looks for the RestoreJob of an earlier run. A running job takes precedence over one that has ended. It
-// refuses the etcd if another client's job is restoring it. A job that moves data to a recreated control plane is this
-// command's own, and moveData follows it later.
+// observeJobs looks for the RestoreJob of an earlier run. A running job takes precedence over one that has ended.
+// observeJobs refuses the etcd if another client's job is restoring it. It ignores this command's jobs that move data
+// to a recreated control plane, because moveData follows them later.
 func (s *session) observeJobs(ctx context.Context, t *tenant, jobs []backupsv1alpha1.RestoreJob) error {
 	for i := range jobs {
 		job := &jobs[i]
@@ -123,8 +123,8 @@ func (s *session) observeJobs(ctx context.Context, t *tenant, jobs []backupsv1al
 	return nil
 }
 
-// checkOtherRestore refuses the etcd if a running RestoreJob, which is not this command's job for the etcd, restores
-// one of its Backups.
+// checkOtherRestore takes a running RestoreJob that is not part of this etcd's recovery. It refuses the etcd if that
+// job restores one of the etcd's Backups.
 func (s *session) checkOtherRestore(ctx context.Context, t *tenant, job *backupsv1alpha1.RestoreJob) error {
 	backupName := client.ObjectKey{Namespace: job.Namespace, Name: job.Spec.BackupRef.Name}
 	backup := &backupsv1alpha1.Backup{}
@@ -142,8 +142,9 @@ func (s *session) errRestoreRunning(t *tenant, jobName string) error {
 		jobName, s.hints(t).Plugin("follow", "restorejob/"+jobName))
 }
 
-// dataRestored reports whether a RestoreJob has restored the data. A job fails after that if a surviving control plane
-// does not become ready again. Such a failure must not hold up the other control planes, or cause a second restore.
+// dataRestored reports whether a RestoreJob has restored the data. A job can restore the data and still fail, if a
+// surviving control plane does not become ready again. Such a failure must not hold up the other control planes, or
+// cause a second restore.
 func dataRestored(state kinds.State) bool {
 	return state.Succeeded || state.Reason == backupsv1alpha1.ReasonControlPlaneNotReady
 }

@@ -154,8 +154,8 @@ func (o *options) usesChangeLog() bool {
 	return o.to != toSnapshot
 }
 
-// loadLogFlags parses --to, and reads the file of --signing-keys.
-func (o *options) loadLogFlags(now time.Time) error {
+// loadChangeLogFlags parses --to, and reads the file of --signing-keys.
+func (o *options) loadChangeLogFlags(now time.Time) error {
 	if o.usesChangeLog() {
 		target, err := moment.Parse(cmp.Or(o.to, toLatest), now)
 		if err != nil {

@@ -26,7 +26,8 @@ func (s *session) plan(ctx context.Context) ([]*tenant, error) {
 	s.Progressf("Listing the snapshots…")
 	if !s.backupNamed() {
 		// The newest snapshots are enough to find the etcds. chooseSnapshot lists the older ones, one etcd at a time.
-		// Newest is a number for each lineage. KeepFlawed adds the safety snapshots and half-restored snapshots.
+		// Newest limits the number of snapshots per lineage. KeepFlawed adds the safety snapshots and half-restored
+		// snapshots.
 		s.source.Newest = 1
 		s.source.KeepFlawed = true
 	}
@@ -49,7 +50,7 @@ func (s *session) plan(ctx context.Context) ([]*tenant, error) {
 	workqueue.ParallelizeUntil(ctx, plannedAtOnce, len(tenants), func(i int) {
 		t := tenants[i]
 		t.err = s.planTenant(ctx, t)
-		// The snapshots of all etcds together would fill the memory.
+		// Drop the list, because the lists of all etcds together could fill the memory.
 		t.snapshots = nil
 	})
 	return tenants, ctx.Err()
@@ -102,8 +103,8 @@ func (s *session) planTenant(ctx context.Context, t *tenant) error {
 		s.observe,
 		s.chooseSnapshot,
 		s.choosePosition,
-		s.checkWritten,
-		s.checkState,
+		s.checkNotEmpty,
+		s.checkRecoveredState,
 		s.redirectToStaging,
 		s.readDocuments,
 		s.planControlPlanes,
@@ -177,9 +178,9 @@ func (s *session) needsOlderSnapshots(t *tenant) bool {
 	return slices.ContainsFunc(t.snapshots, func(snapshot *importer.Item) bool { return snapshot.Manifest })
 }
 
-// addOlderSnapshots lists all snapshots of an etcd, which shows control planes that have been deleted. A user who asks
-// for the newest state with --to accepts deletions, so an old manifest that cannot be read does not block that user.
-// A resumed recovery always needs the list, because the earlier run may have chosen an older snapshot.
+// addOlderSnapshots lists all snapshots of an etcd, because the older ones reveal deleted control planes. With "--to
+// latest" or "--to snapshot", the user accepts deletions, so a failure to list is only a warning. A resumed recovery
+// always needs the list, because the earlier run may have chosen an older snapshot.
 func (s *session) addOlderSnapshots(ctx context.Context, t *tenant) error {
 	all, err := s.listAllSnapshots(ctx, t)
 	if err == nil {

@@ -19,8 +19,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 )
 
-// labelManagedBy marks the Secret with the private key as this command's, so that an administrator's own Secret is
-// never changed or deleted.
+// labelManagedBy marks a Secret that this command has created for the private key. The command never changes or deletes
+// a Secret without it, which an administrator has created.
 const labelManagedBy = "app.kubernetes.io/managed-by"
 
 // cleanupTimeout bounds the removal of the private key, which Ctrl-C does not interrupt.

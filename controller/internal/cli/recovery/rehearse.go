@@ -57,8 +57,8 @@ func (s *session) checkMirrorReadOnly(ctx context.Context) error {
 	return nil
 }
 
-// redirectToStaging gives the Backup of a rehearsal the staging class, and refuses a class with the source's bucket.
-// Only the buckets' names are compared, because one store can have several endpoints.
+// redirectToStaging assigns the snapshot of a rehearsal to the staging class. It refuses the etcd if that class has the
+// source's bucket. Only the buckets' names are compared, because one store can have several endpoints.
 func (s *session) redirectToStaging(_ context.Context, t *tenant) error {
 	if !s.rehearse {
 		return nil
@@ -79,8 +79,8 @@ func (s *session) redirectToStaging(_ context.Context, t *tenant) error {
 	return nil
 }
 
-// stagesInSameBucket reports whether a restore of an existing Backup would write to the bucket that the snapshot has
-// been assigned to.
+// stagesInSameBucket reports whether an existing Backup has the same bucket as the snapshot. A restore writes to the
+// bucket of its Backup.
 func stagesInSameBucket(existing *backupsv1alpha1.Backup, snapshot *importer.Item) bool {
 	object, err := backupstrategy.RestoreSource(existing)
 	if err != nil {

@@ -136,7 +136,8 @@ func (s *session) createJob(ctx context.Context, t *tenant) (*backupsv1alpha1.Re
 	maps.Copy(jobOptions, s.restoreOptions)
 	if t.hasData() {
 		// The controller refuses a restore that would delete an existing disk, except in a disaster recovery. It
-		// recognizes a recovery only by a running etcd of another lineage, and this etcd may have the same lineage.
+		// assumes a recovery only if the running etcd has another lineage. This etcd may have the same lineage, so the
+		// job must allow the deletion explicitly.
 		jobOptions[restoreflags.AllowVolumeDeletion] = true
 	}
 	if t.position.differsFromBase() {

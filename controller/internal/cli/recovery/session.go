@@ -115,8 +115,8 @@ func (s *session) confirmOverwrite(ctx context.Context, t *tenant) error {
 	return nil
 }
 
-// recoverTenant carries out the plan for one etcd. The control planes' keys are restored before the etcd is installed,
-// so that a control plane that a user creates meanwhile does not generate new keys.
+// recoverTenant carries out the plan for one etcd. It restores the control planes' keys before it installs the etcd.
+// Otherwise a control plane that a user creates meanwhile would generate new keys.
 func (s *session) recoverTenant(ctx context.Context, t *tenant) error {
 	steps := []step{
 		s.createNamespace,

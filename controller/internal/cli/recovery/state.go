@@ -11,9 +11,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
 )
 
-// history returns the intact snapshots of the chosen lineage in two lists: those up to the recovered state, and those
-// after it. Both are sorted newest first.
-func (t *tenant) history() (until, after []*importer.Item) {
+// splitSnapshots returns the intact snapshots of the chosen lineage in two lists: those up to the recovered state, and
+// those after it. Both are sorted newest first.
+func (t *tenant) splitSnapshots() (until, after []*importer.Item) {
 	recoveredTime := t.snapshot.TakenAt
 	if t.position != nil && t.position.Time.After(recoveredTime) {
 		recoveredTime = t.position.Time
@@ -48,18 +48,19 @@ func snapshotOfState(snapshots []*importer.Item, state goodstate.State) *importe
 	return snapshots[index]
 }
 
-// checkState warns of what the recovered state lacks, compared with other snapshots. It refuses the etcd if a control
-// plane was deleted before that state. The deletion may be the disaster itself, or may have been intended, and the
-// command does not guess: only --to or --backup accepts it. The refusal names the last moment before the deletion, if
-// the change log reaches that.
-func (s *session) checkState(ctx context.Context, t *tenant) error {
+// checkRecoveredState warns of what the recovered state lacks, compared with other snapshots. It refuses the etcd if a
+// control plane was deleted before that state, because that deletion may be the disaster itself. The user can accept
+// the deletion with --to or --backup. The refusal names the last moment before the deletion, if the change log reaches
+// it.
+func (s *session) checkRecoveredState(ctx context.Context, t *tenant) error {
 	if t.resumed() {
 		return nil
 	}
-	until, after := t.history()
+	until, after := t.splitSnapshots()
 	s.warnOfNewer(t, after)
 	t.warnOfHalfRestored(until)
 
+	// until is never empty, because it has the restored snapshot.
 	lastSnapshot := until[0]
 	noControlPlaneLeft := len(lastSnapshot.State().ControlPlanes) == 0
 	accepted := s.acceptsDeletions(noControlPlaneLeft)
@@ -70,7 +71,8 @@ func (s *session) checkState(ctx context.Context, t *tenant) error {
 		case l.seenInLog():
 			losses[i].lastIntact = t.position.momentBefore(l.deletedAt)
 		case !accepted && !l.wasHalfRestored(until):
-			// The last snapshot may be from the minute of the control plane's creation, so the log is worth a search.
+			// The last snapshot with the control plane may be much older than the deletion. The log can offer a later
+			// state.
 			losses[i].lastIntact = s.searchLastIntact(ctx, t, l, until)
 		}
 	}
@@ -120,8 +122,8 @@ func (t *tenant) acceptFlag(noControlPlaneLeft bool) string {
 	return "--to " + toSnapshot
 }
 
-// warnOfNewer names the newest snapshot, if the flags ask for the newest state and that snapshot was passed over
-// because of a flaw. after has the snapshots after the recovered state, newest first.
+// warnOfNewer warns if the user wants the newest state, but a newer snapshot was passed over because of a flaw. after
+// has the snapshots after the recovered state, newest first.
 func (s *session) warnOfNewer(t *tenant, after []*importer.Item) {
 	wantsNewest := !s.backupNamed() && s.target.Time.IsZero()
 	passedOver := len(chooseGoodState(after).PassedOver) > 0

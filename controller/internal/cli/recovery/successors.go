@@ -99,9 +99,8 @@ func (s *session) moveDataToSuccessors(ctx context.Context, t *tenant) error {
 	return ctx.Err()
 }
 
-// moveData gives one successor its data. It goes through the attempts since the etcd was recovered, and skips those
-// that have failed. It then follows a running attempt or a new one, unless an attempt has already succeeded. Each
-// attempt is a RestoreJob.
+// moveData gives one successor its data. Each attempt is a numbered RestoreJob. moveData skips the attempts that have
+// failed, and is done if one has succeeded. Otherwise it follows the running attempt, or creates the next.
 func (s *session) moveData(ctx context.Context, t *tenant, cp *controlPlane) error {
 	prefix := successorJobPrefix(t.job.UID, cp.successorUID)
 	for attempt := 1; ; attempt++ {

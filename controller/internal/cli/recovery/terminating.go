@@ -17,8 +17,8 @@ import (
 )
 
 // errTerminating returns the refusal for a namespace that is being deleted. Kamaji removes its finalizers only after it
-// has cleaned up in etcd, so a namespace that has lost its etcd first never goes away. The error then has the commands
-// that remove those finalizers.
+// has cleaned up in etcd, so a namespace stays Terminating forever if its etcd was deleted first. The error then has
+// the commands that remove those finalizers.
 func (s *session) errTerminating(ctx context.Context, t *tenant) error {
 	const deleting = "its namespace is being deleted"
 	kindsWithFinalizers := []schema.GroupVersionKind{

@@ -27,10 +27,10 @@ func (s *session) valuesFor(t *tenant, stored []byte) (map[string]any, error) {
 	return values, nil
 }
 
-// checkDataStoreName checks the one value that reaches beyond the namespace. DataStores are cluster-scoped, and a
-// DataStore with another tenant's name would receive that tenant's control planes. So the value must be unset or the
-// namespace's name. Another name is accepted only if tenants cannot write the source, and a stored control plane of
-// this etcd used that DataStore alone.
+// checkDataStoreName checks dataStore.name, the only chart value that reaches beyond the namespace. DataStores are
+// cluster-scoped, and a DataStore with another tenant's name would receive that tenant's control planes. So the value
+// must be unset or the namespace's name. Another name is accepted only if tenants cannot write the source, and a stored
+// control plane of this etcd used that DataStore alone.
 func (s *session) checkDataStoreName(t *tenant, values map[string]any) error {
 	value, _, _ := unstructured.NestedFieldNoCopy(values, "dataStore", "name")
 	if value == nil {
@@ -82,8 +82,8 @@ func (s sizeSetting) describe(quantity resource.Quantity) string {
 	return strings.Join(s.valuePath, ".") + ": " + quantity.String()
 }
 
-// keepAutoscaledSizes copies the sizes that an autoscaler may have raised from the lost cluster's spec into the values.
-// The release has only the initial sizes, which the snapshot may not fit into.
+// keepAutoscaledSizes copies sizes from the lost cluster's spec into the values, if an autoscaler may have raised them.
+// The release has only the initial sizes, which may be too small for the snapshot.
 func keepAutoscaledSizes(values map[string]any, clusterSpec string) {
 	autoscaling, _, _ := unstructured.NestedBool(values, "autoscaling", "enabled")
 	if !autoscaling {
@@ -126,7 +126,7 @@ func lostSizes(clusterSpec string) []string {
 	return sizes
 }
 
-// reducedSizes returns those sizes of the lost etcd that a cluster has less of, each as in "size: 8Gi (now 4Gi)".
+// reducedSizes returns the sizes that are smaller in a cluster than in the lost etcd, each as in "size: 8Gi (now 4Gi)".
 func reducedSizes(clusterSpec string, cluster *unstructured.Unstructured) []string {
 	spec := decodeClusterSpec(clusterSpec)
 	var sizes []string

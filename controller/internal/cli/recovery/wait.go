@@ -40,7 +40,8 @@ func (s *session) awaitReplaceable(ctx context.Context, t *tenant) error {
 }
 
 // restoreObstacle returns what the restore still has to wait for, or "". It observes the etcd again, because the plan
-// may be old. A failed read also comes with a text, for the case that the wait's timeout has caused the failure.
+// may be old. A failed read returns a text too. awaitReplaceable prints that text if the read has failed because the
+// wait timed out.
 func (s *session) restoreObstacle(ctx context.Context, t *tenant) (string, error) {
 	const noCluster = "its EtcdCluster does not exist"
 
@@ -82,8 +83,8 @@ func (s *session) restoreObstacle(ctx context.Context, t *tenant) (string, error
 	return "", nil
 }
 
-// startupObstacle is restoreObstacle for a cluster in which no data has been seen. It waits for all members, because
-// only all of them together can show that the etcd is empty.
+// startupObstacle returns what to wait for in a cluster that seems empty so far, or "". It waits for all members,
+// because only all of them together can show that the etcd is empty.
 func (s *session) startupObstacle(ctx context.Context, t *tenant) (string, error) {
 	cluster, err := etcdv1alpha2.ClusterOf(t.cluster)
 	if err != nil {

@@ -204,7 +204,8 @@ func FromFlags(flags *pflag.FlagSet) (Options, error) {
 		if strings.TrimSpace(text) == "" {
 			return nil, fmt.Errorf("--%s is empty: set a value, or remove the flag", o.flag)
 		}
-		// The controller refuses an option of the other restore method even if it is false, so the default is left out.
+		// Leave out a switch that is off by default and set to false. The controller refuses an option of the other
+		// restore method even if it is false.
 		if o.value == offByDefault && text == "false" {
 			continue
 		}
@@ -281,8 +282,8 @@ func (o option) normalize(value any, created time.Time) any {
 	return value
 }
 
-// normalizeList returns the names in a string or a JSON array, whose items may each have several names. It returns any
-// other value unchanged.
+// normalizeList returns the names in a string or a JSON array. Each item of an array may hold several names. It returns
+// any other value unchanged.
 func normalizeList(value any) any {
 	switch value := value.(type) {
 	case string:

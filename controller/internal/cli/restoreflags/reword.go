@@ -8,13 +8,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 )
 
-// optionMention matches an option in a message, together with the value that the message proposes. The option has its
-// path, as in "spec.options.method to Live". Without the path, only a name in camel case after a space counts.
+// optionMention matches an option in a message, together with the value that the message proposes. An option is
+// recognized by its path, as in "spec.options.method to Live", or by a name in camel case after a space.
 var optionMention = regexp.MustCompile(
 	`(?:spec\.options\.(\w+)|( )([a-z]+[A-Z]\w*))(?:(?: to|:) (true|false|Replace|Live)\b)?`)
 
-// Reword returns a function that replaces the options in a message of the controller with the flags that set them. It
-// replaces only the options for which the given set has a flag.
+// Reword returns a function that rewrites the controller's messages for the user: "spec.options.addOnly" becomes
+// "--add-only". An option stays as it is unless flags has a flag for it.
 func Reword(flags *pflag.FlagSet) func(string) string {
 	flagOf := map[string]string{}
 	flags.VisitAll(func(flag *pflag.Flag) {

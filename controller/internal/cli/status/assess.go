@@ -34,8 +34,9 @@ func assessAll(
 // assessOne returns the assessment of one etcd. It prefers the etcd's own objects, because the EtcdProtection follows a
 // change only after a few seconds.
 //
-// The EtcdProtection fills in what the user may not read. It replaces an assessment that lacks the health or the
-// protection. Otherwise it adds only the problems of the control planes, which no tenant may list.
+// The EtcdProtection fills in what the user may not read. If the user cannot assess the health or the protection,
+// assessOne returns the stored assessment instead. Otherwise it takes from it only the problems of the control planes,
+// because no tenant may list control planes.
 func assessOne(
 	ctx context.Context, env *command.Env, source fleet.Source, key client.ObjectKey, omitted *command.Omissions,
 ) (*fleet.Etcd, error) {

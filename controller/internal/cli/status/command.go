@@ -98,8 +98,8 @@ func runAll(ctx context.Context, env *command.Env, opts options) error {
 		return err
 	}
 
-	// Failed readiness probes show an alarm before the assessments do. So an etcd whose members have just failed their
-	// probes is assessed again.
+	// Failed readiness probes show an alarm before the assessments do. So Reassess looks again at each etcd whose
+	// members have just failed their probes.
 	probesCtx, cancel := context.WithTimeout(ctx, probesTimeout)
 	defer cancel()
 	const recentAlarms = "alarms of the last 20 seconds"

@@ -30,7 +30,7 @@ type application struct {
 	ChangeLog    *protectionv1alpha1.ChangeLog `json:"changeLog,omitempty"`
 	Plans        map[string][]metav1.Condition `json:"plans"`
 	Attention    []protectionv1alpha1.Problem  `json:"attention,omitempty"`
-	// Problems has Attention as text, and the problems of the application's own Plans.
+	// Problems has the entries of Attention as text, and the problems of the application's own Plans.
 	Problems []string `json:"problems,omitempty"`
 
 	// newest describes the Backup that NewestBackup names, or is nil.

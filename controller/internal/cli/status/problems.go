@@ -37,8 +37,9 @@ func (r *report) listProblems() {
 	}
 }
 
-// needsQuotaWarning reports whether a member is near its quota, and a user has to act on that. An alarm is more urgent,
-// and an autoscaler that owns the quota raises it without a user.
+// needsQuotaWarning reports whether a member is near its quota, and a user has to act on that. There is no warning
+// during an alarm, which is more urgent. Nor is there one if an autoscaler owns the quota, because the autoscaler
+// raises it.
 func (r *report) needsQuotaWarning(m *member) bool {
 	if len(r.Alarms) > 0 || r.Autoscaler.OwnsQuota() {
 		return false

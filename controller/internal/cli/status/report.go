@@ -116,7 +116,7 @@ type collector struct {
 	restConfig func() (*rest.Config, error)
 	now        time.Time
 
-	// omitted and errors are the notes, which become the fields of the same names in the report.
+	// omitted and errors are the notes. They become Omitted and Errors in the report.
 	omitted command.Omissions
 	errors  []string
 	// firstError is the cause of the first note.
@@ -148,7 +148,7 @@ func (c *collector) readReport(
 		source.Observed = map[client.ObjectKey]*protectionv1alpha1.HealthCheck{key: r.observation()}
 	}
 
-	// The assessment gets its own list of omissions, because it clears that list if it uses the EtcdProtection.
+	// assessOne gets a separate list of omissions, because it clears that list if it uses the EtcdProtection.
 	var omitted command.Omissions
 	assessed, err := assessOne(ctx, env, source, key, &omitted)
 	if err != nil {
@@ -157,8 +157,8 @@ func (c *collector) readReport(
 	r.Etcd = assessed
 	c.omitted.Add(omitted.List()...)
 
-	// Without the controller's inspection, problems with certificates cannot be shown. The note is left out if the
-	// health is unknown, because the problem for that health names the same cause.
+	// Only the controller inspects certificates, so note if its result is missing. If the health is unknown, the report
+	// already names the same cause.
 	if why := r.WhyNotInspected(); why != "" && r.Health != protectionv1alpha1.HealthUnknown {
 		c.errors = append(c.errors, "problems with certificates: "+why)
 	}

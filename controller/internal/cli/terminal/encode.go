@@ -23,8 +23,8 @@ func (t *Terminal) JSON(v any) error {
 	return t.write(&t.out, s)
 }
 
-// YAML prints v to stdout as one document, by its JSON field names. Like that of JSON, the output is safe on a terminal
-// and loses nothing.
+// YAML prints v to stdout as one document, by its JSON field names. As with JSON, the output is safe on a terminal and
+// loses nothing.
 func (t *Terminal) YAML(v any) error {
 	s, err := EncodeYAML(v)
 	if err != nil {

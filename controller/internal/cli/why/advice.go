@@ -10,8 +10,8 @@ import (
 )
 
 // applyAdvice adds a remedy to a finding. etcd is the name of the etcd, or "" if that is not known. repeatArgs are the
-// plugin's arguments that repeat the operation, or nil. If the remedy's command needs one of these two values and that
-// value is missing, the finding gets only the text.
+// plugin's arguments that repeat the operation, or nil. If the remedy's command needs a value that is missing, the
+// finding gets only the remedy's text.
 func (w *walker) applyAdvice(f *Finding, remedy remedies.Remedy, etcd string, repeatArgs []string) {
 	if remedy.AddFlag != "" && repeatArgs != nil {
 		args := append(slices.Clone(repeatArgs), remedy.AddFlag)

@@ -29,8 +29,8 @@ func (w *walker) describeAutoscaler(ctx context.Context, f *Finding, autoscaler 
 		f.advise(problem, "")
 	}
 
-	// A shortage is a resource that the autoscaler needs to grow, but cannot. The autoscaler's own reason and the
-	// reason of each shortage can point to a cause in another object.
+	// A shortage means that a resource must grow, but the autoscaler cannot grow it. The autoscaler's own reason and
+	// the reason of each shortage can point to a cause in another object.
 	shortages := autoscaler.Shortages()
 	reasons := sets.New(f.Reason)
 	for _, shortage := range shortages {

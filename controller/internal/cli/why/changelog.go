@@ -7,8 +7,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 )
 
-// describeChangeLog adds a Plan's condition ChangeLog, and the advice for its reason. A log that is starting or waits
-// for its first base is a problem only if that lasts. A base is a Backup to which a restore can apply the log.
+// describeChangeLog adds a Plan's condition ChangeLog, and the advice for its reason. A log may be starting, or waiting
+// for its first base. That is a problem only after maxStepTime. A base is a Backup to which a restore can apply the
+// log.
 func (w *walker) describeChangeLog(f *Finding, plan *backupsv1alpha1.Plan) {
 	condition := kinds.Condition(plan.Status.Conditions, backupsv1alpha1.ConditionChangeLog)
 	if condition.Type == "" {

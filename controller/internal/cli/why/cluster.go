@@ -49,11 +49,11 @@ func (w *walker) explainMissingCluster(ctx context.Context, name string) *Findin
 	w.visited = append(w.visited, ref)
 	f := &Finding{Kind: ref.Kind.Name, Name: name, State: stateMissing}
 
-	if !w.disrupting {
-		// This call sets w.disrupting if it finds an operation that is replacing the cluster.
+	if !w.disruptionExpected {
+		// This call sets w.disruptionExpected if it finds an operation that is replacing the cluster.
 		f.addCauses(w.explainRunningRestoreOrRequest(ctx, name))
 	}
-	if w.disrupting {
+	if w.disruptionExpected {
 		// The operation has deleted the cluster, and may be waiting until the members are gone.
 		f.addCauses(w.explainUnreadyMembers(ctx, name)...)
 		return f
@@ -66,8 +66,8 @@ func (w *walker) explainMissingCluster(ctx context.Context, name string) *Findin
 	return f
 }
 
-// describeFence adds the failed restore whose fence is still on, if there is one. The fence is the admission policy
-// that lets only a restore create the cluster.
+// describeFence adds a failed restore as a cause, if that restore has left its fence on. The fence is the admission
+// policy that lets only a restore create the cluster.
 func (w *walker) describeFence(ctx context.Context, f *Finding, etcd string) {
 	lease := &coordinationv1.Lease{}
 	if err := w.get(ctx, lock.Name(etcd), lease); err != nil {
@@ -103,7 +103,7 @@ func (w *walker) describeCluster(ctx context.Context, f *Finding, cluster *etcdv
 
 	beingDeleted := !cluster.DeletionTimestamp.IsZero()
 	healthy := assessment.HealthOf(cluster) == protectionv1alpha1.Healthy && !beingDeleted
-	if !healthy && !w.disrupting {
+	if !healthy && !w.disruptionExpected {
 		f.addCauses(w.explainRunningRestoreOrRequest(ctx, cluster.Name))
 	}
 	unreadyMembers := w.explainUnreadyMembers(ctx, cluster.Name)
@@ -122,7 +122,7 @@ func (w *walker) describeCluster(ctx context.Context, f *Finding, cluster *etcdv
 	case ignoredByOperator:
 		f.State = stateNoStatus
 		f.advise(checkOperator, w.Hints.Plugin("check"))
-	case impaired && !w.disrupting:
+	case impaired && !w.disruptionExpected:
 		f.Problem = true
 		w.adviseOnImpairedCluster(ctx, f, cluster.Name, available, unreadyMembers, alarms)
 	}
@@ -138,7 +138,8 @@ func (w *walker) describeCluster(ctx context.Context, f *Finding, cluster *etcdv
 	f.addCauses(w.explainOutdatedMembers(ctx, cluster))
 }
 
-// explainOutdatedMembers explains the request that keeps the members from running the cluster's spec, or returns nil.
+// explainOutdatedMembers handles members that do not run the cluster's spec yet. It explains the request that they wait
+// for, or returns nil.
 func (w *walker) explainOutdatedMembers(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster) *Finding {
 	membersCurrent := kinds.Condition(cluster.Status.Conditions, requests.ConditionMembersCurrent)
 	if membersCurrent.Status != metav1.ConditionFalse {
@@ -168,7 +169,7 @@ func (w *walker) explainOutdatedMembers(ctx context.Context, cluster *etcdv1alph
 // would show an alarm only about 20 seconds later, when they turn unready.
 func (w *walker) describeAlarms(ctx context.Context, f *Finding, cluster *etcdv1alpha2.EtcdCluster) map[string]string {
 	membersShouldRun := cluster.Status.ClusterID != "" && cluster.DeletionTimestamp.IsZero()
-	if w.disrupting || !membersShouldRun {
+	if w.disruptionExpected || !membersShouldRun {
 		return nil
 	}
 
@@ -219,7 +220,7 @@ func isAlarmRaised(alarm string, reported map[string]string, unreadyMembers []*F
 }
 
 func (w *walker) adviseOnLostQuorum(f *Finding) {
-	// A log that names an alarm may be among what could not be read.
+	// Some reads have failed, so a log that names an alarm may have been missed.
 	if len(w.unreadable) > 0 {
 		f.addLastStep("If all member Pods are running, first rule out a full database: "+
 			"its alarm also makes them unready. Their logs then say ALARM NOSPACE.", "")

@@ -116,7 +116,8 @@ func (w *walker) findRunningOperation(ctx context.Context, etcd string, ignored 
 	return nil
 }
 
-// holdsLockOf reports whether an operation that has started holds the lock of the etcd, without reading the Lease.
+// holdsLockOf infers from a started operation's status whether it holds the lock of the etcd. It does not read the
+// Lease.
 func (w *walker) holdsLockOf(ctx context.Context, started client.Object, etcd string) bool {
 	switch started := started.(type) {
 	case *opsv1alpha1.EtcdOpsRequest:

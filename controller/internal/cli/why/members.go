@@ -40,7 +40,7 @@ func (w *walker) explainUnreadyMembers(ctx context.Context, cluster string) []*F
 
 // isPodMissing reports whether a member's Pod is known not to exist, although no operation explains that.
 func (w *walker) isPodMissing(ctx context.Context, member *etcdv1alpha2.EtcdMember) bool {
-	if w.disrupting {
+	if w.disruptionExpected {
 		return false
 	}
 	err := w.get(ctx, podNameOf(member), &corev1.Pod{})

@@ -44,7 +44,7 @@ func (w *walker) describeBackup(f *Finding, backup *backupsv1alpha1.Backup) {
 	}
 }
 
-// describeVerification adds the steps of a Backup's verification that it has not passed, and how to repeat them.
+// describeVerification adds the verification steps that a Backup has not passed, and how to repeat them.
 func (w *walker) describeVerification(f *Finding, backup *backupsv1alpha1.Backup) {
 	conditionTypes := []string{
 		backupsv1alpha1.ConditionStored,
@@ -87,7 +87,7 @@ func (w *walker) describePlan(ctx context.Context, f *Finding, plan *backupsv1al
 	}
 	w.describeChangeLog(f, plan)
 
-	// A run is skipped because of a restore or a request, or else because of the last job, which is explained next.
+	// A restore or a request can cause a skipped run. So can the Plan's last job, which is explained below.
 	lastRun := kinds.Condition(plan.Status.Conditions, backupsv1alpha1.ConditionLastRun)
 	if lastRun.Reason == backupsv1alpha1.ReasonRunSkipped {
 		f.addCauses(w.explainRunningRestoreOrRequest(ctx, etcd))

@@ -189,7 +189,7 @@ func (w *walker) describeRestoreJob(ctx context.Context, f *Finding, job *backup
 	state := w.describeOperation(ctx, f, op)
 	// A committed restore can no longer be aborted by deleting its job.
 	if state.Committed && !state.Ended {
-		w.disrupting = true
+		w.disruptionExpected = true
 	}
 
 	conditions := job.Status.Conditions

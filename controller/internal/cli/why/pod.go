@@ -28,7 +28,8 @@ func (w *walker) explainPod(ctx context.Context, pod *corev1.Pod) *Finding {
 		Problem: diagnosis != "",
 	}
 
-	// whyStuck is also set for a Pod that is not being deleted, if its node would not complete a deletion.
+	// Despite its name, StuckTerminating also reports a Pod that is not being deleted, if its node could not complete a
+	// deletion.
 	whyStuck, err := pods.StuckTerminating(ctx, w.Reader, pod, w.Now)
 	w.noteReadError(err)
 	unscheduled := pod.Status.Phase == corev1.PodPending && pod.Spec.NodeName == ""
@@ -55,8 +56,8 @@ func (w *walker) explainPod(ctx context.Context, pod *corev1.Pod) *Finding {
 	return f
 }
 
-// failingContainer looks at the first container that is neither ready nor complete. It returns that container if it has
-// run. started is false if that container has never run, or if the Pod has no container statuses yet.
+// failingContainer returns the first container that is neither ready nor complete, or nil if there is none. If that
+// container has never run, or the Pod has no container statuses yet, it returns nil and started is false.
 func failingContainer(pod *corev1.Pod) (failing *corev1.ContainerStatus, started bool) {
 	containers := slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses)
 	for i := range containers {

@@ -29,7 +29,7 @@ func (w *walker) describeRequest(ctx context.Context, f *Finding, request *opsv1
 		remedyTables: []remedies.Table{remedies.Request},
 	})
 	if state.Started && !state.Ended {
-		w.disrupting = true
+		w.disruptionExpected = true
 	}
 
 	waitingSince := request.Status.WaitingSince
@@ -40,6 +40,7 @@ func (w *walker) describeRequest(ctx context.Context, f *Finding, request *opsv1
 
 	phase := request.Status.Phase
 	endedWithProblem := f.Problem && state.Ended
+	// AwaitsWord reports whether the request needs an approval that it does not have yet.
 	waitsForApproval := phase == opsv1alpha1.Proposed && request.AwaitsWord()
 	switch {
 	case waitsForApproval:
@@ -138,7 +139,7 @@ func requestArgs(request *opsv1alpha1.EtcdOpsRequest) []string {
 	return args
 }
 
-// explainFirstRequest explains one of an etcd's requests that match: the request that a rollout would run first. It
+// explainFirstRequest finds an etcd's requests that match, and explains the one that a rollout would run first. It
 // returns nil if no request matches.
 func (w *walker) explainFirstRequest(
 	ctx context.Context, etcd string, match func(*opsv1alpha1.EtcdOpsRequest) bool,

@@ -30,7 +30,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 )
 
-// maxObjects limits the length of a chain of operations that wait for each other.
+// maxObjects limits the number of objects in an explanation, in case many operations wait for each other.
 const maxObjects = 10
 
 // Explainer explains the objects in the namespace of its Hints.
@@ -88,9 +88,9 @@ type walker struct {
 	visited []kinds.Ref
 	// unreadable describes the reads that have failed.
 	unreadable []string
-	// disrupting means that the chain has a running restore or request. Members are then expected to be down, and
-	// cannot be replaced.
-	disrupting bool
+	// disruptionExpected means that the chain has a running restore or request. Members are then expected to be down,
+	// and cannot be replaced.
+	disruptionExpected bool
 	// controllerChecked means that the controller's Deployment has been looked at. Once per explanation is enough.
 	controllerChecked bool
 }
@@ -98,9 +98,9 @@ type walker struct {
 // ageOf returns the time that has passed since t.
 func (w *walker) ageOf(t time.Time) time.Duration { return w.Now.Sub(t) }
 
-// explainMissingObject explains an object that does not exist. The explanation is about its terminating namespace, the
-// object that would create it, or the object that the user probably meant. It returns nil if there is nothing more to
-// say than that the object does not exist.
+// explainMissingObject explains an object that does not exist. It explains another object in its place: the terminating
+// namespace, the object that would create it, or the object that the user probably meant. It returns nil if there is
+// nothing more to say than that the object does not exist.
 func (w *walker) explainMissingObject(ctx context.Context, ref kinds.Ref) *Finding {
 	if namespace := w.explainTerminatingNamespace(ctx); namespace != nil {
 		return namespace
@@ -142,7 +142,8 @@ func (w *walker) explainRef(ctx context.Context, ref kinds.Ref) *Finding {
 	return w.explain(ctx, object)
 }
 
-// explain explains an object. It returns nil if the object has been explained already, or if the chain is too long.
+// explain explains an object. It returns nil if the object has been explained already, or if the explanation already
+// has maxObjects objects.
 func (w *walker) explain(ctx context.Context, object client.Object) *Finding {
 	ref := kinds.RefOf(object)
 	if slices.Contains(w.visited, ref) || len(w.visited) >= maxObjects {

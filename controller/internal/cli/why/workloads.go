@@ -32,8 +32,8 @@ const (
 const controllerName = "etcd-controller"
 
 // checkController checks whether the controller works on an object. neverReconciled means that the object has no
-// status, which makes its finding a problem after maxPickUpTime. If the controller's Deployment is not available,
-// checkController adds that Deployment as a cause.
+// status. That counts as a problem once the object is older than maxPickUpTime. If the controller's Deployment is not
+// available, checkController adds that Deployment as a cause.
 func (w *walker) checkController(ctx context.Context, f *Finding, object client.Object, neverReconciled bool) {
 	createdAt := object.GetCreationTimestamp().Time
 	if neverReconciled && w.ageOf(createdAt) > maxPickUpTime {

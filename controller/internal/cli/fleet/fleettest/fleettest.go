@@ -170,8 +170,8 @@ func (t *Tenant) Autoscale(conditions ...string) {
 }
 
 // Log makes the Backup the base of an open change log, and sets the Plan's condition as of an hour ago. It adds an
-// earlier window that ended an hour before that Backup. If lag is not zero, it also adds the log's head. The head is
-// the time up to which the log is stored, and is lag before Now.
+// earlier window that ended an hour before that Backup. If lag is not zero, it also adds the log's head. The head says
+// that the log is stored up to Now minus lag.
 func (t *Tenant) Log(reason string, lag time.Duration) {
 	t.Plan.Status.Conditions = []metav1.Condition{{
 		Type:               backupsv1alpha1.ConditionChangeLog,

@@ -221,7 +221,8 @@ func (p ControlPlane) Decode(entry keyspace.Entry) (*manifest.Object, *manifest.
 	return object, definition, err
 }
 
-// definitionOf returns the CRD of a resource, or nil if there is none. It reads each CRD only once, even if that fails.
+// definitionOf returns the CRD of a resource, or nil if there is none. It reads each CRD only once. After a failed
+// read, later calls return nil without an error.
 func (p ControlPlane) definitionOf(resource string) (*manifest.Definition, error) {
 	if definition, cached := p.definitions[resource]; cached {
 		return definition, nil

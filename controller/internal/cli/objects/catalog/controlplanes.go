@@ -57,8 +57,9 @@ func (c *Catalog) SelectAll(selector string) ([]ControlPlane, error) {
 	return []ControlPlane{p}, err
 }
 
-// Matching returns the control planes that a selector may mean. It tries the selector as a name, then as a prefix, and
-// last as a name from which a prefix was derived. The first attempt that finds anything decides.
+// Matching returns the control planes that a selector may mean. It tries the selector as a name and then as a prefix.
+// Last, it looks for a prefix that Kamaji would have derived from the selector. The first attempt that finds anything
+// decides.
 func (c *Catalog) Matching(selector string) []ControlPlane {
 	rules := []func(ControlPlane, string) bool{matchesName, matchesPrefix, matchesDerivedPrefix}
 	for _, matches := range rules {
@@ -89,8 +90,8 @@ func matchesPrefix(p ControlPlane, selector string) bool {
 }
 
 // matchesDerivedPrefix recognizes a control plane whose name is unknown. That is the case in a file, and for a control
-// plane that was deleted before the Backup. Kamaji's default prefix used to be NAMESPACE_NAME with underscores for
-// dashes, before it became the UID.
+// plane that was deleted before the Backup. Older versions of Kamaji derive the default prefix from the name:
+// tenant-a/prod becomes /tenant_a_prod/. Newer versions use the UID.
 func matchesDerivedPrefix(p ControlPlane, selector string) bool {
 	if p.Name != "" {
 		return false

@@ -14,8 +14,8 @@ type Object struct {
 	Ref
 }
 
-// Selects returns the object at a key of etcd, and whether the query selects that object. A term that is not resolved
-// selects all types that are not built in.
+// Selects returns the object at a key of etcd, and whether the query selects that object. Before Query.Resolve, a term
+// for a custom type selects all custom types.
 func (q Query) Selects(key []byte) (Object, bool) {
 	prefix, rest := splitKey(key)
 	if prefix == nil {

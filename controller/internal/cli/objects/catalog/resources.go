@@ -43,6 +43,7 @@ func resolveType(word string, controlPlanes []ControlPlane) (string, error) {
 		found = append(found, matching...)
 	}
 
+	// Narrow removes duplicates. If the word is the full name of one resource, it also drops the other matches.
 	found = resources.Narrow(word, found)
 	if len(found) == 0 {
 		return "", command.Errorf(command.ExitNotFound,

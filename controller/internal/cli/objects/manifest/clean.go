@@ -26,8 +26,8 @@ func (o *Object) RemoveServerFields(definition *Definition) {
 }
 
 // PrepareForApply does what RemoveServerFields does. It also removes the fields that would keep the object from being
-// created again, or would get it deleted afterwards. It returns what the user should know about the object, as
-// sentences without their subject.
+// created again, or would get it deleted afterwards. Each warning is a sentence about the object without its subject,
+// such as "was being deleted".
 func (o *Object) PrepareForApply(definition *Definition) (warnings []string) {
 	if o.field("metadata", "deletionTimestamp") != nil {
 		warnings = append(warnings, "was being deleted when the snapshot was taken")
@@ -58,8 +58,8 @@ func isGarbageCollectorFinalizer(finalizer string) bool {
 	return finalizer == metav1.FinalizerDeleteDependents || finalizer == metav1.FinalizerOrphanDependents
 }
 
-// checkSize warns if client-side apply would fail. That adds a copy of the object to its annotations, whose size is
-// limited.
+// checkSize warns if client-side apply would fail. Client-side apply stores a copy of the object in an annotation, and
+// the size of annotations is limited.
 func (o *Object) checkSize() []string {
 	annotations := map[string]string{}
 	maps.Copy(annotations, o.GetAnnotations())

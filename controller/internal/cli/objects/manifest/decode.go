@@ -28,8 +28,8 @@ var (
 // Object is a decoded value.
 type Object struct {
 	unstructured.Unstructured
-	// Losses describe stored data that the decoded object lacks. Each is a sentence without its subject, which is the
-	// object, such as "contains text that is not UTF-8".
+	// Losses describe stored data that the decoded object lacks. Each is a sentence about the object without its
+	// subject, such as "contains text that is not UTF-8".
 	Losses []string
 }
 

@@ -15,7 +15,7 @@ import (
 // in field 1 and the value in field 2.
 const mapValueField = 2
 
-// unknownFields returns the paths of the fields that a valid message has and its Go type lacks, such as ".spec.#45". A
+// unknownFields finds the fields of a valid message that its Go type lacks, and returns paths such as ".spec.#45". A
 // newer API server may have written such fields, and the generated decoders skip them silently.
 func unknownFields(message []byte, goType reflect.Type, path string) (unknown []string) {
 	fields := fieldsOf(goType)
@@ -44,7 +44,7 @@ func unknownFields(message []byte, goType reflect.Type, path string) (unknown []
 	return unknown
 }
 
-// isHarmless reports whether no data is lost with a field that fieldsOf does not list.
+// isHarmless takes a field that fieldsOf does not list, and reports whether decoding loses nothing by it.
 func isHarmless(goType reflect.Type, wireType protowire.Type, content []byte) bool {
 	// fieldsOf lists only the value of a map's entry. The other field is the key, which the decoder keeps.
 	if goType.Kind() == reflect.Map {

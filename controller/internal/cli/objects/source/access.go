@@ -84,7 +84,8 @@ func (b *backupBucket) remedy(err error) string {
 }
 
 // locate returns where the snapshot of a Backup is stored. The endpoint receives requests that are signed with the
-// user's credentials. It is therefore userEndpoint, or else the administrator's, but never one that a tenant can write.
+// user's credentials. It must therefore never be a value that a tenant can write. locate uses userEndpoint, or else the
+// endpoint of the administrator's strategy.
 func locate(
 	ctx context.Context, c client.Client, backup *backupsv1alpha1.Backup, userEndpoint string,
 ) (location.Source, error) {

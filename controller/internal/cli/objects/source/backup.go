@@ -98,7 +98,7 @@ func keptFileName(backup *backupsv1alpha1.Backup) string {
 	return fmt.Sprintf("%s_%.150s_%.8s.db", backup.Namespace, backup.Name, backup.UID)
 }
 
-// withMirrorAdvice adds to the error of a download where a copy of the snapshot is, if a mirror has one.
+// withMirrorAdvice extends the error of a download with the location of a copy, if a mirror has one.
 func withMirrorAdvice(err error, backup *backupsv1alpha1.Backup) error {
 	copies := offsite.CopiesOf(backup)
 	if len(copies) == 0 {
@@ -110,7 +110,7 @@ func withMirrorAdvice(err error, backup *backupsv1alpha1.Backup) error {
 }
 
 // controlPlanesOf returns the control planes that a Backup lists, or else those that are in its namespace now. It
-// ignores errors, because the user can still select a control plane by its prefix if its name is unknown.
+// ignores errors, because a user can still select a nameless control plane by its prefix.
 func controlPlanesOf(
 	ctx context.Context, c client.Reader, backup *backupsv1alpha1.Backup,
 ) []backupstrategy.ManifestControlPlane {

@@ -89,8 +89,8 @@ type Reader struct {
 
 	log    *Log
 	bucket *backupBucket
-	// stored is the log in the bucket. Its Head is nil if the cluster has none, or if the user may not read it, which
-	// is the case for tenants.
+	// stored is the log in the bucket. Its Head is nil if the cluster has none, or if the user may not read it. Tenants
+	// may not.
 	stored changelog.Log
 }
 
@@ -119,6 +119,7 @@ func (l *Log) From(ctx context.Context, backup *backupsv1alpha1.Backup) (*Reader
 		return nil, reader.explain(err)
 	}
 
+	// If the user may not read the state, it is empty, and the log is read without its head.
 	state, _, err := logstate.Get(ctx, l.Client, controllerNamespace, backup.Namespace, backup.Spec.ApplicationRef.Name)
 	if err != nil && !apierrors.IsForbidden(err) {
 		return nil, fmt.Errorf("read the head of the change log: %w", err)

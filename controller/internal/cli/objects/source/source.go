@@ -142,5 +142,5 @@ func (s *Snapshot) WhileVerifying(ctx context.Context, read func() error) error 
 	return readErr
 }
 
-// Close closes the file. A download disappears with that, unless it is in --download-dir.
+// Close closes the file. That also deletes a download, unless it is in --download-dir.
 func (s *Snapshot) Close() { _ = s.File.Close() }

@@ -53,8 +53,8 @@ func (r *Recorder) build(object catalog.Object) *builder {
 	return b
 }
 
-// inferStateAtStart derives the object's state at the start of a window from its first write in that window. That saves
-// the download of the base.
+// inferStateAtStart derives the object's state at the start of a window from its first write in that window, so that
+// the base need not be downloaded.
 func (b *builder) inferStateAtStart(first write, start time.Time) objectState {
 	if !first.exists {
 		return objectState{exists: true, terminatingSince: b.current.terminatingSince}
@@ -77,8 +77,8 @@ func (b *builder) inferStateAtStart(first write, start time.Time) objectState {
 	return state
 }
 
-// enterWindow moves on to the state next, which the object has at the start of a window. It adds entries for what must
-// have happened while nothing was recorded.
+// enterWindow sets the current state to next, the object's state at the start of a window. It adds entries for what
+// must have happened in the gap before that window.
 func (b *builder) enterWindow(next objectState, start time.Time) {
 	recreated := knownToDiffer(b.current.createRevision, next.createRevision)
 	previousIsGone := !next.exists || recreated
@@ -168,8 +168,9 @@ func (b *builder) addWrite(change write) {
 	b.current = change.objectState
 }
 
-// stateBeforeRemoval returns the state to restore if a deletion begins with the object's removal. That is justBefore,
-// except for a Namespace that may have been terminating unnoticed. Such a Namespace is already empty by then.
+// stateBeforeRemoval returns the state to restore when the removal is the first sign of a deletion. That is usually
+// justBefore. But a Namespace may have been terminating unnoticed, and is then already empty just before its removal.
+// The result is nil if no good state is known.
 func (b *builder) stateBeforeRemoval(justBefore *Point) *Point {
 	if !b.isNamespace {
 		return justBefore
@@ -187,8 +188,8 @@ func (b *builder) stateBeforeRemoval(justBefore *Point) *Point {
 // clockSkew is how far the clock of an API server may be behind that of the log's writer.
 const clockSkew = time.Minute
 
-// markRestores changes the type of the entries that a restore caused to Restored, and names the RestoreJob that was
-// running at the time of each entry.
+// markRestores gives the type Restored to the entries that a restore caused. It also notes in each entry which
+// RestoreJob was running at the time.
 //
 // It recognizes a restore by what no API server does: an object appears with an old creationTimestamp, or its
 // creationTimestamp goes back. That works without the RestoreJob, which may have been deleted.

@@ -29,7 +29,7 @@ const (
 // Entry is one line of a history.
 type Entry struct {
 	Type Type `json:"type"`
-	// Time is the earliest target of a restore that includes the change.
+	// Time is the earliest time to which a restore includes the change.
 	Time time.Time `json:"time"`
 	// Uncertain means that the change may have happened earlier than Time, but not before NotBefore if that is set.
 	Uncertain bool      `json:"uncertain,omitempty"`

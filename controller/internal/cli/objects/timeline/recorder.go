@@ -101,7 +101,7 @@ type Recorder struct {
 
 	query   catalog.Query
 	objects map[catalog.Object]*trackedObject
-	// lastReceived is the latest time at which a revision of the current window was received, or else its start.
+	// lastReceived is when the newest revision of the current window was received. At first it is the window's start.
 	lastReceived time.Time
 }
 
@@ -266,8 +266,8 @@ func (t *trackedObject) observe(value []byte) objectState {
 	return state
 }
 
-// roundestTimeBetween returns the time with the fewest digits that is not before previous, and is before next. It is
-// zero if there is no such time.
+// roundestTimeBetween returns a time t with previous <= t < next, and with as few digits as possible. It is zero if
+// there is no such time.
 func roundestTimeBetween(previous, next time.Time) time.Time {
 	latest := next.Add(-time.Nanosecond)
 	for _, unit := range []time.Duration{time.Second, time.Millisecond, time.Microsecond, time.Nanosecond} {
