@@ -17,7 +17,7 @@ import (
 const maxApplicationWindows = 256
 
 // Application has the facts from which a Kubernetes application is assessed. A Kubernetes application is a tenant's
-// cluster, whose control plane keeps its data in an etcd that may have another owner.
+// cluster. Its control plane keeps its data in an etcd, and that etcd may belong to another tenant.
 type Application struct {
 	Name         string
 	ControlPlane *kamajiv1alpha1.TenantControlPlane
@@ -205,8 +205,8 @@ func temporaryVerdict[V ~string](value V, message string) (V, []problem) {
 	return value, []problem{p}
 }
 
-// newestBackup returns the reference with the newest source that can be restored, or nil. Within one second the name
-// decides.
+// newestBackup returns the application's newest restorable Backup, or nil. The age of a Backup is that of its source.
+// If two sources were taken in the same second, the Backup with the higher name wins.
 func (a Application) newestBackup() *protectionv1alpha1.ApplicationBackup {
 	var newest *protectionv1alpha1.ApplicationBackup
 	for _, reference := range a.References {
@@ -261,7 +261,7 @@ func (a Application) protection(
 	return protectionv1alpha1.Protected, nil
 }
 
-// sharedProblems returns the etcd's problems in the given areas, as far as sharedProblemMessages allows them. It
+// sharedProblems returns the etcd's problems in the given areas, if they are listed in sharedProblemMessages. It
 // returns at most one problem per reason.
 func (a Application) sharedProblems(areas ...protectionv1alpha1.Area) []problem {
 	if a.Etcd == nil {

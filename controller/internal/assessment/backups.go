@@ -22,8 +22,8 @@ import (
 )
 
 // BackupCache keeps what an assessment has learned from the Backups, so that the next assessment need not list them.
-// Its size does not grow with the number of Backups. The zero value is an empty cache. The owner of the cache must
-// replace it when a Backup changes.
+// Its size does not grow with the number of Backups. The zero value is an empty cache. The cache does not notice when a
+// Backup changes, so the caller must then replace it with an empty cache.
 type BackupCache struct {
 	// inputs is the result of backupCacheInputs at the time when the cache was filled.
 	inputs string
@@ -50,9 +50,11 @@ type backupSummary struct {
 }
 
 // readBackups adds the summary of its Backups to each etcd, and assigns the restores to their etcds. It lists the
-// Backups only if the cache is out of date. The clusters must have been read before, because only Backups of a
-// cluster's lineage count. A lineage is one EtcdCluster and the clusters restored from it. The RestoreJobs must have
-// been read too, because the same list finds the etcd of each job's Backup.
+// Backups only if the cache is out of date.
+//
+// Read the clusters first, because a Backup counts only if it is of its cluster's lineage. A lineage is one EtcdCluster
+// and the clusters restored from it. Read the RestoreJobs first too, because the pass over the Backups also finds the
+// etcd of each job.
 func (l *loader) readBackups(ctx context.Context, namespace string) error {
 	cache := l.Backups
 	if cache == nil {
@@ -144,7 +146,8 @@ func (l *loader) applyBackups(cache *BackupCache) {
 
 // add includes a Backup in the summary. cluster is the etcd's running cluster, or nil.
 func (s *backupSummary) add(backup *backupsv1alpha1.Backup, cluster *unstructured.Unstructured) {
-	// A base is a Backup to which a restore can apply the change log. It is offered if users may see its window.
+	// A base is a Backup to which a restore can apply the change log. It is offered if users may see the period that
+	// can be restored from it.
 	if base, offered := logstate.OfferedBase(backup); offered {
 		s.bases = append(s.bases, base)
 	}
@@ -185,8 +188,8 @@ func (s *backupSummary) addMirrorState(backup *backupsv1alpha1.Backup, usable *p
 	}
 }
 
-// isNewerBackup reports whether candidate was taken after current. Within one second the name decides, as it does for
-// retention. A nil Backup is older than any other.
+// isNewerBackup reports whether candidate was taken after current. If both were taken in the same second, the higher
+// name wins, as it does for retention. A nil Backup is older than any other.
 func isNewerBackup(candidate, current *protectionv1alpha1.Backup) bool {
 	if candidate == nil {
 		return false

@@ -130,9 +130,11 @@ func (e *Etcd) changeLogProblems() []problem {
 	return []problem{p}
 }
 
-// AddHead adds the head of the open change log, which is the time up to which the log is stored. The head moves all
-// the time, so no EtcdProtection has it. The head also reveals a lag that the Plan's condition does not report because
-// the controller is down.
+// AddHead adds the head of the open change log, which is the time up to which the log is stored. The head moves all the
+// time, so no EtcdProtection has it.
+//
+// lagging says that the head is too old. The Plan's condition misses such a lag while the controller is down, so
+// AddHead then adds the problem itself. e.ChangeLog must not be nil.
 func (e *Etcd) AddHead(through time.Time, lagging bool) {
 	log := e.ChangeLog
 	log.Through = metav1.NewTime(through)

@@ -60,15 +60,15 @@ func controlPlaneOf(tcp *kamajiv1alpha1.TenantControlPlane) controlPlane {
 	return plane
 }
 
-// hasNoAPIServer reports whether no API server is ready, although the control plane has had time to start. passed
-// compares a deadline with the clock.
+// hasNoAPIServer reports whether no API server is ready, although the control plane has had time to start. The function
+// passed reports whether a deadline is over.
 func (c controlPlane) hasNoAPIServer(passed func(deadline time.Time) bool) bool {
 	// Kamaji reports Provisioning until it has created the Deployment. It never creates the Deployment if it cannot
 	// set up the storage.
 	neverStarted := c.state == kamajiProvisioning && !c.startDeadline.IsZero()
 	isDown := c.state == kamajiNotReady || neverStarted
 
-	// The zero deadline of a control plane that has been ready before has always passed.
+	// A control plane that has been ready before gets no time to start: its deadline is zero, which has always passed.
 	return isDown && passed(c.startDeadline)
 }
 
@@ -164,7 +164,7 @@ func (e *Etcd) allControlPlanesReady() bool {
 	return e.controlPlanesKnown
 }
 
-// isRestoring reports whether a restore that is still running has stopped the control plane.
+// isRestoring reports whether a running restore has scaled the control plane to zero.
 func (e *Etcd) isRestoring(plane controlPlane) bool {
 	if plane.stoppedBy == "" {
 		return false
@@ -268,8 +268,8 @@ func (l *loader) controlPlanesOf(etcd client.ObjectKey) []controlPlane {
 }
 
 // NameControlPlanes puts the names of control planes into stored assessments. The controller redacts the names of
-// control planes in other namespaces, so this function lists the control planes and finds their problems again. It
-// lists nothing unless a control plane is down.
+// control planes in other namespaces. This function therefore lists the control planes itself, and builds their
+// problems again. It lists nothing unless a control plane is down.
 func (s Source) NameControlPlanes(ctx context.Context, stored []*Etcd) error {
 	l := &loader{Source: s}
 	readOnce := sync.OnceValue(func() error { return l.readControlPlanes(ctx) })

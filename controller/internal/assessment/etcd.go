@@ -62,15 +62,16 @@ type Etcd struct {
 
 	// membersCurrent is the EtcdCluster's condition MembersCurrent. It is nil if there is no cluster.
 	membersCurrent *metav1.Condition
-	// refusedCommit is the Ready condition of the GitOps Etcd, if the change that was committed to it has failed.
+	// refusedCommit is set if a change that was committed to Git has failed. It is the Ready condition of the GitOps
+	// Etcd object.
 	refusedCommit *metav1.Condition
 	// requests are the EtcdOpsRequests, oldest first.
 	requests []*opsv1alpha1.EtcdOpsRequest
 	restores []restoreSummary
 	// lastFinishedRestore is the element of restores that finished last, or nil.
 	lastFinishedRestore *restoreSummary
-	// disrupted means that a request or a restore of the whole etcd has started, and may take members and API servers
-	// down.
+	// disrupted means that an operation in progress may take members and API servers down. The operation is an
+	// EtcdOpsRequest, or a restore that replaces the cluster.
 	disrupted bool
 
 	backups backupSummary
@@ -86,7 +87,7 @@ type Etcd struct {
 	controlPlanesKnown bool
 }
 
-// restoreSummary describes a RestoreJob that is running or has changed the etcd. Once the job has finished, Since is
+// restoreSummary describes a RestoreJob that is running or has changed the etcd. For a finished job, Operation.Since is
 // the time of its end.
 type restoreSummary struct {
 	protectionv1alpha1.Operation

@@ -27,7 +27,8 @@ type Evidence struct {
 	CertificateProblems []protectionv1alpha1.Problem
 }
 
-// forCluster returns the evidence without a stored check that is about an earlier cluster with the same name.
+// forCluster returns the evidence that applies to a cluster. It drops the stored check if that check was made of an
+// earlier cluster with the same name.
 func (e Evidence) forCluster(cluster types.UID) Evidence {
 	if e.Stored != nil && e.Stored.ClusterUID != cluster {
 		e.Stored = nil
@@ -36,8 +37,8 @@ func (e Evidence) forCluster(cluster types.UID) Evidence {
 }
 
 // decidingCheck returns the check from which the health follows, or nil. byPlugin is true if the plugin has made it.
-// The plugin's check is preferred if it is conclusive, which means that it says something about etcd and not only about
-// the client.
+// The plugin's check is preferred if it is conclusive. A check is inconclusive if it shows only a problem of the
+// client, such as missing credentials.
 func (e Evidence) decidingCheck() (check *protectionv1alpha1.HealthCheck, byPlugin bool) {
 	if e.Observed == nil || !e.Observed.Result.Conclusive() {
 		return e.Stored, false

@@ -14,8 +14,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 )
 
-// lineages finds the lineages that ended before the running lineage began with an empty etcd. The running etcd lacks
-// their data. A lineage is one EtcdCluster and the clusters restored from it.
+// lineages finds data that were left behind when an etcd was recreated empty. A lineage is one EtcdCluster and the
+// clusters restored from it. The running etcd lacks the data of any lineage that ended before its own lineage began.
 //
 // A restore also leaves Backups of another lineage behind: the Backups of the empty etcd that it replaced. That lineage
 // began later than the restored lineage, so it is not reported.
@@ -37,8 +37,8 @@ func (l *lineages) add(backup *backupsv1alpha1.Backup, cluster *unstructured.Uns
 	}
 
 	if backupLineage == runningLineage {
-		// A restored cluster does not record when its lineage began. The Backups of the lineage's first cluster, whose
-		// UID names the lineage, show that instead.
+		// A restored cluster does not record when its lineage began, so use the oldest Backup of the lineage's first
+		// cluster. The ID of a lineage is the UID of that first cluster.
 		firstClusterReplaced := runningLineage != string(cluster.GetUID())
 		ofFirstCluster := backup.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterUID] == runningLineage
 		isOldest := l.runningSince.IsZero() || backup.Spec.TakenAt.Time.Before(l.runningSince)

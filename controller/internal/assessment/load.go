@@ -172,7 +172,8 @@ func addAll[T runtime.Object](
 
 // conclude derives the verdicts and the problems of all etcds, after all objects have been added.
 func (l *loader) conclude(healthKnown, protectionKnown bool) []*Etcd {
-	// The Backups of the remaining restores were not found, so such a restore may be of any etcd in its namespace.
+	// A restore is still in restoresByBackup if its Backup was not found. Its etcd is then unknown, so it counts for
+	// every etcd in its namespace.
 	unassignedRestores := map[string][]restoreSummary{}
 	for backup, restores := range l.restoresByBackup {
 		unassignedRestores[backup.Namespace] = append(unassignedRestores[backup.Namespace], restores...)
@@ -206,7 +207,8 @@ func (l *loader) conclude(healthKnown, protectionKnown bool) []*Etcd {
 	return slices.Collect(maps.Values(l.etcds))
 }
 
-// applyMembersAndEvidence adds what is known about an etcd's current EtcdCluster from other sources than its status.
+// applyMembersAndEvidence adds what the EtcdCluster's status may not show: that no member is ready, and the results of
+// recent health checks.
 func (l *loader) applyMembersAndEvidence(key client.ObjectKey, e *Etcd) {
 	cluster := l.clusters[key]
 	if cluster == nil {

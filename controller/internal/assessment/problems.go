@@ -55,8 +55,8 @@ func newProblem[R ~string](reason R, message string, command ...string) problem 
 	return problem{Reason: string(reason), Message: message, Command: command}
 }
 
-// problemCausedBy returns a problem that quotes the status message of an object, given as KIND/NAME, and suggests to
-// run "why" on that object.
+// problemCausedBy returns a problem that quotes the status message of an object, and suggests running "why" on it.
+// object has the form KIND/NAME.
 func problemCausedBy[R ~string](object string, reason R, what, objectMessage string) problem {
 	message := what + ": " + strings.TrimSuffix(objectMessage, ".") + "."
 	return newProblem(reason, message, "why", object)

@@ -66,8 +66,8 @@ func (e *Etcd) needsScheduledBackups() bool {
 }
 
 // concludeProtection sets the protection, and must run after concludeHealth. listed means that both the Backups and the
-// Plans could be listed. It also sets the next run and the state of the change log. Of several problems, the first in
-// the switch determines the protection.
+// Plans could be listed. It also sets the next run and the state of the change log. The cases of the switch are ordered
+// by priority.
 func (e *Etcd) concludeProtection(listed bool) {
 	e.protectionHidden = !listed
 	e.concludeNextRun()
@@ -133,7 +133,7 @@ func (e *Etcd) protectionProblems() []problem {
 		const message = "A scheduled run left no usable Backup."
 		return []problem{newProblem(e.Protection, message, "why", "plan/"+e.NextRun.Plan)}
 	case protectionv1alpha1.MirrorBehind:
-		// If only the change log waits for its copy, no Backup does.
+		// newestAwaitingCopy is empty if only the change log waits for its copy.
 		backup := cmp.Or(e.newestAwaitingCopy, e.NewestBackup.Name)
 		const message = "Its newest Backups have no off-site copy."
 		return []problem{newProblem(e.Protection, message, "why", "backup/"+backup)}

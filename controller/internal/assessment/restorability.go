@@ -34,8 +34,8 @@ type backupEvidence struct {
 // restorability has the evidence about whether an etcd's newest Backup could be restored.
 type restorability struct {
 	newest backupEvidence
-	// newestChecked is the newest Backup that has passed its first check. While the newest Backup has not, this one
-	// shows the state of the store and the operator.
+	// newestChecked is the newest Backup that has passed its first check. It stands in for the newest Backup while that
+	// check is pending.
 	newestChecked backupEvidence
 }
 
@@ -72,7 +72,8 @@ var storeReasons = []string{
 // returns an empty condition if there was no such failure.
 func storeFailure(backup *backupsv1alpha1.Backup) metav1.Condition {
 	for _, c := range backup.Status.Conditions {
-		// The existence is also unknown if the strategy no longer leads to the object. A restore is then refused.
+		// Stored is also Unknown if the strategy no longer points at the Backup's object. That counts as a failure too,
+		// because a restore would be refused.
 		existenceUnknown := c.Type == backupsv1alpha1.ConditionStored && c.Status == metav1.ConditionUnknown
 		if existenceUnknown || slices.Contains(storeReasons, c.Reason) {
 			return c

@@ -69,7 +69,8 @@ func (e *Etcd) activePlans() []Plan {
 func (e *Etcd) concludeNextRun() {
 	for _, plan := range e.activePlans() {
 		next := plan.schedule.After(e.now)
-		// This call also makes the assessment expire at that run, when NextRun has to move on.
+		// next is normally in the future. The call is needed for its side effect: passed makes the assessment expire at
+		// that run, so that NextRun is computed again.
 		if e.passed(next) {
 			continue
 		}

@@ -16,8 +16,9 @@ import (
 
 // placement identifies the data of one control plane in one etcd.
 //
-// The DataStore is part of the identity because of migrations. Backups of the target etcd list a control plane as soon
-// as Kamaji starts to copy its keys, but they record the previous DataStore until the copy is complete.
+// The DataStore is part of the identity because Kamaji can migrate a control plane to another etcd. Backups of the
+// target etcd list the control plane as soon as the copy starts. They record the previous DataStore until the copy is
+// complete, so an incomplete copy does not match.
 type placement struct {
 	etcd         string
 	controlPlane types.UID

@@ -85,10 +85,10 @@ type Checkpoint struct {
 	Revision int64 `json:"revision,omitempty"`
 	// RecoveryWarnings are the warnings about the recovery target. They are saved together with Source.Log.
 	RecoveryWarnings []string `json:"recoveryWarnings,omitempty"`
-	// Remainder is what the change log shows of the deletion beyond what an undelete brings back.
+	// Remainder is the part of the deletion that an undelete does not bring back, according to the change log.
 	Remainder Remainder `json:"remainder,omitzero"`
-	// SearchRefusal is why the search for a deletion has refused the dry run of an undelete. The dry run continues
-	// only to report what the suggested restore would create.
+	// SearchRefusal is set if the search in the change log has refused an undelete during a dry run. The dry run then
+	// continues, but only to report what the suggested restore would create.
 	SearchRefusal *Refusal `json:"searchRefusal,omitempty"`
 	// EtcdVersion is the version that took the snapshot, if the Backup has it.
 	EtcdVersion string `json:"etcdVersion,omitempty"`
@@ -200,14 +200,15 @@ type Outcome struct {
 	At             metav1.Time `json:"at"`
 }
 
-// ClusterRecreated reports whether the restore has succeeded or was rolled back. With the method Replace, both end with
-// a new cluster, which the caches of its clients do not match. The result is also true for a successful dry run or live
-// restore, although these recreate nothing.
+// ClusterRecreated reports whether the restore has succeeded or was rolled back. With the method Replace, both outcomes
+// leave a new cluster, so the caches of etcd's clients are stale. The result is also true for a successful dry run or
+// live restore, although these recreate nothing.
 func (o *Outcome) ClusterRecreated() bool {
 	return o.Succeeded || o.Reason == backupsv1alpha1.ReasonRolledBack
 }
 
-// HoldsSpecSince returns since when the checkpoint may hold the only copy of the cluster's spec, or the zero time.
+// HoldsSpecSince returns the time from which the checkpoint may hold the only copy of the cluster's spec. It returns
+// the zero time if the spec is not at risk, or is no longer needed.
 func (cp *Checkpoint) HoldsSpecSince() time.Time {
 	if cp.CleanupOnly {
 		return time.Time{}

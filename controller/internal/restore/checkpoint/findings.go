@@ -49,7 +49,7 @@ type PrefixCount struct {
 	Keys   int64  `json:"keys"`
 }
 
-// Overrides are the options that accept what the review of a snapshot would refuse.
+// Overrides are the options with which a user accepts a risk. Without them, the restore would be refused.
 type Overrides struct {
 	// AllowUnknownEncryptionKeys accepts values that the API servers may be unable to decrypt.
 	AllowUnknownEncryptionKeys bool `json:"allowUnknownEncryptionKeys,omitempty"`
@@ -114,8 +114,8 @@ type Names struct {
 	Names []string `json:"names,omitempty"`
 }
 
-// AcceptsVolumeDeletion reports whether a disk that Kubernetes would delete after the restore causes only a warning,
-// and no refusal.
+// AcceptsVolumeDeletion reports whether the restore may continue although Kubernetes would delete a disk afterwards.
+// The risk is then only a warning.
 func (cp *Checkpoint) AcceptsVolumeDeletion() bool {
 	undoesEarlierRestore := cp.Origin.SafetySnapshot && !cp.Partial()
 	disasterRecovery := !cp.Live() && !cp.Origin.SameLineage

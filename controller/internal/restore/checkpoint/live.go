@@ -12,7 +12,7 @@ const (
 	StepWrite Step = "Write"
 )
 
-// LiveState is the part of a checkpoint about control planes and long steps.
+// LiveState is the part of a checkpoint that tracks the control planes, the step in progress and the written objects.
 type LiveState struct {
 	// HalfRestored names the control planes that were half restored when the Backup was taken or at the recovery
 	// target, as namespace/name.

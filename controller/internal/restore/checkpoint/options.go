@@ -33,8 +33,8 @@ type Options struct {
 	// KeepRunning leaves the control plane running during a live restore. It is the RestoreJob option
 	// pauseControlPlane: false.
 	KeepRunning bool `json:"awake,omitempty"`
-	// PartOfDeletion says that the dry run of an undelete has found more than the undelete brings back. A job with a
-	// recovery target does not search the change log, so it cannot find that out.
+	// PartOfDeletion says that this undelete brings back only a part of the deletion. An earlier dry run has found that
+	// out. The job cannot, because a job with a recovery target does not search the change log.
 	PartOfDeletion bool `json:"partOfDeletion,omitempty"`
 	// RequireUnmodified fails the restore before the deletion if etcd was modified after the backup.
 	RequireUnmodified bool `json:"unwritten,omitempty"`

@@ -1,7 +1,8 @@
 package checkpoint
 
-// PlannedWrites are the objects that a restore creates or updates while the API servers run. They are saved with the
-// intent to write, because a controller that takes over could not tell which of them its predecessor has written.
+// PlannedWrites are the objects that a restore creates or updates while the API servers run. The list is saved before
+// the first write. After a restart, the controller could not rebuild it, because the objects that are already written
+// no longer differ.
 type PlannedWrites struct {
 	Objects []PlannedWrite `json:"objects,omitempty"`
 	// Unlisted counts the objects for which the checkpoint has no space.

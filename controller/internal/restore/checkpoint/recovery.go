@@ -38,7 +38,8 @@ func (cp *Checkpoint) DataAt() time.Time {
 // pass the result as recoveryTime.
 func FormatTime(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 
-// Warnings returns the warnings about the recovery target, followed by the warnings of the review.
+// Warnings returns the warnings about the recovery target. Once there are Findings, it adds the warnings of the review
+// and of the download check.
 func (cp *Checkpoint) Warnings() []string {
 	if cp.Findings == nil {
 		return cp.RecoveryWarnings

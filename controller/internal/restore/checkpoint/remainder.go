@@ -22,8 +22,8 @@ func (m Moment) Option() string {
 // MaxSelected bounds each list of a selection, which the checkpoint and the messages repeat.
 const MaxSelected = 100
 
-// Extent describes a set of objects by their namespaces and types. Each list is sorted, and stops at one entry more
-// than MaxSelected, so that a reader can tell that it is too long for a selection.
+// Extent describes a set of objects by their namespaces and types. Each list is sorted, and has at most MaxSelected+1
+// entries. The extra entry shows that the list is too long for a selection.
 type Extent struct {
 	Namespaces []string `json:"namespaces,omitempty"`
 	Resources  []string `json:"resources,omitempty"`
@@ -68,8 +68,8 @@ type Remainder struct {
 	Before Moment `json:"before,omitzero"`
 	// Extent covers the deleted objects.
 	Extent Extent `json:"extent,omitzero"`
-	// Incomplete is true if a warning names objects of the snapshot that do not return or lack their CRD, or says
-	// that a part of the deletion could not be read from the change log.
+	// Incomplete is true if the undelete has warned that something is missing. Objects of the snapshot may not return
+	// or may lack their CRD, or a part of the deletion could not be read from the change log.
 	Incomplete bool `json:"incomplete,omitempty"`
 	// Missing is true if some deleted objects stay absent, and a wider selection would create them.
 	Missing bool `json:"missing,omitempty"`
@@ -87,7 +87,8 @@ type Remainder struct {
 	OfLaterDeletion bool `json:"ofLaterDeletion,omitempty"`
 }
 
-// EarlierSteps have deleted objects of one namespace that all existed at the same moment.
+// EarlierSteps is a group of deletes in one namespace that preceded the main deletion. One restore can undo the whole
+// group.
 type EarlierSteps struct {
 	Namespace string `json:"namespace"`
 	// Before is the moment before the first of these steps.

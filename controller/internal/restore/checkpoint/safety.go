@@ -35,8 +35,8 @@ type SafetySnapshot struct {
 	// Final marks the snapshot that a live restore takes after its control planes have stopped. It is verified later,
 	// like any Backup.
 	Final bool `json:"final,omitempty"`
-	// Orphan is set if the restore has ended before the snapshot got its Backup. It has the key of Source, which is
-	// then deleted in the same way as a staged snapshot.
+	// Orphan is set if the restore has ended before the snapshot got its Backup. It holds the S3 key of Source, so that
+	// the cleanup of staged snapshots deletes that object too.
 	Orphan *verifier.StagedSnapshot `json:"orphan,omitempty"`
 }
 

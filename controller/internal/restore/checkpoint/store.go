@@ -78,9 +78,10 @@ func (s *Store) Delete(ctx context.Context, name string) error {
 	return nil
 }
 
-// FindWithSpec returns the newest checkpoint of another job that may hold the only copy of an application's spec, or
-// nil. Such a checkpoint was either kept on purpose, or its job was force-deleted after the intent to delete the
-// cluster. The caller holds the lock, so the other job is no longer running.
+// FindWithSpec looks for an application's spec in the checkpoints of other jobs. It returns the newest checkpoint that
+// may hold the only copy, or nil. Such a checkpoint was either kept on purpose, or its job was force-deleted after it
+// had decided to delete the cluster. The caller holds the application's restore lock, so the other job is no longer
+// running.
 func (s *Store) FindWithSpec(ctx context.Context, namespace, application string, job types.UID) (*Checkpoint, error) {
 	others, err := s.listOfOtherJobs(ctx, namespace, application, job)
 	if err != nil {
@@ -108,9 +109,10 @@ func (s *Store) FindSuperseded(ctx context.Context, ended *Checkpoint) (*Checkpo
 	return nil, nil
 }
 
-// makesObsolete reports whether the other checkpoint was kept before this restore ended. The checkpoint that this
-// restore took its spec from always counts, regardless of timestamps. A checkpoint that is CleanupOnly never counts,
-// because it is still needed to delete its staged snapshots.
+// makesObsolete reports whether this ended restore makes another checkpoint unnecessary. That is so if the other
+// restore ended no later, and kept its checkpoint on purpose. It is also so if this restore took its spec from the
+// other checkpoint. A checkpoint that is CleanupOnly never counts, because it is still needed to delete its staged
+// snapshots.
 func (cp *Checkpoint) makesObsolete(other *Checkpoint) bool {
 	if other.CleanupOnly {
 		return false

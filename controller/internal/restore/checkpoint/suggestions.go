@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 )
 
-// Suggestion is a restore of the same control plane that brings back what an undelete does not.
+// Suggestion is a further restore of the same control plane. It brings back objects that an undelete leaves out.
 type Suggestion struct {
 	// Purpose is the start of a sentence, such as "To bring back the whole deletion".
 	Purpose string `json:"purpose"`

@@ -27,8 +27,8 @@ type HistoryEntry struct {
 	FromPrefix      string `json:"fromPrefix,omitempty"`
 }
 
-// Same reports whether two entries have the same job name and Backup. For the job of a Kubernetes application, the
-// control plane counts instead of the Backup, because the etcd's Backup is chosen again each time.
+// Same reports whether two entries have the same job name and Backup. For the job of a Kubernetes application, it
+// compares the control plane instead of the Backup. Each run of such a job may choose another Backup of the etcd.
 func (entry HistoryEntry) Same(other HistoryEntry) bool {
 	if entry.Job != other.Job || entry.ControlPlaneUID != other.ControlPlaneUID {
 		return false

@@ -10,9 +10,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
-// ApplyMemberConfig reverts the edits of a spec that the previous members never ran with. A rollback needs this,
-// because a missing image or too much memory may be why the restored cluster failed. No field is added or removed, so
-// the ownership of fields is unchanged.
+// ApplyMemberConfig sets the version and the resources of a spec back to what the previous members ran with. A rollback
+// needs this, because a missing image or too much memory may be why the restored cluster failed. No field is added or
+// removed, so the ownership of fields is unchanged.
 func ApplyMemberConfig(spec map[string]any, config *checkpoint.MemberConfig) {
 	// A change of the minor version is kept, since the operator may be unable to restore the previous minor version.
 	version, _ := spec["version"].(string)

@@ -20,7 +20,8 @@ type batch struct {
 	send func(context.Context, []etcd.Write) error
 	// maxWrites limits the writes in one transaction. It is 1 if API servers may be watching.
 	maxWrites int
-	// createOnly keeps an object that a running API server has created since its key was read.
+	// createOnly makes each write apply only if its key is missing. A running API server may have created the object
+	// since the key was read.
 	createOnly bool
 
 	// pending are the writes that are not sent yet. pendingVerdicts has the verdict of each.

@@ -77,8 +77,8 @@ func (s *Syncer) noteRunningAPIServer(diff *Diff, key []byte) {
 	diff.addRunning(string(clipKey(prefix)))
 }
 
-// addToDiff counts one difference and its bytes. It also records the UID of an object that the running etcd lacks, so
-// that the dependents of that object can wait for it.
+// addToDiff counts one difference and its bytes. If the running etcd lacks the snapshot's object, addToDiff also
+// records its UID. Write uses these UIDs to write owners before their dependents.
 func (s *Syncer) addToDiff(diff *Diff, change keyspace.Change) error {
 	controlPlane, relativeKey := s.splitKey(change.Key)
 	diff.Add(string(clipKey(controlPlane)), clipKey(relativeKey), change.Verdict)

@@ -12,7 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
-// This file restores the keys of a predecessor for its successor.
+// This file restores the keys of a deleted control plane, the predecessor, into a new control plane, its successor.
 //
 // When a control plane is deleted, Kamaji deletes all its keys before its Pods have ended. Those Pods then write a few
 // keys again. These keys are the remains of the control plane, and must never be mistaken for its data.
@@ -46,8 +46,7 @@ func (s *Syncer) move(facts *artifact.Facts, fromPrefix string) {
 	}
 }
 
-// checkRemains refuses to replace a whole live control plane with the remains of a predecessor that had the same
-// prefix.
+// checkRemains refuses a snapshot that has only remains below the prefix, if the live control plane is whole.
 func (s *Syncer) checkRemains(ctx context.Context) (*checkpoint.Refusal, error) {
 	replacesOneControlPlane := !s.allPrefixes && s.filter == nil
 	if !replacesOneControlPlane || s.hasWholeControlPlane() {
@@ -72,8 +71,8 @@ func refuseRemains(prefix string) *checkpoint.Refusal {
 }
 
 // hasWholeControlPlane reports whether the snapshot has more than the remains of a control plane. It looks for an
-// object that the Pods of a deleted control plane would not have written again: the ClusterRole adminRole, or a
-// ConfigMap in kube-system that is not republished.
+// object that cannot be among the remains: the ClusterRole adminRole, or a ConfigMap in kube-system other than the
+// republishedConfigMaps.
 func (s *Syncer) hasWholeControlPlane() bool {
 	if s.snapshotHasKeys(singleKeySpan(s.fullKey(adminRole))) {
 		return true

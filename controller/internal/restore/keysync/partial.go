@@ -59,8 +59,8 @@ func (s *Syncer) withAdjustedValues(snapshot iter.Seq2[keyspace.Entry, error]) i
 	}
 }
 
-// findControlPlanes decides which prefixes are inspected. It takes the roots below which the snapshot has Kubernetes
-// objects, because the checks make no sense for the keys of other programs.
+// findControlPlanes decides which prefixes are inspected. kubernetesRoots are the first path segments that hold
+// Kubernetes objects in the snapshot. The checks make no sense for the keys of other programs.
 func (s *Syncer) findControlPlanes(kubernetesRoots []string) {
 	if s.allPrefixes {
 		for _, root := range kubernetesRoots {

@@ -7,9 +7,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
 )
 
-// restartPod adjusts the change of a Pod that has to run again, so that the Pod gets the status of a new Pod.
-// stillDiffers is false if an earlier attempt has already written the adjusted value. The adjusted value of a Pod is
-// computed each time and is not kept, because a control plane may have very many Pods.
+// restartPod gives a restored Pod the status of a new Pod, if it has to run again. It edits the change in place, and
+// ignores other resources. stillDiffers is false if an earlier attempt has already written the adjusted value. The
+// adjusted value of a Pod is computed each time and is not kept, because a control plane may have very many Pods.
 func (s *Syncer) restartPod(change *keyspace.Change) (stillDiffers bool, _ error) {
 	_, relativeKey := s.splitKey(change.Key)
 	if change.Verdict == keyspace.Vanishes || !selection.IsPod(relativeKey) {

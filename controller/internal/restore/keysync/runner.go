@@ -153,8 +153,8 @@ func (c *connection) withSnapshot(ctx context.Context, do func(*verifier.OpenSna
 		return err
 	}
 
-	// The download may take long, and the comparison needs current sizes and alarms, so it has to connect again. The
-	// member has not failed, so it may be chosen again.
+	// The download may take long. Close the connection, so that the comparison connects again and gets current sizes
+	// and alarms. Forget the host too, because the next dial would avoid it as a member that has failed.
 	c.close()
 	c.host = ""
 
@@ -296,7 +296,8 @@ func (c *connection) recheck(ctx context.Context, t *task, s *Syncer) ([]string,
 	err := c.retry(ctx, c.isFirstAttempt, func(space etcd.KeySpace) error {
 		s.space = space
 		findings, err := c.inspect(ctx, s)
-		// A refusal that was found before an error still ends the restore, so it is checked first.
+		// inspect returns its findings so far even with an error. A refusal among them ends the restore, so it is
+		// checked first.
 		if findings.Refusal != nil {
 			return terminalError(findings.Refusal)
 		}

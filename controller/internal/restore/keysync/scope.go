@@ -171,7 +171,8 @@ func (l limits) checkSafeWhileRunning(diff *Diff) *checkpoint.Refusal {
 	return nil
 }
 
-// checkAPIServersCanStop refuses to write below the prefix of a running API server that is not scaled to zero.
+// checkAPIServersCanStop refuses the restore if it covers the keys of a running API server that it cannot stop. The
+// restore stops only the control planes in scaledDown.
 func (l limits) checkAPIServersCanStop(diff *Diff) *checkpoint.Refusal {
 	for _, prefix := range diff.Running {
 		if !slices.Contains(l.scaledDown, prefix) {

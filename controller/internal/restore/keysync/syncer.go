@@ -44,7 +44,8 @@ type Syncer struct {
 	addOnly bool
 	// snapshotRefusal is set if the snapshot lacks what the request selects. The Syncer writes nothing in that case.
 	snapshotRefusal *checkpoint.Refusal
-	// withheldKeys and adjustedValues come from the last inspection, which has them as Left and Values.
+	// withheldKeys must not be written, and adjustedValues replace the snapshot's values. Both come from the last
+	// inspection.
 	withheldKeys   map[string]bool
 	adjustedValues map[string][]byte
 
@@ -127,9 +128,10 @@ func (s *Syncer) leavesUnchanged(change keyspace.Change) bool {
 }
 
 // isProtectedByResource reports whether the treatment of a key's resource forbids the change. A LeftAlone resource is
-// never written, and a CreatedOnly resource is never updated or deleted. Keys below events/ and nodes/ are not
-// protected, because they belong to other programs. Kubernetes stores its Events with leases, so they never get here,
-// and it stores its Nodes below minions/.
+// never written, and a CreatedOnly resource is never updated or deleted.
+//
+// Keys below events/ and nodes/ are not protected, because any that get here belong to other programs. Kubernetes
+// stores its Nodes below minions/. Its Events have leases, and the comparison skips keys with a lease.
 func (s *Syncer) isProtectedByResource(change keyspace.Change, relativeKey []byte) bool {
 	resource := keyspace.PlaceOf(clipKey(relativeKey)).Resource
 	switch resources.TreatmentOf(resource) {
@@ -144,8 +146,9 @@ func (s *Syncer) isProtectedByResource(change keyspace.Change, relativeKey []byt
 	}
 }
 
-// splitKey divides a key into the prefix of its control plane and the rest. If the Syncer restores only one prefix, or
-// if the key belongs to no control plane, the first result is nil, and the rest is relative to the Syncer's prefix.
+// splitKey divides a key into the prefix of its control plane and the rest. In a restore of all prefixes, /shop/pods/a
+// becomes /shop/ and pods/a. In a restore of one prefix, or for a key of no control plane, the first result is nil. The
+// rest is then relative to the Syncer's prefix.
 func (s *Syncer) splitKey(key []byte) (controlPlane, relativeKey []byte) {
 	relativeKey = key[len(s.prefix):]
 	if !s.allPrefixes {

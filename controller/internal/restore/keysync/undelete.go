@@ -16,7 +16,7 @@ import (
 // cacheDelay lets the caches of running controllers catch up between two rounds of an undelete.
 //
 // The garbage collector remembers that an owner was deleted, and trusts that memory if it sees a dependent before the
-// owner. Other controllers would create the objects that they do not see yet.
+// owner. Other controllers would create a replacement for an object that their cache still lacks.
 const cacheDelay = 500 * time.Millisecond
 
 // maxAllocations limits the attempts to allocate the addresses of one Service. After that, the whole write is retried.
@@ -75,8 +75,8 @@ func (s *Syncer) undelete(ctx context.Context, b *batch) error {
 	return s.writeOwnersFirst(ctx, b, []span{namespaces})
 }
 
-// awaitCaches ends a round of an undelete. Only after this wait do the round's objects count as present, so that their
-// dependents may be written.
+// awaitCaches ends a round of an undelete. It waits until running controllers have had time to see the round's objects.
+// The next round may then write the dependents of those objects.
 func (s *Syncer) awaitCaches(ctx context.Context) error {
 	if len(s.uncachedUIDs) == 0 {
 		return nil

@@ -12,8 +12,8 @@ import (
 // Write writes the differences in transactions of limited size. It returns the counts of what it has written, even
 // with an error.
 //
-// If API servers keep running, each key gets its own transaction, because their watches resume by revision. An undelete
-// always writes that way.
+// If API servers keep running, each key gets its own transaction, and so its own revision. Their watches resume by
+// revision, and could otherwise miss a part of a transaction. An undelete always writes that way.
 func (s *Syncer) Write(ctx context.Context, keepRunning bool) (keyspace.Counts, error) {
 	b := &batch{send: s.sendTransaction}
 
@@ -123,7 +123,8 @@ func (s *Syncer) writeSingle(ctx context.Context, b *batch, change keyspace.Chan
 	return b.flush(ctx)
 }
 
-// noteWritten lets the dependents of a written object be written. In an undelete, they wait for the next round.
+// noteWritten records that an object exists now, so that its dependents need not wait for it any longer. In an
+// undelete, they still wait for the next round.
 func (s *Syncer) noteWritten(uid string) {
 	if !s.missingUIDs[uid] {
 		return

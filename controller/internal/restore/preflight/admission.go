@@ -43,8 +43,8 @@ func (p plannedChange) temporaryRefusal(problem string) error {
 }
 
 // checkAdmission is the check behind every eviction and deletion: would the namespace admit the successors in each
-// replacement? A dry run of each Pod shows what admission refuses or changes. The quotas are then recounted here with
-// the resulting Pods, because the API server's dry run still counts the old Pods too.
+// replacement? A dry run of each Pod shows what admission refuses or changes. checkAdmission then computes the use of
+// the quotas itself, because the dry run also counts the old Pods.
 //
 // It returns one verdict for each new Pod, in order. A refusal is an error with the reason MembersNotAdmitted.
 func (c *Checks) checkAdmission(ctx context.Context, change plannedChange) ([]podVerdict, error) {
@@ -109,7 +109,7 @@ func (c *Checks) dryRunAll(ctx context.Context, limits Limits, pods []corev1.Pod
 	return verdicts, nil
 }
 
-// problem returns why the Pod is not admitted however much quota is free, with a remedy, or "".
+// problem returns why admission refuses the Pod, with a remedy, or "". It ignores how much quota is free.
 func (v podVerdict) problem(limits Limits) string {
 	switch v.outcome {
 	// Without a dry run, only the ResourceQuotas and LimitRanges can show a problem.

@@ -60,7 +60,8 @@ func (c *Checks) CheckRecreation(ctx context.Context, cluster *etcdv1alpha2.Etcd
 
 	checks := c.For(cluster.Annotations)
 	if !live {
-		// Nothing is taken down, and without a running Pod the images may be a guess that a policy refuses.
+		// Without a cluster, the restore takes nothing down. The images may also be a guess, because no Pod shows them,
+		// and a policy could refuse a wrong guess.
 		checks = checks.withoutDryRuns()
 	}
 	verdicts, err := checks.checkAdmission(ctx, plannedChange{
@@ -236,8 +237,8 @@ func (c *Checks) Refusal(
 	return limits.Refusal(recreation.successors, recreation.old, existing.without(recreation.old)), nil
 }
 
-// LimitsOf returns the limits of a namespace. It ignores a Forbidden error, so that an older RBAC role blocks no
-// restore.
+// LimitsOf returns the limits of a namespace. It treats a Forbidden error as an empty list. An older RBAC role lacks
+// this permission, which must not block a restore.
 func (c *Checks) LimitsOf(ctx context.Context, namespace string) (Limits, error) {
 	quotas := &corev1.ResourceQuotaList{}
 	ranges := &corev1.LimitRangeList{}

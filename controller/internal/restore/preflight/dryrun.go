@@ -136,7 +136,8 @@ func raiseCharge(pod *corev1.Pod, quotaName corev1.ResourceName, amount resource
 		return c.RestartPolicy == nil
 	})
 	if hasPlainInitContainer {
-		// The Pod is charged the larger of its init container and its container, so adding the shortfall may not do.
+		// A quota charges the larger of the init container and the container. If the init container is the larger,
+		// adding the shortfall to the container would not reach the amount.
 		amounts[name] = amount
 		return
 	}

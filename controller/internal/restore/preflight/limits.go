@@ -30,7 +30,7 @@ func (l Limits) Refusal(added, removed, remaining Objects) string {
 	return l.capacityProblem(added, removed, remaining)
 }
 
-// podProblem returns why the limits refuse a Pod however much quota is free, or "".
+// podProblem returns why the limits refuse a Pod, or "". It ignores how much quota is free.
 func (l Limits) podProblem(pod *corev1.Pod) string {
 	if problem := l.podRangeProblem(pod); problem != "" {
 		return problem
@@ -86,7 +86,8 @@ func describeContainer(container *corev1.Container) string {
 const mebibyte = 1 << 20
 
 // Unpacking a snapshot needs baseMemory, which includes the download, plus 1/memoryDivisor of the snapshot's size for
-// the list of its pages. Without the download, etcdutl 3.6 uses 47 MiB for 2464 MiB and 93 MiB for 6156 MiB.
+// the list of its pages. Without the download, etcdutl 3.6 uses 47 MiB for a snapshot of 2464 MiB, and 93 MiB for a
+// snapshot of 6156 MiB.
 const (
 	baseMemory    = 64 * mebibyte
 	memoryDivisor = 64

@@ -10,8 +10,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 )
 
-// Members returns a cluster's members. If a Pod lacks the resources that its member's or the cluster's spec asks for, a
-// dry run shows whether admission is the cause. In that case a restart of the member would change nothing.
+// Members returns a cluster's members. Admission can change the resources of a Pod, so that they differ from the spec
+// of its member or cluster. Members detects that with a dry run, because restarting such a member would change nothing.
 func (c *Checks) Members(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster) ([]specdiff.Member, error) {
 	members, err := specdiff.Members(ctx, c.Reader, cluster)
 	if err != nil {

@@ -97,8 +97,8 @@ func (c *Checks) modelPod(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster
 }
 
 // CheckPodsCanTerminate returns an error if a member's Pod would outlive the deletion of the cluster. A Pod on a dead
-// node does that until a user intervenes. The recreation would have to wait for that Pod, whereas without the deletion
-// the other members could have kept serving.
+// node does that until a user intervenes. The recreation would wait for that Pod, and etcd would be unavailable all
+// that time.
 func (c *Checks) CheckPodsCanTerminate(ctx context.Context, namespace, cluster string, now time.Time) error {
 	running, err := c.memberPods(ctx, namespace, cluster)
 	if err != nil {

@@ -93,8 +93,8 @@ func usedByOthers(
 	fromStatus := quota.Status.Used[name].DeepCopy()
 	fromStatus.Sub(quotaUsage(quota, removed)[name])
 
-	// The quota's status briefly still counts deleted objects, which would refuse a restore right after another one.
-	// So the remaining Pods and claims are recounted. Other objects are not listed, and cannot be recounted.
+	// The quota's status counts deleted objects for a short while, so a restore right after another one would be
+	// refused. A recount avoids that, but only for Pods and claims, because no other objects were listed.
 	ofPodsOrClaims := added.Counts[name] == 0
 	recounted := quotaUsage(quota, remaining)[name]
 	if ofPodsOrClaims && recounted.Cmp(fromStatus) < 0 {

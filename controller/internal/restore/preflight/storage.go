@@ -25,8 +25,8 @@ import (
 // NoProvisioner is the provisioner of a StorageClass whose volumes are created manually or discovered on the nodes.
 const NoProvisioner = "kubernetes.io/no-provisioner"
 
-// CheckStorageClass checks that the class of new claims exists, or else a manually created volume of that class. retain
-// is true if the volumes of the running members will be retained.
+// CheckStorageClass checks that new members could get volumes, either from their StorageClass or from manually created
+// volumes. retain is true if the volumes of the running members will be retained.
 func (c *Checks) CheckStorageClass(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, retain bool) error {
 	storage := cluster.Spec.Storage
 	if !usesVolumes(storage) {
@@ -64,7 +64,8 @@ func (c *Checks) checkClass(ctx context.Context, cluster *etcdv1alpha2.EtcdClust
 	return nil
 }
 
-// checkMissingClass accepts a StorageClass that does not exist only if a volume of that class is available.
+// checkMissingClass handles a StorageClass that does not exist. It returns an error unless a volume of that class is
+// available.
 func (c *Checks) checkMissingClass(ctx context.Context, name string) error {
 	available, err := c.hasAvailableVolume(ctx, name)
 	if err != nil {

@@ -26,7 +26,8 @@ type memberTemplate struct {
 	priorityClass string
 }
 
-// podTemplateOf returns a template that is good only for Pods. It learns from the running Pods, if there are any.
+// podTemplateOf returns a template without a StorageClass, so it can predict only Pods. If a Pod is running, the
+// template takes its PriorityClass and, unless c.Images names one, its image repository.
 func (c *Checks) podTemplateOf(ctx context.Context, running []corev1.Pod) (memberTemplate, error) {
 	var template memberTemplate
 	if c.Images != nil {

@@ -9,10 +9,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
-// A root is the first path segment of a key, so the keys of one control plane have the prefix /ROOT/. A predecessor is
-// a deleted control plane in whose place another one was created.
+// A root is the first path segment of a key, so the keys of one control plane have the prefix /ROOT/. If a control
+// plane was deleted and then created again, the deleted one is the predecessor.
 
-// blocker is a reason not to restore a control plane. A live restore of one control plane is refused for it, and a live
+// blocker is a reason not to restore a control plane. A live restore of a blocked control plane is refused. A live
 // restore of all control planes skips the blocked ones.
 type blocker struct {
 	reason  string
@@ -61,8 +61,8 @@ var (
 
 // includes reports whether the user has asked for a control plane, and so accepts that it was recreated or deleted.
 //
-// Naming the control plane as the target of the restore counts, except in an undelete. An undelete picks its own
-// Backup, so its user has not chosen the data of a predecessor.
+// The user can list the control plane in includeControlPlanes, or name it as the target of the restore. The target of
+// an undelete does not count: an undelete picks its own Backup, so the user has not chosen a predecessor's data.
 func (s Survey) includes(plane controlPlane) bool {
 	isChosenTarget := s.namesOneTarget() && !s.cp.Undeletes()
 	return isChosenTarget || s.isExplicitlyIncluded(plane)

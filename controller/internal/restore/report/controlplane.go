@@ -96,8 +96,8 @@ func (p controlPlane) nameWithVersions() string {
 	return p.name() + " (" + p.atBackup.Version + " in the Backup, " + p.version() + " now)"
 }
 
-// findElsewhere returns the TenantControlPlane on another DataStore that is this control plane, or nil. It has to have
-// the same root and, if the Backup has a UID, the same UID.
+// findElsewhere looks for this control plane among the TenantControlPlanes of all DataStores, and returns nil if it is
+// not there. A match has the same root and, if the Backup records a UID, the same UID.
 func (p controlPlane) findElsewhere(all []kamajiv1alpha1.TenantControlPlane) *kamajiv1alpha1.TenantControlPlane {
 	for i := range all {
 		candidate := &all[i]

@@ -28,7 +28,8 @@ func refuse(reason, format string, args ...any) *checkpoint.Refusal {
 	return &checkpoint.Refusal{Reason: reason, Message: fmt.Sprintf(format, args...)}
 }
 
-// checkOrigin refuses to give the control plane that the options name the data of another one, or no data at all.
+// checkOrigin applies to the restore of a single control plane. It refuses the restore if the snapshot's keys belong to
+// another control plane, or if they are below another prefix than the options say.
 func (s Survey) checkOrigin() *checkpoint.Refusal {
 	plane, found := s.namedControlPlane()
 	if !found {
@@ -120,7 +121,7 @@ func (s Survey) checkEncryptionAllowsMove(facts artifact.Facts) *checkpoint.Refu
 		return nil
 	}
 
-	// The facts already present the predecessor's keys below the new prefix.
+	// Package keysync has already moved the predecessor's entries in the facts to the new prefix.
 	for _, key := range facts.Encryption[rootOf(s.cp.Prefix)] {
 		provider, _, _ := strings.Cut(key.Name, ":")
 		if provider == "aesgcm" || provider == "kms" {

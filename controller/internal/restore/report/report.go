@@ -104,7 +104,7 @@ type ControlPlanes struct {
 	Affected Names `json:"affected"`
 	// Lost have no key in the snapshot, so they are empty after the restore.
 	Lost Names `json:"lost"`
-	// Replaced use a prefix below which the snapshot has the data of another control plane. That is usually a
+	// Replaced get the data that another control plane had below their prefix. The other control plane is usually a
 	// predecessor of the same name.
 	Replaced Names `json:"replaced"`
 	// Unknown could not be classified, because the snapshot has more prefixes than the findings list.

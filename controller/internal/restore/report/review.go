@@ -112,7 +112,8 @@ func (s Survey) minorVersionChanges() Names {
 	return names
 }
 
-// warnAboutBlockers warns about the control planes that the method Replace restores, and that a live restore would not.
+// warnAboutBlockers warns about blocked control planes. The method Replace restores them anyway, because it cannot
+// leave out a prefix.
 func (s Survey) warnAboutBlockers(review *checkpoint.Review) {
 	if s.replaceRewindsHistory() {
 		warnAbout(review, s.namesWhere(deletedBlocker.applies), deletedBlocker.problem+

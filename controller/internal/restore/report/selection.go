@@ -9,9 +9,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// checkUnfinishedOperations refuses a partial restore of a control plane that another job has left half restored or
-// stopped. Such a restore could not start the control plane, and would check objects of which only some are restored.
-// The exception is a restore with the same selection as that job, because it completes the job's work.
+// checkUnfinishedOperations refuses a partial restore if another job has left the control plane half restored or
+// stopped. The partial restore could not start the control plane, and its checks would see an inconsistent state. A
+// restore with the same selection as the other job is allowed, because it completes that job's work.
 func (s Survey) checkUnfinishedOperations() *checkpoint.Refusal {
 	if !s.cp.Partial() {
 		return nil

@@ -31,8 +31,8 @@ type Survey struct {
 }
 
 // ReadSurvey reads the DataStores on the etcd and the TenantControlPlanes of all DataStores, and matches them with the
-// prefixes in a restore's snapshot. It reads no TenantControlPlanes if Kamaji neither uses the etcd nor did so at the
-// backup.
+// prefixes in a restore's snapshot. It reads the TenantControlPlanes only if Kamaji uses the etcd, or did so at the
+// time of the backup.
 func ReadSurvey(
 	ctx context.Context, finder *kamaji.Finder, cp *checkpoint.Checkpoint, findings *checkpoint.Findings,
 ) (Survey, error) {
@@ -94,8 +94,8 @@ func (s Survey) currentControlPlane(current *kamajiv1alpha1.TenantControlPlane) 
 	return plane
 }
 
-// previousControlPlane describes the control plane of a root in the snapshot that no TenantControlPlane on this etcd
-// uses now. That control plane was either deleted, or has moved to another etcd.
+// previousControlPlane handles a root that the snapshot has, but that is unused on this etcd now. The root's control
+// plane was either deleted, or has moved to another etcd.
 func (s Survey) previousControlPlane(root string, all []kamajiv1alpha1.TenantControlPlane) controlPlane {
 	plane := controlPlane{root: root, state: stateDeleted, atBackup: s.backupEntry(root, "")}
 	if elsewhere := plane.findElsewhere(all); elsewhere != nil {

@@ -101,7 +101,8 @@ func (r Report) Text() string {
 	return out.String()
 }
 
-// replacesCluster reports whether the report has no scope, which only a live restore has.
+// replacesCluster reports whether the restore replaces the cluster. It infers that from the missing Scope, which only a
+// live restore has.
 func (r Report) replacesCluster() bool {
 	return r.Scope == nil
 }

@@ -57,8 +57,9 @@ func abbreviatesGroup(qualifier, group string) bool {
 	return qualifier == "" || strings.HasPrefix(group+".", qualifier+".")
 }
 
-// Matching returns the resources that a word may mean, among the resources that have keys and the resources that CRDs
-// define. The keys alone show the plural of a resource, so a plural works even without a readable CRD.
+// Matching returns the resources that a word may mean. It searches withKeys, which are the resources that have keys in
+// etcd, and the stored CRDs. The keys alone show the plural of a resource, so a plural works even without a readable
+// CRD.
 //
 // The result may have duplicates. Narrow removes them.
 func Matching(word string, withKeys iter.Seq[string], definitions iter.Seq2[keyspace.Entry, error]) ([]string, error) {

@@ -5,9 +5,9 @@ type Treatment int
 
 // These are the treatments. A resource that the table lacks, such as a custom resource, is Restored.
 const (
-	// Restored objects are written, with one exception. If a controller is outside the restore, and has changed or
-	// replaced its dependents since the snapshot, the restore neither creates nor deletes a dependent. Missing Secrets
-	// and ConfigMaps are created even then.
+	// Restored objects are written, with one exception. The restore neither creates nor deletes an object whose
+	// controller has moved on, unless that controller is restored too. A controller has moved on if it has changed
+	// since the snapshot, or has replaced its dependents. Missing Secrets and ConfigMaps are created even then.
 	Restored Treatment = iota
 	// Data is restored whatever its owner does, because no controller can recreate it.
 	Data

@@ -282,8 +282,8 @@ func (a *allocator) encodeIPAddress(ip, apiVersion string) ([]byte, error) {
 	return append([]byte(protobufMagic), encoded...), nil
 }
 
-// withAddresses returns a copy of a stored Service in which each cluster IP and node port is replaced by the address
-// that is assigned for it.
+// withAddresses returns a copy of a stored Service with new cluster IPs and node ports. assigned maps each old address
+// to its replacement.
 func withAddresses(service []byte, assigned map[string]string) []byte {
 	replaceIP := func(old message) message {
 		return message(cmp.Or(assigned[string(old)], string(old)))

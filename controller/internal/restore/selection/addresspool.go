@@ -31,7 +31,8 @@ type addressPool struct {
 	// bitmap has a bit for each offset, which is set if the address is allocated.
 	bitmap        *big.Int
 	bitmapChanged bool
-	// storedBitmap has the key and value that the bitmap was read from. As a write, it fails if the key has changed.
+	// storedBitmap is the etcd key and value from which the bitmap was read. It is kept as a conditional write, which
+	// fails if an API server has changed the key since.
 	storedBitmap etcd.Write
 
 	// apiVersion is the version in which the pool's IPAddress objects are stored.

@@ -6,8 +6,10 @@ import (
 )
 
 // claimDeletionProblem says why Kubernetes deletes a PersistentVolumeClaim after the restore. It returns "" if the
-// claim stays. bindingRestored is true if the restore writes the claim or its volume. Otherwise a problem is reported
-// only if the claim would fare better without the restore.
+// claim stays.
+//
+// bindingRestored is true if the restore writes the claim or its volume. If it is false, a problem counts only if the
+// restore makes the claim's outcome worse.
 func (insp *inspection) claimDeletionProblem(
 	claim *comparedKey, bindingRestored bool,
 ) (problem string, uncertain bool) {
@@ -72,8 +74,8 @@ func (insp *inspection) scaleDownOutcome(claim *comparedKey, s side) outcome {
 	}
 }
 
-// ordinalOutcome returns what the StatefulSet with a path does to the claims of one ordinal. It considers only a
-// StatefulSet that the restore changes, by writing either the StatefulSet or its autoscaler.
+// ordinalOutcome returns what a StatefulSet does to the claims of one replica. setPath is the namespace/name of the
+// StatefulSet. The claims count as staying unless the restore writes the StatefulSet or its autoscaler.
 func (insp *inspection) ordinalOutcome(setPath string, ordinal int64, s side) outcome {
 	setKey := insp.lookUp(statefulSets, setPath)
 	set := setKey.on[s]

@@ -31,7 +31,7 @@ type comparedKey struct {
 	selected bool
 	// differs is true if the live value is not the value that the snapshot has.
 	differs bool
-	// restored is true if the key ends up as in the snapshot, because the restore writes it whenever it differs.
+	// restored is true if the key ends up as in the snapshot: either it is equal already, or the restore writes it.
 	restored bool
 	// written is true if the key is restored and differs.
 	written bool
@@ -59,8 +59,8 @@ func (c *comparedKey) mayRemoveLiveObject() bool {
 	return !c.on[after].readable() || !c.sameObject()
 }
 
-// mayRemoveOwner reports whether the restore may take this object away from its dependents. It may also do that
-// indirectly, by resuming the object's deletion or by giving it other owners.
+// mayRemoveOwner reports whether the dependents of this object may lose it as their owner. The restore may remove the
+// object itself, resume its deletion, or give it other owners.
 func (c *comparedKey) mayRemoveOwner() bool {
 	if !c.written || c.on[before] == nil {
 		return false

@@ -31,8 +31,9 @@ func (insp *inspection) keepSchedule(c *comparedKey, snapshotValue, liveValue []
 	}
 }
 
-// keepLastRun returns a snapshot's CronJob with the status of the live CronJob. If the live CronJob is gone, its last
-// run is unknown, and is set to now. The last run never becomes earlier than it is in the snapshot.
+// keepLastRun returns a snapshot's CronJob with the status of the live CronJob. If the live CronJob is gone or was
+// recreated, the last run is unknown, so the result has now as its last run. The last run never becomes earlier than it
+// is in the snapshot.
 //
 // It returns nil if the snapshot's value is not protobuf.
 func keepLastRun(snapshotValue, liveValue []byte, sameObject bool, now time.Time) []byte {

@@ -55,8 +55,8 @@ func (insp *inspection) noteStoredVersion(c *comparedKey) {
 	}
 }
 
-// checkStoredVersions refuses to write a CRD that lacks the version of an object that stays. One such object makes
-// every list of its type fail.
+// checkStoredVersions refuses to write a CRD if an existing object is stored in a version that this CRD lacks. One such
+// object makes every list of its type fail.
 func (insp *inspection) checkStoredVersions() *checkpoint.Refusal {
 	for _, stored := range slices.SortedFunc(maps.Keys(insp.storedVersions), compareStoredVersions) {
 		definition := insp.lookUp(definitions, stored.resource)

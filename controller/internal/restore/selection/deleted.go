@@ -50,7 +50,8 @@ func LookUp(o checkpoint.Object, live Snapshot, prefix string) (*Deleted, *check
 	return d, nil, nil
 }
 
-// resolveType finds the resource that the type of an undelete's object names. It returns a Deleted or a refusal.
+// resolveType translates the type that the user wrote, such as "deploy", into a resource. It returns a Deleted or a
+// refusal.
 func resolveType(o checkpoint.Object, snapshot Snapshot, prefix string) (*Deleted, *checkpoint.Refusal, error) {
 	controlPlane := Whole(prefix)
 

@@ -33,10 +33,11 @@ type Deletion struct {
 	// first is the earliest step of the burst, and end is the moment of its latest step.
 	first *lifetime
 	end   instant
-	// members are the objects of the steps, and the objects that were deleted as a result.
+	// members are the objects of the steps, and the objects that were deleted as a result. The anchor comes first. The
+	// others follow in the order in which their deletions began.
 	members []*lifetime
-	// cutOff are the steps in the anchor's namespace that are near enough to belong to the burst, but that precede the
-	// creation of another deleted object. They are ordered from the newest to the oldest.
+	// cutOff are steps in the anchor's namespace that happened just before the burst. They cannot join it, because a
+	// member was created after them. They are ordered from the newest to the oldest.
 	cutOff []*lifetime
 }
 
@@ -124,8 +125,8 @@ func (d *Deletion) extendForward(all []*lifetime, steps map[*lifetime]bool) {
 
 // extendBackward adds the steps that precede the anchor.
 //
-// The burst must not begin before the creation of an object that it deletes, because then no revision would have all
-// of its objects. Helm's mark is exempt, since the hooks of an uninstall create and delete their own objects.
+// One revision must have all objects of the burst. So a step cannot join if one of those objects was created after it.
+// The start of a Helm uninstall joins anyway, because the hooks of an uninstall create and delete their own objects.
 func (d *Deletion) extendBackward(around surroundings, steps map[*lifetime]bool) {
 	anchorBegan := d.anchor.deletionBegan
 	newestCreation := d.newestCreation(around.lifetimes, steps)
@@ -168,8 +169,8 @@ func (d *Deletion) newestCreation(all []*lifetime, steps map[*lifetime]bool) int
 	return newest
 }
 
-// collectMembers finds all objects of the deletion. Besides the steps, these are the contents of deleted namespaces,
-// and the objects within the reach of the steps that were deleted during the burst.
+// collectMembers finds all objects of the deletion. Besides the steps, these are the contents of deleted namespaces and
+// the side effects. A side effect is a deletion during the burst that a step may have caused: see stepReach.
 func (d *Deletion) collectMembers(all []*lifetime, steps map[*lifetime]bool) {
 	reach := reachOf(steps)
 	firstRevision := d.first.deletionBegan.revision
@@ -254,8 +255,8 @@ func (r stepReach) deletedByHelm(l *lifetime) bool {
 
 // lastIntactRevision returns the revision that an undelete restores, which is normally the one before the anchor.
 //
-// For a Namespace, it goes further back while an object in the namespace has a deletionTimestamp, because Kubernetes
-// would delete that object again. It stops where going back would lose an object that was created later.
+// For a Namespace, that revision may contain objects that are already being deleted, and Kubernetes would delete them
+// again. The result then moves to before their deletion, but never to before the creation of other contents.
 func (d *Deletion) lastIntactRevision(all []*lifetime) int64 {
 	revision := d.anchor.deletionBegan.revision - 1
 	undeletesNamespace := d.target.matches(d.anchor.ref) && d.anchor.isNamespace()
@@ -271,6 +272,8 @@ func (d *Deletion) lastIntactRevision(all []*lifetime) int64 {
 		}
 	}
 
+	// Visit the newest deletion first. Each move to an earlier revision can land in the middle of an older deletion,
+	// which a later iteration then finds.
 	for _, l := range slices.Backward(d.members) {
 		isStepInNamespace := l.deliberate() && l.Namespace == d.anchor.name
 		// Helm's mark is only a label, so Kubernetes does not delete a marked release again.

@@ -14,12 +14,13 @@ import (
 // maxEarlierMoments limits the restores that an undelete suggests for the steps that were cut off from its deletion.
 const maxEarlierMoments = 3
 
-// lostEarlier returns the objects that were deleted just before the deletion, but that cannot return from the same
-// revision as its members. They are ordered from the newest deletion to the oldest.
+// lostEarlier returns the objects of the steps that were cut off. They cannot return from the same revision as the
+// members. They are ordered from the newest deletion to the oldest.
 func (d *Deletion) lostEarlier() []*lifetime {
 	var lost []*lifetime
 	for _, l := range d.cutOff {
-		// After a step was cut off, Helm's mark can still have moved the start of the burst to before that step.
+		// The start of a Helm uninstall can join the burst even if it precedes a step that was cut off. That step is
+		// then inside the burst, and is not lost.
 		precedesBurst := l.deletionBegan.revision < d.first.deletionBegan.revision
 		// If the undelete selects an object that is still being deleted, the inspection already names that object, and
 		// suggests a separate undelete for it.
@@ -60,7 +61,8 @@ func (d *Deletion) earlierSteps() []checkpoint.EarlierSteps {
 	return all
 }
 
-// warnAboutEarlierSteps names the objects of lostEarlier, with the moments in the assessment's Remainder.
+// warnAboutEarlierSteps adds a warning that names the objects of lostEarlier. The caller must have filled
+// a.Remainder.Earlier, which has the moments to suggest.
 func (d *Deletion) warnAboutEarlierSteps(a *Assessment) {
 	if len(a.Remainder.Earlier) == 0 {
 		return

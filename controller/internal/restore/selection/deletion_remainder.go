@@ -152,8 +152,8 @@ func (d *Deletion) remainder() checkpoint.Remainder {
 	for _, l := range d.members {
 		addToExtent(&remainder.Extent, l.Resource, l.selectingNamespace)
 		if l.Resource == volumes {
-			// The namespace of its claim selects a volume only if the restore also names the type of volumes. For a
-			// cluster-scoped extent, the suggested restore does name the types.
+			// A restore of the claim's namespace includes the volume only if it names the type persistentvolumes.
+			// ClusterScoped makes the suggested restore name its types.
 			remainder.Extent.ClusterScoped = true
 		}
 	}
@@ -168,9 +168,9 @@ func addToExtent(extent *checkpoint.Extent, resource, namespace string) {
 	}
 }
 
-// undeleteSelects reports whether the undelete selects an object, leaving aside the dependents that return with their
-// owner. It selects the named object, the contents of a named Namespace, the objects of a named CRD, and the Namespace
-// of any other named object.
+// undeleteSelects reports whether the undelete selects an object. It always selects the named object. With a Namespace
+// it selects the contents, with a CRD the objects of that type, and with anything else the Namespace around it.
+// Dependents that return with their owner do not count here.
 func (d *Deletion) undeleteSelects(r ref) bool {
 	wanted := d.target.wanted
 	switch {
@@ -200,8 +200,8 @@ func (d *Deletion) staysUninstalled(l *lifetime) bool {
 	return returnsMarked || stillExists
 }
 
-// ownedMembers finds out which of the members that stay deleted have an owner in the snapshot. The change log does not
-// show the owners of an object if it has only the removal of that object.
+// ownedMembers looks at the members that stay deleted, and reports which of them have an owner. It has to read the
+// snapshot, because the record of a removal in the change log has no value, and so no owners.
 //
 // Assess does not name such a dependent. The inspection of the undelete decides whether the dependent returns, is left
 // to its controller, or has to be named.

@@ -28,7 +28,8 @@ type diskScope int
 const (
 	// allDisks covers every risk.
 	allDisks diskScope = iota
-	// existingDisks covers only a certain risk to a disk that exists now, and that would survive without the restore.
+	// existingDisks ignores uncertain risks. It also ignores disks that are gone, or that are lost even without the
+	// restore.
 	existingDisks
 )
 
@@ -259,10 +260,11 @@ func (insp *inspection) releaseProblem(volume, claim *comparedKey) (problem stri
 	return itsClaim + " is gone, recreated or bound to another volume", false
 }
 
-// claimRisk checks the two cases that volumeRisk cannot see, because the volume does not show its claim: the claim of
-// an unreadable volume, and a claim that is going to bind an available volume.
+// claimRisk checks the two cases in which only the claim shows the binding, so that volumeRisk misses it. Either the
+// volume is unreadable, or it is still available and the claim is going to bind it.
 //
-// An unreadable claim does not show its volume either. It is assumed to belong to opaqueVolume, which may be nil.
+// An unreadable claim does not show its volume either. It is assumed to belong to opaqueVolume, which is the first
+// unreadable volume, or nil if there is none.
 func (insp *inspection) claimRisk(claim, opaqueVolume *comparedKey) *diskRisk {
 	liveVolume := insp.volumeOf(claim.on[before], opaqueVolume)
 	if liveVolume.on[after].unreadable() && claim.mayRemoveLiveObject() {
@@ -302,7 +304,7 @@ func (insp *inspection) volumeOf(claim *object, opaqueVolume *comparedKey) *comp
 	return insp.lookUp(volumes, claim.volumeName)
 }
 
-// opaqueVolumeRisk describes an unreadable volume whose claim the restore may delete.
+// opaqueVolumeRisk describes the risk that the restore deletes the claim of an unreadable volume.
 func opaqueVolumeRisk(volume, claim *comparedKey) *diskRisk {
 	return &diskRisk{
 		volume: volume,

@@ -10,7 +10,7 @@ type doomedVolume struct {
 	name string
 	// claim is the namespace/name of the volume's claim.
 	claim string
-	// causes are the objects that are being deleted, among the claim and its direct and indirect owners.
+	// causes are the terminating objects that lead to the loss: the claim itself, or its direct or indirect owners.
 	causes []ref
 	// untraced is true if the claim or one of those owners is gone, so that another deletion may be the cause.
 	untraced bool
@@ -94,8 +94,9 @@ func (v doomedVolume) reachedBy(deleting ref) bool {
 		return false
 	}
 
-	// The cause cannot be traced. The volume counts if the deletion could reach it, because a disk that is not named is
-	// lost. The deletion of a cluster-scoped object, such as a CRD, can reach claims in any namespace.
+	// The cause cannot be traced. Count the volume if the deletion could reach it, because the user can save only the
+	// disks that the refusal names. The deletion of a cluster-scoped object, such as a CRD, can reach claims in any
+	// namespace.
 	isClusterScoped := namespace == ""
 	return claimInSameNamespace || isClusterScoped
 }

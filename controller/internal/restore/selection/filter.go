@@ -36,7 +36,8 @@ type Filter struct {
 
 	// whole is true if nothing limits the restore.
 	whole bool
-	// methodReplace is true for the method Replace, which can neither leave out a key nor adjust a value.
+	// methodReplace is true if the restore method is Replace. That method can neither leave out a key nor adjust a
+	// value.
 	methodReplace bool
 
 	// undeleted is the object that an undelete names. It is nil for other restores.
@@ -80,8 +81,8 @@ func (f *Filter) Writes(change keyspace.Change) bool {
 	}
 }
 
-// writesVolume reports whether a volume belongs to the selected namespaces on each side on which it exists. A volume
-// has no namespace of its own, so the namespace of its claim counts.
+// writesVolume reports whether a volume belongs to the selected namespaces, in both the snapshot and the running etcd.
+// A side that lacks the volume is ignored. A volume has no namespace of its own, so the namespace of its claim counts.
 func (f *Filter) writesVolume(change keyspace.Change) bool {
 	switch change.Verdict {
 	case keyspace.Appears:
@@ -127,7 +128,8 @@ func namespaceOfClaim(claim string) string {
 	return namespace
 }
 
-// writesIPAddress reports whether an IPAddress belongs to a selected Service on each side on which it exists.
+// writesIPAddress reports whether an IPAddress belongs to a selected Service, in both the snapshot and the running
+// etcd. A side that lacks the IPAddress is ignored.
 //
 // An API server repairs IPAddresses before it becomes ready, and exits a minute later if one of those requests fails.
 // That happens if another replica was faster, or if admission is not ready yet. So the restore writes the IPAddresses

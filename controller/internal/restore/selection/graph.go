@@ -255,7 +255,7 @@ func (g *ownerGraph) nodeOutcome(n *graphNode, s side, depth int) outcome {
 		owner := g.findOwner(s, edge)
 		ownerOutcome := g.nodeOutcome(owner, s, depth+1)
 
-		// An opaque object has the owner's name, but it may have another UID than the restored reference.
+		// An opaque owner matches by its name only. The restored reference may ask for another UID.
 		matchedByName := owner != nil && owner.opaque
 		if matchedByName && isRestoredValue {
 			ownerOutcome = max(ownerOutcome, unknown)

@@ -45,8 +45,9 @@ type surroundings struct {
 	addedSinceAnchor int
 }
 
-// extend updates the surroundings after another deletion has begun. The list of recent deletions drops its oldest
-// entries, so extend stops when half of that list follows the anchor. The other half then still precedes the anchor.
+// extend updates the surroundings after another deletion has begun. It does nothing once maxLifetimes/2 deletions have
+// followed the anchor. The list of recent deletions drops its oldest entries, so further updates would lose the
+// deletions before the anchor.
 func (s *surroundings) extend(recent []*lifetime) {
 	if s.anchor != nil && s.addedSinceAnchor < maxLifetimes/2 {
 		s.lifetimes = recent
@@ -69,7 +70,8 @@ func (h *History) Deletion() *Deletion {
 	return newDeletion(h.target, h.deletion)
 }
 
-// Emptying returns the last deletion of objects inside a Namespace that was not deleted itself afterwards, or nil.
+// Emptying returns the last deletion of objects inside the target Namespace. It returns nil if there was none, or if
+// the Namespace itself was deleted afterwards.
 func (h *History) Emptying() *Deletion {
 	d := newDeletion(h.target, h.emptying)
 	if d != nil {
@@ -154,8 +156,8 @@ func (h *History) beginTargetDeletion(anchor *lifetime) {
 	h.emptying = surroundings{}
 }
 
-// noteDeletionInsideTarget records the deletion of an object in the Namespace that the undelete names, unless that
-// deletion is the routine work of a controller.
+// noteDeletionInsideTarget records that an object in the target Namespace is being deleted. It ignores the routine work
+// of controllers.
 func (h *History) noteDeletionInsideTarget(l *lifetime) {
 	if l.deliberate() && !isGenerated(l.Resource) {
 		h.emptying = surroundings{anchor: l, targetCreatedRevision: h.targetCreatedRevision}
@@ -175,7 +177,8 @@ func (i instant) happened() bool {
 	return i.revision > 0
 }
 
-// momentBefore returns the recovery target that ends just before the revision. It is a time wherever that is exact.
+// momentBefore returns the recovery target that ends just before the revision. The target is a time if a time can
+// separate this revision from the previous one. Otherwise it is a revision.
 func (i instant) momentBefore() checkpoint.Moment {
 	if i.separableByTime {
 		return checkpoint.Moment{RecoveryTime: checkpoint.FormatTime(i.time.Add(-time.Nanosecond))}

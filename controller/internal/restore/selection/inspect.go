@@ -15,7 +15,8 @@ import (
 const maxMemory = 64 << 20
 
 const (
-	// entryBytes estimates the memory of an entry in a map or list, without its strings.
+	// entryBytes estimates the memory of an entry in a map or list, without its strings. The estimates are rough, and
+	// use a multiple of it where an entry also keeps a struct in memory.
 	entryBytes = 150
 	// nodeIDBytes estimates the memory of a nodeID in a list, including the spare capacity of that list.
 	nodeIDBytes = 16
@@ -25,8 +26,8 @@ const (
 type Findings struct {
 	// Refusal is set if the restore must not be written.
 	Refusal *checkpoint.Refusal
-	// Displaced is a second refusal, which is set if a more urgent one has taken its place in Refusal. It still applies
-	// if the user accepts the risk that Refusal describes.
+	// Displaced is the less urgent refusal, if there are two. It still applies if the user accepts the risk that
+	// Refusal describes.
 	Displaced *checkpoint.Refusal
 	// Hazard says why an undelete is unsafe while API servers run. It is empty if the undelete is safe.
 	Hazard string
@@ -54,7 +55,8 @@ type Findings struct {
 type inspection struct {
 	*Filter
 	graph *ownerGraph
-	// memory estimates the bytes that the inspection keeps besides the graph.
+	// memory estimates the bytes that the inspection keeps besides the graph. The inspection gives up when the two
+	// together exceed maxMemory.
 	memory int
 
 	// objects has all keys of the few resources that the checks look up, by resource and path.
@@ -277,8 +279,9 @@ func (insp *inspection) sortedKeys(resource string) []*comparedKey {
 	return sorted
 }
 
-// markOpaqueObjectsUnknown records that an opaque object may be garbage-collected, if the restore may remove one of its
-// owners. The owners of such an object are hidden, but each is either in the object's namespace or cluster-scoped.
+// markOpaqueObjectsUnknown marks the opaque objects that may be garbage-collected after the restore. Their owners are
+// hidden, but an owner is always in the same namespace or cluster-scoped. So an object is at risk if the restore may
+// remove any owner in one of those two places.
 func (insp *inspection) markOpaqueObjectsUnknown() {
 	for namespace, ids := range insp.opaqueObjects {
 		mayLoseOwner := insp.reducedNamespaces[namespace] || insp.reducedNamespaces[""]
@@ -291,8 +294,8 @@ func (insp *inspection) markOpaqueObjectsUnknown() {
 	}
 }
 
-// markObjectsOfTerminatingDefinitions records that Kubernetes deletes the objects of a CRD whose deletion the restore
-// resumes.
+// markObjectsOfTerminatingDefinitions handles the CRDs that the restore writes with a deletionTimestamp. It marks their
+// objects as deleted, because Kubernetes deletes them with the CRD.
 func (insp *inspection) markObjectsOfTerminatingDefinitions() {
 	for resource, definition := range insp.objects[definitions] {
 		if !definition.resumesDeletion() {

@@ -11,10 +11,10 @@ import (
 // The reference has a kind, but the object's key has a plural. For a custom resource, only the CRD says which of them
 // belong together: the plural of Gateway is gateways, but the plural of Policy is policies.
 
-// maxNamesakes limits the opaque objects of different resources that the graph keeps for one namespace and name.
+// maxNamesakes limits how many opaque objects the graph keeps under one namespace and name.
 const maxNamesakes = 16
 
-// namesake is an opaque object that may be the owner in a reference with the same name.
+// namesake is an opaque object. Any owner reference with its name may refer to it.
 type namesake struct {
 	id       nodeID
 	resource string

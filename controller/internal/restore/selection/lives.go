@@ -63,8 +63,8 @@ func (l *lifetime) isBeingDeletedAt(revision int64) bool {
 	return l.deletionBegan.revision <= revision && l.remainsAt(revision)
 }
 
-// neededRevision returns the earliest revision from which a restore can bring the object back. A successor needs no
-// particular revision, because an earlier one has its predecessor under the same name.
+// neededRevision returns the earliest revision from which a restore can bring the object back. It returns 0 for a
+// successor, because older revisions have the predecessor under the same name.
 func (l *lifetime) neededRevision() int64 {
 	if l.isSuccessor {
 		return 0
@@ -93,7 +93,7 @@ func (l *lifetime) classify(latest *object) {
 	}
 }
 
-// classifyVolume marks a volume as unwanted, unless it had a claim and its disk is known to have outlived it.
+// classifyVolume marks a volume as unwanted, unless it had a claim and its reclaim policy has retained the disk.
 func (l *lifetime) classifyVolume(latest *object) {
 	diskRetained := latest != nil && latest.reclaimPolicy == "Retain" && latest.claimUID != ""
 	l.unwanted = !diskRetained
@@ -200,8 +200,8 @@ func (t *lifetimeTracker) startLifetime(r ref, decoded *object) *lifetime {
 func (t *lifetimeTracker) beginDeletion(l *lifetime, at instant) {
 	l.deletionBegan = at
 
-	// The later changes of this deletion must find the lifetime, even if startLifetime had no space for it. It is
-	// forgotten when it drops out of the recent deletions.
+	// Store the lifetime even if startLifetime had no space for it, because later events of this deletion must find it.
+	// forgetOldestDeletion removes it again.
 	t.byRef[l.ref] = l
 	l.deletedWithNamespace = t.terminatingNamespace(l.Namespace)
 

@@ -246,8 +246,8 @@ func (insp *inspection) ownerState(n need) string {
 		return notListed
 	}
 
-	// An opaque owner has only matched by its name. It is known to have the right UID only if it equals the snapshot.
-	// That is the case if the restore would overwrite it, but has no need to.
+	// An opaque owner has only matched by its name. Its UID is known to be right only if the owner equals the snapshot.
+	// A selected owner that is not written does, unless addOnly has prevented the write.
 	equalsSnapshot := owner.selected && !insp.addOnly
 	if owner.opaque && !equalsSnapshot {
 		return checkpoint.NeedUnknown
@@ -370,8 +370,8 @@ func (insp *inspection) needWarnings(all []checkpoint.Need) []string {
 	return warnings
 }
 
-// sideEffectWarnings names the restored objects that were not checked, and the objects outside the selection that lose
-// their owner, their Namespace or their CRD.
+// sideEffectWarnings warns about restored objects that could not be checked. It also warns about unselected objects
+// that lose their owner, their Namespace or their CRD.
 func (insp *inspection) sideEffectWarnings() []string {
 	var warnings []string
 	if len(insp.uncheckedResources) > 0 {

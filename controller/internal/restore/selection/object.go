@@ -72,7 +72,7 @@ type object struct {
 	finished bool
 	hasTTL   bool
 
-	// unfinishedPod is true for a Pod in protobuf that a kubelet has started, and that has not ended.
+	// unfinishedPod is true if a kubelet has started the Pod, and the Pod has not ended. It is set only for protobuf.
 	unfinishedPod bool
 
 	// These fields describe a HorizontalPodAutoscaler. They are set only if it scales a StatefulSet.

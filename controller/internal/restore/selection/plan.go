@@ -9,11 +9,11 @@ import (
 
 // A difference is withheld if it is selected, but must not be written.
 //
-// The rules in this file decide which differences are withheld. They must give the same answers after an interrupted
-// write. That holds because an owner that an earlier attempt has recreated equals the snapshot and has no newer
-// dependents, so its dependents are still restored.
+// The rules in this file decide which differences are withheld. They must give the same answers when an interrupted
+// restore is repeated. For example, the first attempt may have recreated an owner but not its dependents. That owner
+// now equals the snapshot and has no newer dependents, so the second attempt still restores its dependents.
 
-// family identifies the dependents of one resource that a controller has, such as the Pods of one ReplicaSet.
+// family groups the objects that have the same controller and the same resource, such as the Pods of one ReplicaSet.
 type family struct {
 	controllerUID string
 	resource      string
@@ -50,8 +50,7 @@ func newPlanner() planner {
 	}
 }
 
-// plan notes the facts about a key's live object. It then records the key at once if its result is certain. Otherwise
-// the key is pending until all keys are read.
+// plan records a key at once if no rule can withhold it. Otherwise the key is pending until all keys are read.
 func (insp *inspection) plan(c *comparedKey, existsInSnapshot bool) {
 	if c.on[before] != nil {
 		insp.noteLiveObject(c, existsInSnapshot)
@@ -63,6 +62,7 @@ func (insp *inspection) plan(c *comparedKey, existsInSnapshot bool) {
 	}
 
 	insp.pending = append(insp.pending, c)
+	// Pending keys and their objects count toward maxMemory.
 	insp.memory += 2*entryBytes + 2*len(c.key)
 	for _, o := range c.on {
 		insp.memory += o.size()
@@ -238,8 +238,9 @@ func (insp *inspection) liveParentStays(c *comparedKey) bool {
 // controllerThatMovedOn returns the controlling owner of a key's object, if that owner exists on both sides and has
 // moved on since the snapshot. Otherwise it returns nil.
 //
-// An owner has moved on if it still differs from the snapshot after the restore, or if it has a newer dependent of the
-// same resource. The snapshot's dependent is then not the one that the owner wants.
+// An owner has moved on if it no longer wants the snapshot's dependents. There are two signs of that. Either the owner
+// still differs from the snapshot after the restore, or it has created a newer dependent of the same resource. The
+// second sign can also apply to an owner that is restored.
 func (insp *inspection) controllerThatMovedOn(c *comparedKey) *graphNode {
 	controllerUID := cmp.Or(c.on[after], c.on[before]).controllerUID
 	controller := insp.graph.findOnBothSides(controllerUID)
@@ -254,8 +255,9 @@ func (insp *inspection) controllerThatMovedOn(c *comparedKey) *graphNode {
 	return nil
 }
 
-// keepsLiveDependent is the rule for most resources. A controller that has moved on, and that is not restored, keeps
-// its current dependents: the restore neither creates nor deletes one.
+// keepsLiveDependent is the rule for most resources. If the object's controller has moved on, the restore neither
+// creates nor deletes the object. The exception is a controller that is itself restored: it returns to the snapshot's
+// state, so its dependents return too.
 func (insp *inspection) keepsLiveDependent(c *comparedKey) bool {
 	controller := insp.controllerThatMovedOn(c)
 	if controller == nil || controller.restored {
@@ -271,8 +273,8 @@ func (insp *inspection) keepsLiveDependent(c *comparedKey) bool {
 	return creates || deletes
 }
 
-// keepsLiveJob withholds a Job that its controller has replaced, a Job that still exists, and an unfinished run of a
-// CronJob. In each case, the write could make the Job run again.
+// keepsLiveJob reports whether writing a Job could make it run again. That is so if its controller has moved on, if the
+// Job still exists, or if it is an unfinished run of a CronJob.
 func (insp *inspection) keepsLiveJob(c *comparedKey) bool {
 	if insp.controllerThatMovedOn(c) != nil {
 		return true
@@ -299,9 +301,9 @@ func (insp *inspection) keepsLivePod(c *comparedKey) bool {
 	return !mustMatchController
 }
 
-// removesStatefulPod reports whether the restore replaces or deletes a newer Pod that may have claims of its own, such
-// as the Pod of a StatefulSet or of an operator. If its controller is restored, such a Pod has to match the restored
-// revision and claims. The newer Pod would keep writing to a disk whose claim the restore deletes.
+// removesStatefulPod reports whether the restore replaces or deletes a newer Pod that may have its own claims. The Pods
+// of StatefulSets and operators are examples. Such a Pod must not stay when its controller is restored: it could keep
+// writing to a disk after the restore has deleted the claim.
 func (c *comparedKey) removesStatefulPod() bool {
 	live := c.on[before]
 	if live == nil || c.sameObject() {
@@ -313,7 +315,7 @@ func (c *comparedKey) removesStatefulPod() bool {
 	return hasStableName || !isInterchangeable
 }
 
-// podCIDRIsTaken reports whether a live Node has a Pod CIDR of the Node that the restore would create.
+// podCIDRIsTaken reports whether the restore would create a Node with a Pod CIDR that a live Node already uses.
 func (insp *inspection) podCIDRIsTaken(c *comparedKey) bool {
 	node := c.on[after]
 	if node == nil {
@@ -322,8 +324,8 @@ func (insp *inspection) podCIDRIsTaken(c *comparedKey) bool {
 	return slices.ContainsFunc(node.podCIDRs, func(cidr string) bool { return insp.podCIDRsInUse[cidr] })
 }
 
-// keepsLiveIPAddress withholds an IPAddress if the live one is still in use, or if the snapshot's one would name a
-// Service that does not have this IP after the restore.
+// keepsLiveIPAddress reports whether an IPAddress must be withheld. Either the live IPAddress is still in use, or the
+// snapshot's IPAddress would be stale, because its Service does not have this IP after the restore.
 func (insp *inspection) keepsLiveIPAddress(c *comparedKey) bool {
 	if insp.serviceHasIP(c, before) {
 		return true
@@ -350,7 +352,8 @@ func (insp *inspection) serviceHasIP(c *comparedKey, s side) bool {
 		return slices.Contains(service.on[after].clusterIPs, c.name)
 	}
 
-	// The IPs of an unreadable Service are hidden. Assume that it has the IPAddress of the side that it comes from.
+	// The IPs of an unreadable Service are hidden. Assume that a Service that stays live matches the live IPAddress,
+	// and that any other Service matches the snapshot's IPAddress.
 	keepsLiveService := service.differs && !service.written
 	if keepsLiveService {
 		return s == before

@@ -15,8 +15,8 @@ func IsPod(key []byte) bool {
 //
 // If a Pod's status says Running and the kubelet finds no container, the kubelet reports that the container has failed.
 // With restartPolicy Never, the Pod then fails too. So an unfinished Pod gets the status of a new Pod, unless its
-// kubelet still runs it. A live Pod that no kubelet has started also gets that status, because an interrupted restore
-// may have recreated it. Every other value is returned unchanged, including a value that is not protobuf.
+// kubelet still runs it. The same applies if the Pod exists but no kubelet has started it, because an interrupted
+// restore may have recreated it. Every other value is returned unchanged, including a value that is not protobuf.
 func RestartedPod(snapshotValue, liveValue []byte) []byte {
 	pod := bodyOf(snapshotValue)
 	if !isUnfinishedPod(pod) {

@@ -12,8 +12,8 @@ func IsTerminating(value []byte) bool {
 	return decodeMetadata(value).terminating()
 }
 
-// IsTransient reports whether Kubernetes may remove a restored object in its normal work, so that the absence of that
-// object shows no fault. The object that an undelete names is never transient.
+// IsTransient reports whether Kubernetes may remove a restored object in its normal work. It is no fault if such an
+// object is missing afterwards. The object that an undelete names is never transient.
 //
 // The key is relative to its control plane's prefix, and the Filter may be nil.
 func (f *Filter) IsTransient(key, value []byte) bool {

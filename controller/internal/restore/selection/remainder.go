@@ -3,12 +3,14 @@ package selection
 // remainderCollector is the part of an inspection that collects what an undelete cannot bring back, although the
 // snapshot has it.
 type remainderCollector struct {
-	// returningUIDs has the written objects, except for generated ones. No controller can be relied on to recreate
-	// their dependents. noteAbsentDependents adds those dependents, to follow longer chains of owners.
+	// returningUIDs has the UIDs of the objects that the undelete writes, except for generated objects such as Pods.
+	// The undelete warns if a dependent of these objects stays absent, because no controller can be relied on to
+	// recreate it. noteAbsentDependents adds each such dependent to the set, to follow longer chains of owners.
 	returningUIDs map[string]bool
 	// absentDependents are the objects outside the selection that have an owner, and that only the snapshot has.
 	absentDependents []*comparedKey
-	// takenNames are the selected keys whose live object is, or may be, another object than the snapshot's.
+	// takenNames are the selected keys under which a different object exists now. They include opaque objects, whose
+	// identity is unknown.
 	takenNames []*comparedKey
 }
 
@@ -35,6 +37,7 @@ func (insp *inspection) collectAbsentObject(c *comparedKey) {
 	isDependentOutsideSelection := !c.selected && c.inSnapshot.hasOwners()
 	if isDependentOutsideSelection && !isGenerated(c.Resource) {
 		insp.absentDependents = append(insp.absentDependents, c)
+		// The list keeps more than its own entry in memory: the comparedKey and its object also count toward maxMemory.
 		insp.memory += 2*entryBytes + c.inSnapshot.size()
 	}
 }
@@ -50,12 +53,13 @@ func (insp *inspection) collectExistingObject(c *comparedKey) {
 	mayBeOtherObject := live.opaque || live.uid != c.inSnapshot.uid
 	if mayBeOtherObject && !isRegenerated(c.ref) {
 		insp.takenNames = append(insp.takenNames, c)
+		// As in collectAbsentObject, the comparedKey and its objects count toward maxMemory.
 		insp.memory += 2*entryBytes + c.inSnapshot.size() + live.size()
 	}
 }
 
-// concludeRemainder names the objects that stay absent, the objects whose names other objects have now, and the volumes
-// whose claim was replaced by another claim.
+// concludeRemainder warns about three things: objects that stay absent, objects whose names are taken, and volumes that
+// have lost their claim.
 func (insp *inspection) concludeRemainder() {
 	insp.noteAbsentDependents()
 
@@ -77,8 +81,8 @@ func (insp *inspection) concludeRemainder() {
 	}
 }
 
-// noteAbsentDependents names the objects outside the selection that were deleted with an object that returns. Each
-// round follows the owner references at least one level further.
+// noteAbsentDependents warns about the dependents that stay absent although their owner returns. Each round follows the
+// owner references at least one level further.
 func (insp *inspection) noteAbsentDependents() {
 	for range maxDepth {
 		var unreached []*comparedKey
@@ -103,7 +107,7 @@ func (insp *inspection) noteAbsentDependent(c *comparedKey) {
 	insp.returningUIDs[c.inSnapshot.uid] = true
 	insp.warnNotReturning(warnDependentsOutside, c)
 
-	// A volume is not suggested, because it would name a disk that may have been deleted with it.
+	// A volume is not suggested, because its disk may have been deleted too.
 	worthRestoring := c.Resource != volumes && !insp.lacksNamespace(c)
 	if worthRestoring {
 		insp.remainder.Missing = true
@@ -120,8 +124,8 @@ func (insp *inspection) namespaceRecreated(name string) bool {
 	return namespace.on[before].uid != namespace.inSnapshot.uid
 }
 
-// lostItsClaim reports whether a volume was bound to a claim in the undeleted namespace, and another claim has the name
-// of that claim now.
+// lostItsClaim reports whether a volume's claim was replaced by a new claim of the same name. Only claims in the
+// undeleted namespace count.
 func (insp *inspection) lostItsClaim(volume *comparedKey) bool {
 	result := volume.on[after]
 	if result == nil || result.claimUID == "" {

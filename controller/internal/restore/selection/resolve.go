@@ -178,6 +178,7 @@ func (f *Filter) resourcesNamed(typeName string, withKeys iter.Seq[string], snap
 	if err != nil {
 		return nil, err
 	}
+	// Narrow removes duplicates. If typeName is the full name of a resource, Narrow keeps only that resource.
 	return resources.Narrow(typeName, matching), nil
 }
 

@@ -9,8 +9,9 @@ const maxOwnerUIDs = 2 * maxNames
 
 // resolveUndelete returns the Filter of an undelete, or a refusal.
 //
-// For a Namespace, the Filter selects the Namespace and its contents. For any other object, it selects the object, its
-// dependents and, if that is missing, its Namespace. The objects of a CRD count as its dependents.
+// For a Namespace, the Filter selects the Namespace and its contents. For any other object, it selects the object and
+// its dependents. If the object's Namespace is missing, the undelete creates that too. The objects of a CRD count as
+// its dependents.
 func resolveUndelete(o checkpoint.Object, snapshot Snapshot, prefix string) (*Filter, *checkpoint.Refusal, error) {
 	d, refusal, err := resolveType(o, snapshot, prefix)
 	if err != nil {
@@ -46,7 +47,8 @@ func resolveUndelete(o checkpoint.Object, snapshot Snapshot, prefix string) (*Fi
 	}
 
 	err = f.findDependents(snapshot, inSnapshot.uid)
-	// Too many dependents refuse the undelete even if the search has then failed, because a retry could not succeed.
+	// Check the limit before the error. The dependents found so far are valid even after an error, and a retry would
+	// only exceed the limit again.
 	if len(f.dependents) > maxNames {
 		return nil, refuseTooManyObjects(), nil
 	}

@@ -142,8 +142,8 @@ func (insp *inspection) checkOwnerVersions() {
 	}
 }
 
-// refuseNothingToCreate refuses the undelete of an existing namespace in which no object can be created. A refused job
-// shows no warnings, so the message repeats them.
+// refuseNothingToCreate refuses an undelete that would write nothing into an existing namespace. A refused job shows no
+// warnings, so the message repeats them.
 func (insp *inspection) refuseNothingToCreate() *checkpoint.Refusal {
 	name := printable(insp.undeleted.name)
 	if warnings := insp.effectWarnings(); len(warnings) > 0 {

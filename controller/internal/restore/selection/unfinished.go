@@ -147,8 +147,8 @@ func (d *Deleted) doomedVolumes(live Snapshot) ([]doomedVolume, error) {
 	return findings.doomed, nil
 }
 
-// findLiveNamespace returns the Namespace that the undelete names for its object. The object is nil if that Namespace
-// does not exist.
+// findLiveNamespace looks up the wanted object's Namespace in the running etcd. The returned object is nil if that
+// Namespace does not exist.
 func (d *Deleted) findLiveNamespace(live Snapshot) (ref, *object, error) {
 	path := namespaces + "/" + d.wanted.Namespace
 	key := d.controlPlane.prefix + path

@@ -68,8 +68,8 @@ func (insp *inspection) lacksVersion(c *comparedKey) bool {
 	return false
 }
 
-// lacksNamespace reports whether an object's namespace is missing after the restore, or is being deleted then or in the
-// snapshot.
+// lacksNamespace reports whether an object has no usable namespace. The namespace is unusable if it is missing or
+// terminating after the restore, or if it is terminating in the snapshot.
 func (insp *inspection) lacksNamespace(c *comparedKey) bool {
 	if c.Namespace == "" {
 		return false

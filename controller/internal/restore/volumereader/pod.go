@@ -199,8 +199,8 @@ func adoptUserAndGroup(reader *corev1.PodSecurityContext, user, group *int64) {
 	}
 }
 
-// pullSecrets returns the member's image pull Secrets, and the names of the controller's. Such a name works only if the
-// tenant's namespace has a Secret of that name, because the controller never copies its own Secrets to a tenant.
+// pullSecrets returns the names of the image pull Secrets of the member and of the controller. The controller never
+// copies its own Secrets to a tenant, so their names work only if the tenant has Secrets with the same names.
 func (r *Readers) pullSecrets(member specdiff.Member) []corev1.LocalObjectReference {
 	secrets := slices.Clone(member.Spec.ImagePullSecrets)
 	for _, name := range r.PullSecrets {

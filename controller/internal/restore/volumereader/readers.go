@@ -216,7 +216,8 @@ func (r *Readers) createPod(ctx context.Context, pod *corev1.Pod) error {
 	return classifyCreateError(pod, r.Client.Create(ctx, pod))
 }
 
-// classifyCreateError returns a terminal error if the API server has rejected a reader, and nil if the reader exists.
+// classifyCreateError returns a terminal error if the API server has rejected a reader. It returns nil if the reader
+// was created or already exists. Any other error may be retried.
 func classifyCreateError(pod *corev1.Pod, err error) error {
 	rejected := apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err)
 	if rejected {

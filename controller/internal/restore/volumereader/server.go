@@ -31,8 +31,8 @@ const (
 	hashAfterTrailer = "Sha256-After"
 )
 
-// reportWait is how long a request waits for the report. Most reports take less, and otherwise the controller asks
-// again.
+// reportWait is how long a request waits for the report. Most reports are ready sooner. If a report is not, the
+// controller asks again.
 const reportWait = 2 * time.Second
 
 // Run runs Command with its arguments. In the init container, it creates the reader's key. Otherwise it serves a data

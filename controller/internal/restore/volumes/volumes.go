@@ -32,9 +32,8 @@ func OriginalReclaimPolicy(pv *corev1.PersistentVolume) string {
 	return string(pv.Spec.PersistentVolumeReclaimPolicy)
 }
 
-// Release ends the retention of a volume. It removes the label and the annotations, and sets the reclaim policy back if
-// the volume still belongs to the claim that it was retained for. A volume that was bound to another claim keeps its
-// current policy.
+// Release ends the retention of a volume. It removes the label and the annotations, and sets the reclaim policy back.
+// If the volume no longer belongs to its original claim, it keeps its current policy.
 func Release(ctx context.Context, c client.Client, pv *corev1.PersistentVolume) error {
 	before := pv.DeepCopy()
 
