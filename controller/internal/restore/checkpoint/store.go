@@ -80,8 +80,7 @@ func (s *Store) Delete(ctx context.Context, name string) error {
 
 // FindWithSpec looks for an application's spec in the checkpoints of other jobs. It returns the newest checkpoint that
 // may hold the only copy, or nil. Such a checkpoint was either kept on purpose, or its job was force-deleted after it
-// had decided to delete the cluster. The caller holds the application's restore lock, so the other job is no longer
-// running.
+// had decided to delete the cluster. The caller holds the application's lock, so the other job is no longer running.
 func (s *Store) FindWithSpec(ctx context.Context, namespace, application string, job types.UID) (*Checkpoint, error) {
 	others, err := s.listOfOtherJobs(ctx, namespace, application, job)
 	if err != nil {
