@@ -54,7 +54,8 @@ func openSnapshot(ctx context.Context, path string, o keyspace.Options) (*keyspa
 	return keyspace.Open(ctx, path, o)
 }
 
-// splitPrefix splits a key after the API server's prefix: the given one, or else the first path segment.
+// splitPrefix splits a key after the API server's prefix. If a prefix is given, the key must start with it. Otherwise
+// the prefix is the key's first path segment, such as "/registry/".
 func splitPrefix(key []byte, prefix string) (string, []byte) {
 	if prefix != "" {
 		return prefix, key[len(prefix):]

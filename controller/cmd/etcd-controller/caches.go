@@ -47,9 +47,9 @@ func cacheSelectors(namespace string) map[client.Object]cache.ByObject {
 	return selectors
 }
 
-// trim drops fields that are never read from the cache: managed fields, which are most of an EtcdCluster, and
-// everything in a HelmRelease except its values, because a platform has a HelmRelease for each application of each
-// tenant. A DataStore may hold private keys, which are dropped too.
+// trim drops fields that are never read from the cache. Managed fields are most of an EtcdCluster's size. A DataStore
+// may hold private keys. A HelmRelease keeps only its metadata and values, because a platform has one for each
+// application of each tenant.
 func trim(o any) (any, error) {
 	if object, err := meta.Accessor(o); err == nil {
 		object.SetManagedFields(nil)

@@ -19,6 +19,7 @@ const importCommand = "import"
 // importBackups searches the bucket, creates Backups for its snapshots, and prints the report.
 func importBackups(ctx context.Context, o *importer.Options, out io.Writer) error {
 	report, err := o.Run(ctx, importClient)
+	// A run that fails can still have a report. That report is printed too.
 	switch {
 	case report == nil:
 		return err

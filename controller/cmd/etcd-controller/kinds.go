@@ -34,8 +34,8 @@ const (
 	// cacheSyncTimeout is effectively unlimited. A platform may install its CRDs in any order, and exiting would only
 	// add a growing restart backoff to the wait.
 	cacheSyncTimeout = 10 * 365 * 24 * time.Hour
-	// kindsRecheck is the polling interval for a kind whose group has appeared. It may be served a moment later, or
-	// never.
+	// kindsRecheck is how often a missing kind is looked up once its API group has appeared. The kind may be served a
+	// moment later, or never.
 	kindsRecheck = 30 * time.Second
 )
 

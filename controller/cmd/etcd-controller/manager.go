@@ -66,7 +66,8 @@ func newManager(config *rest.Config, o options) (ctrl.Manager, error) {
 
 	memory := newMemoryCheck()
 	caches := &cacheSync{cache: mgr.GetCache(), elected: mgr.Elected()}
-	// The takeover keeps Cozystack's built-in driver from starting etcd jobs. It begins once this controller is ready.
+	// The takeover keeps Cozystack's built-in driver from starting etcd jobs. The takeover begins once this controller
+	// is ready.
 	takeover := &cozystack.Activator{
 		Client:      mgr.GetClient(),
 		Reader:      mgr.GetAPIReader(),

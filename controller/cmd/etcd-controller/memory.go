@@ -20,7 +20,7 @@ const (
 	// memoryLogInterval limits how often low memory is logged.
 	memoryLogInterval = time.Minute
 	// largeHeap is the live heap above which garbage is collected at largeHeapGCPercent. Go's default lets the heap
-	// grow to twice its live size, which for thousands of etcds is a third of the process's memory.
+	// grow to twice its live size. With thousands of etcds, that garbage is a third of the process's memory.
 	largeHeap          = 48 << 20
 	largeHeapGCPercent = 40
 )
@@ -67,8 +67,8 @@ func liveHeap() uint64 {
 	return sample[0].Value.Uint64()
 }
 
-// check is the readiness check. With less than a third of the limit left for garbage, most CPU time goes to collecting
-// it.
+// check is the readiness check. It fails once the live heap exceeds two thirds of the limit, because most CPU time then
+// goes to garbage collection.
 func (m *memoryCheck) check(*http.Request) error {
 	if m.limit == 0 {
 		return nil
@@ -96,7 +96,8 @@ func (m *memoryCheck) tuneGC() {
 	}
 }
 
-// Start implements manager.Runnable. It also logs the warning, because the log outlives an OOM kill.
+// Start implements manager.Runnable. Every second it tunes the garbage collector and runs the check. It logs a failed
+// check, because the log outlives an OOM kill.
 func (m *memoryCheck) Start(ctx context.Context) error {
 	var logged time.Time
 	wait.UntilWithContext(ctx, func(ctx context.Context) {

@@ -21,8 +21,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumereader"
 )
 
-// setupOps adds the deletion of ended member Pods. If EtcdOpsRequests are served, it also adds the controllers that run
-// and create them, and the controller that retries missing member Pods.
+// setupOps adds the deletion of ended member Pods. If the API server serves EtcdOpsRequests, it also adds the
+// controllers that run or create such requests, and the retries of missing member Pods.
 func (w *wiring) setupOps() {
 	if w.deleteEnded {
 		w.add("the deletion of ended Pods", &endedpods.Reconciler{
@@ -79,7 +79,8 @@ func (w *wiring) setupOps() {
 	w.add("the retries of missing Pods", &missingpods.Reconciler{Client: w.client, Checks: checks, Now: time.Now})
 }
 
-// setupGitOps adds the controller of GitOps Etcds and their autoscalers, if they and EtcdOpsRequests are served.
+// setupGitOps adds the controllers of GitOps Etcds and of their autoscalers. Each needs its own kind to be served, and
+// also EtcdOpsRequests.
 func (w *wiring) setupGitOps() {
 	if !w.serves(gitopsKind) || !w.serves(opsKind) {
 		return
@@ -121,8 +122,8 @@ func (w *wiring) restorableMinors(ctx context.Context) ([]string, error) {
 	return slices.DeleteFunc(slices.Clone(minors), lacksEtcdutl), err
 }
 
-// volumeReaders returns what starts the Pods that read the members' volumes. It returns nil unless the chart has named
-// the controller's image, the only image that the chart's admission policy allows for those Pods.
+// volumeReaders returns the launcher of the Pods that read the members' volumes. It returns nil unless the chart has
+// set READER_IMAGE to the controller's image. The chart's admission policy allows no other image for those Pods.
 func (w *wiring) volumeReaders() (*volumereader.Readers, error) {
 	image := os.Getenv("READER_IMAGE")
 	if image == "" {

@@ -38,8 +38,8 @@ func (w *wiring) newVerifier() (*verifier.Verifier, error) {
 	}, nil
 }
 
-// etcdutlDir returns the first default directory that contains an etcdutl. A missing binary is reported when a restore
-// needs it.
+// etcdutlDir returns the first default directory that contains an etcdutl, or else the program's directory. A missing
+// binary is reported when a restore needs it.
 func etcdutlDir() string {
 	bin, _ := filepath.Abs("bin") // The path must be absolute, because the tools run in another directory.
 	program, err := os.Executable()

@@ -17,8 +17,8 @@ const (
 	// watchGracePeriod is how long a watch may fail before the process is unready. It covers a restart of the API
 	// server.
 	watchGracePeriod = 30 * time.Second
-	// watchFailureTTL is how long a failure counts unless the watch makes progress. The retry interval grows to a
-	// minute.
+	// watchFailureTTL is how long a failure counts if the watch neither fails again nor makes progress. It is longer
+	// than the interval between a watch's retries, which grows to a minute.
 	watchFailureTTL = 2 * time.Minute
 )
 

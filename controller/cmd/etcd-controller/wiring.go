@@ -30,7 +30,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
-// wiring adds controllers to a manager. It holds what they share, and collects the errors.
+// wiring adds controllers to a manager. It holds what the controllers share, and collects the errors.
 type wiring struct {
 	options
 	mgr ctrl.Manager
@@ -96,8 +96,8 @@ func (w *wiring) setup(watches *watchHealth) (err error) {
 		return err
 	}
 
-	// List the missing kinds before any controller is set up. If a kind is installed in between, the watcher then still
-	// restarts the process, and no controller stays without that kind.
+	// List the missing kinds before any controller is set up. If a kind is installed during the setup, a controller may
+	// have missed it. The kind is then on this list, so the watcher restarts the process.
 	mapper := w.mgr.GetRESTMapper()
 	kinds := &kindWatcher{
 		mapper:  mapper,

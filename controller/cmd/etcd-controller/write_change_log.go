@@ -100,7 +100,7 @@ func runWriter(args []string) error {
 }
 
 // divideWriterMemory reads the container's limit from GOMEMLIMIT, which the chart sets, and returns the part for
-// buffers. It lowers the Go runtime's limit, which does not count the program itself.
+// buffers. It also lowers the Go runtime's limit by programBytes, because the runtime does not count that memory.
 func divideWriterMemory() (bufferBytes int64) {
 	container := currentMemoryLimit()
 	if container == math.MaxInt64 {
@@ -110,8 +110,8 @@ func divideWriterMemory() (bufferBytes int64) {
 	return container / 4
 }
 
-// newManager returns the writer's manager. It elects no leader: during a rolling update two writers overlap, which is
-// harmless and leaves no time without a watch.
+// newManager returns the writer's manager. It elects no leader, so two writers overlap during a rolling update. That is
+// harmless, and no etcd is ever left without a watch.
 func (o *writerOptions) newManager(config *rest.Config) (ctrl.Manager, error) {
 	config.UserAgent = "etcd-change-log-writer"
 	config.QPS = noClientRateLimit

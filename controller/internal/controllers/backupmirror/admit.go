@@ -32,8 +32,9 @@ type admission struct {
 	replace bool // the copy exists, and a check has found it damaged
 }
 
-// admit decides from the mirror's listing whether a copy is to be written now. If the copy already exists, would expire
-// at once or exceeds the daily limit, admit returns nil, and saves that state in the Backup's record for the mirror.
+// admit decides from the mirror's listing whether a copy is to be written now. It returns nil if the copy already
+// exists, would expire at once, or exceeds the daily limit. It then saves that state on the Backup, in the record for
+// this mirror.
 func (r *Reconciler) admit(
 	ctx context.Context, m *mirrorv1alpha1.BackupMirror, t *tracker, b *backupsv1alpha1.Backup, checksum string,
 ) (*admission, error) {
@@ -83,8 +84,8 @@ func (r *Reconciler) admit(
 	return nil, r.setRecord(ctx, b, record)
 }
 
-// recordInsteadOfCopy returns the record of a copy that already exists, or must not be written. If the copy is to be
-// written, the record's State is empty.
+// recordInsteadOfCopy returns a record that says why no copy is written: the copy exists, or is refused. An empty State
+// means that the copy is to be written.
 func (a *admission) recordInsteadOfCopy(ctx context.Context, now time.Time) (offsite.Record, error) {
 	entries, err := a.open.Bucket.List(ctx, a.name.Namespace)
 	if err != nil {

@@ -31,10 +31,11 @@ const (
 	checkSlice = 30 * time.Second
 	// maxDamaged keeps the status small. The condition is False either way.
 	maxDamaged = 100
-	// damagedLog follows the name of an intact copy in status.damagedCopies if its change log is damaged.
+	// damagedLog is a suffix for a copy's name in status.damagedCopies. It means that the copy's change log is damaged,
+	// rather than its snapshot.
 	damagedLog = "/changelog"
-	// retryCopyFor is how long a check retries one copy while the store answers other requests, or while it gets no
-	// worker.
+	// retryCopyFor is how long a check retries one copy. It applies if the store fails for that copy only, or if no
+	// worker is available.
 	retryCopyFor = time.Hour
 	// saveTimeout bounds the saving of progress, which also runs while the controller shuts down.
 	saveTimeout = 5 * time.Second
@@ -47,7 +48,8 @@ type target struct {
 	newest   bool   // it is the newest complete copy of its application
 }
 
-// targetsAfter returns the copies whose names follow the given one, in order. The entries are newest first.
+// targetsAfter returns the copies whose names sort after last, sorted by name. The entries must be newest first,
+// because the first complete entry of an application counts as its newest.
 func targetsAfter(entries []mirror.Entry, last string) []target {
 	var targets []target
 	type applicationKey struct{ namespace, name string }
@@ -66,8 +68,8 @@ func targetsAfter(entries []mirror.Entry, last string) []target {
 	return targets
 }
 
-// checker runs a check for one checkSlice. A check verifies the mirror's copies in the order of their names. It also
-// restores the newest copy of each application as a test, if the identities, which are private keys, are available.
+// checker runs a check for one checkSlice. A check verifies the mirror's copies in the order of their names. If it has
+// the private keys (identities), it also restores the newest copy of each application as a test.
 type checker struct {
 	*Reconciler
 	mirror     *mirrorv1alpha1.BackupMirror
@@ -219,8 +221,9 @@ func (c *checker) checkOne(ctx context.Context, t target) error {
 	return c.saveDamage(ctx, c.mirror, t.nameText, err)
 }
 
-// checkLog checks the change log of an etcd's newest copy, which a recovery would use, and updates the list of damaged
-// copies. The segments of older copies are too many to download, so their logs count as intact.
+// checkLog checks the change log of a copy, and updates the list of damaged copies. It reads only the log of an etcd's
+// newest copy, because a recovery would use that log. The segments of older copies are too many to download, so their
+// logs count as intact.
 func (c *checker) checkLog(ctx context.Context, t target) (err error) {
 	if t.newest {
 		limited, cancel := context.WithTimeout(ctx, timeoutFor(t.SizeBytes))
@@ -245,7 +248,8 @@ func (c *checker) checkLog(ctx context.Context, t target) (err error) {
 // testRestore reports whether an etcd started from a copy. Its error means that the copy is damaged, or that the test
 // must be repeated.
 func (c *checker) testRestore(ctx context.Context, stored mirror.Stored) (bool, error) {
-	// The test is saved as failed once it has a worker, so that a copy that kills the controller is not tried again.
+	// A test restore may kill the controller, for example by using too much memory. So the test is saved as failed
+	// before it runs, and a restarted controller skips this copy.
 	progressIfKilled := c.progress
 	progressIfKilled.LastCopy = stored.Name.String()
 	progressIfKilled.TestRestoreProblem = cmp.Or(progressIfKilled.TestRestoreProblem,
@@ -293,8 +297,8 @@ func workerUnavailable(err error) bool {
 	return reason == backupsv1alpha1.ReasonWorkerUnavailable || scratchIsFull
 }
 
-// save writes the progress, and the conditions if the check has ended or is blocked. The error blocked is why the
-// current copy must be tried again, or nil.
+// save writes the progress, and the conditions if the check has ended or is blocked. If the current copy must be tried
+// again, blocked is the cause. Otherwise it is nil.
 func (c *checker) save(ctx context.Context, progress mirrorv1alpha1.CheckStatus, blocked error) error {
 	return c.updateStatus(ctx, c.mirror, func(s *mirrorv1alpha1.BackupMirrorStatus, conditions status.Conditions) {
 		s.Check = &progress

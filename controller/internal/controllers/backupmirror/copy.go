@@ -68,7 +68,8 @@ func (r *Reconciler) copyNext(ctx context.Context, request reconcile.Request) (r
 	c := &copier{Reconciler: r, tracker: t, name: request.Name, key: key}
 	err := c.run(ctx)
 	if c.started {
-		// The controller has survived the attempt, so the count of attempts that killed it is reset.
+		// The Backup counts the attempts during which the controller was killed. The controller has survived this
+		// attempt, so the count is reset.
 		cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), saveTimeout)
 		defer cancel()
 		err = errors.Join(err, c.setAttempts(cleanup, offsite.Attempts{}))
@@ -154,9 +155,9 @@ func (c *copier) admitted(ctx context.Context, checksum string) (ok bool, err er
 	return c.admission != nil, err
 }
 
-// task returns the worker's task. The task counts the attempt on the Backup once it has a worker, so that the next
-// leader knows if the controller was killed during the copy. If this snapshot may be what has killed the controller
-// before, task returns an error.
+// task returns the worker's task. Once the task has a worker, it counts the attempt on the Backup. The next leader then
+// knows if the controller was killed during the copy. task returns an error if this snapshot is suspected of killing
+// the controller.
 func (c *copier) task() (verifier.Task, error) {
 	verified := meta.FindStatusCondition(c.backup.Status.Conditions, backupsv1alpha1.ConditionVerified)
 	if verified != nil && verified.Reason == backupsv1alpha1.ReasonVerificationInterrupted {
@@ -236,8 +237,8 @@ func (c *copier) prepare(ctx context.Context, snapshot verifier.Verified) (*offs
 	}, nil
 }
 
-// recordCopy records a finished copy on its Backup. A copy that has replaced a damaged copy is also removed from the
-// mirror's list of damaged copies.
+// recordCopy records a finished copy on its Backup. If it has replaced a damaged copy, recordCopy also removes the name
+// from the mirror's list of damaged copies.
 func (c *copier) recordCopy(ctx context.Context, stored mirror.Stored) error {
 	c.tracker.copied()
 	c.maintenances.sendAfter(wholeMirror, c.name, debounce)

@@ -13,15 +13,15 @@ import (
 )
 
 // tenantLogs is what a mirror has of the change logs of one namespace. It is filled from listings, and then updated
-// with each segment that the controller writes, because listing a whole log after each write would take too many
-// requests. One worker uses it at a time.
+// with each segment that the controller writes. Listing a whole log after each write would take too many requests. One
+// worker uses it at a time.
 type tenantLogs struct {
 	// uid and generation identify the BackupMirror's spec for which this state holds.
 	uid        types.UID
 	generation int64
 	bases      map[types.UID]*baseState // by the UID of the Backup
-	// written has the bytes that the store received, by the end of their hour in Unix time. It is nil until they have
-	// been counted.
+	// written has the bytes that the store received in each hour. The key is the end of the hour, in Unix time. It is
+	// nil until they have been counted.
 	written map[int64]int64
 }
 
@@ -63,7 +63,8 @@ func (t *tenantLogs) writtenWithinADay(now time.Time) (bytes int64) {
 	return bytes
 }
 
-// coverage is the revisions that a mirror has of the log after one base, which is a snapshot that the log continues.
+// coverage says which revisions of a change log a mirror has after one base. A base is a snapshot that the log
+// continues.
 type coverage struct {
 	log    mirror.Log
 	listed time.Time

@@ -27,7 +27,7 @@ const (
 	// bytesPerCopy converts the daily limit, which counts copies, into the bytes of segments that a namespace may
 	// write.
 	bytesPerCopy = 64 << 20
-	// targetLifetime is how long all namespaces share what was read from the API server for a mirror.
+	// targetLifetime is how long a mirror's destination is cached. All namespaces share it.
 	targetLifetime = time.Minute
 )
 
@@ -36,8 +36,8 @@ var inMemory = semaphore.NewWeighted(maxInMemory)
 // Logs opens the change log beside a snapshot in the primary store.
 type Logs func(ctx context.Context, namespace string, source location.Source) (changelog.Archive, error)
 
-// destination is an open mirror to which the public keys have been written. It also holds the keys that verify and sign
-// the segments for that mirror.
+// destination is an open mirror, with the keys that verify and sign its segments. The mirror's store already has the
+// public keys.
 type destination struct {
 	*offsite.Mirror
 	keys   changelog.Keys
@@ -162,9 +162,9 @@ func (c *logCopier) copyNow(
 	return c.copySegments(ctx, to, id, s, p)
 }
 
-// copyBase verifies that a Backup is the base that its metadata claims, stores the signed base record in the mirror,
-// and sets s.verified. The name of a copy covers the Backup's UID and the snapshot's checksum, so a tenant cannot
-// attach a log to another copy.
+// copyBase checks that a Backup really is a base of the log, as its metadata claims. It then stores the signed base
+// record in the mirror, and sets s.verified. The name of a copy covers the Backup's UID and the snapshot's checksum, so
+// a tenant cannot attach a log to another copy.
 func (c *logCopier) copyBase(ctx context.Context, to destination, id mirror.Log, claimed base, s *baseState) error {
 	b := &backupsv1alpha1.Backup{}
 	if err := c.Reader.Get(ctx, client.ObjectKeyFromObject(claimed.backup), b); err != nil {

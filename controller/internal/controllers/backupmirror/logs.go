@@ -35,10 +35,10 @@ const (
 	logSlice = 30 * time.Second
 	// logTimeout bounds the last request of a logSlice.
 	logTimeout = 10 * time.Minute
-	// unknownEnd is the goal in a log whose head, the record of how far it reaches, no longer exists. It means all that
-	// the primary store has.
+	// unknownEnd as a goal means: copy all that the primary store has. It applies if the log's head no longer exists.
+	// The head is the record of how far the log reaches.
 	unknownEnd = math.MaxInt64
-	// noNextBase stands for the revision of the next base, after the newest base of a log.
+	// noNextBase replaces the revision of the next base if there is no next base.
 	noNextBase = 0
 )
 
@@ -47,8 +47,8 @@ var (
 	errLogLimited = errors.New("the namespace has used its daily limit")
 )
 
-// base is a copied Backup that claims to be a base of a change log: a snapshot to which a restore can apply that log.
-// The claim comes from metadata that a tenant can edit, and baseState.verified shows whether it has been verified.
+// base is a copied Backup whose metadata says that a change log continues its snapshot. A tenant can edit that
+// metadata, so the claim is trusted only once baseState.verified is set.
 type base struct {
 	backup   *metav1.PartialObjectMetadata
 	record   offsite.Record
@@ -79,7 +79,7 @@ type part struct {
 	interval time.Duration // how often new segments are copied
 }
 
-// partOf returns the part that ends at the revision next, or with noNextBase at the end of the log.
+// partOf returns the part that ends at the revision next. If next is noNextBase, the part runs to the end of the log.
 func partOf(state logstate.State, logID string, next int64) part {
 	p := part{goal: next, final: true, interval: maxLogInterval}
 	if next == noNextBase {
@@ -263,7 +263,7 @@ func (c *logCopier) copyLog(ctx context.Context, id mirror.Log, bases []base) er
 				return err
 			}
 		}
-		// A base that still waits ends the part of an older base only once it is verified.
+		// This base ends the part of the next older base. But a base that still waits does so only once it is verified.
 		if s == nil || s.verified != nil {
 			next = b.revision
 		}
@@ -316,8 +316,9 @@ func (c *logCopier) noteResult(ctx context.Context, b base, s *baseState, p part
 	}
 }
 
-// onSchedule returns the record of a part that is copied in time. Its hold, which keeps retention from deleting the
-// segments in the primary store, has no end. The wait only starts once a copy fails: see overdue.
+// onSchedule returns the record of a part that is copied in time. A hold keeps retention from deleting the segments in
+// the primary store. Here the hold has no end, because the wait starts only when a copy fails: see overdue. If the wait
+// is zero, there is no hold.
 func onSchedule(wait time.Duration) offsite.LogRecord {
 	record := offsite.LogRecord{State: mirrorv1alpha1.StatePending}
 	if wait > 0 {
@@ -326,7 +327,7 @@ func onSchedule(wait time.Duration) offsite.LogRecord {
 	return record
 }
 
-// overdue returns the record of a part that cannot be copied. Its hold ends one wait after the first failure.
+// overdue returns the record of a part that cannot be copied. Its hold ends at the time of the first failure plus wait.
 func overdue(old offsite.LogRecord, limited bool, wait time.Duration, now time.Time) offsite.LogRecord {
 	record := offsite.LogRecord{State: mirrorv1alpha1.StatePending, Since: waitingSince(old.Since, now)}
 	if limited {

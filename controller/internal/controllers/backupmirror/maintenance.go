@@ -180,8 +180,8 @@ func (r *Reconciler) previousListing(m *mirrorv1alpha1.BackupMirror) *listing {
 	return &listing{}
 }
 
-// expired returns the copies to delete, oldest first. A damaged copy does not replace an older copy. It is not deleted
-// early either, because it may still be partly readable.
+// expired returns the copies to delete, oldest first. A damaged copy never causes an older copy to expire. The damaged
+// copy is not deleted early either, because it may still be partly readable.
 func expired(entries []mirror.Entry, damaged []string, retention mirror.Retention, now time.Time) []mirror.Entry {
 	intact := slices.Clone(entries)
 	for i := range intact {
@@ -239,7 +239,8 @@ func prune(
 }
 
 // pruneLogs deletes the segments and base records that only expired copies needed. Like prune, it skips what is locked,
-// and stops at any other refusal. If it stops for lack of time, the result is due now.
+// and stops at any other refusal. The result says when to prune again, and holds any error. If pruneLogs runs out of
+// time, the next pruning is due now.
 func (r *Reconciler) pruneLogs(ctx context.Context, open *offsite.Mirror, copies []mirror.Entry, now time.Time) pause {
 	result := pause{until: now.Add(listInterval)}
 	if open.Retention.MaxAge == 0 {

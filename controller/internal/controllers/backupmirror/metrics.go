@@ -15,7 +15,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// gauges remembers which series exist, so that only outdated ones are deleted: a gap in a series would reset its alert.
+// gauges remembers which series exist, so that it can delete only the outdated series. Deleting and recreating a
+// current series would reset its alert.
 type gauges struct {
 	applications sync.Map // queue.applications by the mirror's name
 }

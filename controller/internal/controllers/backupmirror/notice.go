@@ -14,8 +14,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// announceRetention returns when a mirror's retention takes effect, and saves that time in the status. The notice
-// period starts when the settings that decide which copies are deleted are first seen. The time is zero if the mirror
+// announceRetention returns when a mirror's retention takes effect, and saves that time in the status. A notice period
+// comes first. It starts again whenever maxAge, the lock or the destination changes. The time is zero if the mirror
 // deletes nothing.
 func (r *Reconciler) announceRetention(
 	ctx context.Context, m *mirrorv1alpha1.BackupMirror, settings offsite.Settings,

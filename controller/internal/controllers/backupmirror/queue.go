@@ -80,9 +80,10 @@ func queueOf(backups []metav1.PartialObjectMetadata, mirrorName string) *queue {
 	return q
 }
 
-// awaitsVerification reports whether the first verification of a Backup, or a requested one, has yet to end.
+// awaitsVerification reports whether a Backup still waits for its first verification, or for a requested verification.
 func awaitsVerification(b metav1.Object) bool {
-	// The label says how far the Backup is verified. ProofStored means that only its existence and size are.
+	// The label says how far the Backup is verified. ProofStored means that only the snapshot's existence and size were
+	// checked.
 	level := b.GetLabels()[backupsv1alpha1.LabelProof]
 	next := b.GetAnnotations()[backupsv1alpha1.AnnotationNextProof]
 	firstIsScheduled := level == backupsv1alpha1.ProofStored && next != ""
@@ -110,7 +111,7 @@ func (q *queue) add(b *metav1.PartialObjectMetadata, mirrorName string, behind b
 	}
 }
 
-// laggingSince returns since when the application that is furthest behind has lagged, or zero if none lags.
+// laggingSince returns the earliest time at which an application began to lag, or zero if none lags.
 func (q *queue) laggingSince() (oldest time.Time) {
 	for _, backlog := range q.applications {
 		since := backlog.LaggingSince()

@@ -113,9 +113,9 @@ func probeStore(ctx context.Context, open *offsite.Mirror) error {
 	return err
 }
 
-// open opens a mirror's store. It refuses to write to a primary bucket, and to a destination that an older BackupMirror
-// writes too. Each of the two mirrors would adopt copies that are encrypted for the other's recipients, and apply its
-// own retention to them.
+// open opens a mirror's store. It refuses to write to a primary bucket. It also refuses a destination that an older
+// BackupMirror writes to. Otherwise each mirror would adopt the other's copies, although they are encrypted for other
+// recipients, and would apply its own retention to them.
 func (r *Reconciler) open(ctx context.Context, m *mirrorv1alpha1.BackupMirror) (*offsite.Mirror, error) {
 	open, err := r.Opener.OpenObject(ctx, m)
 	if err != nil {
@@ -179,8 +179,8 @@ func (r *Reconciler) report(ctx context.Context, m *mirrorv1alpha1.BackupMirror,
 	})
 }
 
-// updateStatus edits the current status, which several goroutines write. It does nothing if the BackupMirror was
-// deleted or replaced.
+// updateStatus reads the status from the API server and edits it. It retries after a conflict, because several
+// goroutines write the status. It does nothing if the BackupMirror was deleted or replaced.
 func (r *Reconciler) updateStatus(
 	ctx context.Context, m *mirrorv1alpha1.BackupMirror,
 	edit func(*mirrorv1alpha1.BackupMirrorStatus, status.Conditions),

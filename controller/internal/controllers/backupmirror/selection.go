@@ -123,8 +123,8 @@ func (r *Reconciler) setRecord(ctx context.Context, backup metav1.Object, record
 }
 
 // successor returns the new record, with what it must keep of the old record. A waiting Backup keeps the time at which
-// it began to wait. It also keeps its earlier copy, because the primary object may turn out to be gone, while the
-// earlier copy is merely hidden or at the previous destination.
+// it began to wait. It also keeps the location of its earlier copy. That copy may merely be hidden, or be at the
+// previous destination. A restore needs it if the snapshot in the primary store turns out to be gone.
 func successor(old, record offsite.Record) offsite.Record {
 	if offsite.Waiting(record.State) {
 		record.Since = old.Since
@@ -230,8 +230,9 @@ func waitingSince(recorded, now time.Time) time.Time {
 	return recorded
 }
 
-// hasInvalidSelection reports whether it is unknown which Backups a mirror selects, or for how long they wait. Those
-// that wait already keep their records meanwhile, so that a mistake does not release them to the Plans' retention.
+// hasInvalidSelection reports whether it is unknown which Backups a mirror selects, or for how long they wait. Backups
+// that already wait then keep their records. Otherwise a mistake in the spec would let the Plans' retention delete
+// them.
 func hasInvalidSelection(m *mirrorv1alpha1.BackupMirror) bool {
 	_, err := offsite.SelectionOf(m)
 	return err != nil

@@ -70,13 +70,16 @@ type Reconciler struct {
 	tenants  sync.Map
 	exported gauges
 
-	// These triggers enqueue requests for copyNext, Reconcile and maintain.
-	copies, reconciles, maintenances trigger
+	// These triggers enqueue requests from within this package.
+	copies       trigger // for copyNext
+	reconciles   trigger // for Reconcile
+	maintenances trigger // for maintain
 }
 
 type workQueue = workqueue.TypedRateLimitingInterface[reconcile.Request]
 
-// trigger is a source of requests that never blocks. It drops those sent before its controller has started.
+// trigger is a source of requests that never blocks. It drops the requests that are sent before its controller has
+// started.
 type trigger struct {
 	queue atomic.Pointer[workQueue]
 }
@@ -102,12 +105,14 @@ func requestFor(namespace, mirrorName string) reconcile.Request {
 	return reconcile.Request{NamespacedName: client.ObjectKey{Namespace: namespace, Name: mirrorName}}
 }
 
-// SetupWithManager adds the five controllers.
+// SetupWithManager adds five controllers. They are separate so that none waits for another: for example, a slow copy
+// does not delay a mirror's status.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	edited := builder.WithPredicates(predicate.GenerationChangedPredicate{})
 	relabeled := builder.WithPredicates(predicate.LabelChangedPredicate{})
 	allNamespaces := func(client.Object) string { return "" }
 
+	// This controller records on each Backup which mirrors select it.
 	selection := ctrl.NewControllerManagedBy(mgr).Named("mirror-selection").
 		For(&backupsv1alpha1.Backup{}, builder.OnlyMetadata).
 		Watches(&mirrorv1alpha1.BackupMirror{}, r.backupsIn(allNamespaces), edited).
@@ -121,17 +126,21 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	refreshMetrics := func(_ context.Context, e event.UpdateEvent, _ workQueue) {
 		r.reconciles.sendAfter(wholeMirror, e.ObjectNew.GetName(), debounce)
 	}
+	// This controller runs Reconcile, which writes a mirror's status and chooses the next Backups to copy.
 	reporting := ctrl.NewControllerManagedBy(mgr).Named("mirror").
 		For(&mirrorv1alpha1.BackupMirror{}, edited).
 		Watches(&mirrorv1alpha1.BackupMirror{}, handler.Funcs{UpdateFunc: refreshMetrics}).
 		WatchesMetadata(&backupsv1alpha1.Backup{}, mirrorsOfBackup()).
 		WatchesRawSource(&r.reconciles)
 
+	// This controller runs copyNext, which copies one chosen Backup.
 	copying := ctrl.NewControllerManagedBy(mgr).Named("mirror-copy").
 		WatchesRawSource(&r.copies)
+	// This controller runs maintain, which lists a mirror, applies its retention and checks its copies.
 	maintenance := ctrl.NewControllerManagedBy(mgr).Named("mirror-maintenance").
 		For(&mirrorv1alpha1.BackupMirror{}, edited).
 		WatchesRawSource(&r.maintenances)
+	// This controller runs copyLogs, which copies the new segments of a namespace's change logs.
 	logs := ctrl.NewControllerManagedBy(mgr).Named("mirror-change-log").
 		WatchesMetadata(&backupsv1alpha1.Backup{}, logsOfBackup())
 
@@ -147,7 +156,8 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	)
 }
 
-// backupsIn enqueues the Backups in the namespace that the function returns, or all Backups if it returns "".
+// backupsIn returns a handler that enqueues the Backups of one namespace. The argument maps the event's object to that
+// namespace, or to "" for all namespaces.
 func (r *Reconciler) backupsIn(namespace func(client.Object) string) handler.EventHandler {
 	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, o client.Object) []reconcile.Request {
 		return enqueue.All(ctx, r.Metadata, apis.MetadataList(backupKind), client.InNamespace(namespace(o)))
@@ -169,9 +179,9 @@ func mirrorsOfBackup() handler.EventHandler {
 	}
 }
 
-// logsOfBackup enqueues the namespace of a Backup that a change log continues, for each mirror that may lack segments
-// of that log. The end of a log causes an event, because it changes such Backups. New segments cause none, so copyLogs
-// looks for them with a timer.
+// logsOfBackup enqueues a Backup's namespace for each mirror that may lack segments of the Backup's change log. The end
+// of a log causes an event, because it changes the Backup. New segments cause none, so copyLogs looks for them with a
+// timer.
 func logsOfBackup() handler.EventHandler {
 	later := func(q workQueue, b client.Object) {
 		for _, record := range offsite.RecordsOf(b) {

@@ -29,7 +29,7 @@ const (
 	maxBackupRetry = 30 * time.Minute
 	// cacheLag is how long the cache may take to show that a Backup no longer waits.
 	cacheLag = time.Second
-	// limitRecheck is how often the daily limit of a namespace that has reached it is counted again.
+	// limitRecheck is how long a namespace waits after reaching its daily limit. Its copies are then counted again.
 	limitRecheck = 10 * time.Minute
 )
 
@@ -69,7 +69,7 @@ func (p pause) after(err error, now time.Time, limit time.Duration) pause {
 	return pause{err: err, failures: p.failures + 1, until: now.Add(backoff.Delay(minRetry, limit, p.failures))}
 }
 
-// storeError is an error of the mirror's store, as opposed to one of a single Backup.
+// storeError is an error of the mirror's store, rather than a problem of a single Backup.
 type storeError struct{ error }
 
 // Unwrap returns the cause.
@@ -147,7 +147,7 @@ func (t *tracker) probed(err error, now time.Time) {
 	}
 	t.probe = pause{until: now.Add(probeInterval)}
 
-	// An entry without an error has only bridged cacheLag.
+	// An entry without an error only delayed its Backup for cacheLag after a successful attempt.
 	maps.DeleteFunc(t.backups, func(_ client.ObjectKey, p pause) bool { return p.err == nil || now.Sub(p.until) > day })
 	maps.DeleteFunc(t.limited, func(_ string, until time.Time) bool { return now.After(until) })
 }
@@ -190,7 +190,7 @@ func (t *tracker) available(now time.Time) bool {
 }
 
 // choose picks the first waiting Backups that can be copied now, and returns their namespaces. After a failed write, it
-// picks one at a time until one succeeds.
+// runs only one copy at a time, until a write succeeds.
 func (t *tracker) choose(waiting []waiter, now time.Time) (namespaces []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -213,7 +213,8 @@ func (t *tracker) choose(waiting []waiter, now time.Time) (namespaces []string) 
 	return namespaces
 }
 
-// limit pauses a namespace, unless the mirror was edited while its copies were counted.
+// limit pauses a namespace that has reached its daily limit. It does nothing if the mirror was edited meanwhile,
+// because the limit may have changed.
 func (t *tracker) limit(m *mirrorv1alpha1.BackupMirror, namespace string, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -1,6 +1,6 @@
-// Package cabundle keeps the primary store's CA bundle in each namespace that has an EtcdCluster. Jobs write it too,
-// but the admission policy also mounts it for snapshots and restores that other clients request, and it may be edited
-// or deleted while a restore runs.
+// Package cabundle keeps the primary store's CA bundle in each namespace that has an EtcdCluster. Jobs write the bundle
+// too, but that is not enough. The admission policy also mounts it for the snapshots and restores that other clients
+// request. And a user may edit or delete it while a restore runs.
 package cabundle
 
 import (
@@ -55,7 +55,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 
 	configMap := apis.Metadata(corev1.SchemeGroupVersion.WithKind("ConfigMap"))
 	toConfigMap := enqueue.Named(func(client.Object) string { return storeca.ConfigMapName })
-	// Of the updates, only those count that stand for a deletion and a creation which the watch has missed.
+	// An update counts only if the UID has changed. The watch has then missed a deletion and a creation.
 	recreated := predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		return e.ObjectOld.GetUID() != e.ObjectNew.GetUID()
 	}}

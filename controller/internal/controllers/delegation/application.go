@@ -35,8 +35,9 @@ type application struct {
 	client.ObjectKey
 	controlPlane *kamajiv1alpha1.TenantControlPlane
 	etcd         client.ObjectKey
-	// sharingPlan is the Plan with which an ancestor allows the use of its etcd. An ancestor is the tenant whose etcd
-	// other tenants, its descendants, inherit. The field is nil if the etcd is in the application's own namespace.
+	// sharingPlan is nil if the etcd is in the application's own namespace. Otherwise the etcd belongs to another
+	// tenant, the ancestor, and this Plan of the ancestor allows its use. The tenants that inherit the etcd are the
+	// descendants.
 	sharingPlan *backupsv1alpha1.Plan
 	// snapshotInterval is set by the sharingPlan. All descendants together get one snapshot in each interval.
 	snapshotInterval time.Duration
@@ -70,10 +71,11 @@ func (app application) ownerReferences() []metav1.OwnerReference {
 	}}
 }
 
-// resolveApplication finds the etcd of an application, through objects that the application's tenant cannot write.
+// resolveApplication finds the etcd of an application. It relies only on objects that the application's tenant cannot
+// write.
 //
-// A terminal error means that the application cannot be served, and may be shown to the tenant. The result then still
-// has the control plane and the etcd, as far as they were found.
+// A terminal error means that the application cannot be served. The tenant may see its text. With ReasonEtcdNotShared,
+// the result still has the control plane and the etcd. With ReasonApplicationNotFound, either may be empty.
 func (c *Controllers) resolveApplication(ctx context.Context, namespace, name string) (application, error) {
 	app := application{
 		ObjectKey:    client.ObjectKey{Namespace: namespace, Name: name},
@@ -165,8 +167,8 @@ func (c *Controllers) descendantSettings(
 	return backupstrategy.ParseDescendants(entry.Parameters, plan.Annotations)
 }
 
-// classOrEmpty returns a BackupClass, or an empty class if it does not exist. It returns no error, because a cache that
-// has synced fails in no other way.
+// classOrEmpty returns a BackupClass, or an empty class if it does not exist. A synced cache fails only with NotFound,
+// so the error is dropped.
 func (c *Controllers) classOrEmpty(ctx context.Context, name string) *backupsv1alpha1.BackupClass {
 	class := &backupsv1alpha1.BackupClass{}
 	_ = c.Get(ctx, client.ObjectKey{Name: name}, class)

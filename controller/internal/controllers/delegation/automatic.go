@@ -22,18 +22,18 @@ import (
 
 // +kubebuilder:rbac:groups=kamaji.clastix.io,resources=tenantcontrolplanes,verbs=get
 
-// A reference is an application's Backup that only points at a Backup of the etcd, which is its source. An automatic
+// A reference is an application's Backup. It only points at its source, which is a Backup of the etcd. An automatic
 // reference is one that the controller creates without a BackupJob.
 
-// keptAutomatic is how many automatic references an application keeps of each lineage, which is one history of the
+// keptAutomatic is how many automatic references an application keeps of each lineage. A lineage is one history of the
 // etcd's data. The previous reference remains beside the newest, because a user may have just chosen it for a restore.
 const keptAutomatic = 2
 
 // cachedReference is the metadata of a reference. It shares its maps with the cache, and must not be modified.
 type cachedReference = metav1.PartialObjectMetadata
 
-// referencesOf returns the references that the application's control plane owns, except for those that are about to be
-// deleted.
+// referencesOf returns the references that the application's control plane owns. It omits references that are about to
+// be deleted.
 func (c *Controllers) referencesOf(ctx context.Context, app application) ([]cachedReference, error) {
 	all, err := apis.CachedMetadata(ctx, c.Metadata, backupKind,
 		client.InNamespace(app.Namespace), client.HasLabels{backupsv1alpha1.LabelSourceUID})
@@ -140,8 +140,8 @@ func (c *Controllers) wantsAutomaticReference(ctx context.Context, app applicati
 	return false, nil
 }
 
-// isAboutToCreateReference reports whether this controller is backing up the application for a job. A job that waits
-// for the next snapshot interval does not count, because that can take long.
+// isAboutToCreateReference reports whether a job is backing up the application through this controller. A job that
+// waits for the next snapshot interval does not count, because that can take long.
 func isAboutToCreateReference(job *backupsv1alpha1.BackupJob, app application) bool {
 	target := job.Spec.ApplicationRef
 	if !backupstrategy.IsKubernetesApplication(target) || target.Name != app.Name {
@@ -244,9 +244,9 @@ func referencesToOtherNamespaces(references []cachedReference, app application) 
 	return found
 }
 
-// deleteReferencesLeftBehind deletes each candidate that has no source for the application's current DataStore. Such a
-// reference refers to an etcd that the application has left, or to a snapshot that was taken during the migration.
-// The candidates come from caches, so the control plane and the sources are read again from the API server.
+// deleteReferencesLeftBehind deletes the candidates that a migration has made useless. Such a reference points at the
+// application's previous etcd, or at a snapshot that was taken during the migration. The candidates come from caches,
+// so the control plane and the sources are read again from the API server.
 func (c *Controllers) deleteReferencesLeftBehind(
 	ctx context.Context, app application, candidates []cachedReference,
 ) error {

@@ -40,7 +40,7 @@ type backupContext struct {
 	// delegate is the job that takes the snapshot. It may not exist yet.
 	delegate *backupsv1alpha1.BackupJob
 	app      application
-	// source is the Backup that the delegate has stored, if it records the application's control plane.
+	// source is the delegate's Backup. It is nil unless that Backup records the application's control plane.
 	source *backupsv1alpha1.Backup
 }
 
@@ -103,7 +103,7 @@ func backupStatusFields(job *backupsv1alpha1.BackupJob) statemachine.Status {
 	}
 }
 
-// updateBackupStatus sets the condition that marks the job as ours, and backupRef on success.
+// updateBackupStatus sets the Resolved condition, which marks the job as ours. On success it also sets backupRef.
 func updateBackupStatus(
 	job *backupsv1alpha1.BackupJob, _ backupState, _ *backupContext, d backupDecision, conditions status.Conditions,
 ) {
@@ -128,8 +128,8 @@ func retryBackup(backupState, error) (backupDecision, bool) {
 	return decideBackup.Wait(noTimer, backupsv1alpha1.ReasonRetrying, retryMessage), true
 }
 
-// abandonBackup fails a job whose state still cannot be read at the queue limit, a day after its creation. It returns
-// false if the job is to be retried instead: see endsOnError.
+// abandonBackup fails a job if its state is still unreadable a day after its creation. It returns false if the job is
+// to be retried instead: see endsOnError.
 func abandonBackup(s backupState, _ *backupContext, unreadable statemachine.Unreadable) (backupDecision, bool) {
 	giveUp := backupAction{Name: "GiveUp", Do: func(rc *backupContext, ctx context.Context) error {
 		logFinalError(ctx, unreadable.Err)
@@ -138,8 +138,8 @@ func abandonBackup(s backupState, _ *backupContext, unreadable statemachine.Unre
 	return backupQueueLimitExceeded(retryMessage).WithAction(giveUp), s.endsOnError()
 }
 
-// onBackupActionError waits for a reference that already exists, and fails a job that is out of retries. For any other
-// error it returns false, and the state machine retries.
+// onBackupActionError waits if the job's Backup already exists. It fails the job if the job is out of retries. For any
+// other error it returns false, and the state machine retries.
 func onBackupActionError(s backupState, _ *backupContext, d backupDecision, err error) (backupDecision, bool) {
 	// Only the creation of the reference returns this error. The cache is behind: a later reconcile finds the Backup
 	// there, and checks whether it belongs to this job.

@@ -20,8 +20,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// tickSpread is how far apart the runs that several Plans have scheduled for the same time can be created. Such runs
-// share a snapshot.
+// tickSpread is how much later than a shared snapshot a scheduled run may be created, and still use that snapshot.
+// Several Plans may have the same schedule, but their runs are not created at the same instant.
 const tickSpread = 5 * time.Minute
 
 // backupState is the observed state of a BackupJob. Reading stops at the first fact that decides the next step, so the
@@ -32,7 +32,7 @@ type backupState struct {
 	// name is the name of the job, and of its Backup.
 	name        string
 	application string
-	// owner is the driver that has started the job, or says that the job is finished.
+	// owner says which driver has started the job. For a finished job it is cozystack.Finished.
 	owner cozystack.JobOwner
 	// responsible reports that the job backs up a Kubernetes application through its etcd.
 	responsible bool
@@ -41,11 +41,12 @@ type backupState struct {
 	// backupOwned reports that the existing Backup was created for this job.
 	backupOwned bool
 
-	// ancestor is the namespace of the etcd if the job's tenant is a descendant, which means that it inherits the etcd
-	// of another tenant. Otherwise it is empty.
+	// ancestor is the namespace of the etcd, if that etcd belongs to another tenant. The job's tenant is then called a
+	// descendant.
 	ancestor         string
 	snapshotInterval time.Duration
-	// notBefore is the earliest time at which the delegate may be created. It is zero if there is no such limit.
+	// notBefore is the earliest time to create the delegate, which is the job that takes the snapshot. It is zero if
+	// there is no such limit.
 	notBefore time.Time
 
 	delegate backupDelegateState
@@ -165,8 +166,8 @@ func (rc *backupContext) observeSource(ctx context.Context, s *backupState) erro
 	return nil
 }
 
-// delegateFor returns the job that takes the snapshot, which may not exist yet, and the earliest time at which that
-// job may be created. The time is zero if there is no such limit.
+// delegateFor returns the job that takes the snapshot. That job may not exist yet. The second result is the earliest
+// time to create it, or zero if there is no such limit.
 func (r *backupJobs) delegateFor(
 	ctx context.Context, job *backupsv1alpha1.BackupJob, app application,
 ) (*backupsv1alpha1.BackupJob, time.Time, error) {
@@ -177,8 +178,9 @@ func (r *backupJobs) delegateFor(
 	return delegate, time.Time{}, err
 }
 
-// delegateOnOwnEtcd returns the delegate for an etcd in the job's own namespace. A scheduled run uses the run that the
-// Plan's delegate has for the same time. Any other job gets a dedicated delegate.
+// delegateOnOwnEtcd returns the delegate for an etcd in the job's own namespace. The application's Plan has a delegate
+// too: a Plan for the etcd. A scheduled job uses that Plan's run for the same time. Any other job gets a dedicated
+// delegate.
 func (r *backupJobs) delegateOnOwnEtcd(
 	ctx context.Context, job *backupsv1alpha1.BackupJob, app application,
 ) (*backupsv1alpha1.BackupJob, error) {
@@ -213,11 +215,12 @@ func (r *backupJobs) delegateOnOwnEtcd(
 	return cron.NewJob(etcdPlan, etcdPlan.Name+tickSuffix), nil
 }
 
-// sharedRun returns the job that takes the snapshot for all descendants, and the start of its interval. That is the
-// interval in which the descendant's job was created, or the next interval if the snapshot would be too old.
+// sharedRun returns the job that takes the snapshot for all descendants, and the start of its interval. Usually this is
+// the interval in which the given job was created. If the snapshot of that interval is too old for the job, sharedRun
+// uses the next interval.
 //
-// The shared run is named like the unscheduled snapshots that a change log starts from. So its Backup expires with the
-// owner's scheduled Backups, and displaces none of them.
+// A change log starts from an unscheduled snapshot, and the shared run is named like such a snapshot. So its Backup
+// expires with the ancestor's scheduled Backups, and displaces none of them.
 func (r *backupJobs) sharedRun(
 	ctx context.Context, job *backupsv1alpha1.BackupJob, app application,
 ) (*backupsv1alpha1.BackupJob, time.Time, error) {

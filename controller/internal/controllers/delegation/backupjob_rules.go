@@ -21,7 +21,8 @@ type (
 var decideBackup statemachine.Decider[*backupContext, struct{}]
 
 // backupTable is the state machine of an application's BackupJob. The delegate is the BackupJob of the etcd that takes
-// the snapshot. Its Backup is the source, and the application gets a reference, which is a Backup that points at it.
+// the snapshot. The delegate's Backup is the source. The application gets a reference: a Backup that only points at the
+// source.
 var backupTable = statemachine.Table[backupState, *backupContext, struct{}]{
 	{Name: "lifecycle", Rules: []backupRule{
 		statemachine.On("UnrelatedBackup", backupState.isUnrelated, ignoreBackup),
@@ -97,8 +98,8 @@ func refuseBackup(s backupState) backupDecision {
 	return failBackup(fault.ReasonOf(s.refusal, ""), "%s", s.refusal)
 }
 
-// untilQueueLimit returns the decision of a job whose delegate has not started. Past the queue limit, it fails the job
-// instead.
+// untilQueueLimit returns the pending decision unchanged while the job is within the queue limit of one day. After
+// that, it fails the job. It applies only while the delegate has not started.
 func (s backupState) untilQueueLimit(pending backupDecision) backupDecision {
 	if s.pastQueueLimit {
 		return backupQueueLimitExceeded(pending.Message)

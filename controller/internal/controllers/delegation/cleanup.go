@@ -14,7 +14,7 @@ import (
 // keepDelegate is how long a delegate remains after it has ended.
 const keepDelegate = 24 * time.Hour
 
-// cleanupState is the observed state of a delegate that is reconciled itself. A delegate is the RestoreJob of the etcd
+// cleanupState is the observed state when the reconciled job is a delegate. A delegate is the RestoreJob of the etcd
 // that does the work, and its requester is the application's own RestoreJob.
 type cleanupState struct {
 	// requesterDeleted reports that the requester is being deleted, is gone, or was replaced by a job of the same name.

@@ -16,8 +16,9 @@ import (
 
 func isDeleted(job *backupsv1alpha1.RestoreJob) bool { return !job.DeletionTimestamp.IsZero() }
 
-// awaitsResult reports whether a job has to stay until the result is copied. The result goes from the delegate, which
-// is the RestoreJob of the etcd, to the requester, which is the application's RestoreJob. Both get this finalizer.
+// awaitsResult reports whether a job has the finalizer that keeps it until the result is copied. Two jobs get it. The
+// delegate is the etcd's RestoreJob, and produces the result. The requester is the application's RestoreJob, and
+// receives it.
 func awaitsResult(job *backupsv1alpha1.RestoreJob) bool {
 	return controllerutil.ContainsFinalizer(job, backupsv1alpha1.ResultFinalizer)
 }

@@ -33,8 +33,8 @@ const queueLimitFormat = "not finished within a day: %s"
 
 // jobState is the part of the observed state that BackupJobs and RestoreJobs have in common.
 type jobState struct {
-	// pastQueueLimit reports that the job is older than a day. It is then too old to wait any longer, or to get a
-	// delegate, which is the job of the etcd that does the work.
+	// pastQueueLimit reports that the job is older than a day. Such a job stops waiting, and gets no new delegate. A
+	// delegate is the etcd's job that does the work.
 	pastQueueLimit bool
 	// retrying reports that the job's status already shows an error.
 	retrying bool
@@ -64,7 +64,8 @@ func (s jobState) isOutOfRetries() bool {
 	return s.pastQueueLimit && s.retrying
 }
 
-// splitRefusal tells a terminal error, which is a fact about the job, from an error that a retry may overcome.
+// splitRefusal returns a terminal error as refusal: it is a fact about the job. It returns any other error as
+// transient, because a retry may succeed.
 func splitRefusal(err error) (refusal, transient error) {
 	if fault.ClassOf(err) == fault.Terminal {
 		return err, nil
@@ -72,7 +73,7 @@ func splitRefusal(err error) (refusal, transient error) {
 	return nil, err
 }
 
-// startWithEnd gives a job that ends without having run a startedAt, so that every ended job has both times.
+// startWithEnd copies completedAt to startedAt if a job ends without having run. So every ended job has both times.
 func startWithEnd(fields statemachine.Status, verb statemachine.Verb) {
 	ends := verb == statemachine.Succeed || verb == statemachine.Fail
 	if ends && *fields.StartedAt == nil {

@@ -22,13 +22,14 @@ import (
 const (
 	// descendantTimeout is the timeout of such a restore. A descendant cannot change it.
 	descendantTimeout = 10 * time.Minute
-	// maxSafetySnapshots is how many safety snapshots the applications on an etcd may take within a period of
-	// maxSafetySnapshots snapshot intervals. Beyond that, a restore starts only if it takes no safety snapshot.
+	// maxSafetySnapshots limits the safety snapshots of all applications on an etcd. The period is the same number of
+	// snapshot intervals. For example, an interval of 1h allows 12 safety snapshots in 12h. Beyond that, a restore
+	// starts only if it takes no safety snapshot.
 	maxSafetySnapshots = 12
 )
 
-// isQueued reports whether an older job of the same namespace has no delegate yet. The job then waits, so that only one
-// job of each tenant competes for an etcd.
+// isQueued reports whether an older job of the same namespace still waits for its delegate, which is the etcd's
+// RestoreJob. The job then waits, so that only one job of each tenant competes for an etcd.
 func (r *restoreJobs) isQueued(ctx context.Context, job *backupsv1alpha1.RestoreJob) bool {
 	isAhead := func(other *backupsv1alpha1.RestoreJob) bool {
 		return isOlder(other, job) && awaitsDelegate(other)
@@ -88,7 +89,7 @@ func (r *restoreJobs) countSafetySnapshots(ctx context.Context, etcd client.Obje
 }
 
 // isBusy reports whether an etcd has an unfinished restore, or whether anything else waits for its lock. Restores go
-// first in the queue for that lock, so descendants could otherwise keep the owner's backups and changes waiting
+// first in the queue for that lock, so descendants could otherwise keep the ancestor's own backups and changes waiting
 // forever.
 func (r *restoreJobs) isBusy(ctx context.Context, etcd client.ObjectKey) (bool, error) {
 	requests := &opsv1alpha1.EtcdOpsRequestList{}

@@ -110,10 +110,10 @@ func (o restoreOptions) takesSafetySnapshot() bool {
 	return o.boolean("safetySnapshot", !o.isUndelete())
 }
 
-// chooseStartBackup returns the name of the source, which is a Backup of the etcd, that a restore starts from. Usually
-// that is namedSource, at which the Backup in the job's spec points. But an application sees only some Backups of its
-// etcd, so the controller chooses for it in two cases. A recovery target gets the source from which the change log
-// reaches that target, and an undelete gets the newest source.
+// chooseStartBackup returns the name of the source that a restore starts from. A source is a Backup of the etcd.
+// Usually the result is namedSource: the Backup in the job's spec points at it. But an application sees only some
+// Backups of its etcd, so the controller chooses for it in two cases. A recovery target gets the source from which the
+// change log reaches that target, and an undelete gets the newest source.
 func chooseStartBackup(
 	app application, options restoreOptions, namedSource *backupsv1alpha1.Backup, sources []backupsv1alpha1.Backup,
 ) (string, error) {
@@ -128,8 +128,8 @@ func chooseStartBackup(
 	return namedSource.Name, nil
 }
 
-// recoveryTarget returns the point in the change log that the options ask for. It reports false if there is none, and
-// also if the target is invalid, which is left for the delegate to refuse.
+// recoveryTarget returns the point in the change log that the options ask for. It reports false if there is none. It
+// also reports false for an invalid target, because the delegate refuses that later.
 func (o restoreOptions) recoveryTarget() (changelog.Target, bool) {
 	target, err := changelog.ParseTarget(o.text("recoveryTime"), o.text("recoveryRevision"))
 	if err != nil {
@@ -152,8 +152,9 @@ func chooseBase(app application, target changelog.Target, sources []backupsv1alp
 	return base.Backup, err
 }
 
-// newDelegate returns the RestoreJob that restores the application's control plane into the running etcd. A tenant can
-// write a reference, so the reference is trusted only to select one of the application's sources.
+// newDelegate returns the RestoreJob that restores the application's control plane into the running etcd. The reference
+// is the Backup that the job names. A tenant can edit it, so it is trusted only to select one of the application's
+// sources.
 func newDelegate(
 	job *backupsv1alpha1.RestoreJob,
 	app application,

@@ -28,7 +28,8 @@ import (
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=plans,verbs=get;list;watch;create;patch;delete
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=plans/status,verbs=patch
 
-// planSuffix is appended to the name of an application's Plan to name its delegate, which is the Plan for its etcd.
+// planSuffix names the delegate of an application's Plan. The delegate is a second Plan, for the application's etcd.
+// For example, Plan "daily" has the delegate "daily-etcd".
 const planSuffix = "-etcd"
 
 // planRecheckInterval bounds how long a change of a namespace's label or of a DataStore goes unnoticed. The controller
@@ -38,7 +39,8 @@ const planRecheckInterval = 5 * time.Minute
 var planKind = backupsv1alpha1.GroupVersion.WithKind("Plan")
 
 // plansAffectedBy returns the Plans of Kubernetes applications in an object's namespace. For a Plan that shares its
-// etcd, it adds the Plans of the descendants. A BackupClass has no namespace, so it affects the Plans of all tenants.
+// etcd, it adds the Plans of the tenants that inherit the etcd. A BackupClass has no namespace, so it affects the Plans
+// of all tenants.
 func (c *Controllers) plansAffectedBy(ctx context.Context, o client.Object) []reconcile.Request {
 	namespaces := []string{o.GetNamespace()}
 	if plan, isPlan := o.(*backupsv1alpha1.Plan); isPlan {
@@ -73,8 +75,8 @@ func (c *Controllers) sharedWith(ctx context.Context, plan *backupsv1alpha1.Plan
 	return namespaces
 }
 
-// reconcilePlan maintains the delegate of a Plan, which gives the application's own etcd its change log and its
-// retention. It schedules no runs: package plan or Cozystack's controller does that.
+// reconcilePlan maintains the delegate of a Plan. The delegate gives the application's own etcd its change log and its
+// retention. reconcilePlan schedules no runs: package plan or Cozystack's controller does that.
 func (c *Controllers) reconcilePlan(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
 	plan := &backupsv1alpha1.Plan{}
 	if err := c.Get(ctx, req.NamespacedName, plan); err != nil {
@@ -133,7 +135,7 @@ func (c *Controllers) delegatePlan(ctx context.Context, plan *backupsv1alpha1.Pl
 			"%s decides the change log and the retention", description)
 	}
 
-	// These conditions are copied without their messages, which a descendant must not see.
+	// These conditions are copied without their messages, which a tenant on another tenant's etcd must not see.
 	for _, conditionType := range []string{backupsv1alpha1.ConditionChangeLog, backupsv1alpha1.ConditionRetention} {
 		if original := meta.FindStatusCondition(etcdPlan.Status.Conditions, conditionType); original != nil {
 			conditions.Set(conditionType, original.Status, original.Reason, "%s has the details", description)
@@ -144,9 +146,9 @@ func (c *Controllers) delegatePlan(ctx context.Context, plan *backupsv1alpha1.Pl
 	return nil
 }
 
-// syncEtcdPlan creates, updates or deletes the delegate of a Plan. It returns the Plan that decides the change log and
-// the retention of the application's etcd, and how messages refer to that Plan. On an ancestor's etcd this is the
-// ancestor's Plan, and there is no delegate.
+// syncEtcdPlan creates, updates or deletes the delegate of a Plan. etcdPlan is the Plan that decides the change log and
+// the retention of the application's etcd, and description names it in messages. If the etcd belongs to an ancestor
+// tenant, etcdPlan is the ancestor's Plan, and there is no delegate.
 func (c *Controllers) syncEtcdPlan(
 	ctx context.Context, plan *backupsv1alpha1.Plan,
 ) (etcdPlan *backupsv1alpha1.Plan, description string, err error) {
@@ -175,16 +177,17 @@ func (c *Controllers) syncEtcdPlan(
 	return delegate, fmt.Sprintf("Plan %q", delegate.Name), nil
 }
 
-// delegateOfPlan returns the Plan that has the name of a Plan's delegate. If there is none, the result has only that
-// name and the namespace.
+// delegateOfPlan reads the Plan named plan+planSuffix. It does not check who owns that Plan. If there is none, the
+// result has only its name and namespace.
 func (c *Controllers) delegateOfPlan(ctx context.Context, namespace, plan string) (*backupsv1alpha1.Plan, error) {
 	delegate := &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: plan + planSuffix}}
 	err := c.Get(ctx, client.ObjectKeyFromObject(delegate), delegate)
 	return delegate, client.IgnoreNotFound(err)
 }
 
-// updateExistingDelegate passes on the edits of a Plan whose application is gone. The delegate stays with the same
-// etcd, so that the change log continues. It may also still share that etcd with descendants.
+// updateExistingDelegate copies a Plan's edits to its delegate while the application is gone or cannot be served. The
+// delegate stays with the same etcd, so that the change log continues. It may also still share that etcd with
+// descendants.
 func (c *Controllers) updateExistingDelegate(ctx context.Context, plan *backupsv1alpha1.Plan) error {
 	delegate, err := c.delegateOfPlan(ctx, plan.Namespace, plan.Name)
 	if err != nil {

@@ -21,8 +21,8 @@ import (
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backups,verbs=get;list;watch;create;patch;delete
 
-// A reference is an application's Backup. It has no snapshot of its own, and points at a Backup of the etcd, which is
-// its source.
+// A reference is an application's Backup. It has no snapshot of its own. It points at its source, which is a Backup of
+// the etcd.
 
 var backupKind = backupsv1alpha1.GroupVersion.WithKind("Backup")
 
@@ -56,8 +56,8 @@ func newReference(app application, source *backupsv1alpha1.Backup) *backupsv1alp
 	return referenceTo(app, assessment.DescribeSource(source))
 }
 
-// referenceTo is newReference for a source of which only a summary is at hand. The name depends only on the
-// application and the source, so a retry creates no second reference.
+// referenceTo is like newReference, but takes a summary of the source. The name depends only on the application and the
+// source, so a retry creates no second reference.
 func referenceTo(app application, source assessment.SourceBackup) *backupsv1alpha1.Backup {
 	reference := &backupsv1alpha1.Backup{
 		ObjectMeta: metav1.ObjectMeta{
@@ -97,9 +97,9 @@ func setVerification(reference *backupsv1alpha1.Backup, level string) {
 	}
 }
 
-// reconcileReferences keeps the references to the Backups of a namespace in step with these sources. It copies their
-// verification levels, and deletes a reference whose source is gone. It reads only caches, unless a reference has to
-// change.
+// reconcileReferences updates the references whose sources are in the request's namespace. It copies each source's
+// verification level to its references. It deletes a reference if the source is gone, or if the reference is marked for
+// deletion. It reads only caches, unless a reference has to change.
 func (c *Controllers) reconcileReferences(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
 	toNamespace := client.MatchingFields{bySourceNamespace: req.Namespace}
 	references, err := apis.CachedMetadata(ctx, c.Metadata, backupKind, toNamespace)
@@ -168,8 +168,8 @@ func (c *Controllers) deleteReference(ctx context.Context, cached client.Object)
 	return c.deleteByUID(ctx, reference)
 }
 
-// readReference reads the Backup that belongs to cached metadata from the API server. It returns nil if that Backup is
-// gone or is being deleted, or if it only has the labels of a reference without being one.
+// readReference reads the full Backup from the API server. It returns nil if that Backup is gone, was recreated, or is
+// being deleted. It also returns nil if the Backup is labelled as a reference but is not one.
 func (c *Controllers) readReference(ctx context.Context, cached client.Object) (*backupsv1alpha1.Backup, error) {
 	backup := &backupsv1alpha1.Backup{}
 	if err := c.Reader.Get(ctx, client.ObjectKeyFromObject(cached), backup); err != nil {

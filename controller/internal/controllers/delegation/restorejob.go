@@ -148,8 +148,8 @@ func updateRestoreStatus(
 	}
 	startWithEnd(restoreStatusFields(job), d.Verb)
 
-	// The state machine would keep a final phase that another client has written, although the restore continues. It
-	// sets the true phase again if the field is empty.
+	// Another client may have written a final phase while the restore continues, and the state machine would keep that
+	// phase. Clearing the field makes the state machine set the true phase again.
 	if d.Starts || job.Status.StartedAt == nil {
 		job.Status.Phase = ""
 	}
@@ -172,9 +172,9 @@ func retryRestore(s restoreState, _ error) (restoreDecision, bool) {
 	return decideRestore.Wait(noTimer, backupsv1alpha1.ReasonRetrying, retryMessage), s.inProgress()
 }
 
-// abandonRestore fails a job whose state still cannot be read at the queue limit, a day after its creation. For a job
-// that may have a delegate it returns false, and the job is retried. That delegate may be writing, and the application
-// has to get its result.
+// abandonRestore fails a job if its state is still unreadable a day after its creation. For a job that may have a
+// delegate it returns false, and the job is retried. That delegate may be writing, and the application has to get its
+// result.
 func abandonRestore(s restoreState, _ *restoreContext, unreadable statemachine.Unreadable) (restoreDecision, bool) {
 	giveUp := restoreAction{Name: "GiveUp", Do: func(_ *restoreContext, ctx context.Context) error {
 		logFinalError(ctx, unreadable.Err)
@@ -183,9 +183,9 @@ func abandonRestore(s restoreState, _ *restoreContext, unreadable statemachine.U
 	return restoreQueueLimitExceeded(retryMessage).WithAction(giveUp), s.isOutOfRetries() && s.hasNoDelegate
 }
 
-// claim marks a job as ours. First it sets the Delegated condition, which makes our controller for the RestoreJobs of
-// etcds skip the job. Then it sets the driver label, which makes Cozystack's controller skip it. With that label it
-// records the job's UID: see needsRunAs.
+// claim marks a job as ours. First it sets the Delegated condition, so that our controller for etcd restores skips the
+// job. Then it sets the driver label, so that Cozystack's controller skips the job too. The same patch records the
+// job's UID: see needsRunAs.
 func (rc *restoreContext) claim(ctx context.Context) error {
 	job := rc.job
 	if !job.IsDelegated() {

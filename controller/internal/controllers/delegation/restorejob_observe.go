@@ -26,14 +26,15 @@ type restoreState struct {
 	// awaitsResult reports that the job has the finalizer that keeps it until the result is copied.
 	awaitsResult bool
 
-	// isDelegate reports that the job is the RestoreJob of an etcd, and works for a requester, which is the RestoreJob
-	// of an application. Then cleanup is filled, and the fields after it stay empty.
+	// isDelegate reports that the job restores an etcd on behalf of an application's RestoreJob, which is called the
+	// requester. Then cleanup is filled, and the fields after it stay empty.
 	isDelegate bool
 	cleanup    cleanupState
 
 	// ended reports that the job is a requester that has succeeded or failed.
 	ended bool
-	// isRequester reports that the job is ours, or restores a reference and has no controller yet.
+	// isRequester reports that the job restores an application's Backup. Either this controller has claimed the job, or
+	// no controller has.
 	isRequester bool
 	// claimed reports that the job has the condition, the label and the annotation that mark it as ours.
 	claimed bool
@@ -46,7 +47,7 @@ type restoreState struct {
 
 	// queued reports that an older job of the same namespace has no delegate yet.
 	queued bool
-	// etcdBusy reports that the job's tenant is a descendant, and has to wait for other work on the etcd.
+	// etcdBusy reports that the job uses another tenant's etcd, and has to wait for other work on the etcd.
 	etcdBusy bool
 }
 
@@ -202,8 +203,8 @@ func validateRestore(job *backupsv1alpha1.RestoreJob, reference *backupsv1alpha1
 	return nil
 }
 
-// requesterOf returns the key of the job that a delegate works for. It reports false for a job that is not a delegate:
-// a delegate names its requester in an annotation, and its own name derives from that annotation.
+// requesterOf returns the key of the job that a delegate works for. A job counts as a delegate only if it names its
+// requester in an annotation, and its own name derives from that annotation.
 func requesterOf(delegate client.Object) (requester client.ObjectKey, isDelegate bool) {
 	namespace, name, annotated := strings.Cut(delegate.GetAnnotations()[backupsv1alpha1.AnnotationRequester], "/")
 	requester = client.ObjectKey{Namespace: namespace, Name: name}
@@ -220,8 +221,8 @@ func requestedBy(created, job client.Object) bool {
 // delegateKeys returns where a job's delegate can be: in the ancestor's namespace, or in the job's own. If the ancestor
 // cannot be read, it returns the key in the job's namespace together with the error.
 //
-// The delegate's name does not depend on the job's UID. A job that a GitOps tool has recreated therefore gets a
-// delegate of the same name, which the etcd's history of restores refuses to run again.
+// The delegate's name does not depend on the job's UID. So if a GitOps tool recreates a job, the new delegate has the
+// same name. The etcd's history of restores lists that name, and the restore does not run again.
 func (c *Controllers) delegateKeys(ctx context.Context, job client.Object) ([]client.ObjectKey, error) {
 	name := backupsv1alpha1.DelegateName(client.ObjectKeyFromObject(job).String())
 	ancestor, err := c.ancestorOf(ctx, job.GetNamespace())

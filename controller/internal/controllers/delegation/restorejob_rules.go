@@ -35,7 +35,8 @@ const (
 	// fromDelegate names the delegate in the Delegated condition, and copies its ObjectsPresent condition.
 	fromDelegate
 	// fromDelegateResult is like fromDelegate, and also takes the delegate's final message. A rule cannot build that
-	// message, because it may name the references that the decision's action creates.
+	// message. The message may name the application's safety Backup, and only the decision's action creates that
+	// Backup.
 	fromDelegateResult
 )
 
@@ -47,8 +48,8 @@ type (
 
 var decideRestore statemachine.Decider[*restoreContext, statusSource]
 
-// restoreTable is the state machine of an application's RestoreJob, which is the requester, and of the cleanup of its
-// delegate, which is the RestoreJob of the etcd that does the work.
+// restoreTable is the state machine for two kinds of RestoreJob. The requester is an application's job. Its delegate is
+// the etcd's job, which does the work. For a delegate, only the cleanup rules apply.
 var restoreTable = statemachine.Table[restoreState, *restoreContext, statusSource]{
 	{Name: "cleanup", When: func(s restoreState) bool { return s.isDelegate }, Rules: cleanupRules},
 	{Name: "lifecycle", Rules: []restoreRule{
@@ -157,7 +158,8 @@ func refuseRestore(s restoreState) restoreDecision {
 	return decideRestore.Fail(fault.ReasonOf(s.refusal, ""), "%s", s.refusal)
 }
 
-// untilQueueLimit returns the decision of a job without a delegate. Past the queue limit, it fails the job instead.
+// untilQueueLimit returns the pending decision unchanged while the job is within the queue limit of one day. After
+// that, it fails the job. It applies only to a job without a delegate.
 func (s restoreState) untilQueueLimit(pending restoreDecision) restoreDecision {
 	if s.pastQueueLimit {
 		return restoreQueueLimitExceeded(pending.Message)

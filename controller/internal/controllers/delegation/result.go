@@ -23,8 +23,8 @@ import (
 
 // +kubebuilder:rbac:groups="",resources=configmaps,verbs=get
 
-// copyResult gives the application the safety Backup and the report of the delegate, which is the RestoreJob of the
-// etcd that has done the work.
+// copyResult gives the application the safety Backup and the report of its delegate. The delegate is the etcd's
+// RestoreJob, which did the work.
 func (rc *restoreContext) copyResult(ctx context.Context) error {
 	app, err := rc.restoredApplication(ctx, rc.view.delegate, rc.job.Namespace)
 	if err != nil {
@@ -39,8 +39,8 @@ func (rc *restoreContext) copyResult(ctx context.Context) error {
 	return ignoreRefusal(rc.copyReport(ctx, rc.view, *app))
 }
 
-// restoredApplication returns the application of a namespace that a delegate has restored, or nil if the application
-// is gone. An application gets its result even if the owner has stopped sharing the etcd in the meantime.
+// restoredApplication returns the application that a delegate has restored. The namespace is the application's own. The
+// result is nil if the application is gone, was recreated, or has moved to an etcd in another namespace.
 func (r *restoreJobs) restoredApplication(
 	ctx context.Context, delegate *backupsv1alpha1.RestoreJob, namespace string,
 ) (*application, error) {
@@ -57,6 +57,8 @@ func (r *restoreJobs) restoredApplication(
 	if err != nil && !refused {
 		return nil, err
 	}
+	// ReasonEtcdNotShared means that another tenant owns the etcd, and no longer shares it. The application still gets
+	// its result. With this refusal, resolveApplication has filled in app.etcd and app.controlPlane.
 	applicationGone := refused && fault.ReasonOf(err, "") != backupsv1alpha1.ReasonEtcdNotShared
 	if applicationGone {
 		return nil, nil
@@ -70,7 +72,8 @@ func (r *restoreJobs) restoredApplication(
 	return &app, nil
 }
 
-// leaveSafetyBackup gives the application the safety Backup of a restore whose requester is gone.
+// leaveSafetyBackup gives the application the safety Backup of a delegate, after the application's own RestoreJob was
+// deleted.
 func (r *restoreJobs) leaveSafetyBackup(
 	ctx context.Context, delegate *backupsv1alpha1.RestoreJob, namespace string,
 ) error {
@@ -123,8 +126,9 @@ func safetyBackupOf(delegate *backupsv1alpha1.RestoreJob, sources []backupsv1alp
 	return newest
 }
 
-// copyObjectsPresent copies the delegate's condition that names restored objects that were deleted again. A descendant
-// may see it, because all these objects are in the job's own control plane.
+// copyObjectsPresent copies the delegate's ObjectsPresent condition. Its message names the objects that were deleted
+// again after the restore. Even a tenant on another tenant's etcd may see it, because all these objects are in the
+// job's own control plane.
 func copyObjectsPresent(job, delegate *backupsv1alpha1.RestoreJob) {
 	present := meta.FindStatusCondition(delegate.Status.Conditions, backupsv1alpha1.ConditionObjectsPresent)
 	if present != nil {
@@ -132,8 +136,8 @@ func copyObjectsPresent(job, delegate *backupsv1alpha1.RestoreJob) {
 	}
 }
 
-// copyBackups creates the application's reference to the safety Backup. It also adds two names to the view: the name of
-// that reference, and the name of the reference that the job restores.
+// copyBackups creates the application's reference to the safety Backup. A reference is a Backup that only points at a
+// Backup of the etcd. The view gets the names of two references: this new one, and the one that the job restores.
 func (rc *restoreContext) copyBackups(ctx context.Context, app application) error {
 	sources, err := rc.listSources(ctx, app)
 	if err != nil {
@@ -182,8 +186,8 @@ func (r *restoreJobs) copyReport(ctx context.Context, view delegateView, app app
 	return report.Publish(ctx, r, view.job, data)
 }
 
-// controlPlaneReportIn decodes the report in a ConfigMap. It reports false if the report cannot be read, is not limited
-// to a control plane, or is about a snapshot that does not hold the requested control plane.
+// controlPlaneReportIn decodes the report in a ConfigMap. It reports false if the report is unreadable, or is not
+// limited to one control plane. It also reports false if the snapshot lacks the requested control plane.
 func controlPlaneReportIn(configMap *corev1.ConfigMap) (report.Report, bool) {
 	var full report.Report
 	if err := json.Unmarshal([]byte(configMap.Data[report.KeyJSON]), &full); err != nil {

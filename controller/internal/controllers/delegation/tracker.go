@@ -9,7 +9,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
 )
 
-// dependencies are the objects outside its namespace that an application's last reconcile has read.
+// dependencies name what an application's last reconcile has read outside the application's namespace.
 type dependencies struct {
 	dataStore     string
 	etcdNamespace string
@@ -121,9 +121,8 @@ func (t *tracker) setDependencies(key client.ObjectKey, current dependencies) (c
 	return previous != current
 }
 
-// slotOf returns the slot for the index of a namespace. Only the single reconcile worker reads and fills a slot, so it
-// needs no mutex for that. If a Backup changes meanwhile, the slot is discarded, and the next call returns an empty
-// slot.
+// slotOf returns the slot for the index of a namespace. A slot needs no mutex, because only the single reconcile worker
+// reads and fills it. If a Backup changes meanwhile, the slot is discarded, and the next call returns an empty slot.
 func (t *tracker) slotOf(namespace string) *indexSlot {
 	t.mu.Lock()
 	defer t.mu.Unlock()

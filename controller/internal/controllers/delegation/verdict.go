@@ -35,9 +35,9 @@ const (
 	maxVerdictDelay = time.Minute
 )
 
-// reconcileApplication maintains an application's references, which are its Backups that point at those of the etcd,
-// and its verdict, which is the assessment in its KubernetesProtection. It makes no request to the API server unless a
-// reference, the verdict or a Backup of the etcd has changed.
+// reconcileApplication maintains an application's references and its verdict. A reference is an application's Backup
+// that points at a Backup of the etcd. The verdict is the assessment in the application's KubernetesProtection. It
+// makes no request to the API server unless a reference, the verdict or a Backup of the etcd has changed.
 func (c *Controllers) reconcileApplication(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, applicationTimeout)
 	defer cancel()
@@ -56,6 +56,7 @@ func (c *Controllers) reconcileApplication(ctx context.Context, req reconcile.Re
 	}
 	served := facts.Refusal == nil
 
+	// Even after a refusal, app has whatever was found. A missing control plane is an empty object, not nil.
 	controlPlaneGone := app.controlPlane.UID == "" || !app.controlPlane.DeletionTimestamp.IsZero()
 	if controlPlaneGone {
 		var none dependencies
@@ -168,7 +169,8 @@ func (c *Controllers) storeVerdict(
 }
 
 // isRestoring reports whether an unfinished operation has stopped the application's control plane, or is writing its
-// keys. Only such an operation explains an outage. A waiting job, a dry run and a neighbor's restore do not.
+// keys. Only such an operation explains an outage. A waiting job, a dry run and the restore of another application do
+// not.
 func (c *Controllers) isRestoring(ctx context.Context, app application) (bool, error) {
 	// The annotation has the UID of the RestoreJob or EtcdOpsRequest that has scaled the control plane to zero.
 	stoppedBy := types.UID(app.controlPlane.Annotations[backupsv1alpha1.AnnotationAsleepFor])
@@ -204,7 +206,8 @@ func (c *Controllers) isRestoring(ctx context.Context, app application) (bool, e
 	return false, nil
 }
 
-// isWriting reports whether a delegate writes the keys of a control plane, or waits for its API servers afterwards.
+// isWriting reports whether an etcd's RestoreJob writes the keys of a control plane, or waits for its API servers
+// afterwards.
 func isWriting(job *backupsv1alpha1.RestoreJob, controlPlane types.UID) bool {
 	if job.Spec.Options == nil {
 		return false
@@ -284,7 +287,7 @@ func (c *Controllers) deleteVerdict(ctx context.Context, key client.ObjectKey) e
 }
 
 // OutdatedVerdicts returns the sorted UIDs of the KubernetesProtections that are outdated. outdatedEtcds are the
-// namespaces whose EtcdProtections are outdated, which makes the verdicts of their applications outdated too.
+// namespaces with an outdated EtcdProtection. An application whose etcd is in such a namespace counts as outdated too.
 func (c *Controllers) OutdatedVerdicts(ctx context.Context, outdatedEtcds []string) ([]string, error) {
 	cutoff := c.Now().Add(-maxVerdictDelay)
 	outdated := c.tracker.matching(func(_ client.ObjectKey, state *trackedApplication) bool {

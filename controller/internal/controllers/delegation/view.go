@@ -11,9 +11,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 )
 
-// reasonsWithSafeMessages are the reasons whose messages concern only the restored control plane. A descendant, which
-// is a tenant on another tenant's etcd, may see those messages. The messages of other reasons may describe the store,
-// the members, or a neighbor, which is another application on the same etcd.
+// reasonsWithSafeMessages are the reasons whose messages a descendant may see. A descendant is a tenant on another
+// tenant's etcd. These messages concern only the restored control plane. Other messages may describe the store, the
+// members, or another application on the same etcd.
 var reasonsWithSafeMessages = sets.New(
 	backupsv1alpha1.ReasonSucceeded,
 	backupsv1alpha1.ReasonDryRun,
@@ -59,8 +59,8 @@ var descendantSummaries = map[string]string{
 type delegateView struct {
 	job      *backupsv1alpha1.RestoreJob
 	delegate *backupsv1alpha1.RestoreJob
-	// referenceNames maps the names of the etcd's Backups to the names of the application's references. The former
-	// must not be shown, because they may be named after a neighbor.
+	// referenceNames maps the names of the etcd's Backups to the names of the application's references. The etcd's
+	// names must not be shown, because they may contain the name of another application.
 	referenceNames map[string]string
 }
 

@@ -104,8 +104,9 @@ func applicationOfBackupJob(o client.Object) []client.ObjectKey {
 	return applicationNamed(o.GetNamespace(), ref.Name)
 }
 
-// applicationsOfBackup returns the application that owns a reference. For a Backup of an etcd, it returns all
-// applications whose etcd is in that namespace, and discards the namespace's index, which is now out of date.
+// applicationsOfBackup handles both kinds of Backup. For an application's Backup, it returns that application. For an
+// etcd's Backup, it returns all applications whose etcd is in the same namespace. It then also discards that
+// namespace's index of Backups, which is now out of date.
 func (c *Controllers) applicationsOfBackup(o client.Object) []client.ObjectKey {
 	if !hasSourceNamespace(o) {
 		c.tracker.discardIndex(o.GetNamespace())

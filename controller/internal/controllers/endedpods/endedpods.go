@@ -1,4 +1,4 @@
-// Package endedpods deletes member Pods that have ended, as they do after a graceful node shutdown or an eviction by
+// Package endedpods deletes member Pods that have ended. A Pod ends after a graceful node shutdown or an eviction by
 // the kubelet. The operator only recreates a Pod that is gone, so the member would otherwise stay down.
 package endedpods
 

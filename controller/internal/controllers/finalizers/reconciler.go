@@ -1,6 +1,6 @@
-// Package finalizers removes the finalizers that Cozystack's built-in driver leaves on Backups and RestoreJobs, which
-// would block their deletion once that driver is uninstalled. The driver never deletes anything from S3, so no cleanup
-// is skipped.
+// Package finalizers removes the finalizers that Cozystack's built-in driver leaves on Backups and RestoreJobs. These
+// finalizers would block a deletion once that driver is uninstalled. The driver never deletes anything from S3, so no
+// cleanup is skipped.
 package finalizers
 
 import (

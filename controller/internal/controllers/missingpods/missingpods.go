@@ -1,6 +1,6 @@
 // Package missingpods records on an EtcdMember why it has no Pod. The operator retries a refused Pod with a backoff of
-// up to 16 minutes, but at once when the member changes. The annotation changes when the cause is gone, so it also
-// triggers that retry.
+// up to 16 minutes, but it retries at once when the EtcdMember changes. The annotation changes when the cause is gone,
+// so it also triggers that retry.
 package missingpods
 
 import (

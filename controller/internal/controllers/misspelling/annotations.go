@@ -29,8 +29,9 @@ import (
 // repeatEvery keeps the event visible: by default the API server deletes events after an hour.
 const repeatEvery = 30 * time.Minute
 
-// watchAnnotations watches the kinds that users annotate, each in the form in which it is already cached. Strategies
-// and BackupClasses are not among them, because the strategy's Ready condition reports their mistakes.
+// watchAnnotations watches the kinds that users annotate. It watches each kind in the form that is already cached:
+// typed, unstructured or metadata. Strategies and BackupClasses are left out, because the strategy's Ready condition
+// reports their mistakes.
 func (r *Reconciler) watchAnnotations(mgr ctrl.Manager) error {
 	misspelled := predicate.NewPredicateFuncs(func(o client.Object) bool {
 		return len(spelling.Annotations(o.GetAnnotations())) > 0

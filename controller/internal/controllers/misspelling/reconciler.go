@@ -1,6 +1,6 @@
-// Package misspelling reports misspelled annotations, and application references that mean an etcd but use the wrong
-// kind. Cozystack's built-in driver reports only that the class has no such entry, and does not check Plans before
-// their first run.
+// Package misspelling reports misspelled annotations. It also reports an applicationRef that means an etcd but names
+// the wrong kind. For such a job, Cozystack's built-in driver says only that the class has no entry. It does not check
+// a Plan before the first run.
 package misspelling
 
 import (

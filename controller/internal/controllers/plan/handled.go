@@ -10,8 +10,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// handledUpTo returns the time up to which ticks, the scheduled times, need no run. That is the last tick whose outcome
-// the condition LastRun records, or else the Plan's creation.
+// handledUpTo returns the time up to which no tick needs a run. A tick is a scheduled time. The result is the tick in
+// the LastRun condition, or else the Plan's creation.
 func handledUpTo(plan *backupsv1alpha1.Plan, now time.Time) time.Time {
 	lastRun := status.Find(plan.Status.Conditions, backupsv1alpha1.ConditionLastRun).LastTransitionTime.Time
 	return later(clampFuture(plan.CreationTimestamp.Time, now), clampFuture(lastRun, now))
@@ -70,8 +70,9 @@ func skipUnannounced(plan *backupsv1alpha1.Plan, ticks schedule, handledUntil, n
 	return handledUntil
 }
 
-// supersededRun returns a run that was announced but not started before the schedule was edited, or zero. Such a run
-// counts as missed, and earlier ticks of the new schedule do not replace it.
+// supersededRun returns the time of a run that was overdue when the schedule was edited, or zero. The old schedule
+// announced that run, and the new schedule lacks it. Such a run counts as missed, and earlier ticks of the new schedule
+// do not replace it.
 func supersededRun(plan *backupsv1alpha1.Plan, ticks schedule, now time.Time) time.Time {
 	ready := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionReady)
 	edited := ready != nil && ready.ObservedGeneration != plan.Generation

@@ -102,7 +102,7 @@ func (r *Reconciler) maxDelay(ctx context.Context, plan *backupsv1alpha1.Plan) (
 }
 
 // observeTicks finds the next, the due and the missed tick. A tick is a scheduled time. Ticks up to handledUntil need
-// no run.
+// no run. If the schedule was edited while a run was overdue, that run counts as missed, and no tick is due.
 func observeTicks(plan *backupsv1alpha1.Plan, ticks schedule, handledUntil time.Time, s *Observed) {
 	s.Next = ticks.After(s.Now)
 	s.Due = ticks.due(handledUntil, s.Now)
@@ -117,8 +117,8 @@ func observeTicks(plan *backupsv1alpha1.Plan, ticks schedule, handledUntil time.
 	}
 }
 
-// isRunOf reports whether a job is a run of the Plan. Cozystack's controller may have created the job, so it also
-// counts if it only refers to the Plan and its application.
+// isRunOf reports whether a job is a run of the Plan. A job counts if the Plan controls it. A job also counts if it
+// only names the Plan and the Plan's application, because Cozystack's controller may have created it.
 func isRunOf(job *backupsv1alpha1.BackupJob, plan *backupsv1alpha1.Plan) bool {
 	if metav1.IsControlledBy(job, plan) {
 		return true
@@ -132,8 +132,8 @@ func refersToPlan(job *backupsv1alpha1.BackupJob, plan *backupsv1alpha1.Plan) bo
 
 // blocksNextRun reports whether a job is an unfinished run of the Plan, which makes the Plan skip its next run.
 func blocksNextRun(job *backupsv1alpha1.BackupJob, plan *backupsv1alpha1.Plan) bool {
-	// A job that takes a base, the snapshot that a change log starts from, replaces no scheduled run. The scheduled run
-	// is created, and waits for the etcd's lock.
+	// A base is the snapshot that a change log starts from. Its job does not replace a scheduled run. So the scheduled
+	// run is still created, and waits for the etcd's lock.
 	if expiry.IsBaseName(job.Name) {
 		return false
 	}
@@ -206,8 +206,8 @@ func (r *Reconciler) observeRestores(ctx context.Context, plan *backupsv1alpha1.
 		return err
 	}
 	for _, restore := range restores {
-		// A delegate, which is a job that restores one Kubernetes application on this etcd, does not count. A tenant
-		// that inherits the etcd could otherwise make the owner's Plan skip its runs.
+		// A delegate restores only one Kubernetes application on this etcd, and does not count. Otherwise another
+		// tenant that uses the etcd could make this Plan skip its runs.
 		if restore.Started && !backupsv1alpha1.IsDelegateName(restore.Name) {
 			s.Active = restore.String()
 		}

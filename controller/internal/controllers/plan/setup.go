@@ -33,6 +33,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	})
 	plansOfApplication := handler.EnqueueRequestsFromMapFunc(r.plansOf)
 
+	// WholeCluster and WholeRelease are the unstructured forms in which the cache holds these kinds.
 	b := ctrl.NewControllerManagedBy(mgr).
 		Named("plan").
 		For(&backupsv1alpha1.Plan{}, planChanged).

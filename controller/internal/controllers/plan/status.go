@@ -73,9 +73,10 @@ func setLastRun(d Decision, conditions status.Conditions) {
 	conditions.SetAt(run.Tick, backupsv1alpha1.ConditionLastRun, outcome, run.Reason, message)
 }
 
-// recordScheduleRestart records that the schedule applies only from now on. That is the case if the Plan was edited, or
-// if its etcd was missing or scaled to zero. Package assessment, which reports overdue backups, would otherwise expect
-// Backups of runs that were never due. The last run that really was due is kept in the EarlierRun condition.
+// recordScheduleRestart records that the schedule applies only from now on. That is the case if the Plan was edited, if
+// its missing etcd is back, or if a run is skipped because the etcd is scaled to zero. Package assessment, which
+// reports overdue backups, would otherwise expect Backups of runs that were never due. The last run that really was due
+// is kept in the EarlierRun condition.
 func recordScheduleRestart(s Observed, d Decision, conditions status.Conditions) {
 	previous := status.Find(*conditions.List, status.Ready)
 	edited := previous.Type != "" && previous.ObservedGeneration != conditions.Generation

@@ -19,7 +19,7 @@ const (
 )
 
 // markOutdatedApplications annotates the Lease with the KubernetesProtections that are not current. If they are unknown
-// or too many, it leaves the annotation out, which tells readers that no KubernetesProtection is current.
+// or too many, it leaves the annotation out. Readers then assume that no KubernetesProtection is current.
 func (r *Reconciler) markOutdatedApplications(ctx context.Context, lease *coordinationac.LeaseApplyConfiguration) {
 	if r.OutdatedApplications == nil {
 		return

@@ -83,7 +83,7 @@ func (c *checker) fingerprintOf(
 }
 
 // readPods returns the members' Pods in which etcd is running. It asks the API server, because the cache has only the
-// Pods' metadata. The result is not nil even if it is empty, which shows that the Pods were read.
+// Pods' metadata. An empty result is not nil, because nil means that the Pods have not been read.
 func (c *checker) readPods(ctx context.Context, cluster client.ObjectKey) ([]memberPod, error) {
 	list := &corev1.PodList{}
 	if err := c.reader.List(ctx, list, inCluster(cluster)...); err != nil {
@@ -114,8 +114,9 @@ func votersOf(owned []etcdv1alpha2.EtcdMember) []*etcdv1alpha2.EtcdMember {
 	return voters
 }
 
-// attemptCheck makes one attempt to check a cluster. It probes only voters whose Pod is running. It calls
-// endPreparation before it connects, so that a member that does not answer delays no other etcd's check.
+// attemptCheck makes one attempt to check a cluster. It probes only voters whose Pod is running. Only a few checks may
+// prepare at once, and endPreparation frees this check's slot. It is called before connecting, so that a silent member
+// does not delay the checks of other etcds.
 func (c *checker) attemptCheck(
 	ctx context.Context,
 	reader client.Reader,
@@ -165,7 +166,7 @@ type probeFunc func(host string) etcd.ProbeResult
 // connects to all members.
 func probeMembers(running []runningMember, probe probeFunc, state checkState) {
 	if !state.lastAttemptFailed() {
-		// Each attempt asks another member first.
+		// The members take turns at being asked first.
 		chosen := running[state.attempts%len(running)]
 		chosen.Probe = probe(chosen.host)
 		if chosen.Probe.Outcome == etcd.ProbeServed {

@@ -52,7 +52,8 @@ func (r *Reconciler) eachIn(namespace string) eachFunc {
 			return err
 		}
 
-		// The cache has no order, and a different order could change the assessment, and so cause a write.
+		// The cache returns objects in any order. A different order could change the assessment, and so cause a
+		// needless write.
 		slices.SortFunc(objects, compareByKey)
 		for _, object := range objects {
 			visit(object)

@@ -23,8 +23,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
-// An outage shows after at most checkInterval, confirmDelay and three times probeTimeout. That sum must stay below two
-// minutes.
+// An outage must show within two minutes. It takes at most checkInterval + confirmDelay + 3*probeTimeout.
 const (
 	checkInterval = time.Minute
 	// confirmDelay is the time until a failed attempt is repeated. Only the second failure changes the result.
@@ -157,8 +156,8 @@ func (c *checker) checkAndInspect(
 	return nil
 }
 
-// stateOf returns the state of a cluster. If the cluster has no state yet, it starts a new state from the
-// EtcdProtection, so that the stored result stays valid until the cluster is checked in the first round.
+// stateOf returns the state of a cluster. A cluster without a state gets a new one, which starts from its
+// EtcdProtection. So the stored result stays valid until the cluster's first check.
 func (c *checker) stateOf(ctx context.Context, cluster client.Object, fingerprint string) (checkState, error) {
 	key := client.ObjectKeyFromObject(cluster)
 	c.mu.Lock()
@@ -209,8 +208,8 @@ func (c *checker) noteFirstUse() {
 }
 
 // takeTimeInFirstRound returns the time for the first check of one more etcd. The first checks are spread over one
-// checkInterval, which spreads all later checks too. They are at most a second apart, so that a few etcds do not wait
-// for long. The caller holds the mutex.
+// checkInterval, which spreads all later checks too. They are at most a second apart, so that the round is short if
+// there are only a few etcds. The caller holds the mutex.
 func (c *checker) takeTimeInFirstRound(ctx context.Context) (time.Time, error) {
 	if c.firstRoundNext.IsZero() {
 		clusters := apis.UnstructuredList(etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))

@@ -18,7 +18,8 @@ type checkState struct {
 	// check is the current result. It is nil before the first result, and once the result is too old.
 	check     *protectionv1alpha1.HealthCheck
 	checkedAt time.Time
-	// unconfirmed means that the last attempt has failed, and that check still holds the result from before it.
+	// unconfirmed means that the last attempt has failed for the first time. The field check still holds the earlier
+	// result.
 	unconfirmed bool
 	// attempts counts the attempts so far. It selects the member that is asked first, so that the members take turns.
 	attempts int

@@ -24,8 +24,8 @@ var notInspected = protectionv1alpha1.Problem{
 	Message: "The controller cannot inspect its certificates. The controller's log has the cause.",
 }
 
-// inspectionIsDue reports whether to inspect the certificates with this check. While there is a problem with a
-// certificate, every check does, so that both the cause and a repair show at once.
+// inspectionIsDue reports whether to inspect the certificates with this check. While a certificate has a problem, every
+// check includes an inspection. So both the cause and a repair show at once.
 func (s *checkState) inspectionIsDue(now time.Time) bool {
 	certificateRefused := s.check != nil && s.check.Result == protectionv1alpha1.CheckRefused
 	if certificateRefused || len(s.certificates.Problems) > 0 {

@@ -28,8 +28,8 @@ const (
 // renewLease renews the Lease until ctx ends. The Lease's renewTime promises that every change up to that moment has
 // been stored in the EtcdProtections, except in the namespaces that the Lease marks as outdated.
 //
-// The Lease of the leader election cannot promise that. It is renewed before the first assessment too, and by earlier
-// versions of the controller.
+// The Lease of the leader election cannot promise that. It is renewed even before the first assessment, and earlier
+// versions of the controller renew it too.
 func (r *Reconciler) renewLease(ctx context.Context) error {
 	renewed := false
 	renewOnce := func(ctx context.Context) {

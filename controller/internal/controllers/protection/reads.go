@@ -7,13 +7,14 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// maxReads is the number of requests that all health checks together have open at the API server. Hundreds of checks
-// may wait for members at once. If they could all wait for a slow API server too, they would slow it further, until the
-// controller could no longer renew the Lease of its leader election.
+// maxReads limits the concurrent API requests of all health checks together. Hundreds of checks may wait for members at
+// once. If they could all wait for a slow API server too, they would slow it further, until the controller could no
+// longer renew the Lease of its leader election.
 const maxReads = 4
 
-// maxPreparing is the number of checks that read and decode an etcd's objects and Secrets at once. When the checks fall
-// behind, as after a start, the others wait before they have read anything, and so need hardly any memory.
+// maxPreparing is the number of checks that read and decode an etcd's objects and Secrets at once. Many checks can be
+// due together, for example after a start. The other checks then wait before they read anything, and so need hardly any
+// memory.
 const maxPreparing = 2 * maxReads
 
 // limitedReader makes at most maxReads requests at once.

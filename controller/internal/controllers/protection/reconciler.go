@@ -1,8 +1,8 @@
 // Package protection checks each etcd periodically, stores its assessment in an EtcdProtection, and renews a Lease that
 // shows which EtcdProtections are current.
 //
-// It has two controllers. The checker connects to the members of each etcd, which is called a check, and reads the
-// etcd's certificates, which is called an inspection. It keeps the results in memory. The Reconciler combines these
+// It has two controllers. The checker makes checks and inspections. A check connects to the members of an etcd, and an
+// inspection reads the etcd's certificates. The checker keeps the results in memory. The Reconciler combines these
 // results with the objects of a namespace, and writes the namespace's EtcdProtections.
 package protection
 
@@ -55,8 +55,8 @@ type Reconciler struct {
 	started bool
 	// pending has, for each namespace, the time of the oldest change that no reconcile has taken over yet.
 	pending map[string]time.Time
-	// assessing is the time of the oldest change that the running reconcile has taken over from pending, or the start
-	// of that reconcile if nothing was pending. It is zero between two reconciles. Only one reconcile runs at a time.
+	// assessing is the time that the running reconcile has taken from pending. If nothing was pending, it is the start
+	// of that reconcile. It is zero between two reconciles. Only one reconcile runs at a time.
 	assessing time.Time
 	// backups has what is known of each namespace's Backups.
 	backups map[string]*assessment.BackupCache

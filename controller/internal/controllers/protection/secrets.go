@@ -9,8 +9,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// secretsOnce is the reader for one check. It reads each Secret only once, and from the API server's watch cache, which
-// spares the management cluster's etcd.
+// secretsOnce is the reader for one check. It reads each Secret only once. All reads come from the API server's watch
+// cache, to spare the management cluster's etcd.
 //
 // Nothing is kept for the next check. So every check uses the certificates that a new client would use, and no tenant's
 // key stays in memory.

@@ -128,9 +128,9 @@ func (r *Reconciler) watchOptionalKinds(mgr ctrl.Manager, b *builder.Builder, en
 	}
 }
 
-// newResultsSource returns a source of events, and the function with which the checker enqueues a namespace that has a
-// new result. The function does nothing until the source has started. No result is lost that way, because all
-// namespaces are in the queue when the controller starts.
+// newResultsSource returns a source of events, and the function notify. The checker calls notify to enqueue a namespace
+// that has a new result. The function does nothing until the source has started. No result is lost that way, because
+// all namespaces are in the queue when the controller starts.
 func (r *Reconciler) newResultsSource() (_ source.Source, notify func(namespace string)) {
 	var enqueueNamespace atomic.Pointer[func(namespace string)]
 

@@ -68,7 +68,7 @@ func (r *Reconciler) storeProtections(
 	return errors.Join(errs...)
 }
 
-// keepsStoredVerdict reports whether an EtcdProtection keeps its stored verdict, status.health, until the etcd's first
+// keepsStoredVerdict reports whether an EtcdProtection keeps its stored verdict (status.health) until the etcd's first
 // check. Earlier releases stored no check with their verdict, and an upgrade must not make every etcd unready for a
 // minute.
 func keepsStoredVerdict(

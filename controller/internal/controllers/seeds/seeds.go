@@ -1,6 +1,6 @@
-// Package seeds removes spec.restore from the first member of a restored cluster, the seed, once it has its own data.
-// The operator leaves the field set, so every later Pod of the member would need the S3 credentials and the restore
-// image, and could not start without them after a node drain.
+// Package seeds removes spec.restore from a seed once the seed has its own data. The seed is the first member of a
+// restored cluster. The operator leaves the field set, so every later Pod of that member would need the S3 credentials
+// and the restore image. Without them, the Pod could not start, for example after a node drain.
 package seeds
 
 import (

@@ -1,6 +1,6 @@
-// Package uninstaller uninstalls HelmReleases that a restore left suspended and that are deleted later, when the
-// RestoreJob may be gone. Flux skips the uninstall of a suspended release, but runs it if the release is resumed while
-// a finalizer keeps the object.
+// Package uninstaller uninstalls a deleted HelmRelease that a restore has left suspended. The RestoreJob may be gone by
+// then. Flux skips the uninstall of a suspended release. So a finalizer keeps the release, and this package resumes it,
+// which makes Flux run the uninstall.
 package uninstaller
 
 import (

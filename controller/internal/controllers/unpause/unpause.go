@@ -67,8 +67,8 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	return ctrl.Result{}, r.unpause(ctx, req.String())
 }
 
-// unpause lifts the pause of the control plane with the given namespace/name. If a job has also suspended the control
-// plane's owner, which sets its replicas, unpause resumes that owner.
+// unpause lifts the pause of the control plane with the given namespace/name. The control plane's owner is the object
+// that sets its replicas. If a job has suspended that owner too, unpause resumes it.
 func (r *Reconciler) unpause(ctx context.Context, name string) error {
 	// The scaler acts for no job, so its Job matches no UID. RestoredAll lets it undo what any job has left.
 	scaler := kamaji.Scaler{Client: r.Client, Reader: r.Reader, Job: "none", RestoredAll: true}
@@ -95,8 +95,8 @@ func (r *Reconciler) unpause(ctx context.Context, name string) error {
 }
 
 // hasOperation reports whether a RestoreJob or an EtcdOpsRequest may still be working on the control plane. Such an
-// operation would pause the control plane again, and the keys that it writes after Kamaji's cleanup would stay in etcd
-// forever.
+// operation would pause the control plane again. It could also write keys after Kamaji's cleanup, and those keys would
+// stay in etcd forever.
 func (r *Reconciler) hasOperation(ctx context.Context, controlPlane *kamajiv1alpha1.TenantControlPlane) (bool, error) {
 	store := &kamajiv1alpha1.DataStore{}
 	err := r.Client.Get(ctx, client.ObjectKey{Name: controlPlane.Status.Storage.DataStoreName}, store)
@@ -125,6 +125,7 @@ func (r *Reconciler) hasOperation(ctx context.Context, controlPlane *kamajiv1alp
 	if err := r.Reader.List(ctx, requests, client.InNamespace(namespace)); err != nil && !meta.IsNoMatchError(err) {
 		return false, fmt.Errorf("list EtcdOpsRequests: %w", err)
 	}
+	// The annotation has the UID of the operation that has scaled the control plane to zero.
 	stoppedBy := controlPlane.Annotations[backupsv1alpha1.AnnotationAsleepFor]
 	return slices.ContainsFunc(requests.Items, func(request opsv1alpha1.EtcdOpsRequest) bool {
 		return string(request.UID) == stoppedBy && !request.Status.Phase.Terminal()

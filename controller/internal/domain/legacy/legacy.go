@@ -21,8 +21,8 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 )
 
-// Runs returns the conditions of a Plan, such that the lastTransitionTime of LastRun and NextRun is the time of that
-// run.
+// Runs returns the conditions of a Plan in their current form. In that form, the lastTransitionTime of LastRun and of
+// NextRun is the time of the run.
 func Runs(conditions []metav1.Condition) []metav1.Condition {
 	ready := meta.FindStatusCondition(conditions, backupsv1alpha1.ConditionReady)
 	next := meta.FindStatusCondition(conditions, backupsv1alpha1.ConditionNextRun)
@@ -118,7 +118,8 @@ func Restarting(s opsv1alpha1.EtcdOpsRequestStatus) string {
 	return ""
 }
 
-// Blocks reports whether a failed request stops the rollout that its cluster's condition MembersCurrent describes.
+// Blocks reports whether a failed request stops the current rollout of its cluster. current is the cluster's
+// MembersCurrent condition, which describes that rollout.
 func Blocks(r *opsv1alpha1.EtcdOpsRequest, current *metav1.Condition) bool {
 	if r.Status.BlocksGeneration != 0 {
 		return r.Status.BlocksGeneration == current.ObservedGeneration && current.Reason == string(r.Status.Phase)

@@ -13,8 +13,8 @@ import (
 )
 
 // NewCache adds a second cache, for locks only, to the manager. The manager's cache allows one selector per kind, and
-// its selector for Leases is already in use; without a selector it would hold every node's heartbeat. onError is called
-// when a list or watch fails, and may be nil.
+// its selector for Leases is already in use. Dropping that selector would cache every node's heartbeat. onError is
+// called when a list or watch fails, and may be nil.
 func NewCache(mgr ctrl.Manager, onError toolscache.WatchErrorHandlerWithContext) (cache.Cache, error) {
 	only := cache.ByObject{Label: labels.SelectorFromSet(labels.Set{Label: LabelValue})}
 	c, err := cluster.New(mgr.GetConfig(), func(o *cluster.Options) {

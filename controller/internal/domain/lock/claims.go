@@ -67,8 +67,9 @@ func restoreEnded(j *backupsv1alpha1.RestoreJob) bool {
 	return j.Status.Phase.Terminal() && !running
 }
 
-// targetsApplication reports whether a RestoreJob targets the application. If its Backup is gone, a job that has not
-// started is about to fail, and a job that has started may be restoring any application.
+// targetsApplication reports whether a RestoreJob targets the application. Only the job's Backup names the application.
+// If that Backup is gone, a started job counts, because it may be restoring any application. A job that has not started
+// does not count, because it is about to fail.
 func targetsApplication(
 	ctx context.Context, r client.Reader, j *backupsv1alpha1.RestoreJob, application string,
 ) (bool, error) {
@@ -120,8 +121,9 @@ func wantsLock(j *backupsv1alpha1.BackupJob) bool {
 	return false
 }
 
-// backupEnded reports whether a BackupJob has finished or is being deleted. Deletion can take long: Argo CD deletes in
-// the foreground, which waits for the snapshot's Pod, which waits for its node.
+// backupEnded reports whether a BackupJob has finished or is being deleted. A deleted job counts at once, because its
+// deletion can take long. For example, Argo CD deletes in the foreground, and so waits for the snapshot's Pod even if
+// that Pod's node is down.
 func backupEnded(j *backupsv1alpha1.BackupJob) bool {
 	return j.Status.Phase.Terminal() || !j.DeletionTimestamp.IsZero()
 }
@@ -145,7 +147,8 @@ func BackupLeftQueue(e event.UpdateEvent) bool {
 		return false
 	}
 	stoppedWaiting := wantsLock(before) && !wantsLock(after)
-	// The condition exists, as False at first, once the job has requested its snapshot under the lock.
+	// A job gets this condition when it requests its snapshot under the lock. The status does not matter: it is False
+	// at first.
 	holdsLock := meta.FindStatusCondition(after.Status.Conditions, backupsv1alpha1.ConditionSnapshotStored) != nil
 	return stoppedWaiting && !holdsLock
 }

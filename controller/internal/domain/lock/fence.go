@@ -29,8 +29,8 @@ import (
 // +kubebuilder:rbac:groups=helm.toolkit.fluxcd.io,resources=helmreleases,verbs=get;list;watch
 
 // FenceReconciler removes the fence of a failed restore once the fenced HelmRelease is deleted. A fence is a mark on
-// the lock that prevents an empty EtcdCluster from being created, but an installation after a full uninstall is meant
-// to start empty. A fence that names no release can only be removed manually.
+// the lock. It prevents the creation of an empty EtcdCluster. After a full uninstall the fence must go, because a new
+// installation is meant to start empty. A fence that names no release can only be removed manually.
 type FenceReconciler struct {
 	Store  *Store // must read Leases uncached
 	Leases cache.Cache

@@ -46,8 +46,8 @@ const (
 	AnnotationFenceRelease = "cozy-etcd.io/fence-helmrelease"
 )
 
-// highestRevision limits AnnotationHighWater, which a tenant may be able to edit. A restore raises the new cluster's
-// revision above that value, which would be impossible for a higher value.
+// highestRevision limits AnnotationHighWater, because a tenant may be able to edit it. A restore has to raise the new
+// cluster's revision above the annotation's value. It could not do so for a value beyond this limit.
 const highestRevision = 1 << 61
 
 // Lock is the lock of one application, as it was read.

@@ -34,7 +34,7 @@ type Store struct {
 	Leases client.Reader
 	// Live is an uncached reader, used to check whether a holder has ended.
 	Live client.Reader
-	// Cached is optional, and replaces Live for a holder that it contains. A stale answer is safe: an ended job never
+	// Cached is optional. If it contains the holder, Live is not read. A stale answer is safe: an ended job never
 	// resumes, and a watch reports a later end.
 	Cached client.Reader
 	Now    func() time.Time
@@ -83,8 +83,8 @@ func (s *Store) Save(ctx context.Context, l *Lock) error {
 	return nil
 }
 
-// restoreLabel relabels a Lease whose label was removed. The cache selects by that label and would never contain the
-// Lease.
+// restoreLabel adds the lock's label to a Lease that has lost it. The cache selects by that label, so it would never
+// see such a Lease.
 func (s *Store) restoreLabel(ctx context.Context, hidden *coordinationv1.Lease) error {
 	lease := &coordinationv1.Lease{}
 	if err := s.Live.Get(ctx, client.ObjectKeyFromObject(hidden), lease); err != nil {
@@ -126,7 +126,8 @@ func (s *Store) MarkEnded(namespace, application string, job types.UID) {
 	s.endedHolders.Store(l.Key(), job)
 }
 
-// holderEnded is Ended for the lock's holder. It remembers an end, so that the holder is not read again.
+// holderEnded reports whether the lock's holder has ended. It remembers a holder that has ended, and does not read that
+// holder again.
 func (s *Store) holderEnded(ctx context.Context, l *Lock) (bool, error) {
 	if known, ok := s.endedHolders.Load(l.Key()); ok && known == l.Holder.UID {
 		return true, nil

@@ -37,7 +37,8 @@ func (l *Lock) RecordWrite(w LiveWrite) {
 }
 
 // HalfWritten reports whether a control plane was half restored at the time at. Only the live restores that began
-// between since and at count.
+// between since and at count. It relies on l.Writes being oldest first, because a later restore can complete an earlier
+// one.
 func (l *Lock) HalfWritten(controlPlane string, since, at time.Time) bool {
 	halfRestored := false
 	// unfinishedPart is the Part that all unfinished writes share. If it is empty, only a full restore completes them.

@@ -70,8 +70,8 @@ var (
 	// DamagedBackups is the number of Backups whose snapshot is missing or corrupt.
 	DamagedBackups = gauge("backups_damaged",
 		"Backups that cannot be restored because their snapshot is missing or corrupt.", "namespace", "application")
-	// BackupsAwaitingVerification is the number of Backups that are due for their first verification, and newer than
-	// all verified ones.
+	// BackupsAwaitingVerification is the number of Backups that are due for their first verification. Only Backups
+	// newer than the newest verified Backup count.
 	BackupsAwaitingVerification = gauge("backups_awaiting_verification",
 		"Backups that are due for their first verification, and newer than the newest verified one.",
 		"namespace", "application")
@@ -103,7 +103,7 @@ var (
 	// ChangeLogWindows is the number of restorable windows.
 	ChangeLogWindows = gauge("change_log_windows",
 		"Restorable windows. Gaps separate them.", "namespace", "application")
-	// ChangeLogLastGap is when the open log started, if another one ended before it.
+	// ChangeLogLastGap is when the open log started, if an earlier log had ended before.
 	ChangeLogLastGap = gauge("change_log_last_gap_timestamp_seconds",
 		"When recording resumed after the last gap.", "namespace", "application", "cause")
 	// ChangeLogAuditFailed is 1 until a later audit passes.

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// ControlPlane is a tenant control plane that is scaled to zero and back up.
+// ControlPlane is the observed state of a tenant control plane. A job scales it to zero, and later back up.
 type ControlPlane struct {
 	Name string // namespace/name
 	// Prefix is its key prefix with the trailing slash, or empty if it has none yet.
@@ -56,8 +56,8 @@ func (p ControlPlane) Stopped() bool {
 	return atZero && staysAtZero
 }
 
-// NeedsScaleDown reports that its replicas must be set to zero, or our pause lifted so that Kamaji scales the
-// Deployment down again.
+// NeedsScaleDown reports whether a step is needed to stop the API servers. Either the replicas must be set to zero, or
+// our pause must be lifted so that Kamaji scales the Deployment down again.
 func (p ControlPlane) NeedsScaleDown() bool {
 	mustSetReplicas := p.WantsServers && !p.Paused
 	mustLiftPause := p.OwnPause && p.Deployed > 0

@@ -20,8 +20,8 @@ type Release struct {
 	Unsafe         string // why a restore must not rely on it
 	// Helm is the namespace/name of the Helm release, or empty if it is not installed.
 	Helm string
-	// UninstallSince is when this controller resumed a release that is being deleted, or zero. Flux then has
-	// UninstallTimeout.
+	// UninstallSince is when this controller resumed a release that is being deleted, or zero. From then on, Flux has
+	// UninstallTimeout to uninstall the release.
 	UninstallSince   time.Time
 	UninstallTimeout time.Duration
 	ForeignRelease   string // the release that manages the cluster from another namespace
@@ -40,7 +40,8 @@ type Cluster struct {
 	CreatedByJob bool
 	// Failed reports that this restore created it and is rolling it back.
 	Failed bool
-	// Captured reports that the checkpoint holds its current state. It is meaningful only before the deletion.
+	// Captured reports that the restore's checkpoint holds the cluster's current state. It is meaningful only before
+	// the deletion.
 	Captured bool
 	// SourceKey is the S3 key of the snapshot that it is bootstrapped from.
 	SourceKey string

@@ -10,7 +10,7 @@ const (
 // WALSize estimates the bytes of the write-ahead log from what was written, because neither etcd nor the Kubernetes API
 // reports free disk space.
 func (s MemberStatus) WALSize() int64 {
-	// More entries than fill all segments would not change the result.
+	// The count is capped at the entries that fill all segments. A higher count would not change the result.
 	entries := int64(min(s.Applied, maxWALSegments*walSegment/typicalEntry))
 	written := max(s.DBSize, entries*typicalEntry)
 	const current = 1 // the segment that is being written

@@ -15,8 +15,8 @@ import (
 const SlowStart = time.Minute
 
 // Diagnose returns a one-line explanation of why a Pod is not working, from the scheduler, the kubelet or the first
-// failing container. It is empty if there is none. What delays the first container appears only in events, so that case
-// is detected by elapsed time.
+// failing container. It is empty if there is none. If the first container is slow to start, only Events show why.
+// Diagnose reads no Events, so it detects that case by the elapsed time.
 func Diagnose(pod *corev1.Pod, now time.Time) string {
 	scheduledLongAgo := false
 	for _, c := range pod.Status.Conditions {
@@ -86,8 +86,8 @@ func diagnoseContainer(c *corev1.ContainerStatus, now time.Time) string {
 	return strings.TrimSpace(waiting.Reason + " " + waiting.Message)
 }
 
-// LogsCommand returns the command that shows the log of a container that failed without a termination message, as the
-// restore container does. It is empty if there is no such container.
+// LogsCommand returns the command that shows the log of a failed container. It considers only containers that left no
+// termination message, such as the restore container. It is empty if there is no such container.
 func LogsCommand(pod *corev1.Pod) string {
 	for _, c := range containerStatuses(pod) {
 		exit := c.State.Terminated

@@ -16,9 +16,9 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// Candidate is a Pod that is about to be created. It checks the scheduler's hard constraints as far as they follow from
-// the nodes, the volume and the Pod's peers. It does not know how much of a node other Pods use, so it may accept a Pod
-// that stays Pending.
+// Candidate is a Pod that is about to be created. Its methods check the scheduler's hard constraints, as far as they
+// follow from the nodes, the volume and the Pod's peers. A Candidate does not know how much of a node other Pods use,
+// so it may accept a Pod that stays Pending.
 type Candidate struct {
 	Pod *corev1.Pod
 	// Volume is the volume that the Pod must mount, or nil if the Pod gets a new volume.
@@ -200,7 +200,8 @@ func (c Candidate) exceedsSkew(spread corev1.TopologySpreadConstraint, node *cor
 	return skew > int(spread.MaxSkew)
 }
 
-// peersByDomain counts the matching peers for each value of a topology key, including values without any.
+// peersByDomain counts the matching peers in each domain. A domain is a value of the topology key, such as a zone. A
+// domain without peers is in the result too, with the count 0.
 func (c Candidate) peersByDomain(selector *metav1.LabelSelector, key string, nodes []corev1.Node) map[string]int {
 	counts := map[string]int{}
 	for i := range nodes {

@@ -29,7 +29,8 @@ func StuckTerminating(ctx context.Context, reader client.Reader, pod *corev1.Pod
 
 	node := &corev1.Node{}
 	err := reader.Get(ctx, types.NamespacedName{Name: pod.Spec.NodeName}, node)
-	// The Pods of a deleted Node are garbage-collected, and an older ClusterRole may lack this permission.
+	// Neither error shows an obstacle. The Pods of a deleted Node are garbage-collected. Forbidden means only that an
+	// older ClusterRole lacks the permission to read Nodes.
 	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {
 		return "", nil
 	}

@@ -2,8 +2,8 @@
 // their general advice from here, and the program reasondocs writes the remedies into docs/reference/reasons.md.
 //
 // One reason can need different remedies on different kinds of objects, so each kind has its own Table. A reason has no
-// entry if it means progress, if its cause is in another object, or if its remedy depends on the case and is therefore
-// in the controller's message.
+// entry if it means progress, or if its cause is in another object. It also has none if the remedy depends on the case:
+// the controller's message then gives the remedy.
 package remedies
 
 // Remedy is what a user has to do about a reason.
@@ -12,7 +12,7 @@ type Remedy struct {
 	Text string
 	// Command has the arguments of kubectl. EtcdPlaceholder stands for the name of the etcd.
 	Command string
-	// AddFlag is a flag of the plugin with which the operation succeeds when it is repeated.
+	// AddFlag is a flag of the plugin. The operation succeeds if it is repeated with this flag.
 	AddFlag string
 	// DropFlag is a flag that was refused. The command that repeats the operation leaves it out.
 	DropFlag string

@@ -7,8 +7,8 @@ const (
 	RaiseQuota = "Raise spec.options.quotaBackendBytes (chart values size and quotaBackendBytes)"
 	// RaiseQuotaToClearAlarm is the remedy for the alarm NOSPACE that keeps all data.
 	RaiseQuotaToClearAlarm = RaiseQuota + ", which also clears the alarm"
-	// RaiseQuotaOrDeleteKeys has both remedies for the alarm NOSPACE. The caller adds how to compact and defragment,
-	// which the plugin does with commands, and a user of the API with requests.
+	// RaiseQuotaOrDeleteKeys has both remedies for the alarm NOSPACE. The caller adds how to compact and defragment:
+	// with commands of the plugin, or with EtcdOpsRequests.
 	RaiseQuotaOrDeleteKeys = RaiseQuotaToClearAlarm + "; or delete keys"
 	// FreeSpaceWithRequests has both remedies for the alarm NOSPACE, for a user of the API.
 	FreeSpaceWithRequests = RaiseQuotaOrDeleteKeys + ", then create a Compact and a Defragment request"

@@ -36,8 +36,8 @@ func LastProgress(r *request) time.Time {
 	return last
 }
 
-// Failures returns the newest unresolved failure of each type. current is the cluster's ConditionMembersCurrent, or nil
-// without a cluster.
+// Failures returns the newest unresolved failure of each type. The requests must be in the order that Sort gives them.
+// current is the cluster's ConditionMembersCurrent, or nil without a cluster.
 func Failures(oldestFirst []*request, current *metav1.Condition) (found []*request) {
 	reported := sets.New[opsv1alpha1.Type]()
 	retried := sets.New[opsv1alpha1.Type]() // the types of which a newer request has started or succeeded
@@ -54,8 +54,8 @@ func Failures(oldestFirst []*request, current *metav1.Condition) (found []*reque
 	return found
 }
 
-// failed reports whether a request counts as a failure. A denial counts only if the controller created the request: a
-// denied request has changed nothing, and a user who wrote it sees the answer.
+// failed reports whether a request counts as a failure. A denial counts only if the controller created the request. A
+// denied request has changed nothing, and a user who creates a request sees the denial anyway.
 func failed(r *request) bool {
 	if r.Status.Phase == opsv1alpha1.Denied {
 		return metav1.GetControllerOfNoCopy(r) != nil
@@ -63,8 +63,9 @@ func failed(r *request) bool {
 	return r.Status.Phase == opsv1alpha1.Failed
 }
 
-// unresolved reports whether a failure still needs attention, because a failed request is kept after its cause is gone.
-// retried means that a newer request of the same type has started or succeeded. current is as in Failures.
+// unresolved reports whether a failure still needs attention. The failed request alone does not show that, because it
+// is kept after its cause is gone. retried means that a newer request of the same type has started or succeeded.
+// current is as in Failures.
 func unresolved(r *request, retried bool, current *metav1.Condition) bool {
 	rollsOutEdit := r.Labels[opsv1alpha1.LabelEdited] != ""
 	if !rollsOutEdit || current == nil {
@@ -73,7 +74,7 @@ func unresolved(r *request, retried bool, current *metav1.Condition) bool {
 	if current.Status != metav1.ConditionFalse {
 		return false // the edit was corrected or reverted
 	}
-	// The request may still block the rollout although it is old, because an edit that is made again after a revert
+	// Even an old request may still block the rollout. If a user reverts an edit and then makes it again, the edit
 	// reuses its old request.
 	if legacy.Blocks(r, current) {
 		return true

@@ -56,8 +56,8 @@ type inspection struct {
 	result protectionv1alpha1.Certificates
 }
 
-// Inspect reads an etcd's Secrets, and the cert-manager objects behind them. reader must not be a cache. A Secret that
-// is missing or invalid is passed over: the connection check and the checks before a restart report that.
+// Inspect reads an etcd's Secrets, and the cert-manager objects behind them. reader must not be a cache. Inspect skips
+// a missing or invalid Secret, because the connection check and the checks before a restart report that.
 func Inspect(
 	ctx context.Context,
 	reader client.Reader,

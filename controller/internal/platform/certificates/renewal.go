@@ -43,8 +43,9 @@ func (insp *inspection) checkRenewal(ctx context.Context, s *secret) error {
 	return nil
 }
 
-// renewalTime returns the renewal time from the status of the Secret's Certificate. The Certificate may be nil. If that
-// status describes another certificate, it returns cert-manager's default, which is after two thirds of the lifetime.
+// renewalTime returns the renewal time from the status of the Secret's Certificate. The Certificate may be nil. If it
+// is nil, or its status describes another certificate, the result is cert-manager's default: after two thirds of the
+// lifetime.
 func renewalTime(s *secret, certificate map[string]any) time.Time {
 	from := s.certificate.NotBefore
 	until := s.certificate.NotAfter

@@ -14,13 +14,14 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
-// firstIssuance is how long after the creation of a Secret a CA certificate still counts as its first. Charts create
-// the Secrets empty, and cert-manager fills them later.
+// firstIssuance tells a Secret's first CA certificate from a renewed one. A CA certificate counts as the first if it
+// was issued within this time after the Secret's creation. Charts create the Secrets empty, and cert-manager fills them
+// later.
 const firstIssuance = time.Hour
 
-// outlasts reports whether a CA certificate that expires at newer is a renewal of one that expires at older. During an
-// install, cert-manager sometimes issues a CA twice within seconds, and it does not matter which of the two a program
-// trusts.
+// outlasts compares the expiry times of two CA certificates, and reports whether the newer certificate is a renewal.
+// During an install, cert-manager sometimes issues a CA twice within seconds, and it does not matter which of the two a
+// program trusts.
 func outlasts(newer, older time.Time) bool { return newer.Sub(older) > doubleIssuanceWindow }
 
 // doubleIssuanceWindow is how far apart two CA certificates may expire and still count as the same.
@@ -31,8 +32,9 @@ const kamajiCertificateKey = "server.crt"
 
 const procedure = `See "Renew the CAs" in charts/etcd/README.md.`
 
-// checkCA follows a renewed CA certificate on its way to the programs that must trust it. cert-manager copies it into a
-// leaf's Secret only when it reissues that leaf, and members and API servers read it only when they start.
+// checkCA follows a renewed CA certificate on its way to the programs that must trust it. A leaf is a certificate that
+// the CA has signed. cert-manager copies the CA certificate into a leaf's Secret only when it reissues that leaf.
+// Members and API servers read that Secret only when they start.
 func (insp *inspection) checkCA(ctx context.Context, leaf *secret) error {
 	if leaf.ca == nil {
 		return nil
@@ -47,7 +49,8 @@ func (insp *inspection) checkCA(ctx context.Context, leaf *secret) error {
 		if err := insp.checkRenewal(ctx, issuer); err != nil {
 			return err
 		}
-		// The issuer passes on its own ca.crt. That is its tls.crt, unless it is an intermediate CA.
+		// A leaf gets the ca.crt of its issuer. That is the same as the issuer's tls.crt, unless the issuer is an
+		// intermediate CA.
 		if issuer.ca != nil {
 			newestExpiry = issuer.ca.NotAfter
 		}
@@ -98,8 +101,8 @@ func (insp *inspection) checkControlPlanes(ctx context.Context, newestExpiry tim
 }
 
 // trackCA returns the record of the CA certificate in a leaf's Secret. Its field Since says when a renewed CA
-// certificate arrived there, and is zero if there is no renewal to follow. The Secret does not record that time, so the
-// first inspection that sees a renewed CA takes the time at which the leaf was issued. Later renewals of the leaf keep
+// certificate arrived there, and is zero if there is no renewal to follow. The Secret does not record that time. So the
+// first inspection that sees a renewed CA uses the time at which the leaf was issued. Later renewals of the leaf keep
 // that time, because they need no restart.
 func (insp *inspection) trackCA(leaf *secret) protectionv1alpha1.TrustedCA {
 	renewed := leaf.ca.NotBefore.After(leaf.CreationTimestamp.Add(firstIssuance))
@@ -133,9 +136,9 @@ func (insp *inspection) readIssuersSecret(ctx context.Context, leaf *secret) (*s
 	return insp.readSecret(ctx, leaf.Namespace, stringField(issuer, "spec", "ca", "secretName"), corev1.TLSCertKey)
 }
 
-// checkAPIServers reports a control plane that has not loaded the CA certificate that expires at newestExpiry. At its
-// next reconcile, Kamaji copies a renewed CA into the control plane's Secret, with a new client certificate. Older
-// versions do not restart the API servers then.
+// checkAPIServers reports a control plane that still trusts an old CA certificate. The newest CA certificate expires at
+// newestExpiry. At its next reconcile, Kamaji copies a renewed CA into the control plane's Secret, with a new client
+// certificate. Older versions of Kamaji do not restart the API servers then.
 func (insp *inspection) checkAPIServers(
 	ctx context.Context,
 	controlPlane *kamajiv1alpha1.TenantControlPlane,
@@ -168,7 +171,8 @@ func (insp *inspection) checkAPIServers(
 		return fmt.Errorf("find the API servers of %s: %w", kamaji.QualifiedName(controlPlane), err)
 	}
 	for i := range apiServers {
-		// A Pod may have mounted the Secret just before its update and have started afterwards, so its creation counts.
+		// The Pod's creation counts, not its start. A Pod may mount the Secret just before the update, and start after
+		// it.
 		_, running := pods.RunningSince(&apiServers[i], "kube-apiserver")
 		predatesRenewal := apiServers[i].CreationTimestamp.Time.Before(s.certificate.NotBefore)
 		if running && predatesRenewal {

@@ -27,8 +27,8 @@ const TakeoverRole = "cozy-etcd-takeover"
 const (
 	// readinessInterval is how often the Activator checks whether the controller has become ready.
 	readinessInterval = time.Second
-	// activationInterval is how often it checks the binding afterwards. Enabling the takeover does not restart the
-	// controller.
+	// activationInterval is how often the Activator checks the binding afterwards. It has to keep checking, because
+	// enabling the takeover in the chart does not restart the controller.
 	activationInterval = 30 * time.Second
 )
 

@@ -30,6 +30,7 @@ const (
 // checkRelease is true, a HelmRelease with that name also counts as InUse.
 func StateOf(ctx context.Context, r client.Reader, key client.ObjectKey, checkRelease bool) (State, error) {
 	cluster := etcdv1alpha2.WholeCluster()
+	// If the cluster is not found, the object stays empty, and an empty cluster does not count as scaled to zero.
 	err := r.Get(ctx, key, cluster)
 	if apierrors.IsNotFound(err) && checkRelease {
 		err = r.Get(ctx, key, fluxv2.WholeRelease())
@@ -45,8 +46,8 @@ func StateOf(ctx context.Context, r client.Reader, key client.ObjectKey, checkRe
 	return InUse, nil
 }
 
-// leftoverKinds are the kinds that the operator creates for a cluster, each with the kind of its controller. Pods of
-// snapshot Jobs and the chart's Service have the same label, but another controller or none.
+// leftoverKinds are the kinds that the operator creates for a cluster, each with the kind of its owner. The cluster's
+// label alone is not enough, because the Pods of snapshot Jobs and the chart's Service have it too.
 var leftoverKinds = []struct {
 	kind  schema.GroupVersionKind
 	owner string

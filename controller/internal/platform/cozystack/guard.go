@@ -42,9 +42,9 @@ const (
 	// initialWatch is how long an apparently abandoned Lease is watched at startup. A running driver renews it every 2
 	// seconds, whatever its clock shows.
 	initialWatch = 5 * time.Second
-	// gracePeriod is how long after its Lease expired the driver counts as stopped. After a node failure Kubernetes
-	// takes more than five minutes to reschedule it, and it then resumes its work, possibly in the middle of one of our
-	// restores.
+	// gracePeriod is how long the driver still counts as running after its Lease has expired. After a node failure,
+	// Kubernetes takes more than five minutes to reschedule the driver. The driver then resumes its work, possibly in
+	// the middle of one of our restores.
 	gracePeriod = 10 * time.Minute
 )
 

@@ -107,7 +107,8 @@ const idlePollsNeeded = 2
 const backupJobPageSize = 500
 
 // unfinishedChanges lists the EtcdOpsRequest work that must not be abandoned: restarted members that may need a
-// rollback, half-rotated passwords and scaled-down control planes. The next controller can continue all other requests.
+// rollback, half-rotated passwords and scaled-down control planes. Other requests are not listed, because the next
+// controller can continue them.
 func (h HandBack) unfinishedChanges(ctx context.Context) ([]string, error) {
 	members := apis.MetadataList(etcdv1alpha2.GroupVersion.WithKind("EtcdMember"))
 	if err := h.Reader.List(ctx, members); err != nil && !meta.IsNoMatchError(err) {
@@ -139,8 +140,9 @@ func (h HandBack) unfinishedChanges(ctx context.Context) ([]string, error) {
 	return unfinished, nil
 }
 
-// mayHaveScaledDown reports whether a request may have control planes scaled down. It keeps its finalizer until they
-// are scaled back up, and pauses for a hand-back only before it has scaled any down.
+// mayHaveScaledDown reports whether a request may have control planes scaled down. A request keeps its finalizer until
+// they are scaled back up. A paused request has scaled none down, because a request pauses for a hand-back only before
+// that step.
 func mayHaveScaledDown(r *opsv1alpha1.EtcdOpsRequest) bool {
 	if r.Spec.Type != opsv1alpha1.StorageMigration && r.Spec.Type != opsv1alpha1.ReconfigureTLS {
 		return false

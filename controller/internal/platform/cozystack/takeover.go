@@ -100,7 +100,8 @@ func (g *Guard) dryRunBackup(ctx context.Context, job *backupsv1alpha1.BackupJob
 	return g.Client.Create(ctx, backup, client.DryRunAll)
 }
 
-// probeResult returns "" if one of the policies denied the write, and otherwise describes the problem.
+// probeResult returns "" if one of the policies denied the write. Otherwise it describes the problem, and names the
+// first policy. AlreadyExists counts as an allowed write, because the API server reports it only after admission.
 func probeResult(err error, policies ...string) string {
 	policy := policies[0]
 	switch {

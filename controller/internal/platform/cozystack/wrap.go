@@ -22,8 +22,8 @@ const (
 	admissionLag = 10 * time.Second
 )
 
-// jobReconciler reconciles jobs that either driver may start. Started returns the cached job and its owner, or nil if
-// the guard does not apply, as for jobs of other application kinds.
+// jobReconciler reconciles jobs that either driver may start. Started returns the cached job and its owner. The job is
+// nil if the guard does not apply, for example to a job of another application kind.
 type jobReconciler interface {
 	Started(ctx context.Context, key types.NamespacedName) (client.Object, JobOwner)
 }

@@ -22,7 +22,7 @@ var (
 	RestoreAgent  = Agent{container: "restore", command: "restore-agent", init: true}
 )
 
-// Pod returns an unnamed Pod with what identifies the agent to an admission policy. It is for dry runs, and could not
+// Pod returns an unnamed Pod that an admission policy recognizes as the agent's. The Pod is for dry runs, and could not
 // do the agent's work. Like the operator's Pods, it meets the restricted Pod Security level.
 func (a Agent) Pod(namespace, endpoint string) *corev1.Pod {
 	resources := corev1.ResourceList{

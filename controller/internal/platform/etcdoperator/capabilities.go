@@ -26,12 +26,12 @@ import (
 // OldestSupported is the first release of the operator that this project works with.
 var OldestSupported = version.MustParseSemantic("0.5.4")
 
-// lastCompiledIn is the last release with etcdutl 3.6 compiled in. It refuses every other minor version, and only after
-// the previous cluster has been deleted.
+// lastCompiledIn is the last release with etcdutl 3.6 compiled in. That release refuses to restore any other minor
+// version. The refusal comes late: the previous cluster is already deleted by then.
 var lastCompiledIn = version.MustParseSemantic("0.5.4")
 
-// markerKind was added to the operator's chart right after restores began to use the etcdutl of the target image. No
-// other object shows that capability.
+// markerKind identifies the operators that restore with the etcdutl of the target image. The kind was added to the
+// operator's chart right after that feature, and no other object shows the feature.
 var markerKind = etcdv1alpha2.GroupVersion.WithKind("EtcdDefrag")
 
 // The etcd minor versions that the older and the newer operators can restore.
@@ -79,8 +79,8 @@ func (c Capabilities) RestorableMinors(ctx context.Context) ([]string, error) {
 	return minorsOfImages, nil
 }
 
-// CanRestore reports whether an operator that restores these minor versions can start a cluster of an etcd version from
-// a snapshot.
+// CanRestore reports whether the operator can restore a cluster of an etcd version. minors is the result of
+// RestorableMinors.
 func CanRestore(minors []string, etcdVersion string) bool {
 	return slices.ContainsFunc(minors, func(minor string) bool { return strings.HasPrefix(etcdVersion, minor+".") })
 }

@@ -110,8 +110,8 @@ func optionalReference(name string) *corev1.LocalObjectReference {
 	return &corev1.LocalObjectReference{Name: name}
 }
 
-// MemberPod returns an unnamed Pod that looks to admission like the one that the operator creates for a member. It is
-// for dry runs: it lacks etcd's flags, and could not run.
+// MemberPod returns an unnamed Pod for a member. To admission, it looks like the Pod that the operator would create. It
+// is for dry runs: it lacks etcd's flags, and could not run.
 func MemberPod(member *etcdv1alpha2.EtcdMember, images Images) *corev1.Pod {
 	member = member.DeepCopy()
 	spec := &member.Spec
@@ -142,8 +142,8 @@ func MemberPod(member *etcdv1alpha2.EtcdMember, images Images) *corev1.Pod {
 	pod.Spec.Containers = []corev1.Container{etcd}
 
 	if spec.Restore != nil {
-		// If the operator's image is unknown, etcd's stands in. A guess could fail a policy on registries that the
-		// real image passes.
+		// If the operator's image is unknown, etcd's image stands in. A guessed name could fail a policy on registries,
+		// although the real image would pass.
 		image := cmp.Or(images.Operator, etcd.Image)
 		pod.Spec.InitContainers = []corev1.Container{restoreContainer(image, spec.Restore.Source.S3)}
 	}

@@ -70,9 +70,9 @@ const SuspendGracePeriod = 10 * time.Second
 
 // IsBusy reports whether helm-controller may be in the middle of a Helm action, which a suspension does not interrupt.
 //
-// helm-controller reconciles one generation at a time, so once it has observed the suspended generation it is idle,
+// helm-controller reconciles one generation at a time. So once it has observed the suspended generation it is idle,
 // whatever the conditions say. Until then the Reconciling condition counts, unless it is older than any action can be.
-// If an action goes undetected, the fence, an admission policy, keeps it from creating an empty EtcdCluster.
+// If an action goes undetected, an admission policy (the fence) keeps that action from creating an empty EtcdCluster.
 func IsBusy(hr *fluxv2.HelmRelease, suspendedAt, now time.Time) bool {
 	if hr.Spec.Suspend && hr.Status.ObservedGeneration >= hr.Generation {
 		return false

@@ -42,16 +42,16 @@ func isRestoresSuspension(entry metav1.ManagedFieldsEntry) bool {
 	return fields.Has(fieldpath.MakePathOrDie("spec", "suspend"))
 }
 
-// SuspendPatch returns the patch that suspends a release, adds our finalizer and annotates it with by, the restore's
-// UID. An empty UID means that a user or another controller had suspended the release before the restore. suspended
-// says whether the release is suspended now.
+// SuspendPatch returns the patch that suspends a release and adds our finalizer. by is the restore's UID, and goes into
+// an annotation. An empty UID means that a user or another controller had suspended the release before the restore.
+// suspended says whether the release is suspended now.
 func SuspendPatch(finalizers []string, by types.UID, suspended bool) map[string]any {
 	if !slices.Contains(finalizers, backupsv1alpha1.RestoreFinalizer) {
 		finalizers = append(slices.Clone(finalizers), backupsv1alpha1.RestoreFinalizer)
 	}
 	annotations := map[string]any{backupsv1alpha1.AnnotationSuspendedBy: string(by)}
 	if by == "" {
-		// Remove the annotation, which an earlier restore may have left when its suspension was lifted.
+		// An earlier restore may have left the annotation behind, so it is removed.
 		annotations[backupsv1alpha1.AnnotationSuspendedBy] = nil
 	}
 

@@ -89,8 +89,8 @@ const (
 )
 
 // DeployedRevision finds the deployed revision of a release without the permission to list Secrets. It returns 0 if it
-// finds none. It probes until it hits the release's history, which is a run of consecutive revisions, and then follows
-// that.
+// finds none. A release's history is a run of consecutive revisions. DeployedRevision tries revision numbers until one
+// exists, and then searches the history from there.
 func DeployedRevision(ctx context.Context, r client.Reader, release client.ObjectKey) (int, error) {
 	revision := 1
 	for {

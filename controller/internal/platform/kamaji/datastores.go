@@ -24,7 +24,7 @@ func DataStoresOf(stores []kamajiv1alpha1.DataStore, namespace, cluster string) 
 	return found
 }
 
-// serviceSuffixes are what the names of a cluster's other Services add to its own.
+// serviceSuffixes follow the cluster's name in the names of its other Services, as in etcd-client.
 var serviceSuffixes = []string{"-client", "-headless", "-voters"}
 
 // serviceOf returns the Service of an endpoint such as etcd.tenant.svc:2379, or of a member behind one. For any other
@@ -94,9 +94,9 @@ func usesAnyDataStore(p *kamajiv1alpha1.TenantControlPlane, stores []string) boo
 // QualifiedName returns namespace/name.
 func QualifiedName(p *kamajiv1alpha1.TenantControlPlane) string { return p.Namespace + "/" + p.Name }
 
-// SchemaOf returns the first path segment of a control plane's keys. If Kamaji has not reported one, it assumes the
-// default of releases before 26.7.4-edge. Later releases use the UID, but no snapshot has keys there until Kamaji has
-// reported it.
+// SchemaOf returns the first path segment of a control plane's keys. Kamaji calls that segment the schema. If neither
+// the status nor the spec has one, SchemaOf assumes the default of Kamaji before 26.7.4-edge. Later releases default to
+// the UID, but they report the schema before any snapshot has keys under it.
 func SchemaOf(p *kamajiv1alpha1.TenantControlPlane) string {
 	switch {
 	case p.Status.Storage.Setup.Schema != "":

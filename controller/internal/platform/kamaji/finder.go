@@ -34,7 +34,7 @@ func (f *Finder) list(ctx context.Context, list client.ObjectList) error {
 }
 
 // APIServers returns the Pods that a control plane's Deployment controls, directly or through a ReplicaSet. Any user
-// can set labels, so they only narrow the search. owner is the UID of the control plane, or empty to accept any.
+// can set labels, so the labels only narrow the search. owner is the UID of the control plane, or empty to accept any.
 func (f *Finder) APIServers(ctx context.Context, namespace, name string, owner types.UID) ([]corev1.Pod, error) {
 	deployment := &appsv1.Deployment{}
 	if err := f.Reader.Get(ctx, types.NamespacedName{Namespace: namespace, Name: name}, deployment); err != nil {
@@ -58,7 +58,7 @@ func (f *Finder) APIServers(ctx context.Context, namespace, name string, owner t
 		return nil, fmt.Errorf("list Pods of %s/%s: %w", namespace, name, err)
 	}
 
-	// For the UID of a Pod's controller, this map says whether it is the Deployment or one of its ReplicaSets.
+	// The keys are the UIDs of the Pods' controllers. A value is true for the Deployment and for its ReplicaSets.
 	partOfDeployment := map[types.UID]bool{deployment.UID: true}
 	var pods []corev1.Pod
 	for i := range list.Items {

@@ -43,6 +43,7 @@ func MakeRecreatable(u *unstructured.Unstructured, typed *kamajiv1alpha1.TenantC
 	if annotations[kamajiPaused] == ownPause {
 		delete(annotations, kamajiPaused)
 	}
+	// These annotations record which job stopped the control plane, and the state in which that job left it.
 	delete(annotations, backupsv1alpha1.AnnotationAsleepFor)
 	delete(annotations, backupsv1alpha1.AnnotationReplicasBefore)
 	delete(annotations, backupsv1alpha1.AnnotationHalfRestored)

@@ -55,8 +55,8 @@ type Scaler struct {
 	Part string
 }
 
-// HalfRestoredPart returns the Part in a value of the annotation half-restored, or "" if all of the control plane is
-// affected.
+// HalfRestoredPart returns the Part from a value of the annotation half-restored. The value is a job's UID, optionally
+// followed by a space and the Part. An empty Part means the whole control plane.
 func HalfRestoredPart(value string) string {
 	_, part, _ := strings.Cut(value, " ")
 	return part
@@ -71,7 +71,8 @@ func (s Scaler) forControlPlane(p *ControlPlane) Scaler {
 }
 
 // owns reports whether this job has to resume an object. That is so if the job stopped the object, or if another job
-// stopped it and this job has since restored all keys.
+// stopped it and this job has since restored all keys. AnnotationAsleepFor has the UID of the job that stopped the
+// object.
 func (s Scaler) owns(o *unstructured.Unstructured) bool {
 	stoppedBy := o.GetAnnotations()[backupsv1alpha1.AnnotationAsleepFor]
 	if stoppedBy == string(s.Job) {
@@ -173,8 +174,8 @@ func (s Scaler) read(ctx context.Context, version, kind, namespace, name string)
 	return u, nil
 }
 
-// PauseOwner keeps the owner from setting the replicas. Callers skip an owner that is already paused, so that it stays
-// paused afterwards.
+// PauseOwner keeps the owner from setting the replicas. Do not call it for an owner that is already paused: the job
+// would later resume an owner that it did not pause.
 func (s Scaler) PauseOwner(ctx context.Context, p *ControlPlane) error {
 	annotations := map[string]any{capiPaused: "true", backupsv1alpha1.AnnotationAsleepFor: string(s.Job)}
 	return s.patchAndLog(ctx, actionlog.Suspend, "paused %s", p.owner, annotations, nil)
@@ -204,8 +205,8 @@ func (s Scaler) ScaleToZero(ctx context.Context, p *ControlPlane) error {
 	return s.patchAndLog(ctx, actionlog.ScaleDown, "scaled %s to zero", p.object, annotations, replicasPatch(int64(0)))
 }
 
-// Pause keeps Kamaji from scaling the Deployment up when another party sets the replicas back. Its Pods terminate
-// regardless.
+// Pause keeps Kamaji from scaling the Deployment up when another party sets the replicas back. The pause does not keep
+// the Deployment's Pods from terminating.
 func (s Scaler) Pause(ctx context.Context, p *ControlPlane) error {
 	annotations := s.claim(p)
 	annotations[kamajiPaused] = ownPause
@@ -233,8 +234,8 @@ func (s Scaler) claim(p *ControlPlane) map[string]any {
 }
 
 // MarkHalfRestored annotates a control plane whose keys are only partly restored, so that its backups record that. The
-// value is the job's UID. A partial restore adds its Part, unless the control plane was already half restored:
-// repeating this Part alone would then not complete it.
+// value is the job's UID. A partial restore adds its Part. It leaves the Part out if the control plane was already half
+// restored, because repeating only this Part would then not complete the control plane.
 func (s Scaler) MarkHalfRestored(ctx context.Context, p *ControlPlane) error {
 	value := string(s.Job)
 	if s.Part != "" && !p.Observed.HalfRestored {

@@ -82,7 +82,7 @@ func (i Identity) ClientConfig(pod *corev1.Pod) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The name is not verified. It lets a proxy that --etcd-resolve points to route the connection.
+	// The name is not verified. If --etcd-resolve points to a proxy, that proxy routes the connection by this name.
 	config.ServerName = pod.Name + "." + pod.Namespace + ".pod"
 	return config, nil
 }

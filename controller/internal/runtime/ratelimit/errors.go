@@ -17,9 +17,9 @@ import (
 // real problem.
 const raceRetries = 10
 
-// retry handles a failed reconcile. It returns only real errors, which controller-runtime logs and counts in
-// controller_runtime_reconcile_errors_total. Expected errors are retried with the same backoff, and logged at the debug
-// level.
+// retry handles a failed reconcile. It returns only real errors, because controller-runtime logs each returned error
+// and counts it in controller_runtime_reconcile_errors_total. Expected errors are retried with the same backoff, and
+// logged at the debug level.
 func (b *backoff) retry(ctx context.Context, request reconcile.Request, err error) (reconcile.Result, error) {
 	failures := b.countFailures(request, err)
 	mayBeRace := failures <= raceRetries
@@ -38,8 +38,8 @@ func (b *backoff) retry(ctx context.Context, request reconcile.Request, err erro
 }
 
 // countFailures records the result of a reconcile, and returns how many reconciles have failed in a row. A success or a
-// wait resets the count. NumRequeues cannot serve instead, because it also counts waits, and failures before a recent
-// success.
+// wait resets the count. NumRequeues cannot replace this count. It includes waits, and a success does not reset it at
+// once.
 func (b *backoff) countFailures(request reconcile.Request, err error) int {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -41,9 +41,8 @@ func Complete(
 	return b.WithOptions(options).Complete(limiter.enforce(inner))
 }
 
-// backoff enforces the retry delays of one controller. The work queue alone does not: every event enqueues its object
-// immediately, and a failed attempt may itself cause events for this and other objects, for example by acquiring and
-// releasing a lock.
+// backoff enforces the retry delays of one controller. The work queue alone does not, because every event enqueues its
+// object immediately. A failed attempt may itself cause such events, for example by acquiring and releasing a lock.
 type backoff struct {
 	now    func() time.Time
 	delays workqueue.TypedRateLimiter[reconcile.Request]

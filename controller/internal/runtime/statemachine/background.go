@@ -13,8 +13,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
-// Work is a long-running step. It returns a function with which a later reconcile applies the result to its R, such as
-// a checkpoint.
+// Work is a long-running step. It returns its result as a function. A later reconcile calls that function on an R, such
+// as a checkpoint, to store the result there.
 type Work[R any] func(ctx context.Context) (func(R), error)
 
 // Background runs long steps, such as downloads, outside the reconcile loop so that they do not block a worker. Each
@@ -30,7 +30,7 @@ type Background[R any] struct {
 	// activeSince is the time of the first call of ActiveSince.
 	activeSince time.Time
 	// failures holds the error of each job whose last step failed. The work queue cannot provide the backoff, because
-	// it is reset by the successful reconcile that restarts the step.
+	// the reconcile that restarts the step succeeds, and so resets the queue's backoff.
 	failures map[types.UID]*BackoffError
 	// waited is the time that each job's steps have spent queued for a shared resource, less what MarkRecorded has
 	// subtracted.
@@ -44,7 +44,8 @@ type task[R any] struct {
 	step   string
 	cancel context.CancelFunc
 	done   chan struct{}
-	// left is the remaining timeout as of since. The timer is stopped while the step is queued.
+	// left is how much of the timeout remained at the time in the field since. The timer is stopped while the step is
+	// queued.
 	left    time.Duration
 	since   time.Time
 	timer   *time.Timer
@@ -92,7 +93,7 @@ func (b *Background[R]) Start(ctx context.Context) error {
 }
 
 // ActiveSince returns the time of its first call, which is the first reconcile of this process. The process has been
-// active ever since: only the leader reconciles, and one that stalls loses the leadership.
+// active ever since: only the leader reconciles, and a leader that stalls loses the leadership.
 func (b *Background[R]) ActiveSince(now time.Time) time.Time {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -158,8 +159,8 @@ func (b *Background[R]) Advance(
 	return nil, nil
 }
 
-// Collect removes and returns the result of the job's finished step. ended is false if no step has finished, or if the
-// finished step has another name.
+// Collect removes and returns the result of the job's finished step. ended is false if no step has finished. It is also
+// false if the finished step has another name. That step is removed too, and the caller must ignore its result.
 //
 //nolint:revive // ended comes last, like the ok of a map lookup
 func (b *Background[R]) Collect(job types.UID, step string) (apply func(R), err error, ended bool) {

@@ -33,15 +33,15 @@ type Operation[O client.Object, S, P, X any] struct {
 
 	Hooks[O, S, P, X]
 
-	// written detects a stale cache. It is the only state that is kept between reconciles, and it is used only by an
-	// Operation that has no APIReader and writes a status.
+	// written detects a stale cache. It is the only state that is kept between reconciles. An Operation with an
+	// APIReader does not use it.
 	written status.WriteTracker
 }
 
 // Hooks customize an Operation. All of them are optional.
 type Hooks[O client.Object, S, P, X any] struct {
-	// APIReader is an uncached reader. If set, the object is read again before Observe, and a status patch that
-	// conflicts only with changes outside the status is retried.
+	// APIReader is an uncached reader. If it is set, the object is read again before Observe. Also, a status patch is
+	// retried after a conflict, provided that the other write has left the status unchanged.
 	APIReader client.Reader
 	// Skip reports whether the cached object needs no reconcile. It saves all API calls for objects that have finished.
 	Skip func(O) bool

@@ -23,8 +23,8 @@ const (
 	waitingRecheck = 30 * time.Second
 )
 
-// Status points to the standard fields of an object's status. All pointers but Conditions are nil for a kind without
-// that field.
+// Status points to the standard fields of an object's status. Conditions is required. Each other pointer is nil if the
+// kind lacks that field.
 type Status struct {
 	Phase                  *string
 	Phases                 Phases
@@ -99,8 +99,9 @@ func (o *Operation[O, S, P, X]) ended(object O, s S) bool {
 	return o.Status(object).final()
 }
 
-// patchStatus saves the status and reports whether it changed. After a conflict it retries once if the object is the
-// same and its status is unchanged, so that a tool that keeps updating an annotation cannot block the operation.
+// patchStatus saves the status and reports whether it changed. After a conflict it retries once, so that a tool that
+// keeps updating an annotation cannot block the operation. The retry needs an APIReader. It happens only if the
+// object's UID, deletion time and status are unchanged.
 func (o *Operation[O, S, P, X]) patchStatus(ctx context.Context, before, after O) (bool, error) {
 	changed, err := status.Patch(ctx, o.Client, before, after)
 	if !apierrors.IsConflict(err) || o.APIReader == nil {

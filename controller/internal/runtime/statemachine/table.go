@@ -70,10 +70,10 @@ type Decision[P, X any] struct {
 	SkipStatus bool
 	// KeepMessage keeps the existing status message for as long as the reason does not change.
 	KeepMessage bool
-	// RequeueAfter schedules the next reconcile, to poll what has no watch and as a fallback for the rest. 0 means no
-	// timer.
+	// RequeueAfter schedules the next reconcile. The timer polls what has no watch, and is a fallback for what has one.
+	// 0 means no timer.
 	RequeueAfter time.Duration
-	// Phase overrides the phase that the verb would set. A final one must be listed in Phases.Others.
+	// Phase overrides the phase that the verb would set. A final phase must be listed in Phases.Others.
 	Phase string
 	// Detail is passed to the hooks. Use it for effects such as events, instead of comparing rule or action names.
 	Detail X

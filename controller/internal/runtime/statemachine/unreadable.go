@@ -60,8 +60,9 @@ func (o *Operation[O, S, P, X]) abandon(object O, s S, p P, err error) (Decision
 	return Decision[P, X]{}, false
 }
 
-// decideOnObserveError returns the decision that reports the error, and whether to save it in the status. An operation
-// that can be abandoned saves it by default, because it expires only if the status shows an earlier failure.
+// decideOnObserveError returns the decision that reports the error, and whether to save it in the status. Without the
+// hook OnObserveError, the decision is saved only if the operation can be abandoned. Such an operation expires only
+// once its status shows an earlier failure.
 func (o *Operation[O, S, P, X]) decideOnObserveError(s S, err error) (Decision[P, X], bool) {
 	if o.OnObserveError != nil {
 		return o.OnObserveError(s, err)

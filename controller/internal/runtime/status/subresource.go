@@ -8,9 +8,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// WithoutSubresource returns a client whose status patches go to the main resource, together with labels and
-// annotations, for kinds without a status subresource. If the installed CRD has one after all, the status is saved with
-// a second patch.
+// WithoutSubresource returns a client for kinds that have no status subresource. Its status patches go to the main
+// resource, so one patch also saves labels and annotations. If the installed CRD has one after all, the status is saved
+// with a second patch.
 func WithoutSubresource(c client.Client) client.Client { return mainResourceClient{c} }
 
 type mainResourceClient struct{ client.Client }

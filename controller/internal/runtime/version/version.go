@@ -6,8 +6,8 @@ import "runtime/debug"
 // stamped is set by the linker, to the output of hack/version.sh.
 var stamped string
 
-// String returns the version, such as v1.2.3. It prefers the version that make took from Git to the version that go
-// install recorded. Without either, it returns v0.0.0-dev.
+// String returns the version, such as v1.2.3. The version that make took from Git comes first, and the version that go
+// install recorded comes second. Without either, it returns v0.0.0-dev.
 func String() string {
 	info, _ := debug.ReadBuildInfo()
 	return choose(stamped, info)

@@ -78,7 +78,8 @@ func (o *objects) collectProtections(emit emitFunc) {
 	}
 }
 
-// collectAutoscalers reports each Etcd once, because a duplicate series would fail the scrape for all tenants.
+// collectAutoscalers reports each resource of an Etcd only once, even if several autoscalers name that Etcd. A
+// duplicate series would fail the scrape for all tenants.
 func (o *objects) collectAutoscalers(emit emitFunc) {
 	type series struct{ namespace, etcd, resource string }
 	reported := map[series]bool{}

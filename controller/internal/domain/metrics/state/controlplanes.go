@@ -30,9 +30,9 @@ const (
 
 // +kubebuilder:rbac:groups=kamaji.clastix.io,resources=tenantcontrolplanes,verbs=list;watch
 
-// watchControlPlanes starts an informer, and waits until it has synced or failed. Only one metric depends on the
-// informer, so it is not part of the manager's cache, where a failing watch makes the process unready. With permission
-// to list but not to watch, the informer polls.
+// watchControlPlanes starts an informer, and waits until it has synced or failed. The informer is not part of the
+// manager's cache, because a failing watch there makes the process unready. Only one metric depends on this watch. With
+// permission to list but not to watch, the informer polls.
 func (c *Collector) watchControlPlanes(ctx context.Context) error {
 	if c.Kamaji == nil {
 		return nil
@@ -74,13 +74,14 @@ func (o *objects) collectControlPlanes(emit emitFunc) {
 	running := o.runningJobs()
 	for _, item := range o.controlPlanes {
 		p := item.(*metav1.PartialObjectMetadata)
-		job := types.UID(p.Annotations[backupsv1alpha1.AnnotationAsleepFor])
-		if job == "" {
+		// The annotation has the UID of the RestoreJob or EtcdOpsRequest that has scaled the control plane to zero.
+		stoppedBy := types.UID(p.Annotations[backupsv1alpha1.AnnotationAsleepFor])
+		if stoppedBy == "" {
 			continue
 		}
 		_, unfinished := p.Annotations[backupsv1alpha1.AnnotationHalfRestored]
 		switch {
-		case running.Has(job):
+		case running.Has(stoppedBy):
 			emit(scaledToZero, 1, p.Namespace, p.Name, inProgress)
 		case unfinished:
 			emit(scaledToZero, 1, p.Namespace, p.Name, halfRestored)

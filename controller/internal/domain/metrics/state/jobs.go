@@ -81,9 +81,9 @@ func (o *objects) collectFailedRestores(emit emitFunc) {
 	}
 }
 
-// startedOnAnEtcd reports whether a job has captured an etcd, which means that it has saved the cluster's spec. That
-// excludes the jobs of other drivers. It also excludes the jobs of Kubernetes applications, because they delegate the
-// work to RestoreJobs of the etcd, which are counted instead.
+// startedOnAnEtcd reports whether a job has saved the spec of an EtcdCluster, as its Captured condition shows. That
+// excludes the jobs of other drivers. It also excludes the jobs of Kubernetes applications. Each of these passes the
+// work to a RestoreJob of the etcd, and that job is counted instead.
 func startedOnAnEtcd(job *backupsv1alpha1.RestoreJob) bool {
 	captured := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionCaptured) != nil
 	return captured && !job.IsDelegated()

@@ -31,8 +31,8 @@ var (
 
 type request = opsv1alpha1.EtcdOpsRequest
 
-// collectRequests emits at most one series per metric, cluster and type or phase, however many requests a tenant
-// creates.
+// collectRequests limits the number of series, however many requests a tenant creates. For each cluster, a metric has
+// at most one series per type or per phase.
 func (o *objects) collectRequests(emit emitFunc) {
 	clusters := map[client.ObjectKey]*unstructured.Unstructured{}
 	for i := range o.clusters.Items {
@@ -100,7 +100,7 @@ func collectFailures(emit emitFunc, key client.ObjectKey, oldestFirst []*request
 	}
 }
 
-// membersCurrent returns the cluster's condition of that name, or the zero value.
+// membersCurrent returns the cluster's MembersCurrent condition, or the zero value.
 func membersCurrent(cluster *unstructured.Unstructured) metav1.Condition {
 	field, _, _ := unstructured.NestedFieldNoCopy(cluster.Object, "status", "conditions")
 	conditions, _ := field.([]any)

@@ -53,7 +53,8 @@ type row struct {
 	meaning string
 }
 
-// withRemedies returns the page with the current remedy at the end of each row whose reasons have one.
+// withRemedies returns the page with the current remedies. Each remedy goes at the end of the row that lists its
+// reason.
 func withRemedies(page string, chapters []chapter) (string, error) {
 	lines := strings.Split(page, "\n")
 	rows := parseRows(lines)
