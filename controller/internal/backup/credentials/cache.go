@@ -72,8 +72,8 @@ func (r *CachedReader) Get(ctx context.Context, key client.ObjectKey, o client.O
 // isFresh reports whether this reader's job may use a cached Secret.
 func (r *CachedReader) isFresh(cached cachedSecret) bool {
 	// A creation timestamp is truncated to seconds, so the job may have been created up to a second later.
-	createdBy := r.jobCreated.Add(time.Second)
-	readAfterCreation := !cached.readAt.Before(createdBy)
+	latestCreationTime := r.jobCreated.Add(time.Second)
+	readAfterCreation := !cached.readAt.Before(latestCreationTime)
 	return readAfterCreation && !r.isExpired(cached)
 }
 

@@ -30,8 +30,8 @@ const SecretName = "cozy-backups-creds" //nolint:gosec // a name, not a credenti
 
 const fieldManager = "cozy-etcd-credentials"
 
-// noVersion is a resource version that is older than any object. An apply with this version creates the Secret, or
-// conflicts if another client has created the Secret first.
+// noVersion is a resource version that is older than any object. An apply with this version creates a missing Secret.
+// If another client has created the Secret first, the apply conflicts and overwrites nothing.
 const noVersion = "1"
 
 // Keys of the source Secret, as in Cozystack's bucket credentials.
@@ -104,7 +104,8 @@ func (c *Copier) providesSecretFor(to backupstrategy.Destination) bool {
 	return configured && to.CredentialsSecretName == SecretName
 }
 
-// writeCopy reads the source, and writes the copy if its data differs. It then updates existing to match.
+// writeCopy reads the source, and writes the copy if the data differs. After a write, existing has the new data and
+// resource version.
 func (c *Copier) writeCopy(
 	ctx context.Context, reader client.Reader, existing *corev1.Secret, to backupstrategy.Destination,
 ) error {

@@ -28,7 +28,7 @@ func NewJob(plan *backupsv1alpha1.Plan, name string) *backupsv1alpha1.BackupJob 
 }
 
 // LastDueRun returns the last scheduled time that a Plan has handled, from the Plan's conditions. It returns zero if
-// there is none, or if no run was due at that time because the etcd was scaled to zero.
+// the Plan has handled none, or if the etcd was scaled to zero at that time, so that no run was due.
 func LastDueRun(conditions []metav1.Condition) time.Time {
 	last := meta.FindStatusCondition(conditions, backupsv1alpha1.ConditionLastRun)
 	if last == nil || last.Reason == backupsv1alpha1.ReasonClusterParked {

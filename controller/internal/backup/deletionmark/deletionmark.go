@@ -20,8 +20,8 @@ import (
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backups,verbs=patch
 
-// Marked returns the annotations that mark a Backup for deletion. They name the Plan whose rules expire the Backup, and
-// the newer Backup that replaces it.
+// Marked returns the annotations that mark a Backup for deletion. plan is the Plan whose rules expire the Backup.
+// successor is the newer Backup that replaces the marked Backup.
 func Marked(plan, successor string) map[string]any {
 	return map[string]any{
 		backupsv1alpha1.AnnotationRemove:    "true",

@@ -4,9 +4,9 @@
 // Scope.CandidateOf collects the facts about one Backup, and Evaluate decides from these facts. Forecast combines the
 // results of all Plans of an application.
 //
-// A Backup is "good" if it can replace older Backups: it is usable, belongs to the lineage of the running cluster, and
-// is not an import, a safety snapshot or entirely half restored. A "base" is a Backup to which a restore can apply the
-// change log.
+// A "good" Backup can replace older Backups. It is usable, and belongs to the lineage of the running cluster. Imports,
+// safety snapshots and Backups with only half-restored control planes are never good. A "base" is a Backup to which a
+// restore can apply the change log.
 package expiry
 
 import (
@@ -23,8 +23,8 @@ import (
 // and the Backup may be the only Backup of its week or month.
 const failureGrace = 24 * time.Hour
 
-// delegatedMaxAge is how long a Backup is kept that was taken for a Kubernetes application. It limits how much such
-// applications add to the store of the tenant that owns the etcd.
+// delegatedMaxAge limits the age of the Backups that were taken for Kubernetes applications. These Backups take up
+// space in the store of another tenant, which owns the etcd.
 const delegatedMaxAge = 7 * 24 * time.Hour
 
 // Evaluation is the result of applying a retention policy.
@@ -208,8 +208,8 @@ func (e *evaluator) applyPolicyToRun(candidate Candidate) Verdict {
 }
 
 // countGoodRun counts one of the Plan's good Backups. It returns the daily, weekly or monthly rule that keeps the
-// Backup, or "". An extra base, which was taken outside the schedule for a change log, is not counted, so that it
-// displaces no scheduled Backup.
+// Backup, or "". An extra base is a Backup that was taken outside the schedule for a change log. It is not counted, so
+// that it displaces no scheduled Backup.
 func (e *evaluator) countGoodRun(candidate Candidate) (keptBy string) {
 	if candidate.ExtraBase {
 		return e.periods.coverExtraBase(candidate.TakenAt)
@@ -218,8 +218,8 @@ func (e *evaluator) countGoodRun(candidate Candidate) (keptBy string) {
 	return e.periods.claim(candidate.TakenAt)
 }
 
-// limitDelegated makes a Backup that was taken for a Kubernetes application expire after delegatedMaxAge at the latest.
-// The limit applies only if the Plan has retention at all.
+// limitDelegated limits a Backup's age to delegatedMaxAge if the Backup was taken for a Kubernetes application. The
+// limit applies only if the Plan has a retention policy.
 func (e *evaluator) limitDelegated(candidate Candidate, verdict Verdict) Verdict {
 	if !candidate.Delegated || !e.policy.On() {
 		return verdict
@@ -231,14 +231,14 @@ func (e *evaluator) limitDelegated(candidate Candidate, verdict Verdict) Verdict
 	return verdict
 }
 
-// applyExceptions keeps a Backup that must not be deleted whatever the policy says, or postpones its deletion. If no
-// exception applies, it returns the policy's verdict.
+// applyExceptions overrides the policy's verdict if the Backup is still needed. It then keeps the Backup, or postpones
+// the deletion.
 func (e *evaluator) applyExceptions(candidate Candidate, verdict Verdict) Verdict {
 	hasSuccessor := e.successor != ""
 	isNewestVerified := candidate.Good && candidate.Verified && !e.foundVerified
 
-	// A control plane that is half restored in newer Backups, or missing from them, can be recovered only from an older
-	// Backup. FallbackIn and LostIn name such a control plane if this Backup is its newest good Backup.
+	// If a control plane is half restored in the newer Backups, or missing from them, only an older Backup can recover
+	// it. FallbackIn (half restored) and LostIn (missing) name a control plane that depends on this Backup.
 	halfRestoredControlPlane := e.goodStates.FallbackIn(candidate.Name)
 
 	switch {

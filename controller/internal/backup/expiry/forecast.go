@@ -65,7 +65,7 @@ func (f Forecast) addVerdictsOfPlan(plan *backupsv1alpha1.Plan, candidates []Can
 	for _, candidate := range candidates {
 		verdict := evaluation.Verdicts[candidate.Name]
 		expiresLater := verdict.Expires.After(f.Now)
-		// The notice period does not delay a Backup that has expired, and that this Plan has marked already.
+		// If this Plan has already marked an expired Backup, the notice period does not delay the deletion.
 		deletionStarted := candidate.MarkedBy == plan.Name && !expiresLater
 		waitsForNotice := verdict.Expires.Before(effectiveFrom) && !deletionStarted
 

@@ -41,8 +41,9 @@ func weekOf(t time.Time) string {
 
 func monthOf(t time.Time) string { return t.Format("2006-01") }
 
-// claim makes a Backup the daily, weekly and monthly Backup of its date, in each period that has no Backup for that
-// date yet and has units left. It returns the name of the longest such period, or "" if no period keeps the Backup.
+// claim offers a Backup to the daily, weekly and monthly rules. A rule keeps the Backup if the rule has units left, and
+// has no Backup for that day, week or month yet. claim returns the name of the longest rule that keeps the Backup, or
+// "".
 func (all periods) claim(takenAt time.Time) (keptBy string) {
 	for _, p := range all {
 		unit := p.unitOf(takenAt.UTC())
@@ -55,9 +56,9 @@ func (all periods) claim(takenAt time.Time) (keptBy string) {
 	return keptBy
 }
 
-// coverExtraBase returns the reason to keep a Backup that was taken outside the schedule for a change log, or "". Such
-// a Backup is kept if the shortest period that the policy sets reaches back to its date. Unlike claim, coverExtraBase
-// uses up no unit.
+// coverExtraBase returns the reason to keep an extra base, or "". An extra base is a Backup that was taken outside the
+// schedule for a change log. Only the policy's shortest period decides: with daily=7 and weekly=4, the base stays if it
+// is from the day of the oldest daily Backup or later. Unlike claim, coverExtraBase uses up no unit.
 func (all periods) coverExtraBase(takenAt time.Time) (keptBy string) {
 	for _, p := range all {
 		reachesBack := p.unitsLeft > 0 || p.lastUnit == p.unitOf(takenAt.UTC())

@@ -47,8 +47,8 @@ func ReportedPolicyOf(plan *backupsv1alpha1.Plan) (backupstrategy.Retention, err
 	return backupstrategy.ParseRetention(parameters, plan.Annotations)
 }
 
-// EffectiveFrom returns when a policy takes effect. If the Plan has announced this policy, that is the announced time.
-// Otherwise, and at the latest, it is one notice period from now.
+// EffectiveFrom returns when a policy takes effect. That is one notice period from now, unless the Plan's conditions
+// have announced an earlier time for the same policy.
 func EffectiveFrom(policy string, plan *backupsv1alpha1.Plan, now time.Time) time.Time {
 	afterNotice := now.Add(NoticePeriod)
 	announcedPolicy, announcedTime := legacy.RetentionPolicy(plan.Status.Conditions)

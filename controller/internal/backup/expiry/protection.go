@@ -41,8 +41,8 @@ func (s Scope) KeptUntilEdited(backup *backupsv1alpha1.Backup) bool {
 	return pinned(backup) || s.ExemptionOf(backup).Reason != ""
 }
 
-// pinned reports whether a user has annotated a Backup to keep it, by setting AnnotationRemove to a value such as
-// "false". A misspelled name of that annotation counts too, whatever its value, because a deletion cannot be undone.
+// pinned reports whether a user has set AnnotationRemove to a value such as "false", to keep the Backup. A misspelled
+// name of the annotation pins the Backup too, whatever the value, because a deletion cannot be undone.
 func pinned(backup *backupsv1alpha1.Backup) bool {
 	if backupsv1alpha1.ToKeep(backup) {
 		return true
@@ -76,8 +76,9 @@ func restoreMayNeed(job *backupsv1alpha1.RestoreJob, backup *backupsv1alpha1.Bac
 		return true
 	}
 
-	// The restore of a Kubernetes application protects the Backup only if it failed while it was writing. Otherwise a
-	// tenant below the etcd's owner could pin the owner's Backups with restores that wrote nothing.
+	// A Kubernetes application may belong to a child tenant, while the etcd and its Backups belong to the parent. Its
+	// restore protects the Backup only after a failure during the write. Otherwise the child could pin the parent's
+	// Backups with restores that wrote nothing.
 	if backupsv1alpha1.IsDelegateName(job.Name) {
 		return status.ReadyReason(job.Status.Conditions) == backupsv1alpha1.ReasonWriteUnfinished
 	}

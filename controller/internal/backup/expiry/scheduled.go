@@ -14,7 +14,7 @@ import (
 //	PLAN-MINUTE-base         a run that takes a base for a change log
 //	PLAN-MINUTE-shared-base  a run that the tenants below the etcd's owner (its descendants) share
 //
-// The run that replaces a damaged Backup appends "-again" to the name of that Backup.
+// If a Backup is damaged, the run that replaces it has the same name with the suffix "-again".
 const (
 	baseSuffix   = "-base"
 	sharedInfix  = "-shared"
@@ -42,12 +42,12 @@ func NextBaseName(plan, previous string, now time.Time) string {
 	return plan + "-" + strconv.FormatInt(minute, 10) + baseSuffix
 }
 
-// SharedRunName returns the name for a run that the descendants of the etcd's owner share.
+// SharedRunName returns the name for a shared run, which serves all tenants below the tenant that owns the etcd.
 func SharedRunName(plan string, at time.Time) string {
 	return fmt.Sprint(plan, "-", at.Unix()/secondsPerMinute, sharedInfix, baseSuffix)
 }
 
-// IsSharedRun reports whether a Backup is named like a run of the Plan that descendants share.
+// IsSharedRun reports whether a Backup is named like a shared run of the Plan.
 func IsSharedRun(name, plan string) bool {
 	afterPlan, ofPlan := strings.CutPrefix(name, plan)
 	if !ofPlan {

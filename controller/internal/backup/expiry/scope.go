@@ -26,8 +26,8 @@ type Exemption struct {
 
 // ExemptionOf returns why no retention rule applies to a Backup, or the zero value if the rules apply.
 //
-// A Backup is exempt if it is imported, if its Plan is gone, or if it belongs to an earlier lineage that no user has
-// released. A lineage is one EtcdCluster and the clusters restored from it.
+// A Backup is exempt if it is imported, or if its Plan is gone. A Backup of an earlier lineage is exempt until a user
+// releases that lineage. A lineage is one EtcdCluster and the clusters restored from it.
 func (s Scope) ExemptionOf(backup *backupsv1alpha1.Backup) Exemption {
 	if backupsv1alpha1.IsImported(backup) {
 		return Exemption{Reason: backupsv1alpha1.ReasonNotAdopted}

@@ -20,7 +20,7 @@ func inChangeLog(key string) bool {
 	return isSegmentOrBase && grandparent == "changelog"
 }
 
-// ChangeLog returns the archive in which the change log that follows an item is stored, if there is such a log.
+// ChangeLog returns the archive in which to look for an item's change log. It does not check that the log exists.
 func (inv *Inventory) ChangeLog(item *Item) changelog.Archive {
 	if item.mirrored != nil {
 		return inv.Mirror.Bucket.ChangeLog(item.mirrored.stored.Name, inv.Mirror.Identities)

@@ -37,13 +37,14 @@ func (o *Options) Register(fs *flag.FlagSet) {
 			"users who can read Secrets there can then read the credentials")
 }
 
-// Run searches the source, and creates Backups for its snapshots. It calls connect once the options are known to be
-// valid. If the search has finished, Run returns a report even with an error, because Backups may have been created.
+// Run searches the source, and creates Backups for its snapshots. It validates the options before it calls connect.
+// After a successful search, Run returns a report even with an error, because it may have created some Backups.
 func (o *Options) Run(ctx context.Context, connect func() (client.Client, error)) (*Report, error) {
 	if o.Class == "" {
 		return nil, errors.New("--class is empty: set it to the BackupClass that created the backups")
 	}
-	// A mirror is read with its own credentials. The environment's credentials are then needed only for --write-keys.
+	// A mirror is read with its own credentials, so the environment's credentials are then needed only for
+	// --write-keys. If they are not needed, an error is ignored, and creds stays empty.
 	needsCredentials := o.Mirror == "" || o.writeCredentials
 	creds, err := EnvironmentCredentials()
 	if err != nil && needsCredentials {

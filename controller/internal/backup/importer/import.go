@@ -29,9 +29,9 @@ type Importer struct {
 	Credentials map[string][]byte
 }
 
-// CreateBackups creates the Backups of the items whose outcome is Found, and updates that outcome. Restores of these
-// Backups need Secrets with S3 credentials, which CreateBackups also creates if Credentials is set. It returns the
-// Secrets that are still missing, as namespace/name.
+// CreateBackups creates a Backup for each item with the outcome Found, and updates the outcome. A restore also needs a
+// Secret with S3 credentials. If Credentials is set, CreateBackups creates that Secret too. It returns the Secrets that
+// are still missing, as namespace/name.
 func (imp Importer) CreateBackups(ctx context.Context, items []*Item) (missing []string, err error) {
 	checked := map[client.ObjectKey]bool{}
 	for _, item := range items {
@@ -61,7 +61,8 @@ func (imp Importer) CreateBackups(ctx context.Context, items []*Item) (missing [
 	return missing, nil
 }
 
-// createBackup creates the Backup of one item. A problem of this item alone refuses the item, and is not an error.
+// createBackup creates the Backup of one item. If a problem affects only this item, createBackup marks the item as
+// Refused and returns nil.
 func (imp Importer) createBackup(ctx context.Context, item *Item) error {
 	existing := &backupsv1alpha1.Backup{}
 	err := imp.Client.Get(ctx, client.ObjectKey{Namespace: item.Namespace, Name: item.Backup}, existing)
@@ -169,8 +170,7 @@ func (imp Importer) ensureCredentials(ctx context.Context, name client.ObjectKey
 		Data:       imp.Credentials,
 	}
 	if name.Name == credentials.SecretName {
-		// The platform copies its shared credentials under this name. Without the label, it could never replace this
-		// Secret with its own copy.
+		// The platform copies its shared credentials under this name, but overwrites only a Secret that has this label.
 		secret.Labels = map[string]string{backupsv1alpha1.LabelManagedBy: backupsv1alpha1.LabelManagedByCozystackBackup}
 	}
 	if err := client.IgnoreAlreadyExists(imp.Client.Create(ctx, secret)); err != nil {
@@ -192,7 +192,8 @@ func (imp Importer) CreateSecrets(ctx context.Context, secrets []*ControlPlaneSe
 	return nil
 }
 
-// createSecret creates one Secret. A problem of this Secret alone refuses the Secret, and is not an error.
+// createSecret creates one Secret. If a problem affects only this Secret, createSecret marks the Secret as Refused and
+// returns nil.
 func (imp Importer) createSecret(ctx context.Context, s *ControlPlaneSecret) error {
 	existing := &corev1.Secret{}
 	err := imp.Client.Get(ctx, client.ObjectKey{Namespace: s.Namespace, Name: s.Name}, existing)

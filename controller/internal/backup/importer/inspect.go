@@ -24,9 +24,9 @@ import (
 // the API server limits to less than this.
 const maxManifestBytes = 4 << 20
 
-// inspect fills in an item of a bucket from its manifest or, if it has none, from the snapshot itself. It then checks
-// that the snapshot is where a restore would look for it. A problem of the snapshot marks the item as Refused. An error
-// means that the object store is unavailable.
+// inspect fills in an item from its manifest. Without a manifest, it reads the snapshot itself. It then checks that the
+// snapshot is where a restore would look for it. A bad snapshot marks the item as Refused. An error means that the
+// object store is unavailable.
 func (inv *Inventory) inspect(ctx context.Context, item *Item) error {
 	snapshot := strings.TrimSuffix(path.Base(item.Key), snapshotSuffix)
 	item.request = newRequest(snapshot)
@@ -161,8 +161,8 @@ func (inv *Inventory) readContent(ctx context.Context, item *Item, snapshot stri
 	return nil
 }
 
-// parseMemberURL parses an address such as https://etcd-x2k4p.etcd.tenant-a.svc:2380. The Service has the name of the
-// cluster, to which the previous operator added -headless. Both results are empty for any other address.
+// parseMemberURL parses an address such as https://etcd-x2k4p.etcd.tenant-a.svc:2380. The Service is named CLUSTER, or
+// CLUSTER-headless under the previous operator. Both results are empty if the address is not that of a Service.
 func parseMemberURL(address string) (namespace, cluster string) {
 	parsed, err := url.Parse(address)
 	if err != nil {

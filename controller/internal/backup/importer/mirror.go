@@ -41,8 +41,8 @@ type etcdLineage struct {
 	lineage     string
 }
 
-// findCopies returns an item for each complete copy in the mirror. A copy's name has its lineage and its time. So if
-// Newest is set, only the manifests of the copies that may be among the newest of their lineage are downloaded.
+// findCopies returns an item for each complete copy in the mirror. If Newest is set, it downloads only the manifests of
+// the newest copies. That is possible because a copy's name has its lineage and its time.
 func (inv *Inventory) findCopies(ctx context.Context) ([]*Item, error) {
 	byLineage, err := inv.listMirror(ctx)
 	if err != nil {
@@ -123,7 +123,8 @@ func (inv *Inventory) readNewest(ctx context.Context, items []*Item) error {
 	return nil
 }
 
-// inspectCopy fills in an item from its copy's manifest. A problem of this copy alone refuses the item.
+// inspectCopy fills in an item from its copy's manifest. If a problem affects only this copy, inspectCopy marks the
+// item as Refused and returns nil.
 func (inv *Inventory) inspectCopy(ctx context.Context, item *Item) error {
 	manifest, err := inv.openManifest(ctx, item)
 	switch {
@@ -145,8 +146,8 @@ func (inv *Inventory) openManifest(ctx context.Context, item *Item) (mirror.Mani
 	return inv.Mirror.Bucket.Open(ctx, item.mirrored.stored.Name, noRecordedVersion, inv.Mirror.Identities)
 }
 
-// fillFromCopy fills in an item from the manifest of its copy. The description inside that manifest comes from the
-// Backup, which its tenant could edit. So the copy's name decides whose copy it is, and when it was taken.
+// fillFromCopy fills in an item from the manifest of its copy. The manifest's description comes from the Backup, and a
+// tenant can edit a Backup. So the namespace, the application, the lineage and the time come from the copy's name.
 func (inv *Inventory) fillFromCopy(item *Item, m mirror.Manifest) {
 	description := m.Backup
 	description.Namespace = m.Name.Namespace

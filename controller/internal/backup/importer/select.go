@@ -14,7 +14,7 @@ type Skip struct {
 	Reason string `json:"reason"`
 }
 
-// noReasonToSkip is the reason for an item that is kept.
+// noReasonToSkip means that an item is kept.
 const noReasonToSkip = ""
 
 const otherLineage = "belongs to another lineage than --lineage"

@@ -69,9 +69,9 @@ func keyOwnerOf(item *Item, cp backupstrategy.ManifestControlPlane) keyOwner {
 	}
 }
 
-// Unseal decrypts the Secrets that are stored with the snapshots. For each control plane, it takes the latest Secrets
-// of each lineage, and refuses them if the lineages disagree. The Secrets of a snapshot are in its encrypted ("sealed")
-// recovery document. A document that cannot be decrypted is reported as a refused Secret without a name.
+// Unseal decrypts the Secrets in the recovery documents of the snapshots. For each control plane, it takes the latest
+// Secrets of each lineage, and refuses them if the lineages disagree. If Unseal cannot decrypt a document, it reports a
+// refused Secret without a name.
 func (inv *Inventory) Unseal(
 	ctx context.Context, items []*Item, identities []age.Identity,
 ) ([]*ControlPlaneSecret, error) {
@@ -137,9 +137,9 @@ func secretsOf(document sealing.Secrets, cp backupstrategy.ManifestControlPlane)
 	return secrets
 }
 
-// checkSecret returns a Secret from an item's document, and refuses it if it may have been planted. Any client with
-// write access to the item's folder can create a document. So a Secret for another namespace than the item's is
-// accepted only if the user has selected the item's namespace.
+// checkSecret returns a Secret from an item's document, and refuses the Secret if it may have been planted. Any client
+// with write access to the item's folder can create a document. So by default, a Secret must be for the item's own
+// namespace. A user lifts this limit by selecting that namespace with --tenant.
 func (inv *Inventory) checkSecret(item *Item, content sealing.Secret) *ControlPlaneSecret {
 	s := &ControlPlaneSecret{
 		Namespace:    content.Namespace,
@@ -167,9 +167,10 @@ func (inv *Inventory) checkSecret(item *Item, content sealing.Secret) *ControlPl
 	return s
 }
 
-// mergeLineages takes Secrets from the newest to the oldest, and drops each Secret whose content a newer lineage has
-// too. If lineages disagree on a control plane's keys, it refuses all Secrets of that control plane: the newest keys
-// may belong to a control plane that was recreated on an empty etcd.
+// mergeLineages drops each Secret that repeats the content of the newest Secret with the same name. secrets must be
+// ordered from the newest to the oldest. If lineages disagree on a control plane's keys, mergeLineages refuses all
+// Secrets of that control plane. It cannot simply take the newest keys, because the control plane may have been
+// recreated on an empty etcd.
 func mergeLineages(secrets []*ControlPlaneSecret) []*ControlPlaneSecret {
 	var kept []*ControlPlaneSecret
 	newestByName := map[string]*ControlPlaneSecret{}

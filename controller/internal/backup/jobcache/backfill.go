@@ -26,8 +26,8 @@ const (
 	retryDelay = 10 * time.Second
 )
 
-// Backfill labels, in the background, the jobs that finished under a controller version that did not label them. Until
-// it is done, the informers drop those jobs from their lists, because years of backups would not fit in memory.
+// Backfill labels old finished jobs in the background, because earlier versions of the controller did not label them.
+// Until the backfill is done, the informers drop those jobs from their lists. Years of jobs would not fit in memory.
 type Backfill struct {
 	// started is when the controller started. A job is old if its grace period was over by then. The informers and the
 	// backfill both use this time, so exactly the dropped jobs get labelled.

@@ -21,9 +21,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
-// setupCopies adds the controller that removes the label from copies. A copy is a BackupJob that was created from the
-// manifest of a finished job. A copy has to run, but the label LabelFinished, which it has inherited, hides it from the
-// manager's cache.
+// setupCopies adds the controller that removes LabelFinished from copies. A copy is a BackupJob that a user has created
+// from the manifest of a finished job. The copy inherits the label, which hides it from the manager's cache, so it
+// would never run.
 func (r *Reconciler) setupCopies(mgr ctrl.Manager) error {
 	labelledJobs, err := addLabelledJobsCache(mgr)
 	if err != nil {
@@ -68,7 +68,7 @@ func addLabelledJobsCache(mgr ctrl.Manager) (cache.Cache, error) {
 }
 
 // keepIdentityOnly strips a labelled job to its identity, because there may be years of jobs. Only a copy also keeps
-// its labels. A copy is recognized by the label's value, which is the UID of the original and not its own.
+// its labels. On a copy, LabelFinished holds the UID of the original job instead of the copy's own UID.
 func keepIdentityOnly(o any) (any, error) {
 	job, ok := o.(*metav1.PartialObjectMetadata)
 	if !ok {

@@ -54,9 +54,9 @@ func transformJob(o any) (any, error) {
 	return trimJob(job), nil
 }
 
-// trimJob returns what the cache keeps of a job. Of the jobs of other drivers it keeps only the identity, because this
-// controller must not label them, and there may be years of them. A job with a misspelled etcd kind is kept intact,
-// because it gets a warning.
+// trimJob returns what the cache keeps of a job. The jobs of other drivers are stripped to their identity. This
+// controller must not label those jobs, so years of them may stay in the cache. A job with a misspelled etcd kind is
+// kept intact, because it gets a warning.
 func trimJob(job *backupsv1alpha1.BackupJob) *backupsv1alpha1.BackupJob {
 	job.ManagedFields = nil
 	if mayBeOurs(job) || backupstrategy.Misnamed(job.Spec.ApplicationRef) {
@@ -84,8 +84,8 @@ func mayBeOurs(job *backupsv1alpha1.BackupJob) bool {
 	return backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef)
 }
 
-// labelJobAndSnapshot labels a job and its snapshot as finished. The snapshot comes first, so that the job is still
-// cached, and is found again, after a crash in between.
+// labelJobAndSnapshot labels a job and its snapshot as finished. It labels the snapshot first. If the controller
+// crashes in between, the job is still in the cache, and is reconciled again.
 func labelJobAndSnapshot(ctx context.Context, c client.Client, job *backupsv1alpha1.BackupJob) error {
 	if err := patchFinishedLabel(ctx, c, snapshotKind, snapshotOf(job), strconv.Quote(string(job.UID))); err != nil {
 		return err
@@ -93,7 +93,7 @@ func labelJobAndSnapshot(ctx context.Context, c client.Client, job *backupsv1alp
 	return labelJob(ctx, c, job)
 }
 
-// labelJob labels a job as finished. The label's value is the job's UID, by which a copy of the job is recognized.
+// labelJob labels a job as finished. The label's value is the job's UID, so on a copy of the job the two differ.
 func labelJob(ctx context.Context, c client.Client, job *backupsv1alpha1.BackupJob) error {
 	return patchFinishedLabel(ctx, c, jobKind, client.ObjectKeyFromObject(job), strconv.Quote(string(job.UID)))
 }
@@ -145,8 +145,8 @@ func remainingGrace(job *backupsv1alpha1.BackupJob, now time.Time) time.Duration
 // Unstructured reads are cached, for EtcdClusters and trimmed HelmReleases. Code that reads any other kind as
 // unstructured deliberately uses an uncached reader.
 //
-// Backups are kept for years, so only their metadata is cached, and full reads go to the API server. If there were a
-// second cache of full Backups, a reconciler that the metadata cache has triggered could read a stale Backup from it.
+// Backups are kept for years, so only their metadata is cached, and full reads go to the API server. A second cache of
+// full Backups could lag behind the metadata cache, which triggers the reconcilers. They would then read stale Backups.
 func ClientOptions() client.Options {
 	return client.Options{
 		Cache: &client.CacheOptions{

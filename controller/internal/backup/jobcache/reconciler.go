@@ -53,9 +53,9 @@ func isOurFinishedJob(o client.Object) bool {
 	return job.Status.Phase.Terminal() && mayBeOurs(job)
 }
 
-// deletesUnfinishedSnapshot accepts the deletion of a snapshot that has kept its job in the cache. It rejects the event
-// for a finished snapshot, which leaves the cache when it is labelled, just before its job. Reacting to that event
-// would label the job twice.
+// deletesUnfinishedSnapshot filters the delete events of snapshots. A job stays in the cache while its snapshot is
+// unfinished, so the deletion of such a snapshot must trigger a reconcile. Labelling a finished snapshot also causes a
+// delete event, because the cache excludes labelled objects. That event is ignored, or the job would be labelled twice.
 func deletesUnfinishedSnapshot(e event.DeleteEvent) bool {
 	snapshot, ok := e.Object.(*etcdv1alpha2.EtcdSnapshot)
 	return ok && !hasFinished(snapshot)

@@ -21,9 +21,8 @@ const pageSize = 500
 type history struct {
 	// lastCompleted is when the latest backup completed.
 	lastCompleted time.Time
-	// newest and previous are the sizes of the two newest Backups. The two may be of different clusters with the same
-	// name. That is intended, because comparing the sizes is meant to find an empty cluster that has replaced a full
-	// one.
+	// newest and previous are the sizes of the two newest Backups. The two may come from different clusters with the
+	// same name. That is intended: a drop in size reveals that an empty cluster has replaced a full cluster.
 	newest   backupSize
 	previous backupSize
 }

@@ -25,8 +25,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
-// SetupWithManager adds the controller. The controller only reads, so it also runs while the controllers that write are
-// blocked. If it were blocked too, every etcd would seem to have no backup.
+// SetupWithManager adds the controller. It only reads, so it keeps running while the writing controllers are blocked.
+// Otherwise every etcd would seem to have no backup during that time.
 func (t *Tracker) SetupWithManager(mgr ctrl.Manager) error {
 	refreshNamespace := handler.EnqueueRequestsFromMapFunc(requestForNamespace)
 	deleted := predicate.Funcs{

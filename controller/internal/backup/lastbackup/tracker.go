@@ -46,8 +46,8 @@ type application struct {
 	loadAtLastSuccess int
 }
 
-// setIdle records whether an application is idle. If it comes back into use, the age of its last backup restarts at
-// zero. Its data has not changed meanwhile, and it would otherwise raise an alert at once.
+// setIdle records whether an application is idle. When the application comes back into use, the age of its last backup
+// restarts at zero. The old age would raise an alert at once, although the data has not changed meanwhile.
 func (app *application) setIdle(idle bool, now time.Time) {
 	if app.idle && !idle {
 		app.lastCompleted = now
@@ -136,8 +136,8 @@ func (t *Tracker) startLoad() int {
 	return t.latestLoad
 }
 
-// load updates the metrics from the Backups of one namespace, or of all namespaces. It reads Backups and not jobs,
-// because jobs get deleted, and a restart of the controller must not hide an application whose backups have stopped.
+// load updates the metrics from the Backups of one namespace, or of all namespaces. It reads Backups because jobs get
+// deleted. If an application's backups have stopped, its metrics must survive a restart of the controller.
 func (t *Tracker) load(ctx context.Context, namespace string) error {
 	loadNumber := t.startLoad()
 	histories, err := readHistories(ctx, t.Reader, namespace)

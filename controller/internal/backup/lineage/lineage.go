@@ -30,7 +30,7 @@ const Unknown = "unknown"
 // stamp is the value of AnnotationRestoredLineage, with which a restore records the lineage that a new cluster
 // continues.
 //
-// A stamp is valid only on a cluster that bootstraps from the snapshot that the stamp names. The operator's CRD makes
+// A stamp names a snapshot, and is valid only if the cluster bootstraps from that snapshot. The operator's CRD makes
 // spec.bootstrap immutable, so a stamp that is copied to an empty cluster never becomes valid.
 type stamp struct {
 	Lineage  string `json:"lineage"`
@@ -86,8 +86,8 @@ func stampedLineage(cluster *unstructured.Unstructured) string {
 
 // OfBackup returns the lineage of a Backup.
 //
-// running is the current EtcdCluster of the Backup's own application, or nil. It matters only for a Backup without a
-// recorded lineage, which gets the lineage of that cluster if it holds that cluster's data.
+// running is the current EtcdCluster of the Backup's application, or nil. It matters only if the Backup records no
+// lineage. If such a Backup holds the data of the running cluster, it gets the lineage of that cluster.
 func OfBackup(backup *backupsv1alpha1.Backup, running *unstructured.Unstructured) string {
 	if recorded := backupstrategy.RecordedLineage(backup); recorded != "" {
 		return recorded

@@ -36,7 +36,7 @@ func HasFixedEndpoints(strategy *strategyv1alpha1.Etcd) bool {
 // destinationsOf returns the templates of a strategy's previous destinations and of its current destination.
 func destinationsOf(strategy *strategyv1alpha1.Etcd) []strategyv1alpha1.EtcdS3 {
 	var destinations []strategyv1alpha1.EtcdS3
-	// The error does not matter here, because no Backup is read from the destinations of an invalid annotation.
+	// The error is ignored, because an invalid annotation provides no destination to read a Backup from.
 	_ = json.Unmarshal([]byte(strategy.Annotations[backupstrategy.AnnotationFormerDestinations]), &destinations)
 
 	if current := strategy.Spec.Template.Destination.S3; current != nil {

@@ -6,8 +6,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 )
 
-// Source is a snapshot in S3. For a restore, it can also have the snapshot's copies in mirrors, and the point up to
-// which the change log is applied to the snapshot.
+// Source is a snapshot in S3. For a restore, it can also list the snapshot's copies in mirrors, and a target in the
+// change log.
 type Source struct {
 	// S3Object has the size and the checksum that the Backup records.
 	backupstrategy.S3Object

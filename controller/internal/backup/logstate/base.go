@@ -108,8 +108,8 @@ func UsableBase(backup metav1.Object) (Base, bool) {
 
 // OfferedBase is like UsableBase, but reports whether the Backup's window is shown to users as restorable.
 //
-// The window of an untrusted base is not shown. The base is still kept, and a restore may try it, because its key can
-// be put back, and a mirror has its own copy of the keys.
+// The window of an untrusted base is not shown. But the base is kept, and a restore may try it: an administrator can
+// put the public key back, and a mirror has its own copy of the keys.
 func OfferedBase(backup metav1.Object) (Base, bool) {
 	base, usable := UsableBase(backup)
 	return base, usable && !base.Untrusted

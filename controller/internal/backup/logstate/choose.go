@@ -20,7 +20,7 @@ type Rules struct {
 	ControlPlaneUID string
 	// TryUnconfirmed allows the choice of a snapshot that may turn out not to be a base.
 	TryUnconfirmed bool
-	// KeepFlawed takes the newest base even if it is flawed, and an earlier good base has the target in its window.
+	// KeepFlawed takes the newest base even if it is flawed. By default, an earlier good base in the same window wins.
 	KeepFlawed bool
 	// OrOldest returns the oldest snapshot instead of an error, if the target is out of reach.
 	OrOldest bool
@@ -53,7 +53,8 @@ func ChooseBase(snapshots []Snapshot, target changelog.Target, rules Rules) (Sna
 	base, inWindow := newestReaching(windows, target)
 	unconfirmed, hasUnconfirmed := newestUnconfirmed(eligible, windows, target)
 
-	// Every window has a latest state, so being in a window says nothing about that target.
+	// Every window reaches the target "latest", even an old window. So a newer unconfirmed snapshot is the better
+	// choice.
 	preferUnconfirmed := !inWindow || target.Latest
 	oldest := eligible[0]
 	switch {
@@ -74,7 +75,7 @@ func ChooseBase(snapshots []Snapshot, target changelog.Target, rules Rules) (Sna
 }
 
 // WindowsToRestore returns the windows of the snapshots, oldest first. Each window has only the bases that ChooseBase
-// can return, so each of these bases serves the targets up to the next one.
+// can return. So each listed base serves all targets up to the next listed base.
 func WindowsToRestore(snapshots []Snapshot, rules Rules) []Window {
 	var bases []Base
 	flawed := map[string]bool{}
@@ -111,8 +112,9 @@ func (r Rules) eligible(snapshots []Snapshot) []Snapshot {
 	return eligible
 }
 
-// withoutNeedlessFlawed filters the bases of one window, oldest first. It leaves out a flawed base if an earlier good
-// base reaches the same times. Otherwise the flawed base stays, because its complete control planes still need it.
+// withoutNeedlessFlawed drops each flawed base that comes after a good base, because the good base reaches the same
+// times. bases are those of one window, oldest first. A flawed base without an earlier good base stays: it is the only
+// way to restore the control planes that are complete in it.
 func withoutNeedlessFlawed(bases []Base, flawed map[string]bool) []Base {
 	var kept []Base
 	hasEarlierGoodBase := false
@@ -128,12 +130,12 @@ func withoutNeedlessFlawed(bases []Base, flawed map[string]bool) []Base {
 	return kept
 }
 
-// newestReaching returns the newest base of the windows from which a target can be reached.
+// newestReaching returns the newest base that can reach a target. windows must be ordered oldest first.
 func newestReaching(windows []Window, target changelog.Target) (Base, bool) {
 	newerWindowBeforeTarget := false
 	for _, window := range slices.Backward(windows) {
-		// If the target is in the gap that missing segments have left, the window is treated as open. A mirror may
-		// have these segments, and only the restore can find that out.
+		// Missing segments leave a gap after a window. If the target is in that gap, the window counts as open: a
+		// mirror may have the segments, and only the restore can find that out.
 		if window.Cause == CauseSegmentsMissing && !newerWindowBeforeTarget {
 			window.Cause = "" // An open window has no cause for its end.
 		}

@@ -60,8 +60,8 @@ type Fingerprint struct {
 // ID returns the ID of the log.
 func (l Log) ID() string { return l.Head.LogID }
 
-// Source returns an imaginary snapshot in the log's destination. The functions that open the store or the log's
-// directory take a snapshot, and use only its folder.
+// Source returns an imaginary snapshot in the log's destination. It serves to open the store or the log's directory:
+// the functions for that expect a snapshot, but use only its folder.
 func (l Log) Source() location.Source {
 	return location.Source{S3Object: l.Destination.Object(l.Destination.Prefix + "x.db")}
 }

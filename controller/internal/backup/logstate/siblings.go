@@ -34,8 +34,8 @@ func Backups(
 // AwaitsAudit reports whether the log between a base and the next base is still to be audited, and returns that next
 // base. siblings are all Backups of the same application.
 //
-// The deletion of a base waits for this audit. So a base that is about to be deleted awaits its audit only until
-// Patience has passed since the next base was taken.
+// The deletion of a base waits for this audit. To bound that wait, a base that is about to be deleted stops awaiting
+// its audit once the next base is older than Patience.
 func AwaitsAudit(
 	backup metav1.Object, siblings []metav1.PartialObjectMetadata, now time.Time,
 ) (next Base, awaits bool) {
@@ -75,9 +75,9 @@ func nextBase(after Base, backups []metav1.PartialObjectMetadata) (next Base, fo
 	return next, found
 }
 
-// Unrecorded returns the Backups that could lose their segments if the base with the name deletedBase were deleted from
-// a log. These Backups are not recorded as bases yet, but may become bases, and no remaining base is old enough to keep
-// their segments. siblings are all Backups of the same application.
+// Unrecorded returns the Backups that would lose their segments if deletedBase were deleted from a log. Such a Backup
+// may still become a base, but is not recorded as one yet. It is also older than every remaining base, so no base
+// protects its segments. siblings are all Backups of the same application.
 func Unrecorded(
 	logID, deletedBase string, siblings []metav1.PartialObjectMetadata, now time.Time,
 ) []metav1.PartialObjectMetadata {

@@ -48,8 +48,7 @@ const (
 const (
 	// maxEnded is the number of ended logs whose heads the state can hold.
 	maxEnded = 32
-	// keepEnded is the number of the newest ended logs that are never dropped, because the writer's backoff counts
-	// them.
+	// keepEnded is how many of the newest ended logs are never dropped. The writer's backoff counts these logs.
 	keepEnded = 8
 	// idleInterval is how often the writer moves the head of a log with nothing to record.
 	idleInterval = time.Minute

@@ -89,9 +89,9 @@ func (b *Backlog) addCopied(record Record, created time.Time) {
 	}
 }
 
-// LaggingSince returns the start of the longest wait that keeps a mirror behind, or zero if there is none. Two kinds of
-// wait count: that of the change log after the newest copied base, and that of a Backup that is newer than the newest
-// copied Backup. Older Backups do not count, because their copies would not make the mirror any more recent.
+// LaggingSince returns the start of the longest wait that keeps a mirror behind, or zero if there is none. Two things
+// can keep a mirror behind: the change log of the newest copied base, and a Backup that is newer than all copies. Older
+// Backups do not count, because their copies would not make the mirror any more recent.
 func (b *Backlog) LaggingSince() time.Time {
 	var since time.Time
 	for _, base := range b.newestBase {

@@ -26,12 +26,13 @@ type Record struct {
 	State  string `json:"state"`
 	// Since is when the Backup began to wait for its copy.
 	Since time.Time `json:"since,omitzero"`
-	// HoldUntil is how long the primary store's retention keeps the Backup while it waits.
+	// HoldUntil is the time until which retention keeps the Backup in the primary store, while it waits for its copy.
 	HoldUntil time.Time `json:"holdUntil,omitzero"`
-	// MaxAge is the mirror's retention period under which the copy expired. If that period changes, the Backup is
-	// considered for a copy again.
+	// MaxAge is set if the copy has expired. It is the retention period that the mirror had then. If the period
+	// changes, the Backup is considered for a copy again.
 	MaxAge string `json:"maxAge,omitempty"`
-	// Stored is the copy. While the Backup waits, it is the earlier copy that was found missing or damaged, if any.
+	// Stored describes the copy. While the Backup waits for a new copy, Stored describes the missing or damaged copy
+	// that is to be replaced, if any.
 	Stored mirror.Stored `json:"stored,omitzero"`
 	// MissingKeys counts the control planes whose keys were unavailable when the copy was written.
 	MissingKeys int `json:"missingKeys,omitempty"`
@@ -48,8 +49,8 @@ type Attempts struct {
 	Generation int64 `json:"generation"`
 }
 
-// MaxAttempts is how often a copy is started if the controller is killed each time. It is above 1 because a single kill
-// may have another cause, such as a lost node.
+// MaxAttempts limits the attempts at a copy during which the controller is killed. It is above 1, because a single kill
+// may have nothing to do with the copy: the node may have been lost.
 const MaxAttempts = 2
 
 // LogRecord is the state of the copy of one part of a change log. That part reaches from a base to the next base, or to
@@ -59,7 +60,7 @@ type LogRecord struct {
 	State string `json:"state"`
 	// Since is when a copy of segments first failed or was refused. It is zero while they are copied on schedule.
 	Since time.Time `json:"since,omitzero"`
-	// HoldUntil is how long the primary store's retention keeps the Backup, and with it those segments.
+	// HoldUntil is the time until which retention keeps the Backup and its segments in the primary store.
 	HoldUntil time.Time `json:"holdUntil,omitzero"`
 }
 
@@ -72,7 +73,8 @@ func MayLagInLog(backup metav1.Object) bool {
 	return strings.Contains(backup.GetAnnotations()[mirrorv1alpha1.AnnotationCopies], `"since"`)
 }
 
-// statesByPriority lists the valid states. A Backup's mirror label shows the first that one of its records has.
+// statesByPriority lists the valid states. If a Backup's records have different states, its mirror label shows the
+// state that comes first here.
 var statesByPriority = []string{
 	mirrorv1alpha1.StateDamaged,
 	mirrorv1alpha1.StateLimited,
@@ -144,8 +146,8 @@ func OnlyInMirror(backup metav1.Object) bool {
 	return backupsv1alpha1.IsImported(backup) && len(CopiesOf(backup)) > 0
 }
 
-// HoldUntil returns until when the primary store's retention keeps a Backup for the sake of its mirrors. That happens
-// while a copy of the Backup, or of the change log that follows it, has yet to be written. Otherwise the time is zero.
+// HoldUntil returns the time until which retention must keep a Backup in the primary store, because a mirror has yet to
+// copy the Backup or its change log. It returns zero if no copy is pending.
 func HoldUntil(backup metav1.Object) time.Time {
 	var until time.Time
 	for _, record := range RecordsOf(backup) {

@@ -66,9 +66,9 @@ type builder struct {
 	controlPlanesBytes int
 }
 
-// Build reads the document of a Backup from the cluster. Tenants can write Backups, so a control plane that the Backup
-// lists is included only if it uses the Backup's etcd. The reader must be uncached. An error means that the API server
-// failed.
+// Build reads the document of a Backup from the cluster. A tenant can edit the Backup's list of control planes, so
+// Build includes only those that really use the Backup's etcd. The reader must be uncached. An error means that the API
+// server failed.
 func Build(ctx context.Context, reader client.Reader, backup *backupsv1alpha1.Backup) (Result, error) {
 	etcd := client.ObjectKey{Namespace: backup.Namespace, Name: backup.Spec.ApplicationRef.Name}
 	finder := &kamaji.Finder{Reader: reader}
@@ -105,11 +105,11 @@ func ControlPlanesOf(
 	}
 
 	finder := &kamaji.Finder{Reader: reader}
-	_, users, err := finder.ControlPlanes(ctx, backup.Namespace, backup.Spec.ApplicationRef.Name)
-	for i := range users {
-		createdAfterSnapshot := backup.Spec.TakenAt.Before(&users[i].CreationTimestamp)
+	_, current, err := finder.ControlPlanes(ctx, backup.Namespace, backup.Spec.ApplicationRef.Name)
+	for i := range current {
+		createdAfterSnapshot := backup.Spec.TakenAt.Before(&current[i].CreationTimestamp)
 		if !createdAfterSnapshot {
-			listed = append(listed, Describe(&users[i]))
+			listed = append(listed, Describe(&current[i]))
 		}
 	}
 	return listed, err

@@ -23,9 +23,9 @@ import (
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdclusters,verbs=get
 // +kubebuilder:rbac:groups=gitops.cozy-etcd.io,resources=etcds,verbs=get
 
-// addRelease adds what installed an etcd: Flux's HelmRelease object, and the chart and values from Helm's own release
-// Secret. Tenants can edit the labels and annotations that name the two, so both are read only from the etcd's own
-// namespace.
+// addRelease adds what installed an etcd: Flux's HelmRelease, and the chart and values from Helm's release Secret. The
+// etcd's labels and annotations name these two objects. Tenants can edit those names, so addRelease reads only from the
+// etcd's own namespace.
 func (b *builder) addRelease(ctx context.Context, etcd client.ObjectKey) error {
 	installed, err := b.installedObject(ctx, etcd)
 	if err != nil {
@@ -113,8 +113,8 @@ func (b *builder) readHelmRelease(ctx context.Context, name client.ObjectKey) (*
 	}
 	revision := deployedRevision(whole)
 
-	// A restore suspends the HelmRelease only while it runs, so that suspension is not stored. Any other suspension is
-	// kept, because it may hold back a spec that must not run.
+	// A restore suspends the HelmRelease only until the restore ends, so the document leaves that suspension out. It
+	// keeps any other suspension, which may hold back a spec that must not run.
 	suspendedByRestore := whole.GetAnnotations()[backupsv1alpha1.AnnotationSuspendedBy] != ""
 	if suspendedByRestore {
 		unstructured.RemoveNestedField(whole.Object, "spec", "suspend")

@@ -32,8 +32,8 @@ func (m Manager) MayUpload(ctx context.Context, namespace, snapshot string) (boo
 // IsOrphan reports whether the object of a cancelled snapshot may be deleted, because no Backup refers to its key.
 // The reader must bypass the cache.
 //
-// Nothing counts as an orphan once the namespace is being deleted. That deletes the Backups, and must keep their
-// objects.
+// Nothing counts as an orphan once the namespace is being deleted. Kubernetes then deletes the Backups, but their
+// objects must stay in the store.
 func IsOrphan(ctx context.Context, reader client.Reader, namespace, key string) (bool, error) {
 	var backups backupsv1alpha1.BackupList
 	if err := reader.List(ctx, &backups, client.InNamespace(namespace)); err != nil {

@@ -39,8 +39,8 @@ func snapshotHost(cluster *etcdv1alpha2.EtcdCluster) string {
 }
 
 // fixCertificate handles a server certificate that the operator's snapshot Job would reject. If the certificate lacks
-// the snapshot host, it adds that name to the Certificate. Any snapshot may need this, because each upgrade of a chart
-// that omits the name removes it again.
+// the snapshot host, fixCertificate adds that name to the Certificate. One fix is not enough: if the chart omits the
+// name, each upgrade removes it again.
 //
 // It always returns an error, which says either what to wait for, or why the certificate cannot be fixed.
 func (m Manager) fixCertificate(

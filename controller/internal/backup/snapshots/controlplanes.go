@@ -69,7 +69,7 @@ func (m Manager) describeControlPlanes(
 // is gone or is being deleted by now.
 //
 // The list was made before the snapshot, and Kamaji may have deleted a control plane's keys in between. The snapshot
-// does not show that, because the control plane's API server then writes a few keys again.
+// alone does not reveal that, because the control plane's API server writes a few keys again after the deletion.
 func (m Manager) markDeleting(ctx context.Context, recorded string) string {
 	var entries []backupstrategy.ManifestControlPlane
 	if err := json.Unmarshal([]byte(recorded), &entries); err != nil {
@@ -103,9 +103,9 @@ func isGoneOrDeleting(uid string, all []kamajiv1alpha1.TenantControlPlane) bool 
 	return true
 }
 
-// isHalfRestored reports whether a restore has written only some of a control plane's keys. Such a control plane has an
-// annotation. Earlier releases set no annotation. There, the only trace is that the control plane stays scaled to zero
-// after the restore has ended.
+// isHalfRestored reports whether a restore has written only some of a control plane's keys. A restore annotates such a
+// control plane. Earlier releases did not, so a control plane also counts if it is still scaled to zero after its
+// restore has ended.
 func (m Manager) isHalfRestored(
 	ctx context.Context, namespace string, plane *kamajiv1alpha1.TenantControlPlane,
 ) (bool, error) {

@@ -65,7 +65,8 @@ func (m Manager) Diagnose(
 		return m.diagnoseAuth(ctx, snapshot)
 	}
 
-	// The controller contacts only the administrator's destination, never one that was edited into the snapshot.
+	// A user may have edited the snapshot's destination. The store is tested only if that destination is still the
+	// administrator's.
 	storeProblem := ""
 	if inSnapshot, ok := backupstrategy.DestinationOf(snapshot.Spec); ok && inSnapshot == destination {
 		storeProblem = m.diagnoseStore(ctx, snapshot, destination)

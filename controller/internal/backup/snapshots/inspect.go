@@ -37,8 +37,8 @@ func (m Manager) Facts(ctx context.Context, object *unstructured.Unstructured) (
 }
 
 // Inspect returns the Facts, and the status of the member that reported them. The status is empty if no member
-// answered. If the server certificate lacks the name by which the operator's snapshot Job connects, Inspect may add
-// that name to the Certificate, and returns an error that says to wait.
+// answered. The server certificate may lack the host name that the operator's snapshot Job uses. Inspect may then add
+// the name to the Certificate, and return a waiting error.
 func (m Manager) Inspect(
 	ctx context.Context, object *unstructured.Unstructured,
 ) (backupstrategy.Facts, etcd.Status, error) {
@@ -62,8 +62,8 @@ func (m Manager) Inspect(
 		ControlPlanes: m.ControlPlanes(ctx, cluster.Namespace, cluster.Name),
 	}
 
-	// The server certificate is checked even after an error, because only the client certificate may have been
-	// unreadable.
+	// err is handled further down. LoadClientTLS may have failed only on the client certificate, and access can then
+	// still verify the server certificate.
 	access, err := etcd.LoadClientTLS(ctx, m.Reader, cluster)
 	if rejection := access.VerifyServer(snapshotHost(cluster)); rejection != nil {
 		return facts, etcd.Status{}, m.fixCertificate(ctx, cluster, access, rejection)

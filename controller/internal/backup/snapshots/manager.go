@@ -80,8 +80,8 @@ func IsBackupOf(b *backupsv1alpha1.Backup, snapshot string) bool {
 	return backupstrategy.IsEtcdStrategy(b.Spec.StrategyRef) && recordedSnapshot == snapshot
 }
 
-// CreateBackup creates the Backup of a snapshot. If that Backup already exists, it completes its status. On success,
-// the Backup is Ready.
+// CreateBackup creates the Backup of a snapshot. If that Backup already exists, CreateBackup completes its status. On
+// success, the Backup is Ready.
 func (m Manager) CreateBackup(ctx context.Context, request backupstrategy.BackupRequest) error {
 	request.Facts.ControlPlanes = m.markDeleting(ctx, request.Facts.ControlPlanes)
 	backup, err := backupstrategy.NewBackup(request)

@@ -77,7 +77,8 @@ func (t *Trust) prepare(
 	ctx context.Context, namespace string, agent etcdoperator.Agent, store backupstrategy.Destination,
 	options ...client.ApplyOption,
 ) error {
-	// mountErr says why the Pod would not get the bundle. A known reason is reported only if the store needs the bundle.
+	// mountErr says why the Pod would not get the bundle. If CannotMount knows the error, it matters only for a store
+	// that needs the bundle.
 	var mountErr error
 	if strings.HasPrefix(store.Endpoint, "https://") {
 		// The policy applies to every https endpoint, so a store with a public certificate needs the ConfigMap too.
@@ -122,9 +123,9 @@ func CannotMount(err error) bool {
 	return false
 }
 
-// checkMounted runs CheckMounted in the tenant's namespace, or in the controller's namespace if the tenant's refuses
-// the test Pod. The tenant's quota may be used up by the very members that a restore replaces, and the chart's policy
-// treats all namespaces alike.
+// checkMounted runs CheckMounted in the tenant's namespace. That namespace may refuse the test Pod, for example because
+// the members that a restore replaces use up its quota. The check then runs in the controller's namespace, which is
+// just as good: the chart's policy treats all namespaces alike.
 func (t *Trust) checkMounted(ctx context.Context, namespace string, agent etcdoperator.Agent, endpoint string) error {
 	err := CheckMounted(ctx, t.Client, namespace, agent, endpoint)
 	if isRefusal(err) {

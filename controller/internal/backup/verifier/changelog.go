@@ -34,9 +34,9 @@ func OnLogFallback(ctx context.Context, notify func(note string)) context.Contex
 // Heads returns the head of a change log, or nil. The head is the end of the log as its writer has recorded it.
 type Heads func(logID string) *changelog.Head
 
-// Resolve verifies the change log from the source's snapshot, which is called the base, up to a target. It returns the
-// point in the log that the target stands for. onRevision, if not nil, gets each revision on the way. If the read
-// starts over, onRevision gets the revisions again.
+// Resolve verifies the change log from the source's snapshot (the base) up to a target, and returns the target's point
+// in the log. onRevision, if not nil, gets each revision on the way. If the read starts over, onRevision gets the
+// revisions again.
 func (v *Verifier) Resolve(
 	ctx context.Context, namespace string, source location.Source, target changelog.Target, heads Heads,
 	onRevision func(changelog.Revision) error,
@@ -48,8 +48,8 @@ func (v *Verifier) Resolve(
 			var err error
 			point, err = readToTarget(ctx, log.Log, target, onRevision)
 
-			// A log that ends before its head counts as damaged. But a mirror lags behind the primary log, so if the
-			// primary log is lost, the mirror's log is read again without the head.
+			// A log that ends before its head counts as damaged. But a mirror may simply lag behind. So if the primary
+			// log is lost, the mirror's log is read again without the head.
 			mayEndBeforeHead := log.lastResort && log.Head != nil
 			if mayEndBeforeHead && errors.Is(err, changelog.ErrDamaged) {
 				log.Head = nil
@@ -120,7 +120,7 @@ type storedLog struct {
 	lastResort bool
 }
 
-// openStoredLog opens the change log of the snapshot with a checksum, in the store of an object.
+// openStoredLog opens a change log in the store of the object beside. checksum identifies the log's base snapshot.
 func openStoredLog(
 	ctx context.Context, beside worker.Object, keys changelog.Keys, namespace, checksum string,
 ) (storedLog, error) {
@@ -198,9 +198,9 @@ func (v *Verifier) fallBackOnMirroredLogs(
 	return noUsableLog(primaryErr, failures)
 }
 
-// noUsableLog returns the error for a source whose change log can be used in no store. The reason is
-// RecoveryTargetUnreachable if an intact log ends before the target: either the primary log, or a mirror's log when the
-// primary log is missing or untrusted.
+// noUsableLog returns the error for a change log that can be used in no store. The reason is RecoveryTargetUnreachable
+// in two cases. Either the primary log ends before the target. Or the primary log is missing or untrusted, and a
+// mirror's log ends before the target.
 func noUsableLog(primaryErr error, mirrorFailures []error) error {
 	if errors.Is(primaryErr, changelog.ErrUnreachable) {
 		return primaryErr
@@ -234,7 +234,7 @@ func (v *Verifier) withPrimaryLog(
 	return use(log)
 }
 
-// withMirroredLog calls use with the change log beside a copy of the snapshot with a checksum.
+// withMirroredLog calls use with the change log beside a copy. checksum identifies the log's base snapshot.
 func (v *Verifier) withMirroredLog(
 	ctx context.Context, namespace, checksum string, c location.Copy, use func(storedLog) error,
 ) error {

@@ -16,8 +16,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
-// primaryFailures are the reasons for which a copy in a BackupMirror can stand in for the primary object, which is the
-// snapshot in the store of the Backup's strategy. The values describe the cause for users.
+// primaryFailures are the reasons for which a copy in a BackupMirror can stand in for the primary object. The primary
+// object is the snapshot in the store of the Backup's strategy. The values describe the cause for users.
 var primaryFailures = map[string]string{
 	backupsv1alpha1.ReasonObjectNotFound: "is missing",
 	backupsv1alpha1.ReasonBucketNotFound: "is missing",
@@ -183,8 +183,8 @@ func withKeyAdvice(m *offsite.Mirror, err error) error {
 	return err
 }
 
-// noUsableCopy returns the error for a source of which neither the primary object nor a copy can be used. The message
-// lists all failures. The class and reason are those of the failure that is easiest to remedy.
+// noUsableCopy returns the error for a snapshot whose primary object and copies have all failed. The message lists all
+// failures. The class and reason come from the failure that is easiest to remedy.
 func noUsableCopy(primaryErr error, copyFailures []error) error {
 	failures := append([]error{primaryErr}, copyFailures...)
 	messages := make([]string, len(failures))

@@ -9,8 +9,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
-// RestoreNeeds sizes the worker that verifies and stages a snapshot. To stage a snapshot is to make the copy from which
-// the restored cluster starts, so the worker needs space for both.
+// RestoreNeeds sizes the worker that verifies and stages a snapshot. Staging makes the copy from which the restored
+// cluster starts, so the worker needs space for the snapshot and for that copy.
 func RestoreNeeds(namespace string, size int64) worker.Needs {
 	return worker.Needs{
 		Namespace:     namespace,

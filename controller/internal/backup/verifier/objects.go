@@ -35,9 +35,9 @@ func (v *Verifier) CheckExists(
 	return nil
 }
 
-// PutIfAbsent writes an object whose key is the source's key plus the suffix. It never overwrites an existing object.
-// That object was written when the snapshot was taken, and a cluster that has imported the snapshot knows less about
-// the snapshot.
+// PutIfAbsent writes an object whose key is the source's key plus the suffix. It never overwrites an object. The
+// existing object dates from when the snapshot was taken, and a cluster that has only imported the snapshot would
+// replace it with less information.
 func (v *Verifier) PutIfAbsent(
 	ctx context.Context, namespace string, source location.Source, suffix string, text []byte,
 ) error {

@@ -25,7 +25,8 @@ type OpenSnapshot struct {
 // Close ends the use of the snapshot.
 func (o *OpenSnapshot) Close() error { return o.Release() }
 
-// keptSnapshot is an OpenSnapshot that a restore keeps between its steps. Its Close really closes the keys.
+// keptSnapshot is an OpenSnapshot that a restore keeps between its steps. Unlike the copy that Open returns, it closes
+// the keys on Close.
 type keptSnapshot struct {
 	OpenSnapshot
 	identity string // from identityOfKeys

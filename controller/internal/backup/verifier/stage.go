@@ -13,7 +13,7 @@ import (
 )
 
 // Stage creates the planned staged snapshot and uploads it. If the worker that verified the source is gone, Stage
-// downloads the source again, which must still have the verified sha256. owner is the RestoreJob's UID.
+// downloads the source again. That download must have the verified sha256. owner is the RestoreJob's UID.
 func (v *Verifier) Stage(
 	ctx context.Context, namespace, owner string, source location.Source, verified Verified, plan StagedSnapshot,
 ) (StagedSnapshot, error) {
@@ -70,8 +70,8 @@ func (v *Verifier) Stage(
 	return plan, nil
 }
 
-// Discard deletes a staged snapshot and all its versions. It refuses a key that does not belong to the RestoreJob whose
-// UID is owner.
+// Discard deletes a staged snapshot and all its versions. owner is the UID of a RestoreJob, and Discard refuses a key
+// that was not staged for that job.
 func (v *Verifier) Discard(ctx context.Context, namespace, owner string, source location.Source, key string) error {
 	stagedFor, isStaged := artifact.PreparedFor(key)
 	if !isStaged || stagedFor != owner {

@@ -11,10 +11,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 )
 
-// To preempt a background task is to cancel it for the sake of a restore. The task starts over later. A restore may
-// lack capacity that no preemption can free, so it preempts only at intervals. Background tasks can then still finish.
+// To preempt a background task is to cancel it for the sake of a restore. The task starts over later. Preemption does
+// not always free the capacity that the restore lacks. So restores preempt only at intervals, and background tasks can
+// finish in between.
 const (
-	// preemptJobsInterval is the time before a namespace preempts the Jobs again, after doing so in vain.
+	// preemptJobsInterval is how long the restores of a namespace preempt no Jobs, after a preemption that did not
+	// help.
 	preemptJobsInterval = 30 * time.Minute
 	// preemptLocalInterval is the time between two preemptions of the tasks in the controller.
 	preemptLocalInterval = time.Minute
@@ -22,7 +24,7 @@ const (
 	reclaimTime = 5 * time.Second
 )
 
-// closeIdleInterval is how often a restore that waits for scratch space closes what idle restores keep there.
+// closeIdleInterval is how often a waiting restore reclaims scratch space from idle restores.
 const closeIdleInterval = time.Second
 
 func lacksCapacity(err error) bool { return errors.As(err, new(*CapacityError)) }
@@ -32,7 +34,8 @@ func lacksCapacity(err error) bool { return errors.As(err, new(*CapacityError)) 
 func (q *Queue) launch(ctx context.Context, needs Needs, forRestore bool) (Process, error) {
 	needs.Background = !forRestore
 
-	// A restore waits for capacity, unless it has already stopped etcd's clients. It then falls back on the controller.
+	// A restore waits for capacity, unless it has already stopped etcd's clients. During that downtime, it falls back
+	// on a worker in the controller instead of waiting.
 	waitsForCapacity := forRestore && !isDuringDowntime(ctx)
 	launch := q.Launcher.Launch
 	if waitsForCapacity {
@@ -50,9 +53,9 @@ func (q *Queue) launch(ctx context.Context, needs Needs, forRestore bool) (Proce
 	return launch(ctx, needs)
 }
 
-// launchWithPriority starts the worker of a restore. A cluster may have capacity for fewer than MaxJobs workers, so
-// that a restore has a slot but its Job cannot start. To go first all the same, the restore then preempts the
-// background tasks and the idle Jobs, and waits for other restores to end.
+// launchWithPriority starts the worker of a restore. The restore has a slot, but its Job may still not start, because
+// the cluster may have capacity for fewer than MaxJobs workers. The restore then preempts the background tasks and the
+// idle Jobs. If that is not enough, it waits for other restores to end.
 func (q *Queue) launchWithPriority(ctx context.Context, needs Needs) (Process, error) {
 	process, err := q.Launcher.Launch(ctx, needs)
 

@@ -46,8 +46,8 @@ func ForRestore(ctx context.Context, job types.UID) context.Context {
 	return context.WithValue(ctx, restoreKey{}, job)
 }
 
-// Keep holds a worker for the restore's next Acquire. It closes the worker instead if the worker is broken, or if it
-// runs in the controller and has no snapshot, because such a worker is cheap to replace.
+// Keep holds a worker for the restore's next Acquire. It closes a broken worker instead. It also closes a worker in the
+// controller that has no snapshot, because such a worker is cheap to replace.
 func (q *Queue) Keep(ctx context.Context, w *Worker) {
 	cheapToReplace := w.InController() && !w.hasSnapshot()
 	if w.closed || cheapToReplace {

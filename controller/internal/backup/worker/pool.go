@@ -20,7 +20,7 @@ type pool struct {
 	waiting []*slot
 	// workerEnded is closed and reset to nil when a worker ends. awaitWorkerEnd creates it.
 	workerEnded chan struct{}
-	// idleReclaimers counts the callers of awaitWorkerEnd for which an idle worker may be preempted.
+	// idleReclaimers counts the callers of awaitWorkerEnd that may preempt an idle worker.
 	idleReclaimers int
 	// pauses counts the calls of pauseBackground that have not been resumed.
 	pauses int
@@ -40,7 +40,7 @@ type slot struct {
 	workerStarted bool
 }
 
-// notPreemptible is the nil function that a restore passes where a background task passes its preempt function.
+// notPreemptible is nil. A restore passes it to acquire as its preempt function.
 var notPreemptible func()
 
 // acquire waits for a slot. A background task passes the function that preempts it, and a restore passes nil.
@@ -95,8 +95,8 @@ func (s *slot) setPreempt(preempt func()) {
 }
 
 // awaitWorkerEnd waits until any worker of the pool has ended, and then returns true. With preemptIdle, the pool ends
-// a worker that another restore keeps between its steps. awaitWorkerEnd returns false at once if no restore has a
-// worker, and also if the context ends.
+// the idle worker of another restore. awaitWorkerEnd returns false if the context ends. It returns false at once if no
+// restore has a worker.
 func (p *pool) awaitWorkerEnd(ctx context.Context, preemptIdle bool) bool {
 	var ended chan struct{}
 	p.update(func() {
@@ -158,8 +158,8 @@ func (p *pool) update(edit func()) {
 	metrics.WorkerTasks.WithLabelValues(p.name, "waiting").Set(float64(len(p.waiting)))
 }
 
-// preemptForRestore preempts at most one holder. A restore that needs a slot may take that of any holder that allows
-// it. A restore that has its slot, and waits in awaitWorkerEnd, may end only the idle worker of another restore.
+// preemptForRestore preempts at most one holder. If a restore needs a slot, any preemptible holder will do. If a
+// restore has its slot and waits in awaitWorkerEnd, only the idle worker of another restore is preempted.
 func (p *pool) preemptForRestore(restoreNeedsSlot bool) {
 	restoreAwaitsIdleWorker := p.idleReclaimers > 0 && p.workerEnded != nil
 	if !restoreNeedsSlot && !restoreAwaitsIdleWorker {

@@ -22,9 +22,9 @@ type probe struct {
 	err  error // read after done is closed
 }
 
-// Probe checks that a restore would get a worker with these needs now, and that the snapshot fits into the controller's
-// scratch space. That worker must then complete the tasks. The check continues after the context has ended. A caller
-// that cannot wait gets a waiting error, and gets the result from a later call.
+// Probe checks that a restore would get a worker with these needs now, and that the worker can complete the tasks. It
+// also checks that the snapshot fits into the controller's scratch space. If the context ends first, Probe returns a
+// waiting error. The check then continues in the background, and a later call returns its result.
 func (q *Queue) Probe(ctx context.Context, needs Needs, tasks ...Task) error {
 	p := q.findOrStartProbe(ctx, needs, tasks)
 

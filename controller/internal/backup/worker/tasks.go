@@ -139,8 +139,8 @@ func (t CheckPassword) run(_ context.Context, s *session, _ *Result) error {
 	return s.facts.Auth.CheckPassword(t.User, t.Password)
 }
 
-// largeChildProcess is held while a task runs a child process that may use all spare memory: an etcd, or an etcdutl on
-// a large snapshot. The workers in the controller share their memory, so only one such child may run at a time.
+// largeChildProcess limits the child processes that may use all spare memory: an etcd, or an etcdutl on a large
+// snapshot. Only one may run at a time, because the workers in the controller share their memory.
 var largeChildProcess = semaphore.NewWeighted(1)
 
 // RunTestRestore starts an etcd from the inspected snapshot.

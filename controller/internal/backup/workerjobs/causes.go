@@ -177,16 +177,16 @@ func wasOOMKilled(c corev1.ContainerStatus) bool {
 	return c.State.Terminated != nil && c.State.Terminated.Reason == "OOMKilled"
 }
 
-// exceededStorageLimit reports whether a Pod was evicted for exceeding its own storage limit. The kubelet sets the
-// condition DisruptionTarget if the node is short of a resource, but not in that case.
+// exceededStorageLimit reports whether a Pod was evicted for exceeding its own storage limit. Such a Pod lacks the
+// condition DisruptionTarget, which the kubelet sets when it evicts a Pod because the node is short of a resource.
 func exceededStorageLimit(pod *corev1.Pod) bool {
 	evicted := pod.Status.Reason == "Evicted"
 	disrupted := podCondition(pod, corev1.DisruptionTarget).Status == corev1.ConditionTrue
 	return evicted && !disrupted
 }
 
-// outOfMemoryError returns the error for a worker that was OOMKilled. It is terminal only for a test restore. The other
-// tasks use a bounded amount of memory, so for them it is the node that has run out.
+// outOfMemoryError returns the error for a worker that was OOMKilled. The error is terminal only for a test restore.
+// All other tasks use a bounded amount of memory, so the node must have run out.
 func (p *process) outOfMemoryError() error {
 	limit := p.launcher.memoryLimit(p.needs)
 	remedy := "Check whether its node ran out of memory"
@@ -201,8 +201,8 @@ func (p *process) outOfMemoryError() error {
 	return err
 }
 
-// explainEnd explains why a Pod has ended or is being deleted. For a disruption that does not come from the kubelet, it
-// gives only the reason, because the message of a preemption may name another tenant's Pod.
+// explainEnd explains why a Pod has ended or is being deleted. Unless a disruption comes from the kubelet, explainEnd
+// leaves out its message: the message of a preemption may name another tenant's Pod.
 func (p *process) explainEnd(pod *corev1.Pod) string {
 	disruption := podCondition(pod, corev1.DisruptionTarget)
 	if disruption.Status == corev1.ConditionTrue && disruption.Reason != corev1.PodReasonTerminationByKubelet {

@@ -79,8 +79,8 @@ func dial(ctx context.Context, address string, config *tls.Config) (*connection,
 // limitRetransmission ends a connection whose sent data stay unacknowledged. That covers a case that keepalive does
 // not: a node that is lost while a task is being sent to it.
 //
-// The option also ends a connection whose receiver stops reading. The worker therefore must not set it: the controller
-// stops reading while it writes keys to etcd.
+// The option also ends a connection whose receiver stops reading. So only the controller sets it. The worker must not,
+// because the controller stops reading while it writes keys to etcd.
 func limitRetransmission(_, _ string, conn syscall.RawConn) error {
 	if runtime.GOOS != "linux" {
 		return nil

@@ -77,7 +77,7 @@ func New(o Options) (*Launcher, error) {
 func (l *Launcher) instanceID() string { return l.identity.Public()[:instanceIDLength] }
 
 // Start implements manager.Runnable. It deletes the Jobs of previous leaders, and retries until that succeeds. A new
-// leader cannot use those Jobs, because a worker accepts only the key of the process that created it.
+// leader cannot use those Jobs, because each worker accepts only the key of the leader that started it.
 func (l *Launcher) Start(ctx context.Context) error {
 	const tryAtOnce = true
 	_ = wait.PollUntilContextCancel(ctx, callTimeout, tryAtOnce, func(ctx context.Context) (bool, error) {
@@ -167,8 +167,8 @@ func (l *Launcher) startJob(ctx context.Context, needs worker.Needs, fullNodes [
 	return p, nil
 }
 
-// checkPolicy checks that the admission policy is active. It creates the Job with another image in a dry run, which
-// the policy has to reject.
+// checkPolicy checks that the admission policy is active. In a dry run, it creates the Job with a wrong image. An
+// active policy rejects that Job.
 func (l *Launcher) checkPolicy(ctx context.Context, job *batchv1.Job) error {
 	probe := job.DeepCopy()
 	probe.Spec.Template.Spec.Containers[0].Image = "policy-probe.invalid/none"

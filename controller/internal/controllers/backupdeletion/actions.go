@@ -57,7 +57,7 @@ func (rc *reconcileContext) deleteFromStore(ctx context.Context) error {
 	return nil
 }
 
-// deleteBackup deletes the Kubernetes objects that led to the Backup, and then the Backup. It deletes nothing in S3.
+// deleteBackup deletes the Backup's job or safety EtcdSnapshot, and then the Backup. It deletes nothing in S3.
 func (rc *reconcileContext) deleteBackup(ctx context.Context) error {
 	if err := rc.deleteBackupJob(ctx); err != nil {
 		return err
@@ -92,8 +92,8 @@ func (rc *reconcileContext) deleteBackupJob(ctx context.Context) error {
 
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdsnapshots,verbs=get;delete
 
-// deleteSafetySnapshot deletes the EtcdSnapshot of a safety Backup. The RestoreJob that owns this EtcdSnapshot is kept,
-// so the garbage collector would never delete the EtcdSnapshot.
+// deleteSafetySnapshot deletes the EtcdSnapshot of a safety Backup. The garbage collector would never do that, because
+// the snapshot's owner is a RestoreJob, which stays.
 func (rc *reconcileContext) deleteSafetySnapshot(ctx context.Context) error {
 	restoreJob := backupstrategy.SafetyFor(rc.backup)
 	name := rc.snapshotName()

@@ -31,10 +31,11 @@ func (rc *reconcileContext) siblings(ctx context.Context) ([]metav1.PartialObjec
 	return logstate.Backups(ctx, rc.Reader, application)
 }
 
-// neededByLog names the part of the change log's controller that still needs the Backup, or returns "".
+// neededByLog reports why the change log still needs the Backup, as a phrase for a message. It returns "" if the log
+// does not need the Backup.
 //
-// A base is a Backup to which a restore can apply the change log. The Backup may be about to be recorded as a base. Or
-// it is a base already, and awaits its audit, which applies the log to it and compares the result with the next base.
+// A base is a Backup to which a restore can apply the change log. The log needs a Backup that is about to be recorded
+// as a base. It also needs a base until its audit, which checks that this base plus the log gives the next base.
 func (rc *reconcileContext) neededByLog(ctx context.Context) (string, error) {
 	now := rc.Now()
 	if isAboutToBeRecorded(rc.backup, now) {
@@ -114,7 +115,8 @@ func (rc *reconcileContext) deleteFromChangeLog(ctx context.Context) error {
 	snapshot := path.Base(rc.source.Key)
 	err = changelog.RemoveBase(ctx, dir, keys, rc.backup.Namespace, snapshot, rc.source.Checksum, futureUse)
 
-	// The credentials of an etcd without a change log do not need the permission to list the bucket.
+	// The credentials of an etcd without a change log may lack the permission to list the bucket. So a refusal is no
+	// error, unless the Backup is annotated as a base or a candidate.
 	_, annotated := rc.backup.Annotations[backupsv1alpha1.AnnotationChangeLog]
 	if errors.Is(err, store.ErrForbidden) && !annotated {
 		return nil

@@ -9,8 +9,8 @@ import (
 
 const (
 	// recheckNeeded is the requeue interval while a restore or the change log needs the Backup. It is not a whole
-	// minute on purpose. The log needs the Backup for a moment after each new Backup, and under a frequent Plan a
-	// recheck at whole minutes would meet that moment again and again.
+	// minute on purpose. After each new Backup, the log needs the marked Backup for a moment. If a Plan runs every
+	// minute, a recheck every minute could hit that moment each time.
 	recheckNeeded = 47 * time.Second
 	// recheckBlocked is the retry interval for a deletion that is blocked for long, for example by an object lock.
 	recheckBlocked = 6 * time.Hour

@@ -17,7 +17,8 @@ import (
 const refreshInterval = 5 * time.Minute
 
 // assign saves the assignment, which tells the writer which cluster to record and where to store the log. It also saves
-// the names and the retention of the Plans that enable the log. It first provides the writer's key and credentials.
+// the names and the retention of the Plans that enable the log. Before that, it makes sure that the writer has its
+// signing key and S3 credentials.
 func (r *Reconciler) assign(ctx context.Context, e *observedEtcd) error {
 	desired := e.desiredState()
 	assignmentChanged := !reflect.DeepEqual(desired.Assignment, e.state.Assignment)
@@ -39,8 +40,8 @@ func (r *Reconciler) assign(ctx context.Context, e *observedEtcd) error {
 	return nil
 }
 
-// prepareForWriter makes sure that the signing key and the S3 credentials exist. The credentials are copied for a new
-// assignment, and again from time to time while the log is stuck, because they may have been rotated.
+// prepareForWriter makes sure that the signing key and the S3 credentials exist. It copies the credentials for a new
+// assignment. While the log is stuck, it copies them again every refreshInterval, because they may have been rotated.
 func (r *Reconciler) prepareForWriter(
 	ctx context.Context, e *observedEtcd, destination backupstrategy.Destination, assignmentChanged bool,
 ) error {
@@ -81,8 +82,9 @@ func (e *observedEtcd) desiredState() logstate.State {
 	desired.Assignment = nil
 	if len(planNames) > 0 && e.cluster != nil {
 		desired.Assignment = &logstate.Assignment{
-			ClusterUID:    string(e.cluster.GetUID()),
-			Lineage:       lineage.OfCluster(e.cluster),
+			ClusterUID: string(e.cluster.GetUID()),
+			Lineage:    lineage.OfCluster(e.cluster),
+			// The Plans are sorted so that the first one decides the destination: see agreeOnOneLog.
 			Destination:   e.plans[0].destination,
 			FlushInterval: metav1.Duration{Duration: slices.Min(flushIntervals)},
 		}

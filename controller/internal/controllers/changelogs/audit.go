@@ -30,8 +30,8 @@ const (
 	auditTimeout = time.Hour
 	// auditRetry is the requeue interval after a transient error.
 	auditRetry = 5 * time.Minute
-	// maxAttempts is how often the controller may be killed during an audit before the audit is skipped. It is above 1
-	// because a single kill may have another cause, such as a lost node.
+	// maxAttempts is how often the controller may be killed during an audit before the audit is skipped. It is above 1,
+	// because a single kill may have nothing to do with the audit: the node may have been lost.
 	maxAttempts = 2
 	// maxMismatches is the number of mismatches that the ledger holds at most.
 	maxMismatches = 32
@@ -49,8 +49,8 @@ type audit struct {
 	previous, next logstate.Base
 	// started is when the audit last got a worker, or zero.
 	started time.Time
-	// auditedRange is the range of the log that a mismatch would be saved for. It comes from the annotations at first,
-	// and from the signed base records once these have been read.
+	// auditedRange is the range of the log that the audit covers, for saving a mismatch. It comes from the annotations
+	// at first, and from the signed base records once findLog has read them.
 	auditedRange logstate.Mismatch
 }
 
@@ -145,7 +145,7 @@ func (a *audit) handleError(ctx context.Context, err error) (time.Duration, erro
 	}
 }
 
-// checkStillDue returns errBasesChanged if this audit is no longer the audit that is due.
+// checkStillDue returns errBasesChanged if no audit is due any more, or if the due audit is for other bases.
 func (a *audit) checkStillDue(ctx context.Context) error {
 	due, err := a.findDueAudit(ctx, a.Reader, a.key)
 	if err != nil {
@@ -218,8 +218,8 @@ func (a *audit) locateSnapshot(ctx context.Context, name string) (location.Sourc
 	return a.Sources.Source(ctx, backup)
 }
 
-// beginAttempt is called when the audit has got a worker. It saves the count of attempts, so that the next leader knows
-// if this controller is killed during the attempt.
+// beginAttempt runs when the audit gets a worker. It saves the count of attempts. If this controller is killed during
+// the attempt, the next leader can tell from that count.
 func (a *audit) beginAttempt(ctx context.Context, interruptions int) error {
 	a.started = a.Now()
 	// The audit may have waited a long time for its worker.
@@ -310,8 +310,8 @@ func (a *audit) fail(ctx context.Context, result comparison) error {
 	return a.finish(ctx, logstate.AuditMismatch)
 }
 
-// addMismatch appends a mismatch, in place of an earlier mismatch after the same base. If there are then too many, it
-// drops the oldest.
+// addMismatch appends a mismatch. It removes an earlier mismatch that starts at the same base. If there are then too
+// many, it drops the oldest.
 func addMismatch(mismatches []logstate.Mismatch, added logstate.Mismatch) []logstate.Mismatch {
 	mismatches = slices.DeleteFunc(mismatches, func(m logstate.Mismatch) bool {
 		return m.LogID == added.LogID && m.From == added.From

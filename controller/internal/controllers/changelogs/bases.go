@@ -50,9 +50,9 @@ func (r *Reconciler) recordBases(ctx context.Context, e *observedEtcd) error {
 	return nil
 }
 
-// decideOnCandidate records a candidate as a base, or removes its annotation if it belongs to no log, or if retention
-// has deleted the segments that follow it. It leaves the candidate for a later reconcile if the writer has not caught
-// up with the snapshot yet.
+// decideOnCandidate records a candidate as a base. It removes the candidate's annotation instead if no log fits the
+// snapshot, or if retention has deleted the segments after the snapshot. If the writer has not caught up with the
+// snapshot yet, the candidate waits for a later reconcile.
 func (r *Reconciler) decideOnCandidate(
 	ctx context.Context, e *observedEtcd, metadata *metav1.PartialObjectMetadata,
 ) error {
@@ -67,7 +67,8 @@ func (r *Reconciler) decideOnCandidate(
 		return nil
 	}
 
-	// A terminal error means that the Backup's location cannot be trusted. The source then matches no log.
+	// A terminal error means that the Backup's location cannot be trusted. source is then empty and matches no log, so
+	// the annotation is removed below.
 	source, err := r.Sources.Source(ctx, backup)
 	if err != nil && fault.ClassOf(err) != fault.Terminal {
 		return err
@@ -178,7 +179,8 @@ func inSameFolder(a, b location.Source) bool {
 func takenAfterStart(l logstate.Log, backup *backupsv1alpha1.Backup, revision int64) bool {
 	switch {
 	case revision > l.Head.Start:
-		// A snapshot with a higher revision that is older than the log comes from a history that was rolled back.
+		// The time is checked too. A snapshot with a higher revision may be older than the log, if the etcd was rolled
+		// back in between.
 		return takenBy(backup).After(l.Head.Started)
 	case revision == l.Head.Start:
 		// Users and roles change without a new revision. So at the log's first revision, only the time shows whether

@@ -26,8 +26,8 @@ const (
 	listTimeout = 2 * time.Minute
 	// sampleSpan is the length of each of the three samples that a routine listing of a long log covers.
 	sampleSpan = 7 * 24 * time.Hour
-	// holeAlarm is how long a new hole is reported on the Plan. It is longer than the interval at which a bucket's
-	// lifecycle rule runs, so that the report stays while such a rule keeps deleting segments.
+	// holeAlarm is how long a new hole is reported on the Plan. A bucket's lifecycle rule runs more often than that, so
+	// the report stays for as long as such a rule keeps deleting segments.
 	holeAlarm = 48 * time.Hour
 	// maxHoles is the number of holes that the ledger holds at most for one log.
 	maxHoles = 8
@@ -180,9 +180,9 @@ func firstFound(hole changelog.Hole, known []logstate.Hole, now time.Time) time.
 // revisionRange is the revisions above after, up to and including to.
 type revisionRange struct{ after, to int64 }
 
-// samplesOf returns three samples of the part of a log that follows a revision. Each has as many revisions as the log
-// gets in an average sampleSpan. They are the oldest revisions, which a lifecycle rule deletes first, the newest
-// revisions, and a range between these two. The function pick chooses that range: it returns a number from 0
+// samplesOf returns three samples of the part of a log that follows a revision: the oldest revisions, a range in the
+// middle, and the newest revisions. The oldest matter because a lifecycle rule deletes them first. Each sample has as
+// many revisions as the log gets in an average sampleSpan. pick chooses the middle range, and returns a number from 0
 // to n-1.
 //
 // samplesOf returns nil if the log is not longer than three samples.
@@ -229,8 +229,8 @@ func (r *Reconciler) requestFullListing(ctx context.Context, job client.Object) 
 	return requests
 }
 
-// recentHole returns the last hole that was found within holeAlarm, and that a restore from an existing base would
-// meet.
+// recentHole returns the last hole that is worth an alarm. Such a hole was found within holeAlarm, and lies in the way
+// of a restore from an existing base.
 func (e *observedEtcd) recentHole() (logstate.Hole, bool) {
 	for _, hole := range slices.Backward(e.state.Ledger.Holes) {
 		if e.now.Sub(hole.Found) >= holeAlarm {

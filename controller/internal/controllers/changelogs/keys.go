@@ -46,8 +46,8 @@ func keysChanged(e event.UpdateEvent) bool {
 	return keysChangedAt(e.ObjectNew).After(keysChangedAt(e.ObjectOld))
 }
 
-// noteKeys is the reconciler of the controller change-log-keys, and its requests name a control plane. It saves when
-// that control plane got its keys, in the ledger of each logged etcd that the control plane uses. requestBase then
+// noteKeys is the reconciler of the controller change-log-keys. Its requests name a control plane. If the control
+// plane's etcd has a change log, noteKeys saves in the ledger when the control plane got its keys. requestBase then
 // requests a base that has these keys.
 func (r *Reconciler) noteKeys(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
 	controlPlane := &kamajiv1alpha1.TenantControlPlane{}

@@ -74,8 +74,8 @@ func (e *observedEtcd) gauges(health logHealth) map[*prometheus.GaugeVec]gaugeVa
 	return gauges
 }
 
-// statusLabel returns the reason for the status gauge. The etcd has only one such series, so the invalid settings of a
-// Plan show only if the log itself has no problem.
+// statusLabel returns the reason for the status gauge. The gauge shows only one reason per etcd. A problem of the log
+// itself wins over the invalid settings of a Plan.
 func (e *observedEtcd) statusLabel(health logHealth) string {
 	logHasNoProblem := health.reason == backupsv1alpha1.ReasonChangeLogCurrent ||
 		health.reason == backupsv1alpha1.ReasonChangeLogOff

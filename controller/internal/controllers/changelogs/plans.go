@@ -17,8 +17,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 )
 
-// renderInterval is how long a rendered destination is reused. Its template may read the application, which is neither
-// watched nor cached.
+// renderInterval is how long a rendered destination is reused. The template may read the application, which is neither
+// watched nor cached, so the destination has to be rendered again from time to time.
 const renderInterval = 10 * time.Minute
 
 // planSettings are the change log settings of one Plan.
@@ -26,7 +26,7 @@ type planSettings struct {
 	backupstrategy.ChangeLog
 	plan        *backupsv1alpha1.Plan
 	destination backupstrategy.Destination
-	// problem says what is invalid about the settings. If Enabled is set nevertheless, the other fields have the
+	// problem says what is invalid about the settings. An invalid Plan can still have Enabled set: it then keeps the
 	// settings of the running log.
 	problem string
 	// dryRun and rulesInvalid describe the Plan's retention rules. In both cases the rules delete no Backup, and the
@@ -92,8 +92,8 @@ func (r *Reconciler) settingsOf(
 
 	entry, err := backupstrategy.Resolve(class, plan.Spec.ApplicationRef)
 	if err != nil {
-		// A class that has gone missing must not switch a log off. So a Plan that has enabled the log so far counts
-		// as enabled, and gets an error below.
+		// The class or its entry for etcd is missing. That must not switch a log off. So a Plan that has enabled the
+		// log so far still counts as enabled, and gets an error below.
 		wasEnabled := slices.Contains(e.state.Ledger.Plans, plan.Name)
 		entry.Parameters = map[string]string{"changeLog.enabled": strconv.FormatBool(wasEnabled)}
 	}
@@ -206,7 +206,8 @@ func (p *planSettings) keepRunningSettings(state logstate.State) {
 	p.destination = running.Destination
 }
 
-// The ranks of Plans. The oldest Plan of the first rank that has a Plan decides the log's destination.
+// The ranks sort the Plans. The Plan with the lowest rank decides the log's destination. Within a rank, the oldest Plan
+// wins.
 const (
 	rankRunningDestination = iota
 	rankNewDestination

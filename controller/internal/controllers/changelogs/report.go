@@ -31,8 +31,8 @@ var warningReasons = []string{
 // logHealth is what the ChangeLog condition and the metrics say about an etcd's log.
 type logHealth struct {
 	reason string
-	// message depends on neither the head nor the time while the log is current, so that a healthy log causes no
-	// writes to its Plans.
+	// While the log is current, message mentions neither the head nor the time. A healthy log then causes no writes to
+	// its Plans.
 	message string
 	windows []logstate.Window
 }

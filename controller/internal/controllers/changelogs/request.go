@@ -39,8 +39,8 @@ const (
 	settleTime = 30 * time.Second
 	// freeRefreshes is the number of refreshes within requestMemory after which refreshPause applies.
 	freeRefreshes = 12
-	// refreshPause keeps the number of these bases well below a mirror's default dailyLimit, which they share with the
-	// scheduled Backups.
+	// refreshPause keeps the number of refreshes well below a mirror's default dailyLimit. The scheduled Backups count
+	// against that limit too.
 	refreshPause = 30 * time.Minute
 )
 
@@ -48,7 +48,7 @@ const (
 // succeeded.
 const catchUpTime = time.Minute
 
-// maxQueued is the number of namespaces whose bases may wait for a snapshot slot, for each BackupClass.
+// maxQueued limits, for each BackupClass, how many namespaces may have a base that waits for a snapshot slot.
 //
 // An outage ends all logs at once. Without this limit, scheduled BackupJobs would wait behind all the new bases, and
 // their deadline runs while they wait.
@@ -104,7 +104,8 @@ func (e *observedEtcd) lastRequest() (request logstate.Request, found bool) {
 }
 
 // newRequest saves a request in the ledger, and then creates its BackupJob. In this order, a controller that is killed
-// in between neither loses nor repeats the request.
+// in between neither loses nor repeats the request. If too many bases wait for a snapshot slot, newRequest only sets
+// e.queueFull.
 func (r *Reconciler) newRequest(ctx context.Context, e *observedEtcd, logID string) error {
 	plan := e.plans[0].plan
 
@@ -182,15 +183,15 @@ func (e *observedEtcd) lastKeyOrUserChange(l *logstate.Log) time.Time {
 func (e *observedEtcd) hasBaseBegunAfter(changed time.Time, l *logstate.Log, jobs []backupsv1alpha1.BackupJob) bool {
 	for _, base := range sortedBases(e.backups, logstate.OfferedBase) {
 		endedAfterChange := base.LogID == l.ID() && base.Start.After(changed)
-		if endedAfterChange && !jobStartedBy(changed, base.Backup, jobs) {
+		if endedAfterChange && !jobStartedAtOrBefore(changed, base.Backup, jobs) {
 			return true
 		}
 	}
 	return false
 }
 
-// jobStartedBy reports whether the BackupJob of a Backup is known to have started at or before a time.
-func jobStartedBy(t time.Time, backup string, jobs []backupsv1alpha1.BackupJob) bool {
+// jobStartedAtOrBefore reports whether the BackupJob of a Backup is known to have started at or before a time.
+func jobStartedAtOrBefore(t time.Time, backup string, jobs []backupsv1alpha1.BackupJob) bool {
 	for i := range jobs {
 		job := &jobs[i]
 		refersToBackup := job.Status.BackupRef != nil && job.Status.BackupRef.Name == backup
@@ -282,8 +283,8 @@ func (e *observedEtcd) countedRefreshes(open *logstate.Log) []logstate.Request {
 	return slices.DeleteFunc(e.requestsForCluster(open), func(r logstate.Request) bool { return !r.Refresh })
 }
 
-// requestsForCluster returns a copy of the ledger's requests, without those for the logs of previous EtcdClusters. A
-// restore is deliberate, so the new cluster gets its base without a backoff.
+// requestsForCluster returns a copy of the ledger's requests, without the requests for previous EtcdClusters. So a
+// cluster that a restore has created gets its base without a backoff: that log did not end by accident.
 func (e *observedEtcd) requestsForCluster(open *logstate.Log) []logstate.Request {
 	var requests []logstate.Request
 	for _, request := range e.state.Ledger.Requests {

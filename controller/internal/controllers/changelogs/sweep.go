@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// keepHeads is how long the state outlives its Plans and Backups if the store may still have bases. An import can
-	// bring these bases back, and a restore from them needs the heads.
+	// keepHeads is how long the state is kept after the last write to a log, if no Plan or Backup needs the state. The
+	// store may still have bases. An import can bring them back, and a restore from them needs the heads.
 	keepHeads = 30 * 24 * time.Hour
 	// deletionTimeout bounds one attempt to sweep or to trim. The next attempt continues the deletion.
 	deletionTimeout = 2 * time.Minute

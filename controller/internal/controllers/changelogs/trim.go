@@ -29,7 +29,7 @@ import (
 const trimRetry = 5 * time.Minute
 
 // trim deletes the parts of the logs that only expired bases need, once the notice period of these bases has ended.
-// The result waiting is true if the log of such a base has to stay for now, so that the caller must try again.
+// waiting is true if some of these parts have to stay for now, so that the caller must try again.
 func (r *Reconciler) trim(ctx context.Context, rs *retentionState) (waiting bool, err error) {
 	if !slices.ContainsFunc(rs.bases, rs.noticeEnded) {
 		return false, nil
@@ -91,8 +91,8 @@ func (rs *retentionState) keptFrom(l logstate.Log, restores []backupsv1alpha1.Re
 		}
 	}
 
-	// A new deletion begins only for an expired base. Otherwise the log is deleted at most up to the revision that the
-	// ledger has from an earlier attempt, so that an interrupted deletion is finished.
+	// A new deletion begins only if the log has an expired base. Otherwise trimming only finishes an interrupted
+	// deletion, up to the revision that the ledger has for it.
 	if !hasExpiredBase {
 		return min(keptFrom, rs.state.Ledger.Trimmed[l.ID()])
 	}
@@ -131,8 +131,8 @@ func (rs *retentionState) restoreMayRead(job *backupsv1alpha1.RestoreJob, base b
 		return true
 	}
 
-	// The restore of a Kubernetes application never starts from an expired base. So the tenants below the etcd's owner
-	// cannot use restores to keep the log from being deleted.
+	// The restore of a Kubernetes application never starts from an expired base. So a child tenant cannot use restores
+	// to keep the log of its parent's etcd from being deleted.
 	if backupsv1alpha1.IsDelegateName(job.Name) {
 		return false
 	}
@@ -191,9 +191,8 @@ func (r *Reconciler) trimLog(
 	return nil
 }
 
-// confirmAnchor checks in the store that the anchor, the newest good base from before the retention period, can take
-// over from the older bases. A tenant can write the anchor's annotation, so the annotation is compared with the signed
-// base record. The anchor's snapshot must still exist too.
+// confirmAnchor checks in the store that the anchor can take over from the older bases. The anchor's snapshot must
+// still exist. Its annotation must match the signed base record, because a tenant can write the annotation.
 func (r *Reconciler) confirmAnchor(ctx context.Context, rs *retentionState, keys changelog.Keys) error {
 	anchor := rs.bases[rs.anchor]
 	source, err := r.Sources.Source(ctx, anchor.backup)

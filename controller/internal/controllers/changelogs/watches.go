@@ -75,8 +75,8 @@ func backupJobHasEnded(_, job *backupsv1alpha1.BackupJob) bool {
 	return job.Status.Phase.Terminal()
 }
 
-// restoreEnded reports whether a restore has just ended. A restore that has succeeded counts too: it does not show that
-// the primary store has all segments, because it may have read the log from a mirror.
+// restoreEnded reports whether a restore has just ended. A success counts too. The restore may have read the log from a
+// mirror, so the primary store may still lack segments.
 func restoreEnded(before, after *backupsv1alpha1.RestoreJob) bool {
 	return !before.Status.Phase.Terminal() && after.Status.Phase.Terminal()
 }
@@ -91,7 +91,8 @@ func logEndedOrPlansChanged(e event.UpdateEvent) bool {
 	return logEnded || plansChanged
 }
 
-// decodeOrEmpty returns the state in a ConfigMap, or an empty state if it is invalid. The reconciler reports that.
+// decodeOrEmpty returns the state in a ConfigMap. An invalid state counts as empty here, and the reconciler reports the
+// error.
 func decodeOrEmpty(object client.Object) logstate.State {
 	cm, _ := object.(*corev1.ConfigMap)
 	state, _ := logstate.Decode(cm)
@@ -137,8 +138,8 @@ func affectsRetention(e event.UpdateEvent) bool {
 		return true
 	}
 
-	// A failed audit or a missing segment interrupts a window, and so splits it in two. That matters for a Backup that
-	// was taken for the tenants below the etcd's owner, because such a base is retained only if a window starts with it.
+	// A failed audit or a missing segment splits a window in two. That matters for the Backups of shared runs, which
+	// are taken for child tenants: such a base is retained only if a window starts with it.
 	involvesInterruption := logstate.Interrupted(before.Cause) || logstate.Interrupted(after.Cause)
 	return before.Cause != after.Cause && involvesInterruption
 }

@@ -56,7 +56,8 @@ func withWindowEnd(base logstate.Base, state logstate.State, lagging bool) logst
 	if mismatch, found := mismatchEndingWindow(base, state); found {
 		return endAtMismatch(base, mismatch)
 	}
-	// The ledger holds only the newest mismatches, so a mismatch that it has dropped still ends the window.
+	// The ledger holds only the newest mismatches. If it has dropped the mismatch that ended this window, the window
+	// stays ended.
 	if base.Cause == logstate.CauseAuditMismatch {
 		return base
 	}
@@ -126,8 +127,8 @@ func endAtHole(base logstate.Base, hole logstate.Hole) logstate.Base {
 	return endAt(base, hole.Since, hole.After, logstate.CauseSegmentsMissing)
 }
 
-// endWithoutHead ends the window of a base whose log is no longer in the state, at the last point that the annotation
-// itself shows to be restorable.
+// endWithoutHead ends the window of a base whose log is no longer in the state. Only the annotation is left, so the
+// window ends at the last point that the annotation shows to be restorable.
 func endWithoutHead(base logstate.Base) logstate.Base {
 	switch base.Cause {
 	case "":

@@ -86,8 +86,8 @@ func exportUnmanaged(namespace string, byApplication map[string]unmanagedCounts)
 	}
 }
 
-// recordLineage annotates a Backup whose lineage can be derived only from the running cluster, so that the Backup keeps
-// its lineage after that cluster is replaced.
+// recordLineage writes a Backup's lineage into an annotation, if only the running cluster reveals that lineage.
+// Otherwise the Backup would lose its lineage when the cluster is replaced.
 func (r *Reconciler) recordLineage(
 	ctx context.Context, backup *backupsv1alpha1.Backup, cluster *unstructured.Unstructured,
 ) error {

@@ -8,8 +8,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// These limits keep the message short enough for a condition. The rule Report compares the saved message with the
-// wanted message, so it would repeat forever if the saved message were truncated.
+// These limits keep the message short enough for a condition. A truncated message would never equal the wanted message,
+// so the rule Report would write it again forever.
 const (
 	maxListed      = 20
 	maxListedBytes = 2000

@@ -145,8 +145,9 @@ func (rc *reconcileContext) readClass(
 	return class, nil
 }
 
-// observeScope reads the Plans of the namespace, and the EtcdCluster. The EtcdCluster is read without a cache, because
-// only the Backups of its lineage (that cluster and the clusters it was restored from) can replace older Backups.
+// observeScope reads the Plans of the namespace, and the EtcdCluster. The cluster's lineage decides which Backups can
+// replace older Backups, so the cluster is read without a cache. A lineage is one EtcdCluster and the clusters restored
+// from it.
 func (rc *reconcileContext) observeScope(ctx context.Context) error {
 	var plans backupsv1alpha1.PlanList
 	if err := rc.List(ctx, &plans, client.InNamespace(rc.plan.Namespace)); err != nil {
@@ -265,8 +266,8 @@ func (rc *reconcileContext) observeSnapshots(ctx context.Context, backups []back
 	return nil
 }
 
-// observeFailedJobs finds the Plan's finished BackupJobs that have no Backup, and are older than a Backup that is about
-// to be marked. A job that has a Backup is deleted together with that Backup instead.
+// observeFailedJobs finds the Plan's old failed BackupJobs. Such a job has finished without a Backup, and is older than
+// the newest Backup that is about to be marked. A job with a Backup is deleted together with that Backup instead.
 func (rc *reconcileContext) observeFailedJobs(ctx context.Context, backups []backupInfo) error {
 	if len(rc.toMark) == 0 {
 		return nil

@@ -79,8 +79,8 @@ func backupProtectionChanged(before, after client.Object) bool {
 	return !offsite.HoldUntil(before).Equal(offsite.HoldUntil(after))
 }
 
-// planEdited reports whether a Plan's spec or annotations have changed. Released lineages and the settings of the
-// change log affect the other Plans too.
+// planEdited reports whether a Plan's spec or annotations have changed. An edit can affect the other Plans too, for
+// example if it releases a lineage or changes the settings of the change log.
 func planEdited(before, after client.Object) bool {
 	specChanged := before.GetGeneration() != after.GetGeneration()
 	return specChanged || !maps.Equal(before.GetAnnotations(), after.GetAnnotations())

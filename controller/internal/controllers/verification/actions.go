@@ -28,7 +28,8 @@ type reconcileContext struct {
 	source          location.Source
 	locationProblem *observed.Problem
 	policy          proving.Policy
-	// newest means that no later Backup of the application is good, that is, has passed its first check and not failed.
+	// newest means that the application has no later good Backup. A good Backup has passed its first check, and has not
+	// failed since.
 	newest bool
 	// testRestoreDue is the time until which the test restore of another Backup of the application counts as recent.
 	testRestoreDue time.Time
@@ -81,8 +82,8 @@ func (rc *reconcileContext) unschedule(context.Context) error {
 }
 
 // checkStored is the first check of a new Backup. It checks that the object exists, and writes the manifest and the
-// sealed keys, which are the encrypted keys of the control planes. It notes the restorable etcd versions,
-// and whether the Backup may become the base of a change log. It queues the Backup if its snapshot has to be read.
+// sealed (encrypted) keys of the control planes. It notes the restorable etcd versions, and whether the Backup may
+// become the base of a change log. It queues the Backup if the snapshot has to be read.
 func (rc *reconcileContext) checkStored(ctx context.Context) error {
 	if err := rc.checkObjectAndManifest(ctx); err != nil {
 		return err

@@ -31,8 +31,8 @@ func interruptions(b *backupsv1alpha1.Backup) int {
 
 // attemptVerification verifies the snapshot once. began is the time at which the attempt got its worker.
 //
-// At that time, the attempt is counted in an annotation of the Backup. Any result removes the counter again. So if the
-// next leader finds the counter, it knows that the controller was killed during the attempt.
+// When the attempt gets its worker, it sets a counter in an annotation of the Backup. Any result removes the counter
+// again. So if the next leader finds the counter, it knows that the controller was killed during the attempt.
 func (rc *reconcileContext) attemptVerification(
 	ctx context.Context, withTestRestore bool,
 ) (outcome verifier.Outcome, began time.Time, err error) {
@@ -55,9 +55,9 @@ func (rc *reconcileContext) attemptVerification(
 	return outcome, began, cmp.Or(cleanupErr, err)
 }
 
-// patchAttemptCounter sets the counter to a JSON value, or removes it. It then replaces rc.backup with the Backup as it
-// is now, because mirrors, change logs and users edit a Backup while its verification waits or runs. It returns a
-// conflict only for an edit that may change the result.
+// patchAttemptCounter sets the counter to a JSON value, or removes it. It also refreshes rc.backup, because mirrors,
+// change logs and users may edit a Backup during its verification. It returns a conflict only if such an edit may
+// change the result.
 func (rc *reconcileContext) patchAttemptCounter(ctx context.Context, jsonValue string) error {
 	old := rc.backup
 	current := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: old.Namespace, Name: old.Name}}
@@ -90,7 +90,8 @@ func resultStillApplies(old, current *backupsv1alpha1.Backup) bool {
 	return sameVerdict && sameSnapshot
 }
 
-// abandon stops verifying a Backup that may be what kills the controller. A user can request a new verification.
+// abandon stops verifying a Backup, because its verification may be what kills the controller. A user can request a new
+// verification. A Backup that has already failed is checked again after longestRecheck.
 func (rc *reconcileContext) abandon(context.Context) error {
 	// The counter is removed in the same patch that saves the result.
 	rc.annotations[backupsv1alpha1.AnnotationVerificationAttempts] = ""

@@ -27,9 +27,9 @@ func (g *awaitingGauge) update(all []backupSummary, now time.Time) {
 	g.exported = counts
 }
 
-// countAwaiting counts the Backups of each application that are due for their first verification. It leaves out Backups
-// that are older than a verified Backup, which shows that verification works again. It also leaves out imported
-// Backups, which are new objects for old snapshots.
+// countAwaiting counts the Backups of each application that are due for their first verification. A Backup does not
+// count if a newer Backup is verified, because verification then works again. Imported Backups do not count either:
+// they are new objects for old snapshots.
 func countAwaiting(all []backupSummary, now time.Time) map[types.NamespacedName]int {
 	newestVerified := map[types.NamespacedName]time.Time{}
 	for _, backup := range all {

@@ -19,9 +19,9 @@ const (
 	backfillSkipPause = time.Second
 )
 
-// backfill starts the verification of Backups from releases that did not verify Backups. In each namespace where no
-// Backup is subject to verification, it picks only the newest Backup. Verifying them all could mean downloading years
-// of snapshots, and an alert for each object that the bucket has expired.
+// backfill starts the verification of Backups from releases that did not verify Backups. It picks only the newest
+// Backup of a namespace, and only if no Backup there is subject to verification yet. Verifying all of them could
+// download years of snapshots, and raise an alert for each object that the bucket has expired.
 type backfill struct {
 	// nextAt is the earliest time for the next Backup.
 	nextAt time.Time

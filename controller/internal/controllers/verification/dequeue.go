@@ -25,7 +25,7 @@ const (
 	// namespacesAtOnce is how many namespaces may have a verification that runs or waits for a worker. It can be high,
 	// because the workers' queue limits the load.
 	namespacesAtOnce = 128
-	// backfillNamespace is the namespace of the request for the backfill, which starts the verification of Backups from
+	// backfillNamespace marks the request for the backfill. The backfill starts the verification of Backups from
 	// releases that did not verify Backups.
 	backfillNamespace = ""
 )

@@ -45,7 +45,8 @@ type Observed struct {
 	Sampled bool
 	// VerifyEvery is the interval between verifications. 0 means that the Backup is verified only once.
 	VerifyEvery time.Duration
-	// Newest means that no later Backup of the application is good, that is, has passed its first check and not failed.
+	// Newest means that the application has no later good Backup. A good Backup has passed its first check, and has not
+	// failed since.
 	Newest bool
 	// TestRestoreDue means that no other Backup of the application had a recent test restore.
 	TestRestoreDue bool
@@ -94,7 +95,7 @@ func (s Observed) needsVerification() bool {
 	return unverified || verifiedRepeatedly
 }
 
-// alwaysLocate is the value of needsSource for a caller of observe that needs the object whatever the Backup's level.
+// alwaysLocate is a value for the needsSource of observe. The object is then located at any verification level.
 const alwaysLocate = true
 
 // observeNew observes a Backup for its first check.

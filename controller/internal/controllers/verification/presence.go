@@ -144,8 +144,8 @@ func probeTargets(all []metav1.PartialObjectMetadata) []backupSummary {
 
 // +kubebuilder:rbac:groups=protection.cozy-etcd.io,resources=etcdprotections,verbs=list;watch
 
-// NewestInProtections returns a function for Reconciler.NewestBackups. The cache has only the metadata of Backups,
-// which does not show which is the newest good Backup. The assessment knows that, and stores it in the EtcdProtection.
+// NewestInProtections returns a function for Reconciler.NewestBackups. The cached metadata of Backups does not show
+// which good Backup is the newest. So the function reads that name from the status of each EtcdProtection.
 func NewestInProtections(cache client.Reader) func(context.Context, string) ([]string, error) {
 	return func(ctx context.Context, namespace string) ([]string, error) {
 		var list protectionv1alpha1.EtcdProtectionList
@@ -164,9 +164,9 @@ func NewestInProtections(cache client.Reader) func(context.Context, string) ([]s
 	}
 }
 
-// newestBackupUIDs returns the Backups on which the protection of a namespace's etcds rests. These are the Backups that
-// the EtcdProtections name, and the last created Backup of each etcd. The latter covers an etcd whose EtcdProtection
-// names no Backup, or names a Backup that has not had its first check.
+// newestBackupUIDs returns the Backups that count as the newest of their etcd. First, these are the Backups that the
+// EtcdProtections name. Second, it is the last created Backup of each etcd, in case an EtcdProtection names no Backup,
+// or a Backup that has not had its first check.
 func (r *Reconciler) newestBackupUIDs(
 	ctx context.Context, namespace string, oldestFirst []backupSummary,
 ) (map[types.UID]bool, error) {
@@ -206,8 +206,8 @@ func (r *Reconciler) runRound(
 	now := r.Now()
 	results := r.probeDueBackups(ctx, oldestFirst, newest, state, round)
 
-	// The oldest Backup is saved first. When the newest good Backup fails, a new backup is taken in its place. In the
-	// opposite order, each missing Backup in turn would be the newest good Backup, and would cause a new backup.
+	// The results are saved oldest first, because a failure of the newest good Backup triggers a new backup. In the
+	// opposite order, each missing Backup in turn would be the newest good Backup, and would trigger its own.
 	failingSince := map[types.UID]time.Time{}
 	for _, backup := range oldestFirst {
 		result, probed := results[backup.uid]
@@ -218,7 +218,7 @@ func (r *Reconciler) runRound(
 		if !failedBefore {
 			since = now
 		}
-		// A store that cannot be read says nothing about an older Backup. The newest Backup reports that problem.
+		// An unreadable store says nothing about an older Backup. The problem is reported on the newest Backup instead.
 		watchedClosely := newest[backup.uid] || failedBefore
 		if result.finding == unreadable && !watchedClosely {
 			continue
@@ -298,8 +298,8 @@ func hasTurn(uid types.UID, lastRound, currentRound int64) bool {
 	return roundsSinceTurn < currentRound-lastRound
 }
 
-// saveProbeResult has the rules probe a Backup once more, and save the result in its status. A failure is only logged,
-// because the next probe finds the same difference.
+// saveProbeResult runs the rules on a Backup. They probe it once more, and save the result in its status. An error is
+// only logged, because the next probe finds the same change and tries again.
 func (r *Reconciler) saveProbeResult(ctx context.Context, key client.ObjectKey) {
 	if _, err := r.probeRecording.Reconcile(ctx, reconcile.Request{NamespacedName: key}); err != nil {
 		log.FromContext(ctx).Info("cannot record the probe of a Backup", "backup", key, "cause", err.Error())

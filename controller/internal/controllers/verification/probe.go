@@ -88,7 +88,8 @@ func (r *Reconciler) compareWithStatus(
 		minorsOutdated := newest && r.minorsChanged(ctx, b)
 		result.changed = showsAProblem || minorsOutdated
 	case missing:
-		// Showing the problem is enough only if a mirror has a copy. Otherwise the Backup has yet to be failed.
+		// If a mirror has a copy, the status only has to show the problem. Without a copy, the Backup has to be marked
+		// as failed.
 		upToDate := showsThisProblem && hasCopy(b)
 		result.changed = !upToDate
 	case unreadable:
@@ -142,14 +143,14 @@ func (r *Reconciler) observeProbed(
 	return s, rc, err
 }
 
-// recordProbe looks for the object once more, and records the result. If only a mirror still has the snapshot, it also
-// has a new backup taken. If recordProbe returns an error, onActionError records that error.
+// recordProbe looks for the object once more, and records the result. If only a mirror still has the snapshot,
+// recordProbe also requests a new backup. onActionError records any error that recordProbe returns.
 func (rc *reconcileContext) recordProbe(ctx context.Context) error {
 	err := rc.lookForObject(ctx, rc.backup.Namespace, rc.source)
 	onlyInMirror := findingOf(err) == missing && hasCopy(rc.backup)
 	if onlyInMirror {
-		// The Backup stays Ready. A restore to a time, an undelete and the restore of a Kubernetes application can all
-		// use the copy, but they never choose a failed Backup.
+		// The Backup stays Ready, so that the copy can still be used. A restore to a time, an undelete and the restore
+		// of a Kubernetes application never choose a failed Backup.
 		reason := fault.ReasonOf(err, backupsv1alpha1.ReasonObjectNotFound)
 		message := err.Error() + ". A restore reads the copy in a BackupMirror, and needs its private key"
 		rc.setCondition(backupsv1alpha1.ConditionStored, metav1.ConditionUnknown, reason, message)

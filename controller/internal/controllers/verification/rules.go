@@ -14,7 +14,8 @@ const (
 	maxRetry = time.Hour
 	// longestRecheck is the longest interval between two checks of a Backup that failed verification.
 	longestRecheck = 7 * 24 * time.Hour
-	// maxInterruptions is above 1 because a single kill may have another cause, such as a lost node.
+	// maxInterruptions is how often the controller may be killed while it verifies one Backup. It is above 1, because a
+	// single kill may have nothing to do with the Backup: the node may have been lost.
 	maxInterruptions = 2
 )
 

@@ -16,11 +16,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// sealKeys stores the encrypted recovery document beside the snapshot, and sets the KeysSealed condition. That document
-// has the CA and service-account keys of the control planes. Its recipients are the public keys that encrypt it.
+// sealKeys stores the encrypted recovery document beside the snapshot, and sets the KeysSealed condition. The document
+// has the CA and service-account keys of the control planes. The recipients are the public keys for which it is
+// encrypted.
 //
-// The recipients come only from the strategy, never from the Backup. The author of a Backup could name their own key,
-// and the same etcd may have control planes of other tenants.
+// The recipients come only from the strategy, never from the Backup. Otherwise the author of a Backup could add their
+// own key, and read the keys of other tenants' control planes on the same etcd.
 func (rc *reconcileContext) sealKeys(ctx context.Context) error {
 	strategyName := rc.backup.Spec.StrategyRef.Name
 	strategy := &strategyv1alpha1.Etcd{}

@@ -18,8 +18,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// onActionError fails the Backup if the error shows damage, and may then have a new backup taken in its place. After
-// any other error, the phase stays unchanged. In both cases the Backup is checked again.
+// onActionError fails the Backup if the error shows damage, and may then request a new backup. After any other error,
+// the phase stays unchanged. In both cases the Backup is checked again.
 func onActionError(s Observed, rc *reconcileContext, d Decision, err error) (Decision, bool) {
 	next := rc.decideAfterError(s, err)
 	next.Rule = d.Rule
@@ -58,9 +58,9 @@ func (rc *reconcileContext) decideAfterError(s Observed, err error) Decision {
 }
 
 const (
-	// lastRecheckInGrace is the time from a failure to the last check in the grace period. That period lasts a day, and
-	// retention may then delete the failed Backup. With this check, a store that loses its objects for some hours does
-	// not cost a weekly or monthly Backup.
+	// lastRecheckInGrace is the time from a failure to the last check before retention may delete the failed Backup,
+	// which is after a day. If a store loses its objects only for some hours, this check saves a weekly or monthly
+	// Backup.
 	lastRecheckInGrace = 23 * time.Hour
 	// longestMissingRecheck is the longest interval between two checks of a Backup whose object is missing.
 	longestMissingRecheck = 24 * time.Hour
