@@ -46,8 +46,8 @@ func setConditions(rc *steps.Context, c status.Conditions) {
 		return
 	}
 
-	// Leftovers of the restored cluster or of a rollback do not count: the previous cluster is gone by then.
-	// Ours reports that the existing EtcdCluster is the cluster that this restore has created.
+	// The condition is about the previous cluster only. That cluster is gone once this restore has created a new
+	// cluster (Ours) or rolls back, so later leftovers do not count.
 	pastFirstDeletion := s.Ours() || s.RollingBack()
 	if s.HasLeftovers() && !pastFirstDeletion {
 		c.Set(backupsv1alpha1.ConditionDeleted, metav1.ConditionFalse, backupsv1alpha1.ReasonWaitingForDeletion,
@@ -148,7 +148,8 @@ func setRollbackConditions(s state.Observed, c status.Conditions) {
 	c.Set(backupsv1alpha1.ConditionWhole, metav1.ConditionFalse, reason, "%s", message)
 }
 
-// setSuspendedCondition reports whether the HelmRelease is suspended, from the intent to suspend it on.
+// setSuspendedCondition reports whether the HelmRelease is suspended. If there is a release, the condition appears only
+// once the restore has saved the intent to suspend it.
 func setSuspendedCondition(s state.Observed, c status.Conditions) {
 	const condition = backupsv1alpha1.ConditionSuspended
 	if s.Release == nil && !s.Checkpoint.HasRelease {
@@ -266,8 +267,9 @@ func restartProblemsNote(summary report.RestartSummary) string {
 	return note
 }
 
-// setFencedCondition reports whether the fence works: an admission policy that refuses an empty EtcdCluster while the
-// application's Lease has a label. After the deletion, the condition keeps the result of the last probe.
+// setFencedCondition reports whether the fence works. The fence is an admission policy that refuses an empty
+// EtcdCluster while the application's Lease has a label. After the deletion, the condition keeps the result of the last
+// probe.
 func setFencedCondition(rc *steps.Context, c status.Conditions) {
 	const condition = backupsv1alpha1.ConditionFenced
 	s := rc.State
@@ -287,7 +289,8 @@ func setFencedCondition(rc *steps.Context, c status.Conditions) {
 	}
 
 	if s.Lock.Fenced {
-		// Without --allow-missing-fence, the restore has come this far only with a confirmed fence.
+		// MissingFence is the flag --allow-missing-fence. Without it, the restore has come this far only with a
+		// confirmed fence.
 		enforced := !rc.MissingFence || s.Gates.Fenced
 		if enforced {
 			c.Set(condition, metav1.ConditionTrue, backupsv1alpha1.ReasonFenced,
@@ -302,6 +305,7 @@ func setFencedCondition(rc *steps.Context, c status.Conditions) {
 		}
 	}
 
+	// Decided means that the outcome is recorded. Only then does the restore remove its fence.
 	if state.Decided(s) && !s.Lock.Fence {
 		c.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonFenceLifted,
 			"the creation of the EtcdCluster is no longer restricted")

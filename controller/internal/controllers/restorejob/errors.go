@@ -18,8 +18,8 @@ import (
 // lateRetryPeriod is how long after the deadline RetryLate applies.
 const lateRetryPeriod = 10 * time.Minute
 
-// onActionError discards what a failed action has changed in the checkpoint without saving it, and decides whether the
-// restore ends.
+// onActionError handles a failed action. It discards the action's unsaved changes to the checkpoint, and decides
+// whether the restore ends.
 func onActionError(_ state.Observed, rc *steps.Context, d steps.Decision, err error) (steps.Decision, bool) {
 	rc.Checkpoint = rc.Saved
 	return decideOnError(rc.State, d, err)
@@ -123,9 +123,9 @@ func deadlineWhileUnreadable(_ *backupsv1alpha1.RestoreJob, s state.Observed) ti
 	return s.Deadline()
 }
 
-// abandonUnreadable ends a restore whose state cannot be read, as far as its checkpoint shows that this is safe. It
-// returns false to keep retrying, which it does after the intent to delete or write, and while anything has to be
-// undone.
+// abandonUnreadable ends a restore whose state cannot be read, if its checkpoint shows that this is safe. Otherwise it
+// returns false, and the reconcile is retried. It is not safe once the restore may have deleted or written data, or
+// while a change has to be undone.
 func abandonUnreadable(
 	s state.Observed, rc *steps.Context, unreadable statemachine.Unreadable,
 ) (steps.Decision, bool) {
@@ -150,6 +150,7 @@ func abandonUnreadable(
 		return abort, unreadable.Expired
 	}
 
+	// The restore has begun to change data, and no outcome is recorded yet.
 	if !state.Decided(s) {
 		return steps.Decision{}, false
 	}

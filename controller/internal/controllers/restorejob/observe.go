@@ -19,8 +19,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
-// observe reads the current state. Only strategies and BackupClasses come from the cache, because a deletion must not
-// rest on stale data. Each part skips its requests while no rule depends on them.
+// observe reads the current state. It reads from the API server, because a deletion must not rest on stale data. Only
+// strategies and BackupClasses come from the cache. Each part skips its requests while no rule depends on them.
 func (r *Reconciler) observe(ctx context.Context, job *backupsv1alpha1.RestoreJob) (*steps.Context, error) {
 	now := r.Now()
 	rc := &steps.Context{
@@ -84,7 +84,8 @@ func runObservers(ctx context.Context, rc *steps.Context, observers ...steps.Act
 }
 
 // observePartial reads only the job's checkpoint and lock. It is the fallback when observe fails, and is enough to end
-// a restore that has nothing to undo. State.Partial is false if even the checkpoint or the lock cannot be read.
+// a restore that has nothing to undo. State.Partial is true if it has read both. If either read fails, the result has
+// only the job itself.
 func (r *Reconciler) observePartial(ctx context.Context, job *backupsv1alpha1.RestoreJob) *steps.Context {
 	jobOnly := steps.Context{
 		Tools: &r.Tools,

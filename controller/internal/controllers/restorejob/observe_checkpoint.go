@@ -99,13 +99,14 @@ func checkpointState(cp *checkpoint.Checkpoint) *state.Checkpoint {
 	return facts
 }
 
-// observeSuperseded looks for a checkpoint that an earlier restore has kept. It does so only once this restore has
-// succeeded and released the lock.
+// observeSuperseded looks for a checkpoint that an earlier restore has kept. Such a checkpoint is obsolete once this
+// restore has succeeded. The search waits until the lock is released.
 func observeSuperseded(ctx context.Context, rc *steps.Context) error {
 	cp := rc.Checkpoint
 	if cp == nil || !state.Terminal(rc.State) {
 		return nil
 	}
+	// Terminal implies that the checkpoint has an outcome.
 	restoredData := cp.Outcome.Succeeded && !cp.DryRun
 	if !restoredData || rc.State.Lock.Mine {
 		return nil

@@ -21,7 +21,8 @@ import (
 
 // observeRelease reads the HelmRelease that the cluster belongs to.
 func observeRelease(ctx context.Context, rc *steps.Context) error {
-	// After the end, only a job that has lost its checkpoint may still hold the release.
+	// A job that has ended with its checkpoint is done with the release. A job that has lost its checkpoint may still
+	// have to resume it.
 	if rc.Checkpoint != nil && state.Terminal(rc.State) {
 		return nil
 	}
@@ -86,8 +87,8 @@ func releaseName(rc *steps.Context) (name, foreignRelease string) {
 }
 
 // foreignReleaseIsHarmless reports whether a restore may proceed although a HelmRelease in another namespace manages
-// the cluster. That release must install into the job's namespace, be suspended and idle, and leave the restored
-// cluster alone once it is resumed.
+// the cluster. That release must install into the job's namespace, and must be suspended and idle. Its settings must
+// not let Flux destroy the restored cluster once it is resumed.
 func foreignReleaseIsHarmless(ctx context.Context, rc *steps.Context, foreignRelease string) (bool, error) {
 	namespace, name, _ := strings.Cut(foreignRelease, "/")
 	object := fluxv2.WholeRelease()

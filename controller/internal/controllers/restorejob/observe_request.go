@@ -58,8 +58,9 @@ func targetToCheck(job *backupsv1alpha1.RestoreJob, options checkpoint.Options) 
 	if target == nil {
 		return ""
 	}
-	// A delegate is a RestoreJob that runs on behalf of the RestoreJob of a Kubernetes application. It restores one
-	// control plane from the etcd's Backup, and names the Kubernetes application as its target.
+	// When a user restores a Kubernetes application, package delegation creates a RestoreJob that restores one control
+	// plane from the etcd's Backup. That job names the Kubernetes application as its target, so the two differ by
+	// design.
 	if options.ControlPlaneUID != "" && backupstrategy.IsKubernetesApplication(*target) {
 		return ""
 	}
@@ -94,8 +95,8 @@ func observeBackup(ctx context.Context, rc *steps.Context) error {
 	return nil
 }
 
-// retryable reports whether a Backup has failed only checks that a restore repeats. A restore verifies the snapshot
-// again, but does not repeat the test restore.
+// retryable reports whether a restore may try a Backup that has failed its verification. It may, because it verifies
+// the snapshot again. The exception is a failed test restore, which a restore does not repeat.
 func retryable(backup *backupsv1alpha1.Backup) bool {
 	failedVerification := backup.Status.Phase == backupsv1alpha1.BackupFailed &&
 		backup.Labels[backupsv1alpha1.LabelProof] == backupsv1alpha1.ProofFailed

@@ -118,8 +118,8 @@ func specFromCheckpoint(older *checkpoint.Checkpoint) foundSpec {
 	}
 }
 
-// keepTLS copies spec.tls from a trusted description of the cluster, if the cluster's own spec.tls protects less.
-// A user who may write Backups must not be able to turn TLS off through the spec in a Backup.
+// keepTLS replaces spec.tls of cluster with spec.tls of trusted, if cluster would otherwise turn off a part of TLS. A
+// user who may write Backups must not be able to turn TLS off through the spec in a Backup.
 func keepTLS(cluster, trusted map[string]any) {
 	if len(clusterspec.DroppedTLS(trusted, cluster)) == 0 {
 		return
@@ -135,8 +135,8 @@ func backupIsNewerThan(rc *steps.Context, older *checkpoint.Checkpoint) bool {
 	return rc.Request.Backup.Spec.TakenAt.After(older.HoldsSpecSince())
 }
 
-// buildCluster returns an EtcdCluster with a spec, the labels and annotations of the manifest, and the metadata by
-// which Helm recognizes the object as its own. manifest may be nil.
+// buildCluster returns an EtcdCluster with the given spec, and with the labels and annotations of the manifest. If Flux
+// has deployed the release, it adds the metadata by which Helm recognizes the object as its own. manifest may be nil.
 func buildCluster(rc *steps.Context, manifest, spec map[string]any) map[string]any {
 	cluster := &unstructured.Unstructured{Object: map[string]any{"spec": spec}}
 	cluster.SetGroupVersionKind(clusterspec.Kind)
@@ -199,7 +199,8 @@ func clusterInHelmManifest(ctx context.Context, rc *steps.Context) (map[string]a
 		return nil, fmt.Errorf("read the Helm release Secret %s: %w", name, err)
 	}
 
-	// A Secret that cannot be decoded is no error, because another source may have the spec.
+	// If the Secret cannot be decoded, cluster is nil. The error is only logged, because another source may have the
+	// spec.
 	cluster, err := decodeClusterFromSecret(secret, rc.Application())
 	if err != nil {
 		log.FromContext(ctx).Info("cannot take the cluster's spec from the Helm release Secret",

@@ -146,7 +146,7 @@ func (r *Reconciler) refreshBeforePatch(ctx context.Context, rc *steps.Context, 
 		return nil
 	}
 
-	// The reads leave these fields unchanged if an object is gone, so they are cleared first.
+	// If an object is gone, the reads below leave its fields unchanged. So the fields are cleared first.
 	fresh := *rc
 	fresh.Cluster = nil
 	fresh.State.Cluster = nil
@@ -216,22 +216,22 @@ func (r *Reconciler) isForOtherKind(ctx context.Context, key types.NamespacedNam
 		}
 	}
 
-	// A delegate is the job that package delegation creates to restore one control plane. It is always the job of an
-	// etcd, although its target is a Kubernetes application.
+	// A delegate is the job that package delegation creates to restore one control plane. Its target is a Kubernetes
+	// application, but it restores an etcd, so its target must not decide here.
 	target := job.Spec.TargetApplicationRef
 	if target != nil && !backupsv1alpha1.IsDelegateName(job.Name) {
 		return isOtherKind(*target), nil
 	}
 
-	// The kind is unknown, so this controller fails the job with BackupNotFound. A job that is being deleted is
-	// ignored, because its finalizers may be another driver's. But a job that this controller has failed stays its job.
+	// The kind is unknown, so this controller takes the job and fails it with BackupNotFound. It ignores a job that is
+	// being deleted, because the finalizers may be another driver's. The exception is a job that it has already failed.
 	ready := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionReady)
 	alreadyFailedHere := ready != nil && ready.Reason == backupsv1alpha1.ReasonBackupNotFound
 	return !job.DeletionTimestamp.IsZero() && !alreadyFailedHere, nil
 }
 
 // isOtherKind reports whether a reference is to another kind of application than etcd. A misspelled reference to an
-// etcd is not, because no other driver would report the mistake.
+// etcd counts as an etcd, because no other driver would report the mistake.
 func isOtherKind(ref corev1.TypedLocalObjectReference) bool {
 	return !backupstrategy.IsEtcdApplication(ref) && !backupstrategy.Misnamed(ref)
 }

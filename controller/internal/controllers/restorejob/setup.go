@@ -72,7 +72,7 @@ func CacheSelectors() map[client.Object]cache.ByObject {
 }
 
 // SetupWithManager starts the watches. It skips kinds that are not served, such as Flux's in a cluster without Flux.
-// The manager's cache must select the ConfigMaps that hold the states of change logs.
+// The state of each change log is in a ConfigMap, and the manager's cache must include these ConfigMaps.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	jobsInNamespace := handler.EnqueueRequestsFromMapFunc(r.unfinishedJobsIn)
 	b := ctrl.NewControllerManagedBy(mgr).

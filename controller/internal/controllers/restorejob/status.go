@@ -24,8 +24,8 @@ func updateStatus(
 		job.Status.CompletedAt = completedAt(rc, *job.Status.CompletedAt)
 	}
 
-	// Cozystack's built-in driver may have left these conditions. If it came back, it would continue from them and
-	// delete the cluster.
+	// Cozystack's built-in driver may have started this job and left these two conditions. They are removed, because
+	// that driver would continue from them if it came back, and would delete the cluster.
 	if meta.FindStatusCondition(*c.List, backupsv1alpha1.ConditionCaptured) == nil {
 		meta.RemoveStatusCondition(c.List, "EtcdClusterSpecCaptured")
 		meta.RemoveStatusCondition(c.List, "TargetPurged")
@@ -97,7 +97,8 @@ func (r *Reconciler) backgroundNote(rc *steps.Context, d steps.Decision) string 
 	return ""
 }
 
-// completedAt returns now, or the best known time for a job that had ended before.
+// completedAt returns when the job ended. That is now, unless the job had ended before and its status was reset. It
+// then returns the best time that the status still has.
 func completedAt(rc *steps.Context, now metav1.Time) *metav1.Time {
 	if !rc.State.EndedBefore() {
 		return &now

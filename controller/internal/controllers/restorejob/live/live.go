@@ -51,6 +51,7 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 		findings := report.NewFindings(preview.Facts, report.Live{Member: preview.Member, Revision: preview.Revision})
 		findings.Scope = &preview.Scope
 		findings.Remainder = preview.Remainder
+		// If the review fails, the step returns that error, and the findings are not saved.
 		reviewErr := reviewer.Review(ctx, preview.Facts, findings)
 		refuseDeletedPredecessor(ctx, reviewer, findings)
 		findings.Warnings = append(findings.Warnings, preview.Warnings...)
@@ -63,8 +64,8 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 	return rc.RunUntilDeadline(ctx, steps.StepVerify, verify)
 }
 
-// checkRefusals returns why the verified snapshot cannot be written into the running etcd, or nil. The search for a
-// deletion and the verification have saved their refusals in the checkpoint.
+// checkRefusals returns why the verified snapshot cannot be written into the running etcd, or nil. It runs no checks
+// itself. It reads the refusals that the verification, or an undelete's search, has saved in the checkpoint.
 func checkRefusals(_ context.Context, rc *steps.Context) (*observed.Problem, error) {
 	if refusal := rc.Checkpoint.SearchRefusal; refusal != nil {
 		return &observed.Problem{Reason: refusal.Reason, Message: refusal.Message}, nil

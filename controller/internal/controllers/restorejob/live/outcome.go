@@ -55,12 +55,13 @@ func partWrittenOutcome(cp *state.Checkpoint, note string) state.Outcome {
 	return succeededOutcome(message)
 }
 
-// isNeverUpdated reports whether a live restore only creates objects of a type, given in any of kubectl's spellings.
+// isNeverUpdated reports whether a live restore creates missing objects of a type, but never updates existing objects.
+// resource may use any spelling that kubectl accepts.
 func isNeverUpdated(resource string) bool {
 	return resources.TreatmentOf(resources.BuiltIn(resource)) == resources.CreatedOnly
 }
 
-// unconfirmedOutcome describes a finished write whose objects were not all found intact afterwards.
+// unconfirmedOutcome describes a finished write after which some objects were deleted again, or could not be read.
 func unconfirmedOutcome(cp *state.Checkpoint) state.Outcome {
 	subject := cp.Subject()
 	if cp.Partial() {

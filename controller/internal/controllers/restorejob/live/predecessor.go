@@ -8,9 +8,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
-// refuseDeletedPredecessor improves the refusal of a restore whose snapshot has no control plane below the option
-// fromPrefix. The predecessor is the control plane that had its keys there. The refusal then names an earlier state
-// that still has the predecessor.
+// refuseDeletedPredecessor adds advice to one refusal: the snapshot has no control plane below the option fromPrefix.
+// The advice names an earlier Backup or time that still has that control plane, the predecessor.
 func refuseDeletedPredecessor(ctx context.Context, reviewer steps.Reviewer, findings *checkpoint.Findings) {
 	scope := findings.Scope
 	if reviewer.Checkpoint.FromPrefix == "" || scope.Reason != backupsv1alpha1.ReasonPrefixNotFound {

@@ -29,8 +29,8 @@ const (
 	readingBackMessage = "checking that the written objects stay"
 )
 
-// ReadBackRules read the written objects again if the API servers kept running during the restore. The controllers of
-// such a control plane may delete the objects again at once.
+// ReadBackRules read the written objects again if the API servers kept running during the restore. The controllers of a
+// running control plane may delete the objects again at once.
 var ReadBackRules = []steps.Rule{
 	{
 		Name: "AwaitControllers",
@@ -107,8 +107,8 @@ func readBack(ctx context.Context, rc *steps.Context) error {
 	return err
 }
 
-// describeReadBack names the objects that did not stay, with a remedy. It mentions nothing outside the control plane,
-// so a tenant that only inherits the etcd may see it.
+// describeReadBack names the objects that did not stay, with a remedy. The text mentions nothing outside the control
+// plane. So it may be shown to a tenant that owns the control plane but not the etcd.
 func describeReadBack(result *checkpoint.ReadBack) string {
 	var parts []string
 	if deleted := result.Deleted; deleted.Count > 0 {

@@ -19,8 +19,8 @@ import (
 // maxPastReports bounds the reports that a forecast of the downtime reads.
 const maxPastReports = 10
 
-// completeReport adds the scope of the restore, which is what it changes, to the report. If API servers will be
-// stopped, it also adds how long they have taken to restart before.
+// completeReport adds the scope to the report. The scope is what the restore changes. If API servers will be stopped,
+// it also adds how long they have taken to restart before.
 func completeReport(ctx context.Context, rc *steps.Context, out *report.Report) error {
 	out.Scope = report.ScopeOf(rc.Checkpoint)
 	if out.Scope == nil {

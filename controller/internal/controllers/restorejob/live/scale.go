@@ -17,15 +17,15 @@ import (
 )
 
 const (
-	// ScaleTimeout is how long API servers may take to stop, and how long they are waited for after scaling up.
+	// ScaleTimeout is how long the restore waits for API servers to stop, and later for them to become ready again.
 	ScaleTimeout = 5 * time.Minute
 	// MaxDowntime is how long control planes may be scaled down before the first write.
 	MaxDowntime = 10 * time.Minute
 )
 
-// ScaleDownRules stop the control planes of a live restore. They run after all slow steps. They pause the
-// KamajiControlPlane that owns a control plane, scale the control plane to zero, and then pause Kamaji's reconciliation
-// of it.
+// ScaleDownRules stop the control planes of a live restore. They run after all slow steps. A control plane is stopped
+// in three steps. First the KamajiControlPlane that owns it is paused. Then it is scaled to zero. Last, Kamaji's
+// reconciliation of it is paused.
 var ScaleDownRules = []steps.Rule{
 	{
 		Name: "BeginScaleDown",
@@ -80,9 +80,9 @@ var DowntimeLimitRules = []steps.Rule{
 	},
 }
 
-// FinalSafetyRules plan a second safety snapshot once the control planes have stopped, and steps.SafetyRules then take
-// it. The first safety snapshot shows before any downtime that snapshots work, and is verified. Only the second has
-// every acknowledged write.
+// FinalSafetyRules plan a second safety snapshot once the control planes have stopped. steps.SafetyRules then take it.
+// The first safety snapshot was taken and verified before any downtime, to prove that snapshots work. Only the second
+// has every acknowledged write.
 var FinalSafetyRules = []steps.Rule{
 	{
 		Name: "PlanFinalSafety",
@@ -201,7 +201,7 @@ func stoppedTimeUnrecorded(s state.Observed) bool {
 }
 
 // awaitsScaleUp reports whether the job still waits for the first ready API server of a control plane that it has
-// scaled up. An aborted job does not wait for that.
+// scaled up. A job that was deleted before its first write does not wait.
 func awaitsScaleUp(s state.Observed) bool {
 	aborted := s.Job.Deleting && !s.Checkpoint.WriteIntended
 	if aborted || !steps.WasScaledDown(s) {

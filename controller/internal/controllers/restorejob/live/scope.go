@@ -15,8 +15,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
-// needsScope reports whether a new job has valid options that name one control plane or one prefix. The scope of such a
-// job is the control plane together with its prefix, and the options give only one of the two.
+// needsScope reports whether a new job has valid options that name one control plane or one prefix. Such a job needs
+// both the control plane and its prefix, so the other one has to be looked up.
 func needsScope(rc *steps.Context) bool {
 	if rc.Request == nil {
 		return false
@@ -70,7 +70,8 @@ func resolveScope(
 		// A prefix may belong to an unknown client of etcd, but must not overlap the prefix of a control plane.
 		return overlap
 	case options.ControlPlaneUID != "":
-		// The job of a Kubernetes application must not learn the names of other control planes.
+		// This option means that a tenant restores its own Kubernetes application. That tenant must not learn the names
+		// of other control planes.
 		return invalidOptions("%s is no longer a TenantControlPlane on this etcd", options.ControlPlane)
 	}
 	return invalidOptions("spec.options.controlPlane: %s is not a TenantControlPlane on this etcd; available: %s",
@@ -105,7 +106,8 @@ func askedFor(controlPlane *kamajiv1alpha1.TenantControlPlane, options *checkpoi
 func controlPlanesToScale(ctx context.Context, rc *steps.Context) ([]string, error) {
 	cp := rc.Checkpoint
 	// A restore that keeps the API servers running scales nothing down. It needs the control planes only after the
-	// write, to mark them as half restored or to scale up those that an earlier restore has left stopped.
+	// write. It may then have to mark them as half restored, or to scale them up because an earlier restore has left
+	// them stopped.
 	writeEnded := cp.Written != nil || steps.EndsHalfRestored(rc.State)
 	if cp.KeepRunning && !writeEnded {
 		return nil, nil
@@ -129,8 +131,8 @@ func notInRestore(cp *checkpoint.Checkpoint, controlPlane *kamajiv1alpha1.Tenant
 	if cp.Findings.Skips(prefixOf(controlPlane)) {
 		return true
 	}
-	// The roots are the first path segments of the snapshot's keys, and Kamaji calls the root of a control plane its
-	// schema. If the list of roots is truncated, any control plane may be in the snapshot.
+	// Roots is the sorted list of the first path segments of the snapshot's keys. Kamaji calls that segment the schema
+	// of a control plane. If the list is truncated, any control plane may be in the snapshot.
 	allRootsKnown := cp.Findings != nil && !cp.Findings.MoreRoots
 	if !allRootsKnown {
 		return false

@@ -26,8 +26,8 @@ const (
 	recheckingMessage = "checking the snapshot against the current objects once more"
 )
 
-// LoadRules end a live restore, or compare its snapshot with the running etcd before the control planes are scaled
-// down.
+// LoadRules have two jobs. The first three rules deal with a write that has finished or is out of time, or whose
+// cluster is gone. The last two compare the snapshot with the running etcd, before the control planes are scaled down.
 var LoadRules = []steps.Rule{
 	{
 		Name: "Written",
@@ -64,9 +64,9 @@ var LoadRules = []steps.Rule{
 	},
 }
 
-// RecheckRules repeat the checks of a live restore once the control plane has stopped. They precede the intent to
-// write, after which nothing is refused. That intent is the note in the checkpoint that the first key is about to be
-// written.
+// RecheckRules repeat the checks of a live restore once the control plane has stopped. They are the last chance to
+// refuse the restore. The next step saves the intent to write, a note in the checkpoint that the first key is about to
+// be written.
 var RecheckRules = []steps.Rule{
 	{
 		Name: "Recheck",
@@ -135,7 +135,8 @@ func retryNote(s state.Observed) string {
 
 // syncKeys starts the background work of a live restore, or saves its result. That work downloads the snapshot and
 // compares it with the running etcd. It then waits for startRecheck and startWriting, which come once the control
-// planes have stopped. If the controller restarts, the work starts over, and keys that were written no longer differ.
+// planes have stopped. If the controller restarts, the work starts over. It writes no key twice, because a written key
+// no longer differs.
 func syncKeys(ctx context.Context, rc *steps.Context) error {
 	job := rc.Job.DeepCopy()
 	request := syncRequest(rc)
@@ -217,7 +218,8 @@ func startWriting(_ context.Context, rc *steps.Context) error {
 	return nil
 }
 
-// recordWritten puts the result of the write into the checkpoint, with the warnings that only the last check found.
+// recordWritten puts the result of the write into the checkpoint. It also adds any new warnings from the last check
+// before the write.
 func recordWritten(cp *checkpoint.Checkpoint, written *checkpoint.WriteResult) {
 	cp.Written = written
 	if written == nil {

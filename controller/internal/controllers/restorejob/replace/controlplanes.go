@@ -138,8 +138,8 @@ func podStates(pods []corev1.Pod) []kamaji.Pod {
 	return states
 }
 
-// reportShowsProgress reports whether the report's ConfigMap is up to date with the restart. That is also the case if
-// there is no report, or nothing to say in it.
+// reportShowsProgress reports whether the report's ConfigMap already shows the current progress of the restart. That is
+// also the case if there is no report, or nothing to say in it.
 func reportShowsProgress(configMap *metav1.PartialObjectMetadata, restart *kamaji.Restart) bool {
 	summary := report.SummarizeRestart(restart)
 	if configMap == nil || summary.Empty() {
@@ -148,8 +148,8 @@ func reportShowsProgress(configMap *metav1.PartialObjectMetadata, restart *kamaj
 	return configMap.Annotations[backupsv1alpha1.AnnotationConsumers] == summary.Progress()
 }
 
-// listAPIServers saves the list of Pods to restart. An error of the listing is saved with it, and does not stop the
-// restore.
+// listAPIServers saves the list of Pods to restart. If a listing fails, it saves the error and continues without those
+// Pods, so that the restore can end.
 func listAPIServers(ctx context.Context, rc *steps.Context) error {
 	restart := &kamaji.Restart{StartedAt: metav1.NewTime(rc.State.Now)}
 	_, controlPlanes, err := rc.Finder().ControlPlanes(ctx, rc.Job.Namespace, rc.Checkpoint.Application)
@@ -191,7 +191,8 @@ func podsToRestart(s state.Observed, pods []corev1.Pod) []corev1.Pod {
 		return pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
 	})
 
-	// Either all Pods are restarted or none, because an unlisted Pod would count as the replacement of an evicted Pod.
+	// If one Pod needs a restart, all are listed. Otherwise the restart would mistake an unlisted Pod for the
+	// replacement of an evicted Pod.
 	for _, pod := range running {
 		if predatesRestore(s, pod) {
 			return running
@@ -210,9 +211,9 @@ func predatesRestore(s state.Observed, pod corev1.Pod) bool {
 	return mayKnowPreviousCluster || startedBeforeOutcome
 }
 
-// evictNextAPIServer evicts one Pod by UID, so that a repeated request cannot hit its replacement. A refusal, as by a
-// PodDisruptionBudget, is saved and retried later. Success is not saved here: the next reconcile sees that the Pod is
-// terminating or gone.
+// evictNextAPIServer evicts one Pod. It names the Pod's UID, so that a repeated request cannot hit the replacement. If
+// the eviction fails, for example because of a PodDisruptionBudget, it saves the error, and a later reconcile tries
+// again. Success is not saved here: the next reconcile sees that the Pod is terminating or gone.
 func evictNextAPIServer(ctx context.Context, rc *steps.Context) error {
 	next := kamaji.NextPod(rc.Checkpoint.APIServerRestart)
 	// A negative index means that no Pod is left to restart.

@@ -28,7 +28,7 @@ import (
 )
 
 // DeleteIntentTTL is how long an intent to delete is valid. The intent is a note in the checkpoint that the cluster is
-// about to be deleted. It expires because it rests on checks that ran just before it was saved.
+// about to be deleted. It expires, because the checks that allowed the deletion become outdated.
 const DeleteIntentTTL = time.Minute
 
 // BeginDeleteRules save the intent to delete, after the last checks.
@@ -108,9 +108,10 @@ var DeleteRules = []steps.Rule{
 	},
 }
 
-// DeleteIntentExpired reports whether the captured cluster still exists and the intent to delete it no longer holds: no
-// controller was running, the deadline has passed, or the cluster or its application has changed. Nothing is lost yet,
-// so all checks run again. The captured cluster is the EtcdCluster whose spec the checkpoint holds.
+// DeleteIntentExpired reports whether the restore must run all checks again before it deletes the cluster. That is the
+// case if the intent is older than DeleteIntentTTL, the deadline has passed, the cluster was edited, or the application
+// is being deleted. It applies only while the captured cluster still runs, so nothing is lost yet. The captured cluster
+// is the EtcdCluster whose spec is in the checkpoint.
 func DeleteIntentExpired(s state.Observed) bool {
 	if s.RollingBack() {
 		return false
@@ -129,8 +130,9 @@ func DeleteIntentExpired(s state.Observed) bool {
 // applicationDeleted reports whether a user is deleting the namespace or the HelmRelease.
 func applicationDeleted(s state.Observed) bool { return s.Namespace.Terminating || s.ReleaseDeleted() }
 
-// lostFenceOrLock reports whether the fence no longer admits exactly this restore's snapshot, or the lock is free. The
-// fence is the admission policy that keeps an empty cluster from being created. The application's lock turns it on.
+// lostFenceOrLock reports whether the restore must set the fence or take the lock again. The fence is an admission
+// policy that admits an EtcdCluster only if it starts from this restore's snapshot. A label on the lock's Lease turns
+// it on.
 func lostFenceOrLock(s state.Observed) bool {
 	lockIsFree := !s.Lock.Mine && s.Lock.Ahead == ""
 	return !s.Lock.Fenced || lockIsFree
@@ -143,8 +145,8 @@ func lostHoldOnRelease(s state.Observed) bool {
 	return ownsRelease && !releaseHeld(s)
 }
 
-// otherClusterRuns reports whether there is a cluster other than the one that this restore is building, and its
-// deletion has not begun.
+// otherClusterRuns reports whether a cluster exists that is not being deleted, and is not the cluster that this restore
+// is building.
 func otherClusterRuns(s state.Observed) bool { return s.OtherClusterExists() && !s.Cluster.Deleting }
 
 // clusterToDeleteExists reports whether the deletion of the captured cluster, or of the failed cluster in a rollback,
@@ -195,8 +197,8 @@ func decideDeletionTimedOut(s state.Observed) steps.Decision {
 	})
 }
 
-// beginDelete runs the last checks, and saves the intent to delete the cluster. It first copies the S3 credentials,
-// with which the staged snapshots can be deleted even if the tenant's Secret is gone by then.
+// beginDelete runs the last checks, and saves the intent to delete the cluster. Before it saves, it copies the S3
+// credentials. The cleanup needs them to delete the staged snapshots, and the tenant's Secret may be gone by then.
 func beginDelete(ctx context.Context, rc *steps.Context) error {
 	if err := dryRunRecreate(ctx, rc); err != nil {
 		return err
@@ -227,8 +229,8 @@ func cancelDelete(ctx context.Context, rc *steps.Context) error {
 }
 
 // deleteCluster deletes exactly the version of the EtcdCluster that was captured, since a later edit would be lost. It
-// first checks that the fence still works and, if the options ask for that, that etcd was not modified after the
-// backup.
+// first checks that the fence still works. With the option unwritten, it also checks that etcd was not modified after
+// the backup.
 func deleteCluster(ctx context.Context, rc *steps.Context) error {
 	if err := requireFence(ctx, rc); err != nil {
 		return err
@@ -272,8 +274,8 @@ func changedSinceCapture(rc *steps.Context, uid types.UID) bool {
 	return edited && !rc.State.RollingBack()
 }
 
-// logDeletion logs the deletion and emits an event, for users who find their etcd gone and do not know of the
-// RestoreJob.
+// logDeletion logs the deletion and emits an event. The event is for users who find their etcd gone and do not know
+// about the RestoreJob.
 func logDeletion(ctx context.Context, rc *steps.Context) {
 	purpose := fmt.Sprintf("to restore Backup %q", rc.Job.Spec.BackupRef.Name)
 	if rc.State.RollingBack() {
@@ -311,9 +313,9 @@ func creatorOf(job *backupsv1alpha1.RestoreJob) string {
 // compareTimeout bounds the check of one member, which may have to list all keys.
 const compareTimeout = 3 * time.Minute
 
-// requireUnmodified refuses the deletion if the restore has the option RequireUnmodified and etcd was modified after
-// the backup. Writes that arrive after this check are still lost. A rollback is not checked, because it deletes the
-// failed cluster and not the cluster that was backed up.
+// requireUnmodified refuses the deletion if the restore has the option unwritten and etcd was modified after the
+// backup. Writes that arrive after this check are still lost. A rollback is not checked, because it deletes the failed
+// cluster and not the cluster that was backed up.
 func requireUnmodified(ctx context.Context, rc *steps.Context) error {
 	if !rc.Checkpoint.RequireUnmodified || rc.State.RollingBack() {
 		return nil
@@ -396,6 +398,7 @@ func mayHaveLeftovers(s state.Observed) bool {
 	if s.Ours() || state.Terminal(s) {
 		return false
 	}
+	// Decided means that the outcome is recorded. Nothing is deleted after that.
 	deletionIsNext := otherClusterRuns(s) && !state.Decided(s)
 	return !deletionIsNext
 }

@@ -29,8 +29,8 @@ const (
 	recheckMissingFence = 5 * time.Second
 )
 
-// FenceRules make the API server refuse any EtcdCluster of the application that does not start from the staged
-// snapshot. This block is called the fence. It is an admission policy that the application's lock turns on. Without it,
+// FenceRules set the fence, and wait until it works. The fence is an admission policy that a label on the lock's Lease
+// turns on. It refuses the application's EtcdCluster unless that starts from the staged snapshot. Without the fence,
 // Flux or a user could create an empty cluster after the deletion.
 var FenceRules = []steps.Rule{
 	{
@@ -92,8 +92,9 @@ func removeFence(ctx context.Context, rc *steps.Context) error {
 	return rc.Locks.Save(ctx, rc.Lock)
 }
 
-// DesiredFence returns the fence that admits only the snapshot that this restore's cluster starts from. If old is not
-// nil, the result takes its timestamp, so that the caller can compare the two fences.
+// DesiredFence returns the fence that this restore needs. That fence admits only a cluster that starts from the staged
+// snapshot, or in a rollback from the staged safety snapshot. If old is not nil, the result takes its timestamp, so
+// that the caller can compare the two fences.
 func DesiredFence(rc *steps.Context, old *lock.Fence) lock.Fence {
 	source := rc.Checkpoint.BootstrapSource()
 	fence := lock.Fence{Job: rc.Job.Name, Source: fencedSource(source, source.Key)}
@@ -143,8 +144,9 @@ func ObserveFence(ctx context.Context, rc *steps.Context) error {
 	return nil //nolint:nilerr // a failed probe is part of the state
 }
 
-// needsFenceProbe reports whether the fence is on and the intent to delete is not saved yet. With --allow-missing-fence
-// the probes continue until the outcome, so that the status can say whether the fence works.
+// needsFenceProbe reports whether the fence is on and the intent to delete is not saved yet. With
+// --allow-missing-fence, the probes continue after that intent, until the outcome is recorded. The status can then say
+// whether the fence works.
 func needsFenceProbe(rc *steps.Context) bool {
 	s := rc.State
 	inProgress := s.Checkpoint != nil && !state.Decided(s)

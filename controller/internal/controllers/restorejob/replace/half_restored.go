@@ -15,8 +15,8 @@ import (
 )
 
 // HalfRestoredRules stop the control planes that are half restored in the Backup, before the cluster is replaced with
-// that Backup. Half restored means that a live restore had written some of a control plane's keys, but not all. On such
-// data, its controllers could delete disks.
+// that Backup. Half restored means that a live restore had written some of a control plane's keys, but not all. If the
+// control plane ran on such data, its controllers could delete disks.
 var HalfRestoredRules = []steps.Rule{
 	{Name: "StopHalfRestored", When: steps.AnyControlPlane(needsStop), Then: decideStopHalfRestored},
 	{Name: "AwaitHalfRestored", When: anyControlPlaneRuns, Then: steps.DecideAwaitScaleDown},
@@ -37,12 +37,14 @@ func decideStopHalfRestored(state.Observed) steps.Decision {
 }
 
 // controlPlanesToScale returns the control planes that are half restored in the Backup. Once the cluster is recreated,
-// it adds those that an unfinished restore or a migration has left stopped.
+// it adds the control planes that an unfinished restore or a migration has left stopped. Between the intent to delete
+// and the outcome, it returns none.
 func controlPlanesToScale(ctx context.Context, rc *steps.Context) ([]string, error) {
 	cp := rc.Checkpoint
 	finder := rc.Finder()
 
-	// A tenant can write the Backup's list, so the list only filters the control planes that use this etcd.
+	// cp.HalfRestored comes from the Backup, which a tenant can write. So its names are not used directly. They only
+	// select among the control planes that use this etcd.
 	backupHasHalfRestored := len(cp.HalfRestored) > 0
 	halfRestoredInBackup := func(controlPlane *kamajiv1alpha1.TenantControlPlane) bool {
 		return slices.Contains(cp.HalfRestored, kamaji.QualifiedName(controlPlane))
@@ -52,9 +54,9 @@ func controlPlanesToScale(ctx context.Context, rc *steps.Context) ([]string, err
 		if !backupHasHalfRestored && !searchesStoppedControlPlanes(rc.State) {
 			return nil, nil
 		}
-		// NeedsHistory is true at the first of the two searches that searchesStoppedControlPlanes describes. That
-		// search may read stale data: the control planes were stopped before this restore, and the second search
-		// follows.
+		// A successful restore searches twice, and NeedsHistory is true during the first search. That search may read
+		// stale data, because the control planes were stopped before this restore began, and the second search reads
+		// current data.
 		finder.AllowStale = steps.NeedsHistory(rc.State)
 		// The error is ignored, because the restore must end even if the control planes cannot be listed.
 		names, _ := rc.ControlPlaneNames(ctx, finder, func(controlPlane *kamajiv1alpha1.TenantControlPlane) bool {
@@ -63,7 +65,7 @@ func controlPlanesToScale(ctx context.Context, rc *steps.Context) ([]string, err
 		return names, nil
 	}
 
-	// Between the intent to delete and the outcome, no rule scales control planes.
+	// Rules scale control planes only before the intent to delete, and once the outcome is recorded.
 	mayScale := state.Reversible(rc.State) || state.Decided(rc.State)
 	if backupHasHalfRestored && mayScale {
 		return rc.ControlPlaneNames(ctx, finder, halfRestoredInBackup)

@@ -24,9 +24,9 @@ const (
 	recheckUnready = 2 * time.Second
 )
 
-// HealthRules wait until the recreated cluster is healthy, or the deadline has passed. The last rule always applies. In
-// these rules, a cluster is bootstrapped once it has formed a quorum, and complete once all of its members have joined
-// and are ready. It is full if it has the alarm NOSPACE and no other.
+// HealthRules wait until the recreated cluster is healthy, or the deadline has passed. The last rule always applies. A
+// cluster is bootstrapped once it has formed a quorum. It is complete once all members have joined and are ready. It is
+// full if it has the alarm NOSPACE and no other.
 var HealthRules = []steps.Rule{
 	{
 		Name: "BootstrapFailed",
@@ -154,8 +154,8 @@ func hasRestoredData(s state.Observed, answer observed.MemberStatus) bool {
 }
 
 // hasStaleNoSpaceAlarm reports whether NOSPACE is the only alarm although all members are below their quota. The alarm
-// came with the snapshot, and etcd never clears it. It keeps the first member unready, so it must be cleared before the
-// cluster can grow.
+// came with the snapshot, and etcd never clears it. The alarm keeps the first member unready, so no other member joins
+// until the restore clears it.
 func hasStaleNoSpaceAlarm(s state.Observed) bool {
 	if !s.Bootstrapped() || !s.Full() {
 		return false
@@ -223,8 +223,8 @@ func mayDefragment(s state.Observed) bool {
 	return true
 }
 
-// defragmentNextMember defragments one member. It saves the member's name, so that a file that stays large is not
-// defragmented again.
+// defragmentNextMember defragments one member. It saves the member's name, so that each member is defragmented only
+// once, even if its file stays large.
 func defragmentNextMember(ctx context.Context, rc *steps.Context) error {
 	name := nextToDefragment(rc.State)
 	index := slices.IndexFunc(rc.State.Members, func(member observed.Member) bool { return member.Name == name })

@@ -26,8 +26,8 @@ import (
 )
 
 // ObserveMembers reads the members of the recreated cluster until the outcome is recorded. It asks the members for
-// their status if a rule needs that. Until the cluster is complete, which means that all members have joined and are
-// ready, it also collects the problems of their Pods.
+// their status if a rule needs that. Until all members have joined and are ready, it also collects the problems of
+// their Pods.
 func ObserveMembers(ctx context.Context, rc *steps.Context) error {
 	inProgress := rc.State.Checkpoint != nil && !state.Decided(rc.State)
 	if !inProgress || !rc.State.Ours() {
@@ -198,15 +198,15 @@ func queryMembers(ctx context.Context, rc *steps.Context) {
 func answered(answer observed.MemberStatus) bool { return answer.Queried && answer.Error == "" }
 
 // countKeys counts the keys at the revision that the cluster started with, which excludes later writes. One member is
-// enough, since the members' hashes are compared. Keys cannot be counted with auth enabled, or after a further
-// compaction.
+// enough, since the members' hashes are compared. It leaves the count unknown if auth is enabled, or if etcd has
+// compacted that revision.
 func countKeys(ctx context.Context, rc *steps.Context, member *observed.Member, reader etcd.Reader) {
 	cp := rc.Checkpoint
 	verified := cp.BootstrapVerified()
 	if verified == nil || verified.AuthEnabled {
 		return
 	}
-	// Only a staged snapshot tells the exact revision that the cluster started with.
+	// Without a staged snapshot, the exact revision that the cluster started with is unknown.
 	if !cp.Staged.Stored() {
 		return
 	}
@@ -229,8 +229,9 @@ func countKeys(ctx context.Context, rc *steps.Context, member *observed.Member, 
 	member.Etcd.KeysKnown = true
 }
 
-// checkClientsCanRead reads a key as the cluster's clients would, once no member reports an error. The members can
-// agree while a client fails, because the CA was reissued or the snapshot lacks the client's user.
+// checkClientsCanRead reads a key as the cluster's clients would. It does nothing while a member reports an error.
+// Healthy members do not prove that clients can read: the CA may have been reissued, or the snapshot may lack a
+// client's user.
 func checkClientsCanRead(ctx context.Context, rc *steps.Context, member etcd.Target) {
 	for i := range rc.State.Members {
 		if rc.State.Members[i].Etcd.Error != "" {
@@ -278,8 +279,9 @@ func readAsOperator(ctx context.Context, rc *steps.Context, member etcd.Target) 
 	return nil
 }
 
-// checkCompacted asks the members whether they have finished the compaction that the staged snapshot schedules. Until
-// then their database files grow. It asks only if all members have answered without an error, or if a database is full.
+// checkCompacted asks the members whether they have finished their compaction. A member that starts from a staged
+// snapshot compacts the older revisions, and its database file grows until it is done. It asks only if all members have
+// answered without an error, or if a database is full.
 func checkCompacted(ctx context.Context, rc *steps.Context, config *tls.Config) {
 	if !rc.State.Read.Asked && !rc.State.Full() {
 		return

@@ -19,8 +19,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
-// skipSafety records that the restore continues without a safety snapshot. It refuses to do so if the members are
-// unready but still have all data, because the restore would destroy data that a user could easily bring back.
+// skipSafety records that the restore continues without a safety snapshot. It refuses or waits instead if the members
+// are unready but still have all data. A user could easily bring such a cluster back, and the restore would destroy its
+// data.
 func skipSafety(ctx context.Context, rc *steps.Context) error {
 	full, err := databaseFull(ctx, rc)
 	if err != nil {
@@ -74,8 +75,9 @@ func onlyNoSpace(alarms []string) bool {
 // restartGrace is how long a restore waits for members whose Pods have ended, or were just recreated.
 const restartGrace = 2 * time.Minute
 
-// awaitIntactMembers returns an error while the cluster lacks nothing but new Pods, as after a graceful node shutdown.
-// The volumes of such members still have all data, so the restore must not delete them without a safety snapshot.
+// awaitIntactMembers holds the restore back if new Pods alone would bring the quorum back, as after a graceful node
+// shutdown. The volumes still have all data, so they must not be deleted without a safety snapshot. It first waits for
+// restartGrace. After that it refuses the restore if a Pod is still in the ended state, and otherwise returns nil.
 func awaitIntactMembers(ctx context.Context, rc *steps.Context) error {
 	if rc.Cluster == nil {
 		return nil
@@ -105,8 +107,9 @@ func awaitIntactMembers(ctx context.Context, rc *steps.Context) error {
 		rc.Job.Namespace, strings.Join(ended, " "))
 }
 
-// restartablePods returns the names of the members' Pods that have ended, and the number of Pods that were recreated
-// recently and have not crashed. Members that keep their data in memory do not count.
+// restartablePods returns the names of the member Pods that have ended. It also counts the Pods that were recreated
+// recently and have not crashed. It returns nothing if the members keep their data in memory, because a new Pod then
+// has no data.
 func restartablePods(ctx context.Context, rc *steps.Context) (ended []string, starting int, err error) {
 	list := &corev1.PodList{}
 	if err := rc.ListOfCluster(ctx, list); err != nil {

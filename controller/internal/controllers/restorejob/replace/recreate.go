@@ -33,8 +33,9 @@ var RecreateRules = []steps.Rule{
 	},
 }
 
-// FinalizeClusterRules undo the temporary changes to the recreated EtcdCluster: the longer progress deadline, and the
-// ownership of fields that the restore got by creating the object.
+// FinalizeClusterRules undo two temporary changes to the recreated EtcdCluster. They reset the longer progress
+// deadline. They also give the fields back to their previous field managers, because creating the object made the
+// restore the manager of all fields.
 var FinalizeClusterRules = []steps.Rule{
 	{
 		Name: "ResetProgressDeadline",

@@ -93,8 +93,8 @@ func releaseHeld(s state.Observed) bool {
 	return s.Release.SuspendedByJob || s.Checkpoint.WasSuspended
 }
 
-// awaitsUninstall reports whether Flux still has to uninstall a deleted release. Flux skips the uninstall of a
-// suspended release, but runs it if the release is resumed while our finalizer keeps the object.
+// awaitsUninstall reports whether Flux still has to uninstall a deleted release. Flux does not uninstall a suspended
+// release. So the restore resumes the release, and keeps the object with its finalizer until Flux is done.
 func awaitsUninstall(s state.Observed) bool {
 	release := s.Release
 	if !state.Decided(s) || release == nil {
@@ -170,7 +170,8 @@ func beginSuspend(ctx context.Context, rc *steps.Context) error {
 
 	release := &checkpoint.Release{Name: rc.Release.Typed.Name, UID: rc.Release.Typed.UID}
 	suspend, set, _ := unstructured.NestedBool(rc.Release.Object.Object, "spec", "suspend")
-	// A suspension that an earlier restore has left is not a value to return to.
+	// If an earlier restore has left the release suspended, the value is not saved. Otherwise this restore would keep
+	// the release suspended at its end.
 	if set && !flux.SuspendedByRestore(rc.Release.Object) {
 		release.Suspend = &suspend
 	}
@@ -226,8 +227,8 @@ func previousSuspend(cp *checkpoint.Checkpoint) any {
 func leaveSuspended(ctx context.Context, rc *steps.Context) error {
 	release := rc.State.Release
 	finalizers := flux.ForeignFinalizers(rc.Release.Object)
-	// Flux would skip the uninstall if a user deleted the suspended release, so package uninstaller gets a finalizer.
-	// An object that is already being deleted accepts no new finalizer.
+	// If a user later deletes the suspended release, Flux skips the uninstall. The finalizer added here lets package
+	// uninstaller handle that case. An object that is already being deleted accepts no new finalizer.
 	suspendedByJob := release.Suspended && release.SuspendedByJob
 	if suspendedByJob && !release.Deleting {
 		finalizers = append(finalizers, backupsv1alpha1.UninstallFinalizer)
@@ -258,8 +259,8 @@ func resumeForUninstall(ctx context.Context, rc *steps.Context) error {
 	return patchRelease(ctx, rc, patch, "resume")
 }
 
-// patchRelease patches the HelmRelease, unless it has changed since it was read. The verb describes the patch in an
-// error.
+// patchRelease patches the HelmRelease. It fails if the release has changed since it was read. The verb describes the
+// patch in an error.
 func patchRelease(ctx context.Context, rc *steps.Context, patch map[string]any, verb string) error {
 	return flux.PatchRelease(ctx, rc.Client, rc.Release.Object, patch, verb)
 }

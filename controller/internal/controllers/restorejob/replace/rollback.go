@@ -43,8 +43,8 @@ var RollbackRules = []steps.Rule{
 	},
 }
 
-// canRollBack reports whether the safety snapshot, which holds the data from just before the restore, is ready for a
-// new cluster to start from and has not been used yet.
+// canRollBack reports whether the safety snapshot is staged, and no rollback has begun yet. The safety snapshot holds
+// the data from just before the restore.
 func canRollBack(s state.Observed) bool { return !s.RollingBack() && s.Safety.Staged }
 
 func decideRollBack(s state.Observed) steps.Decision {
@@ -130,9 +130,10 @@ func clusterFailure(s state.Observed) string {
 	return ""
 }
 
-// dataDefinitelyWrong reports whether all members of a complete cluster are behind the start revision, or the cluster's
-// key count differs from the snapshot's. Other mismatches get time until the deadline: a single member can be replaced,
-// a wrong cluster ID or hash may be transient, and alarms can be cleared.
+// dataDefinitelyWrong reports whether a complete cluster has the wrong data, so that waiting cannot help. Either all
+// members are below the start revision, or none is and the key count differs from the snapshot's. Other mismatches get
+// time until the deadline: a single member can be replaced, a wrong cluster ID or hash may be transient, and alarms can
+// be cleared.
 func dataDefinitelyWrong(s state.Observed) bool {
 	if !s.Complete() {
 		return false

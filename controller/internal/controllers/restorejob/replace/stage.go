@@ -21,11 +21,12 @@ import (
 )
 
 const (
-	// SafeRevisionDistance is how far the running cluster must be below the staged snapshot's revision when the restore
-	// decides to delete it. It is half of the margin that the staging adds to the live revision.
+	// SafeRevisionDistance keeps the revision from going backwards. Just before the deletion, the running cluster must
+	// be at least this many revisions below the staged snapshot. It is half of the margin that the staging adds to the
+	// live revision.
 	SafeRevisionDistance = 500_000
-	// MaxSafetyAge is how long a staged safety snapshot may wait for the deletion. It excludes the time to take and
-	// stage the snapshot, so that large or busy clusters can be restored too.
+	// MaxSafetyAge is how old a safety snapshot may be at the deletion, if etcd was written to since. The age counts
+	// from the end of the staging. Otherwise the snapshot of a large, busy cluster would always be too old.
 	MaxSafetyAge = 2 * time.Minute
 )
 
@@ -91,8 +92,8 @@ func planStaging(ctx context.Context, rc *steps.Context) error {
 	cp := rc.Checkpoint
 	liveRevision := highestRevision(answers)
 
-	// The running members may not continue the Backup's history, as when the etcd was installed again empty. They then
-	// know nothing of the lost cluster's last writes, so their quorum does not count.
+	// With a quorum, Bump adds only a small margin, because the members know the highest revision that clients have
+	// seen. That does not hold for another lineage, as when the etcd was lost and installed again empty.
 	sameLineage := cp.PreviousLineage == cp.Lineage
 	bump := artifact.Bump(artifact.Revisions{
 		Snapshot:  cp.Verified.Revision,
@@ -109,8 +110,8 @@ func planStaging(ctx context.Context, rc *steps.Context) error {
 	return rc.SaveCheckpoint(ctx)
 }
 
-// stageSnapshot creates and uploads the planned staged snapshot in the background. It first copies the S3 credentials,
-// with which the upload can be deleted even if the tenant's Secret is gone by then.
+// stageSnapshot creates and uploads the planned staged snapshot in the background. It first copies the S3 credentials.
+// The cleanup needs them to delete the upload, and the tenant's Secret may be gone by then.
 func stageSnapshot(ctx context.Context, rc *steps.Context) error {
 	if err := rc.Staging().SaveCredentials(ctx, rc.Checkpoint); err != nil {
 		return err
@@ -202,9 +203,9 @@ func highestRevision(answers []observed.MemberStatus) int64 {
 	return highest
 }
 
-// replanIfOutdated runs just before the intent to delete, since the restore may have waited for Flux, the fence or the
-// operator. If too much was written meanwhile, it has the snapshot staged again or the safety snapshot retaken, and
-// returns true.
+// replanIfOutdated checks whether etcd has changed too much while the restore waited for Flux, the fence or the
+// operator. If so, it changes the checkpoint and returns true. Earlier rules then stage the snapshot again, or retake
+// the safety snapshot. It runs just before the intent to delete.
 func replanIfOutdated(ctx context.Context, rc *steps.Context) (bool, error) {
 	answers, quorum, err := liveAnswers(ctx, rc)
 	if err != nil {
@@ -274,8 +275,8 @@ func stagedObjectUnused(s state.Observed, key string) bool {
 	return key != "" && !BootstrapsFrom(s, key)
 }
 
-// BootstrapsFrom reports whether a cluster without a cluster ID refers to a staged snapshot, which its first member may
-// still need.
+// BootstrapsFrom reports whether the cluster may still need the staged snapshot at the key. That is the case if it
+// starts from that snapshot and has no cluster ID yet.
 func BootstrapsFrom(s state.Observed, key string) bool {
 	if s.Cluster == nil {
 		return false

@@ -56,7 +56,8 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 		// If the snapshot does not show its minor version of etcd, the version that the Backup names is used.
 		verified.Minor = cmp.Or(verified.Minor, database.MinorOf(etcdVersion))
 		if requireUnmodified {
-			// The last check before the deletion needs this count if etcd has compacted its history by then.
+			// Before the deletion, requireUnmodified checks that etcd was not modified. It falls back on this count if
+			// etcd has compacted its history by then.
 			verified.UnleasedKeys = new(facts.Keys.Keys - facts.LeasedKeys)
 		}
 
@@ -102,9 +103,9 @@ func LoginOf(cluster map[string]any) verifier.Login {
 	}
 }
 
-// reviewObjects returns what Kubernetes would do to volumes, namespaces and Jobs after the restore. roots are the first
-// path segments of the Kubernetes clusters in the snapshot. If the review fails, the result is only a warning, because
-// the running etcd may be broken.
+// reviewObjects returns what Kubernetes would do to volumes, namespaces and Jobs after the restore. Each root is the
+// first path segment of the keys of one Kubernetes cluster in the snapshot. A failed review gives only a warning,
+// because Replace must also work if the running etcd is broken.
 func reviewObjects(
 	ctx context.Context, reviewer steps.Reviewer, snapshot verifier.Keys, roots []string, live report.Live,
 ) checkpoint.Review {

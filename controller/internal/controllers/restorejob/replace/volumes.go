@@ -55,12 +55,13 @@ var ReleaseVolumesRules = []steps.Rule{
 }
 
 func volumesKeptNeedlessly(s state.Observed) bool {
+	// Decided means that the outcome is recorded.
 	endedWithoutDeletion := state.Decided(s) && !s.Checkpoint.DeleteIntended
 	return endedWithoutDeletion && len(s.Volumes.Kept) > 0
 }
 
-// ObserveVolumes reads the volumes that the checkpoint lists, and notes which of them this job has retained and which
-// it has yet to retain. It reads none once the restore has saved the intent to delete the cluster.
+// ObserveVolumes reads the volumes that the checkpoint lists. It notes which of them this job has retained, and which
+// are still pending. It reads none once the restore has saved the intent to delete the cluster.
 func ObserveVolumes(ctx context.Context, rc *steps.Context) error {
 	cp := rc.Checkpoint
 	progress := &rc.State.Volumes
@@ -116,8 +117,8 @@ func boundVolume(
 	return pv, nil
 }
 
-// listVolumes saves the intent to retain the members' volumes, with their reclaim policies and the end of the
-// retention.
+// listVolumes saves the intent to retain the members' volumes. It also saves their current reclaim policies and when
+// the retention ends.
 func listVolumes(ctx context.Context, rc *steps.Context) error {
 	claims := &corev1.PersistentVolumeClaimList{}
 	if err := rc.ListOfCluster(ctx, claims); err != nil {

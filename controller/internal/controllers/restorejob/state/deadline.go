@@ -5,8 +5,9 @@ import "time"
 const (
 	// DefaultTimeout applies to the whole restore.
 	DefaultTimeout = 30 * time.Minute
-	// GraceAfterRecreate is the minimum time for the deletion, the recreation and the write, and for a controller that
-	// takes over after the deadline. A shorter timeout takes precedence.
+	// GraceAfterRecreate is the grace period. The deletion, the recreation and the write each get at least this much
+	// time, even past the deadline. So does a controller that takes over after the deadline. If the restore's timeout
+	// is shorter, the grace period is that timeout.
 	GraceAfterRecreate = 10 * time.Minute
 	// MaxClockSkew is the tolerated difference between the clocks of the controller and the API server.
 	MaxClockSkew = 5 * time.Minute
@@ -31,8 +32,9 @@ func (s Observed) Expired() bool {
 	return !s.Now.Before(s.Deadline())
 }
 
-// Deadline returns the start of the job or of its rollback plus the timeout. It is extended for a controller that took
-// over late, and for a deletion, a write or a recreation that began late.
+// Deadline returns when the restore runs out of time. Normally that is the start of the job, or of its rollback, plus
+// the timeout. A deletion, a write or a recreation that began late extends it by the grace period. So does a controller
+// that took over late.
 func (s Observed) Deadline() time.Time {
 	deadline := s.regularDeadline()
 
@@ -42,6 +44,7 @@ func (s Observed) Deadline() time.Time {
 	}
 
 	for _, began := range s.disruptiveStepStarts() {
+		// A start in the future comes from a clock that is ahead, and must not extend the deadline.
 		fromFastClock := began.After(s.Now.Add(MaxClockSkew))
 		if fromFastClock {
 			continue
@@ -80,8 +83,8 @@ func (s Observed) disruptiveStepStarts() []time.Time {
 	return starts
 }
 
-// startedAt returns status.startedAt, but no later than the end of the queue. A later time can only have been written
-// by a controller whose clock was ahead.
+// startedAt returns status.startedAt, but no later than QueueEnd plus MaxClockSkew. A later time can only have been
+// written by a controller whose clock was ahead.
 func (s Observed) startedAt() time.Time {
 	queueEndKnown := s.Lock.Limit > 0 && !s.Job.CreatedAt.IsZero()
 	latestStart := s.QueueEnd().Add(MaxClockSkew)
@@ -91,13 +94,13 @@ func (s Observed) startedAt() time.Time {
 	return s.Job.StartedAt
 }
 
-// QueueEnd returns when a job that could not start fails.
+// QueueEnd returns the time by which a job must have started. A job that is still queued then fails.
 func (s Observed) QueueEnd() time.Time { return s.Job.CreatedAt.Add(s.Lock.Limit) }
 
 func (s Observed) gracePeriod() time.Duration { return min(s.Timeout(), GraceAfterRecreate) }
 
-// NeedsGrace reports whether the deadline passed while no controller was running. The extension is granted once, so
-// that a crash-looping controller cannot postpone the end.
+// NeedsGrace reports whether the deadline passed while no controller was running. The deadline is then extended, but
+// only once, so that a crash-looping controller cannot postpone the end.
 func (s Observed) NeedsGrace() bool {
 	if !s.Expired() {
 		return false

@@ -9,6 +9,7 @@ import (
 )
 
 // Complete reports whether the operator has reconciled the current generation, and all members are ready voters.
+// s.Cluster must not be nil.
 //
 // The cluster's status alone does not show that. The operator sets the condition Available before any member is ready,
 // and readyMembers is stale while it adds a member.
@@ -58,7 +59,7 @@ func (s Observed) Mismatch() string {
 	return s.Read.Error
 }
 
-// DefiniteMismatch is like Mismatch, but ignores missing answers and problems that may pass.
+// DefiniteMismatch is like Mismatch, but ignores missing answers and problems that may be temporary.
 func (s Observed) DefiniteMismatch() string {
 	for _, member := range s.Members {
 		if problem, definite := s.checkMember(member); definite {
@@ -69,7 +70,8 @@ func (s Observed) DefiniteMismatch() string {
 }
 
 // checkMember returns the first problem in a member's answer, or "". The problem is definite if the answer contradicts
-// a successful restore. It is not definite if an answer is missing, or if the member may still get there.
+// a successful restore. It is not definite if an answer is missing, or if the problem may be temporary, as with a
+// learner.
 func (s Observed) checkMember(member observed.Member) (problem string, definite bool) {
 	answer := member.Etcd
 	switch {
@@ -109,8 +111,9 @@ func (s Observed) checkMember(member observed.Member) (problem string, definite 
 // quotaHeadroomDivisor keeps a tenth of the quota free, so that the first writes raise no alarm.
 const quotaHeadroomDivisor = 10
 
-// NearQuota reports whether a member's database file is so large that writes may be refused. Compaction does not shrink
-// the file. After a defragmentation or the deadline, only a file that has reached the quota counts.
+// NearQuota reports whether a member's database file is so large that writes may be refused. That is the case from 90%
+// of the quota, and a defragmentation may then shrink the file. Once the member was defragmented or the deadline has
+// passed, the limit is the whole quota.
 func (s Observed) NearQuota(member observed.Member) bool {
 	limit := s.Cluster.QuotaBytes
 	mayStillDefragment := !member.Defragmented && !s.Expired()

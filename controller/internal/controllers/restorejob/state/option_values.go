@@ -25,8 +25,8 @@ func invalidValue(value json.RawMessage, want string) error {
 	return fmt.Errorf("is %s: must be %s", text.Truncate(string(value), maxQuoted), want)
 }
 
-// boolean returns the decoder of a boolean option. It refuses null and empty values, because a dryRun whose value was
-// forgotten must not delete anything.
+// boolean returns the decoder of a boolean option. It refuses null and empty values instead of reading them as false.
+// Otherwise a user who forgets the value of dryRun would start a real restore.
 func boolean(set func(*decodedOptions, bool)) decodeFunc {
 	return func(o *decodedOptions, value json.RawMessage) error {
 		v, ok := spelling.Bool(scalarText(value))
@@ -137,7 +137,7 @@ func decodeStorageSize(o *decodedOptions, value json.RawMessage) error {
 // minStorageBytes is the smallest value of the option storageSize, 1Mi.
 const minStorageBytes = 1 << 20
 
-// plainSize rules out huge exponents, which take the quantity parser very long.
+// plainSize rules out huge exponents, because resource.ParseQuantity is very slow on them.
 var plainSize = regexp.MustCompile(`^[0-9.]{1,20}([a-zA-Z]{0,2}|[eE][0-9]{1,2})$`)
 
 func isValidStorageSize(given string) bool {

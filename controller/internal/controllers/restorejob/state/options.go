@@ -159,8 +159,8 @@ func (o *decodedOptions) decode(raw *runtime.RawExtension, defaultMethod string)
 	return o.setScope()
 }
 
-// knownFields splits spec.options into fields. It refuses an unknown field, since the job's author relies on it having
-// an effect. Names must match exactly, because an admission policy checks some of them.
+// knownFields splits spec.options into fields. It refuses an unknown field, because the job's author expects it to have
+// an effect. Names are case-sensitive, because an admission policy checks some options by their exact names.
 func knownFields(raw *runtime.RawExtension) (map[string]json.RawMessage, error) {
 	var fields map[string]json.RawMessage
 	if raw != nil && len(raw.Raw) > 0 {

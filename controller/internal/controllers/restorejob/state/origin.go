@@ -7,8 +7,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 )
 
-// decodeFromPrefix decodes the key prefix of a predecessor: a deleted control plane whose keys are restored into
-// another control plane, its successor.
+// decodeFromPrefix decodes the key prefix of a deleted control plane, the predecessor. The restore writes the
+// predecessor's keys into another control plane, the successor.
 func decodeFromPrefix(o *decodedOptions, value json.RawMessage) error {
 	parts := splitPath(scalarText(value))
 	if len(parts) != 1 || len(parts[0]) > validation.DNS1123SubdomainMaxLength {

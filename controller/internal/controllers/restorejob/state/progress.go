@@ -30,7 +30,8 @@ func Terminal(s Observed) bool {
 	return outcome.Succeeded && s.Job.EndReason == backupsv1alpha1.ReasonControlPlaneNotReady
 }
 
-// Decided reports whether the outcome is recorded.
+// Decided reports whether the checkpoint records the outcome, which is how the restore ends. The job may still have
+// work to do, such as resuming the HelmRelease, before Terminal is true.
 func Decided(s Observed) bool { return s.Checkpoint != nil && s.Checkpoint.Outcome != nil }
 
 // Reversible reports whether the restore is in progress, but has neither deleted nor written anything.
@@ -58,7 +59,7 @@ func (s Observed) RollingBack() bool { return s.Checkpoint != nil && !s.Checkpoi
 func (s Observed) PhaseOverwritten() bool { return s.Job.Phase.Terminal() && !Terminal(s) }
 
 // StatusCleared reports whether a job has ended but its phase does not say so, usually because a user removed the
-// phase. If the job ran again, it would mistake the live cluster for the cluster that it had restored, and its old
+// phase. Such a job must not run again. It would take the running cluster for the result of the new run, and its old
 // safety snapshot for a current snapshot.
 func (s Observed) StatusCleared() bool {
 	if s.Job.Deleting {
@@ -88,7 +89,8 @@ func (s Observed) HasFinalizer() bool {
 // Queued reports whether another job holds the lock or is ahead in the queue.
 func (s Observed) Queued() bool { return !s.Lock.Mine && s.Lock.Ahead != "" }
 
-// ReleaseDeleted reports whether the HelmRelease, and with it the application, is being deleted or gone.
+// ReleaseDeleted reports whether the HelmRelease, and with it the application, is being deleted or gone. A missing
+// release counts only if the checkpoint records one, so s.Checkpoint must not be nil.
 func (s Observed) ReleaseDeleted() bool {
 	if s.Release == nil {
 		return s.Checkpoint.HasRelease
@@ -96,7 +98,8 @@ func (s Observed) ReleaseDeleted() bool {
 	return s.Release.Deleting
 }
 
-// ReleaseOrphaned reports whether this restore still holds the HelmRelease although its checkpoint was deleted.
+// ReleaseOrphaned reports whether the job's checkpoint was deleted, but the HelmRelease is still marked as suspended by
+// this job and has its finalizer.
 func (s Observed) ReleaseOrphaned() bool {
 	if s.Checkpoint != nil || s.Release == nil {
 		return false
@@ -110,8 +113,8 @@ func (s Observed) Ours() bool { return s.Cluster != nil && s.Cluster.CreatedByJo
 // OtherClusterExists reports whether an EtcdCluster exists that this restore did not create.
 func (s Observed) OtherClusterExists() bool { return s.Cluster != nil && !s.Cluster.CreatedByJob }
 
-// Bootstrapped reports whether a cluster exists that once formed a quorum, and is not being deleted. Flux cannot turn
-// such a cluster into an empty cluster.
+// Bootstrapped reports whether a cluster exists that once formed a quorum, and is not being deleted. While such a
+// cluster exists, Flux cannot create an empty cluster in its place.
 func (s Observed) Bootstrapped() bool {
 	if s.Cluster == nil || s.Cluster.Deleting {
 		return false

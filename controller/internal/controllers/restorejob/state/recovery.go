@@ -33,7 +33,7 @@ type Recovery struct {
 	LookUpFirst bool
 }
 
-// RestoredState names the state that is restored. In a message, it follows the word "as".
+// RestoredState names the restored state for a message, as in "the object is back as in the Backup".
 func (cp *Checkpoint) RestoredState() string {
 	if cp.HasRecoveryTarget() {
 		return "at the recovery target"

@@ -51,7 +51,8 @@ func selectionList(value json.RawMessage, want string, isValid func(name string)
 }
 
 // checkSelection refuses a selection in a restore of all control planes. A selection is any of the options addOnly,
-// onlyNamespaces and onlyResources. Namespaces of different control planes are unrelated, even with the same name.
+// onlyNamespaces and onlyResources. It needs a single control plane, because the same name means unrelated namespaces
+// in different control planes.
 func (o *decodedOptions) checkSelection() error {
 	selectsInAllControlPlanes := o.AllControlPlanes() && o.Partial()
 	if !selectsInAllControlPlanes {

@@ -9,8 +9,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 )
 
-// MaxUnwrittenWait bounds the total time that a restore with the option unwritten waits for a worker. That option
-// requires that nothing was written since the Backup, so etcd's clients are stopped during the wait.
+// MaxUnwrittenWait limits how long, in total, a restore with the option unwritten waits for a worker. That option
+// requires that nothing was written since the Backup. The clients of etcd are therefore stopped, and the wait is
+// downtime.
 const MaxUnwrittenWait = 2 * time.Minute
 
 // AbortRules end a restore that has not changed any data. The release is resumed, and the cluster stays as it was.
@@ -103,7 +104,8 @@ var AbortRules = []Rule{
 }
 
 // fenceUnconfirmed reports whether the restore has set the fence, but the API server has not been seen to enforce it.
-// The fence is a label on the application's Lease, with which an admission policy refuses an empty EtcdCluster.
+// The fence is a label on the application's Lease. While the label is set, an admission policy refuses an empty
+// EtcdCluster.
 func fenceUnconfirmed(s state.Observed) bool { return s.Lock.Fenced && !s.Gates.Fenced }
 
 func abortExpired(s state.Observed) Decision {
@@ -129,7 +131,8 @@ func asAbort(refuse func(state.Observed) Decision) func(state.Observed) Decision
 	}
 }
 
-// UnchangedNote ends the message of an abort. There may be no cluster, if none existed or another client deleted it.
+// UnchangedNote ends the message of an abort. It also covers a missing cluster: either none existed, or another client
+// has deleted it.
 func UnchangedNote(s state.Observed) string {
 	if s.Cluster == nil {
 		return "there is no EtcdCluster, and this restore deleted none"

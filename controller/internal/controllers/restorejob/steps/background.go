@@ -52,8 +52,8 @@ type (
 	checkpointUpdate = func(*checkpoint.Checkpoint)
 )
 
-// BackgroundRules returns the two rules of a long step, which apply as long as needed returns true. The first rule
-// waits while the step runs. The second rule calls run, which starts the step or saves its result.
+// BackgroundRules returns the two rules of a long step. Both apply only while needed returns true. The first rule waits
+// while the step runs. The second rule calls run, which starts the step or saves its result.
 func BackgroundRules(
 	awaitRuleName, startRuleName string, needed func(state.Observed) bool, run Action,
 	reason string, message func(state.Observed) string,
@@ -94,7 +94,8 @@ const (
 	recheckCredentials = time.Second
 )
 
-// awaitingCredentials repeats a step for a limited time, while the step fails for lack of the Secret.
+// awaitingCredentials retries a step while the Secret with the S3 credentials is missing or invalid. It gives up after
+// limit.
 func awaitingCredentials(work backgroundWork, limit time.Duration) backgroundWork {
 	return func(ctx context.Context) (checkpointUpdate, error) {
 		waitCtx, cancel := context.WithTimeout(ctx, limit)
@@ -116,8 +117,8 @@ func awaitingCredentials(work backgroundWork, limit time.Duration) backgroundWor
 
 // RunInBackground starts a long step, or saves its result if the step has ended.
 //
-// It records the attempt first. A step that exhausts the controller's memory would otherwise kill every replica in
-// turn, and with them the work of all other tenants.
+// It first records the attempt in the checkpoint, so that a step that keeps killing the controller can be given up.
+// Otherwise a step that runs out of memory would kill one replica after the other, and block all other tenants.
 func (rc *Context) RunInBackground(
 	ctx context.Context, step backgroundStep, limit time.Duration, work backgroundWork,
 ) error {
@@ -183,8 +184,9 @@ func (rc *Context) recordAttempt(ctx context.Context, step string) error {
 
 const shutdownTimeout = 5 * time.Second
 
-// RecordShutdown waits until the controller shuts down, and then records that the controller was not killed during its
-// steps. A rollout or a node drain must not count against a restore. RecordShutdown is a runnable of the manager.
+// RecordShutdown waits until the controller shuts down. It then notes in the checkpoints of its running steps that the
+// shutdown was orderly. A rollout or a node drain must not count against a restore. RecordShutdown is a runnable of the
+// manager.
 func (t *Tools) RecordShutdown(ctx context.Context) error {
 	<-ctx.Done()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
@@ -205,8 +207,9 @@ func (t *Tools) RecordShutdown(ctx context.Context) error {
 	return nil
 }
 
-// recordingFallback makes a step save that it read the snapshot or its change log from a mirror. Any step that
-// downloads can be the first to fall back on a mirror.
+// recordingFallback wraps a step. If the step reads the snapshot or its change log from a mirror, its result also
+// records that in the checkpoint. All steps are wrapped, because any download can be the first to fall back on a
+// mirror.
 func recordingFallback(work backgroundWork) backgroundWork {
 	return func(ctx context.Context) (checkpointUpdate, error) {
 		var snapshotNote, logNote string

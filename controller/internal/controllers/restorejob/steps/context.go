@@ -36,9 +36,10 @@ type Context struct {
 	Checkpoint *checkpoint.Checkpoint
 	// Method is set together with Checkpoint.
 	Method Method
-	// Saved is the checkpoint as it was read. It replaces Checkpoint if an action fails.
+	// Saved is a copy of the checkpoint as it was read. If an action fails, the reconciler puts this copy back into
+	// Checkpoint.
 	Saved *checkpoint.Checkpoint
-	// Request is set until the checkpoint exists.
+	// Request is nil once the checkpoint exists.
 	Request *Request
 	// Cluster is the EtcdCluster, or nil if it does not exist.
 	Cluster *unstructured.Unstructured
@@ -125,7 +126,7 @@ func (rc *Context) ListOfCluster(ctx context.Context, list client.ObjectList) er
 		client.MatchingLabels{etcdv1alpha2.LabelCluster: rc.Application()})
 }
 
-// SaveCheckpoint saves the checkpoint, unless it has changed since it was read.
+// SaveCheckpoint saves the checkpoint. It fails if the stored checkpoint has changed since it was read.
 func (rc *Context) SaveCheckpoint(ctx context.Context) error {
 	return rc.Checkpoints.Save(ctx, rc.Checkpoint)
 }
@@ -161,7 +162,8 @@ func (rc *Context) patchJob(ctx context.Context, before *backupsv1alpha1.Restore
 	return nil
 }
 
-// PatchCluster patches the EtcdCluster, unless it has changed since it was read. what describes the change in an error.
+// PatchCluster patches the EtcdCluster. It fails if the EtcdCluster has changed since it was read. what describes the
+// change in an error.
 func (rc *Context) PatchCluster(ctx context.Context, after *unstructured.Unstructured, what string) error {
 	patch := client.MergeFromWithOptions(rc.Cluster, client.MergeFromWithOptimisticLock{})
 	err := rc.Client.Patch(ctx, after, patch, client.FieldOwner(backupsv1alpha1.RestoreFieldManager))

@@ -81,8 +81,8 @@ func AnyControlPlane(matches func(observed.ControlPlane) bool) func(state.Observ
 	return anySelected(Where(matches))
 }
 
-// needsHalfRestoredAnnotation reports whether a control plane ends half restored, and its annotation does not fully say
-// so yet.
+// needsHalfRestoredAnnotation reports whether a control plane ends half restored, and the annotation that says so is
+// missing or covers too little.
 func needsHalfRestoredAnnotation(s state.Observed, controlPlane observed.ControlPlane) bool {
 	if !leavesHalfRestored(s, controlPlane) {
 		return false
@@ -91,8 +91,8 @@ func needsHalfRestoredAnnotation(s state.Observed, controlPlane observed.Control
 		return true
 	}
 
-	// An earlier restore may have left only its own selection unfinished. If this restore has another selection, the
-	// annotation must be widened to the whole control plane.
+	// An earlier restore may have annotated only its own selection, such as one namespace. If this restore has another
+	// selection, the annotation must be widened to the whole control plane.
 	annotatedPart := controlPlane.HalfRestoredPart
 	return annotatedPart != "" && annotatedPart != s.Checkpoint.Part()
 }
@@ -129,9 +129,10 @@ func StopBlocker(s state.Observed) string {
 
 // EndsHalfRestored reports whether the restore ends between its first and last write.
 //
-// Its control planes then stay scaled to zero, because their controllers would delete the disks of claims that are not
-// restored yet. A later complete restore scales them up.
+// The control planes then stay scaled to zero. Otherwise their controllers would delete the disks of
+// PersistentVolumeClaims that are not restored yet. A later complete restore scales them up.
 func EndsHalfRestored(s state.Observed) bool {
+	// How the restore ends is known only once it is Decided, which means that its outcome is recorded.
 	if !state.Decided(s) {
 		return false
 	}
@@ -145,6 +146,7 @@ func EndsHalfRestored(s state.Observed) bool {
 // leavesHalfRestored reports whether the restore ends with only some of a control plane's keys in etcd. Either the
 // write is unfinished, or the Backup itself has only some of the keys.
 func leavesHalfRestored(s state.Observed, controlPlane observed.ControlPlane) bool {
+	// How the restore ends is known only once it is Decided, which means that its outcome is recorded.
 	if !state.Decided(s) {
 		return false
 	}
@@ -158,15 +160,16 @@ func leavesHalfRestored(s state.Observed, controlPlane observed.ControlPlane) bo
 	return hasBackupData && slices.Contains(s.Live.HalfInBackup, controlPlane.Name)
 }
 
-// WasScaledDown reports whether control planes were scaled down and are to come back, and their downtime is not
-// recorded yet.
+// WasScaledDown reports whether the restore has scaled control planes down and has yet to record their downtime. It is
+// false after an unfinished write, because the control planes then stay at zero.
 func WasScaledDown(s state.Observed) bool {
 	inDowntime := s.Checkpoint.ScaleDownIntended && s.Checkpoint.DowntimeSeconds == 0
 	return inDowntime && !EndsHalfRestored(s)
 }
 
-// unreadyControlPlanes describes the control planes whose API servers did not become ready after the restore had
-// restarted them. The result is meaningful only after the rules that wait for these API servers.
+// unreadyControlPlanes describes the control planes whose API servers were restarted and did not become ready. Call it
+// only from rules that come after the wait for these API servers. Earlier, it would list servers that are still
+// starting.
 func unreadyControlPlanes(s state.Observed) []string {
 	unready := slices.Clone(s.APIServers.NotReady)
 	if !WasScaledDown(s) {
@@ -217,8 +220,8 @@ func Replaced(cp *checkpoint.Checkpoint) bool {
 	return cp.Outcome != nil && cp.Outcome.Succeeded
 }
 
-// ForEachControlPlane returns an action that saves any conflict over the replicas, and then changes all selected
-// control planes. If one change fails, the action continues with the others, and the next reconcile tries again.
+// ForEachControlPlane returns an action that calls change for each selected control plane. The action first calls
+// recordConflict. If one change fails, the action continues with the others, and the next reconcile tries again.
 func ForEachControlPlane(
 	selects Selector, change func(kamaji.Scaler, context.Context, *kamaji.ControlPlane) error,
 ) Action {
@@ -237,8 +240,8 @@ func ForEachControlPlane(
 	}
 }
 
-// recordConflict saves the field manager that has set replicas back, before the restore's next change erases the
-// evidence.
+// recordConflict saves which field manager has undone the scale-down of a control plane, and emits a warning. It must
+// run before the restore sets the replicas again, because that overwrites the field manager.
 func (rc *Context) recordConflict(ctx context.Context) error {
 	if rc.State.Live.ScaledBy == rc.Checkpoint.ScaledBy {
 		return nil

@@ -64,7 +64,7 @@ func recordedDowntimeNote(cp *state.Checkpoint) string {
 	return fmt.Sprintf("; the API servers of %s were back after %ds", cp.Subject(), cp.DowntimeSeconds)
 }
 
-// ConflictNote names the field manager that has set the replicas of a control plane back.
+// ConflictNote names the field manager that has undone the scale-down of a control plane. It returns "" if none has.
 func ConflictNote(s state.Observed) string {
 	if s.Live.ScaledBy == "" {
 		return ""

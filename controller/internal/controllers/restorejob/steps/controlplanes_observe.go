@@ -14,8 +14,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
-// ObserveControlPlanes reads the control planes that the restore scales down or up. Before any data change, it also
-// refuses the restore if a control plane is gone or cannot be stopped.
+// ObserveControlPlanes reads the control planes that the restore scales down or up. Until data are changed, it also
+// refuses the restore if a control plane cannot be stopped, or if the one control plane to restore is gone.
 func ObserveControlPlanes(ctx context.Context, rc *Context) error {
 	cp := rc.Checkpoint
 	if cp == nil || state.Terminal(rc.State) {

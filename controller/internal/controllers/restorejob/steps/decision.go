@@ -43,7 +43,8 @@ const Recheck = 30 * time.Second
 // Decide builds the decisions that have no action.
 var Decide statemachine.Decider[*Context, Detail]
 
-// Do returns the decision to run an action. It skips the status update, since the next reconcile follows immediately.
+// Do returns the decision to run an action. The decision skips the status update, since the next reconcile follows
+// immediately.
 func Do(name string, run Action, reason, format string, args ...any) Decision {
 	action := statemachine.Action[*Context]{Name: name}
 	if run != nil {
@@ -77,8 +78,9 @@ type RetryPolicy int
 const (
 	// The zero value retries until the deadline.
 	_ RetryPolicy = iota
-	// RetryLate retries for some time after the deadline. It is for actions that protect or recreate a deleted cluster.
-	// They may first run at or after the deadline, and a single error must not lose the data.
+	// RetryLate keeps retrying for some time after the deadline. It is for the actions that recreate a deleted cluster,
+	// or that keep an empty cluster from taking its place. Such an action may run for the first time after the
+	// deadline, and a single error must not lose the data.
 	RetryLate
 	// RetryForever is for saving the outcome, a rollback or a new deadline. Giving up would not help: whatever prevents
 	// that write would also prevent saving the failure.

@@ -14,11 +14,11 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 )
 
-// checkEncryption finds the encryption keys that the snapshot needs and its API servers lack.
+// checkEncryption finds the encryption keys that the snapshot needs, but that the API servers do not have.
 //
-// It checks each root, which is the first path segment of a control plane's etcd keys. The control plane's
-// EncryptionConfiguration decides. If that cannot be read, an encryption key counts as known if a live value is
-// encrypted with it. member names the etcd member from which these values are read.
+// It checks each root. A root is the first path segment of a control plane's etcd keys. An encryption key is known if
+// it is in the control plane's EncryptionConfiguration. If the configuration cannot be read, a key is known if a value
+// in the running etcd is encrypted with it. member names the etcd member to read these values from.
 func (r Reviewer) checkEncryption(
 	ctx context.Context, survey report.Survey, facts artifact.Facts, member string,
 ) report.Encryption {
@@ -85,8 +85,8 @@ type liveValues struct {
 	err error
 }
 
-// keysNotInUse returns the encryption keys that no live value below a root is encrypted with. checked is false if there
-// are no values to judge by, or if they could not be read.
+// keysNotInUse returns the encryption keys that no live value below a root is encrypted with. checked is false if no
+// key is needed, if the root has no values, or if the values could not be read.
 func (l *liveValues) keysNotInUse(
 	ctx context.Context, root string, keys []database.EncryptionKey,
 ) (missing []string, checked bool) {
@@ -105,7 +105,8 @@ func (l *liveValues) keysNotInUse(
 		return missing, false
 	}
 
-	// Secrets come first: unless an encryption key was rotated, the first Secret ends the search.
+	// Secrets are read first, to keep the search short. Unless the encryption key was rotated, the first Secret already
+	// uses it.
 	for _, folder := range []string{"/" + root + "/secrets", "/" + root} {
 		// The character 0 follows the slash, so this range has exactly the keys below the folder.
 		for kv, err := range l.keySpace.Range(ctx, []byte(folder+"/"), []byte(folder+"0")) {

@@ -24,7 +24,7 @@ var HistoryRules = []Rule{
 	},
 }
 
-// KeepCheckpointRules keep a checkpoint that has the only copy of the cluster's spec.
+// KeepCheckpointRules keep the checkpoint after the job ends, if no other copy of the cluster's spec is left.
 var KeepCheckpointRules = []Rule{
 	{
 		Name: "KeepCheckpoint",
@@ -84,7 +84,7 @@ func (rc *Context) SaveOutcome(ctx context.Context, outcome state.Outcome) error
 	return rc.SaveCheckpoint(ctx)
 }
 
-// restoredData reports whether the restore has succeeded and was not a dry run.
+// restoredData reports whether the outcome is recorded, is a success, and is not that of a dry run.
 func restoredData(s state.Observed) bool {
 	if !state.Decided(s) {
 		return false
@@ -142,20 +142,23 @@ func extendDeadline(ctx context.Context, rc *Context) error {
 	return rc.SaveCheckpoint(ctx)
 }
 
-// MayResume reports whether the HelmRelease can be resumed. Without a bootstrapped cluster, Flux would create an empty
-// cluster, unless the release or its namespace is being deleted.
+// MayResume reports whether the HelmRelease can be resumed without the risk that Flux creates an empty cluster. That
+// needs a cluster that has formed a quorum, unless the release or its namespace is being deleted. s.Release must not be
+// nil, and the outcome must be recorded.
 func MayResume(s state.Observed) bool {
 	beingDeleted := s.Release.Deleting || s.Namespace.Terminating
 	return beingDeleted || resumesOntoCluster(s)
 }
 
-// resumesOntoCluster reports whether the outcome resumes the HelmRelease, and a bootstrapped cluster exists for it.
+// resumesOntoCluster reports whether the outcome asks to resume the HelmRelease, and a cluster exists that has formed a
+// quorum.
 func resumesOntoCluster(s state.Observed) bool {
 	return s.Checkpoint.Outcome.Resume && s.Bootstrapped()
 }
 
-// FenceUnneeded reports whether this restore may remove the fence, which keeps Flux from creating an empty EtcdCluster.
-// It may do so if the release resumes onto a bootstrapped cluster, or if the application is being deleted.
+// FenceUnneeded reports whether this restore may remove the fence. The fence keeps Flux from creating an empty
+// EtcdCluster. It is no longer needed if the application is being deleted, or if a working cluster exists and the
+// HelmRelease is to be resumed.
 func FenceUnneeded(s state.Observed) bool {
 	// A restore that deleted nothing removes only its own fence.
 	if !s.Checkpoint.DeleteIntended && !s.Lock.FenceMine {
@@ -164,7 +167,8 @@ func FenceUnneeded(s state.Observed) bool {
 	return applicationDeleted(s) || resumesOntoCluster(s)
 }
 
-// aftermathNote ends the final message with the effects on control planes, and with what the restore has not put back.
+// aftermathNote returns the end of the final message. It says what happened to the control planes. It also names what
+// is left behind: a suspended HelmRelease, an unfinished uninstall or the fence.
 func aftermathNote(s state.Observed) string {
 	note := controlPlanesNote(s)
 	if staysSuspendedDespiteOutcome(s) {
@@ -176,8 +180,8 @@ func aftermathNote(s state.Observed) string {
 	return note + fenceNote(s)
 }
 
-// staysSuspendedDespiteOutcome reports whether the outcome was to resume the HelmRelease, but there is no bootstrapped
-// cluster to resume it onto.
+// staysSuspendedDespiteOutcome reports whether the outcome was to resume the HelmRelease, but it stays suspended
+// because there is no working cluster.
 func staysSuspendedDespiteOutcome(s state.Observed) bool {
 	if s.Release == nil || !s.Release.Suspended {
 		return false

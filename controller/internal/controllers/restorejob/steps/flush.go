@@ -14,8 +14,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 )
 
-// The writer of a change log uploads the changes that it has collected in a flush. After each flush it moves the head,
-// which records how far the log has been written.
+// The writer of a change log collects changes, and uploads them in batches. Such an upload is a flush. After each flush
+// the writer moves the head, which records how far the log has been written.
 const (
 	// idleHeadInterval is how often the writer moves the head if it has nothing to store.
 	idleHeadInterval = time.Minute
@@ -65,7 +65,8 @@ func observeFlush(rc *Context) error {
 	interval := rc.ChangeLog.Assignment.FlushInterval.Duration
 	limit := min(maxFlushWait, rc.State.Timeout()/2)
 	if cp.SearchesDeletion() {
-		// The next flush stores a deletion, so an undelete need not wait until the head of an idle log moves.
+		// If the deletion is not stored yet, the next flush stores it. So an undelete waits for one flush interval
+		// only, and not for idleHeadInterval.
 		limit = min(limit, interval+searchMargin)
 	}
 
@@ -77,8 +78,8 @@ func observeFlush(rc *Context) error {
 	return nil
 }
 
-// runningHead returns the head of the open change log. It returns nil if no flush of that log can bring the restore
-// closer to its target.
+// runningHead returns the head of the open change log. It returns nil if waiting for a flush is pointless: the log has
+// no writer, the cluster has no quorum, or the log or the Backup is of another cluster.
 func (rc *Context) runningHead() *changelog.Head {
 	open := rc.ChangeLog.Logs.Open
 	hasWriter := open != nil && rc.ChangeLog.Assignment != nil
@@ -122,7 +123,7 @@ func flushDeadline(
 		return time.Time{}
 	}
 
-	// A writer that has not moved the head for a whole period has stalled, and the restore does not wait for it.
+	// A writer has stalled once it has not moved the head for a whole period. The wait ends then at the latest.
 	stalledAt := head.Through.Add(flushPeriod)
 	if stalledAt.Before(waitEnd) {
 		return stalledAt
@@ -140,8 +141,8 @@ func requestFlush(ctx context.Context, rc *Context) error {
 	return logstate.RequestFlush(ctx, rc.Client, rc.ChangeLog, neededThrough(target, beganBy(rc.Checkpoint)))
 }
 
-// lookUpDeletedObject looks up the object of an undelete in the running etcd. If that is enough to refuse the undelete,
-// for example because the object exists, the user does not have to wait for the change log first.
+// lookUpDeletedObject looks up the object of an undelete in the running etcd. The lookup may already refuse the
+// undelete, for example because the object exists. The user then learns that without waiting for the flush.
 func lookUpDeletedObject(ctx context.Context, rc *Context) error {
 	request := keysync.Request{
 		Members:   rc.Members(),
@@ -157,8 +158,8 @@ func lookUpDeletedObject(ctx context.Context, rc *Context) error {
 	})
 }
 
-// warnIfUnflushed wraps the search for a deletion. If the running log lacks the last changes before the restore, it
-// adds that fact to the search's refusal or to its warnings.
+// warnIfUnflushed wraps the search for a deletion. The running log may lack the last changes before the restore. In
+// that case the wrapper adds a note to the search's refusal, or a warning to its result.
 func (rc *Context) warnIfUnflushed(search backgroundWork) backgroundWork {
 	head := rc.runningHead()
 	lacksLastChanges := head != nil && head.Through.Before(beganBy(rc.Checkpoint))

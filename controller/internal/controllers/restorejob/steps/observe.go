@@ -54,6 +54,7 @@ func ObserveJob(job *backupsv1alpha1.RestoreJob) state.Job {
 	// A job is annotated with its own UID when it begins. A copy of the job keeps the annotation, but gets another UID.
 	if runAs := job.Annotations[backupsv1alpha1.AnnotationRunAs]; runAs != "" {
 		if runAs == string(job.UID) {
+			// The job has begun. It removes its finalizer only after it has ended.
 			facts.Ran = !facts.Finalizer
 		} else {
 			facts.CopyOf = runAs
@@ -175,8 +176,9 @@ func (rc *Context) observeHistory() {
 	}
 }
 
-// observeFailedCluster distinguishes the cluster that a rollback creates from the cluster that failed. Both have this
-// restore's annotation, but the failed cluster must be deleted, so it no longer counts as created by the job.
+// observeFailedCluster tells two clusters apart during a rollback: the restored cluster that has failed, and the
+// cluster that replaces it. Both have this restore's annotation. The failed cluster loses the fact CreatedByJob, so
+// that the rules delete it.
 func (rc *Context) observeFailedCluster() {
 	cluster := rc.State.Cluster
 	rollback := rc.Checkpoint.Rollback

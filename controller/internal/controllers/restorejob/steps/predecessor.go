@@ -17,10 +17,11 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
-// BeforePredecessorsDeletion returns a sentence that tells the user which state to restore, if the snapshot lacks the
-// predecessor. The predecessor is the deleted control plane whose key prefix is in the option fromPrefix.
+// BeforePredecessorsDeletion returns advice for a restore with the option fromPrefix. That option has the key prefix of
+// a deleted control plane, the predecessor. If the snapshot lacks these keys, the advice names an earlier Backup or
+// time that has them.
 //
-// It returns "" if it finds no state with those keys. The sentence only completes a refusal, so errors are logged.
+// It returns "" if it finds neither. It only logs errors, because the restore is refused with or without the advice.
 func (r Reviewer) BeforePredecessorsDeletion(ctx context.Context) string {
 	advice, err := r.predecessorAdvice(ctx)
 	if err != nil {
@@ -29,8 +30,8 @@ func (r Reviewer) BeforePredecessorsDeletion(ctx context.Context) string {
 	return advice
 }
 
-// predecessorAdvice looks for the last state that has the predecessor. If it has found a Backup but cannot read its
-// change log, it returns the advice to restore that Backup together with the error.
+// predecessorAdvice looks for the last state that has the predecessor. It may return both advice and an error: if it
+// finds a Backup but cannot read the change log, the advice names just that Backup.
 func (r Reviewer) predecessorAdvice(ctx context.Context) (string, error) {
 	cp := r.Checkpoint
 	logs, _, err := logstate.Get(ctx, r.Reader, r.Checkpoints.Namespace, cp.Job.Namespace, cp.Application)
@@ -139,8 +140,8 @@ func (r resolver) lastBackupOfPredecessor(ctx context.Context) (*backupsv1alpha1
 	return last, nil
 }
 
-// hasIntactControlPlane reports whether a Backup lists a control plane with this spec.dataStoreSchema, which was
-// neither being deleted nor half restored.
+// hasIntactControlPlane reports whether a Backup lists a control plane with this spec.dataStoreSchema, and that control
+// plane was neither being deleted nor half restored.
 func hasIntactControlPlane(backup *backupsv1alpha1.Backup, schema string) bool {
 	controlPlanes, _ := backupstrategy.ControlPlanesOf(backup)
 	for _, controlPlane := range controlPlanes {

@@ -72,8 +72,8 @@ func ObserveReport(ctx context.Context, rc *Context) error {
 		return nil
 	}
 
-	// Once the status shows the report, rules need the ConfigMap only before the first data change, and to report the
-	// restart of API servers.
+	// Once the status shows the report, the read can usually be skipped. Rules still need the ConfigMap until data are
+	// changed, and while they report the restart of API servers.
 	rulesNeedReport := state.Reversible(rc.State) || cp.APIServerRestart != nil
 	if rc.State.Job.Reported && !rulesNeedReport {
 		return nil
@@ -142,11 +142,11 @@ func newReportConfigMap(job *backupsv1alpha1.RestoreJob, content report.Report) 
 	return configMap, nil
 }
 
-// publishReport copies a report into the job's EtcdRestoreReport. That kind is optional, so a restore continues if the
-// copy is refused.
+// publishReport copies a report into the job's EtcdRestoreReport. The copy is optional, so the restore continues if the
+// API server refuses it.
 //
-// Callers publish before they write the ConfigMap. The ConfigMap marks the step as done, so a failed copy would not be
-// retried after it.
+// Call it before writing the ConfigMap. Once the ConfigMap is written, the step counts as done, and nothing would retry
+// a failed copy.
 func (rc *Context) publishReport(ctx context.Context, configMap *corev1.ConfigMap) error {
 	err := report.Publish(ctx, rc.Client, rc.Job, configMap.Data)
 	if isPermanent(err) {
@@ -156,8 +156,8 @@ func (rc *Context) publishReport(ctx context.Context, configMap *corev1.ConfigMa
 	return err
 }
 
-// isPermanent reports whether a retry of a write would fail again. That includes AlreadyExists: the job's own report
-// would have been observed, so the name usually belongs to another object.
+// isPermanent reports whether a retry of a write would fail again. That includes AlreadyExists. ObserveReport has found
+// no report of this job, so the name usually belongs to another object.
 func isPermanent(err error) bool {
 	return apierrors.IsAlreadyExists(err) ||
 		apierrors.IsForbidden(err) ||
@@ -201,8 +201,9 @@ func lostControlPlanesNote(controlPlanes report.ControlPlanes) string {
 		text.Count(lost.Count, "TenantControlPlane"), text.Form(lost.Count, "is", "are"), lost.Join(maxLostNames))
 }
 
-// UpdateReport changes a part of the report and annotates its ConfigMap, if the job has a report. The restore has
-// succeeded regardless, so a permanent error is only noted in the checkpoint, which the caller saves.
+// UpdateReport changes a part of the report and annotates its ConfigMap, if the job has a report. A report is not worth
+// failing the restore for. So after a permanent error, or after the deadline, UpdateReport only sets
+// Checkpoint.ReportError. The caller must save the checkpoint.
 func (rc *Context) UpdateReport(ctx context.Context, annotations map[string]string, change func(*report.Report)) error {
 	configMap := &corev1.ConfigMap{}
 	if err := rc.Reader.Get(ctx, rc.Key(report.ConfigMapName(rc.Job.Name)), configMap); err != nil {

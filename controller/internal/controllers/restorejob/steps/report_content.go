@@ -56,7 +56,8 @@ func (rc *Context) buildReport(ctx context.Context) (report.Report, error) {
 		Recovery: report.RecoveryOf(cp),
 	}
 
-	// With a recovery target, the verified file includes the change log. The report gives the size of the S3 object.
+	// With a recovery target, the verified size is that of the snapshot with the change log applied. The report needs
+	// the size of the S3 object instead.
 	if content.Recovery != nil {
 		content.Snapshot.ObjectBytes = cp.Source.SizeBytes
 	}
@@ -81,7 +82,7 @@ func (rc *Context) buildReport(ctx context.Context) (report.Report, error) {
 	return content, nil
 }
 
-// reportControlPlanes classifies the control planes. A failed read is noted in the report.
+// reportControlPlanes lists the control planes by what the restore does to them. A failed read is noted in the report.
 func (rc *Context) reportControlPlanes(ctx context.Context) report.ControlPlanes {
 	survey, err := report.ReadSurvey(ctx, rc.Finder(), rc.Checkpoint, rc.Checkpoint.Findings)
 	if err != nil {

@@ -17,7 +17,8 @@ import (
 const resolvingMessage = "verifying the change log up to the recovery target"
 
 // ResolveRules turn the recovery target into a point of the change log, and pin that point in the checkpoint. All later
-// steps read exactly that point, so nothing that is logged afterwards moves it, not even this restore's own writes.
+// steps use exactly that point. So the target "latest" does not move when more changes are logged, such as this
+// restore's own writes.
 var ResolveRules = []Rule{
 	{
 		Name: "AwaitResolution",
@@ -67,7 +68,8 @@ func (rc *Context) hasQuorum() bool {
 	return rc.State.Bootstrapped() && rc.State.Quorum.CanServe()
 }
 
-// beganBy returns a time by which the restore had begun.
+// beganBy returns when the restore began. The result is never too early, so that it covers every write before the
+// restore.
 func beganBy(cp *checkpoint.Checkpoint) time.Time {
 	if !cp.BeganAt.IsZero() {
 		return cp.BeganAt.Time

@@ -23,7 +23,7 @@ import (
 
 // resolver resolves a recovery target in the background, on copies of what the reconcile has read.
 //
-// A base is a Backup to which a change log can be applied, and a window is a period in which any moment can be restored
+// A base is a Backup to which a change log can be applied. A window is a period in which any moment can be restored
 // from a base. A lineage is an EtcdCluster and the clusters that were restored from it.
 type resolver struct {
 	*Tools
@@ -67,15 +67,15 @@ func (r resolver) resolve(ctx context.Context) (checkpointUpdate, error) {
 		cp.RecoveryWarnings = warnings
 		cp.HalfRestored = slices.Concat(cp.HalfRestored, halfRestored)
 
-		// Clients may have seen every revision that the writer has seen, even those after the target.
+		// HighWater is the highest revision that clients may have seen. It includes the revisions after the target.
 		for _, changeLog := range r.logs.All() {
 			cp.HighWater = max(cp.HighWater, changeLog.Head.Revision)
 		}
 	}, nil
 }
 
-// findPoint verifies the change log up to the target. It refuses a target that needs a part of the log in which an
-// audit has found other keys than etcd had.
+// findPoint verifies the change log up to the target. An audit may have found that a part of the log does not match
+// etcd's keys. findPoint refuses a target that needs such a part.
 func (r resolver) findPoint(ctx context.Context) (location.LogPoint, error) {
 	point, err := r.pointOf(ctx, r.target)
 	if err != nil {
@@ -123,9 +123,9 @@ func (r resolver) inRestoredLineage(backup *backupsv1alpha1.Backup) bool {
 	return sameApplication && lineage.OfBackup(backup, r.cluster) == r.cp.Lineage
 }
 
-// holdingControlPlane keeps the Backups that record the control plane on the same DataStore as the job's Backup does.
-// A snapshot that was taken while Kamaji copied the keys to this etcd records the previous DataStore, and may have only
-// some of the keys.
+// holdingControlPlane keeps the Backups that have all keys of the control plane. Such a Backup records the control
+// plane, on the same DataStore as the job's Backup does. The DataStore matters during a migration to this etcd: until
+// Kamaji has copied all keys, a Backup records the previous DataStore.
 func (r resolver) holdingControlPlane(backups []backupsv1alpha1.Backup) []backupsv1alpha1.Backup {
 	uid := r.cp.ControlPlaneUID
 	dataStore := ""
@@ -153,7 +153,8 @@ func recordedDataStore(backup *backupsv1alpha1.Backup, uid string) string {
 	return ""
 }
 
-// snapshotsOf describes those of the Backups that are bases, or may be.
+// snapshotsOf converts Backups for package logstate. It keeps the usable bases, and the imported Backups that may be
+// bases.
 func snapshotsOf(backups []backupsv1alpha1.Backup) []logstate.Snapshot {
 	var snapshots []logstate.Snapshot
 	for i := range backups {
@@ -164,7 +165,8 @@ func snapshotsOf(backups []backupsv1alpha1.Backup) []logstate.Snapshot {
 	return snapshots
 }
 
-// baseRules returns the rules by which a restore chooses among the Backups of listBackups, which are of one lineage.
+// baseRules returns the rules for choosing a base. They name no lineage, because listBackups has already filtered by
+// it.
 func (r resolver) baseRules() logstate.Rules {
 	rules := logstate.Rules{ControlPlaneUID: r.cp.ControlPlaneUID}
 	if open := r.logs.Logs.Open; open != nil {
@@ -198,7 +200,8 @@ func (r resolver) withAlternative(ctx context.Context, refusal error) error {
 		return err
 	}
 
-	// An earlier base would need the damaged part of the log too, so a flawed base may be the only alternative.
+	// ChooseBase normally prefers an earlier good base to a newer base with a flaw. If the log is damaged, the earlier
+	// base would need the damaged part too, so the newer base may be the only alternative.
 	rules := r.baseRules()
 	rules.KeepFlawed = reason == backupsv1alpha1.ReasonChangeLogDamaged
 	base, err := logstate.ChooseBase(snapshotsOf(backups), r.target, rules)
@@ -234,8 +237,8 @@ func (r resolver) avoidsRefusal(base logstate.Base, refusal error) bool {
 	return true
 }
 
-// checkLatest checks that the target "latest" was resolved to the latest state. It refuses the target if a newer window
-// follows the log. Otherwise it returns a note about anything that is known to be newer than the point, or "".
+// checkLatest applies only to the target "latest". It refuses the restore if a later change log has a newer state.
+// Otherwise it returns a note if a Backup or another log is newer than the point, and "" if nothing is.
 func (r resolver) checkLatest(ctx context.Context, point location.LogPoint) (string, error) {
 	if !r.target.Latest {
 		return "", nil
@@ -258,7 +261,8 @@ func (r resolver) checkLatest(ctx context.Context, point location.LogPoint) (str
 	return r.newerLogNote(point), nil
 }
 
-// checkNotFollowed refuses the end of a change log as the latest state, if the newest window belongs to a later log.
+// checkNotFollowed returns a refusal if the newest window belongs to a later change log than the point. The point is
+// then the end of its own log, but not the latest state.
 func (r resolver) checkNotFollowed(newest logstate.Window, point location.LogPoint) error {
 	sameLog := newest.LogID == point.LogID
 	startsEarlier := newest.Start.Before(point.Time.Truncate(time.Second))

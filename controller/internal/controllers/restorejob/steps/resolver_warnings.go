@@ -80,7 +80,8 @@ func (r resolver) mayHaveMissedWrites(age time.Duration) bool {
 	if r.serving && age > 0 {
 		return true
 	}
-	// Without members, only the age shows that the log had ended or stalled before the members were lost.
+	// A cluster without a quorum accepts no writes. But a log that ends long before the restore may have stalled while
+	// etcd was still running.
 	const shortestFlushInterval = 0
 	return age > logstate.MaxLag(shortestFlushInterval)
 }
@@ -125,8 +126,8 @@ func (r resolver) newerLogNote(point location.LogPoint) string {
 	return note
 }
 
-// lostControlPlaneWarnings returns at most one warning, if the Backups up to the point show that a restored control
-// plane had been deleted or moved by then.
+// lostControlPlaneWarnings warns if a control plane to restore was deleted or moved before the point. It finds that out
+// from the Backups, and returns at most one warning.
 func (r resolver) lostControlPlaneWarnings(ctx context.Context, point location.LogPoint) ([]string, error) {
 	backups, err := r.listBackups(ctx)
 	if err != nil {
@@ -161,8 +162,8 @@ func (r resolver) halfRestoredAtTarget(ctx context.Context, point location.LogPo
 		return halfRestored, nil
 	}
 
-	// The revision may be the last write of a live restore. Its time then falls within that restore, although the state
-	// is complete. A state lasts until the next revision, so the time of the next revision decides.
+	// The target revision may be the last write of a live restore. The state is then complete, although its time falls
+	// within that restore. The time of the next revision tells the two cases apart, so the check is repeated with it.
 	next, reachable := r.pointAfterTarget(ctx)
 	if !reachable {
 		return halfRestored, nil
@@ -201,7 +202,8 @@ func (r resolver) halfRestoredAt(ctx context.Context, point location.LogPoint) (
 		}
 	}
 
-	// The restore of a Kubernetes application must not learn the names of other control planes.
+	// The option controlPlaneUID means that a tenant restores its own Kubernetes application. That tenant must not
+	// learn the names of other control planes.
 	if r.cp.ControlPlaneUID != "" {
 		names = []string{r.cp.ControlPlane}
 	}
@@ -218,8 +220,8 @@ func (r resolver) halfRestoredAt(ctx context.Context, point location.LogPoint) (
 
 // lastTimeOfState returns the last time at which etcd is known to have had the state at the point.
 //
-// The time of a revision is when the writer received its last change. If the target is a revision that no recorded
-// change follows, its state lasted until the head of the log, and is the same state as "latest".
+// That is usually the time of the point, when the writer received the revision. The exception is a target revision that
+// is the last in the log. Its state lasted until the time in the log's head, just as for the target "latest".
 func (r resolver) lastTimeOfState(point location.LogPoint) time.Time {
 	head := r.headOf(point.LogID)
 	if head == nil {

@@ -94,8 +94,9 @@ func needsSafetyBackup(s state.Observed) bool { return NeedsSafety(s) && !s.Safe
 
 func canTakeSnapshot(s state.Observed) bool { return s.Cluster != nil && s.Quorum.CanServe() }
 
-// QuorumGrace is how long a cluster may take to regain its quorum, from the loss or the start of the job, whichever is
-// later. A brief outage must not skip the safety snapshot, and the restore of a dead cluster must not wait long.
+// QuorumGrace is how long a restore waits for a cluster to regain its quorum. It counts from the loss of the quorum or
+// from the start of the job, whichever is later. A brief outage must not skip the safety snapshot, and the restore of a
+// dead cluster must not wait long.
 const QuorumGrace = 30 * time.Second
 
 // quorumMayReturn reports whether the cluster has no quorum, but is still within QuorumGrace.
@@ -172,8 +173,9 @@ func RetakeName(job metav1.Object, retakes int) string {
 	return backupstrategy.SnapshotName(&metav1.ObjectMeta{Name: job.GetName(), UID: uid})
 }
 
-// PlanSafetySnapshot records the names of the EtcdSnapshot and the Backup before either is created. It first checks
-// that the name of the EtcdSnapshot, which the caller has set, is free, and that the store does not deny the upload.
+// PlanSafetySnapshot records the names of the EtcdSnapshot and the Backup before either is created. The caller sets the
+// name of the EtcdSnapshot. PlanSafetySnapshot first checks that this name is free, and that the store does not deny
+// the upload.
 func (rc *Context) PlanSafetySnapshot(ctx context.Context, safety *checkpoint.SafetySnapshot) error {
 	backupName, err := rc.safetyBackupName(ctx, safety)
 	if err != nil {
@@ -200,8 +202,8 @@ func (rc *Context) safetyBackupName(ctx context.Context, safety *checkpoint.Safe
 	existing := apis.Metadata(backupsv1alpha1.GroupVersion.WithKind("Backup"))
 	err := rc.Reader.Get(ctx, client.ObjectKeyFromObject(rc.Job), existing)
 
-	// If control planes are scaled down, the job's name is reserved for the final snapshot, which has every write. The
-	// result of the read then does not matter.
+	// A restore that scales control planes down takes a second, final snapshot once they have stopped. Only that
+	// snapshot has every write, so it gets the job's name. The first snapshot ignores the result of the read.
 	reservedForFinal := rc.Checkpoint.ScalesDown() && !safety.Final
 	if reservedForFinal {
 		return safety.Snapshot, nil
@@ -245,8 +247,9 @@ func (rc *Context) checkSnapshotNameFree(ctx context.Context, name string) error
 			"and may be older than the data; create a new RestoreJob", name)
 }
 
-// checkCanStore makes the S3 request that the operator's Job makes before it writes, because that Job does not report
-// why it fails. Only a denial is an error here.
+// checkCanStore asks S3 whether the target exists. The operator's snapshot Job makes the same request before it writes,
+// but does not report why it fails. checkCanStore returns an error only if the request is denied, and ignores all other
+// results.
 func (rc *Context) checkCanStore(ctx context.Context, namespace string, target location.Source) error {
 	ctx, cancel := context.WithTimeout(ctx, staging.ConfirmTimeout)
 	defer cancel()

@@ -65,8 +65,9 @@ func (rc *Context) observeDecidedSafety(ctx context.Context) error {
 		}
 	}
 
-	// The final snapshot is taken while the control planes are stopped. The restore does not verify it, because that
-	// would keep the control planes down for as long as other restores use the scratch space.
+	// The final snapshot is taken while the control planes are stopped. The restore does not verify it, but counts it
+	// as verified and staged. A verification may have to wait for scratch space that other restores use, and the
+	// control planes would stay down meanwhile.
 	if saved.Final && facts.Stored {
 		facts.Verified = true
 		facts.Staged = true
@@ -103,7 +104,7 @@ func revalidateSafety(facts *state.Safety, saved *checkpoint.SafetySnapshot, s s
 
 	switch {
 	case !saved.Wanted():
-		// The snapshot was skipped. The restore decides again for another cluster, or if the quorum is back.
+		// The snapshot was skipped. The restore decides again if the cluster was replaced, or if its quorum is back.
 		facts.Decided = sameCluster && !s.Quorum.CanServe()
 	case currentUID == "":
 		facts.Problem = "the EtcdCluster was deleted while its safety snapshot was being taken"
@@ -129,7 +130,8 @@ func ObserveQuorum(ctx context.Context, rc *Context) error {
 }
 
 // needsQuorum reports whether a rule depends on the quorum of the live cluster. That is the case while the recovery
-// target is unresolved, and from the staging until a safety snapshot is planned.
+// target is unresolved, and again when the restore decides whether to take a safety snapshot. It stays the case after a
+// skip, because the quorum may come back.
 func (rc *Context) needsQuorum() bool {
 	if rc.Cluster == nil || !state.Reversible(rc.State) {
 		return false
@@ -191,8 +193,8 @@ func (rc *Context) observeSafetySnapshot(ctx context.Context) error {
 	return rc.observeLateOutage(ctx)
 }
 
-// observeLateOutage gives up a slow safety snapshot if the cluster has lost its quorum since the snapshot was planned.
-// The operator's Job would wait for half an hour.
+// observeLateOutage fails a slow safety snapshot if the cluster has been without a quorum for longer than QuorumGrace.
+// Otherwise the operator's Job would keep the restore waiting for half an hour.
 func (rc *Context) observeLateOutage(ctx context.Context) error {
 	if rc.Cluster == nil || rc.State.Safety.Problem != "" {
 		return nil

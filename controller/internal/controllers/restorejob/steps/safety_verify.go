@@ -72,15 +72,16 @@ func (rc *Context) EtcdVersion() string {
 	return version
 }
 
-// RollbackDistance is how far the revision of the staged safety snapshot is above the revision of the staged snapshot.
-// The restored cluster cannot serve that many revisions before it is given up, so a rollback never takes the revision
-// backwards.
+// RollbackDistance keeps a rollback from taking the revision backwards. A rollback starts this many revisions above the
+// restored cluster. The restored cluster cannot accept that many writes before it is given up.
 //
-// A staged snapshot is a copy in S3 from which a recreated cluster starts. Its revision is raised by its Bump.
+// A staged snapshot is a copy in S3 from which a recreated cluster starts. Its field Bump is the number that is added
+// to the revision.
 const RollbackDistance = 1_000_000_000
 
-// PlanSafetyStaging plans the staged safety snapshot, once the safety snapshot is verified and the restored snapshot is
-// staged. It plans again if the two staged revisions have come closer than half of RollbackDistance.
+// PlanSafetyStaging chooses the key and the revision of the staged safety snapshot. It does nothing until the safety
+// snapshot is verified and the snapshot to restore is staged. It keeps an existing plan that is still at least half of
+// RollbackDistance above the staged snapshot.
 func PlanSafetyStaging(cp *checkpoint.Checkpoint) {
 	safety := cp.Safety
 	safetyVerified := safety.Wanted() && safety.Verified != nil

@@ -105,7 +105,8 @@ func isOfOtherCluster(backup *backupsv1alpha1.Backup, cluster *unstructured.Unst
 		return uid != string(cluster.GetUID())
 	}
 
-	// The Backup does not record its cluster. It counts as another cluster's if the running cluster was restored later.
+	// The Backup does not record its cluster. If a restore created the running cluster after the Backup was taken, the
+	// Backup must be of another cluster.
 	_, restored, _ := unstructured.NestedFieldNoCopy(cluster.Object, "spec", "bootstrap", "restore")
 	return restored && cluster.GetCreationTimestamp().After(backup.Spec.TakenAt.Time)
 }

@@ -131,8 +131,9 @@ func addFinalizer(ctx context.Context, rc *Context) error {
 	before := rc.Job.DeepCopy()
 	controllerutil.AddFinalizer(rc.Job, backupsv1alpha1.RestoreFinalizer)
 
-	// A delegate runs on behalf of the RestoreJob of a Kubernetes application. It must stay until that job has received
-	// the result, so it gets a second finalizer, which package delegation removes.
+	// When a user restores a Kubernetes application, package delegation creates a second RestoreJob for the etcd, the
+	// delegate. The delegate must stay until the user's job has its result. So it gets a second finalizer, which
+	// package delegation removes.
 	requester := rc.Job.Annotations[backupsv1alpha1.AnnotationRequester]
 	isDelegate := requester != "" && rc.Job.Name == backupsv1alpha1.DelegateName(requester)
 	if isDelegate && rc.Job.DeletionTimestamp.IsZero() {
@@ -141,8 +142,8 @@ func addFinalizer(ctx context.Context, rc *Context) error {
 
 	metav1.SetMetaDataLabel(&rc.Job.ObjectMeta, backupsv1alpha1.LabelDriver, backupsv1alpha1.LabelDriverUs)
 
-	// The job's UID in an annotation reveals a copy of the job, which must restore nothing. A dry run gets no
-	// annotation, because a user may copy it to run the restore.
+	// A copy of the job must restore nothing. It is recognized by this annotation, which then differs from its own UID.
+	// A dry run gets no annotation, because a user may copy it to run the restore.
 	if !rc.Request.Options.DryRun {
 		metav1.SetMetaDataAnnotation(&rc.Job.ObjectMeta, backupsv1alpha1.AnnotationRunAs, string(rc.Job.UID))
 	}
@@ -233,7 +234,7 @@ func (rc *Context) recordPreviousCluster(ctx context.Context, cp *checkpoint.Che
 }
 
 // runningSettings returns the version and resources of the first ready member, or nil if no member is ready. A rollback
-// uses these settings, because they are known to work, while the cluster's spec may never have been applied.
+// uses these settings, because they are known to work. The settings in the cluster's spec may never have been applied.
 func (rc *Context) runningSettings(
 	ctx context.Context, cluster *unstructured.Unstructured,
 ) (*checkpoint.MemberConfig, error) {
@@ -247,8 +248,8 @@ func (rc *Context) runningSettings(
 	}
 	config := &checkpoint.MemberConfig{Version: member.Spec.Version, Resources: member.Spec.Resources}
 
-	// The member may be older than the namespace's limits. If the limits would not admit its resources, the config
-	// leaves them out, so that a rollback uses the resources in the cluster's spec.
+	// The namespace's limits may have changed since the member was created. If they no longer admit its resources, the
+	// config leaves the resources out. A rollback then uses those in the cluster's spec.
 	asRunning, err := etcdv1alpha2.ClusterOf(cluster)
 	if err != nil {
 		return nil, err

@@ -26,7 +26,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
-// Sources resolves Backups against the administrator's configuration, since tenants can write Backups.
+// Sources finds out where a Backup is stored. It checks the Backup against the administrator's configuration, because
+// tenants can write Backups.
 type Sources interface {
 	// Source returns the S3 object of a Backup. A terminal error says why the object must not be read.
 	Source(ctx context.Context, backup *backupsv1alpha1.Backup) (location.Source, error)

@@ -19,7 +19,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// maxSearched bounds the snapshots that one undelete downloads, because it holds the lock meanwhile.
+// maxSearched limits how many snapshots one undelete downloads. The undelete holds the application's lock during the
+// search.
 const maxSearched = 30
 
 // deletionSearch finds the state that an undelete restores. It goes back from the job's Backup, period by period, to
@@ -34,8 +35,8 @@ type deletionSearch struct {
 	searched int
 	// unreadLogWarning names the last change log that could not be searched, or is empty.
 	unreadLogWarning string
-	// emptied is set if the object is a Namespace that exists, but objects inside it were deleted. It is the state
-	// before the latest such deletion.
+	// emptied is set only if the object is a Namespace that still exists, but has lost some of its objects. It is the
+	// state before the latest such loss.
 	emptied *candidate
 }
 
@@ -145,7 +146,8 @@ func (s *deletionSearch) findState(ctx context.Context) (*searchResult, error) {
 
 // limitAdvice says how to continue a search that has reached maxSearched. nextBackup is the first Backup not searched.
 func (s *deletionSearch) limitAdvice(nextBackup string) string {
-	// The search of a Kubernetes application always starts from the newest Backup, so it cannot be continued.
+	// The option controlPlaneUID means that a tenant restores its own Kubernetes application. Such a search always
+	// starts from the newest Backup, so the tenant cannot continue it.
 	if s.cp.ControlPlaneUID != "" {
 		return ". The search ends there: restore it from an older Backup, with spec.options.addOnly and a selection"
 	}
@@ -195,6 +197,7 @@ func (s *deletionSearch) searchPeriod(ctx context.Context, p period) (*searchRes
 		if err != nil {
 			return nil, fmt.Errorf("search Backup %q: %w", c.backup.Name, err)
 		}
+		// Current means that the object in this state still exists now, with the same UID.
 		neverDeleted := presence.Current && c.deletion == nil
 		if !presence.Intact || neverDeleted {
 			continue
@@ -243,7 +246,7 @@ func (s *deletionSearch) candidatesIn(ctx context.Context, p period, source loca
 	end, err := s.ChangeLogs.Resolve(ctx, s.cp.Job.Namespace, source, p.end, s.headOf, history.Add)
 	if isUnusableLog(err) {
 		s.unreadLogWarning = fmt.Sprintf("the change log of Backup %q was not searched", p.backup.Name)
-		// The cause may describe the store, which the restore of a Kubernetes application must not reveal.
+		// The cause may describe the store. A tenant that restores its own Kubernetes application must not see that.
 		if s.cp.ControlPlaneUID == "" {
 			s.unreadLogWarning += ": " + status.Brief(err.Error())
 		}
@@ -313,8 +316,8 @@ func (s *deletionSearch) resultFor(ctx context.Context, c candidate) (*searchRes
 	return result, nil
 }
 
-// examine downloads the state of a candidate, and looks for the object in it. If the object is intact there, examine
-// also assesses which parts of the deletion an undelete of that state leaves out.
+// examine downloads the state of a candidate, and looks for the object in it. If the object is intact there and the
+// candidate has a deletion, examine also assesses what an undelete would not bring back.
 func (s *deletionSearch) examine(
 	ctx context.Context, source location.Source, c candidate,
 ) (presence selection.Presence, assessment selection.Assessment, err error) {

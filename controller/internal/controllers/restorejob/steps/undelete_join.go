@@ -12,8 +12,9 @@ import (
 const partlyReadWarning = "a part of the change log near the deletion could not be read, so the deletion may have " +
 	"taken more objects than this report shows. If some are missing, choose an earlier recovery target"
 
-// joinAcrossBases completes the deletion of a candidate that was found near the start or the end of its period, because
-// a base may have been taken between two steps of one deletion. deletionIn finds that deletion in a longer history.
+// joinAcrossBases looks for the rest of a deletion in the neighboring periods. A deletion can have many steps, as when
+// a Namespace loses its objects one by one, and a base may have been taken between two of them. deletionIn finds the
+// deletion again in the history of the joined periods.
 func (s *deletionSearch) joinAcrossBases(
 	ctx context.Context, p period, found candidate, deletionIn func(*selection.History) *selection.Deletion,
 ) (candidate, error) {
@@ -37,8 +38,8 @@ func (s *deletionSearch) joinAcrossBases(
 		return found, nil
 	}
 
-	// The report suggests further restores, which start from the candidate's Backup. If the joined deletion reaches
-	// back before this period's Backup, the candidate must therefore use the older Backup.
+	// The report suggests further restores from the candidate's Backup, so that Backup must be older than the whole
+	// deletion. If the deletion began before this period, the candidate switches to the older Backup.
 	base, _ := logstate.BaseOf(p.backup) // Only the period of a base has a deletion.
 	if joined.OldestRevision() < base.Revision {
 		return candidateBefore(joined, wider.backup, widerSource), nil

@@ -23,8 +23,8 @@ type period struct {
 	newer *period
 }
 
-// widened returns the period joined with those of its neighbors that have changes between two times. It reports false
-// if there are no such neighbors.
+// widened extends the period by its older and newer neighbors, until it covers the time between from and to or no
+// neighbor is left. It reports false if it has added no neighbor.
 func (p period) widened(from, to time.Time) (period, bool) {
 	oldest := &p
 	for oldest.older != nil && oldest.start.After(from) {
@@ -39,8 +39,8 @@ func (p period) widened(from, to time.Time) (period, bool) {
 	return period{backup: oldest.backup, start: oldest.start, end: newest.end}, hasNeighbors
 }
 
-// periodsOf divides the past up to a time among the usable Backups, newest first. It leaves out a Backup that is not a
-// base, if the change log of another period covers its state.
+// periodsOf returns a period for each usable Backup that was taken no later than until, newest first. A Backup that is
+// not a base gets no period if the change log of another period already covers its state.
 func periodsOf(backups []backupsv1alpha1.Backup, windows []logstate.Window, until time.Time) []period {
 	uncovered := map[string]*backupsv1alpha1.Backup{}
 	for i := range backups {
@@ -70,15 +70,17 @@ func periodsOf(backups []backupsv1alpha1.Backup, windows []logstate.Window, unti
 	return periods
 }
 
-// periodsOfWindow returns a period for each base of a window that is among the Backups, newest first. Each period ends
-// where the next newer period starts.
+// periodsOfWindow returns a period for each base of a window, newest first. It skips a base that is missing from
+// backups. Each period ends where the next newer period starts.
 func periodsOfWindow(window logstate.Window, until time.Time, backups map[string]*backupsv1alpha1.Backup) []period {
 	end := changelog.Target{Latest: true}
+	// The log of an interrupted window continues, but cannot be read beyond the window's end.
 	if logstate.Interrupted(window.Cause) {
 		end = changelog.Target{Revision: window.EndRevision}
 	}
 
 	var periods []period
+	// Bases is sorted oldest first. The loop goes backwards, so that each base can set the end of the period before it.
 	for _, base := range slices.Backward(window.Bases) {
 		if backup := backups[base.Backup]; backup != nil {
 			periods = append(periods, period{backup: backup, start: base.Start, end: end})
@@ -96,8 +98,8 @@ func periodsOfWindow(window logstate.Window, until time.Time, backups map[string
 	return periods
 }
 
-// removeCovered removes the Backups whose states the periods of one window include: the bases of these periods, and
-// every Backup that was taken between the oldest of these bases and the end of the window.
+// removeCovered removes from backups what the periods of one window already cover. That is their bases, and every
+// Backup between the oldest base and the end of the window. periods must be sorted newest first.
 func removeCovered(backups map[string]*backupsv1alpha1.Backup, periods []period, windowEnd time.Time) {
 	if len(periods) == 0 {
 		return

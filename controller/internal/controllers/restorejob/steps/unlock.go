@@ -33,8 +33,8 @@ func (rc *Context) highestRevisionServed() int64 {
 		return 0
 	}
 
-	// Without the intent to delete, no cluster has started from the staged snapshot, so its raised revision does not
-	// count. Staged.Live does count: it is the revision that the members reported when the snapshot was staged.
+	// Staging raises the revision of the snapshot. But without the intent to delete, no cluster has started from it, so
+	// no client has seen that revision. Staged.Live is the revision that the running members reported at the staging.
 	stagedButUnused := cp.Staged != nil && !cp.HasIntent(checkpoint.StepDelete)
 	if stagedButUnused {
 		return max(cp.HighWater, cp.Staged.Live)
@@ -45,8 +45,9 @@ func (rc *Context) highestRevisionServed() int64 {
 // partDigestBytes is how much of the digest of a selection is stored on the lock.
 const partDigestBytes = 8
 
-// liveWriteOf returns the period in which a live restore wrote the keys of control planes, so that they were half
-// restored. It reports false if there was no such period. An undelete never leaves a control plane half restored.
+// liveWriteOf returns the period in which a live restore wrote the keys of control planes. They were half restored
+// during that period. It reports false if there was no such period. An undelete has none, because it never leaves a
+// control plane half restored.
 func liveWriteOf(cp *checkpoint.Checkpoint) (lock.LiveWrite, bool) {
 	if cp == nil || !cp.HasIntent(checkpoint.StepWrite) {
 		return lock.LiveWrite{}, false

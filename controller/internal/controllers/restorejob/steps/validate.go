@@ -14,8 +14,9 @@ import (
 // replacing the cluster.
 var ValidateRules = []Rule{
 	{
-		// A job with the condition Deleted has lost its checkpoint after it began to delete the cluster. This rule
-		// leaves it out, because the message "nothing was changed" would be false.
+		// These rules apply only without a checkpoint. If the job has the condition Deleted nevertheless, it began to
+		// delete the cluster and then lost its checkpoint. This rule skips such a job, because "nothing was changed"
+		// would be false.
 		Name: "PhaseOverwritten",
 		When: func(s state.Observed) bool { return s.PhaseOverwritten() && !s.Job.Deleted },
 		Then: func(s state.Observed) Decision {
@@ -180,8 +181,8 @@ var ValidateRules = []Rule{
 	},
 }
 
-// lostCheckpointWhileDeleting reports whether a job without a checkpoint had begun to delete the cluster, and that
-// deletion is still in progress. Only the job's condition Deleted still shows that the job began it.
+// lostCheckpointWhileDeleting reports whether the job began to delete the cluster, lost its checkpoint, and the cluster
+// is not gone yet. s.Job.Deleted stands for the job's condition Deleted, which is the only trace of that deletion.
 func lostCheckpointWhileDeleting(s state.Observed) bool { return s.Job.Deleted && clusterIsDeleting(s) }
 
 func clusterIsDeleting(s state.Observed) bool { return s.Cluster != nil && s.Cluster.Deleting }
@@ -197,8 +198,8 @@ func releaseIsUnsafe(s state.Observed) bool { return s.Release != nil && s.Relea
 // lacksClusterForLive reports whether the job asks for a live restore, but there is no cluster to write into.
 func lacksClusterForLive(s state.Observed) bool { return s.Request.Live && !s.Bootstrapped() }
 
-// versionUnsupported reports whether the job needs the operator to restore an etcd minor version that it cannot
-// restore. A live restore does not need the operator for that.
+// versionUnsupported reports whether the operator cannot restore the cluster's minor version of etcd. It is false for a
+// live restore, in which the operator restores nothing.
 func versionUnsupported(s state.Observed) bool {
 	return !s.Request.Live && !etcdoperator.CanRestore(s.Request.Restorable, s.Request.Version)
 }

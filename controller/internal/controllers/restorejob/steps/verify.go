@@ -20,8 +20,8 @@ import (
 
 const verifyingMessage = "fetching and verifying the snapshot"
 
-// MinRecordedWait is how long a restore waits for a worker before it saves that time in the checkpoint. A crash loses
-// only the time that is not saved yet.
+// MinRecordedWait is how much time of waiting for a worker accumulates before the restore saves it in the checkpoint. A
+// crash loses only the time that is not saved yet.
 const MinRecordedWait = 30 * time.Second
 
 // RecordWaitRules save the time that background steps have waited for a worker.
@@ -78,9 +78,9 @@ func (rc *Context) NewReviewer() Reviewer {
 	return Reviewer{Tools: rc.Tools, Checkpoint: *rc.Checkpoint, cluster: rc.Cluster.DeepCopy()}
 }
 
-// SkippedPrefixes returns the key prefixes that a live restore of all control planes neither compares nor writes. They
-// belong to the control planes that cannot take the snapshot's keys, such as a control plane that was recreated since
-// the backup or is migrating to another DataStore. A restore of a single control plane or prefix skips nothing.
+// SkippedPrefixes returns the key prefixes that a live restore of all control planes neither compares nor writes. Their
+// control planes cannot take the snapshot's keys. For example, a control plane was recreated since the backup, or is
+// migrating to another DataStore. A restore of a single control plane or prefix skips nothing.
 func (r Reviewer) SkippedPrefixes(ctx context.Context, facts artifact.Facts) ([]string, error) {
 	// The live keys are compared later. The survey needs only the snapshot's part of the findings.
 	var noLiveKeys report.Live
@@ -109,7 +109,8 @@ func (r Reviewer) Review(ctx context.Context, facts artifact.Facts, found *check
 	}
 	found.Review = survey.Review(facts)
 
-	// With the option unwritten, the data stay the same, so the API servers need no other encryption keys than now.
+	// With the option unwritten, the snapshot has the same data as the running etcd. So the API servers need no new
+	// encryption keys.
 	if r.Checkpoint.RequireUnmodified {
 		return nil
 	}
